@@ -27,13 +27,13 @@ const (
 
 // check waits until the instance answers its check path. Without one, an instance that replaces
 // another may have to show that it can answer a request: otherwise all would fail from then on.
-func (a *Agent) check(i *instance) error {
+func (a *Agent) check(i *instance, r *requests, tryFirst bool) error {
 	spec := i.rec.Load().GetSpec()
 	if spec.GetHttpCheck() == "" {
-		if !spec.GetTryFirst() || i.relocated {
+		if !tryFirst {
 			return nil
 		}
-		if err := a.tryRoute(i); err != nil {
+		if err := a.tryRoute(i, r); err != nil {
 			return rpc.Errorf(rpc.InvalidRequest, "the new version can't answer GET %s, but the old one could: %w",
 				spec.GetHttp()[0].GetPath(), err)
 		}
@@ -42,7 +42,7 @@ func (a *Agent) check(i *instance) error {
 	i.checking.Store(true)
 	defer i.checking.Store(false)
 	for began := time.Now(); ; {
-		status, err := a.try(i, spec.GetHttpCheck())
+		status, err := a.try(i, r, spec.GetHttpCheck())
 		switch {
 		case err == nil && status >= 200 && status < 400:
 			return nil
@@ -60,8 +60,8 @@ func (a *Agent) check(i *instance) error {
 }
 
 // tryRoute returns an error if the guest fails to answer a request for the instance's route.
-func (a *Agent) tryRoute(i *instance) error {
-	if _, err := a.try(i, i.rec.Load().GetSpec().GetHttp()[0].GetPath()); rpc.CodeOf(err) == rpc.Internal {
+func (a *Agent) tryRoute(i *instance, r *requests) error {
+	if _, err := a.try(i, r, i.rec.Load().GetSpec().GetHttp()[0].GetPath()); rpc.CodeOf(err) == rpc.Internal {
 		return err
 	}
 	return nil // it may only have been too slow, or too busy
@@ -76,11 +76,12 @@ func (s *agentService) TryInstance(_ context.Context, req *pb.TryInstanceRequest
 	if i == nil {
 		return nil, a.notFound(req.GetInstanceId())
 	}
-	return &pb.TryInstanceResponse{Answers: i.requests.Load() != nil && a.tryRoute(i) == nil}, nil
+	r := i.requests.Load()
+	return &pb.TryInstanceResponse{Answers: r != nil && a.tryRoute(i, r) == nil}, nil
 }
 
 // try sends the instance a request, and returns the status of its response.
-func (a *Agent) try(i *instance, path string) (status int, err error) {
+func (a *Agent) try(i *instance, r *requests, path string) (status int, err error) {
 	ctx, cancel := context.WithTimeout(i.ctx, tryWithin)
 	defer cancel()
 	withoutQuery, _, _ := strings.Cut(path, "?")
@@ -96,7 +97,7 @@ func (a *Agent) try(i *instance, path string) (status int, err error) {
 	request.Pattern, request.RequestURI, request.RemoteAddr = route.GetPath(), path, "127.0.0.1:0"
 	request.Header.Set("User-Agent", "wasmatrix-check")
 	answer := &statusOnly{header: http.Header{}}
-	err = a.Serve(i.id, answer, request)
+	err = a.serve(i, r, answer, request)
 	if answer.status == 0 && err == nil {
 		err = errors.New("no response")
 	}

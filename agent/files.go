@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
@@ -78,7 +79,12 @@ func (s *images) release(all []*image) {
 
 // openFiles fetches and opens the instance's files, unless it has them already.
 func (a *Agent) openFiles(ctx context.Context, i *instance) error {
-	for _, mount := range i.rec.Load().GetSpec().GetFiles()[len(i.images):] {
+	spec := i.rec.Load().GetSpec()
+	mounts := spec.GetFiles()
+	if spec.GetStatic() {
+		mounts = []*pb.FileMount{{FilesHash: spec.GetModuleHash()}}
+	}
+	for _, mount := range mounts[len(i.images):] {
 		hash := modulestore.Hash(mount.GetFilesHash())
 		release := a.keeper.use(hash)
 		err := a.fetcher.fetch(ctx, hash, i.order.sources)

@@ -14,6 +14,8 @@ import (
 )
 
 // prepare returns the instance's compiled module.
+//
+// The module is nil for an instance with static files.
 func (a *Agent) prepare(i *instance) (*wasm.Module, error) {
 	ctx, cancel := context.WithTimeoutCause(tracing.Follow(i.ctx, i.starting), a.cfg.StartTimeout, errSlowStart)
 	defer cancel()
@@ -21,7 +23,7 @@ func (a *Agent) prepare(i *instance) (*wasm.Module, error) {
 		return nil, refused
 	}
 	load := func() (module *wasm.Module, err error) {
-		if err := a.openFiles(ctx, i); err != nil {
+		if err := a.openFiles(ctx, i); err != nil || i.rec.Load().GetSpec().GetStatic() {
 			return nil, err
 		}
 		return a.load(ctx, i.order)

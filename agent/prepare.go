@@ -89,7 +89,10 @@ func (p *preparer) due(now time.Time) []modulestore.Hash {
 // prepare compiles a module. It only returns an error if ctx has ended.
 func (p *preparer) prepare(ctx context.Context, h modulestore.Hash) error {
 	defer p.agent.keeper.use(h)()
-	err := p.agent.engine.Prepare(ctx, string(h), func(context.Context) ([]byte, error) { return p.agent.store.Read(h) })
+	var err error
+	if !p.agent.isPacked(h) { // static files are ready once they are here
+		err = p.agent.engine.Prepare(ctx, string(h), func(context.Context) ([]byte, error) { return p.agent.store.Read(h) })
+	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/wasmatrix/wasmatrix/agent/static"
 	"math"
 	"net/http"
 	"sync"
@@ -31,6 +32,7 @@ var (
 type requests struct {
 	module *wasm.Module
 	pool   *wasm.Pool
+	site   *static.Site // answers instead of module and pool; nil if there are guests
 	out    *output
 	goesOn bool          // guests may go on after their response
 	limit  time.Duration // until the response must begin; 0 for no limit
@@ -148,36 +150,56 @@ func (r *requests) interruptAll(cause error) {
 // answerRequests makes an instance available for HTTP requests until it is stopped. No guest runs
 // while there are none.
 func (a *Agent) answerRequests(i *instance, module *wasm.Module, restarts uint32) end {
-	pool, err := a.tryOut(i, module)
+	r, err := a.openRequests(i, module)
 	if err != nil {
 		return i.notBegun(err)
 	}
-	defer pool.Close()
-	r := &requests{
-		module: module, pool: pool, out: i.out, goesOn: module.MayGoOn(), limit: i.rec.Load().GetSpec().GetRunTimeout().AsDuration(),
-		after: afterResponse, open: true, active: map[*exchange]struct{}{},
-	}
-	i.requests.Store(r)
 	if i.isStarting() {
-		if err := a.check(i); err != nil {
-			r.close()
-			r.interruptAll(errClosed) // a guest may go on after its response
-			r.ended.Wait()
+		if err := a.check(i, r, i.rec.Load().GetSpec().GetTryFirst() && !i.relocated); err != nil {
+			a.finishRequests(r, 0) // a guest may go on after its response
 			return end{err: err, why: clip(err.Error())}
 		}
 	}
+	i.requests.Store(r)
 	rec := running(i.rec.Load(), restarts)
-	rec.NotRestored = clip(pool.WhyNew())
+	if r.pool != nil {
+		rec.NotRestored = clip(r.pool.WhyNew())
+	}
 	a.announce(i, rec)
 	<-i.ctx.Done()
-	r.close()
-	late := time.AfterFunc(finishWithin(i), func() { r.interruptAll(errClosed) })
-	defer late.Stop()
-	defer context.AfterFunc(a.life, func() { late.Reset(lastRequests) })() // the node is shutting down
-	r.ended.Wait()
+	a.finishRequests(r, finishWithin(i))
 	a.calls.forget(i.id)
 	i.out.flush()
 	return end{began: true}
+}
+
+// openRequests prepares an instance for requests. The caller must finish them.
+func (a *Agent) openRequests(i *instance, module *wasm.Module) (r *requests, err error) {
+	spec := i.rec.Load().GetSpec()
+	r = &requests{
+		module: module, out: i.out, limit: spec.GetRunTimeout().AsDuration(),
+		after: afterResponse, open: true, active: map[*exchange]struct{}{},
+	}
+	if spec.GetStatic() {
+		r.site, err = i.openSite()
+		return r, err
+	}
+	r.goesOn = module.MayGoOn()
+	r.pool, err = a.tryOut(i, module)
+	return r, err
+}
+
+// finishRequests refuses further requests, and waits for the others. It interrupts those that take
+// too long.
+func (a *Agent) finishRequests(r *requests, within time.Duration) {
+	r.close()
+	late := time.AfterFunc(within, func() { r.interruptAll(errClosed) })
+	defer late.Stop()
+	defer context.AfterFunc(a.life, func() { late.Reset(lastRequests) })() // the node is shutting down
+	r.ended.Wait()
+	if r.pool != nil {
+		r.pool.Close()
+	}
 }
 
 // finishWithin returns how long the requests of a stopped instance may take to finish.
@@ -220,6 +242,13 @@ func (a *Agent) Serve(instanceID string, w http.ResponseWriter, request *http.Re
 	r := i.requests.Load()
 	if r == nil {
 		return a.noRequests(i)
+	}
+	return a.serve(i, r, w, request)
+}
+
+func (a *Agent) serve(i *instance, r *requests, w http.ResponseWriter, request *http.Request) error {
+	if r.site != nil {
+		return a.serveFile(i, r, w, request)
 	}
 	if request.ContentLength < 0 && r.module.SpeaksCGI() {
 		return rpc.Errorf(rpc.InvalidRequest, "a request with a long body needs the header Content-Length")

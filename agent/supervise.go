@@ -144,7 +144,9 @@ func (a *Agent) supervise(i *instance) {
 		a.abandon(i, err)
 		return
 	}
-	defer module.Release()
+	if module != nil {
+		defer module.Release()
+	}
 	i.prepared.Store(true)
 
 	for {

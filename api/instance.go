@@ -40,6 +40,9 @@ type Instance struct {
 	// Whether a guest answers one request after another.
 	HTTPReuse bool   `json:"http_reuse"`
 	HTTPCheck string `json:"http_check"`
+	// Whether ModuleHash is a packed directory whose files are served, and its page for unknown paths.
+	Static         bool   `json:"static"`
+	StaticFallback string `json:"static_fallback"`
 	// The ids of instances that were stopped when this one ran, and the module to which a rollback
 	// returns.
 	Replaces           []string `json:"replaces"`
@@ -145,6 +148,8 @@ func FromInstance(i *pb.Instance) Instance {
 		HTTP:              fromHTTP(spec.GetHttp()),
 		HTTPReuse:         spec.GetHttpReuse(),
 		HTTPCheck:         spec.GetHttpCheck(),
+		Static:            spec.GetStatic(),
+		StaticFallback:    spec.GetStaticFallback(),
 		Replaces:          append([]string{}, spec.GetReplaces()...),
 		NotRestored:       i.GetNotRestored(),
 		ReadyNodes:        append([]string{}, i.GetReadyNodes()...),

@@ -45,6 +45,7 @@ var figures = []figure{
 	{"apps", apps},
 	{"http-idle", idleRoutes},
 	{"http-update", httpUpdate},
+	{"http-static", staticFiles},
 	{"security", securityCost},
 	{"page", statusPage},
 	{"metering", metering},
@@ -58,13 +59,14 @@ func main() {
 	hosts := flag.Int("hosts", 100, "number of real nodes in the figures hosts and hosts-*")
 	disk := flag.String("serve-slow-disk", "", "internal: simulate a slow disk at `MEMORY:MOUNTPOINT`")
 	hello := flag.Bool("serve-hello", false, "internal: answer HTTP requests")
+	files := flag.String("serve-files", "", "internal: answer them with the files in `DIR`")
 	flag.Parse()
 	var err error
 	switch {
 	case *disk != "":
 		err = serveSlowDisk(*disk, os.Stdin, os.Stdout)
 	case *hello:
-		err = serveHello()
+		err = serveHello(*files)
 	default:
 		err = run(*only, &bench{rounds: *rounds, steady: *steady, hosts: *hosts})
 	}

@@ -43,16 +43,17 @@ func (b *bench) child(cmd *exec.Cmd) string {
 
 // netHTTP starts Go's net/http. It is another process, like a node, so that the clients here don't
 // share its scheduler.
-func (b *bench) netHTTP() string {
+func (b *bench) netHTTP(flags ...string) string {
 	self, err := os.Executable()
 	if err != nil {
 		b.Fatal(err)
 	}
-	return b.child(exec.Command(self, "-serve-hello"))
+	return b.child(exec.Command(self, append(flags, "-serve-hello")...))
 }
 
-// serveHello answers requests with "hello" until the process is killed.
-func serveHello() error {
+// serveHello answers requests with "hello", or with the files of a directory, until the process is
+// killed.
+func serveHello(dir string) error {
 	ln, err := net.FileListener(os.NewFile(serverSocket, "socket"))
 	if err != nil {
 		return err
@@ -61,6 +62,9 @@ func serveHello() error {
 		w.Header().Set("Content-Type", "text/plain")
 		_, _ = io.WriteString(w, "hello\n") // the client may be gone
 	})}
+	if dir != "" {
+		server.Handler = http.FileServer(http.Dir(dir))
+	}
 	return server.Serve(ln)
 }
 

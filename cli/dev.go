@@ -77,7 +77,7 @@ func runDev(c *cli.Context, build Build) (err error) {
 	c.App.Writer, c.App.ErrWriter = &lockedWriter{w: c.App.Writer}, &lockedWriter{w: c.App.ErrWriter}
 	client := &client{Context: c, timeout: defaultTimeout}
 	var module *devModule
-	if c.Args().Present() {
+	if c.Args().Present() || c.String("static") != "" {
 		if module, err = newDevModule(client); err != nil {
 			return err
 		}

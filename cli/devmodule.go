@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -37,6 +38,7 @@ type devModule struct {
 	*client
 
 	path    string
+	static  bool   // path is a directory of static files, not a module
 	ingress string // where the cluster receives HTTP requests
 
 	content string             // hashes of the running module and its files; empty before the first start
@@ -58,11 +60,11 @@ func newDevModule(c *client) (*devModule, error) {
 	if req.module == fromStdin {
 		return nil, usagef(c.Context, "-: must be a file, because dev watches it; `wasmatrix run` also reads standard input")
 	}
-	path, err := filepath.Abs(req.module)
+	path, err := filepath.Abs(cmp.Or(req.static, req.module))
 	if err != nil {
 		return nil, err
 	}
-	return &devModule{client: c, path: path, stop: func() {}}, nil
+	return &devModule{client: c, path: path, static: req.static != "", stop: func() {}}, nil
 }
 
 // run runs the module until ctx ends. Without --watch it returns an error if the module fails to
@@ -121,6 +123,9 @@ func (d *devModule) run(ctx context.Context) error {
 // watchFiles watches the directories of --files, including new ones below them.
 func (d *devModule) watchFiles(w *fsnotify.Watcher) error {
 	directories, err := parseFiles(d.Context)
+	if d.static {
+		directories = append(directories, directory{dir: d.path})
+	}
 	for _, in := range directories {
 		err = errors.Join(err, filepath.WalkDir(in.dir, func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || !entry.IsDir() {
@@ -133,8 +138,11 @@ func (d *devModule) watchFiles(w *fsnotify.Watcher) error {
 	return err
 }
 
-// isInFiles reports whether a path is in a directory of --files.
+// isInFiles reports whether a path is in a directory of --files or --static.
 func (d *devModule) isInFiles(path string) bool {
+	if below, err := filepath.Rel(d.path, path); d.static && err == nil {
+		return filepath.IsLocal(below)
+	}
 	return slices.ContainsFunc(d.StringSlice("files"), func(given string) bool {
 		dir, err := filepath.Abs(parseDirectory(given).dir)
 		below, outside := filepath.Rel(dir, path)
@@ -151,17 +159,20 @@ func (d *devModule) fallback() string {
 
 // replace starts the current content of the file, and then stops the previous module.
 func (d *devModule) replace(ctx context.Context) error {
-	file, err := openModule(d.path)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
 	req, err := runRequest(d.client) // generates new instance ids
 	if err != nil {
 		return err
 	}
-	req.spec.ModuleHash = file.hash
-	if err := d.prepareHTTP(req.spec, file); err != nil {
+	var module []*moduleFile // empty for static files
+	if !d.static {
+		file, err := openModule(d.path)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		module, req.spec.ModuleHash = append(module, file), file.hash
+	}
+	if err := d.prepareHTTP(req.spec, module); err != nil {
 		return err
 	}
 	if req.spec.Name == "" {
@@ -172,14 +183,14 @@ func (d *devModule) replace(ctx context.Context) error {
 		return err
 	}
 	defer closeAll(packed)
-	content := file.hash
+	content := req.spec.GetModuleHash()
 	for _, p := range packed {
 		content += p.hash
 	}
 	if content == d.content {
 		return nil
 	}
-	holders, err := d.ensureAll(ctx, append(packed, file))
+	holders, err := d.ensureAll(ctx, append(packed, module...))
 	if err != nil {
 		return err
 	}
@@ -201,7 +212,7 @@ func (d *devModule) replace(ctx context.Context) error {
 		}
 		d.finish()
 		d.ending.Store(false)
-		if strings.HasPrefix(d.content, file.hash) {
+		if d.static || strings.HasPrefix(d.content, req.spec.GetModuleHash()) {
 			d.note("the files of %s changed; it has the new ones", filepath.Base(d.path))
 		} else {
 			d.note("%s changed; the new module is running", filepath.Base(d.path))
@@ -211,6 +222,12 @@ func (d *devModule) replace(ctx context.Context) error {
 		d.noteRoutes("http://"+d.ingress, req.spec.GetHttp())
 	}
 	d.content, d.running = content, idsOfInstances(started)
+	d.showAll(ctx, started)
+	return nil
+}
+
+// showAll prints the output of new instances in the background.
+func (d *devModule) showAll(ctx context.Context, started []*pb.Instance) {
 	following, stop := context.WithCancel(ctx)
 	d.stop = stop
 	printer := d.newLogPrinter()
@@ -220,16 +237,17 @@ func (d *devModule) replace(ctx context.Context) error {
 	for _, i := range started {
 		d.outputs.Go(func() { d.show(following, i, printer) })
 	}
-	return nil
 }
 
 // prepareHTTP lets new instances that serve HTTP requests take over from the running ones. A module
-// that can only handle requests gets all of them if there is no --http.
-func (d *devModule) prepareHTTP(spec *pb.InstanceSpec, file *moduleFile) error {
+// that can only handle requests gets all of them if there is no --http, and so do static files.
+func (d *devModule) prepareHTTP(spec *pb.InstanceSpec, module []*moduleFile) error {
 	if len(spec.GetHttp()) == 0 {
-		what, err := runtime.Describe(file, file.size)
-		if err != nil || !what.OnlyHandlesHTTP() {
-			return err
+		for _, file := range module {
+			what, err := runtime.Describe(file, file.size)
+			if err != nil || !what.OnlyHandlesHTTP() {
+				return err
+			}
 		}
 		spec.Http, spec.RestartPolicy = []*pb.HTTPRoute{{Path: "/"}}, nil
 	}
@@ -278,6 +296,9 @@ func idsOfInstances(all []*pb.Instance) []string {
 // checkFile returns an error if the file is not a complete module, for example because it is still
 // being written.
 func (d *devModule) checkFile() error {
+	if d.static {
+		return nil
+	}
 	raw, err := os.ReadFile(d.path)
 	if err != nil {
 		return err

@@ -71,8 +71,15 @@ func (c *client) packFiles(req *startRequest) (packed []*moduleFile, err error) 
 		}
 	}()
 	req.spec.Files = nil
+	if req.static != "" {
+		file, err := c.pack(req.static, files.Packing{Timeless: true, Public: true})
+		if err != nil {
+			return nil, err
+		}
+		packed, req.spec.ModuleHash = append(packed, file), file.hash
+	}
 	for _, d := range req.directories {
-		file, err := c.pack(d.dir)
+		file, err := c.pack(d.dir, files.Packing{Timeless: req.timeless})
 		if err != nil {
 			return packed, err
 		}
@@ -90,7 +97,7 @@ func closeAll(packed []*moduleFile) {
 }
 
 // pack packs a directory into a temporary file.
-func (c *client) pack(dir string) (_ *moduleFile, err error) {
+func (c *client) pack(dir string, how files.Packing) (_ *moduleFile, err error) {
 	to, err := os.CreateTemp("", "wasmatrix-files-*")
 	if err != nil {
 		return nil, fmt.Errorf("pack %s: %w", dir, err)
@@ -104,7 +111,7 @@ func (c *client) pack(dir string) (_ *moduleFile, err error) {
 	progress := c.progress()
 	defer progress.end()
 	sum := sha256.New()
-	packed, err := files.Pack(io.MultiWriter(to, sum, writerFunc(func(b []byte) {
+	packed, err := how.Pack(io.MultiWriter(to, sum, writerFunc(func(b []byte) {
 		file.size += int64(len(b))
 		progress.show("packing %s: %s", dir, formatSize(uint64(file.size)))
 	})), dir, maxModule)
@@ -114,12 +121,19 @@ func (c *client) pack(dir string) (_ *moduleFile, err error) {
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
+	if how.Public && packed.Files == 0 {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s has no files to serve; names that begin with a dot don't count", dir)
+	}
 	if out := packed.Outside; len(out) > 0 {
 		names := strings.Join(out[:min(len(out), shownLinks)], ", ")
 		if more := len(out) - shownLinks; more > 0 {
 			names += fmt.Sprintf(" and %d more", more)
 		}
-		c.note("the guest can't follow symbolic links that lead out of %s: %s", dir, names)
+		who := "the guest"
+		if how.Public {
+			who = "requests"
+		}
+		c.note("%s can't follow symbolic links that lead out of %s: %s", who, dir, names)
 	}
 	file.hash = hashPrefix + hex.EncodeToString(sum.Sum(nil))
 	return file, nil

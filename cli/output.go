@@ -224,6 +224,10 @@ func routeWords(all []api.HTTPRoute) string {
 // guestWords describes how an instance gets guests for HTTP requests.
 func guestWords(i api.Instance) string {
 	switch {
+	case i.StaticFallback != "":
+		return "none: it serves static files, and " + i.StaticFallback + " for unknown paths"
+	case i.Static:
+		return "none: it serves static files"
 	case i.HTTPReuse:
 		return "used for many requests"
 	case i.NotRestored != "":

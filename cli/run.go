@@ -32,7 +32,7 @@ func runCommand() *cli.Command {
 		Description: "MODULE is a .wasm file, - for standard input, or the hash of a module in the cluster: sha256: and at least\n" +
 			"its first 4 digits. Words after -- are passed to the guest. The command returns when the instances are running,\n" +
 			"and fails if one doesn't start. --timeout limits only the time without progress: a large module may take longer\n" +
-			"to fetch and compile.\n\n" +
+			"to fetch and compile. With --static, there is no MODULE.\n\n" +
 			"With --attach, the command shows the output of the guests instead, and ends with them. Its exit code is the\n" +
 			"guest's, or that of the first one that failed. Ctrl-C stops the instances. They are not restarted unless you\n" +
 			"give --restart.\n\n" +
@@ -41,6 +41,7 @@ func runCommand() *cli.Command {
 			"    wasmatrix run --name web --count 3 --restart always --memory 32MiB web.wasm\n" +
 			"    wasmatrix run --files ./site:/www --files ./config:/etc server.wasm\n" +
 			"    wasmatrix run --http /hello --http hello.example.com/ --count 3 hello.wasm\n" +
+			"    wasmatrix run --static ./public --http /\n" +
 			"    wasmatrix run --schedule '*/5 * * * *' cleanup.wasm\n" +
 			"    wasmatrix run --restart never --fuel 5000000000 --run-timeout 1m batch.wasm\n" +
 			"    wasmatrix run --env API_KEY=@/run/secrets/api-key fetch.wasm\n" +
@@ -110,7 +111,7 @@ func specFlags() []cli.Flag {
 			Name: "capability", EnvVars: env("capability"),
 			Usage: "grant permissions for a provider, as `ID=PERM[,PERM...]`; repeatable; see wasmatrix capability grant --help",
 		},
-	}, filesFlags(), httpFlags(), []cli.Flag{scheduleFlag()}, limitFlags())
+	}, filesFlags(), httpFlags(), staticFlags(), []cli.Flag{scheduleFlag()}, limitFlags())
 }
 
 // startRequest describes the instances to start.
@@ -120,7 +121,9 @@ type startRequest struct {
 	ids    []string
 	// directories are packed into the spec's files.
 	directories []directory
-	asked       bool // the cluster was asked to start the instances
+	static      string // the directory that is packed in place of a module, or ""
+	timeless    bool   // directories are packed without the times of their files
+	asked       bool   // the cluster was asked to start the instances
 }
 
 // runRequest converts the flags and arguments of run or dev into a request.
@@ -201,13 +204,17 @@ func specRequest(c *client, command string, words []string) (*startRequest, erro
 	if spec.Grants, err = parseGrants(c.Context, c.StringSlice("capability")); err != nil {
 		return nil, err
 	}
-	return &startRequest{module: module, spec: spec, directories: directories}, nil
+	req := &startRequest{module: module, spec: spec, directories: directories}
+	req.static, err = readStatic(c.Context, spec)
+	return req, err
 }
 
 // moduleAndArgs splits the words after a command into the module and the arguments of the guest.
 // args is nil if there is no --.
 func moduleAndArgs(c *cli.Context, command string, words []string) (module string, args []string, err error) {
 	switch {
+	case c.String("static") != "":
+		return "", nil, noModule(c, words)
 	case len(words) == 0 || words[0] == "":
 		return "", nil, usagef(c, "MODULE is missing")
 	case len(words) == 1:
@@ -382,7 +389,7 @@ func (c *client) upload(
 			return nil, nil, nil, err
 		}
 	}
-	req.spec.Name = cmp.Or(req.spec.Name, nameFor(req.module))
+	req.spec.Name = cmp.Or(req.spec.Name, nameFor(cmp.Or(req.static, req.module)))
 	req.spec.ModuleHash = req.module
 	var module []*moduleFile // empty if only its hash is known, or if an update keeps the module
 	if !isHash(req.module) && req.module != "" {

@@ -43,6 +43,9 @@ var fieldsOf = map[string]string{
 	"http-check":   "http_check",
 	"run-timeout":  "run_timeout",
 	"schedule":     "schedule",
+
+	"static":          "static",
+	"static-fallback": "static_fallback",
 }
 
 func updateCommand() *cli.Command {
@@ -62,6 +65,7 @@ func updateCommand() *cli.Command {
 			howUpdatesWork + "\n\n" +
 			"    wasmatrix update web web-2.wasm\n" +
 			"    wasmatrix update --memory 128MiB --env MODE=fast web\n" +
+			"    wasmatrix update --static ./public site\n" +
 			"    wasmatrix update --count 5 web",
 		Flags: clientFlags(flags...),
 		Action: asClient(func(ctx context.Context, c *client) error {
@@ -100,7 +104,7 @@ func rollbackCommand() *cli.Command {
 // arguments of the guest.
 func (c *client) update(ctx context.Context, name string, words []string) error {
 	withModule := len(words) > 0 && words[0] != "--"
-	if !withModule {
+	if !withModule && c.String("static") == "" {
 		words = append([]string{"-"}, words...) // it isn't read
 	}
 	req, err := specRequest(c, "update "+name, words)
@@ -121,9 +125,12 @@ func (c *client) update(ctx context.Context, name string, words []string) error 
 		u.Fields.Paths = append(u.Fields.Paths, "args")
 	}
 	if withModule {
-		u.Fields.Paths = append(u.Fields.Paths, "module_hash")
+		u.Fields.Paths = append(u.Fields.Paths, "module_hash", "static", "static_fallback")
 	} else {
 		req.module = ""
+	}
+	if req.static != "" {
+		u.Fields.Paths = slices.Concat(u.Fields.Paths, []string{"module_hash", "static"}, guestFields)
 	}
 	_, holders, closeFiles, err := c.upload(ctx, req)
 	if u.ModuleNodeIds = holders; err != nil {

@@ -161,8 +161,8 @@ func refuses(c candidate, spec *pb.InstanceSpec) (reason string, full bool) {
 			return fmt.Sprintf("its label %s is %q, not %q", key, have, want), false
 		}
 	}
-	if fact.HasSchedule(spec) && !slices.Contains(c.Capabilities, fact.Schedules) {
-		return "its version does not support schedules", false
+	if feature := lacks(c, spec); feature != "" {
+		return "its version does not support " + feature, false
 	}
 	for _, g := range spec.GetGrants() {
 		if !slices.Contains(c.Capabilities, g.GetProviderType()) {
@@ -180,6 +180,17 @@ func refuses(c candidate, spec *pb.InstanceSpec) (reason string, full bool) {
 		return fmt.Sprintf("%d of its %d CPU millicores are reserved, and the instance needs %d", c.CPU, c.MaxCPU, need), true
 	}
 	return "", false
+}
+
+// lacks returns a feature that a spec needs and that a node is too old for, or "".
+func lacks(c candidate, spec *pb.InstanceSpec) string {
+	switch {
+	case fact.HasSchedule(spec) && !slices.Contains(c.Capabilities, fact.Schedules):
+		return "schedules"
+	case spec.GetStatic() && !slices.Contains(c.Capabilities, fact.StaticFiles):
+		return "static files"
+	}
+	return ""
 }
 
 func unplaceable(nodes []candidate, spec *pb.InstanceSpec) *Unplaceable {

@@ -124,6 +124,9 @@ func ValidateSpec(s *pb.InstanceSpec) error {
 	if err := validateFiles(s); err != nil {
 		return err
 	}
+	if err := validateStatic(s); err != nil {
+		return err
+	}
 	if err := validateHTTP(s); err != nil {
 		return err
 	}

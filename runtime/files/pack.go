@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"time"
 )
@@ -19,9 +20,34 @@ type Packed struct {
 	Outside []string
 }
 
+// Packing says what [Packing.Pack] leaves out.
+type Packing struct {
+	// Timeless leaves out the times of modification, so that all checkouts of a repository give the
+	// same bytes.
+	Timeless bool
+	// Public leaves out [Hidden] files and empty directories.
+	Public bool
+}
+
+// Hidden reports whether a path has a name that begins with a dot, such as .git or .env. The
+// directory .well-known is meant to be public (RFC 8615).
+func Hidden(path string) bool {
+	for name := range strings.SplitSeq(path, "/") {
+		if strings.HasPrefix(name, ".") && name != ".well-known" {
+			return true
+		}
+	}
+	return false
+}
+
 // Pack writes a directory as an archive that [Open] reads. The same names, contents and times of
 // modification always give the same bytes. It fails if the archive exceeds a limit in bytes.
 func Pack(to io.Writer, dir string, limit int64) (*Packed, error) {
+	return Packing{}.Pack(to, dir, limit)
+}
+
+// Pack is like the function [Pack].
+func (how Packing) Pack(to io.Writer, dir string, limit int64) (*Packed, error) {
 	if info, err := os.Stat(dir); err != nil {
 		return nil, fmt.Errorf("pack files: %w", err)
 	} else if !info.IsDir() {
@@ -32,7 +58,7 @@ func Pack(to io.Writer, dir string, limit int64) (*Packed, error) {
 		return nil, fmt.Errorf("pack files: %w", err)
 	}
 	defer func() { _ = root.Close() }() // it was only read
-	p := &packer{root: root, dir: dir, to: tar.NewWriter(&limited{to: to, left: limit, limit: limit})}
+	p := &packer{how: how, root: root, dir: dir, to: tar.NewWriter(&limited{to: to, left: limit, limit: limit})}
 	err = fs.WalkDir(root.FS(), ".", p.add)
 	if err == nil {
 		err = p.to.Close()
@@ -49,6 +75,9 @@ type packer struct {
 	root *os.Root
 	dir  string
 	to   *tar.Writer
+	how  Packing
+
+	empty []*tar.Header // directories that are written once they turn out to contain a file
 }
 
 // add adds a file. fs.WalkDir visits the files of each directory in the order of their names.
@@ -59,7 +88,12 @@ func (p *packer) add(name string, entry fs.DirEntry, err error) error {
 		return fmt.Errorf("%s: %w", shown, err)
 	case name == ".":
 		return nil
-	case p.Files == MaxEntries:
+	case p.how.Public && Hidden(name):
+		if entry.IsDir() {
+			return fs.SkipDir
+		}
+		return nil
+	case p.Files+len(p.empty) >= MaxEntries:
 		return fmt.Errorf("%s contains more than %d files: pack only what the guest needs", p.dir, MaxEntries)
 	case strings.Count(name, "/") >= MaxDepth:
 		return fmt.Errorf("%s is in more than %d directories", shown, MaxDepth)
@@ -67,7 +101,6 @@ func (p *packer) add(name string, entry fs.DirEntry, err error) error {
 	if err := checkName(path.Base(name)); err != nil {
 		return fmt.Errorf("%q: %w: rename it", shown, err)
 	}
-	p.Files++
 	info, err := p.root.Lstat(name)
 	if err != nil {
 		return err
@@ -77,7 +110,7 @@ func (p *packer) add(name string, entry fs.DirEntry, err error) error {
 	case fs.ModeDir:
 		// Temporary files change a directory's time, but not what the guest sees.
 		header.Typeflag, header.Name, header.Mode, header.ModTime = tar.TypeDir, name+"/", 0o755, time.Unix(0, 0)
-		return p.to.WriteHeader(header)
+		return p.write(header)
 	case fs.ModeSymlink:
 		header.Typeflag, header.ModTime = tar.TypeSymlink, time.Unix(0, 0)
 		if header.Linkname, err = p.root.Readlink(name); err != nil {
@@ -90,12 +123,32 @@ func (p *packer) add(name string, entry fs.DirEntry, err error) error {
 		if leadsOut(name, header.Linkname) {
 			p.Outside = append(p.Outside, name)
 		}
-		return p.to.WriteHeader(header)
+		return p.write(header)
 	case 0:
 		header.Typeflag, header.Size = tar.TypeReg, info.Size()
 		return p.addContent(header, shown)
 	}
 	return fmt.Errorf("%s is neither a file nor a directory nor a symbolic link: remove it, or pack another directory", shown)
+}
+
+// write begins an entry of the archive.
+func (p *packer) write(header *tar.Header) error {
+	if p.how.Timeless {
+		header.ModTime = time.Unix(0, 0)
+	}
+	parents := slices.DeleteFunc(p.empty, func(dir *tar.Header) bool { return !strings.HasPrefix(header.Name, dir.Name) })
+	p.empty = nil
+	if p.how.Public && header.Typeflag == tar.TypeDir {
+		p.empty = slices.Concat(parents, []*tar.Header{header})
+		return nil
+	}
+	for _, h := range append(parents, header) {
+		p.Files++
+		if err := p.to.WriteHeader(h); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (p *packer) addContent(header *tar.Header, shown string) error {
@@ -104,7 +157,7 @@ func (p *packer) addContent(header *tar.Header, shown string) error {
 		return err
 	}
 	defer func() { _ = file.Close() }() // it was only read
-	if err := p.to.WriteHeader(header); err != nil {
+	if err := p.write(header); err != nil {
 		return err
 	}
 	n, err := io.Copy(p.to, file)

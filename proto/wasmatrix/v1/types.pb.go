@@ -593,9 +593,13 @@ type InstanceSpec struct {
 	HttpCheck string `protobuf:"bytes,22,opt,name=http_check,json=httpCheck,proto3" json:"http_check,omitempty"`
 	// Without http_check, the guest must be able to answer a GET request for its route first. The leader
 	// sets it for updates, if the version before could do that.
-	TryFirst      bool `protobuf:"varint,23,opt,name=try_first,json=tryFirst,proto3" json:"try_first,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	TryFirst bool `protobuf:"varint,23,opt,name=try_first,json=tryFirst,proto3" json:"try_first,omitempty"`
+	// module_hash is a packed directory, whose files answer the HTTP requests. No guest runs.
+	Static bool `protobuf:"varint,24,opt,name=static,proto3" json:"static,omitempty"`
+	// The file of that directory that answers for unknown paths, such as "index.html"; empty for none.
+	StaticFallback string `protobuf:"bytes,25,opt,name=static_fallback,json=staticFallback,proto3" json:"static_fallback,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *InstanceSpec) Reset() {
@@ -787,6 +791,20 @@ func (x *InstanceSpec) GetTryFirst() bool {
 		return x.TryFirst
 	}
 	return false
+}
+
+func (x *InstanceSpec) GetStatic() bool {
+	if x != nil {
+		return x.Static
+	}
+	return false
+}
+
+func (x *InstanceSpec) GetStaticFallback() string {
+	if x != nil {
+		return x.StaticFallback
+	}
+	return ""
 }
 
 // FileMount places a packed directory in a guest's file system.
@@ -2711,7 +2729,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xd5\b\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x96\t\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -2740,7 +2758,9 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\tupdate_id\x18\x15 \x01(\tR\bupdateId\x12\x1d\n" +
 	"\n" +
 	"http_check\x18\x16 \x01(\tR\thttpCheck\x12\x1b\n" +
-	"\ttry_first\x18\x17 \x01(\bR\btryFirst\x1a6\n" +
+	"\ttry_first\x18\x17 \x01(\bR\btryFirst\x12\x16\n" +
+	"\x06static\x18\x18 \x01(\bR\x06static\x12'\n" +
+	"\x0fstatic_fallback\x18\x19 \x01(\tR\x0estaticFallback\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
