@@ -131,6 +131,9 @@ func (s *Server) referenced(hash string) error {
 	runs := func(i *pb.Instance) bool { return slices.Contains(fact.Stored(i.GetSpec()), hash) }
 	live := func(i *pb.Instance) bool { return fact.Live(i.GetStatus()) }
 	var reasons []string
+	if release := s.apps().stored()[hash]; release != "" {
+		reasons = append(reasons, "it is kept for "+release)
+	}
 	for _, kind := range []struct {
 		holds  func(*pb.Instance) bool
 		reason string

@@ -58,9 +58,13 @@ func (u *moduleUse) add(i *pb.Instance) {
 	}
 }
 
-// moduleUses returns the use of each module, and of all packed files, that an instance references.
+// moduleUses returns the use of each module, and of all packed files, that an instance or a
+// release references.
 func (s *Server) moduleUses() map[string]*moduleUse {
 	uses := map[string]*moduleUse{}
+	for hash := range s.apps().stored() {
+		uses[hash] = &moduleUse{needed: true, nodes: map[string]struct{}{}}
+	}
 	for _, i := range s.ledger.All() {
 		for _, hash := range fact.Referenced(i.GetSpec()) {
 			if hash == "" {

@@ -54,7 +54,8 @@ func spreadOf(now ledger.Now, spec *pb.InstanceSpec) map[string]int {
 	}
 	spread := map[string]int{}
 	for _, i := range named {
-		if fact.Live(i.GetStatus()) && !replaced[i.GetInstanceId()] && i.GetSpec().GetUpdateId() == spec.GetUpdateId() {
+		joined := len(spec.GetReplaces()) == 0 && i.GetSpec().GetModuleHash() == spec.GetModuleHash()
+		if fact.Live(i.GetStatus()) && !replaced[i.GetInstanceId()] && (joined || i.GetSpec().GetUpdateId() == spec.GetUpdateId()) {
 			spread[i.GetNodeId()]++
 		}
 	}

@@ -125,7 +125,7 @@ type Server struct {
 	// held while a voter's copy is compared with this node's and taken over; lock it before the ledger
 	copying sync.Mutex
 
-	updating chan struct{} // has a token while an update begins
+	updating chan struct{} // has a token while an update or a release begins
 
 	mu   sync.Mutex // guards lead
 	lead *lead      // nil while this node does not lead
@@ -157,6 +157,7 @@ func (s *Server) SetNodeLossGrace(d time.Duration) { s.lossGrace.Store(int64(d))
 // Register adds the control plane's services to a gRPC server.
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	pb.RegisterControlPlaneServiceServer(g, s)
+	pb.RegisterAppServiceServer(g, s.apps())
 	pb.RegisterCatalogServiceServer(g, &catalogService{server: s})
 	pb.RegisterProviderServiceServer(g, &providerService{server: s})
 }

@@ -140,12 +140,15 @@ func (s *Server) reserveStarts(l *lead,
 	spec := req.GetSpec()
 	choose := func(now ledger.Now, count int) ([]ledger.Node, error) {
 		if len(spec.GetReplaces()) > 0 {
-			if err := checkUpdate(now.Named(spec.GetName()), spec); err != nil {
+			others := slices.DeleteFunc(now.Named(spec.GetName()), func(i *pb.Instance) bool {
+				return slices.Contains(req.GetInstanceIds(), i.GetInstanceId())
+			})
+			if err := checkUpdate(others, spec); err != nil {
 				return nil, err
 			}
 		}
 		if fact.ServesHTTP(spec) {
-			if err := checkClaims(now.Routed(), spec); err != nil {
+			if err := s.apps().checkRoutes(now.Routed(), spec); err != nil {
 				return nil, err
 			}
 		}

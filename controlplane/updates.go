@@ -107,6 +107,9 @@ func (s *Server) beginUpdate(ctx context.Context, l *lead, asked *pb.Update) (*p
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%q has been updated by somebody else since %s; try again when that has finished",
 			u.GetName(), known.GetStartedAt().AsTime().Format(time.TimeOnly))
 	}
+	if r := s.apps().releasing(u.GetName()); r != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s; try again when that has finished", activity(r))
+	}
 	named := s.ledger.List(u.GetName(), "")
 	if newest, _ := rollout.Newest(named); len(newest) == 0 {
 		return nil, rpc.Errorf(rpc.InstanceNotFound, "no instance with the name %q runs; start one with `wasmatrix run --name %s`",
@@ -271,7 +274,7 @@ func (s *Server) replaceAll(l *lead, u *pb.Update) *pb.StartFailure {
 		for _, start := range plan.Starts {
 			start.Spec.TryFirst = answered && fact.ServesHTTP(start.Spec) && len(start.Spec.GetReplaces()) > 0
 		}
-		failure, failed := s.startAll(l, plan.Starts)
+		failure, failed := s.startAll(l.ctx, plan.Starts, u.GetModuleNodeIds())
 		someWillEnd := failed < len(plan.Starts) || unproven+finishing > 0
 		full := failure.GetErrorCode() == string(rpc.ResourceExhausted) && someWillEnd
 		switch {
@@ -314,13 +317,17 @@ func (s *Server) canAnswer(l *lead, named []*pb.Instance) bool {
 // instances than the successor.
 func (s *Server) mayDecide(l *lead) bool {
 	for l.ctx.Err() == nil {
-		complete := s.knowsAll(l) && s.hasMostCopies(l) && !s.anyUnseen(l)
-		if (complete || time.Since(l.began) > unseenWithin) && s.leadsStill(l.ctx, l) == nil {
+		if s.knowsEnough(l) && s.leadsStill(l.ctx, l) == nil {
 			return true
 		}
 		pause(l.ctx, firstLook)
 	}
 	return false
+}
+
+// knowsEnough reports whether this leader knows all instances, or has waited long enough for that.
+func (s *Server) knowsEnough(l *lead) bool {
+	return time.Since(l.began) > unseenWithin || s.knowsAll(l) && s.hasMostCopies(l) && !s.anyUnseen(l)
 }
 
 // hasMostCopies reports whether a majority of the voters, including this one, has sent its copies
@@ -341,8 +348,8 @@ func (s *Server) hasMostCopies(l *lead) bool {
 }
 
 // startAll starts instances, and waits for them. It returns the failure that says most, if any, and
-// how many instances failed.
-func (s *Server) startAll(l *lead, starts []rollout.Start) (worst *pb.StartFailure, failed int) {
+// how many instances failed. holders are nodes that are known to have their modules.
+func (s *Server) startAll(ctx context.Context, starts []rollout.Start, holders []string) (worst *pb.StartFailure, failed int) {
 	var (
 		g        errgroup.Group
 		mu       sync.Mutex // guards failures
@@ -351,7 +358,7 @@ func (s *Server) startAll(l *lead, starts []rollout.Start) (worst *pb.StartFailu
 	g.SetLimit(updateAtOnce)
 	for _, start := range starts {
 		g.Go(func() error {
-			if failure := s.startOne(l, start); failure != nil {
+			if failure := s.startOne(ctx, start, holders); failure != nil {
 				mu.Lock()
 				defer mu.Unlock()
 				failures = append(failures, failure)
@@ -379,10 +386,11 @@ func helpful(f *pb.StartFailure) int {
 }
 
 // startOne starts an instance. It waits for as long as a node fetches and compiles its module.
-func (s *Server) startOne(l *lead, start rollout.Start) *pb.StartFailure {
+func (s *Server) startOne(ctx context.Context, start rollout.Start, holders []string) *pb.StartFailure {
 	for {
-		ctx, cancel := context.WithTimeout(l.ctx, relocateTimeout)
-		resp, err := s.StartInstance(ctx, &pb.StartInstanceRequest{Spec: start.Spec, InstanceIds: []string{start.ID}})
+		attempt, cancel := context.WithTimeout(ctx, relocateTimeout)
+		resp, err := s.StartInstance(attempt,
+			&pb.StartInstanceRequest{Spec: start.Spec, InstanceIds: []string{start.ID}, ModuleNodeIds: holders})
 		cancel()
 		switch {
 		case err == nil && len(resp.GetFailures()) > 0:
@@ -391,8 +399,8 @@ func (s *Server) startOne(l *lead, start rollout.Start) *pb.StartFailure {
 			return nil
 		}
 		e := rpc.FromError(err)
-		if i := s.ledger.Get(start.ID); e.Code == rpc.Timeout && i != nil && l.ctx.Err() == nil {
-			if _, preparation := s.now(l.ctx, i); preparation != nil {
+		if i := s.ledger.Get(start.ID); e.Code == rpc.Timeout && i != nil && ctx.Err() == nil {
+			if _, preparation := s.now(ctx, i); preparation != nil {
 				continue // the same id finds what this call has begun
 			}
 		}
@@ -424,7 +432,7 @@ func (s *Server) undo(l *lead, u *pb.Update) (left int) {
 		if left = len(starts) + len(stops); left == 0 || time.Since(began) > updatePatience {
 			break
 		}
-		if failure, _ := s.startAll(l, starts); failure != nil {
+		if failure, _ := s.startAll(l.ctx, starts, nil); failure != nil {
 			s.cfg.Log.Warn("could not start what ran before an update; retrying", "name", u.GetName(),
 				"instance_id", failure.GetInstanceId(), "err", failure.GetMessage())
 		}

@@ -28,11 +28,12 @@ func SettingDrained(nodeID string) string { return drainedPrefix + nodeID }
 
 const drainedPrefix = "node.drained/"
 
-// KeepCurrent replaces the marks of drained nodes and the updates in a saved state with the current
-// ones. They are facts. Merge can't do that: during an upgrade, all voters must merge alike.
+// KeepCurrent replaces the marks of drained nodes, the updates and the releases in a saved state
+// with the current ones. They are facts. Merge can't do that: during an upgrade, all voters must
+// merge alike.
 func KeepCurrent(now, saved *pb.Metadata) {
 	isMark := func(key, _ string) bool {
-		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix)
+		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix) || strings.HasPrefix(key, releasePrefix)
 	}
 	maps.DeleteFunc(saved.GetSettings(), isMark)
 	for key, value := range now.GetSettings() {

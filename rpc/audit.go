@@ -59,7 +59,7 @@ func (a *auditor) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerI
 
 // naming are the fields of requests that name something. The others may contain secrets.
 var naming = []protoreflect.Name{
-	"spec", "update", "ref", "refs", "node", "node_id", "name", "role", "instance_id", "instance_ids", "provider_id", "hash",
+	"app", "spec", "update", "ref", "refs", "node", "node_id", "name", "role", "instance_id", "instance_ids", "provider_id", "hash",
 }
 
 // targetOf returns what a request names, such as "name=web node=n1".

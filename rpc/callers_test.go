@@ -52,6 +52,11 @@ var callers = map[string]string{
 	"ControlPlaneService/CheckNode":        "voter",
 	"ControlPlaneService/ListCopies":       "voter",
 
+	"AppService/PlanRelease":  "viewer operator admin voter",
+	"AppService/StartRelease": "operator admin voter",
+	"AppService/WaitRelease":  "viewer operator admin voter",
+	"AppService/ListApps":     "viewer operator admin agent voter",
+
 	"ModuleService/StatModule":    "operator admin agent voter",
 	"ModuleService/PushModule":    "operator admin agent voter",
 	"ModuleService/FetchModule":   "agent voter",

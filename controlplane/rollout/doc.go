@@ -1,4 +1,4 @@
-// Package rollout decides how an update replaces the instances with a name.
+// Package rollout decides how an update or a release replaces the instances with a name.
 //
 // Its functions are pure: from an update and the records of the instances, they derive what to
 // start and what to stop next. The ids of new instances follow from those of the update and of the

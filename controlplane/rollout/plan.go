@@ -249,8 +249,11 @@ func Undo(u *pb.Update, named []*pb.Instance) (starts []Start, stops []*pb.Insta
 }
 
 // derive returns the id of the instance that an update starts for a reason.
-func derive(u *pb.Update, reason string) string {
-	space, err := uuid.Parse(u.GetUpdateId())
+func derive(u *pb.Update, reason string) string { return Derive(u.GetUpdateId(), reason) }
+
+// Derive returns a UUID that depends only on another one and a reason.
+func Derive(id, reason string) string {
+	space, err := uuid.Parse(id)
 	if err != nil {
 		space = uuid.NameSpaceOID // checked when the update began
 	}

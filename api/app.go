@@ -1,0 +1,99 @@
+package api
+
+import (
+	"strings"
+	"time"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// App is a deployed app.
+type App struct {
+	Name string `json:"name"`
+	// The number of the last release that succeeded; 0 if none did.
+	Release uint32 `json:"release"`
+	// The components of that release, or else of the newest one.
+	Components []Component `json:"components"`
+	// Newest first.
+	Releases []Release `json:"releases"`
+}
+
+// Component is a part of an app.
+type Component struct {
+	Name         string `json:"name"`
+	InstanceName string `json:"instance_name"`
+	ModuleHash   string `json:"module_hash"`
+	// How many instances the release has, and how many run.
+	Count    uint32      `json:"count"`
+	Running  uint32      `json:"running"`
+	HTTP     []HTTPRoute `json:"http"`
+	Schedule string      `json:"schedule"`
+}
+
+// Release is one change of an app.
+type Release struct {
+	App       string `json:"app"`
+	Number    uint32 `json:"number"`
+	ReleaseID string `json:"release_id"`
+	// "running", "undoing", "succeeded" or "failed".
+	State      string     `json:"state"`
+	DeployedBy string     `json:"deployed_by"`
+	StartedAt  *time.Time `json:"started_at"`
+	EndedAt    *time.Time `json:"ended_at"`
+	// The number of the release that a rollback returns to, or 0.
+	RollbackTo uint32   `json:"rollback_to"`
+	Removal    bool     `json:"removal"`
+	Changes    []Change `json:"changes"`
+	// Why and where it failed, and which components could not return to what ran before.
+	ErrorCode        string   `json:"error_code"`
+	Error            string   `json:"error"`
+	FailedComponent  string   `json:"failed_component"`
+	FailedInstanceID string   `json:"failed_instance_id"`
+	NotUndone        []string `json:"not_undone"`
+}
+
+// Change is what a release does to a component.
+type Change struct {
+	Component string `json:"component"`
+	// "added", "changed" or "removed".
+	Kind string `json:"kind"`
+	// The settings that differ, such as "module_hash" or "env.MODE".
+	Fields      []string `json:"fields"`
+	CountBefore uint32   `json:"count_before"`
+	Count       uint32   `json:"count"`
+}
+
+// FromApp converts an app.
+func FromApp(a *pb.App) App {
+	app := App{Name: a.GetName(), Release: a.GetCurrent(), Components: []Component{}, Releases: []Release{}}
+	for _, c := range a.GetComponents() {
+		i := FromInstance(&pb.Instance{Spec: c.GetSpec()})
+		app.Components = append(app.Components, Component{
+			Name: c.GetName(), InstanceName: i.Name, ModuleHash: i.ModuleHash, Count: c.GetCount(), Running: c.GetRunning(),
+			HTTP: i.HTTP, Schedule: i.Schedule,
+		})
+	}
+	for _, r := range a.GetReleases() {
+		app.Releases = append(app.Releases, FromRelease(r))
+	}
+	return app
+}
+
+// FromRelease converts a release.
+func FromRelease(r *pb.Release) Release {
+	release := Release{
+		App: r.GetApp(), Number: r.GetNumber(), ReleaseID: r.GetReleaseId(),
+		State:      strings.ToLower(strings.TrimPrefix(r.GetState().String(), "UPDATE_STATE_")),
+		DeployedBy: r.GetDeployedBy(), StartedAt: timeOf(r.GetStartedAt()), EndedAt: timeOf(r.GetEndedAt()),
+		RollbackTo: r.GetRollbackTo(), Removal: r.GetRemoval(), Changes: []Change{},
+		ErrorCode: r.GetFailure().GetErrorCode(), Error: r.GetFailure().GetMessage(), FailedComponent: r.GetFailedComponent(),
+		FailedInstanceID: r.GetFailure().GetInstanceId(), NotUndone: append([]string{}, r.GetNotUndone()...),
+	}
+	for _, c := range r.GetChanges() {
+		release.Changes = append(release.Changes, Change{
+			Component: c.GetComponent(), Kind: strings.ToLower(strings.TrimPrefix(c.GetKind().String(), "KIND_")),
+			Fields: append([]string{}, c.GetFields()...), CountBefore: c.GetCountBefore(), Count: c.GetCount(),
+		})
+	}
+	return release
+}

@@ -1,0 +1,125 @@
+package release
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+const (
+	// Kept is how many releases of an app are kept. The current one is kept even if it is older.
+	Kept = 20
+	// KeptModules is for how many successful releases the modules and files are kept.
+	KeptModules = 5
+)
+
+// History holds the releases of an app, newest first. Only the newest one can be in progress.
+type History []*pb.Release
+
+// InProgress reports whether the leader still works on a release.
+func InProgress(r *pb.Release) bool {
+	return r.GetState() == pb.UpdateState_UPDATE_STATE_RUNNING || r.GetState() == pb.UpdateState_UPDATE_STATE_UNDOING
+}
+
+func succeeded(r *pb.Release) bool { return r.GetState() == pb.UpdateState_UPDATE_STATE_SUCCEEDED }
+
+func (h History) first(matches func(*pb.Release) bool) *pb.Release {
+	if n := slices.IndexFunc(h, matches); n >= 0 {
+		return h[n]
+	}
+	return nil
+}
+
+// Current returns the last release that succeeded, or nil.
+func (h History) Current() *pb.Release { return h.first(succeeded) }
+
+// Active returns the release in progress, or nil.
+func (h History) Active() *pb.Release { return h.first(InProgress) }
+
+// Find returns the release with an id, or nil.
+func (h History) Find(id string) *pb.Release {
+	return h.first(func(r *pb.Release) bool { return r.GetReleaseId() == id })
+}
+
+// Target returns the release with a number for a rollback. For 0, that is the last one that
+// succeeded with other components than the current one.
+func (h History) Target(number uint32) (*pb.Release, error) {
+	r := h.first(func(r *pb.Release) bool {
+		return r.GetNumber() == number || number == 0 && succeeded(r) && !alike(r, h.Current())
+	})
+	switch {
+	case r == nil && number == 0:
+		return nil, fmt.Errorf("there is no earlier release to return to")
+	case r == nil:
+		return nil, fmt.Errorf("there is no release %d among the last %d", number, Kept)
+	case !succeeded(r):
+		return nil, fmt.Errorf("release %d has failed", number)
+	}
+	return r, nil
+}
+
+// Expired returns the releases that are no longer kept.
+func (h History) Expired() []*pb.Release {
+	return slices.DeleteFunc(slices.Clone(h[min(Kept, len(h)):]), func(r *pb.Release) bool { return r == h.Current() })
+}
+
+// Stored returns the hashes of the modules and files that must be kept, each with the number of the
+// newest release that needs it.
+func (h History) Stored() map[string]uint32 {
+	stored, left := map[string]uint32{}, KeptModules
+	for _, r := range h {
+		if succeeded(r) && left > 0 {
+			left--
+		} else if !InProgress(r) {
+			continue
+		}
+		for _, spec := range specs(r) {
+			for _, hash := range fact.Stored(spec) {
+				stored[hash] = max(stored[hash], r.GetNumber())
+			}
+		}
+	}
+	return stored
+}
+
+func specs(r *pb.Release) (all []*pb.InstanceSpec) {
+	for _, c := range r.GetComponents() {
+		all = append(all, c.GetSpec())
+	}
+	for _, c := range r.GetChanges() {
+		if c.GetSpecBefore() != nil {
+			all = append(all, c.GetSpecBefore())
+		}
+	}
+	return all
+}
+
+// Shown returns a copy of a release without the values of environment variables, which often are
+// secret.
+func Shown(r *pb.Release) *pb.Release {
+	r = proto.CloneOf(r)
+	for _, spec := range specs(r) {
+		for name := range spec.GetEnv() {
+			spec.Env[name] = ""
+		}
+	}
+	return r
+}
+
+func alike(a, b *pb.Release) bool {
+	return slices.EqualFunc(a.GetComponents(), b.GetComponents(), func(a, b *pb.Component) bool { return proto.Equal(a, b) })
+}
+
+// componentOf returns the component of a release with a name, or nil.
+func componentOf(r *pb.Release, name string) *pb.Component {
+	for _, c := range r.GetComponents() {
+		if c.GetName() == name {
+			return c
+		}
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+package release
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// Records returns all known records of instances with a name.
+type Records func(name string) []*pb.Instance
+
+// Plan sets the number and the changes of the next release, whose components are sorted and have
+// their defaults. It reports whether the release is needed.
+func (h History) Plan(next *pb.Release, records Records) (needed bool) {
+	next.Number = 1
+	if len(h) > 0 {
+		next.Number = h[0].GetNumber() + 1
+	}
+	current := h.Current()
+	for _, name := range h.Components(next) {
+		named := records(fact.ComponentName(next.GetApp(), name))
+		if c := compare(componentOf(current, name), componentOf(next, name), named); c != nil {
+			c.Component = name
+			next.Changes = append(next.Changes, c)
+		}
+	}
+	return len(next.GetChanges()) > 0 || next.GetRemoval() || !alike(next, current)
+}
+
+// Components returns the sorted names of the components that the next release is responsible for:
+// its own, those of the current release, and what failed releases have left since then.
+func (h History) Components(next *pb.Release) (names []string) {
+	for _, c := range slices.Concat(next.GetComponents(), h.Current().GetComponents()) {
+		names = append(names, c.GetName())
+	}
+	for _, r := range h {
+		if succeeded(r) {
+			break
+		}
+		names = append(names, r.GetNotUndone()...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// compare returns how a component changes, or nil. was is nil if the current release lacks it, and
+// will is nil if the next one does.
+func compare(was, will *pb.Component, named []*pb.Instance) *pb.Change {
+	live, _ := rollout.Newest(named)
+	c := &pb.Change{Kind: pb.Change_KIND_CHANGED, SpecBefore: was.GetSpec(), CountBefore: uint32(len(live)), Count: will.GetCount()}
+	if len(live) > 0 {
+		other := slices.IndexFunc(live, func(i *pb.Instance) bool { return !rollout.Runs(i, will.GetSpec()) })
+		c.SpecBefore = fact.WithDefaults(rollout.Current(live[max(other, 0)]))
+	}
+	switch {
+	case will == nil && c.GetSpecBefore() == nil:
+		return nil
+	case will == nil:
+		c.Kind = pb.Change_KIND_REMOVED
+	case c.GetSpecBefore() == nil:
+		c.Kind = pb.Change_KIND_ADDED
+	default:
+		c.Fields = differences(c.GetSpecBefore().ProtoReflect(), will.GetSpec().ProtoReflect(), "")
+		missing := int(will.GetCount()) - len(live)
+		complete := missing == 0 || missing > 0 && proto.Equal(was, will) && haveRun(will.GetSpec(), missing, named)
+		if complete && len(c.GetFields()) == 0 {
+			return nil
+		}
+	}
+	return c
+}
+
+// haveRun reports whether the missing instances of a spec are commands that have done their work.
+// Records expire, so a command that is never restarted counts as done unless they say otherwise.
+func haveRun(spec *pb.InstanceSpec, missing int, named []*pb.Instance) bool {
+	ended := slices.DeleteFunc(slices.Clone(named), func(i *pb.Instance) bool {
+		return fact.Live(i.GetStatus()) || !rollout.Runs(i, spec)
+	})
+	slices.SortFunc(ended, func(a, b *pb.Instance) int { return b.GetCreatedAt().AsTime().Compare(a.GetCreatedAt().AsTime()) })
+	for _, i := range ended[:min(missing, len(ended))] {
+		if !rollout.Completed(i) {
+			return false
+		}
+	}
+	return len(ended) >= missing || spec.GetRestartPolicy().GetPolicyType() == pb.PolicyType_POLICY_TYPE_NEVER
+}
+
+// differences returns the sorted paths of the fields in which two messages differ.
+func differences(a, b protoreflect.Message, prefix string) (paths []string) {
+	fields := a.Descriptor().Fields()
+	for n := range fields.Len() {
+		f := fields.Get(n)
+		path, x, y := prefix+string(f.Name()), a.Get(f), b.Get(f)
+		switch {
+		case x.Equal(y) && a.Has(f) == b.Has(f):
+		case f.IsMap():
+			add := func(key protoreflect.MapKey, _ protoreflect.Value) bool {
+				if !x.Map().Get(key).Equal(y.Map().Get(key)) {
+					paths = append(paths, path+"."+key.String())
+				}
+				return true
+			}
+			x.Map().Range(add)
+			y.Map().Range(add)
+		case f.Message() != nil && !f.IsList() && a.Has(f) && b.Has(f) && f.Message().ParentFile() == f.ParentFile():
+			paths = append(paths, differences(x.Message(), y.Message(), path+".")...)
+		default:
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// Goals returns a goal for each change of a release: what it deploys or, once it has failed, what
+// ran before.
+func Goals(r *pb.Release) []rollout.Goal {
+	goals := make([]rollout.Goal, 0, len(r.GetChanges()))
+	for _, c := range r.GetChanges() {
+		g := rollout.Goal{
+			ID: r.GetReleaseId(), Name: fact.ComponentName(r.GetApp(), c.GetComponent()),
+			Spec: componentOf(r, c.GetComponent()).GetSpec(), Count: int(c.GetCount()),
+		}
+		if r.GetState() == pb.UpdateState_UPDATE_STATE_UNDOING {
+			g.ID, g.Spec, g.Count, g.Undo = rollout.Derive(g.ID, "undo"), c.GetSpecBefore(), int(c.GetCountBefore()), true
+		}
+		goals = append(goals, g)
+	}
+	return goals
+}
