@@ -88,18 +88,20 @@ func (m *module) readFunction(r *reader, params int) (function, error) {
 	f.edits = []edit{{instruction: instruction{at: r.at, end: r.at}, kind: atEntry}}
 	open := []label{{}}
 	for len(open) > 0 {
-		i, err := r.next()
-		if err != nil {
+		var i instruction
+		if err := r.next(&i); err != nil {
 			return f, err
 		}
 		if m.divides && isRemainder(i.op) {
 			f.remainders.need(i.op)
 			f.edits = append(f.edits, edit{instruction: i, kind: divided})
 		}
-		if err := m.check(i); err != nil {
+		if err := m.check(&i); err != nil {
 			return f, err
 		}
-		m.lasting = cmp.Or(m.lasting, i.changes())
+		if what := i.changes(); what != "" {
+			m.lasting = cmp.Or(m.lasting, what)
+		}
 		m.refersToData = m.refersToData || i.op == opMisc && (i.sub == miscMemoryInit || i.sub == miscDataDrop)
 		if local(i.op) && uint64(i.index) >= uint64(params)+locals { // the rewritten function has more locals
 			return f, fmt.Errorf("it has no local %d", i.index)
@@ -184,7 +186,7 @@ func branch(raw []byte, open []label) ([]byte, error) {
 
 // check returns an error if an instruction refers to something that the module doesn't have. The
 // rewritten module might have it.
-func (m *module) check(i instruction) error {
+func (m *module) check(i *instruction) error {
 	switch {
 	case i.op == opCall || i.op == opRefFunc:
 		return m.checkFunction(i.index)

@@ -263,8 +263,8 @@ func boundSegments(r *reader, most uint32) error {
 // expression skips a constant expression.
 func (r *reader) expression() {
 	for r.err == nil {
-		i, err := r.next()
-		if err != nil {
+		var i instruction
+		if err := r.next(&i); err != nil {
 			r.fail(err)
 		}
 		if i.op == opEnd {

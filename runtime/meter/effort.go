@@ -42,7 +42,7 @@ type effort struct {
 
 // branching returns roughly how many branches an instruction adds. A loop counts as three, because
 // of its metering.
-func (i instruction) branching() int {
+func (i *instruction) branching() int {
 	switch i.op {
 	case opLoop:
 		return 3
@@ -65,8 +65,8 @@ func (e *effort) add(body *reader) error {
 	branches, crossing := 0, 0
 	for body.more() {
 		at := body.at
-		i, err := body.next()
-		if err != nil { // reported later; assume one branch per byte
+		var i instruction
+		if err := body.next(&i); err != nil { // reported later; assume one branch per byte
 			branches += len(body.bytes) - at
 			break
 		}

@@ -69,11 +69,13 @@ type instruction struct {
 	typed   bool   // the type of the block is index
 }
 
-// next reads one instruction.
-func (r *reader) next() (i instruction, err error) {
-	i.at = r.at
+// next reads one instruction into i. Returning a copy would take longer than reading it.
+func (r *reader) next(i *instruction) error {
+	*i = instruction{at: r.at}
 	i.op = r.byte()
 	switch op := i.op; {
+	case local(op) || op == opCall || op == opGlobalGet || op == opGlobalSet || op == opRefFunc:
+		i.index = r.u32()
 	case op == opBlock || op == opLoop || op == opIf:
 		i.index, i.typed = r.blockType()
 	case op == opBr || op == opBrIf, op == 0x25 || op == 0x26: // labels, tables
@@ -85,8 +87,6 @@ func (r *reader) next() (i instruction, err error) {
 				break
 			}
 		}
-	case op == opCall || op == opGlobalGet || op == opGlobalSet || op == opRefFunc || local(op):
-		i.index = r.u32()
 	case op == opCallIndirect:
 		i.index = r.u32()
 		r.u32()
@@ -112,10 +112,10 @@ func (r *reader) next() (i instruction, err error) {
 		r.vectorArguments(i.sub)
 	case plain(op):
 	default:
-		return i, fmt.Errorf("instruction %#x is not part of WebAssembly 2.0", op)
+		return fmt.Errorf("instruction %#x is not part of WebAssembly 2.0", op)
 	}
 	i.end = r.at
-	return i, r.err
+	return r.err
 }
 
 // plain reports whether an instruction has no operands.
@@ -203,7 +203,7 @@ func (r *reader) vectorArguments(sub uint32) {
 }
 
 // cost returns the cost of an instruction. One unit is about a simple instruction.
-func (i instruction) cost() int64 {
+func (i *instruction) cost() int64 {
 	switch op := i.op; {
 	case op == 0x01 || op == opBlock || op == opLoop || op == opElse || op == opEnd || op == 0x1a,
 		local(op), op == opI32Const, op == opI64Const, op == 0x43, op == 0x44:

@@ -28,7 +28,7 @@ const (
 )
 
 // changes returns what an instruction changes besides memory and globals, or "".
-func (i instruction) changes() string {
+func (i *instruction) changes() string {
 	switch {
 	case i.op == opTableSet:
 		return tables

@@ -235,9 +235,10 @@ func (m *module) elements(r *reader) ([]byte, error) {
 // expression appends a constant expression with adjusted function indices.
 func (m *module) expression(to []byte, r *reader) ([]byte, error) {
 	for {
-		i, err := r.next()
+		var i instruction
+		err := r.next(&i)
 		if err == nil {
-			err = m.check(i)
+			err = m.check(&i)
 		}
 		if err != nil {
 			return nil, err
