@@ -13,6 +13,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -150,6 +151,9 @@ func (e *Engine) runCompiler(life context.Context, hash string, module []byte, p
 	child.Env = []string{}
 	child.Stdout, child.Stderr = &output, &trace
 	isolate(child)
+	endWithNode(child)
+	goruntime.LockOSThread() // the thread must live as long as the child
+	defer goruntime.UnlockOSThread()
 	input, err := child.StdinPipe()
 	if err == nil {
 		err = child.Start()
@@ -158,6 +162,13 @@ func (e *Engine) runCompiler(life context.Context, hash string, module []byte, p
 		return false, fmt.Errorf("start the compiler: %w", err)
 	}
 	e.progress.begin(hash, compilation{pid: child.Process.Pid, size: len(module), began: time.Now()})
+	if p == background {
+		var holding sync.WaitGroup
+		defer holding.Wait()
+		ended := make(chan struct{})
+		defer close(ended)
+		holding.Go(func() { spareNode(child.Process, ended) })
+	}
 	_, _ = input.Write(module) // fails if the child ends first
 	err = child.Wait()         // closes the pipe
 	var used time.Duration

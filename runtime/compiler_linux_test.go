@@ -67,6 +67,25 @@ func TestNodeDoesNotDieOfTheSameModuleForever(t *testing.T) {
 	}
 }
 
+// A compiler used to finish its work if its node was killed, and wrote to a data directory that was
+// being deleted. The test keeps its input open, so that it can't notice anything itself.
+func TestCompilerIsKilledWithItsNode(t *testing.T) {
+	dir := t.TempDir()
+	node := exec.Command(os.Args[0])
+	node.Env = append(os.Environ(), compileSlowIn+"="+dir)
+	if err := node.Start(); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the compiler starts", func() bool { return compilerIn(dir) != 0 })
+	input, err := os.OpenFile("/proc/"+strconv.Itoa(compilerIn(dir))+"/fd/0", os.O_WRONLY, 0)
+	if err = errors.Join(err, node.Process.Kill()); err != nil {
+		t.Fatal(err)
+	}
+	defer input.Close()
+	_ = node.Wait() // it was killed
+	await(t, "the compiler ends", func() bool { return compilerIn(dir) == 0 })
+}
+
 // Raft and gossip continue while a large module is compiled, and a node that stops doesn't wait for
 // it.
 func TestCompilerHasLowPriorityAndEndsWithTheEngine(t *testing.T) {

@@ -3,6 +3,12 @@ package runtime
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -55,6 +61,36 @@ func TestPreparationMakesWayForStarts(t *testing.T) {
 	if last, err := e.crashes.read(hash); err != nil || last.Times > 0 {
 		t.Errorf("it counts as a crash: %+v, %v", last, err)
 	}
+}
+
+func TestCompilerPausesWhileTheNodeIsBusy(t *testing.T) {
+	compiler := exec.Command("sleep", "600")
+	if err := compiler.Start(); err != nil {
+		t.Fatal(err)
+	}
+	var busy atomic.Bool
+	var holding sync.WaitGroup
+	ended := make(chan struct{})
+	holding.Go(func() { holdBack(compiler.Process, busy.Load, ended) })
+	t.Cleanup(func() {
+		close(ended)
+		holding.Wait()
+		_ = compiler.Process.Kill()
+		_ = compiler.Wait() // it was killed
+	})
+	paused := func() bool {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", compiler.Process.Pid))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Contains(string(stat), ") T ")
+	}
+	busy.Store(true)
+	await(t, "the compiler pauses", paused)
+	await(t, "the compiler has its turn", func() bool { return !paused() })
+	await(t, "the compiler pauses again", paused)
+	busy.Store(false)
+	await(t, "the compiler goes on", func() bool { return !paused() })
 }
 
 // The slow module takes minutes, so the estimate grows and stays below 100.

@@ -1,6 +1,0 @@
-//go:build !linux
-
-package runtime
-
-// useIdleCPU does nothing: only Linux has a policy for that.
-func useIdleCPU() error { return nil }
