@@ -21,32 +21,34 @@ import (
 const (
 	// edits is how many versions of an app are deployed one after another.
 	edits = 7
+	// appRounds is how often an app starts in a new cluster.
+	appRounds = 5
 	// moreApps is how many apps start beside the first one.
 	moreApps = 10
 	// startPatience is how long a first compilation may take on a busy machine.
 	startPatience = 2 * time.Minute
 )
 
-// apps measures what developers in JavaScript and Python wait for. Their components contain a whole
-// engine.
-func apps(b *bench) {
-	var first []time.Duration
-	for range 3 {
+// startFirstApp measures the first compilation of the engine that components in JavaScript contain.
+func (b *bench) startFirstApp() {
+	app := b.javaScriptApp("first")
+	var took []time.Duration
+	for range appRounds {
 		c := b.formed(1)
 		began := time.Now()
-		b.serve(c, "app", b.javaScriptApp("first"))
+		b.serve(c, "app", app)
 		b.answers(c, "app", "first")
-		first = append(first, time.Since(began))
+		took = append(took, time.Since(began))
+		c.Any().Kill()
 	}
-	report(b, "first JavaScript component of a node until it answers", quantile(first, 0.5), 5*time.Second, "")
+	b.Logf("  all rounds: %v", took)
+	report(b, "first JavaScript component of a node until it answers", quantile(took, 0.5), 5*time.Second, "")
+}
 
+func (b *bench) updateApps() {
 	c := b.formed(3)
 	b.updates(c, "JavaScript", 500*time.Millisecond, b.javaScriptApp)
 	b.updates(c, "Python", time.Second, b.pythonApp)
-	b.editInDev()
-	b.loseAppsHost()
-	b.runMoreApps()
-	b.compileMeanwhile()
 }
 
 func (b *bench) serve(c *rig.Cluster, name, wasm string, flags ...string) {
@@ -57,9 +59,20 @@ func (b *bench) serve(c *rig.Cluster, name, wasm string, flags ...string) {
 // answers waits until an app answers with a version on all nodes that run.
 func (b *bench) answers(c *rig.Cluster, name, version string) {
 	for _, n := range c.Running() {
-		rig.Wait(b, name+" to answer on "+n.Name, startPatience, func() error {
-			return answer("http://"+n.IP+":8080/"+name, version)
-		})
+		b.awaitAnswer("http://"+n.IP+":8080/"+name, version)
+	}
+}
+
+// awaitAnswer asks more often than [rig.Wait], whose pauses would be part of the figures.
+func (b *bench) awaitAnswer(url, version string) {
+	for began := time.Now(); ; settle(10 * time.Millisecond) {
+		err := answer(url, version)
+		if err == nil {
+			return
+		}
+		if time.Since(began) > startPatience {
+			b.Fatalf("%s: %v", url, err)
+		}
 	}
 }
 
@@ -133,7 +146,7 @@ func (b *bench) editInDev() {
 		version := fmt.Sprint(n)
 		b.copyFile(b.javaScriptApp(version), file)
 		began := time.Now()
-		rig.Wait(b, "the edited app", startPatience, func() error { return answer(url, version) })
+		b.awaitAnswer(url, version)
 		if n > 0 { // the first version runs already
 			took = append(took, time.Since(began))
 		}
@@ -144,17 +157,23 @@ func (b *bench) editInDev() {
 // loseAppsHost measures how long an app is away if its host is lost.
 func (b *bench) loseAppsHost() {
 	var took []time.Duration
-	for range 3 {
+	for range appRounds {
 		c := b.formed(3)
 		b.serve(c, "app", b.javaScriptApp("first"))
 		b.answers(c, "app", "first")
-		settle(20 * time.Second) // other nodes may prepare for it
+		rig.Wait(b, "the other nodes to compile the app", startPatience, func() error {
+			return rig.Want("ready nodes", len(c.Any().Inspect("app").ReadyNodes), 2)
+		})
 		host := c.Get(c.Any().PS()[0].NodeName)
 		began := time.Now()
 		host.Kill()
 		b.answers(c, "app", "first")
 		took = append(took, time.Since(began))
+		for _, n := range c.Running() {
+			n.Kill()
+		}
 	}
+	b.Logf("  all rounds: %v", took)
 	report(b, "host lost until its JavaScript app answers elsewhere", quantile(took, 0.5), 5*time.Second, "")
 }
 
@@ -188,36 +207,38 @@ func (b *bench) runMoreApps() {
 	report(b, "disk space of another JavaScript app, beside its file", (diskThen-disk)/moreApps-float64(size)/mib, 5, "MiB")
 }
 
-// compileMeanwhile measures what requests notice of modules that are compiled in advance. A node
-// runs the same command for that.
+// compileMeanwhile measures what requests notice of modules that are compiled in advance. In each
+// round, a new node answers requests while it compiles the app of another node, and after that.
 func (b *bench) compileMeanwhile() {
 	source := filepath.Join(b.root, "bench", "testdata", "hello.c")
-	url, _ := b.handler(b.formed(1), "c", b.built(guest.BuildC(context.Background(), source, "-mexec-model=reactor")))
-	module, err := os.ReadFile(b.javaScriptApp("0"))
-	if err != nil {
-		b.Fatal(err)
-	}
+	hello := b.built(guest.BuildC(context.Background(), source, "-mexec-model=reactor"))
+	c := b.formed(1)
+	b.serve(c, "app", b.javaScriptApp("0"))
 	var alone, meanwhile []latency
-	for range 2 * httpRounds {
-		alone = append(alone, b.ask(url, httpConns))
-		size, most := fmt.Sprint(len(module)), fmt.Sprint(2<<30)
-		compiler := exec.Command(b.product.Node, "compile-module", b.TempDir(), "sha256:0", size, most, "19", "1")
-		input, err := compiler.StdinPipe()
-		if err == nil {
-			err = compiler.Start()
+	for round := range httpRounds {
+		n := c.Node(fmt.Sprint("new", round))
+		n.Start("--join", c.Nodes()[0].IP, "--label", "host="+n.Name)
+		c.WaitFormed(2)
+		b.serve(c, n.Name, hello, "--constraint", "host="+n.Name)
+		b.answers(c, n.Name, "hello")
+		url := "http://" + n.IP + ":8080/" + n.Name
+		compiles := func() bool { return exec.Command("pgrep", "-P", fmt.Sprint(n.PID())).Run() == nil }
+		measure := func(compiling bool) (turns []latency) {
+			rig.Wait(b, "the compiler", startPatience, func() error { return rig.Want("running", compiles(), compiling) })
+			b.ask(url, httpConns) // to warm up
+			for range 3 {
+				turns = append(turns, b.ask(url, httpConns))
+			}
+			if compiles() != compiling {
+				b.Fatal("the compiler began or ended during a measurement")
+			}
+			return turns
 		}
-		if err == nil {
-			_, err = input.Write(module)
-		}
-		if err != nil {
-			b.Fatal(err)
-		}
-		meanwhile = append(meanwhile, b.ask(url, httpConns))
-		if compiler.ProcessState != nil {
-			b.Fatal("the compiler ended too early")
-		}
-		_ = compiler.Process.Kill()
-		_ = compiler.Wait() // it was killed
+		meanwhile = append(meanwhile, measure(true)...)
+		alone = append(alone, measure(false)...)
+		var stopped any
+		n.JSON(&stopped, "stop", n.Name)
+		n.Leave(time.Minute)
 	}
 	before, now := median(alone).rate, median(meanwhile).rate
 	report(b, "requests per second to a guest in C", before, 0, "")

@@ -32,7 +32,7 @@ type row struct {
 
 // take runs a measurement and reports whether it succeeded.
 func (b *bench) take(f figure) bool {
-	b.figure = f.name
+	b.figure = f.group()
 	return b.Do(func() { f.measure(b) })
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,18 @@ import (
 type figure struct {
 	name    string
 	measure func(*bench)
+}
+
+// group returns the part of the name before a slash. Figures of a group share a table.
+func (f figure) group() string {
+	group, _, _ := strings.Cut(f.name, "/")
+	return group
+}
+
+// isIn reports whether a list with commas is empty, or names the figure or its group.
+func (f figure) isIn(list string) bool {
+	names := strings.Split(list, ",")
+	return list == "" || slices.Contains(names, f.name) || slices.Contains(names, f.group())
 }
 
 var figures = []figure{
@@ -42,7 +55,12 @@ var figures = []figure{
 	{"components", components},
 	{"http", httpRequests},
 	{"http-javascript", starlingMonkey},
-	{"apps", apps},
+	{"apps/first", (*bench).startFirstApp},
+	{"apps/update", (*bench).updateApps},
+	{"apps/dev", (*bench).editInDev},
+	{"apps/loss", (*bench).loseAppsHost},
+	{"apps/memory", (*bench).runMoreApps},
+	{"apps/ahead", (*bench).compileMeanwhile},
 	{"http-idle", idleRoutes},
 	{"http-update", httpUpdate},
 	{"http-static", staticFiles},
@@ -89,7 +107,7 @@ func run(only string, b *bench) error {
 	fmt.Println(machine())
 	failed := 0
 	for _, f := range figures {
-		if only != "" && !strings.Contains(","+only+",", ","+f.name+",") {
+		if !f.isIn(only) {
 			continue
 		}
 		fmt.Fprintf(os.Stderr, "measuring %s\n", f.name)
