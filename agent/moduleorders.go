@@ -60,6 +60,11 @@ func (s *moduleService) EnsureModule(ctx context.Context, req *pb.EnsureModuleRe
 	if err := a.fetcher.fetch(ctx, hash, req.GetSources()); err != nil {
 		return nil, a.diskError(err)
 	}
+	if req.GetLoad() {
+		if err := a.preparer.load(ctx, hash); err != nil {
+			return nil, err
+		}
+	}
 	return &pb.EnsureModuleResponse{}, nil
 }
 

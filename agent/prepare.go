@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -109,5 +110,21 @@ func (p *preparer) prepare(ctx context.Context, h modulestore.Hash) error {
 	p.failed[h] = time.Now()
 	p.agent.log.WarnContext(ctx, "could not prepare for the instances of another node; retrying later",
 		"module", string(h), "err", err)
+	return nil
+}
+
+// load reads the code of a prepared module into memory, where it stays for some time.
+func (p *preparer) load(ctx context.Context, h modulestore.Hash) error {
+	p.mu.Lock()
+	_, ready := p.ready[h]
+	p.mu.Unlock()
+	if !ready {
+		return nil
+	}
+	m, err := p.agent.engine.Compile(ctx, string(h), func(context.Context) ([]byte, error) { return p.agent.store.Read(h) })
+	if err != nil {
+		return fmt.Errorf("load module %s: %w", h.Short(), err)
+	}
+	m.Release()
 	return nil
 }

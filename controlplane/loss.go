@@ -42,7 +42,9 @@ func (s *Server) watchLosses(l *lead) {
 	var (
 		suspects = map[string]*suspect{} // by node id
 		warned   = map[string]struct{}{} // ids of nodes that vanished together with most others
+		loading  sync.WaitGroup
 	)
+	defer loading.Wait()
 	for {
 		changed := s.cluster.Changed()
 		s.follow(suspects, time.Now())
@@ -67,6 +69,10 @@ func (s *Server) watchLosses(l *lead) {
 					s.clusterEvent(l.ctx, "node.unreachable", id, sus.member.Name, map[string]string{"reason": cutOff})
 				}
 			case unsure:
+				if !sus.confirmed.IsZero() && !sus.expected {
+					sus.expected = true
+					loading.Go(func() { s.expectLoss(l, id) })
+				}
 			}
 		}
 		var again <-chan time.Time
@@ -89,6 +95,7 @@ type suspect struct {
 	member    cluster.Member
 	since     time.Time // when this leader first saw it dead
 	confirmed time.Time // since when a majority of the voters can't reach it, or zero
+	expected  bool      // other nodes were asked to load its modules
 }
 
 // follow updates suspects to the nodes that gossip considers dead now. They include those that died

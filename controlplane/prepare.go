@@ -2,10 +2,14 @@ package controlplane
 
 import (
 	"cmp"
+	"context"
 	"hash/fnv"
 	"maps"
 	"slices"
+	"sync"
+	"time"
 
+	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -14,8 +18,12 @@ import (
 // Compiling a large module takes seconds, in which its instance would be away if its node is lost.
 // So other nodes compile it in advance.
 
-// mostPrepared is on how many nodes a module is compiled.
-const mostPrepared = 5
+const (
+	// mostPrepared is on how many nodes a module is compiled.
+	mostPrepared = 5
+	// mostLoaded is how many modules without instances a node keeps in memory.
+	mostLoaded = 8
+)
 
 // preparations returns on which nodes each module should be compiled, by module hash. Of the nodes
 // that can take instances of a module, voters come first. The others are chosen by a hash, so that
@@ -75,13 +83,52 @@ func (s *Server) prepare(l *lead, voters []string, uses map[string]*moduleUse) m
 			}
 		}
 	}
-	byNode := map[string][]string{}
+	return byNode(on)
+}
+
+// byNode turns the nodes of each module into the modules of each node.
+func byNode(on map[string][]string) map[string][]string {
+	modules := map[string][]string{}
 	for _, module := range slices.Sorted(maps.Keys(on)) {
 		for _, id := range on[module] {
-			byNode[id] = append(byNode[id], module)
+			modules[id] = append(modules[id], module)
 		}
 	}
-	return byNode
+	return modules
+}
+
+// expectLoss makes the prepared nodes load the modules of a node that may be lost soon. For a
+// component in JavaScript, that takes half a second, which fits into the grace period.
+func (s *Server) expectLoss(l *lead, nodeID string) {
+	live := slices.DeleteFunc(s.ledger.OnNode(nodeID), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
+	var nodes []candidate
+	s.ledger.Look(func(now ledger.Now) { nodes = s.candidates(l, now, nil) })
+	ctx, cancel := context.WithTimeout(l.ctx, time.Duration(s.lossGrace.Load()))
+	defer cancel()
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	for id, modules := range byNode(preparations(live, nodes, s.cluster.Voters())) {
+		m, _ := s.member(id)
+		calls.Go(func() {
+			if err := s.loadModules(ctx, l, m, modules[:min(mostLoaded, len(modules))]); err != nil {
+				s.cfg.Log.Debug("a node did not load modules in advance", "peer", m.Name, "err", err)
+			}
+		})
+	}
+}
+
+func (s *Server) loadModules(ctx context.Context, l *lead, m cluster.Member, modules []string) error {
+	conn, err := s.peers.Conn(m.NodeID, m.RPCAddr)
+	if err != nil {
+		return err
+	}
+	for _, hash := range modules {
+		req := &pb.EnsureModuleRequest{Fence: l.fence, ModuleHash: hash, Load: true}
+		if _, err := pb.NewModuleServiceClient(conn).EnsureModule(ctx, req); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // markReady marks the nodes that have compiled the module of a spec.

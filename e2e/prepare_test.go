@@ -25,9 +25,10 @@ func TestOtherNodesCompileModulesInAdvance(t *testing.T) {
 	})
 
 	const compilations = `wasmatrix_compiled_code_lookups_total{source="compiled"}`
-	before := map[string]float64{}
+	const loads = `wasmatrix_compiled_code_lookups_total{source="disk"}`
+	before, loaded := map[string]float64{}, map[string]float64{}
 	for _, n := range c.Nodes() {
-		before[n.Name] = metric(t, n, compilations)
+		before[n.Name], loaded[n.Name] = metric(t, n, compilations), metric(t, n, loads)
 	}
 	host := c.Get(started.NodeName)
 	host.Kill()
@@ -44,6 +45,11 @@ func TestOtherNodesCompileModulesInAdvance(t *testing.T) {
 	})
 	if after := metric(t, c.Get(now.NodeName), compilations); after != before[now.NodeName] {
 		t.Errorf("%s compiled %v modules when it took over", now.NodeName, after-before[now.NodeName])
+	}
+	for _, n := range c.Running() { // also the one that didn't get the instance
+		rig.Wait(t, n.Name+" to load the code", 30*time.Second, func() error {
+			return rig.Want("loads", metric(t, n, loads), loaded[n.Name]+1)
+		})
 	}
 }
 

@@ -646,7 +646,10 @@ type EnsureModuleRequest struct {
 	Fence      *Fence                 `protobuf:"bytes,1,opt,name=fence,proto3" json:"fence,omitempty"`
 	ModuleHash string                 `protobuf:"bytes,2,opt,name=module_hash,json=moduleHash,proto3" json:"module_hash,omitempty"`
 	// Nodes that have the module. The voters are asked after them.
-	Sources       []*ModuleSource `protobuf:"bytes,3,rep,name=sources,proto3" json:"sources,omitempty"`
+	Sources []*ModuleSource `protobuf:"bytes,3,rep,name=sources,proto3" json:"sources,omitempty"`
+	// The node may soon take over an instance of the module. If it has compiled the module in advance,
+	// it loads the code into memory.
+	Load          bool `protobuf:"varint,4,opt,name=load,proto3" json:"load,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -700,6 +703,13 @@ func (x *EnsureModuleRequest) GetSources() []*ModuleSource {
 		return x.Sources
 	}
 	return nil
+}
+
+func (x *EnsureModuleRequest) GetLoad() bool {
+	if x != nil {
+		return x.Load
+	}
+	return false
 }
 
 type EnsureModuleResponse struct {
@@ -1215,12 +1225,13 @@ const file_wasmatrix_v1_module_proto_rawDesc = "" +
 	"\x0eprepare_hashes\x18\x04 \x03(\tR\rprepareHashes\"n\n" +
 	"\x13KeepModulesResponse\x12.\n" +
 	"\amodules\x18\x01 \x03(\v2\x14.wasmatrix.v1.ModuleR\amodules\x12'\n" +
-	"\x0fprepared_hashes\x18\x02 \x03(\tR\x0epreparedHashes\"\x97\x01\n" +
+	"\x0fprepared_hashes\x18\x02 \x03(\tR\x0epreparedHashes\"\xab\x01\n" +
 	"\x13EnsureModuleRequest\x12)\n" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
 	"moduleHash\x124\n" +
-	"\asources\x18\x03 \x03(\v2\x1a.wasmatrix.v1.ModuleSourceR\asources\"\x16\n" +
+	"\asources\x18\x03 \x03(\v2\x1a.wasmatrix.v1.ModuleSourceR\asources\x12\x12\n" +
+	"\x04load\x18\x04 \x01(\bR\x04load\"\x16\n" +
 	"\x14EnsureModuleResponse\"_\n" +
 	"\x11DropModuleRequest\x12)\n" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12\x1f\n" +
