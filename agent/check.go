@@ -19,6 +19,8 @@ import (
 const (
 	// checkWithin is how long an instance may take until its check path answers.
 	checkWithin = time.Minute
+	// recheckWithin is the same for new secrets of an instance that has passed its check before.
+	recheckWithin = 5 * time.Second
 	// checkEvery is the pause between two attempts.
 	checkEvery = 500 * time.Millisecond
 	// tryWithin is how long one request may take.
@@ -27,7 +29,7 @@ const (
 
 // check waits until the instance answers its check path. Without one, an instance that replaces
 // another may have to show that it can answer a request: otherwise all would fail from then on.
-func (a *Agent) check(i *instance, r *requests, tryFirst bool) error {
+func (a *Agent) check(i *instance, r *requests, tryFirst bool, within time.Duration) error {
 	spec := i.rec.Load().GetSpec()
 	if spec.GetHttpCheck() == "" {
 		if !tryFirst {
@@ -51,9 +53,9 @@ func (a *Agent) check(i *instance, r *requests, tryFirst bool) error {
 		case err == nil:
 			err = fmt.Errorf("status %d", status)
 		}
-		if time.Since(began) > checkWithin {
+		if time.Since(began) > within {
 			return rpc.Errorf(rpc.InvalidRequest, "GET %s (--http-check) did not answer with a status of 2xx or 3xx within %s: %w",
-				spec.GetHttpCheck(), checkWithin, err)
+				spec.GetHttpCheck(), within, err)
 		}
 		pause(i.ctx, checkEvery)
 	}

@@ -28,6 +28,7 @@ func (a *Agent) runOnce(i *instance, module *wasm.Module, restarts uint32) end {
 func (a *Agent) runCommand(i *instance, module *wasm.Module, fuel uint64, begun func()) end {
 	ctx, over := a.contact.during(i)
 	defer over()
+	ctx, trying, tried := i.secrets.during(ctx)
 	timed, clock := withTimeLimit(ctx, i.rec.Load().GetSpec())
 	defer clock.stop()
 	session := a.openSession(i)
@@ -35,15 +36,16 @@ func (a *Agent) runCommand(i *instance, module *wasm.Module, fuel uint64, begun 
 	defer a.closeSession(i, session)
 	guest, err := a.launchCommand(timed, clock, i, module, session, fuel)
 	if err != nil {
-		return i.holds(ctx, i.notBegun(err))
+		return tried(i.holds(ctx, i.notBegun(err)))
 	}
 	a.begin(i, guest)
 	begun()
+	trying()
 	began := time.Now()
 	e := a.run(timed, i, guest)
 	i.out.flush()
 	e.ran = time.Since(began)
-	return i.holds(ctx, e)
+	return tried(i.holds(ctx, e))
 }
 
 // launchCommand instantiates the guest. It is a separate function to keep the stack of the waiting
@@ -62,7 +64,7 @@ func (a *Agent) launchCommand(
 }
 
 // holds adds to the end of a command whether the instance continues although its run's context has
-// ended: because of lost contact or a move.
+// ended: because of lost contact, a move or new secrets.
 func (i *instance) holds(ctx context.Context, e end) end {
 	if cause := context.Cause(ctx); e.err != nil && cause != nil && i.ctx.Err() == nil {
 		e.held, e.why = true, cause.Error()

@@ -59,7 +59,7 @@ func (i *instance) notBegun(err error) end {
 	if errors.Is(err, wasm.ErrOutOfFuel) {
 		return end{err: err, why: i.fuelUsedUp(), spent: true}
 	}
-	return end{err: err, why: clip("instantiate: " + err.Error())}
+	return end{err: err, why: i.shown("instantiate: " + err.Error())}
 }
 
 func (i *instance) fuelUsedUp() string {
@@ -69,7 +69,10 @@ func (i *instance) fuelUsedUp() string {
 // guestSpec adds what all guests of the instance have in common.
 func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 	spec := i.rec.Load().GetSpec()
-	s.Name, s.Args, s.Env = i.id, append([]string{spec.GetName()}, spec.GetArgs()...), spec.GetEnv()
+	s.Name, s.Args = i.id, append([]string{spec.GetName()}, spec.GetArgs()...)
+	if s.Env == nil {
+		s.Env = i.env()
+	}
 	s.MemoryLimit, s.Fuel = spec.GetMemoryLimitBytes(), spec.GetFuel()
 	s.Share, s.Cap = int(spec.GetCpuMillicores()), spec.GetCpuHard()
 	s.Files, s.Scratch, s.Reuse = i.mounts(), fact.ScratchLimit(spec), spec.GetHttpReuse()
@@ -112,7 +115,9 @@ func (a *Agent) launch(ctx context.Context, i *instance, create func(context.Con
 		}
 		return err
 	})
-	i.order.refuse(err)
+	if i.secrets == nil { // the module may work with other values
+		i.order.refuse(err)
+	}
 	return err
 }
 
@@ -126,12 +131,12 @@ func (a *Agent) begin(i *instance, guest *wasm.Instance) {
 func (a *Agent) run(ctx context.Context, i *instance, guest *wasm.Instance) end {
 	exit := guest.Run(ctx)
 	i.spent.end(guest, guest.Usage())
-	e := end{began: true, noAnswer: exit.NoAnswer}
+	e := end{began: true, noAnswer: i.out.mask.Load().hideQuote(exit.NoAnswer)}
 	switch {
 	case exit.OutOfFuel:
 		e.spent, e.why = true, i.fuelUsedUp()
 	case exit.Trap != "":
-		e.why = clip(exit.Trap)
+		e.why = i.shown(exit.Trap)
 	case exit.Interrupted:
 		e.err = context.Cause(ctx)
 		e.why = e.err.Error()

@@ -37,6 +37,10 @@ func (a *Agent) prepare(i *instance) (*wasm.Module, error) {
 		i.order.refuse(err)
 		return nil, causeOr(ctx, err)
 	}
+	if err := a.awaitSecrets(ctx, i); err != nil {
+		module.Release()
+		return nil, err
+	}
 	return module, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,6 +23,7 @@ type outputLimits struct {
 // writes faster than its limit, output is dropped and a line says so.
 type output struct {
 	limits *outputLimits
+	mask   atomic.Pointer[mask] // of the instance's secrets
 
 	mu      sync.Mutex // guards the fields below
 	ring    ring
@@ -153,6 +155,10 @@ func (o *output) keepLocked(now time.Time, stream byte, line []byte) {
 		return
 	}
 	o.tellDroppedLocked(now)
+	if m := o.mask.Load(); m != nil {
+		line = []byte(m.hide(string(line)))
+		line = line[:min(len(line), maxLine(o.limits.bytes))]
+	}
 	o.ring.append(now, stream, line)
 }
 

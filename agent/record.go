@@ -28,6 +28,9 @@ const (
 	eventGranted   = "capability.granted"
 	eventRevoked   = "capability.revoked"
 	eventDenied    = "capability.denied"
+
+	eventRenewed       = "instance.secrets_renewed"
+	eventRenewalFailed = "instance.secrets_failed"
 )
 
 // acceptLocked returns the first record of a newly accepted instance.
@@ -88,6 +91,7 @@ func revise(rec *pb.Instance) *pb.Instance {
 		ReadyNodes:  rec.ReadyNodes,
 
 		ScheduledRuns: rec.ScheduledRuns,
+		SecretState:   rec.SecretState,
 	}
 }
 

@@ -78,6 +78,7 @@ func (a *Agent) recover(rec *pb.Instance) {
 	}
 	rec = revise(rec)
 	rec.NodeName, rec.Usage = a.cfg.NodeName, fact.AtRest(rec.GetUsage())
+	rec.SecretState = nil // the values were only in memory
 	rec.Status, rec.RestartAt = pb.InstanceStatus_INSTANCE_STATUS_RESTARTING, nil
 	rec.LastError = nodeDown + "; waiting for the cluster to confirm the restart"
 	i := newInstance(a.life, rec, &order{hash: hash, cause: context.Background()}, newOutput(&a.logLimits))

@@ -32,7 +32,8 @@ var (
 type requests struct {
 	module *wasm.Module
 	pool   *wasm.Pool
-	site   *static.Site // answers instead of module and pool; nil if there are guests
+	env    map[string]string // of all guests of the pool
+	site   *static.Site      // answers instead of module and pool; nil if there are guests
 	out    *output
 	goesOn bool          // guests may go on after their response
 	limit  time.Duration // until the response must begin; 0 for no limit
@@ -150,12 +151,12 @@ func (r *requests) interruptAll(cause error) {
 // answerRequests makes an instance available for HTTP requests until it is stopped. No guest runs
 // while there are none.
 func (a *Agent) answerRequests(i *instance, module *wasm.Module, restarts uint32) end {
-	r, err := a.openRequests(i, module)
+	r, err := a.openRequests(i, module, i.env())
 	if err != nil {
 		return i.notBegun(err)
 	}
 	if i.isStarting() {
-		if err := a.check(i, r, i.rec.Load().GetSpec().GetTryFirst() && !i.relocated); err != nil {
+		if err := a.check(i, r, i.rec.Load().GetSpec().GetTryFirst() && !i.relocated, checkWithin); err != nil {
 			a.finishRequests(r, 0) // a guest may go on after its response
 			return end{err: err, why: clip(err.Error())}
 		}
@@ -166,18 +167,17 @@ func (a *Agent) answerRequests(i *instance, module *wasm.Module, restarts uint32
 		rec.NotRestored = clip(r.pool.WhyNew())
 	}
 	a.announce(i, rec)
-	<-i.ctx.Done()
-	a.finishRequests(r, finishWithin(i))
+	a.renewUntilStopped(i)
 	a.calls.forget(i.id)
 	i.out.flush()
 	return end{began: true}
 }
 
 // openRequests prepares an instance for requests. The caller must finish them.
-func (a *Agent) openRequests(i *instance, module *wasm.Module) (r *requests, err error) {
+func (a *Agent) openRequests(i *instance, module *wasm.Module, env map[string]string) (r *requests, err error) {
 	spec := i.rec.Load().GetSpec()
 	r = &requests{
-		module: module, out: i.out, limit: spec.GetRunTimeout().AsDuration(),
+		module: module, env: env, out: i.out, limit: spec.GetRunTimeout().AsDuration(),
 		after: afterResponse, open: true, active: map[*exchange]struct{}{},
 	}
 	if spec.GetStatic() {
@@ -185,7 +185,7 @@ func (a *Agent) openRequests(i *instance, module *wasm.Module) (r *requests, err
 		return r, err
 	}
 	r.goesOn = module.MayGoOn()
-	r.pool, err = a.tryOut(i, module)
+	r.pool, err = a.tryOut(i, module, env)
 	return r, err
 }
 
@@ -212,13 +212,13 @@ func finishWithin(i *instance) time.Duration {
 
 // tryOut returns the source of the instance's guests, or an error if its module can't answer
 // requests.
-func (a *Agent) tryOut(i *instance, module *wasm.Module) (pool *wasm.Pool, err error) {
+func (a *Agent) tryOut(i *instance, module *wasm.Module, env map[string]string) (pool *wasm.Pool, err error) {
 	request, err := http.NewRequestWithContext(i.ctx, http.MethodGet, "/", http.NoBody)
 	if err != nil {
 		return nil, err
 	}
 	err = a.launch(i.ctx, i, func(ctx context.Context) error {
-		pool, err = a.engine.NewPool(ctx, module, i.guestSpec(wasm.Spec{Request: request}))
+		pool, err = a.engine.NewPool(ctx, module, i.guestSpec(wasm.Spec{Request: request, Env: env}))
 		return err
 	})
 	if errors.Is(err, wasm.ErrOutOfFuel) {
@@ -254,6 +254,9 @@ func (a *Agent) serve(i *instance, r *requests, w http.ResponseWriter, request *
 		return rpc.Errorf(rpc.InvalidRequest, "a request with a long body needs the header Content-Length")
 	}
 	x := r.begin(w, request)
+	if now := i.requests.Load(); x == nil && now != nil && now != r { // its secrets have just changed
+		return a.serve(i, now, w, request)
+	}
 	if x == nil {
 		return a.noRequests(i)
 	}
@@ -273,7 +276,7 @@ func (a *Agent) serve(i *instance, r *requests, w http.ResponseWriter, request *
 		a.seats.leave(i.id, need, a.memoryForRequests())
 		r.end(x)
 	}
-	answer := func() { x.err = a.answer(i, r.pool, x) }
+	answer := func() { x.err = a.answer(i, r, x) }
 	if r.goesOn {
 		x.lane = a.lanes.take()
 		x.lane.run = answer
@@ -306,14 +309,14 @@ func (a *Agent) noRequests(i *instance) error {
 
 // answer runs a guest for a request. It returns an error if the client can't have got the whole
 // response.
-func (a *Agent) answer(i *instance, pool *wasm.Pool, x *exchange) error {
+func (a *Agent) answer(i *instance, r *requests, x *exchange) error {
 	session := a.openSession(i)
 	defer a.closeSession(i, session)
 	defer x.stdout.close()
 	defer x.stderr.close()
-	ctx := x.ctx
+	ctx, pool := x.ctx, r.pool
 	s := i.guestSpec(wasm.Spec{
-		Session: session, Request: x.request, Response: x, Detach: x.detach, Stdout: &x.stdout, Stderr: &x.stderr,
+		Session: session, Request: x.request, Response: x, Detach: x.detach, Stdout: &x.stdout, Stderr: &x.stderr, Env: r.env,
 	})
 	guest := pool.Reuse(ctx, s)
 	if guest == nil {

@@ -86,6 +86,8 @@ type instance struct {
 	spent  spent  // has its own lock
 	lease  lease  // guarded by contact
 
+	secrets *secrets // nil if it has none
+
 	requests atomic.Pointer[requests] // nil unless it serves HTTP requests, and before it runs
 
 	rec latest // read at any time, replaced only under mu
@@ -104,6 +106,7 @@ func newInstance(life context.Context, rec *pb.Instance, o *order, out *output) 
 		order:      o,
 		starting:   context.Background(),
 		out:        out,
+		secrets:    newSecrets(rec.GetSpec()),
 		left:       make(chan struct{}),
 		done:       make(chan struct{}),
 	}
@@ -173,7 +176,7 @@ func (a *Agent) supervise(i *instance) {
 			return
 		}
 		a.publish(i, rec, a.crashEvent(e, rec, v))
-		if !pause(i.ctx, v.after) {
+		if !i.backOff(v.after) {
 			a.finishStopped(i, end{})
 			return
 		}
@@ -219,6 +222,9 @@ func (a *Agent) publish(i *instance, rec *pb.Instance, event *pb.Event) {
 func (i *instance) followLocked(rec *pb.Instance) {
 	before := i.rec.Load()
 	rec.Grants, rec.Usage, rec.Revision = before.GetGrants(), i.usage(), before.GetRevision()+1
+	if i.secrets != nil {
+		rec.SecretState = i.secrets.state.Load()
+	}
 	i.rec.Store(rec)
 }
 

@@ -32,6 +32,8 @@ type Instance struct {
 	Args             []string          `json:"args"`
 	MemoryLimitBytes uint64            `json:"memory_limit_bytes"`
 	Constraints      map[string]string `json:"constraints"`
+	// The names of secrets, by environment variable.
+	Secrets map[string]string `json:"secrets"`
 	// Packed directories in its file system, and how much it may write.
 	Files             []Files `json:"files"`
 	ScratchLimitBytes uint64  `json:"scratch_limit_bytes"`
@@ -143,6 +145,7 @@ func FromInstance(i *pb.Instance) Instance {
 		Args:              append([]string{}, spec.GetArgs()...),
 		MemoryLimitBytes:  spec.GetMemoryLimitBytes(),
 		Constraints:       notNil(spec.GetConstraints()),
+		Secrets:           notNil(spec.GetSecrets()),
 		Files:             fromFiles(spec.GetFiles()),
 		ScratchLimitBytes: spec.GetScratchLimitBytes(),
 		HTTP:              fromHTTP(spec.GetHttp()),

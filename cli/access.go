@@ -31,7 +31,7 @@ func joinTokenCommand() *cli.Command {
 			quietFlag(),
 			&cli.StringFlag{
 				Name: "role", Value: string(identity.Voter), EnvVars: env("role"),
-				Usage: "`ROLE` of the new nodes: voter, or agent for hosts that must never know the cluster's secrets",
+				Usage: "`ROLE` of the new nodes: voter, or agent for hosts that must never know the cluster's own keys",
 			},
 			&cli.BoolFlag{
 				Name: "rotate", DisableDefaultText: true, EnvVars: env("rotate"),
@@ -123,7 +123,7 @@ func tokenCommand() *cli.Command {
 				ArgsUsage: " ",
 				Description: "The token is printed once. The user signs in with `wasmatrix login ADDRESS --token TOKEN`.\n\n" +
 					"    viewer    sees everything, including the output of guests\n" +
-					"    operator  also runs and stops instances, and changes their permissions\n" +
+					"    operator  also runs and stops instances, and changes their permissions and secrets\n" +
 					"    admin     also manages nodes, providers and tokens",
 				Flags: clientFlags(
 					quietFlag(),

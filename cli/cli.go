@@ -135,7 +135,7 @@ func newApp(stdout, stderr io.Writer, build Build) *cli.App {
 			eventsCommand(),
 			membersCommand(), statusCommand(), topCommand(), uiCommand(), nodeCommand(),
 			joinTokenCommand(), tokenCommand(), loginCommand(), logoutCommand(),
-			capabilityCommand(), providerCommand(),
+			capabilityCommand(), providerCommand(), secretCommand(),
 			moduleCommand(),
 			operatorCommand(),
 			completionCommand(), completeCommand(), manCommand(build),

@@ -169,6 +169,10 @@ func (t *typedFlags) unknown(word, name string) {
 	for _, f := range t.flags {
 		names = append(names, f.Names()[0])
 	}
+	if t.name == "wasmatrix secret set" { // the word may be the value
+		t.reject("unknown flag; if the value begins with a dash, write -- before it")
+		return
+	}
 	word, _, _ = strings.Cut(word, "=")
 	if best := similar(name, names); best != "" {
 		t.reject("unknown flag %s; did you mean --%s?", word, best)

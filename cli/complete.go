@@ -212,6 +212,8 @@ func (c *completer) argument(l *line, current string) proposals {
 	switch word := strings.TrimSuffix(synopsis[at], "..."); {
 	case word == "REF":
 		return ask.instances(current, slices.Contains([]string{"logs", "inspect"}, l.command.Name))
+	case word == "NAME" && slices.Contains(c.app.Command("secret").Subcommands, l.command):
+		return ask.secrets()
 	case word == "NAME" || word == "NODE":
 		return ask.nodes()
 	case word == "HASH":

@@ -173,6 +173,19 @@ func (a asker) providers() proposals {
 	})
 }
 
+func (a asker) secrets() proposals {
+	return a.from(func(ctx context.Context, conn *grpc.ClientConn) (p proposals) {
+		resp, err := pb.NewSecretServiceClient(conn).ListSecrets(ctx, &pb.ListSecretsRequest{})
+		if err != nil {
+			return p
+		}
+		for _, s := range resp.GetSecrets() {
+			p.words = append(p.words, proposal{s.GetName(), strings.Join(s.GetUsedBy(), ", ")})
+		}
+		return p
+	})
+}
+
 func (a asker) routes() proposals {
 	return a.from(func(ctx context.Context, conn *grpc.ClientConn) (p proposals) {
 		resp, err := pb.NewControlPlaneServiceClient(conn).ListRoutes(ctx, &pb.ListRoutesRequest{})

@@ -186,6 +186,7 @@ func instanceFields(w io.Writer, i api.Instance) error {
 		{"http", routeWords(i.HTTP)},
 		{"guests", guestWords(i)},
 		{"arguments", quoted(i.Args)},
+		{"secrets", pairs(i.Secrets)},
 		{"memory limit", formatSize(i.MemoryLimitBytes)},
 		{"files", mounts(i.Files)},
 		{"scratch limit", formatSize(i.ScratchLimitBytes)},

@@ -44,7 +44,7 @@ func runCommand() *cli.Command {
 			"    wasmatrix run --static ./public --http /\n" +
 			"    wasmatrix run --schedule '*/5 * * * *' cleanup.wasm\n" +
 			"    wasmatrix run --restart never --fuel 5000000000 --run-timeout 1m batch.wasm\n" +
-			"    wasmatrix run --env API_KEY=@/run/secrets/api-key fetch.wasm\n" +
+			"    wasmatrix run --secret API_KEY=api-key --env MODE=fast fetch.wasm\n" +
 			"    wasmatrix run --capability kv=kv:read,kv:write --constraint zone=north counter.wasm",
 		Flags: clientFlags(
 			append(specFlags(),
@@ -102,6 +102,7 @@ func specFlags() []cli.Flag {
 			Name: "env", EnvVars: env("env"),
 			Usage: "set the environment variable `K=V` for the guest; K=@FILE reads the value from a file; repeatable",
 		},
+		secretFlag(),
 		&cli.StringFlag{Name: "memory", Value: "64MiB", Usage: "memory limit of each instance, a `SIZE`", EnvVars: env("memory")},
 		&cli.StringSliceFlag{
 			Name: "constraint", EnvVars: env("constraint"),
@@ -181,14 +182,10 @@ func specRequest(c *client, command string, words []string) (*startRequest, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := readLimits(c.Context, spec); err != nil {
-		return nil, err
-	}
-	if err := readRoutes(c.Context, spec); err != nil {
-		return nil, err
-	}
-	if err := readSchedule(c.Context, spec); err != nil {
-		return nil, err
+	for _, read := range []func(*cli.Context, *pb.InstanceSpec) error{readLimits, readRoutes, readSchedule, readSecrets} {
+		if err := read(c.Context, spec); err != nil {
+			return nil, err
+		}
 	}
 	if spec.Env, err = pairsOf(c.Context, "env", c.StringSlice("env")); err != nil {
 		return nil, err
@@ -357,6 +354,11 @@ func (c *client) noteAsked(req *startRequest) {
 func (c *client) uploadAndStart(
 	ctx context.Context, req *startRequest,
 ) (started []*pb.Instance, failures []*pb.StartFailure, err error) {
+	if len(req.spec.GetSecrets()) > 0 { // an old leader would start the guests without them
+		if _, err := c.secrets(ctx, ""); err != nil {
+			return nil, nil, err
+		}
+	}
 	uploads, holders, closeFiles, err := c.upload(ctx, req)
 	if err != nil {
 		return nil, nil, err

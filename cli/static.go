@@ -12,7 +12,7 @@ import (
 )
 
 // guestFields are the paths of a spec that an update to static files clears.
-var guestFields = []string{"args", "env", "grants", "files", "http_reuse"}
+var guestFields = []string{"args", "env", "secrets", "grants", "files", "http_reuse"}
 
 func staticFlags() []cli.Flag {
 	return []cli.Flag{

@@ -30,6 +30,7 @@ var fieldsOf = map[string]string{
 	"backoff":      "restart_policy.backoff",
 	"on-partition": "on_partition",
 	"env":          "env",
+	"secret":       "secrets",
 	"memory":       "memory_limit_bytes",
 	"constraint":   "constraints",
 	"capability":   "grants",

@@ -33,7 +33,7 @@ func (a *appService) complete(h release.History, next *pb.Release) error {
 	for _, c := range next.GetComponents() {
 		spec := fact.WithDefaults(c.GetSpec())
 		grants, err := a.server.typed(spec.GetGrants())
-		if err := cmp.Or(err, checkClaims(others, spec)); err != nil {
+		if err := cmp.Or(err, checkClaims(others, spec), a.server.checkSecrets(spec)); err != nil {
 			return rpc.Errorf(rpc.CodeOf(err), "component %s: %w", c.GetName(), err)
 		}
 		spec.Grants = grants

@@ -157,6 +157,7 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	g.Go(func() error { s.relocate(l); return nil })
 	g.Go(func() error { s.maintainModules(l); return nil })
 	g.Go(func() error { s.giveUpUnanswered(l); return nil })
+	g.Go(func() error { renewer{s, l}.run(); return nil })
 	g.Go(func() error { s.keepProviders(l); return nil })
 	g.Go(func() error { s.apps().carryOut(l); return nil })
 	g.Go(func() error { s.keepRoutes(l); return nil })

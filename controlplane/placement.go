@@ -190,6 +190,8 @@ func lacks(c candidate, spec *pb.InstanceSpec) string {
 		return "schedules"
 	case spec.GetStatic() && !slices.Contains(c.Capabilities, fact.StaticFiles):
 		return "static files"
+	case len(spec.GetSecrets()) > 0 && !slices.Contains(c.Capabilities, fact.Secrets):
+		return "secrets"
 	}
 	return ""
 }

@@ -139,6 +139,9 @@ func (s *Server) reserveStarts(l *lead,
 	req *pb.StartInstanceRequest) (calls map[string]*ledger.Call, mine []*ledger.Call, err error) {
 	spec := req.GetSpec()
 	choose := func(now ledger.Now, count int) ([]ledger.Node, error) {
+		if err := s.checkSecrets(spec); err != nil {
+			return nil, err
+		}
 		if len(spec.GetReplaces()) > 0 {
 			others := slices.DeleteFunc(now.Named(spec.GetName()), func(i *pb.Instance) bool {
 				return slices.Contains(req.GetInstanceIds(), i.GetInstanceId())

@@ -107,6 +107,7 @@ func copyOf(i *pb.Instance) *pb.Instance {
 		ReadyNodes:  i.ReadyNodes,
 
 		ScheduledRuns: i.ScheduledRuns,
+		SecretState:   i.SecretState,
 	}
 }
 

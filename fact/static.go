@@ -28,6 +28,7 @@ func validateStatic(s *pb.InstanceSpec) error {
 	}{
 		{"arguments", len(s.GetArgs()) > 0},
 		{"--env", len(s.GetEnv()) > 0},
+		{"--secret", len(s.GetSecrets()) > 0},
 		{"--capability", len(s.GetGrants()) > 0},
 		{"--files", len(s.GetFiles()) > 0},
 		{"--http-reuse", s.GetHttpReuse()},

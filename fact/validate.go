@@ -118,23 +118,12 @@ func ValidateSpec(s *pb.InstanceSpec) error {
 	if err := validatePolicy(s.GetRestartPolicy()); err != nil {
 		return err
 	}
-	if err := validateComputing(s); err != nil {
-		return err
-	}
-	if err := validateFiles(s); err != nil {
-		return err
-	}
-	if err := validateStatic(s); err != nil {
-		return err
-	}
-	if err := validateHTTP(s); err != nil {
-		return err
-	}
-	if err := validateSchedule(s); err != nil {
-		return err
-	}
-	if err := validateUpdate(s); err != nil {
-		return err
+	for _, validate := range []func(*pb.InstanceSpec) error{
+		validateComputing, validateFiles, validateStatic, validateHTTP, validateSchedule, validateSecrets, validateUpdate,
+	} {
+		if err := validate(s); err != nil {
+			return err
+		}
 	}
 	return validateStrings(s)
 }

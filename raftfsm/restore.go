@@ -37,7 +37,8 @@ func KeepCurrent(now, saved *pb.Metadata) {
 	}
 	maps.DeleteFunc(saved.GetSettings(), isMark)
 	for key, value := range now.GetSettings() {
-		if isMark(key, value) {
+		// A secret may have been changed because it leaked, so a backup only adds those that are missing.
+		if isMark(key, value) || strings.HasPrefix(key, secretPrefix) {
 			if saved.Settings == nil {
 				saved.Settings = map[string]string{}
 			}

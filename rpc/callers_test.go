@@ -71,6 +71,7 @@ var callers = map[string]string{
 	"NodeAgentService/StopInstance":        "voter",
 	"NodeAgentService/QueryInstance":       "voter",
 	"NodeAgentService/TryInstance":         "voter",
+	"NodeAgentService/RenewSecrets":        "voter",
 	"NodeAgentService/ListInstances":       "voter",
 	"NodeAgentService/StreamLogs":          "voter",
 	"NodeAgentService/ChangeGrants":        "voter",
@@ -78,6 +79,11 @@ var callers = map[string]string{
 	"NodeAgentService/InvokeCapability":    "agent voter",
 	"NodeAgentService/SubscribeCapability": "agent voter",
 	"NodeAgentService/ExchangeHTTP":        "agent voter",
+
+	"SecretService/SetSecret":    "operator admin voter",
+	"SecretService/RemoveSecret": "operator admin voter",
+	"SecretService/ListSecrets":  "viewer operator admin voter",
+	"SecretService/FetchSecrets": "agent voter", // an agent only those of its instances
 
 	"IngressService/SetRoutes": "voter",
 

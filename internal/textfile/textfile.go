@@ -1,7 +1,9 @@
 package textfile
 
 import (
+	"bytes"
 	"crypto/tls"
+	"io"
 	"os"
 
 	"golang.org/x/text/encoding"
@@ -16,8 +18,12 @@ func Read(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, _, err := transform.Bytes(unicode.BOMOverride(encoding.Nop.NewDecoder()), raw)
-	return text, err
+	return ReadAll(bytes.NewReader(raw))
+}
+
+// ReadAll is like [Read] for a stream.
+func ReadAll(r io.Reader) ([]byte, error) {
+	return io.ReadAll(transform.NewReader(r, unicode.BOMOverride(encoding.Nop.NewDecoder())))
 }
 
 // KeyPair reads a certificate and its key, both in PEM format.

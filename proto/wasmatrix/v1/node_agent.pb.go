@@ -954,6 +954,94 @@ func (x *ChangeGrantsResponse) GetInstance() *Instance {
 	return nil
 }
 
+type RenewSecretsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Fence         *Fence                 `protobuf:"bytes,1,opt,name=fence,proto3" json:"fence,omitempty"`
+	InstanceId    string                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewSecretsRequest) Reset() {
+	*x = RenewSecretsRequest{}
+	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewSecretsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewSecretsRequest) ProtoMessage() {}
+
+func (x *RenewSecretsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewSecretsRequest.ProtoReflect.Descriptor instead.
+func (*RenewSecretsRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_node_agent_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *RenewSecretsRequest) GetFence() *Fence {
+	if x != nil {
+		return x.Fence
+	}
+	return nil
+}
+
+func (x *RenewSecretsRequest) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
+}
+
+type RenewSecretsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewSecretsResponse) Reset() {
+	*x = RenewSecretsResponse{}
+	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewSecretsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewSecretsResponse) ProtoMessage() {}
+
+func (x *RenewSecretsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewSecretsResponse.ProtoReflect.Descriptor instead.
+func (*RenewSecretsResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_node_agent_proto_rawDescGZIP(), []int{15}
+}
+
 type TryInstanceRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	InstanceId    string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
@@ -963,7 +1051,7 @@ type TryInstanceRequest struct {
 
 func (x *TryInstanceRequest) Reset() {
 	*x = TryInstanceRequest{}
-	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -975,7 +1063,7 @@ func (x *TryInstanceRequest) String() string {
 func (*TryInstanceRequest) ProtoMessage() {}
 
 func (x *TryInstanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -988,7 +1076,7 @@ func (x *TryInstanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryInstanceRequest.ProtoReflect.Descriptor instead.
 func (*TryInstanceRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_node_agent_proto_rawDescGZIP(), []int{14}
+	return file_wasmatrix_v1_node_agent_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TryInstanceRequest) GetInstanceId() string {
@@ -1008,7 +1096,7 @@ type TryInstanceResponse struct {
 
 func (x *TryInstanceResponse) Reset() {
 	*x = TryInstanceResponse{}
-	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1020,7 +1108,7 @@ func (x *TryInstanceResponse) String() string {
 func (*TryInstanceResponse) ProtoMessage() {}
 
 func (x *TryInstanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_node_agent_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1033,7 +1121,7 @@ func (x *TryInstanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryInstanceResponse.ProtoReflect.Descriptor instead.
 func (*TryInstanceResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_node_agent_proto_rawDescGZIP(), []int{15}
+	return file_wasmatrix_v1_node_agent_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TryInstanceResponse) GetAnswers() bool {
@@ -1121,17 +1209,24 @@ const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"\x06assign\x18\x04 \x03(\v2\x13.wasmatrix.v1.GrantR\x06assign\x12+\n" +
 	"\x06revoke\x18\x05 \x03(\v2\x13.wasmatrix.v1.GrantR\x06revoke\"J\n" +
 	"\x14ChangeGrantsResponse\x122\n" +
-	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance\"5\n" +
+	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance\"a\n" +
+	"\x13RenewSecretsRequest\x12)\n" +
+	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12\x1f\n" +
+	"\vinstance_id\x18\x02 \x01(\tR\n" +
+	"instanceId\"\x16\n" +
+	"\x14RenewSecretsResponse\"5\n" +
 	"\x12TryInstanceRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\"/\n" +
 	"\x13TryInstanceResponse\x12\x18\n" +
-	"\aanswers\x18\x01 \x01(\bR\aanswers2\xc8\t\n" +
+	"\aanswers\x18\x01 \x01(\bR\aanswers2\xa6\n" +
+	"\n" +
 	"\x10NodeAgentService\x12\x7f\n" +
 	"\rStartInstance\x122.wasmatrix.v1.NodeAgentServiceStartInstanceRequest\x1a3.wasmatrix.v1.NodeAgentServiceStartInstanceResponse\"\x05\xa2\xbb\x18\x01\x06\x12|\n" +
 	"\fStopInstance\x121.wasmatrix.v1.NodeAgentServiceStopInstanceRequest\x1a2.wasmatrix.v1.NodeAgentServiceStopInstanceResponse\"\x05\xa2\xbb\x18\x01\x06\x12\x7f\n" +
 	"\rQueryInstance\x122.wasmatrix.v1.NodeAgentServiceQueryInstanceRequest\x1a3.wasmatrix.v1.NodeAgentServiceQueryInstanceResponse\"\x05\xa2\xbb\x18\x01\x06\x12Y\n" +
-	"\vTryInstance\x12 .wasmatrix.v1.TryInstanceRequest\x1a!.wasmatrix.v1.TryInstanceResponse\"\x05\xa2\xbb\x18\x01\x06\x12\x81\x01\n" +
+	"\vTryInstance\x12 .wasmatrix.v1.TryInstanceRequest\x1a!.wasmatrix.v1.TryInstanceResponse\"\x05\xa2\xbb\x18\x01\x06\x12\\\n" +
+	"\fRenewSecrets\x12!.wasmatrix.v1.RenewSecretsRequest\x1a\".wasmatrix.v1.RenewSecretsResponse\"\x05\xa2\xbb\x18\x01\x06\x12\x81\x01\n" +
 	"\rListInstances\x122.wasmatrix.v1.NodeAgentServiceListInstancesRequest\x1a3.wasmatrix.v1.NodeAgentServiceListInstancesResponse\"\x05\xa2\xbb\x18\x01\x060\x01\x12X\n" +
 	"\n" +
 	"StreamLogs\x12\x1f.wasmatrix.v1.StreamLogsRequest\x1a .wasmatrix.v1.StreamLogsResponse\"\x05\xa2\xbb\x18\x01\x060\x01\x12\\\n" +
@@ -1154,7 +1249,7 @@ func file_wasmatrix_v1_node_agent_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_node_agent_proto_rawDescData
 }
 
-var file_wasmatrix_v1_node_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_wasmatrix_v1_node_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_wasmatrix_v1_node_agent_proto_goTypes = []any{
 	(*NodeAgentServiceStartInstanceRequest)(nil),  // 0: wasmatrix.v1.NodeAgentServiceStartInstanceRequest
 	(*StartOrder)(nil),                            // 1: wasmatrix.v1.StartOrder
@@ -1170,80 +1265,85 @@ var file_wasmatrix_v1_node_agent_proto_goTypes = []any{
 	(*StreamLogsResponse)(nil),                    // 11: wasmatrix.v1.StreamLogsResponse
 	(*ChangeGrantsRequest)(nil),                   // 12: wasmatrix.v1.ChangeGrantsRequest
 	(*ChangeGrantsResponse)(nil),                  // 13: wasmatrix.v1.ChangeGrantsResponse
-	(*TryInstanceRequest)(nil),                    // 14: wasmatrix.v1.TryInstanceRequest
-	(*TryInstanceResponse)(nil),                   // 15: wasmatrix.v1.TryInstanceResponse
-	(*Fence)(nil),                                 // 16: wasmatrix.v1.Fence
-	(*InstanceSpec)(nil),                          // 17: wasmatrix.v1.InstanceSpec
-	(*Instance)(nil),                              // 18: wasmatrix.v1.Instance
-	(*StartFailure)(nil),                          // 19: wasmatrix.v1.StartFailure
-	(*durationpb.Duration)(nil),                   // 20: google.protobuf.Duration
-	(*Preparation)(nil),                           // 21: wasmatrix.v1.Preparation
-	(*NodeLoad)(nil),                              // 22: wasmatrix.v1.NodeLoad
-	(*InstanceUsage)(nil),                         // 23: wasmatrix.v1.InstanceUsage
-	(*JournalState)(nil),                          // 24: wasmatrix.v1.JournalState
-	(*LogEntry)(nil),                              // 25: wasmatrix.v1.LogEntry
-	(*Grant)(nil),                                 // 26: wasmatrix.v1.Grant
-	(*SetProvidersRequest)(nil),                   // 27: wasmatrix.v1.SetProvidersRequest
-	(*InvokeCapabilityRequest)(nil),               // 28: wasmatrix.v1.InvokeCapabilityRequest
-	(*SubscribeCapabilityRequest)(nil),            // 29: wasmatrix.v1.SubscribeCapabilityRequest
-	(*ExchangeHTTPRequest)(nil),                   // 30: wasmatrix.v1.ExchangeHTTPRequest
-	(*SetProvidersResponse)(nil),                  // 31: wasmatrix.v1.SetProvidersResponse
-	(*InvokeCapabilityResponse)(nil),              // 32: wasmatrix.v1.InvokeCapabilityResponse
-	(*SubscribeCapabilityResponse)(nil),           // 33: wasmatrix.v1.SubscribeCapabilityResponse
-	(*ExchangeHTTPResponse)(nil),                  // 34: wasmatrix.v1.ExchangeHTTPResponse
+	(*RenewSecretsRequest)(nil),                   // 14: wasmatrix.v1.RenewSecretsRequest
+	(*RenewSecretsResponse)(nil),                  // 15: wasmatrix.v1.RenewSecretsResponse
+	(*TryInstanceRequest)(nil),                    // 16: wasmatrix.v1.TryInstanceRequest
+	(*TryInstanceResponse)(nil),                   // 17: wasmatrix.v1.TryInstanceResponse
+	(*Fence)(nil),                                 // 18: wasmatrix.v1.Fence
+	(*InstanceSpec)(nil),                          // 19: wasmatrix.v1.InstanceSpec
+	(*Instance)(nil),                              // 20: wasmatrix.v1.Instance
+	(*StartFailure)(nil),                          // 21: wasmatrix.v1.StartFailure
+	(*durationpb.Duration)(nil),                   // 22: google.protobuf.Duration
+	(*Preparation)(nil),                           // 23: wasmatrix.v1.Preparation
+	(*NodeLoad)(nil),                              // 24: wasmatrix.v1.NodeLoad
+	(*InstanceUsage)(nil),                         // 25: wasmatrix.v1.InstanceUsage
+	(*JournalState)(nil),                          // 26: wasmatrix.v1.JournalState
+	(*LogEntry)(nil),                              // 27: wasmatrix.v1.LogEntry
+	(*Grant)(nil),                                 // 28: wasmatrix.v1.Grant
+	(*SetProvidersRequest)(nil),                   // 29: wasmatrix.v1.SetProvidersRequest
+	(*InvokeCapabilityRequest)(nil),               // 30: wasmatrix.v1.InvokeCapabilityRequest
+	(*SubscribeCapabilityRequest)(nil),            // 31: wasmatrix.v1.SubscribeCapabilityRequest
+	(*ExchangeHTTPRequest)(nil),                   // 32: wasmatrix.v1.ExchangeHTTPRequest
+	(*SetProvidersResponse)(nil),                  // 33: wasmatrix.v1.SetProvidersResponse
+	(*InvokeCapabilityResponse)(nil),              // 34: wasmatrix.v1.InvokeCapabilityResponse
+	(*SubscribeCapabilityResponse)(nil),           // 35: wasmatrix.v1.SubscribeCapabilityResponse
+	(*ExchangeHTTPResponse)(nil),                  // 36: wasmatrix.v1.ExchangeHTTPResponse
 }
 var file_wasmatrix_v1_node_agent_proto_depIdxs = []int32{
-	16, // 0: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
-	17, // 1: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.spec:type_name -> wasmatrix.v1.InstanceSpec
+	18, // 0: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
+	19, // 1: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.spec:type_name -> wasmatrix.v1.InstanceSpec
 	1,  // 2: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.orders:type_name -> wasmatrix.v1.StartOrder
 	2,  // 3: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.module_sources:type_name -> wasmatrix.v1.ModuleSource
-	18, // 4: wasmatrix.v1.StartOrder.moved_from:type_name -> wasmatrix.v1.Instance
-	18, // 5: wasmatrix.v1.NodeAgentServiceStartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	19, // 6: wasmatrix.v1.NodeAgentServiceStartInstanceResponse.failures:type_name -> wasmatrix.v1.StartFailure
-	16, // 7: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
-	20, // 8: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.finish_within:type_name -> google.protobuf.Duration
-	18, // 9: wasmatrix.v1.NodeAgentServiceStopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	16, // 10: wasmatrix.v1.NodeAgentServiceQueryInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
-	18, // 11: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
-	18, // 12: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	21, // 13: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	16, // 14: wasmatrix.v1.NodeAgentServiceListInstancesRequest.fence:type_name -> wasmatrix.v1.Fence
-	18, // 15: wasmatrix.v1.NodeAgentServiceListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
-	22, // 16: wasmatrix.v1.NodeAgentServiceListInstancesResponse.load:type_name -> wasmatrix.v1.NodeLoad
-	23, // 17: wasmatrix.v1.NodeAgentServiceListInstancesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
-	24, // 18: wasmatrix.v1.NodeAgentServiceListInstancesResponse.journal:type_name -> wasmatrix.v1.JournalState
-	25, // 19: wasmatrix.v1.StreamLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
-	16, // 20: wasmatrix.v1.ChangeGrantsRequest.fence:type_name -> wasmatrix.v1.Fence
-	26, // 21: wasmatrix.v1.ChangeGrantsRequest.assign:type_name -> wasmatrix.v1.Grant
-	26, // 22: wasmatrix.v1.ChangeGrantsRequest.revoke:type_name -> wasmatrix.v1.Grant
-	18, // 23: wasmatrix.v1.ChangeGrantsResponse.instance:type_name -> wasmatrix.v1.Instance
-	0,  // 24: wasmatrix.v1.NodeAgentService.StartInstance:input_type -> wasmatrix.v1.NodeAgentServiceStartInstanceRequest
-	4,  // 25: wasmatrix.v1.NodeAgentService.StopInstance:input_type -> wasmatrix.v1.NodeAgentServiceStopInstanceRequest
-	6,  // 26: wasmatrix.v1.NodeAgentService.QueryInstance:input_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceRequest
-	14, // 27: wasmatrix.v1.NodeAgentService.TryInstance:input_type -> wasmatrix.v1.TryInstanceRequest
-	8,  // 28: wasmatrix.v1.NodeAgentService.ListInstances:input_type -> wasmatrix.v1.NodeAgentServiceListInstancesRequest
-	10, // 29: wasmatrix.v1.NodeAgentService.StreamLogs:input_type -> wasmatrix.v1.StreamLogsRequest
-	12, // 30: wasmatrix.v1.NodeAgentService.ChangeGrants:input_type -> wasmatrix.v1.ChangeGrantsRequest
-	27, // 31: wasmatrix.v1.NodeAgentService.SetProviders:input_type -> wasmatrix.v1.SetProvidersRequest
-	28, // 32: wasmatrix.v1.NodeAgentService.InvokeCapability:input_type -> wasmatrix.v1.InvokeCapabilityRequest
-	29, // 33: wasmatrix.v1.NodeAgentService.SubscribeCapability:input_type -> wasmatrix.v1.SubscribeCapabilityRequest
-	30, // 34: wasmatrix.v1.NodeAgentService.ExchangeHTTP:input_type -> wasmatrix.v1.ExchangeHTTPRequest
-	3,  // 35: wasmatrix.v1.NodeAgentService.StartInstance:output_type -> wasmatrix.v1.NodeAgentServiceStartInstanceResponse
-	5,  // 36: wasmatrix.v1.NodeAgentService.StopInstance:output_type -> wasmatrix.v1.NodeAgentServiceStopInstanceResponse
-	7,  // 37: wasmatrix.v1.NodeAgentService.QueryInstance:output_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceResponse
-	15, // 38: wasmatrix.v1.NodeAgentService.TryInstance:output_type -> wasmatrix.v1.TryInstanceResponse
-	9,  // 39: wasmatrix.v1.NodeAgentService.ListInstances:output_type -> wasmatrix.v1.NodeAgentServiceListInstancesResponse
-	11, // 40: wasmatrix.v1.NodeAgentService.StreamLogs:output_type -> wasmatrix.v1.StreamLogsResponse
-	13, // 41: wasmatrix.v1.NodeAgentService.ChangeGrants:output_type -> wasmatrix.v1.ChangeGrantsResponse
-	31, // 42: wasmatrix.v1.NodeAgentService.SetProviders:output_type -> wasmatrix.v1.SetProvidersResponse
-	32, // 43: wasmatrix.v1.NodeAgentService.InvokeCapability:output_type -> wasmatrix.v1.InvokeCapabilityResponse
-	33, // 44: wasmatrix.v1.NodeAgentService.SubscribeCapability:output_type -> wasmatrix.v1.SubscribeCapabilityResponse
-	34, // 45: wasmatrix.v1.NodeAgentService.ExchangeHTTP:output_type -> wasmatrix.v1.ExchangeHTTPResponse
-	35, // [35:46] is the sub-list for method output_type
-	24, // [24:35] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	20, // 4: wasmatrix.v1.StartOrder.moved_from:type_name -> wasmatrix.v1.Instance
+	20, // 5: wasmatrix.v1.NodeAgentServiceStartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	21, // 6: wasmatrix.v1.NodeAgentServiceStartInstanceResponse.failures:type_name -> wasmatrix.v1.StartFailure
+	18, // 7: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
+	22, // 8: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.finish_within:type_name -> google.protobuf.Duration
+	20, // 9: wasmatrix.v1.NodeAgentServiceStopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	18, // 10: wasmatrix.v1.NodeAgentServiceQueryInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
+	20, // 11: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
+	20, // 12: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	23, // 13: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	18, // 14: wasmatrix.v1.NodeAgentServiceListInstancesRequest.fence:type_name -> wasmatrix.v1.Fence
+	20, // 15: wasmatrix.v1.NodeAgentServiceListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
+	24, // 16: wasmatrix.v1.NodeAgentServiceListInstancesResponse.load:type_name -> wasmatrix.v1.NodeLoad
+	25, // 17: wasmatrix.v1.NodeAgentServiceListInstancesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
+	26, // 18: wasmatrix.v1.NodeAgentServiceListInstancesResponse.journal:type_name -> wasmatrix.v1.JournalState
+	27, // 19: wasmatrix.v1.StreamLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
+	18, // 20: wasmatrix.v1.ChangeGrantsRequest.fence:type_name -> wasmatrix.v1.Fence
+	28, // 21: wasmatrix.v1.ChangeGrantsRequest.assign:type_name -> wasmatrix.v1.Grant
+	28, // 22: wasmatrix.v1.ChangeGrantsRequest.revoke:type_name -> wasmatrix.v1.Grant
+	20, // 23: wasmatrix.v1.ChangeGrantsResponse.instance:type_name -> wasmatrix.v1.Instance
+	18, // 24: wasmatrix.v1.RenewSecretsRequest.fence:type_name -> wasmatrix.v1.Fence
+	0,  // 25: wasmatrix.v1.NodeAgentService.StartInstance:input_type -> wasmatrix.v1.NodeAgentServiceStartInstanceRequest
+	4,  // 26: wasmatrix.v1.NodeAgentService.StopInstance:input_type -> wasmatrix.v1.NodeAgentServiceStopInstanceRequest
+	6,  // 27: wasmatrix.v1.NodeAgentService.QueryInstance:input_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceRequest
+	16, // 28: wasmatrix.v1.NodeAgentService.TryInstance:input_type -> wasmatrix.v1.TryInstanceRequest
+	14, // 29: wasmatrix.v1.NodeAgentService.RenewSecrets:input_type -> wasmatrix.v1.RenewSecretsRequest
+	8,  // 30: wasmatrix.v1.NodeAgentService.ListInstances:input_type -> wasmatrix.v1.NodeAgentServiceListInstancesRequest
+	10, // 31: wasmatrix.v1.NodeAgentService.StreamLogs:input_type -> wasmatrix.v1.StreamLogsRequest
+	12, // 32: wasmatrix.v1.NodeAgentService.ChangeGrants:input_type -> wasmatrix.v1.ChangeGrantsRequest
+	29, // 33: wasmatrix.v1.NodeAgentService.SetProviders:input_type -> wasmatrix.v1.SetProvidersRequest
+	30, // 34: wasmatrix.v1.NodeAgentService.InvokeCapability:input_type -> wasmatrix.v1.InvokeCapabilityRequest
+	31, // 35: wasmatrix.v1.NodeAgentService.SubscribeCapability:input_type -> wasmatrix.v1.SubscribeCapabilityRequest
+	32, // 36: wasmatrix.v1.NodeAgentService.ExchangeHTTP:input_type -> wasmatrix.v1.ExchangeHTTPRequest
+	3,  // 37: wasmatrix.v1.NodeAgentService.StartInstance:output_type -> wasmatrix.v1.NodeAgentServiceStartInstanceResponse
+	5,  // 38: wasmatrix.v1.NodeAgentService.StopInstance:output_type -> wasmatrix.v1.NodeAgentServiceStopInstanceResponse
+	7,  // 39: wasmatrix.v1.NodeAgentService.QueryInstance:output_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceResponse
+	17, // 40: wasmatrix.v1.NodeAgentService.TryInstance:output_type -> wasmatrix.v1.TryInstanceResponse
+	15, // 41: wasmatrix.v1.NodeAgentService.RenewSecrets:output_type -> wasmatrix.v1.RenewSecretsResponse
+	9,  // 42: wasmatrix.v1.NodeAgentService.ListInstances:output_type -> wasmatrix.v1.NodeAgentServiceListInstancesResponse
+	11, // 43: wasmatrix.v1.NodeAgentService.StreamLogs:output_type -> wasmatrix.v1.StreamLogsResponse
+	13, // 44: wasmatrix.v1.NodeAgentService.ChangeGrants:output_type -> wasmatrix.v1.ChangeGrantsResponse
+	33, // 45: wasmatrix.v1.NodeAgentService.SetProviders:output_type -> wasmatrix.v1.SetProvidersResponse
+	34, // 46: wasmatrix.v1.NodeAgentService.InvokeCapability:output_type -> wasmatrix.v1.InvokeCapabilityResponse
+	35, // 47: wasmatrix.v1.NodeAgentService.SubscribeCapability:output_type -> wasmatrix.v1.SubscribeCapabilityResponse
+	36, // 48: wasmatrix.v1.NodeAgentService.ExchangeHTTP:output_type -> wasmatrix.v1.ExchangeHTTPResponse
+	37, // [37:49] is the sub-list for method output_type
+	25, // [25:37] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_node_agent_proto_init() }
@@ -1261,7 +1361,7 @@ func file_wasmatrix_v1_node_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_node_agent_proto_rawDesc), len(file_wasmatrix_v1_node_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

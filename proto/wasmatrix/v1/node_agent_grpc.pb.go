@@ -23,6 +23,7 @@ const (
 	NodeAgentService_StopInstance_FullMethodName        = "/wasmatrix.v1.NodeAgentService/StopInstance"
 	NodeAgentService_QueryInstance_FullMethodName       = "/wasmatrix.v1.NodeAgentService/QueryInstance"
 	NodeAgentService_TryInstance_FullMethodName         = "/wasmatrix.v1.NodeAgentService/TryInstance"
+	NodeAgentService_RenewSecrets_FullMethodName        = "/wasmatrix.v1.NodeAgentService/RenewSecrets"
 	NodeAgentService_ListInstances_FullMethodName       = "/wasmatrix.v1.NodeAgentService/ListInstances"
 	NodeAgentService_StreamLogs_FullMethodName          = "/wasmatrix.v1.NodeAgentService/StreamLogs"
 	NodeAgentService_ChangeGrants_FullMethodName        = "/wasmatrix.v1.NodeAgentService/ChangeGrants"
@@ -47,6 +48,9 @@ type NodeAgentServiceClient interface {
 	QueryInstance(ctx context.Context, in *NodeAgentServiceQueryInstanceRequest, opts ...grpc.CallOption) (*NodeAgentServiceQueryInstanceResponse, error)
 	// TryInstance reports whether an instance on this node can answer a GET request for its route.
 	TryInstance(ctx context.Context, in *TryInstanceRequest, opts ...grpc.CallOption) (*TryInstanceResponse, error)
+	// RenewSecrets lets an instance on this node try the current values of its secrets. It returns when
+	// the instance's record has the result.
+	RenewSecrets(ctx context.Context, in *RenewSecretsRequest, opts ...grpc.CallOption) (*RenewSecretsResponse, error)
 	// ListInstances streams all records of this agent, unless the caller has them already.
 	ListInstances(ctx context.Context, in *NodeAgentServiceListInstancesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[NodeAgentServiceListInstancesResponse], error)
 	// StreamLogs streams the output of an instance of this agent.
@@ -108,6 +112,16 @@ func (c *nodeAgentServiceClient) TryInstance(ctx context.Context, in *TryInstanc
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(TryInstanceResponse)
 	err := c.cc.Invoke(ctx, NodeAgentService_TryInstance_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *nodeAgentServiceClient) RenewSecrets(ctx context.Context, in *RenewSecretsRequest, opts ...grpc.CallOption) (*RenewSecretsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RenewSecretsResponse)
+	err := c.cc.Invoke(ctx, NodeAgentService_RenewSecrets_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -229,6 +243,9 @@ type NodeAgentServiceServer interface {
 	QueryInstance(context.Context, *NodeAgentServiceQueryInstanceRequest) (*NodeAgentServiceQueryInstanceResponse, error)
 	// TryInstance reports whether an instance on this node can answer a GET request for its route.
 	TryInstance(context.Context, *TryInstanceRequest) (*TryInstanceResponse, error)
+	// RenewSecrets lets an instance on this node try the current values of its secrets. It returns when
+	// the instance's record has the result.
+	RenewSecrets(context.Context, *RenewSecretsRequest) (*RenewSecretsResponse, error)
 	// ListInstances streams all records of this agent, unless the caller has them already.
 	ListInstances(*NodeAgentServiceListInstancesRequest, grpc.ServerStreamingServer[NodeAgentServiceListInstancesResponse]) error
 	// StreamLogs streams the output of an instance of this agent.
@@ -267,6 +284,9 @@ func (UnimplementedNodeAgentServiceServer) QueryInstance(context.Context, *NodeA
 }
 func (UnimplementedNodeAgentServiceServer) TryInstance(context.Context, *TryInstanceRequest) (*TryInstanceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TryInstance not implemented")
+}
+func (UnimplementedNodeAgentServiceServer) RenewSecrets(context.Context, *RenewSecretsRequest) (*RenewSecretsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RenewSecrets not implemented")
 }
 func (UnimplementedNodeAgentServiceServer) ListInstances(*NodeAgentServiceListInstancesRequest, grpc.ServerStreamingServer[NodeAgentServiceListInstancesResponse]) error {
 	return status.Error(codes.Unimplemented, "method ListInstances not implemented")
@@ -378,6 +398,24 @@ func _NodeAgentService_TryInstance_Handler(srv interface{}, ctx context.Context,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(NodeAgentServiceServer).TryInstance(ctx, req.(*TryInstanceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _NodeAgentService_RenewSecrets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RenewSecretsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeAgentServiceServer).RenewSecrets(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeAgentService_RenewSecrets_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeAgentServiceServer).RenewSecrets(ctx, req.(*RenewSecretsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -498,6 +536,10 @@ var NodeAgentService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "TryInstance",
 			Handler:    _NodeAgentService_TryInstance_Handler,
+		},
+		{
+			MethodName: "RenewSecrets",
+			Handler:    _NodeAgentService_RenewSecrets_Handler,
 		},
 		{
 			MethodName: "ChangeGrants",

@@ -476,7 +476,7 @@ func (x Preparation_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Preparation_Phase.Descriptor instead.
 func (Preparation_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{7, 0}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{8, 0}
 }
 
 // RestartPolicy decides whether and when an instance that ended is restarted.
@@ -598,8 +598,10 @@ type InstanceSpec struct {
 	Static bool `protobuf:"varint,24,opt,name=static,proto3" json:"static,omitempty"`
 	// The file of that directory that answers for unknown paths, such as "index.html"; empty for none.
 	StaticFallback string `protobuf:"bytes,25,opt,name=static_fallback,json=staticFallback,proto3" json:"static_fallback,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The names of secrets, by the environment variable that gets the value.
+	Secrets       map[string]string `protobuf:"bytes,26,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InstanceSpec) Reset() {
@@ -805,6 +807,13 @@ func (x *InstanceSpec) GetStaticFallback() string {
 		return x.StaticFallback
 	}
 	return ""
+}
+
+func (x *InstanceSpec) GetSecrets() map[string]string {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
 }
 
 // FileMount places a packed directory in a guest's file system.
@@ -1031,6 +1040,8 @@ type Instance struct {
 	ReadyNodes []string `protobuf:"bytes,23,rep,name=ready_nodes,json=readyNodes,proto3" json:"ready_nodes,omitempty"`
 	// What an instance with a schedule has done, and what is next.
 	ScheduledRuns *ScheduledRuns `protobuf:"bytes,24,opt,name=scheduled_runs,json=scheduledRuns,proto3" json:"scheduled_runs,omitempty"`
+	// Which values of its secrets the instance has. Unset until its node has fetched them.
+	SecretState   *SecretState `protobuf:"bytes,30,opt,name=secret_state,json=secretState,proto3" json:"secret_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1233,6 +1244,76 @@ func (x *Instance) GetScheduledRuns() *ScheduledRuns {
 	return nil
 }
 
+func (x *Instance) GetSecretState() *SecretState {
+	if x != nil {
+		return x.SecretState
+	}
+	return nil
+}
+
+// SecretState identifies the values of an instance's secrets, without revealing them.
+type SecretState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The version of each secret, by name.
+	Versions map[string]string `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Newer versions with which its guest has failed, and why.
+	FailedVersions map[string]string `protobuf:"bytes,2,rep,name=failed_versions,json=failedVersions,proto3" json:"failed_versions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Error          string            `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *SecretState) Reset() {
+	*x = SecretState{}
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecretState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecretState) ProtoMessage() {}
+
+func (x *SecretState) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecretState.ProtoReflect.Descriptor instead.
+func (*SecretState) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *SecretState) GetVersions() map[string]string {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *SecretState) GetFailedVersions() map[string]string {
+	if x != nil {
+		return x.FailedVersions
+	}
+	return nil
+}
+
+func (x *SecretState) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // ScheduledRuns describes the runs of an instance with a schedule.
 type ScheduledRuns struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1256,7 +1337,7 @@ type ScheduledRuns struct {
 
 func (x *ScheduledRuns) Reset() {
 	*x = ScheduledRuns{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1268,7 +1349,7 @@ func (x *ScheduledRuns) String() string {
 func (*ScheduledRuns) ProtoMessage() {}
 
 func (x *ScheduledRuns) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1281,7 +1362,7 @@ func (x *ScheduledRuns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduledRuns.ProtoReflect.Descriptor instead.
 func (*ScheduledRuns) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{6}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ScheduledRuns) GetNextAt() *timestamppb.Timestamp {
@@ -1362,7 +1443,7 @@ type Preparation struct {
 
 func (x *Preparation) Reset() {
 	*x = Preparation{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1374,7 +1455,7 @@ func (x *Preparation) String() string {
 func (*Preparation) ProtoMessage() {}
 
 func (x *Preparation) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1387,7 +1468,7 @@ func (x *Preparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Preparation.ProtoReflect.Descriptor instead.
 func (*Preparation) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{7}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Preparation) GetPhase() Preparation_Phase {
@@ -1436,7 +1517,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1448,7 +1529,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1461,7 +1542,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{8}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Usage) GetCpuTime() *durationpb.Duration {
@@ -1511,7 +1592,7 @@ type InstanceUsage struct {
 
 func (x *InstanceUsage) Reset() {
 	*x = InstanceUsage{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1523,7 +1604,7 @@ func (x *InstanceUsage) String() string {
 func (*InstanceUsage) ProtoMessage() {}
 
 func (x *InstanceUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1536,7 +1617,7 @@ func (x *InstanceUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceUsage.ProtoReflect.Descriptor instead.
 func (*InstanceUsage) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{9}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *InstanceUsage) GetInstanceId() string {
@@ -1579,7 +1660,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +1672,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +1685,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{10}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Event) GetEventId() string {
@@ -1693,7 +1774,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1705,7 +1786,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1718,7 +1799,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{11}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Node) GetNodeId() string {
@@ -1852,7 +1933,7 @@ type NodeLimits struct {
 
 func (x *NodeLimits) Reset() {
 	*x = NodeLimits{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1864,7 +1945,7 @@ func (x *NodeLimits) String() string {
 func (*NodeLimits) ProtoMessage() {}
 
 func (x *NodeLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1877,7 +1958,7 @@ func (x *NodeLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLimits.ProtoReflect.Descriptor instead.
 func (*NodeLimits) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{12}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *NodeLimits) GetMaxInstances() uint32 {
@@ -1915,7 +1996,7 @@ type JournalState struct {
 
 func (x *JournalState) Reset() {
 	*x = JournalState{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1927,7 +2008,7 @@ func (x *JournalState) String() string {
 func (*JournalState) ProtoMessage() {}
 
 func (x *JournalState) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1940,7 +2021,7 @@ func (x *JournalState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalState.ProtoReflect.Descriptor instead.
 func (*JournalState) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{13}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *JournalState) GetVersion() uint64 {
@@ -1997,7 +2078,7 @@ type NodeLoad struct {
 
 func (x *NodeLoad) Reset() {
 	*x = NodeLoad{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2009,7 +2090,7 @@ func (x *NodeLoad) String() string {
 func (*NodeLoad) ProtoMessage() {}
 
 func (x *NodeLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2022,7 +2103,7 @@ func (x *NodeLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLoad.ProtoReflect.Descriptor instead.
 func (*NodeLoad) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{14}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *NodeLoad) GetInstances() uint32 {
@@ -2156,7 +2237,7 @@ type RouteRequests struct {
 
 func (x *RouteRequests) Reset() {
 	*x = RouteRequests{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2249,7 @@ func (x *RouteRequests) String() string {
 func (*RouteRequests) ProtoMessage() {}
 
 func (x *RouteRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2181,7 +2262,7 @@ func (x *RouteRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteRequests.ProtoReflect.Descriptor instead.
 func (*RouteRequests) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{15}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RouteRequests) GetRoute() *HTTPRoute {
@@ -2242,7 +2323,7 @@ type FailedRequest struct {
 
 func (x *FailedRequest) Reset() {
 	*x = FailedRequest{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2254,7 +2335,7 @@ func (x *FailedRequest) String() string {
 func (*FailedRequest) ProtoMessage() {}
 
 func (x *FailedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2267,7 +2348,7 @@ func (x *FailedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedRequest.ProtoReflect.Descriptor instead.
 func (*FailedRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{16}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FailedRequest) GetTime() *timestamppb.Timestamp {
@@ -2341,7 +2422,7 @@ type ProviderCalls struct {
 
 func (x *ProviderCalls) Reset() {
 	*x = ProviderCalls{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2353,7 +2434,7 @@ func (x *ProviderCalls) String() string {
 func (*ProviderCalls) ProtoMessage() {}
 
 func (x *ProviderCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2366,7 +2447,7 @@ func (x *ProviderCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProviderCalls.ProtoReflect.Descriptor instead.
 func (*ProviderCalls) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{17}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ProviderCalls) GetProviderId() string {
@@ -2419,7 +2500,7 @@ type NodeVitals struct {
 
 func (x *NodeVitals) Reset() {
 	*x = NodeVitals{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2431,7 +2512,7 @@ func (x *NodeVitals) String() string {
 func (*NodeVitals) ProtoMessage() {}
 
 func (x *NodeVitals) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2444,7 +2525,7 @@ func (x *NodeVitals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVitals.ProtoReflect.Descriptor instead.
 func (*NodeVitals) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{18}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NodeVitals) GetCpuUsedCores() float64 {
@@ -2553,7 +2634,7 @@ type Provider struct {
 
 func (x *Provider) Reset() {
 	*x = Provider{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2565,7 +2646,7 @@ func (x *Provider) String() string {
 func (*Provider) ProtoMessage() {}
 
 func (x *Provider) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2578,7 +2659,7 @@ func (x *Provider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Provider.ProtoReflect.Descriptor instead.
 func (*Provider) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{19}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Provider) GetProviderId() string {
@@ -2656,7 +2737,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2749,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2762,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{20}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Fence) GetTerm() uint64 {
@@ -2729,7 +2810,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x96\t\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x95\n" +
+	"\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -2760,11 +2842,15 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"http_check\x18\x16 \x01(\tR\thttpCheck\x12\x1b\n" +
 	"\ttry_first\x18\x17 \x01(\bR\btryFirst\x12\x16\n" +
 	"\x06static\x18\x18 \x01(\bR\x06static\x12'\n" +
-	"\x0fstatic_fallback\x18\x19 \x01(\tR\x0estaticFallback\x1a6\n" +
+	"\x0fstatic_fallback\x18\x19 \x01(\tR\x0estaticFallback\x12A\n" +
+	"\asecrets\x18\x1a \x03(\v2'.wasmatrix.v1.InstanceSpec.SecretsEntryR\asecrets\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10ConstraintsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
+	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x16\n" +
 	"\x14_scratch_limit_bytes\">\n" +
@@ -2778,7 +2864,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x05Grant\x12#\n" +
 	"\rcapability_id\x18\x01 \x01(\tR\fcapabilityId\x12#\n" +
 	"\rprovider_type\x18\x02 \x01(\tR\fproviderType\x12 \n" +
-	"\vpermissions\x18\x03 \x03(\tR\vpermissions\"\xa9\b\n" +
+	"\vpermissions\x18\x03 \x03(\tR\vpermissions\"\xe7\b\n" +
 	"\bInstance\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12.\n" +
@@ -2818,9 +2904,20 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"silent_for\x18\x16 \x01(\v2\x19.google.protobuf.DurationR\tsilentFor\x12\x1f\n" +
 	"\vready_nodes\x18\x17 \x03(\tR\n" +
 	"readyNodes\x12B\n" +
-	"\x0escheduled_runs\x18\x18 \x01(\v2\x1b.wasmatrix.v1.ScheduledRunsR\rscheduledRunsB\f\n" +
+	"\x0escheduled_runs\x18\x18 \x01(\v2\x1b.wasmatrix.v1.ScheduledRunsR\rscheduledRuns\x12<\n" +
+	"\fsecret_state\x18\x1e \x01(\v2\x19.wasmatrix.v1.SecretStateR\vsecretStateB\f\n" +
 	"\n" +
-	"_exit_code\"\xb3\x03\n" +
+	"_exit_code\"\xc0\x02\n" +
+	"\vSecretState\x12C\n" +
+	"\bversions\x18\x01 \x03(\v2'.wasmatrix.v1.SecretState.VersionsEntryR\bversions\x12V\n" +
+	"\x0ffailed_versions\x18\x02 \x03(\v2-.wasmatrix.v1.SecretState.FailedVersionsEntryR\x0efailedVersions\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x1a;\n" +
+	"\rVersionsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
+	"\x13FailedVersionsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb3\x03\n" +
 	"\rScheduledRuns\x123\n" +
 	"\anext_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06nextAt\x12:\n" +
 	"\vlast_due_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tlastDueAt\x12B\n" +
@@ -3037,7 +3134,7 @@ func file_wasmatrix_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_wasmatrix_v1_types_proto_goTypes = []any{
 	(InstanceStatus)(0),           // 0: wasmatrix.v1.InstanceStatus
 	(PolicyType)(0),               // 1: wasmatrix.v1.PolicyType
@@ -3053,86 +3150,94 @@ var file_wasmatrix_v1_types_proto_goTypes = []any{
 	(*HTTPRoute)(nil),             // 11: wasmatrix.v1.HTTPRoute
 	(*Grant)(nil),                 // 12: wasmatrix.v1.Grant
 	(*Instance)(nil),              // 13: wasmatrix.v1.Instance
-	(*ScheduledRuns)(nil),         // 14: wasmatrix.v1.ScheduledRuns
-	(*Preparation)(nil),           // 15: wasmatrix.v1.Preparation
-	(*Usage)(nil),                 // 16: wasmatrix.v1.Usage
-	(*InstanceUsage)(nil),         // 17: wasmatrix.v1.InstanceUsage
-	(*Event)(nil),                 // 18: wasmatrix.v1.Event
-	(*Node)(nil),                  // 19: wasmatrix.v1.Node
-	(*NodeLimits)(nil),            // 20: wasmatrix.v1.NodeLimits
-	(*JournalState)(nil),          // 21: wasmatrix.v1.JournalState
-	(*NodeLoad)(nil),              // 22: wasmatrix.v1.NodeLoad
-	(*RouteRequests)(nil),         // 23: wasmatrix.v1.RouteRequests
-	(*FailedRequest)(nil),         // 24: wasmatrix.v1.FailedRequest
-	(*ProviderCalls)(nil),         // 25: wasmatrix.v1.ProviderCalls
-	(*NodeVitals)(nil),            // 26: wasmatrix.v1.NodeVitals
-	(*Provider)(nil),              // 27: wasmatrix.v1.Provider
-	(*Fence)(nil),                 // 28: wasmatrix.v1.Fence
-	nil,                           // 29: wasmatrix.v1.InstanceSpec.EnvEntry
-	nil,                           // 30: wasmatrix.v1.InstanceSpec.ConstraintsEntry
-	nil,                           // 31: wasmatrix.v1.Event.DetailsEntry
-	nil,                           // 32: wasmatrix.v1.Node.LabelsEntry
-	nil,                           // 33: wasmatrix.v1.Provider.ConfigEntry
-	nil,                           // 34: wasmatrix.v1.Provider.ConstraintsEntry
-	(*durationpb.Duration)(nil),   // 35: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 36: google.protobuf.Timestamp
+	(*SecretState)(nil),           // 14: wasmatrix.v1.SecretState
+	(*ScheduledRuns)(nil),         // 15: wasmatrix.v1.ScheduledRuns
+	(*Preparation)(nil),           // 16: wasmatrix.v1.Preparation
+	(*Usage)(nil),                 // 17: wasmatrix.v1.Usage
+	(*InstanceUsage)(nil),         // 18: wasmatrix.v1.InstanceUsage
+	(*Event)(nil),                 // 19: wasmatrix.v1.Event
+	(*Node)(nil),                  // 20: wasmatrix.v1.Node
+	(*NodeLimits)(nil),            // 21: wasmatrix.v1.NodeLimits
+	(*JournalState)(nil),          // 22: wasmatrix.v1.JournalState
+	(*NodeLoad)(nil),              // 23: wasmatrix.v1.NodeLoad
+	(*RouteRequests)(nil),         // 24: wasmatrix.v1.RouteRequests
+	(*FailedRequest)(nil),         // 25: wasmatrix.v1.FailedRequest
+	(*ProviderCalls)(nil),         // 26: wasmatrix.v1.ProviderCalls
+	(*NodeVitals)(nil),            // 27: wasmatrix.v1.NodeVitals
+	(*Provider)(nil),              // 28: wasmatrix.v1.Provider
+	(*Fence)(nil),                 // 29: wasmatrix.v1.Fence
+	nil,                           // 30: wasmatrix.v1.InstanceSpec.EnvEntry
+	nil,                           // 31: wasmatrix.v1.InstanceSpec.ConstraintsEntry
+	nil,                           // 32: wasmatrix.v1.InstanceSpec.SecretsEntry
+	nil,                           // 33: wasmatrix.v1.SecretState.VersionsEntry
+	nil,                           // 34: wasmatrix.v1.SecretState.FailedVersionsEntry
+	nil,                           // 35: wasmatrix.v1.Event.DetailsEntry
+	nil,                           // 36: wasmatrix.v1.Node.LabelsEntry
+	nil,                           // 37: wasmatrix.v1.Provider.ConfigEntry
+	nil,                           // 38: wasmatrix.v1.Provider.ConstraintsEntry
+	(*durationpb.Duration)(nil),   // 39: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 40: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_types_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.RestartPolicy.policy_type:type_name -> wasmatrix.v1.PolicyType
-	35, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
-	29, // 2: wasmatrix.v1.InstanceSpec.env:type_name -> wasmatrix.v1.InstanceSpec.EnvEntry
+	39, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
+	30, // 2: wasmatrix.v1.InstanceSpec.env:type_name -> wasmatrix.v1.InstanceSpec.EnvEntry
 	8,  // 3: wasmatrix.v1.InstanceSpec.restart_policy:type_name -> wasmatrix.v1.RestartPolicy
-	30, // 4: wasmatrix.v1.InstanceSpec.constraints:type_name -> wasmatrix.v1.InstanceSpec.ConstraintsEntry
+	31, // 4: wasmatrix.v1.InstanceSpec.constraints:type_name -> wasmatrix.v1.InstanceSpec.ConstraintsEntry
 	2,  // 5: wasmatrix.v1.InstanceSpec.on_partition:type_name -> wasmatrix.v1.OnPartition
 	12, // 6: wasmatrix.v1.InstanceSpec.grants:type_name -> wasmatrix.v1.Grant
-	35, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
+	39, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
 	10, // 8: wasmatrix.v1.InstanceSpec.files:type_name -> wasmatrix.v1.FileMount
 	11, // 9: wasmatrix.v1.InstanceSpec.http:type_name -> wasmatrix.v1.HTTPRoute
 	9,  // 10: wasmatrix.v1.InstanceSpec.previous:type_name -> wasmatrix.v1.InstanceSpec
-	9,  // 11: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
-	0,  // 12: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
-	3,  // 13: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
-	36, // 14: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
-	36, // 15: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
-	36, // 16: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
-	36, // 17: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
-	36, // 18: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
-	12, // 19: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
-	16, // 20: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
-	35, // 21: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
-	14, // 22: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
-	36, // 23: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
-	36, // 24: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
-	36, // 25: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
-	36, // 26: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
-	4,  // 27: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
-	7,  // 28: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
-	35, // 29: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
-	16, // 30: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
-	36, // 31: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
-	31, // 32: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
-	32, // 33: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
-	20, // 34: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
-	5,  // 35: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
-	35, // 36: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
-	35, // 37: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
-	25, // 38: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
-	35, // 39: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
-	23, // 40: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
-	11, // 41: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
-	24, // 42: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
-	36, // 43: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
-	35, // 44: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
-	35, // 45: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
-	35, // 46: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
-	33, // 47: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
-	6,  // 48: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
-	34, // 49: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
-	50, // [50:50] is the sub-list for method output_type
-	50, // [50:50] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	32, // 11: wasmatrix.v1.InstanceSpec.secrets:type_name -> wasmatrix.v1.InstanceSpec.SecretsEntry
+	9,  // 12: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
+	0,  // 13: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
+	3,  // 14: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
+	40, // 15: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
+	40, // 16: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
+	40, // 17: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
+	40, // 18: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
+	40, // 19: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
+	12, // 20: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
+	17, // 21: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
+	39, // 22: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
+	15, // 23: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
+	14, // 24: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
+	33, // 25: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
+	34, // 26: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
+	40, // 27: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
+	40, // 28: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
+	40, // 29: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
+	40, // 30: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
+	4,  // 31: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
+	7,  // 32: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
+	39, // 33: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
+	17, // 34: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
+	40, // 35: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
+	35, // 36: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
+	36, // 37: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
+	21, // 38: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
+	5,  // 39: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
+	39, // 40: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
+	39, // 41: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
+	26, // 42: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
+	39, // 43: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
+	24, // 44: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
+	11, // 45: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
+	25, // 46: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
+	40, // 47: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
+	39, // 48: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
+	39, // 49: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
+	39, // 50: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
+	37, // 51: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
+	6,  // 52: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
+	38, // 53: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_types_proto_init() }
@@ -3148,7 +3253,7 @@ func file_wasmatrix_v1_types_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_types_proto_rawDesc), len(file_wasmatrix_v1_types_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   27,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,260 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/charmbracelet/x/term"
+	"github.com/google/uuid"
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+const (
+	// secretLook is how often `secret set` asks how many instances have the new value.
+	secretLook = 100 * time.Millisecond
+	// longestSecret is how much of a value is read, in bytes. The leader's limit is lower.
+	longestSecret = 1 << 20
+)
+
+func secretCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "secret",
+		Usage:     "manage passwords and keys for guests",
+		ArgsUsage: "COMMAND",
+		Subcommands: []*cli.Command{
+			{
+				Name:      "set",
+				Usage:     "create or change a secret",
+				ArgsUsage: "NAME [VALUE|@FILE|-]",
+				Description: "Without a value, or with -, the command reads standard input; a terminal doesn't show what you type. A\n" +
+					"line break at the end of the input or file is dropped. No command prints the value again.\n\n" +
+					"Instances that use the secret restart their guests, one after the other, and the command waits for that. If\n" +
+					"one fails with the new value, it keeps the old one, and so do the others of its name. --timeout limits only\n" +
+					"the time without progress.\n\n" +
+					"    wasmatrix secret set api-key\n" +
+					"    wasmatrix secret set tls-key @key.pem\n" +
+					"    wasmatrix run --secret API_KEY=api-key fetch.wasm",
+				Flags: clientFlags(), Action: asClient(setSecret),
+			},
+			{
+				Name: "ls", Usage: "list secrets and who uses them, without their values", ArgsUsage: " ",
+				Flags: clientFlags(), Action: asClient(listSecrets),
+			},
+			{
+				Name: "rm", Usage: "delete a secret that no instance uses", ArgsUsage: "NAME",
+				Flags: clientFlags(), Action: asClient(removeSecret),
+			},
+		},
+	}
+}
+
+func secretFlag() cli.Flag {
+	return &cli.StringSliceFlag{
+		Name: "secret", EnvVars: env("secret"),
+		Usage: "give the guest a secret as an environment variable, as `VARIABLE=NAME`; repeatable; see wasmatrix secret set --help",
+	}
+}
+
+// readSecrets copies --secret into a spec. An empty value stands for none, so that an update can
+// remove the last one.
+func readSecrets(c *cli.Context, spec *pb.InstanceSpec) (err error) {
+	spec.Secrets, err = pairsOf(c, "secret", splitCommas(c.StringSlice("secret")))
+	return err
+}
+
+func setSecret(ctx context.Context, c *client) error {
+	name := c.Args().First()
+	switch { // these errors quote nothing, because it may be the value
+	case name == "":
+		return usagef(c.Context, "NAME is missing")
+	case strings.Contains(name, "="):
+		return usagef(c.Context, "NAME contains =; separate the name and the value with a space")
+	case c.Args().Len() > 2:
+		return usagef(c.Context, "too many arguments; put a value with spaces in quotes")
+	}
+	value, err := c.secretValue(ctx, name)
+	if err != nil {
+		return err
+	}
+	if value = value[:min(len(value), longestSecret)]; !utf8.ValidString(value) {
+		return rpc.Errorf(rpc.InvalidRequest, "the value of secret %s is not text in UTF-8: encode it with base64", name)
+	}
+	resp, err := ask(ctx, c, pb.NewSecretServiceClient(c.conn).SetSecret,
+		&pb.SetSecretRequest{Name: name, Value: value, Version: uuid.NewString()})
+	if err != nil {
+		return explainNoSecrets(err)
+	}
+	if !resp.GetChanged() {
+		c.note("secret %s has this value already", name)
+	}
+	status, err := c.awaitRenewal(ctx, name)
+	if err != nil {
+		return err
+	}
+	if id := status.GetFailedInstanceId(); id != "" {
+		return rpc.Errorf(rpc.InvalidRequest, "secret %s is stored, but a guest failed with it: %s; %d of %d instances keep the "+
+			"earlier value until they move or their node restarts: see `wasmatrix logs %s`, and set the secret again",
+			name, status.GetError(), status.GetOutdated(), status.GetInstances(), id).With("instance_id", id)
+	}
+	if n := status.GetOutdated(); n > 0 {
+		c.note("%d of %d instances keep the earlier value, because they have --restart never", n, status.GetInstances())
+	}
+	if c.json {
+		return printJSON(c.out(), api.FromSecret(status))
+	}
+	return secretTable(c.out(), []api.Secret{api.FromSecret(status)})
+}
+
+// secretValue returns the value for `secret set`.
+func (c *client) secretValue(ctx context.Context, name string) (string, error) {
+	if given := c.Args().Get(1); c.Args().Len() == 2 && given != fromStdin {
+		value, err := readValue(given)
+		if cause, ok := errors.AsType[*os.PathError](err); ok {
+			return "", usagef(c.Context, "can't read the file after @: %s; if the value itself begins with @, write @@", cause.Err)
+		}
+		return value, err
+	}
+	if in, ok := c.App.Reader.(*os.File); ok && term.IsTerminal(in.Fd()) {
+		return c.askHidden(ctx, in, "Value of "+clean(name)+" (one line, not shown): ")
+	}
+	raw, err := textfile.ReadAll(io.LimitReader(c.App.Reader, longestSecret))
+	if err != nil {
+		return "", rpc.Errorf(rpc.InvalidRequest, "read the value from standard input: %w", err)
+	}
+	return strings.TrimSuffix(strings.TrimSuffix(string(raw), "\n"), "\r"), nil
+}
+
+// askHidden reads a line that the terminal doesn't show. Ctrl-C leaves the terminal as it was.
+func (c *client) askHidden(ctx context.Context, in *os.File, prompt string) (string, error) {
+	before, err := term.GetState(in.Fd())
+	if err != nil {
+		return "", fmt.Errorf("read from the terminal: %w", err)
+	}
+	ctx, release := untilEnded(ctx)
+	defer release()
+	fmt.Fprint(c.App.ErrWriter, prompt)
+	defer fmt.Fprintln(c.App.ErrWriter)
+	var line []byte
+	read := make(chan struct{})
+	go func() { // a read can't be interrupted, so it may end with the process
+		defer close(read)
+		line, err = term.ReadPassword(in.Fd())
+	}()
+	select {
+	case <-read:
+		return string(line), err
+	case <-ctx.Done():
+		return "", cmp.Or(term.Restore(in.Fd(), before), context.Cause(ctx))
+	}
+}
+
+// awaitRenewal waits until no further instance is going to get the value of a secret.
+func (c *client) awaitRenewal(ctx context.Context, name string) (*pb.SecretStatus, error) {
+	progress := c.progress()
+	defer progress.end()
+	for last, pending := time.Now(), uint32(0); ; {
+		status, err := c.secret(ctx, name)
+		switch {
+		case err != nil || status.GetPending() == 0:
+			return status, err
+		case status.GetPending() != pending:
+			last, pending = time.Now(), status.GetPending()
+		case time.Since(last) > c.timeout:
+			return nil, rpc.Errorf(rpc.Timeout, "secret %s is stored, but %d of %d instances don't have it yet; "+
+				"the cluster goes on with that, see `wasmatrix secret ls`", name, pending, status.GetInstances())
+		}
+		progress.show("%d of %d instances have the new value", status.GetInstances()-status.GetOutdated(), status.GetInstances())
+		select {
+		case <-time.After(secretLook):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func listSecrets(ctx context.Context, c *client) error {
+	if _, err := exactly(c.Context); err != nil {
+		return err
+	}
+	statuses, err := c.secrets(ctx, "")
+	if err != nil {
+		return err
+	}
+	all := make([]api.Secret, 0, len(statuses))
+	for _, s := range statuses {
+		all = append(all, api.FromSecret(s))
+	}
+	if c.json {
+		return printJSON(c.out(), all)
+	}
+	return secretTable(c.out(), all)
+}
+
+func removeSecret(ctx context.Context, c *client) error {
+	args, err := exactly(c.Context, "NAME")
+	if err != nil {
+		return err
+	}
+	status, err := c.secret(ctx, args[0])
+	if err != nil {
+		return err
+	}
+	if _, err := ask(ctx, c, pb.NewSecretServiceClient(c.conn).RemoveSecret, &pb.RemoveSecretRequest{Name: args[0]}); err != nil {
+		return err
+	}
+	if c.json {
+		return printJSON(c.out(), api.FromSecret(status))
+	}
+	_, err = fmt.Fprintf(c.out(), "%s  removed\n", clean(status.GetName()))
+	return err
+}
+
+// secret returns the status of a secret that must exist.
+func (c *client) secret(ctx context.Context, name string) (*pb.SecretStatus, error) {
+	found, err := c.secrets(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) == 0 || name == "" {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "there is no secret %q; `wasmatrix secret ls` lists all", name)
+	}
+	return found[0], nil
+}
+
+// secrets returns the secret with a name, or all.
+func (c *client) secrets(ctx context.Context, name string) ([]*pb.SecretStatus, error) {
+	resp, err := ask(ctx, c, pb.NewSecretServiceClient(c.conn).ListSecrets, &pb.ListSecretsRequest{Name: name})
+	return resp.GetSecrets(), explainNoSecrets(err)
+}
+
+// explainNoSecrets replaces the error of a node that has no SecretService.
+func explainNoSecrets(err error) error {
+	if isUnimplemented(err) {
+		return rpc.Errorf(rpc.InvalidRequest, "this node or the leader is too old for secrets: upgrade all nodes first")
+	}
+	return err
+}
+
+func secretTable(w io.Writer, all []api.Secret) error {
+	rows := make([][]string, 0, len(all))
+	for _, s := range all {
+		rows = append(rows, []string{
+			s.Name, moment(s.ChangedAt), strings.Join(s.UsedBy, ", "), fmt.Sprintf("%d/%d", s.Instances-s.Outdated, s.Instances), s.Error,
+		})
+	}
+	return table(w, []column{
+		{heading: "NAME"}, {heading: "CHANGED", spare: 1}, {heading: "USED BY"}, {heading: "UP TO DATE"}, {heading: "ERROR"},
+	}, rows)
+}

@@ -1,0 +1,250 @@
+package controlplane
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/renewal"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+const (
+	// allSecretBytes limits all secrets together, because a backup of the metadata is one message.
+	allSecretBytes = 1 << 20
+	// renewalLook is how often the leader looks for instances that have missed a change of a secret.
+	renewalLook = time.Second
+	// renewalWithin is how long the leader waits for an instance to try new values before it asks
+	// again.
+	renewalWithin = 10 * time.Second
+)
+
+// secretService keeps the secrets in the metadata, and hands them to the nodes that need them.
+type secretService struct {
+	pb.UnimplementedSecretServiceServer
+
+	server *Server
+
+	changing sync.Mutex // held from checking a change until it is stored
+}
+
+// SetSecret implements the RPC of that name.
+func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest) (*pb.SetSecretResponse, error) {
+	s, name := c.server, req.GetName()
+	if err := fact.ValidateSecret(name, req.GetValue()); err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	if !fact.ValidID(req.GetVersion()) {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "the version of secret %s is invalid: want a UUID in lower case", name)
+	}
+	c.changing.Lock()
+	defer c.changing.Unlock()
+	statuses, err := c.statuses(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all := s.fsm.Secrets()
+	switch {
+	case all[name].GetVersion() == req.GetVersion():
+		return &pb.SetSecretResponse{Changed: true}, nil
+	case all[name].GetValue() == req.GetValue() && statuses[name].GetError() == "": // after a failure, it means "try again"
+		return &pb.SetSecretResponse{}, nil
+	case len(all) == 0:
+		if err := allKnowSecrets(s.fsm.Nodes()); err != nil {
+			return nil, err
+		}
+	}
+	all[name] = &pb.Secret{Name: name, Value: req.GetValue(), Version: req.GetVersion(), ChangedAt: timestamppb.Now()}
+	size := 0
+	for _, secret := range all {
+		size += proto.Size(secret)
+	}
+	if size > allSecretBytes {
+		return nil, rpc.Errorf(rpc.ResourceExhausted, "the secrets would exceed %d MiB: remove some with `wasmatrix secret rm`",
+			allSecretBytes>>20)
+	}
+	cmd, err := raftfsm.PutSecret(all[name])
+	if err != nil {
+		return nil, err
+	}
+	if err := s.cluster.Apply(ctx, cmd); err != nil {
+		return nil, err
+	}
+	s.clusterEvent(ctx, "secret.set", "", name, nil)
+	return &pb.SetSecretResponse{Changed: true}, nil
+}
+
+// allKnowSecrets returns an error if a node is too old for secrets. As the leader, it would have
+// guests started without theirs.
+func allKnowSecrets(nodes []*pb.Node) error {
+	for _, n := range nodes {
+		gone := n.GetState() == pb.NodeState_NODE_STATE_LEFT || n.GetState() == pb.NodeState_NODE_STATE_LOST || n.GetGivenUp()
+		if !gone && !slices.Contains(n.GetCapabilities(), fact.Secrets) {
+			return rpc.Errorf(rpc.InvalidRequest, "the version of node %s does not support secrets: upgrade all nodes first", n.GetName())
+		}
+	}
+	return nil
+}
+
+// ListSecrets implements the RPC of that name.
+func (c *secretService) ListSecrets(ctx context.Context, req *pb.ListSecretsRequest) (*pb.ListSecretsResponse, error) {
+	statuses, err := c.statuses(ctx)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.ListSecretsResponse{}
+	for _, name := range slices.Sorted(maps.Keys(statuses)) {
+		if req.GetName() == "" || req.GetName() == name {
+			resp.Secrets = append(resp.Secrets, statuses[name])
+		}
+	}
+	return resp, nil
+}
+
+// RemoveSecret implements the RPC of that name.
+func (c *secretService) RemoveSecret(ctx context.Context, req *pb.RemoveSecretRequest) (*pb.RemoveSecretResponse, error) {
+	c.changing.Lock()
+	defer c.changing.Unlock()
+	statuses, err := c.statuses(ctx)
+	if err != nil {
+		return nil, err
+	}
+	status := statuses[req.GetName()]
+	if status == nil { // the call may be a repetition
+		return &pb.RemoveSecretResponse{}, nil
+	}
+	if users := status.GetUsedBy(); len(users) > 0 {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "secret %s is used by %s, which could not start again without it: "+
+			"stop or update these instances first", req.GetName(), strings.Join(users, ", "))
+	}
+	if err := c.server.cluster.Apply(ctx, raftfsm.DropSecret(req.GetName())); err != nil {
+		return nil, err
+	}
+	c.server.clusterEvent(ctx, "secret.removed", "", req.GetName(), nil)
+	return &pb.RemoveSecretResponse{}, nil
+}
+
+// FetchSecrets implements the RPC of that name.
+func (c *secretService) FetchSecrets(ctx context.Context, req *pb.FetchSecretsRequest) (*pb.FetchSecretsResponse, error) {
+	s := c.server
+	if err := rpc.OnlyNode(ctx, req.GetNodeId()); err != nil {
+		return nil, err
+	}
+	if err := c.current(ctx); err != nil {
+		return nil, err
+	}
+	i := s.ledger.Get(req.GetInstanceId())
+	if !fact.Live(i.GetStatus()) || i.GetNodeId() != req.GetNodeId() {
+		return nil, rpc.Errorf(rpc.InstanceNotFound, "the leader knows of no instance %s on this node", req.GetInstanceId())
+	}
+	secrets, err := s.secretsOf(i.GetSpec())
+	return &pb.FetchSecretsResponse{Secrets: secrets}, err
+}
+
+// current returns an error unless this node leads, and knows the instances.
+func (c *secretService) current(ctx context.Context) error {
+	l, err := c.server.leading()
+	if err != nil {
+		return err
+	}
+	if err := l.waitRecovered(ctx); err != nil {
+		return err
+	}
+	return c.server.leadsStill(ctx, l)
+}
+
+func (c *secretService) statuses(ctx context.Context) (map[string]*pb.SecretStatus, error) {
+	if err := c.current(ctx); err != nil {
+		return nil, err
+	}
+	return renewal.NewView(c.server.fsm.Secrets(), c.server.ledger.All()).Statuses(), nil
+}
+
+// checkSecrets returns an error for the user if a spec names a secret that doesn't exist.
+func (s *Server) checkSecrets(spec *pb.InstanceSpec) error {
+	_, err := s.secretsOf(spec)
+	return err
+}
+
+// secretsOf returns the secrets that a spec names, by name.
+func (s *Server) secretsOf(spec *pb.InstanceSpec) (map[string]*pb.Secret, error) {
+	all := map[string]*pb.Secret{}
+	for _, name := range slices.Sorted(maps.Values(spec.GetSecrets())) {
+		if all[name] = s.fsm.Secret(name); all[name] == nil {
+			return nil, rpc.Errorf(rpc.InvalidRequest, "%s needs the secret %s, which doesn't exist: run `wasmatrix secret set %s`",
+				spec.GetName(), name, name)
+		}
+	}
+	return all, nil
+}
+
+// renewer has instances take the new values of their secrets, during one leadership.
+type renewer struct {
+	server *Server
+	lead   *lead
+}
+
+// run returns when the leadership has ended.
+func (r renewer) run() {
+	s, ctx := r.server, r.lead.ctx
+	if r.lead.waitRecovered(ctx) != nil {
+		return
+	}
+	var work sync.WaitGroup
+	defer work.Wait()
+	var busy sync.Map // names of instances
+	for {
+		changed := s.fsm.Changed()
+		var again <-chan time.Time
+		if secrets := s.fsm.Secrets(); len(secrets) > 0 {
+			again = time.After(renewalLook)
+			for name := range renewal.NewView(secrets, s.ledger.All()).Next(s.orderable) {
+				if _, taken := busy.LoadOrStore(name, true); !taken {
+					work.Go(func() { r.renewAll(name); busy.Delete(name) })
+				}
+			}
+		}
+		select {
+		case <-changed:
+		case <-again:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// renewAll renews the instances of a name, one after the other.
+func (r renewer) renewAll(name string) {
+	s, ctx := r.server, r.lead.ctx
+	for ; ctx.Err() == nil; pause(ctx, firstLook) { // the changed record is on its way
+		i := renewal.NewView(s.fsm.Secrets(), s.ledger.List(name, "")).Next(s.orderable)[name]
+		if i == nil {
+			return
+		}
+		if err := r.renew(i); err != nil && ctx.Err() == nil {
+			s.cfg.Log.Warn("an instance has not taken a changed secret yet; retrying", "instance_id", i.GetInstanceId(), "err", err)
+			pause(ctx, renewalLook)
+		}
+	}
+}
+
+func (r renewer) renew(i *pb.Instance) error {
+	m, _ := r.server.member(i.GetNodeId())
+	agent, err := r.server.agent(m)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.lead.ctx, renewalWithin)
+	defer cancel()
+	_, err = agent.RenewSecrets(ctx, &pb.RenewSecretsRequest{Fence: r.lead.fence, InstanceId: i.GetInstanceId()})
+	return err
+}

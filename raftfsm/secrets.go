@@ -1,0 +1,55 @@
+package raftfsm
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// Secrets are stored as settings, so the format of the log and of snapshots is that of older
+// versions.
+const secretPrefix = "secret/"
+
+// PutSecret returns the command that stores a secret.
+func PutSecret(s *pb.Secret) (*pb.Command, error) {
+	raw, err := proto.Marshal(s)
+	if err != nil {
+		return nil, fmt.Errorf("store the secret %s: %w", s.GetName(), err)
+	}
+	return putSetting(secretPrefix+s.GetName(), base64.StdEncoding.EncodeToString(raw)), nil
+}
+
+// DropSecret returns the command that removes a secret.
+func DropSecret(name string) *pb.Command { return putSetting(secretPrefix+name, "") }
+
+// Secret returns the secret with a name, or nil.
+func (f *FSM) Secret(name string) *pb.Secret { return readSecret(f.Setting(secretPrefix + name)) }
+
+// Secrets returns all secrets by name.
+func (f *FSM) Secrets() map[string]*pb.Secret {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	all := map[string]*pb.Secret{}
+	for key, value := range f.settings {
+		if !strings.HasPrefix(key, secretPrefix) {
+			continue
+		}
+		if s := readSecret(value); s != nil {
+			all[s.GetName()] = s
+		}
+	}
+	return all
+}
+
+func readSecret(value string) *pb.Secret {
+	s := &pb.Secret{}
+	raw, err := base64.StdEncoding.DecodeString(value)
+	if value == "" || err != nil || proto.Unmarshal(raw, s) != nil { // only PutSecret writes it
+		return nil
+	}
+	return s
+}
