@@ -176,5 +176,9 @@ func (w *releaser) stop(instances []*pb.Instance) error {
 			return err
 		}
 	}
+	if slices.ContainsFunc(instances, func(i *pb.Instance) bool { return fact.ServesHTTP(i.GetSpec()) }) {
+		defer l.routing.withhold(instances)()
+		s.sendRoutes(ctx, l) // nodes that miss it try another instance
+	}
 	return s.stopNow(ctx, l, instances, requestsWithin)
 }

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -34,9 +33,30 @@ const (
 type routing struct {
 	more chan struct{} // has a token when the routes should be sent again
 
-	mu      sync.Mutex // guards the fields below
-	version uint64
-	sent    map[string]*pb.SetRoutesRequest // by node id, the last table that it accepted
+	mu       sync.Mutex // guards the fields below
+	version  uint64
+	sent     map[string]*pb.SetRoutesRequest // by node id, the last table that it accepted
+	withheld map[string]bool                 // ids of instances that get no requests, because they are about to stop
+}
+
+// withhold leaves instances out of the routes until the returned function is called.
+func (r *routing) withhold(instances []*pb.Instance) (end func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.withheld == nil {
+		r.withheld = map[string]bool{}
+	}
+	for _, i := range instances {
+		r.withheld[i.GetInstanceId()] = true
+	}
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for _, i := range instances {
+			delete(r.withheld, i.GetInstanceId())
+		}
+		r.again()
+	}
 }
 
 // forget makes the leader send a node the routes again, or all nodes if the id is empty.
@@ -107,7 +127,8 @@ func (s *Server) sendRoutes(ctx context.Context, l *lead) (failed int) {
 	}
 	l.routing.mu.Lock()
 	l.routing.version++
-	table := &pb.SetRoutesRequest{Routes: s.routes(), Version: l.routing.version}
+	routed := slices.DeleteFunc(s.ledger.Routed(), func(i *pb.Instance) bool { return l.routing.withheld[i.GetInstanceId()] })
+	table := &pb.SetRoutesRequest{Routes: s.routes(routed), Version: l.routing.version}
 	l.routing.mu.Unlock()
 	var g errgroup.Group
 	g.SetLimit(sendAtOnce)
@@ -159,11 +180,9 @@ func (s *Server) sendRoutesTo(ctx context.Context, l *lead, m cluster.Member, ta
 	return nil
 }
 
-// routes returns the HTTP routes of all instances that run or have run.
-func (s *Server) routes() []*pb.Route { return s.routesIn(s.ledger) }
-
-func (s *Server) routesIn(known *ledger.Ledger) []*pb.Route {
-	return routesOf(known.Routed(), func(nodeID string) cluster.Member {
+// routes returns the HTTP routes of those instances that run or have run.
+func (s *Server) routes(routed []*pb.Instance) []*pb.Route {
+	return routesOf(routed, func(nodeID string) cluster.Member {
 		m, _ := s.member(nodeID)
 		return m
 	})
@@ -253,7 +272,7 @@ func (s *Server) ListRoutes(ctx context.Context, _ *pb.ListRoutesRequest) (*pb.L
 		return nil, err
 	}
 	resp := &pb.ListRoutesResponse{Copy: from.copy}
-	for _, r := range s.routesIn(from.ledger) {
+	for _, r := range s.routes(from.ledger.Routed()) {
 		running := 0
 		for _, target := range r.GetTargets() {
 			if from.silent[target.GetNodeId()] == nil {

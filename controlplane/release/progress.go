@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -51,7 +52,12 @@ func (p *Progress) Next(parts []*Part, now time.Time) (orders []Orders, done boo
 	for _, part := range parts {
 		left, unready = left+part.Left(), unready+part.Step.Unready()
 		busy, full, onTrial = busy || part.Busy, full || part.Full, onTrial || part.Step.OnTrial
-		replacing = replacing || slices.ContainsFunc(part.Step.Starts, replaces)
+	}
+	held := givers(parts)
+	for _, part := range parts {
+		if held[part] = held[part] && !full; !held[part] && slices.ContainsFunc(part.Step.Starts, replaces) {
+			replacing = true
+		}
 	}
 	if left != p.left || p.changed.IsZero() {
 		p.left, p.changed = left, now
@@ -60,16 +66,45 @@ func (p *Progress) Next(parts []*Part, now time.Time) (orders []Orders, done boo
 		p.ready = time.Time{}
 	}
 	proven := unready == 0 && (!onTrial || now.Sub(p.ready) >= p.Trial)
-	for _, part := range parts {
-		orders = append(orders, part.orders(proven, full, replacing))
+	orders = make([]Orders, len(parts))
+	for n, part := range parts {
+		if !part.Busy && !held[part] {
+			orders[n] = part.orders(proven, full, replacing)
+		}
 	}
 	return orders, proven && left == 0 && !busy
 }
 
-func (p *Part) orders(proven, full, replacing bool) (o Orders) {
-	if p.Busy {
-		return o
+// givers returns the parts that must wait, because their old instances serve a route for a part
+// that doesn't run yet. If only such parts are left, they wait for each other, and it returns none.
+func givers(parts []*Part) map[*Part]bool {
+	takers, unready := map[string]*Part{}, 0 // by route
+	for _, p := range parts {
+		if p.Step.Unready() == 0 {
+			continue
+		}
+		unready++
+		for _, r := range p.Goal.Spec.GetHttp() {
+			takers[fact.RouteText(r)] = p
+		}
 	}
+	held := map[*Part]bool{}
+	for _, p := range parts {
+		for _, start := range p.Step.Starts {
+			for _, r := range start.Spec.GetPrevious().GetHttp() {
+				if taker := takers[fact.RouteText(r)]; taker != nil && taker != p {
+					held[p] = true
+				}
+			}
+		}
+	}
+	if len(held) == unready {
+		clear(held)
+	}
+	return held
+}
+
+func (p *Part) orders(proven, full, replacing bool) (o Orders) {
 	o.Stops = p.Step.First
 	if proven || full && len(p.Step.Starting) == 0 {
 		o.Stops = slices.Concat(o.Stops, p.Step.Surplus)
