@@ -37,7 +37,7 @@ archives:
       mode: 0755
       mtime: "{{ .CommitDate }}"
     files:
-      - src: "{LICENSE,README.md,CHANGELOG.md}"
+      - src: "{LICENSE,README.md,CHANGELOG.md,wasmatrix.schema.json}"
         info: &file
           owner: root
           group: root
@@ -45,7 +45,7 @@ archives:
           mtime: "{{ .CommitDate }}"
       - src: "docs/*.md"
         info: *file
-      - src: "deploy/{systemd,nomad,container,cloud-init,prometheus,grafana,ansible}/*"
+      - src: "deploy/{ci,systemd,nomad,container,cloud-init,prometheus,grafana,ansible}/*"
         info: *file
       - src: "deploy/ansible/roles/**/*"
         info: *file
@@ -102,6 +102,8 @@ nfpms:
         packager: rpm
       - src: cli/completion/wasmatrix.fish
         dst: /usr/share/fish/vendor_completions.d/wasmatrix.fish
+      - src: wasmatrix.schema.json
+        dst: /usr/share/wasmatrix/wasmatrix.schema.json
       - src: LICENSE
         dst: /usr/share/doc/wasmatrix/copyright
       - src: CHANGELOG.md
@@ -132,3 +134,5 @@ changelog:
 release:
   github: {owner: wasmatrix, name: wasmatrix}
   draft: true
+  extra_files:
+    - glob: wasmatrix.schema.json

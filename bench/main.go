@@ -37,6 +37,7 @@ var figures = []figure{
 	{"journal", journalCost},
 	{"slow-disk", slowJournal},
 	{"count", countThousand},
+	{"deploy", deployHundred},
 	{"density", tenThousandIdle},
 	{"failover", leaderKilled},
 	{"voters", voterLost},

@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/tracing"
 )
@@ -29,9 +30,11 @@ type Build struct {
 
 // Exit codes.
 const (
-	exitDone   = 0
-	exitFailed = 1
-	exitUsage  = 2
+	exitDone      = 0
+	exitFailed    = 1
+	exitUsage     = 2
+	exitDifferent = 3 // deploy --plan --exit-code has found differences
+	exitUnsettled = 4 // an app may run neither as before nor as requested
 )
 
 // Main runs one command line and returns the exit code. args starts with the program name.
@@ -61,13 +64,18 @@ func Main(args []string, stdout, stderr io.Writer, build Build) int {
 		err = localError(err)
 	}
 	e := rpc.FromError(err)
+	problems, inFile := errors.AsType[appfile.Problems](err)
 	switch {
 	case wantsJSON(args):
 		printJSON(stderr, api.FromError(err)) //nolint:errcheck // there is no other place to report it
 	case asLog:
 		slog.New(slog.NewJSONHandler(stderr, nil)).Error("the node can't run", "err", e.Message, "code", e.Code)
+	case inFile:
+		for _, p := range problems {
+			printErrorLine(stderr, fmt.Sprintf("%s (%s)", p, e.Code))
+		}
 	default:
-		fmt.Fprintf(stderr, "%s %s (%s)\n", screenOf(stderr).paint(red, "error:"), clean(e.Message), e.Code)
+		printErrorLine(stderr, fmt.Sprintf("%s (%s)", e.Message, e.Code))
 		if id := e.Details[tracing.CorrelationKey]; e.Code == rpc.Internal && id != "" {
 			fmt.Fprintf(stderr, "for details, search the logs of the nodes for correlation id %s\n", clean(id))
 		}
@@ -75,10 +83,23 @@ func Main(args []string, stdout, stderr io.Writer, build Build) int {
 			fmt.Fprintf(stderr, "run `%s --help` for usage\n", usage.command)
 		}
 	}
-	if wrong {
+	return exitCodeOf(e, wrong || inFile)
+}
+
+// exitCodeOf returns the exit code for an error. mistake is set if the user has typed something
+// wrong.
+func exitCodeOf(e *rpc.Error, mistake bool) int {
+	switch {
+	case mistake:
 		return exitUsage
+	case e.Details[unsettled] != "":
+		return exitUnsettled
 	}
 	return exitFailed
+}
+
+func printErrorLine(stderr io.Writer, text string) {
+	fmt.Fprintf(stderr, "%s %s\n", screenOf(stderr).paint(red, "error:"), clean(text))
 }
 
 // helpWidth is the width of descriptions in the help of a command.
@@ -124,13 +145,13 @@ func newApp(stdout, stderr io.Writer, build Build) *cli.App {
 		Usage:     "run WebAssembly across hosts",
 		UsageText: "wasmatrix COMMAND [flags] [arguments]",
 		Description: "Start the first node with `wasmatrix agent` and add others with `wasmatrix agent --join ADDRESS`.\n" +
-			"Then run modules with `wasmatrix run`. All other commands can ask any node.",
+			"Then run apps with `wasmatrix deploy`, or modules with `wasmatrix run`. Commands can ask any node.",
 		Version:     build.Version,
 		HideVersion: true,
 		Writer:      stdout,
 		ErrWriter:   stderr,
 		Commands: []*cli.Command{
-			agentCommand(build), devCommand(build),
+			agentCommand(build), devCommand(build), deployCommand(), appCommand(),
 			runCommand(), updateCommand(), rollbackCommand(), psCommand(), routesCommand(), inspectCommand(), stopCommand(), logsCommand(),
 			eventsCommand(),
 			membersCommand(), statusCommand(), topCommand(), uiCommand(), nodeCommand(),

@@ -52,6 +52,7 @@ type client struct {
 	catalog  pb.CatalogServiceClient
 	operator pb.OperatorServiceClient
 
+	apps      pb.AppServiceClient
 	providers pb.ProviderServiceClient
 
 	// confirmed calls confirm once.
@@ -143,6 +144,7 @@ func (c *client) dial(to destination) {
 	c.modules = pb.NewModuleServiceClient(c.conn)
 	c.catalog = pb.NewCatalogServiceClient(c.conn)
 	c.operator = pb.NewOperatorServiceClient(c.conn)
+	c.apps = pb.NewAppServiceClient(c.conn)
 	c.providers = pb.NewProviderServiceClient(c.conn)
 }
 

@@ -173,7 +173,9 @@ func (c *completer) flagValue(l *line, f cli.Flag, current string) proposals {
 	}
 	ask := l.asker()
 	switch word := valueName(f); {
-	case word == "FILE":
+	case word == "APP":
+		return ask.apps()
+	case word == "FILE" || word == "[FILE]":
 		return proposals{files: "any"}
 	case word == "DIR" || word == "DIR[:/PATH]":
 		return proposals{files: "dirs"}
@@ -218,7 +220,7 @@ func (c *completer) argument(l *line, current string) proposals {
 		return ask.nodes()
 	case word == "HASH":
 		return ask.modules()
-	case word == "MODULE" || word == "[MODULE]":
+	case word == "MODULE" || word == "[MODULE|FILE]" || word == "[MODULE]":
 		// Suggest hashes only if one was started: nobody picks a hash from a list.
 		if current != "" && (strings.HasPrefix(hashPrefix, current) || strings.HasPrefix(current, hashPrefix)) {
 			return ask.modules()

@@ -17,7 +17,7 @@ import (
 
 // readers are the commands that change nothing in a cluster, by their last word.
 var readers = []string{
-	"ca", "debug", "events", "inspect", "login", "logs", "ls", "members", "ps", "routes", "save", "status", "top", "ui",
+	"ca", "debug", "events", "inspect", "login", "logs", "ls", "members", "ps", "releases", "routes", "save", "status", "top", "ui",
 }
 
 // hereTimeout is how long the node on this host may take to describe its cluster.
@@ -26,7 +26,7 @@ const hereTimeout = 2 * time.Second
 // confirm makes sure that the user knows which cluster a command changes, if it could be two: that
 // of the last login, and one on this host, which comes first until it ends.
 func (c *client) confirm(ctx context.Context) error {
-	if c.login == nil || slices.Contains(readers, c.Command.Name) {
+	if c.login == nil || slices.Contains(readers, c.Command.Name) || c.Bool("plan") {
 		return nil
 	}
 	switch {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -37,10 +38,13 @@ const (
 func devCommand(build Build) *cli.Command {
 	return &cli.Command{
 		Name:      "dev",
-		Usage:     "run a temporary cluster for development, and reload a module when it changes",
-		ArgsUsage: "[MODULE] [-- ARG...]",
+		Usage:     "run a temporary cluster for development, and reload an app or a module when it changes",
+		ArgsUsage: "[MODULE|FILE] [-- ARG...]",
 		Description: "Runs all nodes in this process, on 127.0.0.1, with their data in a temporary\n" +
 			"directory. Other commands of the same user find the cluster.\n\n" +
+			"An app FILE, or else wasmatrix.yaml in this directory, is built and deployed.\n" +
+			"When files change, that is repeated for what depends on them. Errors appear in\n" +
+			"the terminal and in the browser, and the version before keeps running.\n\n" +
 			"If you give a MODULE (a .wasm file), it is started as with `wasmatrix run`,\n" +
 			"and its output is printed. For modules with --http, and for those that only\n" +
 			"handle HTTP requests, the URL is printed, too. When the file or a directory of\n" +
@@ -48,18 +52,18 @@ func devCommand(build Build) *cli.Command {
 			"start, the old one keeps running.\n\n" +
 			"Ctrl-C stops everything and deletes the data. Compiled code stays in the user's\n" +
 			"cache directory, so a large module starts faster the next time.",
-		Flags: append([]cli.Flag{
+		Flags: slices.Concat([]cli.Flag{
 			&cli.GenericFlag{Name: "nodes", Value: whole(1), Usage: "start `N` nodes", EnvVars: env("nodes")},
 			&cli.BoolFlag{
 				Name: "no-open", DisableDefaultText: true, EnvVars: env("no-open"),
 				Usage: "don't open the status page in a browser",
 			},
-			&cli.BoolFlag{Name: "watch", Value: true, Usage: "reload the module when its file or --files change", EnvVars: env("watch")},
+			&cli.BoolFlag{Name: "watch", Value: true, Usage: "reload the app or module when its files change", EnvVars: env("watch")},
 			&cli.StringFlag{
 				Name: "log-level", Value: "error", EnvVars: env("log-level"),
 				Usage: "minimum log `LEVEL` of the nodes: debug, info, warn or error",
 			},
-		}, specFlags()...),
+		}, variableFlags(), specFlags()),
 		Action: func(c *cli.Context) error { return runDev(c, build) },
 	}
 }
@@ -76,8 +80,12 @@ func runDev(c *cli.Context, build Build) (err error) {
 	// Guests and nodes write concurrently.
 	c.App.Writer, c.App.ErrWriter = &lockedWriter{w: c.App.Writer}, &lockedWriter{w: c.App.ErrWriter}
 	client := &client{Context: c, timeout: defaultTimeout}
+	app, err := newDevApp(client)
+	if err != nil {
+		return err
+	}
 	var module *devModule
-	if c.Args().Present() || c.String("static") != "" {
+	if app == nil && (c.Args().Present() || c.String("static") != "") {
 		if module, err = newDevModule(client); err != nil {
 			return err
 		}
@@ -133,6 +141,10 @@ func runDev(c *cli.Context, build Build) (err error) {
 	fmt.Fprintln(c.App.Writer, "Press Ctrl-C to stop the cluster and delete its data.")
 	g.Go(page)
 	g.Go(func() error { return cluster.wait(ctx) })
+	if app != nil {
+		app.ingress, app.page = cluster.nodes[0].info.Ingress, &cluster.page
+		app.start(ctx, g)
+	}
 	if module != nil {
 		module.ingress = cluster.nodes[0].info.Ingress
 		g.Go(func() error { return module.run(ctx) })
@@ -147,6 +159,7 @@ type devCluster struct {
 	build Build
 	log   *slog.Logger
 	nodes []*devNode
+	page  failurePage
 }
 
 type devNode struct {
@@ -176,7 +189,7 @@ func (d *devCluster) add(ctx context.Context) error {
 	cfg := node.Config{
 		NodeName: name, DataDir: filepath.Join(d.dir, name), Bind: "127.0.0.1", JoinToken: &d.token,
 		GossipPort: ports[0], RPCPort: ports[1], HTTPPort: ports[2], NATSPort: ports[3], NATSRoutePort: ports[4],
-		IngressPort: ingress, IngressOptional: true,
+		IngressPort: ingress, IngressOptional: true, IngressWrap: d.page.before,
 		Voters: 3, GossipProfile: node.GossipLocal, TimingMultiplier: 1,
 		Version: d.build.Version, Commit: d.build.Commit,
 		Log: d.log, Ready: func(info node.Info) { ready <- info },

@@ -54,7 +54,7 @@ func (c *client) withFailover(ctx context.Context, do func(context.Context, *cli
 	}
 	f := &failover{client: c, addr: c.addr, conn: first, nodes: []string{c.addr}}
 	moving := *c
-	moving.control = pb.NewControlPlaneServiceClient(f)
+	moving.control, moving.apps = pb.NewControlPlaneServiceClient(f), pb.NewAppServiceClient(f)
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {

@@ -80,6 +80,7 @@ func reference() string {
 		"`-aojson` is short for `-a -o json`.\n" +
 		"Most flags can also be set with an environment variable; a flag overrides its variable.\n\n" +
 		"Results go to stdout and diagnostics to stderr. Exit codes: 0 for success, 1 if the operation failed, 2 for a usage error.\n" +
+		"`deploy` has [two more](apps.md#exit-codes).\n" +
 		"Errors have the form `error: MESSAGE (ERROR_CODE)`, or are JSON with `-o json`.\n\n" +
 		"On a narrow terminal, tables shorten long cells and hide the least important columns; an … in the heading marks that.\n" +
 		"Pipes get complete tables. States and errors are colored on a terminal, unless `NO_COLOR` is set or `TERM` is `dumb`.\n" +

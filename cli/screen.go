@@ -59,6 +59,7 @@ var stateColors = map[string]string{
 	"running": green, "alive": green,
 	"starting": yellow, "restarting": yellow, "draining": yellow, "suspect": yellow,
 	"crashed": red, "lost": red, "dead": red, "failing": red,
+	"succeeded": green, "deploying": yellow, "removing": yellow, "undoing": yellow, "failed": red,
 }
 
 // eventColors maps notable event types to colors.
@@ -66,6 +67,7 @@ var eventColors = map[string]string{
 	"instance.crashed": red, "instance.lost": red, "node.lost": red, "capability.denied": red, "auth.denied": red,
 	"instance.restarted": yellow, "instance.relocated": yellow,
 	"instance.started": green, "node.joined": green,
+	"app.deployed": green, "app.failed": red,
 }
 
 // paint colors text if the screen supports it.

@@ -9,42 +9,58 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// noteURLs prints where the routes of new instances can be reached. Any node takes requests; the
-// one that the user talks to comes first, and then one that runs an instance.
+// noteURLs prints where the routes of new instances can be reached.
 func (c *client) noteURLs(ctx context.Context, started []*pb.Instance) {
-	if c.json || len(started) == 0 || len(started[0].GetSpec().GetHttp()) == 0 {
+	if c.json || len(started) == 0 {
 		return
+	}
+	for _, u := range c.urlsOf(ctx, started[0].GetSpec().GetHttp(), started[0].GetNodeId()) {
+		c.note("serving %s", u)
+	}
+}
+
+// urlsOf returns the URLs of routes. Any node takes requests; the one that the user talks to comes
+// first, and then the given one.
+func (c *client) urlsOf(ctx context.Context, routes []*pb.HTTPRoute, nodeID string) []string {
+	if len(routes) == 0 {
+		return nil
 	}
 	resp, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
 	if err != nil {
 		c.note("can't tell the URL, because the nodes can't be listed: %s", err)
-		return
+		return nil
 	}
 	receives := slices.DeleteFunc(resp.GetMembers(), func(m *pb.Member) bool {
 		return m.GetIngressUrl() == "" || m.GetState() != "alive"
 	})
 	if len(receives) == 0 { // or they are too old to tell
-		return
+		return nil
 	}
 	near := func(m *pb.Member) int {
 		switch {
 		case m.GetRpcAddr() == c.addr:
 			return 0
-		case m.GetNodeId() == started[0].GetNodeId():
+		case m.GetNodeId() == nodeID:
 			return 1
 		}
 		return 2
 	}
 	node := slices.MinFunc(receives, func(a, b *pb.Member) int { return near(a) - near(b) })
-	c.noteRoutes(node.GetIngressUrl(), started[0].GetSpec().GetHttp())
+	return c.urlsAt(node.GetIngressUrl(), routes)
 }
 
 // noteRoutes prints the URLs of routes on a node that receives requests at a URL.
 func (c *client) noteRoutes(ingress string, routes []*pb.HTTPRoute) {
+	for _, u := range c.urlsAt(ingress, routes) {
+		c.note("serving %s", u)
+	}
+}
+
+func (c *client) urlsAt(ingress string, routes []*pb.HTTPRoute) (urls []string) {
 	at, err := url.Parse(ingress)
 	if err != nil {
 		c.note("the node has an invalid URL for HTTP requests: %s", err)
-		return
+		return nil
 	}
 	host, port := at.Hostname(), at.Port()
 	for _, r := range routes {
@@ -55,6 +71,7 @@ func (c *client) noteRoutes(ingress string, routes []*pb.HTTPRoute) {
 		if at.Scheme == "http" && port == "80" || at.Scheme == "https" && port == "443" {
 			at.Host = at.Host[:len(at.Host)-len(port)-1]
 		}
-		c.note("serving %s://%s%s", at.Scheme, at.Host, r.GetPath())
+		urls = append(urls, at.Scheme+"://"+at.Host+r.GetPath())
 	}
+	return urls
 }

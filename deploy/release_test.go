@@ -159,6 +159,7 @@ func TestDebianPackageInstallsUpgradesAndKeepsDataUntilPurged(t *testing.T) {
 		"usr/share/fish/vendor_completions.d/wasmatrix.fish",
 		"usr/share/man/man1/wasmatrix-*.1",
 		"usr/share/man/man1/wasmatrix.1",
+		"usr/share/wasmatrix/wasmatrix.schema.json",
 		"usr/share/zsh/vendor-completions/_wasmatrix",
 	}
 	if got := installed(); !slices.Equal(got, want) {

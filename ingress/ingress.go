@@ -59,6 +59,8 @@ type Config struct {
 	Certificates string
 	// TrustedProxies may say in X-Forwarded-* headers who their client is.
 	TrustedProxies []netip.Prefix
+	// Wrap puts a handler in front of the one for clients; nil for none.
+	Wrap func(http.Handler) http.Handler
 	// AccessLog gets a line for each request. Its format is "off", "common" or "json".
 	AccessLog    io.Writer
 	AccessFormat string
@@ -141,6 +143,9 @@ func (s *Server) Run(ctx context.Context, ln net.Listener) error {
 	server := &http.Server{
 		Handler: s, Protocols: protocols, ReadHeaderTimeout: headTime, IdleTimeout: idleTime, MaxHeaderBytes: maxHead,
 		ErrorLog: s.debugLog(),
+	}
+	if s.cfg.Wrap != nil {
+		server.Handler = s.cfg.Wrap(s)
 	}
 	background, stop := context.WithCancel(context.WithoutCancel(ctx)) // lasts until the last request
 	var parts sync.WaitGroup

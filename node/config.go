@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/netip"
 	"slices"
 
@@ -45,6 +46,8 @@ type Config struct {
 	IngressOptional bool
 	// The directory of its certificates for HTTPS; empty for HTTP.
 	IngressTLS string
+	// IngressWrap puts a handler in front of the ingress; nil for none.
+	IngressWrap func(http.Handler) http.Handler
 	// The proxies whose X-Forwarded-* headers are kept.
 	IngressTrustedProxies []netip.Prefix
 	// The format of its access log, "off", "common" or "json", and where that is written.

@@ -38,8 +38,8 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 				return err == nil && known.Addr() == addr
 			})
 		},
-		TrustedProxies: n.cfg.IngressTrustedProxies,
-		Certificates:   n.cfg.IngressTLS, AccessLog: n.cfg.AccessLog, AccessFormat: n.cfg.IngressLog, Registerer: n.metrics,
+		TrustedProxies: n.cfg.IngressTrustedProxies, Wrap: n.cfg.IngressWrap,
+		Certificates: n.cfg.IngressTLS, AccessLog: n.cfg.AccessLog, AccessFormat: n.cfg.IngressLog, Registerer: n.metrics,
 		Tracer: n.traces.Tracer(),
 	})
 	if err != nil || n.cfg.IngressPort == 0 {

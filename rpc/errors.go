@@ -27,6 +27,7 @@ const (
 	InvalidRequest       Code = "INVALID_REQUEST"
 	InstanceNotFound     Code = "INSTANCE_NOT_FOUND"
 	ModuleNotFound       Code = "MODULE_NOT_FOUND"
+	AppNotFound          Code = "APP_NOT_FOUND"
 	NodeNotFound         Code = "NODE_NOT_FOUND"
 	CapabilityNotFound   Code = "CAPABILITY_NOT_FOUND"
 	PermissionDenied     Code = "PERMISSION_DENIED"
@@ -54,6 +55,7 @@ var table = []struct {
 	{InvalidRequest, codes.NotFound}, // it doesn't name what was not found; our own errors do
 	{InstanceNotFound, codes.NotFound},
 	{ModuleNotFound, codes.NotFound},
+	{AppNotFound, codes.NotFound},
 	{NodeNotFound, codes.NotFound},
 	{CapabilityNotFound, codes.NotFound},
 	{PermissionDenied, codes.PermissionDenied},

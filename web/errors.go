@@ -13,6 +13,7 @@ var statuses = map[rpc.Code]int{
 	rpc.InvalidRequest:       http.StatusBadRequest,
 	rpc.InstanceNotFound:     http.StatusNotFound,
 	rpc.ModuleNotFound:       http.StatusNotFound,
+	rpc.AppNotFound:          http.StatusNotFound,
 	rpc.NodeNotFound:         http.StatusNotFound,
 	rpc.CapabilityNotFound:   http.StatusNotFound,
 	rpc.PermissionDenied:     http.StatusForbidden,

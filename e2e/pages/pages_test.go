@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
@@ -51,6 +52,7 @@ func (r *reader) follow(t *testing.T, path, page string) {
 	if err != nil || len(steps) == 0 {
 		t.Fatalf("%s: %d steps, %v", page, len(steps), err)
 	}
+	app := firstApp{client: r.hosts["host-5"], began: time.Now()}
 	for _, s := range steps {
 		r.at = cmp.Or(s.host, r.at)
 		sh := r.hosts[r.at]
@@ -69,6 +71,12 @@ func (r *reader) follow(t *testing.T, path, page string) {
 		}
 		t.Log(output)
 		r.token = cmp.Or(aToken.FindString(output), r.token)
+		if page == "docs/apps.md" {
+			app.followed(t, s)
+		}
+	}
+	if output, err := r.hosts[r.at].run(`cd "$checkout"`); err != nil {
+		t.Fatalf("return to the checkout: %v\n%s", err, output)
 	}
 }
 

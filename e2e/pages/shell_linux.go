@@ -70,7 +70,8 @@ func login(t *testing.T, namespace, host, dir, bin string) *shell {
 	})
 	// With set -m, background commands can be interrupted. sudo may not be installed, and root
 	// doesn't need it.
-	if out, err := sh.run(`set -m; mount -t tmpfs none /var/lib && hostname ` + host + ` && sudo() { "$@"; }`); err != nil {
+	setUp := `set -m; checkout=$PWD; mount -t tmpfs none /var/lib && hostname ` + host + ` && sudo() { "$@"; }`
+	if out, err := sh.run(setUp); err != nil {
 		t.Fatalf("log in to %s: %v\n%s", host, err, out)
 	}
 	return sh

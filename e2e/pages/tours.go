@@ -5,7 +5,8 @@ package pages
 var tours = [][]string{
 	{"README.md"},
 	{
-		"docs/getting-started.md", "docs/guests.md", "docs/capabilities.md", "docs/events.md", "docs/http-api.md", "docs/building.md",
+		"docs/getting-started.md", "docs/apps.md",
+		"docs/guests.md", "docs/capabilities.md", "docs/events.md", "docs/http-api.md", "docs/building.md",
 		"examples/README.md", "docs/http.md", "docs/install.md", "docs/operations.md",
 	},
 }

@@ -34,9 +34,11 @@ var rules = map[string]rule{
 	".": {[]string{"cli", "runtime"}, "main only starts the command line, or the compiler"},
 	"cli": {
 		[]string{"node", "api", "capability", "logging", "rpc", "rpc/identity", "runtime", "runtime/files", "tracing", "proto",
-			"internal/atomicfile", "internal/textfile"},
+			"appfile", "fact", "internal/atomicfile", "internal/textfile"},
 		"every command is an RPC client, except agent, which runs a node",
 	},
+	"appfile": {[]string{"fact"}, "it reads the structure of a file; its caller knows the settings"},
+
 	"node": {[]string{"*"}, "it builds a node from all parts, and is the only package that knows them all"},
 	"web":  {[]string{"api", "rpc", "tracing", "proto"}, "it shows what the control plane answers, through an interface"},
 	"api":  {[]string{"rpc", "proto"}, "it converts wire messages and errors to the documented JSON, for cli and web alike"},

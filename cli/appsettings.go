@@ -1,0 +1,184 @@
+package cli
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// A component of an app file is read like a command line of run. So a new flag in specFlags is also
+// a setting of app files, and part of their schema.
+
+// flagMention matches the name of a flag in a text.
+var flagMention = regexp.MustCompile(`(^|[\s(])--([a-z][a-z-]*)`)
+
+// appSettings returns the keys that a component may have.
+func appSettings() []appfile.Setting {
+	all := []appfile.Setting{
+		{Name: "module", Help: "a .wasm file, or the hash of a module in the cluster"},
+		{Name: "args", Kind: appfile.Arguments, Help: "arguments for the guest"},
+		{Name: "build", Kind: appfile.Script, Help: "a shell command that builds the component, for deploy --build and dev"},
+		{Name: "watch", Kind: appfile.List, Help: "files and directories whose changes make dev run build; by default, all"},
+	}
+	for _, f := range specFlags() {
+		if f.Names()[0] != "name" {
+			all = append(all, settingOf(f))
+		}
+	}
+	return all
+}
+
+func settingOf(f cli.Flag) appfile.Setting {
+	clauses := slices.DeleteFunc(strings.Split(f.(cli.DocGenerationFlag).GetUsage(), "; "), func(clause string) bool {
+		return strings.HasPrefix(clause, "repeatable") || strings.Contains(clause, "@FILE")
+	})
+	s := appfile.Setting{
+		Name: f.Names()[0], Help: asSettings(strings.ReplaceAll(strings.Join(clauses, "; "), "`", "")), Choices: values[f.Names()[0]],
+		Read: func(word string) (string, error) { return readable(f, word) },
+	}
+	switch _, several := f.(*cli.StringSliceFlag); {
+	case !several:
+	case !strings.Contains(valueName(f), "="):
+		s.Kind = appfile.List
+	case strings.HasSuffix(valueName(f), "...]"):
+		s.Kind = appfile.PairLists
+	default:
+		s.Kind = appfile.Pairs
+	}
+	return s
+}
+
+// asSettings removes the dashes from the flags in a text that are settings of components.
+func asSettings(text string) string {
+	return flagMention.ReplaceAllStringFunc(text, func(mention string) string {
+		if before, name, _ := strings.Cut(mention, "--"); flagOf(specFlags(), name) != nil {
+			return before + name
+		}
+		return mention
+	})
+}
+
+// appComponent is a component of an app file, whose module and files have not been read yet.
+type appComponent struct {
+	appfile.Component
+
+	request *startRequest
+	count   uint32
+}
+
+func (c appComponent) message() *pb.Component {
+	return &pb.Component{Name: c.Name, Spec: c.request.spec, Count: c.count}
+}
+
+// component converts and checks the settings of a component. Remarks about them go to notes.
+func (a *appSource) component(from appfile.Component, notes io.Writer) (c appComponent, err error) {
+	flags, err := a.flagsOf(from, notes)
+	if err != nil {
+		return c, err
+	}
+	words := slices.Clone(from.Get("module").Words)
+	switch args, static := from.Get("args").Words, from.Text("static") != ""; {
+	case static && len(words)+len(args) > 0:
+		return c, errors.New("--static serves files without a module and args; to give files to a guest, use --files")
+	case static:
+	case len(words) == 0:
+		return c, errors.New("add `module: FILE`, or `static: DIR` to serve files")
+	default:
+		if !strings.HasPrefix(words[0], hashPrefix) {
+			words[0] = a.local(words[0])
+		}
+		words = slices.Concat(words, []string{"--"}, args)
+	}
+	count := flags.Int("count")
+	if count < 0 || count > fact.MaxAppInstances {
+		return c, fmt.Errorf("--count %d: must be between 0 and %d", count, fact.MaxAppInstances)
+	}
+	req, err := specRequest(&client{Context: flags}, "deploy", words)
+	if err != nil {
+		return c, err
+	}
+	req.timeless = true // another checkout of the same files changes nothing
+	req.spec.Name = fact.ComponentName(a.App, from.Name)
+	req.spec.ModuleHash = hashPrefix + strings.Repeat("0", 64) // until the module is read
+	return appComponent{from, req, uint32(count)}, fact.ValidateSpec(fact.WithDefaults(req.spec))
+}
+
+// flagsOf returns the settings of a component as flags. Unlike a command line, they don't depend on
+// the working directory or on variables such as WASMATRIX_MEMORY.
+func (a *appSource) flagsOf(c appfile.Component, notes io.Writer) (*cli.Context, error) {
+	set := flag.NewFlagSet(c.Name, flag.ContinueOnError)
+	for _, f := range specFlags() {
+		name := f.Names()[0]
+		words := slices.Clone(c.Get(name).Words)
+		for n, word := range words {
+			if strings.HasPrefix(valueName(f), "DIR") {
+				words[n] = a.local(word)
+			}
+			if key, value, _ := strings.Cut(word, "="); name == "env" && strings.HasPrefix(value, "@") {
+				words[n] = key + "=@" + value // it is text, not the name of a file
+			}
+		}
+		text := strings.Join(words, "")
+		switch f := f.(type) {
+		case *cli.GenericFlag:
+			set.Var(f.Value, name, "")
+		case *cli.BoolFlag:
+			set.Bool(name, f.Value, "")
+		case *cli.StringFlag:
+			set.String(name, f.Value, "")
+		case *cli.StringSliceFlag:
+			set.Var(cli.NewStringSlice(), name, "")
+			text = cli.NewStringSlice(words...).Serialize() // keeps commas and spaces
+		}
+		if len(words) == 0 {
+			continue
+		}
+		if err := set.Set(name, text); err != nil {
+			return nil, fmt.Errorf("--%s: %w", name, err)
+		}
+	}
+	return cli.NewContext(&cli.App{ErrWriter: notes}, set, nil), nil
+}
+
+// local returns where a path of the app file is.
+func (a *appSource) local(path string) string {
+	if a.dir == "." || filepath.IsAbs(path) {
+		return path
+	}
+	return a.dir + string(filepath.Separator) + path // Join would also change the guest's part of DIR:/PATH
+}
+
+// blame returns the error of a component with the place of the setting that causes it. That is the
+// first one that the error names, or else one without which the error is another.
+func (a *appSource) blame(c appfile.Component, err error) appfile.Problem {
+	problem := appfile.Problem{Place: c.Place, Message: fmt.Sprintf("component %s: %s", c.Name, asSettings(err.Error()))}
+	for _, mention := range flagMention.FindAllStringSubmatch(err.Error(), -1) {
+		if v := c.Get(mention[2]); v.Words != nil {
+			problem.Place = v.Place
+			return problem
+		}
+	}
+	for n, v := range c.Values {
+		without := c
+		without.Values = slices.Delete(slices.Clone(c.Values), n, n+1)
+		switch _, other := a.component(without, io.Discard); {
+		case other == nil:
+			problem.Place = v.Place
+			return problem
+		case other.Error() != err.Error() && v.Setting != "module":
+			problem.Place = v.Place
+		}
+	}
+	return problem
+}

@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// changeMarks has the sign and the color of each kind of change.
+var changeMarks = map[string]struct{ sign, color string }{"added": {"+", green}, "changed": {"~", yellow}, "removed": {"-", red}}
+
+// changeLines describes the changes of a release, with the names of the app file.
+func changeLines(out screen, r *pb.Release) string {
+	specs := map[string]*pb.InstanceSpec{}
+	for _, c := range r.GetComponents() {
+		specs[c.GetName()] = c.GetSpec()
+	}
+	var b strings.Builder
+	for n, c := range api.FromRelease(r).Changes {
+		mark := changeMarks[c.Kind]
+		b.WriteString(out.paint(mark.color, mark.sign+" "+clean(c.Component)))
+		if count := max(c.Count, c.CountBefore); c.Kind != "changed" && count != 1 {
+			fmt.Fprintf(&b, " (%d instances)", count)
+		}
+		if c.Kind == "changed" && c.Count != c.CountBefore {
+			fmt.Fprintf(&b, "\n    count: %d → %d", c.CountBefore, c.Count)
+		}
+		for _, path := range c.Fields {
+			b.WriteString("\n    " + clean(difference(path, r.GetChanges()[n].GetSpecBefore(), specs[c.Component])))
+		}
+		b.WriteString("\n")
+	}
+	return b.String()
+}
+
+// difference describes how a field of a spec changes. before is nil if the release has ended.
+func difference(path string, before, after *pb.InstanceSpec) string {
+	name := path
+	for flag, field := range fieldsOf {
+		if key, ok := strings.CutPrefix(path, field+"."); ok {
+			name = flag + " " + key
+		} else if path == field {
+			name = flag
+		}
+	}
+	if path == "module_hash" {
+		if name = "module"; after.GetStatic() {
+			name = "static"
+		}
+	}
+	was, will := settingText(before, path), settingText(after, path)
+	if before == nil || was == will {
+		return name + ": changed"
+	}
+	return fmt.Sprintf("%s: %s → %s", name, cmp.Or(was, "none"), cmp.Or(will, "none"))
+}
+
+// settingText returns the value of a field for people, or "" if it has none.
+func settingText(spec *pb.InstanceSpec, path string) string {
+	if spec == nil {
+		return ""
+	}
+	switch i := api.FromInstance(&pb.Instance{Spec: spec, Grants: spec.GetGrants()}); path {
+	case "module_hash":
+		return i.ModuleHash[:min(len(i.ModuleHash), shortestHash)]
+	case "args":
+		return quoted(i.Args)
+	case "http":
+		return routeWords(i.HTTP)
+	case "grants":
+		return grantWords(i.Capabilities)
+	case "files":
+		return mounts(i.Files)
+	case "on_partition":
+		return i.OnPartition
+	case "restart_policy.policy_type":
+		return strings.ReplaceAll(i.RestartPolicy.PolicyType, "_", "-")
+	}
+	return fieldText(spec.ProtoReflect(), path)
+}
+
+func fieldText(m protoreflect.Message, path string) string {
+	name, rest, _ := strings.Cut(path, ".")
+	f := m.Descriptor().Fields().ByName(protoreflect.Name(name))
+	switch {
+	case f == nil || f.IsList() || !m.Has(f) && f.Kind() != protoreflect.BoolKind:
+		return ""
+	case f.IsMap():
+		if value := m.Get(f).Map().Get(protoreflect.ValueOfString(rest).MapKey()); value.IsValid() {
+			return cmp.Or(value.String(), "set") // the cluster doesn't return the values of variables
+		}
+		return ""
+	case f.Message() != nil:
+		if d, ok := m.Get(f).Message().Interface().(*durationpb.Duration); ok {
+			return d.AsDuration().String()
+		}
+		return fieldText(m.Get(f).Message(), rest)
+	case strings.HasSuffix(name, "_bytes"):
+		return formatSize(m.Get(f).Uint())
+	}
+	return m.Get(f).String()
+}

@@ -1,0 +1,127 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+func deployCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "deploy",
+		Usage:     "run an app as its file describes it",
+		ArgsUsage: "[FILE]",
+		Description: "FILE is an app file or its directory; the default is wasmatrix.yaml. Components have the flags of\n" +
+			"`wasmatrix run` as their settings, and also module, args, build and watch:\n\n" +
+			"    app: shop\n" +
+			"    components:\n" +
+			"      api: {module: api.wasm, build: make, http: /api, count: 3}\n" +
+			"      site: {static: public, http: /}\n\n" +
+			"The command starts, replaces and stops what differs, waits for that, and prints the URLs. If a component fails,\n" +
+			"the whole release is undone. The cluster finishes it even if the command is interrupted. If somebody else is\n" +
+			"deploying the app, the command waits for them. --timeout limits only how long the cluster may not answer.\n\n" +
+			"Exit codes: 0 if the app runs as described, 1 if it runs as before, 2 for a mistake in the command or the file,\n" +
+			"3 if --exit-code finds differences, and 4 if the result is unknown or a release could not be undone.",
+		Flags: clientFlags(append([]cli.Flag{
+			&cli.BoolFlag{
+				Name: "plan", DisableDefaultText: true, EnvVars: env("plan"),
+				Usage: "print the differences and whether everything fits, but change nothing",
+			},
+			&cli.BoolFlag{
+				Name: "exit-code", DisableDefaultText: true, EnvVars: env("exit-code"),
+				Usage: "with --plan, exit with 3 if there are differences",
+			},
+			&cli.BoolFlag{Name: "build", DisableDefaultText: true, EnvVars: env("build"), Usage: "run the build commands first"},
+		}, variableFlags()...)...),
+		Action: asClient(interruptible(deploy)),
+	}
+}
+
+// interruptible lets an action clean up before a signal ends the command.
+func interruptible(do func(ctx context.Context, c *client) error) func(ctx context.Context, c *client) error {
+	return func(ctx context.Context, c *client) error {
+		ctx, release := untilEnded(ctx)
+		defer release()
+		err := do(ctx, c)
+		if ended := exitOf(ctx); ended != nil && err != nil {
+			return ended
+		}
+		return err
+	}
+}
+
+func deploy(ctx context.Context, c *client) error {
+	switch {
+	case c.Args().Len() > 1:
+		return usagef(c.Context, "unexpected argument %q", c.Args().Get(1))
+	case c.Bool("exit-code") && !c.Bool("plan"):
+		return usagef(c.Context, "--exit-code needs --plan")
+	}
+	a, err := readApp(c.Context, findAppFile(c.Args().First()))
+	if err != nil {
+		return err
+	}
+	if c.Bool("build") {
+		for _, component := range a.builders() {
+			if err := a.build(ctx, component, c.App.ErrWriter); err != nil {
+				return err
+			}
+		}
+	} else if len(a.unused) > 0 {
+		c.remark("--set %s: the app file has no such variable", strings.Join(a.unused, ", "))
+	}
+	resolved, err := c.resolve(ctx, a)
+	if err != nil {
+		return err
+	}
+	defer resolved.close()
+	if c.Bool("plan") {
+		return c.plan(ctx, &pb.PlanReleaseRequest{App: a.App, Components: resolved.components})
+	}
+	holders, err := c.ensureAll(ctx, resolved.uploads())
+	if err != nil {
+		return err
+	}
+	return c.release(ctx, &pb.StartReleaseRequest{App: a.App, Components: resolved.components, ModuleNodeIds: holders})
+}
+
+// planned is the JSON output of deploy --plan.
+type planned struct {
+	App     string       `json:"app"`
+	Changed bool         `json:"changed"`
+	Changes []api.Change `json:"changes"`
+	Fits    bool         `json:"fits"`
+}
+
+// plan prints what a deploy would change. It returns an error if that doesn't fit.
+func (c *client) plan(ctx context.Context, req *pb.PlanReleaseRequest) error {
+	resp, err := ask(ctx, c, c.apps.PlanRelease, req)
+	if err != nil {
+		return err
+	}
+	r, fits := resp.GetRelease(), resp.GetMisfit() == ""
+	switch {
+	case c.json:
+		err = printJSON(c.out(), planned{req.GetApp(), r != nil, api.FromRelease(r).Changes, fits})
+	case r == nil:
+		_, err = fmt.Fprintf(c.out(), "%s runs like this already.\n", req.GetApp())
+	case fits:
+		_, err = fmt.Fprintf(c.out(), "%sThis would be release %d of %s. Everything fits.\n",
+			changeLines(screenOf(c.out()), r), r.GetNumber(), r.GetApp())
+	default:
+		_, err = fmt.Fprint(c.out(), changeLines(screenOf(c.out()), r))
+	}
+	switch {
+	case !fits:
+		return rpc.Errorf(rpc.ResourceExhausted, "%s", resp.GetMisfit())
+	case err == nil && r != nil && c.Bool("exit-code"):
+		return &exit{code: exitDifferent}
+	}
+	return err
+}

@@ -1,0 +1,266 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// mostRebuilds is how often in a row a build is repeated because its sources changed while it ran.
+const mostRebuilds = 3
+
+// devApp runs an app. When files change, it builds what depends on them, and deploys the app again.
+type devApp struct {
+	*client
+
+	path    string // of the app file
+	ingress string // where the cluster receives HTTP requests
+	page    *failurePage
+
+	app       *appSource // the last valid content of the file
+	files     scanner
+	built     map[string]contents // by build command: its sources when it last succeeded
+	routes    []*pb.HTTPRoute     // those whose URLs were printed
+	lacks     string              // a secret that the last reload has missed
+	generated []string            // files that each build changes
+}
+
+// newDevApp returns the app that the command line names, or else the one in this directory. It
+// returns nil if there is none.
+func newDevApp(c *client) (*devApp, error) {
+	given := c.Args().First()
+	path := findAppFile(given)
+	if ext := filepath.Ext(path); ext != ".yaml" && ext != ".yml" || c.String("static") != "" {
+		return nil, nil
+	}
+	if text, _ := textfile.Read(path); given == "" && !appfile.Is(text) {
+		return nil, nil
+	}
+	if c.Args().Len() > 1 {
+		return nil, usagef(c.Context, "unexpected argument %q; flags come before the app file", c.Args().Get(1))
+	}
+	for _, f := range specFlags() {
+		if name := f.Names()[0]; isTyped(c.App, name) {
+			return nil, usagef(c.Context, "--%s needs a MODULE; the settings of an app are in %s", name, path)
+		}
+	}
+	app, err := readApp(c.Context, path)
+	return &devApp{client: c, path: path, app: app, files: scanner{}, built: map[string]contents{}}, err
+}
+
+// start runs the app and prints its output, until ctx ends.
+func (d *devApp) start(ctx context.Context, g *errgroup.Group) {
+	var names []string
+	for _, c := range d.app.Components {
+		names = append(names, c.Name)
+	}
+	g.Go(func() error { return d.showComponents(ctx, names) })
+	g.Go(func() error { return d.run(ctx) })
+}
+
+// run keeps the app up to date until ctx ends. Without --watch it returns an error if the app fails
+// to start.
+func (d *devApp) run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		seen := d.scanSettings()
+		err := d.reload(ctx, seen)
+		if ctx.Err() != nil {
+			break
+		}
+		if !d.Bool("watch") {
+			return err
+		}
+		d.page.show(err)
+		if err != nil {
+			for line := range strings.Lines(err.Error()) {
+				printErrorLine(d.App.ErrWriter, strings.TrimSuffix(line, "\n"))
+			}
+			d.note("waiting for a change")
+		}
+		d.awaitChange(ctx, seen)
+	}
+	return nil
+}
+
+// reload builds and deploys what has changed. It adds the files that it has used to seen, as they
+// were before that. So no change is lost while it works.
+func (d *devApp) reload(ctx context.Context, seen contents) error {
+	err := d.readFile(ctx)
+	for _, c := range d.app.builders() {
+		sources := d.scanSources(c)
+		if err == nil {
+			sources, err = d.build(ctx, c, sources)
+		}
+		addNew(seen, sources)
+	}
+	addNew(seen, d.scanArtifacts())
+	if err != nil {
+		return err
+	}
+	return d.deploy(ctx)
+}
+
+func addNew(seen, more contents) {
+	for path, sum := range more {
+		if _, known := seen[path]; !known {
+			seen[path] = sum
+		}
+	}
+}
+
+func (d *devApp) readFile(ctx context.Context) error {
+	app, err := readApp(d.Context, d.path)
+	if err != nil {
+		return err
+	}
+	if app.App != d.app.App { // the old name holds the routes
+		if _, _, err := d.carryOutRelease(ctx, &pb.StartReleaseRequest{App: d.app.App, Removal: true}); err != nil {
+			return err
+		}
+	}
+	if !maps.Equal(app.variables, d.app.variables) {
+		clear(d.built)
+	}
+	d.app = app
+	return nil
+}
+
+// build runs the build command of a component if its sources have changed, and again if they change
+// meanwhile. It returns the sources that the result is based on.
+func (d *devApp) build(ctx context.Context, c appfile.Component, sources contents) (_ contents, err error) {
+	command := c.Text("build")
+	if before, ok := d.built[command]; ok && sources.changed(before) == "" {
+		return sources, nil
+	}
+	for _, path := range c.Get("watch").Words {
+		if _, err := os.Stat(d.app.local(path)); err != nil {
+			d.note("%s: watch takes files and directories: %s", c.Get("watch").Place, err)
+		}
+	}
+	for round, changed := 1, "all"; changed != "" && ctx.Err() == nil; round++ {
+		if round > mostRebuilds {
+			d.note("%s changes with each build of %s, and is ignored from now on", changed, c.Name)
+			d.generated = append(d.generated, changed)
+			delete(sources, changed)
+			break
+		}
+		failure := &buildError{}
+		if err = d.app.build(ctx, c, io.MultiWriter(d.App.ErrWriter, failure)); err != nil {
+			failure.error, err = err, failure
+		}
+		now := d.scanSources(c)
+		sources, changed = now, now.changed(sources)
+	}
+	if delete(d.built, command); err == nil {
+		d.built[command] = sources
+	}
+	return sources, err
+}
+
+func (d *devApp) deploy(ctx context.Context) error {
+	resolved, err := d.resolve(ctx, d.app)
+	if err != nil {
+		return err
+	}
+	defer resolved.close()
+	if err := d.setSecrets(ctx, resolved.components); err != nil {
+		return err
+	}
+	holders, err := d.ensureAll(ctx, resolved.uploads())
+	if err != nil {
+		return err
+	}
+	r, changed, err := d.carryOutRelease(ctx,
+		&pb.StartReleaseRequest{App: d.app.App, Components: resolved.components, ModuleNodeIds: holders})
+	if err != nil {
+		return err
+	}
+	if changed || d.page.shown() {
+		fmt.Fprintf(d.out(), "Release %d of %s is running.\n", r.GetNumber(), r.GetApp())
+	}
+	if routes := routesOf(r); fmt.Sprint(routes) != fmt.Sprint(d.routes) {
+		d.routes = routes
+		d.noteRoutes("http://"+d.ingress, routes)
+	}
+	return nil
+}
+
+// setSecrets gives each secret the value of the variable in which guests get it.
+func (d *devApp) setSecrets(ctx context.Context, components []*pb.Component) error {
+	secrets := pb.NewSecretServiceClient(d.conn)
+	variables := map[string]string{} // by secret
+	for _, c := range components {
+		for variable, name := range c.GetSpec().GetSecrets() {
+			if value, _ := d.app.variable(variable); value != "" || variables[name] == "" {
+				variables[name] = variable
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		value, _ := d.app.variable(variables[name])
+		if value != "" {
+			req := &pb.SetSecretRequest{Name: name, Value: value, Version: uuid.NewString()}
+			if _, err := ask(ctx, d.client, secrets.SetSecret, req); err != nil {
+				return fmt.Errorf("set the secret %s: %w", name, err)
+			}
+		} else if !d.hasSecret(ctx, name) {
+			d.lacks = name
+			return rpc.Errorf(rpc.InvalidRequest, "the secret %s has no value; run `wasmatrix secret set %[1]s` in another terminal, "+
+				"or set the variable %s, for example with --env-file", name, variables[name])
+		}
+	}
+	return nil
+}
+
+func (d *devApp) hasSecret(ctx context.Context, name string) bool {
+	resp, err := ask(ctx, d.client, pb.NewSecretServiceClient(d.conn).ListSecrets, &pb.ListSecretsRequest{Name: name})
+	return err == nil && len(resp.GetSecrets()) > 0
+}
+
+// awaitChange returns when files differ from what was seen, and have stopped changing, or when a
+// missing secret was set.
+func (d *devApp) awaitChange(ctx context.Context, seen contents) {
+	for last := seen; ctx.Err() == nil; {
+		began, now := time.Now(), d.scanSettings()
+		for _, c := range d.app.builders() {
+			addNew(now, d.scanSources(c))
+		}
+		addNew(now, d.scanArtifacts())
+		if now.changed(seen) != "" && now.changed(last) == "" || d.lacks != "" && d.hasSecret(ctx, d.lacks) {
+			d.lacks = ""
+			return
+		}
+		last = now
+		pause(ctx, min(devSettle+10*time.Since(began), devPatience)) // large projects get longer pauses
+	}
+}
+
+func (d *devApp) scanSettings() contents {
+	return d.files.scan(append([]string{d.path}, d.StringSlice("env-file")...), func(string, fs.DirEntry) bool { return true })
+}
+
+func (d *devApp) scanSources(c appfile.Component) contents {
+	others := slices.Concat(d.app.artifacts(), d.generated, d.app.absolute([]string{filepath.Base(d.path)}))
+	return d.files.scan(d.app.sources(c.Text("build")), func(path string, entry fs.DirEntry) bool {
+		return noSource(entry) || slices.Contains(others, path)
+	})
+}
+
+func (d *devApp) scanArtifacts() contents {
+	return d.files.scan(d.app.artifacts(), func(_ string, entry fs.DirEntry) bool { return entry.Name() == ".git" })
+}

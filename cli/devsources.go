@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"crypto/sha256"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// toolDirectories hold what compilers and package managers write, not sources.
+var toolDirectories = []string{"node_modules", "target", "dist", "build", "venv", "__pycache__"}
+
+// contents has the hashes of files by their paths.
+type contents map[string][sha256.Size]byte
+
+// changed returns the path of a file that was changed, added or removed, or "".
+func (now contents) changed(before contents) string {
+	for _, paths := range []contents{now, before} {
+		for path := range paths {
+			if now[path] != before[path] {
+				return path
+			}
+		}
+	}
+	return ""
+}
+
+// scanner finds out whether the content of files has changed. It reads only those with a new time
+// or size. Unlike notifications, this also works in shared folders of containers and virtual
+// machines, and ignores a build that writes the same file again.
+type scanner map[string]scanned
+
+type scanned struct {
+	modified time.Time
+	size     int64
+	sum      [sha256.Size]byte
+}
+
+// scan returns the contents of the files at and below some absolute paths, except for those that
+// skip selects. Files that can't be read count as missing; the build or the deploy reports them.
+func (s scanner) scan(roots []string, skip func(path string, entry fs.DirEntry) bool) contents {
+	found := contents{}
+	for _, root := range roots {
+		if info, err := os.Stat(root); err == nil && info.IsDir() {
+			root += string(filepath.Separator) // follows a link
+		}
+		_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+			switch skipped := err != nil || path != root && skip(path, entry); {
+			case skipped && entry != nil && entry.IsDir():
+				return fs.SkipDir
+			case !skipped && s.read(path):
+				found[path] = s[path].sum
+			}
+			return nil
+		})
+	}
+	return found
+}
+
+// read updates the hash of a file, and reports whether it has one.
+func (s scanner) read(path string) bool {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	if known, ok := s[path]; ok && known.size == info.Size() && known.modified.Equal(info.ModTime()) {
+		return true
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	sum := sha256.New()
+	if _, err := io.Copy(sum, f); err != nil {
+		return false
+	}
+	s[path] = scanned{info.ModTime(), info.Size(), [sha256.Size]byte(sum.Sum(nil))}
+	return true
+}
+
+// artifacts returns the absolute paths of the modules and directories that an app deploys.
+func (a *appSource) artifacts() (paths []string) {
+	for _, c := range a.Components {
+		paths = slices.Concat(paths, c.Get("module").Words, c.Get("static").Words)
+		for _, given := range c.Get("files").Words {
+			paths = append(paths, parseDirectory(given).dir)
+		}
+	}
+	return a.absolute(paths)
+}
+
+// sources returns the absolute paths whose changes need a build command to run again.
+func (a *appSource) sources(build string) (paths []string) {
+	for _, c := range a.Components {
+		switch watch := c.Get("watch").Words; {
+		case c.Text("build") != build:
+		case watch == nil:
+			paths = append(paths, ".")
+		default:
+			paths = append(paths, watch...)
+		}
+	}
+	return a.absolute(paths)
+}
+
+func (a *appSource) absolute(paths []string) (all []string) {
+	for _, path := range paths {
+		if path, err := filepath.Abs(a.local(path)); err == nil {
+			all = append(all, path)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// noSource reports whether a file or directory is written by tools or editors, not by people.
+func noSource(entry fs.DirEntry) bool {
+	name := entry.Name()
+	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~") || strings.HasSuffix(name, ".log") ||
+		strings.HasSuffix(name, ".wasm") || entry.IsDir() && slices.Contains(toolDirectories, name)
+}

@@ -1,0 +1,182 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	osuser "os/user"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+const (
+	// busyAgain is the pause before a release is requested again while another one is in progress.
+	busyAgain = time.Second
+	// unsettled is the detail of an error after which an app may run neither as before nor as
+	// requested.
+	unsettled = "unsettled"
+)
+
+// released is the JSON output of deploy, app rollback and app rm.
+type released struct {
+	api.Release
+
+	Changed bool     `json:"changed"`
+	URLs    []string `json:"urls"`
+}
+
+// release has the cluster carry out a release, and prints the result. If the node at --addr fails
+// meanwhile, it asks the others.
+func (c *client) release(ctx context.Context, req *pb.StartReleaseRequest) error {
+	return c.withFailover(ctx, func(ctx context.Context, c *client) error {
+		r, changed, err := c.carryOutRelease(ctx, req)
+		if err != nil {
+			return err
+		}
+		urls := c.urlsOf(ctx, routesOf(r), "")
+		if c.json {
+			return printJSON(c.out(), released{api.FromRelease(r), changed, append([]string{}, urls...)})
+		}
+		result := fmt.Sprintf("Release %d of %s is running.", r.GetNumber(), r.GetApp())
+		switch {
+		case req.GetRemoval():
+			result = req.GetApp() + " was removed."
+		case !changed:
+			result = fmt.Sprintf("%s runs like this already (release %d).", r.GetApp(), r.GetNumber())
+		case r.GetRollbackTo() > 0:
+			result += fmt.Sprintf(" It is a copy of release %d.", r.GetRollbackTo())
+		}
+		_, err = fmt.Fprintln(c.out(), strings.Join(append([]string{result}, urls...), "\n"))
+		return err
+	})
+}
+
+func routesOf(r *pb.Release) (routes []*pb.HTTPRoute) {
+	for _, component := range r.GetComponents() {
+		if component.GetCount() > 0 {
+			routes = append(routes, component.GetSpec().GetHttp()...)
+		}
+	}
+	return routes
+}
+
+// carryOutRelease starts a release, prints its changes, and waits for its end. If there is nothing
+// to change, it returns the current release.
+func (c *client) carryOutRelease(ctx context.Context, req *pb.StartReleaseRequest) (r *pb.Release, changed bool, err error) {
+	id, err := uuid.NewV7()
+	if err != nil {
+		return nil, false, fmt.Errorf("create a release id: %w", err)
+	}
+	req.ReleaseId, req.DeployedBy = id.String(), localUser()
+	started, err := c.startRelease(ctx, req)
+	if r = started.GetRelease(); r == nil || started.GetUnchanged() {
+		return r, false, err
+	}
+	if !c.json {
+		fmt.Fprint(c.out(), changeLines(screenOf(c.out()), r))
+	}
+	if r, err = c.awaitRelease(ctx, r); err != nil {
+		return nil, false, c.unknownResult(ctx, req.GetApp(), err)
+	}
+	if r.GetState() == pb.UpdateState_UPDATE_STATE_FAILED {
+		c.showLastLines(ctx, r.GetFailure().GetInstanceId())
+		return r, false, releaseFailure(r)
+	}
+	return r, true, nil
+}
+
+// localUser names a user who has no token.
+func localUser() string {
+	name := os.Getenv("SUDO_USER")
+	if u, err := osuser.Current(); name == "" && err == nil {
+		name = u.Username
+	}
+	if host, err := os.Hostname(); err == nil {
+		name += "@" + host
+	}
+	return strings.ToValidUTF8(name, "?")
+}
+
+// startRelease requests a release until nobody else changes the app.
+func (c *client) startRelease(ctx context.Context, req *pb.StartReleaseRequest) (*pb.StartReleaseResponse, error) {
+	for told := ""; ; pause(ctx, busyAgain) {
+		resp, err := ask(ctx, c, c.apps.StartRelease, req)
+		switch busy := resp.GetBusy(); {
+		case err != nil && (rpc.Retryable(err) || rpc.CodeOf(err) == rpc.Timeout):
+			return nil, c.unknownResult(ctx, req.GetApp(), err)
+		case busy == "":
+			return resp, err
+		case busy != told:
+			told = busy
+			c.remark("%s; waiting for that", busy)
+		}
+	}
+}
+
+// awaitRelease waits until a release has ended. The leader gives it up if it makes no progress.
+func (c *client) awaitRelease(ctx context.Context, r *pb.Release) (*pb.Release, error) {
+	progress := c.progress()
+	defer progress.end()
+	for began := time.Now(); r.GetEndedAt() == nil; {
+		resp, err := ask(ctx, c, c.apps.WaitRelease, &pb.WaitReleaseRequest{App: r.GetApp(), ReleaseId: r.GetReleaseId()})
+		switch {
+		case err != nil:
+			return nil, err
+		case resp.GetRelease() == nil && r.GetRemoval():
+			r.State = pb.UpdateState_UPDATE_STATE_SUCCEEDED
+			return r, nil
+		case resp.GetRelease() == nil:
+			return nil, rpc.Errorf(rpc.InvalidRequest, "somebody has removed %s in the meantime", r.GetApp())
+		}
+		r = resp.GetRelease()
+		progress.show("%s (%s)", releaseActivity(resp), time.Since(began).Round(time.Second))
+	}
+	return r, nil
+}
+
+func releaseActivity(resp *pb.WaitReleaseResponse) string {
+	spec, node, p := resp.GetStarting().GetSpec(), resp.GetStarting().GetNodeName(), resp.GetPreparation()
+	switch {
+	case resp.GetRelease().GetFailure() != nil:
+		return resp.GetRelease().GetFailedComponent() + " has failed; undoing the release"
+	case p.GetPhase() == pb.Preparation_PHASE_FETCHING:
+		return fmt.Sprintf("fetching %s on node %s: %s of %s",
+			spec.GetName(), node, formatSize(p.GetFetchedBytes()), formatSize(p.GetTotalBytes()))
+	case p.GetPhase() == pb.Preparation_PHASE_COMPILING:
+		return fmt.Sprintf("compiling %s on node %s%s", spec.GetName(), node, bar(p.GetCompiledPercent()))
+	case p.GetPhase() == pb.Preparation_PHASE_CHECKING:
+		return fmt.Sprintf("waiting until %s answers %s on node %s", spec.GetName(), spec.GetHttpCheck(), node)
+	}
+	return "waiting for instances to start and stop"
+}
+
+// unknownResult returns the error of a command that lost sight of its release.
+func (c *client) unknownResult(ctx context.Context, app string, err error) error {
+	advice := fmt.Sprintf("the cluster finishes a release that it has begun; see `wasmatrix app releases %s`", app)
+	if exitOf(ctx) != nil {
+		c.remark("%s", advice)
+	}
+	e := rpc.FromError(err)
+	return rpc.Errorf(e.Code, "%s; %s", e.Message, advice).With(unsettled, "true")
+}
+
+// releaseFailure returns why a release has failed.
+func releaseFailure(r *pb.Release) error {
+	f, outcome := r.GetFailure(), "was undone"
+	if len(r.GetNotUndone()) > 0 {
+		outcome = "could not be undone for " + strings.Join(r.GetNotUndone(), ", ")
+	}
+	e := rpc.Errorf(rpc.Code(f.GetErrorCode()), "release %d of %s failed, and %s: component %s: %s",
+		r.GetNumber(), r.GetApp(), outcome, r.GetFailedComponent(), asSettings(f.GetMessage())).
+		With("release", fmt.Sprint(r.GetNumber())).With("component", r.GetFailedComponent()).With("instance_id", f.GetInstanceId())
+	if len(r.GetNotUndone()) > 0 {
+		return e.With(unsettled, "true")
+	}
+	return e
+}
