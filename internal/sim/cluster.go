@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -31,8 +30,14 @@ type clusterView struct {
 	mu      sync.Mutex // guards what follows
 	peers   []*peer    // by number, including itself
 	hint    cluster.Leadership
-	last    string // state at the last check, to detect changes
+	last    outlook // at the last check, to detect changes
 	changed chan struct{}
+}
+
+// outlook is what a node can notice changes of. Each bit stands for a node.
+type outlook struct {
+	leader       cluster.Leadership
+	known, alive uint64
 }
 
 // peer is the gossip state of a node.
@@ -87,7 +92,15 @@ func (c *clusterView) look(reaches func(a, b *node) bool, leader cluster.Leaders
 
 // noteLocked notifies those who wait for changes.
 func (c *clusterView) noteLocked() {
-	now := fmt.Sprint(c.leadershipLocked(), c.membersLocked())
+	now := outlook{leader: c.leadershipLocked()}
+	for n, p := range c.peers {
+		if p.known {
+			now.known |= 1 << n
+		}
+		if p.alive {
+			now.alive |= 1 << n
+		}
+	}
 	if now != c.last {
 		c.last = now
 		close(c.changed)
@@ -158,7 +171,7 @@ func (c *clusterView) Member(nodeID string) (cluster.Member, bool) {
 }
 
 func (c *clusterView) membersLocked() []cluster.Member {
-	var all []cluster.Member
+	all := make([]cluster.Member, 0, len(c.peers))
 	for _, p := range c.peers {
 		if !p.known {
 			continue

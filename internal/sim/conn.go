@@ -76,8 +76,16 @@ func serving(ctx, there context.Context) (context.Context, context.CancelFunc) {
 	if md, ok := metadata.FromOutgoingContext(ctx); ok {
 		there = metadata.NewIncomingContext(there, md.Copy())
 	}
-	return context.WithCancel(there)
+	return context.WithCancel(grpc.NewContextWithServerTransportStream(there, headers{}))
 }
+
+// headers drops the headers of responses. Without it, gRPC formats a long error for each call.
+type headers struct{}
+
+func (headers) Method() string               { return "" }
+func (headers) SetHeader(metadata.MD) error  { return nil }
+func (headers) SendHeader(metadata.MD) error { return nil }
+func (headers) SetTrailer(metadata.MD) error { return nil }
 
 // arrived starts the call's timeout on the server.
 func arrived(sctx context.Context, left time.Duration, bounded bool) (context.Context, context.CancelFunc) {

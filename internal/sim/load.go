@@ -146,11 +146,6 @@ func (c *user) spec(policy string) *pb.InstanceSpec {
 func (c *user) start(random *rand.Rand, via *node, id, policy string, timeout time.Duration) {
 	ended := c.sim.history.Invoke(chaos.Event{What: chaos.Run, Via: via.name, Instance: id, Policy: policy})
 	spec := c.spec(policy)
-	if c.sim.Once {
-		c.sim.mu.Lock()
-		c.sim.once = append(c.sim.once, id)
-		c.sim.mu.Unlock()
-	}
 	on := ""
 	phase, err := c.attempt(random, timeout, func(ctx context.Context) error {
 		resp, err := pb.NewControlPlaneServiceClient(c.sim.ask(via)).StartInstance(ctx,

@@ -100,15 +100,16 @@ func (q *quorum) majority() int { return len(q.voters)/2 + 1 }
 func (q *quorum) step() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, v := range q.awakeLocked() {
+	awake := q.awakeLocked()
+	for _, v := range awake {
 		if v.leads {
-			q.leadLocked(v)
+			q.leadLocked(v, awake)
 		} else if time.Since(v.heard) > v.patience {
 			q.waitLocked(v)
 			q.standLocked(v, false)
 		}
 	}
-	for _, v := range q.awakeLocked() {
+	for _, v := range awake {
 		q.applyLocked(v)
 	}
 	close(q.stepped)
@@ -121,9 +122,9 @@ func (q *quorum) awakeLocked() []*voter {
 
 // leadLocked replicates a leader's log to the followers. The leader steps down if it has lost
 // contact with the majority.
-func (q *quorum) leadLocked(v *voter) {
+func (q *quorum) leadLocked(v *voter, awake []*voter) {
 	v.acked[v], v.match[v] = time.Now(), len(v.log)
-	for _, p := range q.awakeLocked() {
+	for _, p := range awake {
 		if p == v || !q.net.open(v.addr, p.addr) {
 			continue
 		}

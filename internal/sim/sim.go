@@ -63,7 +63,6 @@ type Sim struct {
 	mu      sync.Mutex  // guards the fields below
 	err     error       // unexpected errors
 	updated [][2]string // ids of instances and of those that replace them
-	once    []string    // ids of instances that must not run twice
 }
 
 // Run runs the schedule and returns all violations. It must be called in a testing/synctest bubble.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -22,9 +23,9 @@ import (
 var (
 	seed = flag.Uint64("sim.seed", 0, "seed of the first schedule (0: random)")
 	runs = flag.Int("sim.runs", 0, "number of schedules with consecutive seeds (default: 1 with -sim.seed, otherwise 0)")
-	ups  = flag.Bool("sim.updates", false, "clients also update instances (default: every second schedule, without -sim.seed)")
-	once = flag.Bool("sim.once", false, "instances must never run twice (default: half of the schedules, without -sim.seed)")
-	many = flag.Bool("sim.fleet", false, "the leader also updates a group of instances (default: half, without -sim.seed)")
+	ups  = flag.Bool("sim.updates", false, "clients also replace instances (default: depends on the seed)")
+	once = flag.Bool("sim.once", false, "instances must never run twice (default: depends on the seed)")
+	many = flag.Bool("sim.fleet", false, "the leader also updates a group of instances (default: depends on the seed)")
 	logs = flag.Bool("sim.log", false, "print the logs and requests of all nodes")
 )
 
@@ -46,6 +47,14 @@ type plant func(node string, req any, serve func() (any, error)) (any, error)
 
 // mode is what clients do besides starting and stopping instances.
 type mode struct{ updates, once, fleet bool }
+
+// modeOf returns the mode of a seed, as far as no flag sets it. Consecutive seeds have all modes.
+func modeOf(seed uint64) mode {
+	set := map[string]bool{}
+	flag.Visit(func(f *flag.Flag) { set[f.Name] = true })
+	on := func(name string, value bool, bit uint64) bool { return value || !set[name] && seed&bit != 0 }
+	return mode{updates: on("sim.updates", *ups, 1), once: on("sim.once", *once, 2), fleet: on("sim.fleet", *many, 4)}
+}
 
 // run runs the schedule of a seed, and returns its violations and history.
 func run(t *testing.T, seed uint64, does mode, planted plant) (found []chaos.Violation, history []chaos.Event) {
@@ -159,11 +168,10 @@ func TestManySchedules(t *testing.T) {
 	if first == 0 {
 		first = rand.Uint64N(1 << 32) // short enough to be typed
 	}
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is small
 	began := time.Now()
 	for n := range uint64(max(*runs, 1)) {
-		does := mode{updates: *ups || *seed == 0 && n%2 == 1, once: *once || *seed == 0 && n%4 > 1,
-			fleet: *many || *seed == 0 && n%8 > 3}
-		t.Run(fmt.Sprint("seed ", first+n), func(t *testing.T) { check(t, first+n, does) })
+		t.Run(fmt.Sprint("seed ", first+n), func(t *testing.T) { check(t, first+n, modeOf(first+n)) })
 	}
 	t.Logf("%d schedules from -sim.seed %d in %s", max(*runs, 1), first, time.Since(began).Round(time.Millisecond))
 }
