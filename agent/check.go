@@ -62,9 +62,13 @@ func (a *Agent) check(i *instance, r *requests, tryFirst bool, within time.Durat
 }
 
 // tryRoute returns an error if the guest fails to answer a request for the instance's route.
+// Frameworks turn a failure into status 500. Other ones, such as 503, may be intended.
 func (a *Agent) tryRoute(i *instance, r *requests) error {
-	if _, err := a.try(i, r, i.rec.Load().GetSpec().GetHttp()[0].GetPath()); rpc.CodeOf(err) == rpc.Internal {
+	switch status, err := a.try(i, r, i.rec.Load().GetSpec().GetHttp()[0].GetPath()); {
+	case rpc.CodeOf(err) == rpc.Internal:
 		return err
+	case status == http.StatusInternalServerError:
+		return errors.New("status 500")
 	}
 	return nil // it may only have been too slow, or too busy
 }

@@ -54,7 +54,7 @@ func (a *Agent) launchCommand(
 	ctx context.Context, clock *clock, i *instance, module *wasm.Module, session *capability.Session, fuel uint64,
 ) (guest *wasm.Instance, err error) {
 	s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: session})
-	s.Fuel = fuel
+	s.Fuel, s.Env = fuel, withDueTime(s.Env, i.rec.Load())
 	err = a.launch(ctx, i, func(ctx context.Context) (err error) {
 		clock.start()
 		guest, err = a.engine.Instantiate(ctx, module, s)

@@ -110,6 +110,15 @@ func (c *contact) await(i *instance) bool {
 	}
 }
 
+// awaitFresh is like await, but always asks the leader. Nothing renews contact between the runs of
+// a schedule, so the last grant may be about to expire.
+func (c *contact) awaitFresh(i *instance) bool {
+	c.mu.Lock()
+	i.lease.held = true
+	c.mu.Unlock()
+	return c.await(i)
+}
+
 // during returns the context of a run. It ends when the instance must end or, if the instance must
 // never run twice, when the node loses contact. The caller must call the returned function after
 // the run.

@@ -7,19 +7,28 @@ func (a *Agent) raiseEpochLocked(epoch uint64) {
 	if epoch <= a.epoch {
 		return
 	}
-	before := a.epoch
 	a.epoch = epoch
 	a.noteNumber(metaEpoch, epoch)
+	select {
+	case <-a.resumed:
+		a.dropTakenLocked(true)
+	default: // after a power failure, this node may be the only one that knows what it has recovered
+		a.dropTakenLocked(false)
+	}
+}
+
+// dropTakenLocked stops the instances of earlier epochs, with or without those from the journal.
+func (a *Agent) dropTakenLocked(recovered bool) {
 	dropped := 0
 	for id, i := range a.live {
-		if i.rec.Load().GetNodeEpoch() < epoch {
+		if i.rec.Load().GetNodeEpoch() < a.epoch && (recovered || !i.resumes) {
 			a.stopLocked(id, true, errStopped)
 			dropped++
 		}
 	}
 	if dropped > 0 {
 		a.log.Warn("this node was declared lost while it was unreachable; stopping instances that may now run elsewhere",
-			"epoch", epoch, "before", before, "instances", dropped)
+			"epoch", a.epoch, "instances", dropped)
 	}
 }
 

@@ -174,6 +174,8 @@ func (a *Agent) admitLocked(spec *pb.InstanceSpec, so *pb.StartOrder, o *order) 
 		return admission{instance: before}
 	case rec != nil && rec.GetGeneration() >= generation:
 		return admitKnown(rec)
+	case before == nil && rec.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_STOPPED && !so.GetStopped():
+		return admitKnown(rec) // voters prefer a stop to all generations, so they would never see the new one
 	case refused:
 		return admission{refusedUpTo: upTo, failure: rpc.Errorf(rpc.InvalidRequest,
 			"instance %s has moved away from node %s or was given up; generations up to %d can't start here again",

@@ -113,6 +113,14 @@ func (o *output) remark(format string, args ...any) {
 	o.wakeLocked()
 }
 
+// beginRun assigns the following lines to the scheduled run that was due at the given time.
+func (o *output) beginRun(due time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.ring.beginRun(time.Now(), due.Unix())
+	o.wakeLocked()
+}
+
 // close ends the output. Followers get the rest and then the end.
 func (o *output) close() {
 	o.flush()

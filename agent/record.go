@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -49,10 +50,12 @@ func (a *Agent) acceptLocked(spec *pb.InstanceSpec, order *pb.StartOrder) *pb.In
 		NodeEpoch:  a.epoch,
 		Revision:   1,
 		Grants:     spec.GetGrants(),
+
+		ScheduledRuns: order.GetInheritedRuns(),
 	}
 	if from := order.GetMovedFrom(); from != nil {
 		rec.Grants, rec.Usage = from.GetGrants(), fact.AtRest(from.GetUsage())
-		rec.Restarts, rec.ScheduledRuns = from.GetRestarts(), earlierRuns(spec, from)
+		rec.Restarts, rec.ScheduledRuns = from.GetRestarts(), cmp.Or(earlierRuns(spec, from), rec.GetScheduledRuns())
 		rec.LastError = clip(from.GetLastError())
 		if from.GetCreatedAt() != nil {
 			rec.CreatedAt = from.GetCreatedAt()

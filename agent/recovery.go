@@ -134,6 +134,7 @@ func (a *Agent) Resume(epoch uint64, superseded []string) {
 		return
 	default:
 	}
+	a.dropTakenLocked(true)
 	for _, id := range superseded {
 		if i := a.live[id]; i != nil && i.resumes {
 			a.stopLocked(id, true, errStopped)

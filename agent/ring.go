@@ -10,6 +10,7 @@ const (
 	streamStdout byte = iota
 	streamStderr
 	streamAgent // remarks of the agent about the output
+	streamRun   // begins a scheduled run; stored with its due time as the line, and read as a remark
 )
 
 var streamNames = [...]string{streamStdout: "stdout", streamStderr: "stderr", streamAgent: "wasmatrix"}
@@ -29,6 +30,7 @@ type logLine struct {
 	time   time.Time
 	stream byte
 	line   []byte
+	run    int64 // when its scheduled run was due, in Unix seconds, or 0
 }
 
 // ring keeps the newest output of one instance, within a limit on its memory.
@@ -41,11 +43,13 @@ type ring struct {
 	size   int // total capacity of all blocks
 	blocks []block
 	next   uint64 // sequence number of the newest entry
+	run    int64  // of the newest entry
 }
 
 // block holds consecutive entries.
 type block struct {
 	first uint64 // sequence number of the first entry
+	run   int64  // of the first entry
 	data  []byte
 }
 
@@ -61,6 +65,12 @@ func (r *ring) append(at time.Time, stream byte, line []byte) uint64 {
 	b.data = append(b.data, line...)
 	r.next++
 	return r.next
+}
+
+// beginRun adds the first entry of a scheduled run.
+func (r *ring) beginRun(at time.Time, due int64) {
+	r.run = due
+	r.append(at, streamRun, binary.LittleEndian.AppendUint64(nil, uint64(due)))
 }
 
 // room returns a block with the needed number of free bytes. It drops the oldest blocks if
@@ -86,7 +96,7 @@ func (r *ring) room(need int) *block {
 		spare = make([]byte, 0, want)
 	}
 	r.size += cap(spare)
-	r.blocks = append(r.blocks, block{first: r.next + 1, data: spare})
+	r.blocks = append(r.blocks, block{first: r.next + 1, run: r.run, data: spare})
 	return &r.blocks[len(r.blocks)-1]
 }
 
@@ -109,20 +119,28 @@ func (r *ring) read(after uint64, bytes int) []logLine {
 		if i+1 < len(r.blocks) && r.blocks[i+1].first <= after+1 {
 			continue
 		}
-		seq := b.first
+		seq, run := b.first, b.run
 		for data := b.data; len(data) > 0; seq++ {
 			n := int(binary.LittleEndian.Uint32(data))
+			if data[12] == streamRun {
+				run = int64(binary.LittleEndian.Uint64(data[entryOverhead:]))
+			}
 			if seq > after {
 				if len(lines) > 0 && bytes < n+entryOverhead {
 					return lines
 				}
 				bytes -= n + entryOverhead
-				lines = append(lines, logLine{
+				l := logLine{
 					seq:    seq,
 					time:   time.Unix(0, int64(binary.LittleEndian.Uint64(data[4:]))),
 					stream: data[12],
 					line:   append([]byte(nil), data[entryOverhead:entryOverhead+n]...),
-				})
+					run:    run,
+				}
+				if l.stream == streamRun {
+					l.stream, l.line = streamAgent, time.Unix(run, 0).UTC().AppendFormat([]byte("run of "), time.RFC3339)
+				}
+				lines = append(lines, l)
 			}
 			data = data[entryOverhead+n:]
 		}

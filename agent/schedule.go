@@ -3,10 +3,11 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
+	"maps"
 	"strconv"
 	"time"
 
+	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -19,11 +20,8 @@ const (
 	// lookAgain is how often an instance that waits for its next run looks at the clock, which may
 	// have been set.
 	lookAgain = time.Minute
-	// correction is how far the clock is set back if it was wrong before. Cron has the same limit.
-	correction = 3 * time.Hour
-	// witnessPatience is how long a run that must not happen twice waits until most voters know
-	// that it is about to start.
-	witnessPatience = 5 * time.Second
+	// dueVariable is the environment variable that tells a guest when its run was due.
+	dueVariable = "WASMATRIX_DUE_AT"
 )
 
 // schedule runs a guest at each time of an instance's schedule. Only the instance's supervisor uses
@@ -31,13 +29,14 @@ const (
 //
 // The record says when the next run is due. A run starts once the journal has the record with the
 // time after it. So no run is repeated after a crash, and all that were missed are made up for by
-// one.
+// one. Runs that must not happen twice also need a claim: see scheduleclaim.go.
 type schedule struct {
 	*instance
 
 	agent  *Agent
 	module *wasm.Module
 	times  fact.Schedule
+	holder string // of its claims
 }
 
 // followSchedule runs the guests of an instance with a schedule until it is stopped.
@@ -49,7 +48,7 @@ func (a *Agent) followSchedule(i *instance, module *wasm.Module, restarts uint32
 	if err != nil {
 		return i.notBegun(err)
 	}
-	s := &schedule{instance: i, agent: a, module: module, times: times}
+	s := &schedule{instance: i, agent: a, module: module, times: times, holder: uuid.NewString()}
 	s.begin(restarts)
 	for s.awaitDue() {
 		s.run()
@@ -74,7 +73,7 @@ func (s *schedule) begin(restarts uint32) {
 	rec := running(s.rec.Load(), restarts)
 	runs := runsOf(rec)
 	if runs.NextAt == nil {
-		runs.NextAt = s.after(time.Now())
+		runs.NextAt = timestamp(s.times.Next(time.Now()))
 	}
 	rec.ScheduledRuns = runs
 	interrupted := runs.LastResult == pb.RunResult_RUN_RESULT_RUNNING
@@ -84,7 +83,7 @@ func (s *schedule) begin(restarts uint32) {
 	}
 }
 
-// awaitDue waits until the next run is due and allowed. It reports false if the instance must end.
+// awaitDue waits until the next run is due. It reports false if the instance must end.
 func (s *schedule) awaitDue() bool {
 	for {
 		wait := lookAgain
@@ -92,7 +91,7 @@ func (s *schedule) awaitDue() bool {
 			wait = min(wait, time.Until(next.AsTime()))
 		}
 		if wait <= 0 {
-			return s.agent.contact.await(s.instance)
+			return s.ctx.Err() == nil
 		}
 		if !pause(s.ctx, wait) {
 			return false
@@ -104,20 +103,32 @@ func (s *schedule) awaitDue() bool {
 // another host, it could be years away. So it is decided again.
 func (s *schedule) nextAt() *timestamppb.Timestamp {
 	runs := s.rec.Load().GetScheduledRuns()
-	latest := s.times.Next(time.Now().Add(correction))
+	latest := s.times.Next(time.Now().Add(fact.ClockCorrection))
 	if runs.GetNextAt() == nil || latest.IsZero() || !runs.GetNextAt().AsTime().After(latest) {
 		return runs.GetNextAt()
 	}
 	runs = proto.CloneOf(runs)
-	runs.NextAt = s.after(time.Now())
+	runs.NextAt = timestamp(s.times.Next(time.Now()))
 	s.publish(runs, "", nil)
 	return runs.GetNextAt()
 }
 
 // run runs a guest for the time that is due. Times that come meanwhile are skipped.
 func (s *schedule) run() {
-	if err := s.start(); err != nil {
-		s.finish(s.notBegun(err))
+	at, decision, ok := s.claim()
+	if !ok || at.Before(s.rec.Load().GetScheduledRuns().GetNextAt().AsTime()) { // the clock may have been set back
+		return
+	}
+	if earlier := decision.GetEarlier(); earlier != nil {
+		s.skip(earlier.GetClaimedAt().AsTime(), "it may have started before a move, an update or a restart")
+		return
+	}
+	err := s.start(at)
+	if err == nil && decision.GetUnsupported() {
+		err = s.witness()
+	}
+	if err != nil {
+		s.finish(end{err: err, why: clip(err.Error())})
 		return
 	}
 	ended := make(chan end, 1)
@@ -134,53 +145,37 @@ func (s *schedule) run() {
 			s.finish(e)
 			return
 		case <-due:
-			s.skip()
+			s.skip(time.Now(), "the last run is still running")
 		}
 	}
 }
 
-// start records that the run which is due is about to start.
-func (s *schedule) start() error {
+// start records that the run which is due is about to start. It stands for all times up to at.
+func (s *schedule) start(at time.Time) error {
 	runs := runsOf(s.rec.Load())
 	due := runs.GetNextAt()
-	s.out.remark("run of %s", due.AsTime().Format(time.RFC3339))
-	runs.NextAt = s.after(due.AsTime())
+	s.out.beginRun(due.AsTime())
+	runs.NextAt = timestamp(s.times.Next(at))
 	runs.LastDueAt, runs.LastStartedAt, runs.LastFinishedAt = due, timestamppb.Now(), nil
 	runs.LastResult, runs.LastError = pb.RunResult_RUN_RESULT_RUNNING, ""
 	rec := revise(s.rec.Load())
 	rec.ScheduledRuns, rec.StartedAt = runs, runs.GetLastStartedAt()
 	s.agent.publish(s.instance, rec, nil)
-	if err := s.agent.durable(s.ctx); err != nil {
-		return err
-	}
-	if !fact.StopsOnPartition(s.rec.Load().GetSpec()) {
-		return nil
-	}
-	order := &pb.Fence{}
-	for _, v := range s.agent.voters.Voters() {
-		order.VoterIds = append(order.VoterIds, v.NodeID)
-	}
-	ctx, cancel := context.WithTimeout(s.ctx, witnessPatience)
-	defer cancel()
-	if know, err := s.agent.awaitWitnesses(ctx, order); err != nil {
-		return fmt.Errorf("only %d of %d voters know about the run, which must not happen twice: %w", know, len(order.VoterIds), err)
-	}
-	return nil
+	return s.agent.durable(s.ctx)
 }
 
-// skip records that a run was due while another one was still running.
-func (s *schedule) skip() {
+// skip records that the runs which were due up to the given time don't take place here.
+func (s *schedule) skip(upTo time.Time, reason string) {
 	runs := runsOf(s.rec.Load())
 	due := runs.GetNextAt().AsTime()
-	if time.Now().Before(due) {
+	if upTo.Before(due) {
 		return
 	}
 	runs.Skipped++
-	runs.NextAt = s.after(due)
+	runs.NextAt = timestamp(s.times.Next(upTo))
 	s.agent.metrics.skippedRuns.Inc()
-	s.publish(runs, eventSkipped, map[string]string{
-		"due_at": due.Format(time.RFC3339), "reason": "the last run is still running",
-	})
+	s.out.remark("skipped the run of %s: %s", due.Format(time.RFC3339), reason)
+	s.publish(runs, eventSkipped, map[string]string{"due_at": due.Format(time.RFC3339), "reason": reason})
 }
 
 // finish records how a run ended.
@@ -225,13 +220,15 @@ func (s *schedule) publish(runs *pb.ScheduledRuns, event string, details map[str
 	s.agent.publish(s.instance, rec, s.agent.event(event, rec, details))
 }
 
-// after returns the next time that is neither in the past nor before the given one, or nil if there
-// is none.
-func (s *schedule) after(due time.Time) *timestamppb.Timestamp {
-	if now := time.Now(); now.After(due) {
-		due = now
+// withDueTime adds to the environment of a scheduled run when it was due.
+func withDueTime(env map[string]string, rec *pb.Instance) map[string]string {
+	due := rec.GetScheduledRuns().GetLastDueAt()
+	if due == nil {
+		return env
 	}
-	return timestamp(s.times.Next(due))
+	all := map[string]string{dueVariable: due.AsTime().Format(time.RFC3339)}
+	maps.Copy(all, env)
+	return all
 }
 
 // earlierRuns returns the runs of an instance that has moved here. Some leaders only pass on when

@@ -9,6 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -25,8 +29,39 @@ type timeTraveler struct {
 
 	t    *testing.T
 	hash string
+	boss *claimDesk
 	end  func() // as if the host went down
 }
+
+// claimDesk stands for a leader that answers claims, since a bubble has no sockets. Without a
+// queued answer, it grants them.
+type claimDesk struct {
+	answers chan any // responses and errors
+}
+
+func (d *claimDesk) queue(answers ...any) {
+	for _, a := range answers {
+		d.answers <- a
+	}
+}
+
+func (d *claimDesk) Invoke(_ context.Context, _ string, _, reply any, _ ...grpc.CallOption) error {
+	select {
+	case a := <-d.answers:
+		if err, ok := a.(error); ok {
+			return err
+		}
+		proto.Merge(reply.(proto.Message), a.(proto.Message))
+	default:
+	}
+	return nil
+}
+
+func (*claimDesk) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
+	return nil, status.Error(codes.Unavailable, "it takes no reports")
+}
+
+func (*claimDesk) Close() error { return nil }
 
 func withAgent(t *testing.T, do func(*timeTraveler)) {
 	t.Helper()
@@ -58,7 +93,8 @@ func newTimeTraveler(t *testing.T, dir string, module []byte) *timeTraveler {
 	if err != nil {
 		t.Fatal(err)
 	}
-	peers := rpc.NewPeers(nil)
+	boss := &claimDesk{answers: make(chan any, 2)}
+	peers := rpc.NewPeersOver(func(_, _ string) (rpc.Conn, error) { return boss, nil })
 	a, err := New(Config{NodeID: "n1", NodeName: "n1", JournalDir: dir}, engine, store, peers, newElectorate())
 	if err != nil {
 		t.Fatal(err)
@@ -67,7 +103,7 @@ func newTimeTraveler(t *testing.T, dir string, module []byte) *timeTraveler {
 	ran := make(chan error, 1)
 	go func() { ran <- a.Run(ctx) }()
 	a.Resume(0, nil)
-	return &timeTraveler{Agent: a, t: t, hash: hashOf(module), end: func() {
+	return &timeTraveler{Agent: a, t: t, hash: hashOf(module), boss: boss, end: func() {
 		cancel()
 		for _, err := range []error{<-ran, peers.Close(), engine.Close(context.Background())} {
 			if err != nil {
@@ -284,10 +320,47 @@ func TestRunsThatMustNotHappenTwiceNeedTheLeader(t *testing.T) {
 	})
 }
 
-// If this node is lost, the next one must know about the run.
-func TestRunsThatMustNotHappenTwiceNeedMostVoters(t *testing.T) {
+func TestRunWaitsForItsClaimAndIsSkippedIfAnotherWasFirst(t *testing.T) {
 	withAgent(t, func(h *timeTraveler) {
 		t := h.t
+		id := h.once()
+		h.boss.queue(rpc.Errorf(rpc.NoLeader, "try again"), &pb.ClaimRunResponse{Earlier: &pb.Claim{ClaimedAt: timestamppb.Now()}})
+		h.clear(id)
+		time.Sleep(time.Second)
+		wantRuns(t, h.runs(id), noResult, "01:00:00", 0, 0, 0)
+		h.clear(id)
+		time.Sleep(time.Second)
+		wantRuns(t, h.runs(id), noResult, "02:00:00", 0, 0, 1)
+		if got := h.events(id); !slices.Equal(got, []string{eventStarted, eventSkipped}) {
+			t.Errorf("the events are %v", got)
+		}
+	})
+}
+
+func TestLinesKnowTheirRunAfterItsBeginningWasDropped(t *testing.T) {
+	r := ring{limit: 4 << 10}
+	for run, lines := range []int{1000, 1000, 3} {
+		r.beginRun(time.Now(), int64(run+1))
+		for range lines {
+			r.append(time.Now(), streamStdout, []byte{byte(run + 1)})
+		}
+	}
+	kept := r.read(0, 1<<20)
+	if kept[0].run != 2 || kept[0].stream != streamStdout {
+		t.Errorf("the oldest line is %+v", kept[0])
+	}
+	for _, l := range kept {
+		if l.stream == streamStdout && l.run != int64(l.line[0]) {
+			t.Fatalf("a line of run %d belongs to run %d", l.line[0], l.run)
+		}
+	}
+}
+
+// If this node is lost, the next one must know about the run.
+func TestRunsNeedMostVotersAlsoIfTheLeaderKnowsNoClaims(t *testing.T) {
+	withAgent(t, func(h *timeTraveler) {
+		t := h.t
+		h.boss.queue(status.Error(codes.Unimplemented, "unknown service"))
 		h.voters.(*electorate).set(Voter{NodeID: "n1"}, Voter{NodeID: "n2"}, Voter{NodeID: "n3"})
 		id := h.once()
 		h.clear(id)

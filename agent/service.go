@@ -172,7 +172,11 @@ func (a *Agent) notFound(id string) error {
 }
 
 func (l logLine) message() *pb.LogEntry {
-	return &pb.LogEntry{Time: timestamppb.New(l.time), Stream: streamNames[l.stream], Line: l.line, Seq: l.seq}
+	e := &pb.LogEntry{Time: timestamppb.New(l.time), Stream: streamNames[l.stream], Line: l.line, Seq: l.seq}
+	if l.run != 0 {
+		e.RunDueAt = &timestamppb.Timestamp{Seconds: l.run}
+	}
+	return e
 }
 
 // remark returns an entry from the agent that is only sent to one reader and not stored in the log.

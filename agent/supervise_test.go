@@ -208,7 +208,7 @@ func TestStartIsIdempotentByIDAndGeneration(t *testing.T) {
 		t.Fatalf("the load is %v", h.Load())
 	}
 	h.stopOne(id, false)
-	if rec, err := h.start(s, id, 4); err != nil || rec.GetStatus() != isRunning {
+	if rec, err := h.start(s, id, 4); err != nil || rec.GetStatus() != isStopped { // final, as in fact.Merge
 		t.Fatalf("a higher generation after the stop: %v, %v", rec, err)
 	}
 }

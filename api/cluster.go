@@ -156,11 +156,14 @@ type LogEntry struct {
 	// Invalid UTF-8 is replaced. The text output of `logs` contains the original bytes.
 	Line string `json:"line"`
 	Seq  uint64 `json:"seq"`
+	// When the scheduled run that wrote it was due.
+	RunDueAt *time.Time `json:"run_due_at,omitempty"`
 }
 
 // FromLogEntry converts a piece of output.
 func FromLogEntry(e *pb.LogEntry) LogEntry {
-	return LogEntry{Time: timeOf(e.GetTime()), Stream: e.GetStream(), Line: string(e.GetLine()), Seq: e.GetSeq()}
+	return LogEntry{Time: timeOf(e.GetTime()), Stream: e.GetStream(), Line: string(e.GetLine()), Seq: e.GetSeq(),
+		RunDueAt: timeOf(e.GetRunDueAt())}
 }
 
 // Module is a module stored in the cluster.

@@ -44,6 +44,7 @@ func Main(args []string, stdout, stderr io.Writer, build Build) int {
 	args, err := tidy(app, args)
 	if err == nil {
 		app.Metadata = map[string]any{typedWords: args}
+		ignoreVariablesOfRun(app)
 		err = app.Run(args)
 	}
 	if err == nil {

@@ -37,6 +37,7 @@ func logsCommand() *cli.Command {
 			"--since takes a duration such as 10m or 2d, a time of day such as 15:04, or a date such as 2006-01-02 15:04.\n\n" +
 			"    wasmatrix logs -f -n 20 web\n" +
 			"    wasmatrix logs --since 10m --timestamps web\n" +
+			"    wasmatrix logs --run last cleanup\n" +
 			"    wasmatrix logs 01930000-0002 2>errors.txt",
 		Flags: clientFlags(
 			&cli.BoolFlag{
@@ -47,6 +48,7 @@ func logsCommand() *cli.Command {
 				Name: "tail", Aliases: []string{"n"}, Value: natural(), EnvVars: env("tail"),
 				Usage: "show only the last `N` lines of each instance; 0 shows all",
 			},
+			runLogFlag(),
 			&cli.StringFlag{Name: "since", EnvVars: env("since"), Usage: "show only lines that were written after this `TIME`"},
 			&cli.BoolFlag{
 				Name: "timestamps", DisableDefaultText: true, EnvVars: env("timestamps"),
@@ -66,6 +68,9 @@ func logsCommand() *cli.Command {
 				if want.since, err = parseSince(text, time.Now()); err != nil {
 					return usagef(c.Context, "--since %q: %s", text, err)
 				}
+			}
+			if c.String("run") != "" {
+				return c.printRun(ctx, args[0], want)
 			}
 			found, name, err := c.outputsOf(ctx, args[0])
 			if err != nil {

@@ -21,7 +21,7 @@ const howUpdatesWork = "For each instance, a new one starts. Once it runs, it ge
 	"finishes those that it has, for up to 30 seconds. Then the old one is stopped. Instances that serve no HTTP\n" +
 	"requests run together for a second. If a new instance fails before that, all return to what ran before. The\n" +
 	"cluster finishes the update even if the command is interrupted. Instances with --on-partition stop must not run\n" +
-	"twice, so they can't be replaced like this."
+	"twice, so they can't be replaced like this, unless they have a schedule."
 
 // fieldsOf has the settings that the flags of update change, as paths of a spec.
 var fieldsOf = map[string]string{
@@ -141,23 +141,31 @@ func (c *client) update(ctx context.Context, name string, words []string) error 
 	return c.carryOutUpdate(ctx, u)
 }
 
-// changingFlags returns the flags of an update that change settings. Variables such as
-// WASMATRIX_MEMORY, which are set for `run`, count only if the command has no such flag.
+// changingFlags returns the flags of an update that change settings.
 func changingFlags(c *cli.Context) (names []string) {
-	var typed []string
 	for flag := range fieldsOf {
 		if c.IsSet(flag) {
 			names = append(names, flag)
-			if isTyped(c.App, flag) {
-				typed = append(typed, flag)
-			}
 		}
-	}
-	if len(typed) > 0 || isTyped(c.App, "count") {
-		names = typed
 	}
 	slices.Sort(names)
 	return names
+}
+
+// ignoreVariablesOfRun makes an update that names settings ignore variables such as
+// WASMATRIX_MEMORY, which are set for `run`. It must be called before the flags are parsed.
+func ignoreVariablesOfRun(app *cli.App) {
+	settings := slices.DeleteFunc(slices.Clone(app.Command("update").Flags), func(f cli.Flag) bool {
+		return fieldsOf[f.Names()[0]] == "" && f.Names()[0] != "count"
+	})
+	if isTyped(app, "help") || !slices.ContainsFunc(settings, func(f cli.Flag) bool { return isTyped(app, f.Names()[0]) }) {
+		return
+	}
+	for _, f := range settings {
+		if f, ok := f.(interface{ GetEnvVars() []string }); ok {
+			clear(f.GetEnvVars())
+		}
+	}
 }
 
 // typedWords is where the app has its command line, in the form that tidy returns.

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
@@ -355,7 +356,7 @@ func (s *Server) declareLost(l *lead, m cluster.Member) bool {
 	ran := slices.DeleteFunc(s.ledger.OnNode(m.NodeID), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
 	known := s.ledger.Position(m.NodeID)
 	cmd := &pb.Command{Op: &pb.Command_RaiseNodeEpoch{RaiseNodeEpoch: &pb.RaiseNodeEpoch{
-		NodeId: m.NodeID, FromEpoch: n.GetEpoch(), BootId: known.BootID, Seq: known.Seq,
+		NodeId: m.NodeID, FromEpoch: n.GetEpoch(), BootId: known.BootID, Seq: known.Seq, At: timestamppb.Now(),
 	}}}
 	if err := s.cluster.Apply(l.ctx, cmd); err != nil {
 		s.cfg.Log.Warn("a node is lost, but that could not be written to the Raft log; retrying", "peer", m.Name, "err", err)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -78,6 +80,9 @@ func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) 
 	if err != nil {
 		return nil, err
 	}
+	if err := s.learnUnknown(ctx, l, known, req.GetResuming()); err != nil {
+		return nil, err
+	}
 	return &pb.RegisterNodeResponse{ClusterId: ours, Epoch: known.GetEpoch(), Term: l.fence.GetTerm(),
 		Superseded: superseded, JournalVersion: s.ledger.JournalVersion(node.GetNodeId())}, nil
 }
@@ -148,6 +153,19 @@ func (s *Server) superseded(ctx context.Context, l *lead, nodeID string, resumin
 		}
 	}
 	return gone, nil
+}
+
+// learnUnknown fetches the records of a node that is about to drop instances which this leader has
+// never heard of. That happens if all voters restart, and declare the node lost with an older copy
+// of its records. The instances then start again like the others of a lost node.
+func (s *Server) learnUnknown(ctx context.Context, l *lead, n *pb.Node, resuming map[string]uint64) error {
+	if n.GetEpoch() == 0 || !s.anyUnknown(slices.Collect(maps.Keys(resuming))) {
+		return nil
+	}
+	if err := s.pullFrom(ctx, s.fenceFor(l, n.GetNodeId()), unseen(n)); err != nil {
+		return rpc.Errorf(rpc.CommunicationFailure, "ask node %s which instances it has recovered: %w", n.GetName(), err)
+	}
+	return nil
 }
 
 // putNode writes a node into the metadata, and takes its name from another one that has lost it.
@@ -228,5 +246,6 @@ func sameRegistration(known, said *pb.Node) bool {
 	}
 	k := proto.CloneOf(known)
 	k.Epoch, k.LostBootId, k.LostSeq, k.State = said.GetEpoch(), said.GetLostBootId(), said.GetLostSeq(), said.GetState()
+	k.LostAt = said.GetLostAt()
 	return proto.Equal(k, said)
 }

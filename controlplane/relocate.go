@@ -111,6 +111,7 @@ func (s *Server) relocateOne(l *lead, i *pb.Instance) {
 // is alive and still preparing, unless a stop waits for the result.
 func (s *Server) orderRelocation(ctx context.Context, l *lead, reserved *pb.Instance, order *pb.StartOrder) startOutcome {
 	for {
+		s.holdOtherCopy(ctx, l, reserved)
 		sources := s.moduleSources(l, reserved.GetSpec(), nil)
 		timed, cancel := context.WithTimeout(ctx, relocateTimeout)
 		out := s.orderStart(timed, l, reserved.GetNodeId(), reserved.GetSpec(), []*pb.StartOrder{order}, sources)
@@ -119,6 +120,21 @@ func (s *Server) orderRelocation(ctx context.Context, l *lead, reserved *pb.Inst
 		if !preparing || l.term.Stopping(reserved.GetInstanceId()) {
 			return out
 		}
+	}
+}
+
+// holdOtherCopy interrupts a copy that a retry has started on a third node, if the instance must
+// not run twice. The new copy waits for that one, which is only stopped once the new one runs.
+func (s *Server) holdOtherCopy(ctx context.Context, l *lead, reserved *pb.Instance) {
+	other := s.ledger.Shown(reserved.GetInstanceId())
+	if !fact.StopsOnPartition(other.GetSpec()) || other.GetNodeId() == "" || other.GetNodeId() == reserved.GetNodeId() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if err := s.orderHold(ctx, l, other); err != nil {
+		s.cfg.Log.WarnContext(ctx, "could not interrupt an earlier copy of an instance; retrying",
+			"instance_id", other.GetInstanceId(), "peer", other.GetNodeName(), "err", err)
 	}
 }
 

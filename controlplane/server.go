@@ -43,6 +43,8 @@ type Config struct {
 	ModuleRound time.Duration
 	// Where this node keeps its copies of silent nodes while it is a voter; "" for only in memory.
 	CopiesPath string
+	// ClaimsPath is the file in which a voter keeps the claims of scheduled runs. Default: none.
+	ClaimsPath string
 	Log        *slog.Logger
 	// Registerer receives the metrics; nil for none.
 	Registerer prometheus.Registerer
@@ -159,6 +161,7 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	pb.RegisterControlPlaneServiceServer(g, s)
 	pb.RegisterAppServiceServer(g, s.apps())
 	pb.RegisterSecretServiceServer(g, &secretService{server: s})
+	pb.RegisterScheduleServiceServer(g, newScheduleService(s))
 	pb.RegisterCatalogServiceServer(g, &catalogService{server: s})
 	pb.RegisterProviderServiceServer(g, &providerService{server: s})
 }

@@ -321,6 +321,9 @@ func (s *Server) orderStart(ctx context.Context, l *lead, nodeID string, spec *p
 	if err != nil {
 		return startOutcome{err: err}
 	}
+	for _, o := range orders {
+		o.InheritedRuns = fact.InheritedRuns(spec, s.ledger.Get)
+	}
 	resp, err := witnessed(ctx, s, l, nodeID,
 		func(ctx context.Context, fence *pb.Fence) (*pb.NodeAgentServiceStartInstanceResponse, error) {
 			return agent.StartInstance(ctx, &pb.NodeAgentServiceStartInstanceRequest{

@@ -31,9 +31,10 @@ const (
 func (s *Server) finishUpdates(l *lead, work *sync.WaitGroup) {
 	replaced, stops := l.term.DecideUpdates(s.anyUnseen(l), time.Now())
 	// Commands that wait for their restart are stopped before that: they must not run in both
-	// versions.
+	// versions. The same goes for schedules, whose new version proves nothing by waiting.
 	rests := func(r ledger.Replacement) bool {
-		return !fact.ServesHTTP(r.Next.GetSpec()) && r.Old.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING
+		return fact.HasSchedule(r.Next.GetSpec()) ||
+			!fact.ServesHTTP(r.Next.GetSpec()) && r.Old.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING
 	}
 	others := slices.DeleteFunc(slices.Clone(replaced), rests)
 	resting := slices.DeleteFunc(replaced, func(r ledger.Replacement) bool { return !rests(r) })
@@ -159,6 +160,10 @@ func checkUpdate(named []*pb.Instance, spec *pb.InstanceSpec) error {
 	live := map[string]bool{}
 	for _, i := range named {
 		live[i.GetInstanceId()] = fact.Live(i.GetStatus())
+	}
+	// This start may have waited seconds for leases to end. The update then decides again.
+	if fact.StopsOnPartition(spec) && !slices.ContainsFunc(spec.GetReplaces(), func(id string) bool { return live[id] }) {
+		return rpc.Errorf(rpc.CommunicationFailure, "%q was stopped during its update", spec.GetName())
 	}
 	for _, i := range named {
 		if slices.Contains(spec.GetReplaces(), i.GetInstanceId()) {

@@ -117,6 +117,9 @@ func (s *Server) beginUpdate(ctx context.Context, l *lead, asked *pb.Update) (*p
 	}
 	plan := rollout.Next(u, named)
 	for _, start := range plan.Starts {
+		if err := checkOneSchedule(u, start.Spec, named); err != nil {
+			return nil, err
+		}
 		if err := fact.ValidateSpec(fact.WithDefaults(start.Spec)); err != nil {
 			return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 		}
@@ -394,7 +397,7 @@ func (s *Server) startOne(ctx context.Context, start rollout.Start, holders []st
 		cancel()
 		switch {
 		case err == nil && len(resp.GetFailures()) > 0:
-			return resp.GetFailures()[0]
+			err = rpc.Errorf(rpc.Code(resp.GetFailures()[0].GetErrorCode()), "%s", resp.GetFailures()[0].GetMessage())
 		case err == nil:
 			return nil
 		}

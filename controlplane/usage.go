@@ -7,6 +7,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/fact/vitals"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -166,6 +168,10 @@ func (s *Server) now(ctx context.Context, i *pb.Instance) (*pb.Instance, *pb.Pre
 	}
 	if now.GetUsage() != nil {
 		now.Usage.CpuUsedCores = i.GetUsage().GetCpuUsedCores()
+	}
+	if fact.HasSchedule(i.GetSpec()) { // a move must not repeat a run that has not been reported yet
+		i = proto.CloneOf(i)
+		i.ScheduledRuns = now.GetScheduledRuns()
 	}
 	return fact.WithUsage(i, now.GetUsage()), resp.GetPreparation()
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -60,5 +61,32 @@ func TestScheduleMovesWhenItsHostIsLost(t *testing.T) {
 	})
 	if !now.Runs.LastDueAt.After(before) {
 		t.Errorf("after the run of %s, the other host has run that of %s", before, now.Runs.LastDueAt)
+	}
+}
+
+func TestEachScheduledRunHasItsOwnLog(t *testing.T) {
+	t.Parallel()
+	n := product.Form(t, 1).Any()
+	n.Run("--name", "job", "--schedule", "@every 1s", "--on-partition", "stop", actor(t), "--", "env", "WASMATRIX_DUE_AT")
+	output := func(run string) string { return n.CLI("logs", "-o", "table", "--run", run, "job").Stdout }
+	var earlier string
+	rig.Wait(t, "two runs", 20*time.Second, func() error {
+		earlier = output("2")
+		return rig.Want("lines of the run before the last", strings.Count(earlier, "\n"), 1)
+	})
+	n.JSON(&[]rig.Instance{}, "update", "job", "--", "say", "new")
+	rig.Wait(t, "a run of the new version", 20*time.Second, func() error { return rig.Want("its output", output("last"), "new\n") })
+	if got := output(strings.TrimPrefix(earlier, "WASMATRIX_DUE_AT=")); got != earlier {
+		t.Errorf("the run that printed %q now has the output %q", earlier, got)
+	}
+	for words, want := range map[string]string{
+		"logs --run 999 job":     "the oldest",
+		"logs --run soon job":    "must be last",
+		"logs --run last -f job": "--follow",
+		"update --count 2 job":   "schedule",
+	} {
+		if r := n.CLI(strings.Fields(words)...); r.Code == 0 || !strings.Contains(r.Stderr, want) {
+			t.Errorf("%s: %+v", words, r)
+		}
 	}
 }

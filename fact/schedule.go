@@ -1,6 +1,7 @@
 package fact
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,6 +24,36 @@ const Schedules = "schedule"
 // HasSchedule reports whether the instances of a spec run a guest at the times of a schedule. Then
 // no guest runs in between.
 func HasSchedule(s *pb.InstanceSpec) bool { return s.GetSchedule() != "" }
+
+// ClockCorrection is how far a clock is set back if it was wrong before. Cron has the same limit.
+const ClockCorrection = 3 * time.Hour
+
+// ScheduleID returns the id of an instance's schedule, which stays the same in updates.
+func ScheduleID(i *pb.Instance) string {
+	return cmp.Or(i.GetScheduledRuns().GetScheduleId(), i.GetInstanceId())
+}
+
+// InheritedRuns returns what a new instance continues with from those that it replaces, or nil.
+// With the same schedule, that includes the next time: a run may be overdue, and an interval must
+// not begin again with each update. find returns nil for unknown ids.
+func InheritedRuns(spec *pb.InstanceSpec, find func(id string) *pb.Instance) *pb.ScheduledRuns {
+	if !HasSchedule(spec) || len(spec.GetReplaces()) == 0 {
+		return nil
+	}
+	runs := &pb.ScheduledRuns{ScheduleId: spec.GetReplaces()[0]}
+	for _, id := range spec.GetReplaces() {
+		old := find(id)
+		if old.GetScheduledRuns() == nil {
+			continue
+		}
+		runs.ScheduleId = ScheduleID(old)
+		next := old.GetScheduledRuns().GetNextAt()
+		if old.GetSpec().GetSchedule() == spec.GetSchedule() && next.AsTime().After(runs.GetNextAt().AsTime()) {
+			runs.NextAt = next
+		}
+	}
+	return runs
+}
 
 func validateSchedule(s *pb.InstanceSpec) error {
 	byTime := s.GetRestartPolicy().GetPolicyType() == pb.PolicyType_POLICY_TYPE_ON_SCHEDULE

@@ -134,7 +134,8 @@ func validateUpdate(s *pb.InstanceSpec) error {
 			return fmt.Errorf("replaced instance %q: want a UUID in lower case", id)
 		}
 	}
-	if len(s.GetReplaces()) > 0 && StopsOnPartition(s) {
+	// A schedule can: its runs wait until the old instance has ended.
+	if len(s.GetReplaces()) > 0 && StopsOnPartition(s) && !HasSchedule(s) {
 		return fmt.Errorf("an instance that must not run twice (on partition: stop) can't replace others while they run")
 	}
 	if s.GetPrevious() == nil {

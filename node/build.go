@@ -222,7 +222,8 @@ func (n *node) openControlPlane(context.Context) (err error) {
 	n.control = controlplane.New(controlplane.Config{
 		NodeID: n.id, NodeName: cfg.NodeName, RPCAddr: n.addr(cfg.RPCPort), Version: cfg.Version,
 		NodeLossGrace: cfg.NodeLossGrace, CopiesPath: filepath.Join(cfg.DataDir, "copies"),
-		Log: cfg.Log, Registerer: n.metrics, Tracer: n.traces.Tracer(),
+		ClaimsPath: filepath.Join(cfg.DataDir, "claims"),
+		Log:        cfg.Log, Registerer: n.metrics, Tracer: n.traces.Tracer(),
 	}, n.cluster, n.fsm, n.peers, n.agent)
 	if len(cfg.Etcd.Endpoints) > 0 {
 		n.mirror, err = mirror.New(mirror.Config{Etcd: cfg.Etcd, Log: cfg.Log, Registerer: n.metrics}, n.cluster, n.fsm)

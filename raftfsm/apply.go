@@ -32,9 +32,11 @@ func (f *FSM) putNode(node *pb.Node) error {
 	}
 	stored := proto.CloneOf(node)
 	stored.LostBootId, stored.LostSeq, stored.GivenUp, stored.State = "", 0, false, pb.NodeState_NODE_STATE_ACTIVE
+	stored.LostAt = nil
 	if known := f.nodes[node.GetNodeId()]; known != nil {
 		if known.GetEpoch() >= stored.GetEpoch() {
 			stored.Epoch, stored.LostBootId, stored.LostSeq = known.GetEpoch(), known.GetLostBootId(), known.GetLostSeq()
+			stored.LostAt = known.GetLostAt()
 		}
 		if known.GetState() == pb.NodeState_NODE_STATE_DRAINING {
 			stored.State = known.GetState()
@@ -100,7 +102,7 @@ func (f *FSM) raiseEpoch(op *pb.RaiseNodeEpoch) error {
 	}
 	changed := proto.CloneOf(node)
 	changed.Epoch++
-	changed.LostBootId, changed.LostSeq = op.GetBootId(), op.GetSeq()
+	changed.LostBootId, changed.LostSeq, changed.LostAt = op.GetBootId(), op.GetSeq(), op.GetAt()
 	changed.State, changed.GivenUp = pb.NodeState_NODE_STATE_LOST, false
 	f.nodes[op.GetNodeId()] = changed
 	return nil

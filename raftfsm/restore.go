@@ -85,6 +85,7 @@ func Merge(now, saved *pb.Metadata) (Restored, error) {
 			r.Added = append(r.Added, n.GetName())
 		case n.GetEpoch() > known.GetEpoch():
 			known.Epoch, known.LostBootId, known.LostSeq = n.GetEpoch(), n.GetLostBootId(), n.GetLostSeq()
+			known.LostAt = n.GetLostAt()
 			r.Raised = append(r.Raised, known.GetName())
 		}
 	}

@@ -67,6 +67,9 @@ var callers = map[string]string{
 	"CatalogService/ListCatalog":  "viewer operator admin agent voter",
 	"CatalogService/RemoveModule": "operator admin voter",
 
+	"ScheduleService/ClaimRun":  "agent voter",
+	"ScheduleService/KeepClaim": "voter",
+
 	"NodeAgentService/StartInstance":       "voter",
 	"NodeAgentService/StopInstance":        "voter",
 	"NodeAgentService/QueryInstance":       "voter",

@@ -19,7 +19,7 @@
 //   - loss.go: nodes are lost, and their instances start elsewhere
 //   - start.go, move.go, stop.go: the leader starts, moves and stops instances
 //   - once.go: instances that must not run twice wait for each other
-//   - update.go: which instances an update has replaced, so that they can be stopped
+//   - update.go, fork.go: which instances an update has replaced, so that they can be stopped
 //   - query.go: what users and the leader ask
 //
 // For most of these files, the control plane has one of the same purpose that sends the orders:

@@ -148,7 +148,7 @@ func starting(i *pb.Instance) bool {
 func (e *entry) merge(i *pb.Instance) {
 	e.dropDuplicate(i.GetNodeId())
 	last := e.record
-	wins := last == nil || fact.Merge(last, i) == i
+	wins := last == nil || fact.Merge(last, i) == i || outlives(i, last)
 	if e.hidden != nil && e.hidden.GetNodeId() == i.GetNodeId() {
 		if !wins { // its previous node keeps reporting it
 			e.hidden = fact.Merge(e.hidden, i)
@@ -176,6 +176,13 @@ func (e *entry) merge(i *pb.Instance) {
 	if reserved := e.reserved(); reserved != nil && isReal(e.record) && fact.Merge(reserved, e.record) == e.record {
 		e.plans.reserved = nil
 	}
+}
+
+// outlives reports whether an instance runs although another record says that it is lost. Then a
+// retry has started it on a second node. That copy counts, so that users can stop it.
+func outlives(i, lost *pb.Instance) bool {
+	return isReal(i) && fact.Live(i.GetStatus()) && isOrphan(lost) && !fact.Live(lost.GetStatus()) &&
+		i.GetNodeName() != lost.GetNodeName()
 }
 
 // setAside handles a record that doesn't count, because another one wins. While the instance waits

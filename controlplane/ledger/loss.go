@@ -40,6 +40,10 @@ func (g *Ledger) EpochsRaised(nodes []*pb.Node, reports func(nodeID string) bool
 		}
 		known := g.node(id)
 		known.epoch, known.lost, known.lostAt = n.GetEpoch(), now, Position{n.GetLostBootId(), n.GetLostSeq()}
+		if n.GetLostAt() != nil {
+			known.lost = n.GetLostAt().AsTime()
+		}
+		known.lostLongAgo = now.Sub(known.lost) > KeepLost
 		current := known.isCurrent(known.at) || reports(id)
 		for _, e := range g.on(id) {
 			g.nodeLost(e, id, current)
@@ -236,6 +240,9 @@ func (g *Ledger) VoterListed(orphans []*pb.Instance) {
 		}
 		e := g.entry(i.GetInstanceId())
 		last, reserved := e.record, e.reserved()
+		if outlives(last, i) {
+			continue
+		}
 		if last != nil || reserved == nil || reserved.GetGeneration() < i.GetGeneration() {
 			e.becomeOrphan(i)
 		}
@@ -278,6 +285,9 @@ func (g *Ledger) LeaderListed(orphans []*pb.Instance, before map[string]struct{}
 func (g *Ledger) ForgetLost(now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	for _, n := range g.nodes {
+		n.lostLongAgo = n.epoch > 0 && now.Sub(n.lost) > KeepLost
+	}
 	lost := slices.DeleteFunc(g.index.OnNode(""), func(i *pb.Instance) bool { return fact.Live(i.GetStatus()) })
 	slices.SortFunc(lost, func(a, b *pb.Instance) int {
 		return a.GetFinishedAt().AsTime().Compare(b.GetFinishedAt().AsTime())

@@ -298,3 +298,34 @@ func TestStopBecauseOfALossIsNoStop(t *testing.T) {
 		t.Errorf("it runs on n1, but its record is %v", g.Get("i"))
 	}
 }
+
+// An instance that only a returning node knows starts again, unless it may have been stopped and
+// forgotten since the node was lost.
+func TestUnknownInstancesOfLostNodesCountOnlyForAWhile(t *testing.T) {
+	for ago, want := range map[time.Duration]State{time.Minute: Waiting, 2 * KeepLost: Unknown} {
+		lost := now.Add(-ago)
+		for _, learned := range []time.Time{lost, now} {
+			g := New("me")
+			g.EpochsRaised([]*pb.Node{{NodeId: "n1", Epoch: 1, LostAt: timestamppb.New(lost)}}, silent, learned)
+			g.ForgetLost(now)
+			g.Heard(withPolicy(instance("a", "n1", 1, 2, running), pb.PolicyType_POLICY_TYPE_ALWAYS))
+			if got := g.State("a"); got != want {
+				t.Errorf("%s after the loss, the state is %v, want %v", ago, got, want)
+			}
+		}
+	}
+}
+
+// Once, ps showed the second copy, but a stop only saw the lost one, and did nothing.
+func TestRetriedStartCountsInsteadOfALostOne(t *testing.T) {
+	g := New("me")
+	g.EpochsRaised([]*pb.Node{{NodeId: "n1", Epoch: 1}}, silent, now)
+	g.Heard(withPolicy(instance("a", "n1", 1, 2, running), pb.PolicyType_POLICY_TYPE_NEVER))
+	lost, second := g.Orphans(), withPolicy(instance("a", "n2", 1, 2, running), pb.PolicyType_POLICY_TYPE_NEVER)
+	second.NodeName = "second"
+	g.Heard(second)
+	g.VoterListed(lost)
+	if got := g.Get("a"); len(lost) != 1 || got != second {
+		t.Errorf("after %v, %v counts", lost, got)
+	}
+}

@@ -27,7 +27,9 @@ type node struct {
 	// lower one.
 	epoch  uint64
 	lostAt Position  // up to which change its records were known when it was last declared lost
-	lost   time.Time // when this node learned of that
+	lost   time.Time // when that was
+	// The loss is so long ago that the ends of the node's instances may have been forgotten.
+	lostLongAgo bool
 	// By instance id: answers to orders that the node's reports don't include yet. They are newer than
 	// a report that was already on its way.
 	ahead map[string]answer
@@ -155,10 +157,11 @@ func (g *Ledger) heard(i *pb.Instance) {
 		return
 	}
 	e := g.entry(id)
-	if taken {
-		g.lose(e, i)
-	} else {
+	switch {
+	case !taken:
 		e.merge(i)
+	case e.record != nil || !g.node(i.GetNodeId()).lostLongAgo:
+		g.lose(e, i)
 	}
 	g.file(e)
 }

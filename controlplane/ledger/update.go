@@ -35,7 +35,8 @@ func (t *Term) DecideUpdates(unseen bool, now time.Time) (replaced []Replacement
 		e.plan().stops++
 		return true
 	}
-	for _, next := range g.asShown(g.index.Routed()) {
+	live := g.asShown(g.index.Routed())
+	for _, next := range live {
 		if g.entry(next.GetInstanceId()).stopping() { // the old ones take over again
 			continue
 		}
@@ -43,9 +44,14 @@ func (t *Term) DecideUpdates(unseen bool, now time.Time) (replaced []Replacement
 			switch {
 			case next.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_RUNNING && begin(old):
 				replaced = append(replaced, Replacement{next, old})
-			case FailsAtOnce(next) && begin(next):
+			case FailsAtOnce(next) && g.index.Get(old.GetInstanceId()) != nil && begin(next): // an unseen one may have ended
 				failed = append(failed, next)
 			}
+		}
+	}
+	for _, r := range g.forks(live) {
+		if runs(r.Next) && !g.entry(r.Next.GetInstanceId()).stopping() && begin(r.Old) {
+			replaced = append(replaced, r)
 		}
 	}
 	return replaced, failed
@@ -96,6 +102,9 @@ func unseenInstance(id string, next *pb.InstanceSpec) *pb.Instance {
 // FailsAtOnce reports whether an instance has failed right after its start, and waits for its next
 // one. Later, also a failure of its node has that status.
 func FailsAtOnce(i *pb.Instance) bool {
+	if fact.HasSchedule(i.GetSpec()) { // its start is that of the last run
+		return false
+	}
 	return i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_RESTARTING && i.GetRestartAt() != nil && i.GetLastError() != "" &&
 		i.GetStartedAt() != nil && i.GetFinishedAt().AsTime().Sub(i.GetStartedAt().AsTime()) < ProvenAfter
 }

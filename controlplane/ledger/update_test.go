@@ -71,3 +71,14 @@ func TestUpdateIsFinishedOnce(t *testing.T) {
 		t.Errorf("%v is being stopped, but would be stopped again", again)
 	}
 }
+
+// Once, nothing ran afterwards: the old instance had ended on a node that was still down.
+func TestFailingInstanceIsNotStoppedForAnUnseenOne(t *testing.T) {
+	g, at := New("me"), timestamppb.New(now)
+	next := web("new", "n1", pb.InstanceStatus_INSTANCE_STATUS_RESTARTING, "old")
+	next.CreatedAt, next.StartedAt, next.FinishedAt, next.RestartAt, next.LastError = at, at, at, at, "its node went down"
+	g.Heard(next)
+	if _, failed := g.Lead().DecideUpdates(true, now); len(failed) > 0 {
+		t.Errorf("%v would be stopped", failed)
+	}
+}

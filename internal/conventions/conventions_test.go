@@ -49,11 +49,13 @@ var rules = map[string]rule{
 	},
 
 	"controlplane": {
-		[]string{"controlplane/ledger", "controlplane/rollout", "fact", "fact/vitals", "capability", "cluster", "raftfsm", "rpc",
+		[]string{"controlplane/claims", "controlplane/ledger",
+			"controlplane/rollout", "fact", "fact/vitals", "capability", "cluster", "raftfsm", "rpc",
 			"tracing", "proto", "internal/atomicfile"},
 		"it talks to every agent over gRPC, also to the one on its own node",
 	},
 	"controlplane/ledger":  {[]string{"fact", "proto"}, "it decides about instances, without I/O"},
+	"controlplane/claims":  {[]string{"fact", "internal/atomicfile", "proto"}, "it stores claims, and calls no other node"},
 	"controlplane/rollout": {[]string{"fact", "proto"}, "it decides about updates, without I/O"},
 	"controlplane/access": {
 		[]string{"cluster", "raftfsm", "fact", "rpc", "rpc/identity", "tracing", "proto"},

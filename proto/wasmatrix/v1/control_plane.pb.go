@@ -3105,7 +3105,9 @@ type LogEntry struct {
 	// Without the newline. It may contain any bytes.
 	Line []byte `protobuf:"bytes,3,opt,name=line,proto3" json:"line,omitempty"`
 	// Counts from 1 for each instance on a node.
-	Seq           uint64 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`
+	Seq uint64 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`
+	// For an instance with a schedule: when the run that this entry belongs to was due.
+	RunDueAt      *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=run_due_at,json=runDueAt,proto3" json:"run_due_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3166,6 +3168,13 @@ func (x *LogEntry) GetSeq() uint64 {
 		return x.Seq
 	}
 	return 0
+}
+
+func (x *LogEntry) GetRunDueAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RunDueAt
+	}
+	return nil
 }
 
 type ListRoutesRequest struct {
@@ -3607,12 +3616,14 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x06follow\x18\x02 \x01(\bR\x06follow\x12\x12\n" +
 	"\x04tail\x18\x03 \x01(\rR\x04tail\"F\n" +
 	"\x12FollowLogsResponse\x120\n" +
-	"\aentries\x18\x01 \x03(\v2\x16.wasmatrix.v1.LogEntryR\aentries\"x\n" +
+	"\aentries\x18\x01 \x03(\v2\x16.wasmatrix.v1.LogEntryR\aentries\"\xb2\x01\n" +
 	"\bLogEntry\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\tR\x06stream\x12\x12\n" +
 	"\x04line\x18\x03 \x01(\fR\x04line\x12\x10\n" +
-	"\x03seq\x18\x04 \x01(\x04R\x03seq\"\x13\n" +
+	"\x03seq\x18\x04 \x01(\x04R\x03seq\x128\n" +
+	"\n" +
+	"run_due_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\brunDueAt\"\x13\n" +
 	"\x11ListRoutesRequest\"o\n" +
 	"\x12ListRoutesResponse\x121\n" +
 	"\x06routes\x18\x01 \x03(\v2\x19.wasmatrix.v1.RouteStatusR\x06routes\x12&\n" +
@@ -3817,57 +3828,58 @@ var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
 	56, // 59: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
 	46, // 60: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
 	70, // 61: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	49, // 62: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
-	1,  // 63: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
-	73, // 64: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
-	36, // 65: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
-	74, // 66: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
-	57, // 67: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
-	3,  // 68: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
-	8,  // 69: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
-	6,  // 70: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
-	10, // 71: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
-	12, // 72: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
-	14, // 73: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
-	16, // 74: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
-	18, // 75: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
-	20, // 76: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
-	22, // 77: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
-	24, // 78: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
-	26, // 79: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
-	28, // 80: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
-	30, // 81: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
-	47, // 82: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
-	33, // 83: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
-	37, // 84: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
-	39, // 85: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
-	41, // 86: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
-	44, // 87: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
-	4,  // 88: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
-	9,  // 89: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
-	7,  // 90: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
-	11, // 91: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
-	13, // 92: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
-	15, // 93: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
-	17, // 94: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
-	19, // 95: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
-	21, // 96: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
-	23, // 97: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
-	25, // 98: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
-	27, // 99: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
-	29, // 100: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
-	31, // 101: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
-	48, // 102: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
-	34, // 103: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
-	38, // 104: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
-	40, // 105: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
-	42, // 106: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
-	45, // 107: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
-	88, // [88:108] is the sub-list for method output_type
-	68, // [68:88] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	70, // 62: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
+	49, // 63: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
+	1,  // 64: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
+	73, // 65: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
+	36, // 66: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
+	74, // 67: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
+	57, // 68: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
+	3,  // 69: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
+	8,  // 70: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
+	6,  // 71: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
+	10, // 72: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
+	12, // 73: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
+	14, // 74: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
+	16, // 75: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
+	18, // 76: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
+	20, // 77: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
+	22, // 78: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
+	24, // 79: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
+	26, // 80: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
+	28, // 81: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
+	30, // 82: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
+	47, // 83: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
+	33, // 84: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
+	37, // 85: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
+	39, // 86: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
+	41, // 87: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
+	44, // 88: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
+	4,  // 89: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
+	9,  // 90: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
+	7,  // 91: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
+	11, // 92: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
+	13, // 93: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
+	15, // 94: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
+	17, // 95: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
+	19, // 96: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
+	21, // 97: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
+	23, // 98: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
+	25, // 99: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
+	27, // 100: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
+	29, // 101: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
+	31, // 102: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
+	48, // 103: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
+	34, // 104: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
+	38, // 105: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
+	40, // 106: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
+	42, // 107: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
+	45, // 108: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
+	89, // [89:109] is the sub-list for method output_type
+	69, // [69:89] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_control_plane_proto_init() }

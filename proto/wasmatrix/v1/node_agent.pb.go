@@ -101,7 +101,9 @@ type StartOrder struct {
 	MovedFrom *Instance `protobuf:"bytes,3,opt,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
 	// Run nothing, but record the instance as stopped on request. This is used when the instance's
 	// own node can't be reached.
-	Stopped       bool `protobuf:"varint,4,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	Stopped bool `protobuf:"varint,4,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	// For a new instance with a schedule: what it continues with from the one that it replaces.
+	InheritedRuns *ScheduledRuns `protobuf:"bytes,5,opt,name=inherited_runs,json=inheritedRuns,proto3" json:"inherited_runs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -162,6 +164,13 @@ func (x *StartOrder) GetStopped() bool {
 		return x.Stopped
 	}
 	return false
+}
+
+func (x *StartOrder) GetInheritedRuns() *ScheduledRuns {
+	if x != nil {
+		return x.InheritedRuns
+	}
+	return nil
 }
 
 // ModuleSource is a node that may hold a module.
@@ -1088,7 +1097,7 @@ func (x *TryInstanceRequest) GetInstanceId() string {
 
 type TryInstanceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whether it has answered, with any status.
+	// Whether it has answered, with any status but 500.
 	Answers       bool `protobuf:"varint,1,opt,name=answers,proto3" json:"answers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1140,7 +1149,7 @@ const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12.\n" +
 	"\x04spec\x18\x02 \x01(\v2\x1a.wasmatrix.v1.InstanceSpecR\x04spec\x120\n" +
 	"\x06orders\x18\x03 \x03(\v2\x18.wasmatrix.v1.StartOrderR\x06orders\x12A\n" +
-	"\x0emodule_sources\x18\x04 \x03(\v2\x1a.wasmatrix.v1.ModuleSourceR\rmoduleSources\"\x9e\x01\n" +
+	"\x0emodule_sources\x18\x04 \x03(\v2\x1a.wasmatrix.v1.ModuleSourceR\rmoduleSources\"\xe2\x01\n" +
 	"\n" +
 	"StartOrder\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
@@ -1150,7 +1159,8 @@ const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"generation\x125\n" +
 	"\n" +
 	"moved_from\x18\x03 \x01(\v2\x16.wasmatrix.v1.InstanceR\tmovedFrom\x12\x18\n" +
-	"\astopped\x18\x04 \x01(\bR\astopped\"B\n" +
+	"\astopped\x18\x04 \x01(\bR\astopped\x12B\n" +
+	"\x0einherited_runs\x18\x05 \x01(\v2\x1b.wasmatrix.v1.ScheduledRunsR\rinheritedRuns\"B\n" +
 	"\fModuleSource\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x19\n" +
 	"\brpc_addr\x18\x02 \x01(\tR\arpcAddr\"\xd4\x01\n" +
@@ -1272,22 +1282,23 @@ var file_wasmatrix_v1_node_agent_proto_goTypes = []any{
 	(*Fence)(nil),                                 // 18: wasmatrix.v1.Fence
 	(*InstanceSpec)(nil),                          // 19: wasmatrix.v1.InstanceSpec
 	(*Instance)(nil),                              // 20: wasmatrix.v1.Instance
-	(*StartFailure)(nil),                          // 21: wasmatrix.v1.StartFailure
-	(*durationpb.Duration)(nil),                   // 22: google.protobuf.Duration
-	(*Preparation)(nil),                           // 23: wasmatrix.v1.Preparation
-	(*NodeLoad)(nil),                              // 24: wasmatrix.v1.NodeLoad
-	(*InstanceUsage)(nil),                         // 25: wasmatrix.v1.InstanceUsage
-	(*JournalState)(nil),                          // 26: wasmatrix.v1.JournalState
-	(*LogEntry)(nil),                              // 27: wasmatrix.v1.LogEntry
-	(*Grant)(nil),                                 // 28: wasmatrix.v1.Grant
-	(*SetProvidersRequest)(nil),                   // 29: wasmatrix.v1.SetProvidersRequest
-	(*InvokeCapabilityRequest)(nil),               // 30: wasmatrix.v1.InvokeCapabilityRequest
-	(*SubscribeCapabilityRequest)(nil),            // 31: wasmatrix.v1.SubscribeCapabilityRequest
-	(*ExchangeHTTPRequest)(nil),                   // 32: wasmatrix.v1.ExchangeHTTPRequest
-	(*SetProvidersResponse)(nil),                  // 33: wasmatrix.v1.SetProvidersResponse
-	(*InvokeCapabilityResponse)(nil),              // 34: wasmatrix.v1.InvokeCapabilityResponse
-	(*SubscribeCapabilityResponse)(nil),           // 35: wasmatrix.v1.SubscribeCapabilityResponse
-	(*ExchangeHTTPResponse)(nil),                  // 36: wasmatrix.v1.ExchangeHTTPResponse
+	(*ScheduledRuns)(nil),                         // 21: wasmatrix.v1.ScheduledRuns
+	(*StartFailure)(nil),                          // 22: wasmatrix.v1.StartFailure
+	(*durationpb.Duration)(nil),                   // 23: google.protobuf.Duration
+	(*Preparation)(nil),                           // 24: wasmatrix.v1.Preparation
+	(*NodeLoad)(nil),                              // 25: wasmatrix.v1.NodeLoad
+	(*InstanceUsage)(nil),                         // 26: wasmatrix.v1.InstanceUsage
+	(*JournalState)(nil),                          // 27: wasmatrix.v1.JournalState
+	(*LogEntry)(nil),                              // 28: wasmatrix.v1.LogEntry
+	(*Grant)(nil),                                 // 29: wasmatrix.v1.Grant
+	(*SetProvidersRequest)(nil),                   // 30: wasmatrix.v1.SetProvidersRequest
+	(*InvokeCapabilityRequest)(nil),               // 31: wasmatrix.v1.InvokeCapabilityRequest
+	(*SubscribeCapabilityRequest)(nil),            // 32: wasmatrix.v1.SubscribeCapabilityRequest
+	(*ExchangeHTTPRequest)(nil),                   // 33: wasmatrix.v1.ExchangeHTTPRequest
+	(*SetProvidersResponse)(nil),                  // 34: wasmatrix.v1.SetProvidersResponse
+	(*InvokeCapabilityResponse)(nil),              // 35: wasmatrix.v1.InvokeCapabilityResponse
+	(*SubscribeCapabilityResponse)(nil),           // 36: wasmatrix.v1.SubscribeCapabilityResponse
+	(*ExchangeHTTPResponse)(nil),                  // 37: wasmatrix.v1.ExchangeHTTPResponse
 }
 var file_wasmatrix_v1_node_agent_proto_depIdxs = []int32{
 	18, // 0: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
@@ -1295,55 +1306,56 @@ var file_wasmatrix_v1_node_agent_proto_depIdxs = []int32{
 	1,  // 2: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.orders:type_name -> wasmatrix.v1.StartOrder
 	2,  // 3: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.module_sources:type_name -> wasmatrix.v1.ModuleSource
 	20, // 4: wasmatrix.v1.StartOrder.moved_from:type_name -> wasmatrix.v1.Instance
-	20, // 5: wasmatrix.v1.NodeAgentServiceStartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	21, // 6: wasmatrix.v1.NodeAgentServiceStartInstanceResponse.failures:type_name -> wasmatrix.v1.StartFailure
-	18, // 7: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
-	22, // 8: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.finish_within:type_name -> google.protobuf.Duration
-	20, // 9: wasmatrix.v1.NodeAgentServiceStopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	18, // 10: wasmatrix.v1.NodeAgentServiceQueryInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
-	20, // 11: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
-	20, // 12: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	23, // 13: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	18, // 14: wasmatrix.v1.NodeAgentServiceListInstancesRequest.fence:type_name -> wasmatrix.v1.Fence
-	20, // 15: wasmatrix.v1.NodeAgentServiceListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
-	24, // 16: wasmatrix.v1.NodeAgentServiceListInstancesResponse.load:type_name -> wasmatrix.v1.NodeLoad
-	25, // 17: wasmatrix.v1.NodeAgentServiceListInstancesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
-	26, // 18: wasmatrix.v1.NodeAgentServiceListInstancesResponse.journal:type_name -> wasmatrix.v1.JournalState
-	27, // 19: wasmatrix.v1.StreamLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
-	18, // 20: wasmatrix.v1.ChangeGrantsRequest.fence:type_name -> wasmatrix.v1.Fence
-	28, // 21: wasmatrix.v1.ChangeGrantsRequest.assign:type_name -> wasmatrix.v1.Grant
-	28, // 22: wasmatrix.v1.ChangeGrantsRequest.revoke:type_name -> wasmatrix.v1.Grant
-	20, // 23: wasmatrix.v1.ChangeGrantsResponse.instance:type_name -> wasmatrix.v1.Instance
-	18, // 24: wasmatrix.v1.RenewSecretsRequest.fence:type_name -> wasmatrix.v1.Fence
-	0,  // 25: wasmatrix.v1.NodeAgentService.StartInstance:input_type -> wasmatrix.v1.NodeAgentServiceStartInstanceRequest
-	4,  // 26: wasmatrix.v1.NodeAgentService.StopInstance:input_type -> wasmatrix.v1.NodeAgentServiceStopInstanceRequest
-	6,  // 27: wasmatrix.v1.NodeAgentService.QueryInstance:input_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceRequest
-	16, // 28: wasmatrix.v1.NodeAgentService.TryInstance:input_type -> wasmatrix.v1.TryInstanceRequest
-	14, // 29: wasmatrix.v1.NodeAgentService.RenewSecrets:input_type -> wasmatrix.v1.RenewSecretsRequest
-	8,  // 30: wasmatrix.v1.NodeAgentService.ListInstances:input_type -> wasmatrix.v1.NodeAgentServiceListInstancesRequest
-	10, // 31: wasmatrix.v1.NodeAgentService.StreamLogs:input_type -> wasmatrix.v1.StreamLogsRequest
-	12, // 32: wasmatrix.v1.NodeAgentService.ChangeGrants:input_type -> wasmatrix.v1.ChangeGrantsRequest
-	29, // 33: wasmatrix.v1.NodeAgentService.SetProviders:input_type -> wasmatrix.v1.SetProvidersRequest
-	30, // 34: wasmatrix.v1.NodeAgentService.InvokeCapability:input_type -> wasmatrix.v1.InvokeCapabilityRequest
-	31, // 35: wasmatrix.v1.NodeAgentService.SubscribeCapability:input_type -> wasmatrix.v1.SubscribeCapabilityRequest
-	32, // 36: wasmatrix.v1.NodeAgentService.ExchangeHTTP:input_type -> wasmatrix.v1.ExchangeHTTPRequest
-	3,  // 37: wasmatrix.v1.NodeAgentService.StartInstance:output_type -> wasmatrix.v1.NodeAgentServiceStartInstanceResponse
-	5,  // 38: wasmatrix.v1.NodeAgentService.StopInstance:output_type -> wasmatrix.v1.NodeAgentServiceStopInstanceResponse
-	7,  // 39: wasmatrix.v1.NodeAgentService.QueryInstance:output_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceResponse
-	17, // 40: wasmatrix.v1.NodeAgentService.TryInstance:output_type -> wasmatrix.v1.TryInstanceResponse
-	15, // 41: wasmatrix.v1.NodeAgentService.RenewSecrets:output_type -> wasmatrix.v1.RenewSecretsResponse
-	9,  // 42: wasmatrix.v1.NodeAgentService.ListInstances:output_type -> wasmatrix.v1.NodeAgentServiceListInstancesResponse
-	11, // 43: wasmatrix.v1.NodeAgentService.StreamLogs:output_type -> wasmatrix.v1.StreamLogsResponse
-	13, // 44: wasmatrix.v1.NodeAgentService.ChangeGrants:output_type -> wasmatrix.v1.ChangeGrantsResponse
-	33, // 45: wasmatrix.v1.NodeAgentService.SetProviders:output_type -> wasmatrix.v1.SetProvidersResponse
-	34, // 46: wasmatrix.v1.NodeAgentService.InvokeCapability:output_type -> wasmatrix.v1.InvokeCapabilityResponse
-	35, // 47: wasmatrix.v1.NodeAgentService.SubscribeCapability:output_type -> wasmatrix.v1.SubscribeCapabilityResponse
-	36, // 48: wasmatrix.v1.NodeAgentService.ExchangeHTTP:output_type -> wasmatrix.v1.ExchangeHTTPResponse
-	37, // [37:49] is the sub-list for method output_type
-	25, // [25:37] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	21, // 5: wasmatrix.v1.StartOrder.inherited_runs:type_name -> wasmatrix.v1.ScheduledRuns
+	20, // 6: wasmatrix.v1.NodeAgentServiceStartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	22, // 7: wasmatrix.v1.NodeAgentServiceStartInstanceResponse.failures:type_name -> wasmatrix.v1.StartFailure
+	18, // 8: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
+	23, // 9: wasmatrix.v1.NodeAgentServiceStopInstanceRequest.finish_within:type_name -> google.protobuf.Duration
+	20, // 10: wasmatrix.v1.NodeAgentServiceStopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	18, // 11: wasmatrix.v1.NodeAgentServiceQueryInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
+	20, // 12: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
+	20, // 13: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	24, // 14: wasmatrix.v1.NodeAgentServiceQueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	18, // 15: wasmatrix.v1.NodeAgentServiceListInstancesRequest.fence:type_name -> wasmatrix.v1.Fence
+	20, // 16: wasmatrix.v1.NodeAgentServiceListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
+	25, // 17: wasmatrix.v1.NodeAgentServiceListInstancesResponse.load:type_name -> wasmatrix.v1.NodeLoad
+	26, // 18: wasmatrix.v1.NodeAgentServiceListInstancesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
+	27, // 19: wasmatrix.v1.NodeAgentServiceListInstancesResponse.journal:type_name -> wasmatrix.v1.JournalState
+	28, // 20: wasmatrix.v1.StreamLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
+	18, // 21: wasmatrix.v1.ChangeGrantsRequest.fence:type_name -> wasmatrix.v1.Fence
+	29, // 22: wasmatrix.v1.ChangeGrantsRequest.assign:type_name -> wasmatrix.v1.Grant
+	29, // 23: wasmatrix.v1.ChangeGrantsRequest.revoke:type_name -> wasmatrix.v1.Grant
+	20, // 24: wasmatrix.v1.ChangeGrantsResponse.instance:type_name -> wasmatrix.v1.Instance
+	18, // 25: wasmatrix.v1.RenewSecretsRequest.fence:type_name -> wasmatrix.v1.Fence
+	0,  // 26: wasmatrix.v1.NodeAgentService.StartInstance:input_type -> wasmatrix.v1.NodeAgentServiceStartInstanceRequest
+	4,  // 27: wasmatrix.v1.NodeAgentService.StopInstance:input_type -> wasmatrix.v1.NodeAgentServiceStopInstanceRequest
+	6,  // 28: wasmatrix.v1.NodeAgentService.QueryInstance:input_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceRequest
+	16, // 29: wasmatrix.v1.NodeAgentService.TryInstance:input_type -> wasmatrix.v1.TryInstanceRequest
+	14, // 30: wasmatrix.v1.NodeAgentService.RenewSecrets:input_type -> wasmatrix.v1.RenewSecretsRequest
+	8,  // 31: wasmatrix.v1.NodeAgentService.ListInstances:input_type -> wasmatrix.v1.NodeAgentServiceListInstancesRequest
+	10, // 32: wasmatrix.v1.NodeAgentService.StreamLogs:input_type -> wasmatrix.v1.StreamLogsRequest
+	12, // 33: wasmatrix.v1.NodeAgentService.ChangeGrants:input_type -> wasmatrix.v1.ChangeGrantsRequest
+	30, // 34: wasmatrix.v1.NodeAgentService.SetProviders:input_type -> wasmatrix.v1.SetProvidersRequest
+	31, // 35: wasmatrix.v1.NodeAgentService.InvokeCapability:input_type -> wasmatrix.v1.InvokeCapabilityRequest
+	32, // 36: wasmatrix.v1.NodeAgentService.SubscribeCapability:input_type -> wasmatrix.v1.SubscribeCapabilityRequest
+	33, // 37: wasmatrix.v1.NodeAgentService.ExchangeHTTP:input_type -> wasmatrix.v1.ExchangeHTTPRequest
+	3,  // 38: wasmatrix.v1.NodeAgentService.StartInstance:output_type -> wasmatrix.v1.NodeAgentServiceStartInstanceResponse
+	5,  // 39: wasmatrix.v1.NodeAgentService.StopInstance:output_type -> wasmatrix.v1.NodeAgentServiceStopInstanceResponse
+	7,  // 40: wasmatrix.v1.NodeAgentService.QueryInstance:output_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceResponse
+	17, // 41: wasmatrix.v1.NodeAgentService.TryInstance:output_type -> wasmatrix.v1.TryInstanceResponse
+	15, // 42: wasmatrix.v1.NodeAgentService.RenewSecrets:output_type -> wasmatrix.v1.RenewSecretsResponse
+	9,  // 43: wasmatrix.v1.NodeAgentService.ListInstances:output_type -> wasmatrix.v1.NodeAgentServiceListInstancesResponse
+	11, // 44: wasmatrix.v1.NodeAgentService.StreamLogs:output_type -> wasmatrix.v1.StreamLogsResponse
+	13, // 45: wasmatrix.v1.NodeAgentService.ChangeGrants:output_type -> wasmatrix.v1.ChangeGrantsResponse
+	34, // 46: wasmatrix.v1.NodeAgentService.SetProviders:output_type -> wasmatrix.v1.SetProvidersResponse
+	35, // 47: wasmatrix.v1.NodeAgentService.InvokeCapability:output_type -> wasmatrix.v1.InvokeCapabilityResponse
+	36, // 48: wasmatrix.v1.NodeAgentService.SubscribeCapability:output_type -> wasmatrix.v1.SubscribeCapabilityResponse
+	37, // 49: wasmatrix.v1.NodeAgentService.ExchangeHTTP:output_type -> wasmatrix.v1.ExchangeHTTPResponse
+	38, // [38:50] is the sub-list for method output_type
+	26, // [26:38] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_node_agent_proto_init() }

@@ -9,6 +9,7 @@ package wasmatrixv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -385,8 +386,10 @@ type RaiseNodeEpoch struct {
 	FromEpoch uint64 `protobuf:"varint,2,opt,name=from_epoch,json=fromEpoch,proto3" json:"from_epoch,omitempty"`
 	// The last change of the node that the leader had. A voter with older records can't tell what ran
 	// there.
-	BootId        string `protobuf:"bytes,3,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
-	Seq           uint64 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`
+	BootId string `protobuf:"bytes,3,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
+	Seq    uint64 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`
+	// When the leader decided it.
+	At            *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -447,6 +450,13 @@ func (x *RaiseNodeEpoch) GetSeq() uint64 {
 		return x.Seq
 	}
 	return 0
+}
+
+func (x *RaiseNodeEpoch) GetAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.At
+	}
+	return nil
 }
 
 // PutProvider stores a provider.
@@ -1009,7 +1019,7 @@ var File_wasmatrix_v1_raft_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_raft_proto_rawDesc = "" +
 	"\n" +
-	"\x17wasmatrix/v1/raft.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x18wasmatrix/v1/types.proto\"\xa4\x05\n" +
+	"\x17wasmatrix/v1/raft.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a\x18wasmatrix/v1/types.proto\"\xa4\x05\n" +
 	"\aCommand\x12A\n" +
 	"\rfound_cluster\x18\x01 \x01(\v2\x1a.wasmatrix.v1.FoundClusterH\x00R\ffoundCluster\x122\n" +
 	"\bput_node\x18\x02 \x01(\v2\x15.wasmatrix.v1.PutNodeH\x00R\aputNode\x12B\n" +
@@ -1032,13 +1042,14 @@ const file_wasmatrix_v1_raft_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\v2\x12.wasmatrix.v1.NodeR\x04node\"V\n" +
 	"\fSetNodeState\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12-\n" +
-	"\x05state\x18\x02 \x01(\x0e2\x17.wasmatrix.v1.NodeStateR\x05state\"s\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x17.wasmatrix.v1.NodeStateR\x05state\"\x9f\x01\n" +
 	"\x0eRaiseNodeEpoch\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
 	"from_epoch\x18\x02 \x01(\x04R\tfromEpoch\x12\x17\n" +
 	"\aboot_id\x18\x03 \x01(\tR\x06bootId\x12\x10\n" +
-	"\x03seq\x18\x04 \x01(\x04R\x03seq\"A\n" +
+	"\x03seq\x18\x04 \x01(\x04R\x03seq\x12*\n" +
+	"\x02at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"A\n" +
 	"\vPutProvider\x122\n" +
 	"\bprovider\x18\x01 \x01(\v2\x16.wasmatrix.v1.ProviderR\bprovider\"1\n" +
 	"\x0eRemoveProvider\x12\x1f\n" +
@@ -1108,24 +1119,25 @@ func file_wasmatrix_v1_raft_proto_rawDescGZIP() []byte {
 
 var file_wasmatrix_v1_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_wasmatrix_v1_raft_proto_goTypes = []any{
-	(*Command)(nil),         // 0: wasmatrix.v1.Command
-	(*FoundCluster)(nil),    // 1: wasmatrix.v1.FoundCluster
-	(*PutNode)(nil),         // 2: wasmatrix.v1.PutNode
-	(*SetNodeState)(nil),    // 3: wasmatrix.v1.SetNodeState
-	(*RaiseNodeEpoch)(nil),  // 4: wasmatrix.v1.RaiseNodeEpoch
-	(*PutProvider)(nil),     // 5: wasmatrix.v1.PutProvider
-	(*RemoveProvider)(nil),  // 6: wasmatrix.v1.RemoveProvider
-	(*PutSetting)(nil),      // 7: wasmatrix.v1.PutSetting
-	(*GiveUpNode)(nil),      // 8: wasmatrix.v1.GiveUpNode
-	(*RestoreMetadata)(nil), // 9: wasmatrix.v1.RestoreMetadata
-	(*PutSecurity)(nil),     // 10: wasmatrix.v1.PutSecurity
-	(*Metadata)(nil),        // 11: wasmatrix.v1.Metadata
-	(*GossipMeta)(nil),      // 12: wasmatrix.v1.GossipMeta
-	nil,                     // 13: wasmatrix.v1.Metadata.SettingsEntry
-	(*Node)(nil),            // 14: wasmatrix.v1.Node
-	(NodeState)(0),          // 15: wasmatrix.v1.NodeState
-	(*Provider)(nil),        // 16: wasmatrix.v1.Provider
-	(*Security)(nil),        // 17: wasmatrix.v1.Security
+	(*Command)(nil),               // 0: wasmatrix.v1.Command
+	(*FoundCluster)(nil),          // 1: wasmatrix.v1.FoundCluster
+	(*PutNode)(nil),               // 2: wasmatrix.v1.PutNode
+	(*SetNodeState)(nil),          // 3: wasmatrix.v1.SetNodeState
+	(*RaiseNodeEpoch)(nil),        // 4: wasmatrix.v1.RaiseNodeEpoch
+	(*PutProvider)(nil),           // 5: wasmatrix.v1.PutProvider
+	(*RemoveProvider)(nil),        // 6: wasmatrix.v1.RemoveProvider
+	(*PutSetting)(nil),            // 7: wasmatrix.v1.PutSetting
+	(*GiveUpNode)(nil),            // 8: wasmatrix.v1.GiveUpNode
+	(*RestoreMetadata)(nil),       // 9: wasmatrix.v1.RestoreMetadata
+	(*PutSecurity)(nil),           // 10: wasmatrix.v1.PutSecurity
+	(*Metadata)(nil),              // 11: wasmatrix.v1.Metadata
+	(*GossipMeta)(nil),            // 12: wasmatrix.v1.GossipMeta
+	nil,                           // 13: wasmatrix.v1.Metadata.SettingsEntry
+	(*Node)(nil),                  // 14: wasmatrix.v1.Node
+	(NodeState)(0),                // 15: wasmatrix.v1.NodeState
+	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
+	(*Provider)(nil),              // 17: wasmatrix.v1.Provider
+	(*Security)(nil),              // 18: wasmatrix.v1.Security
 }
 var file_wasmatrix_v1_raft_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.Command.found_cluster:type_name -> wasmatrix.v1.FoundCluster
@@ -1140,18 +1152,19 @@ var file_wasmatrix_v1_raft_proto_depIdxs = []int32{
 	10, // 9: wasmatrix.v1.Command.put_security:type_name -> wasmatrix.v1.PutSecurity
 	14, // 10: wasmatrix.v1.PutNode.node:type_name -> wasmatrix.v1.Node
 	15, // 11: wasmatrix.v1.SetNodeState.state:type_name -> wasmatrix.v1.NodeState
-	16, // 12: wasmatrix.v1.PutProvider.provider:type_name -> wasmatrix.v1.Provider
-	11, // 13: wasmatrix.v1.RestoreMetadata.metadata:type_name -> wasmatrix.v1.Metadata
-	17, // 14: wasmatrix.v1.PutSecurity.security:type_name -> wasmatrix.v1.Security
-	14, // 15: wasmatrix.v1.Metadata.nodes:type_name -> wasmatrix.v1.Node
-	16, // 16: wasmatrix.v1.Metadata.providers:type_name -> wasmatrix.v1.Provider
-	13, // 17: wasmatrix.v1.Metadata.settings:type_name -> wasmatrix.v1.Metadata.SettingsEntry
-	17, // 18: wasmatrix.v1.Metadata.security:type_name -> wasmatrix.v1.Security
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	16, // 12: wasmatrix.v1.RaiseNodeEpoch.at:type_name -> google.protobuf.Timestamp
+	17, // 13: wasmatrix.v1.PutProvider.provider:type_name -> wasmatrix.v1.Provider
+	11, // 14: wasmatrix.v1.RestoreMetadata.metadata:type_name -> wasmatrix.v1.Metadata
+	18, // 15: wasmatrix.v1.PutSecurity.security:type_name -> wasmatrix.v1.Security
+	14, // 16: wasmatrix.v1.Metadata.nodes:type_name -> wasmatrix.v1.Node
+	17, // 17: wasmatrix.v1.Metadata.providers:type_name -> wasmatrix.v1.Provider
+	13, // 18: wasmatrix.v1.Metadata.settings:type_name -> wasmatrix.v1.Metadata.SettingsEntry
+	18, // 19: wasmatrix.v1.Metadata.security:type_name -> wasmatrix.v1.Security
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_raft_proto_init() }

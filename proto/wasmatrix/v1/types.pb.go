@@ -1328,9 +1328,11 @@ type ScheduledRuns struct {
 	// Why the last run failed, if it did.
 	LastError string `protobuf:"bytes,6,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
 	// How many runs there were. Those that are due while another one is still running are skipped.
-	Succeeded     uint64 `protobuf:"varint,7,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
-	Failed        uint64 `protobuf:"varint,8,opt,name=failed,proto3" json:"failed,omitempty"`
-	Skipped       uint64 `protobuf:"varint,9,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	Succeeded uint64 `protobuf:"varint,7,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	Failed    uint64 `protobuf:"varint,8,opt,name=failed,proto3" json:"failed,omitempty"`
+	Skipped   uint64 `protobuf:"varint,9,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	// The id of the first instance with this schedule, if an update has replaced that.
+	ScheduleId    string `protobuf:"bytes,10,opt,name=schedule_id,json=scheduleId,proto3" json:"schedule_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1426,6 +1428,13 @@ func (x *ScheduledRuns) GetSkipped() uint64 {
 		return x.Skipped
 	}
 	return 0
+}
+
+func (x *ScheduledRuns) GetScheduleId() string {
+	if x != nil {
+		return x.ScheduleId
+	}
+	return ""
 }
 
 // Preparation is what an agent does before an instance can run.
@@ -1767,7 +1776,9 @@ type Node struct {
 	KeyHash []byte `protobuf:"bytes,16,opt,name=key_hash,json=keyHash,proto3" json:"key_hash,omitempty"`
 	// Where the node receives HTTP requests for guests, such as "http://10.0.0.5:8080". Empty if it
 	// doesn't.
-	IngressUrl    string `protobuf:"bytes,17,opt,name=ingress_url,json=ingressUrl,proto3" json:"ingress_url,omitempty"`
+	IngressUrl string `protobuf:"bytes,17,opt,name=ingress_url,json=ingressUrl,proto3" json:"ingress_url,omitempty"`
+	// When it was last declared lost. Older versions don't record that.
+	LostAt        *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=lost_at,json=lostAt,proto3" json:"lost_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1919,6 +1930,13 @@ func (x *Node) GetIngressUrl() string {
 		return x.IngressUrl
 	}
 	return ""
+}
+
+func (x *Node) GetLostAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LostAt
+	}
+	return nil
 }
 
 // NodeLimits is the most that a node accepts.
@@ -2917,7 +2935,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
 	"\x13FailedVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb3\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd4\x03\n" +
 	"\rScheduledRuns\x123\n" +
 	"\anext_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06nextAt\x12:\n" +
 	"\vlast_due_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tlastDueAt\x12B\n" +
@@ -2929,7 +2947,10 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"last_error\x18\x06 \x01(\tR\tlastError\x12\x1c\n" +
 	"\tsucceeded\x18\a \x01(\x04R\tsucceeded\x12\x16\n" +
 	"\x06failed\x18\b \x01(\x04R\x06failed\x12\x18\n" +
-	"\askipped\x18\t \x01(\x04R\askipped\"\x92\x02\n" +
+	"\askipped\x18\t \x01(\x04R\askipped\x12\x1f\n" +
+	"\vschedule_id\x18\n" +
+	" \x01(\tR\n" +
+	"scheduleId\"\x92\x02\n" +
 	"\vPreparation\x125\n" +
 	"\x05phase\x18\x01 \x01(\x0e2\x1f.wasmatrix.v1.Preparation.PhaseR\x05phase\x12#\n" +
 	"\rfetched_bytes\x18\x02 \x01(\x04R\ffetchedBytes\x12\x1f\n" +
@@ -2965,7 +2986,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\adetails\x18\a \x03(\v2 .wasmatrix.v1.Event.DetailsEntryR\adetails\x1a:\n" +
 	"\fDetailsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe4\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x05\n" +
 	"\x04Node\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1f\n" +
@@ -2987,7 +3008,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\bgiven_up\x18\x0f \x01(\bR\agivenUp\x12\x19\n" +
 	"\bkey_hash\x18\x10 \x01(\fR\akeyHash\x12\x1f\n" +
 	"\vingress_url\x18\x11 \x01(\tR\n" +
-	"ingressUrl\x1a9\n" +
+	"ingressUrl\x123\n" +
+	"\alost_at\x18\x12 \x01(\v2\x1a.google.protobuf.TimestampR\x06lostAt\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x89\x01\n" +
@@ -3219,25 +3241,26 @@ var file_wasmatrix_v1_types_proto_depIdxs = []int32{
 	36, // 37: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
 	21, // 38: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
 	5,  // 39: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
-	39, // 40: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
-	39, // 41: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
-	26, // 42: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
-	39, // 43: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
-	24, // 44: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
-	11, // 45: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
-	25, // 46: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
-	40, // 47: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
-	39, // 48: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
-	39, // 49: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
-	39, // 50: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
-	37, // 51: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
-	6,  // 52: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
-	38, // 53: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	40, // 40: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
+	39, // 41: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
+	39, // 42: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
+	26, // 43: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
+	39, // 44: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
+	24, // 45: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
+	11, // 46: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
+	25, // 47: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
+	40, // 48: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
+	39, // 49: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
+	39, // 50: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
+	39, // 51: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
+	37, // 52: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
+	6,  // 53: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
+	38, // 54: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_types_proto_init() }

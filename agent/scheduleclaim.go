@@ -1,0 +1,81 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+const (
+	// witnessPatience limits one attempt to tell most voters that a run is about to start.
+	witnessPatience = 5 * time.Second
+	// claimAgain is the pause before the next attempt.
+	claimAgain = 500 * time.Millisecond
+)
+
+// claim waits until the voters have decided whether this instance may start the run that is due.
+// That run stands for all times up to at. Runs that may happen twice need no decision. claim
+// reports false if the instance must end.
+func (s *schedule) claim() (at time.Time, decision *pb.ClaimRunResponse, ok bool) {
+	if !fact.StopsOnPartition(s.rec.Load().GetSpec()) {
+		return time.Now(), nil, true
+	}
+	for told := false; s.agent.contact.awaitFresh(s.instance); told = true {
+		at = time.Now()
+		decision, err := s.claimOnce(at)
+		if err == nil {
+			return at, decision, true
+		}
+		if !told && s.ctx.Err() == nil {
+			s.agent.log.Info("a scheduled run waits for the voters", "instance_id", s.id, "err", err)
+		}
+		if !pause(s.ctx, claimAgain) {
+			break
+		}
+	}
+	return at, nil, false
+}
+
+func (s *schedule) claimOnce(at time.Time) (*pb.ClaimRunResponse, error) {
+	ctx, over := s.agent.contact.during(s.instance)
+	defer over()
+	ctx, cancel := context.WithTimeout(ctx, witnessPatience)
+	defer cancel()
+	s.agent.mu.Lock()
+	leader := s.agent.leader
+	s.agent.mu.Unlock()
+	conn, err := s.agent.peers.Conn(leader.NodeID, leader.Addr)
+	if err != nil {
+		return nil, err
+	}
+	rec := s.rec.Load()
+	decision, err := pb.NewScheduleServiceClient(conn).ClaimRun(ctx, &pb.ClaimRunRequest{InstanceId: s.id, Claim: &pb.Claim{
+		ScheduleId: fact.ScheduleID(rec), Holder: s.holder, DueAt: rec.GetScheduledRuns().GetNextAt(), ClaimedAt: timestamppb.New(at),
+	}})
+	if status.Code(err) == codes.Unimplemented {
+		return &pb.ClaimRunResponse{Unsupported: true}, nil
+	}
+	return decision, err
+}
+
+// witness waits until most voters have the record of a run. It replaces the claim during an
+// upgrade from a version without claims.
+func (s *schedule) witness() error {
+	order := &pb.Fence{}
+	for _, v := range s.agent.voters.Voters() {
+		order.VoterIds = append(order.VoterIds, v.NodeID)
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, witnessPatience)
+	defer cancel()
+	if know, err := s.agent.awaitWitnesses(ctx, order); err != nil {
+		return fmt.Errorf("only %d of %d voters know about the run, which must not happen twice: %w", know, len(order.VoterIds), err)
+	}
+	return nil
+}

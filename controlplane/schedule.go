@@ -1,0 +1,134 @@
+package controlplane
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/claims"
+	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// claimTimeout limits how long a voter may take to store a claim.
+const claimTimeout = 3 * time.Second
+
+// scheduleService decides who may start a scheduled run that must not take place twice. Schedules
+// fire in agent/schedule.go, and package claims explains the guarantee.
+type scheduleService struct {
+	pb.UnimplementedScheduleServiceServer
+
+	server *Server
+	book   *claims.Book
+}
+
+func newScheduleService(s *Server) *scheduleService {
+	book := claims.New(s.cfg.ClaimsPath)
+	if err := book.Read(); err != nil {
+		s.cfg.Log.Warn("can't read which scheduled runs have started; relying on the other voters", "err", err)
+	}
+	return &scheduleService{server: s, book: book}
+}
+
+// ClaimRun implements the RPC of that name.
+func (c *scheduleService) ClaimRun(ctx context.Context, req *pb.ClaimRunRequest) (*pb.ClaimRunResponse, error) {
+	s := c.server
+	if _, err := s.leading(); err != nil {
+		return nil, err
+	}
+	i := s.ledger.Get(req.GetInstanceId())
+	if !fact.Live(i.GetStatus()) || fact.ScheduleID(i) != req.GetClaim().GetScheduleId() {
+		return nil, rpc.Errorf(rpc.InstanceNotFound, "no live instance %q has this schedule", req.GetInstanceId())
+	}
+	if err := rpc.OnlyNode(ctx, i.GetNodeId()); err != nil {
+		return nil, err
+	}
+	if old := s.ledger.ReplacedBy(i, false, time.Now()); len(old) > 0 { // their runs would overlap
+		return nil, rpc.Errorf(rpc.CommunicationFailure, "%s, which this one replaces, has not ended yet; try again", describe(old))
+	}
+	// This voter comes first, so that two claims at the same time don't get half of the votes each.
+	own, err := c.KeepClaim(ctx, &pb.KeepClaimRequest{Claim: req.GetClaim()})
+	if err != nil || own.GetEarlier() != nil {
+		return &pb.ClaimRunResponse{Earlier: own.GetEarlier()}, err
+	}
+	return c.askOthers(ctx, req.GetClaim())
+}
+
+// askOthers passes a claim to the other voters. It waits for all that it can reach, since a voter
+// that has just joined knows no earlier claims.
+func (c *scheduleService) askOthers(ctx context.Context, claim *pb.Claim) (*pb.ClaimRunResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
+	defer cancel()
+	voters := c.server.cluster.Voters()
+	earlier, errs := make([]*pb.Claim, len(voters)), make([]error, len(voters))
+	var work sync.WaitGroup
+	for n, id := range voters {
+		if id != c.server.cfg.NodeID {
+			work.Go(func() { earlier[n], errs[n] = c.ask(ctx, id, claim) })
+		}
+	}
+	work.Wait()
+	if first := cmp.Or(earlier...); first != nil {
+		return &pb.ClaimRunResponse{Earlier: first}, nil
+	}
+	kept, older := 0, 0
+	for _, err := range errs {
+		if err == nil {
+			kept++
+		} else if status.Code(err) == codes.Unimplemented {
+			older++
+		}
+	}
+	if 2*(kept+older) <= len(voters) {
+		return nil, rpc.Errorf(rpc.CommunicationFailure, "only %d of %d voters know about the run; try again: %w",
+			kept, len(voters), errors.Join(errs...))
+	}
+	return &pb.ClaimRunResponse{Unsupported: 2*kept <= len(voters)}, nil
+}
+
+func (c *scheduleService) ask(ctx context.Context, voterID string, claim *pb.Claim) (earlier *pb.Claim, err error) {
+	m, _ := c.server.lastKnown(voterID)
+	if !reachable(m) {
+		return nil, rpc.Errorf(rpc.CommunicationFailure, "node %s can't be reached", m.Name)
+	}
+	conn, err := c.server.peers.Conn(m.NodeID, m.RPCAddr)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := pb.NewScheduleServiceClient(conn).KeepClaim(ctx, &pb.KeepClaimRequest{Claim: claim})
+	return resp.GetEarlier(), err
+}
+
+// KeepClaim implements the RPC of that name.
+func (c *scheduleService) KeepClaim(ctx context.Context, req *pb.KeepClaimRequest) (*pb.KeepClaimResponse, error) {
+	claim := req.GetClaim()
+	if !fact.ValidID(claim.GetScheduleId()) || !fact.ValidID(claim.GetHolder()) {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "the schedule and the holder of a claim must be UUIDs in lower case")
+	}
+	earlier, err := c.book.Keep(ctx, claim)
+	if err != nil {
+		return nil, rpc.Errorf(rpc.ResourceExhausted, "node %s can't store a claim: %w", c.server.cfg.NodeName, err)
+	}
+	return &pb.KeepClaimResponse{Earlier: earlier}, nil
+}
+
+// checkOneSchedule returns an error if an update would make several instances follow a schedule:
+// each of them would run at each time. next is the spec of an instance that it starts.
+func checkOneSchedule(u *pb.Update, next *pb.InstanceSpec, named []*pb.Instance) error {
+	if !fact.HasSchedule(next) || fact.HasSchedule(next.GetPrevious()) {
+		return nil
+	}
+	newest, _ := rollout.Newest(named)
+	if count := cmp.Or(int(u.GetCount()), len(newest)); count > 1 {
+		return rpc.Errorf(rpc.InvalidRequest, "%q would have %d instances, but a schedule runs one guest at a time; use --count 1",
+			u.GetName(), count)
+	}
+	return nil
+}
