@@ -102,7 +102,7 @@ func countThousand(b *bench) {
 	} {
 		c := b.formed(3)
 		b.warm(c, module.path)
-		var took []time.Duration
+		var took, stops []time.Duration
 		for i := range 3 {
 			name := fmt.Sprintf("batch%d", i)
 			began := time.Now()
@@ -114,7 +114,9 @@ func countThousand(b *bench) {
 			if len(started) != 1000 {
 				b.Fatalf("%d of 1000 instances started", len(started))
 			}
+			began = time.Now()
 			c.Any().JSON(&started, "stop", "--timeout", patience.String(), name)
+			stops = append(stops, time.Since(began))
 		}
 		info, err := os.Stat(module.path)
 		if err != nil {
@@ -122,6 +124,7 @@ func countThousand(b *bench) {
 		}
 		report(b, fmt.Sprintf("`run --count 1000` of %s (%d KB), median of 3", module.what, info.Size()/1000),
 			quantile(took, 0.5), module.most, "")
+		report(b, "`stop` of these instances, median of 3", quantile(stops, 0.5), 0, "")
 	}
 }
 

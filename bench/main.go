@@ -38,6 +38,7 @@ var figures = []figure{
 	{"slow-disk", slowJournal},
 	{"count", countThousand},
 	{"deploy", deployHundred},
+	{"schedules", manySchedules},
 	{"density", tenThousandIdle},
 	{"failover", leaderKilled},
 	{"voters", voterLost},
