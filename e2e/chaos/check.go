@@ -26,6 +26,8 @@ const (
 	Untrue      = "ps does not match what agents run"
 	Orphan      = "a guest runs without its agent knowing it"
 	Growth      = "a node's resource usage keeps growing"
+	WrongSize   = "a group has the wrong number of instances"
+	TwoVersions = "an update has ended with two versions"
 )
 
 // String returns the violation as one line of a report.
@@ -40,7 +42,7 @@ func (v Violation) same(other Violation) bool {
 
 // Check returns all violations in a history, in the order of the observations that show them.
 func Check(history []Event) []Violation {
-	c := checker{instances: map[string]*instance{}, first: map[string]Gauges{}}
+	c := checker{instances: map[string]*instance{}, first: map[string]Gauges{}, groups: map[string]int{}}
 	for _, e := range history {
 		c.take(e)
 	}
@@ -51,6 +53,7 @@ func Check(history []Event) []Violation {
 type checker struct {
 	instances map[string]*instance
 	first     map[string]Gauges // by node, at the first observation
+	groups    map[string]int    // sizes by name
 	round     int
 	found     []Violation
 }
@@ -77,6 +80,8 @@ func (c *checker) take(e Event) {
 			i.ending = true
 			i.ended = i.ended || e.Phase == OK
 		}
+	case Grouped:
+		c.groups[e.Instance] = e.Size
 	case Looked:
 		c.look(e.Seen)
 	default: // faults don't excuse violations
@@ -127,6 +132,25 @@ func (c *checker) look(seen map[string]Seen) {
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		c.judge(id, lists[id], runs[id], pulses[id])
 	}
+	for _, name := range slices.Sorted(maps.Keys(c.groups)) {
+		c.judgeGroup(name, slices.DeleteFunc(sorted(seen[nodes[0]].Lists), func(r Row) bool { return r.Group != name }))
+	}
+}
+
+func (c *checker) judgeGroup(name string, members []Row) {
+	versions, running := map[string]int{}, 0
+	for _, r := range members {
+		versions[r.Version]++
+		if r.Status == "running" {
+			running++
+		}
+	}
+	switch size := c.groups[name]; {
+	case len(versions) > 1:
+		c.violated(TwoVersions, name, "", "%s has the versions %v: %s", name, versions, rows(members))
+	case len(members) != size || running != size:
+		c.violated(WrongSize, name, "", "%s must run %d times: %s", name, size, rows(members))
+	}
 }
 
 // judge checks an instance, given its rows in ps, its rows from agents, and its printed nonces.
@@ -134,6 +158,9 @@ func (c *checker) judge(id string, lists, runs []Row, pulses []string) {
 	alive := len(lists)+len(runs)+len(pulses) > 0
 	evidence := fmt.Sprintf("%s: ps lists %s, agents run %s, output has %s", id, rows(lists), rows(runs), pulses)
 	i := c.instances[id]
+	if slices.ContainsFunc(slices.Concat(lists, runs), func(r Row) bool { return r.Group != "" }) {
+		i = &instance{} // the leader has chosen its id
+	}
 	switch {
 	case i == nil:
 		c.violated(Stranger, id, "", "%s", evidence)

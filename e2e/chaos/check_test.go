@@ -100,7 +100,10 @@ func TestCheckFindsEachViolation(t *testing.T) {
 		want   string
 	}{
 		"a second copy that an agent knows of": {func(s *builder) {
-			s.change("n2", func(n *Seen) { n.Runs = append(n.Runs, Row{"steady", "n2", "running", 1}) })
+			s.change("n2", func(n *Seen) {
+				n.Runs = append(n.Runs,
+					Row{Instance: "steady", Node: "n2", Status: "running", Generation: 1})
+			})
 		}, Double},
 		"a second copy that only shows in the output": {func(s *builder) {
 			s.change("n2", func(n *Seen) { n.Pulses["steady"] = []string{"other"} })
@@ -116,7 +119,10 @@ func TestCheckFindsEachViolation(t *testing.T) {
 		}, Orphan},
 		"a duplicate row": {func(s *builder) {
 			for _, node := range []string{"n1", "n2", "n3"} {
-				s.change(node, func(n *Seen) { n.Lists = append(n.Lists, Row{"steady", "n1", "running", 1}) })
+				s.change(node, func(n *Seen) {
+					n.Lists = append(n.Lists,
+						Row{Instance: "steady", Node: "n1", Status: "running", Generation: 1})
+				})
 			}
 		}, Double},
 		"a lost instance": {func(s *builder) { s.run("gone", "n1", "always", OK) }, Lost},
@@ -135,11 +141,11 @@ func TestCheckFindsEachViolation(t *testing.T) {
 		}, Resurrected},
 		"a stopped instance that is listed as running": {func(s *builder) {
 			everyLists(s,
-				Row{"stopped", "n1", "running", 1})
+				Row{Instance: "stopped", Node: "n1", Status: "running", Generation: 1})
 		}, Resurrected},
 		"a listed instance that no agent runs": {func(s *builder) {
 			everyLists(s,
-				Row{"maybe-not", "n1", "starting", 1})
+				Row{Instance: "maybe-not", Node: "n1", Status: "starting", Generation: 1})
 		}, Untrue},
 		"a node with a different list": {func(s *builder) { s.change("n2", func(n *Seen) { n.Lists = n.Lists[1:] }) }, Disagree},
 		"an unknown instance":          {func(s *builder) { s.runs("who", "n2") }, Stranger},

@@ -4,7 +4,8 @@
 // A [Storm] consists of rounds. In each round, clients start and stop instances and drain nodes,
 // while the nemesis injects faults: it kills, pauses and isolates nodes, and disturbs their links,
 // disks and clocks. Then all faults end. Once the cluster has recovered, every acknowledged
-// instance must run exactly once, and no stopped one.
+// instance must run exactly once, and no stopped one. Updates must have ended with one version, and
+// schedules must have run as docs/guests.md promises ([Job]).
 //
 // The seed determines the faults ([Plan]). All requests, faults and observations are recorded in a
 // [History], a file with a JSON object per line. [Check] finds violations in a history. It is a

@@ -32,6 +32,8 @@ var injectors = map[Kind]Injector{
 	Rotate:    rotate{},
 	Renew:     renew{},
 	Rollback:  rollback{},
+
+	KillInUpdate: killInUpdate{},
 }
 
 type kill struct{}

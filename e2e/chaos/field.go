@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -27,6 +28,8 @@ type field struct {
 	links   map[*rig.Node]*link
 	history *History
 	logf    func(format string, args ...any)
+
+	versions atomic.Int64 // the last one of any update
 }
 
 // link connects to a node from its own host, so faults don't affect it.
@@ -219,7 +222,7 @@ func (f *field) lists(ctx context.Context, n *rig.Node) ([]Row, error) {
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, live(page.GetInstances())...)
+		list = append(list, Rows(page.GetInstances())...)
 	}
 }
 
@@ -238,7 +241,7 @@ func (f *field) runs(ctx context.Context, n *rig.Node) ([]Row, error) {
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, live(page.GetInstances())...)
+		list = append(list, Rows(page.GetInstances())...)
 	}
 }
 
@@ -273,15 +276,19 @@ func (f *field) nonces(ctx context.Context, n *rig.Node, id string, since time.T
 	}
 }
 
-func live(instances []*pb.Instance) []Row {
+// Rows returns the rows of the live instances.
+func Rows(instances []*pb.Instance) []Row {
 	var list []Row
 	for _, i := range instances {
 		switch i.GetStatus() {
 		case pb.InstanceStatus_INSTANCE_STATUS_STARTING, pb.InstanceStatus_INSTANCE_STATUS_RUNNING,
 			pb.InstanceStatus_INSTANCE_STATUS_RESTARTING:
 			status := strings.ToLower(strings.TrimPrefix(i.GetStatus().String(), "INSTANCE_STATUS_"))
-			list = append(list, Row{Instance: i.GetInstanceId(), Node: i.GetNodeName(), Status: status,
-				Generation: i.GetGeneration()})
+			row := Row{Instance: i.GetInstanceId(), Node: i.GetNodeName(), Status: status, Generation: i.GetGeneration()}
+			if row.Version = i.GetSpec().GetEnv()["VERSION"]; row.Version != "" {
+				row.Group = i.GetSpec().GetName()
+			}
+			list = append(list, row)
 		default:
 		}
 	}

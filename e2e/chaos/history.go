@@ -24,6 +24,12 @@ const (
 	Formed  = "formed"
 	Looked  = "looked"
 	Skipped = "skipped"
+	// Grouped says how many instances a group must have from now on. A group consists of the instances
+	// with a name, and Update gives them another VERSION in their environment.
+	Grouped = "grouped"
+	Update  = "update"
+	// Ran lists the runs of a schedule.
+	Ran = "ran"
 )
 
 // Phases of an operation.
@@ -53,6 +59,10 @@ type Event struct {
 	Policy   string `json:"policy,omitempty"`
 	Error    string `json:"error,omitempty"`
 
+	// For groups, whose name is in Instance.
+	Size int            `json:"size,omitempty"`
+	Runs []ScheduledRun `json:"runs,omitempty"`
+
 	// For faults. Nodes are the affected ones.
 	Fault *Fault   `json:"fault,omitempty"`
 	Nodes []string `json:"nodes,omitempty"`
@@ -80,6 +90,8 @@ type Row struct {
 	Node       string `json:"node"`
 	Status     string `json:"status"`
 	Generation uint64 `json:"generation"`
+	Group      string `json:"group,omitempty"`
+	Version    string `json:"version,omitempty"`
 }
 
 // Gauges are resources that must not leak. Unknown ones are -1.

@@ -8,6 +8,8 @@ type Kind string
 const (
 	// Kill kills a node with SIGKILL, and restarts it later.
 	Kill Kind = "kill"
+	// KillInUpdate kills the leader and the command during an update. It has a storm of its own.
+	KillInUpdate Kind = "kill-in-update"
 	// Pause freezes a node, and resumes it later.
 	Pause Kind = "pause"
 	// PowerLoss kills all nodes at once, and restarts them in random order.
@@ -44,7 +46,7 @@ const (
 	ClockStep Kind = "clock-step"
 )
 
-// Faults are all kinds of faults.
+// Faults are the kinds of faults that storms combine.
 var Faults = slices.Concat(networkFaults,
 	[]Kind{Kill, Pause, PowerLoss, Slow, FullDisk, HangDisk, LockDisk, ClockStep, Rotate, Renew, Rollback})
 

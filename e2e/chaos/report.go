@@ -68,10 +68,14 @@ func summary(history []Event) string {
 		switch {
 		case e.What == Struck:
 			count[e.What]++
+		case e.What == Ran:
+			count[Ran] += len(e.Runs)
 		case e.Phase != "" && e.Phase != Asked:
 			count[e.What+e.Phase]++
 		}
 	}
-	return fmt.Sprintf("%d faults; %d starts, %d stops and %d drains succeeded; %d starts and %d stops got no answer",
-		count[Struck], count[Run+OK], count[Stop+OK], count[Drain+OK], count[Run+Unknown], count[Stop+Unknown])
+	return fmt.Sprintf("%d faults; %d starts, %d stops and %d drains succeeded; %d starts and %d stops got no answer; "+
+		"%d updates succeeded, %d were killed or failed; %d scheduled runs",
+		count[Struck], count[Run+OK], count[Stop+OK], count[Drain+OK], count[Run+Unknown], count[Stop+Unknown],
+		count[Update+OK], count[Update+Unknown], count[Ran])
 }

@@ -24,6 +24,10 @@ type Storm struct {
 	Module string
 	// Path of the guest that answers HTTP requests (traffic.go).
 	Handler string
+	// Number of its instances. Nodes without one pass their requests on.
+	Servers int
+	// Path of the guest that runs on schedules (jobs.go).
+	Job     string
 	Clients int
 	// The --timeout of commands.
 	CommandTimeout time.Duration
@@ -74,7 +78,7 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 	if err := r.formed(ctx); err != nil {
 		t.Fatalf("before the storm: %v", err)
 	}
-	r.traffic = startTraffic(t, r.load, s.Handler)
+	r.traffic = startTraffic(t, r.load, s.Handler, s.Servers)
 	for _, round := range Plan(s.Seed, s.Shape) {
 		if err := r.round(ctx, round); err != nil {
 			report := r.report(round, err)
@@ -121,10 +125,19 @@ func (r *run) round(ctx context.Context, round Round) error {
 	began := time.Now()
 	r.field.logf("round %d: %v", round.Number, round.Faults)
 	r.field.history.Begin(round.Number)
+	jobs, err := r.startJobs(ctx, round.Number)
+	if err != nil {
+		return err
+	}
+	groups := []string{jobs[0].Name, jobs[1].Name}
+	if !slices.Contains(r.Shape.Faults, KillInUpdate) {
+		groups = append(groups, trafficName)
+	}
 	loaded, end := context.WithCancel(ctx)
 	var clients sync.WaitGroup
 	clients.Go(func() { r.load.during(loaded, round.Number) })
-	err := r.nemesis.strike(ctx, round)
+	clients.Go(func() { r.load.keepUpdating(loaded, round.Number, groups) })
+	err = r.nemesis.strike(ctx, round)
 	r.field.history.Add(Event{What: Healed})
 	healed := time.Now()
 	err = errors.Join(err, waitUntil(ctx, healed.Add(r.Aftermath)))
@@ -144,6 +157,12 @@ func (r *run) round(ctx context.Context, round Round) error {
 	found, err := r.settled(ctx, round.Number)
 	if err != nil {
 		return err
+	}
+	for _, j := range jobs {
+		more, err := r.endJob(ctx, round, j)
+		if found = append(found, more...); err != nil {
+			return errors.Join(err, violations(found))
+		}
 	}
 	found = append(found, r.traffic.judge(round.Number, r.field.history.Events())...)
 	r.field.logf("  faults for %s, cluster formed %s later, no violations after another %s",

@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -68,6 +69,18 @@ func TestStormOfSingleFaults(t *testing.T) {
 	})
 }
 
+// The command and the leader are killed at random moments of an update of 20 instances.
+func TestStormOfInterruptedUpdates(t *testing.T) {
+	if *rounds == 0 {
+		t.Skip("needs -chaos.rounds")
+	}
+	storm(t, Storm{
+		Shape:   Shape{Nodes: 3, Rounds: *rounds, Strike: 12 * time.Second, Faults: []Kind{KillInUpdate}, OneAtATime: true},
+		Servers: 20, CommandTimeout: 10 * time.Second, Aftermath: time.Second,
+		FormsWithin: time.Minute, SettlesWithin: time.Minute, Watch: time.Second,
+	})
+}
+
 func storm(t *testing.T, s Storm) {
 	t.Helper()
 	s.Seed, s.GoOn = *seed, *goOn
@@ -94,6 +107,7 @@ func storm(t *testing.T, s Storm) {
 	}
 	s.Module = guest.C(t, filepath.Join("testdata", "pulse.c"))
 	s.Handler = guest.C(t, filepath.Join("testdata", "record.c"))
+	s.Job, s.Servers = guest.C(t, filepath.Join("testdata", "job.c")), cmp.Or(s.Servers, 2)
 	began := time.Now()
 	s.Run(t.Context(), t)
 	t.Logf("%d rounds in %s", s.Shape.Rounds, time.Since(began).Round(time.Millisecond))

@@ -26,8 +26,8 @@ const (
 const (
 	// visitors is the number of clients that send HTTP requests, with this pause between two.
 	visitors, visitsEvery = 4, 100 * time.Millisecond
-	// servers is the number of instances. Nodes without one pass their requests on.
-	servers = 2
+	// trafficName is the name of the instances.
+	trafficName = "traffic"
 	// longBody is the length of some requests in bytes. Guests start before all of it has arrived.
 	longBody = 200_000
 	// visitLasts limits how long a request may take. A node notices within this time that another one
@@ -49,7 +49,9 @@ func (v visit) isPost() bool { return strings.HasPrefix(v.id, http.MethodPost) }
 // traffic sends HTTP requests through all nodes during a storm. The guest that serves one first
 // reports its id to a recorder on its host, which survives the node.
 type traffic struct {
-	field *field
+	field    *field
+	recorder string // its address
+	sheet    timesheet
 
 	mu         sync.Mutex                 // guards the fields below
 	executions map[string]map[string]bool // by request id, a nonce for each
@@ -59,21 +61,18 @@ type traffic struct {
 
 // startTraffic starts instances of a module that serves requests, and clients that send them until
 // the test ends.
-func startTraffic(t rig.T, l *load, module string) *traffic {
+func startTraffic(t rig.T, l *load, module string, servers int) *traffic {
 	t.Helper()
 	tr := &traffic{field: l.field, executions: map[string]map[string]bool{}}
-	recorder := tr.record(t)
-	var started []rig.Instance
-	via := l.field.nodes[0]
-	phase, err := l.ask(via, &started, "run", "--name", "traffic", "--count", fmt.Sprint(servers), "--http", "/traffic",
-		"--memory", fmt.Sprintf("%dMiB", guestMemory>>20), "--env", "RECORDER="+recorder,
-		"--capability", "http=http:request,http:domain:"+recorder, module)
+	tr.sheet.runs = map[string]map[string]ScheduledRun{}
+	tr.recorder = tr.record(t)
+	phase, err := l.ask(l.field.nodes[0], nil, "run", "--name", trafficName, "--count", fmt.Sprint(servers), "--http", "/traffic",
+		"--memory", fmt.Sprintf("%dMiB", guestMemory>>20), "--env", "VERSION=0",
+		"--capability", "http=http:request,http:domain:"+tr.recorder, module, "--", tr.recorder)
 	if phase != OK {
 		t.Fatalf("start the instances for HTTP requests: %v", err)
 	}
-	for _, i := range started {
-		l.field.history.Invoke(Event{What: Run, Via: via.Name, Instance: i.InstanceID, Policy: "http"})(OK, i.NodeName, nil)
-	}
+	l.field.history.Add(Event{What: Grouped, Instance: trafficName, Size: servers})
 	ctx, stop := context.WithCancel(context.Background())
 	var work sync.WaitGroup
 	t.Cleanup(func() {
@@ -120,10 +119,14 @@ func (tr *traffic) record(t rig.T) string {
 	return address
 }
 
-// ServeHTTP records the execution of a request. The path is /ID/NONCE.
+// ServeHTTP records the execution of a request, whose path is /ID/NONCE, or a scheduled run.
 func (tr *traffic) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	id, nonce, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
-	tr.note(id, nonce)
+	if report := r.URL.Query(); !report.Has("job") {
+		id, nonce, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+		tr.note(id, nonce)
+	} else if err := tr.sheet.note(report); err != nil {
+		tr.field.t.Errorf("a scheduled guest reports %s: %v", r.URL, err)
+	}
 	w.WriteHeader(http.StatusNoContent)
 }
 
@@ -224,7 +227,7 @@ func troubles(history []Event) (all []trouble) {
 				now = &trouble{from: e.Time, alone: true}
 			}
 			now.nodes = append(now.nodes, e.Nodes...)
-			now.alone = now.alone && len(now.nodes) == 1 && slices.Contains([]Kind{Kill, CutOne, CutLeader}, e.Fault.Kind)
+			now.alone = now.alone && len(now.nodes) == 1 && slices.Contains([]Kind{Kill, KillInUpdate, CutOne, CutLeader}, e.Fault.Kind)
 		case e.What == Formed && now != nil:
 			now.to = e.Time
 			all, now = append(all, *now), nil

@@ -5,7 +5,8 @@
 // a testing/synctest bubble, where a minute passes in a fraction of a second. The network
 // (network.go), Raft (raft.go) and gossip (cluster.go) are simulated. The faults and the checks are
 // those of package [github.com/wasmatrix/wasmatrix/e2e/chaos], which tests real processes. In some
-// schedules, instances must never run twice, and once.go checks that all the time.
+// schedules, instances must never run twice, and once.go checks that all the time. In some, the
+// leader updates a group of instances (fleet.go), and guests run at the times of cron (jobs.go).
 //
 // The seed determines the faults, the requests, and what happens to the n-th message of each kind
 // between two nodes. It doesn't determine the order of goroutines that are due at the same time, or

@@ -19,25 +19,20 @@ const (
 	fleetSize = 5
 )
 
-// The violations that only the fleet can have.
-const (
-	wrongSize   = "an update has changed the number of instances"
-	twoVersions = "an update has ended with two versions"
-)
-
-func fleetSpec(version int) *pb.InstanceSpec {
-	return &pb.InstanceSpec{Name: fleetName, Env: map[string]string{"VERSION": fmt.Sprint(version)}}
-}
-
 // startFleet starts the first version.
 func (l *load) startFleet(ctx context.Context, random *rand.Rand) error {
-	spec := fleetSpec(0)
-	spec.ModuleHash = l.sim.module
-	spec.RestartPolicy = &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS}
+	return l.startGroup(ctx, random, fleetSize, &pb.InstanceSpec{
+		Name: fleetName, ModuleHash: l.sim.module, RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS},
+	})
+}
+
+func (l *load) startGroup(ctx context.Context, random *rand.Rand, size int, spec *pb.InstanceSpec) error {
+	spec.Env = map[string]string{"VERSION": "0"}
 	var ids []string
-	for range fleetSize {
+	for range size {
 		ids = append(ids, newID(random))
 	}
+	l.sim.history.Add(chaos.Event{What: chaos.Grouped, Instance: spec.GetName(), Size: size})
 	return retry(ctx, random, func(ctx context.Context) error {
 		_, err := pb.NewControlPlaneServiceClient(l.sim.ask(l.sim.nodes[0])).StartInstance(ctx,
 			&pb.StartInstanceRequest{Spec: spec, InstanceIds: ids})
@@ -48,39 +43,29 @@ func (l *load) startFleet(ctx context.Context, random *rand.Rand) error {
 // updateFleet updates all instances of the fleet until ctx ends.
 func (l *load) updateFleet(ctx context.Context, random *rand.Rand) {
 	for think(ctx, random) {
-		l.version++
-		u := &pb.Update{UpdateId: newID(random), Name: fleetName, Spec: fleetSpec(l.version),
-			Fields: &fieldmaskpb.FieldMask{Paths: []string{"env"}}}
-		via, timeout := l.any(random), time.Duration(random.Int64N(int64(10*time.Second)))
-		_, _ = l.attempt(random, timeout, func(ctx context.Context) error { // the cluster finishes it
-			_, err := pb.NewControlPlaneServiceClient(l.sim.ask(via)).UpdateInstances(ctx, &pb.UpdateInstancesRequest{Update: u})
-			return err
-		})
+		l.updateGroup(random, fleetName)
 	}
 }
 
-// checkFleet returns violations unless all instances of the fleet have the same version.
-func (s *Sim) checkFleet(ctx context.Context, round int) ([]chaos.Violation, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
-	defer cancel()
-	stream, err := pb.NewControlPlaneServiceClient(s.ask(s.nodes[0])).ListInstances(ctx, &pb.ListInstancesRequest{Name: fleetName})
-	if err != nil {
-		return nil, err
-	}
-	size, versions := 0, map[string]int{}
-	err = pages(stream.Recv, func(p *pb.ListInstancesResponse) {
-		for _, i := range p.GetInstances() {
-			size++
-			versions[i.GetSpec().GetEnv()["VERSION"]]++
-		}
+func (l *load) updateGroup(random *rand.Rand, name string) {
+	spec := &pb.InstanceSpec{Name: name, Env: map[string]string{"VERSION": fmt.Sprint(l.versions.Add(1))}}
+	u := &pb.Update{UpdateId: newID(random), Name: name, Spec: spec, Fields: &fieldmaskpb.FieldMask{Paths: []string{"env"}}}
+	via, timeout := l.any(random), time.Duration(random.Int64N(int64(10*time.Second)))
+	ended := l.sim.history.Invoke(chaos.Event{What: chaos.Update, Via: via.name, Instance: name})
+	phase, err := l.attempt(random, timeout, func(ctx context.Context) error {
+		_, err := pb.NewControlPlaneServiceClient(l.sim.ask(via)).UpdateInstances(ctx, &pb.UpdateInstancesRequest{Update: u})
+		return err
 	})
-	switch {
-	case err != nil:
-		return nil, err
-	case len(versions) > 1:
-		return []chaos.Violation{{Round: round, Problem: twoVersions, Details: fmt.Sprint(versions)}}, nil
-	case size != fleetSize:
-		return []chaos.Violation{{Round: round, Problem: wrongSize, Details: fmt.Sprintf("%d, not %d", size, fleetSize)}}, nil
+	ended(phase, "", err)
+}
+
+// stillUpdating returns the updates that the leader has not ended.
+func (s *Sim) stillUpdating(round int) (found []chaos.Violation) {
+	for _, u := range s.nodes[0].life.fsm.Updates() {
+		if u.GetEndedAt() == nil {
+			found = append(found, chaos.Violation{Round: round, Problem: "an update does not end", Instance: u.GetName(),
+				Details: u.String()})
+		}
 	}
-	return nil, nil
+	return found
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -26,9 +27,9 @@ const (
 // load simulates clients. Each one starts and stops its own instances, so requests for an instance
 // are ordered.
 type load struct {
-	sim     *Sim
-	clients []*user
-	version int // of the fleet
+	sim      *Sim
+	clients  []*user
+	versions atomic.Int64 // the last one of any update
 }
 
 type user struct {
@@ -62,6 +63,9 @@ func (l *load) during(ctx context.Context, round int) {
 	}
 	if l.sim.Fleet {
 		work.Go(func() { l.updateFleet(ctx, rand.New(rand.NewPCG(l.sim.Seed, uint64(round)<<32|0xf1ee7))) })
+	}
+	if l.sim.Jobs {
+		work.Go(func() { l.updateJobs(ctx, rand.New(rand.NewPCG(l.sim.Seed, uint64(round)<<32|0x10b5))) })
 	}
 	work.Wait()
 }

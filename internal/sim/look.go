@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/chaos"
@@ -83,7 +82,7 @@ func (s *Sim) lookAt(ctx context.Context, n *node) (chaos.Seen, error) {
 	if err != nil {
 		return seen, err
 	}
-	err = pages(stream.Recv, func(p *pb.ListInstancesResponse) { seen.Lists = append(seen.Lists, rows(p.GetInstances())...) })
+	err = pages(stream.Recv, func(p *pb.ListInstancesResponse) { seen.Lists = append(seen.Lists, chaos.Rows(p.GetInstances())...) })
 	if err != nil {
 		return seen, fmt.Errorf("ps: %w", err)
 	}
@@ -92,7 +91,7 @@ func (s *Sim) lookAt(ctx context.Context, n *node) (chaos.Seen, error) {
 		return seen, err
 	}
 	err = pages(own.Recv, func(p *pb.NodeAgentServiceListInstancesResponse) {
-		seen.Runs = append(seen.Runs, rows(p.GetInstances())...)
+		seen.Runs = append(seen.Runs, chaos.Rows(p.GetInstances())...)
 	})
 	if err != nil {
 		return seen, fmt.Errorf("list instances of the agent: %w", err)
@@ -116,22 +115,4 @@ func pages[P any](next func() (P, error), take func(P)) error {
 		}
 		take(page)
 	}
-}
-
-func rows(instances []*pb.Instance) []chaos.Row {
-	var list []chaos.Row
-	for _, i := range instances {
-		if i.GetSpec().GetName() == fleetName { // see checkFleet
-			continue
-		}
-		switch i.GetStatus() {
-		case pb.InstanceStatus_INSTANCE_STATUS_STARTING, pb.InstanceStatus_INSTANCE_STATUS_RUNNING,
-			pb.InstanceStatus_INSTANCE_STATUS_RESTARTING:
-			status := strings.ToLower(strings.TrimPrefix(i.GetStatus().String(), "INSTANCE_STATUS_"))
-			list = append(list, chaos.Row{Instance: i.GetInstanceId(), Node: i.GetNodeName(), Status: status,
-				Generation: i.GetGeneration()})
-		default:
-		}
-	}
-	return list
 }

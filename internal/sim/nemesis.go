@@ -166,7 +166,9 @@ func (n *nemesis) cut(f chaos.Fault, side []*node) {
 	set := func(cut bool) {
 		n.sim.net.change(func() {
 			for _, w := range ways {
-				n.sim.net.cut[w] = cut
+				if n.sim.net.cut[w] = true; !cut {
+					delete(n.sim.net.cut, w) // an empty map is faster
+				}
 			}
 		})
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent"
 	"github.com/wasmatrix/wasmatrix/controlplane"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -29,7 +30,7 @@ type node struct {
 	sim            *Sim
 	id, name, addr string
 	voter          *voter // nil if it is not a voter
-	dir            string // has a journal for each life, and one file with copies
+	dir            string // has a journal for each life, and the files with copies and claims
 
 	lives int
 	life  *life // nil while its process is not running
@@ -56,6 +57,8 @@ type life struct {
 	streams map[string]streamMethod
 	before  []grpc.UnaryServerInterceptor
 	around  []grpc.StreamServerInterceptor
+
+	followed sync.Map // copies of jobs
 }
 
 type unaryMethod struct {
@@ -92,6 +95,7 @@ func (n *node) start() error {
 	}
 	l.control = controlplane.New(controlplane.Config{
 		NodeID: n.id, NodeName: n.name, RPCAddr: n.addr, CopiesPath: filepath.Join(n.dir, "copies"), Log: log,
+		ClaimsPath: filepath.Join(n.dir, "claims"),
 	}, l.cluster, l.fsm, peers, l.agent)
 	l.before, l.around = rpc.Interceptors(rpc.ServerConfig{Leader: leaderOf{l.cluster, l.control}, Peers: peers, Log: log})
 	l.agent.Register(l)
@@ -102,6 +106,9 @@ func (n *node) start() error {
 	}
 	l.self = pb.NewControlPlaneServiceClient(self)
 
+	for id := range l.agent.Resuming() {
+		l.work.Go(func() { l.followJob(id) })
+	}
 	n.life = l
 	if n.voter != nil {
 		n.sim.quorum.start(n.voter, l)
@@ -142,6 +149,11 @@ func (l *life) RegisterService(desc *grpc.ServiceDesc, impl any) {
 	}
 }
 
+// agentService returns the node's agent, to observe it without the network.
+func (l *life) agentService() pb.NodeAgentServiceServer {
+	return l.streams[pb.NodeAgentService_ListInstances_FullMethodName].impl.(pb.NodeAgentServiceServer)
+}
+
 // serve handles a unary call.
 func (l *life) serve(ctx context.Context, method string, raw []byte) ([]byte, error) {
 	m, known := l.unary[method]
@@ -151,6 +163,7 @@ func (l *life) serve(ctx context.Context, method string, raw []byte) ([]byte, er
 	chain := func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 		info.FullMethod = method
 		l.node.sim.log.DebugContext(ctx, "serving", "at", l.node.name, "method", path.Base(method), "request", req)
+		l.followOrder(req)
 		next := handler
 		if plant := l.node.sim.Plant; plant != nil {
 			next = func(ctx context.Context, req any) (any, error) {
@@ -225,7 +238,8 @@ func (l *life) registerOnce(ctx context.Context) error {
 	defer cancel()
 	self := &pb.Node{
 		NodeId: l.node.id, Name: l.node.name, RpcAddr: l.addr, State: pb.NodeState_NODE_STATE_ACTIVE,
-		Limits: &pb.NodeLimits{MaxInstances: 1000, MaxMemoryBytes: 1 << 40, MaxCpuMillicores: 4000},
+		Limits:       &pb.NodeLimits{MaxInstances: 1000, MaxMemoryBytes: 1 << 40, MaxCpuMillicores: 4000},
+		Capabilities: []string{fact.Schedules},
 	}
 	return retry(ctx, l.random, func(ctx context.Context) error {
 		self := proto.CloneOf(self)

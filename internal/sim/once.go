@@ -53,8 +53,7 @@ type agentList struct {
 }
 
 func (a *agentList) refresh(l *life) error {
-	agent := l.streams[pb.NodeAgentService_ListInstances_FullMethodName].impl.(pb.NodeAgentServiceServer)
-	return agent.ListInstances(&pb.NodeAgentServiceListInstancesRequest{HaveBootId: a.bootID, HaveSeq: a.seq}, a)
+	return l.agentService().ListInstances(&pb.NodeAgentServiceListInstancesRequest{HaveBootId: a.bootID, HaveSeq: a.seq}, a)
 }
 
 // Send takes a page of the list. Instances with a schedule also count as running between their

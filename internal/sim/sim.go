@@ -42,6 +42,8 @@ type Sim struct {
 	Once bool
 	// Whether the leader also updates a group of instances.
 	Fleet bool
+	// Whether instances with a cron schedule run, and are updated.
+	Jobs bool
 	// Directory for the journals and the history.
 	Dir string
 	// Logger of the nodes; may be nil.
@@ -49,6 +51,7 @@ type Sim struct {
 	// Plant, if set, intercepts all requests to nodes, to inject bugs.
 	Plant func(node string, req any, serve func() (any, error)) (any, error)
 
+	script  func(*load) // replaces the rounds
 	log     *slog.Logger
 	random  *rand.Rand // for gossip and the nemesis
 	net     *network
@@ -59,10 +62,12 @@ type Sim struct {
 	store   *modulestore.Store
 	module  string
 	history *chaos.History
+	jobs    []chaos.Job
 
-	mu      sync.Mutex  // guards the fields below
-	err     error       // unexpected errors
-	updated [][2]string // ids of instances and of those that replace them
+	mu      sync.Mutex                      // guards the fields below
+	err     error                           // unexpected errors
+	updated [][2]string                     // ids of instances and of those that replace them
+	runs    map[string][]chaos.ScheduledRun // by job
 }
 
 // Run runs the schedule and returns all violations. It must be called in a testing/synctest bubble.
@@ -73,7 +78,7 @@ func (s *Sim) Run(ctx context.Context) (found []chaos.Violation, err error) {
 	}
 	s.random = rand.New(rand.NewPCG(s.Seed, 0x51b))
 	s.net, s.byID = newNetwork(s.Seed), map[string]*node{}
-	s.quorum = newQuorum(s.Seed, s.net)
+	s.quorum, s.runs = newQuorum(s.Seed, s.net), map[string][]chaos.ScheduledRun{}
 	if s.store, s.module, err = storeGuest(filepath.Join(s.Dir, "modules")); err != nil {
 		return nil, err
 	}
@@ -122,9 +127,18 @@ func (s *Sim) run(ctx context.Context) (found []chaos.Violation, err error) {
 		return nil, fmt.Errorf("before the first round: %w", err)
 	}
 	clients := newLoad(s)
+	if s.script != nil {
+		s.script(clients)
+		return s.settled(ctx, 0)
+	}
 	if s.Fleet {
 		if err := clients.startFleet(ctx, rand.New(rand.NewPCG(s.Seed, 0xf1ee7))); err != nil {
 			return nil, fmt.Errorf("start the fleet: %w", err)
+		}
+	}
+	if s.Jobs {
+		if err := clients.startJobs(ctx, rand.New(rand.NewPCG(s.Seed, 0x10b5))); err != nil {
+			return nil, fmt.Errorf("start the jobs: %w", err)
 		}
 	}
 	for _, round := range chaos.Plan(s.Seed, s.Shape) {
@@ -199,15 +213,11 @@ func (s *Sim) judge(ctx context.Context, round int) ([]chaos.Violation, error) {
 		return nil, err
 	}
 	look := chaos.Event{Time: time.Now(), Round: round, What: chaos.Looked, Seen: seen}
-	found := slices.DeleteFunc(chaos.Check(append(s.history.Events(), look)), func(v chaos.Violation) bool {
+	history := append(s.history.Events(), look)
+	found := slices.DeleteFunc(chaos.Check(history), func(v chaos.Violation) bool {
 		return v.Round != round
 	})
-	found = append(found, s.unfinished(round, seen)...)
-	if s.Fleet {
-		more, err := s.checkFleet(ctx, round)
-		return append(found, more...), err
-	}
-	return found, nil
+	return slices.Concat(found, s.unfinished(round, seen), s.stillUpdating(round), s.checkJobs(round, history)), nil
 }
 
 // drive performs the steps of Raft and gossip.

@@ -26,6 +26,7 @@ var (
 	ups  = flag.Bool("sim.updates", false, "clients also replace instances (default: depends on the seed)")
 	once = flag.Bool("sim.once", false, "instances must never run twice (default: depends on the seed)")
 	many = flag.Bool("sim.fleet", false, "the leader also updates a group of instances (default: depends on the seed)")
+	jobs = flag.Bool("sim.jobs", false, "instances with a cron schedule run (default: depends on the seed)")
 	logs = flag.Bool("sim.log", false, "print the logs and requests of all nodes")
 )
 
@@ -46,14 +47,15 @@ func shapeOf(seed uint64) chaos.Shape {
 type plant func(node string, req any, serve func() (any, error)) (any, error)
 
 // mode is what clients do besides starting and stopping instances.
-type mode struct{ updates, once, fleet bool }
+type mode struct{ updates, once, fleet, jobs bool }
 
 // modeOf returns the mode of a seed, as far as no flag sets it. Consecutive seeds have all modes.
 func modeOf(seed uint64) mode {
 	set := map[string]bool{}
 	flag.Visit(func(f *flag.Flag) { set[f.Name] = true })
 	on := func(name string, value bool, bit uint64) bool { return value || !set[name] && seed&bit != 0 }
-	return mode{updates: on("sim.updates", *ups, 1), once: on("sim.once", *once, 2), fleet: on("sim.fleet", *many, 4)}
+	return mode{updates: on("sim.updates", *ups, 1), once: on("sim.once", *once, 2), fleet: on("sim.fleet", *many, 4),
+		jobs: on("sim.jobs", *jobs, 8)}
 }
 
 // run runs the schedule of a seed, and returns its violations and history.
@@ -64,7 +66,7 @@ func run(t *testing.T, seed uint64, does mode, planted plant) (found []chaos.Vio
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		s := &Sim{Seed: seed, Shape: shapeOf(seed), Clients: 3, Updates: does.updates, Once: does.once, Fleet: does.fleet,
-			Dir: dir, Plant: planted}
+			Jobs: does.jobs, Dir: dir, Plant: planted}
 		if *logs {
 			s.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		}
@@ -81,8 +83,8 @@ func run(t *testing.T, seed uint64, does mode, planted plant) (found []chaos.Vio
 func check(t *testing.T, seed uint64, does mode) {
 	t.Helper()
 	found, history := run(t, seed, does, nil)
-	repeat := fmt.Sprintf("make sim SIM_SEED=%d SIM_RUNS=1 SIM_FLAGS='-sim.log -sim.updates=%t -sim.once=%t -sim.fleet=%t'", seed,
-		does.updates, does.once, does.fleet)
+	repeat := fmt.Sprintf("make sim SIM_SEED=%d SIM_RUNS=1 SIM_FLAGS='-sim.log -sim.updates=%t -sim.once=%t -sim.fleet=%t "+
+		"-sim.jobs=%t'", seed, does.updates, does.once, does.fleet, does.jobs)
 	if len(found) == 0 {
 		if t.Failed() {
 			t.Logf("reproduce this with `%s`", repeat)
@@ -126,8 +128,9 @@ func TestUpdatesEndDespiteFaults(t *testing.T) {
 		t.Skip("-sim.runs or -sim.seed selects other schedules")
 	}
 	// In 5008 and 5010, instances that had been replaced once ran again. In 77200123, a retry of an
-	// update was rejected because of its first attempt.
-	for _, seed := range []uint64{201, 202, 5008, 5010, 77200123} {
+	// update was rejected because of its first attempt. In 240080343, the client took such a
+	// rejection to mean that nothing had been replaced.
+	for _, seed := range []uint64{201, 202, 5008, 5010, 77200123, 240080343} {
 		check(t, seed, mode{updates: true})
 	}
 }
@@ -156,6 +159,7 @@ func TestInstancesThatMustNotRunTwiceNeverDo(t *testing.T) {
 	for _, seed := range []uint64{301, 302, 7187, 240080164} {
 		check(t, seed, mode{once: true})
 	}
+	check(t, 240080185, mode{updates: true, once: true}) // see script_test.go
 	check(t, 3912190067, mode{updates: true, once: true})
 }
 
@@ -205,6 +209,22 @@ func TestSeedsOfFixedBugs(t *testing.T) {
 				t.Log("this seed once revealed a bug: ", s.what)
 			}
 		})
+	}
+}
+
+// The same for seeds whose mode follows from the seed.
+func TestSeedsOfFixedBugsInAllModes(t *testing.T) {
+	if *runs > 0 || *seed > 0 {
+		t.Skip("-sim.runs or -sim.seed selects other schedules")
+	}
+	for seed, what := range map[uint64]string{
+		1000611: "a relocation waited for a copy that was only to be stopped after it",
+		1001108: "two updates replaced the same instance, and both new ones stayed",
+		1003920: "a deposed leader started a stopped instance again, and a lost record hid a copy from its stop",
+		1004041: "after a power cut, a schedule was stopped in favor of a version that had ended long before",
+		1002190: "a drain moved a new version of a schedule before its start, and it lost its next time",
+	} {
+		t.Run(what, func(t *testing.T) { check(t, seed, modeOf(seed)) })
 	}
 }
 

@@ -24,7 +24,9 @@ func (c *user) update(random *rand.Rand, via *node, which int, timeout time.Dura
 	replaces := append([]string{old}, c.replaced[old]...)
 	ended := c.sim.history.Invoke(chaos.Event{What: chaos.Run, Via: via.name, Instance: next, Policy: "always"})
 	control, on := pb.NewControlPlaneServiceClient(c.sim.ask(via)), ""
+	attempts := 0
 	phase, err := c.attempt(random, timeout, func(ctx context.Context) error {
+		attempts++
 		spec := c.spec("always")
 		spec.Replaces, spec.Previous = replaces, c.spec("always")
 		resp, err := control.StartInstance(ctx, &pb.StartInstanceRequest{Spec: spec, InstanceIds: []string{next}})
@@ -37,6 +39,9 @@ func (c *user) update(random *rand.Rand, via *node, which int, timeout time.Dura
 		on = resp.GetInstances()[0].GetNodeName()
 		return c.gone(ctx, control, replaces)
 	})
+	if phase == chaos.Failed && attempts > 1 { // an earlier attempt may have started it
+		phase = chaos.Unknown
+	}
 	ended(phase, on, err)
 	if phase == chaos.Failed {
 		return

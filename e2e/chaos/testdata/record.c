@@ -1,6 +1,6 @@
 // Answers HTTP requests for the path /ID. It first reports the id and a random nonce to a recorder,
 // so that repeated executions are noticed. Then it takes its time, so that faults interrupt it. At
-// last, it checks that the whole body arrives.
+// last, it checks that the whole body arrives. Argument: the address of the recorder.
 #include <poll.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -9,12 +9,12 @@
 
 #include <wasmatrix.h>
 
-int main(void) {
+int main(int argc, char **argv) {
   char url[256], why[256];
   uint32_t nonce[2];
-  if (getentropy(nonce, sizeof nonce) != 0) return 3;
+  if (argc != 2 || getentropy(nonce, sizeof nonce) != 0) return 3;
   const char *id = getenv("QUERY_STRING");
-  snprintf(url, sizeof url, "http://%s/%s/%08x%08x", getenv("RECORDER"), id, nonce[0], nonce[1]);
+  snprintf(url, sizeof url, "http://%s/%s/%08x%08x", argv[1], id, nonce[0], nonce[1]);
   int32_t status = 0, request = wm_http_get("http", url, NULL, &status);
   if (request < 0 || status != 204) {
     fprintf(stderr, "%s: status %d, %s\n", url, status, request < 0 ? wm_error(why, sizeof why) : "");

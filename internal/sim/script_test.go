@@ -1,0 +1,118 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
+	"github.com/wasmatrix/wasmatrix/e2e/chaos"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// scene is a cluster of three nodes in which a test causes the faults itself.
+type scene struct {
+	*load
+
+	t      *testing.T
+	random *rand.Rand
+}
+
+// play runs a script, followed by the checks of a round.
+func play(t *testing.T, seed uint64, script func(scene)) {
+	t.Helper()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	s := &Sim{Seed: seed, Shape: chaos.Shape{Nodes: 3}, Dir: t.TempDir()}
+	synctest.Test(t, func(t *testing.T) {
+		s.script = func(l *load) { script(scene{l, t, rand.New(rand.NewPCG(seed, 1))}) }
+		if found, err := s.Run(t.Context()); err != nil || len(found) > 0 {
+			t.Errorf("seed %d: %v, %v", seed, found, err)
+		}
+	})
+}
+
+func (s scene) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// outage cuts the power of all nodes. Two return with copies of the third that are older than what
+// happened in between, and declare it lost. Then the third returns.
+func (s scene) outage(third *node, between func()) {
+	s.sim.history.Add(chaos.Event{What: chaos.Struck, Fault: &chaos.Fault{Kind: chaos.PowerLoss}})
+	s.must(third.kill())
+	time.Sleep(2 * time.Second)
+	older := map[*node][]byte{}
+	for n := range s.sim.alive() {
+		raw, err := os.ReadFile(filepath.Join(n.dir, "copies"))
+		s.must(err)
+		older[n] = raw
+	}
+	s.must(third.start())
+	s.must(s.sim.formed(s.t.Context()))
+	between()
+	for _, n := range s.sim.nodes {
+		s.must(n.kill())
+	}
+	for n, raw := range older {
+		s.must(os.WriteFile(filepath.Join(n.dir, "copies"), raw, 0o600))
+		s.must(n.start())
+	}
+	time.Sleep(20 * time.Second)
+	if n, _ := s.sim.quorum.leader().life.fsm.Node(third.id); n.GetState() != pb.NodeState_NODE_STATE_LOST {
+		s.t.Fatalf("the third node is %v", n)
+	}
+	s.must(third.start())
+	s.must(s.sim.formed(s.t.Context()))
+	s.sim.history.Add(chaos.Event{What: chaos.Formed})
+}
+
+// In seed 240080185, the node dropped an instance before any voter had heard of it again.
+func TestInstancesThatOnlyALostNodeKnowsRunAgain(t *testing.T) {
+	for seed := range uint64(3) {
+		play(t, seed, func(s scene) {
+			s.must(s.startFleet(s.t.Context(), s.random))
+			s.outage(s.sim.nodes[seed], func() {
+				s.must(s.startGroup(s.t.Context(), s.random, 3, &pb.InstanceSpec{Name: "later", ModuleHash: s.sim.module,
+					RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS}}))
+			})
+		})
+	}
+}
+
+func TestRunsAreNotRepeatedAfterAllVotersHaveRestarted(t *testing.T) {
+	play(t, 1, func(s scene) {
+		s.must(s.startJobs(s.t.Context(), s.random))
+		resp, err := pb.NewControlPlaneServiceClient(s.sim.ask(s.sim.nodes[0])).QueryInstance(s.t.Context(),
+			&pb.QueryInstanceRequest{Ref: "once"})
+		s.must(err)
+		s.outage(s.sim.byID[resp.GetInstance().GetNodeId()], func() { time.Sleep(3 * jobEvery) })
+	})
+}
+
+// Once, the update gave up after 45 seconds, and blamed the node.
+func TestUpdateWaitsAMinuteForTheCheckPath(t *testing.T) {
+	play(t, 1, func(s scene) {
+		module, err := storeModule(s.sim.store, jobGuest()) // its output is no HTTP response
+		s.must(err)
+		s.must(s.startGroup(s.t.Context(), s.random, 3,
+			&pb.InstanceSpec{Name: "web", ModuleHash: module, Http: []*pb.HTTPRoute{{Path: "/"}}}))
+		began := time.Now()
+		resp, err := pb.NewControlPlaneServiceClient(s.sim.ask(s.sim.nodes[0])).UpdateInstances(s.t.Context(),
+			&pb.UpdateInstancesRequest{Update: &pb.Update{UpdateId: newID(s.random), Name: "web",
+				Spec: &pb.InstanceSpec{HttpCheck: "/health"}, Fields: &fieldmaskpb.FieldMask{Paths: []string{"http_check"}}}})
+		s.must(err)
+		if took := time.Since(began); took.Truncate(5*time.Second) != time.Minute ||
+			!strings.Contains(resp.GetUpdate().GetError(), "GET /health") {
+			s.t.Errorf("after %s, the update is %v", took, resp.GetUpdate())
+		}
+	})
+}
