@@ -42,6 +42,8 @@ func TestLogsAreAvailableDuringAndAfterTheRun(t *testing.T) {
 		{&pb.StreamLogsRequest{AfterSeq: 1}, all[1:]},
 		{&pb.StreamLogsRequest{AfterSeq: 3, Tail: 2}, all[3:]},
 		{&pb.StreamLogsRequest{AfterSeq: 4}, nil},
+		{&pb.StreamLogsRequest{Search: "O", Tail: 2}, all[1:3]},
+		{&pb.StreamLogsRequest{Search: "none", Tail: 2}, nil},
 	} {
 		c.req.InstanceId = id
 		if got := h.logs(c.req); !slices.Equal(got, c.want) {

@@ -3,6 +3,7 @@ package agent
 import (
 	"bytes"
 	"fmt"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"io"
 	"sync"
 	"sync/atomic"
@@ -151,6 +152,31 @@ func (o *output) last() uint64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.ring.last()
+}
+
+// beforeLast returns the sequence number after which the last n lines with a text follow.
+func (o *output) beforeLast(n uint64, text string) uint64 {
+	last := o.last()
+	if text == "" {
+		return last - min(n, last)
+	}
+	var found []uint64
+	matches := fact.Search(text)
+	for after := uint64(0); after < last; {
+		lines, _, _, _ := o.read(after, logPage) // in pages, so that the guest doesn't wait
+		if len(lines) == 0 {
+			break
+		}
+		for _, l := range lines {
+			if after = l.seq; matches(l.line) {
+				found = append(found, l.seq)
+			}
+		}
+	}
+	if len(found) == 0 {
+		return last
+	}
+	return found[max(0, len(found)-int(n))] - 1
 }
 
 func (o *output) keepLocked(now time.Time, stream byte, line []byte) {

@@ -100,9 +100,9 @@ func (s *agentService) StreamLogs(req *pb.StreamLogsRequest, stream grpc.ServerS
 			remark("the output of this instance is no longer kept; only that of the last %d to end is", a.cfg.KeepLogs),
 		}})
 	}
-	after := req.GetAfterSeq()
+	after, matches := req.GetAfterSeq(), fact.Search(req.GetSearch())
 	if tail := uint64(req.GetTail()); tail > 0 {
-		after = max(after, out.last()-min(tail, out.last()))
+		after = max(after, out.beforeLast(tail, req.GetSearch()))
 	}
 	for going := req.GetAfterSeq() > 0; ; going = true {
 		lines, oldest, more, closed := out.read(after, logPage)
@@ -112,7 +112,9 @@ func (s *agentService) StreamLogs(req *pb.StreamLogsRequest, stream grpc.ServerS
 				resp.Entries = append(resp.Entries, remark("%d lines were dropped because they were read too slowly", oldest-after-1))
 			}
 			for _, l := range lines {
-				resp.Entries = append(resp.Entries, l.message())
+				if e := l.message(); matches(e.GetLine()) {
+					resp.Entries = append(resp.Entries, e)
+				}
 				after = l.seq
 			}
 			if err := stream.Send(resp); err != nil {

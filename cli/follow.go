@@ -16,6 +16,7 @@ type follower struct {
 
 	ref    string
 	tail   uint32
+	search string // the text that lines must contain; their numbers have gaps then
 	show   func(*pb.LogEntry) error
 	remark func(format string, args ...any) // tells the user about lines that are missing
 
@@ -86,7 +87,7 @@ func (f *follower) once(ctx context.Context) (came bool, err error) {
 	f.ref = i.GetInstanceId() // a name may stand for another instance later
 	f.lines.open(placeOf(i))
 	confirmed := !f.lines.reopened
-	req := &pb.FollowLogsRequest{Ref: f.ref, Follow: true}
+	req := &pb.FollowLogsRequest{Ref: f.ref, Follow: true, Search: f.search}
 	if !f.begun {
 		req.Tail = f.tail
 	}
@@ -102,7 +103,7 @@ func (f *follower) once(ctx context.Context) (came bool, err error) {
 			confirmed = true
 		}
 		fresh, lost := f.lines.next(e)
-		if lost != "" {
+		if lost != "" && f.search == "" {
 			f.remark("%s", lost)
 		}
 		if !fresh {

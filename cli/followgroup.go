@@ -19,7 +19,7 @@ const joinEvery = time.Second
 type groupFollower struct {
 	*client
 
-	name    string // empty if only one instance was asked for
+	name    string // empty if an app or only one instance was asked for
 	want    excerpt
 	printer *logPrinter
 
@@ -45,6 +45,9 @@ func newGroupFollower(c *client, name string, want excerpt) *groupFollower {
 		client: c, name: name, want: want, printer: c.newLogPrinter(), members: map[string]*member{}, ended: make(chan ending),
 	}
 }
+
+// single reports whether only one instance was asked for.
+func (g *groupFollower) single() bool { return g.name == "" && g.want.app == "" }
 
 // run follows the instances until all have ended and none of the name has started since. found
 // holds all instances that ref stood for, the oldest first.
@@ -90,11 +93,12 @@ func (g *groupFollower) watch(ctx context.Context, tasks *errgroup.Group) error 
 // joinNew follows instances of the name that have started since the last call, and those that moved
 // after their old node could not be reached any more.
 func (g *groupFollower) joinNew(ctx context.Context, tasks *errgroup.Group) error {
-	if g.name == "" {
+	if g.single() {
 		return nil
 	}
 	list, err := g.fetch(ctx, &pb.ListInstancesRequest{
-		Name: g.name, All: true, Sort: pb.InstanceSort_INSTANCE_SORT_CREATED, Descending: true, Limit: maxOutputs,
+		Name: g.name, App: g.want.app, All: true,
+		Sort: pb.InstanceSort_INSTANCE_SORT_CREATED, Descending: true, Limit: maxOutputs,
 	})
 	if err != nil {
 		return err
@@ -117,9 +121,9 @@ func (g *groupFollower) joinNew(ctx context.Context, tasks *errgroup.Group) erro
 // join follows an instance for the first time.
 func (g *groupFollower) join(ctx context.Context, tasks *errgroup.Group, i *pb.Instance, tail uint32) {
 	id := i.GetInstanceId()
-	g.printer.add(id)
+	g.printer.addOf(g.want.app, i)
 	m := &member{follower: &follower{
-		client: g.client, ref: id, tail: tail,
+		client: g.client, ref: id, tail: tail, search: g.want.search,
 		show: func(e *pb.LogEntry) error {
 			if !g.want.has(e) {
 				return nil
@@ -138,7 +142,7 @@ func (g *groupFollower) start(ctx context.Context, tasks *errgroup.Group, m *mem
 	tasks.Go(func() error {
 		err := m.follower.run(ctx)
 		switch {
-		case rpc.CodeOf(err) == rpc.InstanceNotFound && g.name != "": // it ended, and its record was deleted
+		case rpc.CodeOf(err) == rpc.InstanceNotFound && !g.single(): // it ended, and its record was deleted
 			err = nil
 		case err != nil && !rpc.Retryable(err): // such as a closed stdout
 			return err

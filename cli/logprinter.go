@@ -2,11 +2,15 @@ package cli
 
 import (
 	"bytes"
+	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"unicode"
 	"unicode/utf8"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // logPrinter prints the output of one or several instances. If there are several, each line starts
@@ -18,6 +22,8 @@ type logPrinter struct {
 	mu    sync.Mutex // guards what follows, and keeps lines whole
 	ids   []string   // in the order in which they were added, which decides their colors
 	width int        // how much of an id tells them apart
+
+	components []string // of an app; their names begin the lines instead of ids
 }
 
 func (c *client) newLogPrinter() *logPrinter {
@@ -30,6 +36,24 @@ func (p *logPrinter) add(id string) {
 	defer p.mu.Unlock()
 	p.ids = append(p.ids, id)
 	p.width = prefixWidth(p.ids, shortestID)
+}
+
+// addOf is like add for an instance of an app. app is empty for other instances.
+func (p *logPrinter) addOf(app string, i *pb.Instance) {
+	if app == "" {
+		p.add(i.GetInstanceId())
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if name := componentOf(i); !slices.Contains(p.components, name) {
+		p.components, p.width = append(p.components, name), max(p.width, len(name))
+	}
+}
+
+func componentOf(i *pb.Instance) string {
+	_, component, _ := strings.Cut(i.GetSpec().GetName(), ".")
+	return clean(component)
 }
 
 // print prints a line to the stream that the guest wrote it to, or as JSON to stdout.
@@ -47,6 +71,9 @@ func (p *logPrinter) print(l logLine) error {
 		text = visible(text, out.color)
 	}
 	line := []byte(p.prefix(out, l.instance.GetInstanceId()))
+	if n := slices.Index(p.components, componentOf(l.instance)); n >= 0 {
+		line = []byte(out.paint(prefixColors[n%len(prefixColors)], fmt.Sprintf("%-*s |", p.width, p.components[n])) + " ")
+	}
 	if at := l.entry.GetTime().AsTime(); p.times {
 		line = append(line, moment(&at)+"  "...)
 	}

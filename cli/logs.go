@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"io"
 	"slices"
 	"time"
@@ -25,11 +26,12 @@ const (
 func logsCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "logs",
-		Usage:     "show the output of instances",
+		Usage:     "show the output of instances, or of an app",
 		ArgsUsage: "REF",
 		Description: refHelp + "\n" +
 			"A name shows all running instances of that name, or the ended ones if none is running. With several instances,\n" +
-			"each line starts with the instance's id.\n\n" +
+			"each line starts with the instance's id. The name of an app shows all its components, and lines start with the\n" +
+			"component's name. Without --follow, that includes instances that have ended.\n\n" +
 			"The guest's stdout goes to stdout and its stderr to stderr. On a terminal, control characters are replaced, so\n" +
 			"that only colors have an effect. A pipe gets the output unchanged.\n\n" +
 			"With --follow, the command reconnects after an interruption, through another node if necessary, and gives up\n" +
@@ -38,6 +40,7 @@ func logsCommand() *cli.Command {
 			"    wasmatrix logs -f -n 20 web\n" +
 			"    wasmatrix logs --since 10m --timestamps web\n" +
 			"    wasmatrix logs --run last cleanup\n" +
+			"    wasmatrix logs --search timeout shop\n" +
 			"    wasmatrix logs 01930000-0002 2>errors.txt",
 		Flags: clientFlags(
 			&cli.BoolFlag{
@@ -49,6 +52,7 @@ func logsCommand() *cli.Command {
 				Usage: "show only the last `N` lines of each instance; 0 shows all",
 			},
 			runLogFlag(),
+			&cli.StringFlag{Name: "search", EnvVars: env("search"), Usage: "show only lines that contain this `TEXT`, ignoring case"},
 			&cli.StringFlag{Name: "since", EnvVars: env("since"), Usage: "show only lines that were written after this `TIME`"},
 			&cli.BoolFlag{
 				Name: "timestamps", DisableDefaultText: true, EnvVars: env("timestamps"),
@@ -63,7 +67,7 @@ func logsCommand() *cli.Command {
 			if c.Uint("tail") > 1<<31 {
 				return usagef(c.Context, "--tail %d is too large; 0 shows all lines", c.Uint("tail"))
 			}
-			want := excerpt{tail: uint32(c.Uint("tail"))}
+			want := excerpt{tail: uint32(c.Uint("tail")), search: c.String("search")}
 			if text := c.String("since"); text != "" {
 				if want.since, err = parseSince(text, time.Now()); err != nil {
 					return usagef(c.Context, "--since %q: %s", text, err)
@@ -72,29 +76,45 @@ func logsCommand() *cli.Command {
 			if c.String("run") != "" {
 				return c.printRun(ctx, args[0], want)
 			}
-			found, name, err := c.outputsOf(ctx, args[0])
-			if err != nil {
-				return err
-			}
-			if c.Bool("follow") {
-				return c.withFailover(ctx, func(ctx context.Context, c *client) error {
-					return newGroupFollower(c, name, want).run(ctx, found)
-				})
-			}
-			return c.printLogs(ctx, shown(found), want)
+			return c.showLogs(ctx, args[0], want)
 		})),
 	}
 }
 
-// excerpt selects lines of an output.
-type excerpt struct {
-	tail  uint32    // only the last ones of each instance; 0 for all
-	since time.Time // only later ones; zero for all
+// showLogs prints the output of the app or the instances that ref stands for.
+func (c *client) showLogs(ctx context.Context, ref string, want excerpt) error {
+	ofApp, err := c.ofApp(ctx, ref)
+	if err != nil {
+		return err
+	}
+	if len(ofApp) > 0 {
+		want.app = ref
+		return c.appLogs(ctx, ofApp, want)
+	}
+	found, name, err := c.outputsOf(ctx, ref)
+	if err != nil {
+		return err
+	}
+	if c.Bool("follow") {
+		return c.withFailover(ctx, func(ctx context.Context, c *client) error {
+			return newGroupFollower(c, name, want).run(ctx, found)
+		})
+	}
+	return c.printLogs(ctx, shown(found), want)
 }
 
-// has reports whether a line is late enough. Remarks about the output always are.
+// excerpt selects lines of an output.
+type excerpt struct {
+	tail   uint32    // only the last ones of each instance; 0 for all
+	since  time.Time // only later ones; zero for all
+	search string    // only those with this text
+	app    string    // whose components write them; empty if instances were asked for
+}
+
+// has reports whether a line is wanted. Remarks about the output always are. Nodes of earlier
+// versions don't search.
 func (x excerpt) has(e *pb.LogEntry) bool {
-	return e.GetSeq() == 0 || !e.GetTime().AsTime().Before(x.since)
+	return e.GetSeq() == 0 || !e.GetTime().AsTime().Before(x.since) && fact.Search(x.search)(e.GetLine())
 }
 
 // outputsOf returns the instances that ref stands for. If ref is a name, it returns that too, with
@@ -160,7 +180,7 @@ func (c *client) printLogs(ctx context.Context, found []*pb.Instance, want excer
 	if len(failures) == len(found) {
 		return failures[0]
 	}
-	if err := c.printLines(found, byTime(outputs)); err != nil {
+	if err := c.printLines(found, byTime(outputs), want.app); err != nil {
 		return err
 	}
 	if len(failures) > 0 {
@@ -170,7 +190,7 @@ func (c *client) printLogs(ctx context.Context, found []*pb.Instance, want excer
 	return nil
 }
 
-func (c *client) printLines(found []*pb.Instance, lines []logLine) error {
+func (c *client) printLines(found []*pb.Instance, lines []logLine, app string) error {
 	if c.json {
 		shapes := make([]logShape, 0, len(lines))
 		for _, l := range lines {
@@ -180,7 +200,7 @@ func (c *client) printLines(found []*pb.Instance, lines []logLine) error {
 	}
 	printer := c.newLogPrinter()
 	for _, i := range found {
-		printer.add(i.GetInstanceId())
+		printer.addOf(app, i)
 	}
 	for _, l := range lines {
 		if err := printer.print(l); err != nil {
@@ -194,7 +214,7 @@ func (c *client) printLines(found []*pb.Instance, lines []logLine) error {
 func (c *client) kept(ctx context.Context, i *pb.Instance, want excerpt) (lines []logLine, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	req := &pb.FollowLogsRequest{Ref: i.GetInstanceId(), Tail: want.tail}
+	req := &pb.FollowLogsRequest{Ref: i.GetInstanceId(), Tail: want.tail, Search: want.search}
 	read := func(ctx context.Context) error {
 		lines = nil
 		_, err := c.readLogs(ctx, req, func(e *pb.LogEntry) error {

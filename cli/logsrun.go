@@ -99,7 +99,7 @@ func (c *client) printRun(ctx context.Context, ref string, want excerpt) error {
 	if want.tail > 0 {
 		lines = lines[max(0, len(lines)-int(want.tail)):]
 	}
-	return c.printLines(found, lines)
+	return c.printLines(found, lines, "")
 }
 
 // linesOfRun returns at least one line, or an error that says which runs there are.

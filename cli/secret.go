@@ -241,7 +241,7 @@ func (c *client) secrets(ctx context.Context, name string) ([]*pb.SecretStatus, 
 
 // explainNoSecrets replaces the error of a node that has no SecretService.
 func explainNoSecrets(err error) error {
-	if isUnimplemented(err) {
+	if rpc.UnknownMethod(err) {
 		return rpc.Errorf(rpc.InvalidRequest, "this node or the leader is too old for secrets: upgrade all nodes first")
 	}
 	return err

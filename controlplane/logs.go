@@ -70,7 +70,7 @@ func (s *Server) passLogs(
 	ctx, done := s.whileReachable(stream.Context(), m)
 	defer done()
 	logs, err := agent.StreamLogs(ctx, &pb.StreamLogsRequest{
-		InstanceId: i.GetInstanceId(), Follow: req.GetFollow(), Tail: req.GetTail(),
+		InstanceId: i.GetInstanceId(), Follow: req.GetFollow(), Tail: req.GetTail(), Search: req.GetSearch(),
 	})
 	if err != nil {
 		return err

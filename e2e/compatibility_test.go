@@ -45,6 +45,8 @@ func TestRollingUpgradeAndDowngrade(t *testing.T) {
 	newcomer.Start("--join", c.Nodes()[0].IP)
 	c.WaitFormed(4)
 	data.check(t, c, "after a new node joined")
+	worksWithAnOldLeader(t, newcomer)
+	newcomer.Install(upgraded)
 
 	for at, n := range c.Nodes()[:3] {
 		n.Install(upgraded)
@@ -70,6 +72,20 @@ func TestRollingUpgradeAndDowngrade(t *testing.T) {
 		c.WaitFormed(4)
 		data.check(t, c, "after the downgrade of "+n.Name)
 	}
+}
+
+// worksWithAnOldLeader checks the status page and the current command line on a new node.
+func worksWithAnOldLeader(t *testing.T, n *rig.Node) {
+	t.Helper()
+	n.Install(product)
+	if code, page, err := n.Get("/"); code != http.StatusOK {
+		t.Errorf("the status page has status %d (%v): %s", code, err, page)
+	}
+	if lines := n.Logs("--search", "absent", "kept"); len(lines) > 0 {
+		t.Errorf("a search found %v", lines)
+	}
+	mustRefuse(t, n, "upgrade all nodes first", "secret", "set", "key", "value")
+	mustRefuse(t, n, "upgrade all nodes first", "run", "--secret", "KEY=key", actor(t))
 }
 
 func takeDown(t *testing.T, n *rig.Node, graceful bool) {

@@ -110,6 +110,10 @@ func (v *vault) reachOnlyTheirGuests(t *testing.T) {
 	if rpc.CodeOf(err) != rpc.InstanceNotFound {
 		t.Errorf("secrets for a node without the instance: %v", err)
 	}
+	moves := v.via.Run("--name", "moves", "--secret", "KEY=key", v.program, "--", "3600000")[0]
+	v.via.JSON(new(any), "node", "drain", "--timeout", "60s", moves.NodeName)
+	v.starts(t, "moves", planted+"-1", 1) // its earlier output is gone
+	v.via.JSON(new(any), "stop", "moves")
 	mustRefuse(t, v.via, "used by batch, web, worker", "secret", "rm", "key")
 }
 
@@ -118,8 +122,14 @@ func (v *vault) areKeptIfTheNewValueFails(t *testing.T) {
 	mustRefuse(t, v.via, "5 of 5 instances keep", "secret", "set", "--timeout", "60s", "key", "bad-"+planted+strings.Repeat("x", 60))
 	v.answers(t, "/web", backwards(planted+"-1"))
 	v.starts(t, "worker", planted+"-1", 4)
-	if s := v.set("key", planted+"-1"); s.Error != "" {
+	v.run("late", "--backoff", "60s", v.program, "--", "3600000")
+	rig.Wait(t, "a guest to fail", time.Minute, func() error { return rig.Want("it", v.via.Inspect("late").Status, "restarting") })
+	s := v.set("key", planted+"-1")
+	if s.Error != "" {
 		t.Errorf("after the change was taken back: %+v", s)
+	}
+	if at := v.starts(t, "late", planted+"-1", 1); at[0].Sub(*s.ChangedAt) > 20*time.Second {
+		t.Errorf("a failed guest waited for its restart until %s", at[0])
 	}
 	if at := v.starts(t, "worker", planted+"-1", 4); len(at) != 4 {
 		t.Errorf("more than one worker was restarted: %v", at)
@@ -217,7 +227,6 @@ func (v *vault) changeInTurnsAcrossLeaders(t *testing.T) {
 func (v *vault) outlastNodesAndTheQuorum(t *testing.T) {
 	t.Helper()
 	v.agent.Kill()
-
 	v.agent.Restart()
 	v.answers(t, "/web", backwards(planted+"-2"))
 	v.run("loop", "--restart", "always", "--backoff", "0s", v.program, "--", "200")

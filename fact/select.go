@@ -1,6 +1,7 @@
 package fact
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strings"
@@ -29,15 +30,22 @@ func matcher(req *pb.ListInstancesRequest) func(*pb.Instance) bool {
 	if some := req.GetStatuses(); len(some) > 0 {
 		status = func(i *pb.Instance) bool { return slices.Contains(some, ShownStatus(i)) }
 	}
+	ofApp := ComponentName(req.GetApp(), "")
 	part := strings.ToLower(req.GetFilter())
 	has := func(s string) bool { return strings.Contains(strings.ToLower(s), part) }
 	return func(i *pb.Instance) bool {
-		if !status(i) {
+		if !status(i) || req.GetApp() != "" && !strings.HasPrefix(i.GetSpec().GetName(), ofApp) {
 			return false
 		}
 		return part == "" || has(i.GetSpec().GetName()) || has(i.GetInstanceId()) || has(i.GetNodeName()) ||
 			has(i.GetSpec().GetModuleHash()) || has(i.GetLastError())
 	}
+}
+
+// Search returns a function that reports whether a line of output contains a text, ignoring case.
+func Search(text string) func(line []byte) bool {
+	part := bytes.ToLower([]byte(text))
+	return func(line []byte) bool { return len(part) == 0 || bytes.Contains(bytes.ToLower(line), part) }
 }
 
 // order returns the requested comparison. It is a total order, since IDs are unique.

@@ -268,7 +268,7 @@ func (n *node) openWeb(context.Context) error {
 	n.self = pb.NewControlPlaneServiceClient(self)
 	n.web = web.New(web.Config{
 		Addr:         net.JoinHostPort(n.cfg.Bind, strconv.Itoa(n.cfg.HTTPPort)),
-		ControlPlane: n.self, Providers: pb.NewProviderServiceClient(self), Gatherer: n.metrics,
+		ControlPlane: n.self, Providers: pb.NewProviderServiceClient(self), Apps: pb.NewAppServiceClient(self), Gatherer: n.metrics,
 		Registerer: n.metrics, Tracer: n.traces.Tracer(),
 		NodeName: n.cfg.NodeName, Version: n.cfg.Version, Log: n.cfg.Log, Session: n.webSession(), Secure: n.webSecurity(),
 	})

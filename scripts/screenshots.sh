@@ -33,8 +33,14 @@ for i in 1 2 3; do start "$i"; done
 GOOS=wasip1 GOARCH=wasm go build -C "$repo" -o "$data/shop.wasm" ./web/testdata/shop
 wait_for 30 'three nodes' sees 1 3
 
-run storefront 3 -busy 6ms -calls 2
-run cart 2 -busy 3ms -calls 3
+cat >"$data/wasmatrix.yaml" <<EOF
+app: storefront
+components:
+  site: {static: "$repo/examples/site/files", http: /, count: 2}
+  orders: {module: shop.wasm, count: 3, args: [-busy, 6ms, -calls, 2], capability: {kv: [kv:read]}}
+  cart: {module: shop.wasm, count: 2, args: [-busy, 3ms, -calls, 3], capability: {kv: [kv:read]}}
+EOF
+wm 1 deploy --timeout 60s --token "$(wm 1 token create -q --name otto)" --addr "$(node_ip 1)" "$data/wasmatrix.yaml" >/dev/null
 run search 2 -busy 9ms
 run payments 2 -busy 4ms -calls 1
 run thumbnails 1 -busy 16ms

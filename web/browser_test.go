@@ -351,9 +351,9 @@ func TestEveryViewFitsAPhone(t *testing.T) {
 	c.instances[3].Spec.Name = strings.Repeat("long", 40)
 	c.instances[3].LastError = strings.Repeat("wide ", 60) + strings.Repeat("x", 300)
 	c.write("01a2-000003", "stdout", []byte(strings.Repeat("y", 500)))
-	base := serve(t, c)
+	base := serve(t, withApp(c))
 	p := browser.Start(t).Tab(390, 844)
-	for _, path := range eachView {
+	for _, path := range append([]string{"/apps", "/apps/shop"}, eachView...) {
 		p.Go(base + path)
 		p.Shows("live")
 		if wide := browser.Eval[int](p, `document.documentElement.scrollWidth`); wide > 390 {
@@ -391,7 +391,7 @@ func TestPageHasNoAccessibilityViolations(t *testing.T) {
 	}
 	c := busyCluster(60)
 	c.write("01a2-000003", "stderr", []byte("a line"))
-	base := serve(t, c)
+	base := serve(t, withApp(c))
 	b := browser.Start(t)
 	for scheme, width := range map[string]int{"light": 1200, "dark": 390} {
 		p := b.Tab(width, 900)
@@ -401,7 +401,7 @@ func TestPageHasNoAccessibilityViolations(t *testing.T) {
 			return err
 		}))
 		p.Prefer(scheme)
-		for _, path := range eachView {
+		for _, path := range append([]string{"/apps/shop"}, eachView...) {
 			p.Go(base + path)
 			p.Shows("live")
 			p.Do(chromedp.Evaluate[chromedp.Void](string(axe)))

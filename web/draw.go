@@ -50,7 +50,8 @@ type frame struct {
 	Pieces               []piece
 	Log                  *logShown // only in the view of one instance
 	Nodes                []api.Member
-	SignIn               *signIn // only in the view that asks for a token
+	Components           []api.Component // only in the view of an app
+	SignIn               *signIn         // only in the view that asks for a token
 }
 
 // NowWords returns the time at which the page was rendered.

@@ -29,6 +29,8 @@ type moment struct {
 	events    onces[[]api.Event]
 	lists     onces[list]
 	instances onces[api.Instance]
+	apps      onces[[]api.App]
+	appLogs   onces[appLog]
 	drawn     onces[[]piece]
 }
 

@@ -58,12 +58,13 @@ func loadAttention(m *moment, _ question) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return judge(status, members, providers, routes), nil
+	apps, err := m.Apps("")
+	return judge(status, members, providers, routes, judgeApps(apps)...), err
 }
 
 // judge returns the problems of a cluster. It is pure.
-func judge(status *api.Status, members []api.Member, providers []api.Provider, routes []api.Route) attention {
-	var all []concern
+func judge(status *api.Status, members []api.Member, providers []api.Provider, routes []api.Route, more ...concern) attention {
+	all := slices.Clone(more)
 	add := func(level, link, format string, args ...any) {
 		all = append(all, concern{level, fmt.Sprintf(format, args...), link})
 	}

@@ -31,6 +31,10 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request) {
 	m.prepare(q)
 	asking.Wait()
 	f.Pieces = m.draw(q)
+	if q.view.name == "app" {
+		one, _ := m.App(q.ref) // the pieces show the error
+		f.Components = one.Components
+	}
 	code := http.StatusOK
 	for _, p := range f.Pieces {
 		if p.problem != nil {

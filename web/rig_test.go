@@ -25,8 +25,10 @@ import (
 type plainCluster struct {
 	pb.UnimplementedControlPlaneServiceServer
 	pb.UnimplementedProviderServiceServer
+	pb.UnimplementedAppServiceServer
 
 	recovering bool
+	apps       []*pb.App
 	missing    []string
 	members    []*pb.Member                 // nil: node a, the leader
 	status     *pb.GetClusterStatusResponse // nil: that of node a; the instances are counted
@@ -293,6 +295,7 @@ func newServer(t *testing.T, addr string, c *plainCluster) *Server {
 	g := rpc.NewServer(rpc.ServerConfig{Leader: alwaysLeader{}, Peers: rpc.NewPeers(nil)})
 	pb.RegisterControlPlaneServiceServer(g, c)
 	pb.RegisterProviderServiceServer(g, c)
+	pb.RegisterAppServiceServer(g, c)
 	served := make(chan error, 1)
 	go func() { served <- g.Serve(ln) }()
 	t.Cleanup(func() {
@@ -324,6 +327,7 @@ func over(t *testing.T, addr, rpcAddr string) *Server {
 		Addr:         addr,
 		ControlPlane: pb.NewControlPlaneServiceClient(conn),
 		Providers:    pb.NewProviderServiceClient(conn),
+		Apps:         pb.NewAppServiceClient(conn),
 		Gatherer:     metrics,
 		NodeName:     "b",
 		Version:      "test",

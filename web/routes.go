@@ -100,16 +100,21 @@ func loadOwnRoutes(m *moment, q question) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var mine []api.Route
-	for _, r := range one.HTTP {
-		at := slices.IndexFunc(all, func(known api.Route) bool { return known.HTTPRoute == r && known.Name == one.Name })
+	mine := routesOf(one.Name, one.HTTP, all)
+	return ownRoutes{mine, failuresOf(mine, one.InstanceID)}, nil
+}
+
+// routesOf picks the routes of the instances with a name from all.
+func routesOf(name string, wanted []api.HTTPRoute, all []api.Route) (mine []api.Route) {
+	for _, r := range wanted {
+		at := slices.IndexFunc(all, func(known api.Route) bool { return known.HTTPRoute == r && known.Name == name })
 		if at < 0 { // no instance of this name is running
-			mine = append(mine, api.Route{HTTPRoute: r, Name: one.Name})
+			mine = append(mine, api.Route{HTTPRoute: r, Name: name})
 			continue
 		}
 		mine = append(mine, all[at])
 	}
-	return ownRoutes{mine, failuresOf(mine, one.InstanceID)}, nil
+	return mine
 }
 
 // judgeRoutes returns the routes whose requests fail.

@@ -61,6 +61,8 @@ type Config struct {
 	ControlPlane pb.ControlPlaneServiceClient
 	// Providers is a client of the same node for capability providers.
 	Providers pb.ProviderServiceClient
+	// Apps is a client of the same node for apps.
+	Apps pb.AppServiceClient
 	// Gatherer provides the metrics for /metrics.
 	Gatherer prometheus.Gatherer
 	// Registerer registers the metrics of this server. Nil: they aren't registered.
@@ -99,6 +101,8 @@ type Server struct {
 	// met is set once the node has known a leader. Until then, errors say that the node is
 	// starting.
 	met atomic.Bool
+	// withoutApps is when the leader last turned out to be too old for apps, or nil.
+	withoutApps atomic.Pointer[time.Time]
 }
 
 // New returns a server. Call Listen, then Run.
@@ -212,6 +216,7 @@ func (s *Server) routes() map[string]http.Handler {
 		"/v1/instances/{id}/logs": http.HandlerFunc(s.logs),
 		"/v1/providers":           s.bounded(s.providers),
 		"/v1/routes":              s.bounded(s.httpRoutes),
+		"/v1/apps":                s.bounded(s.apps),
 		"/v1/history":             s.bounded(s.history),
 		"/v1/events":              http.HandlerFunc(s.events),
 		"/healthz":                http.HandlerFunc(healthy),

@@ -34,7 +34,7 @@ type part struct {
 type question struct {
 	view   *view
 	path   string
-	ref    string // instance ID or node name
+	ref    string // instance ID, or name of a node or an app
 	values url.Values
 }
 
@@ -43,8 +43,13 @@ func views() map[string]*view {
 	summary := part{"summary", loadSummary}
 	return map[string]*view{
 		"/": {"overview", "Overview", []part{
-			summary, {"attention", loadAttention}, {"figures", loadFigures}, {"charts", loadCharts}, {"tiles", loadNodes},
-			{"busiest", loadBusiest}, {"recent", loadRecent},
+			summary, {"attention", loadAttention}, {"apps", loadApps}, {"figures", loadFigures}, {"charts", loadCharts},
+			{"tiles", loadNodes}, {"busiest", loadBusiest}, {"recent", loadRecent},
+		}},
+		"/apps": {"apps", "Apps", []part{summary, {"apps", loadApps}}},
+		"/apps/": {"app", "App", []part{
+			summary, {"app", loadApp}, {"app-routes", loadApp}, {"app-log", loadAppLog}, {"app-instances", loadAppInstances},
+			{"releases", loadApp},
 		}},
 		"/instances": {"instances", "Instances", []part{summary, {"statuses", loadStatuses}, {"instances", loadInstances}}},
 		"/instances/": {"instance", "Instance", []part{
@@ -130,7 +135,7 @@ func (q question) EventTypes() []string {
 	known := []string{
 		"", "instance", "instance.started", "instance.stopped", "instance.crashed", "instance.restarted",
 		"instance.relocated", "instance.lost", "node", "leader", "capability", "capability.denied", "provider",
-		"auth.denied", "token",
+		"auth.denied", "token", "app", "secret",
 	}
 	if chosen := q.Value("type"); !slices.Contains(known, chosen) {
 		known = append(known, chosen)

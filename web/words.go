@@ -30,6 +30,7 @@ var words = template.FuncMap{
 	"duration":   func(seconds float64) string { return age(time.Duration(seconds * float64(time.Second))) },
 	"restarts":   restartPolicy,
 	"rate":       rate,
+	"result":     releaseState,
 	"route":      linkToRoute,
 	"share":      shareOf,
 	"took":       took,

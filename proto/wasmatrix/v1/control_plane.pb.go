@@ -738,8 +738,10 @@ type ListInstancesRequest struct {
 	Sort       InstanceSort `protobuf:"varint,6,opt,name=sort,proto3,enum=wasmatrix.v1.InstanceSort" json:"sort,omitempty"`
 	Descending bool         `protobuf:"varint,7,opt,name=descending,proto3" json:"descending,omitempty"`
 	// Skip this many instances, and return at most limit; 0 for all.
-	Offset        uint32 `protobuf:"varint,8,opt,name=offset,proto3" json:"offset,omitempty"`
-	Limit         uint32 `protobuf:"varint,9,opt,name=limit,proto3" json:"limit,omitempty"`
+	Offset uint32 `protobuf:"varint,8,opt,name=offset,proto3" json:"offset,omitempty"`
+	Limit  uint32 `protobuf:"varint,9,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Only instances of this app: their names begin with it and a dot. Empty for all.
+	App           string `protobuf:"bytes,10,opt,name=app,proto3" json:"app,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -835,6 +837,13 @@ func (x *ListInstancesRequest) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *ListInstancesRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
 }
 
 type ListInstancesResponse struct {
@@ -2996,7 +3005,10 @@ type FollowLogsRequest struct {
 	Ref    string                 `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	Follow bool                   `protobuf:"varint,2,opt,name=follow,proto3" json:"follow,omitempty"`
 	// Return only the last lines; 0 for all that are stored.
-	Tail          uint32 `protobuf:"varint,3,opt,name=tail,proto3" json:"tail,omitempty"`
+	Tail uint32 `protobuf:"varint,3,opt,name=tail,proto3" json:"tail,omitempty"`
+	// Only lines that contain this text, ignoring case. tail counts only those. Nodes of earlier
+	// versions ignore it.
+	Search        string `protobuf:"bytes,4,opt,name=search,proto3" json:"search,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3050,6 +3062,13 @@ func (x *FollowLogsRequest) GetTail() uint32 {
 		return x.Tail
 	}
 	return 0
+}
+
+func (x *FollowLogsRequest) GetSearch() string {
+	if x != nil {
+		return x.Search
+	}
+	return ""
 }
 
 type FollowLogsResponse struct {
@@ -3401,7 +3420,7 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x15QueryInstanceResponse\x122\n" +
 	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance\x12;\n" +
 	"\vpreparation\x18\x02 \x01(\v2\x19.wasmatrix.v1.PreparationR\vpreparation\x12&\n" +
-	"\x04copy\x18\x03 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"\xa0\x02\n" +
+	"\x04copy\x18\x03 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"\xb2\x02\n" +
 	"\x14ListInstancesRequest\x12\x10\n" +
 	"\x03all\x18\x01 \x01(\bR\x03all\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -3413,7 +3432,9 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"descending\x18\a \x01(\bR\n" +
 	"descending\x12\x16\n" +
 	"\x06offset\x18\b \x01(\rR\x06offset\x12\x14\n" +
-	"\x05limit\x18\t \x01(\rR\x05limit\"\xd0\x01\n" +
+	"\x05limit\x18\t \x01(\rR\x05limit\x12\x10\n" +
+	"\x03app\x18\n" +
+	" \x01(\tR\x03app\"\xd0\x01\n" +
 	"\x15ListInstancesResponse\x124\n" +
 	"\tinstances\x18\x01 \x03(\v2\x16.wasmatrix.v1.InstanceR\tinstances\x12\x1e\n" +
 	"\n" +
@@ -3610,11 +3631,12 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"silent_for\x18\x03 \x03(\v2'.wasmatrix.v1.KeptCopies.SilentForEntryR\tsilentFor\x1aW\n" +
 	"\x0eSilentForEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"Q\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"i\n" +
 	"\x11FollowLogsRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x16\n" +
 	"\x06follow\x18\x02 \x01(\bR\x06follow\x12\x12\n" +
-	"\x04tail\x18\x03 \x01(\rR\x04tail\"F\n" +
+	"\x04tail\x18\x03 \x01(\rR\x04tail\x12\x16\n" +
+	"\x06search\x18\x04 \x01(\tR\x06search\"F\n" +
 	"\x12FollowLogsResponse\x120\n" +
 	"\aentries\x18\x01 \x03(\v2\x16.wasmatrix.v1.LogEntryR\aentries\"\xb2\x01\n" +
 	"\bLogEntry\x12.\n" +

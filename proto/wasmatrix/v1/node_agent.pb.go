@@ -733,7 +733,9 @@ type StreamLogsRequest struct {
 	Follow     bool                   `protobuf:"varint,2,opt,name=follow,proto3" json:"follow,omitempty"`
 	Tail       uint32                 `protobuf:"varint,3,opt,name=tail,proto3" json:"tail,omitempty"`
 	// Only entries after this one.
-	AfterSeq      uint64 `protobuf:"varint,4,opt,name=after_seq,json=afterSeq,proto3" json:"after_seq,omitempty"`
+	AfterSeq uint64 `protobuf:"varint,4,opt,name=after_seq,json=afterSeq,proto3" json:"after_seq,omitempty"`
+	// As in FollowLogsRequest.
+	Search        string `protobuf:"bytes,5,opt,name=search,proto3" json:"search,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -794,6 +796,13 @@ func (x *StreamLogsRequest) GetAfterSeq() uint64 {
 		return x.AfterSeq
 	}
 	return 0
+}
+
+func (x *StreamLogsRequest) GetSearch() string {
+	if x != nil {
+		return x.Search
+	}
+	return ""
 }
 
 type StreamLogsResponse struct {
@@ -1200,13 +1209,14 @@ const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"\tinstances\x18\x04 \x03(\v2\x16.wasmatrix.v1.InstanceR\tinstances\x12*\n" +
 	"\x04load\x18\x05 \x01(\v2\x16.wasmatrix.v1.NodeLoadR\x04load\x123\n" +
 	"\x06usages\x18\x06 \x03(\v2\x1b.wasmatrix.v1.InstanceUsageR\x06usages\x124\n" +
-	"\ajournal\x18\a \x01(\v2\x1a.wasmatrix.v1.JournalStateR\ajournal\"}\n" +
+	"\ajournal\x18\a \x01(\v2\x1a.wasmatrix.v1.JournalStateR\ajournal\"\x95\x01\n" +
 	"\x11StreamLogsRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x16\n" +
 	"\x06follow\x18\x02 \x01(\bR\x06follow\x12\x12\n" +
 	"\x04tail\x18\x03 \x01(\rR\x04tail\x12\x1b\n" +
-	"\tafter_seq\x18\x04 \x01(\x04R\bafterSeq\"F\n" +
+	"\tafter_seq\x18\x04 \x01(\x04R\bafterSeq\x12\x16\n" +
+	"\x06search\x18\x05 \x01(\tR\x06search\"F\n" +
 	"\x12StreamLogsResponse\x120\n" +
 	"\aentries\x18\x01 \x03(\v2\x16.wasmatrix.v1.LogEntryR\aentries\"\xdb\x01\n" +
 	"\x13ChangeGrantsRequest\x12)\n" +

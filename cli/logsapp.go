@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"context"
+	"github.com/wasmatrix/wasmatrix/fact"
+	"slices"
+	"strings"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// ofApp returns the instances of the app with a name, or nil if there is no such app. It looks for
+// instances first, because a node of an earlier version records a question about apps as an attempt
+// without permission.
+func (c *client) ofApp(ctx context.Context, name string) ([]*pb.Instance, error) {
+	prefix := fact.ComponentName(name, "")
+	list, err := c.fetch(ctx, &pb.ListInstancesRequest{App: name, Filter: prefix, All: true})
+	if err != nil {
+		return nil, err
+	}
+	found := slices.DeleteFunc(list.Instances, func(i *pb.Instance) bool {
+		return !strings.HasPrefix(i.GetSpec().GetName(), prefix)
+	})
+	if len(found) == 0 {
+		return nil, nil
+	}
+	switch apps, err := c.fetchApps(ctx, name); {
+	case rpc.UnknownMethod(err):
+		return nil, nil
+	case len(apps) == 0:
+		return nil, err
+	}
+	return found, nil
+}
+
+// appLogs prints the output of all components of an app. Without --follow, that includes instances
+// that have ended, because they show why a release has failed.
+func (c *client) appLogs(ctx context.Context, all []*pb.Instance, want excerpt) error {
+	if c.Bool("follow") {
+		return c.withFailover(ctx, func(ctx context.Context, c *client) error {
+			return newGroupFollower(c, "", want).run(ctx, all)
+		})
+	}
+	var ended, running []*pb.Instance // if there are too many, the first ones are left out
+	for _, i := range all {
+		switch {
+		case live(i):
+			running = append(running, i)
+		case i.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_LOST:
+			ended = append(ended, i)
+		}
+	}
+	if found := slices.Concat(ended, running); len(found) > 0 {
+		return c.printLogs(ctx, found, want)
+	}
+	return c.printLogs(ctx, all, want)
+}

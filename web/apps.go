@@ -1,0 +1,203 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// fewApps is the number of apps on the overview.
+const fewApps = 12
+
+// askOldLeader is how often a leader whose version has no apps is asked for them. It records each
+// call as an attempt without permission.
+const askOldLeader = time.Minute
+
+// app is an app with the requests for its routes.
+type app struct {
+	api.App
+
+	Routes           []api.Route
+	Requests, Errors float64 // per second
+	Running, Count   uint32  // instances
+}
+
+// describeApp picks an app's routes from all. It is pure.
+func describeApp(one api.App, routes []api.Route) app {
+	a := app{App: one}
+	for _, c := range one.Components {
+		a.Running, a.Count = a.Running+c.Running, a.Count+c.Count
+		for _, r := range routesOf(c.InstanceName, c.HTTP, routes) {
+			a.Routes = append(a.Routes, r)
+			a.Requests, a.Errors = a.Requests+r.Requests.CallsPerSecond, a.Errors+r.Requests.ErrorsPerSecond
+		}
+	}
+	return a
+}
+
+// Newest returns the last release, whatever became of it.
+func (a app) Newest() api.Release {
+	if len(a.Releases) == 0 {
+		return api.Release{}
+	}
+	return a.Releases[0]
+}
+
+// Current returns the release that runs, or nil.
+func (a app) Current() *api.Release {
+	if n := slices.IndexFunc(a.Releases, func(r api.Release) bool { return r.Number == a.Release }); n >= 0 {
+		return &a.Releases[n]
+	}
+	return nil
+}
+
+// State returns how the app is doing, in one word.
+func (a app) State() string {
+	switch newest := a.Newest(); {
+	case newest.State == "running" || newest.State == "undoing":
+		return releaseState(newest)
+	case a.Release == 0:
+		return "failed"
+	case len(judgeRoutes(a.Routes)) > 0:
+		return "failing"
+	case slices.ContainsFunc(a.Components, func(c api.Component) bool { return c.Running < c.Count }):
+		return "incomplete"
+	}
+	return "running"
+}
+
+// releaseState avoids the word "running", which reads as "in service".
+func releaseState(r api.Release) string {
+	switch {
+	case r.State != "running":
+		return r.State
+	case r.Removal:
+		return "removing"
+	}
+	return "deploying"
+}
+
+// Failures returns the latest failed requests.
+func (a app) Failures() []failedRequest {
+	all := failuresOf(a.Routes, "")
+	return all[:min(len(all), fewRows)]
+}
+
+// FirstRoutes returns as many routes as a tile shows.
+func (a app) FirstRoutes() []api.Route { return a.Routes[:min(len(a.Routes), fewRows)] }
+
+// judgeApps returns the apps whose last release has failed.
+func judgeApps(apps []api.App) (all []concern) {
+	for _, one := range apps {
+		if r := (app{App: one}).Newest(); r.State == "failed" {
+			c := concern{"note", fmt.Sprintf("Release %d of %s failed and was undone", r.Number, r.App), "/apps/" + url.PathEscape(r.App)}
+			if len(r.NotUndone) > 0 {
+				c.Level, c.Text = "bad", c.Text+", except for "+strings.Join(r.NotUndone, ", ")
+			}
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// Apps returns the app with a name, or all.
+func (m *moment) Apps(name string) ([]api.App, error) {
+	return m.apps.get(name, func() ([]api.App, error) {
+		ctx, cancel := context.WithTimeout(m.ctx, probeTimeout)
+		defer cancel()
+		all, _, err := m.s.listApps(ctx, name)
+		return all, m.s.explain(err)
+	})
+}
+
+func (s *Server) listApps(ctx context.Context, name string) ([]api.App, *pb.Copy, error) {
+	if at := s.withoutApps.Load(); at != nil && time.Since(*at) < askOldLeader {
+		return []api.App{}, nil, nil
+	}
+	resp, err := s.cfg.Apps.ListApps(ctx, &pb.ListAppsRequest{Name: name})
+	if rpc.UnknownMethod(err) {
+		s.withoutApps.Store(new(time.Now()))
+		err = nil
+	}
+	all := make([]api.App, 0, len(resp.GetApps()))
+	for _, one := range resp.GetApps() {
+		all = append(all, api.FromApp(one))
+	}
+	return all, resp.GetCopy(), err
+}
+
+// App returns the app with a name.
+func (m *moment) App(name string) (app, error) {
+	found, err := m.Apps(name)
+	if err != nil {
+		return app{}, err
+	}
+	if len(found) == 0 {
+		return app{}, rpc.Errorf(rpc.AppNotFound, "there is no app %q", name)
+	}
+	routes, err := m.Routes()
+	return describeApp(found[0], routes), err
+}
+
+// appList is one page of apps.
+type appList struct {
+	pages
+
+	Apps []app
+	More int // how many the overview leaves out
+}
+
+func loadApps(m *moment, q question) (any, error) {
+	all, err := m.Apps("")
+	if err != nil {
+		return nil, err
+	}
+	routes, err := m.Routes()
+	list := appList{pages: q.pages(len(all))}
+	all = all[min(list.First()-1, len(all)):][:list.Shown]
+	if q.view.name == "overview" && len(all) > fewApps {
+		all, list.More = all[:fewApps], list.Total-fewApps
+	}
+	for _, one := range all {
+		list.Apps = append(list.Apps, describeApp(one, routes))
+	}
+	return list, err
+}
+
+func loadApp(m *moment, q question) (any, error) { return m.App(q.ref) }
+
+// appInstances is the first page of an app's live instances.
+type appInstances struct {
+	list
+
+	App string
+}
+
+func loadAppInstances(m *moment, q question) (any, error) {
+	if _, err := m.App(q.ref); err != nil {
+		return nil, err
+	}
+	found, err := m.Instances(q.path, &pb.ListInstancesRequest{App: q.ref, Sort: pb.InstanceSort_INSTANCE_SORT_NAME, Limit: perPage})
+	return appInstances{found, q.ref}, err
+}
+
+// apps serves all apps as JSON.
+func (s *Server) apps(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), callTimeout)
+	defer cancel()
+	all, copied, err := s.listApps(ctx, "")
+	if err != nil {
+		s.fail(w, r, err)
+		return
+	}
+	noteCopy(w, copied)
+	writeJSON(w, http.StatusOK, all)
+}
