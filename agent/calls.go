@@ -188,15 +188,16 @@ func (c *calls) Denied(who capability.Caller, capabilityID, operation string, er
 	}
 	d.told, d.since = time.Now(), 0
 	c.mu.Unlock()
+	if i := c.instanceOf(who); i != nil {
+		details["error"] = i.shown(err.Message)
+	}
 	c.agent.RecordEvent(&pb.Event{Type: eventDenied, InstanceId: who.InstanceID, Name: who.Name, Details: details})
 }
 
 // Failed implements [capability.Observer]. Most guests only get to know that a request failed, so
 // the reason is in their log.
 func (c *calls) Failed(who capability.Caller, capabilityID string, r *capability.HTTPRequest, err *capability.Error) {
-	c.agent.mu.Lock()
-	i := c.agent.live[who.InstanceID]
-	c.agent.mu.Unlock()
+	i := c.instanceOf(who)
 	if i == nil {
 		return
 	}
@@ -206,7 +207,18 @@ func (c *calls) Failed(who capability.Caller, capabilityID string, r *capability
 			"; allow it with: wasmatrix capability grant %s %s=http:request,http:domain:%s", who.Name, clip(capabilityID), u.Host,
 		)
 	}
-	i.out.remark("outgoing request failed: %s: %s%s", r, clip(err.Message), hint)
+	what := r.String()
+	if i.out.mask.Load().hide(r.URL) != r.URL { // the shortened URL would not be recognized
+		what = r.Method + " " + masked
+	}
+	i.out.remark("outgoing request failed: %s: %s%s", what, i.shown(err.Message), hint)
+}
+
+// instanceOf returns the live instance that makes a call, or nil.
+func (c *calls) instanceOf(who capability.Caller) *instance {
+	c.agent.mu.Lock()
+	defer c.agent.mu.Unlock()
+	return c.agent.live[who.InstanceID]
 }
 
 // forget drops the denials of an instance whose run has ended.

@@ -37,7 +37,7 @@ func (a *Agent) prepare(i *instance) (*wasm.Module, error) {
 		i.order.refuse(err)
 		return nil, causeOr(ctx, err)
 	}
-	if err := a.awaitSecrets(ctx, i); err != nil {
+	if err := a.awaitSecrets(i); err != nil {
 		module.Release()
 		return nil, err
 	}

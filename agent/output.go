@@ -3,11 +3,12 @@ package agent
 import (
 	"bytes"
 	"fmt"
-	"github.com/wasmatrix/wasmatrix/fact"
 	"io"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 // outputLimits limits the output of one instance.

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/wasmatrix/wasmatrix/agent/static"
 	"math"
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/agent/static"
 
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"

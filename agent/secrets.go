@@ -60,13 +60,13 @@ func (i *instance) env() map[string]string {
 }
 
 // awaitSecrets fetches the secrets of an instance that is about to run. It waits for a leader who
-// has the instance's record.
-func (a *Agent) awaitSecrets(ctx context.Context, i *instance) error {
+// has the instance's record, without a time limit: a missing quorum must not use up its retries.
+func (a *Agent) awaitSecrets(i *instance) error {
 	if i.secrets == nil {
 		return nil
 	}
 	for {
-		env, err := a.fetchSecrets(ctx, i)
+		env, err := a.fetchSecrets(i.ctx, i)
 		if err == nil {
 			i.secrets.now.Store(env)
 			i.secrets.state.Store(&pb.SecretState{Versions: env.versions})
@@ -74,7 +74,7 @@ func (a *Agent) awaitSecrets(ctx context.Context, i *instance) error {
 		}
 		code := rpc.CodeOf(err)
 		temporary := rpc.Retryable(err) || code == rpc.Timeout || code == rpc.InstanceNotFound
-		if !temporary || !pause(ctx, fetchSecretsAgain) {
+		if !temporary || !pause(i.ctx, fetchSecretsAgain) {
 			return fmt.Errorf("fetch secrets: %w", err)
 		}
 	}

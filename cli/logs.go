@@ -3,10 +3,11 @@ package cli
 import (
 	"context"
 	"errors"
-	"github.com/wasmatrix/wasmatrix/fact"
 	"io"
 	"slices"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/fact"
 
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sync/errgroup"

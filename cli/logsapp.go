@@ -2,9 +2,10 @@ package cli
 
 import (
 	"context"
-	"github.com/wasmatrix/wasmatrix/fact"
 	"slices"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/fact"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"

@@ -21,8 +21,11 @@ import (
 const (
 	// allSecretBytes limits all secrets together, because a backup of the metadata is one message.
 	allSecretBytes = 1 << 20
-	// renewalLook is how often the leader looks for instances that have missed a change of a secret.
+	// renewalLook is how often the leader looks at all records while instances wait for a new value.
 	renewalLook = time.Second
+	// idleRenewalLook is the same while none do. A node that this leader has never heard of may
+	// return.
+	idleRenewalLook = time.Minute
 	// renewalWithin is how long the leader waits for an instance to try new values before it asks
 	// again.
 	renewalWithin = 10 * time.Second
@@ -206,8 +209,12 @@ func (r renewer) run() {
 		changed := s.fsm.Changed()
 		var again <-chan time.Time
 		if secrets := s.fsm.Secrets(); len(secrets) > 0 {
-			again = time.After(renewalLook)
-			for name := range renewal.NewView(secrets, s.ledger.All()).Next(s.orderable) {
+			view, look := renewal.NewView(secrets, s.ledger.All()), idleRenewalLook
+			if view.Unfinished() {
+				look = renewalLook
+			}
+			again = time.After(look)
+			for name := range view.Next(s.orderable) {
 				if _, taken := busy.LoadOrStore(name, true); !taken {
 					work.Go(func() { r.renewAll(name); busy.Delete(name) })
 				}

@@ -14,9 +14,10 @@ const Secrets = "secrets"
 const (
 	// MaxSecretBytes limits the value of a secret.
 	MaxSecretBytes = 64 << 10
-	// MaxSecrets limits the variables with secrets of one instance, and MaxVariable their names in
-	// bytes.
-	MaxSecrets, MaxVariable = 64, 256
+	// MaxSecrets limits the variables with secrets of one instance.
+	MaxSecrets = 64
+	// MaxVariable limits the name of such a variable in bytes.
+	MaxVariable = 256
 )
 
 // errSecretName doesn't quote the name: it may be a value that was typed in the wrong place.

@@ -45,6 +45,9 @@ func (v *View) Next(reachable func(nodeID string) bool) map[string]*pb.Instance 
 	return next
 }
 
+// Unfinished reports whether any instance is going to get other values.
+func (v *View) Unfinished() bool { return slices.ContainsFunc(v.users, v.pending) }
+
 // Statuses describes all secrets to users, by name.
 func (v *View) Statuses() map[string]*pb.SecretStatus {
 	all := map[string]*pb.SecretStatus{}

@@ -41,8 +41,8 @@ func TestInstancesTakeTurns(t *testing.T) {
 		outdated, pending uint32
 		err               string
 	}{
-		{"new new", "", 0, 0, ""},
-		{"new old old", "1", 2, 2, ""},
+		{"new", "", 0, 0, ""},
+		{"new old older", "1", 2, 2, ""},
 		{"away old", "1", 2, 2, ""},
 		{"starting", "", 1, 1, ""},
 		{"orphan ended once", "", 1, 0, ""},
