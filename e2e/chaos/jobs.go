@@ -75,7 +75,7 @@ func (r *run) insist(ctx context.Context, words ...string) error {
 }
 
 // endJob stops a schedule, and returns its violations.
-func (r *run) endJob(ctx context.Context, round Round, j Job) (found []Violation, err error) {
+func (r *run) endJob(ctx context.Context, round Round, formed time.Time, j Job) (found []Violation, err error) {
 	has := func(k Kind) bool { return slices.ContainsFunc(round.Faults, func(f Fault) bool { return f.Kind == k }) }
 	err = poll(ctx, r.SettlesWithin, func() (err error) {
 		j.Runs = r.traffic.sheet.of(j.Name)
@@ -85,7 +85,7 @@ func (r *run) endJob(ctx context.Context, round Round, j Job) (found []Violation
 		if has(Rotate) || has(Rollback) { // the count of an interrupted run may be gone with a node's data
 			j.Reported++
 		}
-		if found = j.Gaps(round.Number, time.Now()); len(found) > 0 {
+		if found = j.Gaps(round.Number, formed, time.Now()); len(found) > 0 {
 			return violations(found)
 		}
 		return nil

@@ -55,8 +55,9 @@ func (j Job) Repeats(round int, history []Event) (found []Violation) {
 	return found
 }
 
-// Gaps returns the times that are lost. The cluster must have recovered from its faults.
-func (j Job) Gaps(round int, now time.Time) (found []Violation) {
+// Gaps returns the times that are lost. The schedule must also have run since the cluster has
+// recovered from its faults.
+func (j Job) Gaps(round int, recovered, now time.Time) (found []Violation) {
 	covered, executed := j.Began, j.Began
 	for _, r := range slices.SortedFunc(slices.Values(j.Runs), func(a, b ScheduledRun) int { return a.Due.Compare(b.Due) }) {
 		if r.Due.Sub(covered) > j.Every {
@@ -69,7 +70,7 @@ func (j Job) Gaps(round int, now time.Time) (found []Violation) {
 	if len(found) <= j.Reported {
 		found = nil
 	}
-	if now.Sub(executed) > 3*j.Every {
+	if executed.Before(recovered) || now.Sub(executed) > 3*j.Every {
 		found = append(found, j.violation(round, Stalled, "no run from %s to %s", executed, now))
 	}
 	return found

@@ -33,7 +33,7 @@ func TestLostAndRepeatedRunsAreFound(t *testing.T) {
 		"twice despite the ban": {job: Job{Runs: twice, Once: true}, history: drain, want: []string{RanTwice}},
 	} {
 		c.job.Every, c.job.Began = 10*time.Second, at(0)
-		if found := append(c.job.Repeats(1, c.history), c.job.Gaps(1, at(35))...); !slices.Equal(problems(found), c.want) {
+		if found := append(c.job.Repeats(1, c.history), c.job.Gaps(1, at(5), at(35))...); !slices.Equal(problems(found), c.want) {
 			t.Errorf("%s: found %v, want %q", name, found, c.want)
 		}
 	}

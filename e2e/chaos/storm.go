@@ -159,7 +159,7 @@ func (r *run) round(ctx context.Context, round Round) error {
 		return err
 	}
 	for _, j := range jobs {
-		more, err := r.endJob(ctx, round, j)
+		more, err := r.endJob(ctx, round, formed, j)
 		if found = append(found, more...); err != nil {
 			return errors.Join(err, violations(found))
 		}

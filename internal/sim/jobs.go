@@ -49,12 +49,12 @@ func (l *load) updateJobs(ctx context.Context, random *rand.Rand) {
 	}
 }
 
-func (s *Sim) checkJobs(round int, history []chaos.Event) (found []chaos.Violation) {
+func (s *Sim) checkJobs(round int, formed time.Time, history []chaos.Event) (found []chaos.Violation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, j := range s.jobs {
 		j.Runs = s.runs[j.Name]
-		found = append(append(found, j.Repeats(round, history)...), j.Gaps(round, time.Now())...)
+		found = append(append(found, j.Repeats(round, history)...), j.Gaps(round, formed, time.Now())...)
 	}
 	return found
 }

@@ -181,10 +181,11 @@ func (s *Sim) round(ctx context.Context, round chaos.Round, clients *load) error
 
 // settled waits until there are no violations, and checks that it stays that way.
 func (s *Sim) settled(ctx context.Context, round int) ([]chaos.Violation, error) {
-	end := time.Now().Add(settlesWithin)
+	formed := time.Now()
+	end := formed.Add(settlesWithin)
 	var since time.Time // first observation without violations
 	for {
-		found, err := s.judge(ctx, round)
+		found, err := s.judge(ctx, round, formed)
 		switch {
 		case err == nil && len(found) == 0 && since.IsZero():
 			since = time.Now()
@@ -207,7 +208,7 @@ func (s *Sim) settled(ctx context.Context, round int) ([]chaos.Violation, error)
 	}
 }
 
-func (s *Sim) judge(ctx context.Context, round int) ([]chaos.Violation, error) {
+func (s *Sim) judge(ctx context.Context, round int, formed time.Time) ([]chaos.Violation, error) {
 	seen, err := s.look(ctx)
 	if err != nil {
 		return nil, err
@@ -217,7 +218,7 @@ func (s *Sim) judge(ctx context.Context, round int) ([]chaos.Violation, error) {
 	found := slices.DeleteFunc(chaos.Check(history), func(v chaos.Violation) bool {
 		return v.Round != round
 	})
-	return slices.Concat(found, s.unfinished(round, seen), s.stillUpdating(round), s.checkJobs(round, history)), nil
+	return slices.Concat(found, s.unfinished(round, seen), s.stillUpdating(round), s.checkJobs(round, formed, history)), nil
 }
 
 // drive performs the steps of Raft and gossip.
