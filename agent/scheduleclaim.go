@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 const (
@@ -59,7 +58,7 @@ func (s *schedule) claimOnce(at time.Time) (*pb.ClaimRunResponse, error) {
 	decision, err := pb.NewScheduleServiceClient(conn).ClaimRun(ctx, &pb.ClaimRunRequest{InstanceId: s.id, Claim: &pb.Claim{
 		ScheduleId: fact.ScheduleID(rec), Holder: s.holder, DueAt: rec.GetScheduledRuns().GetNextAt(), ClaimedAt: timestamppb.New(at),
 	}})
-	if status.Code(err) == codes.Unimplemented {
+	if rpc.UnknownMethod(err) {
 		return &pb.ClaimRunResponse{Unsupported: true}, nil
 	}
 	return decision, err

@@ -7,9 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/wasmatrix/wasmatrix/controlplane/claims"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -82,7 +79,7 @@ func (c *scheduleService) askOthers(ctx context.Context, claim *pb.Claim) (*pb.C
 	for _, err := range errs {
 		if err == nil {
 			kept++
-		} else if status.Code(err) == codes.Unimplemented {
+		} else if rpc.UnknownMethod(err) {
 			older++
 		}
 	}
