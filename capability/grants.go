@@ -100,14 +100,14 @@ func samePermission(a, b string) bool {
 	if a == b {
 		return true
 	}
-	a, isHost := strings.CutPrefix(a, httpHost)
-	b, areHosts := strings.CutPrefix(b, httpHost)
-	if !isHost || !areHosts {
-		return false
+	for prefix, parse := range map[string]func(string) (hostPattern, error){httpHost: parseHost, tcpConnect: parseServer} {
+		if strings.HasPrefix(a, prefix) && strings.HasPrefix(b, prefix) {
+			one, err := parse(a[len(prefix):])
+			other, otherErr := parse(b[len(prefix):])
+			return err == nil && otherErr == nil && one == other
+		}
 	}
-	one, err := parseHost(a)
-	other, otherErr := parseHost(b)
-	return err == nil && otherErr == nil && one == other
+	return false
 }
 
 func namesHost(permissions []string) bool {

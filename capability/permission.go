@@ -21,6 +21,7 @@ const (
 	Subscribe   = "msg:subscribe"
 	publishTo   = Publish + ":"
 	subscribeTo = Subscribe + ":"
+	tcpConnect  = "tcp:connect:"
 )
 
 const maxPermission = 256 // bytes
@@ -54,6 +55,13 @@ func ValidatePermission(providerType, permission string) error {
 			}
 			return nil
 		}
+	case TypeTCP:
+		if server, ok := strings.CutPrefix(permission, tcpConnect); ok {
+			if _, err := parseServer(server); err != nil {
+				return fmt.Errorf("permission %q: %w", permission, err)
+			}
+			return nil
+		}
 	case TypeMessaging:
 		for _, prefix := range []string{publishTo, subscribeTo} {
 			if subject, ok := strings.CutPrefix(permission, prefix); ok {
@@ -75,7 +83,7 @@ func ValidatePermission(providerType, permission string) error {
 	return nil
 }
 
-// hostPattern is one http:domain permission.
+// hostPattern is one http:domain or tcp:connect permission.
 type hostPattern struct {
 	host     string // in lower case, without the wildcard's "*."
 	wildcard bool   // matches the subdomains of host, not host itself
@@ -126,6 +134,16 @@ func parseHost(s string) (hostPattern, error) {
 		}
 	}
 	return p, nil
+}
+
+// parseServer parses HOST:PORT, where PORT may be *.
+func parseServer(s string) (hostPattern, error) {
+	host, anyPort := strings.CutSuffix(s, ":*")
+	p, err := parseHost(host)
+	if err == nil && anyPort != (p.port == "") {
+		err = fmt.Errorf("%q needs one port; want HOST:5432, or HOST:* for all ports, with an IPv6 address in brackets", s)
+	}
+	return p, err
 }
 
 func validPort(s string) bool {

@@ -3,6 +3,8 @@ package capability
 import (
 	"context"
 	"io"
+	"net"
+	"net/netip"
 	"time"
 	"unicode/utf8"
 )
@@ -26,6 +28,7 @@ type Directory interface {
 	KV(c Call) (KV, error)
 	HTTP(c Call) (HTTP, error)
 	Messaging(c Call) (Messaging, error)
+	TCP(c Call) (TCP, error)
 }
 
 // Limits of calls.
@@ -130,6 +133,21 @@ type HTTPResponse struct {
 // HTTP makes requests.
 type HTTP interface {
 	Do(ctx context.Context, r *HTTPRequest) (*HTTPResponse, error)
+}
+
+// TCP opens connections.
+type TCP interface {
+	// Lookup returns the addresses of a host, or NotFound if it has none.
+	Lookup(ctx context.Context, host string) ([]netip.Addr, error)
+	// Dial opens a connection for an instance. The connection is closed when ctx ends.
+	Dial(ctx context.Context, c *Caller, to Server) (*net.TCPConn, error)
+}
+
+// Server is the other end of a TCP connection.
+type Server struct {
+	Host, Port string // as a permission names them
+	At         string // Host, or one of its addresses if the guest has chosen one
+	Reach      Reach
 }
 
 // Message is a received message.

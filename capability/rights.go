@@ -2,6 +2,7 @@ package capability
 
 import (
 	"net"
+	"slices"
 	"strings"
 )
 
@@ -73,6 +74,9 @@ func compileOne(g *Grant) *Right {
 			if pattern, err := parseHost(host); err == nil { // always, after ValidatePermission
 				r.hosts = append(r.hosts, pattern)
 			}
+		} else if server, ok := strings.CutPrefix(p, tcpConnect); ok {
+			pattern, _ := parseServer(server) // ValidatePermission has checked it
+			r.hosts = append(r.hosts, pattern)
 		} else if topic, ok := strings.CutPrefix(p, publishTo); ok {
 			r.publish = append(r.publish, topic)
 		} else if topic, ok := strings.CutPrefix(p, subscribeTo); ok {
@@ -133,20 +137,49 @@ func (r *Right) Host(host, port string) (Reach, error) {
 	if !r.ask {
 		return 0, r.lacks(HTTPAsk)
 	}
-	host = strings.TrimSuffix(strings.ToLower(host), ".")
-	if ip := net.ParseIP(host); ip != nil {
-		host = ip.String() // canonical form
-	}
-	allowed, reach := !r.narrowed, ReachPublic
-	for _, p := range r.hosts {
-		if p.matches(host, port) {
-			allowed, reach = true, max(reach, p.reach())
-		}
-	}
-	if !allowed {
+	host = canonical(host)
+	reach, named := r.reach(host, port)
+	if r.narrowed && !named {
 		return 0, r.lacks(httpHost + clip(host) + " (port " + clip(port) + ")")
 	}
 	return reach, nil
+}
+
+// Server returns an error unless TCP connections may go to a host and port.
+func (r *Right) Server(host, port string) (Reach, error) {
+	reach, named := r.reach(canonical(host), port)
+	if !named {
+		return 0, r.lacks(tcpConnect + net.JoinHostPort(clip(host), port))
+	}
+	return reach, nil
+}
+
+// Lookup returns an error unless TCP connections may go to some port of a host. Otherwise, a guest
+// could send data to anybody in the names that it looks up.
+func (r *Right) Lookup(host string) error {
+	if !slices.ContainsFunc(r.hosts, func(p hostPattern) bool { return p.matches(canonical(host), p.port) }) {
+		return r.lacks(tcpConnect + clip(host) + ":PORT")
+	}
+	return nil
+}
+
+// reach returns the widest reach of the permissions that name a host and port, if any does.
+func (r *Right) reach(host, port string) (reach Reach, named bool) {
+	for _, p := range r.hosts {
+		if p.matches(host, port) {
+			named, reach = true, max(reach, p.reach())
+		}
+	}
+	return reach, named
+}
+
+// canonical returns a host as permissions spell it.
+func canonical(host string) string {
+	host = strings.TrimSuffix(strings.ToLower(host), ".")
+	if ip := net.ParseIP(host); ip != nil {
+		return ip.String()
+	}
+	return host
 }
 
 // PublishTo returns an error unless the instance may publish to a subject.

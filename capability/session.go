@@ -31,8 +31,9 @@ type Session struct {
 	rights    atomic.Pointer[Rights]
 	inbox     inbox
 
-	mu     sync.Mutex // guards grants; held while rights and inbox are updated, which keeps concurrent changes in order
+	mu     sync.Mutex // guards what follows; held while rights and inbox are updated, which keeps concurrent changes in order
 	grants []*Grant
+	links  *links // nil before the guest uses TCP
 }
 
 // NewSession returns a session of an instance with these grants.
@@ -43,7 +44,7 @@ func NewSession(caller Caller, grants []*Grant, d Directory, o Observer) *Sessio
 }
 
 // SetGrants replaces the grants. Once it has returned, they apply to new calls, and subscriptions
-// that they don't allow have ended.
+// and connections that they don't allow have ended.
 func (s *Session) SetGrants(grants []*Grant) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,11 +52,13 @@ func (s *Session) SetGrants(grants []*Grant) {
 	rights := Compile(grants)
 	s.rights.Store(rights)
 	s.inbox.cut(func(sub *subscription) error { return s.maySubscribe(rights, sub.capabilityID, sub.subject) })
+	s.links.cut(rights)
 }
 
 // Follow makes the session continue the numbers of an earlier one of the same guest. So the guest
-// can't take a new subscription for an old one.
+// can't take a new subscription for an old one. It keeps the connections that its grants allow.
 func (s *Session) Follow(earlier *Session) {
+	s.adoptLinks(earlier)
 	earlier.inbox.mu.Lock()
 	defer earlier.inbox.mu.Unlock()
 	s.inbox.last = earlier.inbox.last

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // The types of providers.
@@ -11,6 +12,7 @@ const (
 	TypeKV        = "kv"
 	TypeHTTP      = "http"
 	TypeMessaging = "messaging"
+	TypeTCP       = "tcp"
 )
 
 // The backends that need no server.
@@ -18,7 +20,7 @@ const (
 	BackendRaft     = "raft:"     // kv: keys replicated over the voters
 	BackendMemory   = "memory:"   // kv: keys in the memory of one node
 	BackendEmbedded = "embedded:" // messaging: the NATS servers built into the nodes
-	BackendDirect   = "direct:"   // http: requests from the node that runs the provider
+	BackendDirect   = "direct:"   // http and tcp: connections from the node that runs the provider
 )
 
 // providerType describes one type of provider.
@@ -49,6 +51,12 @@ var types = []providerType{
 		backends:    []string{BackendEmbedded, "nats://", "tls://"},
 		permissions: []string{Publish, Subscribe, publishTo + "SUBJECT", subscribeTo + "SUBJECT"},
 		operations:  []string{"publish", "request", "answer", "subscribe", "unsubscribe", "receive"},
+	},
+	{
+		name:        TypeTCP,
+		backends:    []string{BackendDirect},
+		permissions: []string{tcpConnect + "HOST:PORT"},
+		operations:  []string{"lookup", "connect"},
 	},
 }
 
@@ -97,7 +105,10 @@ func Permissions(providerType string) []string {
 	}
 	all := make([]string, 0, len(t.permissions))
 	for _, p := range t.permissions {
-		all = append(all, strings.TrimRight(p, "ABCDEFGHIJKLMNOPQRSTUVWXYZ"))
+		if name := strings.IndexFunc(p, unicode.IsUpper); name >= 0 {
+			p = p[:name]
+		}
+		all = append(all, p)
 	}
 	return all
 }

@@ -18,22 +18,22 @@ const backendHelp = "Backends by type:\n\n" +
 	"    kv         raft: (default, replicated across the voters), memory: (on one node, lost when it stops),\n" +
 	"               redis://HOST:PORT, etcd://HOST:PORT, nats://HOST:PORT (JetStream)\n" +
 	"    messaging  embedded: (default), nats://HOST:PORT\n" +
-	"    http       direct:\n\n" +
+	"    http, tcp  direct:\n\n" +
 	"Passwords are part of the URL. To keep them out of process lists and the shell's history, write the\n" +
 	"URL to a file and use --backend @FILE. No command shows them again."
 
 func providerCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "provider",
-		Usage:     "manage the services that guests can use: key-value stores, HTTP, messaging",
+		Usage:     "manage the services that guests can use: key-value stores, HTTP, TCP, messaging",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
 				Name:      "ls",
 				Usage:     "list providers",
 				ArgsUsage: " ",
-				Description: "A new cluster has the providers kv, http and messaging. Calls, errors and latencies cover the last\n" +
-					"minute on all nodes.",
+				Description: "A new cluster has the providers kv, http, messaging and tcp. Calls, errors and latencies cover\n" +
+					"the last minute on all nodes.",
 				Flags:  clientFlags(),
 				Action: asClient(listProviders),
 			},
@@ -48,7 +48,7 @@ func providerCommand() *cli.Command {
 				Name:      "start",
 				Usage:     "add a provider, or restart a stopped one",
 				ArgsUsage: "TYPE",
-				Description: "TYPE is kv, http or messaging. " + backendHelp + "\n\nExamples:\n\n" +
+				Description: "TYPE is kv, http, messaging or tcp. " + backendHelp + "\n\nExamples:\n\n" +
 					"    wasmatrix provider start kv --id cache --backend redis://10.0.0.9:6379 --set timeout=2s\n" +
 					"    wasmatrix provider start kv --id local --backend memory: --on disk=ssd",
 				Flags: clientFlags(slices.Concat([]cli.Flag{

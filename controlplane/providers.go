@@ -31,8 +31,7 @@ const (
 	sendTimeout = 3 * time.Second
 )
 
-// settingSeeded is set once the default providers exist, so that they are not created again after a
-// user changed them.
+// settingSeeded is set once a new cluster has got its default providers.
 const settingSeeded = "providers.seeded"
 
 // providerService manages providers.
@@ -185,6 +184,10 @@ func (s *Server) putProvider(ctx context.Context, l *lead, p *pb.Provider) (*pb.
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
+	if p.GetProviderType() == capability.TypeTCP && len(p.GetConstraints()) > 0 {
+		return nil, rpc.Errorf(rpc.InvalidRequest,
+			"connections begin on the guest's node, so type tcp can't be combined with --on; run the guest with --constraint")
+	}
 	p.NodeId = ""
 	switch settings.Backend.String() {
 	case capability.BackendRaft:
@@ -313,7 +316,8 @@ func (s *Server) keepProviders(l *lead) {
 	for {
 		began, changed, members := time.Now(), s.fsm.Changed(), s.cluster.Changed()
 		round := time.NewTimer(providerRound)
-		if failed := s.sendTable(l.ctx, l, sent); failed > 0 {
+		seeded := s.seedProviders(l)
+		if failed := s.sendTable(l.ctx, l, sent); failed > 0 || !seeded {
 			round.Reset(providerAgain)
 		}
 		select {
@@ -331,14 +335,14 @@ func (s *Server) keepProviders(l *lead) {
 	}
 }
 
-// seedProviders creates the default providers once in a cluster's life. It reports whether that is
-// done.
+// seedProviders creates the default providers. It reports whether that is done. An older cluster
+// gets one of a new type once all its nodes support that: an older leader would report it as
+// failing.
 func (s *Server) seedProviders(l *lead) bool {
-	if s.fsm.Setting(settingSeeded) != "" {
-		return true
-	}
+	older := s.fsm.Setting(settingSeeded) != ""
 	for _, kind := range capability.Types() {
-		if _, ok := s.fsm.Provider(kind); ok {
+		lacks := func(n *pb.Node) bool { return !gone(n) && !slices.Contains(n.GetCapabilities(), kind) }
+		if _, ok := s.fsm.Provider(kind); ok || older && slices.ContainsFunc(s.fsm.Nodes(), lacks) {
 			continue
 		}
 		p := &pb.Provider{
@@ -352,7 +356,7 @@ func (s *Server) seedProviders(l *lead) bool {
 			return false
 		}
 	}
-	return s.putSetting(l.ctx, settingSeeded, "1") == nil
+	return older || s.putSetting(l.ctx, settingSeeded, "1") == nil
 }
 
 func (s *Server) putSetting(ctx context.Context, key, value string) error {

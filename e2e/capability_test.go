@@ -77,15 +77,15 @@ func waitProvider(t *testing.T, via *rig.Node, id, state string) {
 	})
 }
 
-func TestFreshClusterHasThreeProviders(t *testing.T) {
+func TestFreshClusterHasAProviderOfEachType(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 3)
-	for _, id := range []string{"http", "kv", "messaging"} {
+	for _, id := range []string{"http", "kv", "messaging", "tcp"} {
 		waitProvider(t, c.Any(), id, "running")
 	}
 	var all []provider
 	c.Any().JSON(&all, "provider", "ls")
-	if len(all) != 3 {
+	if len(all) != 4 {
 		t.Fatalf("the providers are %+v", all)
 	}
 	for args, code := range map[string]string{
@@ -93,6 +93,7 @@ func TestFreshClusterHasThreeProviders(t *testing.T) {
 		"run --capability kv=http:request":                          "INVALID_REQUEST",
 		"provider inspect nosuch":                                   "CAPABILITY_NOT_FOUND",
 		"provider start kv --id kv --backend raft: --on a=b":        "INVALID_REQUEST",
+		"provider start tcp --id x --on a=b":                        "INVALID_REQUEST",
 		"provider start http --id kv":                               "INVALID_REQUEST",
 		"provider start kv --id x --backend ftp://h":                "INVALID_REQUEST",
 		"provider start kv --id x --set speed=1":                    "INVALID_REQUEST",

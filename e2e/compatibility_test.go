@@ -63,6 +63,7 @@ func TestRollingUpgradeAndDowngrade(t *testing.T) {
 		c.WaitFormed(4)
 		data.check(t, c, "after the upgrade of "+n.Name)
 	}
+	waitProvider(t, newcomer, "tcp", "running") // the released version has no such type
 	restores(t, data.snapshot)
 	leader := c.Leader()
 	for at, n := range []*rig.Node{leader, c.Followers()[0]} {

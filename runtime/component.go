@@ -191,7 +191,7 @@ func (i *Instance) preview2(s Spec) preview2.Config {
 	}
 	return preview2.Config{
 		Args: s.Args, Env: env, Files: i.host.openFiles(), Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr, Session: s.Session,
-		Yield: i.host.work.yield, Sleep: i.host.work.wait, Block: i.host.work.block,
+		Yield: i.host.work.yield, Sleep: i.host.work.wait, Block: i.host.work.block, Sockets: &i.host.sockets,
 		Request: s.Request, Response: s.Response, Detach: s.Detach, Starting: s.starting,
 	}
 }

@@ -12,12 +12,14 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	httpclient "github.com/wasmatrix/wasmatrix/capability/http"
+	"github.com/wasmatrix/wasmatrix/capability/tcp"
 )
 
 // engines implements the capability providers in a simple but real way: keys in a map, messages
 // within this process, and HTTP with the engine of nodes.
 type engines struct {
 	web     *httpclient.Client
+	dialer  *tcp.Dialer
 	dropped atomic.Int64
 
 	mu      sync.Mutex // guards all below
@@ -32,7 +34,10 @@ func newEngines() *engines {
 	if err != nil {
 		panic(err) // the defaults are invalid
 	}
-	return &engines{web: web, buckets: map[string]map[string]capability.Entry{}, subs: map[*subscriber]struct{}{}}
+	return &engines{
+		web: web, dialer: tcp.New(tcp.Config{Timeout: time.Minute}),
+		buckets: map[string]map[string]capability.Entry{}, subs: map[*subscriber]struct{}{},
+	}
 }
 
 // session returns a session with grants such as "kv=kv:read".
@@ -63,6 +68,7 @@ func parseGrants(tb testing.TB, grants ...string) []*capability.Grant {
 
 func (e *engines) KV(capability.Call) (capability.KV, error)               { return e, nil }
 func (e *engines) HTTP(capability.Call) (capability.HTTP, error)           { return e, nil }
+func (e *engines) TCP(capability.Call) (capability.TCP, error)             { return e.dialer, nil }
 func (e *engines) Messaging(capability.Call) (capability.Messaging, error) { return (*bus)(e), nil }
 
 func (e *engines) Calling(ctx context.Context, _, _ string) context.Context { return ctx }

@@ -50,8 +50,8 @@ const (
 	busyShare = 0.25
 )
 
-// spareNode holds a compiler back while the node is busy, until ended is closed. Idle CPU time is not
-// free: a compiler that uses all of it costs a busy node a sixth of its requests.
+// spareNode holds a compiler back while the node is busy, until ended is closed. Idle CPU time is
+// not free: a compiler that uses all of it costs a busy node a sixth of its requests.
 func spareNode(compiler *os.Process, ended <-chan struct{}) {
 	at, used := time.Now(), processTime(os.Getpid())
 	holdBack(compiler, func() bool {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview1"
 )
 
@@ -86,6 +87,9 @@ func hostFunctions() []hostFunction {
 		{"msg_unsubscribe", number, i32, msgUnsubscribe},
 		{"msg_receive", params(number, long), i32, msgReceive},
 		{"msg_dropped", nil, i32, msgDropped},
+
+		{"tcp_connect", params(text, text), i32, tcpConnect},
+		{"tcp_status", number, i32, tcpStatus},
 	}
 }
 
@@ -108,12 +112,13 @@ type hostKey struct{}
 
 // host holds the state of an instance's imports. A guest makes one call at a time.
 type host struct {
-	engine *Engine
-	spec   Spec
-	work   *work           // nil outside of a run
-	ctx    context.Context // of the run, for code that gets no context; set before the guest starts
-	wasi   *preview1.Guest // nil before the first call
-	files  *files.FS       // nil before it is needed
+	engine  *Engine
+	spec    Spec
+	work    *work           // nil outside of a run
+	ctx     context.Context // of the run, for code that gets no context; set before the guest starts
+	wasi    *preview1.Guest // nil before the first call
+	files   *files.FS       // nil before it is needed
+	sockets sockets.Set
 	// handling is the request that the guest answers, or nil.
 	handling *handling
 
@@ -209,7 +214,9 @@ func (h *host) close() {
 	h.exchanges, h.answered, h.result, h.memory, h.args = nil, nil, nil, nil, nil
 }
 
-func (h *host) closeFiles() {
+// closeKept closes what a reused guest keeps between requests.
+func (h *host) closeKept() {
+	h.sockets.Close()
 	if h.files != nil {
 		if err := h.files.Close(); err != nil {
 			h.engine.log.Warn("failed to delete a guest's files", "err", err)

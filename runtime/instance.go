@@ -316,7 +316,7 @@ func (i *Instance) release(ctx context.Context) {
 func (i *Instance) closeHost() {
 	i.host.close()
 	if i.reused == nil {
-		i.host.closeFiles()
+		i.host.closeKept()
 	}
 	if i.guest != nil {
 		i.guest.Close()

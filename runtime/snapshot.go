@@ -183,7 +183,7 @@ func (s *sandbox) cost() uint64 { return idleCost + s.kept }
 // close releases the core modules and their memories.
 func (s *sandbox) close(ctx context.Context) error {
 	if s.reused != nil {
-		s.reused.closeFiles()
+		s.reused.closeKept()
 	}
 	if s.guest == nil {
 		return s.module.Close(ctx)

@@ -57,7 +57,7 @@ func (h *host) preview1Config() preview1.Config {
 	}
 	return preview1.Config{
 		Args: s.Args, Env: env, Files: h.openFiles(), Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr,
-		Yield: h.work.yield, Sleep: h.work.sleep, Starting: s.starting,
+		Yield: h.work.yield, Sleep: h.work.wait, Starting: s.starting,
 	}
 }
 

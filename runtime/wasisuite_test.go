@@ -30,8 +30,8 @@ func TestOfficialWASITests(t *testing.T) {
 		for _, path := range paths {
 			t.Run(version+"/"+strings.TrimSuffix(filepath.Base(path), ".wasm"), func(t *testing.T) {
 				switch c := readSuiteTest(t, path); {
-				case slices.Contains(c.Proposals, "sockets"), strings.HasPrefix(filepath.Base(path), "sockets-"):
-					t.Skip("guests have no sockets")
+				case slices.Contains(c.Proposals, "sockets"), strings.HasPrefix(filepath.Base(path), "sockets-udp"):
+					t.Skip("guests can't listen, and have no UDP")
 				case c.World == "wasi:http/service":
 					c.serve(t, e, path)
 				default:
@@ -98,6 +98,7 @@ func (c *suiteTest) run(t *testing.T, e *Engine, path string) {
 			spec := Spec{
 				Args: append([]string{filepath.Base(path)}, o.Args...), Env: o.Env, Scratch: mib, MemoryLimit: 64 * mib,
 				Stdin: stdin, Stdout: output["stdout"], Stderr: output["stderr"],
+				Session: newEngines().session(t, "guest", "tcp=tcp:connect:localhost:1"),
 			}
 			if o.Root != "" {
 				spec.Files = []files.Mount{{Path: "/", Image: packed(t, filepath.Join(filepath.Dir(path), o.Root))}}

@@ -177,10 +177,8 @@ func (w *work) resume(ctx context.Context) {
 	}
 }
 
-// sleep suspends the guest. If the run is over first, it ends the guest.
-func (w *work) sleep(ctx context.Context, d time.Duration) { w.wait(ctx, d, nil) }
-
-// wait is like sleep, but also returns when it receives something.
+// wait suspends the guest for some time, or until it receives something. If the run is over first,
+// it ends the guest.
 func (w *work) wait(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 	w.stack.check()
 	if d <= 0 {

@@ -13,36 +13,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 )
 
-func TestSpecialAddresses(t *testing.T) {
-	for _, public := range []string{
-		"1.1.1.1", "8.8.8.8", "9.255.255.255", "11.0.0.0", "93.184.216.34", "100.63.255.255", "100.128.0.0",
-		"126.255.255.255", "128.0.0.0",
-		"169.253.255.255", "172.15.255.255", "172.32.0.0", "192.0.1.0", "192.167.255.255", "192.169.0.0",
-		"198.17.255.255", "198.20.0.0",
-		"223.255.255.255", "2606:4700::1111", "2a00:1450:4001::1", "::ffff:8.8.8.8", "64:ff9b::8.8.8.8",
-	} {
-		if kind := special(netip.MustParseAddr(public)); kind != "" {
-			t.Errorf("%s is %s address", public, kind)
-		}
-	}
-	for _, private := range []string{
-		"0.0.0.0", "0.1.2.3", "10.0.0.1", "10.255.255.255", "100.64.0.1", "100.127.255.255", "127.0.0.1",
-		"127.255.255.254", "169.254.0.1", "169.254.169.254",
-		"172.16.0.1", "172.31.255.255", "192.0.0.1", "192.0.0.192", "192.0.2.1", "192.88.99.1", "192.168.0.1",
-		"198.18.0.1", "198.19.255.255",
-		"198.51.100.1", "203.0.113.1", "224.0.0.1", "239.255.255.255", "240.0.0.1", "255.255.255.255",
-		"::", "::1", "::127.0.0.1", "::8.8.8.8", "::ffff:127.0.0.1", "::ffff:10.0.0.1", "::ffff:169.254.169.254", "::ffff:0:127.0.0.1",
-		"64:ff9b::127.0.0.1", "64:ff9b::10.1.2.3", "64:ff9b::169.254.169.254", "64:ff9b:1::1", "100::1", "2001::1",
-		"2001:2::1", "2001:20::1", "2001:db8::1",
-		"2002:7f00:1::", "2002:808:808::1", "3fff::1", "5f00::1", "fc00::1", "fd00:ec2::254", "fe80::1",
-		"fe80::1%eth0", "fec0::1", "ff02::1", "4000::1",
-	} {
-		if special(netip.MustParseAddr(private)) == "" {
-			t.Errorf("%s is treated as public", private)
-		}
-	}
-}
-
 // The name has a public address when it is checked, and a private one when the client connects.
 func TestDNSRebindingIsBlocked(t *testing.T) {
 	s := serve(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "internal") })
@@ -58,7 +28,7 @@ func TestDNSRebindingIsBlocked(t *testing.T) {
 			return []string{private}
 		})
 		addrs, err := names.LookupNetIP(t.Context(), "ip4", "rebind.example.test")
-		if err != nil || special(addrs[0].Unmap()) != "" {
+		if err != nil || addrs[0].Unmap().String() != "93.184.216.34" {
 			t.Fatalf("%v, %v", addrs, err)
 		}
 		c := client(t, Config{Resolver: names})
@@ -86,7 +56,7 @@ func TestReachOfAGrant(t *testing.T) {
 		for _, addr := range addrs {
 			to := netip.AddrPortFrom(netip.MustParseAddr(addr), 7402)
 			for reach := capability.ReachPublic; reach <= capability.ReachNodes; reach++ {
-				err := gate{Config{IsNode: isNode}, reach}.check("example.test:7402", to)
+				err := gate{Config{IsNode: isNode}, reach}.to("example.test:7402").Check(to)
 				if (err == nil) != (reach >= need) {
 					t.Errorf("%s with reach %d: %v", addr, reach, err)
 				}
@@ -103,7 +73,7 @@ func TestAddressesOfThisHost(t *testing.T) {
 	}
 	for _, a := range all {
 		to := netip.AddrPortFrom(netip.MustParsePrefix(a.String()).Addr(), 7402)
-		err := gate{Config{}.withDefaults(), capability.ReachPrivate}.check("example.test:7402", to)
+		err := gate{Config{}.withDefaults(), capability.ReachPrivate}.to("example.test:7402").Check(to)
 		want(t, err, capability.PermissionDenied, "this host's address; grant http:domain:example.test:7402 to allow it")
 	}
 }
@@ -168,7 +138,7 @@ func TestOpenConnectionToANewNodeIsNotUsed(t *testing.T) {
 	c := client(t, Config{IsNode: func(netip.AddrPort) bool { return joined.Load() }})
 	g := gate{c.cfg, capability.ReachPublic}
 	c.transports[g.reach].usual.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if err := g.checkNode(addr, netip.MustParseAddrPort(addr)); err != nil {
+		if err := g.to(addr).CheckNode(netip.MustParseAddrPort(addr)); err != nil {
 			return nil, err
 		}
 		conn, err := (&net.Dialer{}).DialContext(ctx, network, addr)

@@ -3,6 +3,7 @@ package httpclient
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -184,6 +185,8 @@ type directory struct{ http capability.HTTP }
 
 func (d directory) KV(capability.Call) (capability.KV, error)     { return nil, unavailable() }
 func (d directory) HTTP(capability.Call) (capability.HTTP, error) { return d.http, nil }
+func (d directory) TCP(capability.Call) (capability.TCP, error)   { return nil, errors.ErrUnsupported }
+
 func (d directory) Messaging(capability.Call) (capability.Messaging, error) {
 	return nil, unavailable()
 }

@@ -55,6 +55,20 @@ func (h *Host) Messaging(c capability.Call) (capability.Messaging, error) {
 	return h.remote(e, c), nil
 }
 
+// TCP implements [capability.Directory]. Connections always begin on the guest's node.
+func (h *Host) TCP(c capability.Call) (capability.TCP, error) {
+	e, err := h.find(c, capability.TypeTCP)
+	if err != nil {
+		return nil, err
+	}
+	if e.here == nil {
+		return nil, here{h}.elsewhere(e)
+	}
+	<-e.here.tried // it has no backend to wait for
+	engine, err := e.serving()
+	return engine.TCP, err
+}
+
 // find returns the provider for a call if it exists, has the right type and is not stopped.
 func (h *Host) find(c capability.Call, providerType string) (*entry, error) {
 	id := c.Grant.GetCapabilityId()
@@ -105,7 +119,7 @@ func (h *Host) localKV(e *entry) (capability.KV, error) {
 // itself shows whether it works again.
 func (e *entry) serving() (Engine, error) {
 	engine, err := e.here.engine()
-	if engine.KV == nil && engine.HTTP == nil && engine.Messaging == nil {
+	if engine.KV == nil && engine.HTTP == nil && engine.Messaging == nil && engine.TCP == nil {
 		return engine, capability.Errorf(capability.Unavailable, "provider %q is not available: %w", e.def.ID, err)
 	}
 	return engine, nil

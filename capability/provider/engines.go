@@ -10,6 +10,7 @@ import (
 	httpclient "github.com/wasmatrix/wasmatrix/capability/http"
 	"github.com/wasmatrix/wasmatrix/capability/kv"
 	"github.com/wasmatrix/wasmatrix/capability/messaging"
+	"github.com/wasmatrix/wasmatrix/capability/tcp"
 )
 
 // Engines opens the engines of a node's providers.
@@ -31,6 +32,9 @@ func (e Engines) Open(ctx context.Context, d Definition) (Engine, error) {
 		return e.requests(d)
 	case capability.TypeMessaging:
 		return e.messaging(ctx, d)
+	case capability.TypeTCP:
+		dialer := tcp.New(tcp.Config{Timeout: d.Settings.Timeout, IsNode: e.IsNode})
+		return Engine{TCP: dialer, Close: func() error { dialer.Close(); return nil }}, nil
 	}
 	return Engine{}, capability.Errorf(capability.Unavailable, "this version of wasmatrix has no providers of type %s", d.Type)
 }

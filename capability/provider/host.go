@@ -45,11 +45,12 @@ type Definition struct {
 	Settings capability.Settings
 }
 
-// Engine is an open provider. Exactly one of KV, HTTP and Messaging is set.
+// Engine is an open provider. Exactly one of KV, HTTP, Messaging and TCP is set.
 type Engine struct {
 	KV        capability.KV
 	HTTP      capability.HTTP
 	Messaging capability.Messaging
+	TCP       capability.TCP
 	// Check returns an error while the engine doesn't work; nil if it always does.
 	Check func(ctx context.Context) error
 	// Close releases the engine's resources while calls may be in progress; nil if there are none.

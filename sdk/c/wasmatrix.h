@@ -74,6 +74,9 @@ WASMATRIX_IMPORT(msg_unsubscribe) int32_t wasmatrix_msg_unsubscribe(uint32_t sub
 WASMATRIX_IMPORT(msg_receive) int32_t wasmatrix_msg_receive(uint32_t subscription, int64_t timeout_ms);
 WASMATRIX_IMPORT(msg_dropped) int32_t wasmatrix_msg_dropped(void);
 
+WASMATRIX_IMPORT(tcp_connect) int32_t wasmatrix_tcp_connect(const char *capability, uint32_t capability_len, const char *address, uint32_t address_len);
+WASMATRIX_IMPORT(tcp_status) int32_t wasmatrix_tcp_status(int32_t descriptor);
+
 // WM_TEXT expands to a string and its length.
 static inline uint32_t wm_len(const char *s) { return s ? (uint32_t)__builtin_strlen(s) : 0; }
 #define WM_TEXT(s) (s), wm_len(s)

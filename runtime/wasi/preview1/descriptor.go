@@ -9,7 +9,7 @@ import (
 )
 
 // File types.
-const typeBlockDevice, typeDirectory, typeRegular, typeLink = 1, 3, 4, 7
+const typeBlockDevice, typeDirectory, typeRegular, typeSocket, typeLink = 1, 3, 4, 6, 7
 
 var fileTypes = [...]byte{files.Regular: typeRegular, files.Directory: typeDirectory, files.Link: typeLink}
 
@@ -40,6 +40,8 @@ func descriptorStatus(c *call) error {
 	clear(b)
 	kind, rights, inherited := byte(typeRegular), uint64(fileRights), uint64(0)
 	switch {
+	case d.socket != nil:
+		kind, rights = typeSocket, rights&^(rightSeek|rightTell)
 	case d.file == nil: // not a terminal, so programs print no colors
 		kind, rights = typeBlockDevice, rights&^(rightSeek|rightTell)
 	case d.isDirectory():
@@ -66,7 +68,7 @@ func setFlags(c *call) error {
 	if c.number(1) > allFlags {
 		return errInvalid
 	}
-	if d.file != nil {
+	if d.file != nil || d.socket != nil {
 		d.flags = uint16(c.number(1))
 	}
 	return nil
@@ -100,6 +102,9 @@ func fileStatus(c *call) error {
 	d, err := c.get(c.number(0))
 	if err != nil {
 		return err
+	}
+	if d.socket != nil {
+		return c.putInfo(1, typeSocket, files.Info{Links: 1})
 	}
 	if d.file == nil {
 		return c.putInfo(1, typeBlockDevice, files.Info{Links: 1})
@@ -239,15 +244,6 @@ func renumber(c *call) error {
 	}
 	c.open[to], c.open[from] = d, nil
 	return nil
-}
-
-// socket fails. The official tests expect that a directory's descriptor is unknown here, and that
-// standard streams are not sockets.
-func socket(c *call) error {
-	if d, err := c.get(c.number(0)); err != nil || d.file != nil {
-		return errBadDescriptor
-	}
-	return errNotSocket
 }
 
 // readDirectory implements fd_readdir. It fills the buffer, with an incomplete entry at the end if

@@ -6,5 +6,5 @@
 //
 // No function allocates memory in proportion to a guest's arguments, and those that may take long
 // let other guests compute. Rights are informative: like wasmtime, the package only distinguishes
-// between reading and writing. There are no sockets and no signals.
+// between reading and writing. Sockets come from [Guest.AddSocket]. There are no signals.
 package preview1

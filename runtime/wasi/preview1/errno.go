@@ -1,20 +1,28 @@
 package preview1
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 
 	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
 // errno is an error code of WASI.
 type errno uint16
 
 const (
+	errAccess        errno = 2
+	errAgain         errno = 6
 	errBadDescriptor errno = 8
+	errAborted       errno = 13
+	errRefused       errno = 14
+	errReset         errno = 15
 	errExist         errno = 20
 	errFault         errno = 21
 	errTooLarge      errno = 22
+	errUnreachable   errno = 23
 	errNotUTF8       errno = 25
 	errInvalid       errno = 28
 	errIO            errno = 29
@@ -29,7 +37,9 @@ const (
 	errNotSocket     errno = 57
 	errNotSupported  errno = 58
 	errNotPermitted  errno = 63
+	errBrokenPipe    errno = 64
 	errNotSeekable   errno = 70
+	errTimedOut      errno = 73
 )
 
 func (e errno) Error() string { return "WASI error " + strconv.Itoa(int(e)) }
@@ -52,6 +62,9 @@ func codeOf(err error) errno {
 	}
 	if failed, ok := errors.AsType[files.Error](err); ok {
 		return fileErrors[failed]
+	}
+	if failed, ok := errors.AsType[*sockets.Error](err); ok {
+		return cmp.Or(socketErrors[failed.Kind], errIO)
 	}
 	return errIO
 }

@@ -99,10 +99,10 @@ func functions() map[string]function {
 		"path_symlink":            {"iiiii", symlink},
 		"path_unlink_file":        {"iii", unlink},
 
-		"sock_accept":   {"iii", socket},
-		"sock_recv":     {"iiiiii", socket},
-		"sock_send":     {"iiiii", socket},
-		"sock_shutdown": {"ii", socket},
+		"sock_accept":   {"iii", accept},
+		"sock_recv":     {"iiiiii", receive},
+		"sock_send":     {"iiiii", send},
+		"sock_shutdown": {"ii", shutdown},
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
 // Config configures a guest.
@@ -20,7 +21,7 @@ type Config struct {
 	Stdout, Stderr io.Writer
 	// Yield lets other guests compute, and Sleep suspends the guest. Both panic if its run is over.
 	Yield func(context.Context)
-	Sleep func(context.Context, time.Duration)
+	Sleep func(ctx context.Context, d time.Duration, wake <-chan struct{})
 	// Starting is called for each function that the guest calls, before it runs. It may be nil.
 	Starting func(function string, args []uint64)
 }
@@ -31,6 +32,7 @@ type Guest struct {
 	Config
 
 	open []*descriptor // by number; nil if it is closed
+	wake chan struct{} // receives a value when a socket may be ready; nil before the first one
 }
 
 // New returns the state of a new guest.
@@ -43,19 +45,20 @@ func New(cfg Config) *Guest {
 	return g
 }
 
-// descriptor is an open file, directory or standard stream.
+// descriptor is an open file, directory, socket or standard stream.
 type descriptor struct {
-	file   *files.File // nil for standard streams
-	in     io.Reader   // of standard input; nil is empty
-	out    *io.Writer  // of standard output and error; nil discards it
-	mount  string      // the path of a directory that was open from the start
-	at     int64       // position in a file
+	file   *files.File // nil for sockets and standard streams
+	socket *sockets.Socket
+	in     io.Reader  // of standard input; nil is empty
+	out    *io.Writer // of standard output and error; nil discards it
+	mount  string     // the path of a directory that was open from the start
+	at     int64      // position in a file
 	flags  uint16
 	reads  bool
 	writes bool
 }
 
-const flagAppend = 1
+const flagAppend, flagNonblocking = 1, 4
 
 func (d *descriptor) isDirectory() bool {
 	return d.file != nil && d.file.Info().Kind == files.Directory
@@ -88,6 +91,9 @@ func (g *Guest) close(number uint32) error {
 	}
 	if d.file != nil {
 		d.file.Close()
+	}
+	if d.socket != nil {
+		d.socket.Close()
 	}
 	g.open[number] = nil
 	return nil

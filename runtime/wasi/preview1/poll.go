@@ -44,9 +44,12 @@ func parseSubscription(b []byte) (s subscription, ok bool) {
 	return s, false
 }
 
-// remaining returns the time until the event occurs, or 0 if it has. Descriptors are always ready.
-func (s subscription) remaining() time.Duration {
+// remaining returns the time until the event occurs, or 0 if it has. Files are always ready.
+func (g *Guest) remaining(s subscription) time.Duration {
 	if s.kind != eventClock {
+		if to := g.Socket(s.fd); to != nil && (s.kind == eventRead && !to.Readable() || s.kind == eventWrite && !to.Writable()) {
+			return math.MaxInt64
+		}
 		return 0
 	}
 	now, err := clock(s.clock)
@@ -96,13 +99,13 @@ func poll(c *call) error {
 	for len(events) == 0 {
 		wait := time.Duration(math.MaxInt64)
 		for _, s := range subscriptions {
-			remaining := s.remaining()
+			remaining := c.remaining(s)
 			if remaining == 0 {
 				events = append(events, c.event(s)...)
 			}
 			wait = min(wait, remaining)
 		}
-		c.Sleep(c.ctx, wait) // gives way if an event has occurred
+		c.Sleep(c.ctx, wait, c.wake) // gives way if an event has occurred
 	}
 	copy(out, events)
 	return c.put(3, uint32(len(events)/eventSize))

@@ -29,7 +29,7 @@ func newMemory(t *testing.T) api.Memory {
 
 func TestPollReportsWhatIsReady(t *testing.T) {
 	memory := newMemory(t)
-	g := New(Config{Sleep: func(_ context.Context, d time.Duration) { time.Sleep(d) }})
+	g := New(Config{Sleep: func(_ context.Context, d time.Duration, _ <-chan struct{}) { time.Sleep(d) }})
 	monotonic, err := clock(clockMonotonic)
 	if err != nil {
 		t.Fatal(err)

@@ -82,6 +82,8 @@ func read(c *call, given bool) error {
 			at, total = at+int64(n), total+uint32(n)
 			return n == len(b), err
 		})
+	case d.socket != nil:
+		total, err = c.readSocket(d)
 	case d.in != nil:
 		err = c.buffers(func(b []byte) (bool, error) {
 			if len(b) == 0 {
@@ -118,6 +120,9 @@ func write(c *call, given bool) error {
 	at, err := c.position(d, given)
 	if err != nil {
 		return err
+	}
+	if d.socket != nil {
+		return c.writeSocket(d)
 	}
 	if d.flags&flagAppend != 0 && !given {
 		at = d.file.Info().Size

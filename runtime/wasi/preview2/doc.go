@@ -1,8 +1,8 @@
 // Package preview2 provides WASI 0.2 and 0.3 to components.
 //
 // A [Guest] holds the arguments, environment and streams of one guest. Its files are those of
-// package files, as in preview 1. Guests have no sockets: creating one fails with "access denied",
-// so that programs which could use sockets still start.
+// package files, as in preview 1. Its TCP connections are those of package sockets. Listening
+// and UDP fail with "access denied", so that programs which could use them still start.
 //
 // The file interfaces.wasm describes all interfaces of WASI 0.2.12, and the proposed ones for
 // configuration, logging, keys and values, and messages. It is the beginning of a component that

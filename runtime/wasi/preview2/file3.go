@@ -50,35 +50,3 @@ func readDirectory(c call) {
 		end.Send(err, func(to abi.Slot) { setEnd(to, err, setFileError) })
 	})
 }
-
-// socketFunctions3 returns the functions for sockets. As in WASI 0.2, guests can't create any.
-func socketFunctions3() map[string]func(call) {
-	const accessDenied = 0
-	denied := func(c call) { c.Result().SetCase(failed).SetCase(accessDenied) }
-	all := map[string]func(call){
-		"wasi:sockets/types#[static]tcp-socket.create":      denied,
-		"wasi:sockets/types#[static]udp-socket.create":      denied,
-		"wasi:sockets/ip-name-lookup@0.3#resolve-addresses": denied,
-	}
-	for socket, methods := range map[string][]string{
-		"tcp": {
-			"bind", "connect", "listen", "send", "receive", "get-local-address", "get-remote-address", "get-is-listening",
-			"get-address-family", "set-listen-backlog-size", "get-keep-alive-enabled", "set-keep-alive-enabled",
-			"get-keep-alive-idle-time", "set-keep-alive-idle-time", "get-keep-alive-interval", "set-keep-alive-interval",
-			"get-keep-alive-count", "set-keep-alive-count", "get-hop-limit", "set-hop-limit", "get-receive-buffer-size",
-			"set-receive-buffer-size", "get-send-buffer-size", "set-send-buffer-size",
-		},
-		"udp": {
-			"bind", "connect", "disconnect", "send", "receive", "get-local-address", "get-remote-address", "get-address-family",
-			"get-unicast-hop-limit", "set-unicast-hop-limit", "get-receive-buffer-size", "set-receive-buffer-size",
-			"get-send-buffer-size", "set-send-buffer-size",
-		},
-	} {
-		for _, method := range methods {
-			all["wasi:sockets/types#[method]"+socket+"-socket."+method] = func(c call) {
-				c.Arg(0).Object() // there are none, so this fails
-			}
-		}
-	}
-	return all
-}

@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/component"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
 // Config configures a guest.
@@ -34,6 +35,8 @@ type Config struct {
 	// Session provides the capabilities [HTTPCapability], [KeyValueCapability] and
 	// [MessagingCapability]. It may be nil.
 	Session *capability.Session
+	// Sockets holds the connections of capability [TCPCapability]. Its owner closes it.
+	Sockets *sockets.Set
 	// Request is the HTTP request that the guest answers, and Response receives the answer. Both are
 	// nil for commands.
 	Request  *http.Request
@@ -133,10 +136,12 @@ var interfaces3 []byte
 var Host = sync.OnceValues(func() (*component.Host, error) {
 	all := map[string]abi.HostFunc{}
 	for _, functions := range []map[string]func(call){
-		cliFunctions, clockFunctions, randomFunctions, pollFunctions, streamFunctions, fileFunctions, socketFunctions(),
+		cliFunctions, clockFunctions, randomFunctions, pollFunctions, streamFunctions, fileFunctions,
+		socketFunctions, closedSocketFunctions(), lookupFunctions,
+		socketProperties(tcpMethod, ""), socketProperties(tcpMethod3, "get-"),
 		fieldFunctions, requestFunctions, optionFunctions(), responseFunctions, serverFunctions(), incomingFunctions,
 		keyValueFunctions, configFunctions, messagingFunctions,
-		cliFunctions3, fileFunctions3, socketFunctions3(), httpFunctions3,
+		cliFunctions3, fileFunctions3, socketFunctions3, httpFunctions3,
 		partFunctions(outgoing, ""), partFunctions(httpTypes+"[method]request.", "get-"),
 	} {
 		for name, f := range functions {

@@ -1,44 +1,145 @@
 package preview2
 
-// errAccessDenied is a case of wasi:sockets' error-code.
-const errAccessDenied = 1
+import (
+	"context"
 
-// network is the network that guests may not use.
+	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+	"github.com/wasmatrix/wasmatrix/runtime/sockets"
+)
+
+// TCPCapability is the capability that sockets use, as WASI has no name for it.
+const TCPCapability = "tcp"
+
+const tcpMethod = "wasi:sockets/tcp#[method]tcp-socket."
+
+// network is the only network that guests have.
 type network struct{}
 
-// socketFunctions returns functions of which only those can be called that would create a socket,
-// or look up an address.
-func socketFunctions() map[string]func(call) {
-	denied := func(c call) { c.Result().SetCase(failed).SetCase(errAccessDenied) }
-	all := map[string]func(call){
-		"wasi:sockets/instance-network#instance-network":   func(c call) { c.Result().SetObject(&network{}) },
-		"wasi:sockets/tcp-create-socket#create-tcp-socket": denied,
-		"wasi:sockets/udp-create-socket#create-udp-socket": denied,
-		"wasi:sockets/ip-name-lookup#resolve-addresses": func(c call) {
-			c.Arg(0).Object()
-			denied(c)
-		},
-	}
-	for resource, methods := range map[string][]string{
-		"ip-name-lookup#[method]resolve-address-stream": {"resolve-next-address", "subscribe"},
-		"tcp#[method]tcp-socket": {
-			"start-bind", "finish-bind", "start-connect", "finish-connect", "start-listen", "finish-listen", "accept", "local-address",
-			"remote-address", "is-listening", "address-family", "set-listen-backlog-size", "keep-alive-enabled", "set-keep-alive-enabled",
-			"keep-alive-idle-time", "set-keep-alive-idle-time", "keep-alive-interval", "set-keep-alive-interval", "keep-alive-count",
-			"set-keep-alive-count", "hop-limit", "set-hop-limit", "receive-buffer-size", "set-receive-buffer-size", "send-buffer-size",
-			"set-send-buffer-size", "subscribe", "shutdown",
-		},
-		"udp#[method]udp-socket": {
-			"start-bind", "finish-bind", "stream", "local-address", "remote-address", "address-family", "unicast-hop-limit",
-			"set-unicast-hop-limit", "receive-buffer-size", "set-receive-buffer-size", "send-buffer-size", "set-send-buffer-size",
-			"subscribe",
-		},
-		"udp#[method]incoming-datagram-stream": {"receive", "subscribe"},
-		"udp#[method]outgoing-datagram-stream": {"check-send", "send", "subscribe"},
-	} {
-		for _, method := range methods {
-			all["wasi:sockets/"+resource+"."+method] = func(c call) { c.Arg(0).Object() } // there are none, so this fails
-		}
-	}
-	return all
+// tcpSocket is a socket of any version of WASI.
+type tcpSocket struct {
+	*sockets.Socket // nil before it connects
+
+	family  int
+	state   socketState
+	options [len(socketOptions)]uint64
+	users   int // the resource and its streams
+	// In WASI 0.3, the guest has taken the streams.
+	sends, receives bool
 }
+
+type socketState int
+
+const (
+	unconnected socketState = iota
+	connecting
+	connected
+	unusable // connecting has failed
+)
+
+var socketFunctions = map[string]func(call){
+	"wasi:sockets/instance-network#instance-network":   func(c call) { c.Result().SetObject(&network{}) },
+	"wasi:sockets/tcp-create-socket#create-tcp-socket": createSocket,
+	tcpMethod + "start-connect": func(c call) {
+		s, _ := c.socket(), c.Arg(1).Object()
+		setEnd(c.Result(), s.startConnect(c, c.Arg(2)), setSocketError)
+	},
+	tcpMethod + "finish-connect": func(c call) {
+		s := c.socket()
+		if err := s.finishConnect(); err != nil {
+			c.socketFailed(err)
+			return
+		}
+		streams := c.Result().SetCase(ok)
+		streams.Field(0).SetObject(&input{socket: s.use()})
+		streams.Field(1).SetObject(&output{socket: s.use()})
+	},
+	tcpMethod + "subscribe": func(c call) { c.Result().SetObject(&pollable{ready: c.socket().ready}) },
+	tcpMethod + "shutdown": func(c call) {
+		const receiving, sending = 0, 1 // or both
+		s := c.socket()
+		if s.state != connected {
+			c.socketFailed(errInvalidState)
+			return
+		}
+		how, _ := c.Arg(1).Case()
+		if how != sending {
+			s.CloseRead()
+		}
+		if how != receiving {
+			s.CloseWrite()
+		}
+		c.Result().SetCase(ok)
+	},
+}
+
+func (c call) socket() *tcpSocket { return c.Arg(0).Object().(*tcpSocket) }
+
+// mayUseTCP reports whether the guest has a grant. If not, it sets the result.
+func (c call) mayUseTCP() bool {
+	if c.Session == nil || c.Session.CheckTCP(c.ctx, TCPCapability) != nil {
+		c.socketFailed(errAccessDenied)
+		return false
+	}
+	return true
+}
+
+func createSocket(c call) {
+	if !c.mayUseTCP() {
+		return
+	}
+	s := &tcpSocket{users: 1}
+	s.family, _ = c.Arg(0).Case()
+	for n, o := range socketOptions {
+		s.options[n] = o.usual
+	}
+	c.Result().SetCase(ok).SetObject(s)
+}
+
+func (s *tcpSocket) startConnect(c call, address abi.Value) (err error) {
+	family, to := readSocketAddress(address)
+	switch at := to.Addr(); {
+	case s.state != unconnected:
+		return errInvalidState
+	case family != s.family, to.Port() == 0, at.Is4In6(), at.IsUnspecified(), at.IsMulticast(), at == broadcast:
+		return errInvalidArgument
+	}
+	s.state = connecting
+	if s.Socket, err = c.Sockets.Connect(c.ctx, c.Session, TCPCapability, to.String(), c.notify); err != nil {
+		s.state = unusable
+	}
+	return err
+}
+
+// ready reports whether finishConnect has a result.
+func (s *tcpSocket) ready() bool { return s.state != connecting || s.Writable() }
+
+func (s *tcpSocket) finishConnect() error {
+	if s.state != connecting {
+		return errNotInProgress
+	}
+	switch done, err := s.Connected(); {
+	case err != nil:
+		s.state = unusable
+		return err
+	case !done:
+		return errWouldBlock
+	}
+	s.state = connected
+	return nil
+}
+
+// use keeps the connection open until release is called.
+func (s *tcpSocket) use() *tcpSocket {
+	s.users++
+	return s
+}
+
+func (s *tcpSocket) release() {
+	if s.users--; s.users == 0 && s.Socket != nil {
+		s.Close()
+		s.Socket, s.state = nil, unusable // pollables may remain, but must not hold the buffers
+	}
+}
+
+// Drop closes the socket once its streams are closed.
+func (s *tcpSocket) Drop(context.Context) { s.release() }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
 const (
@@ -16,11 +17,12 @@ const (
 	maxWrite = 1 << 20
 )
 
-// input is a stream that the guest reads: a file, a body, or nothing.
+// input is a stream that the guest reads: a file, a body, a socket, or nothing.
 type input struct {
 	file   *shared
 	at     int64 // in the file
 	body   *pipe
+	socket *tcpSocket
 	common bool  // other streams read the same body, so it stays open
 	err    error // why nothing can be read, or nil
 }
@@ -33,6 +35,8 @@ func (i *input) read(b []byte) (n int, err error) {
 		err = i.err
 	case i.body != nil:
 		n, err = i.body.tryRead(b)
+	case i.socket != nil:
+		n, err = i.socket.Read(b)
 	case i.file == nil:
 		return 0, io.EOF
 	default:
@@ -48,28 +52,41 @@ func (i *input) read(b []byte) (n int, err error) {
 	return n, err
 }
 
-func (i *input) ready() bool { return i.body == nil || i.err != nil || i.body.readable() }
+func (i *input) ready() bool {
+	return i.err != nil || (i.body == nil || i.body.readable()) && (i.socket == nil || i.socket.Readable())
+}
 
 // Drop closes the stream.
 func (i *input) Drop(context.Context) {
 	i.file.release()
+	if i.socket != nil {
+		i.socket.release()
+		i.socket, i.err = nil, errClosed // for pollables that remain
+	}
 	if i.body != nil && !i.common {
 		i.body.close(errClosed)
 	}
 }
 
-// output is a stream that the guest writes: a file, a body, or one of the host's writers.
+// output is a stream that the guest writes: a file, a body, a socket, or one of the host's writers.
 type output struct {
 	to     *io.Writer // a field of Config; nil discards it
 	file   *shared
 	at     int64 // in the file
 	append bool
 	body   *pipe
+	socket *tcpSocket
 	err    error // why nothing can be written, or nil
 }
 
 // Drop closes the stream. The body it belongs to may still get trailers.
-func (o *output) Drop(context.Context) { o.file.release() }
+func (o *output) Drop(context.Context) {
+	o.file.release()
+	if o.socket != nil {
+		o.socket.release()
+		o.socket, o.err = nil, errClosed // for pollables that remain
+	}
+}
 
 // room returns how much the guest may write now.
 func (o *output) room() (int, error) {
@@ -78,6 +95,8 @@ func (o *output) room() (int, error) {
 		return 0, o.err
 	case o.body != nil:
 		return o.body.room()
+	case o.socket != nil:
+		return o.socket.Room()
 	}
 	return maxWrite, nil
 }
@@ -110,6 +129,8 @@ func (o *output) writePart(b []byte) (n int, err error) {
 		err = o.err
 	case o.body != nil:
 		n, err = o.body.tryWrite(b)
+	case o.socket != nil:
+		n, err = o.socket.Write(b)
 	case o.file != nil:
 		if o.append {
 			o.at = o.file.Info().Size
@@ -162,7 +183,7 @@ type streamError struct{ err error }
 // streamFailed returns an error of a stream to the guest.
 func (c call) streamFailed(err error) {
 	to := c.Result().SetCase(failed)
-	if errors.Is(err, io.EOF) || errors.Is(err, errClosed) {
+	if errors.Is(err, io.EOF) || errors.Is(err, errClosed) || errors.Is(err, sockets.ErrShutDown) {
 		to.SetCase(1) // closed
 		return
 	}

@@ -34,3 +34,6 @@
 @external("wasmatrix", "msg_unsubscribe") export declare function msg_unsubscribe(subscription: u32): i32;
 @external("wasmatrix", "msg_receive") export declare function msg_receive(subscription: u32, timeout_ms: i64): i32;
 @external("wasmatrix", "msg_dropped") export declare function msg_dropped(): i32;
+
+@external("wasmatrix", "tcp_connect") export declare function tcp_connect(capability: usize, capability_len: u32, address: usize, address_len: u32): i32;
+@external("wasmatrix", "tcp_status") export declare function tcp_status(descriptor: i32): i32;

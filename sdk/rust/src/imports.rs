@@ -39,6 +39,9 @@ extern "C" {
     pub fn msg_unsubscribe(subscription: u32) -> i32;
     pub fn msg_receive(subscription: u32, timeout_ms: i64) -> i32;
     pub fn msg_dropped() -> i32;
+
+    pub fn tcp_connect(capability: *const u8, capability_len: u32, address: *const u8, address_len: u32) -> i32;
+    pub fn tcp_status(descriptor: i32) -> i32;
 }
 
 /// Calls an imported function. `&x` passes a pointer and a length, `=x` passes the value itself.

@@ -1,4 +1,4 @@
-//! Key-value stores, HTTP and messaging for wasmatrix guests.
+//! Key-value stores, HTTP, TCP and messaging for wasmatrix guests.
 //!
 //! ```no_run
 //! # fn main() -> wasmatrix::Result<()> {
@@ -28,8 +28,12 @@ mod imports;
 mod kv;
 mod messaging;
 pub mod serve;
+#[cfg(all(target_os = "wasi", not(target_env = "p2")))]
+mod tcp;
 
 pub use error::{Error, Result, Status};
 pub use http::{http, Body, Request, Response, Web};
 pub use kv::{kv, Entry, Keys, Set, Store};
 pub use messaging::{dropped, messaging, receive, Bus, Message, Subscription};
+#[cfg(all(target_os = "wasi", not(target_env = "p2")))]
+pub use tcp::{connect, Connection};

@@ -102,3 +102,9 @@ func MsgReceive(_ uint32, _ int64) int32 { return unavailable() }
 
 // MsgDropped is msg_dropped.
 func MsgDropped() int32 { return unavailable() }
+
+// TCPConnect is tcp_connect.
+func TCPConnect(_, _ string) int32 { return unavailable() }
+
+// TCPStatus is tcp_status.
+func TCPStatus(_ int32) int32 { return unavailable() }

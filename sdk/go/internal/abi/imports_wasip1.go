@@ -93,3 +93,9 @@ func MsgReceive(subscription uint32, timeout int64) int32
 
 //go:wasmimport wasmatrix msg_dropped
 func MsgDropped() int32
+
+//go:wasmimport wasmatrix tcp_connect
+func TCPConnect(capability, address string) int32
+
+//go:wasmimport wasmatrix tcp_status
+func TCPStatus(descriptor int32) int32

@@ -1,0 +1,216 @@
+package sockets
+
+import (
+	"cmp"
+	"io"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+)
+
+const (
+	// BufferSize is how many bytes a socket holds in each direction.
+	BufferSize = 32 << 10
+	// linger is how long a closed socket tries to send what the guest has written.
+	linger = 5 * time.Second
+)
+
+// Socket is a TCP connection of a guest.
+type Socket struct {
+	all    *Set
+	link   *capability.Link
+	notify func()
+	// They have a token when the guest has read all of in, and when it has changed out, shut or
+	// closed.
+	taken, given chan struct{}
+
+	mu      sync.Mutex   // guards the fields below
+	conn    *net.TCPConn // nil until it is connected
+	dialErr error
+	in      []byte // received, but not read
+	inErr   error  // follows after in
+	out     []byte // written, but not sent
+	outErr  error
+	deaf    bool // the guest reads no more
+	shut    bool // the guest writes no more
+	closed  bool
+}
+
+// run connects, and moves bytes until the link ends.
+func (s *Socket) run() {
+	conn, err := s.link.Dial()
+	s.change(func() { s.conn, s.dialErr = conn, classify(err) })
+	if err != nil {
+		return
+	}
+	var receiving sync.WaitGroup
+	receiving.Go(func() { s.receive(conn) })
+	s.send(conn)
+	s.link.Close()
+	s.notify()
+	receiving.Wait()
+}
+
+func (s *Socket) receive(conn *net.TCPConn) {
+	buffer := make([]byte, BufferSize)
+	for {
+		n, err := conn.Read(buffer)
+		s.change(func() { s.in, s.inErr = buffer[:n], classify(err) })
+		if err != nil || !s.await(s.taken) {
+			return
+		}
+	}
+}
+
+func (s *Socket) send(conn *net.TCPConn) {
+	for s.await(s.given) {
+		s.mu.Lock()
+		out, shut, closed, err := s.out, s.shut, s.closed, s.outErr
+		s.mu.Unlock()
+		if len(out) > 0 && err == nil {
+			_, err = conn.Write(out)
+			s.change(func() { s.out, s.outErr = s.out[len(out):], classify(err) })
+		}
+		if closed {
+			return
+		}
+		if shut {
+			_ = conn.CloseWrite() // if the connection is broken, reading reports that
+		}
+	}
+}
+
+func (s *Socket) change(do func()) {
+	s.mu.Lock()
+	do()
+	s.mu.Unlock()
+	s.notify()
+}
+
+// await waits for a token, and returns false if the link ends first.
+func (s *Socket) await(token <-chan struct{}) bool {
+	select {
+	case <-token:
+		return true
+	case <-s.link.Done():
+		return false
+	}
+}
+
+func signal(token chan<- struct{}) {
+	select {
+	case token <- struct{}{}:
+	default:
+	}
+}
+
+// Connected reports whether the connection has been made. It returns an error if that has failed,
+// or if the permission was revoked.
+func (s *Socket) Connected() (bool, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.conn != nil, s.errLocked()
+}
+
+func (s *Socket) errLocked() error { return cmp.Or(classify(s.link.Err()), s.dialErr) }
+
+// Addrs returns the addresses of both ends. They are invalid until the socket is connected.
+func (s *Socket) Addrs() (local, remote netip.AddrPort) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.conn == nil {
+		return local, remote
+	}
+	return addrOf(s.conn.LocalAddr()), addrOf(s.conn.RemoteAddr())
+}
+
+func addrOf(a net.Addr) netip.AddrPort {
+	tcp, _ := a.(*net.TCPAddr) // AddrPort accepts nil
+	at := tcp.AddrPort()
+	return netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
+}
+
+// Readable reports whether Read would return bytes or an error.
+func (s *Socket) Readable() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.in) > 0 || s.deaf || s.inErr != nil || s.errLocked() != nil
+}
+
+// Read returns what has arrived, which may be nothing.
+func (s *Socket) Read(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch err := s.errLocked(); {
+	case err != nil:
+		return 0, err
+	case s.deaf:
+		return 0, io.EOF
+	case len(s.in) == 0:
+		return 0, s.inErr
+	}
+	n := copy(b, s.in)
+	if s.in = s.in[n:]; len(s.in) == 0 {
+		signal(s.taken)
+	}
+	return n, nil
+}
+
+// Writable reports whether Write would accept bytes or return an error.
+func (s *Socket) Writable() bool {
+	n, err := s.Room()
+	return n > 0 || err != nil
+}
+
+// Room returns how many bytes Write would accept. That is [BufferSize] if all have been sent.
+func (s *Socket) Room() (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.roomLocked()
+}
+
+func (s *Socket) roomLocked() (int, error) {
+	if err := cmp.Or(s.errLocked(), s.outErr); err != nil || s.conn == nil {
+		return 0, err
+	}
+	if s.shut {
+		return 0, ErrShutDown
+	}
+	return BufferSize - len(s.out), nil
+}
+
+// Write accepts as many bytes as there is room for, which may be none.
+func (s *Socket) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n, err := s.roomLocked()
+	if n = min(n, len(b)); n > 0 {
+		s.out = append(s.out, b[:n]...)
+		signal(s.given)
+	}
+	return n, err
+}
+
+// CloseRead makes Read return [io.EOF].
+func (s *Socket) CloseRead() { s.change(func() { s.deaf = true }) }
+
+// CloseWrite tells the other end, after all bytes, that no more will follow.
+func (s *Socket) CloseWrite() {
+	s.change(func() { s.shut = true })
+	signal(s.given)
+}
+
+// Close ends the connection, after it has sent what the guest has written.
+func (s *Socket) Close() {
+	delete(s.all.sockets, s)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.shut, s.closed = true, true
+	if len(s.out) == 0 || s.conn.SetWriteDeadline(time.Now().Add(linger)) != nil {
+		s.link.Close()
+	}
+	signal(s.given)
+}
