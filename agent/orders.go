@@ -60,6 +60,9 @@ func (a *Agent) startInstances(
 		resp.Instances = append(resp.Instances, rec)
 	}
 	resp.BootId, resp.Seq = a.bootID, a.facts.position()
+	if len(resp.Instances) == 0 && req.GetOrders()[0].GetMovedFrom() != nil {
+		return resp, nil // there is nothing to store, and the leader can choose another node
+	}
 	if err := spanned(ctx, "journal", func(ctx context.Context) error { return a.kept(ctx, accepted) }); err != nil {
 		if ctx.Err() == nil { // otherwise the leader repeats the order or gives it up
 			a.giveUp(admitted)

@@ -151,6 +151,12 @@ func (a *Agent) supervise(i *instance) {
 		defer module.Release()
 	}
 	i.prepared.Store(true)
+	if i.relocated { // once it runs, voters forget its earlier record, so it must not be given up then
+		if err := a.durable(i.ctx); err != nil {
+			a.abandon(i, err)
+			return
+		}
+	}
 
 	for {
 		var e end

@@ -72,6 +72,9 @@ func (g *Ledger) nodeLost(e *entry, nodeID string, current bool) {
 		e.wait("its node "+reserved.GetNodeName()+" was lost", reserved.GetGeneration()+1)
 	}
 	last := e.record
+	if isOrphan(last) && e.hidden.GetNodeId() == nodeID && g.taken(e.hidden) { // another voter knew of the loss first
+		e.hidden = nil
+	}
 	switch {
 	case last == nil || last.GetNodeId() != nodeID || !g.taken(last):
 	case current:

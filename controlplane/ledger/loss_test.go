@@ -329,3 +329,15 @@ func TestRetriedStartCountsInsteadOfALostOne(t *testing.T) {
 		t.Errorf("after %v, %v counts", lost, got)
 	}
 }
+
+// In the storm 4187202330, a former voter got the orphan long before the epoch. As the leader, it
+// then listed the instance as running on a node that no longer existed.
+func TestOrphanThatArrivesBeforeTheLossHidesNothingAfterwards(t *testing.T) {
+	g, i := New("me"), withPolicy(instance("a", "n1", 1, 2, running), pb.PolicyType_POLICY_TYPE_NEVER)
+	g.Heard(i)
+	g.VoterListed([]*pb.Instance{orphaned(i, now)})
+	g.EpochsRaised([]*pb.Node{{NodeId: "n1", Epoch: 1}}, silent, now)
+	if got := g.Shown("a"); got.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_LOST {
+		t.Errorf("users see %v", got)
+	}
+}

@@ -1,10 +1,15 @@
 package ledger
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/wasmatrix/wasmatrix/fact"
 )
+
+// ErrUnanswered means that an instance must not run twice, and only its reservation says where it
+// may run. A move would replace that reservation.
+var ErrUnanswered = errors.New("its node has not confirmed its start, and it must not run twice")
 
 // Move reserves another node for an instance that runs. It returns no call if there is nothing left
 // to move: the instance has ended, moved, or is being stopped.
@@ -22,6 +27,9 @@ func (t *Term) Move(id, from string, choose Choose) (*Call, error) {
 	now := e.counts()
 	if now.GetNodeId() != from || !fact.Live(now.GetStatus()) {
 		return nil, nil
+	}
+	if e.reserved() != nil && fact.StopsOnPartition(now.GetSpec()) {
+		return nil, ErrUnanswered
 	}
 	runs := Now{ledger: g, Except: []string{from}}
 	for _, i := range append(slices.Clone(e.duplicates), e.record, e.hidden) {

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"errors"
 	"testing"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -60,5 +61,18 @@ func TestDuplicatesRunOnWhileTheBetterCopyStarts(t *testing.T) {
 	g.Heard(instance("i", "n2", 2, 2, running))
 	if ripe, _, _ := g.Duplicates(); len(ripe) != 2 || ripe[0].Sure {
 		t.Errorf("n2 runs it, and these would be stopped once it confirms that: %v", ripe)
+	}
+}
+
+// Once, the move failed, the reservation was gone, and a retry started a second copy.
+func TestUnansweredStartThatMustNotRunTwiceIsNotMoved(t *testing.T) {
+	term, spec := New("me").Lead(), &pb.InstanceSpec{OnPartition: pb.OnPartition_ON_PARTITION_STOP}
+	_, mine, err := term.Start(Start{IDs: []string{"i"}, Spec: spec, Choose: onNode("n1")}, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	term.Unanswered(mine[0], &pb.StartFailure{}, now)
+	if call, err := term.Move("i", "n1", onNode("n2")); call != nil || !errors.Is(err, ErrUnanswered) {
+		t.Errorf("the move is %v, %v", call, err)
 	}
 }
