@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -40,7 +41,11 @@ func deployHundred(b *bench) {
 		}
 		return time.Since(began)
 	}
-	timed(true, "deploy", "--set", "V=0", "--set", "N=3", dir) // each node gets each module
+	ctx, cancel := context.WithTimeout(context.Background(), 3*patience) // each node compiles each module
+	defer cancel()
+	if output, err := n.Command(ctx, "deploy", "--set", "V=0", "--set", "N=3", dir).CombinedOutput(); err != nil {
+		b.Fatalf("the first deploy: %v\n%s", err, output)
+	}
 	var added, unchanged, replaced []time.Duration
 	for range 5 {
 		timed(true, "app", "rm", "many")
