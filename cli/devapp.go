@@ -79,8 +79,10 @@ func (d *devApp) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		seen := d.scanSettings()
 		err := d.reload(ctx, seen)
-		if ctx.Err() != nil {
-			break
+		select {
+		case <-ctx.Done(): // the user has interrupted it
+			return nil
+		default:
 		}
 		if !d.Bool("watch") {
 			return err

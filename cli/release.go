@@ -39,6 +39,9 @@ func (c *client) release(ctx context.Context, req *pb.StartReleaseRequest) error
 		if err != nil {
 			return err
 		}
+		if req.RollbackTo != nil && len(r.GetRevoked()) > 0 {
+			c.remark("these permissions stay revoked until a deploy grants them: %s", strings.Join(r.GetRevoked(), ", "))
+		}
 		urls := c.urlsOf(ctx, routesOf(r), "")
 		if c.json {
 			return printJSON(c.out(), released{api.FromRelease(r), changed, append([]string{}, urls...)})
@@ -169,6 +172,10 @@ func (c *client) unknownResult(ctx context.Context, app string, err error) error
 // releaseFailure returns why a release has failed.
 func releaseFailure(r *pb.Release) error {
 	f, outcome := r.GetFailure(), "was undone"
+	if r.GetRemoval() {
+		return rpc.Errorf(rpc.Code(f.GetErrorCode()), "%s is only partly stopped: component %s: %s; try again",
+			r.GetApp(), r.GetFailedComponent(), f.GetMessage()).With(unsettled, "true")
+	}
 	if len(r.GetNotUndone()) > 0 {
 		outcome = "could not be undone for " + strings.Join(r.GetNotUndone(), ", ")
 	}

@@ -69,8 +69,12 @@ func (w *releaser) run() {
 			w.end(pb.UpdateState_UPDATE_STATE_SUCCEEDED, "app.deployed")
 			return
 		}
-		r.FailedComponent = slices.Min(slices.Collect(maps.Keys(failures)))
-		r.State, r.Failure = pb.UpdateState_UPDATE_STATE_UNDOING, failures[r.GetFailedComponent()]
+		first := slices.Min(slices.Collect(maps.Keys(failures)))
+		release.Fail(r, first, failures[first], w.server.apps().records)
+		if r.GetRemoval() { // what it has stopped stays stopped
+			w.end(pb.UpdateState_UPDATE_STATE_FAILED, "app.failed")
+			return
+		}
 		if !w.store() {
 			return
 		}

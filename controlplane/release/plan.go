@@ -21,11 +21,11 @@ func (h History) Plan(next *pb.Release, records Records) (needed bool) {
 	if len(h) > 0 {
 		next.Number = h[0].GetNumber() + 1
 	}
-	current := h.Current()
+	current, revoked := h.Current(), h.carryRevoked(next, records)
 	for _, name := range h.Components(next) {
 		named := records(fact.ComponentName(next.GetApp(), name))
 		if c := compare(componentOf(current, name), componentOf(next, name), named); c != nil {
-			c.Component = name
+			c.Component, c.SpecBefore = name, without(c.GetSpecBefore(), revoked)
 			next.Changes = append(next.Changes, c)
 		}
 	}

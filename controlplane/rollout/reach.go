@@ -55,7 +55,7 @@ func Reach(g Goal, named []*pb.Instance) Step {
 			right = append(right, l)
 		case len(l) > 1 && g.fits(l[1]) && l[0].GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING:
 			s.First = append(s.First, l[0])
-		case g.Count > 0 && (fact.StopsOnPartition(g.Spec) || fact.StopsOnPartition(l[0].GetSpec())):
+		case g.Count > 0 && !mayOverlap(l[0].GetSpec(), g.Spec):
 			s.First = append(s.First, l...)
 		default:
 			wrong = append(wrong, l)
@@ -76,6 +76,15 @@ func Reach(g Goal, named []*pb.Instance) Step {
 	}
 	s.Starts = g.starts(s.keep(wrong, missing), missing, named)
 	return s
+}
+
+// mayOverlap reports whether a new instance may start before the old one has ended. The runs of a
+// schedule that must not run twice wait for that by themselves.
+func mayOverlap(old, next *pb.InstanceSpec) bool {
+	if fact.StopsOnPartition(next) {
+		return fact.HasSchedule(old) && fact.HasSchedule(next)
+	}
+	return !fact.StopsOnPartition(old)
 }
 
 func (g Goal) fits(i *pb.Instance) bool { return g.Count > 0 && Runs(i, g.Spec) }

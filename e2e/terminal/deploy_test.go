@@ -68,6 +68,25 @@ components:
 	)
 }
 
+func TestOnlyADeployGrantsARevokedPermission(t *testing.T) {
+	t.Parallel()
+	u := newUser(t)
+	u.writes("wasmatrix.yaml", `app: guarded
+components:
+  api: {module: actor.wasm, http: /guarded, env: V=$V, capability: {kv: [kv:read, kv:write]}}
+  task: {module: actor.wasm, restart: never, args: [exit, "${CODE:-0}"]}
+`)
+	const granted = "; wasmatrix ps -o json --name guarded.api | grep -o 'kv:[a-z]*'"
+	u.types(
+		line{typed: "V=1 wasmatrix deploy && V=2 wasmatrix deploy && wasmatrix capability revoke guarded.api kv=kv:write"},
+		line{typed: "V=3 CODE=1 wasmatrix deploy >&2" + granted, shows: "was undone", prints: "kv:read"},
+		line{typed: "wasmatrix app rollback guarded >&2" + granted, shows: "guarded.api kv=kv:write … release 1", prints: "kv:read"},
+		line{typed: "wasmatrix app rollback guarded >&2" + granted, shows: "copy of release 2", prints: "kv:read"},
+		line{typed: "V=2 wasmatrix deploy >&2" + granted, shows: "kv=kv:read → kv=kv:read,kv:write", prints: "kv:read kv:write"},
+		line{typed: "wasmatrix app rollback guarded 1 >&2" + granted, prints: "kv:read kv:write"},
+	)
+}
+
 // A release is in progress until the last request to an old instance has ended.
 func TestSecondDeployWaitsForTheFirst(t *testing.T) {
 	t.Parallel()

@@ -173,6 +173,9 @@ type Release struct {
 	Removal bool `protobuf:"varint,14,opt,name=removal,proto3" json:"removal,omitempty"`
 	// Nodes that are known to have the modules and files.
 	ModuleNodeIds []string `protobuf:"bytes,15,rep,name=module_node_ids,json=moduleNodeIds,proto3" json:"module_node_ids,omitempty"`
+	// Permissions that were revoked by hand, and that no deploy has granted since then, such as
+	// "shop.api kv=kv:write". Rollbacks leave them out.
+	Revoked       []string `protobuf:"bytes,16,rep,name=revoked,proto3" json:"revoked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -308,6 +311,13 @@ func (x *Release) GetRemoval() bool {
 func (x *Release) GetModuleNodeIds() []string {
 	if x != nil {
 		return x.ModuleNodeIds
+	}
+	return nil
+}
+
+func (x *Release) GetRevoked() []string {
+	if x != nil {
+		return x.Revoked
 	}
 	return nil
 }
@@ -962,7 +972,7 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x04spec\x18\x02 \x01(\v2\x1a.wasmatrix.v1.InstanceSpecR\x04spec\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\rR\x05count\x12\x18\n" +
-	"\arunning\x18\x04 \x01(\rR\arunning\"\xe2\x04\n" +
+	"\arunning\x18\x04 \x01(\rR\arunning\"\xfc\x04\n" +
 	"\aRelease\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +
@@ -986,7 +996,8 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\vrollback_to\x18\r \x01(\rR\n" +
 	"rollbackTo\x12\x18\n" +
 	"\aremoval\x18\x0e \x01(\bR\aremoval\x12&\n" +
-	"\x0fmodule_node_ids\x18\x0f \x03(\tR\rmoduleNodeIds\"\xb5\x02\n" +
+	"\x0fmodule_node_ids\x18\x0f \x03(\tR\rmoduleNodeIds\x12\x18\n" +
+	"\arevoked\x18\x10 \x03(\tR\arevoked\"\xb5\x02\n" +
 	"\x06Change\x12\x1c\n" +
 	"\tcomponent\x18\x01 \x01(\tR\tcomponent\x12-\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x19.wasmatrix.v1.Change.KindR\x04kind\x12\x16\n" +
