@@ -61,6 +61,7 @@ func settingOf(f cli.Flag) appfile.Setting {
 
 // asSettings removes the dashes from the flags in a text that are settings of components.
 func asSettings(text string) string {
+	text = strings.ReplaceAll(text, "such as --http /", "such as http: /")
 	return flagMention.ReplaceAllStringFunc(text, func(mention string) string {
 		if before, name, _ := strings.Cut(mention, "--"); flagOf(specFlags(), name) != nil {
 			return before + name
@@ -101,8 +102,8 @@ func (a *appSource) component(from appfile.Component, notes io.Writer) (c appCom
 		words = slices.Concat(words, []string{"--"}, args)
 	}
 	count := flags.Int("count")
-	if count < 0 || count > fact.MaxAppInstances {
-		return c, fmt.Errorf("--count %d: must be between 0 and %d", count, fact.MaxAppInstances)
+	if count < 0 || count > fact.MaxCount {
+		return c, fmt.Errorf("--count %d: must be between 0 and %d", count, fact.MaxCount)
 	}
 	req, err := specRequest(&client{Context: flags}, "deploy", words)
 	if err != nil {

@@ -191,9 +191,17 @@ func (r *resolvedApp) add(ctx context.Context, c *client, one appComponent) (err
 	return err
 }
 
-// uploads returns what the cluster must store.
-func (r *resolvedApp) uploads() []*moduleFile {
-	return slices.AppendSeq(slices.Clone(r.packed), maps.Values(r.modules))
+// upload makes sure that the cluster stores the modules and files. It returns nodes that have them.
+func (r *resolvedApp) upload(ctx context.Context, c *client) (holders []string, err error) {
+	for _, file := range slices.AppendSeq(slices.Clone(r.packed), maps.Values(r.modules)) {
+		more, err := c.ensure(ctx, file)
+		if err != nil {
+			e := rpc.FromError(err)
+			return nil, rpc.Errorf(e.Code, "upload %s: %w", file.shown, e)
+		}
+		holders = append(holders, more...)
+	}
+	return holders, nil
 }
 
 func (r *resolvedApp) close() {

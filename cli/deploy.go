@@ -84,7 +84,7 @@ func deploy(ctx context.Context, c *client) error {
 	if c.Bool("plan") {
 		return c.plan(ctx, &pb.PlanReleaseRequest{App: a.App, Components: resolved.components})
 	}
-	holders, err := c.ensureAll(ctx, resolved.uploads())
+	holders, err := resolved.upload(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -183,7 +183,7 @@ func (d *devApp) deploy(ctx context.Context) error {
 	if err := d.setSecrets(ctx, resolved.components); err != nil {
 		return err
 	}
-	holders, err := d.ensureAll(ctx, resolved.uploads())
+	holders, err := resolved.upload(ctx, d.client)
 	if err != nil {
 		return err
 	}

@@ -198,4 +198,19 @@ func TestDeploysFailNoRequest(t *testing.T) {
 	if clients.end(); clients.answered.Load() == 0 {
 		t.Error("no request was answered")
 	}
+	t.Run("exit code without a cluster", func(t *testing.T) {
+		stuck := n.Command(t.Context(), "deploy", "--timeout", "3s", appFile(t, "unhealthy: http: /u, http-check: /u"))
+		if err := stuck.Start(); err != nil {
+			t.Fatal(err)
+		}
+		rig.Wait(t, "the release to begin", time.Minute, func() error {
+			return rig.Want("new instances", len(n.PS("--name", "shop.unhealthy")), 1)
+		})
+		for _, node := range c.Nodes() {
+			node.Kill()
+		}
+		if err := stuck.Wait(); stuck.ProcessState.ExitCode() != 4 {
+			t.Errorf("want exit code 4, got %v", err)
+		}
+	})
 }

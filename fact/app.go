@@ -13,6 +13,7 @@ import (
 // Limits for apps. They keep releases small, because each voter has them in its memory.
 const (
 	MaxComponents   = 500
+	MaxCount        = 1000 // instances of one component; placing each of them looks at all others
 	MaxAppInstances = 10_000
 	MaxAppBytes     = 128 << 10 // the settings of all components together
 )
@@ -88,6 +89,8 @@ func validateComponent(app string, c *pb.Component) error {
 		return fmt.Errorf("its spec must have the name %q", name)
 	case len(s.GetReplaces()) > 0 || s.GetPrevious() != nil || s.GetUpdateId() != "" || s.GetTryFirst():
 		return errors.New("only the leader sets replaces, previous, update_id and try_first")
+	case c.GetCount() > MaxCount:
+		return fmt.Errorf("count %d: want at most %d", c.GetCount(), MaxCount)
 	case HasSchedule(s) && c.GetCount() > 1:
 		return fmt.Errorf("count %d: a schedule runs one guest at a time", c.GetCount())
 	}

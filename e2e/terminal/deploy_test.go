@@ -68,6 +68,21 @@ components:
 	)
 }
 
+func TestTwentyReleasesAreKept(t *testing.T) {
+	t.Parallel()
+	u := newUser(t)
+	u.writes("wasmatrix.yaml", "app: old\ncomponents: {w: {module: own.wasm, count: 0}}")
+	const build = `build() { cat actor.wasm; printf '\0\004\001k%02d' $1; }; `
+	u.types(
+		line{typed: build + "for n in $(seq 21); do build $n >own.wasm; wasmatrix deploy; done", shows: "Release 21 of old"},
+		line{typed: "wasmatrix app rollback old 1", shows: "no release 1 among the last 20", code: 1},
+		line{typed: build + "wasmatrix module rm $(build 17 | sha256sum | head -c 64)", shows: "kept for release 17", code: 1},
+		line{typed: build + "wasmatrix module rm $(build 16 | sha256sum | head -c 64)", shows: "removed"},
+		line{typed: "wasmatrix app rollback old 16", shows: "deploy that version again", code: 1},
+		line{typed: "wasmatrix app rollback old v2", shows: "It is a copy of release 2."},
+	)
+}
+
 func TestOnlyADeployGrantsARevokedPermission(t *testing.T) {
 	t.Parallel()
 	u := newUser(t)
