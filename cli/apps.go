@@ -103,13 +103,13 @@ func listApps(ctx context.Context, c *client) error {
 		}
 		newest := app.Releases[0]
 		rows = append(rows, []string{
-			app.Name, releaseNumber(app), releaseState(newest), fmt.Sprintf("%d/%d", running, count),
+			app.Name, releaseNumber(app), fmt.Sprintf("%d/%d", running, count), fmt.Sprint(newest.Number), releaseState(newest),
 			age(newest.StartedAt, time.Now()), newest.DeployedBy, routeWords(routes),
 		})
 	}
 	return table(c.out(), []column{
-		{heading: "APP"}, {heading: "RELEASE"}, {heading: "STATE", states: true}, {heading: "RUNNING"}, {heading: "AGE", spare: 1},
-		{heading: "BY", least: 8, spare: 3}, {heading: "ROUTES", least: 12, spare: 2},
+		{heading: "APP"}, {heading: "RELEASE"}, {heading: "RUNNING"}, {heading: "NEWEST"}, {heading: "STATE", states: true},
+		{heading: "AGE", spare: 1}, {heading: "BY", least: 8, spare: 3}, {heading: "ROUTES", least: 12, spare: 2},
 	}, rows)
 }
 

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"io"
-	"slices"
 	"strings"
 	"sync"
 
@@ -13,6 +11,10 @@ import (
 // showComponents prints the output of all instances until ctx ends. Each line begins with the name
 // of its component. names are those that are known in advance.
 func (c *client) showComponents(ctx context.Context, names []string) error {
+	printer := c.newLogPrinter()
+	for _, name := range names {
+		printer.components, printer.width = append(printer.components, name), max(printer.width, len(name))
+	}
 	var outputs sync.WaitGroup
 	defer outputs.Wait()
 	for followed := map[string]bool{}; ; pause(ctx, devSettle) {
@@ -25,15 +27,12 @@ func (c *client) showComponents(ctx context.Context, names []string) error {
 			continue
 		}
 		for _, i := range list.Instances {
-			_, name, ofApp := strings.Cut(i.GetSpec().GetName(), ".")
+			app, name, ofApp := strings.Cut(i.GetSpec().GetName(), ".")
 			if !ofApp || followed[i.GetInstanceId()] || i.GetRevision() == 0 { // without a revision, no node has it yet
 				continue
 			}
-			if followed[i.GetInstanceId()] = true; !slices.Contains(names, name) {
-				names = append(names, name)
-			}
-			printer := c.newLogPrinter()
-			printer.stdout, printer.stderr = labeled(printer.stdout, name, names), labeled(printer.stderr, name, names)
+			followed[i.GetInstanceId()] = true
+			printer.addOf(app, i)
 			show := func(e *pb.LogEntry) error { return printer.print(logLine{i, e}) }
 			outputs.Go(func() {
 				f := &follower{client: c, ref: i.GetInstanceId(), show: show, remark: c.note}
@@ -43,22 +42,4 @@ func (c *client) showComponents(ctx context.Context, names []string) error {
 			})
 		}
 	}
-}
-
-// labeled returns a screen that puts one of some names before each write.
-func labeled(out screen, name string, names []string) screen {
-	longest := slices.MaxFunc(names, func(a, b string) int { return len(a) - len(b) })
-	color := prefixColors[slices.Index(names, name)%len(prefixColors)]
-	out.Writer = labelWriter{out.Writer, out.paint(color, pad(name, len(longest))+" |") + " "}
-	return out
-}
-
-type labelWriter struct {
-	to    io.Writer
-	label string
-}
-
-func (w labelWriter) Write(line []byte) (int, error) {
-	n, err := w.to.Write(append([]byte(w.label), line...))
-	return max(n-len(w.label), 0), err
 }

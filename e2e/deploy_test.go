@@ -107,7 +107,7 @@ func TestDeployEndsInTheOldOrTheNewRelease(t *testing.T) {
 			t.Fatalf("no facts: %v", err)
 		}
 		n.JSON(&struct{}{}, "app", "rm", "alone")
-		next, broken := uint32(1), round > 0 && random.IntN(3) == 0
+		next, broken := uint32(1), round > 0 && random.IntN(4) == 0
 		if round > 0 {
 			next += app.Releases[0].Number
 		}

@@ -56,7 +56,7 @@ components:
 		line{typed: "wasmatrix deploy life --set CODE=7", code: 1,
 			shows: "migrating error: release 3 of life failed, and was undone: component task: … 7"},
 		line{typed: get, prints: "WORD=hunter2"},
-		line{typed: "wasmatrix app ls", shows: "life 2 failed"},
+		line{typed: "wasmatrix app ls", shows: "life 2 2/3 3 failed"},
 		line{typed: "wasmatrix app inspect life", shows: "failed: task: … api 1/1 sha256:… /life/api"},
 		line{typed: "wasmatrix app rollback life 3", shows: "release 3 has failed", code: 1},
 		line{typed: "wasmatrix app rollback life && " + get, shows: "It is a copy of release 1. … WORD=first"},
