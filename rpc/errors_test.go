@@ -27,6 +27,7 @@ var contract = map[Code]codes.Code{
 	"INSTANCE_NOT_FOUND":    codes.NotFound,
 	"MODULE_NOT_FOUND":      codes.NotFound,
 	"NODE_NOT_FOUND":        codes.NotFound,
+	"APP_NOT_FOUND":         codes.NotFound,
 	"CAPABILITY_NOT_FOUND":  codes.NotFound,
 	"PERMISSION_DENIED":     codes.PermissionDenied,
 	"UNAUTHENTICATED":       codes.Unauthenticated,
