@@ -154,6 +154,8 @@ func (to destination) advise(err error) error {
 			"RPC port, %s by default", to.addr, defaultPort)
 	case said(identity.ErrOtherCluster.Error()):
 		return rpc.Errorf(rpc.CommunicationFailure, "%s: %w", to.addr, identity.ErrOtherCluster)
+	case code == rpc.PermissionDenied && rpc.UnknownMethod(err):
+		return rpc.Errorf(rpc.InvalidRequest, "this node or the leader is too old for this command: upgrade all nodes first")
 	case code == rpc.Unauthenticated && to.signedIn:
 		return fmt.Errorf("%w; then sign in again with `wasmatrix login %s --token TOKEN`", err, to.addr)
 	case code != rpc.CommunicationFailure:
