@@ -21,7 +21,7 @@ const snapshotVersion = 1
 // the index, but never older.
 func (s *Service) snapshot() *pb.Snapshot {
 	st := s.cluster.RaftState()
-	m := s.fsm.Metadata()
+	m := s.fsm.Backup()
 	return &pb.Snapshot{
 		Version: snapshotVersion, ClusterId: m.GetClusterId(), Index: st.AppliedIndex, Term: st.Term,
 		TakenAt: timestamppb.Now(), TakenBy: s.cfg.NodeName, BinaryVersion: s.cfg.Version, Metadata: m,

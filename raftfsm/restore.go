@@ -28,6 +28,14 @@ func SettingDrained(nodeID string) string { return drainedPrefix + nodeID }
 
 const drainedPrefix = "node.drained/"
 
+// Backup returns the state to save. It lacks the releases: they are never restored, and those of a
+// hundred apps would make it too large for one message.
+func (f *FSM) Backup() *pb.Metadata {
+	m := f.Metadata()
+	maps.DeleteFunc(m.GetSettings(), func(key, _ string) bool { return strings.HasPrefix(key, releasePrefix) })
+	return m
+}
+
 // KeepCurrent replaces the marks of drained nodes, the updates and the releases in a saved state
 // with the current ones. They are facts. Merge can't do that: during an upgrade, all voters must
 // merge alike.
