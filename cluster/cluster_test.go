@@ -55,6 +55,18 @@ func TestKilledLeaderIsReplacedAndAnotherNodeGetsItsVote(t *testing.T) {
 
 func TestReturnedNodeWithoutVoteDoesNotDisturbTheLeader(t *testing.T) {
 	t.Parallel()
+	returnWithoutVote(t, 0)
+}
+
+// In the storm 4187202330, such a node never had a leader again, and missed the next gossip key.
+func TestReturnedNodeWithoutVoteFollowsALeaderOfALowerTerm(t *testing.T) {
+	t.Parallel()
+	returnWithoutVote(t, 2)
+}
+
+// returnWithoutVote restarts a former voter whose term is ahead of the leader's by this much.
+func returnWithoutVote(t *testing.T, ahead uint64) {
+	t.Helper()
 	nodes := founded(t, 4)
 	var gone *testNode
 	leader := leaderOf(t, nodes)
@@ -71,6 +83,13 @@ func TestReturnedNodeWithoutVoteDoesNotDisturbTheLeader(t *testing.T) {
 		return ""
 	})
 	term := leader.Leadership().Term
+	s, err := gone.openStores(gone.cfg.DataDir)
+	if err == nil {
+		err = errors.Join(s.bolt.SetUint64([]byte("CurrentTerm"), term+ahead), s.bolt.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	back := start(t, again(gone.cfg))
 	waitFor(t, "the returned node to find the leader", func() string {
 		if l := back.Leadership(); l.NodeID != leader.cfg.NodeID {

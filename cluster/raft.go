@@ -128,8 +128,12 @@ func (c *Cluster) Leadership() Leadership {
 // election takes, although it is alive. Without that, a voter trusts Raft more than gossip.
 func (c *Cluster) removedLocked() bool {
 	r, leader := c.raft(), c.members[c.hint.NodeID]
-	return leader != nil && leader.State == stateAlive && !leader.Self && c.hint.Term >= r.CurrentTerm() &&
-		time.Since(r.LastContact()) > removedAfter*c.cfg.timing().election
+	if leader == nil || leader.State != stateAlive || leader.Self {
+		return false
+	}
+	// Failed elections may have raised this node's term above that of a leader who never learns of it.
+	leads := c.hint.Term >= r.CurrentTerm() || leader.meta.GetLeaderId() == c.hint.NodeID
+	return leads && time.Since(r.LastContact()) > removedAfter*c.cfg.timing().election
 }
 
 // Votes reports whether this node is a voter, and so has up-to-date metadata.
