@@ -125,7 +125,7 @@ func (s *Server) move(ctx context.Context, l *lead, i *pb.Instance) (*pb.Instanc
 	switch {
 	case errors.Is(err, ledger.ErrOver):
 		return nil, s.notLeading()
-	case errors.Is(err, ledger.ErrUnanswered):
+	case errors.Is(err, ledger.ErrUnsure):
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "%w; drain the node again", err)
 	case err != nil:
 		return nil, s.unplaced(l, err)

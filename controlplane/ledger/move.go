@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// ErrUnanswered means that an instance must not run twice, and only its reservation says where it
-// may run. A move would replace that reservation.
-var ErrUnanswered = errors.New("its node has not confirmed its start, and it must not run twice")
+// ErrUnsure means that an instance must not run twice, and may run where a move would not stop it:
+// as a duplicate, or after an order without an answer, whose reservation the move would replace.
+var ErrUnsure = errors.New("it must not run twice, and the leader isn't sure yet where it runs")
 
 // Move reserves another node for an instance that runs. It returns no call if there is nothing left
 // to move: the instance has ended, moved, or is being stopped.
@@ -28,8 +29,9 @@ func (t *Term) Move(id, from string, choose Choose) (*Call, error) {
 	if now.GetNodeId() != from || !fact.Live(now.GetStatus()) {
 		return nil, nil
 	}
-	if e.reserved() != nil && fact.StopsOnPartition(now.GetSpec()) {
-		return nil, ErrUnanswered
+	active := func(i *pb.Instance) bool { return (runs(i) || starting(i)) && !g.taken(i) }
+	if fact.StopsOnPartition(now.GetSpec()) && (e.reserved() != nil || slices.ContainsFunc(e.others(), active)) {
+		return nil, ErrUnsure
 	}
 	runs := Now{ledger: g, Except: []string{from}}
 	for _, i := range append(slices.Clone(e.duplicates), e.record, e.hidden) {

@@ -72,7 +72,17 @@ func TestUnansweredStartThatMustNotRunTwiceIsNotMoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	term.Unanswered(mine[0], &pb.StartFailure{}, now)
-	if call, err := term.Move("i", "n1", onNode("n2")); call != nil || !errors.Is(err, ErrUnanswered) {
+	if call, err := term.Move("i", "n1", onNode("n2")); call != nil || !errors.Is(err, ErrUnsure) {
+		t.Errorf("the move is %v, %v", call, err)
+	}
+}
+
+// Once, the move stopped one copy, and the new one ran beside the other.
+func TestInstanceThatMustNotRunTwiceIsNotMovedWhileADuplicateRuns(t *testing.T) {
+	g, i := New("me"), instance("i", "n1", 2, 2, running)
+	i.Spec.OnPartition = pb.OnPartition_ON_PARTITION_STOP
+	g.Heard(i, instance("i", "n3", 1, 2, running))
+	if call, err := g.Lead().Move("i", "n1", onNode("n2")); call != nil || !errors.Is(err, ErrUnsure) {
 		t.Errorf("the move is %v, %v", call, err)
 	}
 }

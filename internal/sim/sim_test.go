@@ -223,6 +223,7 @@ func TestSeedsOfFixedBugsInAllModes(t *testing.T) {
 		1003920: "a deposed leader started a stopped instance again, and a lost record hid a copy from its stop",
 		1004041: "after a power cut, a schedule was stopped in favor of a version that had ended long before",
 		1005342: "a failed drain dropped the reservation of an unanswered start, and its retry ran it twice",
+		1007255: "a drain moved an instance that must not run twice while a duplicate ran",
 		1002190: "a drain moved a new version of a schedule before its start, and it lost its next time",
 	} {
 		t.Run(what, func(t *testing.T) { check(t, seed, modeOf(seed)) })
