@@ -150,13 +150,13 @@ func (a *Agent) Run(ctx context.Context) error {
 	stopJournal := a.runJournal()
 	a.startResumed()
 	g, gctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return a.reports.run(gctx) })
-	g.Go(func() error { return a.sweep(gctx) })
-	g.Go(func() error { return a.preparer.run(gctx) })
 	if a.journal != nil {
 		g.Go(func() error { return a.noteFuel(gctx) })
 		g.Go(func() error { return a.numberJournal(gctx) })
 	}
+	g.Go(func() error { return a.reports.run(gctx) })
+	g.Go(func() error { return a.sweep(gctx) })
+	g.Go(func() error { return a.preparer.run(gctx) })
 	err := g.Wait()
 
 	a.mu.Lock()
