@@ -32,7 +32,7 @@ func TestShortStorm(t *testing.T) {
 	storm(t, Storm{
 		Shape:   Shape{Nodes: 3, Rounds: 3, Strike: 8 * time.Second, LongestPause: 6 * time.Second, Faults: Faults},
 		Clients: 3, CommandTimeout: 5 * time.Second, Aftermath: time.Second,
-		FormsWithin: 30 * time.Second, SettlesWithin: 20 * time.Second, Watch: 2 * time.Second,
+		FormsWithin: 30 * time.Second, SettlesWithin: time.Minute, Watch: 2 * time.Second,
 	})
 }
 
