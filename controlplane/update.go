@@ -78,7 +78,8 @@ func (s *Server) anyUnseen(l *lead) bool {
 // the old instances would take over again.
 func (s *Server) stopReplaced(ctx context.Context, l *lead, wanted []*pb.Instance) error {
 	var old []*pb.Instance
-	unseen := s.anyUnseen(l)
+	// A copy of a silent node may be outdated, too, if the voter with a newer one has restarted.
+	unseen := slices.ContainsFunc(s.fsm.Nodes(), func(n *pb.Node) bool { return !gone(n) && !l.hasAnswered(n.GetNodeId()) })
 	for _, i := range wanted {
 		now := s.ledger.Shown(i.GetInstanceId())
 		if fact.Live(now.GetStatus()) && now.GetStartedAt() != nil && !ledger.FailsAtOnce(now) { // otherwise, the old ones go on

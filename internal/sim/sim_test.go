@@ -224,6 +224,7 @@ func TestSeedsOfFixedBugsInAllModes(t *testing.T) {
 		1004041: "after a power cut, a schedule was stopped in favor of a version that had ended long before",
 		1005342: "a failed drain dropped the reservation of an unanswered start, and its retry ran it twice",
 		1007255: "a drain moved an instance that must not run twice while a duplicate ran",
+		1009841: "a stop missed a replaced instance that the copy of a silent node lacked",
 		1002190: "a drain moved a new version of a schedule before its start, and it lost its next time",
 	} {
 		t.Run(what, func(t *testing.T) { check(t, seed, modeOf(seed)) })
