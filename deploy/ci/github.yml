@@ -2,9 +2,9 @@
 #
 # In the settings of the repository, add:
 #   variable WASMATRIX_ADDR        the address of any node
-#   variable WASMATRIX_VERSION     the version of your cluster, such as v1.2.3
-#   secret WASMATRIX_PLAN_TOKEN    a token with the role viewer
-#   secret WASMATRIX_DEPLOY_TOKEN  a token with the role operator, in the environment production
+#   variable CLUSTER_VERSION       the version of your cluster, such as v1.2.3
+#   secret CLUSTER_PLAN_TOKEN      a token with the role viewer
+#   secret CLUSTER_DEPLOY_TOKEN    a token with the role operator, in the environment production
 name: deploy
 
 on:
@@ -17,7 +17,7 @@ permissions:
 
 env:
   WASMATRIX_ADDR: ${{ vars.WASMATRIX_ADDR }}
-  WASMATRIX_VERSION: ${{ vars.WASMATRIX_VERSION }}
+  CLUSTER_VERSION: ${{ vars.CLUSTER_VERSION }}
 
 jobs:
   plan:
@@ -29,10 +29,10 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: stable
-      - run: go install "github.com/wasmatrix/wasmatrix@$WASMATRIX_VERSION"
+      - run: go install "github.com/wasmatrix/wasmatrix@$CLUSTER_VERSION"
       - run: wasmatrix deploy --build --plan
         env:
-          WASMATRIX_TOKEN: ${{ secrets.WASMATRIX_PLAN_TOKEN }}
+          WASMATRIX_TOKEN: ${{ secrets.CLUSTER_PLAN_TOKEN }}
 
   deploy:
     if: github.event_name == 'push'
@@ -44,7 +44,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: stable
-      - run: go install "github.com/wasmatrix/wasmatrix@$WASMATRIX_VERSION"
+      - run: go install "github.com/wasmatrix/wasmatrix@$CLUSTER_VERSION"
       - run: wasmatrix deploy --build
         env:
-          WASMATRIX_TOKEN: ${{ secrets.WASMATRIX_DEPLOY_TOKEN }}
+          WASMATRIX_TOKEN: ${{ secrets.CLUSTER_DEPLOY_TOKEN }}

@@ -2,20 +2,20 @@
 #
 # In the CI/CD settings of the project, add these variables:
 #   WASMATRIX_ADDR          the address of any node
-#   WASMATRIX_VERSION       the version of your cluster, such as v1.2.3
-#   WASMATRIX_PLAN_TOKEN    a token with the role viewer; masked
-#   WASMATRIX_DEPLOY_TOKEN  a token with the role operator; masked and protected
+#   CLUSTER_VERSION         the version of your cluster, such as v1.2.3
+#   CLUSTER_PLAN_TOKEN      a token with the role viewer; masked
+#   CLUSTER_DEPLOY_TOKEN    a token with the role operator; masked and protected
 default:
   image: golang:1
   before_script:
-    - go install "github.com/wasmatrix/wasmatrix@$WASMATRIX_VERSION"
+    - go install "github.com/wasmatrix/wasmatrix@$CLUSTER_VERSION"
 
 plan:
   stage: test
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   script:
-    - WASMATRIX_TOKEN="$WASMATRIX_PLAN_TOKEN" wasmatrix deploy --build --plan
+    - WASMATRIX_TOKEN="$CLUSTER_PLAN_TOKEN" wasmatrix deploy --build --plan
 
 deploy:
   stage: deploy
@@ -24,7 +24,7 @@ deploy:
   environment: production
   resource_group: production
   script:
-    - WASMATRIX_TOKEN="$WASMATRIX_DEPLOY_TOKEN" wasmatrix deploy --build
+    - WASMATRIX_TOKEN="$CLUSTER_DEPLOY_TOKEN" wasmatrix deploy --build
   # After exit code 4, the result is unknown. Repeating a deploy is safe.
   retry:
     max: 2

@@ -167,11 +167,11 @@ func TestExampleWorkflowsDeploy(t *testing.T) {
 		u.writes("wasmatrix.yaml", "app: "+name+"\ncomponents:\n  site:\n    static: out\n    http: /"+name+
 			"\n    build: mkdir -p out && echo hello >out/index.html")
 		runner := away("export WASMATRIX_ADDR=" + u.node.IP +
-			" WASMATRIX_PLAN_TOKEN=$(cat viewer) WASMATRIX_DEPLOY_TOKEN=$(cat operator); ")
+			" CLUSTER_PLAN_TOKEN=$(cat viewer) CLUSTER_DEPLOY_TOKEN=$(cat operator); ")
 		u.types(
 			line{typed: "for r in viewer operator; do wasmatrix token create --quiet --name " + name + "-$r --role $r >$r; done"},
 			line{typed: runner + plan, prints: "+ site This would be release 1 …"},
-			line{typed: runner + "WASMATRIX_DEPLOY_TOKEN=$(cat viewer); " + deploy, shows: "PERMISSION_DENIED", code: 1},
+			line{typed: runner + "CLUSTER_DEPLOY_TOKEN=$(cat viewer); " + deploy, shows: "PERMISSION_DENIED", code: 1},
 			line{typed: runner + deploy, prints: "+ site Release 1 …"},
 			line{typed: runner + deploy, prints: name + " runs like this already …"},
 			line{typed: "wasmatrix app releases " + name, shows: "1 succeeded … " + name + "-operator +site"},
