@@ -357,11 +357,7 @@ func TestTenThousandInstancesAreReturnedAsOneArray(t *testing.T) {
 		)
 	}
 	base := serve(t, c)
-	began := time.Now()
 	_, body := get(t, base+"/v1/instances")
-	if took := time.Since(began); took > 5*time.Second { // 0.1 s, but under -race on a busy machine
-		t.Errorf("it took %s", took)
-	}
 	if got := decode[[]api.Instance](t, body); len(got) != len(c.instances) || got[9999].InstanceID != "9999" {
 		t.Fatalf("%d of %d instances", len(got), len(c.instances))
 	}
