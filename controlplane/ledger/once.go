@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -57,6 +58,7 @@ func (t *Term) Judge(w Waits, now time.Time) (cleared, superseded []string) {
 			cleared = append(cleared, id)
 			delete(t.held, asks)
 			t.cleared[asks] = now
+		case fact.HasSchedule(known.GetSpec()): // it counts as running while it waits, so the other copy will be stopped
 		case e.call() == nil && starting(known) && slices.ContainsFunc(e.others(), runs):
 			// Neither could go on: the other copy is only stopped once this one runs.
 			superseded = append(superseded, id)

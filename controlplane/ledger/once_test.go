@@ -81,3 +81,18 @@ func TestLatestOfSeveralWaitingCopiesMayRun(t *testing.T) {
 		t.Error("n3 waits again, so n4 may run it")
 	}
 }
+
+// The leader told a moved schedule to give way, heard that it was running, and stopped the other
+// copy, too.
+func TestMovedScheduleDoesNotGiveWayToItsOldCopy(t *testing.T) {
+	g := New("me")
+	term := g.Lead()
+	moved := instance("i", "n2", 2, 1, startingStatus)
+	moved.Spec = &pb.InstanceSpec{Schedule: "@hourly"}
+	g.Heard(instance("i", "n1", 1, 2, running), moved)
+	cleared, superseded := term.Judge(Waits{NodeID: "n2", Generations: map[string]uint64{"i": 2},
+		Ended: func(string, uint64) bool { return false }}, now)
+	if len(cleared)+len(superseded) > 0 {
+		t.Errorf("it doesn't wait: cleared %v, superseded %v", cleared, superseded)
+	}
+}

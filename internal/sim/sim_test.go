@@ -226,6 +226,7 @@ func TestSeedsOfFixedBugsInAllModes(t *testing.T) {
 		1007255: "a drain moved an instance that must not run twice while a duplicate ran",
 		1009841: "a stop missed a replaced instance that the copy of a silent node lacked",
 		1002190: "a drain moved a new version of a schedule before its start, and it lost its next time",
+		1016764: "a drain stopped both copies of a schedule",
 	} {
 		t.Run(what, func(t *testing.T) { check(t, seed, modeOf(seed)) })
 	}
