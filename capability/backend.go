@@ -120,6 +120,14 @@ func (b *Backend) parseOptions(providerType, path, query string) (err error) {
 	return nil
 }
 
+// Dialect returns the kind of database of a backend for the type sql.
+func (b Backend) Dialect() Dialect {
+	if len(b.Hosts) == 0 {
+		return SQLite
+	}
+	return Dialect(b.Scheme)
+}
+
 // String returns the URL with xxxxx for a password or token.
 func (b Backend) String() string {
 	if b.Scheme == "" {

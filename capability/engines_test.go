@@ -193,6 +193,7 @@ func newEngines() *engines { return &engines{kv: &memory{entries: map[[2]string]
 
 func (h *engines) KV(Call) (KV, error)               { return h.kv, nil }
 func (h *engines) HTTP(Call) (HTTP, error)           { return web{}, nil }
+func (h *engines) SQL(Call) (SQL, error)             { return nil, Errorf(Unavailable, "see package sql") }
 func (h *engines) TCP(Call) (TCP, error)             { return nil, Errorf(Unavailable, "see package tcp") }
 func (h *engines) Messaging(Call) (Messaging, error) { return h.bus, nil }
 

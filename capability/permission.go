@@ -21,6 +21,9 @@ const (
 	Subscribe   = "msg:subscribe"
 	publishTo   = Publish + ":"
 	subscribeTo = Subscribe + ":"
+	SQLRead     = "sql:read"
+	SQLWrite    = "sql:write"
+	sqlDatabase = "sql:database:" // a database other than the instance's own; * for all
 	tcpConnect  = "tcp:connect:"
 )
 
@@ -41,10 +44,11 @@ func ValidatePermission(providerType, permission string) error {
 		return err
 	}
 	switch providerType {
-	case TypeKV:
-		if name, ok := strings.CutPrefix(permission, kvBucket); ok {
+	case TypeKV, TypeSQL:
+		prefix := namePrefix(providerType)
+		if name, ok := strings.CutPrefix(permission, prefix); ok {
 			if name != "*" && !bucketPattern.MatchString(name) {
-				return fmt.Errorf("invalid permission %q; want kv:bucket:NAME or kv:bucket:*", permission)
+				return fmt.Errorf("invalid permission %q; want %sNAME or %s*", permission, prefix, prefix)
 			}
 			return nil
 		}
@@ -81,6 +85,14 @@ func ValidatePermission(providerType, permission string) error {
 			permission, providerType, strings.Join(t.permissions, ", "))
 	}
 	return nil
+}
+
+// namePrefix returns the beginning of the permissions that name a bucket or a database.
+func namePrefix(providerType string) string {
+	if providerType == TypeSQL {
+		return sqlDatabase
+	}
+	return kvBucket
 }
 
 // hostPattern is one http:domain or tcp:connect permission.

@@ -28,6 +28,7 @@ type Directory interface {
 	KV(c Call) (KV, error)
 	HTTP(c Call) (HTTP, error)
 	Messaging(c Call) (Messaging, error)
+	SQL(c Call) (SQL, error)
 	TCP(c Call) (TCP, error)
 }
 

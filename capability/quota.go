@@ -11,6 +11,9 @@ type Quota struct {
 // DefaultQuota applies to a kv provider whose configuration sets none.
 var DefaultQuota = Quota{Provider: 256 << 20, Bucket: 64 << 20}
 
+// DefaultDatabaseQuota is the size of a database whose provider sets no quota, in bytes.
+const DefaultDatabaseQuota = 1 << 30
+
 // keyOverhead is about what an engine stores for a key in addition to its name and value.
 const keyOverhead = 128
 

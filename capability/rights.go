@@ -17,8 +17,8 @@ type Right struct {
 	Grant *Grant
 
 	read, write, remove bool
-	buckets             map[string]struct{}
-	allBuckets          bool
+	names               map[string]struct{} // of buckets or databases
+	allNames            bool
 
 	ask      bool
 	narrowed bool // there are http:domain permissions, perhaps only ones that this version can't parse
@@ -48,9 +48,9 @@ func compileOne(g *Grant) *Right {
 			continue
 		}
 		switch p {
-		case KVRead:
+		case KVRead, SQLRead:
 			r.read = true
-		case KVWrite:
+		case KVWrite, SQLWrite:
 			r.write = true
 		case KVDelete:
 			r.remove = true
@@ -61,14 +61,14 @@ func compileOne(g *Grant) *Right {
 		case Subscribe:
 			r.subscribe = append(r.subscribe, ">")
 		}
-		if name, ok := strings.CutPrefix(p, kvBucket); ok {
+		if name, ok := strings.CutPrefix(p, namePrefix(g.GetProviderType())); ok {
 			if name == "*" {
-				r.allBuckets = true
+				r.allNames = true
 			} else {
-				if r.buckets == nil {
-					r.buckets = map[string]struct{}{}
+				if r.names == nil {
+					r.names = map[string]struct{}{}
 				}
-				r.buckets[name] = struct{}{}
+				r.names[name] = struct{}{}
 			}
 		} else if host, ok := strings.CutPrefix(p, httpHost); ok {
 			if pattern, err := parseHost(host); err == nil { // always, after ValidatePermission
@@ -123,13 +123,23 @@ func (r *Right) Bucket(does Key, own, bucket string) error {
 			return r.lacks(need.name)
 		}
 	}
-	if bucket == own || r.allBuckets {
+	return r.named(kvBucket, own, bucket)
+}
+
+// Database returns an error unless a database may be read. Every statement needs that, because one
+// that writes can return rows, too.
+func (r *Right) Database(own, database string) error {
+	if !r.read {
+		return r.lacks(SQLRead)
+	}
+	return r.named(sqlDatabase, own, database)
+}
+
+func (r *Right) named(prefix, own, name string) error {
+	if _, ok := r.names[name]; ok || name == own || r.allNames {
 		return nil
 	}
-	if _, ok := r.buckets[bucket]; ok {
-		return nil
-	}
-	return r.lacks(kvBucket + clip(bucket))
+	return r.lacks(prefix + clip(name))
 }
 
 // Host returns an error unless requests may go to a host and port.

@@ -34,6 +34,8 @@ type Session struct {
 	mu     sync.Mutex // guards what follows; held while rights and inbox are updated, which keeps concurrent changes in order
 	grants []*Grant
 	links  *links // nil before the guest uses TCP
+	// The connections to databases, by their number.
+	connections map[uint32]*connection
 }
 
 // NewSession returns a session of an instance with these grants.
@@ -53,6 +55,7 @@ func (s *Session) SetGrants(grants []*Grant) {
 	s.rights.Store(rights)
 	s.inbox.cut(func(sub *subscription) error { return s.maySubscribe(rights, sub.capabilityID, sub.subject) })
 	s.links.cut(rights)
+	s.cutConnectionsLocked(rights)
 }
 
 // Follow makes the session continue the numbers of an earlier one of the same guest. So the guest
@@ -64,8 +67,11 @@ func (s *Session) Follow(earlier *Session) {
 	s.inbox.last = earlier.inbox.last
 }
 
-// Close ends all subscriptions. The session can't be used afterwards.
-func (s *Session) Close() { s.inbox.close() }
+// Close ends all subscriptions and connections to databases. The session can't be used afterwards.
+func (s *Session) Close() {
+	s.inbox.close()
+	s.closeConnections()
+}
 
 // begin notifies the observer that a call begins.
 func (s *Session) begin(ctx context.Context, providerType, operation string) (context.Context, time.Time) {

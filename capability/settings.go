@@ -15,7 +15,7 @@ const (
 	ConfigTimeout = "timeout"  // of one call; for http, of each wait for the server
 	ConfigMaxBody = "max_body" // http: of a request or response
 
-	ConfigQuota       = "quota"        // kv: of all buckets together
+	ConfigQuota       = "quota"        // kv: of all buckets together; sql: of each database
 	ConfigBucketQuota = "bucket_quota" // kv: of each bucket
 )
 
@@ -37,13 +37,15 @@ type Settings struct {
 	Backend Backend
 	Timeout time.Duration // 0 for the defaults of HTTP requests
 	MaxBody int64         // bytes; 0 for no limit
-	Quota   Quota         // of the backends raft: and memory:
+	Quota   Quota         // kv: of the backends raft: and memory:
+	// DatabaseQuota is the size of each database of the backend raft:, in bytes.
+	DatabaseQuota int64
 }
 
 // ReadSettings parses the configuration of a provider and fills in defaults. Its errors contain no
 // secrets.
 func ReadSettings(providerType string, config map[string]string) (Settings, error) {
-	s := Settings{Timeout: DefaultTimeout, Quota: DefaultQuota}
+	s := Settings{Timeout: DefaultTimeout, Quota: DefaultQuota, DatabaseQuota: DefaultDatabaseQuota}
 	longest, text := maxTimeout, "1m"
 	if providerType == TypeHTTP {
 		s.Timeout, longest, text = 0, maxHTTPTimeout, "24h"
@@ -64,6 +66,14 @@ func ReadSettings(providerType string, config map[string]string) (Settings, erro
 			s.Timeout = d
 		case key == ConfigMaxBody && providerType == TypeHTTP:
 			if s.MaxBody, err = readSize(key, value, maxBody); err != nil {
+				return s, err
+			}
+		case key == ConfigQuota && providerType == TypeSQL:
+			if len(s.Backend.Hosts) > 0 {
+				return s, fmt.Errorf("%s applies only to the backend raft:; remove it with --set %s= "+
+					"and limit the size of %s on its server", key, key, s.Backend)
+			}
+			if s.DatabaseQuota, err = readSize(key, value, maxQuota); err != nil {
 				return s, err
 			}
 		case (key == ConfigQuota || key == ConfigBucketQuota) && providerType == TypeKV:

@@ -12,12 +12,13 @@ const (
 	TypeKV        = "kv"
 	TypeHTTP      = "http"
 	TypeMessaging = "messaging"
+	TypeSQL       = "sql"
 	TypeTCP       = "tcp"
 )
 
 // The backends that need no server.
 const (
-	BackendRaft     = "raft:"     // kv: keys replicated over the voters
+	BackendRaft     = "raft:"     // kv and sql: data replicated over the voters
 	BackendMemory   = "memory:"   // kv: keys in the memory of one node
 	BackendEmbedded = "embedded:" // messaging: the NATS servers built into the nodes
 	BackendDirect   = "direct:"   // http and tcp: connections from the node that runs the provider
@@ -51,6 +52,12 @@ var types = []providerType{
 		backends:    []string{BackendEmbedded, "nats://", "tls://"},
 		permissions: []string{Publish, Subscribe, publishTo + "SUBJECT", subscribeTo + "SUBJECT"},
 		operations:  []string{"publish", "request", "answer", "subscribe", "unsubscribe", "receive"},
+	},
+	{
+		name:        TypeSQL,
+		backends:    []string{BackendRaft},
+		permissions: []string{SQLRead, SQLWrite, sqlDatabase + "NAME"},
+		operations:  []string{"statement"},
 	},
 	{
 		name:        TypeTCP,

@@ -66,8 +66,11 @@ func parseGrants(tb testing.TB, grants ...string) []*capability.Grant {
 	return all
 }
 
-func (e *engines) KV(capability.Call) (capability.KV, error)               { return e, nil }
-func (e *engines) HTTP(capability.Call) (capability.HTTP, error)           { return e, nil }
+func (e *engines) KV(capability.Call) (capability.KV, error)     { return e, nil }
+func (e *engines) HTTP(capability.Call) (capability.HTTP, error) { return e, nil }
+func (e *engines) SQL(capability.Call) (capability.SQL, error) {
+	return nil, capability.Errorf(capability.Unavailable, "no databases")
+}
 func (e *engines) TCP(capability.Call) (capability.TCP, error)             { return e.dialer, nil }
 func (e *engines) Messaging(capability.Call) (capability.Messaging, error) { return (*bus)(e), nil }
 

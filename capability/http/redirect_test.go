@@ -185,6 +185,7 @@ type directory struct{ http capability.HTTP }
 
 func (d directory) KV(capability.Call) (capability.KV, error)     { return nil, unavailable() }
 func (d directory) HTTP(capability.Call) (capability.HTTP, error) { return d.http, nil }
+func (d directory) SQL(capability.Call) (capability.SQL, error)   { return nil, errors.ErrUnsupported }
 func (d directory) TCP(capability.Call) (capability.TCP, error)   { return nil, errors.ErrUnsupported }
 
 func (d directory) Messaging(capability.Call) (capability.Messaging, error) {

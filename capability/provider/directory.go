@@ -119,7 +119,7 @@ func (h *Host) localKV(e *entry) (capability.KV, error) {
 // itself shows whether it works again.
 func (e *entry) serving() (Engine, error) {
 	engine, err := e.here.engine()
-	if engine.KV == nil && engine.HTTP == nil && engine.Messaging == nil && engine.TCP == nil {
+	if engine.KV == nil && engine.SQL == nil && engine.HTTP == nil && engine.Messaging == nil && engine.TCP == nil {
 		return engine, capability.Errorf(capability.Unavailable, "provider %q is not available: %w", e.def.ID, err)
 	}
 	return engine, nil

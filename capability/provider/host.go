@@ -45,9 +45,10 @@ type Definition struct {
 	Settings capability.Settings
 }
 
-// Engine is an open provider. Exactly one of KV, HTTP, Messaging and TCP is set.
+// Engine is an open provider. Exactly one of KV, SQL, HTTP, Messaging and TCP is set.
 type Engine struct {
 	KV        capability.KV
+	SQL       capability.SQL
 	HTTP      capability.HTTP
 	Messaging capability.Messaging
 	TCP       capability.TCP

@@ -1,0 +1,140 @@
+package capability
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// Limits of SQL.
+const (
+	MaxStatement   = 4 << 20  // bytes of the text of a statement
+	MaxArguments   = 16 << 20 // bytes of its encoded arguments
+	MaxRows        = 32 << 20 // bytes of the encoded rows of a result
+	MaxConnections = 32       // open connections of one guest
+)
+
+// Dialect is the kind of database behind a provider.
+type Dialect string
+
+// The dialects.
+const (
+	SQLite   Dialect = "sqlite"
+	Postgres Dialect = "postgres"
+	MySQL    Dialect = "mysql"
+)
+
+// SQL provides databases.
+type SQL interface {
+	// Dialect returns the kind of the databases.
+	Dialect() Dialect
+	// Connect returns a connection to a database. It doesn't wait: if the database can't be reached,
+	// the first statement fails. own reports whether it is the instance's own database.
+	Connect(database string, own bool) SQLConn
+}
+
+// SQLConn is a connection to a database. It runs one statement at a time.
+type SQLConn interface {
+	// Run runs a statement until ctx ends. Outside of a transaction, its changes are committed when
+	// it returns. Errors are [*Error]:
+	//
+	//   - InvalidRequest if the database rejects the statement, with the database's Code
+	//   - Conflict if another transaction is in the way, so that this one can be tried again
+	//   - PermissionDenied if a read-only statement would write
+	//   - Exhausted at a limit
+	//   - Timeout if it is unknown whether changes were committed
+	//   - Unavailable if nothing was committed and the database can't be reached
+	//
+	// The result's InTransaction is valid with an error, too. The connection stays usable after every
+	// error.
+	Run(ctx context.Context, s Statement) (Result, error)
+	// Close rolls back an open transaction and releases the connection. No Run is in progress.
+	Close()
+}
+
+// Statement is SQL with the values for its parameters. The text may contain several statements, if
+// the database allows that. The result then has the rows of the last one.
+type Statement struct {
+	Text string
+	Args Values
+	// Names has the name of each argument, without its prefix, or "" for one that is taken in order.
+	// It is nil if no argument has a name.
+	Names []string
+	// ReadOnly forbids changes. The session sets it.
+	ReadOnly bool
+}
+
+// Result is the outcome of a statement.
+type Result struct {
+	Columns []Column
+	Rows    Values // row after row, with one value per column
+	// Changes is the number of inserted, updated or deleted rows.
+	Changes int64
+	// LastInsertID is the id of the row that the connection has inserted last, if the database tells.
+	LastInsertID  int64
+	InTransaction bool
+}
+
+// Column describes a column of a result.
+type Column struct {
+	Name string
+	Type string // as the database names it, such as DATETIME or int4; empty if unknown
+}
+
+var databasePattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
+
+// ValidateDatabase checks the name of a database.
+func ValidateDatabase(name string) error {
+	if !databasePattern.MatchString(name) {
+		return Errorf(InvalidRequest, "invalid database %q; want 1 to 64 letters, digits, dots, dashes or underscores", clip(name))
+	}
+	return nil
+}
+
+// Database returns the name of the instance's own database. The components of an app are named
+// APP.COMPONENT, and share one.
+func (c *Caller) Database() string {
+	app, _, _ := strings.Cut(c.Name, ".")
+	return app
+}
+
+// validate returns an error if a statement is malformed or exceeds a limit.
+func (s *Statement) validate() error {
+	switch {
+	case len(s.Text) > MaxStatement:
+		return Errorf(Exhausted, "the statement has %d bytes; the limit is %d: pass large values as arguments", len(s.Text), MaxStatement)
+	case len(s.Args) > MaxArguments:
+		return Errorf(Exhausted, "the arguments have %d bytes; the limit is %d", len(s.Args), MaxArguments)
+	case strings.IndexByte(s.Text, 0) >= 0:
+		return Errorf(InvalidRequest, "the statement contains a zero byte; pass binary data as an argument")
+	}
+	n, err := s.Args.Count()
+	if err == nil && s.Names != nil && len(s.Names) != n {
+		err = fmt.Errorf("%d values have %d names", n, len(s.Names))
+	}
+	if err != nil {
+		return Errorf(InvalidRequest, "the arguments of the statement: %w", err)
+	}
+	return nil
+}
+
+// ErrTooManyRows is the error for a result whose rows exceed [MaxRows].
+var ErrTooManyRows = Errorf(Exhausted, "the result is larger than %d MiB; read it in parts, with LIMIT", MaxRows>>20)
+
+// Keyword returns the first word of SQL text in upper case, and what follows it. It skips spaces,
+// comments and semicolons.
+func Keyword(text string) (word, rest string) {
+	for {
+		text = strings.TrimLeft(text, " \t\r\n\f;\uFEFF")
+		switch {
+		case strings.HasPrefix(text, "--"):
+			_, text, _ = strings.Cut(text, "\n")
+		case strings.HasPrefix(text, "/*"):
+			_, text, _ = strings.Cut(text[2:], "*/")
+		default:
+			rest = strings.TrimLeftFunc(text, func(r rune) bool { return 'a' <= r|0x20 && r|0x20 <= 'z' })
+			return strings.ToUpper(text[:len(text)-len(rest)]), rest
+		}
+	}
+}
