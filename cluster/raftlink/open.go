@@ -83,7 +83,8 @@ func verify(options raftboltdb.Options) (err error) {
 		return &DamagedError{options.Path, err}
 	}
 	for index := max(first, 1); index <= last; index++ {
-		if err := store.GetLog(index, new(raft.Log)); err != nil {
+		// After Raft has received a snapshot, the entries between its old and its new ones are missing.
+		if err := store.GetLog(index, new(raft.Log)); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 			return &DamagedError{options.Path, err}
 		}
 	}

@@ -88,6 +88,10 @@ var rules = map[string]rule{
 		[]string{"cluster/raftlink", "raftfsm", "rpc/identity", "proto", "internal/atomicfile"},
 		"membership and leadership don't depend on what runs",
 	},
+	"cluster/raftgroup": {
+		[]string{"cluster/raftlink", "proto", "internal/atomicfile"},
+		"it runs a Raft group for any data, apart from the metadata",
+	},
 	"cluster/raftlink": {nil, "it guards the connections of any Raft group, whatever that replicates"},
 	"raftfsm": {
 		[]string{"proto"},
@@ -99,7 +103,7 @@ var rules = map[string]rule{
 		"permissions are checked alike everywhere, and a backend knows nothing about nodes",
 	},
 	"capability/kv/replica": {
-		[]string{"capability", "cluster/raftlink", "proto", "internal/atomicfile"},
+		[]string{"capability", "cluster/raftgroup"},
 		"the replicated keys are a Raft group of their own, apart from the metadata",
 	},
 	"capability/messaging/mesh": {

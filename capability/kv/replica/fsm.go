@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/wasmatrix/wasmatrix/capability/kv/decimal"
 )
@@ -25,8 +26,10 @@ type fsm struct {
 	logged int64 // bytes of the log since the last snapshot
 
 	clock atomic.Int64  // the newest time of a command, in Unix nanoseconds
-	grown chan struct{} // holds a token when a snapshot is due
+	grown chan uint64   // holds a value when a snapshot is due
 	broke chan struct{} // closed when the store is no longer writable
+
+	pending *semaphore.Weighted // bytes of writes in flight
 
 	mu    sync.RWMutex // guards the store pointer for readers
 	store *working
@@ -42,11 +45,18 @@ func newFSM(dir string, log *slog.Logger) (*fsm, error) {
 	}
 	return &fsm{
 		dir: dir, log: log, calls: newCalls(maxCalls), store: store,
-		grown: make(chan struct{}, 1), broke: make(chan struct{}),
+		grown: make(chan uint64, 1), broke: make(chan struct{}), pending: semaphore.NewWeighted(maxPendingBytes),
 	}, nil
 }
 
-func (f *fsm) close() error {
+// Broke implements [raftgroup.State].
+func (f *fsm) Broke() <-chan struct{} { return f.broke }
+
+// Due implements [raftgroup.State].
+func (f *fsm) Due() <-chan uint64 { return f.grown }
+
+// Close deletes the working store.
+func (f *fsm) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.store.remove()
@@ -90,8 +100,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 	if f.logged >= max(snapshotBytes, f.store.usage.all()/2) {
 		select {
-		case f.grown <- struct{}{}:
-		default: // there is already a token
+		case f.grown <- trailingLogs:
+		default: // there is already a value
 		}
 	}
 	return answers
@@ -213,8 +223,8 @@ func (f *fsm) view(fn func(p page) error) error {
 	return f.store.View(func(tx *bbolt.Tx) error { return fn(pageOf(tx)) })
 }
 
-// due reports whether there are expired keys to remove.
-func (f *fsm) due() bool {
+// expiredKeys reports whether there are expired keys to remove.
+func (f *fsm) expiredKeys() bool {
 	var due bool
 	err := f.view(func(p page) error {
 		due = len(p.expired(f.now(), 1)) > 0

@@ -28,7 +28,7 @@ func emptyFSM(t testing.TB, dir string) *fsm {
 	return f
 }
 
-func shut(f *fsm) { _ = f.close() }
+func shut(f *fsm) { _ = f.Close() }
 
 // model is the simplest implementation of the state machine.
 type model struct {
@@ -374,7 +374,7 @@ func FuzzCommand(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{commandVersion + 1, byte(opSet)})
 	state := emptyFSM(f, f.TempDir())
-	f.Cleanup(func() { _ = state.close() })
+	f.Cleanup(func() { _ = state.Close() })
 	index := uint64(0)
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		index++
@@ -391,7 +391,7 @@ func FuzzCommand(f *testing.F) {
 
 func FuzzSnapshot(f *testing.F) {
 	state := emptyFSM(f, f.TempDir())
-	f.Cleanup(func() { _ = state.close() })
+	f.Cleanup(func() { _ = state.Close() })
 	f.Add(snapshotOf(f, state))
 	c := command{Op: opSet, CallID: NewCallID(), Provider: "p", Bucket: "b", Key: "k", TTL: time.Hour, Value: []byte("v")}
 	state.Apply(&raft.Log{Index: 1, Type: raft.LogCommand, Data: c.encode()})

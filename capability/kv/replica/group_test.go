@@ -201,7 +201,7 @@ func TestCounterIsLinearizableWhileLeadersChange(t *testing.T) {
 			return ""
 		})
 		leader := c.leader()
-		if err := leader.current().raft.LeadershipTransfer().Error(); err != nil {
+		if err := leader.Current().Raft.LeadershipTransfer().Error(); err != nil {
 			t.Logf("transfer: %v", err)
 		}
 	}
@@ -279,8 +279,8 @@ func TestBrokenStoreIsRebuilt(t *testing.T) {
 	c := founded(t, 1)
 	n := c.leader()
 	put(t, n.Store("kv", capability.DefaultQuota), "k", "kept")
-	broken := n.current()
-	if err := broken.fsm.store.Close(); err != nil {
+	broken := n.Current()
+	if err := broken.State.store.Close(); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -290,7 +290,7 @@ func TestBrokenStoreIsRebuilt(t *testing.T) {
 		t.Errorf("set: %v", err)
 	}
 	waitFor(t, "a new store", func() string {
-		if s := n.current(); s == nil || s == broken || !s.leads() {
+		if s := n.Current(); s == nil || s == broken || !s.Leads() {
 			return "the same"
 		}
 		return ""
@@ -309,7 +309,7 @@ func TestLogIsCompactedWhenItHasGrown(t *testing.T) {
 		}
 	}
 	waitFor(t, "a snapshot", func() string {
-		if all, err := c.leader().current().snapshots.List(); err != nil || len(all) == 0 {
+		if all, err := c.leader().Current().Snapshots.List(); err != nil || len(all) == 0 {
 			return fmt.Sprint("none, ", err)
 		}
 		return ""
@@ -328,7 +328,7 @@ func TestExpiredKeysAreRemoved(t *testing.T) {
 	}
 	waitFor(t, "the store to be empty", func() string {
 		left := 0
-		err := n.current().fsm.view(func(p page) error {
+		err := n.Current().State.view(func(p page) error {
 			left = p.records.Stats().KeyN + p.expiry.Stats().KeyN
 			return nil
 		})

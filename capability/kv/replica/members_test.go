@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -26,19 +27,17 @@ func TestMembersFollowTheWantedGroup(t *testing.T) {
 		if i%50 == 0 {
 			put(t, kv, "k0", "one")
 		}
-		c.leader().current().raft.Apply((&command{Op: opSet, Provider: "kv", Bucket: "b", Key: "fill"}).encode(), 0)
+		c.leader().Current().Raft.Apply((&command{Op: opSet, Provider: "kv", Bucket: "b", Key: "fill"}).encode(), 0)
 	}
 	put(t, kv, "k1", "two")
-	if err := c.leader().current().raft.Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
+	c.compact(c.leader())
 	for _, id := range []string{"n1", "n2", "n3"} {
 		c.start(id, t.TempDir())
 	}
 	n0, n1, n2, n3 := c.node("n0"), c.node("n1"), c.node("n2"), c.node("n3")
 	c.follow(c.group(1, "n0", n0, n1, n2))
 	c.settled(n0, n1, n2)
-	if n3.current() != nil {
+	if n3.Current() != nil {
 		t.Error("a node outside of the group has a log")
 	}
 	put(t, kv, "k2", "three")
@@ -78,6 +77,32 @@ func TestMembersFollowTheWantedGroup(t *testing.T) {
 	}
 }
 
+// Raft kept the newest old entries beside a snapshot that it received. The next start took the gap
+// behind them for damage.
+func TestReplicaRestartsAfterItReceivedASnapshot(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 3)
+	kv := anywhere{c, "kv", capability.DefaultQuota}
+	late := c.follower()
+	left := c.kill(late)
+	for range trailingLogs + 100 {
+		c.leader().Current().Raft.Apply((&command{Op: opSet, Provider: "kv", Bucket: "b", Key: "fill"}).encode(), 0)
+	}
+	put(t, kv, "k", "one")
+	c.compact(c.leader())
+	for range 2 {
+		late = c.start(late.id, left)
+		put(t, kv, "k", "two")
+		waitFor(t, "it to catch up", func() string {
+			if s := late.Current(); s == nil || s.Raft.LastIndex() < c.leader().Current().Raft.LastIndex() {
+				return "it lags behind"
+			}
+			return ""
+		})
+		left = c.kill(late)
+	}
+}
+
 // One survivor founds the group again and keeps its data. Then the lost nodes return. They are a
 // majority of the old group, but do no harm.
 func TestNewFoundingKeepsTheSurvivorsData(t *testing.T) {
@@ -86,7 +111,7 @@ func TestNewFoundingKeepsTheSurvivorsData(t *testing.T) {
 	put(t, anywhere{c, "kv", capability.DefaultQuota}, "k", "kept")
 	survivor := c.follower()
 	waitFor(t, "the survivor to have it", func() string {
-		if survivor.current().raft.AppliedIndex() < c.leader().current().raft.CommitIndex() {
+		if survivor.Current().Raft.AppliedIndex() < c.leader().Current().Raft.CommitIndex() {
 			return "it lags behind"
 		}
 		return ""
@@ -114,7 +139,7 @@ func TestNewFoundingKeepsTheSurvivorsData(t *testing.T) {
 	})
 	put(t, anywhere{old, "kv", capability.DefaultQuota}, "k", "of the old group")
 	wantValue(t, anywhere{c, "kv", capability.DefaultQuota}, "k", "newer")
-	if got := votersOf(survivor.current().raft); len(got) != 1 {
+	if got := votersOf(survivor.Current().Raft); len(got) != 1 {
 		t.Errorf("the voters are %v", got)
 	}
 
@@ -142,11 +167,11 @@ func TestFounderWithoutItsDiskDoesNotFoundAgain(t *testing.T) {
 	again := c.start("n0", t.TempDir())
 	again.Follow(c.group(1, "n0", c.all()...))
 	waitFor(t, "it to catch up", func() string {
-		s := again.current()
+		s := again.Current()
 		if s == nil {
 			return "no seat"
 		}
-		if s.raft.AppliedIndex() < c.leader().current().raft.CommitIndex() {
+		if s.Raft.AppliedIndex() < c.leader().Current().Raft.CommitIndex() {
 			return "it lags behind"
 		}
 		return ""
@@ -159,7 +184,6 @@ func TestInterruptedFoundingIsCompleted(t *testing.T) {
 	for _, bootstrapped := range []bool{false, true} {
 		c := &cluster{t: t, where: &directory{addrs: map[string]string{}}}
 		dir := t.TempDir()
-		p := place{Founding: raftlink.Founding{Generation: 1, Founder: "n0"}, Dir: "group-1-n0", Pending: true}
 		if bootstrapped {
 			n := c.start("n0", dir)
 			n.Follow(c.group(1, "n0", n))
@@ -167,13 +191,14 @@ func TestInterruptedFoundingIsCompleted(t *testing.T) {
 			put(t, anywhere{c, "kv", capability.DefaultQuota}, "k", "kept")
 			dir = c.kill(n)
 		}
-		if err := writePlace(dir, p); err != nil {
+		place := filepath.Join(dir, "group.json")
+		if err := os.WriteFile(place, []byte(`{"generation":1,"founder":"n0","dir":"group-1-n0","founding":true}`), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		n := c.start("n0", dir)
 		c.settled(n)
-		if got, _, err := readPlace(dir); err != nil || got.Pending {
-			t.Errorf("the founding is still pending: %+v, %v", got, err)
+		if got, err := os.ReadFile(place); err != nil || bytes.Contains(got, []byte("founding")) {
+			t.Errorf("the founding is still pending: %s, %v", got, err)
 		}
 		if bootstrapped {
 			wantValue(t, anywhere{c, "kv", capability.DefaultQuota}, "k", "kept")
@@ -188,12 +213,12 @@ func TestGroupDoesNothingBeforeItIsFounded(t *testing.T) {
 	c.follow(nil)
 	c.follow(c.group(1, "n9", c.node("n1"))) // without n0
 	waitFor(t, "the other to wait to be added", func() string {
-		if c.node("n1").current() == nil {
+		if c.node("n1").Current() == nil {
 			return "no seat"
 		}
 		return ""
 	})
-	if id, self := n.Leader(); id != "" || self || n.current() != nil {
+	if id, self := n.Leader(); id != "" || self || n.Current() != nil {
 		t.Errorf("%q leads", id)
 	}
 	_, err := n.Store("kv", capability.DefaultQuota).Get(t.Context(), "b", "k")
@@ -208,23 +233,10 @@ func TestGroupDoesNothingBeforeItIsFounded(t *testing.T) {
 	}
 }
 
-func TestDamagedPlaceIsRejected(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	for _, text := range []string{"", "{", `{"generation":0,"dir":"x"}`, `{"generation":1,"dir":"../x"}`} {
-		if err := os.WriteFile(placePath(dir), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if p, _, err := readPlace(dir); err == nil {
-			t.Errorf("%q was read as %+v", text, p)
-		}
-	}
-}
-
 func TestOnlyTheSameFoundingIsAnswered(t *testing.T) {
 	t.Parallel()
 	c := founded(t, 1)
-	s := c.leader().current()
+	s := c.leader().Current()
 	addr := c.where.addr("n0")
 	port := c.start("x", t.TempDir()).port
 	for _, test := range []struct {
@@ -236,7 +248,7 @@ func TestOnlyTheSameFoundingIsAnswered(t *testing.T) {
 		g := raftlink.NewGate(port.ReplicaStream("x:1"), founding, slog.New(slog.DiscardHandler))
 		var a raftlink.Asker
 		they, err := a.Ask(g, addr, time.Second)
-		if (err == nil) != test.ok || test.ok && they.Term != s.raft.CurrentTerm() {
+		if (err == nil) != test.ok || test.ok && they.Term != s.Raft.CurrentTerm() {
 			t.Errorf("%+v was answered %+v, %v", founding, they, err)
 		}
 		a.Close()
@@ -244,7 +256,7 @@ func TestOnlyTheSameFoundingIsAnswered(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if s.raft.State() != raft.Leader {
+	if s.Raft.State() != raft.Leader {
 		t.Error("the leader has stepped down")
 	}
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -13,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -46,6 +49,7 @@ type node struct {
 	id, dir string
 	port    *rpc.Port
 	stream  atomic.Pointer[rpc.RaftStream]
+	full    atomic.Bool
 	end     func()
 }
 
@@ -101,6 +105,12 @@ func (c *cluster) start(id, dir string) *node {
 	}
 	n.Group, err = New(Config{
 		NodeID: id, Dir: dir, Addr: c.where.addr, Log: log, TimingMultiplier: timing,
+		Full: func() error {
+			if n.full.Load() {
+				return errors.New("full")
+			}
+			return nil
+		},
 		OpenStream: func() StreamLayer {
 			n.stream.Store(port.ReplicaStream(addr))
 			return n.stream.Load()
@@ -201,12 +211,12 @@ func (c *cluster) settled(nodes ...*node) {
 		if leader == nil {
 			return "no leader"
 		}
-		s := leader.current()
+		s := leader.Current()
 		if s == nil {
 			return "the leader has just left"
 		}
-		have := votersOf(s.raft)
-		if f := s.raft.GetConfiguration(); len(f.Configuration().Servers) != len(have) {
+		have := votersOf(s.Raft)
+		if f := s.Raft.GetConfiguration(); len(f.Configuration().Servers) != len(have) {
 			return fmt.Sprintf("some members are not voters yet: %v", f.Configuration().Servers)
 		}
 		if len(have) != len(nodes) {
@@ -222,12 +232,33 @@ func (c *cluster) settled(nodes ...*node) {
 			}
 			// A node votes only for voters that it knows. Until all know each other, one death may
 			// leave no leader.
-			if s := n.current(); s == nil || len(votersOf(s.raft)) != len(have) {
+			if s := n.Current(); s == nil || len(votersOf(s.Raft)) != len(have) {
 				return fmt.Sprintf("%s doesn't know all voters yet", n.id)
 			}
 		}
 		return ""
 	})
+}
+
+// compact makes a node take a snapshot and shorten its log.
+func (c *cluster) compact(n *node) {
+	c.t.Helper()
+	n.Current().State.grown <- trailingLogs
+	waitFor(c.t, "a snapshot", func() string {
+		if n.Current().Raft.Stats()["last_snapshot_index"] == "0" {
+			return "none"
+		}
+		return ""
+	})
+}
+
+func votersOf(r *raft.Raft) (ids []string) {
+	for _, s := range r.GetConfiguration().Configuration().Servers {
+		if s.Suffrage == raft.Voter {
+			ids = append(ids, string(s.ID))
+		}
+	}
+	return ids
 }
 
 func (c *cluster) leads() *node {

@@ -98,7 +98,7 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 		return errors.Join(err, source.Close())
 	}
 	if err := errors.Join(fresh.read(bufio.NewReaderSize(source, snapshotBuffer)), source.Close()); err != nil {
-		return errors.Join(fmt.Errorf("read a snapshot: %w", err), fresh.close())
+		return errors.Join(fmt.Errorf("read a snapshot: %w", err), fresh.Close())
 	}
 	f.mu.Lock()
 	old := f.store

@@ -11,33 +11,20 @@ import (
 	bbolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 )
 
-// NotLeader is wrapped by the error of a call to a [Store] on a node that doesn't lead. The caller
-// may retry on node NodeID, or on any replica if that is empty. A repeated write must have the same
-// [CallID].
-type NotLeader struct{ NodeID string }
-
-func (e *NotLeader) Error() string {
-	if e.NodeID == "" {
-		return "the leader of the replicated keys is not known"
-	}
-	return "node " + e.NodeID + " leads the replicated keys"
+func (g *Group) notLeader() error {
+	return capability.Errorf(capability.Unavailable, "this node does not serve the replicated keys: %w", g.NotLeader())
 }
 
-func (g *Group) notLeader(s *seat) error {
-	return capability.Errorf(capability.Unavailable, "this node does not serve the replicated keys: %w", g.leaderOf(s))
-}
-
-// leaderOf returns a NotLeader with the current leader, if it is known.
-func (g *Group) leaderOf(s *seat) *NotLeader {
-	e := &NotLeader{}
-	if s != nil {
-		if _, id := s.raft.LeaderWithID(); string(id) != g.cfg.NodeID {
-			e.NodeID = string(id)
-		}
+// confirm returns nil if this node led the group at some moment after the call.
+func (g *Group) confirm(ctx context.Context, s *seat) error {
+	err := g.Confirm(ctx, s)
+	if _, elsewhere := errors.AsType[*NotLeader](err); elsewhere {
+		return g.notLeader()
 	}
-	return e
+	return err
 }
 
 // NewCallID returns a random id for a new write.
@@ -74,12 +61,11 @@ func (s *Store) Close() error { return nil }
 
 // Check returns an error unless this node or another known one serves the store.
 func (s *Store) Check(ctx context.Context) error {
-	at := s.group.current()
-	switch id, self := s.group.Leader(); {
-	case self:
+	if at, err := s.group.leading(); err == nil {
 		return ended(s.group.confirm(ctx, at))
-	case id == "":
-		return s.group.notLeader(at)
+	}
+	if id, _ := s.group.Leader(); id == "" {
+		return s.group.notLeader()
 	}
 	return nil
 }
@@ -168,9 +154,9 @@ func valid(ctx context.Context, bucket, key string) error {
 
 // leading returns the current seat, or an error if this node doesn't lead.
 func (g *Group) leading() (*seat, error) {
-	s := g.current()
-	if s == nil || !s.leads() {
-		return nil, g.notLeader(s)
+	s, err := g.Leading()
+	if err != nil {
+		return nil, g.notLeader()
 	}
 	return s, nil
 }
@@ -187,9 +173,9 @@ func (s *Store) read(ctx context.Context, bucket, key string, fn func(p page, no
 	if err := s.group.confirm(ctx, at); err != nil {
 		return ended(err)
 	}
-	err = at.fsm.view(func(p page) error { return fn(p, at.fsm.now()) })
+	err = at.State.view(func(p page) error { return fn(p, at.State.now()) })
 	if errors.Is(err, bbolterrors.ErrDatabaseNotOpen) { // the seat was just closed
-		return s.group.notLeader(nil)
+		return s.group.notLeader()
 	}
 	return ended(err)
 }
@@ -203,10 +189,8 @@ func (s *Store) write(ctx context.Context, c *command) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if wanted := len(s.group.wantedGroup().GetVoters()); wanted > 1 && len(votersOf(at.raft)) == 1 {
-		// The group was just founded, or the cluster had one node until now. A write that only this
-		// node has would be lost with it.
-		return 0, capability.Errorf(capability.Unavailable, "the replicated keys are starting: 1 of %d replicas is ready", wanted)
+	if err := s.group.Gathered(at); err != nil {
+		return 0, capability.Errorf(capability.Unavailable, "%w", err)
 	}
 	c.Provider = s.provider
 	if id, ok := ctx.Value(callIDKey{}).(CallID); ok {
@@ -215,7 +199,7 @@ func (s *Store) write(ctx context.Context, c *command) (uint64, error) {
 		c.CallID = NewCallID()
 	}
 	weight := int64(len(c.Value)) + callOverhead
-	if err := at.pending.Acquire(ctx, weight); err != nil {
+	if err := at.State.pending.Acquire(ctx, weight); err != nil {
 		return 0, ended(err)
 	}
 	type outcome struct {
@@ -224,15 +208,15 @@ func (s *Store) write(ctx context.Context, c *command) (uint64, error) {
 	}
 	done := make(chan outcome, 1)
 	go func() { // leaks if a stopped Raft doesn't complete the write
-		defer at.pending.Release(weight)
+		defer at.State.pending.Release(weight)
 		number, err := s.apply(ctx, at, c)
 		done <- outcome{number, err}
 	}()
 	select {
 	case o := <-done:
 		return o.number, o.err
-	case <-at.gone:
-		return 0, s.group.writeError(at, raft.ErrRaftShutdown)
+	case <-at.Gone():
+		return 0, s.group.writeError(raft.ErrRaftShutdown)
 	case <-ctx.Done():
 		return 0, ended(ctx.Err())
 	}
@@ -242,18 +226,18 @@ func (s *Store) write(ctx context.Context, c *command) (uint64, error) {
 // without space.
 func (s *Store) apply(ctx context.Context, at *seat, c *command) (uint64, error) {
 	if c.Op != opDelete {
-		if err := s.group.cfg.Full(); err != nil {
+		if err := s.group.Full(); err != nil {
 			return 0, err
 		}
 		if err := s.claim(ctx, at, c); err != nil {
 			return 0, err
 		}
-		defer at.fsm.usage().settle(c.CallID)
+		defer at.State.usage().settle(c.CallID)
 	}
 	c.Now = time.Now().UnixNano()
-	f := at.raft.Apply(c.encode(), enqueueTimeout)
+	f := at.Raft.Apply(c.encode(), raftgroup.EnqueueTimeout)
 	if err := f.Error(); err != nil {
-		return 0, s.group.writeError(at, err)
+		return 0, s.group.writeError(err)
 	}
 	a, _ := f.Response().(answer)
 	return a.Number, a.err()
@@ -262,24 +246,24 @@ func (s *Store) apply(ctx context.Context, at *seat, c *command) (uint64, error)
 // claim reserves the space for a write. If there is none, it first removes expired keys.
 func (s *Store) claim(ctx context.Context, at *seat, c *command) error {
 	for more := true; ; {
-		grown, err := at.fsm.growth(c)
+		grown, err := at.State.growth(c)
 		if err != nil {
 			return nil //nolint:nilerr // the write fails, too, and then the store is rebuilt
 		}
-		err = at.fsm.usage().claim(c.CallID, scope{c.Provider, c.Bucket}, grown, s.quota)
-		if err == nil || !more || !at.fsm.due() {
+		err = at.State.usage().claim(c.CallID, scope{c.Provider, c.Bucket}, grown, s.quota)
+		if err == nil || !more || !at.State.expiredKeys() {
 			return ended(err)
 		}
-		more = s.group.sweep(ctx, at)
+		more = sweep(ctx, at)
 	}
 }
 
 // writeError returns the error for a write that Raft did not complete.
-func (g *Group) writeError(s *seat, err error) error {
+func (g *Group) writeError(err error) error {
 	if errors.Is(err, raft.ErrEnqueueTimeout) {
 		return capability.Errorf(capability.Unavailable, "the replicated keys are overloaded; retry later: %w", err)
 	}
-	e := g.leaderOf(s)
+	e := g.NotLeader()
 	return capability.Errorf(capability.Unavailable, "the write was interrupted (%v) and may have taken effect: %w", err, e)
 }
 

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -65,7 +64,7 @@ func TestOnlyDeletesWorkOnAFullDisk(t *testing.T) {
 	n := c.leader()
 	kv := n.Store("kv", capability.DefaultQuota)
 	put(t, kv, "k", "v")
-	n.cfg.Full = func() error { return errors.New("full") }
+	n.full.Store(true)
 	if _, err := kv.Set(t.Context(), "b", "k", nil, capability.SetOptions{}); err == nil {
 		t.Error("a write succeeded")
 	}

@@ -1,11 +1,9 @@
-package replica
+package raftgroup
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -17,66 +15,25 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
-	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
-// place records which founding of the group a node belongs to, and the directory of its log. It is
-// stored in one small file, and a node switches by writing it.
-type place struct {
-	raftlink.Founding
-
-	Dir string `json:"dir"`
-	// Pending is set while this node founds the group, until the first configuration is on disk.
-	Pending bool `json:"founding,omitempty"`
-}
-
-func placePath(dir string) string { return filepath.Join(dir, "group.json") }
-
-// readPlace returns the node's place, if it has one.
-func readPlace(dir string) (p place, ok bool, err error) {
-	raw, err := os.ReadFile(placePath(dir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return p, false, nil
-	}
-	if err != nil {
-		return p, false, fmt.Errorf("read this node's group: %w", err)
-	}
-	if err := json.Unmarshal(raw, &p); err != nil || p.Generation == 0 || p.Dir == "" || p.Dir != filepath.Base(p.Dir) {
-		return p, false, fmt.Errorf("%s is damaged (%q): move its directory away, and this node joins the group again",
-			placePath(dir), raw)
-	}
-	return p, true, nil
-}
-
-// writePlace durably stores a node's place.
-func writePlace(dir string, p place) error {
-	raw, err := json.Marshal(p)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	return atomicfile.Write(placePath(dir), raw)
-}
-
-// seat is this node's part in one founding of the group: the log on disk and the Raft that uses it.
-type seat struct {
+// Seat is this node's part in one founding of the group: the log on disk, the state, and the Raft
+// that uses them.
+type Seat[S State] struct {
 	place
+
+	Raft      *raft.Raft
+	State     S
+	Snapshots raft.SnapshotStore // nil until State is open
 
 	gate      *raftlink.Gate
 	bolt      *raftboltdb.BoltStore
-	snapshots *raft.FileSnapshotStore
 	transport *raftlink.Transport
-	fsm       *fsm
-	raft      *raft.Raft
-	pending   *semaphore.Weighted // bytes of writes in flight
-	ready     atomic.Uint64       // the term in which this node leads and has applied all earlier writes
-	done      chan struct{}       // closed before Raft is stopped
-	gone      chan struct{}       // closed when Raft has stopped
+	ready     atomic.Uint64 // the term in which this node leads and has applied all earlier writes
+	done      chan struct{} // closed before Raft is stopped
+	gone      chan struct{} // closed when Raft has stopped
 	confirmer confirmer
 
 	mu     sync.Mutex // guards the fields below
@@ -85,15 +42,12 @@ type seat struct {
 }
 
 // openSeat opens the log and starts Raft.
-func (g *Group) openSeat(ctx context.Context, p place) (s *seat, err error) {
+func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error) {
 	dir := filepath.Join(g.cfg.Dir, p.Dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	s = &seat{
-		place: p, pending: semaphore.NewWeighted(maxPendingBytes),
-		asked: map[string]*raftlink.Asker{}, done: make(chan struct{}), gone: make(chan struct{}),
-	}
+	s = &Seat[S]{place: p, asked: map[string]*raftlink.Asker{}, done: make(chan struct{}), gone: make(chan struct{})}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
@@ -103,9 +57,6 @@ func (g *Group) openSeat(ctx context.Context, p place) (s *seat, err error) {
 	if err != nil {
 		return s, err
 	}
-	if s.snapshots, err = raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, g.logger()); err != nil {
-		return s, fmt.Errorf("open the snapshots: %w", err)
-	}
 	stream := g.cfg.OpenStream()
 	s.gate = raftlink.NewGate(stream, p.Founding, g.cfg.Log)
 	if p.Pending {
@@ -113,33 +64,57 @@ func (g *Group) openSeat(ctx context.Context, p place) (s *seat, err error) {
 			return s, err
 		}
 	}
-	if s.fsm, err = newFSM(g.working(), g.cfg.Log); err != nil {
+	if s.State, s.Snapshots, err = g.openState(s, false); err != nil {
 		return s, err
 	}
 	s.transport = raftlink.NewTransport(&raft.NetworkTransportConfig{
-		Stream: s.gate, MaxPool: 3, Timeout: g.timing.io, Logger: g.logger(), ServerAddressProvider: addresses{g},
-		MsgpackUseNewTimeFormat: true,
+		Stream: s.gate, MaxPool: 3, Timeout: g.timing.io, Logger: g.logger(),
+		ServerAddressProvider: addresses(g.addrOf), MsgpackUseNewTimeFormat: true,
 	})
 	store := &raftlink.Watchdog{
 		Store: s.bolt, Limit: g.timing.diskHang, Stream: stream, Log: g.cfg.Log.With("component", "replica"), Done: s.done,
 	}
-	log, err := raft.NewLogCache(cachedLogs, store)
+	log, err := raft.NewLogCache(cachedLogs, withoutGaps{store})
 	if err != nil {
 		return s, err
 	}
-	s.raft, err = raft.NewRaft(g.raftConfig(), s.fsm, log, store, s.snapshots, s.transport)
+	s.Raft, err = raft.NewRaft(g.raftConfig(), s.State, log, store, s.Snapshots, s.transport)
 	if err != nil {
 		return s, fmt.Errorf("start raft: %w", err)
 	}
-	s.gate.Answer(s.raft)
+	s.gate.Answer(s.Raft)
 	return s, nil
+}
+
+// withoutGaps makes Raft delete the whole log when it receives a snapshot. Otherwise it keeps the
+// newest entries, which may never have been committed, and may send them to others later.
+type withoutGaps struct{ raft.LogStore }
+
+// IsMonotonic implements [raft.MonotonicLogStore].
+func (withoutGaps) IsMonotonic() bool { return true }
+
+func (g *Group[S]) openState(s *Seat[S], recovering bool) (S, raft.SnapshotStore, error) {
+	dir := filepath.Join(g.cfg.Dir, s.Dir)
+	snapshots := func(keep int) (raft.SnapshotStore, error) {
+		store, err := raft.NewFileSnapshotStoreWithLogger(dir, keep, g.logger())
+		if err != nil {
+			return nil, fmt.Errorf("open the snapshots: %w", err)
+		}
+		return store, nil
+	}
+	return g.kind.Open(Opening{Dir: dir, Log: s.bolt, Snapshots: snapshots, Recovering: recovering})
 }
 
 // found writes the first configuration, with this node as the only voter. Data of an earlier
 // founding is kept, committed or not, because it may include writes that lost nodes had
 // acknowledged.
-func (g *Group) found(ctx context.Context, s *seat) error {
-	has, err := raft.HasExistingState(s.bolt, s.bolt, s.snapshots)
+func (g *Group[S]) found(ctx context.Context, s *Seat[S]) (err error) {
+	state, snapshots, err := g.openState(s, true)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, state.Close()) }()
+	has, err := raft.HasExistingState(s.bolt, s.bolt, snapshots)
 	if err != nil {
 		return fmt.Errorf("read the log: %w", err)
 	}
@@ -149,19 +124,14 @@ func (g *Group) found(ctx context.Context, s *seat) error {
 	_, spells := raft.NewInmemTransport(raft.ServerAddress(s.gate.Addr().String())) // only encodes addresses here
 	switch {
 	case has:
-		scratch, err := newFSM(g.working(), g.cfg.Log)
-		if err != nil {
-			return err
-		}
-		err = raft.RecoverCluster(g.raftConfig(), scratch, s.bolt, s.bolt, s.snapshots, spells, alone)
-		if err = errors.Join(err, scratch.close()); err != nil {
+		if err := raft.RecoverCluster(g.raftConfig(), state, s.bolt, s.bolt, snapshots, spells, alone); err != nil {
 			return fmt.Errorf("found the group with existing data: %w", err)
 		}
 	case g.foundedBefore(ctx, s):
 		// This node has lost its disk. The others have the group's data and will add it.
-		g.cfg.Log.WarnContext(ctx, "this node founded the replicated keys but has lost its data; waiting until the others add it")
+		g.cfg.Log.WarnContext(ctx, "this node founded the group but has lost its data; waiting until the others add it")
 	default:
-		if err := raft.BootstrapCluster(g.raftConfig(), s.bolt, s.bolt, s.snapshots, spells, alone); err != nil {
+		if err := raft.BootstrapCluster(g.raftConfig(), s.bolt, s.bolt, snapshots, spells, alone); err != nil {
 			return fmt.Errorf("found the group: %w", err)
 		}
 	}
@@ -170,7 +140,7 @@ func (g *Group) found(ctx context.Context, s *seat) error {
 }
 
 // foundedBefore reports whether another voter has a log of this founding.
-func (g *Group) foundedBefore(ctx context.Context, s *seat) bool {
+func (g *Group[S]) foundedBefore(ctx context.Context, s *Seat[S]) bool {
 	for _, v := range g.wantedGroup().GetVoters() {
 		if v.GetNodeId() == g.cfg.NodeID || ctx.Err() != nil {
 			continue
@@ -182,11 +152,8 @@ func (g *Group) foundedBefore(ctx context.Context, s *seat) bool {
 	return false
 }
 
-// working returns the directory of the working stores, which is cleared at each start.
-func (g *Group) working() string { return filepath.Join(g.cfg.Dir, "working") }
-
 // close stops everything that openSeat started. A second call does nothing.
-func (s *seat) close() error {
+func (s *Seat[S]) close() error {
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
@@ -201,8 +168,8 @@ func (s *seat) close() error {
 	if s.gate != nil {
 		err = s.gate.Close() // first, because Raft waits for requests in flight
 	}
-	if s.raft != nil {
-		err = errors.Join(err, s.raft.Shutdown().Error())
+	if s.Raft != nil {
+		err = errors.Join(err, s.Raft.Shutdown().Error())
 	}
 	close(s.gone)
 	if s.transport != nil {
@@ -214,8 +181,8 @@ func (s *seat) close() error {
 	if s.bolt != nil {
 		err = errors.Join(err, s.bolt.Close())
 	}
-	if s.fsm != nil {
-		err = errors.Join(err, s.fsm.close())
+	if s.Snapshots != nil {
+		err = errors.Join(err, s.State.Close())
 	}
 	return err
 }
@@ -226,9 +193,12 @@ const (
 	reader = "reader " // askVoters
 )
 
-// wait waits for a Raft future until ctx ends or Raft stops. A stopped Raft doesn't complete the
+// Gone returns a channel that is closed when Raft has stopped.
+func (s *Seat[S]) Gone() <-chan struct{} { return s.gone }
+
+// Wait waits for a Raft future until ctx ends or Raft stops. A stopped Raft doesn't complete the
 // futures of entries that were committed but not applied.
-func (s *seat) wait(ctx context.Context, f raft.Future) error {
+func (s *Seat[S]) Wait(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }() // leaks if a stopped Raft doesn't complete the future
 	select {
@@ -242,7 +212,7 @@ func (s *seat) wait(ctx context.Context, f raft.Future) error {
 }
 
 // askerOf returns the connection for questions to a peer, or nil if the seat is closed.
-func (s *seat) askerOf(key string) *raftlink.Asker {
+func (s *Seat[S]) askerOf(key string) *raftlink.Asker {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -257,7 +227,7 @@ func (s *seat) askerOf(key string) *raftlink.Asker {
 }
 
 // ask returns a peer's current standing.
-func (g *Group) ask(s *seat, who, nodeID string) (raftlink.Standing, error) {
+func (g *Group[S]) ask(s *Seat[S], who, nodeID string) (raftlink.Standing, error) {
 	a := s.askerOf(who + nodeID)
 	if a == nil {
 		return raftlink.Standing{}, raft.ErrRaftShutdown
@@ -265,17 +235,17 @@ func (g *Group) ask(s *seat, who, nodeID string) (raftlink.Standing, error) {
 	return a.Ask(s.gate, string(raftlink.Address(nodeID, g.addrOf(nodeID))), g.timing.ask)
 }
 
-// leads reports whether this node leads and has applied all earlier writes.
-func (s *seat) leads() bool {
-	return s.raft.State() == raft.Leader && s.ready.Load() == s.raft.CurrentTerm()
+// Leads reports whether this node leads and has applied all earlier writes.
+func (s *Seat[S]) Leads() bool {
+	return s.Raft.State() == raft.Leader && s.ready.Load() == s.Raft.CurrentTerm()
 }
 
-func (g *Group) raftConfig() *raft.Config {
+func (g *Group[S]) raftConfig() *raft.Config {
 	r := raft.DefaultConfig()
 	r.LocalID = raft.ServerID(g.cfg.NodeID)
 	r.HeartbeatTimeout, r.ElectionTimeout = g.timing.heartbeat, g.timing.election
 	r.LeaderLeaseTimeout, r.CommitTimeout = g.timing.lease, g.timing.commit
-	r.TrailingLogs = trailingLogs
+	r.NoSnapshotRestoreOnStart = g.kind.Durable
 	r.SnapshotThreshold = 1 << 62 // keepLog takes snapshots, based on size
 	r.ShutdownOnRemove = false    // a removed node may be added again
 	r.NoLegacyTelemetry = true
@@ -284,18 +254,18 @@ func (g *Group) raftConfig() *raft.Config {
 }
 
 // addresses provides Raft with the current addresses from gossip instead of those in the log.
-type addresses struct{ *Group }
+type addresses func(nodeID string) string
 
 // ServerAddr returns a node's Raft address.
 func (a addresses) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
-	if addr := a.addrOf(string(id)); addr != "" {
+	if addr := a(string(id)); addr != "" {
 		return raftlink.Address(string(id), addr), nil
 	}
 	return "", fmt.Errorf("the address of node %s is not known", id)
 }
 
 // addrOf returns a node's address from gossip, or else from the metadata's leader.
-func (g *Group) addrOf(nodeID string) string {
+func (g *Group[S]) addrOf(nodeID string) string {
 	if addr := g.cfg.Addr(nodeID); addr != "" {
 		return addr
 	}
@@ -306,7 +276,7 @@ func (g *Group) addrOf(nodeID string) string {
 	return ""
 }
 
-func (g *Group) logger() hclog.Logger {
+func (g *Group[S]) logger() hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Level: hclog.Info, DisableTime: true, Output: lineLog{g.cfg.Log}})
 }
 

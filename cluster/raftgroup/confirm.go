@@ -1,4 +1,4 @@
-package replica
+package raftgroup
 
 import (
 	"context"
@@ -23,6 +23,9 @@ type confirmer struct {
 	mu      sync.Mutex // guards the fields below
 	waiting *round     // the next round; nil if nobody waits
 	running bool
+	// The last round that succeeded: its term, and when it began.
+	term  uint64
+	began time.Time
 }
 
 // round is one check on behalf of all readers that arrived before it started.
@@ -31,10 +34,19 @@ type round struct {
 	err  error // set before done is closed
 }
 
-// confirm returns nil if this node led the group at some moment after the call.
-func (g *Group) confirm(ctx context.Context, s *seat) error {
+// Confirm returns nil if no other leader had served anything at some moment after the call. It
+// returns a [*NotLeader] if it can't confirm that.
+func (g *Group[S]) Confirm(ctx context.Context, s *Seat[S]) error {
 	c := &s.confirmer
 	c.mu.Lock()
+	// Some systems stop the monotonic clock while they are suspended, so both clocks must agree.
+	now := time.Now()
+	age := max(now.Sub(c.began), now.Round(0).Sub(c.began))
+	leased := age < g.kind.Lease && c.term == s.Raft.CurrentTerm() && s.Leads()
+	if leased && (c.running || age < g.kind.Lease/2) {
+		c.mu.Unlock()
+		return nil
+	}
 	if c.waiting == nil {
 		c.waiting = &round{done: make(chan struct{})}
 	}
@@ -44,6 +56,9 @@ func (g *Group) confirm(ctx context.Context, s *seat) error {
 		go g.confirmRounds(s) // ends when nobody waits
 	}
 	c.mu.Unlock()
+	if leased { // the round renews the lease
+		return nil
+	}
 	select {
 	case <-r.done:
 		return r.err
@@ -52,7 +67,7 @@ func (g *Group) confirm(ctx context.Context, s *seat) error {
 	}
 }
 
-func (g *Group) confirmRounds(s *seat) {
+func (g *Group[S]) confirmRounds(s *Seat[S]) {
 	c := &s.confirmer
 	for {
 		c.mu.Lock()
@@ -63,7 +78,12 @@ func (g *Group) confirmRounds(s *seat) {
 		if r == nil {
 			return
 		}
-		r.err = g.askVoters(s)
+		term, began := s.Raft.CurrentTerm(), time.Now()
+		if r.err = g.askVoters(s, term); r.err == nil {
+			c.mu.Lock()
+			c.term, c.began = term, began
+			c.mu.Unlock()
+		}
 		close(r.done)
 	}
 }
@@ -77,12 +97,11 @@ const (
 
 // askVoters asks the voters until a majority confirms that this node's term is the newest. It
 // returns an error if that fails or takes too long.
-func (g *Group) askVoters(s *seat) error {
-	term := s.raft.CurrentTerm()
-	if !s.leads() {
-		return g.notLeader(s)
+func (g *Group[S]) askVoters(s *Seat[S], term uint64) error {
+	if !s.Leads() {
+		return g.NotLeader()
 	}
-	voters := votersOf(s.raft)
+	voters := votersOf(s.Raft)
 	need := len(voters)/2 + 1
 	var open []string
 	for _, id := range voters {
@@ -117,7 +136,7 @@ func (g *Group) askVoters(s *seat) error {
 					pause = goneRest
 				}
 			case r.they.Term > term:
-				return g.notLeader(s)
+				return g.NotLeader()
 			default:
 				need--
 			}
@@ -127,14 +146,14 @@ func (g *Group) askVoters(s *seat) error {
 		}
 		open = again
 		if need > 0 {
-			if time.Now().After(deadline) || s.raft.State() != raft.Leader {
-				return g.notLeader(s)
+			if time.Now().After(deadline) || s.Raft.State() != raft.Leader {
+				return g.NotLeader()
 			}
 			<-time.After(pause)
 		}
 	}
-	if !s.leads() || s.raft.CurrentTerm() != term {
-		return g.notLeader(s)
+	if !s.Leads() || s.Raft.CurrentTerm() != term {
+		return g.NotLeader()
 	}
 	return nil
 }

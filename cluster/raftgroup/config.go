@@ -1,4 +1,4 @@
-package replica
+package raftgroup
 
 import (
 	"errors"
@@ -19,7 +19,7 @@ type Config struct {
 	OpenStream func() StreamLayer
 	// Addr returns a node's address from gossip, or "" if it is not known.
 	Addr func(nodeID string) string
-	// Full returns an error while a replica has no disk space for more keys. Keys can still be
+	// Full returns an error while a replica has no disk space for more data. Data can still be
 	// deleted then. It is called before each write. nil for never.
 	Full func() error
 	// Multiplies every timeout below, for slow machines and networks. Default 1.
@@ -69,7 +69,7 @@ type timing struct {
 	ask time.Duration
 	// How long a write to the log may take before this node's Raft connections are cut.
 	diskHang time.Duration
-	// How often the leader checks the group's members and expired keys.
+	// How often the leader checks the group's members.
 	look time.Duration
 }
 
@@ -89,20 +89,8 @@ func (c Config) timing() timing {
 }
 
 const (
-	// Limit for writes that wait for the log, in bytes of their values plus callOverhead each.
-	// Further writes wait until their context ends.
-	maxPendingBytes = 32 << 20
-	callOverhead    = 4 << 10
-	// Number of log entries kept for lagging replicas.
-	trailingLogs = 512
-	// A snapshot is due when the log has grown by this size, or by half the size of the store if
-	// that is more, because a snapshot writes the whole store.
-	snapshotBytes = 64 << 20
-	snapshotsKept = 2
 	// Number of log entries cached in memory. Followers mostly need the newest.
 	cachedLogs = 64
-	// How long a command may wait until the Raft loop accepts it.
-	enqueueTimeout = 5 * time.Second
-	// Maximum number of expired keys removed by one command.
-	sweepLimit = 1000
+	// EnqueueTimeout is how long a command may wait until the Raft loop accepts it.
+	EnqueueTimeout = 5 * time.Second
 )

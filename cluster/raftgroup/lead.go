@@ -1,4 +1,4 @@
-package replica
+package raftgroup
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 
 // keepLeadership reacts to changes of leadership: it prepares a new leader, adjusts Raft's timeouts
 // and wakes waiting callers.
-func (g *Group) keepLeadership(ctx context.Context) {
+func (g *Group[S]) keepLeadership(ctx context.Context) {
 	seen := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -30,15 +30,15 @@ func (g *Group) keepLeadership(ctx context.Context) {
 	}()
 	for {
 		changed := g.Changed()
-		s := g.current()
+		s := g.Current()
 		var look <-chan time.Time
 		if s != nil {
-			if s.raft != watched {
+			if s.Raft != watched {
 				if watched != nil {
 					watched.DeregisterObserver(observer)
 				}
-				s.raft.RegisterObserver(observer)
-				watched = s.raft
+				s.Raft.RegisterObserver(observer)
+				watched = s.Raft
 			}
 			g.keepPace(s)
 			g.makeReady(ctx, s)
@@ -57,36 +57,49 @@ func (g *Group) keepLeadership(ctx context.Context) {
 
 // keepPace sets Raft's heartbeat timeout for this node's role. A follower waits that long before it
 // stands for election. A leader only derives its heartbeat interval from it.
-func (g *Group) keepPace(s *seat) {
-	rc := s.raft.ReloadableConfig()
-	rc.HeartbeatTimeout, rc.ElectionTimeout = g.timing.heartbeat, g.timing.election
-	if s.raft.State() == raft.Leader {
-		rc.HeartbeatTimeout, rc.ElectionTimeout = g.timing.leaderPace, max(g.timing.leaderPace, g.timing.election)
-	}
-	if rc == s.raft.ReloadableConfig() {
-		return
-	}
-	if err := s.raft.ReloadConfig(rc); err != nil {
+func (g *Group[S]) keepPace(s *Seat[S]) {
+	err := s.reconfigure(func(rc *raft.ReloadableConfig) {
+		rc.HeartbeatTimeout, rc.ElectionTimeout = g.timing.heartbeat, g.timing.election
+		if s.Raft.State() == raft.Leader {
+			rc.HeartbeatTimeout, rc.ElectionTimeout = g.timing.leaderPace, max(g.timing.leaderPace, g.timing.election)
+		}
+	})
+	if err != nil {
 		g.cfg.Log.Error("could not change raft's timeouts; it keeps the old ones", "err", err)
 	}
 }
 
-// makeReady waits until a new leader has applied all earlier writes.
-func (g *Group) makeReady(ctx context.Context, s *seat) {
-	term := s.raft.CurrentTerm()
-	if s.raft.State() != raft.Leader || s.ready.Load() == term {
+// reconfigure changes settings of the running Raft.
+func (s *Seat[S]) reconfigure(change func(*raft.ReloadableConfig)) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	rc := s.Raft.ReloadableConfig()
+	if change(&rc); rc == s.Raft.ReloadableConfig() {
+		return nil
+	}
+	return s.Raft.ReloadConfig(rc)
+}
+
+// makeReady waits until a new leader has applied all earlier writes, and the lease of the old one
+// has ended. Half as long again allows for clocks of different rates.
+func (g *Group[S]) makeReady(ctx context.Context, s *Seat[S]) {
+	term := s.Raft.CurrentTerm()
+	if s.Raft.State() != raft.Leader || s.ready.Load() == term {
 		return
 	}
-	switch err := s.wait(ctx, s.raft.Barrier(enqueueTimeout)); {
+	leaseEnded := time.After(g.kind.Lease * 3 / 2)
+	err := s.Wait(ctx, s.Raft.Barrier(EnqueueTimeout))
+	<-leaseEnded
+	switch {
 	case err != nil:
 		g.cfg.Log.DebugContext(ctx, "the new leader is not ready yet", "err", err) // retried while it leads
-	case s.raft.CurrentTerm() == term:
+	case s.Raft.CurrentTerm() == term:
 		s.ready.Store(term)
 	}
 }
 
 // tellLeader wakes callers that wait on Changed if the leader has changed.
-func (g *Group) tellLeader() {
+func (g *Group[S]) tellLeader() {
 	id, self := g.Leader()
 	now := leadership{nodeID: id, self: self}
 	g.mu.Lock()
@@ -98,15 +111,15 @@ func (g *Group) tellLeader() {
 	}
 }
 
-// keepMembers changes the group as planMembers decides, and removes expired keys, while this node
+// keepMembers changes the group as planMembers decides, and does its upkeep, while this node
 // leads.
-func (g *Group) keepMembers(ctx context.Context) {
+func (g *Group[S]) keepMembers(ctx context.Context) {
 	for {
 		changed := g.Changed()
 		var look <-chan time.Time
-		if s := g.current(); s != nil && s.leads() {
+		if s := g.Current(); s != nil && s.Leads() {
 			look = time.After(g.timing.look)
-			if g.sweep(ctx, s) {
+			if g.kind.Upkeep != nil && g.kind.Upkeep(ctx, s) {
 				continue
 			}
 			step := planMembers(g.membersView(s))
@@ -114,7 +127,7 @@ func (g *Group) keepMembers(ctx context.Context) {
 			case err == nil && step != (change{}):
 				continue
 			case err != nil && !errors.Is(err, raft.ErrNotLeader) && ctx.Err() == nil:
-				g.cfg.Log.WarnContext(ctx, "could not change the members of the replicated keys; retrying",
+				g.cfg.Log.WarnContext(ctx, "could not change the members of the group; retrying",
 					"step", fmt.Sprintf("%+v", step), "err", err)
 			}
 		}
@@ -132,8 +145,8 @@ const upToDate = 512
 
 // membersView returns the input of planMembers, or nil if all members are as wanted. Only otherwise
 // does it ask other nodes.
-func (g *Group) membersView(s *seat) []memberView {
-	f := s.raft.GetConfiguration()
+func (g *Group[S]) membersView(s *Seat[S]) []memberView {
+	f := s.Raft.GetConfiguration()
 	if f.Error() != nil {
 		return nil
 	}
@@ -164,7 +177,7 @@ func (g *Group) membersView(s *seat) []memberView {
 	var view []memberView
 	for _, m := range members {
 		if !m.Self {
-			last := s.raft.LastIndex()
+			last := s.Raft.LastIndex()
 			they, err := g.ask(s, keeper, m.ID)
 			m.Answers = err == nil
 			// A node without the newest configuration would refuse to vote for its voters.
@@ -175,54 +188,42 @@ func (g *Group) membersView(s *seat) []memberView {
 	return view
 }
 
-func (g *Group) takeStep(ctx context.Context, s *seat, step change) error {
+func (g *Group[S]) takeStep(ctx context.Context, s *Seat[S], step change) error {
 	addr := func(id string) raft.ServerAddress { return raft.ServerAddress(g.addrOf(id)) }
 	switch {
 	case step.Add != "":
 		g.cfg.Log.InfoContext(ctx, "adding a replica", "peer_id", step.Add)
-		return s.wait(ctx, s.raft.AddNonvoter(raft.ServerID(step.Add), addr(step.Add), 0, enqueueTimeout))
+		return s.Wait(ctx, s.Raft.AddNonvoter(raft.ServerID(step.Add), addr(step.Add), 0, EnqueueTimeout))
 	case step.Promote != "":
 		g.cfg.Log.InfoContext(ctx, "a replica has caught up and becomes a voter", "peer_id", step.Promote)
-		return s.wait(ctx, s.raft.AddVoter(raft.ServerID(step.Promote), addr(step.Promote), 0, enqueueTimeout))
+		return s.Wait(ctx, s.Raft.AddVoter(raft.ServerID(step.Promote), addr(step.Promote), 0, EnqueueTimeout))
 	case step.Remove != "":
 		g.cfg.Log.InfoContext(ctx, "removing a replica", "peer_id", step.Remove)
-		return s.wait(ctx, s.raft.RemoveServer(raft.ServerID(step.Remove), 0, enqueueTimeout))
+		return s.Wait(ctx, s.Raft.RemoveServer(raft.ServerID(step.Remove), 0, EnqueueTimeout))
 	case step.HandOver != "":
-		g.cfg.Log.InfoContext(ctx, "transferring leadership of the replicated keys", "peer_id", step.HandOver)
-		return s.wait(ctx, s.raft.LeadershipTransferToServer(raft.ServerID(step.HandOver), addr(step.HandOver)))
+		g.cfg.Log.InfoContext(ctx, "transferring leadership of the group", "peer_id", step.HandOver)
+		return s.Wait(ctx, s.Raft.LeadershipTransferToServer(raft.ServerID(step.HandOver), addr(step.HandOver)))
 	}
 	return nil
 }
 
-// sweep removes expired keys and reports whether there may be more.
-func (g *Group) sweep(ctx context.Context, s *seat) (more bool) {
-	if !s.fsm.due() {
-		return false
-	}
-	c := command{Op: opSweep, Now: time.Now().UnixNano(), Limit: sweepLimit}
-	f := s.raft.Apply(c.encode(), enqueueTimeout)
-	if err := s.wait(ctx, f); err != nil {
-		return false // the next leader does that
-	}
-	swept, ok := f.Response().(answer)
-	return ok && swept.Number == sweepLimit
-}
-
 // keepLog takes a snapshot whenever the log has grown enough.
-func (g *Group) keepLog(ctx context.Context) {
+func (g *Group[S]) keepLog(ctx context.Context) {
 	for {
 		changed := g.Changed()
-		var grown <-chan struct{}
-		s := g.current()
+		var due <-chan uint64
+		s := g.Current()
 		if s != nil {
-			grown = s.fsm.grown
+			due = s.State.Due()
 		}
 		select {
-		case <-grown:
-			err := s.wait(ctx, s.raft.Snapshot())
+		case trailing := <-due:
+			err := s.reconfigure(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailing })
+			if err == nil {
+				err = s.Wait(ctx, s.Raft.Snapshot())
+			}
 			if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && ctx.Err() == nil {
-				g.cfg.Log.WarnContext(ctx, "could not take a snapshot of the replicated keys; their log keeps growing",
-					"err", err)
+				g.cfg.Log.WarnContext(ctx, "could not take a snapshot of the group; its log keeps growing", "err", err)
 			}
 		case <-changed:
 		case <-ctx.Done():

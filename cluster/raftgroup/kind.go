@@ -1,0 +1,65 @@
+package raftgroup
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Kind describes what a group replicates.
+type Kind[S State] struct {
+	Name string // for messages, such as "the replicated keys"
+	// Metrics is the beginning of the names of the group's metrics, and Subject what their help
+	// calls the group.
+	Metrics, Subject string
+	// Open returns the state of a seat, and the store for its snapshots.
+	Open func(Opening) (S, raft.SnapshotStore, error)
+	// Durable is true if the state survives a restart, so that Raft doesn't restore it.
+	Durable bool
+	// Lease is how long a confirmed leader may answer reads without asking the voters again; 0 to ask
+	// every time. A new leader waits for the lease of the old one. It must never become shorter in a
+	// later version.
+	Lease time.Duration
+	// Upkeep is called about once a second on the leader, and again at once if it returns true. nil
+	// for nothing.
+	Upkeep func(context.Context, *Seat[S]) (more bool)
+}
+
+// Opening holds the arguments of [Kind.Open].
+type Opening struct {
+	Dir string // of this founding; it contains the log
+	Log raft.LogStore
+	// Snapshots is a store in Dir that keeps the given number of snapshots.
+	Snapshots func(keep int) (raft.SnapshotStore, error)
+	// Recovering is true if the state only serves to found the group again: it gets the whole log,
+	// committed or not, and then writes a snapshot.
+	Recovering bool
+}
+
+// State is a group's state machine on one node.
+type State interface {
+	raft.FSM
+	// Broke returns a channel that is closed when the state can't be written. The group then opens it
+	// again.
+	Broke() <-chan struct{}
+	// Due returns a channel that asks for a snapshot. Its value is the number of entries to keep in
+	// the log, for replicas that lag behind.
+	Due() <-chan uint64
+	// Close is called after Raft has stopped.
+	Close() error
+}
+
+// NotLeader is the error for a call on a node that doesn't lead. The caller may try again on node
+// NodeID, or on any replica if that is empty.
+type NotLeader struct {
+	NodeID string
+	of     string
+}
+
+func (e *NotLeader) Error() string {
+	if e.NodeID == "" {
+		return "the leader of " + e.of + " is not known"
+	}
+	return "node " + e.NodeID + " leads " + e.of
+}

@@ -1,0 +1,53 @@
+package raftgroup
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+)
+
+// place records which founding of the group a node belongs to, and the directory of its log. It is
+// stored in one small file, and a node switches by writing it.
+type place struct {
+	raftlink.Founding
+
+	Dir string `json:"dir"`
+	// Pending is set while this node founds the group, until the first configuration is on disk.
+	Pending bool `json:"founding,omitempty"`
+}
+
+func placePath(dir string) string { return filepath.Join(dir, "group.json") }
+
+// readPlace returns the node's place, if it has one.
+func readPlace(dir string) (p place, ok bool, err error) {
+	raw, err := os.ReadFile(placePath(dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return p, false, nil
+	}
+	if err != nil {
+		return p, false, fmt.Errorf("read this node's group: %w", err)
+	}
+	if err := json.Unmarshal(raw, &p); err != nil || p.Generation == 0 || p.Dir == "" || p.Dir != filepath.Base(p.Dir) {
+		return p, false, fmt.Errorf("%s is damaged (%q): move its directory away, and this node joins the group again",
+			placePath(dir), raw)
+	}
+	return p, true, nil
+}
+
+// writePlace durably stores a node's place.
+func writePlace(dir string, p place) error {
+	raw, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return atomicfile.Write(placePath(dir), raw)
+}
