@@ -55,8 +55,23 @@ func (s *Session) Run(ctx context.Context, id Connection, st Statement) (r Resul
 	}
 	if err == nil {
 		r, err = c.run(ctx, st)
+	} else {
+		r.InTransaction = s.inTransaction(id.Number)
 	}
 	return r, s.observed(ctx, TypeSQL, "statement", id.CapabilityID, began, err)
+}
+
+// inTransaction reports whether the connection with a number is in a transaction.
+func (s *Session) inTransaction(number uint32) bool {
+	s.mu.Lock()
+	c := s.connections[number]
+	s.mu.Unlock()
+	if c == nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.inTransaction
 }
 
 // Disconnect closes the connection with a number, if there is one, and rolls back its transaction.
