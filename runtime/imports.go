@@ -90,6 +90,12 @@ func hostFunctions() []hostFunction {
 
 		{"tcp_connect", params(text, text), i32, tcpConnect},
 		{"tcp_status", number, i32, tcpStatus},
+
+		{"sql_dialect", params(text, text), i32, sqlDialect},
+		{"sql_run", params(number, text, text, text, text, text, number, long), i32, sqlRun},
+		{"sql_error_code", nil, i32, sqlErrorCode},
+		{"sql_in_transaction", number, i32, sqlInTransaction},
+		{"sql_close", number, i32, sqlClose},
 	}
 }
 
@@ -136,14 +142,17 @@ type host struct {
 	exchanges map[int32]*exchange // HTTP requests
 	answered  []int32             // those whose response has been read
 	last      int32               // the last number assigned to an exchange
+
+	sql queries
 }
 
 // hostCall adapts a host function to wazero.
 func (e *Engine) hostCall(f hostFunction) func(context.Context, api.Module, []uint64) {
-	// These functions don't replace the result of the previous call. http_close is one of them, as
-	// guests close a request before they read the error.
-	keeps := strings.HasPrefix(f.name, "result_") || f.name == "http_close"
-	waits := f.name != "abi_version" && !strings.HasPrefix(f.name, "result_")
+	// These functions don't replace the result of the previous call. Those that close something are
+	// among them, as guests call them before they read the error.
+	reads := strings.HasPrefix(f.name, "result_") || f.name == "sql_in_transaction"
+	keeps := reads || strings.HasSuffix(f.name, "_close")
+	waits := !reads && f.name != "abi_version"
 	return func(ctx context.Context, m api.Module, stack []uint64) {
 		h, ok := ctx.Value(hostKey{}).(*host)
 		if !ok { // not called by Instance.Run
@@ -212,6 +221,7 @@ func (h *host) close() {
 		x.close()
 	}
 	h.exchanges, h.answered, h.result, h.memory, h.args = nil, nil, nil, nil, nil
+	h.sql.code, h.sql.transactions = "", nil // they end with the session
 }
 
 // closeKept closes what a reused guest keeps between requests.

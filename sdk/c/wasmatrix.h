@@ -1,4 +1,4 @@
-// wasmatrix.h lets a guest written in C use key-value stores, HTTP and messaging.
+// wasmatrix.h lets a guest written in C use key-value stores, SQL, HTTP and messaging.
 //
 //  wm_kv kv = {.capability = "kv"};
 //  char value[100];
@@ -26,7 +26,7 @@ enum {
   WM_UNAVAILABLE = -4,        // the provider is not available
   WM_TIMEOUT = -5,            // no answer in time; a write may have been carried out
   WM_NOT_FOUND = -6,          // the key doesn't exist
-  WM_CONFLICT = -7,           // the key is at another revision
+  WM_CONFLICT = -7,           // the key is at another revision, or another transaction is in the way
   WM_EXHAUSTED = -8,          // a limit was exceeded
   WM_INTERNAL = -9,           // a fault of the provider or its node
   WM_INTERRUPTED = -10,       // this instance is being stopped
@@ -76,6 +76,12 @@ WASMATRIX_IMPORT(msg_dropped) int32_t wasmatrix_msg_dropped(void);
 
 WASMATRIX_IMPORT(tcp_connect) int32_t wasmatrix_tcp_connect(const char *capability, uint32_t capability_len, const char *address, uint32_t address_len);
 WASMATRIX_IMPORT(tcp_status) int32_t wasmatrix_tcp_status(int32_t descriptor);
+
+WASMATRIX_IMPORT(sql_dialect) int32_t wasmatrix_sql_dialect(const char *capability, uint32_t capability_len, const char *database, uint32_t database_len);
+WASMATRIX_IMPORT(sql_run) int32_t wasmatrix_sql_run(uint32_t connection, const char *capability, uint32_t capability_len, const char *database, uint32_t database_len, const char *statement, uint32_t statement_len, const void *args, uint32_t args_len, const void *names, uint32_t names_len, uint32_t flags, int64_t timeout_ms);
+WASMATRIX_IMPORT(sql_error_code) int32_t wasmatrix_sql_error_code(void);
+WASMATRIX_IMPORT(sql_in_transaction) int32_t wasmatrix_sql_in_transaction(uint32_t connection);
+WASMATRIX_IMPORT(sql_close) int32_t wasmatrix_sql_close(uint32_t connection);
 
 // WM_TEXT expands to a string and its length.
 static inline uint32_t wm_len(const char *s) { return s ? (uint32_t)__builtin_strlen(s) : 0; }
@@ -161,6 +167,126 @@ static inline int32_t wm_next(uint32_t *at, char *to, size_t size) {
   *at += 4 + len;
   return (int32_t)len;
 }
+
+// SQL.
+//
+//  wm_sql db = {.capability = "sql"};
+//  unsigned char buffer[1024];
+//  wm_args args = {.bytes = buffer, .size = sizeof buffer};
+//  wm_arg_integer(&args, 7);
+//  wm_rows rows;
+//  wm_value v;
+//  char text[100];
+//  if (wm_sql_run(db, "SELECT text FROM notes WHERE id > ?", &args, &rows) < 0) puts(wm_error(text, sizeof text));
+//  while (wm_sql_next(&rows, &v, text, sizeof text) >= 0) puts(text);
+
+// wm_sql is a connection to a database. Its first statement opens it.
+typedef struct {
+  const char *capability, *database;  // database is NULL for the instance's own
+  uint32_t number;                    // connections with the same number are the same
+  int64_t timeout_ms;                 // for each statement; 0 for none
+} wm_sql;
+
+// The kinds of values. SQLite stores and returns booleans as integers, and times (RFC 3339) as text.
+enum { WM_NULL, WM_INTEGER, WM_REAL, WM_TEXT_VALUE, WM_BLOB, WM_BOOLEAN, WM_TIME };
+
+// wm_args collects the arguments of a statement in a buffer. Set bytes and size, and len to 0.
+typedef struct {
+  unsigned char *bytes;
+  size_t size;
+  uint64_t len;  // exceeds size if the arguments don't fit
+} wm_args;
+
+static inline void wm_args_add(wm_args *a, const void *data, size_t size) {
+  if (size > 0 && a->len + size <= a->size) __builtin_memcpy(a->bytes + a->len, data, size);
+  a->len += size;
+}
+
+// wm_arg_number adds an argument of 8 bytes, and wm_arg_bytes one that has a length.
+static inline void wm_arg_number(wm_args *a, unsigned char kind, const void *number) {
+  wm_args_add(a, &kind, 1);
+  wm_args_add(a, number, 8);
+}
+
+static inline void wm_arg_bytes(wm_args *a, unsigned char kind, const void *data, uint32_t size) {
+  wm_args_add(a, &kind, 1);
+  wm_args_add(a, &size, 4);
+  wm_args_add(a, data, size);
+}
+
+static inline void wm_arg_null(wm_args *a) { wm_args_add(a, "", 1); }
+static inline void wm_arg_integer(wm_args *a, int64_t n) { wm_arg_number(a, WM_INTEGER, &n); }
+static inline void wm_arg_real(wm_args *a, double f) { wm_arg_number(a, WM_REAL, &f); }
+static inline void wm_arg_text(wm_args *a, const char *text) { wm_arg_bytes(a, WM_TEXT_VALUE, WM_TEXT(text)); }
+static inline void wm_arg_blob(wm_args *a, const void *data, size_t size) { wm_arg_bytes(a, WM_BLOB, data, (uint32_t)size); }
+
+// wm_value is a value in a row.
+typedef struct {
+  int kind;
+  int64_t integer;  // of WM_INTEGER and WM_BOOLEAN
+  double real;      // of WM_REAL
+} wm_value;
+
+// wm_rows is the result of a statement. Its rows can be read until the guest's next call.
+typedef struct {
+  int64_t changes, last_insert_id;
+  int32_t columns;
+  uint32_t names, at;  // offsets of the columns and of the next value
+} wm_rows;
+
+// wm_sql_next reads the next value, row after row. Text and bytes go into to, truncated to size and
+// zero-terminated. It returns their length, 0 for other values, or WM_NOT_FOUND after the last.
+static inline int32_t wm_sql_next(wm_rows *r, wm_value *v, char *to, size_t size) {
+  unsigned char head[9];
+  if (size > 0) to[0] = 0;
+  if (r->columns == 0 || wasmatrix_result_read(head, r->at, sizeof head) < 1) return WM_NOT_FOUND;
+  r->at++;
+  v->kind = head[0], v->integer = 0, v->real = 0;
+  if (v->kind == WM_NULL) return 0;
+  if (v->kind != WM_INTEGER && v->kind != WM_BOOLEAN && v->kind != WM_REAL) return wm_next(&r->at, to, size);
+  __builtin_memcpy(v->kind == WM_REAL ? (void *)&v->real : (void *)&v->integer, head + 1, 8);
+  r->at += 8;
+  return 0;
+}
+
+// wm_sql_run runs a statement. args and rows may be NULL. If the arguments don't fit into their
+// buffer, it returns WM_EXHAUSTED without a call, so wm_error has no message for that.
+static inline int32_t wm_sql_run(wm_sql db, const char *statement, const wm_args *args, wm_rows *rows) {
+  if (rows) __builtin_memset(rows, 0, sizeof *rows);
+  if (args && args->len > args->size) return WM_EXHAUSTED;
+  int32_t n = wasmatrix_sql_run(db.number, WM_TEXT(db.capability), WM_TEXT(db.database), WM_TEXT(statement), args ? args->bytes : NULL, args ? (uint32_t)args->len : 0, NULL, 0, 0, db.timeout_ms);
+  if (n < 0 || !rows) return n < 0 ? n : WM_OK;
+  unsigned char head[27];  // three integers
+  wasmatrix_result_read(head, 0, sizeof head);
+  __builtin_memcpy(&rows->changes, head + 1, 8);
+  __builtin_memcpy(&rows->last_insert_id, head + 10, 8);
+  __builtin_memcpy(&rows->columns, head + 19, 4);
+  rows->names = rows->at = sizeof head;
+  wm_value skipped;
+  for (int32_t i = 0; i < 2 * rows->columns; i++) wm_sql_next(rows, &skipped, NULL, 0);
+  return WM_OK;
+}
+
+// wm_sql_column reads the name of a column, like wm_sql_next.
+static inline int32_t wm_sql_column(wm_rows r, int32_t column, char *to, size_t size) {
+  if (column < 0 || column >= r.columns) return WM_NOT_FOUND;
+  wm_value v;
+  r.at = r.names;
+  for (int32_t i = 0; i < 2 * column; i++) wm_sql_next(&r, &v, NULL, 0);
+  return wm_sql_next(&r, &v, to, size);
+}
+
+// wm_sql_code is like wm_error, for the database's code of a rejected statement. Call wm_error first.
+static inline char *wm_sql_code(char *to, size_t size) {
+  wasmatrix_sql_error_code();
+  return wm_error(to, size);
+}
+
+// wm_sql_in_transaction returns 1 if the connection is in a transaction, otherwise 0.
+static inline int32_t wm_sql_in_transaction(wm_sql db) { return wasmatrix_sql_in_transaction(db.number); }
+
+// wm_sql_close closes a connection, and rolls back its transaction.
+static inline int32_t wm_sql_close(wm_sql db) { return wasmatrix_sql_close(db.number); }
 
 // HTTP.
 

@@ -16,7 +16,7 @@ var (
 	ErrUnavailable      = abi.ErrUnavailable      // the provider is not available
 	ErrTimeout          = abi.ErrTimeout          // no answer in time; a write may have been carried out
 	ErrNotFound         = abi.ErrNotFound         // the key doesn't exist
-	ErrConflict         = abi.ErrConflict         // the key is at another revision
+	ErrConflict         = abi.ErrConflict         // the key is at another revision, or another transaction is in the way
 	ErrExhausted        = abi.ErrExhausted        // a limit was exceeded
 	ErrInternal         = abi.ErrInternal         // a fault of the provider or its node
 )

@@ -1,4 +1,4 @@
-// Key-value stores, HTTP and messaging for wasmatrix guests.
+// Key-value stores, SQL, HTTP and messaging for wasmatrix guests.
 //
 //   import { KV, print } from "wasmatrix/assembly";
 //
@@ -12,6 +12,7 @@
 // build and run a guest.
 export { Status, Result } from "./result";
 export { KV, Entry, Keys, ANY_REVISION, ABSENT } from "./kv";
+export { SQL, Outcome, Value, Kind } from "./sql";
 export { HTTP, Request, Response } from "./http";
 export { IncomingRequest, respond, respondMore } from "./serve";
 export { Messaging, Subscription, Message, FOREVER, dropped } from "./messaging";

@@ -9,7 +9,7 @@ export enum Status {
   Unavailable = -4, // the provider is not available
   Timeout = -5, // no answer in time; a write may have been carried out
   NotFound = -6, // the key doesn't exist
-  Conflict = -7, // the key is at another revision
+  Conflict = -7, // the key is at another revision, or another transaction is in the way
   Exhausted = -8, // a limit was exceeded
   Internal = -9, // a fault of the provider or its node
 }

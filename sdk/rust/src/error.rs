@@ -21,7 +21,7 @@ pub enum Status {
     Timeout,
     /// The key doesn't exist.
     NotFound,
-    /// The key is at another revision.
+    /// The key is at another revision, or another transaction is in the way.
     Conflict,
     /// A limit was exceeded.
     Exhausted,
@@ -36,12 +36,23 @@ pub enum Status {
 pub struct Error {
     status: Status,
     message: String,
+    code: String,
 }
 
 impl Error {
     /// The kind of the failure.
     pub fn status(&self) -> Status {
         self.status
+    }
+
+    /// Why a database has rejected a statement: SQLite's extended result code, PostgreSQL's SQLSTATE or
+    /// MySQL's error number. It is empty for other errors.
+    pub fn code(&self) -> &str {
+        &self.code
+    }
+
+    pub(crate) fn with_code(self, code: String) -> Self {
+        Error { code, ..self }
     }
 }
 
@@ -85,5 +96,5 @@ pub(crate) fn called(value: i32) -> Result<i32> {
         other => Status::Other(other),
     };
     let message = String::from_utf8_lossy(&imports::result()).into_owned();
-    Err(Error { status, message })
+    Err(Error { status, message, code: String::new() })
 }

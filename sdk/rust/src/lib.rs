@@ -1,4 +1,4 @@
-//! Key-value stores, HTTP, TCP and messaging for wasmatrix guests.
+//! Key-value stores, SQL, HTTP, TCP and messaging for wasmatrix guests.
 //!
 //! ```no_run
 //! # fn main() -> wasmatrix::Result<()> {
@@ -28,6 +28,7 @@ mod imports;
 mod kv;
 mod messaging;
 pub mod serve;
+pub mod sql;
 #[cfg(all(target_os = "wasi", not(target_env = "p2")))]
 mod tcp;
 

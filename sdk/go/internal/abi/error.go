@@ -56,8 +56,11 @@ func Called(value int32) (int32, error) {
 }
 
 // Result returns the result of the last call.
-func Result() []byte {
-	b := make([]byte, ResultLen())
+func Result() []byte { return ResultUpTo(ResultLen()) }
+
+// ResultUpTo returns the first bytes of the result of the last call.
+func ResultUpTo(size int32) []byte {
+	b := make([]byte, size)
 	n := ResultRead(unsafe.Pointer(unsafe.SliceData(b)), 0, uint32(len(b))) //nolint:gosec // imports take addresses
 	return b[:max(0, n)]
 }

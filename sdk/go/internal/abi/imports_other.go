@@ -108,3 +108,20 @@ func TCPConnect(_, _ string) int32 { return unavailable() }
 
 // TCPStatus is tcp_status.
 func TCPStatus(_ int32) int32 { return unavailable() }
+
+// SQLDialect is sql_dialect.
+func SQLDialect(_, _ string) int32 { return unavailable() }
+
+// SQLRun is sql_run.
+func SQLRun(_ uint32, _, _, _ string, _ unsafe.Pointer, _ uint32, _ unsafe.Pointer, _, _ uint32, _ int64) int32 {
+	return unavailable()
+}
+
+// SQLErrorCode is sql_error_code.
+func SQLErrorCode() int32 { return 0 }
+
+// SQLInTransaction is sql_in_transaction.
+func SQLInTransaction(_ uint32) int32 { return 0 }
+
+// SQLClose is sql_close.
+func SQLClose(_ uint32) int32 { return 0 }

@@ -99,3 +99,21 @@ func TCPConnect(capability, address string) int32
 
 //go:wasmimport wasmatrix tcp_status
 func TCPStatus(descriptor int32) int32
+
+//go:wasmimport wasmatrix sql_dialect
+func SQLDialect(capability, database string) int32
+
+//go:wasmimport wasmatrix sql_run
+func SQLRun(
+	connection uint32, capability, database, statement string,
+	args unsafe.Pointer, argsSize uint32, names unsafe.Pointer, namesSize, flags uint32, timeout int64,
+) int32
+
+//go:wasmimport wasmatrix sql_error_code
+func SQLErrorCode() int32
+
+//go:wasmimport wasmatrix sql_in_transaction
+func SQLInTransaction(connection uint32) int32
+
+//go:wasmimport wasmatrix sql_close
+func SQLClose(connection uint32) int32

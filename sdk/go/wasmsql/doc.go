@@ -1,0 +1,15 @@
+// Package wasmsql is the driver "wasmatrix" for package database/sql, with which a guest uses the
+// capability sql.
+//
+//	import _ "github.com/wasmatrix/wasmatrix/sdk/go/wasmsql"
+//
+//	db, err := sql.Open("wasmatrix", "sql")
+//
+// The second argument is the id of a provider, for the instance's own database. "sql/NAME" opens
+// another one. Statements are in the provider's dialect: that of SQLite, PostgreSQL or MySQL.
+//
+// Failed statements return an [*Error]. Neither the driver nor database/sql repeats a statement.
+//
+// A guest has a single thread, so other goroutines don't run during a statement. The deadline of a
+// context ends it. docs/sql-guests.md describes types and transactions.
+package wasmsql
