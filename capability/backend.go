@@ -18,10 +18,16 @@ type Backend struct {
 	Hosts    []string // HOST:PORT; empty for a backend without a server
 	Database int      // number of the Redis database
 	Replicas int      // on how many servers JetStream keeps the keys; 0 for its default of 1
+
+	DatabaseName string            // of an SQL server; empty if the URL names none
+	Options      map[string]string // of an SQL server, by PostgreSQL's names; nil for none
 }
 
 // defaultPorts has the port of each kind of server.
-var defaultPorts = map[string]string{"redis": "6379", "rediss": "6379", "nats": "4222", "tls": "4222", "etcd": "2379"}
+var defaultPorts = map[string]string{
+	"redis": "6379", "rediss": "6379", "nats": "4222", "tls": "4222", "etcd": "2379",
+	"postgres": "5432", "postgresql": "5432", "mysql": "3306",
+}
 
 // maxReplicas is the most that JetStream allows.
 const maxReplicas = 5
@@ -55,14 +61,18 @@ func ParseBackend(providerType, raw string) (Backend, error) {
 	rest, query, _ := strings.Cut(rest, "?")
 	rest = strings.ReplaceAll(rest, ","+scheme+"://", ",") // each server may be given as a URL of its own
 	servers, path, _ := strings.Cut(rest, "/")
-	if err := b.parseServers(servers); err != nil {
-		return Backend{}, fmt.Errorf("backend %s://: %w", scheme, err)
+	if err = b.parseServers(servers); err == nil && t.name == TypeSQL {
+		err = b.parseSQL(strings.Trim(path, "/"), query)
+	} else if err == nil {
+		err = b.parseOptions(t.name, strings.Trim(path, "/"), query)
 	}
-	if err := b.parseOptions(t.name, strings.Trim(path, "/"), query); err != nil {
+	if err != nil {
 		return Backend{}, fmt.Errorf("backend %s://: %w", scheme, err)
 	}
 	return b, nil
 }
+
+var errServer = errors.New("want [USER:PASSWORD@]HOST[:PORT], with / ? and @ in a password written as %2F %3F and %40")
 
 func (b *Backend) parseServers(servers string) error {
 	if login, hosts, ok := strings.Cut(servers, "@"); ok {
@@ -81,7 +91,7 @@ func (b *Backend) parseServers(servers string) error {
 			host, port, err = net.SplitHostPort(server + ":" + defaultPorts[b.Scheme])
 		}
 		if err != nil || host == "" || strings.ContainsFunc(host, notInHost) || !validPort(port) {
-			return errors.New("want [USER:PASSWORD@]HOST[:PORT], with / ? and @ in a password written as %2F %3F and %40")
+			return errServer
 		}
 		b.Hosts = append(b.Hosts, net.JoinHostPort(host, port))
 	}
@@ -120,14 +130,6 @@ func (b *Backend) parseOptions(providerType, path, query string) (err error) {
 	return nil
 }
 
-// Dialect returns the kind of database of a backend for the type sql.
-func (b Backend) Dialect() Dialect {
-	if len(b.Hosts) == 0 {
-		return SQLite
-	}
-	return Dialect(b.Scheme)
-}
-
 // String returns the URL with xxxxx for a password or token.
 func (b Backend) String() string {
 	if b.Scheme == "" {
@@ -149,7 +151,7 @@ func (b Backend) String() string {
 	if b.Replicas > 0 {
 		s += "?replicas=" + strconv.Itoa(b.Replicas)
 	}
-	return s
+	return s + b.sqlSuffix()
 }
 
 // Scrub removes the password or token from a text, such as an error of a client library.

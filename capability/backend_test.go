@@ -148,6 +148,7 @@ func FuzzParseBackend(f *testing.F) {
 	f.Add(TypeKV, "redis://u:p@h:1/2")
 	f.Add(TypeKV, "nats://a:1,b:2?replicas=3")
 	f.Add(TypeMessaging, "tls://token@[::1]")
+	f.Add(TypeSQL, "postgres://u:p@a,b:1/d?sslmode=require&schema=s")
 	f.Fuzz(func(t *testing.T, providerType, url string) {
 		b, err := ParseBackend(providerType, url)
 		if err != nil {

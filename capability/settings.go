@@ -1,9 +1,13 @@
 package capability
 
 import (
+	"cmp"
+	"crypto/x509"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -17,11 +21,18 @@ const (
 
 	ConfigQuota       = "quota"        // kv: of all buckets together; sql: of each database
 	ConfigBucketQuota = "bucket_quota" // kv: of each bucket
+
+	ConfigMaxConnections = "max_connections" // sql: of each node to the server
+	ConfigCA             = "ca"              // sql: certificates that the server's must be signed by
 )
 
 const (
 	maxQuota = 1 << 40 // more than any engine can store
 	maxBody  = 1 << 40
+
+	// Four nodes stay below the 100 connections that PostgreSQL accepts by default.
+	defaultConnections = 20
+	maxConnections     = 10_000
 )
 
 const (
@@ -40,12 +51,17 @@ type Settings struct {
 	Quota   Quota         // kv: of the backends raft: and memory:
 	// DatabaseQuota is the size of each database of the backend raft:, in bytes.
 	DatabaseQuota int64
+	// MaxConnections is the size of a node's pool of connections to an SQL server.
+	MaxConnections int
+	// CA has the certificates that an SQL server's must be signed by, as PEM. Empty for the system's.
+	CA string
 }
 
 // ReadSettings parses the configuration of a provider and fills in defaults. Its errors contain no
 // secrets.
 func ReadSettings(providerType string, config map[string]string) (Settings, error) {
-	s := Settings{Timeout: DefaultTimeout, Quota: DefaultQuota, DatabaseQuota: DefaultDatabaseQuota}
+	s := Settings{Timeout: DefaultTimeout, Quota: DefaultQuota}
+	s.DatabaseQuota, s.MaxConnections = DefaultDatabaseQuota, defaultConnections
 	longest, text := maxTimeout, "1m"
 	if providerType == TypeHTTP {
 		s.Timeout, longest, text = 0, maxHTTPTimeout, "24h"
@@ -76,6 +92,10 @@ func ReadSettings(providerType string, config map[string]string) (Settings, erro
 			if s.DatabaseQuota, err = readSize(key, value, maxQuota); err != nil {
 				return s, err
 			}
+		case (key == ConfigMaxConnections || key == ConfigCA) && providerType == TypeSQL:
+			if err := s.readSQLServer(key, value); err != nil {
+				return s, err
+			}
 		case (key == ConfigQuota || key == ConfigBucketQuota) && providerType == TypeKV:
 			if len(s.Backend.Hosts) > 0 {
 				return s, fmt.Errorf("%s applies only to the backends raft: and memory:; remove it with --set %s= "+
@@ -92,7 +112,43 @@ func ReadSettings(providerType string, config map[string]string) (Settings, erro
 			return s, fmt.Errorf("providers of type %s have no setting %q", providerType, key)
 		}
 	}
+	if s.CA == "" && s.SSLMode() == SSLVerifyCA {
+		return s, fmt.Errorf("sslmode=verify-ca needs the certificate of the server's authority; add --set %s=@FILE", ConfigCA)
+	}
 	return s, nil
+}
+
+func (s *Settings) readSQLServer(key, value string) (err error) {
+	switch {
+	case len(s.Backend.Hosts) == 0:
+		return fmt.Errorf("%s applies only to the backends postgres:// and mysql://; remove it with --set %s=", key, key)
+	case key == ConfigMaxConnections:
+		if s.MaxConnections, err = strconv.Atoi(value); err != nil || s.MaxConnections < 1 || s.MaxConnections > maxConnections {
+			return fmt.Errorf("invalid %s %q; want a number from 1 to %d", key, value, maxConnections)
+		}
+	case strings.Contains(value, "PRIVATE KEY"):
+		return fmt.Errorf("%s contains a private key, and settings aren't secret; give only the certificates", key)
+	case !x509.NewCertPool().AppendCertsFromPEM([]byte(value)):
+		return fmt.Errorf("%s contains no certificate; give a file in the format PEM with --set %s=@FILE", key, key)
+	default:
+		s.CA = value
+		if mode := s.SSLMode(); mode != SSLVerifyCA && mode != SSLVerifyFull {
+			return fmt.Errorf("sslmode=%s checks no certificate; use verify-full, or remove %s with --set %s=", mode, key, key)
+		}
+	}
+	return nil
+}
+
+// SSLMode returns how connections to an SQL server use TLS.
+func (s *Settings) SSLMode() string {
+	mode := s.Backend.Options[OptionSSLMode]
+	switch {
+	case mode == "" && s.CA != "":
+		return SSLVerifyFull
+	case mode == SSLRequire && s.CA != "": // as in libpq
+		return SSLVerifyCA
+	}
+	return cmp.Or(mode, SSLPrefer)
 }
 
 func readSize(key, value string, most uint64) (int64, error) {

@@ -55,7 +55,7 @@ var types = []providerType{
 	},
 	{
 		name:        TypeSQL,
-		backends:    []string{BackendRaft},
+		backends:    []string{BackendRaft, "postgres://", "postgresql://", "mysql://"},
 		permissions: []string{SQLRead, SQLWrite, sqlDatabase + "NAME"},
 		operations:  []string{"statement"},
 	},

@@ -17,6 +17,8 @@ import (
 const backendHelp = "Backends by type:\n\n" +
 	"    kv         raft: (default, replicated across the voters), memory: (on one node, lost when it stops),\n" +
 	"               redis://HOST:PORT, etcd://HOST:PORT, nats://HOST:PORT (JetStream)\n" +
+	"    sql        raft: (default, SQLite replicated across the voters), postgres://USER:PASSWORD@HOST:PORT/DATABASE,\n" +
+	"               mysql://USER:PASSWORD@HOST:PORT/DATABASE\n" +
 	"    messaging  embedded: (default), nats://HOST:PORT\n" +
 	"    http, tcp  direct:\n\n" +
 	"Passwords are part of the URL. To keep them out of process lists and the shell's history, write the\n" +
@@ -25,7 +27,7 @@ const backendHelp = "Backends by type:\n\n" +
 func providerCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "provider",
-		Usage:     "manage the services that guests can use: key-value stores, HTTP, TCP, messaging",
+		Usage:     "manage the services that guests can use: key-value stores, databases, HTTP, TCP, messaging",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
@@ -48,8 +50,9 @@ func providerCommand() *cli.Command {
 				Name:      "start",
 				Usage:     "add a provider, or restart a stopped one",
 				ArgsUsage: "TYPE",
-				Description: "TYPE is kv, http, messaging or tcp. " + backendHelp + "\n\nExamples:\n\n" +
+				Description: "TYPE is kv, sql, http, messaging or tcp. " + backendHelp + "\n\nExamples:\n\n" +
 					"    wasmatrix provider start kv --id cache --backend redis://10.0.0.9:6379 --set timeout=2s\n" +
+					"    wasmatrix provider start sql --id shop --backend @shop.url --set max_connections=50\n" +
 					"    wasmatrix provider start kv --id local --backend memory: --on disk=ssd",
 				Flags: clientFlags(slices.Concat([]cli.Flag{
 					&cli.StringFlag{Name: "id", Usage: "`ID` of the provider, as used in grants", EnvVars: env("id")},
@@ -89,7 +92,8 @@ func providerFlags() []cli.Flag {
 		&cli.StringSliceFlag{
 			Name: "set", EnvVars: env("set"),
 			Usage: "set the option `K=V`: timeout (per call, or for each wait of an HTTP request, such as 5s); " +
-				"for http, max_body (such as 10MiB); for kv, quota and bucket_quota (such as 1GiB); repeatable",
+				"for http, max_body (such as 10MiB); for kv, quota and bucket_quota (such as 1GiB); " +
+				"for sql, quota, or with a server max_connections (per node) and ca (@FILE with certificates); repeatable",
 		},
 	}
 }
@@ -219,6 +223,14 @@ func providerConfig(c *cli.Context) (config, on map[string]string, err error) {
 	if config, err = pairsOf(c, "set", c.StringSlice("set")); err != nil {
 		return nil, nil, err
 	}
+	if ca := config["ca"]; ca != "" {
+		if config["ca"], err = readValue(ca); err != nil {
+			return nil, nil, usagef(c, "--set ca: %s", err)
+		}
+		if config["ca"] == "" { // it would remove the setting
+			return nil, nil, usagef(c, "--set ca: the file %s is empty", ca[1:])
+		}
+	}
 	backend, err := readValue(c.String("backend"))
 	if err != nil {
 		return nil, nil, usagef(c, "--backend: %s", err)
@@ -239,12 +251,16 @@ func (c *client) printProvider(s *pb.ProviderStatus) error {
 }
 
 func providerFields(w io.Writer, p api.Provider) error {
+	config := maps.Clone(p.Config)
+	if ca := config["ca"]; ca != "" {
+		config["ca"] = fmt.Sprintf("(%d in PEM)", strings.Count(ca, "BEGIN CERTIFICATE"))
+	}
 	all := []field{
 		{"id", p.ProviderID},
 		{"type", p.ProviderType},
 		{"state", p.State},
 		{"backend", p.Backend},
-		{"configuration", pairs(p.Config)},
+		{"configuration", pairs(config)},
 		{"on", pairs(p.On)},
 		{"nodes", strings.Join(p.Nodes, ", ")},
 		{"version", p.Version},

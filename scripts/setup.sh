@@ -7,6 +7,7 @@
 #   componentize-js, esbuild, Hono        build guests in JavaScript
 #   QuickJS and CPython for WASI          run as large guests
 #   redis, etcd                           backends for key-value providers
+#   PostgreSQL, MariaDB                   backends for SQL providers
 #   chromium, axe-core                    test the status page
 #   curl                                  sends requests to guests
 #   zsh, fish                             test shell completion
@@ -43,6 +44,14 @@ have_chromium() {
 	command -v chromium >/dev/null || command -v chromium-browser >/dev/null || command -v google-chrome >/dev/null || [[ -d /Applications/Chromium.app ]]
 }
 
+have_postgres() {
+	command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null
+}
+
+have_mariadb() {
+	command -v mariadb-install-db >/dev/null && command -v mariadb >/dev/null
+}
+
 # missing PROGRAM... lists what is not installed.
 missing() {
 	command -v clang >/dev/null || echo clang
@@ -53,6 +62,8 @@ missing() {
 	command -v npm >/dev/null || echo npm
 	command -v redis-server >/dev/null || echo redis-server
 	command -v etcd >/dev/null || echo etcd
+	have_postgres || echo postgresql
+	have_mariadb || echo mariadb
 	have_chromium || echo chromium
 	command -v curl >/dev/null || echo curl
 	command -v promtool >/dev/null || echo promtool
@@ -109,17 +120,18 @@ if command -v apt-get >/dev/null; then
 	as_root env DEBIAN_FRONTEND=noninteractive apt-get update -q
 	# RUNLEVEL=1 keeps Debian from starting the servers: the tests start their own.
 	as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends clang lld wasi-libc gcc libc6-dev iproute2 strace \
-		rustc libstd-rust-dev-wasm32 redis-server etcd-server curl $(have_chromium || echo chromium) prometheus zsh fish mandoc shellcheck $(command -v npm >/dev/null || echo nodejs npm) "$@"
+		rustc libstd-rust-dev-wasm32 redis-server etcd-server postgresql mariadb-server-core mariadb-client-core curl $(have_chromium || echo chromium) prometheus zsh fish mandoc shellcheck $(command -v npm >/dev/null || echo nodejs npm) "$@"
 elif command -v dnf >/dev/null; then
-	as_root dnf install -y clang lld wasi-libc-devel wasi-libc-static gcc curl iproute strace rust rust-std-static-wasm32-wasip1 redis etcd chromium golang-github-prometheus zsh fish mandoc ShellCheck nodejs npm "$@"
+	as_root dnf install -y clang lld wasi-libc-devel wasi-libc-static gcc curl iproute strace rust rust-std-static-wasm32-wasip1 redis etcd postgresql-server mariadb-server chromium golang-github-prometheus zsh fish mandoc ShellCheck nodejs npm "$@"
 elif command -v apk >/dev/null; then
-	as_root apk add clang lld wasi-libc wasi-compiler-rt gcc musl-dev curl iproute2 strace rust rust-wasm redis etcd chromium prometheus zsh fish mandoc shellcheck nodejs npm "$@"
+	as_root apk add clang lld wasi-libc wasi-compiler-rt gcc musl-dev curl iproute2 strace rust rust-wasm redis etcd postgresql mariadb mariadb-client chromium prometheus zsh fish mandoc shellcheck nodejs npm "$@"
 elif command -v brew >/dev/null; then
-	brew install llvm lld wasi-libc wasi-runtimes rustup redis etcd prometheus zsh fish mandoc shellcheck node "$@"
+	brew install llvm lld wasi-libc wasi-runtimes rustup redis etcd postgresql@17 mariadb prometheus zsh fish mandoc shellcheck node "$@"
+	have_postgres || brew link postgresql@17
 	have_chromium || brew install --cask chromium
 	echo "setup: add $(brew --prefix llvm)/bin to PATH, because Xcode's clang can't build WebAssembly"
 else
-	echo "setup: no supported package manager (apt-get, dnf, apk or brew); install these by hand: clang, lld, wasi-libc, rustc for wasm32-wasip1, redis, etcd, chromium, promtool, zsh, fish, mandoc, shellcheck and npm" >&2
+	echo "setup: no supported package manager (apt-get, dnf, apk or brew); install these by hand: clang, lld, wasi-libc, rustc for wasm32-wasip1, redis, etcd, PostgreSQL, MariaDB, chromium, promtool, zsh, fish, mandoc, shellcheck and npm" >&2
 	exit 1
 fi
 

@@ -10,6 +10,7 @@ import (
 	httpclient "github.com/wasmatrix/wasmatrix/capability/http"
 	"github.com/wasmatrix/wasmatrix/capability/kv"
 	"github.com/wasmatrix/wasmatrix/capability/messaging"
+	"github.com/wasmatrix/wasmatrix/capability/sql/external"
 	"github.com/wasmatrix/wasmatrix/capability/tcp"
 )
 
@@ -32,6 +33,8 @@ func (e Engines) Open(ctx context.Context, d Definition) (Engine, error) {
 		return e.requests(d)
 	case capability.TypeMessaging:
 		return e.messaging(ctx, d)
+	case capability.TypeSQL:
+		return e.sqlServer(d)
 	case capability.TypeTCP:
 		dialer := tcp.New(tcp.Config{Timeout: d.Settings.Timeout, IsNode: e.IsNode})
 		return Engine{TCP: dialer, Close: func() error { dialer.Close(); return nil }}, nil
@@ -50,6 +53,14 @@ func (e Engines) keys(ctx context.Context, d Definition) (Engine, error) {
 		KV: store, Check: store.Check, Close: store.Close,
 		Prompt: d.Settings.Backend.String() == capability.BackendMemory,
 	}, nil
+}
+
+func (e Engines) sqlServer(d Definition) (Engine, error) {
+	server, err := external.New(d.Settings)
+	if err != nil {
+		return Engine{}, err
+	}
+	return Engine{SQL: server, Check: server.Check, Close: func() error { server.Close(); return nil }}, nil
 }
 
 func (e Engines) requests(d Definition) (Engine, error) {

@@ -134,6 +134,7 @@ var rules = map[string]rule{
 	"internal/browser":     {nil, "it drives a browser for the tests of several packages"},
 	"internal/freeport":    {nil, "it finds addresses for the tests of several packages"},
 	"internal/relay":       {nil, "it breaks connections for the tests of several packages"},
+	"internal/sqlserver":   {[]string{"internal/freeport"}, "it starts PostgreSQL and MariaDB for the tests of several packages"},
 	"internal/guest":       {nil, "it builds guests for the tests of several packages"},
 	"internal/sim":         {[]string{"*"}, "it runs whole clusters in one process"},
 	"internal/conventions": {nil, "it reads source code and imports none of it"},

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync/atomic"
-	"testing"
 )
 
 // Outgoing connections get ports from 32768 on Linux, and from 49152 elsewhere. A free port in that
@@ -20,8 +19,14 @@ var (
 	next   atomic.Uint32
 )
 
+// T is the part of [testing.TB] that the package uses.
+type T interface {
+	Helper()
+	Fatal(args ...any)
+}
+
 // Addr returns a loopback address with a port that nothing else uses.
-func Addr(tb testing.TB) string {
+func Addr(tb T) string {
 	tb.Helper()
 	for range count {
 		addr := fmt.Sprintf("127.0.0.1:%d", first+(offset+next.Add(1))%count)

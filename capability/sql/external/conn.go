@@ -1,0 +1,123 @@
+package external
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+)
+
+// conn is a guest's connection. It implements [capability.SQLConn].
+type conn struct {
+	server   *Server
+	database string
+
+	mu   sync.Mutex // held during a statement; guards all below
+	link *link      // nil before the first statement, and after a failure
+	// canceled is set once a statement was canceled. The request may arrive late, so the link must not
+	// serve another guest.
+	canceled bool
+	unwatch  func() bool // keeps the end of the server from closing the connection
+}
+
+// Run implements [capability.SQLConn].
+func (c *conn) Run(ctx context.Context, st capability.Statement) (capability.Result, error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	defer context.AfterFunc(c.server.life, func() { stop(errStopped) })()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	out := &result{overflow: stop}
+	err := c.prepare(ctx, st)
+	if err == nil {
+		err = c.run(ctx, st, out)
+	}
+	if err != nil {
+		out.Result = capability.Result{}
+	}
+	out.InTransaction = c.link != nil && c.link.inTransaction()
+	return out.Result, err
+}
+
+// prepare makes sure that the connection has a working link. Nothing has run if it fails.
+func (c *conn) prepare(ctx context.Context, st capability.Statement) (err error) {
+	switch {
+	case c.server.life.Err() != nil:
+		c.release()
+		return errStopped
+	case slices.ContainsFunc(st.Names, func(name string) bool { return name != "" }):
+		return capability.Errorf(capability.InvalidRequest,
+			"the server has no named parameters; pass the arguments in order, for $1, $2 in PostgreSQL or ? in MySQL")
+	case c.link == nil:
+		if c.link, err = c.server.borrow(ctx, c.database); err == nil {
+			c.unwatch = context.AfterFunc(c.server.life, c.Close)
+		}
+	case c.link.hasNews():
+		// A new link would run the statement without the guest's transaction, role and locks.
+		if err := c.link.within(c.server.timeout, c.link.ping); err != nil {
+			c.release()
+			return capability.Errorf(capability.Unavailable,
+				"%s has closed the connection before the statement; its transaction and settings are lost: %s",
+				c.server.backend, oneLine(err))
+		}
+	}
+	// Past a deadline, err says more, and Timeout would suggest that something may have run.
+	if ctx.Err() != nil && (err == nil || !errors.Is(ctx.Err(), context.DeadlineExceeded)) {
+		return capability.FromError(context.Cause(ctx))
+	}
+	return err
+}
+
+func (c *conn) run(ctx context.Context, st capability.Statement, out *result) error {
+	l := c.link
+	commits := mayCommit(st, l.inTransaction())
+	done, interrupted := make(chan struct{}), make(chan struct{})
+	unwatch := context.AfterFunc(ctx, func() {
+		defer close(interrupted)
+		l.interrupt(done)
+	})
+	err := l.run(st, out)
+	close(done)
+	if !unwatch() {
+		<-interrupted
+		c.canceled = true
+	}
+	switch {
+	case l.broken():
+		c.release()
+		return c.server.lost(context.Cause(ctx), err, commits)
+	case out.tooLarge && err == nil && commits && !l.inTransaction():
+		return capability.Errorf(capability.Exhausted,
+			"%w; if the statement has changed something, that is committed", capability.ErrTooManyRows)
+	case out.tooLarge:
+		return capability.ErrTooManyRows
+	case err == nil:
+		return nil
+	}
+	return rejected(context.Cause(ctx), err, st.ReadOnly)
+}
+
+// Close implements [capability.SQLConn].
+func (c *conn) Close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.release()
+}
+
+// release returns the link to the pool, or closes it.
+func (c *conn) release() {
+	l := c.link
+	if l == nil {
+		return
+	}
+	c.unwatch()
+	clean := !l.broken() && c.server.life.Err() == nil && l.within(c.server.timeout, l.reset) == nil
+	if !clean || c.canceled {
+		l.close()
+		l = nil
+	}
+	c.link, c.canceled = nil, false
+	c.server.pool.release(l)
+}

@@ -1,0 +1,130 @@
+package external
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// trustIdle is how long a link may be idle before it is tested. A firewall may have forgotten it.
+	trustIdle = time.Second
+	// maxIdle is how long a link stays in the pool without being used.
+	maxIdle = time.Minute
+)
+
+// dialer opens a link to a database. Without a name, it chooses one that always exists, or none.
+type dialer func(ctx context.Context, database string) (*link, error)
+
+// pool limits and reuses the links to all databases of a server. A user reserves a place, takes a
+// link, and releases both.
+type pool struct {
+	dial   dialer
+	places chan struct{} // holds one value per reserved place
+
+	mu   sync.Mutex // guards idle
+	idle []*link    // oldest first
+}
+
+func newPool(size int, dial dialer) *pool {
+	return &pool{dial: dial, places: make(chan struct{}, size)}
+}
+
+func (p *pool) size() int { return cap(p.places) }
+
+// reserve waits for a place, and reports whether it got one before ctx ended.
+func (p *pool) reserve(ctx context.Context) bool {
+	select {
+	case p.places <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// tryReserve reserves a place if one is free, and reports whether it did.
+func (p *pool) tryReserve() bool {
+	select {
+	case p.places <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// take returns a link to a database, or to any if the name is empty. It tests a link that has been
+// idle for longer than trust. ctx must have a deadline.
+func (p *pool) take(ctx context.Context, database string, trust time.Duration) (*link, error) {
+	for {
+		l, surplus := p.pop(database)
+		if surplus != nil {
+			surplus.close()
+		}
+		if l == nil {
+			return p.dial(ctx, database)
+		}
+		if time.Since(l.idleSince) < trust && !l.hasNews() {
+			return l, nil
+		}
+		// Half of the time is left for a new link.
+		deadline, _ := ctx.Deadline()
+		if l.within(time.Until(deadline)/2, l.ping) == nil {
+			return l, nil
+		}
+		l.close()
+		p.closeIdle(l.idleSince) // older ones have most likely met the same fate
+	}
+}
+
+// pop removes the newest idle link to a database. If there is none, it removes a link that must be
+// closed to make room for a new one.
+func (p *pool) pop(database string) (l, surplus *link) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for n, l := range slices.Backward(p.idle) {
+		if l.database == database || database == "" {
+			p.idle = slices.Delete(p.idle, n, n+1)
+			return l, nil
+		}
+	}
+	if len(p.idle)+len(p.places) > p.size() {
+		surplus = p.idle[0]
+		p.idle = slices.Delete(p.idle, 0, 1)
+	}
+	return nil, surplus
+}
+
+// release frees a place, and keeps its link for the next user unless it is nil.
+func (p *pool) release(l *link) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l != nil {
+		l.idleSince = time.Now()
+		p.idle = append(p.idle, l)
+	}
+	<-p.places
+}
+
+// closeIdle closes the links that have been idle since a time or longer.
+func (p *pool) closeIdle(since time.Time) {
+	p.mu.Lock()
+	n := 0
+	for n < len(p.idle) && !p.idle[n].idleSince.After(since) {
+		n++
+	}
+	old := slices.Clone(p.idle[:n])
+	p.idle = slices.Delete(p.idle, 0, n)
+	p.mu.Unlock()
+	for _, l := range old {
+		l.close()
+	}
+}
+
+// close waits for all places, keeps them, and closes all links.
+func (p *pool) close() {
+	for range p.size() {
+		p.places <- struct{}{}
+	}
+	p.closeIdle(time.Now())
+}

@@ -1,0 +1,120 @@
+package external
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+)
+
+// Server provides the databases of one server. It implements [capability.SQL].
+type Server struct {
+	backend capability.Backend
+	timeout time.Duration // of getting a link, and of resetting it
+	pool    *pool
+	life    context.Context // ends with Close
+	end     context.CancelFunc
+}
+
+var errStopped = capability.Errorf(capability.Unavailable, "the provider was stopped")
+
+// New returns the server of a provider. It doesn't connect to it.
+func New(settings capability.Settings) (*Server, error) {
+	var dial dialer
+	switch settings.Backend.Dialect() {
+	case capability.Postgres:
+		config, err := postgresConfig(settings)
+		if err != nil {
+			return nil, err
+		}
+		dial = func(ctx context.Context, database string) (*link, error) { return dialPostgres(ctx, config, database) }
+	case capability.MySQL:
+		config := mysqlConfig(settings)
+		dial = func(ctx context.Context, database string) (*link, error) { return dialMySQL(ctx, config, database) }
+	case capability.SQLite:
+		return nil, capability.Errorf(capability.Unavailable, "%s is no PostgreSQL or MySQL server", settings.Backend)
+	}
+	s := &Server{backend: settings.Backend, timeout: settings.Timeout, pool: newPool(settings.MaxConnections, dial)}
+	s.life, s.end = context.WithCancel(context.Background())
+	return s, nil
+}
+
+// Dialect implements [capability.SQL].
+func (s *Server) Dialect() capability.Dialect { return s.backend.Dialect() }
+
+// Connect implements [capability.SQL]. If the URL names a database, that is every instance's own.
+func (s *Server) Connect(database string, own bool) capability.SQLConn {
+	if own && s.backend.DatabaseName != "" {
+		database = s.backend.DatabaseName
+	}
+	return &conn{server: s, database: database}
+}
+
+// Check returns an error if the server can't be used. It also closes links that have been idle for
+// long. While guests use all links, it checks nothing.
+func (s *Server) Check(ctx context.Context) error {
+	s.pool.closeIdle(time.Now().Add(-maxIdle))
+	if s.life.Err() != nil {
+		return errStopped
+	}
+	if !s.pool.tryReserve() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	l, err := s.pool.take(ctx, s.backend.DatabaseName, 0)
+	if err != nil {
+		s.pool.release(nil)
+		return s.unreachable(err)
+	}
+	s.pool.release(l)
+	return nil
+}
+
+// Close cancels all statements, closes all links, and waits for that. Call it once.
+func (s *Server) Close() {
+	s.end()
+	s.pool.close()
+}
+
+// borrow returns a link to a database. The caller releases it to the pool.
+func (s *Server) borrow(ctx context.Context, database string) (*link, error) {
+	waiting, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	if !s.pool.reserve(waiting) {
+		return nil, capability.Errorf(capability.Exhausted,
+			"guests have used all %d connections of this node to %s for %s; close connections sooner, or raise the provider's %s",
+			s.pool.size(), s.backend, s.timeout, capability.ConfigMaxConnections)
+	}
+	dialing, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	l, err := s.pool.take(dialing, database, trustIdle)
+	if err != nil {
+		s.pool.release(nil)
+		return nil, s.unreachable(err)
+	}
+	return l, nil
+}
+
+// unreachable describes a failure to connect.
+//
+// The drivers and servers put no password into their errors. Removing it anyway would reveal it: a
+// guest chooses parts of the text, and would see which of them disappear.
+func (s *Server) unreachable(err error) error {
+	status, advice := capability.Unavailable, ""
+	switch code(err) {
+	case "3D000", "1049":
+		advice = "; create the database on the server, or name another one in the provider's URL"
+	case "28P01", "1045":
+		advice = "; correct the user or password with provider update --backend"
+	case "53300", "1040", "1203", "1226":
+		status, advice = capability.Exhausted, "; raise the server's limit, or lower the provider's "+capability.ConfigMaxConnections
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		advice = "; check the address and the firewall, or raise the provider's " + capability.ConfigTimeout
+	} else if untrusted(err) {
+		advice = "; give the provider the certificate of the server's authority with --set " + capability.ConfigCA + "=@FILE"
+	}
+	return capability.Errorf(status, "connect to %s: %s%s", s.backend, oneLine(err), advice)
+}
