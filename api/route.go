@@ -27,6 +27,22 @@ type Route struct {
 	ResponsesPerSecond map[string]float64 `json:"responses_per_second"`
 	// The latest failed requests on all nodes, newest first.
 	Failures []FailedRequest `json:"failures"`
+	// With --ingress-acme, the certificate of the host. For a wildcard route, up to 100 names below
+	// it, those with errors first.
+	Certificates []Certificate `json:"certificates"`
+}
+
+// Certificate describes the certificate for a host name.
+type Certificate struct {
+	Host string `json:"host"`
+	// "pending" or "failed" while there is none, "valid", "expired", or "file" for --ingress-tls.
+	State     string     `json:"state"`
+	ExpiresAt *time.Time `json:"expires_at"`
+	RenewAt   *time.Time `json:"renew_at"`
+	// Why the last attempt has failed, for people and in one word; empty if it hasn't.
+	Error   string     `json:"error"`
+	Reason  string     `json:"reason"`
+	RetryAt *time.Time `json:"retry_at"`
 }
 
 // FailedRequest is an HTTP request whose client got a status of 5xx or an incomplete response.
@@ -48,6 +64,7 @@ func FromRoutes(all []*pb.RouteStatus) []Route {
 		shapes = append(shapes, Route{
 			HTTPRoute: fromRoute(r.GetRoute()), Name: r.GetName(), Instances: r.GetInstances(), Requests: fromCallRates(r.GetRequests()),
 			ResponsesPerSecond: byClass(r.GetResponsesPerSecond()), Failures: fromFailures(r.GetFailures()),
+			Certificates: fromCertificates(r.GetCertificates()),
 		})
 	}
 	return shapes
@@ -77,6 +94,30 @@ func fromFailures(all []*pb.FailedRequest) []FailedRequest {
 		})
 	}
 	return shapes
+}
+
+func fromCertificates(all []*pb.HostCertificate) []Certificate {
+	shapes := make([]Certificate, 0, len(all))
+	for _, c := range all {
+		shapes = append(shapes, Certificate{
+			Host: c.GetHost(), State: c.GetState(), ExpiresAt: timeOf(c.GetExpiresAt()), RenewAt: timeOf(c.GetRenewAt()),
+			Error: c.GetError(), Reason: c.GetReason(), RetryAt: timeOf(c.GetRetryAt()),
+		})
+	}
+	return shapes
+}
+
+// CertificatesOf returns the certificates of some routes, each once.
+func CertificatesOf(routes []Route) (all []Certificate) {
+	seen := map[string]bool{}
+	for _, r := range routes {
+		for _, c := range r.Certificates {
+			if !seen[c.Host] {
+				seen[c.Host], all = true, append(all, c)
+			}
+		}
+	}
+	return all
 }
 
 func fromRoute(r *pb.HTTPRoute) HTTPRoute { return HTTPRoute{Host: r.GetHost(), Path: r.GetPath()} }

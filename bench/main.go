@@ -66,6 +66,7 @@ var figures = []figure{
 	{"http-idle", idleRoutes},
 	{"http-update", httpUpdate},
 	{"http-static", staticFiles},
+	{"https", httpsCost},
 	{"security", securityCost},
 	{"page", statusPage},
 	{"metering", metering},

@@ -173,7 +173,7 @@ func agentFlags() []cli.Flag {
 		},
 		&cli.GenericFlag{
 			Name: "ingress-port", Value: whole(defaultIngressPort), EnvVars: env("ingress-port"),
-			Usage: "`PORT` for HTTP requests to guests; 0 turns it off",
+			Usage: "`PORT` for HTTP requests to guests; 0 turns it off; 443 by default with --ingress-acme",
 		},
 		&cli.StringFlag{
 			Name: "ingress-bind", DefaultText: "from --bind", EnvVars: env("ingress-bind"),
@@ -183,6 +183,28 @@ func agentFlags() []cli.Flag {
 			Name: "ingress-tls", EnvVars: env("ingress-tls"),
 			Usage: "use HTTPS for these requests, with the certificates NAME.crt and keys NAME.key in `DIR`. They are chosen by server " +
 				"name and reloaded when they change. The port then rejects plain HTTP",
+		},
+		&cli.StringFlag{
+			Name: "ingress-acme", EnvVars: env("ingress-acme"),
+			Usage: "use HTTPS, and obtain and renew certificates for the host names of routes, with this `EMAIL` address as the " +
+				"contact. This accepts the authority's terms. It must reach port 80 or 443; set the same on all nodes",
+		},
+		&cli.StringFlag{
+			Name: "ingress-acme-ca", Value: node.LetsEncrypt, DefaultText: "Let's Encrypt", EnvVars: env("ingress-acme-ca"),
+			Usage: "`URL` of the directory of the ACME authority",
+		},
+		&cli.StringSliceFlag{
+			Name: "ingress-acme-allow", EnvVars: env("ingress-acme-allow"),
+			Usage: "let this host `NAME` below a wildcard route get a certificate on demand; repeatable or comma-separated",
+		},
+		&cli.StringFlag{
+			Name: "ingress-acme-ask", EnvVars: env("ingress-acme-ask"),
+			Usage: "let a name below a wildcard route get a certificate on demand if its guest answers `PATH`?domain=NAME with that name",
+		},
+		&cli.GenericFlag{
+			Name: "ingress-redirect-port", Value: whole(0), DefaultText: "80 with --ingress-acme, else 0 (closed)",
+			EnvVars: env("ingress-redirect-port"),
+			Usage:   "answer plain HTTP on this `PORT` with a redirect to HTTPS, and ACME challenges",
 		},
 		&cli.StringSliceFlag{
 			Name: "ingress-trusted-proxy", EnvVars: env("ingress-trusted-proxy"),
@@ -318,6 +340,7 @@ func agentConfig(s *settings, build Build) (node.Config, error) {
 	cfg.Etcd.CertFile, cfg.Etcd.KeyFile = s.String("etcd-cert-file"), s.String("etcd-key-file")
 	cfg.EventWebhooks.URLs = splitCommas(s.StringSlice("event-webhook"))
 	cfg.EventWebhooks.SecretFile = s.String("event-webhook-secret-file")
+	readHTTPS(s, &cfg)
 	var errs []error
 	var err error
 	if cfg.Labels, err = parsePairs(splitCommas(s.StringSlice("label"))); err != nil {
@@ -350,6 +373,23 @@ func agentConfig(s *settings, build Build) (node.Config, error) {
 		cfg.MaxMemory = 1 << 30 // any valid value, so that Validate doesn't report it again
 	}
 	return cfg, errors.Join(append(errs, cfg.Validate())...)
+}
+
+// readHTTPS copies the settings for certificates and redirects. ACME changes the default ports to
+// those at which an authority asks.
+func readHTTPS(s *settings, cfg *node.Config) {
+	cfg.ACME.Email, cfg.ACME.Authority = strings.TrimSpace(s.String("ingress-acme")), strings.TrimSpace(s.String("ingress-acme-ca"))
+	cfg.ACME.Allow, cfg.ACME.Ask = splitCommas(s.StringSlice("ingress-acme-allow")), s.String("ingress-acme-ask")
+	cfg.RedirectPort = s.Int("ingress-redirect-port")
+	if cfg.ACME.Email == "" {
+		return
+	}
+	if !s.given("ingress-port") {
+		cfg.IngressPort, cfg.IngressOptional = 443, false
+	}
+	if !s.given("ingress-redirect-port") && cfg.IngressPort != 0 {
+		cfg.RedirectPort, cfg.RedirectOptional = 80, true
+	}
 }
 
 // parsePrefixes parses address ranges, such as 10.0.0.0/8, and single addresses.

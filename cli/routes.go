@@ -57,15 +57,25 @@ func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 func routesCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "routes",
-		Usage:     "list the HTTP routes of guests, and requests that failed",
+		Usage:     "list the HTTP routes of guests, their certificates, and requests that failed",
 		ArgsUsage: "[ROUTE]",
 		Description: "Requests, errors, latencies and responses by status cover the last minute on all nodes. Errors are requests\n" +
 			"whose client got a status of 5xx or an incomplete response.\n\n" +
 			"With a route, or with the name of its instances, the latest failed requests follow. Each node remembers ten for\n" +
 			"each route. Status 520 stands for an incomplete response. `wasmatrix logs` shows what the guest printed.\n\n" +
+			"With `agent --ingress-acme`, the certificates of the hosts follow, and why one could not be obtained.\n\n" +
 			"    wasmatrix routes /shop",
-		Flags: clientFlags(),
+		Flags: clientFlags(&cli.StringFlag{
+			Name: "retry", EnvVars: env("retry"),
+			Usage: "try again now to obtain the certificate for `HOST`, if the authority's limits allow it",
+		}),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
+			if c.String("retry") != "" {
+				if _, err := exactly(c.Context); err != nil {
+					return err
+				}
+				return c.retryCertificate(ctx, c.String("retry"))
+			}
 			chosen := c.Args().First()
 			if c.Args().Len() > 1 {
 				return usagef(c.Context, "unexpected argument %q", c.Args().Get(1))
@@ -84,7 +94,10 @@ func routesCommand() *cli.Command {
 			if c.json {
 				return printJSON(c.out(), routes)
 			}
-			if err := routeTable(c.out(), routes); err != nil || chosen == "" {
+			if err := routeTable(c.out(), routes); err != nil {
+				return err
+			}
+			if err := certificateTable(c.out(), routes); err != nil || chosen == "" {
 				return err
 			}
 			return failureTable(c.out(), routes)

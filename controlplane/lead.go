@@ -161,6 +161,7 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	g.Go(func() error { s.keepProviders(l); return nil })
 	g.Go(func() error { s.apps().carryOut(l); return nil })
 	g.Go(func() error { s.keepRoutes(l); return nil })
+	g.Go(func() error { s.foundReplicasForAutoTLS(l); return nil })
 	g.Go(func() error { s.carryOutUpdates(l); return nil })
 	select {
 	case <-l.recovered:

@@ -282,5 +282,6 @@ func (s *Server) ListRoutes(ctx context.Context, _ *pb.ListRoutesRequest) (*pb.L
 		resp.Routes = append(resp.Routes, &pb.RouteStatus{Route: r.GetRoute(), Name: r.GetName(), Instances: uint32(running)})
 	}
 	s.board.describe(resp.GetRoutes())
+	s.describeCertificates(resp.GetRoutes())
 	return resp, nil
 }

@@ -45,7 +45,9 @@ type Config struct {
 	CopiesPath string
 	// ClaimsPath is the file in which a voter keeps the claims of scheduled runs. Default: none.
 	ClaimsPath string
-	Log        *slog.Logger
+	// Certificates returns the certificates for the host of a route; nil for none.
+	Certificates func(host string) []*pb.HostCertificate
+	Log          *slog.Logger
 	// Registerer receives the metrics; nil for none.
 	Registerer prometheus.Registerer
 	// Tracer traces what the leader does on its own for an instance; nil for none.

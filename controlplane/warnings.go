@@ -29,7 +29,7 @@ func (s *Server) warnings(members []*pb.Member) (all []string) {
 		all = append(all, fmt.Sprintf("%s can't be reached, but the instances there have not moved: `wasmatrix events` says why",
 			strings.Join(stuck, ", ")))
 	}
-	return append(all, warnings(members)...)
+	return slices.Concat(all, warnings(members), s.autoTLSWarnings())
 }
 
 // stuck names the dead nodes whose instances should run elsewhere by now.

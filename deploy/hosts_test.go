@@ -85,6 +85,21 @@ func TestAnsibleAsksIPv6Nodes(t *testing.T) {
 	}
 }
 
+func TestAnsibleTurnsOnHTTPSOnlyWithAnAddress(t *testing.T) {
+	ansible := program(t, "ansible")
+	for email, want := range map[string]bool{"me@example.com": true, "": false} {
+		cmd := exec.Command(ansible, "localhost", "-m", "debug", "-e", "@roles/wasmatrix/defaults/main.yml",
+			"-a", "msg={{ lookup('template', 'roles/wasmatrix/templates/wasmatrix.yaml.j2') }}",
+			"-e", "wasmatrix_bind=10.0.0.5 wasmatrix_acme_email="+email)
+		cmd.Dir = "ansible"
+		said, err := cmd.CombinedOutput()
+		on := strings.Contains(string(said), "ingress-acme: "+email)
+		if err != nil || !strings.Contains(string(said), "bind: 10.0.0.5") || on != want {
+			t.Errorf("with the address %q: %v\n%s", email, err, said)
+		}
+	}
+}
+
 func TestAnsibleUsesExistingCommands(t *testing.T) {
 	reference, tasks := read(t, "../docs/cli.md"), read(t, "ansible/roles/wasmatrix/tasks/restart.yml")
 	commands := regexp.MustCompile(`argv: \[wasmatrix, (\w+), (\w+),(.*)\]`).FindAllStringSubmatch(tasks, -1)

@@ -29,6 +29,11 @@
 #nats-route-port: 7404
 #ingress-port: 8080 # HTTP requests to guests; 0 turns it off
 #ingress-bind: 10.0.0.7 # default: the value of bind
+#ingress-acme: me@example.com # HTTPS on port 443, with certificates from Let's Encrypt
+#ingress-acme-ca: https://ca.example.com/acme/directory # another authority
+#ingress-acme-allow: [shop.example.com] # names below wildcard routes that get certificates
+#ingress-acme-ask: /allowed # or let their guest decide
+#ingress-redirect-port: 80 # redirects to HTTPS; closed without ingress-acme
 #ingress-tls: /etc/wasmatrix/tls # HTTPS with NAME.crt and NAME.key
 #ingress-trusted-proxy: [10.0.0.9] # keep the X-Forwarded-* headers of these proxies
 #ingress-log: off # access log on stdout: common or json

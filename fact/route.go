@@ -20,6 +20,9 @@ const (
 	MaxRoutePath = 1024
 )
 
+// AutoTLS is what nodes that get certificates from an ACME authority list among their capabilities.
+const AutoTLS = "acme"
+
 var hostNamePattern = regexp.MustCompile(`^(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
 
 // ServesHTTP reports whether the instances of a spec serve HTTP requests. Then no guest runs while
@@ -43,8 +46,11 @@ func Covers(route, path string) bool {
 // RouteText returns a route as users write it.
 func RouteText(r *pb.HTTPRoute) string { return r.GetHost() + r.GetPath() }
 
+// ValidHost reports whether a text can be the host of a route.
+func ValidHost(host string) bool { return len(host) <= 253 && hostNamePattern.MatchString(host) }
+
 func validateRoute(r *pb.HTTPRoute) error {
-	if r.GetHost() != "" && (len(r.GetHost()) > 253 || !hostNamePattern.MatchString(r.GetHost())) {
+	if r.GetHost() != "" && !ValidHost(r.GetHost()) {
 		return fmt.Errorf("route %q: want a host such as example.com or *.example.com, without a port", RouteText(r))
 	}
 	if p := r.GetPath(); len(p) > MaxRoutePath || !path.IsAbs(p) || path.Clean(p) != p ||

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -121,6 +122,11 @@ func (c *certificates) list() (names []string, files string, err error) {
 		}
 	}
 	return names, all.String(), nil
+}
+
+// covers reports whether one of the certificates is for a name.
+func (c *certificates) covers(name string) bool {
+	return slices.ContainsFunc(*c.all.Load(), func(one tls.Certificate) bool { return one.Leaf.VerifyHostname(name) == nil })
 }
 
 // choose implements GetCertificate of [tls.Config]. It returns a certificate for the server name

@@ -2,7 +2,6 @@ package ingress
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -77,13 +76,15 @@ type Server struct {
 
 	cfg     Config
 	nodes   transports
-	secure  *certificates // nil without HTTPS
+	secure  *certificates // nil without files for HTTPS
 	access  *accessLog    // nil if it is off
 	counts  vitals.Calls  // by route
 	metrics *metrics
 	flusher flusher
 	table   atomic.Pointer[table] // nil until a leader has sent one
 	known   chan struct{}         // closed when there is a table
+
+	automatic Automatic // nil without ACME
 
 	mu sync.Mutex // held while the table is replaced
 }
@@ -154,11 +155,13 @@ func (s *Server) Run(ctx context.Context, ln net.Listener) error {
 	if s.access != nil {
 		parts.Go(func() { s.access.run(background) })
 	}
-	if s.secure == nil {
+	if s.secure == nil && s.automatic == nil {
 		return run(ctx, server, func() error { return server.Serve(ln) })
 	}
-	parts.Go(func() { s.secure.watch(background) })
-	server.TLSConfig = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: s.secure.choose}
+	if s.secure != nil {
+		parts.Go(func() { s.secure.watch(background) })
+	}
+	server.TLSConfig = s.tlsConfig()
 	return run(ctx, server, func() error { return server.ServeTLS(ln, "", "") })
 }
 

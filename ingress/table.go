@@ -11,6 +11,9 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+// maxHost is the length of the longest host of a route.
+const maxHost = 253
+
 // table has all routes. It is immutable, except for the statistics of requests.
 type table struct {
 	term, version uint64 // of the leader that sent it
@@ -108,7 +111,7 @@ func (t *table) find(host, urlPath string) *route {
 	if r := below(t.hosts[host], urlPath); r != nil {
 		return r
 	}
-	for n := range len(host) {
+	for n := max(0, len(host)-maxHost); n < len(host); n++ { // clients choose the length
 		if host[n] != '.' {
 			continue
 		}

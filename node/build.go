@@ -26,6 +26,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/mirror"
 	"github.com/wasmatrix/wasmatrix/controlplane/notify"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/operator"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -66,6 +67,7 @@ func build(ctx context.Context, cfg Config) (n *node, err error) {
 		n.openProviders,
 		n.openAgent,
 		n.openIngress,
+		n.openAutoTLS,
 		n.openControlPlane,
 		n.openServer,
 		n.openWeb,
@@ -222,8 +224,8 @@ func (n *node) openControlPlane(context.Context) (err error) {
 	n.control = controlplane.New(controlplane.Config{
 		NodeID: n.id, NodeName: cfg.NodeName, RPCAddr: n.addr(cfg.RPCPort), Version: cfg.Version,
 		NodeLossGrace: cfg.NodeLossGrace, CopiesPath: filepath.Join(cfg.DataDir, "copies"),
-		ClaimsPath: filepath.Join(cfg.DataDir, "claims"),
-		Log:        cfg.Log, Registerer: n.metrics, Tracer: n.traces.Tracer(),
+		ClaimsPath: filepath.Join(cfg.DataDir, "claims"), Certificates: n.describeCertificates,
+		Log: cfg.Log, Registerer: n.metrics, Tracer: n.traces.Tracer(),
 	}, n.cluster, n.fsm, n.peers, n.agent)
 	if len(cfg.Etcd.Endpoints) > 0 {
 		n.mirror, err = mirror.New(mirror.Config{Etcd: cfg.Etcd, Log: cfg.Log, Registerer: n.metrics}, n.cluster, n.fsm)
@@ -255,6 +257,7 @@ func (n *node) openServer(context.Context) error {
 	n.agent.Register(n.server)
 	n.control.Register(n.server)
 	n.ingress.Register(n.server)
+	autotls.Register(n.server, n.certificates, n.issuer)
 	operator.New(operators, n.cluster, n.fsm, n.peers).Register(n.server)
 	return nil
 }

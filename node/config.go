@@ -9,11 +9,13 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/mirror"
 	"github.com/wasmatrix/wasmatrix/controlplane/notify"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/logging"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
@@ -46,6 +48,12 @@ type Config struct {
 	IngressOptional bool
 	// The directory of its certificates for HTTPS; empty for HTTP.
 	IngressTLS string
+	// How it gets certificates by itself; without an e-mail address, it gets none.
+	ACME autotls.Settings
+	// The port for redirects to HTTPS and for ACME challenges; 0 for none. If RedirectOptional is set
+	// and the port can't be opened, the node starts anyway.
+	RedirectPort     int
+	RedirectOptional bool
 	// IngressWrap puts a handler in front of the ingress; nil for none.
 	IngressWrap func(http.Handler) http.Handler
 	// The proxies whose X-Forwarded-* headers are kept.
@@ -143,8 +151,9 @@ func (c Config) Validate() error {
 	}{
 		{"--gossip-port", c.GossipPort}, {"--rpc-port", c.RPCPort}, {"--http-port", c.HTTPPort},
 		{"--nats-port", c.NATSPort}, {"--nats-route-port", c.NATSRoutePort}, {"--ingress-port", c.IngressPort},
+		{"--ingress-redirect-port", c.RedirectPort},
 	} {
-		if p.port == 0 && (p.flag == "--nats-port" || p.flag == "--ingress-port") {
+		if p.port == 0 && (p.flag == "--nats-port" || strings.HasPrefix(p.flag, "--ingress-")) {
 			continue
 		}
 		check(p.port > 0 && p.port < 65536, "%s %d: want a port from 1 to 65535", p.flag, p.port)
@@ -164,7 +173,7 @@ func (c Config) Validate() error {
 	check(c.DrainTimeout > 0, "--drain-timeout %s: want more than 0", c.DrainTimeout)
 	check(c.Pulse.Every == 0 || c.Pulse.Every > 0 && c.Pulse.Beat != nil && c.Pulse.Leaving != nil,
 		"a pulse needs the callbacks Beat and Leaving")
-	errs = append(errs, c.Etcd.Validate(), c.EventWebhooks.Validate())
+	errs = append(errs, c.validateHTTPS(), c.Etcd.Validate(), c.EventWebhooks.Validate())
 	return errors.Join(errs...)
 }
 

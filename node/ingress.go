@@ -21,6 +21,9 @@ import (
 const (
 	maxIngressPerAddr = 4096
 	maxIngress        = 16_384
+
+	maxRedirectsPerAddr = 1024
+	maxRedirects        = 4096
 )
 
 // openIngress creates the ingress, and opens its port unless that is turned off.
@@ -51,13 +54,40 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 	case err == nil:
 		n.public = rpc.LimitConns(ln, &rpc.Limit{PerAddr: maxIngressPerAddr, Total: maxIngress}, n.cfg.Log)
 		n.registration.IngressUrl = n.ingressURL()
-		return nil
+		return n.openRedirects(ctx)
 	case n.cfg.IngressOptional && errors.Is(err, syscall.EADDRINUSE):
 		n.cfg.Log.WarnContext(ctx, "the port for HTTP requests to guests is taken, so this node receives none; "+
 			"choose another --ingress-port", "addr", addr)
 		return nil
 	}
-	return fmt.Errorf("open --ingress-port: %w", err)
+	return portError("--ingress-port", err)
+}
+
+// openRedirects opens the port for plain HTTP next to one for HTTPS, unless that is turned off.
+func (n *node) openRedirects(ctx context.Context) error {
+	if n.cfg.RedirectPort == 0 {
+		return nil
+	}
+	addr := net.JoinHostPort(cmp.Or(n.cfg.IngressBind, n.cfg.Bind), strconv.Itoa(n.cfg.RedirectPort))
+	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
+	switch {
+	case err == nil:
+		n.plain = rpc.LimitConns(ln, &rpc.Limit{PerAddr: maxRedirectsPerAddr, Total: maxRedirects}, n.cfg.Log)
+	case n.cfg.RedirectOptional:
+		n.cfg.Log.WarnContext(ctx, "the port for plain HTTP can't be opened, so this node doesn't redirect to HTTPS; "+
+			"free it, or choose another --ingress-redirect-port", "addr", addr, "err", err)
+	default:
+		return portError("--ingress-redirect-port", err)
+	}
+	return nil
+}
+
+func portError(flag string, err error) error {
+	if errors.Is(err, syscall.EACCES) {
+		return fmt.Errorf("open %s: %w; ports below 1024 need root, the capability CAP_NET_BIND_SERVICE, "+
+			"or `sysctl net.ipv4.ip_unprivileged_port_start=80`", flag, err)
+	}
+	return fmt.Errorf("open %s: %w", flag, err)
 }
 
 // requests returns how many HTTP requests the node has received for each route.
@@ -74,7 +104,7 @@ func (n *node) ingressAddr() string {
 // ingressURL returns the URL at which others reach the open ingress.
 func (n *node) ingressURL() string {
 	scheme := "http"
-	if n.cfg.IngressTLS != "" {
+	if n.cfg.IngressTLS != "" || n.cfg.ACME.Email != "" {
 		scheme = "https"
 	}
 	host, port, _ := net.SplitHostPort(n.ingressAddr()) // it comes from a listener

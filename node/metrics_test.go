@@ -44,7 +44,7 @@ type testNode struct {
 
 // startNode starts a node with all parts that have metrics, and waits until it leads its own
 // cluster.
-func startNode(t *testing.T) *testNode {
+func startNode(t *testing.T, changes ...func(*Config)) *testNode {
 	t.Helper()
 	// a separate address, so that its ports are free
 	ip := fmt.Sprintf("127.91.%d.%d", os.Getpid()/250%250, os.Getpid()%250+1)
@@ -59,6 +59,9 @@ func startNode(t *testing.T) *testNode {
 		Etcd:      mirror.Etcd{Endpoints: []string{ip + ":1"}},
 		JoinToken: &token,
 		Version:   "test", Log: slog.New(slog.DiscardHandler), Ready: func(i Info) { ready <- i },
+	}
+	for _, change := range changes {
+		change(&cfg)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -249,6 +252,7 @@ func TestNodeMetrics(t *testing.T) {
 	})
 	t.Run("AreDocumented", func(t *testing.T) {
 		path := filepath.Join("..", "docs", "metrics.md")
+		maps.Copy(families, certificateMetrics(t))
 		want := reference(t, families)
 		if *update {
 			if err := os.WriteFile(path, []byte(want), 0o644); err != nil {

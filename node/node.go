@@ -22,6 +22,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/mirror"
 	"github.com/wasmatrix/wasmatrix/controlplane/notify"
 	"github.com/wasmatrix/wasmatrix/ingress"
+	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/logging"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -63,6 +64,10 @@ type node struct {
 	ingress *ingress.Server
 	public  net.Listener    // for the ingress; nil without one
 	passed  *rpc.RaftStream // HTTP requests from other nodes
+
+	plain        net.Listener    // for redirects to HTTPS; nil without them
+	certificates *autotls.Keeper // nil without ACME
+	issuer       *autotls.Issuer // nil without ACME
 
 	messages  *mesh.Mesh
 	clients   *mesh.Clients // nil without authentication
@@ -119,6 +124,13 @@ func (n *node) run(ctx context.Context) error {
 	parts.start("control plane", n.control.Run)
 	if n.public != nil {
 		parts.start("ingress", func(ctx context.Context) error { return n.ingress.Run(ctx, n.public) })
+	}
+	if n.plain != nil {
+		parts.start("redirects", func(ctx context.Context) error { return n.ingress.RunRedirects(ctx, n.plain, n.cfg.IngressPort) })
+	}
+	if n.issuer != nil {
+		parts.start("certificates", n.certificates.Run)
+		parts.start("issuer", n.issuer.Run)
 	}
 	if n.mirror != nil {
 		parts.start("mirror", n.mirror.Run)
@@ -217,6 +229,9 @@ func (n *node) close() error {
 	}
 	if n.public != nil {
 		_ = n.public.Close() // usually closed already
+	}
+	if n.plain != nil {
+		_ = n.plain.Close() // usually closed already
 	}
 	if n.peers != nil {
 		errs = append(errs, n.peers.Close())

@@ -90,6 +90,10 @@ var callers = map[string]string{
 
 	"IngressService/SetRoutes": "voter",
 
+	"CertificateService/SetCertificates":    "voter",
+	"CertificateService/RequestCertificate": "agent voter",
+	"CertificateService/RetryCertificate":   "operator admin voter",
+
 	"OperatorService/ListRaft":           "viewer operator admin agent voter",
 	"OperatorService/RemoveVoter":        "admin voter",
 	"OperatorService/TransferLeadership": "admin voter",

@@ -50,6 +50,14 @@ func busyCluster(instances int) *plainCluster {
 		routes: []*pb.RouteStatus{{
 			Route: &pb.HTTPRoute{Path: "/shop"}, Name: "shop", Instances: 3,
 			Requests: &pb.CallRates{CallsPerSecond: 120, ErrorsPerSecond: 2, LatencyP50: durationpb.New(time.Millisecond)},
+			Certificates: []*pb.HostCertificate{
+				{Host: "example.com", State: "valid", ExpiresAt: timestamppb.New(noon), RenewAt: timestamppb.New(noon)},
+				{
+					Host: "shop.example.com", State: "failed", Reason: "port_closed", RetryAt: timestamppb.New(noon),
+					Error: "Port 80 of shop.example.com is closed. The authority says: Fetching " +
+						"http://shop.example.com/.well-known/acme-challenge/" + strings.Repeat("x", 43) + ": Timeout during connect.",
+				},
+			},
 		}},
 		providers: []*pb.ProviderStatus{
 			{

@@ -80,7 +80,7 @@ func judge(status *api.Status, members []api.Member, providers []api.Provider, r
 			add("bad", "/providers", "Provider %s is failing on %s: %s", p.ProviderID, node, what)
 		}
 	}
-	all = append(all, judgeRoutes(routes)...)
+	all = slices.Concat(all, judgeRoutes(routes), judgeCertificates(routes))
 	count := func(level, state, one, many string) {
 		if n := status.Instances[state]; n == 1 {
 			add(level, "/instances?status="+state, "%s", one)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -66,6 +67,19 @@ func loadRoutes(m *moment, q question) (any, error) {
 	return list, nil
 }
 
+// certificates are the first certificates of some routes, those with errors first.
+type certificates struct {
+	First []api.Certificate
+	Total int
+}
+
+func loadCertificates(m *moment, q question) (any, error) {
+	routes, err := chosenRoutes(m, q)
+	all := api.CertificatesOf(routes)
+	slices.SortStableFunc(all, func(a, b api.Certificate) int { return strings.Compare(b.Reason, a.Reason) })
+	return certificates{all[:min(len(all), perPage)], len(all)}, err
+}
+
 func loadFailures(m *moment, q question) (any, error) {
 	routes, err := chosenRoutes(m, q)
 	unknown := slices.ContainsFunc(routes, func(r api.Route) bool { return r.ResponsesPerSecond == nil })
@@ -126,6 +140,22 @@ func judgeRoutes(routes []api.Route) (all []concern) {
 				"warn", fmt.Sprintf("%s%% of the requests for %s failed in the last minute", brief(100*failed.of), text), linkToRoute(text),
 			})
 		}
+	}
+	return all
+}
+
+// judgeCertificates returns the first hosts whose certificates could not be obtained or renewed.
+func judgeCertificates(routes []api.Route) (all []concern) {
+	failed := slices.DeleteFunc(api.CertificatesOf(routes), func(c api.Certificate) bool { return c.Error == "" })
+	for _, c := range failed[:min(len(failed), fewRows)] {
+		if c.State == "valid" {
+			all = append(all, concern{"warn", "The certificate of " + c.Host + " could not be renewed. " + c.Error, "/routes"})
+		} else {
+			all = append(all, concern{"bad", c.Host + " has no valid certificate. " + c.Error, "/routes"})
+		}
+	}
+	if more := len(failed) - fewRows; more > 0 {
+		all = append(all, concern{"warn", fmt.Sprintf("%d more certificates could not be obtained or renewed", more), "/routes"})
 	}
 	return all
 }

@@ -81,6 +81,9 @@ func someCluster() *plainCluster {
 				Time: timestamppb.New(noon), Duration: durationpb.New(time.Millisecond), Method: "GET", Path: "/api/users", Status: 502,
 				Reason: "the guest failed: exit code 1", InstanceId: "i1", NodeId: "id-a",
 			}},
+			Certificates: []*pb.HostCertificate{
+				{Host: "a.example.com", State: "valid", ExpiresAt: timestamppb.New(noon), RenewAt: timestamppb.New(noon)},
+			},
 		}},
 		history: &pb.GetHistoryResponse{
 			Period: durationpb.New(5 * time.Second),

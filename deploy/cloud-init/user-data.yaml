@@ -12,6 +12,8 @@ write_files:
       bind: 0.0.0.0
       join: [10.0.0.5, 10.0.0.6, 10.0.0.7]
       bootstrap-expect: 3
+      # HTTPS on ports 443 and 80, with certificates from Let's Encrypt for the host names of routes.
+      #ingress-acme: me@example.com
   - path: /etc/wasmatrix/join-token
     permissions: "0600"
     content: wmxjoin-voter-...

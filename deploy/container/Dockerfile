@@ -18,7 +18,7 @@ RUN CGO_ENABLED=0 go build -trimpath -tags urfave_cli_no_docs,grpcnotrace -ldfla
 
 FROM scratch
 COPY --from=build /image/wasmatrix /wasmatrix
-# CA certificates for connections to etcd, webhooks and HTTP providers.
+# CA certificates for connections to the ACME authority, etcd, webhooks and HTTP providers.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 # New volumes inherit the owner and mode of this directory.
 COPY --from=build --chown=65532:65532 /image/data /var/lib/wasmatrix
@@ -26,7 +26,7 @@ COPY --from=build --chown=65532:65532 /image/data /var/lib/wasmatrix
 USER 65532:65532
 ENV WASMATRIX_DATA_DIR=/var/lib/wasmatrix
 VOLUME /var/lib/wasmatrix
-EXPOSE 7400/tcp 7400/udp 7401/tcp 7402/tcp 7403/tcp 7404/tcp
+EXPOSE 80/tcp 443/tcp 7400/tcp 7400/udp 7401/tcp 7402/tcp 7403/tcp 7404/tcp
 # A graceful shutdown takes up to --drain-timeout (30 s), so use `docker stop --time 45`.
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["/wasmatrix", "status", "--alive", "--timeout", "3s"]

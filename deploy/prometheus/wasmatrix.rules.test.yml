@@ -617,6 +617,29 @@ tests:
         eval_time: 16m
         exp_samples:
           - {labels: 'ALERTS{alertname="WasmatrixCertificateExpires", alertstate="firing", severity="warning", cluster="c", instance="a:7402"}', value: 1}
+  - name: a site gets no certificate, although another node takes over
+    interval: 15s
+    input_series:
+      - {series: 'wasmatrix_ingress_certificate_failing{cluster="c", instance="a:7402", host="a.example", reason="wrong_server"}', values: 1x30 stale}
+      - {series: 'wasmatrix_ingress_certificate_failing{cluster="c", instance="b:7402", host="a.example", reason="wrong_server"}', values: _x33 1x50}
+      - {series: 'wasmatrix_ingress_certificate_failing{cluster="c", instance="a:7402", host="b.example", reason="dns"}', values: 1x10 stale}
+      - {series: 'wasmatrix_ingress_certificate_life_ratio{cluster="c", instance="a:7402"}', values: 0.05x80}
+      - {series: 'wasmatrix_ingress_certificate_life_ratio{cluster="c", instance="b:7402"}', values: 0.3x80}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 16m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="WasmatrixSiteCertificateFails", alertstate="firing", severity="warning", cluster="c", host="a.example", reason="wrong_server"}', value: 1}
+          - {labels: 'ALERTS{alertname="WasmatrixSiteCertificateExpires", alertstate="firing", severity="critical", cluster="c", instance="a:7402"}', value: 1}
+    alert_rule_test:
+      - alertname: WasmatrixSiteCertificateFails
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: c, host: a.example, reason: wrong_server}
+            exp_annotations:
+              summary: 'Cluster c gets no certificate for a.example: wrong_server'
+              description: 'DNS points elsewhere: another server answers. `wasmatrix routes` has the details, and the time of the next attempt.'
+              runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/alerts.md#wasmatrixsitecertificatefails
   - name: annotations name the cluster and the runbook
     interval: 15s
     input_series:

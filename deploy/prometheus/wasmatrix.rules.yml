@@ -387,3 +387,27 @@ groups:
           summary: 'The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
           description: 'The node should have renewed it days ago. When it expires, the other nodes reject this one. The log of the node says why.'
           runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/alerts.md#wasmatrixcertificateexpires
+      - alert: WasmatrixSiteCertificateFails
+        # Without the label instance, because another node may take over.
+        expr: max by (cluster, host, reason) (max_over_time(wasmatrix_ingress_certificate_failing[2m])) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Cluster {{ $labels.cluster }} gets no certificate for {{ $labels.host }}: {{ $labels.reason }}'
+          description: >-
+            {{ if eq $labels.reason "dns" }}DNS has no address for this name.
+            {{- else if eq $labels.reason "port_closed" }}Port 80 is closed at the address that DNS names.
+            {{- else if eq $labels.reason "wrong_server" }}DNS points elsewhere: another server answers.
+            {{- else if eq $labels.reason "rate_limit" }}A rate limit of the authority is reached.
+            {{- else if eq $labels.reason "authority_down" }}The authority can't be reached.
+            {{- else }}The order fails.{{ end }}
+            `wasmatrix routes` has the details, and the time of the next attempt.
+          runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/alerts.md#wasmatrixsitecertificatefails
+      - alert: WasmatrixSiteCertificateExpires
+        expr: wasmatrix_ingress_certificate_life_ratio < 0.1
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: 'A certificate for HTTPS on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its lifetime left'
+          description: 'It should have been renewed long ago. When it expires, browsers reject the site. `wasmatrix routes` says why.'
+          runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/alerts.md#wasmatrixsitecertificateexpires

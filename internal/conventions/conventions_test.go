@@ -74,6 +74,10 @@ var rules = map[string]rule{
 		[]string{"fact", "fact/vitals", "rpc", "proto", "internal/textfile"},
 		"it passes requests to guests on any node, and doesn't know how they run",
 	},
+	"ingress/autotls": {
+		[]string{"capability", "fact", "rpc", "proto", "internal/atomicfile"},
+		"it gets certificates, and knows routes and replicated keys only through interfaces",
+	},
 	"agent": {
 		[]string{
 			"runtime", "runtime/files", "capability", "agent/modulestore", "agent/journal", "fact", "fact/vitals", "rpc", "tracing",

@@ -3299,7 +3299,10 @@ type RouteStatus struct {
 	// The rate of responses by the first digit of their status, from 1xx to 5xx.
 	ResponsesPerSecond []float64 `protobuf:"fixed64,5,rep,packed,name=responses_per_second,json=responsesPerSecond,proto3" json:"responses_per_second,omitempty"`
 	// The latest failed requests on all nodes, newest first.
-	Failures      []*FailedRequest `protobuf:"bytes,6,rep,name=failures,proto3" json:"failures,omitempty"`
+	Failures []*FailedRequest `protobuf:"bytes,6,rep,name=failures,proto3" json:"failures,omitempty"`
+	// With --ingress-acme, the certificate of the host. For a wildcard route, up to 100 names below it,
+	// those with errors first.
+	Certificates  []*HostCertificate `protobuf:"bytes,7,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3376,11 +3379,18 @@ func (x *RouteStatus) GetFailures() []*FailedRequest {
 	return nil
 }
 
+func (x *RouteStatus) GetCertificates() []*HostCertificate {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
 var File_wasmatrix_v1_control_plane_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\n" +
-	" wasmatrix/v1/control_plane.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xa2\x01\n" +
+	" wasmatrix/v1/control_plane.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ewasmatrix/v1/certificate.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xa2\x01\n" +
 	"\x04Copy\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12@\n" +
 	"\x0eleaderless_for\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\rleaderlessFor\x12;\n" +
@@ -3649,14 +3659,15 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x11ListRoutesRequest\"o\n" +
 	"\x12ListRoutesResponse\x121\n" +
 	"\x06routes\x18\x01 \x03(\v2\x19.wasmatrix.v1.RouteStatusR\x06routes\x12&\n" +
-	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"\x8e\x02\n" +
+	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"\xd1\x02\n" +
 	"\vRouteStatus\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x123\n" +
 	"\brequests\x18\x04 \x01(\v2\x17.wasmatrix.v1.CallRatesR\brequests\x120\n" +
 	"\x14responses_per_second\x18\x05 \x03(\x01R\x12responsesPerSecond\x127\n" +
-	"\bfailures\x18\x06 \x03(\v2\x1b.wasmatrix.v1.FailedRequestR\bfailures*\x94\x02\n" +
+	"\bfailures\x18\x06 \x03(\v2\x1b.wasmatrix.v1.FailedRequestR\bfailures\x12A\n" +
+	"\fcertificates\x18\a \x03(\v2\x1d.wasmatrix.v1.HostCertificateR\fcertificates*\x94\x02\n" +
 	"\fInstanceSort\x12\x1d\n" +
 	"\x19INSTANCE_SORT_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15INSTANCE_SORT_CREATED\x10\x01\x12\x16\n" +
@@ -3786,6 +3797,7 @@ var file_wasmatrix_v1_control_plane_proto_goTypes = []any{
 	(*NodeVitals)(nil),               // 72: wasmatrix.v1.NodeVitals
 	(*HTTPRoute)(nil),                // 73: wasmatrix.v1.HTTPRoute
 	(*FailedRequest)(nil),            // 74: wasmatrix.v1.FailedRequest
+	(*HostCertificate)(nil),          // 75: wasmatrix.v1.HostCertificate
 }
 var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
 	57, // 0: wasmatrix.v1.Copy.leaderless_for:type_name -> google.protobuf.Duration
@@ -3856,52 +3868,53 @@ var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
 	73, // 65: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
 	36, // 66: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
 	74, // 67: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
-	57, // 68: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
-	3,  // 69: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
-	8,  // 70: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
-	6,  // 71: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
-	10, // 72: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
-	12, // 73: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
-	14, // 74: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
-	16, // 75: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
-	18, // 76: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
-	20, // 77: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
-	22, // 78: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
-	24, // 79: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
-	26, // 80: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
-	28, // 81: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
-	30, // 82: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
-	47, // 83: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
-	33, // 84: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
-	37, // 85: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
-	39, // 86: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
-	41, // 87: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
-	44, // 88: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
-	4,  // 89: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
-	9,  // 90: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
-	7,  // 91: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
-	11, // 92: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
-	13, // 93: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
-	15, // 94: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
-	17, // 95: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
-	19, // 96: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
-	21, // 97: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
-	23, // 98: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
-	25, // 99: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
-	27, // 100: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
-	29, // 101: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
-	31, // 102: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
-	48, // 103: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
-	34, // 104: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
-	38, // 105: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
-	40, // 106: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
-	42, // 107: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
-	45, // 108: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
-	89, // [89:109] is the sub-list for method output_type
-	69, // [69:89] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	75, // 68: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
+	57, // 69: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
+	3,  // 70: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
+	8,  // 71: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
+	6,  // 72: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
+	10, // 73: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
+	12, // 74: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
+	14, // 75: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
+	16, // 76: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
+	18, // 77: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
+	20, // 78: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
+	22, // 79: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
+	24, // 80: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
+	26, // 81: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
+	28, // 82: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
+	30, // 83: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
+	47, // 84: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
+	33, // 85: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
+	37, // 86: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
+	39, // 87: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
+	41, // 88: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
+	44, // 89: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
+	4,  // 90: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
+	9,  // 91: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
+	7,  // 92: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
+	11, // 93: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
+	13, // 94: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
+	15, // 95: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
+	17, // 96: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
+	19, // 97: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
+	21, // 98: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
+	23, // 99: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
+	25, // 100: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
+	27, // 101: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
+	29, // 102: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
+	31, // 103: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
+	48, // 104: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
+	34, // 105: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
+	38, // 106: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
+	40, // 107: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
+	42, // 108: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
+	45, // 109: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
+	90, // [90:110] is the sub-list for method output_type
+	70, // [70:90] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_control_plane_proto_init() }
@@ -3910,6 +3923,7 @@ func file_wasmatrix_v1_control_plane_proto_init() {
 		return
 	}
 	file_wasmatrix_v1_access_proto_init()
+	file_wasmatrix_v1_certificate_proto_init()
 	file_wasmatrix_v1_types_proto_init()
 	file_wasmatrix_v1_update_proto_init()
 	type x struct{}

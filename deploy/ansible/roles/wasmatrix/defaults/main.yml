@@ -8,6 +8,8 @@ wasmatrix_join: []
 wasmatrix_join_token: "{{ playbook_dir }}/join-token"
 # Number of nodes that create the cluster together.
 wasmatrix_bootstrap_expect: 3
+# With an e-mail address, the nodes serve HTTPS on all their addresses, with certificates from Let's Encrypt.
+wasmatrix_acme_email: ""
 # Any other settings from docs/configuration.md.
 wasmatrix_settings: {}
 # Maximum time to move instances to other nodes before a restart.

@@ -1,0 +1,63 @@
+package controlplane
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+func hasAutoTLS(n *pb.Node) bool {
+	return !gone(n) && slices.Contains(n.GetCapabilities(), fact.AutoTLS)
+}
+
+// foundReplicasForAutoTLS creates the Raft group of the replicated keys as soon as a node wants
+// certificates, which are stored there.
+func (s *Server) foundReplicasForAutoTLS(l *lead) {
+	for l.ctx.Err() == nil && s.replicas() == nil {
+		changed := s.fsm.Changed()
+		if slices.ContainsFunc(s.fsm.Nodes(), hasAutoTLS) {
+			if err := s.putReplicas(l.ctx); err != nil {
+				s.cfg.Log.Debug("could not create the Raft group of the replicated keys yet; retrying", "err", err)
+			}
+			pause(l.ctx, providerAgain)
+			continue
+		}
+		select {
+		case <-changed:
+			pause(l.ctx, burst)
+		case <-l.ctx.Done():
+		}
+	}
+}
+
+// describeCertificates adds the certificates to routes.
+func (s *Server) describeCertificates(routes []*pb.RouteStatus) {
+	if s.cfg.Certificates == nil {
+		return
+	}
+	for _, r := range routes {
+		r.Certificates = s.cfg.Certificates(r.GetRoute().GetHost())
+	}
+}
+
+// autoTLSWarnings names the voters that can't order certificates, although other nodes need them.
+func (s *Server) autoTLSWarnings() []string {
+	if !slices.ContainsFunc(s.fsm.Nodes(), hasAutoTLS) {
+		return nil
+	}
+	var names []string
+	for _, id := range s.cluster.Voters() {
+		if n, ok := s.fsm.Node(id); ok && !gone(n) && !hasAutoTLS(n) {
+			names = append(names, n.GetName())
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	slices.Sort(names)
+	return []string{fmt.Sprintf("certificates for HTTPS may not be obtained or renewed, because voters run without --ingress-acme: "+
+		"set it on %s", strings.Join(names, ", "))}
+}
