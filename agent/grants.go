@@ -24,6 +24,7 @@ type Providers interface {
 	Invoke(ctx context.Context, req *pb.InvokeCapabilityRequest) (*pb.InvokeCapabilityResponse, error)
 	Subscribe(req *pb.SubscribeCapabilityRequest, stream grpc.ServerStreamingServer[pb.SubscribeCapabilityResponse]) error
 	ExchangeHTTP(stream grpc.BidiStreamingServer[pb.ExchangeHTTPRequest, pb.ExchangeHTTPResponse]) error
+	RunSQL(stream grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQLResponse]) error
 }
 
 // access holds the capability sessions of an instance's running guests.
@@ -143,5 +144,9 @@ func (noProviders) Subscribe(*pb.SubscribeCapabilityRequest, grpc.ServerStreamin
 }
 
 func (noProviders) ExchangeHTTP(grpc.BidiStreamingServer[pb.ExchangeHTTPRequest, pb.ExchangeHTTPResponse]) error {
+	return errNoProviders
+}
+
+func (noProviders) RunSQL(grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQLResponse]) error {
 	return errNoProviders
 }

@@ -164,6 +164,11 @@ func (s *agentService) SubscribeCapability(
 	return s.agent.cfg.Providers.Subscribe(req, stream)
 }
 
+// RunSQL implements the RPC of that name.
+func (s *agentService) RunSQL(stream grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQLResponse]) error {
+	return s.agent.cfg.Providers.RunSQL(stream)
+}
+
 // ExchangeHTTP implements the RPC of that name.
 func (s *agentService) ExchangeHTTP(stream grpc.BidiStreamingServer[pb.ExchangeHTTPRequest, pb.ExchangeHTTPResponse]) error {
 	return s.agent.cfg.Providers.ExchangeHTTP(stream)

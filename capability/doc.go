@@ -8,8 +8,8 @@
 // subscription also ends a call that waits for its messages.
 //
 // Providers implement one small interface: [KV], [SQL], [HTTP], [Messaging] or [TCP]. Their engines
-// are in the packages below this one. A Session finds them through a [Directory], which hides on which
-// node they run. Every failure is an [*Error] with the [Status] that the guest gets.
+// are in the packages below this one. A Session finds them through a [Directory], which hides on
+// which node they run. Every failure is an [*Error] with the [Status] that the guest gets.
 //
 // The package doesn't access guest memory (package runtime does), and knows nothing about nodes,
 // gossip or Raft.

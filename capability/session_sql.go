@@ -86,7 +86,7 @@ func (s *Session) Disconnect(number uint32) {
 }
 
 func (s *Session) database(capabilityID, name string) (*Right, SQL, error) {
-	right, err := s.mayQuery(s.rights.Load(), capabilityID, name)
+	right, err := mayQuery(&s.caller, s.rights.Load(), capabilityID, name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -94,12 +94,12 @@ func (s *Session) database(capabilityID, name string) (*Right, SQL, error) {
 	return right, engine, err
 }
 
-func (s *Session) mayQuery(rights *Rights, capabilityID, name string) (*Right, error) {
+func mayQuery(c *Caller, rights *Rights, capabilityID, name string) (*Right, error) {
 	right, err := rights.Of(capabilityID, TypeSQL)
 	if err != nil {
 		return nil, err
 	}
-	own := s.caller.Database()
+	own := c.Database()
 	if name == "" {
 		name = own
 	} else if err := ValidateDatabase(name); err != nil {
@@ -116,7 +116,7 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 	if err != nil {
 		return nil, err
 	}
-	st.ReadOnly = st.ReadOnly || !right.write
+	st.ReadOnly, st.Grant = st.ReadOnly || !right.write, right.Grant
 	c := s.connections[id.Number]
 	switch {
 	case c == nil && len(s.connections) >= MaxConnections:
@@ -147,7 +147,7 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 // cutConnectionsLocked ends the connections that have lost a permission.
 func (s *Session) cutConnectionsLocked(rights *Rights) {
 	for _, c := range s.connections {
-		right, err := s.mayQuery(rights, c.CapabilityID, c.Database)
+		right, err := mayQuery(&s.caller, rights, c.CapabilityID, c.Database)
 		if err != nil || c.mayWrite && !right.write {
 			c.end(Errorf(PermissionDenied, "a permission of capability %q was revoked", c.CapabilityID))
 		}
@@ -216,6 +216,9 @@ func (c *connection) afterLoss(text string) (r Result, done bool, err error) {
 	c.inTransaction, c.lost = false, nil
 	return r, done, err
 }
+
+// EndsTransaction reports whether a statement commits or rolls back a whole transaction.
+func EndsTransaction(text string) bool { return ending(text) != "" }
 
 // ending returns COMMIT or ROLLBACK if a statement ends a whole transaction, otherwise "".
 func ending(text string) string {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // Limits of SQL.
@@ -14,6 +16,9 @@ const (
 	MaxRows        = 32 << 20 // bytes of the encoded rows of a result
 	MaxConnections = 32       // open connections of one guest
 )
+
+// UnknownOutcome begins the message of a statement that may have been committed.
+const UnknownOutcome = "it is unknown whether the transaction was committed: "
 
 // Dialect is the kind of database behind a provider.
 type Dialect string
@@ -63,6 +68,8 @@ type Statement struct {
 	Names []string
 	// ReadOnly forbids changes. The session sets it.
 	ReadOnly bool
+	// Grant is the one that allows the statement. The session sets it.
+	Grant *Grant
 }
 
 // Result is the outcome of a statement.
@@ -74,6 +81,24 @@ type Result struct {
 	// LastInsertID is the id of the row that the connection has inserted last, if the database tells.
 	LastInsertID  int64
 	InTransaction bool
+}
+
+// Outcome returns the result as a message, without InTransaction.
+func (r *Result) Outcome() *pb.SQLOutcome {
+	o := &pb.SQLOutcome{Rows: r.Rows, Changes: r.Changes, LastInsertId: r.LastInsertID}
+	for _, c := range r.Columns {
+		o.ColumnNames, o.ColumnTypes = append(o.ColumnNames, []byte(c.Name)), append(o.ColumnTypes, []byte(c.Type))
+	}
+	return o
+}
+
+// ResultOf returns the result in a message.
+func ResultOf(o *pb.SQLOutcome) Result {
+	r := Result{Rows: o.GetRows(), Changes: o.GetChanges(), LastInsertID: o.GetLastInsertId()}
+	for n := range min(len(o.GetColumnNames()), len(o.GetColumnTypes())) {
+		r.Columns = append(r.Columns, Column{Name: string(o.GetColumnNames()[n]), Type: string(o.GetColumnTypes()[n])})
+	}
+	return r
 }
 
 // Column describes a column of a result.
@@ -99,11 +124,26 @@ func (c *Caller) Database() string {
 	return app
 }
 
+// CheckStatement checks the statement of a guest on another node, as its session has, and limits it
+// to the grant. database is empty for the instance's own.
+func CheckStatement(c Call, database string, s *Statement) error {
+	right, err := mayQuery(c.Caller, Compile([]*Grant{c.Grant}), c.Grant.GetCapabilityId(), database)
+	if err != nil {
+		return err
+	}
+	s.ReadOnly = s.ReadOnly || !right.write
+	return s.validate()
+}
+
 // validate returns an error if a statement is malformed or exceeds a limit.
 func (s *Statement) validate() error {
+	size := len(s.Text)
+	for _, name := range s.Names {
+		size += len(name) + 1
+	}
 	switch {
-	case len(s.Text) > MaxStatement:
-		return Errorf(Exhausted, "the statement has %d bytes; the limit is %d: pass large values as arguments", len(s.Text), MaxStatement)
+	case size > MaxStatement:
+		return Errorf(Exhausted, "the statement has %d bytes; the limit is %d: pass large values as arguments", size, MaxStatement)
 	case len(s.Args) > MaxArguments:
 		return Errorf(Exhausted, "the arguments have %d bytes; the limit is %d", len(s.Args), MaxArguments)
 	case strings.IndexByte(s.Text, 0) >= 0:

@@ -55,8 +55,8 @@ type Error struct {
 	Status  Status
 	Message string // for the guest's author and the cluster's operators
 	Reason  Reason // of a failed HTTP request, if known
-	// Code is the database's code for a rejected statement: SQLite's extended result code, PostgreSQL's
-	// SQLSTATE or MySQL's error number.
+	// Code is the database's code for a rejected statement: SQLite's extended result code,
+	// PostgreSQL's SQLSTATE or MySQL's error number.
 	Code  string
 	cause error
 }

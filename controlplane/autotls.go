@@ -7,6 +7,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 func hasAutoTLS(n *pb.Node) bool {
@@ -19,7 +20,7 @@ func (s *Server) foundReplicasForAutoTLS(l *lead) {
 	for l.ctx.Err() == nil && s.replicas() == nil {
 		changed := s.fsm.Changed()
 		if slices.ContainsFunc(s.fsm.Nodes(), hasAutoTLS) {
-			if err := s.putReplicas(l.ctx); err != nil {
+			if err := s.putGroup(l.ctx, raftfsm.SettingReplicas); err != nil {
 				s.cfg.Log.Debug("could not create the Raft group of the replicated keys yet; retrying", "err", err)
 			}
 			pause(l.ctx, providerAgain)

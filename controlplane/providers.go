@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -266,10 +264,10 @@ func hasLabels(has, wanted map[string]string) bool {
 	return true
 }
 
-// replicates reports whether a provider keeps its keys on the voters.
+// replicates reports whether a provider keeps its data on the voters.
 func replicates(p *pb.Provider) bool {
 	backend := p.GetConfig()[capability.ConfigBackend]
-	return p.GetProviderType() == capability.TypeKV && (backend == "" || backend == capability.BackendRaft)
+	return groupSettings[p.GetProviderType()] != "" && (backend == "" || backend == capability.BackendRaft)
 }
 
 // providerStatus returns a provider as users see it.
@@ -361,52 +359,4 @@ func (s *Server) seedProviders(l *lead) bool {
 
 func (s *Server) putSetting(ctx context.Context, key, value string) error {
 	return s.cluster.Apply(ctx, &pb.Command{Op: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: key, Value: value}}})
-}
-
-// keepReplicas recreates the Raft group of the replicated keys after operator recover founded a new
-// quorum. Like that quorum, the new group drops the previous voters. It reports whether that is
-// done.
-func (s *Server) keepReplicas(l *lead) bool {
-	group := s.replicas()
-	if group == nil || group.GetGeneration() > s.cluster.Quorum().Generation {
-		return true
-	}
-	return s.putReplicas(l.ctx) == nil
-}
-
-// foundReplicasFor creates the Raft group of the replicated keys before the first grant that needs
-// it. Clusters that don't use it need not run it.
-func (s *Server) foundReplicasFor(ctx context.Context, l *lead, grants []*pb.Grant) error {
-	if s.replicas() != nil {
-		return nil
-	}
-	for _, g := range grants {
-		if p, ok := s.fsm.Provider(g.GetCapabilityId()); ok && replicates(p) {
-			if err := s.putReplicas(ctx); err != nil {
-				return fmt.Errorf("create the Raft group of the replicated keys: %w", err)
-			}
-			s.sendTable(ctx, l, nil)
-			return nil
-		}
-	}
-	return nil
-}
-
-func (s *Server) putReplicas(ctx context.Context) error {
-	return s.putSetting(ctx, raftfsm.SettingReplicas, fmt.Sprintf("%d/%s", s.cluster.Quorum().Generation+1, s.cfg.NodeID))
-}
-
-// replicas returns the Raft group of the replicated keys, or nil if there is none yet.
-func (s *Server) replicas() *pb.ReplicaGroup {
-	number, founder, ok := strings.Cut(s.fsm.Setting(raftfsm.SettingReplicas), "/")
-	generation, err := strconv.ParseUint(number, 10, 64)
-	if !ok || err != nil {
-		return nil
-	}
-	group := &pb.ReplicaGroup{Generation: generation, FounderId: founder}
-	for _, id := range slices.Sorted(slices.Values(s.cluster.Voters())) {
-		m, _ := s.member(id)
-		group.Voters = append(group.Voters, &pb.ProviderPlace{NodeId: id, RpcAddr: m.RPCAddr})
-	}
-	return group
 }

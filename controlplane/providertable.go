@@ -12,6 +12,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 // mostPlaces is how many nodes that run a provider are named to a node that doesn't. If all were
@@ -32,6 +33,7 @@ func (l *lead) triggerTable() {
 type table struct {
 	providers []*pb.Provider
 	replicas  *pb.ReplicaGroup
+	databases *pb.ReplicaGroup
 	places    map[string]places // by provider id
 	version   uint64            // grows, so that nodes can ignore a table that arrives late
 }
@@ -40,7 +42,10 @@ func (s *Server) table(l *lead) table {
 	l.tabling.Lock()
 	defer l.tabling.Unlock()
 	l.tables++
-	t := table{providers: s.fsm.Providers(), replicas: s.replicas(), places: map[string]places{}, version: l.tables}
+	t := table{
+		providers: s.fsm.Providers(), replicas: s.replicas(), databases: s.group(raftfsm.SettingDatabases),
+		places: map[string]places{}, version: l.tables,
+	}
 	for _, p := range t.providers {
 		t.places[p.GetProviderId()] = placesAt(s.placesOf(p))
 	}
@@ -49,7 +54,9 @@ func (s *Server) table(l *lead) table {
 
 // of returns the part of the table that a node needs.
 func (t table) of(nodeID string) *pb.SetProvidersRequest {
-	part := &pb.SetProvidersRequest{Providers: t.providers, Places: map[string]*pb.ProviderPlaces{}, Replicas: t.replicas}
+	part := &pb.SetProvidersRequest{
+		Providers: t.providers, Places: map[string]*pb.ProviderPlaces{}, Replicas: t.replicas, Databases: t.databases,
+	}
 	for _, p := range t.providers {
 		places := t.places[p.GetProviderId()]
 		nodes := places.nodes
@@ -142,7 +149,7 @@ func (s *Server) sendTableTo(ctx context.Context, l *lead, m cluster.Member, tab
 	defer cancel()
 	resp, err := agent.SetProviders(ctx, &pb.SetProvidersRequest{
 		Fence: s.fenceFor(l, m.NodeID), Providers: table.GetProviders(), Places: table.GetPlaces(),
-		Replicas: table.GetReplicas(), Version: version,
+		Replicas: table.GetReplicas(), Databases: table.GetDatabases(), Version: version,
 	})
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -20,6 +20,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/messaging/mesh"
 	"github.com/wasmatrix/wasmatrix/capability/provider"
 	"github.com/wasmatrix/wasmatrix/capability/provider/guard"
+	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane"
 	"github.com/wasmatrix/wasmatrix/controlplane/access"
@@ -186,20 +187,28 @@ func (n *node) openMessages(context.Context) (err error) {
 	return err
 }
 
-// openProviders creates the providers of capabilities, and the replicated keys.
+// openProviders creates the providers of capabilities, and the replicated keys and databases.
 func (n *node) openProviders(context.Context) (err error) {
 	cfg := n.cfg
 	n.replicas, err = replica.New(replica.Config{
 		NodeID: n.id, Dir: filepath.Join(cfg.DataDir, "keys"), TimingMultiplier: cfg.TimingMultiplier, Log: cfg.Log,
-		Registerer: n.metrics, Full: n.keysFull,
+		Registerer: n.metrics, Full: n.votersFull("keys"),
 		OpenStream: func() replica.StreamLayer { return n.port.ReplicaStream(n.addr(cfg.RPCPort)) }, Addr: n.rpcAddr,
+	})
+	if err != nil {
+		return err
+	}
+	n.databases, err = sqlreplica.New(sqlreplica.Config{
+		NodeID: n.id, Dir: filepath.Join(cfg.DataDir, "databases"), TimingMultiplier: cfg.TimingMultiplier, Log: cfg.Log,
+		Registerer: n.metrics, Full: n.votersFull("rows"),
+		OpenStream: func() replica.StreamLayer { return n.port.DatabaseStream(n.addr(cfg.RPCPort)) }, Addr: n.rpcAddr,
 	})
 	if err != nil {
 		return err
 	}
 	n.providers = provider.New(provider.Config{
 		Allow: guard.New(n.queryInstance).Allow,
-		Keys:  keys{n.replicas}, Registerer: n.metrics,
+		Keys:  keys{n.replicas}, Databases: n.databases, Registerer: n.metrics,
 		NodeID: n.id, NodeName: cfg.NodeName, Path: filepath.Join(cfg.DataDir, "providers"), Log: cfg.Log,
 		Open: provider.Engines{NodeName: cfg.NodeName, Messages: n.messages.Dial, IsNode: n.isNode, Log: cfg.Log}.Open,
 	}, n.peers)

@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/capability/messaging/mesh"
 	"github.com/wasmatrix/wasmatrix/capability/provider"
+	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane"
 	"github.com/wasmatrix/wasmatrix/controlplane/access"
@@ -72,6 +73,7 @@ type node struct {
 	messages  *mesh.Mesh
 	clients   *mesh.Clients // nil without authentication
 	replicas  *replica.Group
+	databases *sqlreplica.Group
 	providers *provider.Host
 	mirror    *mirror.Mirror // nil without etcd
 	traces    *otlp.Provider // nil without tracing
@@ -118,6 +120,7 @@ func (n *node) run(ctx context.Context) error {
 		parts.start("NATS clients", func(ctx context.Context) error { return n.clients.Run(ctx, n.cfg.Bind, n.cfg.NATSPort) })
 	}
 	parts.start("replicas", n.runReplicas)
+	parts.start("databases", n.runDatabases)
 	parts.start("providers", n.runProviders)
 	parts.start("requests of other nodes", func(ctx context.Context) error { return n.ingress.RunForNodes(ctx, n.passed) })
 	parts.start("agent", n.agent.Run)
@@ -169,6 +172,11 @@ func (n *node) runCluster(ctx context.Context) error {
 // transfers the group's leadership, while the port is still open.
 func (n *node) runReplicas(ctx context.Context) error {
 	return errors.Join(n.replicas.Run(ctx), n.replicas.Close())
+}
+
+// runDatabases does the same for the replicated databases.
+func (n *node) runDatabases(ctx context.Context) error {
+	return errors.Join(n.databases.Run(ctx), n.databases.Close())
 }
 
 // rpcAddr returns a node's gRPC address from gossip, or "" if it is unknown.

@@ -15,6 +15,9 @@ import (
 // number and the founding node. It is never reverted.
 const SettingReplicas = "kv.replicas"
 
+// SettingDatabases is the same for the group that replicates databases.
+const SettingDatabases = "sql.replicas"
+
 // SettingClusterName is the setting with the cluster's name. Without it, the name is
 // DefaultClusterName.
 const (
@@ -103,7 +106,7 @@ func Merge(now, saved *pb.Metadata) (Restored, error) {
 			return strings.Compare(a.GetNodeId(), b.GetNodeId())
 		}),
 	}
-	for _, key := range []string{SettingReplicas, SettingClusterName} {
+	for _, key := range []string{SettingReplicas, SettingDatabases, SettingClusterName} {
 		if fact := now.GetSettings()[key]; fact != "" {
 			if r.Metadata.Settings == nil {
 				r.Metadata.Settings = map[string]string{}

@@ -23,6 +23,8 @@ const (
 	// replicaByte starts a connection of the Raft group of the replicated keys. That group shares
 	// only the port with the Raft group of the metadata.
 	replicaByte = 'K'
+	// databasesByte does the same for the replicated databases.
+	databasesByte = 'D'
 	// messagesByte starts a connection to the messaging server of the node.
 	messagesByte = 'M'
 	// requestsByte starts a connection for HTTP requests that another node passes on.
@@ -46,7 +48,7 @@ const (
 	acceptBackoffMax = time.Second
 )
 
-// Port is the TCP port that gRPC and two Raft groups share. The first byte of a connection selects
+// Port is the TCP port that gRPC and the Raft groups share. The first byte of a connection selects
 // the protocol.
 type Port struct {
 	log  *slog.Logger
@@ -109,6 +111,11 @@ func (p *Port) RaftStream(advertise string) *RaftStream { return p.openStream(ra
 // ReplicaStream does the same for the Raft group of the replicated keys.
 func (p *Port) ReplicaStream(advertise string) *RaftStream {
 	return p.openStream(replicaByte, advertise)
+}
+
+// DatabaseStream does the same for the Raft group of the replicated databases.
+func (p *Port) DatabaseStream(advertise string) *RaftStream {
+	return p.openStream(databasesByte, advertise)
 }
 
 // MessageStream carries connections to messaging servers in the same way.

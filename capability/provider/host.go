@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -32,6 +33,8 @@ type Config struct {
 	Open func(ctx context.Context, d Definition) (Engine, error)
 	// Keys is this node's part in the replicated keys, or nil if it has none.
 	Keys Keys
+	// Databases is its part in the replicated databases, or nil.
+	Databases *replica.Group
 	// Allow returns an error if a call from another node is forged; nil to trust all nodes.
 	Allow func(context.Context, *pb.CapabilityCaller) error
 	Log   *slog.Logger
@@ -86,6 +89,8 @@ type Host struct {
 
 	// The id of the node that leads the replicated keys, as seen in calls; nil if unknown.
 	leader atomic.Pointer[string]
+	// The same for the replicated databases.
+	sqlLeader atomic.Pointer[string]
 
 	setting sync.Mutex // guards table and stored; held while a table is applied
 	table   *pb.SetProvidersRequest
@@ -102,7 +107,8 @@ type entry struct {
 	places   []*pb.ProviderPlace
 	bad      error   // in its configuration
 	here     *runner // nil if this node doesn't run it
-	keys     bool    // it is a kv provider with backend raft:
+	// It has the backend raft:, and the type kv or sql.
+	keys, databases bool
 }
 
 // New returns a host, which runs no providers before Start or Set.
@@ -188,6 +194,9 @@ func (h *Host) take(table *pb.SetProvidersRequest) {
 	if h.cfg.Keys != nil {
 		h.cfg.Keys.Follow(table.GetReplicas())
 	}
+	if h.cfg.Databases != nil {
+		h.cfg.Databases.Follow(table.GetDatabases())
+	}
 	h.mu.RLock()
 	before := maps.Clone(h.entries)
 	h.mu.RUnlock()
@@ -215,8 +224,9 @@ func (h *Host) entryOf(p *pb.Provider, table *pb.SetProvidersRequest, before *en
 	if e.def.Settings, e.bad = capability.ReadSettings(p.GetProviderType(), p.GetConfig()); e.bad != nil {
 		return e
 	}
-	e.keys = e.def.Type == capability.TypeKV && e.def.Settings.Backend.String() == capability.BackendRaft
-	runs := p.GetState() == pb.ProviderState_PROVIDER_STATE_RUNNING && !e.keys && h.isAmong(e.places)
+	replicated := e.def.Settings.Backend.String() == capability.BackendRaft
+	e.keys, e.databases = replicated && e.def.Type == capability.TypeKV, replicated && e.def.Type == capability.TypeSQL
+	runs := p.GetState() == pb.ProviderState_PROVIDER_STATE_RUNNING && !replicated && h.isAmong(e.places)
 	switch {
 	case !runs:
 	case before != nil && before.here != nil && reflect.DeepEqual(before.def, e.def):
@@ -256,7 +266,9 @@ func (h *Host) remember(table *pb.SetProvidersRequest) {
 // sameContent reports whether two tables differ at most in their leader and version.
 func sameContent(a, b *pb.SetProvidersRequest) bool {
 	content := func(t *pb.SetProvidersRequest) *pb.SetProvidersRequest {
-		return &pb.SetProvidersRequest{Providers: t.GetProviders(), Places: t.GetPlaces(), Replicas: t.GetReplicas()}
+		return &pb.SetProvidersRequest{
+			Providers: t.GetProviders(), Places: t.GetPlaces(), Replicas: t.GetReplicas(), Databases: t.GetDatabases(),
+		}
 	}
 	return proto.Equal(content(a), content(b))
 }
@@ -280,6 +292,11 @@ func (h *Host) failures() map[string]string {
 		}
 		if e.keys && h.cfg.Keys != nil {
 			if err := h.cfg.Keys.Check(); err != nil {
+				wrong[id] = err.Error()
+			}
+		}
+		if e.databases && h.cfg.Databases != nil {
+			if err := h.cfg.Databases.Check(); err != nil {
 				wrong[id] = err.Error()
 			}
 		}

@@ -1,6 +1,16 @@
 package provider
 
-import "github.com/wasmatrix/wasmatrix/capability"
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+)
 
 // SQL implements [capability.Directory].
 func (h *Host) SQL(c capability.Call) (capability.SQL, error) {
@@ -8,9 +18,265 @@ func (h *Host) SQL(c capability.Call) (capability.SQL, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e.here == nil {
-		return nil, here{h}.elsewhere(e)
-	}
-	engine, err := e.serving()
-	return engine.SQL, err
+	return databases{h, e, c}, nil
 }
+
+// databases is a provider of type sql for one instance.
+type databases struct {
+	host *Host
+	*entry
+	call capability.Call
+}
+
+// Dialect implements [capability.SQL].
+func (d databases) Dialect() capability.Dialect { return d.def.Settings.Backend.Dialect() }
+
+// Connect implements [capability.SQL].
+func (d databases) Connect(name string, own bool) capability.SQLConn {
+	return &sqlConn{host: d.host, call: d.call, name: name, own: own}
+}
+
+// sqlConn is a guest's connection to a database. It follows the provider from node to node, and
+// repeats a statement if that is safe.
+type sqlConn struct {
+	host *Host
+	call capability.Call
+	name string
+	own  bool
+
+	link                    link // nil until it is needed
+	inTransaction, hasState bool
+	tried                   int // links that have failed, to take the nodes in turns
+}
+
+// link is a connection on one node.
+type link interface {
+	run(ctx context.Context, e *entry, call replica.Call, s capability.Statement) answer
+	close()
+}
+
+// answer is the outcome of an attempt.
+type answer struct {
+	capability.Result
+
+	hasState bool
+	err      *capability.Error
+	// again is set if the link has ended. With the status Timeout, the attempt may have committed.
+	again  bool
+	leader string // of the replicated databases, if the node has named another
+}
+
+// Close implements [capability.SQLConn].
+func (c *sqlConn) Close() {
+	if c.link != nil {
+		c.link.close()
+		c.link = nil
+	}
+}
+
+// Run implements [capability.SQLConn].
+func (c *sqlConn) Run(ctx context.Context, s capability.Statement) (capability.Result, error) {
+	if s.Grant != nil {
+		c.call.Grant = s.Grant
+	}
+	call := replica.Call{Began: time.Now()}
+	rand.Read(call.ID[:])
+	e, err := c.host.find(c.call, capability.TypeSQL)
+	if err != nil {
+		c.Close()
+		c.inTransaction, c.hasState = false, false
+		return capability.Result{}, err
+	}
+	a := c.attempt(ctx, e, call, s, "")
+	if a.again {
+		a = c.repeat(ctx, e, call, s, a)
+	}
+	c.inTransaction, c.hasState = a.InTransaction, a.hasState
+	if a.err != nil {
+		return a.Result, a.err
+	}
+	return a.Result, nil
+}
+
+func (c *sqlConn) attempt(ctx context.Context, e *entry, call replica.Call, s capability.Statement, leader string) answer {
+	if c.link == nil {
+		var err error
+		if c.link, err = c.open(e, leader); err != nil {
+			return answer{err: capability.FromError(err), again: e.databases || e.here == nil}
+		}
+	}
+	a := c.link.run(ctx, e, call, s)
+	if a.again {
+		c.Close()
+		c.tried++
+	}
+	return a
+}
+
+// repeat finishes a call whose link has ended. It runs the statement again if that needs nothing of
+// the old link. The replicated databases recognize it if it was committed; with others, that stays
+// unknown.
+func (c *sqlConn) repeat(ctx context.Context, e *entry, call replica.Call, s capability.Statement, last answer) answer {
+	call.OnlyAsk = c.inTransaction || c.hasState
+	unsure := false
+	for deadline := time.Now().Add(e.def.Settings.Timeout); ; {
+		unsure = unsure || last.err.Status == capability.Timeout && mayCommit(s, c.inTransaction, e.databases)
+		if unsure && !e.databases || !unsure && call.OnlyAsk || time.Now().After(deadline) || ctx.Err() != nil {
+			return answer{err: c.failure(ctx, last.err, unsure)}
+		}
+		if call.Attempt > 0 && (last.leader == "" || call.Attempt%4 == 0) { // nodes may name each other
+			select {
+			case <-time.After(retryDelay):
+			case <-ctx.Done():
+				continue
+			}
+		}
+		now, err := c.host.find(c.call, capability.TypeSQL)
+		if err != nil || now.databases != e.databases {
+			return answer{err: c.failure(ctx, last.err, unsure)}
+		}
+		call.Attempt++
+		last = c.attempt(ctx, now, call, s, last.leader)
+		switch {
+		case last.again:
+		case last.err != nil && unsure && (ctx.Err() != nil || isRefusal(last.err)):
+			return answer{Result: last.Result, hasState: last.hasState, err: c.failure(ctx, last.err, true)}
+		case last.err != nil && call.OnlyAsk && last.err.Status == capability.Conflict:
+			return answer{err: c.failure(ctx, last.err, false)}
+		case c.hasState: // the next statement reports that the state is lost
+			c.Close()
+			c.link, last.hasState = lostLink{}, true
+			return last
+		default:
+			return last
+		}
+	}
+}
+
+// isRefusal reports whether a node may have refused a call without looking for an earlier attempt.
+func isRefusal(e *capability.Error) bool {
+	return e.Status == capability.PermissionDenied || e.Status == capability.UnknownGrant
+}
+
+// failure returns the error for a call that couldn't be finished.
+func (c *sqlConn) failure(ctx context.Context, last *capability.Error, unsure bool) *capability.Error {
+	cause := strings.TrimPrefix(last.Message, capability.UnknownOutcome)
+	switch {
+	case unsure:
+		return capability.Errorf(capability.Timeout, "%s%s", capability.UnknownOutcome, cause)
+	case ctx.Err() != nil:
+		return capability.FromError(ctx.Err())
+	case c.hasState:
+		return capability.Errorf(capability.Unavailable,
+			"the connection has lost its transaction, settings and temporary tables, and the statement had no effect: %s", cause)
+	case c.inTransaction:
+		return capability.Errorf(capability.Unavailable, "the transaction was rolled back; try it again: %s", cause)
+	}
+	return capability.Errorf(capability.Unavailable, "the statement had no effect: %s", cause)
+}
+
+// mayCommit reports whether a statement could commit changes. A query can call functions that
+// write, except in SQLite.
+func mayCommit(s capability.Statement, inTransaction, sqlite bool) bool {
+	word, rest := capability.Keyword(s.Text)
+	switch {
+	case s.ReadOnly:
+		return false
+	case strings.Contains(strings.TrimRight(rest, "; \t\r\n"), ";"):
+		return true
+	case inTransaction:
+		return !slices.Contains([]string{"SELECT", "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH", "ROLLBACK"}, word)
+	}
+	return word != "BEGIN" && (word != "SELECT" || !sqlite)
+}
+
+// open returns a link on this node if it serves the provider, otherwise on another.
+func (c *sqlConn) open(e *entry, leader string) (link, error) {
+	if l, err := c.host.localLink(e, c.name, c.own); l != nil || err != nil {
+		return l, err
+	}
+	if e.databases && leader == "" {
+		leader = c.host.databasesLeader()
+	}
+	peers := slices.DeleteFunc(c.host.remote(e, c.call).peers(leader), func(p peer) bool { return p.id == c.host.cfg.NodeID })
+	if len(peers) == 0 {
+		return nil, capability.Errorf(capability.Unavailable, "no reachable node serves provider %q", e.def.ID)
+	}
+	to := peers[0]
+	if to.id != leader {
+		to = peers[c.tried%len(peers)]
+	}
+	return &streamLink{conn: c, to: to}, nil
+}
+
+// databasesLeader returns the node that probably leads the replicated databases, or "".
+func (h *Host) databasesLeader() string {
+	if h.cfg.Databases != nil {
+		if id, _ := h.cfg.Databases.Leader(); id != "" {
+			return id
+		}
+	}
+	if id := h.sqlLeader.Load(); id != nil {
+		return *id
+	}
+	return ""
+}
+
+// localLink returns a link if this node serves the provider, otherwise nil.
+func (h *Host) localLink(e *entry, name string, own bool) (link, error) {
+	switch {
+	case e.databases && h.cfg.Databases != nil:
+		if _, self := h.cfg.Databases.Leader(); self {
+			return replicaLink{h.cfg.Databases.Connect(e.def.ID, name)}, nil
+		}
+	case e.here != nil:
+		<-e.here.tried
+		engine, err := e.serving()
+		if err != nil {
+			return nil, err
+		}
+		return engineLink{engine.SQL.Connect(name, own), e.here}, nil
+	}
+	return nil, nil
+}
+
+var errChanged = capability.Errorf(capability.Unavailable, "the provider was changed")
+
+// replicaLink is a connection to a replicated database on the leader.
+type replicaLink struct{ *replica.Conn }
+
+func (l replicaLink) run(ctx context.Context, e *entry, call replica.Call, s capability.Statement) answer {
+	if !e.databases {
+		return answer{err: errChanged, again: true}
+	}
+	r, hasState, err := l.Run(ctx, call, s, replica.Limits{Quota: e.def.Settings.DatabaseQuota, Patience: e.def.Settings.Timeout})
+	return answer{Result: r, hasState: hasState, err: capability.FromError(err), again: errors.Is(err, replica.ErrAgain)}
+}
+
+func (l replicaLink) close() { l.Close() }
+
+// engineLink is a connection to a server, from this node.
+type engineLink struct {
+	capability.SQLConn
+
+	runner *runner
+}
+
+func (l engineLink) run(ctx context.Context, e *entry, _ replica.Call, s capability.Statement) answer {
+	if e.here != l.runner {
+		return answer{err: errChanged, again: true}
+	}
+	r, err := l.Run(ctx, s)
+	return answer{Result: r, err: capability.FromError(err), hasState: true} // the server doesn't tell
+}
+
+func (l engineLink) close() { l.Close() }
+
+// lostLink stands for a link that has ended without the guest knowing.
+type lostLink struct{}
+
+func (lostLink) run(context.Context, *entry, replica.Call, capability.Statement) answer {
+	return answer{err: capability.Errorf(capability.Unavailable, "the node that served it was lost"), again: true}
+}
+
+func (lostLink) close() {}

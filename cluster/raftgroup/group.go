@@ -119,7 +119,8 @@ func (g *Group[S]) Changed() <-chan struct{} {
 }
 
 // Leader returns the group's leader, as far as this node knows, or "". self reports whether this
-// node leads and has applied all earlier writes. A node outside of the group doesn't know the leader.
+// node leads and has applied all earlier writes. A node outside of the group doesn't know the
+// leader.
 func (g *Group[S]) Leader() (nodeID string, self bool) {
 	s := g.Current()
 	if s == nil {

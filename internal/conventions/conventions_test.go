@@ -110,6 +110,19 @@ var rules = map[string]rule{
 		[]string{"capability", "cluster/raftgroup"},
 		"the replicated keys are a Raft group of their own, apart from the metadata",
 	},
+	"capability/sql/pages": {nil, "it stores blocks, whatever they mean"},
+	"capability/sql/sqlite": {
+		[]string{"capability", "capability/sql/pages"},
+		"it runs statements, wherever their database is stored",
+	},
+	"capability/sql/replica": {
+		[]string{"capability", "capability/sql/pages", "capability/sql/sqlite", "cluster/raftgroup", "proto", "internal/atomicfile"},
+		"the replicated databases are a Raft group of their own, apart from the metadata",
+	},
+	"capability/sql/sqltest": {
+		[]string{"capability", "capability/sql/replica", "cluster/raftgroup", "rpc", "proto"},
+		"it assembles one voter for tests",
+	},
 	"capability/messaging/mesh": {
 		[]string{"capability", "cluster", "rpc"},
 		"it follows the members, and carries connections without reading them",
@@ -119,7 +132,7 @@ var rules = map[string]rule{
 		"it compares a call with the guest's record, whatever the provider",
 	},
 	"capability/provider": {
-		[]string{"capability", "rpc", "tracing", "proto", "internal/atomicfile"},
+		[]string{"capability", "capability/sql/replica", "rpc", "tracing", "proto", "internal/atomicfile"},
 		"it runs backends and finds those on other nodes, whoever calls them",
 	},
 

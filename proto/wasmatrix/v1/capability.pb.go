@@ -1651,7 +1651,9 @@ type SetProvidersRequest struct {
 	// The Raft group of the replicated keys; not set before it is needed.
 	Replicas *ReplicaGroup `protobuf:"bytes,4,opt,name=replicas,proto3" json:"replicas,omitempty"`
 	// Increases during a leader's term, so that a node can ignore a request that arrives late.
-	Version       uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
+	Version uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
+	// The Raft group of the replicated databases; not set before it is needed.
+	Databases     *ReplicaGroup `protobuf:"bytes,6,opt,name=databases,proto3" json:"databases,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1719,6 +1721,13 @@ func (x *SetProvidersRequest) GetVersion() uint64 {
 		return x.Version
 	}
 	return 0
+}
+
+func (x *SetProvidersRequest) GetDatabases() *ReplicaGroup {
+	if x != nil {
+		return x.Databases
+	}
+	return nil
 }
 
 // ProviderPlaces has the nodes that run a provider.
@@ -2041,13 +2050,14 @@ const file_wasmatrix_v1_capability_proto_rawDesc = "" +
 	"\x06fields\x18\x05 \x03(\v2\x17.wasmatrix.v1.HTTPFieldR\x06fields\"5\n" +
 	"\tHTTPField\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xe8\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xa2\x03\n" +
 	"\x13SetProvidersRequest\x12)\n" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x124\n" +
 	"\tproviders\x18\x02 \x03(\v2\x16.wasmatrix.v1.ProviderR\tproviders\x12E\n" +
 	"\x06places\x18\x03 \x03(\v2-.wasmatrix.v1.SetProvidersRequest.PlacesEntryR\x06places\x126\n" +
 	"\breplicas\x18\x04 \x01(\v2\x1a.wasmatrix.v1.ReplicaGroupR\breplicas\x12\x18\n" +
-	"\aversion\x18\x05 \x01(\x04R\aversion\x1aW\n" +
+	"\aversion\x18\x05 \x01(\x04R\aversion\x128\n" +
+	"\tdatabases\x18\x06 \x01(\v2\x1a.wasmatrix.v1.ReplicaGroupR\tdatabases\x1aW\n" +
 	"\vPlacesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
 	"\x05value\x18\x02 \x01(\v2\x1c.wasmatrix.v1.ProviderPlacesR\x05value:\x028\x01\"C\n" +
@@ -2154,15 +2164,16 @@ var file_wasmatrix_v1_capability_proto_depIdxs = []int32{
 	33, // 31: wasmatrix.v1.SetProvidersRequest.providers:type_name -> wasmatrix.v1.Provider
 	28, // 32: wasmatrix.v1.SetProvidersRequest.places:type_name -> wasmatrix.v1.SetProvidersRequest.PlacesEntry
 	26, // 33: wasmatrix.v1.SetProvidersRequest.replicas:type_name -> wasmatrix.v1.ReplicaGroup
-	25, // 34: wasmatrix.v1.ProviderPlaces.nodes:type_name -> wasmatrix.v1.ProviderPlace
-	25, // 35: wasmatrix.v1.ReplicaGroup.voters:type_name -> wasmatrix.v1.ProviderPlace
-	29, // 36: wasmatrix.v1.SetProvidersResponse.failures:type_name -> wasmatrix.v1.SetProvidersResponse.FailuresEntry
-	24, // 37: wasmatrix.v1.SetProvidersRequest.PlacesEntry.value:type_name -> wasmatrix.v1.ProviderPlaces
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	26, // 34: wasmatrix.v1.SetProvidersRequest.databases:type_name -> wasmatrix.v1.ReplicaGroup
+	25, // 35: wasmatrix.v1.ProviderPlaces.nodes:type_name -> wasmatrix.v1.ProviderPlace
+	25, // 36: wasmatrix.v1.ReplicaGroup.voters:type_name -> wasmatrix.v1.ProviderPlace
+	29, // 37: wasmatrix.v1.SetProvidersResponse.failures:type_name -> wasmatrix.v1.SetProvidersResponse.FailuresEntry
+	24, // 38: wasmatrix.v1.SetProvidersRequest.PlacesEntry.value:type_name -> wasmatrix.v1.ProviderPlaces
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_capability_proto_init() }

@@ -1153,7 +1153,7 @@ var File_wasmatrix_v1_node_agent_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x1dwasmatrix/v1/node_agent.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x19wasmatrix/v1/access.proto\x1a\x1dwasmatrix/v1/capability.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x18wasmatrix/v1/types.proto\"\xf6\x01\n" +
+	"\x1dwasmatrix/v1/node_agent.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x19wasmatrix/v1/access.proto\x1a\x1dwasmatrix/v1/capability.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x16wasmatrix/v1/sql.proto\x1a\x18wasmatrix/v1/types.proto\"\xf6\x01\n" +
 	"$NodeAgentServiceStartInstanceRequest\x12)\n" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12.\n" +
 	"\x04spec\x18\x02 \x01(\v2\x1a.wasmatrix.v1.InstanceSpecR\x04spec\x120\n" +
@@ -1239,7 +1239,7 @@ const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\"/\n" +
 	"\x13TryInstanceResponse\x12\x18\n" +
-	"\aanswers\x18\x01 \x01(\bR\aanswers2\xa6\n" +
+	"\aanswers\x18\x01 \x01(\bR\aanswers2\xf6\n" +
 	"\n" +
 	"\x10NodeAgentService\x12\x7f\n" +
 	"\rStartInstance\x122.wasmatrix.v1.NodeAgentServiceStartInstanceRequest\x1a3.wasmatrix.v1.NodeAgentServiceStartInstanceResponse\"\x05\xa2\xbb\x18\x01\x06\x12|\n" +
@@ -1254,7 +1254,8 @@ const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"\fSetProviders\x12!.wasmatrix.v1.SetProvidersRequest\x1a\".wasmatrix.v1.SetProvidersResponse\"\x05\xa2\xbb\x18\x01\x06\x12h\n" +
 	"\x10InvokeCapability\x12%.wasmatrix.v1.InvokeCapabilityRequest\x1a&.wasmatrix.v1.InvokeCapabilityResponse\"\x05\xa2\xbb\x18\x01\x05\x12s\n" +
 	"\x13SubscribeCapability\x12(.wasmatrix.v1.SubscribeCapabilityRequest\x1a).wasmatrix.v1.SubscribeCapabilityResponse\"\x05\xa2\xbb\x18\x01\x050\x01\x12`\n" +
-	"\fExchangeHTTP\x12!.wasmatrix.v1.ExchangeHTTPRequest\x1a\".wasmatrix.v1.ExchangeHTTPResponse\"\x05\xa2\xbb\x18\x01\x05(\x010\x01B\xb2\x01\n" +
+	"\fExchangeHTTP\x12!.wasmatrix.v1.ExchangeHTTPRequest\x1a\".wasmatrix.v1.ExchangeHTTPResponse\"\x05\xa2\xbb\x18\x01\x05(\x010\x01\x12N\n" +
+	"\x06RunSQL\x12\x1b.wasmatrix.v1.RunSQLRequest\x1a\x1c.wasmatrix.v1.RunSQLResponse\"\x05\xa2\xbb\x18\x01\x05(\x010\x01B\xb2\x01\n" +
 	"\x10com.wasmatrix.v1B\x0eNodeAgentProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -1305,10 +1306,12 @@ var file_wasmatrix_v1_node_agent_proto_goTypes = []any{
 	(*InvokeCapabilityRequest)(nil),               // 31: wasmatrix.v1.InvokeCapabilityRequest
 	(*SubscribeCapabilityRequest)(nil),            // 32: wasmatrix.v1.SubscribeCapabilityRequest
 	(*ExchangeHTTPRequest)(nil),                   // 33: wasmatrix.v1.ExchangeHTTPRequest
-	(*SetProvidersResponse)(nil),                  // 34: wasmatrix.v1.SetProvidersResponse
-	(*InvokeCapabilityResponse)(nil),              // 35: wasmatrix.v1.InvokeCapabilityResponse
-	(*SubscribeCapabilityResponse)(nil),           // 36: wasmatrix.v1.SubscribeCapabilityResponse
-	(*ExchangeHTTPResponse)(nil),                  // 37: wasmatrix.v1.ExchangeHTTPResponse
+	(*RunSQLRequest)(nil),                         // 34: wasmatrix.v1.RunSQLRequest
+	(*SetProvidersResponse)(nil),                  // 35: wasmatrix.v1.SetProvidersResponse
+	(*InvokeCapabilityResponse)(nil),              // 36: wasmatrix.v1.InvokeCapabilityResponse
+	(*SubscribeCapabilityResponse)(nil),           // 37: wasmatrix.v1.SubscribeCapabilityResponse
+	(*ExchangeHTTPResponse)(nil),                  // 38: wasmatrix.v1.ExchangeHTTPResponse
+	(*RunSQLResponse)(nil),                        // 39: wasmatrix.v1.RunSQLResponse
 }
 var file_wasmatrix_v1_node_agent_proto_depIdxs = []int32{
 	18, // 0: wasmatrix.v1.NodeAgentServiceStartInstanceRequest.fence:type_name -> wasmatrix.v1.Fence
@@ -1349,20 +1352,22 @@ var file_wasmatrix_v1_node_agent_proto_depIdxs = []int32{
 	31, // 35: wasmatrix.v1.NodeAgentService.InvokeCapability:input_type -> wasmatrix.v1.InvokeCapabilityRequest
 	32, // 36: wasmatrix.v1.NodeAgentService.SubscribeCapability:input_type -> wasmatrix.v1.SubscribeCapabilityRequest
 	33, // 37: wasmatrix.v1.NodeAgentService.ExchangeHTTP:input_type -> wasmatrix.v1.ExchangeHTTPRequest
-	3,  // 38: wasmatrix.v1.NodeAgentService.StartInstance:output_type -> wasmatrix.v1.NodeAgentServiceStartInstanceResponse
-	5,  // 39: wasmatrix.v1.NodeAgentService.StopInstance:output_type -> wasmatrix.v1.NodeAgentServiceStopInstanceResponse
-	7,  // 40: wasmatrix.v1.NodeAgentService.QueryInstance:output_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceResponse
-	17, // 41: wasmatrix.v1.NodeAgentService.TryInstance:output_type -> wasmatrix.v1.TryInstanceResponse
-	15, // 42: wasmatrix.v1.NodeAgentService.RenewSecrets:output_type -> wasmatrix.v1.RenewSecretsResponse
-	9,  // 43: wasmatrix.v1.NodeAgentService.ListInstances:output_type -> wasmatrix.v1.NodeAgentServiceListInstancesResponse
-	11, // 44: wasmatrix.v1.NodeAgentService.StreamLogs:output_type -> wasmatrix.v1.StreamLogsResponse
-	13, // 45: wasmatrix.v1.NodeAgentService.ChangeGrants:output_type -> wasmatrix.v1.ChangeGrantsResponse
-	34, // 46: wasmatrix.v1.NodeAgentService.SetProviders:output_type -> wasmatrix.v1.SetProvidersResponse
-	35, // 47: wasmatrix.v1.NodeAgentService.InvokeCapability:output_type -> wasmatrix.v1.InvokeCapabilityResponse
-	36, // 48: wasmatrix.v1.NodeAgentService.SubscribeCapability:output_type -> wasmatrix.v1.SubscribeCapabilityResponse
-	37, // 49: wasmatrix.v1.NodeAgentService.ExchangeHTTP:output_type -> wasmatrix.v1.ExchangeHTTPResponse
-	38, // [38:50] is the sub-list for method output_type
-	26, // [26:38] is the sub-list for method input_type
+	34, // 38: wasmatrix.v1.NodeAgentService.RunSQL:input_type -> wasmatrix.v1.RunSQLRequest
+	3,  // 39: wasmatrix.v1.NodeAgentService.StartInstance:output_type -> wasmatrix.v1.NodeAgentServiceStartInstanceResponse
+	5,  // 40: wasmatrix.v1.NodeAgentService.StopInstance:output_type -> wasmatrix.v1.NodeAgentServiceStopInstanceResponse
+	7,  // 41: wasmatrix.v1.NodeAgentService.QueryInstance:output_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceResponse
+	17, // 42: wasmatrix.v1.NodeAgentService.TryInstance:output_type -> wasmatrix.v1.TryInstanceResponse
+	15, // 43: wasmatrix.v1.NodeAgentService.RenewSecrets:output_type -> wasmatrix.v1.RenewSecretsResponse
+	9,  // 44: wasmatrix.v1.NodeAgentService.ListInstances:output_type -> wasmatrix.v1.NodeAgentServiceListInstancesResponse
+	11, // 45: wasmatrix.v1.NodeAgentService.StreamLogs:output_type -> wasmatrix.v1.StreamLogsResponse
+	13, // 46: wasmatrix.v1.NodeAgentService.ChangeGrants:output_type -> wasmatrix.v1.ChangeGrantsResponse
+	35, // 47: wasmatrix.v1.NodeAgentService.SetProviders:output_type -> wasmatrix.v1.SetProvidersResponse
+	36, // 48: wasmatrix.v1.NodeAgentService.InvokeCapability:output_type -> wasmatrix.v1.InvokeCapabilityResponse
+	37, // 49: wasmatrix.v1.NodeAgentService.SubscribeCapability:output_type -> wasmatrix.v1.SubscribeCapabilityResponse
+	38, // 50: wasmatrix.v1.NodeAgentService.ExchangeHTTP:output_type -> wasmatrix.v1.ExchangeHTTPResponse
+	39, // 51: wasmatrix.v1.NodeAgentService.RunSQL:output_type -> wasmatrix.v1.RunSQLResponse
+	39, // [39:52] is the sub-list for method output_type
+	26, // [26:39] is the sub-list for method input_type
 	26, // [26:26] is the sub-list for extension type_name
 	26, // [26:26] is the sub-list for extension extendee
 	0,  // [0:26] is the sub-list for field type_name
@@ -1376,6 +1381,7 @@ func file_wasmatrix_v1_node_agent_proto_init() {
 	file_wasmatrix_v1_access_proto_init()
 	file_wasmatrix_v1_capability_proto_init()
 	file_wasmatrix_v1_control_plane_proto_init()
+	file_wasmatrix_v1_sql_proto_init()
 	file_wasmatrix_v1_types_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -31,6 +31,7 @@ const (
 	NodeAgentService_InvokeCapability_FullMethodName    = "/wasmatrix.v1.NodeAgentService/InvokeCapability"
 	NodeAgentService_SubscribeCapability_FullMethodName = "/wasmatrix.v1.NodeAgentService/SubscribeCapability"
 	NodeAgentService_ExchangeHTTP_FullMethodName        = "/wasmatrix.v1.NodeAgentService/ExchangeHTTP"
+	NodeAgentService_RunSQL_FullMethodName              = "/wasmatrix.v1.NodeAgentService/RunSQL"
 )
 
 // NodeAgentServiceClient is the client API for NodeAgentService service.
@@ -68,6 +69,9 @@ type NodeAgentServiceClient interface {
 	SubscribeCapability(ctx context.Context, in *SubscribeCapabilityRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SubscribeCapabilityResponse], error)
 	// ExchangeHTTP makes one HTTP request for a guest on another node.
 	ExchangeHTTP(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExchangeHTTPRequest, ExchangeHTTPResponse], error)
+	// RunSQL runs the statements of one connection of a guest on another node. When the stream ends,
+	// an open transaction is rolled back.
+	RunSQL(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[RunSQLRequest, RunSQLResponse], error)
 }
 
 type nodeAgentServiceClient struct {
@@ -228,6 +232,19 @@ func (c *nodeAgentServiceClient) ExchangeHTTP(ctx context.Context, opts ...grpc.
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type NodeAgentService_ExchangeHTTPClient = grpc.BidiStreamingClient[ExchangeHTTPRequest, ExchangeHTTPResponse]
 
+func (c *nodeAgentServiceClient) RunSQL(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[RunSQLRequest, RunSQLResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &NodeAgentService_ServiceDesc.Streams[4], NodeAgentService_RunSQL_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[RunSQLRequest, RunSQLResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type NodeAgentService_RunSQLClient = grpc.BidiStreamingClient[RunSQLRequest, RunSQLResponse]
+
 // NodeAgentServiceServer is the server API for NodeAgentService service.
 // All implementations must embed UnimplementedNodeAgentServiceServer
 // for forward compatibility.
@@ -263,6 +280,9 @@ type NodeAgentServiceServer interface {
 	SubscribeCapability(*SubscribeCapabilityRequest, grpc.ServerStreamingServer[SubscribeCapabilityResponse]) error
 	// ExchangeHTTP makes one HTTP request for a guest on another node.
 	ExchangeHTTP(grpc.BidiStreamingServer[ExchangeHTTPRequest, ExchangeHTTPResponse]) error
+	// RunSQL runs the statements of one connection of a guest on another node. When the stream ends,
+	// an open transaction is rolled back.
+	RunSQL(grpc.BidiStreamingServer[RunSQLRequest, RunSQLResponse]) error
 	mustEmbedUnimplementedNodeAgentServiceServer()
 }
 
@@ -308,6 +328,9 @@ func (UnimplementedNodeAgentServiceServer) SubscribeCapability(*SubscribeCapabil
 }
 func (UnimplementedNodeAgentServiceServer) ExchangeHTTP(grpc.BidiStreamingServer[ExchangeHTTPRequest, ExchangeHTTPResponse]) error {
 	return status.Error(codes.Unimplemented, "method ExchangeHTTP not implemented")
+}
+func (UnimplementedNodeAgentServiceServer) RunSQL(grpc.BidiStreamingServer[RunSQLRequest, RunSQLResponse]) error {
+	return status.Error(codes.Unimplemented, "method RunSQL not implemented")
 }
 func (UnimplementedNodeAgentServiceServer) mustEmbedUnimplementedNodeAgentServiceServer() {}
 func (UnimplementedNodeAgentServiceServer) testEmbeddedByValue()                          {}
@@ -514,6 +537,13 @@ func _NodeAgentService_ExchangeHTTP_Handler(srv interface{}, stream grpc.ServerS
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type NodeAgentService_ExchangeHTTPServer = grpc.BidiStreamingServer[ExchangeHTTPRequest, ExchangeHTTPResponse]
 
+func _NodeAgentService_RunSQL_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(NodeAgentServiceServer).RunSQL(&grpc.GenericServerStream[RunSQLRequest, RunSQLResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type NodeAgentService_RunSQLServer = grpc.BidiStreamingServer[RunSQLRequest, RunSQLResponse]
+
 // NodeAgentService_ServiceDesc is the grpc.ServiceDesc for NodeAgentService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -573,6 +603,12 @@ var NodeAgentService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "ExchangeHTTP",
 			Handler:       _NodeAgentService_ExchangeHTTP_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "RunSQL",
+			Handler:       _NodeAgentService_RunSQL_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
 		},

@@ -1,0 +1,125 @@
+package provider
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// served is the connection of a guest on another node.
+type served struct {
+	host     *Host
+	caller   *pb.CapabilityCaller
+	database string // empty for the instance's own
+	link     link   // nil until it is needed
+}
+
+// RunSQL serves a connection of a guest on another node until the stream ends.
+func (h *Host) RunSQL(stream grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQLResponse]) error {
+	s := &served{host: h}
+	defer s.close()
+	for {
+		c, err := receiveCall(stream)
+		if errors.Is(err, io.EOF) || status.Code(err) == codes.Canceled { // the guest has closed its connection
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := stream.Send(s.run(stream.Context(), c).response()); err != nil && stream.Context().Err() == nil {
+			return err
+		}
+	}
+}
+
+func receiveCall(stream grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQLResponse]) (*pb.SQLCall, error) {
+	var raw []byte
+	for more := true; more; {
+		req, err := stream.Recv()
+		if err != nil {
+			return nil, err
+		}
+		if raw, more = append(raw, req.GetCall()...), req.GetMore(); len(raw) > maxCall {
+			return nil, toWire(capability.Errorf(capability.Exhausted, "the statement has more than %d bytes", maxCall))
+		}
+	}
+	c := &pb.SQLCall{}
+	if err := proto.Unmarshal(raw, c); err != nil || len(c.GetCallId()) != callIDBytes {
+		return nil, toWire(capability.Errorf(capability.InvalidRequest, "the call is damaged"))
+	}
+	return c, nil
+}
+
+func (s *served) close() {
+	if s.link != nil {
+		s.link.close()
+		s.link = nil
+	}
+}
+
+func (s *served) run(ctx context.Context, c *pb.SQLCall) answer {
+	st := capability.Statement{Text: string(c.GetText()), Args: c.GetArguments(), ReadOnly: c.GetReadOnly()}
+	for _, name := range c.GetNames() {
+		st.Names = append(st.Names, string(name))
+	}
+	var a answer
+	e, err := s.admit(ctx, c, &st)
+	if err == nil {
+		a = s.link.run(ctx, e, replica.Call{
+			ID: [callIDBytes]byte(c.GetCallId()), Attempt: c.GetAttempt(), OnlyAsk: c.GetOnlyAsk(),
+			Began: time.Now().Add(-c.GetAge().AsDuration()),
+		}, st)
+	} else {
+		a.err = capability.FromError(err)
+		a.again = a.err.Status == capability.Unavailable || a.err.Status == capability.UnknownGrant // its table may be late
+	}
+	if a.again || err != nil {
+		s.close()
+	}
+	if group := s.host.cfg.Databases; a.again && e != nil && e.databases && group != nil {
+		a.leader = group.NotLeader().NodeID
+	}
+	return a
+}
+
+// admit checks a statement like those of local guests, and opens the link. It returns the provider
+// if it has found it.
+func (s *served) admit(ctx context.Context, c *pb.SQLCall, st *capability.Statement) (*entry, error) {
+	switch next := c.GetCaller(); {
+	case s.caller == nil:
+		s.caller, s.database = next, c.GetDatabase()
+	case next != nil && next.GetGrant().GetCapabilityId() == s.caller.GetGrant().GetCapabilityId():
+		s.caller = &pb.CapabilityCaller{InstanceId: s.caller.GetInstanceId(), Name: s.caller.GetName(), Grant: next.GetGrant()}
+	}
+	call, err := s.host.callOf(ctx, s.caller)
+	if err == nil {
+		err = capability.CheckStatement(call, s.database, st)
+	}
+	if err != nil {
+		return nil, err
+	}
+	e, err := s.host.find(call, capability.TypeSQL)
+	if err != nil || s.link != nil {
+		return e, err
+	}
+	own := call.Caller.Database()
+	name := cmp.Or(s.database, own)
+	if s.link, err = s.host.localLink(e, name, name == own); s.link == nil && err == nil {
+		err = here{s.host}.elsewhere(e)
+		if e.databases {
+			err = capability.Errorf(capability.Unavailable, "%w", replica.ErrAgain)
+		}
+	}
+	return e, err
+}

@@ -1,0 +1,168 @@
+package provider
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+const (
+	// callPart is the largest part of a call in one message, and maxCall more than a valid call has.
+	callPart = 1 << 20
+	maxCall  = capability.MaxStatement + capability.MaxArguments + 2*callPart
+	// watchEvery is how often a call that waits checks whether its node still serves the provider.
+	// gRPC takes much longer to give up a node that is frozen or cut off.
+	watchEvery = 250 * time.Millisecond
+)
+
+// streamLink is a connection on another node.
+type streamLink struct {
+	conn *sqlConn
+	to   peer
+
+	stream grpc.BidiStreamingClient[pb.RunSQLRequest, pb.RunSQLResponse] // nil before the first call
+	life   context.Context                                               //nolint:containedctx // of the stream
+	end    context.CancelCauseFunc
+	grant  *capability.Grant // the last one that was sent
+}
+
+var errMoved = errors.New("the node doesn't answer, and the cluster has replaced it")
+
+func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s capability.Statement) answer {
+	h := l.conn.host
+	if l.life == nil {
+		l.life, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
+	}
+	defer context.AfterFunc(ctx, func() { l.end(ctx.Err()) })()
+	defer l.watch()()
+	resp, sent, err := l.exchange(l.encode(call, s))
+	if err != nil {
+		h.sqlLeader.Store(nil)
+		failure, answered := fromWire(err)
+		if cause := context.Cause(l.life); cause != nil {
+			failure = capability.FromError(cause)
+		}
+		if sent && !answered {
+			return answer{err: capability.Errorf(capability.Timeout, "the connection to another node was lost: %w", failure), again: true}
+		}
+		return answer{err: capability.Errorf(capability.Unavailable, "%w", failure), again: true}
+	}
+	a := answerOf(resp)
+	switch known := h.sqlLeader.Load(); {
+	case !e.databases:
+	case a.again:
+		h.sqlLeader.Store(nil)
+	case known == nil || *known != l.to.id:
+		h.sqlLeader.Store(&l.to.id)
+	}
+	return a
+}
+
+// watch ends the stream when its node has been replaced, until the returned function is called.
+func (l *streamLink) watch() (stop func()) {
+	var timer atomic.Pointer[time.Timer]
+	call := l.conn.call
+	timer.Store(time.AfterFunc(watchEvery, func() {
+		switch t := timer.Load(); {
+		case t == nil:
+		case l.replaced(call):
+			l.end(errMoved)
+		default:
+			t.Reset(watchEvery)
+		}
+	}))
+	return func() { timer.Swap(nil).Stop() }
+}
+
+func (l *streamLink) replaced(call capability.Call) bool {
+	h := l.conn.host
+	e, err := h.find(call, capability.TypeSQL)
+	if err != nil {
+		return true
+	}
+	if e.databases && h.cfg.Databases != nil {
+		if leader, _ := h.cfg.Databases.Leader(); leader != "" {
+			return leader != l.to.id
+		}
+	}
+	// Other providers name only some of their nodes.
+	return e.databases && !slices.ContainsFunc(e.places, func(p *pb.ProviderPlace) bool { return p.GetNodeId() == l.to.id })
+}
+
+func (l *streamLink) encode(call replica.Call, s capability.Statement) *pb.SQLCall {
+	c := &pb.SQLCall{
+		Text: []byte(s.Text), Arguments: s.Args, ReadOnly: s.ReadOnly, CallId: call.ID[:], Attempt: call.Attempt, OnlyAsk: call.OnlyAsk,
+	}
+	for _, name := range s.Names {
+		c.Names = append(c.Names, []byte(name))
+	}
+	if call.Attempt > 0 {
+		c.Age = durationpb.New(time.Since(call.Began))
+	}
+	if l.grant != l.conn.call.Grant {
+		l.grant, c.Caller = l.conn.call.Grant, callerOf(l.conn.call)
+	}
+	if l.stream == nil && !l.conn.own {
+		c.Database = l.conn.name
+	}
+	return c
+}
+
+// exchange sends a call and waits for its response. sent reports whether it may have arrived.
+func (l *streamLink) exchange(c *pb.SQLCall) (resp *pb.RunSQLResponse, sent bool, err error) {
+	raw, err := proto.Marshal(c)
+	if err == nil && l.stream == nil {
+		l.stream, err = l.to.RunSQL(l.life)
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	for more := true; more && err == nil; raw = raw[min(len(raw), callPart):] {
+		more = len(raw) > callPart
+		err = l.stream.Send(&pb.RunSQLRequest{Call: raw[:min(len(raw), callPart)], More: more})
+	}
+	sent = err == nil
+	if sent || errors.Is(err, io.EOF) { // Recv has the reason
+		resp, err = l.stream.Recv()
+	}
+	return resp, sent, err
+}
+
+// close ends the stream. Closing it for sending would make the other node finish a statement that
+// has just arrived.
+func (l *streamLink) close() {
+	if l.end != nil {
+		l.end(context.Canceled)
+	}
+}
+
+func answerOf(resp *pb.RunSQLResponse) answer {
+	a := answer{Result: capability.ResultOf(resp.GetOutcome()), hasState: resp.GetHasState()}
+	a.InTransaction = resp.GetInTransaction()
+	if f := resp.GetFailure(); f != nil {
+		a.err = &capability.Error{Status: capability.Status(f.GetStatus()), Message: string(f.GetMessage()), Code: f.GetCode()}
+		a.again, a.leader = f.GetAgain(), f.GetLeaderId()
+	}
+	return a
+}
+
+func (a answer) response() *pb.RunSQLResponse {
+	resp := &pb.RunSQLResponse{Outcome: a.Outcome(), InTransaction: a.InTransaction, HasState: a.hasState}
+	if a.err != nil {
+		resp.Failure = &pb.SQLFailure{
+			Status: int32(a.err.Status), Message: []byte(a.err.Message), Code: a.err.Code, Again: a.again, LeaderId: a.leader,
+		}
+	}
+	return resp
+}

@@ -1,0 +1,8 @@
+// Package pages stores the files of databases in blocks of 4 KiB.
+//
+// A [File] is a database on disk. It changes only by whole transactions, and a [View] keeps showing
+// it as it was, without blocking them. [Changes] holds what a transaction has written so far. Views
+// and changes move to temporary files when they grow, so memory doesn't depend on their size.
+//
+// The package doesn't interpret the blocks, and knows nothing about SQLite or Raft.
+package pages

@@ -1,0 +1,110 @@
+package pages
+
+import (
+	"errors"
+	"fmt"
+	"os"
+)
+
+// BlockSize is the size of a block, which is also SQLite's usual page size.
+const BlockSize = 4096
+
+// inMemory is the number of blocks that a set holds before it uses a file.
+const inMemory = 256
+
+// blocks returns the number of blocks of a file.
+func blocks(size int64) uint32 { return uint32((size + BlockSize - 1) / BlockSize) }
+
+// set holds blocks by their number. Reads may be concurrent.
+type set struct {
+	dir    string            // for the file
+	slots  map[uint32]uint32 // the first slots are in memory, the others in the file
+	used   uint32
+	free   []uint32 // slots of deleted blocks
+	memory [][]byte
+	file   *os.File
+	name   string // of the file, if it couldn't be deleted while it is open
+}
+
+func (s *set) has(n uint32) bool {
+	_, ok := s.slots[n]
+	return ok
+}
+
+// read reads from a block, and reports whether the set has it.
+func (s *set) read(n uint32, offset int, to []byte) (bool, error) {
+	slot, ok := s.slots[n]
+	switch {
+	case !ok:
+		return false, nil
+	case slot < inMemory:
+		copy(to, s.memory[slot][offset:])
+		return true, nil
+	}
+	_, err := s.file.ReadAt(to, int64(slot-inMemory)*BlockSize+int64(offset))
+	return true, err
+}
+
+// write writes to a block. A new one must be written as a whole.
+func (s *set) write(n uint32, offset int, from []byte) error {
+	slot, ok := s.slots[n]
+	switch last := len(s.free) - 1; {
+	case ok:
+	case last >= 0:
+		slot, s.free = s.free[last], s.free[:last]
+	default:
+		slot = s.used
+		if err := s.grow(); err != nil {
+			return err
+		}
+	}
+	if slot < inMemory {
+		copy(s.memory[slot][offset:], from)
+	} else if _, err := s.file.WriteAt(from, int64(slot-inMemory)*BlockSize+int64(offset)); err != nil {
+		return err
+	}
+	s.slots[n] = slot
+	return nil
+}
+
+func (s *set) grow() error {
+	switch {
+	case s.used < inMemory:
+		s.memory = append(s.memory, make([]byte, BlockSize))
+	case s.file == nil:
+		f, err := os.CreateTemp(s.dir, "temporary-*")
+		if err != nil {
+			return fmt.Errorf("create a temporary file: %w", err)
+		}
+		if s.file = f; os.Remove(f.Name()) != nil {
+			s.name = f.Name()
+		}
+	}
+	if s.slots == nil {
+		s.slots = map[uint32]uint32{}
+	}
+	s.used++
+	return nil
+}
+
+// cut deletes the blocks from a number on.
+func (s *set) cut(first uint32) {
+	for n, slot := range s.slots {
+		if n >= first {
+			delete(s.slots, n)
+			s.free = append(s.free, slot)
+		}
+	}
+}
+
+// close deletes the file. Blocks in memory stay readable.
+func (s *set) close() error {
+	if s.file == nil {
+		return nil
+	}
+	err := s.file.Close()
+	if s.name != "" {
+		err = errors.Join(err, os.Remove(s.name))
+	}
+	return err
+}

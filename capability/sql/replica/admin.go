@@ -1,0 +1,195 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
+)
+
+// adminPatience is the patience of an operator who replaces a database. See [Limits].
+const adminPatience = 15 * time.Second
+
+// Info describes a database.
+type Info struct {
+	Provider, Name string
+	Size           int64           // bytes
+	Transactions   uint64          // that have changed it
+	Slow           []SlowStatement // under the current leader, newest first
+}
+
+// List returns all databases, sorted by provider and name. Like Dump, Load and Delete, it works
+// only on the leader.
+func (g *Group) List(ctx context.Context) ([]Info, error) {
+	s, err := g.Leading()
+	if err == nil {
+		err = g.Confirm(ctx, s)
+	}
+	if err != nil {
+		return nil, again(err)
+	}
+	var all []Info
+	for k, now := range s.State.states() {
+		all = append(all, Info{Provider: k.provider, Name: k.name, Size: now.Size, Transactions: now.Transactions, Slow: g.slow(k)})
+	}
+	slices.SortFunc(all, func(a, b Info) int { return cmp.Or(cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Name, b.Name)) })
+	return all, nil
+}
+
+func (g *Group) slow(k key) []SlowStatement {
+	g.mu.Lock()
+	d := g.databases[k]
+	g.mu.Unlock()
+	if d == nil {
+		return nil
+	}
+	d.mu.Lock()
+	slow := slices.Clone(d.slow)
+	d.mu.Unlock()
+	slices.Reverse(slow)
+	return slow
+}
+
+// use returns a confirmed database, which the caller must release.
+func (g *Group) use(ctx context.Context, k key) (*database, error) {
+	if err := k.validate(); err != nil {
+		return nil, err
+	}
+	d, err := g.open(k)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.confirm(ctx); err != nil {
+		g.release(d)
+		return nil, err
+	}
+	return d, nil
+}
+
+func notFound(k key) error {
+	return capability.Errorf(capability.NotFound, "provider %s has no database %q", k.provider, k.name)
+}
+
+// Dump returns a database as an SQLite file, as it is now. It blocks no transaction.
+func (g *Group) Dump(ctx context.Context, provider, name string) (r io.ReadCloser, size int64, err error) {
+	d, err := g.use(ctx, key{provider, name})
+	if err != nil {
+		return nil, 0, err
+	}
+	defer g.release(d)
+	view := d.file.View()
+	if view.Size() == 0 {
+		view.Close()
+		return nil, 0, notFound(d.key)
+	}
+	return &dump{Reader: io.NewSectionReader(pages.NewChanges(view, ""), 0, view.Size()), view: &view}, view.Size(), nil
+}
+
+type dump struct {
+	io.Reader
+
+	view *pages.View // nil after Close
+}
+
+func (d *dump) Close() error {
+	if d.view != nil {
+		d.view.Close()
+		d.view = nil
+	}
+	return nil
+}
+
+// Load replaces a database by an SQLite file, or creates it. Nothing changes unless the file is
+// sound.
+func (g *Group) Load(ctx context.Context, provider, name string, from io.Reader, quota int64) error {
+	d, err := g.use(ctx, key{provider, name})
+	if err != nil {
+		return err
+	}
+	defer g.release(d)
+	content := pages.NewChanges(nil, d.seat.State.dir)
+	if err := cmp.Or(d.mayCreate(), d.read(ctx, content, from, quota)); err != nil {
+		_ = content.Close() // nothing in it is needed
+		return err
+	}
+	return d.replace(ctx, content)
+}
+
+// The parts of an SQLite file's header that Load reads.
+const (
+	fileMagic    = "SQLite format 3\x00"
+	fileVersions = 18 // two bytes: 1 for a rollback journal, 2 for a write-ahead log
+)
+
+// read reads and checks an SQLite file.
+func (d *database) read(ctx context.Context, content *pages.Changes, from io.Reader, quota int64) error {
+	buffer := make([]byte, checkEvery)
+	for {
+		n, err := fill(buffer, from)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		if content.Size() == 0 {
+			if n < fileVersions+2 || string(buffer[:len(fileMagic)]) != fileMagic {
+				return capability.Errorf(capability.InvalidRequest,
+					"the file is not an SQLite database; if it has SQL statements, pass it to wasmatrix sql on standard input")
+			}
+			copy(buffer[fileVersions:], "\x01\x01")
+		}
+		if content.Size()+int64(n) > quota {
+			return quotaError(d.key, quota)
+		}
+		if _, err := content.WriteAt(buffer[:n], content.Size()); err != nil {
+			return err
+		}
+		if err != nil {
+			break
+		}
+		if err := d.group.Full(); err != nil {
+			return err
+		}
+	}
+	if err := sqlite.Check(ctx, content, d.seat.State.dir); err != nil {
+		return cmp.Or[error](ctx.Err(), capability.Errorf(capability.InvalidRequest, "the file is damaged: %w", err))
+	}
+	return nil
+}
+
+// fill reads until the buffer is full or there is an error. Unlike [io.ReadFull], it tells the end
+// from a reader's own [io.ErrUnexpectedEOF].
+func fill(buffer []byte, from io.Reader) (n int, err error) {
+	for n < len(buffer) && err == nil {
+		var more int
+		more, err = from.Read(buffer[n:])
+		n += more
+	}
+	return n, err
+}
+
+// Delete deletes a database.
+func (g *Group) Delete(ctx context.Context, provider, name string) error {
+	d, err := g.use(ctx, key{provider, name})
+	if err != nil {
+		return err
+	}
+	defer g.release(d)
+	if d.tip().size == 0 {
+		return notFound(d.key)
+	}
+	return d.replace(ctx, pages.NewChanges(nil, ""))
+}
+
+// replace takes over the content, and makes it that of the database.
+func (d *database) replace(ctx context.Context, content *pages.Changes) error {
+	if err := d.takeTurn(ctx, nil, adminPatience); err != nil {
+		_ = content.Close() // nothing in it is needed
+		return err
+	}
+	return d.commit(content, nil, true).wait(ctx)
+}

@@ -1,0 +1,188 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+const (
+	// entryBlocks is the most blocks in one entry, and entryOutcomes the most bytes of remembered
+	// results.
+	entryBlocks   = 64
+	entryOutcomes = 256 << 10
+	// entriesInFlight is how many entries of a large transaction Raft has at a time.
+	entriesInFlight = 16
+)
+
+// batch holds transactions that are replicated together. While Raft has one, the next one gathers.
+type batch struct {
+	changes  *pages.Changes
+	commit   *pb.DatabaseCommit
+	outcomes int
+	// alone is set for a transaction that takes several entries or replaces the database. It keeps
+	// the turn until it is done.
+	alone bool
+	grows bool
+
+	done chan struct{}
+	err  error // set before done is closed
+}
+
+// commit passes on a transaction and ends the caller's turn. It takes over the changes. call may be
+// nil. The next writer sees the transaction at once, and readers when the batch is done.
+func (d *database) commit(changes *pages.Changes, call *pb.CommittedCall, replaces bool) *batch {
+	alone := replaces || changes.Len() > entryBlocks
+	d.mu.Lock()
+	d.writer = nil
+	for len(d.batches) > 1 && (alone || !d.batches[1].takes(changes, call)) {
+		first := d.batches[0]
+		d.mu.Unlock()
+		<-first.done
+		d.mu.Lock()
+	}
+	defer d.mu.Unlock()
+	if !alone {
+		defer func() { <-d.turn }()
+	}
+	var b *batch
+	if len(d.batches) > 1 {
+		b = d.batches[1]
+		if err := errors.Join(b.changes.Add(changes), changes.Close()); err != nil {
+			d.end() // so that the batch isn't replicated with half of a transaction
+		}
+	} else {
+		b = &batch{changes: changes, commit: &pb.DatabaseCommit{Replaces: replaces}, alone: alone, done: make(chan struct{})}
+		d.batches = append(slices.Clip(d.batches), b)
+	}
+	b.commit.Size = changes.Size()
+	b.commit.Transactions++
+	if call != nil {
+		b.commit.Calls = append(b.commit.Calls, call)
+		b.outcomes += len(call.GetOutcome())
+	}
+	b.grows = b.grows || changes.Size() > d.size
+	d.size = changes.Size()
+	d.transactions++
+	if len(d.batches) == 1 {
+		d.group.commits.Go(func() { d.replicate(b) })
+	}
+	return b
+}
+
+// takes reports whether a transaction fits into the batch.
+func (b *batch) takes(changes *pages.Changes, call *pb.CommittedCall) bool {
+	return b.changes.Len()+changes.Len() <= entryBlocks && b.outcomes+len(call.GetOutcome()) <= entryOutcomes
+}
+
+// newest returns the last batch that isn't done, or nil.
+func (d *database) newest() *batch {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.batches) == 0 {
+		return nil
+	}
+	return d.batches[len(d.batches)-1]
+}
+
+// wait waits until a batch is done. b may be nil.
+func (b *batch) wait(ctx context.Context) error {
+	if b == nil {
+		return nil
+	}
+	select {
+	case <-b.done:
+		return b.err
+	case <-ctx.Done():
+		return unsure(ctx.Err())
+	}
+}
+
+// replicate passes one batch after another to Raft, until none is left. If one fails, the database
+// ends: later transactions have built on it.
+func (d *database) replicate(b *batch) {
+	for b != nil {
+		if b.err = d.gone(); d.valid() {
+			b.err = d.propose(b)
+		}
+		if b.err != nil {
+			d.end()
+		}
+		_ = b.changes.Close() // nothing in it is needed
+		var next *batch
+		d.mu.Lock()
+		if d.batches = d.batches[1:]; len(d.batches) > 0 {
+			next = d.batches[0]
+		}
+		d.mu.Unlock()
+		if b.alone {
+			<-d.turn
+		}
+		close(b.done)
+		b = next
+	}
+}
+
+// propose appends a batch to the log, and waits until this node has applied it.
+func (d *database) propose(b *batch) error {
+	var (
+		inFlight []raft.ApplyFuture
+		staged   int64
+	)
+	for left := b.changes.Written(); ; {
+		e := &pb.DatabaseEntry{Term: d.term, ProviderId: d.provider, Name: d.name, Staged: staged}
+		count := min(len(left), entryBlocks)
+		if count == len(left) {
+			e.Commit = b.commit
+		} else if err := d.group.Full(); err != nil && b.grows {
+			return err
+		}
+		raw, err := encodeEntry(e, b.changes, left[:count])
+		if err != nil {
+			return capability.Errorf(capability.Internal, "read the changes of the transaction: %w", err)
+		}
+		left, staged = left[count:], staged+int64(len(e.GetBlocks()))
+		f := d.seat.Raft.Apply(raw, 0)
+		if e.GetCommit() != nil { // it is void unless all others were applied
+			if err := d.applied(f); err != nil {
+				return unsure(again(err))
+			}
+			return nil
+		}
+		// Without the first entry, the others could continue those of an abandoned transaction.
+		if inFlight = append(inFlight, f); len(inFlight) == entriesInFlight || e.GetStaged() == 0 {
+			if err := d.applied(inFlight[0]); err != nil {
+				return again(err)
+			}
+			inFlight = inFlight[1:]
+		}
+	}
+}
+
+func encodeEntry(e *pb.DatabaseEntry, changes *pages.Changes, numbers []uint32) ([]byte, error) {
+	e.Blocks = make([]byte, len(numbers)*record)
+	for at, n := range numbers {
+		to := e.Blocks[at*record:][:record]
+		binary.BigEndian.PutUint32(to, n)
+		if err := changes.ReadBlock(n, 0, to[4:]); err != nil {
+			return nil, err
+		}
+	}
+	return proto.Marshal(e)
+}
+
+func (d *database) applied(f raft.ApplyFuture) error {
+	if err := d.seat.Wait(context.Background(), f); err != nil {
+		return err
+	}
+	err, _ := f.Response().(error)
+	return err
+}

@@ -1,0 +1,231 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
+)
+
+// Limits holds the settings of a provider.
+type Limits struct {
+	Quota int64 // bytes of a database
+	// Patience is how long a transaction may be idle while another waits for its turn. That one
+	// waits twice as long.
+	Patience time.Duration
+}
+
+// Conn is a guest's connection to a database, on the leader. It takes one of SQLite's connections
+// for each statement, and keeps that only in a transaction or if it has state.
+type Conn struct {
+	group *Group
+	key   key
+
+	mu       sync.Mutex // held during a call; guards the fields below
+	db       *database  // nil before the first call
+	sql      pooled     // without a Conn while it has none
+	counters sqlite.Counters
+	txn      transaction
+	idle     time.Time // since when
+	evicted  bool      // and the guest doesn't know yet
+}
+
+// Connect returns a connection to a database, which is created by the first transaction that
+// writes. After an error that wraps [ErrAgain], it can only be closed.
+func (g *Group) Connect(provider, name string) *Conn {
+	c := &Conn{group: g, key: key{provider, name}}
+	c.txn.conn = c
+	return c
+}
+
+// Close rolls back an open transaction.
+func (c *Conn) Close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.db != nil {
+		c.drop()
+		c.group.release(c.db)
+		c.db = nil
+	}
+}
+
+// drop gives back SQLite's connection, with its transaction and its state, and ends the turn.
+func (c *Conn) drop() {
+	if c.sql.Conn != nil {
+		c.db.pool.give(c.sql)
+		c.sql = pooled{}
+	}
+	c.txn.endTurn()
+}
+
+// evict rolls back the transaction if it has the turn and has been idle for some time.
+func (c *Conn) evict(idle time.Duration) {
+	if !c.mu.TryLock() {
+		return
+	}
+	defer c.mu.Unlock()
+	if c.txn.hasTurn && time.Since(c.idle) >= idle {
+		c.drop()
+		c.evicted = true
+	}
+}
+
+// Run runs a statement as described for [capability.SQLConn]. hasState reports whether the
+// connection has settings or temporary tables.
+func (c *Conn) Run(
+	ctx context.Context, call Call, s capability.Statement, l Limits,
+) (r capability.Result, hasState bool, err error) {
+	ctx, end, err := c.group.attempts.begin(ctx, call)
+	if err != nil {
+		return r, false, err
+	}
+	defer end()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.db == nil {
+		if c.db, err = c.group.open(c.key); err != nil {
+			return r, false, err
+		}
+	}
+	c.txn.ctx, c.txn.limits, c.txn.readOnly = ctx, l, s.ReadOnly
+	if r, err = c.run(ctx, call, s); isAgain(err) {
+		c.drop()
+	}
+	c.txn.ctx, c.idle = nil, time.Now()
+	r.InTransaction = c.sql.Conn != nil && c.sql.InTransaction()
+	if err != nil {
+		r = capability.Result{InTransaction: r.InTransaction}
+	}
+	return r, c.sql.Conn != nil && c.sql.HasState(), err
+}
+
+func (c *Conn) run(ctx context.Context, call Call, s capability.Statement) (r capability.Result, err error) {
+	if c.evicted {
+		c.evicted = false
+		if word, _ := capability.Keyword(s.Text); word == "ROLLBACK" && capability.EndsTransaction(s.Text) {
+			return r, nil
+		}
+		return r, capability.Errorf(capability.Conflict,
+			"the transaction was rolled back, because it was idle for %s while another one waited to write", c.txn.limits.Patience)
+	}
+	if err := c.db.confirm(ctx); err != nil {
+		return r, err
+	}
+	if r, done, err := c.repeat(ctx, call); done {
+		return r, err
+	}
+	args, committed := sqlite.ArgumentsOf(&s), false
+	for text := s.Text; text != "" && err == nil; {
+		var changes *pages.Changes
+		text, changes, err = c.runFirst(ctx, text, args, &r)
+		complete := &r
+		if text != "" || err != nil {
+			complete = nil
+		}
+		err = c.settle(ctx, call, changes, complete, err)
+		committed = committed || changes != nil
+	}
+	if committed && isAgain(err) && capability.FromError(err).Status != capability.Timeout {
+		err = unsure(err)
+	}
+	return r, err
+}
+
+// repeat answers a call if an earlier attempt has committed something, or may have.
+func (c *Conn) repeat(ctx context.Context, call Call) (r capability.Result, done bool, err error) {
+	if call.Attempt > 0 {
+		if err := c.db.newest().wait(ctx); err != nil || !c.db.valid() { // the earlier attempt may be in it
+			return r, true, unsure(c.db.gone())
+		}
+	}
+	switch found, certain := c.db.seat.State.committed(call); {
+	case found != nil:
+		r, err = recall(found)
+		return r, true, err
+	case !certain:
+		return r, true, unsure(errors.New("the connection was lost, and the voters don't remember calls for that long"))
+	case call.OnlyAsk:
+		return r, true, capability.Errorf(capability.Conflict, "the connection to the leader of the databases was lost")
+	}
+	return r, false, nil
+}
+
+// runFirst runs the first statement of a text. It returns the others, and the changes that it has
+// committed. A statement that fails may commit, too, as with ON CONFLICT FAIL.
+func (c *Conn) runFirst(
+	ctx context.Context, text string, args *sqlite.Arguments, r *capability.Result,
+) (tail string, changes *pages.Changes, err error) {
+	if c.sql.Conn == nil {
+		// Writers that wait without a connection all use the same one, and find its cache warm.
+		if writes(text) {
+			if err := c.txn.takeTurn(); err != nil {
+				return "", nil, err
+			}
+		}
+		c.txn.epoch = c.db.file.State().Epoch
+		if c.sql, err = c.db.pool.take(ctx, &c.txn, c.txn.epoch, c.txn.limits.Patience); err != nil {
+			return "", nil, err
+		}
+		c.sql.Use(&c.txn, &c.counters)
+	}
+	stmt, tail, err := c.sql.Prepare(ctx, text)
+	if stmt == nil {
+		return "", nil, err
+	}
+	if stmt.Writes() && (!c.sql.Reading() || c.txn.readOnly) { // otherwise, it takes the turn when it needs to
+		if err := c.txn.takeTurn(); err != nil {
+			stmt.Close()
+			return "", nil, err
+		}
+	}
+	began := time.Now()
+	err = stmt.Run(ctx, args, r)
+	c.db.ran(text[:len(text)-len(tail)], began)
+	if c.sql.Broken() {
+		return "", nil, err
+	}
+	return tail, c.sql.Committed(), err
+}
+
+// writes reports whether the first words of a statement show that it needs the turn.
+func writes(text string) bool {
+	word, rest := capability.Keyword(text)
+	if word == "BEGIN" {
+		word, _ = capability.Keyword(rest)
+		return word == "IMMEDIATE" || word == "EXCLUSIVE"
+	}
+	return sqlite.ChangesRows(word)
+}
+
+// settle does what is left after a statement, which has failed unless failure is nil. If a
+// transaction has ended, it waits until all that it has written or seen is replicated.
+func (c *Conn) settle(ctx context.Context, call Call, changes *pages.Changes, r *capability.Result, failure error) error {
+	if conn := c.sql.Conn; conn != nil && (conn.Broken() || !conn.InTransaction() && !conn.HasState()) {
+		if failure != nil && conn.HasState() {
+			failure = capability.Errorf(capability.FromError(failure).Status,
+				"%w; the connection has lost its settings and temporary tables", failure)
+		}
+		c.db.pool.give(c.sql)
+		c.sql = pooled{}
+	}
+	switch {
+	case changes != nil:
+		c.txn.hasTurn = false
+		return cmp.Or(c.db.commit(changes, remember(call, r), false).wait(ctx), failure)
+	case c.txn.hasTurn && (c.sql.Conn == nil || !c.sql.Reading()):
+		seen := c.db.newest()
+		c.txn.endTurn()
+		if seen.wait(ctx) != nil && ctx.Err() != nil {
+			return capability.FromError(ctx.Err())
+		}
+	}
+	if !c.db.valid() { // it may have read what another leader has written
+		return c.db.gone()
+	}
+	return failure
+}

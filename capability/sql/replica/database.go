@@ -1,0 +1,200 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+)
+
+// database is a database on the leader, for one term. It decides whose turn it is to write.
+type database struct {
+	key
+
+	group *Group
+	seat  *seat
+	term  uint64
+	file  *pages.File
+	pool  *pool
+	users int // guarded by the group's mu
+
+	turn   chan struct{} // full while somebody writes
+	ended  chan struct{}
+	ending sync.Once
+
+	mu     sync.Mutex // guards the fields below
+	writer *Conn      // has the turn; nil if no guest does
+	// The state after the last transaction, which may not be replicated yet.
+	size         int64
+	transactions uint64
+	batches      []*batch // not applied yet, oldest first; Raft has the first
+	slow         []SlowStatement
+}
+
+func newDatabase(g *Group, s *seat, term uint64, k key) *database {
+	file := s.State.file(k)
+	now := file.State()
+	return &database{
+		key: k, group: g, seat: s, term: term, file: file, pool: newPool(s.State.dir), size: now.Size, transactions: now.Transactions,
+		turn: make(chan struct{}, 1), ended: make(chan struct{}),
+	}
+}
+
+// valid reports whether the leadership lasts and all transactions were replicated so far. Once it
+// is false, it stays so.
+func (d *database) valid() bool {
+	select {
+	case <-d.ended:
+		return false
+	default:
+		return !d.seat.State.isBroken() && d.seat.Leads() && d.seat.Raft.CurrentTerm() == d.term
+	}
+}
+
+// end makes all that use the database fail.
+func (d *database) end() {
+	d.ending.Do(func() {
+		close(d.ended)
+		d.pool.close()
+	})
+}
+
+func (d *database) gone() error { return again(d.group.NotLeader()) }
+
+// confirm returns nil if the file has all transactions that were acknowledged before the call.
+func (d *database) confirm(ctx context.Context) error {
+	switch err := d.group.Confirm(ctx, d.seat); {
+	case ctx.Err() != nil:
+		return capability.FromError(ctx.Err())
+	case err != nil || !d.valid():
+		return d.gone()
+	}
+	return nil
+}
+
+// takeTurn waits until nobody else writes. c is nil unless the caller is a guest. If the one who
+// writes has been idle for all the patience, its transaction is rolled back.
+func (d *database) takeTurn(ctx context.Context, c *Conn, patience time.Duration) error {
+	if err := d.group.Gathered(d.seat); err != nil {
+		return again(err)
+	}
+	select {
+	case d.turn <- struct{}{}:
+	default:
+		if err := d.waitForTurn(ctx, patience); err != nil {
+			return err
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.writer = c
+	return nil
+}
+
+func (d *database) waitForTurn(ctx context.Context, patience time.Duration) error {
+	timer := time.NewTimer(patience)
+	defer timer.Stop()
+	for evicted := false; ; evicted = true {
+		select {
+		case d.turn <- struct{}{}:
+			return nil
+		case <-d.ended:
+			return d.gone()
+		case <-ctx.Done():
+			return capability.FromError(ctx.Err())
+		case <-timer.C:
+		}
+		d.mu.Lock()
+		writer := d.writer
+		d.mu.Unlock()
+		if writer != nil {
+			writer.evict(patience)
+		}
+		if evicted {
+			return capability.Errorf(capability.Conflict,
+				"database is locked: other transactions have been writing to %s for %s; try it again", d.name, 2*patience)
+		}
+		timer.Reset(patience)
+	}
+}
+
+func (d *database) endTurn() {
+	d.mu.Lock()
+	d.writer = nil
+	d.mu.Unlock()
+	<-d.turn
+}
+
+// tip is a database after its last transaction. It stays the same while its reader has the turn:
+// what the file gets meanwhile is hidden by the batches.
+type tip struct {
+	file         *pages.File
+	batches      []*batch
+	size         int64
+	transactions uint64
+}
+
+func (d *database) tip() *tip {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return &tip{file: d.file, batches: d.batches, size: d.size, transactions: d.transactions}
+}
+
+// Size implements [pages.Reader].
+func (t *tip) Size() int64 { return t.size }
+
+// ReadBlock implements [pages.Reader].
+func (t *tip) ReadBlock(n uint32, offset int, to []byte) error {
+	for at := len(t.batches) - 1; at >= 0; at-- {
+		if ok, err := t.batches[at].changes.Overlay(n, offset, to); ok {
+			return err
+		}
+	}
+	return t.file.ReadBlock(n, offset, to)
+}
+
+// maxDatabases limits the open files of a voter.
+const maxDatabases = 1000
+
+var errTooMany = capability.Errorf(capability.Exhausted,
+	"the cluster has %d databases, which is the limit; delete some with wasmatrix sql", maxDatabases)
+
+// mayCreate returns an error if the database doesn't exist and there are too many.
+func (d *database) mayCreate() error {
+	if d.tip().size == 0 && len(d.seat.State.states()) >= maxDatabases {
+		return errTooMany
+	}
+	return nil
+}
+
+// SlowStatement is a statement that has run for a long time.
+type SlowStatement struct {
+	Text string // its beginning, without its arguments
+	Took time.Duration
+	At   time.Time
+}
+
+const (
+	slowAfter = 100 * time.Millisecond
+	slowKept  = 20
+	slowText  = 1000 // bytes
+)
+
+// ran remembers a statement if it was slow.
+func (d *database) ran(text string, began time.Time) {
+	took := time.Since(began)
+	if took < slowAfter {
+		return
+	}
+	text = strings.ToValidUTF8(strings.Clone(strings.TrimSpace(text[:min(len(text), slowText)])), "\uFFFD")
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.slow = append(d.slow[max(0, len(d.slow)-slowKept+1):], SlowStatement{Text: text, Took: took, At: began})
+}
+
+// isAgain reports whether a call may be repeated after an error.
+func isAgain(err error) bool { return errors.Is(err, ErrAgain) }

@@ -1,0 +1,9 @@
+// Package replica replicates SQLite databases across the voters, with a Raft group of their own.
+//
+// A [Group] is this node's membership in that group. Statements run only on its leader, through a
+// [Conn]. What enters the log are the blocks that a transaction has changed, so all voters have the
+// same files whatever the statements compute. On other nodes, calls return an error that wraps
+// [ErrAgain]. Each call has an id, by which a new leader recognizes a repetition.
+//
+// The package knows nothing about gossip, gRPC or grants. DESIGN.md explains how it works.
+package replica

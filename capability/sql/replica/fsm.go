@@ -1,0 +1,270 @@
+package replica
+
+import (
+	"bufio"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// record is the size of a block in an entry, with its number.
+const record = 4 + pages.BlockSize
+
+// fsm applies the group's log to the files of the databases. It doesn't sync them before the next
+// snapshot. Applying an entry again does no harm, because entries consist of whole blocks.
+type fsm struct {
+	dir        string // of the files, and for temporary ones
+	log        *slog.Logger
+	snapshots  *snapshots
+	recovering bool
+	due        chan uint64
+	broke      chan struct{}
+	breaking   sync.Once
+
+	// Only Raft's goroutine uses these fields.
+	origin  string
+	reach   uint64
+	logged  int64  // bytes of the log since the last snapshot
+	entries uint64 // and its entries
+	term    uint64 // of the last entry
+
+	mu      sync.Mutex // guards the fields below, and those of the databases
+	stored  map[key]*stored
+	retired []*os.File // files that the last snapshot may still name
+	calls   *calls
+}
+
+// stored is a database on this node.
+type stored struct {
+	file *pages.File
+	disk *os.File // nil before its first transaction
+
+	// The blocks of a transaction that takes several entries, until its last one.
+	staged     *os.File
+	stagedSize int64
+	stagedTerm uint64
+}
+
+var errVoid = errors.New("the entry is damaged, or belongs to another leadership")
+
+// Broke implements [raftgroup.State].
+func (f *fsm) Broke() <-chan struct{} { return f.broke }
+
+// Due implements [raftgroup.State].
+func (f *fsm) Due() <-chan uint64 { return f.due }
+
+// Close closes all files.
+func (f *fsm) Close() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.closeLocked()
+}
+
+func (f *fsm) closeLocked() (err error) {
+	for _, s := range f.stored {
+		f.unstageLocked(s)
+		err = errors.Join(err, s.file.Close())
+	}
+	for _, old := range f.retired {
+		err = errors.Join(err, old.Close())
+	}
+	f.stored, f.retired = map[key]*stored{}, nil
+	return err
+}
+
+func (f *fsm) isBroken() bool {
+	select {
+	case <-f.broke:
+		return true
+	default:
+		return false
+	}
+}
+
+// fail makes the group open the state again, from the last snapshot and the log.
+func (f *fsm) fail(err error) {
+	f.breaking.Do(func() {
+		f.log.Error("could not write the replicated databases; opening them again", "path", f.dir, "err", err)
+		close(f.broke)
+	})
+}
+
+// file returns the file of a database, which is empty if it doesn't exist.
+func (f *fsm) file(k key) *pages.File {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.storedLocked(k).file
+}
+
+func (f *fsm) storedLocked(k key) *stored {
+	s := f.stored[k]
+	if s == nil {
+		s = &stored{file: pages.NewFile(f.dir)}
+		f.stored[k] = s
+	}
+	return s
+}
+
+// forget undoes file for a database that was never written.
+func (f *fsm) forget(k key) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if s := f.stored[k]; s != nil && s.disk == nil && s.staged == nil {
+		delete(f.stored, k)
+	}
+}
+
+// states returns the state of each database that exists.
+func (f *fsm) states() map[key]pages.State {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all := make(map[key]pages.State, len(f.stored))
+	for k, s := range f.stored {
+		if now := s.file.State(); now.Size > 0 {
+			all[k] = now
+		}
+	}
+	return all
+}
+
+// Apply applies one entry. It returns nil or an error.
+func (f *fsm) Apply(l *raft.Log) any {
+	if f.isBroken() {
+		return errors.New("this node can't write its copy of the databases")
+	}
+	f.logged += int64(len(l.Data))
+	f.entries++
+	defer f.askForSnapshot()
+	e := &pb.DatabaseEntry{}
+	if proto.Unmarshal(l.Data, e) != nil || e.GetTerm() != l.Term || len(e.GetBlocks())%record != 0 ||
+		e.GetCommit().GetSize() < 0 || (key{e.GetProviderId(), e.GetName()}).validate() != nil {
+		return errVoid
+	}
+	s, err := f.prepare(e)
+	switch {
+	case err != nil:
+	case e.GetCommit() == nil:
+		_, err = s.staged.WriteAt(e.GetBlocks(), e.GetStaged())
+	default:
+		err = f.commit(s, e)
+	}
+	if err != nil && !errors.Is(err, errVoid) {
+		f.fail(err)
+	}
+	return err
+}
+
+// prepare returns the database of an entry, with the files that the entry needs.
+func (f *fsm) prepare(e *pb.DatabaseEntry) (s *stored, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.term != e.GetTerm() { // what earlier leaders have begun won't be committed
+		f.term = e.GetTerm()
+		for _, s := range f.stored {
+			if s.stagedTerm != f.term {
+				f.unstageLocked(s)
+			}
+		}
+	}
+	k := key{e.GetProviderId(), e.GetName()}
+	if s = f.storedLocked(k); e.GetStaged() == 0 {
+		f.unstageLocked(s)
+	}
+	switch {
+	case e.GetStaged() != s.stagedSize:
+		return nil, errVoid
+	case e.GetCommit() == nil:
+		if s.staged == nil {
+			s.staged, err = createFile(f.dir, k, ".staged")
+		}
+		s.stagedSize, s.stagedTerm = s.stagedSize+int64(len(e.GetBlocks())), f.term
+	case s.disk == nil:
+		if s.disk, err = createFile(f.dir, k, ".db"); err == nil {
+			err = s.file.Attach(s.disk, pages.State{})
+		}
+	}
+	return s, err
+}
+
+// createFile creates a file with a new name. So no file that a snapshot names is ever reused.
+func createFile(dir string, k key, suffix string) (*os.File, error) {
+	name := fmt.Sprintf("%s.%s.%s%s", k.provider, k.name, strings.ToLower(rand.Text()[:12]), suffix)
+	return os.OpenFile(filepath.Join(dir, name), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+}
+
+func (f *fsm) unstageLocked(s *stored) {
+	if s.staged != nil {
+		f.retired = append(f.retired, s.staged)
+	}
+	s.staged, s.stagedSize, s.stagedTerm = nil, 0, 0
+}
+
+func (f *fsm) commit(s *stored, e *pb.DatabaseEntry) error {
+	c := e.GetCommit()
+	next := s.file.State()
+	next.Size = c.GetSize()
+	next.Transactions += c.GetTransactions()
+	if c.GetReplaces() {
+		next.Epoch++
+	}
+	err := s.file.Apply(next, func(write func(uint32, []byte) error) error {
+		if err := s.eachStaged(write); err != nil {
+			return err
+		}
+		for b := e.GetBlocks(); len(b) > 0; b = b[record:] {
+			if err := write(binary.BigEndian.Uint32(b), b[4:record]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	f.logged += s.stagedSize // the next snapshot deletes that file
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.unstageLocked(s)
+	for _, call := range c.GetCalls() {
+		f.calls.add(call)
+	}
+	return nil
+}
+
+func (s *stored) eachStaged(write func(uint32, []byte) error) error {
+	if s.staged == nil {
+		return nil
+	}
+	r := bufio.NewReaderSize(io.NewSectionReader(s.staged, 0, s.stagedSize), 64*record)
+	b := make([]byte, record)
+	for range s.stagedSize / record {
+		if _, err := io.ReadFull(r, b); err != nil {
+			return fmt.Errorf("read %s: %w", s.staged.Name(), err)
+		}
+		if err := write(binary.BigEndian.Uint32(b), b[4:]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// committed returns what a call has committed, or nil. certain is false if the call may be so old
+// that it was forgotten.
+func (f *fsm) committed(c Call) (found *pb.CommittedCall, certain bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.calls.find(c)
+}

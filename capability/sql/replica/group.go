@@ -1,0 +1,158 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
+)
+
+// lease is how long the leader answers reads after the voters have confirmed it.
+const lease = 200 * time.Millisecond
+
+// ErrAgain is wrapped by the error of a call that may be repeated on a new connection, here or on
+// the node that leads. Its status is Timeout if it may have committed something, and otherwise
+// Unavailable.
+var ErrAgain = errors.New("the leader of the replicated databases isn't available")
+
+type (
+	// Config configures a Group.
+	Config = raftgroup.Config
+
+	seat = raftgroup.Seat[*fsm]
+)
+
+// key identifies a database.
+type key struct{ provider, name string }
+
+// Group is this node's membership in the group that replicates databases.
+type Group struct {
+	*raftgroup.Group[*fsm]
+
+	attempts attempts
+	commits  sync.WaitGroup // of the goroutines that pass batches to Raft
+
+	mu        sync.Mutex // guards databases, and their users
+	databases map[key]*database
+}
+
+// New returns a group. It does nothing before Run.
+func New(cfg Config) (g *Group, err error) {
+	g = &Group{databases: map[key]*database{}}
+	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	g.Group, err = raftgroup.New(cfg, raftgroup.Kind[*fsm]{
+		Name: "the replicated databases", Metrics: "wasmatrix_sql_replica", Subject: "the replicated databases",
+		Durable: true, Lease: lease,
+		Open: func(o raftgroup.Opening) (*fsm, raft.SnapshotStore, error) {
+			f, err := openFSM(o, log)
+			if err != nil {
+				return nil, nil, fmt.Errorf("open the databases in %s: %w", o.Dir, err)
+			}
+			return f, f.snapshots, nil
+		},
+	})
+	if err == nil && cfg.Registerer != nil {
+		err = cfg.Registerer.Register(collector{g})
+	}
+	return g, err
+}
+
+// Run takes part in the group until ctx ends.
+func (g *Group) Run(ctx context.Context) error {
+	var work sync.WaitGroup
+	defer work.Wait()
+	work.Go(func() { g.keepTidy(ctx) })
+	return g.Group.Run(ctx)
+}
+
+// Close hands over the leadership and stops. Call it after Run has returned.
+func (g *Group) Close() error {
+	err := g.Group.Close()
+	g.tidy()
+	g.commits.Wait()
+	return err
+}
+
+func (g *Group) keepTidy(ctx context.Context) {
+	for {
+		changed := g.Changed()
+		var again <-chan time.Time
+		if g.tidy(); g.Current() != nil {
+			again = time.After(idleKept)
+		}
+		select {
+		case <-changed:
+		case <-again:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// tidy ends the databases of an earlier leadership, and closes idle connections.
+func (g *Group) tidy() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for k, d := range g.databases {
+		if d.valid() {
+			d.pool.trim(idleKept)
+			continue
+		}
+		d.end()
+		delete(g.databases, k)
+	}
+	g.attempts.expire()
+}
+
+// open returns a database of the current leadership. The caller must release it.
+func (g *Group) open(k key) (*database, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	d := g.databases[k]
+	if d == nil || !d.valid() {
+		s, err := g.Leading()
+		if err != nil {
+			return nil, again(err)
+		}
+		term := s.Raft.CurrentTerm()
+		if !s.Leads() || s.Raft.CurrentTerm() != term {
+			return nil, again(g.NotLeader())
+		}
+		if d != nil {
+			d.end()
+		}
+		d = newDatabase(g, s, term, k)
+		g.databases[k] = d
+	}
+	d.users++
+	return d, nil
+}
+
+// release ends the use of a database. One that doesn't exist leaves nothing behind.
+func (g *Group) release(d *database) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if d.users--; d.users == 0 && g.databases[d.key] == d && d.tip().Size() == 0 && d.newest() == nil {
+		d.end()
+		delete(g.databases, d.key)
+		d.seat.State.forget(d.key)
+	}
+}
+
+// again returns the error for a call that has committed nothing, and may be repeated.
+func again(why error) error {
+	return capability.Errorf(capability.Unavailable, "%w", fmt.Errorf("%w: %w", ErrAgain, why))
+}
+
+// unsure returns the error for a call that may have committed something, and may be repeated.
+func unsure(why error) error {
+	return capability.Errorf(capability.Timeout, capability.UnknownOutcome+"%w", why)
+}

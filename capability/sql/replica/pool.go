@@ -1,0 +1,112 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
+)
+
+const (
+	// maxBusy limits the connections to a database that run a statement, are in a transaction or
+	// have temporary tables. The others take nothing from the pool.
+	maxBusy = 128
+	// maxIdle is how many of SQLite's connections are kept for the next guests, for idleKept.
+	maxIdle  = 16
+	idleKept = 30 * time.Second
+)
+
+// pool holds SQLite's connections to a database.
+type pool struct {
+	dir    string
+	budget sqlite.Budget
+	busy   chan struct{}
+
+	mu     sync.Mutex // guards the fields below
+	idle   []pooled   // the last one was used last, and has the warmest cache
+	closed bool
+}
+
+// pooled is a connection of a pool.
+type pooled struct {
+	*sqlite.Conn
+
+	epoch uint64 // of the content that it has cached
+	used  time.Time
+}
+
+func newPool(dir string) *pool { return &pool{dir: dir, busy: make(chan struct{}, maxBusy)} }
+
+// take returns a connection, which must be given back.
+func (p *pool) take(ctx context.Context, source sqlite.Source, epoch uint64, patience time.Duration) (pooled, error) {
+	select {
+	case p.busy <- struct{}{}:
+	default:
+		select {
+		case p.busy <- struct{}{}:
+		case <-ctx.Done():
+			return pooled{}, capability.FromError(ctx.Err())
+		case <-time.After(patience):
+			return pooled{}, capability.Errorf(capability.Exhausted,
+				"%d connections to the database are busy, which is the limit; end transactions sooner, or close connections", maxBusy)
+		}
+	}
+	for c := p.pop(); c.Conn != nil; c = p.pop() {
+		if c.epoch == epoch {
+			return c, nil
+		}
+		c.Close()
+	}
+	conn, err := sqlite.Open(source, p.dir, &p.budget)
+	if err != nil {
+		<-p.busy
+	}
+	return pooled{Conn: conn, epoch: epoch}, err
+}
+
+func (p *pool) pop() (c pooled) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if last := len(p.idle) - 1; last >= 0 {
+		c, p.idle = p.idle[last], slices.Delete(p.idle, last, last+1)
+	}
+	return c
+}
+
+// give gives a connection back. If it is in a transaction, that is rolled back.
+func (p *pool) give(c pooled) {
+	defer func() { <-p.busy }()
+	p.mu.Lock()
+	keep := c.Reusable() && !p.closed && len(p.idle) < maxIdle
+	if keep {
+		c.used = time.Now()
+		p.idle = append(p.idle, c)
+	}
+	p.mu.Unlock()
+	if !keep {
+		c.Close()
+	}
+}
+
+// trim closes the connections that were idle for some time.
+func (p *pool) trim(idle time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle = slices.DeleteFunc(p.idle, func(c pooled) bool {
+		old := time.Since(c.used) >= idle
+		if old {
+			c.Close()
+		}
+		return old
+	})
+}
+
+func (p *pool) close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	p.trim(0)
+}

@@ -1,0 +1,143 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+)
+
+// transaction is what SQLite sees of a connection's database. It implements [sqlite.Source].
+type transaction struct {
+	conn *Conn
+
+	// Of the current call.
+	ctx      context.Context //nolint:containedctx // SQLite calls back without one
+	limits   Limits
+	readOnly bool
+
+	epoch   uint64 // of the content that SQLite's connection has cached
+	hasTurn bool
+	view    *pages.View // of a transaction that began without the turn
+	checked int64       // the size up to which the disks were found to have space
+}
+
+var (
+	errReadOnly = capability.Errorf(capability.PermissionDenied,
+		"the statement writes, but the grant lacks permission %s", capability.SQLWrite)
+	errOutdated = capability.Errorf(capability.Conflict,
+		"database is locked: it has changed since this transaction began to read; try it again, or use BEGIN IMMEDIATE")
+	errReplaced = capability.Errorf(capability.Conflict, "the database was replaced or deleted; try it again")
+)
+
+func (t *transaction) takeTurn() error {
+	switch {
+	case t.readOnly:
+		return errReadOnly
+	case t.hasTurn:
+		return nil
+	}
+	err := t.conn.db.takeTurn(t.ctx, t.conn, t.limits.Patience)
+	t.hasTurn, t.checked = err == nil, 0
+	return err
+}
+
+func (t *transaction) endTurn() {
+	if t.hasTurn {
+		t.hasTurn = false
+		t.conn.db.endTurn()
+	}
+}
+
+// Read returns the last transaction's state to a writer, and the last replicated one to others.
+func (t *transaction) Read() (pages.Reader, error) {
+	db := t.conn.db
+	if t.hasTurn {
+		if db.file.State().Epoch != t.epoch {
+			return nil, errReplaced
+		}
+		return db.tip(), nil
+	}
+	view := db.file.View()
+	if view.State.Epoch != t.epoch {
+		view.Close()
+		return nil, errReplaced
+	}
+	t.view = &view
+	return view, nil
+}
+
+// Write takes the turn for a transaction that has only read so far.
+func (t *transaction) Write() error {
+	if t.hasTurn {
+		return nil
+	}
+	outdated := func() bool { return t.conn.db.tip().transactions != t.view.State.Transactions }
+	if !t.readOnly && outdated() {
+		return errOutdated
+	}
+	if err := t.takeTurn(); err != nil {
+		return err
+	}
+	if outdated() {
+		t.endTurn()
+		return errOutdated
+	}
+	return nil
+}
+
+// checkEvery is how much a file may grow before the disks are checked again.
+const checkEvery = 1 << 20
+
+// Grow checks the quota and the disks.
+func (t *transaction) Grow(size int64) error {
+	db := t.conn.db
+	if size > t.limits.Quota && size > db.tip().size { // a rollback may restore a size above a lowered quota
+		return quotaError(db.key, t.limits.Quota)
+	}
+	if size <= t.checked {
+		return nil
+	}
+	if size > db.tip().size {
+		if err := db.group.Full(); err != nil {
+			return err
+		}
+		t.checked = size + checkEvery
+	}
+	return db.mayCreate()
+}
+
+func quotaError(k key, quota int64) error {
+	return capability.Errorf(capability.Exhausted, "database %s would exceed its quota of %s; "+
+		"delete rows, or run wasmatrix provider update %s --set %s=SIZE",
+		k.name, humanize.IBytes(uint64(quota)), k.provider, capability.ConfigQuota)
+}
+
+// leastSpill is how large temporary files may be even on a full disk, so that rows can be deleted.
+const leastSpill = 16 << 20
+
+// Spill allows what VACUUM needs: a copy of the database and a journal, with some to spare.
+func (t *transaction) Spill(size int64) error {
+	if size <= leastSpill {
+		return nil
+	}
+	if limit := leastSpill + 3*max(t.limits.Quota, t.conn.db.tip().size); size > limit {
+		return capability.Errorf(capability.Exhausted,
+			"temporary tables and sorting need more than %s, which is three times the quota; work with fewer rows at once",
+			humanize.IBytes(uint64(limit)))
+	}
+	if size%checkEvery < pages.BlockSize*16 { // SQLite's largest page
+		return t.conn.db.group.Full()
+	}
+	return nil
+}
+
+// Done closes the view. The turn lasts until the changes are passed on.
+func (t *transaction) Done() {
+	if t.view != nil {
+		t.view.Close()
+		t.view = nil
+	}
+}

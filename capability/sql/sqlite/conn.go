@@ -1,0 +1,234 @@
+package sqlite
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync/atomic"
+
+	"github.com/ncruces/go-sqlite3"
+	"github.com/ncruces/go-sqlite3/ext/fts5"
+	"github.com/ncruces/go-sqlite3/ext/rtree"
+	"github.com/ncruces/go-sqlite3/vfs"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+)
+
+// Source provides the database of a connection. Its errors become those of the statement.
+type Source interface {
+	// Read begins a transaction and returns what it sees. After an error, the connection is broken.
+	Read() (pages.Reader, error)
+	// Write is called before the transaction changes the database.
+	Write() error
+	// Grow returns an error unless the database may grow to a size.
+	Grow(size int64) error
+	// Spill returns an error unless the connection's temporary files may grow to a size.
+	Spill(size int64) error
+	// Done ends the transaction.
+	Done()
+}
+
+// Counters is what SQL functions tell about the earlier statements of a connection.
+type Counters struct {
+	LastInsertID, Changes, TotalChanges int64
+}
+
+// Conn is a connection to SQLite. It may serve one guest after another, unless [Conn.HasState]. It
+// is not safe for concurrent use.
+type Conn struct {
+	db     *sqlite3.Conn
+	name   string // of its file layer
+	dir    string // for temporary files
+	memory memory
+
+	source   Source
+	counters *Counters
+	total    int64 // SQLite's count of changes before the current statement
+
+	main      *pages.Changes // nil outside of a transaction
+	committed bool           // SQLite has committed main
+	commit    *pages.Changes // until Committed takes it
+	spilled   int64          // bytes of temporary files
+
+	cache    map[string]*Stmt // by the text from which they were prepared
+	stepping bool
+	failure  error // of the source, a file or the authorizer; SQLite knows only a code
+	hasState bool
+	broken   bool
+}
+
+// opened numbers the file layers. SQLite doesn't tell whose temporary file it opens, so each
+// connection has its own.
+var opened atomic.Uint64
+
+// Open opens a connection. dir is for temporary files, and the budget is for memory.
+func Open(source Source, dir string, budget *Budget) (_ *Conn, err error) {
+	c := &Conn{
+		name: "wasmatrix" + strconv.FormatUint(opened.Add(1), 10), dir: dir, memory: memory{budget: budget},
+		source: source, counters: &Counters{}, cache: map[string]*Stmt{},
+	}
+	vfs.Register(c.name, files{c})
+	err = c.guard(context.Background(), func() (err error) {
+		c.db, err = sqlite3.OpenContext(sqlite3.WithMaxMemory(context.Background(), maxMemory), "file:main?vfs="+c.name)
+		if err != nil {
+			return err
+		}
+		return c.configure()
+	})
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Conn) configure() error {
+	if err := c.memory.find(c.db); err != nil {
+		return err
+	}
+	c.db.Limit(sqlite3.LIMIT_LENGTH, capability.MaxRows)
+	_, err := c.db.Config(sqlite3.DBCONFIG_DEFENSIVE, true)
+	return errors.Join(err, fts5.Register(c.db), rtree.Register(c.db), c.db.SetAuthorizer(c.authorize),
+		c.db.CreateFunction("load_extension", -1, sqlite3.DIRECTONLY, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
+			ctx.ResultError(errors.New("extensions can't be loaded; FTS5, JSON, R*Tree and the math functions are built in"))
+		}),
+		// SQLite's own functions would tell about the statements of earlier guests.
+		c.db.CreateFunction("changes", 0, sqlite3.INNOCUOUS, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
+			if c.db.TotalChanges() != c.total { // in a trigger
+				ctx.ResultInt64(c.db.Changes())
+				return
+			}
+			ctx.ResultInt64(c.counters.Changes)
+		}),
+		c.db.CreateFunction("total_changes", 0, sqlite3.INNOCUOUS, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
+			ctx.ResultInt64(c.counters.TotalChanges + c.db.TotalChanges() - c.total)
+		}))
+}
+
+// Use gives the connection to a guest. It must be outside of a transaction.
+func (c *Conn) Use(source Source, counters *Counters) {
+	c.source, c.counters = source, counters
+	c.db.SetLastInsertRowID(counters.LastInsertID)
+}
+
+// InTransaction reports whether a transaction was begun and hasn't ended.
+func (c *Conn) InTransaction() bool { return !c.broken && !c.db.GetAutocommit() }
+
+// Reading reports whether a transaction has begun to read the database.
+func (c *Conn) Reading() bool { return c.main != nil }
+
+// HasState reports whether a guest has changed settings or created temporary tables.
+func (c *Conn) HasState() bool { return c.hasState }
+
+// Broken reports whether the connection can only be closed.
+func (c *Conn) Broken() bool { return c.broken }
+
+// Reusable reports whether the connection is worth keeping for another guest.
+func (c *Conn) Reusable() bool {
+	return !c.broken && !c.hasState && !c.InTransaction() && c.memory.charged == 0
+}
+
+// Committed returns the changes that the last statement has committed, or nil. The caller must
+// close them. If it doesn't apply them to the database, it must close the connection too, which has
+// cached them.
+func (c *Conn) Committed() *pages.Changes {
+	commit := c.commit
+	c.commit = nil
+	return commit
+}
+
+// Close rolls back an open transaction and frees the connection.
+func (c *Conn) Close() {
+	c.memory.release()
+	if c.memory.env != nil {
+		c.closeSQLite()
+	}
+	c.committed = false
+	c.endTransaction()
+	if commit := c.Committed(); commit != nil {
+		_ = commit.Close() // nothing in it is needed
+	}
+	vfs.Unregister(c.name)
+}
+
+// closeSQLite frees SQLite's memory and closes its files. SQLite doesn't run for that: it may have
+// been stopped in the middle of a statement, and a rollback would only take time.
+func (c *Conn) closeSQLite() {
+	_ = c.memory.env.Close() // only temporary files are closed
+	c.db, c.memory.env, c.broken = nil, nil, true
+}
+
+// guard calls SQLite until ctx ends, and converts its errors. The library panics when it is out of
+// memory.
+func (c *Conn) guard(ctx context.Context, call func() error) (err error) {
+	c.failure = nil
+	defer func() {
+		if p := recover(); p != nil {
+			c.broken, err = true, c.panicError(ctx, p)
+		}
+	}()
+	if c.db != nil {
+		c.db.SetInterrupt(interrupt{ctx, c})
+		defer c.memory.stopWith(ctx, &c.broken)()
+	}
+	if err := call(); err != nil {
+		return c.convert(ctx, err)
+	}
+	return nil
+}
+
+// interrupt is the context that SQLite checks every thousand steps.
+type interrupt struct {
+	context.Context //nolint:containedctx // the library takes no other hook
+
+	conn *Conn
+}
+
+// Err returns an error if the statement should end.
+func (i interrupt) Err() error {
+	if err := i.conn.memory.charge(); err != nil {
+		i.conn.broken = true
+		return i.conn.fail(err, sqlite3.INTERRUPT)
+	}
+	return i.Context.Err()
+}
+
+// fail remembers why a statement fails, and returns the code for SQLite.
+func (c *Conn) fail(why, code error) error {
+	if c.failure == nil {
+		c.failure = why
+	}
+	return code
+}
+
+// Check returns an error unless a file is a sound SQLite database.
+func Check(ctx context.Context, file pages.Reader, dir string) error {
+	c, err := Open(readOnly{file}, dir, &Budget{})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	stmt, _, err := c.Prepare(ctx, "PRAGMA quick_check(1)")
+	if err != nil {
+		return err
+	}
+	var r capability.Result
+	if err := stmt.Run(ctx, &Arguments{}, &r); err != nil {
+		return err
+	}
+	if answer, _, _ := r.Rows.Next(); string(answer.Bytes) != "ok" {
+		return fmt.Errorf("%s", answer.Bytes)
+	}
+	return nil
+}
+
+// readOnly is the source for a file that doesn't change.
+type readOnly struct{ file pages.Reader }
+
+func (r readOnly) Read() (pages.Reader, error) { return r.file, nil }
+func (readOnly) Write() error                  { return errors.ErrUnsupported }
+func (readOnly) Grow(int64) error              { return errors.ErrUnsupported }
+func (readOnly) Spill(int64) error             { return nil }
+func (readOnly) Done()                         {}

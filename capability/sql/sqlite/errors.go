@@ -1,0 +1,52 @@
+package sqlite
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+)
+
+// convert returns the error for the guest.
+func (c *Conn) convert(ctx context.Context, err error) error {
+	var extended sqlite3.ExtendedErrorCode
+	if !errors.As(err, &extended) {
+		return capability.FromError(err)
+	}
+	e := capability.Errorf(capability.InvalidRequest, "%s", message(err, extended))
+	switch code := extended.Code(); {
+	case c.failure != nil:
+		e = capability.Errorf(capability.FromError(c.failure).Status, "%w", c.failure)
+	case code == sqlite3.INTERRUPT && ctx.Err() != nil:
+		e = capability.FromError(ctx.Err())
+	case code == sqlite3.TOOBIG:
+		e = capability.Errorf(capability.Exhausted, "a value, row or statement is too large; the limit for a row is %d MiB",
+			capability.MaxRows>>20)
+	case code == sqlite3.CORRUPT || code == sqlite3.NOTADB || code == sqlite3.IOERR:
+		e.Status = capability.Internal
+	}
+	e.Code = strconv.Itoa(int(extended))
+	return e
+}
+
+// message returns SQLite's own message, which programs match, without the library's additions.
+func message(err error, code sqlite3.ExtendedErrorCode) string {
+	text := strings.TrimPrefix(err.Error(), code.Error()+": ")
+	return strings.TrimPrefix(text, "sqlite3: ")
+}
+
+func (c *Conn) panicError(ctx context.Context, p any) error {
+	switch text := fmt.Sprint(p); {
+	case ctx.Err() != nil:
+		return capability.FromError(ctx.Err())
+	case strings.Contains(text, "out of memory"):
+		return errMemory
+	default:
+		return capability.Errorf(capability.Internal, "SQLite failed, perhaps because the statement is nested too deeply: %s", text)
+	}
+}

@@ -1,0 +1,95 @@
+package sqlite
+
+import (
+	"context"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+)
+
+const (
+	// freeMemory is enough for a connection's cache and usual statements. What it needs beyond that
+	// counts against its budget, which is maxMemory, too.
+	freeMemory = 6 << 20
+	maxMemory  = 256 << 20
+	// stopAfter is how long SQLite may take to notice that a statement was canceled.
+	stopAfter = 500 * time.Millisecond
+)
+
+// Budget limits the memory of several connections together. The zero value is ready to use.
+type Budget struct{ used atomic.Int64 }
+
+var errMemory = capability.Errorf(capability.Exhausted,
+	"the statements of this database need more than %d MiB of memory; work with smaller values or fewer rows at once", maxMemory>>20)
+
+// memory is the sandbox in which SQLite runs. It grows, and never shrinks.
+type memory struct {
+	env     *sqlite3.ExtEnv
+	budget  *Budget
+	result  int64 // bytes of the rows that the current statement has returned
+	charged int64
+}
+
+// find gets access to the memory. The library shows it only to extensions.
+func (m *memory) find(db *sqlite3.Conn) error {
+	return sqlite3.ExtensionInit(db, //nolint:staticcheck // its successor needs a later version of the language
+		func(env *sqlite3.ExtEnv) noExtension { m.env = env; return noExtension{} },
+		func() (_, _, _, _ int64) { return 0, 0, 0, 0 })
+}
+
+type noExtension struct{}
+
+func (noExtension) Xsqlite3_extension_init(_, _, _ int32) int32 { return 0 } //nolint:revive,staticcheck // the library's name
+
+// charge updates the budget, and returns an error if this connection has just exceeded it.
+func (m *memory) charge() error {
+	more := max(int64(len(m.env.Buf))+m.result-freeMemory, 0) - m.charged
+	if more == 0 {
+		return nil
+	}
+	m.charged += more
+	if m.budget.used.Add(more) > maxMemory && more > 0 {
+		return errMemory
+	}
+	return nil
+}
+
+func (m *memory) release() {
+	m.budget.used.Add(-m.charged)
+	m.charged = 0
+}
+
+// stopWith makes SQLite panic if it still runs some time after ctx has ended. It checks for that
+// only between the steps of a statement, and a single one, such as instr() on large values, can
+// take days. So its memory is made inaccessible. The returned function sets stopped if that
+// happened.
+func (m *memory) stopWith(ctx context.Context, stopped *bool) (end func()) {
+	all := m.env.Buf[:cap(m.env.Buf)]
+	var (
+		mu    sync.Mutex
+		ended bool
+	)
+	faults := debug.SetPanicOnFault(true)
+	cancel := context.AfterFunc(ctx, func() {
+		time.AfterFunc(stopAfter, func() {
+			mu.Lock()
+			defer mu.Unlock()
+			if !ended {
+				ended = true
+				forbid(all)
+			}
+		})
+	})
+	return func() {
+		cancel()
+		debug.SetPanicOnFault(faults)
+		mu.Lock()
+		defer mu.Unlock()
+		*stopped, ended = *stopped || ended, true
+	}
+}

@@ -1,0 +1,176 @@
+package sqlite
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+)
+
+// A connection keeps this many prepared statements, if their text isn't longer.
+const (
+	maxCached     = 100
+	maxCachedText = 8 << 10
+)
+
+// Stmt is a prepared statement. It must be run or closed before the next one is prepared.
+type Stmt struct {
+	conn    *Conn
+	stmt    *sqlite3.Stmt
+	keyword string
+	names   []string // of the parameters, with their prefix; empty for ?
+	tail    string
+	cached  bool
+
+	columns  []capability.Column
+	prepared int // how often SQLite had prepared it again when columns was read
+}
+
+// Prepare prepares the first statement of a text. tail has the others, or is empty. The statement
+// is nil if there is none.
+func (c *Conn) Prepare(ctx context.Context, text string) (s *Stmt, tail string, err error) {
+	if s := c.cache[text]; s != nil {
+		return s, s.tail, nil
+	}
+	s = &Stmt{conn: c, prepared: -1}
+	var rest string
+	if s.keyword, rest = capability.Keyword(text); s.keyword == "" && rest == "" {
+		return nil, "", nil
+	}
+	err = c.guard(ctx, func() (err error) {
+		if s.stmt, s.tail, err = c.db.Prepare(text); err != nil || s.stmt == nil {
+			return err
+		}
+		for n := range s.stmt.BindCount() {
+			s.names = append(s.names, s.stmt.BindName(n+1))
+		}
+		return nil
+	})
+	if err != nil || s.stmt == nil {
+		return nil, "", err
+	}
+	if word, rest := capability.Keyword(s.tail); word == "" && rest == "" {
+		s.tail = ""
+	}
+	if s.keyword != "PRAGMA" && s.keyword != "EXPLAIN" && len(text) <= maxCachedText { // those are evaluated when prepared
+		c.keep(text, s)
+	}
+	return s, s.tail, nil
+}
+
+// keep adds a statement to the cache. If that is full, a random one leaves it.
+func (c *Conn) keep(text string, s *Stmt) {
+	for other, old := range c.cache {
+		if len(c.cache) < maxCached {
+			break
+		}
+		delete(c.cache, other)
+		old.cached = false
+		old.Close()
+	}
+	c.cache[text], s.cached = s, true
+}
+
+// Writes reports whether the statement may change a database.
+func (s *Stmt) Writes() bool { return !s.stmt.ReadOnly() }
+
+// Close releases a statement that isn't run.
+func (s *Stmt) Close() {
+	if !s.cached && !s.conn.broken {
+		_ = s.stmt.Close() // it repeats the error of the last run
+	}
+}
+
+// Run runs the statement. It replaces the columns and rows of the result, and adds to its changes.
+func (s *Stmt) Run(ctx context.Context, args *Arguments, r *capability.Result) error {
+	c := s.conn
+	defer s.Close()
+	r.Columns, r.Rows = nil, nil
+	err := c.guard(ctx, func() error {
+		if err := args.bind(s); err != nil {
+			return err
+		}
+		c.total, c.stepping = c.db.TotalChanges(), true
+		err := s.readRows(r)
+		c.stepping, c.memory.result = false, 0
+		if err != nil && !errors.Is(err, sqlite3.BUSY) && s.stmt.Busy() && s.Writes() { // a reset would keep its changes
+			c.broken = true
+		}
+		if c.broken {
+			return err
+		}
+		_ = s.stmt.Reset() // it repeats the error
+		s.count(r, err == nil)
+		return cmp.Or(err, s.stmt.ClearBindings())
+	})
+	if !c.broken {
+		if over := c.memory.charge(); over != nil {
+			c.broken, err = true, over
+		}
+	}
+	if c.broken && err == nil {
+		err = cmp.Or(ctx.Err(), c.failure, error(errMemory))
+	}
+	return err
+}
+
+func (s *Stmt) readRows(r *capability.Result) error {
+	more := s.stmt.Step()
+	r.Columns = s.describe() // the first step prepares it again if the schema has changed
+	for ; more; more = s.stmt.Step() {
+		for n := range r.Columns {
+			if r.Rows = r.Rows.Append(s.value(n)); len(r.Rows) > capability.MaxRows {
+				return capability.ErrTooManyRows
+			}
+		}
+		s.conn.memory.result = int64(len(r.Rows))
+	}
+	return s.stmt.Err()
+}
+
+func (s *Stmt) describe() []capability.Column {
+	if prepared := s.stmt.Status(sqlite3.STMTSTATUS_REPREPARE, false); prepared != s.prepared {
+		s.prepared, s.columns = prepared, nil
+		for n := range s.stmt.ColumnCount() {
+			s.columns = append(s.columns, capability.Column{Name: s.stmt.ColumnName(n), Type: s.stmt.ColumnDeclType(n)})
+		}
+	}
+	return s.columns
+}
+
+func (s *Stmt) value(n int) capability.Value {
+	switch s.stmt.ColumnType(n) {
+	case sqlite3.INTEGER:
+		return capability.Value{Kind: capability.Integer, Int: s.stmt.ColumnInt64(n)}
+	case sqlite3.FLOAT:
+		return capability.Value{Kind: capability.Real, Float: s.stmt.ColumnFloat(n)}
+	case sqlite3.TEXT:
+		return capability.Value{Kind: capability.Text, Bytes: s.stmt.ColumnRawText(n)}
+	case sqlite3.BLOB:
+		return capability.Value{Kind: capability.Blob, Bytes: s.stmt.ColumnRawBlob(n)}
+	}
+	return capability.Value{}
+}
+
+// count updates the counters after a run.
+func (s *Stmt) count(r *capability.Result, succeeded bool) {
+	c := s.conn
+	if ChangesRows(s.keyword) || s.keyword == "WITH" && s.Writes() {
+		c.counters.Changes = 0
+		if succeeded {
+			c.counters.Changes = c.db.Changes()
+		}
+		r.Changes += c.counters.Changes
+		c.counters.TotalChanges += c.db.TotalChanges() - c.total
+	}
+	c.counters.LastInsertID = c.db.LastInsertRowID()
+	r.LastInsertID = c.counters.LastInsertID
+}
+
+// ChangesRows reports whether statements that begin with a keyword always write.
+func ChangesRows(keyword string) bool {
+	return keyword == "INSERT" || keyword == "UPDATE" || keyword == "DELETE" || keyword == "REPLACE"
+}

@@ -1,0 +1,2 @@
+// Package sqltest gives tests real replicated databases, with one voter.
+package sqltest
