@@ -118,6 +118,35 @@ func issuerIsKilledAt(t *testing.T, step string) {
 	})
 }
 
+// The unit's dynamic user opens ports 80 and 443, reaches the authority, and keeps the certificate.
+func TestSystemdUnitGetsCertificates(t *testing.T) {
+	t.Parallel()
+	const site = "www.example.test"
+	host := bootSystemd(t)
+	c := &acmeCluster{Cluster: product.New(t), t: t, port: 443}
+	inside := c.NodeOn("systemd", rig.HostOf(t, host.pid))
+	ln, err := inside.Listen("127.0.0.1:14000")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.authority = pebble.Start(t, pebble.Config{Listener: ln})
+	c.authority.Name(c.Address(100), site)
+	forward(t, net.JoinHostPort(c.Address(100), strconv.Itoa(pebble.HTTPPort)), inside, "127.0.0.1:80")
+	for path, text := range map[string]string{
+		"/etc/wasmatrix/wasmatrix.yaml":               "name: n1\ningress-acme: me@example.test\ningress-acme-ca: " + c.authority.URL,
+		"/run/units/wasmatrix.service.d/drop-in.conf": "[Service]\nWatchdogSec=60s\nEnvironment=SSL_CERT_FILE=/etc/wasmatrix/ca.pem",
+		"/etc/wasmatrix/ca.pem":                       string(readFile(t, c.authority.OwnFile)),
+		"/var/lib/site/index.html":                    "welcome",
+	} {
+		host.must("sh", "-c", `umask 022 && mkdir -p "${1%/*}" && printf '%s\n' "$2" >"$1"`, "sh", path, text)
+	}
+	host.must("systemctl", "daemon-reload")
+	host.must("systemctl", "start", "wasmatrix")
+	host.must("wasmatrix", "run", "--name", "site", "--timeout", "30s", "--static", "/var/lib/site", "--http", site+"/")
+	rig.Wait(t, "HTTPS", time.Minute, func() error { _, err := c.visit(inside, site); return err })
+	host.must("test", "-s", "/var/lib/wasmatrix/https/"+site+".pem")
+}
+
 // forward passes the connections to an address on loopback on, as if they came from a host. Pebble
 // runs in this process, so it can't connect from there by itself.
 func forward(t *testing.T, addr string, from *rig.Node, to string) {

@@ -27,11 +27,16 @@ func TestCertificatesAreRenewedWhileRequestsRun(t *testing.T) {
 	const host = "www.example.test"
 	c := formACME(t, product, 2, pebble.Config{Lifetime: 9 * time.Second}, "--voters", "1")
 	c.authority.Name(c.Followers()[0].IP, host)
+	var allowed atomic.Int64 // after so many certificates, the authority is down
+	allowed.Store(1)
+	c.authority.Intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if strings.HasSuffix(c.authority.URL, r.URL.Path) && int64(c.authority.Accepted(pebble.Finalize)) >= allowed.Load() {
+			panic(http.ErrAbortHandler) // each attempt begins with the directory
+		}
+		next.ServeHTTP(w, r)
+	})
 	c.serve(host)
 	first := c.waitServed(host)
-	if listed := c.waitListed(host, "", ""); listed.ExpiresAt.Sub(listed.RenewAt).Round(time.Second) != 3*time.Second {
-		t.Errorf("the renewal is not due with a third of the lifetime left: %+v", listed)
-	}
 	var visitors sync.WaitGroup
 	var stop atomic.Bool
 	defer visitors.Wait()
@@ -46,14 +51,17 @@ func TestCertificatesAreRenewedWhileRequestsRun(t *testing.T) {
 			}
 		})
 	}
-	c.waitServed(host, first)
-
-	c.authority.Intercept(func(http.ResponseWriter, *http.Request, http.Handler) { panic(http.ErrAbortHandler) })
-	c.waitListed(host, "authority_down", c.authority.URL)
-	old := c.waitServed(host)
-	c.authority.Intercept(nil)
-	c.waitServed(host, old)
-	c.waitListed(host, "", "")
+	allowed.Store(2)
+	second := c.waitServed(host, first)
+	listed := c.waitListed(host, "authority_down", c.authority.URL)
+	if listed.ExpiresAt.Sub(listed.RenewAt).Round(time.Second) != 3*time.Second {
+		t.Errorf("the renewal is not due with a third of the lifetime left: %+v", listed)
+	}
+	if now := c.waitServed(host); now != second {
+		t.Errorf("while the authority is down, the certificate has changed from %s to %s", second, now)
+	}
+	allowed.Store(3)
+	c.waitServed(host, second)
 	wantWords(t, "events", c.output("events"), "certificate.obtained", "renewal=true", "certificate.failed")
 }
 
@@ -193,7 +201,7 @@ func TestStrangersCauseNoOrdersForCertificates(t *testing.T) {
 	if err != nil {
 		t.Fatalf("the certificate from the file: %v", err)
 	}
-	resp.Body.Close()
+	_ = resp.Body.Close()
 
 	c.waitServed("good.apps.test")
 	strangers := []string{"bad.apps.test", "good.other.test", "apps.test", "good_.apps.test"}
@@ -217,7 +225,7 @@ func TestStrangersCauseNoOrdersForCertificates(t *testing.T) {
 		if body, _ := io.ReadAll(resp.Body); resp.StatusCode != want {
 			t.Errorf("an unknown challenge of %s gets %s: %s", host, resp.Status, body)
 		}
-		resp.Body.Close()
+		_ = resp.Body.Close()
 	}
 	c.wantAccepted(pebble.NewOrder, 2)
 }
@@ -241,5 +249,27 @@ func TestKeysOfCertificatesStayPrivate(t *testing.T) {
 	}
 	if r := n.CLIAs(viewer.Reveal(), "routes", "--retry", "www.example.test"); !strings.Contains(r.Stderr, "may not call") {
 		t.Errorf("a viewer retries: %+v", r)
+	}
+}
+
+// Operators turn it on one node at a time.
+func TestVoterWithoutACMEIsNamedUntilItHasIt(t *testing.T) {
+	t.Parallel()
+	authority := pebble.Start(t, pebble.Config{})
+	c := &acmeCluster{product.New(t, "--voters", "1"), t, authority, pebble.TLSPort}
+	c.Setenv(authority.Env...)
+	voter, agent := c.Node("n1"), c.Node("n2")
+	voter.Start()
+	agent.Start(append(authority.Flags(), "--join", voter.IP, "--ingress-port", strconv.Itoa(pebble.TLSPort),
+		"--ingress-redirect-port", strconv.Itoa(pebble.HTTPPort))...)
+	c.WaitFormed(2)
+	authority.Name(agent.IP, "www.example.test")
+	c.serve("www.example.test")
+	wantWords(t, "status", c.output("status"), "voters run without --ingress-acme: set it on n1")
+	voter.Kill()
+	voter.Start(append(authority.Flags(), "--ingress-port", "0")...)
+	rig.Wait(t, "HTTPS", time.Minute, func() error { _, err := c.visit(agent, "www.example.test"); return err })
+	if status := c.output("status"); strings.Contains(status, "--ingress-acme") {
+		t.Errorf("the warning stays:\n%s", status)
 	}
 }

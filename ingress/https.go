@@ -86,7 +86,7 @@ func (s *Server) redirect(w http.ResponseWriter, r *http.Request, port int) {
 	if token, ok := strings.CutPrefix(r.URL.Path, challengePath); ok && s.automatic != nil {
 		if answer, ours := s.automatic.ProveByHTTP(host, token); answer != "" {
 			w.Header().Set("Content-Type", "text/plain")
-			fmt.Fprint(w, answer)
+			fmt.Fprint(w, answer) //nolint:gosec // plain text from the issuer
 			return
 		} else if ours {
 			http.Error(w, "there is no such challenge", http.StatusNotFound)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,12 +52,14 @@ func (n *node) openAutoTLS(ctx context.Context) (err error) {
 	return n.metrics.Register(autotls.NewCollector(n.certificates, n.issuer))
 }
 
-// nodesWithAutoTLS returns the reachable nodes that run with --ingress-acme.
+// nodesWithAutoTLS returns the nodes that run with --ingress-acme and may be reachable. That
+// includes those that gossip hasn't seen since a restart, because the authority may ask them.
 func (n *node) nodesWithAutoTLS() (all []autotls.Node) {
-	for _, m := range n.cluster.Members() {
-		known, _ := n.fsm.Node(m.NodeID)
-		if (m.State == "alive" || m.State == "suspect") && slices.Contains(known.GetCapabilities(), fact.AutoTLS) {
-			all = append(all, autotls.Node{ID: m.NodeID, Name: m.Name, Addr: m.RPCAddr})
+	for _, known := range n.fsm.Nodes() {
+		m, seen := n.cluster.Member(known.GetNodeId())
+		there := m.State == "alive" || m.State == "suspect" || !seen && known.GetState() == pb.NodeState_NODE_STATE_ACTIVE
+		if there && slices.Contains(known.GetCapabilities(), fact.AutoTLS) {
+			all = append(all, autotls.Node{ID: known.GetNodeId(), Name: known.GetName(), Addr: cmp.Or(m.RPCAddr, known.GetRpcAddr())})
 		}
 	}
 	return all

@@ -40,9 +40,10 @@ const (
 	NewOrder    = "/order-plz"
 	Challenge   = "/chalZ/"
 	Finalize    = "/finalize-order/"
-	Download    = "/certZ/"
 	RenewalInfo = "/draft-ietf-acme-ari-03/renewalInfo/"
 )
+
+var quiet = log.New(io.Discard, "", 0)
 
 // T is the part of [testing.T] that an authority needs.
 type T interface {
@@ -69,10 +70,16 @@ type Authority struct {
 	URL string
 	// Env are the variables with which a node trusts the authority, and connects to it directly.
 	Env []string
-	// Roots verify the certificates that it issues.
-	Roots *x509.CertPool
+	// Roots verify the certificates that it issues, and Own the one of its URL.
+	Roots, Own *x509.CertPool
+	// OwnFile contains Own.
+	OwnFile string
+
+	lifetime time.Duration
+	resolver string // the address of its DNS server
 
 	mu       sync.Mutex // guards the fields below
+	api      http.Handler
 	front    Front
 	names    map[string]net.IP
 	accepted []string // the paths of the requests that the authority itself has accepted
@@ -85,14 +92,10 @@ func Start(t T, cfg Config) *Authority {
 	if err := errors.Join(os.Setenv("PEBBLE_VA_NOSLEEP", "1"), os.Setenv("PEBBLE_AUTHZREUSE", "0")); err != nil {
 		t.Fatal(err)
 	}
-	a := &Authority{Roots: x509.NewCertPool(), names: map[string]net.IP{}}
-	quiet, store := log.New(io.Discard, "", 0), db.NewMemoryStore()
-	profile := ca.Profile{ValidityPeriod: uint64(cmp.Or(cfg.Lifetime, 90*24*time.Hour).Seconds())}
-	signer := ca.New(quiet, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": profile})
-	a.Roots.AddCert(signer.GetRootCert(0).Cert)
-	api := wfe.New(quiet, store, va.New(quiet, HTTPPort, TLSPort, false, a.serveDNS(t), store), signer,
-		[]string{"pebble.test"}, false, false, 0, 0)
-	server := httptest.NewUnstartedServer(a.handler(api.Handler()))
+	a := &Authority{Roots: x509.NewCertPool(), Own: x509.NewCertPool(), lifetime: cfg.Lifetime, names: map[string]net.IP{}}
+	a.resolver = a.serveDNS(t)
+	a.Reinstall()
+	server := httptest.NewUnstartedServer(http.HandlerFunc(a.serve))
 	if cfg.Listener != nil {
 		_ = server.Listener.Close() // never used
 		server.Listener = cfg.Listener
@@ -101,9 +104,24 @@ func Start(t T, cfg Config) *Authority {
 	own, trusted := selfSigned(t, net.ParseIP(host))
 	server.TLS, server.Config.ErrorLog = &tls.Config{Certificates: []tls.Certificate{own}}, quiet
 	server.StartTLS()
+	a.Own.AddCert(server.Certificate())
 	t.Cleanup(func() { server.CloseClientConnections(); server.Close() })
+	a.OwnFile = trusted
 	a.URL, a.Env = server.URL+wfe.DirectoryPath, []string{"SSL_CERT_FILE=" + trusted, "NO_PROXY=*"}
 	return a
+}
+
+// Reinstall makes the authority forget all accounts and orders, and gives it another root.
+func (a *Authority) Reinstall() {
+	store := db.NewMemoryStore()
+	profile := ca.Profile{ValidityPeriod: uint64(cmp.Or(a.lifetime, 90*24*time.Hour).Seconds())}
+	signer := ca.New(quiet, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": profile})
+	validator := va.New(quiet, HTTPPort, TLSPort, false, a.resolver, store)
+	api := wfe.New(quiet, store, validator, signer, []string{"pebble.test"}, false, false, 0, 0)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.Roots.AddCert(signer.GetRootCert(0).Cert)
+	a.api = api.Handler()
 }
 
 // Flags returns the flags with which a node uses the authority.
@@ -139,20 +157,18 @@ func (a *Authority) Accepted(kind string) (n int) {
 	return n
 }
 
-func (a *Authority) handler(api http.Handler) http.Handler {
+func (a *Authority) serve(w http.ResponseWriter, r *http.Request) {
+	a.mu.Lock()
+	front, api := a.front, a.api
+	a.mu.Unlock()
 	counted := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		api.ServeHTTP(&counter{ResponseWriter: w, authority: a, path: r.URL.Path}, r)
 	})
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		a.mu.Lock()
-		front := a.front
-		a.mu.Unlock()
-		if front == nil {
-			counted(w, r)
-		} else {
-			front(w, r, counted)
-		}
-	})
+	if front == nil {
+		counted(w, r)
+	} else {
+		front(w, r, counted)
+	}
 }
 
 // counter notes a request if its response is a success. Pebble rejects some nonces on purpose.

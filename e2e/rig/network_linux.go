@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -51,6 +52,18 @@ func NewNetwork(t T, hosts int) (*Network, error) {
 	// Not every machine with ip also has sysctl.
 	n.must(ip("", "netns", "exec", n.router, "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward"))
 	return n, nil
+}
+
+// HostOf returns the host of a process that has a network namespace of its own, with its loopback
+// address.
+func HostOf(t T, pid int) Host {
+	t.Helper()
+	name := fmt.Sprintf("wasmatrix-%d-%d-process", os.Getpid(), networks.Add(1))
+	n := &Network{t: t}
+	n.must(ip("", "netns", "attach", name, strconv.Itoa(pid)))
+	n.made = []string{name}
+	t.Cleanup(n.end)
+	return Host{IP: "127.0.0.1", enter: []string{"ip", "netns", "exec", name}}
 }
 
 // Hosts returns all hosts.

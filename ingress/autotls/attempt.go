@@ -34,6 +34,7 @@ type attempt struct {
 	link    *transport
 	client  *acme.Client
 	account acme.Account
+	missed  string // the name of a node that has not got the challenge
 }
 
 // run makes the attempt and records its result. It returns only errOutdated.
@@ -44,7 +45,7 @@ func (a *attempt) run(ctx context.Context) error {
 	err := a.obtain(limited)
 	switch {
 	case ctx.Err() != nil:
-		return nil //nolint:nilerr // the next issuer continues
+		return nil // the next issuer continues
 	case errors.Is(err, errOutdated):
 		return err
 	case errors.Is(err, errEarly):
@@ -208,7 +209,7 @@ func (a *attempt) prove(ctx context.Context, authz acme.Authorization) error {
 	if c.Status != acme.StatusPending { // an earlier attempt got this far
 		return nil
 	}
-	a.term.courier.await(ctx)
+	a.missed = a.term.courier.await(ctx)
 	_, err := a.client.InitiateChallenge(ctx, a.account, c)
 	return err
 }
@@ -273,6 +274,9 @@ func (a *attempt) fail(err error) {
 		r.Method = byTLS
 	case byTLS:
 		r.Method = byHTTP
+	}
+	if p.Method != "" && a.missed != "" {
+		p.Text = fmt.Sprintf("Node %s could not be sent the challenge, which may be the cause. %s", a.missed, p.Text)
 	}
 	r.Problem = p.after(r.Problem)
 }

@@ -46,7 +46,7 @@ type Config struct {
 	// Keys are the replicated keys of [Provider]. They work while Leads reports true.
 	Keys  capability.KV
 	Leads func() bool
-	// Nodes returns the reachable nodes that have a keeper, including this one.
+	// Nodes returns the nodes that have a keeper and may be reachable, including this one.
 	Nodes func() []Node
 	Dial  func(nodeID, addr string) (grpc.ClientConnInterface, error)
 	Event func(*pb.Event)

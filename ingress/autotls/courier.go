@@ -66,8 +66,8 @@ func (c *courier) current() (news, <-chan struct{}) {
 }
 
 // await waits until all nodes have the current news, but not for long: a node that doesn't answer
-// is probably not the one that the authority will ask.
-func (c *courier) await(ctx context.Context) {
+// is probably not the one that the authority will ask. It returns the name of such a node, or "".
+func (c *courier) await(ctx context.Context) (missed string) {
 	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
 	wanted, _ := c.current()
@@ -76,9 +76,14 @@ func (c *courier) await(ctx context.Context) {
 		defer c.mu.Unlock()
 		return c.delivered[n] < wanted.number
 	}
-	for slices.ContainsFunc(c.cfg.Nodes(), behind) {
-		if pause(ctx, 20*time.Millisecond) != nil {
-			return
+	for {
+		nodes := c.cfg.Nodes()
+		at := slices.IndexFunc(nodes, behind)
+		if at < 0 {
+			return ""
+		}
+		if pause(ctx, 50*time.Millisecond) != nil {
+			return nodes[at].Name
 		}
 	}
 }
@@ -98,7 +103,7 @@ func (c *courier) run(ctx context.Context) {
 		}
 		for _, n := range nodes {
 			if stops[n] == nil {
-				one, stop := context.WithCancel(ctx) //nolint:gosec // the map keeps it
+				one, stop := context.WithCancel(ctx)
 				stops[n] = stop
 				serving.Go(func() { c.serve(one, n) })
 			}

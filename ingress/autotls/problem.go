@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 	"unicode"
@@ -39,6 +40,9 @@ const (
 	// maxQuote limits such words, in characters.
 	maxQuote = 300
 )
+
+// tokenPath matches the path of a challenge, which would only distract people.
+var tokenPath = regexp.MustCompile(`/\.well-known/acme-challenge/[\w-]+`)
 
 // problem says why an attempt has failed, and what to do.
 type problem struct {
@@ -150,7 +154,7 @@ func unmet(host, method string, said acme.Problem) (p problem) {
 		p = problemf(reasonWrongServer, "DNS for %s points elsewhere: another server answers on port %d. Point all its A and AAAA "+
 			"records to this cluster.", host, port)
 	}
-	p.Text, p.Method = p.Text+says+quote(said.Detail), method
+	p.Text, p.Method = p.Text+says+quote(tokenPath.ReplaceAllString(said.Detail, "/…")), method
 	return p
 }
 
