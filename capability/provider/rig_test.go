@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +26,8 @@ type site struct {
 	addr   string
 	server *grpc.Server
 	peers  *rpc.Peers
+	// answering is called before each answer to a statement. If it fails, the stream does.
+	answering atomic.Pointer[func(context.Context) error]
 }
 
 // service implements the calls of the agent's service that concern providers.
@@ -32,6 +35,7 @@ type service struct {
 	pb.UnimplementedNodeAgentServiceServer
 
 	host *Host
+	site *site
 }
 
 func (s service) InvokeCapability(ctx context.Context, req *pb.InvokeCapabilityRequest) (*pb.InvokeCapabilityResponse, error) {
@@ -72,7 +76,7 @@ func newSite(t *testing.T, id string, change func(*Config)) *site {
 		t.Fatal(err)
 	}
 	s.addr = l.Addr().String()
-	pb.RegisterNodeAgentServiceServer(s.server, service{host: s.Host})
+	pb.RegisterNodeAgentServiceServer(s.server, service{host: s.Host, site: s})
 	served := make(chan struct{})
 	go func() {
 		defer close(served)

@@ -270,6 +270,18 @@ func TestIdleTransactionMakesWayForAnother(t *testing.T) {
 	idle.want("SELECT v FROM t", "2")
 }
 
+func TestGuestsTakeTurnsWithOneOfSQLitesConnections(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	g := n.connect(t, "db")
+	g.do("CREATE TABLE t(v)")
+	first := g.db.pool.idle[0].Conn
+	n.connect(t, "db").do("PRAGMA foreign_keys = ON; BEGIN; INSERT INTO t VALUES (1); COMMIT")
+	if idle := g.db.pool.idle; len(idle) != 1 || idle[0].Conn != first {
+		t.Errorf("the pool has %v, want %p", idle, first)
+	}
+}
+
 func TestDatabaseThatIsOnlyReadLeavesNothing(t *testing.T) {
 	t.Parallel()
 	n := founded(t, 1).leader()
