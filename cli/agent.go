@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -136,6 +135,10 @@ func agentFlags() []cli.Flag {
 		&cli.GenericFlag{
 			Name: "bootstrap-expect", Value: whole(0), EnvVars: env("bootstrap-expect"),
 			Usage: "wait for `N` nodes, then create the cluster together; set the same number on all of them",
+		},
+		&cli.StringFlag{
+			Name: "bootstrap-from", EnvVars: env("bootstrap-from"),
+			Usage: "create the cluster with the authority and the tokens in this snapshot `FILE`; used only if this node creates it",
 		},
 		&cli.StringFlag{
 			Name: "cluster-name", Value: "wasmatrix", EnvVars: env("cluster-name"),
@@ -364,6 +367,7 @@ func agentConfig(s *settings, build Build) (node.Config, error) {
 		if cfg.JoinToken, err = joinTokenOf(s.String("join-token")); err != nil {
 			errs = append(errs, fmt.Errorf("--join-token: %w", err))
 		}
+		errs = append(errs, bootstrapFrom(s, &cfg))
 	}
 	if s.given("max-cpu") && cfg.MaxCPU == 0 { // which would mean the default
 		errs = append(errs, errors.New("--max-cpu 0: want at least 1 millicore"))
@@ -463,34 +467,4 @@ func logNextSteps(log *slog.Logger, cfg node.Config, info node.Info) {
 		return
 	}
 	log.Info("next: add another host", "command", "wasmatrix join-token"+here)
-}
-
-// errSignal is the cause of a graceful shutdown.
-var errSignal = errors.New("stopped by a signal")
-
-// untilSignal returns a context that is canceled by the first SIGTERM or SIGINT. A second signal
-// calls exit.
-func untilSignal(ctx context.Context, exit func(code int)) (context.Context, func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
-	ended := make(chan struct{})
-	go func() {
-		for n := 0; ; n++ {
-			select {
-			case s := <-signals:
-				if n > 0 {
-					exit(exitFailed)
-				}
-				cancel(fmt.Errorf("%w: %s", errSignal, s))
-			case <-ended:
-				return
-			}
-		}
-	}()
-	return ctx, func() {
-		signal.Stop(signals)
-		close(ended)
-		cancel(nil)
-	}
 }

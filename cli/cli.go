@@ -157,7 +157,7 @@ func newApp(stdout, stderr io.Writer, build Build) *cli.App {
 			eventsCommand(),
 			membersCommand(), statusCommand(), topCommand(), uiCommand(), nodeCommand(),
 			joinTokenCommand(), tokenCommand(), loginCommand(), logoutCommand(),
-			capabilityCommand(), providerCommand(), secretCommand(),
+			capabilityCommand(), providerCommand(), secretCommand(), sqlCommand(),
 			moduleCommand(),
 			operatorCommand(),
 			completionCommand(), completeCommand(), manCommand(build),

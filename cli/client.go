@@ -53,6 +53,7 @@ type client struct {
 	operator pb.OperatorServiceClient
 
 	apps      pb.AppServiceClient
+	data      pb.DataServiceClient
 	providers pb.ProviderServiceClient
 
 	// confirmed calls confirm once.
@@ -145,6 +146,7 @@ func (c *client) dial(to destination) {
 	c.catalog = pb.NewCatalogServiceClient(c.conn)
 	c.operator = pb.NewOperatorServiceClient(c.conn)
 	c.apps = pb.NewAppServiceClient(c.conn)
+	c.data = pb.NewDataServiceClient(c.conn)
 	c.providers = pb.NewProviderServiceClient(c.conn)
 }
 

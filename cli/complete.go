@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -107,6 +108,8 @@ func (c *completer) read(words []string) *line {
 				l.given[f.Names()[0]] = value
 			case takesValue(f):
 				l.pending = f
+			default:
+				l.given[f.Names()[0]] = ""
 			}
 		case len(l.commands) > 0:
 			n := slices.IndexFunc(l.commands, func(c *cli.Command) bool { return c.HasName(word) })
@@ -129,6 +132,11 @@ func (l *line) flag(word string) cli.Flag {
 		return nil
 	}
 	return flagOf(l.command.Flags, strings.TrimLeft(word, "-"))
+}
+
+func (l *line) has(flag string) bool {
+	_, given := l.given[flag]
+	return given
 }
 
 func takesValue(f cli.Flag) bool {
@@ -187,6 +195,8 @@ func (c *completer) flagValue(l *line, f cli.Flag, current string) proposals {
 		return ask.names()
 	case strings.HasPrefix(word, "ID="):
 		return ask.grants(current)
+	case name == "provider":
+		return ask.providers()
 	case name == "addr":
 		return ask.addresses()
 	case name == "constraint" || name == "on":
@@ -226,8 +236,10 @@ func (c *completer) argument(l *line, current string) proposals {
 			return ask.modules()
 		}
 		return proposals{files: "wasm"}
-	case word == "FILE":
+	case word == "FILE", word == "[STATEMENT|FILE]" && (l.has("dump") || l.has("load")):
 		return proposals{files: "any"}
+	case word == "DATABASE" && !l.has("list"):
+		return ask.databases(cmp.Or(l.given["provider"], capability.TypeSQL))
 	case word == "[COMMAND]":
 		return (&line{commands: c.app.Commands}).subcommands()
 	case word == "TYPE":

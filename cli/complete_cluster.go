@@ -186,6 +186,21 @@ func (a asker) secrets() proposals {
 	})
 }
 
+func (a asker) databases(providerID string) proposals {
+	return a.from(func(ctx context.Context, conn *grpc.ClientConn) (p proposals) {
+		resp, err := pb.NewDataServiceClient(conn).ListDatabases(ctx, &pb.ListDatabasesRequest{})
+		if err != nil {
+			return p
+		}
+		for _, d := range resp.GetDatabases() {
+			if d.GetProviderId() == providerID {
+				p.words = append(p.words, proposal{d.GetName(), formatSize(d.GetSizeBytes())})
+			}
+		}
+		return p
+	})
+}
+
 func (a asker) routes() proposals {
 	return a.from(func(ctx context.Context, conn *grpc.ClientConn) (p proposals) {
 		resp, err := pb.NewControlPlaneServiceClient(conn).ListRoutes(ctx, &pb.ListRoutesRequest{})

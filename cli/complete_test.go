@@ -14,7 +14,8 @@ import (
 // have any value.
 var (
 	proposed = strings.Fields("ADDRESS COMMAND [COMMAND] DIR DIR[:/PATH] FILE FORMAT HASH ID KEY ID=PERM[,PERM...] ID[=PERM,...] " +
-		"LEVEL [LEVEL] APP [FILE] MODULE [MODULE] [MODULE|FILE] NAME NODE POLICY PROFILE REF [ROUTE] SHELL STATUS TYPE WHAT [--")
+		"LEVEL [LEVEL] APP [FILE] MODULE [MODULE] [MODULE|FILE] NAME NODE POLICY PROFILE REF [ROUTE] SHELL STATUS TYPE WHAT [-- " +
+		"DATABASE [STATEMENT|FILE]")
 	free = strings.Fields("[ADDRESS] ADDRESSES CIDR EXPRESSION FACTOR IP K=V N PATH PORT ROLE SIZE TEXT TIME TOKEN URL USER UUID " +
 		"EMAIL HOST RUN ARG...] [HOST]/PATH KEY=VALUE [RELEASE] VARIABLE=NAME [VALUE|@FILE|-]")
 )
@@ -74,6 +75,7 @@ func TestCompletionParsesTheLineLikeTheCommand(t *testing.T) {
 		"provider start k":                "kv",
 		"provider start kv --backend re":  "redis:// rediss://",
 		"help operator sn":                "snapshot",
+		"sql --du":                        "--dump",
 		"completion z":                    "zsh",
 		"__comp":                          "", // hidden
 		"ps --he":                         "--help",

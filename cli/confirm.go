@@ -26,7 +26,7 @@ const hereTimeout = 2 * time.Second
 // confirm makes sure that the user knows which cluster a command changes, if it could be two: that
 // of the last login, and one on this host, which comes first until it ends.
 func (c *client) confirm(ctx context.Context) error {
-	if c.login == nil || slices.Contains(readers, c.Command.Name) || c.Bool("plan") {
+	if c.login == nil || slices.Contains(readers, c.Command.Name) || c.Bool("plan") || c.Bool("list") || c.Bool("dump") {
 		return nil
 	}
 	switch {

@@ -82,3 +82,33 @@ func exitOf(ctx context.Context) *exit {
 	e, _ := errors.AsType[*exit](context.Cause(ctx))
 	return e
 }
+
+// errSignal is the cause of a graceful shutdown.
+var errSignal = errors.New("stopped by a signal")
+
+// untilSignal returns a context that is canceled by the first SIGTERM or SIGINT. A second signal
+// calls exit.
+func untilSignal(ctx context.Context, exit func(code int)) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+	ended := make(chan struct{})
+	go func() {
+		for n := 0; ; n++ {
+			select {
+			case s := <-signals:
+				if n > 0 {
+					exit(exitFailed)
+				}
+				cancel(fmt.Errorf("%w: %s", errSignal, s))
+			case <-ended:
+				return
+			}
+		}
+	}()
+	return ctx, func() {
+		signal.Stop(signals)
+		close(ended)
+		cancel(nil)
+	}
+}

@@ -205,13 +205,11 @@ func recoverQuorum(ctx context.Context, c *client) error {
 	}
 	req := &pb.RecoverQuorumRequest{DryRun: !c.Bool("yes"), Force: c.Bool("force")}
 	if path := c.String("snapshot"); path != "" {
-		s, err := readSnapshot(path)
+		saved, err := readSnapshot(path)
 		if err != nil {
 			return err
 		}
-		if req.Security = s.GetMetadata().GetSecurity(); req.Security == nil {
-			return rpc.Errorf(rpc.InvalidRequest, "%s is from a cluster without authentication", path)
-		}
+		req.Security = saved.GetSecurity()
 	}
 	// This call is not retried. If the answer is lost, `raft ls` shows the result, while a second
 	// call would be refused.

@@ -22,8 +22,10 @@ func TestReferenceIsUpToDate(t *testing.T) {
 // WASMATRIX_NAME is the name of a node, so only agent reads it.
 func flagOnly(command, flag string) bool {
 	switch flag {
-	case "yes", "force":
+	case "yes", "force", "overwrite":
 		return true
+	case "list", "dump", "load", "delete":
+		return command == "sql"
 	case "name":
 		return command != "agent"
 	case "count":

@@ -1,53 +1,58 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"os"
+	"io"
+	"strconv"
 	"time"
 
 	"github.com/urfave/cli/v2"
-	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
-)
-
-// A snapshot file consists of a magic string with the format version, the SHA-256 of the body, and
-// the body, a Snapshot message.
-const (
-	snapshotMagic = "wasmatrix-snapshot-1\n"
-	// snapshotLimit is the maximum size of one gRPC message.
-	snapshotLimit = 64 << 20
 )
 
 func snapshotCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "snapshot",
-		Usage:     "save and restore the cluster metadata",
+		Usage:     "back up and restore the cluster",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
 				Name:      "save",
-				Usage:     "save the cluster metadata to a file",
+				Usage:     "save metadata, keys and databases to a file",
 				ArgsUsage: "FILE",
-				Description: "Saves nodes, providers and settings, but no instances, modules or output. FILE is replaced atomically.\n" +
-					"Only you can read it: it contains the key of the cluster's authority, and passwords of providers.",
-				Flags:  clientFlags(),
+				Description: "Saves nodes, providers, settings, secrets and tokens, and the replicated keys and databases, but no\n" +
+					"instances, modules or output. FILE is replaced atomically; - is standard output. Only you can read it: it\n" +
+					"contains the key of the cluster's authority, and passwords of providers.",
+				Flags:  clientFlags(metadataOnlyFlag()),
 				Action: asClient(saveSnapshot),
 			},
 			{
+				Name:        "inspect",
+				Usage:       "check a snapshot file and show what it contains",
+				ArgsUsage:   "FILE",
+				Description: "Reads the whole file, and fails if it is damaged or incomplete. It needs no cluster.",
+				Flags:       []cli.Flag{outputFlag()},
+				Action:      inspectSnapshot,
+			},
+			{
 				Name:      "restore",
-				Usage:     "restore the cluster metadata from a file",
+				Usage:     "restore metadata, keys and databases from a file",
 				ArgsUsage: "FILE",
 				Description: "Replaces providers and settings with those in the file. Existing nodes stay, and missing ones are added. No\n" +
 					"instance is started. An instance stops only if the file records that its node was declared lost, and the\n" +
-					"cluster no longer knows that.",
+					"cluster no longer knows that.\n\n" +
+					"Databases and buckets of keys are restored if the cluster lacks them. The others keep their current data,\n" +
+					"unless you confirm or add --overwrite. If the command is interrupted, run it again.\n\n" +
+					"To keep your tokens on new hosts, start the first node with `wasmatrix agent --bootstrap-from FILE`.",
 				Flags: clientFlags(
 					&cli.BoolFlag{Name: "force", Usage: "restore even if the snapshot is from another cluster"},
+					&cli.BoolFlag{Name: "overwrite", Usage: "also replace databases and buckets that have data; later changes are lost"},
+					metadataOnlyFlag(),
 				),
 				Action: asClient(restoreSnapshot),
 			},
@@ -55,17 +60,66 @@ func snapshotCommand() *cli.Command {
 	}
 }
 
-// snapshotInfo is the JSON output of operator snapshot save.
+func metadataOnlyFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "metadata-only", EnvVars: env("metadata-only"), Usage: "leave out keys and databases"}
+}
+
+// snapshotInfo is the JSON output of operator snapshot save and inspect.
 type snapshotInfo struct {
-	File      string    `json:"file"`
-	SizeBytes int       `json:"size_bytes"`
-	ClusterID string    `json:"cluster_id"`
-	Index     uint64    `json:"index"`
-	Term      uint64    `json:"term"`
-	TakenAt   time.Time `json:"taken_at"`
-	TakenBy   string    `json:"taken_by"`
-	Nodes     int       `json:"nodes"`
-	Providers int       `json:"providers"`
+	File         string          `json:"file"`
+	SizeBytes    uint64          `json:"size_bytes"`
+	ClusterID    string          `json:"cluster_id"`
+	Index        uint64          `json:"index"`
+	Term         uint64          `json:"term"`
+	TakenAt      time.Time       `json:"taken_at"`
+	TakenBy      string          `json:"taken_by"`
+	Version      string          `json:"version"`
+	Nodes        int             `json:"nodes"`
+	Providers    int             `json:"providers"`
+	Tokens       int             `json:"tokens"`
+	MetadataOnly bool            `json:"metadata_only"`
+	Buckets      []savedBucket   `json:"buckets"`
+	Databases    []savedDatabase `json:"databases"`
+}
+
+// savedDatabase describes a database in a file.
+type savedDatabase struct {
+	ProviderID string `json:"provider_id"`
+	Name       string `json:"name"`
+	SizeBytes  uint64 `json:"size_bytes"`
+}
+
+// savedBucket describes a bucket of keys in a file.
+type savedBucket struct {
+	savedDatabase
+
+	Keys uint64 `json:"keys"`
+}
+
+func describeSnapshot(file string, s *pb.Snapshot) snapshotInfo {
+	m := s.GetMetadata()
+	return snapshotInfo{
+		File: file, ClusterID: s.GetClusterId(), Index: s.GetIndex(), Term: s.GetTerm(), TakenAt: s.GetTakenAt().AsTime(),
+		TakenBy: s.GetTakenBy(), Version: s.GetBinaryVersion(), Nodes: len(m.GetNodes()), Providers: len(m.GetProviders()),
+		Tokens: len(m.GetSecurity().GetUsers()), Buckets: []savedBucket{}, Databases: []savedDatabase{},
+	}
+}
+
+func describeBucket(b snapshotfile.Bucket) savedBucket {
+	return savedBucket{savedDatabase{b.GetProviderId(), b.GetName(), b.Bytes}, b.Keys}
+}
+
+func describeDatabase(d snapshotfile.Database) savedDatabase {
+	return savedDatabase{d.GetProviderId(), d.GetName(), d.GetSizeBytes()}
+}
+
+// dataWords counts keys and databases.
+func dataWords(buckets []savedBucket, databases []savedDatabase) string {
+	keys := 0
+	for _, b := range buckets {
+		keys += int(b.Keys)
+	}
+	return count(keys, "key") + " and " + count(len(databases), "database")
 }
 
 func saveSnapshot(ctx context.Context, c *client) error {
@@ -73,115 +127,191 @@ func saveSnapshot(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	file, err := createFile(args[0])
+	var info snapshotInfo
+	file, err := c.writeFile(ctx, args[0], func(ctx context.Context, file *output) error {
+		resp, err := ask(ctx, c, c.operator.SaveSnapshot, &pb.SaveSnapshotRequest{})
+		if err != nil {
+			return err
+		}
+		info = describeSnapshot(args[0], resp.GetSnapshot())
+		if !c.Bool("metadata-only") {
+			err := c.saveData(ctx, file, resp.GetSnapshot(), &info)
+			if !rpc.UnknownMethod(err) || file.size > 0 {
+				return err
+			}
+			c.note("the snapshot has only metadata: keys and databases are saved once all nodes are upgraded")
+		}
+		info.MetadataOnly = true
+		return snapshotfile.WriteMetadata(file, resp.GetSnapshot())
+	})
 	if err != nil {
 		return err
 	}
-	defer file.discard()
-	resp, err := ask(ctx, c, c.operator.SaveSnapshot, &pb.SaveSnapshotRequest{})
-	if err != nil {
-		return err
+	if info.SizeBytes = file.size; c.json {
+		return printJSON(file.report, info)
 	}
-	s := resp.GetSnapshot()
-	raw, err := encodeSnapshot(s)
-	if err != nil {
-		return err
+	data := ""
+	if !info.MetadataOnly {
+		data = ", with " + dataWords(info.Buckets, info.Databases)
 	}
-	if _, err := file.Write(raw); err != nil {
-		return err
-	}
-	if err := file.keep(); err != nil {
-		return err
-	}
-	info := snapshotInfo{
-		File: args[0], SizeBytes: len(raw), ClusterID: s.GetClusterId(), Index: s.GetIndex(), Term: s.GetTerm(),
-		TakenAt: s.GetTakenAt().AsTime(), TakenBy: s.GetTakenBy(),
-		Nodes: len(s.GetMetadata().GetNodes()), Providers: len(s.GetMetadata().GetProviders()),
-	}
-	if c.json {
-		return printJSON(c.out(), info)
-	}
-	_, err = fmt.Fprintf(c.out(), "%s  %s: %d nodes and %d providers of cluster %s, up to index %d in term %d\n",
-		clean(args[0]), formatSize(uint64(len(raw))), info.Nodes, info.Providers, clean(info.ClusterID), info.Index, info.Term)
+	_, err = fmt.Fprintf(file.report, "%s  %s: %d nodes and %d providers of cluster %s, up to index %d in term %d%s\n",
+		clean(args[0]), formatSize(file.size), info.Nodes, info.Providers, clean(info.ClusterID), info.Index, info.Term, data)
 	return err
 }
 
-// restored is the JSON output of operator snapshot restore.
-type restored struct {
-	Added     []string  `json:"added"`
-	Raised    []string  `json:"raised"`
-	Providers uint32    `json:"providers"`
-	Settings  uint32    `json:"settings"`
-	TakenAt   time.Time `json:"taken_at"`
-}
-
-func restoreSnapshot(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "FILE")
+// saveData writes a snapshot with keys and databases. If a node is too old for that, it writes
+// nothing.
+func (c *client) saveData(ctx context.Context, file io.Writer, s *pb.Snapshot, info *snapshotInfo) error {
+	databases, err := c.databases(ctx)
+	if err != nil {
+		return fmt.Errorf("save the databases: %w", err)
+	}
+	var (
+		keys  pb.DataService_ExportKeysClient
+		first *pb.ExportKeysResponse
+	)
+	err = c.persist(ctx, func(ctx context.Context) (err error) {
+		if keys, err = c.data.ExportKeys(ctx, &pb.ExportKeysRequest{}); err == nil {
+			first, err = keys.Recv()
+		}
+		return err
+	})
+	if err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("save the keys: %w", err)
+	}
+	w, err := snapshotfile.NewWriter(file, s)
 	if err != nil {
 		return err
 	}
-	s, err := readSnapshot(args[0])
-	if err != nil {
-		return err
+	if first != nil {
+		if info.Buckets, err = saveKeys(w, first, keys); err != nil {
+			return fmt.Errorf("save the keys: %w", err)
+		}
 	}
-	resp, err := ask(ctx, c, c.operator.RestoreSnapshot, &pb.RestoreSnapshotRequest{Snapshot: s, Force: c.Bool("force")})
-	if err != nil {
-		return err
-	}
-	for _, note := range resp.GetNotes() {
-		c.note("%s", note)
-	}
-	if c.json {
-		return printJSON(c.out(), restored{
-			Added: append([]string{}, resp.GetAdded()...), Raised: append([]string{}, resp.GetRaised()...),
-			Providers: resp.GetProviders(), Settings: resp.GetSettings(), TakenAt: s.GetTakenAt().AsTime(),
+	for _, d := range databases {
+		began := false
+		err := c.downloadDatabase(ctx, d.GetProviderId(), d.GetName(), func(size uint64) (io.Writer, error) {
+			began = true
+			info.Databases = append(info.Databases, savedDatabase{d.GetProviderId(), d.GetName(), size})
+			return w, w.Database(d.GetProviderId(), d.GetName(), size)
 		})
+		if err != nil && (began || !c.wasDeleted(ctx, d)) {
+			return fmt.Errorf("save database %q: %w", d.GetName(), err)
+		}
 	}
-	_, err = fmt.Fprintf(c.out(),
-		"restored the snapshot of node %s from %s: %d nodes added, %d epochs raised, %d providers, %d settings\n",
-		clean(s.GetTakenBy()), s.GetTakenAt().AsTime().Format(time.RFC3339),
-		len(resp.GetAdded()), len(resp.GetRaised()), resp.GetProviders(), resp.GetSettings())
-	return err
+	return w.End()
 }
 
-func readSnapshot(path string) (*pb.Snapshot, error) {
-	raw, err := os.ReadFile(path)
+// wasDeleted reports whether a database is gone.
+func (c *client) wasDeleted(ctx context.Context, d *pb.Database) bool {
+	now, err := c.databases(ctx)
+	return err == nil && findDatabase(now, d.GetProviderId(), d.GetName()) == nil
+}
+
+// saveKeys writes a stream whose first response was read already.
+func saveKeys(
+	w *snapshotfile.Writer, resp *pb.ExportKeysResponse, stream pb.DataService_ExportKeysClient,
+) (all []savedBucket, err error) {
+	for err == nil {
+		r := resp.GetRange()
+		if r.GetAfter() == "" {
+			all = append(all, describeBucket(snapshotfile.Bucket{Bucket: r.GetBucket()}))
+		}
+		b := &all[len(all)-1]
+		for _, k := range r.GetKeys() {
+			b.Keys++
+			b.SizeBytes += uint64(len(k.GetKey()) + len(k.GetValue()))
+		}
+		if err = w.Keys(r); err == nil {
+			resp, err = stream.Recv()
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return all, nil
+	}
+	return nil, err
+}
+
+func inspectSnapshot(c *cli.Context) error {
+	args, err := exactly(c, "FILE")
+	if err != nil {
+		return err
+	}
+	asJSON, err := jsonAsked(c)
+	if err != nil {
+		return err
+	}
+	return withSnapshot(args[0], func(f *snapshotfile.File, size int64) error {
+		info := describeSnapshot(args[0], f.Snapshot)
+		info.SizeBytes, info.MetadataOnly = uint64(size), f.MetadataOnly
+		for _, b := range f.Buckets {
+			info.Buckets = append(info.Buckets, describeBucket(b))
+		}
+		for _, d := range f.Databases {
+			info.Databases = append(info.Databases, describeDatabase(d))
+		}
+		if asJSON {
+			return printJSON(c.App.Writer, info)
+		}
+		return printSnapshot(c.App.Writer, info)
+	})
+}
+
+func printSnapshot(w io.Writer, info snapshotInfo) error {
+	data := dataWords(info.Buckets, info.Databases)
+	if info.MetadataOnly {
+		data = "none; only metadata was saved"
+	}
+	err := fields(w, []field{
+		{"file", info.File + ", " + formatSize(info.SizeBytes) + ", undamaged"},
+		{"cluster", info.ClusterID},
+		{"taken", moment(&info.TakenAt) + " by node " + info.TakenBy},
+		{"version", info.Version},
+		{"metadata", count(info.Nodes, "node") + ", " + count(info.Providers, "provider") + " and " + count(info.Tokens, "token")},
+		{"data", data},
+	})
+	var rows [][]string
+	for _, b := range info.Buckets {
+		rows = append(rows, []string{"bucket", b.ProviderID, b.Name, strconv.FormatUint(b.Keys, 10), formatSize(b.SizeBytes)})
+	}
+	for _, d := range info.Databases {
+		rows = append(rows, []string{"database", d.ProviderID, d.Name, "", formatSize(d.SizeBytes)})
+	}
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	fmt.Fprintln(w)
+	columns := []column{{heading: "KIND"}, {heading: "PROVIDER"}, {heading: "NAME"}, {heading: "KEYS"}, {heading: "SIZE"}}
+	return table(w, columns, rows)
+}
+
+// withSnapshot checks a whole file, and then calls do.
+func withSnapshot(path string, do func(f *snapshotfile.File, size int64) error) error {
+	in, size, err := openInput(path)
+	if err != nil {
+		return rpc.Errorf(rpc.InvalidRequest, "read the snapshot: %w", err)
+	}
+	defer in.Close()
+	f, err := snapshotfile.Open(in, size)
+	if err != nil {
+		return rpc.Errorf(rpc.InvalidRequest, "%s is not a valid snapshot: %w", path, err)
+	}
+	return do(f, size)
+}
+
+// readSnapshot returns the metadata in a file, which must be from a cluster with authentication.
+func readSnapshot(path string) (*pb.Metadata, error) {
+	in, size, err := openInput(path)
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "read the snapshot: %w", err)
 	}
-	s, err := decodeSnapshot(raw)
-	if err != nil {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is not a valid snapshot: %w", path, err)
-	}
-	return s, nil
-}
-
-func encodeSnapshot(s *pb.Snapshot) ([]byte, error) {
-	body, err := proto.Marshal(s)
-	if err != nil {
-		return nil, fmt.Errorf("encode the snapshot: %w", err)
-	}
-	sum := sha256.Sum256(body)
-	return bytes.Join([][]byte{[]byte(snapshotMagic), sum[:], body}, nil), nil
-}
-
-func decodeSnapshot(raw []byte) (*pb.Snapshot, error) {
-	rest, ok := bytes.CutPrefix(raw, []byte(snapshotMagic))
+	defer in.Close()
+	s, err := snapshotfile.ReadMetadata(in, size)
 	switch {
-	case !ok:
-		return nil, errors.New("it was not written by `wasmatrix operator snapshot save` of this version")
-	case len(raw) > snapshotLimit:
-		return nil, fmt.Errorf("it has %d bytes; the maximum is %d", len(raw), snapshotLimit)
-	case len(rest) < sha256.Size:
-		return nil, fmt.Errorf("it is truncated after %d bytes", len(raw))
+	case err != nil:
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is not a valid snapshot: %w", path, err)
+	case s.GetMetadata().GetSecurity() == nil:
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is from a cluster without authentication", path)
 	}
-	body := rest[sha256.Size:]
-	if sum := sha256.Sum256(body); !bytes.Equal(sum[:], rest[:sha256.Size]) {
-		return nil, fmt.Errorf("it is damaged or truncated: its checksum is %x, expected %x", sum, rest[:sha256.Size])
-	}
-	s := &pb.Snapshot{}
-	if err := proto.Unmarshal(body, s); err != nil {
-		return nil, err
-	}
-	return s, nil
+	return s.GetMetadata(), nil
 }

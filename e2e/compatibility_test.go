@@ -64,7 +64,7 @@ func TestRollingUpgradeAndDowngrade(t *testing.T) {
 		data.check(t, c, "after the upgrade of "+n.Name)
 	}
 	waitProvider(t, newcomer, "tcp", "running") // the released version has no such type
-	restores(t, data.snapshot)
+	restores(t, data)
 	leader := c.Leader()
 	for at, n := range []*rig.Node{leader, c.Followers()[0]} {
 		n.Install(old)
@@ -85,6 +85,11 @@ func worksWithAnOldLeader(t *testing.T, n *rig.Node) {
 	if lines := n.Logs("--search", "absent", "kept"); len(lines) > 0 {
 		t.Errorf("a search found %v", lines)
 	}
+	var saved snapshotInfo // the documentation advises it before an upgrade
+	if n.JSON(&saved, "operator", "snapshot", "save", filepath.Join(t.TempDir(), "snapshot")); !saved.MetadataOnly {
+		t.Errorf("an old leader has saved %+v", saved)
+	}
+	mustRefuse(t, n, "upgrade all nodes first", "sql", "shop", "SELECT 1")
 	mustRefuse(t, n, "upgrade all nodes first", "secret", "set", "key", "value")
 	mustRefuse(t, n, "upgrade all nodes first", "run", "--secret", "KEY=key", actor(t))
 }
@@ -194,13 +199,15 @@ func (s stored) check(t *testing.T, c *rig.Cluster, when string) {
 	}
 }
 
-// restores checks that a new cluster takes over the providers in a snapshot.
-func restores(t *testing.T, snapshot string) {
+// restores checks that a new cluster takes over the providers in a snapshot, and can replicate
+// keys. It used to wait for the node that had founded their group in the old cluster.
+func restores(t *testing.T, s stored) {
 	t.Helper()
 	n := product.Form(t, 1).Any()
-	r := n.CLI("operator", "snapshot", "restore", "--force", snapshot)
+	r := n.CLI("operator", "snapshot", "restore", "--force", s.snapshot)
 	if r.Code != 0 || !strings.Contains(r.Stderr, "the tokens of mia belong to the other cluster") {
 		t.Errorf("restore: %v, %q", r.Err(), r.Stderr)
 	}
 	n.JSON(&struct{}{}, "provider", "inspect", "archive")
+	waitPrinted(t, n, runStoring(t, n, "writer", "set", "a", "1"), "set a = 1", 0)
 }

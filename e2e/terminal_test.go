@@ -38,6 +38,7 @@ func TestTabCompletesCommandsAndClusterNames(t *testing.T) {
 	id := n1.Run("--name", "webshop", module, "--", "forever")[0].InstanceID
 	n1.Run("--name", "workers", "--count", "2", module, "--", "forever")
 	hash := n1.Inspect(id).ModuleHash
+	query(t, n1, "orders", "CREATE TABLE t(a)")
 
 	cases := []struct{ typed, want string }{
 		{"wasmatrix ope", "wasmatrix operator"},
@@ -60,6 +61,8 @@ func TestTabCompletesCommandsAndClusterNames(t *testing.T) {
 		{"wasmatrix capability grant webshop kv=kv:read,kv:wr", "wasmatrix capability grant webshop kv=kv:read,kv:write"},
 		{"wasmatrix run one", "wasmatrix run one.wasm"},
 		{"wasmatrix operator snapshot restore one.t", "wasmatrix operator snapshot restore one.txt"},
+		{"wasmatrix sql --dump ord", "wasmatrix sql --dump orders"},
+		{"wasmatrix sql --load orders one.t", "wasmatrix sql --load orders one.txt"},
 		{"wasmatrix agent --data-dir on", "wasmatrix agent --data-dir only/"},
 	}
 	dir := t.TempDir()

@@ -63,7 +63,7 @@ func (n *node) admit(ctx context.Context, id string) (none access.Admission, _ e
 	defer stop()
 	at := func(ip string) string { return net.JoinHostPort(ip, strconv.Itoa(cfg.GossipPort)) }
 	return access.Admit(ctx, access.Applicant{
-		NodeID: id, Files: n.secrets(), Join: cfg.Join, Token: cfg.JoinToken, Expect: cfg.BootstrapExpect,
+		NodeID: id, Files: n.secrets(), Join: cfg.Join, Token: cfg.JoinToken, Expect: cfg.BootstrapExpect, Saved: cfg.SavedSecurity,
 		Listen: at(cfg.Bind), Addr: at(n.ip), Explain: cfg.ports().Explain, Log: cfg.Log,
 	})
 }

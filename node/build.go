@@ -267,6 +267,7 @@ func (n *node) openServer(context.Context) error {
 	n.control.Register(n.server)
 	n.ingress.Register(n.server)
 	autotls.Register(n.server, n.certificates, n.issuer)
+	n.dataService().Register(n.server)
 	operator.New(operators, n.cluster, n.fsm, n.peers).Register(n.server)
 	return nil
 }
@@ -281,7 +282,7 @@ func (n *node) openWeb(context.Context) error {
 	n.web = web.New(web.Config{
 		Addr:         net.JoinHostPort(n.cfg.Bind, strconv.Itoa(n.cfg.HTTPPort)),
 		ControlPlane: n.self, Providers: pb.NewProviderServiceClient(self), Apps: pb.NewAppServiceClient(self), Gatherer: n.metrics,
-		Registerer: n.metrics, Tracer: n.traces.Tracer(),
+		Data: pb.NewDataServiceClient(self), Registerer: n.metrics, Tracer: n.traces.Tracer(),
 		NodeName: n.cfg.NodeName, Version: n.cfg.Version, Log: n.cfg.Log, Session: n.webSession(), Secure: n.webSecurity(),
 	})
 	return n.web.Listen()

@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/logging"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
@@ -73,6 +74,9 @@ type Config struct {
 	Join []string
 	// How many nodes found the cluster together; 0 for a single node.
 	BootstrapExpect int
+	// The authority and the tokens of the cluster if this node founds it, from a snapshot; nil for new
+	// ones.
+	SavedSecurity *pb.Security
 	// The cluster's name if this node founds it; empty for the default.
 	ClusterName string
 	// How many Raft voters the cluster has while this node leads; an odd number.

@@ -44,7 +44,7 @@ func (s *Service) RestoreSnapshot(ctx context.Context, req *pb.RestoreSnapshotRe
 		return nil, rpc.Errorf(rpc.InvalidRequest,
 			"the snapshot has format version %d, but node %s (wasmatrix %s) reads version %d: use wasmatrix %s, which wrote it",
 			req.GetSnapshot().GetVersion(), s.cfg.NodeName, s.cfg.Version, snapshotVersion, req.GetSnapshot().GetBinaryVersion())
-	case theirs != ours && !req.GetForce():
+	case theirs != ours && !req.GetForce() && !sameAuthority(s.fsm.Security(), saved.GetSecurity()):
 		return nil, rpc.Errorf(rpc.InvalidRequest,
 			"the snapshot belongs to cluster %s, but this is cluster %s: --force restores it here anyway", theirs, ours)
 	}
@@ -74,10 +74,15 @@ func (s *Service) RestoreSnapshot(ctx context.Context, req *pb.RestoreSnapshotRe
 	}, nil
 }
 
+// sameAuthority reports whether a snapshot is from this cluster, or from one that it succeeds.
+func sameAuthority(now, saved *pb.Security) bool {
+	return now != nil && bytes.Equal(now.GetAuthorityCertificate(), saved.GetAuthorityCertificate())
+}
+
 // invalidTokens returns a note if the snapshot has users whose tokens don't work here. A token
 // belongs to the authority of its cluster, by which clients recognize the nodes.
 func invalidTokens(now, saved *pb.Security) []string {
-	if len(saved.GetUsers()) == 0 || bytes.Equal(now.GetAuthorityCertificate(), saved.GetAuthorityCertificate()) {
+	if len(saved.GetUsers()) == 0 || sameAuthority(now, saved) {
 		return nil
 	}
 	var names []string
@@ -85,5 +90,6 @@ func invalidTokens(now, saved *pb.Security) []string {
 		names = append(names, u.GetName())
 	}
 	return []string{fmt.Sprintf("the tokens of %s belong to the other cluster and don't work here: "+
-		"create new ones with `wasmatrix token create`", strings.Join(names, ", "))}
+		"create new ones with `wasmatrix token create`, or create this cluster again with `wasmatrix agent --bootstrap-from FILE`",
+		strings.Join(names, ", "))}
 }

@@ -39,12 +39,14 @@ func (f *FSM) Backup() *pb.Metadata {
 	return m
 }
 
-// KeepCurrent replaces the marks of drained nodes, the updates and the releases in a saved state
-// with the current ones. They are facts. Merge can't do that: during an upgrade, all voters must
-// merge alike.
+// KeepCurrent replaces the marks of drained nodes, the updates, the releases and the foundings of
+// Raft groups in a saved state with the current ones. They are facts: a group would keep waiting
+// for a founder of another cluster. Merge can't do that: during an upgrade, all voters must merge
+// alike.
 func KeepCurrent(now, saved *pb.Metadata) {
 	isMark := func(key, _ string) bool {
-		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix) || strings.HasPrefix(key, releasePrefix)
+		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix) || strings.HasPrefix(key, releasePrefix) ||
+			key == SettingReplicas || key == SettingDatabases
 	}
 	maps.DeleteFunc(saved.GetSettings(), isMark)
 	for key, value := range now.GetSettings() {

@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
@@ -52,14 +53,31 @@ func (a *auditor) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo
 }
 
 func (a *auditor) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	err := handler(srv, ss)
-	a.served(ss.Context(), info.FullMethod, nil, err)
+	named := &namedStream{ServerStream: ss}
+	err := handler(srv, named)
+	a.served(ss.Context(), info.FullMethod, named.first.Load(), err)
+	return err
+}
+
+// namedStream keeps the first request of a stream, which names what the call is about.
+type namedStream struct {
+	grpc.ServerStream
+
+	first atomic.Value
+}
+
+func (s *namedStream) RecvMsg(m any) error {
+	err := s.ServerStream.RecvMsg(m)
+	if err == nil {
+		s.first.CompareAndSwap(nil, m)
+	}
 	return err
 }
 
 // naming are the fields of requests that name something. The others may contain secrets.
 var naming = []protoreflect.Name{
 	"app", "spec", "update", "ref", "refs", "node", "node_id", "name", "role", "instance_id", "instance_ids", "provider_id", "hash",
+	"database", "range", "bucket",
 }
 
 // targetOf returns what a request names, such as "name=web node=n1".

@@ -88,6 +88,16 @@ var callers = map[string]string{
 	"SecretService/ListSecrets":  "viewer operator admin voter",
 	"SecretService/FetchSecrets": "agent voter", // an agent only those of its instances
 
+	"DataService/ListDatabases":  "viewer operator admin agent voter",
+	"DataService/UseDatabase":    "operator admin voter",
+	"DataService/DumpDatabase":   "operator admin voter",
+	"DataService/LoadDatabase":   "operator admin voter",
+	"DataService/DeleteDatabase": "operator admin voter",
+	"DataService/ExportKeys":     "admin voter",
+	"DataService/CheckBuckets":   "admin voter",
+	"DataService/RestoreKeys":    "admin voter",
+	"DataService/OpenDatabases":  "voter",
+
 	"IngressService/SetRoutes": "voter",
 
 	"CertificateService/SetCertificates":    "voter",

@@ -47,6 +47,7 @@ func busyCluster(instances int) *plainCluster {
 			{NodeId: "id-b", Name: "b", Role: "voter", State: "suspect", Version: "test"},
 			{NodeId: "id-c", Name: "c", Role: "agent", State: "dead", Version: "test"},
 		},
+		databases: someDatabases(),
 		routes: []*pb.RouteStatus{{
 			Route: &pb.HTTPRoute{Path: "/shop"}, Name: "shop", Instances: 3,
 			Requests: &pb.CallRates{CallsPerSecond: 120, ErrorsPerSecond: 2, LatencyP50: durationpb.New(time.Millisecond)},
@@ -189,7 +190,9 @@ func (c *plainCluster) crash(words string) {
 }
 
 // eachView contains a path for every view.
-var eachView = []string{"/", "/instances", "/instances/01a2-000003", "/nodes", "/nodes/a", "/providers", "/routes", "/events"}
+var eachView = []string{
+	"/", "/instances", "/instances/01a2-000003", "/nodes", "/nodes/a", "/providers", "/routes", "/events", "/databases",
+}
 
 func TestUpdatesKeepFocusScrollAndSelection(t *testing.T) {
 	c := busyCluster(400)

@@ -26,6 +26,7 @@ type plainCluster struct {
 	pb.UnimplementedControlPlaneServiceServer
 	pb.UnimplementedProviderServiceServer
 	pb.UnimplementedAppServiceServer
+	pb.UnimplementedDataServiceServer
 
 	recovering bool
 	apps       []*pb.App
@@ -33,6 +34,7 @@ type plainCluster struct {
 	members    []*pb.Member                 // nil: node a, the leader
 	status     *pb.GetClusterStatusResponse // nil: that of node a; the instances are counted
 	providers  []*pb.ProviderStatus
+	databases  []*pb.Database
 	routes     []*pb.RouteStatus
 	history    *pb.GetHistoryResponse
 	logs       map[string][]*pb.LogEntry // by instance
@@ -120,6 +122,11 @@ func (c *plainCluster) GetClusterStatus(context.Context, *pb.GetClusterStatusReq
 func (c *plainCluster) ListProviders(context.Context, *pb.ListProvidersRequest) (*pb.ListProvidersResponse, error) {
 	_, _, _, down := c.state()
 	return &pb.ListProvidersResponse{Providers: c.providers}, down
+}
+
+func (c *plainCluster) ListDatabases(context.Context, *pb.ListDatabasesRequest) (*pb.ListDatabasesResponse, error) {
+	_, _, _, down := c.state()
+	return &pb.ListDatabasesResponse{Databases: c.databases}, down
 }
 
 func (c *plainCluster) ListRoutes(context.Context, *pb.ListRoutesRequest) (*pb.ListRoutesResponse, error) {
@@ -296,6 +303,7 @@ func newServer(t *testing.T, addr string, c *plainCluster) *Server {
 	pb.RegisterControlPlaneServiceServer(g, c)
 	pb.RegisterProviderServiceServer(g, c)
 	pb.RegisterAppServiceServer(g, c)
+	pb.RegisterDataServiceServer(g, c)
 	served := make(chan error, 1)
 	go func() { served <- g.Serve(ln) }()
 	t.Cleanup(func() {
@@ -328,6 +336,7 @@ func over(t *testing.T, addr, rpcAddr string) *Server {
 		ControlPlane: pb.NewControlPlaneServiceClient(conn),
 		Providers:    pb.NewProviderServiceClient(conn),
 		Apps:         pb.NewAppServiceClient(conn),
+		Data:         pb.NewDataServiceClient(conn),
 		Gatherer:     metrics,
 		NodeName:     "b",
 		Version:      "test",

@@ -63,6 +63,8 @@ type Config struct {
 	Providers pb.ProviderServiceClient
 	// Apps is a client of the same node for apps.
 	Apps pb.AppServiceClient
+	// Data is a client of the same node for databases.
+	Data pb.DataServiceClient
 	// Gatherer provides the metrics for /metrics.
 	Gatherer prometheus.Gatherer
 	// Registerer registers the metrics of this server. Nil: they aren't registered.
@@ -215,6 +217,7 @@ func (s *Server) routes() map[string]http.Handler {
 		"/v1/instances/{id}":      s.bounded(s.instance),
 		"/v1/instances/{id}/logs": http.HandlerFunc(s.logs),
 		"/v1/providers":           s.bounded(s.providers),
+		"/v1/databases":           s.bounded(s.databases),
 		"/v1/routes":              s.bounded(s.httpRoutes),
 		"/v1/apps":                s.bounded(s.apps),
 		"/v1/history":             s.bounded(s.history),

@@ -58,6 +58,7 @@ func views() map[string]*view {
 		"/nodes":     {"nodes", "Nodes", []part{summary, {"tiles", loadNodes}}},
 		"/nodes/":    {"node", "Node", []part{summary, {"node", loadNode}, {"on-node", loadOnNode}, {"at-node", loadNodeEvents}}},
 		"/providers": {"providers", "Providers", []part{summary, {"providers", loadProviders}}},
+		"/databases": {"databases", "Databases", []part{summary, {"databases", loadDatabases}, {"slow", loadSlow}}},
 		"/events":    {"events", "Events", []part{summary, {"events", loadEvents}}},
 		"/routes": {"routes", "Routes", []part{
 			summary, {"routes", loadRoutes}, {"certificates", loadCertificates}, {"failures", loadFailures},

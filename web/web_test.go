@@ -70,6 +70,7 @@ func someCluster() *plainCluster {
 				},
 			},
 		},
+		databases: someDatabases(),
 		routes: []*pb.RouteStatus{{
 			Route: &pb.HTTPRoute{Host: "*.example.com", Path: "/api"}, Name: "web", Instances: 2,
 			Requests: &pb.CallRates{
@@ -162,6 +163,7 @@ func TestJSONMatchesTheGoldenFiles(t *testing.T) {
 		"/v1/instances?name=no%20such":  "instances-none",
 		"/v1/instances/i1":              "instance",
 		"/v1/providers":                 "providers",
+		"/v1/databases":                 "databases",
 		"/v1/routes":                    "routes",
 		"/v1/history":                   "history",
 	} {

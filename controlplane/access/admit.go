@@ -39,6 +39,8 @@ type Applicant struct {
 	Token *identity.JoinToken
 	// Expect is how many nodes found the cluster together; 0 to found it alone.
 	Expect int
+	// Saved has the settings for a cluster that this node founds, from a snapshot; nil for new ones.
+	Saved *pb.Security
 	// Listen and Addr are where this node's gossip port listens, and where others reach it.
 	Listen, Addr string
 	// Explain adds advice to the error of an attempt to be admitted at an address.
@@ -111,6 +113,11 @@ func (a *Applicant) found() (*identity.Identity, error) {
 	security, err := newSecurity(a.Token, time.Now())
 	if err != nil {
 		return nil, err
+	}
+	if a.Saved != nil {
+		if err := inherit(security, a.Saved, a.Token); err != nil {
+			return nil, err
+		}
 	}
 	if err := a.Files.writeSecurity(security); err != nil {
 		return nil, err

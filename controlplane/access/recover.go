@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -37,6 +38,23 @@ func (s *Server) Adopt(saved *pb.Security) error {
 		return err
 	}
 	return s.files.writeSecurity(saved)
+}
+
+// inherit gives the settings of a new cluster the authority and the tokens from a snapshot. A join
+// token that its founders share stays valid. The gossip key is new, so that the old cluster's nodes
+// can't disturb it if they return.
+func inherit(fresh, saved *pb.Security, shared *identity.JoinToken) error {
+	if _, err := authorityOf(saved); err != nil {
+		return fmt.Errorf("read the authority in the snapshot: %w", err)
+	}
+	fresh.AuthorityCertificate, fresh.AuthorityKey = saved.GetAuthorityCertificate(), saved.GetAuthorityKey()
+	fresh.Users, fresh.RevokedNodeIds = saved.GetUsers(), saved.GetRevokedNodeIds()
+	for role, token := range saved.GetJoinTokens() {
+		if shared == nil || role != string(shared.Role) {
+			fresh.JoinTokens[role] = token
+		}
+	}
+	return nil
 }
 
 // ownSettings returns the settings that this node has kept since it voted, or nil.

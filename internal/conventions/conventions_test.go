@@ -34,7 +34,7 @@ var rules = map[string]rule{
 	".": {[]string{"cli", "runtime"}, "main only starts the command line, or the compiler"},
 	"cli": {
 		[]string{"node", "api", "capability", "logging", "rpc", "rpc/identity", "runtime", "runtime/files", "tracing", "proto",
-			"appfile", "fact", "internal/atomicfile", "internal/textfile"},
+			"appfile", "fact", "operator/snapshotfile", "internal/atomicfile", "internal/sqltext", "internal/textfile"},
 		"every command is an RPC client, except agent, which runs a node",
 	},
 	"appfile": {[]string{"fact"}, "it reads the structure of a file; its caller knows the settings"},
@@ -47,6 +47,11 @@ var rules = map[string]rule{
 		[]string{"cluster", "raftfsm", "logging", "rpc", "proto"},
 		"it diagnoses nodes and repairs the quorum, and doesn't touch instances",
 	},
+	"operator/data": {
+		[]string{"capability", "cluster", "fact", "rpc", "proto", "internal/sqltext"},
+		"it reaches keys and databases through interfaces, wherever their leaders are",
+	},
+	"operator/snapshotfile": {[]string{"proto"}, "it is a file format"},
 
 	"controlplane": {
 		[]string{"controlplane/claims", "controlplane/ledger",
@@ -148,6 +153,7 @@ var rules = map[string]rule{
 
 	"internal/atomicfile":  {nil, "several packages replace small files"},
 	"internal/textfile":    {nil, "several packages read text files that people write"},
+	"internal/sqltext":     {nil, "the command line and the nodes both take SQL apart"},
 	"internal/browser":     {nil, "it drives a browser for the tests of several packages"},
 	"internal/freeport":    {nil, "it finds addresses for the tests of several packages"},
 	"internal/relay":       {nil, "it breaks connections for the tests of several packages"},

@@ -1,0 +1,44 @@
+package api
+
+import (
+	"time"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// Database is a replicated database.
+type Database struct {
+	ProviderID string `json:"provider_id"`
+	Name       string `json:"name"`
+	SizeBytes  uint64 `json:"size_bytes"`
+	// How many transactions have changed it.
+	Transactions uint64 `json:"transactions"`
+	// The newest first.
+	SlowStatements []SlowStatement `json:"slow_statements"`
+}
+
+// SlowStatement is a statement that took long.
+type SlowStatement struct {
+	// With a question mark in place of each value.
+	Text            string    `json:"text"`
+	DurationSeconds float64   `json:"duration_seconds"`
+	Time            time.Time `json:"time"`
+}
+
+// FromDatabases converts a list of databases.
+func FromDatabases(all []*pb.Database) []Database {
+	list := make([]Database, 0, len(all))
+	for _, d := range all {
+		one := Database{
+			ProviderID: d.GetProviderId(), Name: d.GetName(), SizeBytes: d.GetSizeBytes(), Transactions: d.GetTransactions(),
+			SlowStatements: []SlowStatement{},
+		}
+		for _, s := range d.GetSlowStatements() {
+			one.SlowStatements = append(one.SlowStatements, SlowStatement{
+				Text: s.GetText(), DurationSeconds: s.GetTook().AsDuration().Seconds(), Time: s.GetAt().AsTime(),
+			})
+		}
+		list = append(list, one)
+	}
+	return list
+}

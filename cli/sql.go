@@ -1,0 +1,293 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/capability"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+func sqlCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "sql",
+		Usage:     "run SQL in a database, or copy, list and delete databases",
+		ArgsUsage: "DATABASE [STATEMENT|FILE]",
+		Description: "Without STATEMENT, it opens a prompt like that of sqlite3, or runs the script on standard input until\n" +
+			"the first error. An app's own database has the name of the app.\n\n" +
+			"    wasmatrix sql shop\n" +
+			"    wasmatrix sql shop 'SELECT count(*) FROM orders'\n" +
+			"    wasmatrix sql shop < schema.sql\n" +
+			"    wasmatrix sql --dump shop shop.db\n" +
+			"    wasmatrix sql --load shop shop.db\n" +
+			"    wasmatrix sql --list",
+		Flags: clientFlags(
+			&cli.StringFlag{
+				Name: "provider", Value: capability.TypeSQL, EnvVars: env("provider"), Usage: "`ID` of the provider that has the database",
+			},
+			&cli.BoolFlag{Name: "list", DisableDefaultText: true, Usage: "list the replicated databases"},
+			&cli.BoolFlag{Name: "dump", DisableDefaultText: true, Usage: "copy the database to an SQLite file; - is standard output"},
+			&cli.BoolFlag{
+				Name: "load", DisableDefaultText: true, Usage: "create or replace the database from an SQLite file; - is standard input",
+			},
+			&cli.BoolFlag{Name: "delete", DisableDefaultText: true, Usage: "delete the database"},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "replace or delete data without asking"},
+		),
+		Action: asClient(sql),
+	}
+}
+
+func sql(ctx context.Context, c *client) error {
+	chosen := slices.DeleteFunc([]string{"list", "dump", "load", "delete"}, func(flag string) bool { return !c.Bool(flag) })
+	name := c.Args().First()
+	switch {
+	case len(chosen) > 1:
+		return usagef(c.Context, "--%s and --%s exclude each other", chosen[0], chosen[1])
+	case c.Bool("list"):
+		return listDatabases(ctx, c)
+	case !c.Args().Present():
+		return usagef(c.Context, "DATABASE is missing; `wasmatrix sql --list` shows all")
+	}
+	if err := capability.ValidateDatabase(name); err != nil {
+		return usagef(c.Context, "%s; DATABASE comes before the statement or file", err)
+	}
+	switch {
+	case c.Bool("dump"):
+		return dumpDatabase(ctx, c)
+	case c.Bool("load"):
+		return loadDatabase(ctx, c)
+	case c.Bool("delete"):
+		return deleteDatabase(ctx, c)
+	case c.NArg() > 2:
+		return usagef(c.Context, "unexpected argument %q; put the statement in quotes", c.Args().Get(2))
+	}
+	return runSQL(ctx, c)
+}
+
+func listDatabases(ctx context.Context, c *client) error {
+	if _, err := exactly(c.Context); err != nil {
+		return err
+	}
+	all, err := c.databases(ctx)
+	if err == nil && c.IsSet("provider") {
+		err = c.checkReplicated(ctx)
+		all = slices.DeleteFunc(all, func(d *pb.Database) bool { return d.GetProviderId() != c.String("provider") })
+	}
+	if err != nil {
+		return err
+	}
+	if c.json {
+		return printJSON(c.out(), api.FromDatabases(all))
+	}
+	var rows [][]string
+	for _, d := range all {
+		rows = append(rows, []string{d.GetName(), d.GetProviderId(), formatSize(d.GetSizeBytes()), fmt.Sprint(d.GetTransactions())})
+	}
+	return table(c.out(), []column{{heading: "NAME"}, {heading: "PROVIDER"}, {heading: "SIZE"}, {heading: "TRANSACTIONS"}}, rows)
+}
+
+// checkReplicated returns an error unless --provider stores its databases in the cluster.
+func (c *client) checkReplicated(ctx context.Context) error {
+	id := c.String("provider")
+	resp, err := ask(ctx, c, c.providers.ListProviders, &pb.ListProvidersRequest{ProviderId: id})
+	for _, status := range resp.GetProviders() {
+		switch p := status.GetProvider(); {
+		case p.GetProviderId() != id:
+		case p.GetProviderType() != capability.TypeSQL:
+			return rpc.Errorf(rpc.InvalidRequest, "provider %q has type %s, so it has no databases", id, p.GetProviderType())
+		case p.GetConfig()[capability.ConfigBackend] != capability.BackendRaft:
+			return rpc.Errorf(rpc.InvalidRequest,
+				"provider %q keeps its databases on a server outside of the cluster; use the tools of that server", id)
+		}
+	}
+	return err
+}
+
+// lookUp returns the replicated database of the command line. If there is none, it says so in
+// missing.
+func (c *client) lookUp(ctx context.Context) (d *pb.Database, missing string, err error) {
+	providerID, name := c.String("provider"), c.Args().First()
+	all, err := c.databases(ctx)
+	if d = findDatabase(all, providerID, name); d != nil || err != nil {
+		return d, "", err
+	}
+	var names []string
+	for _, other := range all {
+		if other.GetProviderId() == providerID {
+			names = append(names, other.GetName())
+		}
+	}
+	missing = fmt.Sprintf("there is no database %q", name)
+	if best := similar(name, names); best != "" {
+		missing += fmt.Sprintf(" (did you mean %q?)", best)
+	}
+	return nil, missing, c.checkReplicated(ctx)
+}
+
+// existing returns the replicated database of the command line, or an error.
+func (c *client) existing(ctx context.Context) (*pb.Database, error) {
+	d, missing, err := c.lookUp(ctx)
+	if d == nil && err == nil {
+		err = rpc.Errorf(rpc.InvalidRequest, "%s; `wasmatrix sql --list` shows all", missing)
+	}
+	return d, err
+}
+
+// mayDestroy returns an error unless the user confirms that a database is lost.
+func (c *client) mayDestroy(verb string, d *pb.Database) error {
+	what := fmt.Sprintf("database %q with %s", d.GetName(), formatSize(d.GetSizeBytes()))
+	switch {
+	case c.Bool("yes"):
+		return nil
+	case !c.interactive():
+		return rpc.Errorf(rpc.InvalidRequest, "this would %s %s; add --yes to do that", verb, what)
+	case !c.agrees(fmt.Sprintf("Really %s %s? Its data is lost.", verb, what)):
+		return rpc.Errorf(rpc.InvalidRequest, "nothing was changed")
+	}
+	return nil
+}
+
+// reportDatabase prints what has happened to the database of the command line.
+func (c *client) reportDatabase(w io.Writer, size uint64, format string, args ...any) error {
+	if c.json {
+		return printJSON(w, savedDatabase{c.String("provider"), c.Args().First(), size})
+	}
+	_, err := fmt.Fprintf(w, "%s (%s)\n", clean(fmt.Sprintf(format, args...)), formatSize(size))
+	return err
+}
+
+func deleteDatabase(ctx context.Context, c *client) error {
+	if _, err := exactly(c.Context, "DATABASE"); err != nil {
+		return err
+	}
+	d, err := c.existing(ctx)
+	if err == nil {
+		err = c.mayDestroy("delete", d)
+	}
+	if err == nil {
+		_, err = ask(ctx, c, c.data.DeleteDatabase, &pb.DeleteDatabaseRequest{ProviderId: d.GetProviderId(), Database: d.GetName()})
+	}
+	if err != nil {
+		return err
+	}
+	return c.reportDatabase(c.out(), d.GetSizeBytes(), "deleted database %s", d.GetName())
+}
+
+func dumpDatabase(ctx context.Context, c *client) error {
+	args, err := exactly(c.Context, "DATABASE", "FILE")
+	if err != nil {
+		return err
+	}
+	if journal := journalOf(args[1]); journal != "" {
+		return rpc.Errorf(rpc.InvalidRequest,
+			"SQLite would apply %s to the new file and damage it; close the programs that use %s, or choose another name",
+			journal, args[1])
+	}
+	d, err := c.existing(ctx)
+	if err != nil {
+		return err
+	}
+	file, err := c.writeFile(ctx, args[1], func(ctx context.Context, file *output) error {
+		return c.downloadDatabase(ctx, d.GetProviderId(), d.GetName(), func(uint64) (io.Writer, error) { return file, nil })
+	})
+	if err != nil {
+		return err
+	}
+	return c.reportDatabase(file.report, file.size, "copied database %s to %s", args[0], args[1])
+}
+
+// journalOf returns the file with changes that belong to an SQLite file, or "". A journal that is
+// kept after its transaction starts with zeros.
+func journalOf(path string) string {
+	for _, name := range []string{path + "-wal", path + "-journal"} {
+		if f, err := os.Open(name); err == nil {
+			var first [1]byte
+			_, _ = f.Read(first[:]) // an empty file has no changes
+			if _ = f.Close(); first[0] != 0 {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+// sqliteMagic starts every SQLite file.
+const sqliteMagic = "SQLite format 3\x00"
+
+func loadDatabase(ctx context.Context, c *client) error {
+	args, err := exactly(c.Context, "DATABASE", "FILE")
+	if err != nil {
+		return err
+	}
+	name, path := args[0], args[1]
+	file, size, err := openInput(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := checkSQLite(name, path, file); err != nil {
+		return err
+	}
+	old, _, err := c.lookUp(ctx)
+	if old != nil {
+		err = c.mayDestroy("replace", old)
+	}
+	if err != nil {
+		return err
+	}
+	kept, err := c.uploadDatabase(ctx, &pb.LoadDatabaseRequest{
+		ProviderId: c.String("provider"), Database: name, SizeBytes: uint64(size), Replace: old != nil || c.Bool("yes"),
+	}, func() iter.Seq2[[]byte, error] { return pieces(file, size) })
+	switch {
+	case err != nil:
+		return fmt.Errorf("load %s: %w", path, err)
+	case kept:
+		return rpc.Errorf(rpc.InvalidRequest, "database %q was created meanwhile; add --yes to replace it", name)
+	case old == nil:
+		return c.reportDatabase(c.out(), uint64(size), "created database %s from %s", name, path)
+	}
+	return c.reportDatabase(c.out(), uint64(size), "replaced database %s by %s", name, path)
+}
+
+// checkSQLite returns an error for a file that is something else, or only a part of a database.
+func checkSQLite(database, path string, file io.ReaderAt) error {
+	start := make([]byte, len(sqliteMagic))
+	n, err := file.ReadAt(start, 0)
+	switch journal := journalOf(path); {
+	case err != nil && !errors.Is(err, io.EOF):
+		return err
+	case n == 0:
+		return rpc.Errorf(rpc.InvalidRequest, "%s is empty, not an SQLite file", path)
+	case !bytes.Equal(start, []byte(sqliteMagic)):
+		return rpc.Errorf(rpc.InvalidRequest,
+			"%s is not an SQLite file; to run a script, use `wasmatrix sql %s < %s`", path, database, path)
+	case journal != "":
+		return rpc.Errorf(rpc.InvalidRequest,
+			"%s lacks the changes in %s; load a copy from `sqlite3 %s '.backup copy.db'`", path, journal, path)
+	}
+	return nil
+}
+
+// pieces returns a file in pieces that fit into a request.
+func pieces(file io.ReaderAt, size int64) iter.Seq2[[]byte, error] {
+	const most = 256 << 10
+	return func(yield func([]byte, error) bool) {
+		for at := int64(0); at < size; at += most {
+			piece := make([]byte, min(most, size-at))
+			_, err := io.ReadFull(io.NewSectionReader(file, at, most), piece)
+			if !yield(piece, err) || err != nil {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,158 @@
+package cli
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/charmbracelet/x/ansi"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// sqlResult is the JSON output of a statement.
+type sqlResult struct {
+	Columns []string `json:"columns"`
+	Rows    [][]any  `json:"rows"`
+	Changes int64    `json:"changes"`
+}
+
+// print prints the result of a statement.
+func (s *sqlShell) print(r *pb.UseDatabaseResponse) (err error) {
+	switch {
+	case s.json:
+		return printJSONLine(s.out(), resultOf(r))
+	case len(r.GetColumns()) > 0:
+		return printRows(s.out(), r.GetColumns(), r.GetRows())
+	case s.chatty && r.GetChanges() > 0:
+		_, err = fmt.Fprintf(s.out(), "changed %s\n", count(int(r.GetChanges()), "row"))
+	}
+	return err
+}
+
+// printLines prints the values of a result as they are, one after the other.
+func (s *sqlShell) printLines(r *pb.UseDatabaseResponse) error {
+	if s.json {
+		return s.print(r)
+	}
+	var b strings.Builder
+	for v := range capability.Values(r.GetRows()).All() {
+		b.WriteString(escaped(strings.ReplaceAll(string(v.Bytes), "\r\n", "\n"), "\n\t") + "\n")
+	}
+	_, err := io.WriteString(s.out(), b.String())
+	return err
+}
+
+func resultOf(r *pb.UseDatabaseResponse) sqlResult {
+	var all []any
+	for v := range capability.Values(r.GetRows()).All() {
+		all = append(all, jsonValue(v))
+	}
+	rows := slices.AppendSeq([][]any{}, slices.Chunk(all, max(len(r.GetColumns()), 1)))
+	return sqlResult{append([]string{}, r.GetColumns()...), rows, r.GetChanges()}
+}
+
+func jsonValue(v capability.Value) any {
+	switch v.Kind {
+	case capability.Null:
+		return nil
+	case capability.Integer:
+		return v.Int
+	case capability.Boolean:
+		return v.Int != 0
+	case capability.Real:
+		if math.IsInf(v.Float, 0) || math.IsNaN(v.Float) { // JSON has no such numbers
+			return textValue(v)
+		}
+		return v.Float
+	case capability.Blob:
+		return map[string][]byte{"base64": append([]byte{}, v.Bytes...)}
+	default:
+		return string(v.Bytes)
+	}
+}
+
+func textValue(v capability.Value) string {
+	switch v.Kind {
+	case capability.Null:
+		return "NULL"
+	case capability.Integer:
+		return strconv.FormatInt(v.Int, 10)
+	case capability.Boolean:
+		return strconv.FormatBool(v.Int != 0)
+	case capability.Real:
+		size := math.Abs(v.Float)
+		if size != 0 && size < 1e-4 || size >= 1e15 || math.IsNaN(size) {
+			return strconv.FormatFloat(v.Float, 'g', -1, 64)
+		}
+		if v.Float == math.Trunc(v.Float) {
+			return strconv.FormatFloat(v.Float, 'f', 1, 64)
+		}
+		return strconv.FormatFloat(v.Float, 'f', -1, 64)
+	case capability.Blob:
+		return fmt.Sprintf("x'%x'", v.Bytes)
+	default:
+		return escaped(string(v.Bytes), "")
+	}
+}
+
+// escaped writes what could control the terminal as escapes such as \n and \x1b, except for some
+// characters. Unlike clean, it shows what is there.
+func escaped(text, except string) string {
+	var b strings.Builder
+	for text != "" {
+		r, size := utf8.DecodeRuneInString(text)
+		piece := text[:size]
+		text = text[size:]
+		controls := unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp) && !strings.ContainsRune(except, r)
+		if controls || r == utf8.RuneError && size == 1 {
+			piece = strings.Trim(strconv.QuoteToASCII(piece), `"`)
+		}
+		b.WriteString(piece)
+	}
+	return b.String()
+}
+
+// widestCell limits the padding: one long value must not make all rows long. No value is shortened.
+const widestCell = 100
+
+// printRows prints a result as a table. Columns of numbers are aligned to the right.
+func printRows(w io.Writer, columns []string, rows capability.Values) error {
+	n := len(columns)
+	widths, textual := make([]int, n), make([]bool, n)
+	cells := make([]string, 2*n) // the headings, and a rule below them
+	for at, name := range columns {
+		cells[at], textual[at] = escaped(name, ""), len(rows) == 0
+	}
+	for v := range rows.All() {
+		at := len(cells) % n
+		textual[at] = textual[at] || v.Kind != capability.Null && v.Kind != capability.Integer && v.Kind != capability.Real
+		cells = append(cells, textValue(v))
+	}
+	for at, cell := range cells {
+		widths[at%n] = max(widths[at%n], min(ansi.StringWidth(cell), widestCell), 1)
+	}
+	for at, width := range widths {
+		cells[n+at] = strings.Repeat("-", width)
+	}
+	out := bufio.NewWriter(w)
+	for row := range slices.Chunk(cells, n) {
+		for at, cell := range row {
+			blanks := strings.Repeat(" ", max(widths[at]-ansi.StringWidth(cell), 0))
+			if !textual[at] {
+				row[at] = blanks + cell
+			} else if at < n-1 {
+				row[at] = cell + blanks
+			}
+		}
+		fmt.Fprintln(out, strings.Join(row, gap)) // Flush returns the error
+	}
+	return out.Flush()
+}

@@ -1,0 +1,123 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
+)
+
+// query runs statements with `wasmatrix sql`, and returns the rows of the last one as JSON.
+func query(t *testing.T, n *rig.Node, database, statements string) string {
+	t.Helper()
+	r := n.CLI("sql", "--timeout", "1m", database, statements)
+	lines := strings.Split(strings.TrimSpace(r.Stdout), "\n")
+	var last struct{ Rows json.RawMessage }
+	if err := json.Unmarshal([]byte(lines[len(lines)-1]), &last); err != nil || r.Code != 0 {
+		t.Fatalf("%s through %s: %v, %v", statements, n.Name, r.Err(), err)
+	}
+	return string(last.Rows)
+}
+
+func wantRows(t *testing.T, n *rig.Node, database, statements, want string) {
+	t.Helper()
+	if got := query(t, n, database, statements); got != want {
+		t.Errorf("%s through %s: %s, want %s", statements, n.Name, got, want)
+	}
+}
+
+func sqlite3(t *testing.T, file, statements string) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), "sqlite3", file, statements).CombinedOutput()
+	if err != nil {
+		t.Fatalf("sqlite3 %s: %v: %s", statements, err, out)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// One node doesn't vote, and the metadata gets another leader than the databases.
+func TestDatabasesAreCopiedThroughEveryNode(t *testing.T) {
+	t.Parallel()
+	c := product.Form(t, 4)
+	waitVoters(t, c, 3)
+	query(t, c.Any(), "shop", "CREATE TABLE t(node, filler)")
+	c.Any().JSON(&struct{}{}, "operator", "raft", "transfer")
+	for at, n := range c.Nodes() {
+		file := filepath.Join(t.TempDir(), "shop.db")
+		query(t, n, "shop", "BEGIN; INSERT INTO t VALUES ('sql', randomblob(400000)); COMMIT")
+		n.JSON(&struct{}{}, "sql", "--dump", "shop", file)
+		got := sqlite3(t, file, "PRAGMA integrity_check; INSERT INTO t VALUES ('file', 0); SELECT count(*) FROM t")
+		if want := fmt.Sprint("ok\n", 2*at+2); got != want {
+			t.Errorf("the copy through %s: %q, want %q", n.Name, got, want)
+		}
+		mustRefuse(t, n, "add --yes", "sql", "--load", "shop", file)
+		n.JSON(&struct{}{}, "sql", "--load", "--yes", "shop", file)
+		wantRows(t, n, "shop", "SELECT count(*) FROM t", fmt.Sprintf("[[%d]]", 2*at+2))
+
+		if err := os.Truncate(file, 300_000); err != nil {
+			t.Fatal(err)
+		}
+		if e := n.CLI("sql", "--load", "--yes", "shop", file).Reported(); e == nil || e.Code != "INVALID_REQUEST" {
+			t.Errorf("loading half a file through %s: %v", n.Name, e)
+		}
+		var listed []struct{ Name string }
+		if err := n.GetJSON("/v1/databases", &listed); err != nil || fmt.Sprint(listed) != "[{shop}]" {
+			t.Errorf("the API of %s lists %v: %v", n.Name, listed, err)
+		}
+	}
+	wantRows(t, c.Any(), "shop", "SELECT count(*) FROM t", "[[8]]")
+}
+
+func TestViewersAndTheAuditLogSeeNoData(t *testing.T) {
+	t.Parallel()
+	n := product.Form(t, 1).Any()
+	var viewer, operator struct{ Token string }
+	n.JSON(&viewer, "token", "create", "--name", "vera", "--role", "viewer")
+	n.JSON(&operator, "token", "create", "--name", "otto", "--role", "operator")
+	file := filepath.Join(t.TempDir(), "shop.db")
+	for _, args := range [][]string{
+		{"sql", "shop", "CREATE TABLE t(a); INSERT INTO t VALUES ('hunter2')"}, {"sql", "--dump", "shop", file},
+		{"sql", "--load", "--yes", "blog", file}, {"sql", "blog", "SELECT * FROM t"}, {"sql", "--delete", "--yes", "shop"},
+	} {
+		if e := n.CLIAs(viewer.Token, args...).Reported(); e == nil || e.Code != "PERMISSION_DENIED" {
+			t.Errorf("a viewer runs %v: %v", args, e)
+		}
+		if err := n.CLIAs(operator.Token, args...).Err(); err != nil {
+			t.Errorf("an operator runs %v: %v", args, err)
+		}
+	}
+	if n.CLIAs(operator.Token, "sql", "blog", "hunter2").Code != 1 {
+		t.Error("a wrong statement succeeds")
+	}
+	rows := 100_000
+	rig.Wait(t, "a slow statement", time.Minute, func() error {
+		query(t, n, "blog", fmt.Sprintf("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < %d) "+
+			"SELECT count(*), 'hunter2' /* hunter2 */ FROM n", rows))
+		rows *= 2
+		listed := n.CLIAs(viewer.Token, "sql", "--list").Stdout
+		if strings.Contains(listed, "hunter2") {
+			t.Errorf("a viewer sees %s", listed)
+		}
+		return rig.Want("whether it is listed", strings.Contains(listed, "WHERE i < ?) SELECT count(*), ? FROM n"), true)
+	})
+	log, err := os.ReadFile(filepath.Join(n.DataDir, "audit.log"))
+	if err != nil || strings.Contains(string(log)+n.Log(), "hunter2") {
+		t.Fatalf("%v: a log has a statement: %s", err, log)
+	}
+	for entry, want := range map[string]int{
+		"ChangeDatabase shop": 1, "ChangeDatabase blog": 0, "UseDatabase blog": 2, "DumpDatabase shop": 1, "LoadDatabase blog": 1,
+		"DeleteDatabase shop": 1,
+	} {
+		method, database, _ := strings.Cut(entry, " ")
+		line := fmt.Sprintf(`\"otto\" with role operator","method":%q,"target":"provider_id=sql database=%s"`, method, database)
+		if got := strings.Count(string(log), line); got != want {
+			t.Errorf("the audit log has %s %d times, want %d:\n%s", entry, got, want, log)
+		}
+	}
+}

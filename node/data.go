@@ -1,0 +1,42 @@
+package node
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/operator/data"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// dataService returns the service through which people reach keys and databases.
+func (n *node) dataService() *data.Service {
+	cfg := data.Config{
+		NodeName: n.cfg.NodeName, DataDir: n.cfg.DataDir, Cluster: n.cluster, Control: n.control, Keys: keys{n.replicas},
+		Databases: databases{n.databases}, Providers: n.providers, Peers: n.peers, Log: n.cfg.Log,
+	}
+	if n.access != nil {
+		cfg.Audit = n.audit.Record
+	}
+	return data.New(cfg)
+}
+
+// databases adapts the Raft group of the databases to that service.
+type databases struct{ *sqlreplica.Group }
+
+// List returns all databases.
+func (d databases) List(ctx context.Context) (all []*pb.Database, err error) {
+	found, err := d.Group.List(ctx)
+	for _, info := range found {
+		one := &pb.Database{ProviderId: info.Provider, Name: info.Name, SizeBytes: uint64(info.Size), Transactions: info.Transactions}
+		for _, slow := range info.Slow {
+			one.SlowStatements = append(one.SlowStatements, &pb.SlowStatement{
+				Text: slow.Text, Took: durationpb.New(slow.Took), At: timestamppb.New(slow.At),
+			})
+		}
+		all = append(all, one)
+	}
+	return all, err
+}

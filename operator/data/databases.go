@@ -1,0 +1,271 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"google.golang.org/grpc"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// pieceBytes is how much of a database one message has.
+const pieceBytes = 256 << 10
+
+// ListDatabases implements the RPC. Viewers may call it, and the values in statements are data, so
+// they never leave the leader.
+func (s *Service) ListDatabases(ctx context.Context, req *pb.ListDatabasesRequest) (resp *pb.ListDatabasesResponse, _ error) {
+	resp = &pb.ListDatabasesResponse{}
+	err := s.serve(ctx, s.databases, work{
+		here: func() (err error) {
+			resp.Databases, err = s.cfg.Databases.List(ctx)
+			for _, d := range resp.GetDatabases() {
+				for _, slow := range d.GetSlowStatements() {
+					slow.Text = sqltext.Redact(slow.GetText())
+				}
+			}
+			return err
+		},
+		unfounded: nothing,
+		there: func(ctx context.Context, next pb.DataServiceClient) (err error) {
+			resp, err = next.ListDatabases(ctx, req)
+			return err
+		},
+	})
+	return resp, err
+}
+
+// OpenDatabases implements the RPC.
+func (s *Service) OpenDatabases(ctx context.Context, req *pb.OpenDatabasesRequest) (*pb.OpenDatabasesResponse, error) {
+	settings, err := s.cfg.Control.ProviderSettings(req.GetProviderId(), capability.TypeSQL)
+	if err != nil || settings.Backend.String() != capability.BackendRaft {
+		return &pb.OpenDatabasesResponse{}, err
+	}
+	return &pb.OpenDatabasesResponse{Replicated: true, QuotaBytes: settings.DatabaseQuota},
+		s.cfg.Control.FoundReplicas(ctx, capability.TypeSQL)
+}
+
+// provider asks the leader of the metadata about a provider of databases.
+func (s *Service) provider(ctx context.Context, id string) (*pb.OpenDatabasesResponse, error) {
+	req, leader := &pb.OpenDatabasesRequest{ProviderId: id}, s.cfg.Cluster.Leadership()
+	if leader.Self || leader.Addr == "" {
+		return s.OpenDatabases(ctx, req) // which says that there is no leader
+	}
+	conn, err := s.cfg.Peers.Conn(leader.NodeID, leader.Addr)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := pb.NewDataServiceClient(conn).OpenDatabases(ctx, req)
+	m, _ := s.cfg.Cluster.Member(leader.NodeID)
+	return resp, rpc.UpgradeFirst(m.Name, err)
+}
+
+// named is a request that names a database.
+type named interface {
+	GetProviderId() string
+	GetDatabase() string
+}
+
+func validNames(req named) error {
+	if !fact.ValidName(req.GetProviderId()) {
+		return rpc.Errorf(rpc.InvalidRequest, "provider id %q: want 1 to 64 letters, digits, dots, dashes or underscores",
+			req.GetProviderId())
+	}
+	return fromGroup(capability.ValidateDatabase(req.GetDatabase()))
+}
+
+func (s *Service) exists(ctx context.Context, req named) (bool, error) {
+	all, err := s.cfg.Databases.List(ctx)
+	return slices.ContainsFunc(all, func(d *pb.Database) bool {
+		return d.GetProviderId() == req.GetProviderId() && d.GetName() == req.GetDatabase()
+	}), err
+}
+
+// DumpDatabase implements the RPC.
+func (s *Service) DumpDatabase(req *pb.DumpDatabaseRequest, stream grpc.ServerStreamingServer[pb.DumpDatabaseResponse]) error {
+	if err := validNames(req); err != nil {
+		return err
+	}
+	missing := rpc.Errorf(rpc.InvalidRequest, "provider %q has no database %q; list them with wasmatrix sql --list",
+		req.GetProviderId(), req.GetDatabase())
+	return s.serve(stream.Context(), s.databases, work{
+		here: func() error {
+			r, size, err := s.cfg.Databases.Dump(stream.Context(), req.GetProviderId(), req.GetDatabase())
+			if err != nil && capability.FromError(err).Status == capability.NotFound {
+				return missing
+			}
+			if err != nil {
+				return err
+			}
+			return errors.Join(sendFile(stream, r, size), r.Close())
+		},
+		unfounded: func() error { return missing },
+		there: func(ctx context.Context, next pb.DataServiceClient) error {
+			from, err := next.DumpDatabase(ctx, req)
+			if err != nil {
+				return err
+			}
+			return relay(from, stream)
+		},
+	})
+}
+
+func sendFile(stream grpc.ServerStreamingServer[pb.DumpDatabaseResponse], from io.Reader, size int64) error {
+	if err := stream.Send(&pb.DumpDatabaseResponse{SizeBytes: uint64(size)}); err != nil {
+		return err
+	}
+	for ; size > 0; size -= pieceBytes {
+		piece := make([]byte, min(size, pieceBytes)) // gRPC may still read the previous one
+		if _, err := io.ReadFull(from, piece); err != nil {
+			return fmt.Errorf("read the database: %w", err)
+		}
+		if err := stream.Send(&pb.DumpDatabaseResponse{Data: piece}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type uploadStream = grpc.ClientStreamingServer[pb.LoadDatabaseRequest, pb.LoadDatabaseResponse]
+
+// LoadDatabase implements the RPC.
+func (s *Service) LoadDatabase(stream uploadStream) error {
+	ctx := stream.Context()
+	first, err := stream.Recv()
+	if err == nil {
+		err = validNames(first)
+	}
+	if err != nil {
+		return err
+	}
+	if c, _ := rpc.CallerOf(ctx); first.GetRestore() && c.User != nil && rpc.RoleOf(c.User.GetRole()) < pb.Caller_CALLER_ADMIN {
+		return rpc.Errorf(rpc.PermissionDenied, "%s may not restore a backup; allowed: admin", c)
+	}
+	resp := &pb.LoadDatabaseResponse{}
+	err = s.serve(ctx, s.databases, work{
+		here: func() (err error) {
+			resp.Kept, err = s.load(ctx, first, stream)
+			return err
+		},
+		there: func(ctx context.Context, next pb.DataServiceClient) (err error) {
+			resp, err = passUpload(ctx, next, first, stream)
+			return err
+		},
+	})
+	if err != nil {
+		return err
+	}
+	return stream.SendAndClose(resp)
+}
+
+func (s *Service) load(ctx context.Context, first *pb.LoadDatabaseRequest, stream uploadStream) (kept bool, err error) {
+	quota := int64(math.MaxInt64)
+	if !first.GetRestore() {
+		p, err := s.provider(ctx, first.GetProviderId())
+		if err != nil {
+			return false, err
+		}
+		if !p.GetReplicated() {
+			return false, rpc.Errorf(rpc.InvalidRequest,
+				"provider %q keeps its databases on a server outside of the cluster; use the tools of that server", first.GetProviderId())
+		}
+		quota = p.GetQuotaBytes()
+	}
+	// A guest may create the database during the upload, so this is checked before and after it.
+	mayLoad := func() (err error) {
+		if !first.GetReplace() {
+			kept, err = s.exists(ctx, first)
+		}
+		if kept {
+			return errors.New("the database exists")
+		}
+		return err
+	}
+	file := &upload{stream: stream, piece: first.GetData(), size: first.GetSizeBytes(), atEnd: mayLoad}
+	if err = mayLoad(); err == nil {
+		err = s.cfg.Databases.Load(ctx, first.GetProviderId(), first.GetDatabase(), file, quota)
+	}
+	switch {
+	case kept:
+		return true, nil
+	case file.err != nil && !errors.Is(file.err, io.EOF):
+		return false, file.err
+	case err == nil:
+		s.cfg.Log.WarnContext(ctx, "an operator loaded a database", "provider", first.GetProviderId(), "database", first.GetDatabase())
+	}
+	return false, err
+}
+
+// upload reads the file in a stream. It returns io.EOF only after the whole file.
+type upload struct {
+	stream     uploadStream
+	piece      []byte
+	size, read uint64
+	atEnd      func() error
+	err        error
+}
+
+func (u *upload) Read(p []byte) (int, error) {
+	for len(u.piece) == 0 && u.err == nil {
+		var req *pb.LoadDatabaseRequest
+		req, u.err = u.stream.Recv()
+		u.piece = req.GetData()
+		switch {
+		case !errors.Is(u.err, io.EOF):
+		case u.read != u.size:
+			u.err = rpc.Errorf(rpc.InvalidRequest, "the file has %d bytes instead of %d; was it changed meanwhile?", u.read, u.size)
+		default:
+			u.err = cmp.Or(u.atEnd(), io.EOF)
+		}
+	}
+	n := copy(p, u.piece)
+	u.piece, u.read = u.piece[n:], u.read+uint64(n)
+	return n, u.err
+}
+
+func passUpload(
+	ctx context.Context, next pb.DataServiceClient, req *pb.LoadDatabaseRequest, from uploadStream,
+) (*pb.LoadDatabaseResponse, error) {
+	to, err := next.LoadDatabase(ctx)
+	for err == nil {
+		if err = to.Send(req); err == nil {
+			req, err = from.Recv()
+		}
+	}
+	if !errors.Is(err, io.EOF) { // which means that the file is complete, or that the other node has answered
+		return nil, err
+	}
+	return to.CloseAndRecv()
+}
+
+// DeleteDatabase implements the RPC.
+func (s *Service) DeleteDatabase(ctx context.Context, req *pb.DeleteDatabaseRequest) (*pb.DeleteDatabaseResponse, error) {
+	if err := validNames(req); err != nil {
+		return nil, err
+	}
+	return &pb.DeleteDatabaseResponse{}, s.serve(ctx, s.databases, work{
+		here: func() error {
+			switch err := s.cfg.Databases.Delete(ctx, req.GetProviderId(), req.GetDatabase()); {
+			case err == nil:
+				s.cfg.Log.WarnContext(ctx, "an operator deleted a database", "provider", req.GetProviderId(), "database", req.GetDatabase())
+			case capability.FromError(err).Status != capability.NotFound:
+				return err
+			}
+			return nil
+		},
+		unfounded: nothing,
+		there: func(ctx context.Context, next pb.DataServiceClient) error {
+			_, err := next.DeleteDatabase(ctx, req)
+			return err
+		},
+	})
+}

@@ -1,0 +1,50 @@
+package web
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+func someDatabases() []*pb.Database {
+	return []*pb.Database{
+		{ProviderId: "sql", Name: "blog", SizeBytes: 8192, Transactions: 1},
+		{ProviderId: "sql", Name: "shop", SizeBytes: 3 << 20, Transactions: 12345, SlowStatements: []*pb.SlowStatement{{
+			Text: "SELECT \"<script>\x1b\u202e\" FROM orders WHERE id IN (" + strings.Repeat("?,", 60) + "?)",
+			Took: durationpb.New(250 * time.Millisecond), At: timestamppb.New(noon),
+		}}},
+	}
+}
+
+func TestDatabasesPageShowsSlowStatementsAsText(t *testing.T) {
+	base := serve(t, someCluster())
+	_, body := get(t, base+"/databases")
+	for _, want := range []string{">blog<", ">shop<", "3.0 MiB", "12,345", "250 ms", "&lt;script&gt;", "FROM orders"} {
+		if !strings.Contains(body, want) {
+			t.Errorf("no %q in %s", want, body)
+		}
+	}
+	if strings.Contains(body, "<script>") || strings.ContainsAny(body, "\x1b\u202e") {
+		t.Errorf("a statement is not plain text: %s", body)
+	}
+	if _, body := get(t, base+"/databases?name=blog"); strings.Contains(body, "shop") || !strings.Contains(body, ">blog<") {
+		t.Errorf("the page of one database is %s", body)
+	}
+}
+
+func TestLeaderOfAnEarlierVersionHasNoDatabases(t *testing.T) {
+	old := rpc.UpgradeFirst("a", status.Error(codes.Unimplemented, "unknown service"))
+	resp, body := get(t, serve(t, &plainCluster{down: old})+"/v1/databases")
+	if resp.StatusCode != http.StatusOK || strings.TrimSpace(body) != "[]" {
+		t.Errorf("%d %s", resp.StatusCode, body)
+	}
+}
