@@ -145,7 +145,7 @@ test-arm64: ## run the tests of compiled guests for arm64 in 15 minutes; needs q
 	WASMATRIX_TEST_ONE_PROCESS=1 GOARCH=arm64 $(TESTS_PLAIN) -exec qemu-aarch64-static -skip '$(NOT_IN_QEMU)' ./runtime \
 		-args -rapid.checks=10
 
-chaos: setup ## inject random faults into a real cluster and check for lost or duplicate instances
+chaos: setup ## inject random faults into a real cluster and check for lost or duplicate instances and transactions
 	$(TESTS_PLAIN) -timeout 0 -count=1 -parallel 1 -v -run 'Storm' ./e2e/chaos -chaos.rounds $(CHAOS_ROUNDS) -chaos.seed $(CHAOS_SEED) $(CHAOS_FLAGS)
 
 sim: ## run SIM_RUNS random schedules of simulated clusters with the same checks

@@ -197,7 +197,7 @@ func (c *checker) sameAnswers(nodes []string, seen map[string]Seen) {
 const (
 	moreGoroutines = 400
 	moreFiles      = 150
-	moreData       = 64 << 20
+	moreData       = 160 << 20 // the log of the databases grows for many rounds before it is compacted
 )
 
 func (c *checker) grows(node string, g Gauges) {

@@ -7,6 +7,9 @@
 // instance must run exactly once, and no stopped one. Updates must have ended with one version, and
 // schedules must have run as docs/guests.md promises ([Job]).
 //
+// Meanwhile, guests on all nodes transfer money in a replicated database. After each round, all
+// copies of it must be the same, and [CheckBooks] compares them with what the guests were told.
+//
 // The seed determines the faults ([Plan]). All requests, faults and observations are recorded in a
 // [History], a file with a JSON object per line. [Check] finds violations in a history. It is a
 // pure function that doesn't need a cluster.
@@ -15,5 +18,5 @@
 // copies of an instance print different ones. The nemesis also asks each agent directly, and counts
 // the guests in a node's memory.
 //
-// The check doesn't cover reads during a fault, which may be outdated.
+// The check doesn't cover lists of instances during a fault, which may be outdated.
 package chaos

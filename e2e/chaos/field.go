@@ -83,6 +83,21 @@ func (f *field) leader(ctx context.Context, down map[*rig.Node]bool) *rig.Node {
 	return leader
 }
 
+// databaseLeader returns a node that is up and believes that it leads the databases, or nil.
+func (f *field) databaseLeader(ctx context.Context, down map[*rig.Node]bool) *rig.Node {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for _, n := range f.nodes {
+		if down[n] {
+			continue
+		}
+		if leads, err := f.gauge(ctx, n, "wasmatrix_sql_replica_is_leader"); err == nil && leads == 1 {
+			return n
+		}
+	}
+	return nil
+}
+
 // one returns an error unless all nodes are alive and agree on a leader that has finished
 // recovering.
 func (f *field) one(ctx context.Context) error {
@@ -185,7 +200,7 @@ func (f *field) lookAt(ctx context.Context, n *rig.Node, instances []string, fro
 	if s.Runs, err = f.runs(ctx, n); err != nil {
 		return s, fmt.Errorf("list instances of the agent: %w", err)
 	}
-	if s.Gauges.Goroutines, err = f.goroutines(ctx, n); err != nil {
+	if s.Gauges.Goroutines, err = f.gauge(ctx, n, "go_goroutines"); err != nil {
 		return s, err
 	}
 	// Also check instances that run although they were stopped long ago.

@@ -17,8 +17,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
-// goroutines returns a node's number of goroutines.
-func (f *field) goroutines(ctx context.Context, n *rig.Node) (int, error) {
+// gauge returns a metric of a node, or -1 if it has none of this name.
+func (f *field) gauge(ctx context.Context, n *rig.Node, name string) (int, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.PlainHTTP()+"/metrics", http.NoBody)
 	if err != nil {
 		return 0, fmt.Errorf("metrics: %w", err)
@@ -30,7 +30,7 @@ func (f *field) goroutines(ctx context.Context, n *rig.Node) (int, error) {
 	defer resp.Body.Close()
 	lines := bufio.NewScanner(resp.Body)
 	for lines.Scan() {
-		if value, ok := strings.CutPrefix(lines.Text(), "go_goroutines "); ok {
+		if value, ok := strings.CutPrefix(lines.Text(), name+" "); ok {
 			return strconv.Atoi(value)
 		}
 	}

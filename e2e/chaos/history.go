@@ -30,6 +30,8 @@ const (
 	Update  = "update"
 	// Ran lists the runs of a schedule.
 	Ran = "ran"
+	// Ordered lists the orders that the bank got in a round.
+	Ordered = "ordered"
 )
 
 // Phases of an operation.
@@ -63,9 +65,13 @@ type Event struct {
 	Size int            `json:"size,omitempty"`
 	Runs []ScheduledRun `json:"runs,omitempty"`
 
-	// For faults. Nodes are the affected ones.
-	Fault *Fault   `json:"fault,omitempty"`
-	Nodes []string `json:"nodes,omitempty"`
+	// For the bank.
+	Orders []Order `json:"orders,omitempty"`
+
+	// For faults. Nodes are the affected ones. Took is how long the injection had lasted by Time.
+	Took  time.Duration `json:"took,omitempty"`
+	Fault *Fault        `json:"fault,omitempty"`
+	Nodes []string      `json:"nodes,omitempty"`
 
 	// For observations of the healed cluster, by node.
 	Seen map[string]Seen `json:"seen,omitempty"`

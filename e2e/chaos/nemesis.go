@@ -27,6 +27,8 @@ type nemesis struct {
 	means
 
 	field *field
+	// leader finds the node that a fault of the leader strikes.
+	leader func(ctx context.Context, down map[*rig.Node]bool) *rig.Node
 	// Nodes that are killed or paused.
 	down map[*rig.Node]bool
 	// Nodes that are affected by other faults.
@@ -34,7 +36,7 @@ type nemesis struct {
 }
 
 func newNemesis(f *field, m means) *nemesis {
-	return &nemesis{means: m, field: f, down: map[*rig.Node]bool{},
+	return &nemesis{means: m, field: f, leader: f.leader, down: map[*rig.Node]bool{},
 		struck: map[Kind]map[*rig.Node]bool{Slow: {}, FullDisk: {}, HangDisk: {}, ClockStep: {}}}
 }
 
@@ -88,7 +90,7 @@ func (n *nemesis) inject(ctx context.Context, f Fault) []due {
 		nodes = append(nodes, n.field.nodes[i])
 	}
 	if f.Leader {
-		if leader := n.field.leader(ctx, n.down); leader != nil {
+		if leader := n.leader(ctx, n.down); leader != nil {
 			nodes = slices.DeleteFunc(nodes, func(other *rig.Node) bool { return other == leader })
 			nodes = slices.Insert(nodes, 0, leader)
 			if f.Kind == CutLeader || f.Kind == CutOneWay {
@@ -98,7 +100,7 @@ func (n *nemesis) inject(ctx context.Context, f Fault) []due {
 	}
 	began := time.Now()
 	struck, undo := injectors[f.Kind].Inject(n, f, nodes)
-	e := Event{What: Struck, Fault: &f, Nodes: names(struck)}
+	e := Event{What: Struck, Fault: &f, Nodes: names(struck), Took: time.Since(began)}
 	if len(struck) == 0 {
 		e.What = Skipped
 	}

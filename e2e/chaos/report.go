@@ -70,12 +70,18 @@ func summary(history []Event) string {
 			count[e.What]++
 		case e.What == Ran:
 			count[Ran] += len(e.Runs)
+		case e.What == Ordered:
+			for _, o := range e.Orders {
+				count[map[bool]string{true: read, false: single}[o.reads()]+o.Phase]++
+			}
 		case e.Phase != "" && e.Phase != Asked:
 			count[e.What+e.Phase]++
 		}
 	}
 	return fmt.Sprintf("%d faults; %d starts, %d stops and %d drains succeeded; %d starts and %d stops got no answer; "+
-		"%d updates succeeded, %d were killed or failed; %d scheduled runs",
+		"%d updates succeeded, %d were killed or failed; %d scheduled runs; "+
+		"%d transfers were acknowledged, %d failed or were abandoned, %d got no answer; %d reads of the balances",
 		count[Struck], count[Run+OK], count[Stop+OK], count[Drain+OK], count[Run+Unknown], count[Stop+Unknown],
-		count[Update+OK], count[Update+Unknown], count[Ran])
+		count[Update+OK], count[Update+Unknown], count[Ran],
+		count[single+OK], count[single+Failed], count[single+Unknown], count[read+OK])
 }

@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,14 @@ type Storm struct {
 	// Path of the guest that runs on schedules (jobs.go).
 	Job     string
 	Clients int
+	// Path of the guest that transfers money (bank.go), and the number of its clients on each node.
+	// Without any, the storm uses no database.
+	Teller    string
+	Customers int
+	// The longest pause of a customer between two requests; 0 for 300 ms.
+	OrdersEvery time.Duration
+	// Faults of the leader strike the one of the databases, which may be another node.
+	AtDatabases bool
 	// The --timeout of commands.
 	CommandTimeout time.Duration
 	// How long the load continues after the faults of a round.
@@ -75,6 +84,12 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 		Storm: s, field: f, nemesis: newNemesis(f, means),
 		load: newLoad(f, s.Seed, s.Module, s.Clients, s.CommandTimeout),
 	}
+	if s.Customers > 0 {
+		r.bank = &bank{load: r.load, teller: s.Teller, customers: s.Customers, pause: cmp.Or(s.OrdersEvery, 300*time.Millisecond)}
+	}
+	if s.AtDatabases {
+		r.nemesis.leader = f.databaseLeader
+	}
 	if err := r.formed(ctx); err != nil {
 		t.Fatalf("before the storm: %v", err)
 	}
@@ -115,6 +130,7 @@ type run struct {
 	nemesis *nemesis
 	load    *load
 	traffic *traffic
+	bank    *bank // nil without customers
 	// Violations of earlier rounds.
 	found []Violation
 }
@@ -125,6 +141,14 @@ func (r *run) round(ctx context.Context, round Round) error {
 	began := time.Now()
 	r.field.logf("round %d: %v", round.Number, round.Faults)
 	r.field.history.Begin(round.Number)
+	closeBank := func() {}
+	if r.bank != nil {
+		if err := r.bank.open(ctx, r.FormsWithin); err != nil {
+			return err
+		}
+		closeBank = r.bank.serve(ctx, round.Number)
+		defer closeBank()
+	}
 	jobs, err := r.startJobs(ctx, round.Number)
 	if err != nil {
 		return err
@@ -165,6 +189,8 @@ func (r *run) round(ctx context.Context, round Round) error {
 		}
 	}
 	found = append(found, r.traffic.judge(round.Number, r.field.history.Events())...)
+	closeBank()
+	found = append(found, r.audit(ctx, round.Number)...)
 	r.field.logf("  faults for %s, cluster formed %s later, no violations after another %s",
 		healed.Sub(began).Round(time.Millisecond),
 		formed.Sub(healed).Round(time.Millisecond), time.Since(formed).Round(time.Millisecond))
@@ -172,6 +198,20 @@ func (r *run) round(ctx context.Context, round Round) error {
 		return violations(found)
 	}
 	return nil
+}
+
+// audit returns the new violations of the bank.
+func (r *run) audit(ctx context.Context, round int) (found []Violation) {
+	if r.bank == nil {
+		return nil
+	}
+	for _, v := range r.bank.audit(ctx, r.SettlesWithin, r.Dir) {
+		if v.Round = round; v.Instance == "" || !slices.ContainsFunc(r.found, v.same) {
+			found = append(found, v)
+		}
+	}
+	r.found = append(r.found, found...)
+	return found
 }
 
 // resume ends all drains.

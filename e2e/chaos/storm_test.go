@@ -31,7 +31,7 @@ func TestShortStorm(t *testing.T) {
 	t.Parallel()
 	storm(t, Storm{
 		Shape:   Shape{Nodes: 3, Rounds: 3, Strike: 8 * time.Second, LongestPause: 6 * time.Second, Faults: Faults},
-		Clients: 3, CommandTimeout: 5 * time.Second, Aftermath: time.Second,
+		Clients: 3, Customers: 1, CommandTimeout: 5 * time.Second, Aftermath: time.Second,
 		FormsWithin: 30 * time.Second, SettlesWithin: time.Minute, Watch: 2 * time.Second,
 	})
 }
@@ -41,19 +41,10 @@ func TestLongStorm(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("needs -chaos.rounds")
 	}
-	faults := Faults
-	if *only != "" {
-		faults = nil
-		for kind := range strings.SplitSeq(*only, ",") {
-			if injectors[Kind(kind)] == nil {
-				t.Fatalf("-chaos.faults: unknown kind %q", kind)
-			}
-			faults = append(faults, Kind(kind))
-		}
-	}
+	faults := chosen(t, Faults)
 	storm(t, Storm{
 		Shape:   Shape{Nodes: *nodes, Rounds: *rounds, Strike: 30 * time.Second, LongestPause: time.Minute, Faults: faults},
-		Clients: 4, CommandTimeout: 10 * time.Second, Aftermath: 5 * time.Second,
+		Clients: 4, Customers: 1, CommandTimeout: 10 * time.Second, Aftermath: 5 * time.Second,
 		FormsWithin: 2 * time.Minute, SettlesWithin: time.Minute, Watch: 4 * time.Second,
 	})
 }
@@ -79,6 +70,36 @@ func TestStormOfInterruptedUpdates(t *testing.T) {
 		Servers: 20, CommandTimeout: 10 * time.Second, Aftermath: time.Second,
 		FormsWithin: time.Minute, SettlesWithin: time.Minute, Watch: time.Second,
 	})
+}
+
+// Voters are killed, frozen, cut off and power-cycled under a heavy load on a database.
+// One node is no voter.
+func TestStormOfTransfers(t *testing.T) {
+	if *rounds == 0 {
+		t.Skip("needs -chaos.rounds")
+	}
+	faults := chosen(t, []Kind{Kill, Pause, CutLeader, CutOne, CutHalves, CutOneWay, PowerLoss})
+	storm(t, Storm{
+		Shape:     Shape{Nodes: 4, Rounds: *rounds, Strike: 15 * time.Second, LongestPause: 15 * time.Second, Faults: faults},
+		Customers: 3, OrdersEvery: 30 * time.Millisecond, AtDatabases: true,
+		CommandTimeout: 10 * time.Second, Aftermath: time.Second,
+		FormsWithin: 2 * time.Minute, SettlesWithin: time.Minute, Watch: time.Second,
+	})
+}
+
+// chosen returns the faults of -chaos.faults, or else the usual ones.
+func chosen(t *testing.T, usual []Kind) (faults []Kind) {
+	t.Helper()
+	if *only == "" {
+		return usual
+	}
+	for kind := range strings.SplitSeq(*only, ",") {
+		if injectors[Kind(kind)] == nil {
+			t.Fatalf("-chaos.faults: unknown kind %q", kind)
+		}
+		faults = append(faults, Kind(kind))
+	}
+	return faults
 }
 
 func storm(t *testing.T, s Storm) {
@@ -108,6 +129,7 @@ func storm(t *testing.T, s Storm) {
 	s.Module = guest.C(t, filepath.Join("testdata", "pulse.c"))
 	s.Handler = guest.C(t, filepath.Join("testdata", "record.c"))
 	s.Job, s.Servers = guest.C(t, filepath.Join("testdata", "job.c")), cmp.Or(s.Servers, 2)
+	s.Teller = guest.C(t, filepath.Join("testdata", "teller.c"))
 	began := time.Now()
 	s.Run(t.Context(), t)
 	t.Logf("%d rounds in %s", s.Shape.Rounds, time.Since(began).Round(time.Millisecond))

@@ -224,7 +224,7 @@ func troubles(history []Event) (all []trouble) {
 		switch {
 		case e.What == Struck:
 			if now == nil {
-				now = &trouble{from: e.Time, alone: true}
+				now = &trouble{from: e.Time.Add(-e.Took), alone: true}
 			}
 			now.nodes = append(now.nodes, e.Nodes...)
 			now.alone = now.alone && len(now.nodes) == 1 && slices.Contains([]Kind{Kill, KillInUpdate, CutOne, CutLeader}, e.Fault.Kind)
@@ -240,7 +240,7 @@ func troubles(history []Event) (all []trouble) {
 // so for requests through this node, and for those that it may have been executing.
 func (v visit) excusedBy(f trouble) bool {
 	switch {
-	case v.to.Before(f.from.Add(-time.Second)), v.from.After(f.to.Add(backAgain)): // a fault is recorded after its start
+	case v.to.Before(f.from.Add(-time.Second)), v.from.After(f.to.Add(backAgain)): // its answer may still be on the way
 		return false
 	case !f.alone, slices.Contains(f.nodes, v.via):
 		return true
