@@ -27,7 +27,8 @@ const httpsHost = "www.example.test"
 // file. wrk doesn't speak HTTP/2, so the client is in this process.
 func httpsCost(b *bench) {
 	authority, port := pebble.Start(b, pebble.Config{}), strconv.Itoa(pebble.TLSPort)
-	hello := b.built(guest.BuildC(context.Background(), filepath.Join(b.root, "bench", "testdata", "hello.c"), "-mexec-model=reactor"))
+	source := filepath.Join(b.root, "bench", "testdata", "hello.c")
+	hello := b.built(guest.BuildC(context.Background(), source, "-mexec-model=reactor"))
 	client := func(n *rig.Node, reuse bool) *http.Client {
 		transport := &http.Transport{
 			ForceAttemptHTTP2: true, DisableKeepAlives: !reuse, TLSClientConfig: &tls.Config{RootCAs: authority.Roots},
