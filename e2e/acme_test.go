@@ -273,3 +273,27 @@ func TestVoterWithoutACMEIsNamedUntilItHasIt(t *testing.T) {
 		t.Errorf("the warning stays:\n%s", status)
 	}
 }
+
+// The new cluster's issuer has read the keys before they were restored.
+func TestRestoredClusterOrdersNoCertificateAgain(t *testing.T) {
+	t.Parallel()
+	const host = "www.example.test"
+	old, file := formACME(t, product, 1, pebble.Config{}), filepath.Join(t.TempDir(), "snapshot")
+	old.authority.Name(old.Any().IP, host)
+	old.serve(host)
+	first := old.waitServed(host)
+	old.Any().JSON(new(any), "operator", "snapshot", "save", file)
+	old.Any().Kill()
+
+	flags := append(old.authority.Flags(), "--ingress-port", strconv.Itoa(pebble.TLSPort), "--ingress-redirect-port", "0")
+	c := &acmeCluster{product.New(t, flags...), t, old.authority, pebble.TLSPort}
+	c.form(make([]rig.Host, 1))
+	c.serve("unknown.example.test")
+	c.waitListed("unknown.example.test", "dns", "failed")
+	c.Any().JSON(new(any), "operator", "snapshot", "restore", "--force", "--overwrite", file)
+	c.serve(host)
+	if now := c.waitServed(host); now != first {
+		t.Errorf("the certificate has changed from %s to %s", first, now)
+	}
+	c.wantAccepted(pebble.Finalize, 1)
+}

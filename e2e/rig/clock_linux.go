@@ -19,6 +19,10 @@ import (
 func CanStepClocks(t T) error {
 	t.Helper()
 	return onTrial(t, func(pid int) error {
+		// A process that has just started gets its vDSO a moment later.
+		if err := Poll(5*time.Second, func() error { _, err := vdsoOf(pid); return err }); err != nil {
+			return err
+		}
 		return errors.Join(stepClock(t, pid, time.Hour), stepClock(t, pid, 0))
 	})
 }
