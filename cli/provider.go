@@ -34,7 +34,7 @@ func providerCommand() *cli.Command {
 				Name:      "ls",
 				Usage:     "list providers",
 				ArgsUsage: " ",
-				Description: "A new cluster has the providers kv, http, messaging and tcp. Calls, errors and latencies cover\n" +
+				Description: "A new cluster has the providers kv, sql, http, messaging and tcp. Calls, errors and latencies cover\n" +
 					"the last minute on all nodes.",
 				Flags:  clientFlags(),
 				Action: asClient(listProviders),

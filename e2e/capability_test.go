@@ -80,7 +80,7 @@ func waitProvider(t *testing.T, via *rig.Node, id, state string) {
 func TestFreshClusterHasAProviderOfEachType(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 3)
-	for _, id := range []string{"http", "kv", "messaging", "tcp"} {
+	for _, id := range []string{"http", "kv", "messaging", "sql", "tcp"} {
 		waitProvider(t, c.Any(), id, "running")
 	}
 	var all []provider

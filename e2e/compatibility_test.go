@@ -63,7 +63,8 @@ func TestRollingUpgradeAndDowngrade(t *testing.T) {
 		c.WaitFormed(4)
 		data.check(t, c, "after the upgrade of "+n.Name)
 	}
-	waitProvider(t, newcomer, "tcp", "running") // the released version has no such type
+	waitProvider(t, newcomer, "tcp", "running") // the released version has no such types
+	waitProvider(t, newcomer, "sql", "running")
 	restores(t, data)
 	leader := c.Leader()
 	for at, n := range []*rig.Node{leader, c.Followers()[0]} {

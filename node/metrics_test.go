@@ -156,8 +156,10 @@ func (n *testNode) run(hash, name string, count int, args ...string) {
 	req := &pb.StartInstanceRequest{Spec: &pb.InstanceSpec{
 		Name: name, ModuleHash: hash, Args: args, MemoryLimitBytes: 1 << 20,
 		RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_NEVER},
-		// this creates the group of the replicated keys
-		Grants: []*pb.Grant{{CapabilityId: "kv", ProviderType: "kv", Permissions: []string{"kv:read", "kv:write"}}},
+		Grants: []*pb.Grant{ // these create the groups of the replicated keys and databases
+			{CapabilityId: "kv", ProviderType: "kv", Permissions: []string{"kv:read", "kv:write"}},
+			{CapabilityId: "sql", ProviderType: "sql", Permissions: []string{"sql:read", "sql:write"}},
+		},
 	}}
 	for range count {
 		req.InstanceIds = append(req.InstanceIds, uuid.Must(uuid.NewV7()).String())

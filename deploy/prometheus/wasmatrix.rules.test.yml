@@ -417,6 +417,15 @@ tests:
         eval_time: 9m
         exp_samples:
           - {labels: 'ALERTS{alertname="WasmatrixKeysWithoutLeader", alertstate="firing", severity="critical", cluster="c"}', value: 1}
+  - name: the replicated databases have no leader
+    interval: 15s
+    input_series:
+      - {series: 'wasmatrix_sql_replica_is_leader{cluster="c", instance="a:7402"}', values: 1x4 0x36}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 9m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="WasmatrixDatabasesWithoutLeader", alertstate="firing", severity="critical", cluster="c"}', value: 1}
   - name: a messaging client is too slow
     interval: 15s
     input_series:

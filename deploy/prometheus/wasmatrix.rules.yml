@@ -348,6 +348,14 @@ groups:
           summary: 'The replicated key-value store of cluster {{ $labels.cluster }} is unavailable'
           description: 'More than half of the voters that hold its data are down or cannot reach each other. Restart them.'
           runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/alerts.md#wasmatrixkeyswithoutleader
+      - alert: WasmatrixDatabasesWithoutLeader
+        expr: sum by (cluster) (wasmatrix_sql_replica_is_leader) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: 'The replicated SQL databases of cluster {{ $labels.cluster }} are unavailable'
+          description: 'More than half of the voters that hold their data are down or cannot reach each other. Restart them.'
+          runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/alerts.md#wasmatrixdatabaseswithoutleader
       - alert: WasmatrixMessagesDropped
         expr: sum by (cluster, instance) (rate(wasmatrix_capability_messages_dropped_total[5m]) + rate(wasmatrix_capability_relay_dropped_total[5m])) > 0
         for: 10m

@@ -79,7 +79,9 @@ func (g *guest) logic(lines []string) string {
 		end, lines = len(lines), append(lines, "----")
 	}
 	r, err := g.try(g.t.Context(), strings.Join(lines[1:end], "\n"))
-	if wantErr := head[1] == "error"; (err != nil) != wantErr || wantErr && capability.FromError(err).Status != capability.InvalidRequest {
+	// The files expect no rows from a query that fails while it runs.
+	wantErr := head[1] == "error" || head[0] == "query" && end == len(lines)-1 && fmt.Sprint(err) == "integer overflow"
+	if (err != nil) != wantErr || wantErr && capability.FromError(err).Status != capability.InvalidRequest {
 		return fmt.Sprint("got the error ", err)
 	}
 	if head[0] == "statement" {
@@ -99,10 +101,17 @@ func (g *guest) logic(lines []string) string {
 	if len(want) == 1 && strings.Contains(want[0], "values hashing to") {
 		got = []string{fmt.Sprintf("%d values hashing to %x", len(got), md5.Sum([]byte(strings.Join(got, "\n")+"\n")))}
 	}
-	if !slices.Equal(got, want) {
+	if !slices.EqualFunc(got, want, sameValue) {
 		return fmt.Sprint("got ", got)
 	}
 	return ""
+}
+
+// sameValue compares values. The files have only 16 digits of a real number.
+func sameValue(got, want string) bool {
+	a, errA := strconv.ParseFloat(got, 64)
+	b, errB := strconv.ParseFloat(want, 64)
+	return got == want || errA == nil && errB == nil && strings.Contains(want, ".") && math.Abs(a-b) < math.Abs(b)*1e-15
 }
 
 var leadingNumber = regexp.MustCompile(`^\s*[-+]?\d+(\.\d*)?`)

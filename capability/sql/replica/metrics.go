@@ -6,10 +6,11 @@ import "github.com/prometheus/client_golang/prometheus"
 type collector struct{ group *Group }
 
 var (
+	labels   = []string{"provider_id", "database"}
 	sizeDesc = prometheus.NewDesc("wasmatrix_sql_database_bytes",
-		"Size of a replicated database. Only their leader reports it.", []string{"provider", "database"}, nil)
+		"Size of a replicated database. Only their leader reports it.", labels, nil)
 	transactionsDesc = prometheus.NewDesc("wasmatrix_sql_transactions_total",
-		"Transactions that have changed a replicated database. Only their leader reports them.", []string{"provider", "database"}, nil)
+		"Transactions that have changed a replicated database. Only their leader reports them.", labels, nil)
 )
 
 // Describe implements [prometheus.Collector].
