@@ -97,13 +97,15 @@ TESTS := go test -vet=off -timeout 30m -toolexec 'env GOGC=400'
 # Without the race detector, tests share the build cache with `make build`.
 TESTS_PLAIN := CGO_ENABLED=0 $(TESTS) $(BUILD)
 
-# With the race detector, wazero's compiler takes a minute for a Go module, so build the compiler without it. Don't
-# exclude other packages: they could contain the program's only copy of generic code from package sync.
+# With the race detector, wazero's compiler takes a minute for a Go module, so build the compiler without it. The
+# same goes for SQLite, which is generated code without goroutines. Don't exclude other packages: they could contain the
+# program's only copy of generic code from package sync.
 # Stack traces don't need DWARF, and compiling is faster without it.
 # Programs with the race detector sleep for a second before they exit.
 WAZEVO := github.com/tetratelabs/wazero/internal/engine/wazevo
 TESTS_RACE := GORACE=atexit_sleep_ms=0 $(TESTS) -race -gcflags=all=-dwarf=false \
-	-gcflags='$(WAZEVO)/ssa=-race=false -dwarf=false' -gcflags='$(WAZEVO)/backend/...=-race=false -dwarf=false'
+	-gcflags='$(WAZEVO)/ssa=-race=false -dwarf=false' -gcflags='$(WAZEVO)/backend/...=-race=false -dwarf=false' \
+	-gcflags='github.com/ncruces/go-sqlite3-wasm/...=-race=false -dwarf=false'
 
 # These tests have hardly any concurrency, and take several times as long with the race detector.
 WITHOUT_RACE := ./internal/conventions ./internal/sim ./runtime/meter

@@ -119,6 +119,7 @@ func (n *testNode) settled() (text []byte, families map[string]*dto.MetricFamily
 		missing := slices.DeleteFunc([]string{
 			"wasmatrix_kv_replica_applied_index", "wasmatrix_messaging_clients", "wasmatrix_provider_up",
 			"wasmatrix_cluster_nodes", "wasmatrix_http_requests_total", "wasmatrix_provider_call_seconds",
+			"wasmatrix_sql_database_bytes",
 		}, func(name string) bool { return families[name] != nil })
 		if len(missing) == 0 {
 			return text, families
@@ -202,6 +203,7 @@ func TestNodeMetrics(t *testing.T) {
 	hash := n.push(guest.Actor(t))
 	n.run(hash, "first", 1, "trap")
 	n.run(n.push(guest.C(t, filepath.Join("..", "examples", "counter", "c", "main.c"))), "counting", 1)
+	n.run(n.push(guest.C(t, filepath.Join("testdata", "table.c"))), "creating", 1)
 	n.answer(n.push(guest.C(t, filepath.Join("..", "e2e", "testdata", "cgi.c"))))
 	text, families := n.settled()
 	n.stop("web")
@@ -341,7 +343,7 @@ var chapters = []struct {
 	{"The cluster, on the leader", []string{"cluster_", "recovery_", "node_losses", "placement_", "relocations_", "doubles_"}},
 	{"Instances", []string{"instance", "memory_", "cpu_", "guest"}},
 	{"Modules and compiled code", []string{"module", "compile"}},
-	{"Capabilities and providers", []string{"capability_", "provider_", "kv_", "messaging_"}},
+	{"Capabilities and providers", []string{"capability_", "provider_", "kv_", "sql_", "messaging_"}},
 	{"Raft", []string{"raft_"}},
 	{"Gossip", []string{"gossip_"}},
 	{"Reports and events", []string{"report", "witness_", "event"}},

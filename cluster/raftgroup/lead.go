@@ -122,6 +122,9 @@ func (g *Group[S]) keepMembers(ctx context.Context) {
 			if g.kind.Upkeep != nil && g.kind.Upkeep(ctx, s) {
 				continue
 			}
+			if g.Gathered(s) != nil { // writes wait for the second voter
+				look = time.After(g.timing.look / 10)
+			}
 			step := planMembers(g.membersView(s))
 			switch err := g.takeStep(ctx, s, step); {
 			case err == nil && step != (change{}):

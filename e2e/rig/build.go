@@ -56,6 +56,7 @@ func Build(dir string) (Product, error) {
 var raceFlags = []string{
 	"-race", "-gcflags=all=-dwarf=false",
 	"-gcflags=" + wazevo + "/ssa=-race=false -dwarf=false", "-gcflags=" + wazevo + "/backend/...=-race=false -dwarf=false",
+	"-gcflags=github.com/ncruces/go-sqlite3-wasm/...=-race=false -dwarf=false",
 }
 
 const wazevo = "github.com/tetratelabs/wazero/internal/engine/wazevo"

@@ -80,7 +80,7 @@ func (c *Changes) WriteAt(from []byte, at int64) (n int, err error) {
 		block, offset := uint32(at/BlockSize), int(at%BlockSize)
 		length := min(len(from)-n, BlockSize-offset)
 		if length < BlockSize && !c.written.has(block) {
-			if err := c.copyBlock(c, block); err != nil {
+			if err := c.copyBlock(block); err != nil {
 				return n, err
 			}
 		}
@@ -93,9 +93,15 @@ func (c *Changes) WriteAt(from []byte, at int64) (n int, err error) {
 	return n, nil
 }
 
-func (c *Changes) copyBlock(from *Changes, n uint32) error {
+var emptyBlock [BlockSize]byte
+
+// copyBlock writes a block with the content that it has.
+func (c *Changes) copyBlock(n uint32) error {
+	if c.base == nil {
+		return c.written.write(n, 0, emptyBlock[:])
+	}
 	whole := make([]byte, BlockSize)
-	if err := from.ReadBlock(n, 0, whole); err != nil {
+	if err := c.base.ReadBlock(n, 0, whole); err != nil {
 		return err
 	}
 	return c.written.write(n, 0, whole)

@@ -26,7 +26,7 @@ type transaction struct {
 
 var (
 	errReadOnly = capability.Errorf(capability.PermissionDenied,
-		"the statement writes, but the grant lacks permission %s", capability.SQLWrite)
+		"the statement writes, but its transaction is read-only or the grant lacks permission %s", capability.SQLWrite)
 	errOutdated = capability.Errorf(capability.Conflict,
 		"database is locked: it has changed since this transaction began to read; try it again, or use BEGIN IMMEDIATE")
 	errReplaced = capability.Errorf(capability.Conflict, "the database was replaced or deleted; try it again")

@@ -1,0 +1,63 @@
+package capability
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+)
+
+func TestStatementsThatEndATransaction(t *testing.T) {
+	for text, want := range map[string]string{
+		"commit": "COMMIT", "\uFEFF /* a */ -- b\r\n ;End;": "COMMIT",
+		"Rollback Transaction": "ROLLBACK", "ROLLBACK; SELECT 1": "ROLLBACK",
+		"ROLLBACK TO s": "", "rollback work /**/ to savepoint s": "", "-- COMMIT": "", "/* COMMIT": "", "COMMITTED": "", "": "",
+	} {
+		if got := ending(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestComponentsOfAnAppShareTheirDatabase(t *testing.T) {
+	rights := Compile([]*Grant{{CapabilityId: "sql", ProviderType: TypeSQL, Permissions: []string{SQLRead, "sql:database:shared"}}})
+	caller := &Caller{Name: "shop.api"}
+	for name, want := range map[string]Status{
+		"": OK, "shop": OK, "shared": OK, "shop.api": PermissionDenied, "Shop": PermissionDenied, "../shop": InvalidRequest,
+	} {
+		got := OK
+		if _, err := mayQuery(caller, rights, "sql", name); err != nil {
+			got = FromError(err).Status
+		}
+		if got != want {
+			t.Errorf("database %q: got %s, want %s", name, got, want)
+		}
+	}
+}
+
+func TestMalformedStatementsAreRefused(t *testing.T) {
+	one := Values{}.Append(Value{Kind: Integer})
+	for want, s := range map[string]Statement{
+		"the limit is": {Text: strings.Repeat(" ", MaxStatement+1)},
+		"zero byte":    {Text: "DELETE FROM t\x00 WHERE id = 1"},
+		"cut off":      {Args: one[:5]},
+		"have 2 names": {Args: one, Names: []string{"a", "b"}},
+	} {
+		if err := s.validate(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func FuzzValues(f *testing.F) {
+	f.Add([]byte(Values{}.Append(Value{}).Append(Value{Kind: Real, Float: 1.5}).Append(Value{Kind: Text, Bytes: []byte("text")})))
+	f.Add([]byte{byte(Blob), 255, 255, 255, 255})
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		var again Values
+		for v := range Values(raw).All() {
+			again = again.Append(v)
+		}
+		if _, err := Values(raw).Count(); !bytes.HasPrefix(raw, again) || (err == nil) != (len(again) == len(raw)) {
+			t.Errorf("%x was read as %x, %v", raw, again, err)
+		}
+	})
+}
