@@ -59,6 +59,9 @@ func (v Value) Text(most int) string {
 	return s.decode(v.of)
 }
 
+// TextSize returns how many bytes a string has in the component's memory.
+func (v Value) TextSize() int { return len(v.text().at) }
+
 // Bytes returns a view of a list of bytes. It is valid until the guest runs again.
 func (v Value) Bytes() []byte { return v.Items().at.bytes() }
 
@@ -183,6 +186,9 @@ type Slots struct {
 	at view
 	of *end
 }
+
+// Len returns the number of places.
+func (s Slots) Len() int { return s.at.length / int(s.t.size) }
 
 // At returns the place of an item.
 func (s Slots) At(n int) Slot { return Slot{s.t, s.at.from(n * int(s.t.size)), s.of} }

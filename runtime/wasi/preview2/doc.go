@@ -13,6 +13,10 @@
 // The file interfaces3.wasm describes WASI 0.3 in the same way. Most functions are the same in both
 // versions. The others are in files whose names end in 3.
 //
-// No function allocates memory of the host in proportion to a guest's arguments, and those that may
-// take long let other guests compute.
+// The file spin.wasm describes Spin's interfaces for SQLite, PostgreSQL and MySQL in the same way,
+// each major version in its latest form: fermyon:spin 2.0.0, spin:sqlite 3.1.0, spin:postgres 3.0.0
+// and 4.2.0, and spin:mysql 3.0.0. The files whose names begin with sql provide them.
+//
+// No function allocates memory of the host beyond a limit, and those that may take long let other
+// guests compute.
 package preview2

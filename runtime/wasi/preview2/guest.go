@@ -33,7 +33,7 @@ type Config struct {
 	// Block runs a function that may take long. It panics if the guest's run is over then.
 	Block func(context.Context, func())
 	// Session provides the capabilities [HTTPCapability], [KeyValueCapability] and
-	// [MessagingCapability]. It may be nil.
+	// [MessagingCapability], and databases. It may be nil.
 	Session *capability.Session
 	// Sockets holds the connections of capability [TCPCapability]. Its owner closes it.
 	Sockets *sockets.Set
@@ -64,6 +64,8 @@ type Guest struct {
 	held      int                    // bytes of headers and messages
 	answer    *Answer                // nil for commands
 	sent      bool                   // the guest doesn't need to send more of it
+
+	sql statements
 }
 
 // New returns the state of a new guest.
@@ -132,6 +134,9 @@ var interfaces []byte
 //go:embed interfaces3.wasm
 var interfaces3 []byte
 
+//go:embed spin.wasm
+var spin []byte
+
 // Host returns what components can import.
 var Host = sync.OnceValues(func() (*component.Host, error) {
 	all := map[string]abi.HostFunc{}
@@ -140,7 +145,7 @@ var Host = sync.OnceValues(func() (*component.Host, error) {
 		socketFunctions, closedSocketFunctions(), lookupFunctions,
 		socketProperties(tcpMethod, ""), socketProperties(tcpMethod3, "get-"),
 		fieldFunctions, requestFunctions, optionFunctions(), responseFunctions, serverFunctions(), incomingFunctions,
-		keyValueFunctions, configFunctions, messagingFunctions,
+		keyValueFunctions, configFunctions, messagingFunctions, sqliteFunctions, sqlServerFunctions(),
 		cliFunctions3, fileFunctions3, socketFunctions3, httpFunctions3,
 		partFunctions(outgoing, ""), partFunctions(httpTypes+"[method]request.", "get-"),
 	} {
@@ -154,7 +159,7 @@ var Host = sync.OnceValues(func() (*component.Host, error) {
 			}
 		}
 	}
-	host, err := component.NewHost(all, interfaces, interfaces3)
+	host, err := component.NewHost(all, interfaces, interfaces3, spin)
 	if err != nil {
 		return nil, fmt.Errorf("provide WASI: %w", err)
 	}
