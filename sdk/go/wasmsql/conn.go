@@ -1,6 +1,7 @@
 package wasmsql
 
 import (
+	"bytes"
 	"context"
 	"database/sql/driver"
 	"math"
@@ -21,6 +22,11 @@ type conn struct {
 	inTx  bool   // from BeginTx until Commit or Rollback
 	flags uint32 // of the statements in that transaction
 	args  []byte // the last encoded arguments, for their memory
+
+	// Guests are slow at text, and often repeat a statement.
+	lastQuery   string
+	lastWrites  bool
+	lastColumns *columns
 }
 
 var (
@@ -50,7 +56,12 @@ func (c *conn) QueryContext(ctx context.Context, query string, args []driver.Nam
 	if err != nil {
 		return nil, err
 	}
-	return newRows(b, c.dialect), nil
+	b = b[resultBytes:]
+	if c.lastColumns == nil || !bytes.HasPrefix(b, c.lastColumns.encoded) {
+		c.lastColumns = newColumns(b, c.dialect)
+	}
+	b = b[len(c.lastColumns.encoded):]
+	return &rows{columns: c.lastColumns, all: b, unread: b}, nil
 }
 
 // Ping implements [driver.Pinger].
@@ -82,8 +93,11 @@ func (c *conn) run(ctx context.Context, query string, args []driver.NamedValue, 
 	if cap(encoded) <= keptArgs {
 		c.args = encoded
 	}
-	if c.writer != nil && c.flags&readOnly == 0 {
-		if err := c.writer.await(ctx, c.number, query); err != nil {
+	if query != c.lastQuery {
+		c.lastQuery, c.lastWrites = query, mayWrite(query)
+	}
+	if c.writer != nil && c.flags&readOnly == 0 && (c.lastWrites || inTransaction(c.number)) {
+		if err := c.writer.await(ctx, c.number, c.lastWrites); err != nil {
 			return nil, err
 		}
 		defer c.writer.ran(c.number)

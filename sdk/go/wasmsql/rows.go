@@ -1,17 +1,19 @@
 package wasmsql
 
 import (
+	"bytes"
 	"database/sql/driver"
 	"io"
 	"reflect"
+	"slices"
 	"strings"
 )
 
 // rows is the result of a query. All of it is in the guest's memory.
 type rows struct {
-	names, types []string
-	guess        bool // SQLite has no times and booleans, so the declared types of the columns decide
-	all, unread  values
+	*columns
+
+	all, unread values
 }
 
 var (
@@ -19,21 +21,37 @@ var (
 	_ driver.RowsColumnTypeScanType         = (*rows)(nil)
 )
 
-func newRows(result values, dialect string) *rows {
-	result = result[resultBytes:]
-	n := int(result.integer())
-	texts := make([]string, 2*n)
-	r := &rows{names: texts[:n:n], types: texts[n:], guess: dialect == sqlite}
-	for i := range n {
-		r.names[i] = string(result.bytes())
-		r.types[i] = strings.ToUpper(string(result.bytes()))
-	}
-	r.all, r.unread = result, result
-	return r
+// columns describes the columns of a result. It doesn't change.
+type columns struct {
+	encoded      []byte // their number, names and types
+	names, types []string
+	kinds        []byte // SQLite has no times and booleans, so the declared types decide
 }
 
-// Columns implements [driver.Rows].
-func (r *rows) Columns() []string { return r.names }
+// newColumns reads the columns at the beginning of a list.
+func newColumns(list values, dialect string) *columns {
+	rest := list
+	n := int(rest.integer())
+	c := &columns{names: make([]string, n), types: make([]string, n), kinds: make([]byte, n)}
+	for i := range n {
+		c.names[i] = string(rest.bytes())
+		c.types[i] = strings.ToUpper(string(rest.bytes()))
+		if dialect != sqlite {
+			continue
+		}
+		switch declared, _, _ := strings.Cut(c.types[i], "("); declared {
+		case "DATE", "DATETIME", "TIMESTAMP", "TIMESTAMPTZ":
+			c.kinds[i] = kindTime
+		case "BOOL", "BOOLEAN":
+			c.kinds[i] = kindBoolean
+		}
+	}
+	c.encoded = bytes.Clone(list[:len(list)-len(rest)])
+	return c
+}
+
+// Columns implements [driver.Rows]. Callers may change the names.
+func (r *rows) Columns() []string { return slices.Clone(r.names) }
 
 // Next implements [driver.Rows].
 func (r *rows) Next(to []driver.Value) error {
@@ -48,15 +66,12 @@ func (r *rows) Next(to []driver.Value) error {
 
 // convert returns a value as the type of its column suggests.
 func (r *rows) convert(column int, v driver.Value) driver.Value {
-	if !r.guess {
-		return v
-	}
-	switch declared, _, _ := strings.Cut(r.types[column], "("); declared {
-	case "DATE", "DATETIME", "TIMESTAMP", "TIMESTAMPTZ":
+	switch r.kinds[column] {
+	case kindTime:
 		if text, ok := v.(string); ok {
 			return asTime(text)
 		}
-	case "BOOL", "BOOLEAN":
+	case kindBoolean:
 		if n, ok := v.(int64); ok && (n == 0 || n == 1) {
 			return n == 1
 		}

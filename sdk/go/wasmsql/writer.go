@@ -27,12 +27,12 @@ type writer struct {
 }
 
 // await waits for a connection's turn, if the statement may write. Call ran after the statement.
-func (w *writer) await(ctx context.Context, connection uint32, query string) error {
+func (w *writer) await(ctx context.Context, connection uint32, writes bool) error {
 	w.mu.Lock()
 	has, turns := w.holder == connection, w.turns
 	w.running = w.running || has
 	w.mu.Unlock()
-	if has || !mayWrite(query) {
+	if has || !writes {
 		return nil
 	}
 	w.settle() // a transaction also ends with its request
