@@ -22,6 +22,8 @@ type engines struct {
 	dialer  *tcp.Dialer
 	dropped atomic.Int64
 
+	databases map[string]capability.SQL // by the id of their provider
+
 	mu      sync.Mutex // guards all below
 	buckets map[string]map[string]capability.Entry
 	subs    map[*subscriber]struct{}
@@ -68,7 +70,10 @@ func parseGrants(tb testing.TB, grants ...string) []*capability.Grant {
 
 func (e *engines) KV(capability.Call) (capability.KV, error)     { return e, nil }
 func (e *engines) HTTP(capability.Call) (capability.HTTP, error) { return e, nil }
-func (e *engines) SQL(capability.Call) (capability.SQL, error) {
+func (e *engines) SQL(c capability.Call) (capability.SQL, error) {
+	if databases := e.databases[c.Grant.GetCapabilityId()]; databases != nil {
+		return databases, nil
+	}
 	return nil, capability.Errorf(capability.Unavailable, "no databases")
 }
 func (e *engines) TCP(capability.Call) (capability.TCP, error)             { return e.dialer, nil }

@@ -96,6 +96,7 @@ packages() {
 	from_npm axe-core web/testdata/axe
 	from_npm 'wasm-tools' internal/guest/testdata/wasmtools
 	from_npm 'componentize-js and Hono' internal/guest/testdata/javascript
+	from_npm componentize-qjs internal/guest/testdata/quickjs
 	from_npm 'QuickJS and CPython for WASI' runtime/meter/testdata/large
 }
 

@@ -7,6 +7,7 @@ var tours = [][]string{
 	{
 		"docs/getting-started.md", "docs/apps.md",
 		"docs/guests.md", "docs/capabilities.md", "docs/events.md", "docs/http-api.md", "docs/building.md",
+		"docs/sql-guests.md",
 		"examples/README.md", "docs/http.md", "docs/install.md", "docs/operations.md",
 	},
 }
@@ -18,6 +19,8 @@ var elsewhere = []struct{ commands, why string }{
 	{`: make build$`, "it built the binary under test"},
 	{`: nats (request|sub) `, "make setup doesn't install it; TestNATSClientsNeedAToken signs in the same way"},
 	{`^docs/building.md, Components for HTTP: `, "it downloads compilers, so make large runs it"},
+	{`^docs/sql-guests.md, : `, "compiling it takes long; TestGuestbookInGo runs it"},
+	{`^docs/sql-guests.md, Components: `, "it downloads compilers, so make large runs it"},
 	{`^docs/building.md, .*: (npm|tools-js/)`, "it downloads a compiler"},
 	{`^examples/README.md, .*(api.example.com|sky blue)`, "it needs the API of a language model; tests in runtime simulate one"},
 	{`^examples/README.md, .*fetcher`, "it needs the internet"},

@@ -40,13 +40,18 @@ func TestDocumentedGuestsBuild(t *testing.T) {
 	checkModule(t, Rust(t, shown("guests.md", "rust", 1, "handler.rs"), "--crate-type=cdylib"))
 	checkModule(t, AssemblyScript(t, shown("guests.md", "ts", 0, "guest.ts")))
 	checkModule(t, AssemblyScript(t, shown("guests.md", "ts", 1, "handler.ts"), "--exportStart", "_initialize"))
+	checkModule(t, C(t, shown("sql-guests.md", "c", 0, "sql.c")))
+	checkModule(t, Rust(t, shown("sql-guests.md", "rust", 0, "sql.rs")))
+	checkModule(t, AssemblyScript(t, shown("sql-guests.md", "ts", 0, "sql.ts")))
 
 	// The Go examples are in their own module, like a user's.
 	module := fmt.Sprintf(
 		"module guest\n\ngo 1.26.0\n\nrequire github.com/wasmatrix/wasmatrix v0.0.0\n\nreplace github.com/wasmatrix/wasmatrix => %s\n",
 		repo,
 	)
-	for page, mode := range map[string]string{"guests.md": "-buildmode=exe", "http.md": "-buildmode=c-shared"} {
+	for page, mode := range map[string]string{
+		"guests.md": "-buildmode=exe", "sql-guests.md": "-buildmode=exe", "http.md": "-buildmode=c-shared",
+	} {
 		dir := filepath.Dir(shown(page, "go", 0, "main.go"))
 		if err := os.WriteFile(filepath.Join(dir, "go.mod"), []byte(module), 0o644); err != nil {
 			t.Fatal(err)

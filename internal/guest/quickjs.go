@@ -20,6 +20,17 @@ func QuickJS(tb testing.TB, dir string) string {
 // BuildQuickJS is like [QuickJS], but returns an error. Few programs need the compiler, so the
 // first call installs it.
 func BuildQuickJS(ctx context.Context, dir string) (string, error) {
+	return buildQuickJS(ctx, dir, "--sync")
+}
+
+// AsyncQuickJS is like [QuickJS], for programs with asynchronous imports or exports.
+func AsyncQuickJS(tb testing.TB, dir string) string {
+	tb.Helper()
+	path, err := buildQuickJS(context.Background(), dir)
+	return must(tb, path, err)
+}
+
+func buildQuickJS(ctx context.Context, dir string, flags ...string) (string, error) {
 	repo, err := root()
 	if err != nil {
 		return "", fmt.Errorf("guest %s: %w", dir, err)
@@ -49,6 +60,6 @@ func BuildQuickJS(ctx context.Context, dir string) (string, error) {
 			}
 		}
 		return run(exec.CommandContext(ctx, filepath.Join(tools, "node_modules", ".bin", "componentize-qjs"),
-			"--sync", "--wit", wit, "--js", filepath.Join(dir, "guest.js"), "--output", out))
+			append(flags, "--wit", wit, "--js", filepath.Join(dir, "guest.js"), "--output", out)...))
 	})
 }

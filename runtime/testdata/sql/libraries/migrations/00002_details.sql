@@ -1,0 +1,7 @@
+-- +goose Up
+ALTER TABLE authors ADD COLUMN alive BOOLEAN NOT NULL DEFAULT TRUE;
+ALTER TABLE authors ADD COLUMN bio TEXT;
+
+-- +goose Down
+ALTER TABLE authors DROP COLUMN bio;
+ALTER TABLE authors DROP COLUMN alive;
