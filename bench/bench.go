@@ -19,7 +19,9 @@ type bench struct {
 	rounds  int
 	steady  time.Duration
 	hosts   int
-	rows    []row
+	// databaseMiB is the size of the large database.
+	databaseMiB int
+	rows        []row
 
 	figure string // the current one
 }

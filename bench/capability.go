@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,18 +23,21 @@ const loadSeconds = 5
 
 // load runs guests that make calls, and returns the result of each.
 func (b *bench) load(c *rig.Cluster, guests int, flags []string, kind, capability string) []loaded {
-	wasm := b.built(guest.BuildC(context.Background(), filepath.Join(b.root, "bench", "testdata", "loader.c")))
 	name := fmt.Sprintf("load-%s-%s-%d", kind, capability, guests)
 	permissions := "=kv:read,kv:write"
 	if kind == "request" {
 		permissions = "=msg:publish"
 	}
-	args := append([]string{"--name", name, "--count", fmt.Sprint(guests), "--restart", "never", "--memory", "16MiB",
-		"--capability", capability + permissions}, flags...)
-	started := c.Any().Run(append(args, wasm, "--", kind, fmt.Sprint(loadSeconds), capability)...)
-	results := make([]loaded, 0, guests)
-	for _, i := range started {
-		rig.Wait(b, "a guest to exit", loadSeconds*time.Second+time.Minute, func() error {
+	flags = append([]string{"--name", name, "--count", fmt.Sprint(guests), "--capability", capability + permissions}, flags...)
+	return b.timeCalls(c, "loader.c", flags, kind, fmt.Sprint(loadSeconds), capability)
+}
+
+// timeCalls runs instances of a guest in testdata to their end, and returns the result of each.
+func (b *bench) timeCalls(c *rig.Cluster, source string, flags []string, args ...string) (results []loaded) {
+	wasm := b.built(guest.BuildC(context.Background(), filepath.Join(b.root, "bench", "testdata", source)))
+	args = slices.Concat([]string{"--restart", "never", "--memory", "16MiB"}, flags, []string{wasm, "--"}, args)
+	for _, i := range c.Any().Run(args...) {
+		rig.Wait(b, "a guest to exit", patience, func() error {
 			if now := c.Any().Inspect(i.InstanceID); now.Status != "stopped" {
 				return fmt.Errorf("%s is %s: %s", i.InstanceID, now.Status, now.LastError)
 			}
@@ -52,17 +56,34 @@ func (b *bench) load(c *rig.Cluster, guests int, flags []string, kind, capabilit
 	return results
 }
 
+// labeled returns a cluster of three nodes, of which [on] can choose one.
+func (b *bench) labeled() *rig.Cluster {
+	c := b.product.New(b)
+	first := c.Node("n1")
+	first.Start("--label", "node=n1")
+	for _, name := range []string{"n2", "n3"} {
+		c.Node(name).Start("--label", "node="+name, "--join", first.IP)
+	}
+	c.WaitFormed(3)
+	b.threeVoters(c)
+	return c
+}
+
+// on returns the flags that run a guest on a node.
+func on(n *rig.Node) []string { return []string{"--constraint", "node=" + n.Name} }
+
+// callsPerSecond returns the rate of all guests together.
+func callsPerSecond(results []loaded) float64 {
+	total := 0
+	for _, r := range results {
+		total += r.calls
+	}
+	return float64(total) / loadSeconds
+}
+
 // capabilityCalls measures calls from guests in a cluster.
 func capabilityCalls(b *bench) {
-	c := b.formed(3)
-	leader := c.Leader()
-	on := func(n *rig.Node) []string { return []string{"--constraint", "node=" + n.Name} }
-	for _, n := range c.Nodes() { // labels allow to choose a guest's node
-		n.Leave(time.Minute)
-		n.Start("--label", "node="+n.Name, "--join", leader.Gossip())
-		c.WaitFormed(3)
-		b.threeVoters(c)
-	}
+	c := b.labeled()
 	var made any
 	c.Any().JSON(&made, "provider", "start", "kv", "--id", "near", "--backend", "memory:", "--on", "node="+c.Nodes()[0].Name)
 	near := b.load(c, 1, on(c.Nodes()[0]), "get", "near")[0]
@@ -73,11 +94,8 @@ func capabilityCalls(b *bench) {
 	one := b.load(c, 1, nil, "set", "kv")[0]
 	report(b, "`kv set` in `raft:` on 3 nodes, one guest, p50", one.p50, 0, "")
 	report(b, "`kv set` in `raft:` on 3 nodes, one guest, p99", one.p99, 0, "")
-	total := 0
-	for _, r := range b.load(c, 64, nil, "set", "kv") {
-		total += r.calls
-	}
-	b.reportLeast("`kv set` in `raft:` on 3 nodes, 64 guests, calls per second", float64(total)/loadSeconds, 5000)
+	many := b.load(c, 64, nil, "set", "kv")
+	b.reportLeast("`kv set` in `raft:` on 3 nodes, 64 guests, calls per second", callsPerSecond(many), 5000)
 }
 
 // reportLeast adds a rate with its minimum.

@@ -54,6 +54,10 @@ var figures = []figure{
 	{"hosts-starved", starvedHosts},
 	{"engines", besideEngines},
 	{"capability", capabilityCalls},
+	{"sql/calls", (*bench).sqlCalls},
+	{"sql/bulk", (*bench).sqlBulk},
+	{"sql/large", (*bench).sqlLarge},
+	{"sql/binary", binarySize},
 	{"components", components},
 	{"http", httpRequests},
 	{"http-javascript", starlingMonkey},
@@ -78,6 +82,7 @@ func main() {
 	rounds := flag.Int("rounds", 20, "number of times to kill a node")
 	steady := flag.Duration("steady", 10*time.Minute, "how long to observe a cluster with busy guests")
 	hosts := flag.Int("hosts", 100, "number of real nodes in the figures hosts and hosts-*")
+	database := flag.Int("database", 1024, "size of the database in the figure sql/large, in `MiB`")
 	disk := flag.String("serve-slow-disk", "", "internal: simulate a slow disk at `MEMORY:MOUNTPOINT`")
 	hello := flag.Bool("serve-hello", false, "internal: answer HTTP requests")
 	files := flag.String("serve-files", "", "internal: answer them with the files in `DIR`")
@@ -89,7 +94,7 @@ func main() {
 	case *hello:
 		err = serveHello(*files)
 	default:
-		err = run(*only, &bench{rounds: *rounds, steady: *steady, hosts: *hosts})
+		err = run(*only, &bench{rounds: *rounds, steady: *steady, hosts: *hosts, databaseMiB: *database})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
