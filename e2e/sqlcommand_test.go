@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/internal/sqlserver"
 )
 
 // query runs statements with `wasmatrix sql`, and returns the rows of the last one as JSON.
@@ -72,6 +73,28 @@ func TestDatabasesAreCopiedThroughEveryNode(t *testing.T) {
 		}
 	}
 	wantRows(t, c.Any(), "shop", "SELECT count(*) FROM t", "[[8]]")
+}
+
+func TestSQLCommandWorksWithOtherServers(t *testing.T) {
+	t.Parallel()
+	n := product.Form(t, 1).Any()
+	for server, routine := range map[*sqlserver.Server]string{
+		sqlserver.Postgres(t): "CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN 7; END; $$;",
+		sqlserver.MariaDB(t):  "CREATE FUNCTION f() RETURNS int DETERMINISTIC BEGIN RETURN 7; END;",
+	} {
+		id := server.Scheme
+		n.JSON(&struct{}{}, "provider", "start", "sql", "--id", id, "--backend", server.URL(sqlserver.Database))
+		waitProvider(t, n, id, "running")
+		r := n.CLI("sql", "--provider", id, sqlserver.Database, routine+`
+			CREATE TABLE t(a int);
+			BEGIN; INSERT INTO t VALUES (f()); COMMIT;
+			SELECT a FROM t;
+			.tables`)
+		if r.Code != 0 || !strings.Contains(r.Stdout, `"rows":[[7]]`) || !strings.Contains(r.Stdout, `"rows":[["t"]]`) {
+			t.Errorf("%s: %v\n%s", id, r.Err(), r.Stdout)
+		}
+		mustRefuse(t, n, "use the tools of that server", "sql", "--provider", id, "--dump", sqlserver.Database, "x.db")
+	}
 }
 
 func TestViewersAndTheAuditLogSeeNoData(t *testing.T) {
