@@ -144,3 +144,26 @@ func TestViewersAndTheAuditLogSeeNoData(t *testing.T) {
 		}
 	}
 }
+
+func TestQuorumRecoveryKeepsTheDatabases(t *testing.T) {
+	t.Parallel()
+	c := product.Form(t, 4)
+	waitVoters(t, c, 3)
+	query(t, c.Any(), "shop", "CREATE TABLE t(v); INSERT INTO t VALUES ('before')")
+	rig.Wait(t, "three replicas to have the row", time.Minute, func() error {
+		query(t, c.Any(), "other", "PRAGMA user_version = 1") // tells the followers what is committed
+		copies := 0
+		for _, n := range c.Nodes() {
+			files, _ := filepath.Glob(filepath.Join(n.DataDir, "databases", "*", "files", "sql.other.*.db")) // the pattern is valid
+			copies += len(files)
+		}
+		return rig.Want("the copies", copies, 3)
+	})
+	left, _ := loseQuorum(t, c)
+	recoverOn(t, left)
+	c.WaitFormed(2)
+	for _, n := range c.Running() {
+		rig.Wait(t, "the databases to have a leader", time.Minute, func() error { return n.CLI("sql", "shop", "SELECT 1").Err() })
+		wantRows(t, n, "shop", "REPLACE INTO t(rowid, v) VALUES (2, 'after'); SELECT v FROM t", `[["before"],["after"]]`)
+	}
+}
