@@ -11,7 +11,7 @@ import (
 //
 //   - ErrInvalidRequest: the database has rejected the statement, and Code says why.
 //   - ErrConflict: another transaction was in the way. Try the whole transaction again.
-//   - ErrUnavailable: nothing was committed.
+//   - ErrUnavailable: nothing was committed. Try it again, too.
 //   - ErrTimeout: the changes may have been committed.
 type Error struct {
 	Status  abi.Status
