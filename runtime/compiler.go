@@ -18,6 +18,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/tetratelabs/wazero/experimental"
+	"golang.org/x/sync/singleflight"
 )
 
 // Modules are compiled in child processes, so that a hostile or large module can't use up the
@@ -106,6 +107,24 @@ func compileStdin(cfg Config, hash string, numbers []string) (exit int, err erro
 		return 1, err
 	}
 	return 0, nil
+}
+
+// compilers has the compilations of all engines in this process. Those of `wasmatrix dev` share a
+// cache, where each compilation in progress counts as a crash.
+var compilers singleflight.Group
+
+// compileOnce compiles a module into the cache, or waits for another engine that does.
+func (e *Engine) compileOnce(ctx context.Context, hash string, load func(context.Context) ([]byte, error)) error {
+	for {
+		own := false
+		_, err, _ := compilers.Do(e.cacheDir+" "+hash, func() (any, error) {
+			own = true
+			return nil, e.compileInChild(ctx, hash, load)
+		})
+		if own || err == nil {
+			return err
+		}
+	}
 }
 
 // compileInChild compiles a module into the cache.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -67,6 +68,23 @@ func TestMemoryOfCompilerIsLimited(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.Release()
+}
+
+// The third node of `wasmatrix dev --nodes 3` took the compilations of the others for crashes.
+func TestEnginesWithOneCacheCompileAtTheSameTime(t *testing.T) {
+	dir := t.TempDir()
+	var work sync.WaitGroup
+	defer work.Wait()
+	for _, e := range []*Engine{openEngine(t, dir), openEngine(t, dir), openEngine(t, dir), openEngine(t, dir)} {
+		work.Go(func() {
+			m, err := compileBytes(e, tiny(oneFunction, exportStart, emptyCode))
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			m.Release()
+		})
+	}
 }
 
 func TestFullDiskIsNotBlamedOnTheModule(t *testing.T) {

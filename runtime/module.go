@@ -116,7 +116,7 @@ func (e *Engine) compile(
 	if !errors.Is(err, context.Canceled) {
 		return compiled, why, err
 	}
-	if err := e.compileInChild(ctx, hash, load); err != nil {
+	if err := e.compileOnce(ctx, hash, load); err != nil {
 		return nil, nil, err
 	}
 	compiled, why, err = e.compileHere(here, hash, loadHere, true)
