@@ -66,6 +66,7 @@ func TestRollingUpgradeAndDowngrade(t *testing.T) {
 	waitProvider(t, newcomer, "tcp", "running") // the released version has no such types
 	waitProvider(t, newcomer, "sql", "running")
 	restores(t, data)
+	backsUp(t, newcomer)
 	leader := c.Leader()
 	for at, n := range []*rig.Node{leader, c.Followers()[0]} {
 		n.Install(old)
@@ -210,5 +211,19 @@ func restores(t *testing.T, s stored) {
 		t.Errorf("restore: %v, %q", r.Err(), r.Stderr)
 	}
 	n.JSON(&struct{}{}, "provider", "inspect", "archive")
+	waitProvider(t, n, "sql", "running") // the snapshot lacks it, and its nodes don't support it
 	waitPrinted(t, n, runStoring(t, n, "writer", "set", "a", "1"), "set a = 1", 0)
+}
+
+// backsUp checks that both command lines save and restore an upgraded cluster, and that the current
+// one saves the keys from before the upgrade.
+func backsUp(t *testing.T, n *rig.Node) {
+	t.Helper()
+	old, current := filepath.Join(t.TempDir(), "old"), filepath.Join(t.TempDir(), "current")
+	n.JSON(&struct{}{}, "operator", "snapshot", "save", old)
+	out, err := exec.Command(product.Client, "operator", "snapshot", "save", "--addr", n.Addr(), current).CombinedOutput()
+	if err != nil || !bytes.Contains(out, []byte("with 1 key and 0 databases")) {
+		t.Errorf("save: %v: %s", err, out)
+	}
+	n.JSON(&struct{}{}, "operator", "snapshot", "restore", old)
 }

@@ -48,6 +48,13 @@ func (s *Service) RestoreSnapshot(ctx context.Context, req *pb.RestoreSnapshotRe
 		return nil, rpc.Errorf(rpc.InvalidRequest,
 			"the snapshot belongs to cluster %s, but this is cluster %s: --force restores it here anyway", theirs, ours)
 	}
+	if saved.GetClusterId() != ours {
+		// They will never be seen here, so the cluster must not wait for them, for example to be
+		// upgraded.
+		for _, n := range saved.GetNodes() {
+			n.State = pb.NodeState_NODE_STATE_LEFT
+		}
+	}
 	saved.ClusterId = ours
 	if s.cfg.Access == nil {
 		saved.Security = nil
