@@ -127,10 +127,11 @@ const widestCell = 100
 func printRows(w io.Writer, columns []string, rows capability.Values) error {
 	n := len(columns)
 	widths, textual := make([]int, n), make([]bool, n)
-	cells := make([]string, 2*n) // the headings, and a rule below them
+	var cells []string
 	for at, name := range columns {
-		cells[at], textual[at] = escaped(name, ""), len(rows) == 0
+		cells, textual[at] = append(cells, escaped(name, "")), len(rows) == 0
 	}
+	cells = append(cells, make([]string, n)...) // for the rule below the headings
 	for v := range rows.All() {
 		at := len(cells) % n
 		textual[at] = textual[at] || v.Kind != capability.Null && v.Kind != capability.Integer && v.Kind != capability.Real

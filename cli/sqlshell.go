@@ -269,7 +269,7 @@ func (s *sqlShell) dotCommand(ctx context.Context, words []string) error {
 	wrong := func(format string, args ...any) error {
 		return s.at(line, rpc.Errorf(rpc.InvalidRequest, format, args...))
 	}
-	query := ""
+	var query string
 	switch command := strings.ToLower(words[0]); {
 	case command == ".quit" || command == ".exit" || command == ".q":
 		return errQuit

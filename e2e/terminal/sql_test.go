@@ -49,11 +49,11 @@ func TestSQLAsPeopleTypeIt(t *testing.T) {
 		line{typed: "wasmatrix sql --delete piped -y", shows: "deleted database piped"},
 
 		line{typed: `sqlite3 o.db "create table u(id integer primary key autoincrement, x references t(a)); create index i on u(x);
-			create trigger g after insert on u begin update t set b = ';'; select case 1 when 1 then 2 end; end;
+			create trigger g after insert on u begin update t set b = ';'; select case 1 when 1 then 2 end;END;
 			create view v as select * from u; insert into u(x) values ('a;' || char(13, 10) || 'b'), (1e999); analyze" &&
 			sqlite3 o.db .dump >dump.sql && wasmatrix sql dumped <dump.sql && wasmatrix sql --dump dumped d.db &&
 			sqlite3 d.db .dump | diff -I ^ANALYZE dump.sql -`}, // the cluster's SQLite has one more table of statistics
-		line{typed: "wasmatrix sql dumped '.schema u'", prints: "CREATE TABLE u(…); CREATE INDEX i on u(x); CREATE TRIGGER g … end;"},
+		line{typed: "wasmatrix sql dumped '.schema u'", prints: "CREATE TABLE u(…); CREATE INDEX i on u(x); CREATE TRIGGER g … END;"},
 		line{typed: `sqlite3 f.db "create virtual table f using fts5(a); insert into f values ('hi')" .dump | wasmatrix sql searched`,
 			shows: "use `wasmatrix sql --load`", code: 1},
 		line{typed: `wasmatrix sql --load searched f.db -y && wasmatrix sql searched "select * from f('hi')"`, shows: "a -- hi"},

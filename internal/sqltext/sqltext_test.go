@@ -24,7 +24,7 @@ func split(dialect, script string) string {
 func TestScriptsAreSplitAtTheEndsOfStatements(t *testing.T) {
 	const trigger = "create temp trigger t after insert on a begin\n update b set begin = case when 1 then 2 end;\n" +
 		" select ';end;';\nend /* ; */ ;"
-	const routine = "CREATE PROCEDURE p() BEGIN BEGIN SELECT 1; END; IF 1 THEN SELECT 2; END IF; END;"
+	const routine = "CREATE PROCEDURE p() BEGIN inner_block: BEGIN SELECT 1; END; IF 1 THEN SELECT 2; END IF; END;"
 	for _, c := range []struct{ dialect, script, want string }{
 		{"", "a; b;;\n\n c\n d; e", "1:a;|1:b;|3:c\n d;|~4:e|"},
 		{"", "-- one; it's\n/* two;\n three */ a -- ;\n; -- end", "3:a -- ;\n;|"},

@@ -85,11 +85,11 @@ func export(t *testing.T, s *Service) (all []*pb.KeyRange) {
 	must(t, s.writeRanges(t.Context(), &b))
 	for from := bufio.NewReader(&b); ; {
 		r := &pb.KeyRange{}
-		if err := protodelim.UnmarshalFrom(from, r); errors.Is(err, io.EOF) {
+		err := protodelim.UnmarshalFrom(from, r)
+		if errors.Is(err, io.EOF) {
 			return all
-		} else {
-			must(t, err)
 		}
+		must(t, err)
 		all = append(all, r)
 	}
 }

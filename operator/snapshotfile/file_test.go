@@ -119,7 +119,8 @@ func TestChangeAfterOpenIsNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 	full[bytes.Index(full, []byte("ite"))] = 'I'
-	for _, err = range f.Databases[1].Content() { //nolint:revive // the error is the last element
+	for _, failed := range f.Databases[1].Content() {
+		err = errors.Join(err, failed)
 	}
 	if err == nil {
 		t.Error("the changed database was read")
