@@ -142,7 +142,7 @@ func TestOverwritingLeavesExactlyTheSavedKeys(t *testing.T) {
 	restore(t, s, true, saved...)
 	restore(t, s, true, saved[len(saved)-3:]...) // their answers were lost
 	for _, r := range saved {                    // a late repetition must not delete the keys of other ranges
-		if r.GetBucket().GetName() == "many" && r.GetAfter() == "" {
+		if r.GetAfter() == "" {
 			restore(t, s, true, r)
 		}
 	}
