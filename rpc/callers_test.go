@@ -82,6 +82,7 @@ var callers = map[string]string{
 	"NodeAgentService/InvokeCapability":    "agent voter",
 	"NodeAgentService/SubscribeCapability": "agent voter",
 	"NodeAgentService/ExchangeHTTP":        "agent voter",
+	"NodeAgentService/RunSQL":              "agent voter",
 
 	"SecretService/SetSecret":    "operator admin voter",
 	"SecretService/RemoveSecret": "operator admin voter",
