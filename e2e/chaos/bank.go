@@ -43,8 +43,12 @@ const (
 	interrupted    = -10
 )
 
-// ordersAtOnce is the number of orders in a request. They share a connection, also after an error.
-const ordersAtOnce = 4
+const (
+	// ordersAtOnce is the number of orders in a request. They share a connection, also after an error.
+	ordersAtOnce = 4
+	// hurry is how long the hurried customer of each node waits for an answer.
+	hurry = 500 * time.Millisecond
+)
 
 // bank moves money between the accounts in a replicated database. Each node has a teller, which is
 // an instance of testdata/teller.c, and customers who send it orders.
@@ -104,6 +108,19 @@ func (b *bank) serve(ctx context.Context, round int) (stop func()) {
 					kinds[k] = mix[random.IntN(len(mix))]
 				}
 				_, _ = b.order(ctx, b.field.nodes[n%len(b.field.nodes)], random, kinds...) // the node may be down
+			}
+		})
+	}
+	// The customers of a frozen node wait for it, so their orders are older than what it has missed.
+	// These give up and ask again, so that it finds recent ones when it wakes up.
+	for n, via := range b.field.nodes {
+		random := rand.New(rand.NewPCG(b.seed, uint64(round)<<32|0xbb0000|uint64(n)))
+		customers.Go(func() {
+			for open.Err() == nil {
+				hurried, cancel := context.WithTimeout(open, hurry)
+				_, _ = b.order(hurried, via, random, read)
+				<-hurried.Done()
+				cancel()
 			}
 		})
 	}

@@ -34,6 +34,7 @@ var injectors = map[Kind]Injector{
 	Rollback:  rollback{},
 
 	KillInUpdate: killInUpdate{},
+	Hunt:         hunt{},
 }
 
 type kill struct{}

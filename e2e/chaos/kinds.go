@@ -10,6 +10,8 @@ const (
 	Kill Kind = "kill"
 	// KillInUpdate kills the leader and the command during an update. It has a storm of its own.
 	KillInUpdate Kind = "kill-in-update"
+	// Hunt kills or freezes one leader of the databases after another. Only their storm has it.
+	Hunt Kind = "hunt"
 	// Pause freezes a node, and resumes it later.
 	Pause Kind = "pause"
 	// PowerLoss kills all nodes at once, and restarts them in random order.
@@ -56,9 +58,9 @@ var networkFaults = []Kind{CutHalves, CutOne, CutLeader, CutOneWay, CutPairs, Bl
 // securityFaults change credentials. They take turns, so that even a short storm has all of them.
 var securityFaults = []Kind{Rotate, Renew}
 
-// alone reports whether a fault needs a round of its own: all nodes or their data are gone, so the
-// cluster can't survive another one.
-func (k Kind) alone() bool { return k == PowerLoss || k == Rollback }
+// alone reports whether a fault needs a round of its own: it strikes all nodes or their data, so
+// the cluster can't survive another one.
+func (k Kind) alone() bool { return k == PowerLoss || k == Rollback || k == Hunt }
 
 // cuts reports whether a fault cuts the network.
 func (k Kind) cuts() bool { return slices.Contains(networkFaults, k) }

@@ -78,7 +78,7 @@ func TestStormOfTransfers(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("needs -chaos.rounds")
 	}
-	faults := chosen(t, []Kind{Kill, Pause, CutLeader, CutOne, CutHalves, CutOneWay, PowerLoss})
+	faults := chosen(t, []Kind{Hunt, Hunt, Hunt, Kill, Pause, CutLeader, CutOne, CutHalves, CutOneWay, PowerLoss})
 	storm(t, Storm{
 		Shape:     Shape{Nodes: 4, Rounds: *rounds, Strike: 15 * time.Second, LongestPause: 15 * time.Second, Faults: faults},
 		Customers: 3, OrdersEvery: 30 * time.Millisecond, AtDatabases: true,
