@@ -91,7 +91,8 @@ func (l Values) All() iter.Seq[Value] {
 
 // Count returns the number of values, or an error if the list is damaged.
 func (l Values) Count() (n int, err error) {
-	for ok := true; len(l) > 0; n++ {
+	for ; len(l) > 0; n++ {
+		var ok bool
 		if _, l, ok = l.Next(); !ok {
 			return n, errors.New("a value is cut off or of an unknown kind")
 		}

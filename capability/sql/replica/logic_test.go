@@ -118,12 +118,12 @@ var leadingNumber = regexp.MustCompile(`^\s*[-+]?\d+(\.\d*)?`)
 
 // logicText formats a value as text, integer or real, as the files do.
 func logicText(v capability.Value, as byte) string {
-	switch {
-	case v.Kind == capability.Null:
+	switch v.Kind {
+	case capability.Null:
 		return "NULL"
-	case v.Kind == capability.Integer:
+	case capability.Integer:
 		v.Float, v.Bytes = float64(v.Int), strconv.AppendInt(nil, v.Int, 10)
-	case v.Kind == capability.Real:
+	case capability.Real:
 		v.Int, v.Bytes = int64(v.Float), strconv.AppendFloat(nil, v.Float, 'g', 15, 64)
 		if v.Float == math.Trunc(v.Float) {
 			v.Bytes = fmt.Appendf(nil, "%.1f", v.Float)

@@ -159,11 +159,6 @@ func (c *cluster) leads() *node {
 	return nil
 }
 
-func (c *cluster) follower() *node {
-	leader := c.leader()
-	return slices.DeleteFunc(c.all(), func(n *node) bool { return n == leader })[0]
-}
-
 // converged waits until all nodes have the same bytes of a database.
 func (c *cluster) converged(name string) {
 	c.t.Helper()
@@ -213,6 +208,7 @@ type guest struct {
 }
 
 func (n *node) connect(t testing.TB, name string) *guest {
+	t.Helper()
 	g := &guest{Conn: n.Connect("sql", name), t: t, limits: Limits{Quota: capability.DefaultDatabaseQuota, Patience: patience}}
 	t.Cleanup(g.Close)
 	return g

@@ -12,53 +12,53 @@ import (
 )
 
 // alone runs tests on one node, each with a database of its own.
-func alone(t *testing.T, tests map[string]func(t *testing.T, connect func() *guest)) {
+func alone(t *testing.T, tests map[string]func(connect func() *guest)) {
 	t.Helper()
 	n := founded(t, 1).leader()
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			test(t, func() *guest { return n.connect(t, strings.ReplaceAll(name, " ", "-")) })
+			test(func() *guest { return n.connect(t, strings.ReplaceAll(name, " ", "-")) })
 		})
 	}
 }
 
 func TestGuestsHaveAllOfSQLite(t *testing.T) {
 	t.Parallel()
-	alone(t, map[string]func(*testing.T, func() *guest){
-		"all types": func(_ *testing.T, connect func() *guest) {
+	alone(t, map[string]func(func() *guest){
+		"all types": func(connect func() *guest) {
 			g := connect()
 			g.do("CREATE TABLE t(v)")
 			g.do("INSERT INTO t VALUES (?), (?), (?), (?), (?), (?), (?)", nil, -1<<63, 1.5, "a\x00ü", "", []byte{0, 1}, []byte{})
-			g.want("SELECT v, typeof(v) FROM t",
-				"NULL null -9223372036854775808 integer 1.50 real a\x00ü text  text x'0001' blob x'' blob")
+			g.want("SELECT v FROM t", "NULL -9223372036854775808 1.50 a\x00ü  x'0001' x''")
+			g.want("SELECT substr(typeof(v), 1, 1) || rowid FROM t", "n1 i2 r3 t4 t5 b6 b7")
 		},
-		"returning and counters": func(t *testing.T, connect func() *guest) {
+		"returning and counters": func(connect func() *guest) {
 			g, other := connect(), connect()
 			g.do("CREATE TABLE t(id INTEGER PRIMARY KEY, at DATETIME)")
-			r, err := g.try(t.Context(), "INSERT INTO t(at) VALUES (1), (2) RETURNING id")
+			r, err := g.try(g.t.Context(), "INSERT INTO t(at) VALUES (1), (2) RETURNING id")
 			if err != nil || textOf(r) != "1 2" || r.Changes != 2 || r.LastInsertID != 2 {
-				t.Errorf("insert: %+v, %v", r, err)
+				g.t.Errorf("insert: %+v, %v", r, err)
 			}
 			other.want("SELECT last_insert_rowid(), changes(), total_changes()", "0 0 0")
 			other.do("INSERT INTO t(at) VALUES (3)")
 			g.want("SELECT last_insert_rowid(), changes(), total_changes()", "2 2 2")
-			r, err = g.try(t.Context(), "SELECT at FROM t WHERE 0")
+			r, err = g.try(g.t.Context(), "SELECT at FROM t WHERE 0")
 			if err != nil || fmt.Sprint(r.Columns) != "[{at DATETIME}]" || r.Changes != 0 {
-				t.Errorf("select: %+v, %v", r, err)
+				g.t.Errorf("select: %+v, %v", r, err)
 			}
 		},
-		"foreign keys": func(t *testing.T, connect func() *guest) {
+		"foreign keys": func(connect func() *guest) {
 			g := connect()
 			g.do("CREATE TABLE a(id INTEGER PRIMARY KEY); CREATE TABLE b(a REFERENCES a ON DELETE CASCADE)")
-			_, err := g.try(t.Context(), "INSERT INTO b VALUES (1)")
+			_, err := g.try(g.t.Context(), "INSERT INTO b VALUES (1)")
 			if e := capability.FromError(err); e == nil || e.Code != "787" || e.Message != "FOREIGN KEY constraint failed" {
-				t.Errorf("insert: %+v", e)
+				g.t.Errorf("insert: %+v", e)
 			}
 			g.do("PRAGMA foreign_keys = OFF; INSERT INTO b VALUES (1)")
 			connect().fails("INSERT INTO b VALUES (2)", capability.InvalidRequest, "FOREIGN KEY")
 			g.do("INSERT INTO b VALUES (3)")
 		},
-		"search and JSON": func(_ *testing.T, connect func() *guest) {
+		"search and JSON": func(connect func() *guest) {
 			g := connect()
 			g.do(`CREATE TABLE notes(doc); CREATE VIRTUAL TABLE words USING fts5(text, tokenize = porter);
 				CREATE VIRTUAL TABLE boxes USING rtree(id, x0, x1); INSERT INTO boxes VALUES (7, 1, 2);
@@ -67,7 +67,7 @@ func TestGuestsHaveAllOfSQLite(t *testing.T) {
 			connect().want("SELECT highlight(words, 0, '[', ']') FROM words('run')", "[running] dogs")
 			connect().want("SELECT id, sqrt(x1 * 2) FROM boxes WHERE x0 < 2", "7 2.00")
 		},
-		"transactions": func(_ *testing.T, connect func() *guest) {
+		"transactions": func(connect func() *guest) {
 			g, other := connect(), connect()
 			g.do("CREATE TABLE t(v UNIQUE)")
 			g.do("BEGIN; INSERT INTO t VALUES (1); SAVEPOINT s; INSERT INTO t VALUES (2); ROLLBACK TO s")
@@ -83,7 +83,7 @@ func TestGuestsHaveAllOfSQLite(t *testing.T) {
 			g.Close()
 			other.want("INSERT INTO t VALUES (5); SELECT v FROM t", "1 4 5")
 		},
-		"arguments": func(t *testing.T, connect func() *guest) {
+		"arguments": func(connect func() *guest) {
 			g := connect()
 			g.want("SELECT ?2, ?1, ?2", "2 1 2", 1, 2)
 			g.want("SELECT $2, $1, $2", "2 1 2", 1, 2)
@@ -94,11 +94,11 @@ func TestGuestsHaveAllOfSQLite(t *testing.T) {
 			g.fails("SELECT ?", capability.InvalidRequest, "1 more arguments than parameters", 1, 2)
 			s := statement("SELECT :b, ?, $a", 1, 2, 3)
 			s.Names = []string{"a", "b", ""}
-			if r, _, err := g.Run(t.Context(), newCall(), s, g.limits); err != nil || textOf(r) != "2 3 1" {
-				t.Errorf("named arguments: %q, %v", textOf(r), err)
+			if r, _, err := g.Run(g.t.Context(), newCall(), s, g.limits); err != nil || textOf(r) != "2 3 1" {
+				g.t.Errorf("named arguments: %q, %v", textOf(r), err)
 			}
 		},
-		"changed schema": func(_ *testing.T, connect func() *guest) {
+		"changed schema": func(connect func() *guest) {
 			g, other := connect(), connect()
 			g.do("CREATE TABLE t(a); INSERT INTO t VALUES (1); CREATE TEMP TABLE mine(v)")
 			g.want("SELECT * FROM t", "1")
@@ -109,7 +109,7 @@ func TestGuestsHaveAllOfSQLite(t *testing.T) {
 			g.Close()
 			other.fails("SELECT * FROM mine", capability.InvalidRequest, "no such table: mine")
 		},
-		"large transactions": func(t *testing.T, connect func() *guest) {
+		"large transactions": func(connect func() *guest) {
 			g := connect()
 			g.do("CREATE TABLE t(v); INSERT INTO t SELECT randomblob(1000) FROM generate_series(1, 6000); CREATE INDEX i ON t(v)")
 			g.do("BEGIN; UPDATE t SET v = 1; ROLLBACK")
@@ -117,7 +117,7 @@ func TestGuestsHaveAllOfSQLite(t *testing.T) {
 			g.do("DELETE FROM t WHERE rowid > 3; VACUUM; ANALYZE; PRAGMA optimize")
 			g.want("PRAGMA integrity_check", "ok")
 			if size := g.db.file.State().Size; size > 100<<10 {
-				t.Errorf("after VACUUM, the database has %d bytes", size)
+				g.t.Errorf("after VACUUM, the database has %d bytes", size)
 			}
 		},
 	})
@@ -125,9 +125,10 @@ func TestGuestsHaveAllOfSQLite(t *testing.T) {
 
 func TestGuestsStayInsideOfTheirDatabase(t *testing.T) {
 	t.Parallel()
-	alone(t, map[string]func(*testing.T, func() *guest){
-		"files": func(t *testing.T, connect func() *guest) {
-			g, file := connect(), "file:"+t.TempDir()+"/x?vfs=os"
+	alone(t, map[string]func(func() *guest){
+		"files": func(connect func() *guest) {
+			g := connect()
+			file := "file:" + g.t.TempDir() + "/x?vfs=os"
 			g.do("CREATE TABLE t(v)")
 			for _, text := range []string{
 				"ATTACH '" + file + "' AS x", "ATTACH '' AS x", "ATTACH 'a' || 'b' AS x", "VACUUM INTO '" + file + "'",
@@ -141,7 +142,7 @@ func TestGuestsStayInsideOfTheirDatabase(t *testing.T) {
 			g.fails("UPDATE sqlite_schema SET sql = ''", capability.InvalidRequest, "may not be modified")
 			g.want("PRAGMA busy_timeout = 5000; PRAGMA journal_mode", "delete")
 		},
-		"read only": func(_ *testing.T, connect func() *guest) {
+		"read only": func(connect func() *guest) {
 			connect().do("CREATE TABLE t(v); INSERT INTO t VALUES (1)")
 			g := connect()
 			g.readOnly = true
@@ -153,7 +154,7 @@ func TestGuestsStayInsideOfTheirDatabase(t *testing.T) {
 			}
 			g.want("COMMIT; SELECT v FROM t", "1")
 		},
-		"quota": func(_ *testing.T, connect func() *guest) {
+		"quota": func(connect func() *guest) {
 			g := connect()
 			g.do("CREATE TABLE t(v); INSERT INTO t VALUES (zeroblob(200000))")
 			g.limits.Quota = 100 << 10
@@ -163,7 +164,7 @@ func TestGuestsStayInsideOfTheirDatabase(t *testing.T) {
 			g.want("DELETE FROM t; INSERT INTO t VALUES (zeroblob(10000)); SELECT count(*) FROM t", "1")
 			g.want("PRAGMA integrity_check", "ok")
 		},
-		"large results": func(_ *testing.T, connect func() *guest) {
+		"large results": func(connect func() *guest) {
 			g := connect()
 			g.do("CREATE TABLE t(v)")
 			g.fails("SELECT zeroblob(1e6) FROM generate_series(1, 100)", capability.Exhausted, "read it in parts")
@@ -171,21 +172,21 @@ func TestGuestsStayInsideOfTheirDatabase(t *testing.T) {
 			g.fails("SELECT zeroblob(1e8)", capability.Exhausted, "too large")
 			g.want("SELECT count(*) FROM t", "0")
 		},
-		"memory": func(t *testing.T, connect func() *guest) {
+		"memory": func(connect func() *guest) {
 			g := connect()
 			g.fails("SELECT max("+strings.Repeat("zeroblob(3e7) || random(), ", 20)+"1)", capability.Exhausted, "memory")
 			for n := 0; ; n++ { // several connections share the limit
-				_, err := connect().try(t.Context(), "BEGIN; SELECT length(zeroblob(3e7) || 'x')")
+				_, err := connect().try(g.t.Context(), "BEGIN; SELECT length(zeroblob(3e7) || 'x')")
 				if e := capability.FromError(err); e != nil && e.Status == capability.Exhausted {
 					break
 				}
 				if err != nil || n > 12 {
-					t.Fatalf("connection %d: %v", n, err)
+					g.t.Fatalf("connection %d: %v", n, err)
 				}
 			}
 			g.want("SELECT 1", "1")
 		},
-		"deep nesting": func(t *testing.T, connect func() *guest) {
+		"deep nesting": func(connect func() *guest) {
 			g := connect()
 			for _, text := range []string{
 				"SELECT " + strings.Repeat("(", 1e5) + "1" + strings.Repeat(")", 1e5), "SELECT 1" + strings.Repeat("+1", 1e5),
@@ -193,8 +194,8 @@ func TestGuestsStayInsideOfTheirDatabase(t *testing.T) {
 				"CREATE TABLE t(v); CREATE TRIGGER r AFTER INSERT ON t BEGIN INSERT INTO t VALUES (1); END;" +
 					"PRAGMA recursive_triggers = 1; INSERT INTO t VALUES (1)",
 			} {
-				if _, err := g.try(t.Context(), text); err == nil {
-					t.Errorf("%.40s succeeded", text)
+				if _, err := g.try(g.t.Context(), text); err == nil {
+					g.t.Errorf("%.40s succeeded", text)
 				}
 			}
 			g.want("SELECT count(*) FROM t", "0")

@@ -19,11 +19,11 @@ type files struct{ conn *Conn }
 func (f files) Open(name string, flags vfs.OpenFlag) (vfs.File, vfs.OpenFlag, error) {
 	switch {
 	case flags&vfs.OPEN_MAIN_DB != 0 && name == "main":
-		return database{plain{f.conn}}, flags, nil
+		return database{plain(f)}, flags, nil
 	case flags&(vfs.OPEN_MAIN_DB|vfs.OPEN_WAL) != 0:
 		return nil, flags, sqlite3.CANTOPEN
 	}
-	return &temporary{plain: plain{f.conn}, content: pages.NewChanges(nil, f.conn.dir)}, flags, nil
+	return &temporary{plain: plain(f), content: pages.NewChanges(nil, f.conn.dir)}, flags, nil
 }
 
 func (files) Delete(string, bool) error                   { return nil }
