@@ -117,7 +117,8 @@ func (c *Changes) Truncate(size int64) {
 
 // Add applies the changes of a later transaction.
 func (c *Changes) Add(later *Changes) error {
-	var whole [BlockSize]byte
+	whole := spare.Get().(*block) //nolint:forcetypeassert // the pool has nothing else
+	defer spare.Put(whole)
 	for n := range later.written.slots {
 		if _, err := later.written.read(n, 0, whole[:]); err != nil {
 			return err
@@ -133,5 +134,5 @@ func (c *Changes) Add(later *Changes) error {
 // Detach drops the base, so that only the written blocks remain.
 func (c *Changes) Detach() { c.base = nil }
 
-// Close deletes the temporary file, if there is one.
+// Close frees the blocks. It is optional unless there were more than 256, which need a file.
 func (c *Changes) Close() error { return c.written.close() }

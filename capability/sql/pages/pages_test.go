@@ -130,8 +130,11 @@ func TestChangesBehaveLikeAFile(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := NewChanges(nil, dir)
 		defer c.Close()
-		c.written.used = inMemory - 2 // so that it soon needs its file
-		c.written.memory = make([][]byte, c.written.used)
+		for range inMemory - 2 { // so that it soon needs its file
+			if err := c.written.grow(); err != nil {
+				t.Fatal(err)
+			}
+		}
 		var model []byte
 		for range rapid.IntRange(1, 8).Draw(t, "steps") {
 			at := rapid.Int64Range(0, int64(len(model))).Draw(t, "at")

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 )
 
 // BlockSize is the size of a block, which is also SQLite's usual page size.
@@ -11,6 +12,11 @@ const BlockSize = 4096
 
 // inMemory is the number of blocks that a set holds before it uses a file.
 const inMemory = 256
+
+type block = [BlockSize]byte
+
+// spare holds blocks with any content. Even the smallest transaction needs five.
+var spare = sync.Pool{New: func() any { return new(block) }}
 
 // blocks returns the number of blocks of a file.
 func blocks(size int64) uint32 { return uint32((size + BlockSize - 1) / BlockSize) }
@@ -21,7 +27,7 @@ type set struct {
 	slots  map[uint32]uint32 // the first slots are in memory, the others in the file
 	used   uint32
 	free   []uint32 // slots of deleted blocks
-	memory [][]byte
+	memory []*block
 	file   *os.File
 	name   string // of the file, if it couldn't be deleted while it is open
 }
@@ -70,7 +76,7 @@ func (s *set) write(n uint32, offset int, from []byte) error {
 func (s *set) grow() error {
 	switch {
 	case s.used < inMemory:
-		s.memory = append(s.memory, make([]byte, BlockSize))
+		s.memory = append(s.memory, spare.Get().(*block)) //nolint:forcetypeassert // the pool has nothing else
 	case s.file == nil:
 		f, err := os.CreateTemp(s.dir, "temporary-*")
 		if err != nil {
@@ -97,8 +103,12 @@ func (s *set) cut(first uint32) {
 	}
 }
 
-// close deletes the file. Blocks in memory stay readable.
+// close frees all blocks, and deletes the file.
 func (s *set) close() error {
+	for _, b := range s.memory {
+		spare.Put(b)
+	}
+	defer func() { *s = set{dir: s.dir} }()
 	if s.file == nil {
 		return nil
 	}

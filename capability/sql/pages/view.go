@@ -136,7 +136,6 @@ func (f *File) dropViewsLocked(count int, why error) {
 	for _, g := range f.generations[:count] {
 		g.lost = why
 		_ = g.saved.close() // nothing in it is needed
-		g.saved = set{}
 	}
 	f.generations = slices.Delete(f.generations, 0, count)
 }

@@ -2,12 +2,10 @@ package replica
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 
 	"github.com/hashicorp/raft"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
@@ -116,14 +114,14 @@ func (d *database) replicate(b *batch) {
 		if b.err != nil {
 			d.end()
 		}
-		_ = b.changes.Close() // nothing in it is needed
 		var next *batch
 		d.mu.Lock()
 		if d.batches = d.batches[1:]; len(d.batches) > 0 {
 			next = d.batches[0]
 		}
 		d.mu.Unlock()
-		if b.alone {
+		if b.alone { // others may still be part of a writer's tip
+			_ = b.changes.Close() // nothing in it is needed
 			<-d.turn
 		}
 		close(b.done)
@@ -149,7 +147,7 @@ func (d *database) propose(b *batch) error {
 		if err != nil {
 			return capability.Errorf(capability.Internal, "read the changes of the transaction: %w", err)
 		}
-		left, staged = left[count:], staged+int64(len(e.GetBlocks()))
+		left, staged = left[count:], staged+int64(count*record)
 		f := d.seat.Raft.Apply(raw, 0)
 		if e.GetCommit() != nil { // it is void unless all others were applied
 			if err := d.applied(f); err != nil {
@@ -165,18 +163,6 @@ func (d *database) propose(b *batch) error {
 			inFlight = inFlight[1:]
 		}
 	}
-}
-
-func encodeEntry(e *pb.DatabaseEntry, changes *pages.Changes, numbers []uint32) ([]byte, error) {
-	e.Blocks = make([]byte, len(numbers)*record)
-	for at, n := range numbers {
-		to := e.Blocks[at*record:][:record]
-		binary.BigEndian.PutUint32(to, n)
-		if err := changes.ReadBlock(n, 0, to[4:]); err != nil {
-			return nil, err
-		}
-	}
-	return proto.Marshal(e)
 }
 
 func (d *database) applied(f raft.ApplyFuture) error {

@@ -278,3 +278,17 @@ func FuzzReceive(f *testing.F) {
 		}
 	})
 }
+
+func FuzzDecodeEntry(f *testing.F) {
+	changes := pages.NewChanges(nil, "")
+	raw, err := encodeEntry(&pb.DatabaseEntry{ProviderId: "sql", Name: "db"}, changes, []uint32{0, 7})
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(raw)
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		if e := decodeEntry(raw, new(records)); len(e.GetBlocks())%record != 0 {
+			t.Errorf("its blocks have %d bytes", len(e.GetBlocks()))
+		}
+	})
+}

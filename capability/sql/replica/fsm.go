@@ -14,14 +14,10 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
-
-// record is the size of a block in an entry, with its number.
-const record = 4 + pages.BlockSize
 
 // fsm applies the group's log to the files of the databases. It doesn't sync them before the next
 // snapshot. Applying an entry again does no harm, because entries consist of whole blocks.
@@ -37,9 +33,10 @@ type fsm struct {
 	// Only Raft's goroutine uses these fields.
 	origin  string
 	reach   uint64
-	logged  int64  // bytes of the log since the last snapshot
+	logged  int64  // bytes of the log since the last snapshot, uncompressed
 	entries uint64 // and its entries
 	term    uint64 // of the last entry
+	plain   records
 
 	mu      sync.Mutex // guards the fields below, and those of the databases
 	stored  map[key]*stored
@@ -145,12 +142,11 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if f.isBroken() {
 		return errors.New("this node can't write its copy of the databases")
 	}
-	f.logged += int64(len(l.Data))
+	e := decodeEntry(l.Data, &f.plain)
+	f.logged += int64(max(len(l.Data), len(e.GetBlocks())))
 	f.entries++
 	defer f.askForSnapshot()
-	e := &pb.DatabaseEntry{}
-	if proto.Unmarshal(l.Data, e) != nil || e.GetTerm() != l.Term || len(e.GetBlocks())%record != 0 ||
-		e.GetCommit().GetSize() < 0 || (key{e.GetProviderId(), e.GetName()}).validate() != nil {
+	if e == nil || e.GetTerm() != l.Term {
 		return errVoid
 	}
 	s, err := f.prepare(e)

@@ -435,9 +435,10 @@ type DatabaseEntry struct {
 	Term       uint64 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
 	ProviderId string `protobuf:"bytes,2,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
 	Name       string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// Each block has its number, as 4 big-endian bytes, and then its 4,096 bytes.
+	// Each block has its number, as 4 big-endian bytes, and then its 4,096 bytes. There are at
+	// most 64, compressed together as one block of S2.
 	Blocks []byte `protobuf:"bytes,4,opt,name=blocks,proto3" json:"blocks,omitempty"`
-	// The bytes of blocks that earlier entries of the same transaction had.
+	// The uncompressed bytes of blocks that earlier entries of the same transaction had.
 	Staged int64 `protobuf:"varint,5,opt,name=staged,proto3" json:"staged,omitempty"`
 	// Not set if the transaction continues in another entry.
 	Commit        *DatabaseCommit `protobuf:"bytes,6,opt,name=commit,proto3" json:"commit,omitempty"`

@@ -1,0 +1,52 @@
+package replica
+
+import (
+	"encoding/binary"
+	"sync"
+
+	"github.com/klauspost/compress/s2"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// record is the size of a block in an entry, with its number.
+const record = 4 + pages.BlockSize
+
+// records has room for the blocks of an entry.
+type records [entryBlocks * record]byte
+
+var spareRecords = sync.Pool{New: func() any { return new(records) }}
+
+// encodeEntry returns an entry with some blocks of a transaction. They are compressed, because the
+// first block changes every time and is mostly empty.
+func encodeEntry(e *pb.DatabaseEntry, changes *pages.Changes, numbers []uint32) ([]byte, error) {
+	plain := spareRecords.Get().(*records) //nolint:forcetypeassert // the pool has nothing else
+	defer spareRecords.Put(plain)
+	for at, n := range numbers {
+		to := plain[at*record:][:record]
+		binary.BigEndian.PutUint32(to, n)
+		if err := changes.ReadBlock(n, 0, to[4:]); err != nil {
+			return nil, err
+		}
+	}
+	e.Blocks = s2.Encode(nil, plain[:len(numbers)*record])
+	return proto.Marshal(e)
+}
+
+// decodeEntry returns an entry whose blocks are uncompressed in plain, or nil if it is damaged.
+func decodeEntry(raw []byte, plain *records) *pb.DatabaseEntry {
+	e := &pb.DatabaseEntry{}
+	if proto.Unmarshal(raw, e) != nil || e.GetCommit().GetSize() < 0 || (key{e.GetProviderId(), e.GetName()}).validate() != nil {
+		return nil
+	}
+	size, err := s2.DecodedLen(e.GetBlocks())
+	if err != nil || size > len(plain) || size%record != 0 {
+		return nil
+	}
+	if e.Blocks, err = s2.Decode(plain[:], e.GetBlocks()); err != nil {
+		return nil
+	}
+	return e
+}
