@@ -18,7 +18,7 @@ const (
 	entryBlocks   = 64
 	entryOutcomes = 256 << 10
 	// entriesInFlight is how many entries of a large transaction Raft has at a time.
-	entriesInFlight = 16
+	entriesInFlight = 8
 )
 
 // batch holds transactions that are replicated together. While Raft has one, the next one gathers.

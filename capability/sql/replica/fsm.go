@@ -33,7 +33,7 @@ type fsm struct {
 	// Only Raft's goroutine uses these fields.
 	origin  string
 	reach   uint64
-	logged  int64  // bytes of the log since the last snapshot, uncompressed
+	logged  int64  // bytes of the log since the last snapshot
 	entries uint64 // and its entries
 	term    uint64 // of the last entry
 	plain   records
@@ -143,7 +143,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 		return errors.New("this node can't write its copy of the databases")
 	}
 	e := decodeEntry(l.Data, &f.plain)
-	f.logged += int64(max(len(l.Data), len(e.GetBlocks())))
+	f.logged += int64(max(len(l.Data), len(e.GetBlocks())/8)) // a restart must write the blocks again
 	f.entries++
 	defer f.askForSnapshot()
 	if e == nil || e.GetTerm() != l.Term {
