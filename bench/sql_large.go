@@ -61,8 +61,10 @@ func (b *bench) sqlLarge() {
 	memory = b.watchMemory(c)
 	began = time.Now()
 	follower.Leave(time.Minute)
-	b.mark(leader, 3)
-	b.awaitCopy(leader, fresh, 3)
+	for _, version := range []int{3, 4} { // the first mark may arrive with the beginning of the file
+		b.mark(leader, version)
+		b.awaitCopy(leader, fresh, uint32(version))
+	}
 	report(b, what+"a voter leaves until a new one has a copy", time.Since(began), time.Minute, "")
 	report(b, what+"more memory (RSS) of a voter meanwhile, at most", memory(), 200, "MiB")
 	if b.hashOfCopy(fresh) != b.hashOfCopy(leader) {
