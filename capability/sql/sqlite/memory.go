@@ -44,7 +44,7 @@ func (m *memory) find(db *sqlite3.Conn) error {
 
 type noExtension struct{}
 
-func (noExtension) Xsqlite3_extension_init(_, _, _ int32) int32 { return 0 } //nolint:staticcheck // the library's name
+func (noExtension) Xsqlite3_extension_init(_, _, _ int32) int32 { return 0 }
 
 // charge updates the budget, and returns an error if this connection has just exceeded it.
 func (m *memory) charge() error {
