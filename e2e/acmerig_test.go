@@ -114,6 +114,9 @@ func (c *acmeCluster) waitServed(host string, old ...string) (serial string) {
 			}
 			all = append(all, one)
 		}
+		if len(all) == 0 {
+			c.t.Fatal("all nodes have exited")
+		}
 		if serial = all[0]; len(slices.Compact(all)) > 1 || slices.Contains(old, serial) {
 			return fmt.Errorf("the nodes have %v", all)
 		}

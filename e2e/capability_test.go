@@ -85,7 +85,7 @@ func TestFreshClusterHasAProviderOfEachType(t *testing.T) {
 	}
 	var all []provider
 	c.Any().JSON(&all, "provider", "ls")
-	if len(all) != 4 {
+	if len(all) != 5 {
 		t.Fatalf("the providers are %+v", all)
 	}
 	for args, code := range map[string]string{
