@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -58,17 +59,21 @@ func (n *Node) Start(flags ...string) {
 	cmd := n.command(context.Background(), n.installed().Node, args)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = slices.Concat(cmd.Env, []string{"GORACE=halt_on_error=1 atexit_sleep_ms=0"}, n.Env)
-	if err := cmd.Start(); err != nil {
+	started, exited := make(chan error), make(chan struct{})
+	go func() {
+		defer close(exited)
+		// The kernel kills the node when this thread ends, so no other goroutine may get it.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		started <- cmd.Start()
+		_ = cmd.Wait() // see WaitExit for the exit code
+	}()
+	if err := <-started; err != nil {
 		n.t.Fatalf("start %s: %v", n.Name, err)
 	}
-	exited := make(chan struct{})
 	n.mu.Lock()
 	n.cmd, n.exited = cmd, exited
 	n.mu.Unlock()
-	go func() {
-		defer close(exited)
-		_ = cmd.Wait() // see WaitExit for the exit code
-	}()
 }
 
 // Install changes the binaries for this node, from its next start on.
