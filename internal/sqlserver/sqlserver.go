@@ -155,7 +155,8 @@ func (s *Server) Start() {
 	cmd.Stdout, cmd.Stderr = log, log
 	endWithParent(cmd.SysProcAttr, s.stop)
 	go func() {
-		runtime.LockOSThread() // the parent is this thread
+		runtime.LockOSThread()         // the parent is this thread
+		defer runtime.UnlockOSThread() // if it ended, the kernel would kill the other processes that it has started
 		defer close(exited)
 		started <- cmd.Start()
 		_ = cmd.Wait()
