@@ -11,7 +11,7 @@ import (
 
 // Compiling a large module takes seconds, which its users would wait if its host is lost.
 func TestOtherNodesCompileModulesInAdvance(t *testing.T) {
-	t.Parallel()
+	// It runs alone, because compilers in the background only get CPU time that nothing else wants.
 	c := product.Form(t, 3)
 	started := c.Any().Run("--name", "app", actor(t), "--", "forever")[0]
 	var others []string
