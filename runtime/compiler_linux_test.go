@@ -127,3 +127,27 @@ func TestCompilerHasLowPriorityAndEndsWithTheEngine(t *testing.T) {
 		t.Errorf("stopping the node counts as a crash: %v", left)
 	}
 }
+
+// The compiler of a node with Nice=15 tried to raise its priority to 10, and failed.
+func TestNodeMayHaveALowerPriorityThanItsCompiler(t *testing.T) {
+	module := tiny(section(3, 1, 0), exportStart, section(10, append([]byte{1}, function()...)...))
+	words := []string{
+		"nice", "-n", "15", os.Args[0], compilerCommand, t.TempDir(), hashOf(module),
+		strconv.Itoa(len(module)), strconv.Itoa(compilerMemory), strconv.Itoa(foreground.nice), "1",
+	}
+	if os.Geteuid() == 0 {
+		words = append([]string{"setpriv", "--bounding-set", "-sys_nice"}, words...)
+	}
+	child := exec.Command(words[0], words[1:]...)
+	isolate(child)
+	input, err := child.StdinPipe()
+	if err == nil {
+		_, err = input.Write(module)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if out, err := child.CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, out)
+	}
+}

@@ -21,9 +21,11 @@ func isolate(child *exec.Cmd) { child.SysProcAttr = &syscall.SysProcAttr{Setpgid
 // restrict limits this process to a number of bytes of memory, and sets its priority.
 func restrict(memory uint64, nice int) error {
 	seconds := uint64(compilerTime / time.Second)
-	err := errors.Join(
-		unix.Setpriority(unix.PRIO_PGRP, 0, nice), // PRIO_PROCESS applies to one thread on Linux
-		unix.Setrlimit(unix.RLIMIT_CPU, &unix.Rlimit{Cur: seconds, Max: seconds}))
+	err := unix.Setpriority(unix.PRIO_PGRP, 0, nice) // PRIO_PROCESS applies to one thread on Linux
+	if errors.Is(err, unix.EACCES) {                 // the node's own priority is even lower
+		err = nil
+	}
+	err = errors.Join(err, unix.Setrlimit(unix.RLIMIT_CPU, &unix.Rlimit{Cur: seconds, Max: seconds}))
 	statm, unread := os.ReadFile("/proc/self/statm")
 	if errors.Is(unread, fs.ErrNotExist) { // only Linux can limit the memory
 		return err
