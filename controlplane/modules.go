@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// votersSettle is how soon after a change of the voters the next round starts. Changes rarely
-	// come alone.
-	votersSettle = time.Second
+	// earlyRound is how soon after a change of the voters, or after repairs, the next round starts.
+	// Changes rarely come alone.
+	earlyRound = time.Second
 	// askModulesAtOnce limits how many nodes are asked about modules in parallel, and
 	// askModulesTimeout how long each may take.
 	askModulesAtOnce  = 32
@@ -220,6 +220,8 @@ func (s *Server) askModuleService(ctx context.Context, m cluster.Member,
 // moduleRepairs is what a leader remembers between rounds.
 type moduleRepairs struct {
 	lost map[string]struct{} // modules that no node has; each is logged once
+	// fetched has a token when the last repair has succeeded. The next round makes the nodes compile.
+	fetched chan struct{}
 
 	mu      sync.Mutex // guards all below
 	going   map[string]struct{}
@@ -237,22 +239,22 @@ func (s *Server) maintainModules(l *lead) {
 	}
 	care := &moduleRepairs{
 		lost: map[string]struct{}{}, going: map[string]struct{}{}, failing: map[string]struct{}{},
-		turns: make(chan struct{}, repairAtOnce),
+		turns: make(chan struct{}, repairAtOnce), fetched: make(chan struct{}, 1),
 	}
 	defer care.repairs.Wait()
 	for {
 		changed := s.cluster.Changed()
 		voters := s.reachableVoters()
 		s.moduleRound(l, care, voters)
-		if !s.waitForRound(l, changed, voters) {
+		if !s.waitForRound(l, changed, care.fetched, voters) {
 			return
 		}
 	}
 }
 
-// waitForRound waits for the next round, which comes early if the voters change. It returns
-// false when the leadership ends.
-func (s *Server) waitForRound(l *lead, changed <-chan struct{}, voters []string) bool {
+// waitForRound waits for the next round, which comes early if the voters change or nodes have
+// fetched modules. It returns false when the leadership ends.
+func (s *Server) waitForRound(l *lead, changed, fetched <-chan struct{}, voters []string) bool {
 	again := time.NewTimer(s.cfg.ModuleRound)
 	defer again.Stop()
 	var settled <-chan time.Time
@@ -261,7 +263,11 @@ func (s *Server) waitForRound(l *lead, changed <-chan struct{}, voters []string)
 		case <-changed:
 			changed = s.cluster.Changed()
 			if settled == nil && !slices.Equal(voters, s.reachableVoters()) {
-				settled = time.After(votersSettle)
+				settled = time.After(earlyRound)
+			}
+		case <-fetched:
+			if settled == nil {
+				settled = time.After(earlyRound)
 			}
 		case <-settled:
 			return true
@@ -363,6 +369,8 @@ func (s *Server) repair(l *lead, care *moduleRepairs, m cluster.Member, hash str
 		delete(care.failing, key)
 		if err != nil {
 			care.failing[key] = struct{}{}
+		} else if len(care.going) == 0 && len(care.fetched) == 0 {
+			care.fetched <- struct{}{}
 		}
 		care.mu.Unlock()
 		if err != nil && l.ctx.Err() == nil {
