@@ -35,12 +35,13 @@ func TestUsersSeeWhichRequestsFailOnAnyNode(t *testing.T) {
 	var routes []api.Route
 	rig.Wait(t, "the failed requests", 30*time.Second, func() error {
 		c.Any().JSON(&routes, "routes", "/shop")
-		if len(routes) != 1 || len(routes[0].Failures) != 3*len(c.Nodes()) || routes[0].ResponsesPerSecond["5xx"] == 0 {
+		if len(routes) != 1 || len(routes[0].Failures) != 3*len(c.Nodes()) || routes[0].ResponsesPerSecond["5xx"] == 0 ||
+			routes[0].ResponsesPerSecond["2xx"] == 0 {
 			return fmt.Errorf("the routes are %+v", routes)
 		}
 		return nil
 	})
-	if got := routes[0]; got.Requests.ErrorsPerSecond != got.ResponsesPerSecond["5xx"] || got.ResponsesPerSecond["2xx"] == 0 {
+	if got := routes[0]; got.Requests.ErrorsPerSecond != got.ResponsesPerSecond["5xx"] {
 		t.Errorf("the rates are %+v and %v", got.Requests, got.ResponsesPerSecond)
 	}
 	for _, n := range c.Nodes() {

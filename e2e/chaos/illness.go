@@ -34,8 +34,12 @@ func (fullDisk) Inject(n *nemesis, f Fault, nodes []*rig.Node) ([]*rig.Node, []s
 	return []*rig.Node{node}, []step{{f.Lasts, func() {
 		disk.Free()
 		delete(n.struck[FullDisk], node)
-		if n.down[node] && !node.Runs() {
-			n.start(node) // it was killed meanwhile
+		switch {
+		case node.Runs():
+		case n.down[node]: // it was killed meanwhile
+			n.start(node)
+		default: // it was starting, and could not write to its disk
+			node.Restart()
 		}
 	}}}
 }

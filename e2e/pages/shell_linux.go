@@ -163,6 +163,11 @@ func (sh *shell) runUntilOutput(t *testing.T, command string, s step) (output st
 		return err
 	})
 	if strings.Contains(command, " agent ") {
+		t.Cleanup(func() {
+			if log, err := os.ReadFile(file); t.Failed() {
+				t.Logf("the rest of the log of %s (%v):\n%s", s.command, err, strings.TrimPrefix(string(log), output))
+			}
+		})
 		return output, nil
 	}
 	_, err = sh.run("kill -INT -- -$! && { wait $!; s=$?; [ $s -eq 0 ] || [ $s -gt 128 ]; } 2>/dev/null")
