@@ -38,7 +38,7 @@ func (a *Agent) openSession(i *instance) *capability.Session {
 	i.access.mu.Lock()
 	defer i.access.mu.Unlock()
 	rec := i.rec.Load()
-	caller := capability.Caller{InstanceID: i.id, Name: rec.GetSpec().GetName()}
+	caller := capability.Caller{InstanceID: i.id, Name: rec.GetSpec().GetName(), App: rec.GetSpec().GetApp()}
 	session := capability.NewSession(caller, rec.GetGrants(), a.cfg.Providers, a.calls.of(i))
 	i.access.sessions = append(i.access.sessions, session)
 	return session

@@ -13,6 +13,7 @@ import (
 type Caller struct {
 	InstanceID string
 	Name       string // shared by all its replicas
+	App        string // of which it is a component; empty for none
 }
 
 // Call is a caller and the grant that allows its call.

@@ -1,6 +1,7 @@
 package capability
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -117,12 +118,8 @@ func ValidateDatabase(name string) error {
 	return nil
 }
 
-// Database returns the name of the instance's own database. The components of an app are named
-// APP.COMPONENT, and share one.
-func (c *Caller) Database() string {
-	app, _, _ := strings.Cut(c.Name, ".")
-	return app
-}
+// Database returns the name of the instance's own database. The components of an app share one.
+func (c *Caller) Database() string { return cmp.Or(c.App, c.Name) }
 
 // CheckStatement checks the statement of a guest on another node, as its session has, and limits it
 // to the grant. database is empty for the instance's own.

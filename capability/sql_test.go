@@ -20,7 +20,7 @@ func TestStatementsThatEndATransaction(t *testing.T) {
 
 func TestComponentsOfAnAppShareTheirDatabase(t *testing.T) {
 	rights := Compile([]*Grant{{CapabilityId: "sql", ProviderType: TypeSQL, Permissions: []string{SQLRead, "sql:database:shared"}}})
-	caller := &Caller{Name: "shop.api"}
+	caller := &Caller{Name: "shop.api", App: "shop"}
 	for name, want := range map[string]Status{
 		"": OK, "shop": OK, "shared": OK, "shop.api": PermissionDenied, "Shop": PermissionDenied, "../shop": InvalidRequest,
 	} {

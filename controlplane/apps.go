@@ -38,6 +38,14 @@ func (a *appService) history(app string) release.History { return a.server.fsm.R
 
 func (a *appService) records(name string) []*pb.Instance { return a.server.ledger.List(name, "") }
 
+// owner returns the app that has a component with this name of instances, or "".
+func (a *appService) owner(name string) string {
+	if app, component, ok := strings.Cut(name, "."); ok && a.history(app).Has(component) {
+		return app
+	}
+	return ""
+}
+
 // PlanRelease implements the RPC of that name.
 func (a *appService) PlanRelease(ctx context.Context, req *pb.PlanReleaseRequest) (*pb.PlanReleaseResponse, error) {
 	l, err := a.informed(ctx)

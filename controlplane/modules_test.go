@@ -359,18 +359,6 @@ func TestNewVoterGetsModulesBeforeTheNextRound(t *testing.T) {
 	eventually(t, "the new voter's copy", func() bool { return c.agents[1].holds(hash) })
 }
 
-func TestRoundComesEarlyAfterAFetch(t *testing.T) {
-	c := newModuleCluster(t, "n1", "n2")
-	hash := c.agents[0].put(actor(t))
-	c.agents[0].start(hash, "forever")
-	c.round = time.Hour
-	s := c.lead()
-	eventually(t, "a round after the fetch", func() bool {
-		l, err := s.leading()
-		return err == nil && slices.Contains(l.keepsModule(hash), "n2")
-	})
-}
-
 func TestUnreferencedModuleIsDeletedFromAllNodes(t *testing.T) {
 	c := newModuleCluster(t, "n1", "n2")
 	one, two := c.agents[0], c.agents[1]

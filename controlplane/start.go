@@ -28,6 +28,7 @@ func (s *Server) StartInstance(ctx context.Context, req *pb.StartInstanceRequest
 	if err := validateStart(req, most); err != nil {
 		return nil, err
 	}
+	req.Spec.App = s.apps().owner(req.GetSpec().GetName())
 	ctx, cancel := whileLeading(ctx, l)
 	defer cancel()
 	unknown := s.anyUnknown(req.GetInstanceIds())

@@ -87,8 +87,8 @@ func validateComponent(app string, c *pb.Component) error {
 	switch s, name := c.GetSpec(), ComponentName(app, c.GetName()); {
 	case s.GetName() != name:
 		return fmt.Errorf("its spec must have the name %q", name)
-	case len(s.GetReplaces()) > 0 || s.GetPrevious() != nil || s.GetUpdateId() != "" || s.GetTryFirst():
-		return errors.New("only the leader sets replaces, previous, update_id and try_first")
+	case len(s.GetReplaces()) > 0 || s.GetPrevious() != nil || s.GetUpdateId() != "" || s.GetTryFirst() || s.GetApp() != "":
+		return errors.New("only the leader sets replaces, previous, update_id, try_first and app")
 	case c.GetCount() > MaxCount:
 		return fmt.Errorf("count %d: want at most %d", c.GetCount(), MaxCount)
 	case HasSchedule(s) && c.GetCount() > 1:

@@ -100,7 +100,8 @@ func (s *served) admit(ctx context.Context, c *pb.SQLCall, st *capability.Statem
 	case s.caller == nil:
 		s.caller, s.database = next, c.GetDatabase()
 	case next != nil && next.GetGrant().GetCapabilityId() == s.caller.GetGrant().GetCapabilityId():
-		s.caller = &pb.CapabilityCaller{InstanceId: s.caller.GetInstanceId(), Name: s.caller.GetName(), Grant: next.GetGrant()}
+		s.caller = proto.CloneOf(s.caller)
+		s.caller.Grant = next.GetGrant()
 	}
 	call, err := s.host.callOf(ctx, s.caller)
 	if err == nil {

@@ -66,7 +66,7 @@ func unsent(err error) bool {
 
 // callerOf returns the wire message of a caller.
 func callerOf(c capability.Call) *pb.CapabilityCaller {
-	return &pb.CapabilityCaller{InstanceId: c.Caller.InstanceID, Name: c.Caller.Name, Grant: c.Grant}
+	return &pb.CapabilityCaller{InstanceId: c.Caller.InstanceID, Name: c.Caller.Name, App: c.Caller.App, Grant: c.Grant}
 }
 
 // callOf returns the call that a wire message describes.
@@ -74,7 +74,8 @@ func callOf(c *pb.CapabilityCaller) (capability.Call, error) {
 	if c.GetInstanceId() == "" || c.GetName() == "" || c.GetGrant() == nil {
 		return capability.Call{}, capability.Errorf(capability.InvalidRequest, "the call has no caller or grant")
 	}
-	return capability.Call{Caller: &capability.Caller{InstanceID: c.GetInstanceId(), Name: c.GetName()}, Grant: c.GetGrant()}, nil
+	caller := &capability.Caller{InstanceID: c.GetInstanceId(), Name: c.GetName(), App: c.GetApp()}
+	return capability.Call{Caller: caller, Grant: c.GetGrant()}, nil
 }
 
 func messageOf(m *pb.CapabilityMessage) capability.Message {

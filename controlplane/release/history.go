@@ -45,6 +45,11 @@ func (h History) Find(id string) *pb.Release {
 	return h.first(func(r *pb.Release) bool { return r.GetReleaseId() == id })
 }
 
+// Has reports whether one of the releases has a component.
+func (h History) Has(component string) bool {
+	return h.first(func(r *pb.Release) bool { return componentOf(r, component) != nil }) != nil
+}
+
 // Target returns the release with a number for a rollback. For 0, that is the last one that
 // succeeded with other components than the current one.
 func (h History) Target(number uint32) (*pb.Release, error) {

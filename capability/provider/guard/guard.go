@@ -69,9 +69,9 @@ func (g *Guard) Allow(ctx context.Context, c *pb.CapabilityCaller) error {
 	return nil
 }
 
-// covers reports whether an instance runs on a node, and has the name and the grant of a call.
+// covers reports whether an instance runs on a node, and has the names and the grant of a call.
 func covers(i *pb.Instance, nodeID string, c *pb.CapabilityCaller) bool {
-	if i.GetNodeId() != nodeID || i.GetSpec().GetName() != c.GetName() {
+	if i.GetNodeId() != nodeID || i.GetSpec().GetName() != c.GetName() || i.GetSpec().GetApp() != c.GetApp() {
 		return false
 	}
 	// Fewer permissions could allow more: http:domain restricts http:request.

@@ -31,4 +31,7 @@ func TestForgedProviderCallsAreRecognized(t *testing.T) {
 			t.Errorf("%s: allowed is %t", call.what, got)
 		}
 	}
+	if covers(web, "a", &pb.CapabilityCaller{Name: "web", App: "bank", Grant: web.GetGrants()[0]}) {
+		t.Error("another app's database is allowed")
+	}
 }

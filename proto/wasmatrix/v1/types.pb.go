@@ -599,7 +599,9 @@ type InstanceSpec struct {
 	// The file of that directory that answers for unknown paths, such as "index.html"; empty for none.
 	StaticFallback string `protobuf:"bytes,25,opt,name=static_fallback,json=staticFallback,proto3" json:"static_fallback,omitempty"`
 	// The names of secrets, by the environment variable that gets the value.
-	Secrets       map[string]string `protobuf:"bytes,26,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Secrets map[string]string `protobuf:"bytes,26,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The app of which the name is a component; empty for none. The leader sets it when the instance starts.
+	App           string `protobuf:"bytes,27,opt,name=app,proto3" json:"app,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -814,6 +816,13 @@ func (x *InstanceSpec) GetSecrets() map[string]string {
 		return x.Secrets
 	}
 	return nil
+}
+
+func (x *InstanceSpec) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
 }
 
 // FileMount places a packed directory in a guest's file system.
@@ -2828,7 +2837,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x95\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xa7\n" +
 	"\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
@@ -2861,7 +2870,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\ttry_first\x18\x17 \x01(\bR\btryFirst\x12\x16\n" +
 	"\x06static\x18\x18 \x01(\bR\x06static\x12'\n" +
 	"\x0fstatic_fallback\x18\x19 \x01(\tR\x0estaticFallback\x12A\n" +
-	"\asecrets\x18\x1a \x03(\v2'.wasmatrix.v1.InstanceSpec.SecretsEntryR\asecrets\x1a6\n" +
+	"\asecrets\x18\x1a \x03(\v2'.wasmatrix.v1.InstanceSpec.SecretsEntryR\asecrets\x12\x10\n" +
+	"\x03app\x18\x1b \x01(\tR\x03app\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

@@ -1,0 +1,41 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/wasmatrix/wasmatrix/internal/guest"
+)
+
+// Instances whose names were the same up to the first dot, such as example.com and example.org,
+// shared a database. The guests run on all nodes, one of which is no voter.
+func TestOnlyComponentsOfAnAppShareADatabase(t *testing.T) {
+	t.Parallel()
+	c := product.Form(t, 2)
+	module, file := guest.C(t, filepath.Join("testdata", "sqlcaller.c")), filepath.Join(t.TempDir(), "wasmatrix.yaml")
+	app := "app: shop\ncomponents:\n"
+	for _, n := range c.Nodes() {
+		app += fmt.Sprintf("  %s: {module: %q, args: [sql], http: /%[1]s, count: 2, capability: {sql: [sql:read, sql:write]}}\n",
+			n.Name, module)
+	}
+	if err := os.WriteFile(file, []byte(app), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	first, second := c.Nodes()[0], c.Nodes()[1]
+	first.JSON(new(any), "deploy", "--timeout", "1m", file)
+	awaitSQL(t, first, "1", "SELECT 1")
+	wantSQL(t, first, "7", "CREATE TABLE t AS SELECT 7 AS a", "SELECT a FROM t")
+	awaitSQL(t, second, "7", "SELECT a FROM t")
+	wantRows(t, first, "shop", "SELECT a FROM t", "[[7]]")
+	first.JSON(new(any), "update", "--env", "A=b", "shop."+second.Name)
+	awaitSQL(t, second, "7", "SELECT a FROM t")
+
+	first.JSON(new(any), "stop", "shop."+second.Name)
+	first.Run("--name", "shop.example", "--http", "/"+second.Name, "--count", "2", "--capability", "sql=sql:read,sql:write",
+		module, "--", "sql")
+	awaitSQL(t, second, "0", "SELECT count(*) FROM sqlite_schema")
+	wantSQL(t, second, "8", "CREATE TABLE t AS SELECT 8 AS a", "SELECT a FROM t")
+	wantRows(t, first, "shop.example", "SELECT a FROM t", "[[8]]")
+}
