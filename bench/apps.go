@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"io/fs"
@@ -11,8 +12,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"time"
+
+	"github.com/tetratelabs/wazero"
+	"github.com/tetratelabs/wazero/experimental"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
@@ -32,8 +38,9 @@ const (
 // startFirstApp measures the first compilation of the engine that components in JavaScript contain.
 func (b *bench) startFirstApp() {
 	app := b.javaScriptApp("first")
-	var took []time.Duration
+	var took, alone []time.Duration
 	for range appRounds {
+		alone = append(alone, b.compileInWazero(app))
 		c := b.formed(1)
 		began := time.Now()
 		b.serve(c, "app", app)
@@ -43,6 +50,33 @@ func (b *bench) startFirstApp() {
 	}
 	b.Logf("  all rounds: %v", took)
 	report(b, "first JavaScript component of a node until it answers", quantile(took, 0.5), 5*time.Second, "")
+	report(b, "wazero alone compiles its code, without metering or a cache", quantile(alone, 0.5), 0, "")
+}
+
+// compileInWazero returns how long wazero takes for the core modules of a component, with as many
+// workers as a node.
+func (b *bench) compileInWazero(file string) time.Duration {
+	wasm, err := os.ReadFile(file)
+	if err != nil {
+		b.Fatal(err)
+	}
+	ctx := experimental.WithCompilationWorkers(context.Background(), min(4, runtime.NumCPU()))
+	r := wazero.NewRuntime(ctx)
+	defer func() { _ = r.Close(ctx) }() // nothing runs in it
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	const header, coreModule = 8, 1
+	began := time.Now()
+	for sections := wasm[header:]; len(sections) > 0; {
+		size, n := binary.Uvarint(sections[1:])
+		id, body := sections[0], sections[1+n:][:size]
+		if sections = sections[1+n+len(body):]; id != coreModule {
+			continue
+		}
+		if _, err := r.CompileModule(ctx, body); err != nil {
+			b.Fatal(err)
+		}
+	}
+	return time.Since(began)
 }
 
 func (b *bench) updateApps() {
