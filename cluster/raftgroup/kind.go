@@ -17,6 +17,9 @@ type Kind[S State] struct {
 	Open func(Opening) (S, raft.SnapshotStore, error)
 	// Durable is true if the state survives a restart, so that Raft doesn't restore it.
 	Durable bool
+	// Segments is true if the log is stored by package raftlog, and otherwise in bbolt. It is part of
+	// the data format.
+	Segments bool
 	// Lease is how long a confirmed leader may answer reads without asking the voters again; 0 to ask
 	// every time. A new leader waits for the lease of the old one. It must never become shorter in a
 	// later version.

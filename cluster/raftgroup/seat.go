@@ -14,7 +14,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
@@ -29,7 +28,7 @@ type Seat[S State] struct {
 	Snapshots raft.SnapshotStore // nil until State is open
 
 	gate      *raftlink.Gate
-	bolt      *raftboltdb.BoltStore
+	store     *store
 	transport *raftlink.Transport
 	ready     atomic.Uint64 // the term in which this node leads and has applied all earlier writes
 	done      chan struct{} // closed before Raft is stopped
@@ -53,8 +52,7 @@ func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error
 			err = errors.Join(err, s.close())
 		}
 	}()
-	s.bolt, err = raftlink.Open(raftboltdb.Options{Path: filepath.Join(dir, "raft.db"), MsgpackUseNewTimeFormat: true})
-	if err != nil {
+	if s.store, err = openStore(dir, g.kind.Segments); err != nil {
 		return s, err
 	}
 	stream := g.cfg.OpenStream()
@@ -72,7 +70,7 @@ func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error
 		ServerAddressProvider: addresses(g.addrOf), MsgpackUseNewTimeFormat: true,
 	})
 	store := &raftlink.Watchdog{
-		Store: s.bolt, Limit: g.timing.diskHang, Stream: stream, Log: g.cfg.Log.With("component", "replica"), Done: s.done,
+		Store: s.store, Limit: g.timing.diskHang, Stream: stream, Log: g.cfg.Log.With("component", "replica"), Done: s.done,
 	}
 	log, err := raft.NewLogCache(cachedLogs, withoutGaps{store})
 	if err != nil {
@@ -91,13 +89,6 @@ func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error
 	return s, nil
 }
 
-// withoutGaps makes Raft delete the whole log when it receives a snapshot. Otherwise it keeps the
-// newest entries, which may never have been committed, and may send them to others later.
-type withoutGaps struct{ raft.LogStore }
-
-// IsMonotonic implements [raft.MonotonicLogStore].
-func (withoutGaps) IsMonotonic() bool { return true }
-
 func (g *Group[S]) openState(s *Seat[S], recovering bool) (S, raft.SnapshotStore, error) {
 	dir := filepath.Join(g.cfg.Dir, s.Dir)
 	snapshots := func(keep int) (raft.SnapshotStore, error) {
@@ -107,7 +98,7 @@ func (g *Group[S]) openState(s *Seat[S], recovering bool) (S, raft.SnapshotStore
 		}
 		return store, nil
 	}
-	return g.kind.Open(Opening{Dir: dir, Log: s.bolt, Snapshots: snapshots, Recovering: recovering})
+	return g.kind.Open(Opening{Dir: dir, Log: s.store, Snapshots: snapshots, Recovering: recovering})
 }
 
 // found writes the first configuration, with this node as the only voter. Data of an earlier
@@ -119,7 +110,7 @@ func (g *Group[S]) found(ctx context.Context, s *Seat[S]) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, state.Close()) }()
-	has, err := raft.HasExistingState(s.bolt, s.bolt, snapshots)
+	has, err := raft.HasExistingState(s.store, s.store, snapshots)
 	if err != nil {
 		return fmt.Errorf("read the log: %w", err)
 	}
@@ -129,14 +120,14 @@ func (g *Group[S]) found(ctx context.Context, s *Seat[S]) (err error) {
 	_, spells := raft.NewInmemTransport(raft.ServerAddress(s.gate.Addr().String())) // only encodes addresses here
 	switch {
 	case has:
-		if err := raft.RecoverCluster(g.raftConfig(), state, s.bolt, s.bolt, snapshots, spells, alone); err != nil {
+		if err := raft.RecoverCluster(g.raftConfig(), state, s.store, s.store, snapshots, spells, alone); err != nil {
 			return fmt.Errorf("found the group with existing data: %w", err)
 		}
 	case g.foundedBefore(ctx, s):
 		// This node has lost its disk. The others have the group's data and will add it.
 		g.cfg.Log.WarnContext(ctx, "this node founded the group but has lost its data; waiting until the others add it")
 	default:
-		if err := raft.BootstrapCluster(g.raftConfig(), s.bolt, s.bolt, snapshots, spells, alone); err != nil {
+		if err := raft.BootstrapCluster(g.raftConfig(), s.store, s.store, snapshots, spells, alone); err != nil {
 			return fmt.Errorf("found the group: %w", err)
 		}
 	}
@@ -183,8 +174,8 @@ func (s *Seat[S]) close() error {
 	for _, a := range asked {
 		a.Close()
 	}
-	if s.bolt != nil {
-		err = errors.Join(err, s.bolt.Close())
+	if s.store != nil {
+		err = errors.Join(err, s.store.Close())
 	}
 	if s.Snapshots != nil {
 		err = errors.Join(err, s.State.Close())

@@ -17,6 +17,9 @@ type Store interface {
 	raft.StableStore
 }
 
+// ErrClosed is the error of a store that was closed.
+var ErrClosed = bbolterrors.ErrDatabaseNotOpen
+
 // Watchdog is a Raft store that cuts the node's Raft connections while a write hangs or fails.
 //
 // Raft alone never replaces a leader whose disk hangs, because heartbeats and log writes run in
@@ -97,7 +100,7 @@ func (w *Watchdog) watch(write func() error) error {
 		if w.Wrote != nil {
 			w.Wrote(time.Since(began))
 		}
-		if errors.Is(err, bbolterrors.ErrDatabaseNotOpen) {
+		if errors.Is(err, ErrClosed) {
 			return err
 		}
 		w.wrote(err)

@@ -98,10 +98,11 @@ var rules = map[string]rule{
 		"membership and leadership don't depend on what runs",
 	},
 	"cluster/raftgroup": {
-		[]string{"cluster/raftlink", "proto", "internal/atomicfile"},
+		[]string{"cluster/raftlink", "cluster/raftlog", "proto", "internal/atomicfile"},
 		"it runs a Raft group for any data, apart from the metadata",
 	},
 	"cluster/raftlink": {nil, "it guards the connections of any Raft group, whatever that replicates"},
+	"cluster/raftlog":  {[]string{"cluster/raftlink"}, "it stores the entries of any Raft group"},
 	"raftfsm": {
 		[]string{"proto"},
 		"every voter must apply a command alike, so it depends on nothing that differs between them",

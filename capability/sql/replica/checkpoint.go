@@ -18,7 +18,7 @@ import (
 
 const (
 	// A snapshot is due when the log has grown by this size. It costs a sync, and no copy. The log
-	// is mapped into memory, and holds up to twice as much.
+	// holds up to twice as much.
 	snapshotBytes = 12 << 20
 	// While another replica receives the files, it will need the log. That may grow to this size.
 	mostLogged = 512 << 20

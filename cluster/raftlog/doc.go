@@ -1,0 +1,12 @@
+// Package raftlog stores Raft's log in files that only grow.
+//
+// A write takes one sync and hardly more bytes than its entries. In bbolt, it takes two syncs and
+// about ten pages. The log consists of segments, which are files with consecutive entries. Each
+// entry is a record with checksums (record.go).
+//
+// A write begins only after the one before is on disk. So a power failure can tear only the last
+// write, in any of its sectors, and [Open] cuts that off. A bad record that a later write follows
+// is damage, and Open refuses the log.
+//
+// The package doesn't store Raft's term and vote, and doesn't repeat writes that fail.
+package raftlog
