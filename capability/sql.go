@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"strings"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -108,11 +107,14 @@ type Column struct {
 	Type string // as the database names it, such as DATETIME or int4; empty if unknown
 }
 
-var databasePattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
-
 // ValidateDatabase checks the name of a database.
 func ValidateDatabase(name string) error {
-	if !databasePattern.MatchString(name) {
+	valid := name != "" && len(name) <= 64
+	for at, c := range name { // each statement is checked, and a regular expression takes a microsecond
+		valid = valid && (c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' ||
+			at > 0 && (c == '.' || c == '_' || c == '-'))
+	}
+	if !valid {
 		return Errorf(InvalidRequest, "invalid database %q; want 1 to 64 letters, digits, dots, dashes or underscores", clip(name))
 	}
 	return nil
@@ -122,9 +124,9 @@ func ValidateDatabase(name string) error {
 func (c *Caller) Database() string { return cmp.Or(c.App, c.Name) }
 
 // CheckStatement checks the statement of a guest on another node, as its session has, and limits it
-// to the grant. database is empty for the instance's own.
-func CheckStatement(c Call, database string, s *Statement) error {
-	right, err := mayQuery(c.Caller, Compile([]*Grant{c.Grant}), c.Grant.GetCapabilityId(), database)
+// to the grant, from which rights were compiled. database is empty for the instance's own.
+func CheckStatement(c Call, rights *Rights, database string, s *Statement) error {
+	right, err := mayQuery(c.Caller, rights, c.Grant.GetCapabilityId(), database)
 	if err != nil {
 		return err
 	}

@@ -21,8 +21,9 @@ import (
 type served struct {
 	host     *Host
 	caller   *pb.CapabilityCaller
-	database string // empty for the instance's own
-	link     link   // nil until it is needed
+	rights   *capability.Rights // of the caller's grant
+	database string             // empty for the instance's own
+	link     link               // nil until it is needed
 }
 
 // RunSQL serves a connection of a guest on another node until the stream ends.
@@ -101,11 +102,14 @@ func (s *served) admit(ctx context.Context, c *pb.SQLCall, st *capability.Statem
 		s.caller, s.database = next, c.GetDatabase()
 	case next != nil && next.GetGrant().GetCapabilityId() == s.caller.GetGrant().GetCapabilityId():
 		s.caller = proto.CloneOf(s.caller)
-		s.caller.Grant = next.GetGrant()
+		s.caller.Grant, s.rights = next.GetGrant(), nil
 	}
 	call, err := s.host.callOf(ctx, s.caller)
 	if err == nil {
-		err = capability.CheckStatement(call, s.database, st)
+		if s.rights == nil {
+			s.rights = capability.Compile([]*capability.Grant{call.Grant})
+		}
+		err = capability.CheckStatement(call, s.rights, s.database, st)
 	}
 	if err != nil {
 		return nil, err
