@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 )
 
@@ -38,4 +41,37 @@ func TestOnlyComponentsOfAnAppShareADatabase(t *testing.T) {
 	awaitSQL(t, second, "0", "SELECT count(*) FROM sqlite_schema")
 	wantSQL(t, second, "8", "CREATE TABLE t AS SELECT 8 AS a", "SELECT a FROM t")
 	wantRows(t, first, "shop.example", "SELECT a FROM t", "[[8]]")
+}
+
+// The survivor without a vote used to get no more transactions, so they were lost with the voter.
+func TestLastOfThreeHostsHasTheDatabases(t *testing.T) {
+	t.Parallel()
+	c := product.Form(t, 3)
+	waitVoters(t, c, 3)
+	query(t, c.Any(), "shop", "CREATE TABLE t AS SELECT 'three hosts' AS a")
+	logged := func(text string, times int) {
+		rig.Wait(t, "the log: "+text, time.Minute, func() error {
+			got := 0
+			for _, n := range c.Nodes() {
+				got += strings.Count(n.Log(), text)
+			}
+			return rig.Want("logged often enough", got >= times, true)
+		})
+	}
+	logged("a replica has caught up and becomes a voter", 2)
+	query(t, c.Any(), "shop", "PRAGMA user_version = 1")
+	c.Followers()[0].Kill()
+	waitVoters(t, c, 1)
+	voter, standby := c.Leader(), c.Followers()[0]
+	logged("a replica loses its vote", 1)
+	query(t, standby, "shop", "UPDATE t SET a = 'two hosts'")
+	const applied = "wasmatrix_sql_replica_applied_index"
+	index := metric(t, voter, applied)
+	rig.Wait(t, "the copy", time.Minute, func() error {
+		query(t, voter, "shop", "PRAGMA user_version = 2") // tells the standby what is committed
+		return rig.Want("applied", metric(t, standby, applied) >= index, true)
+	})
+	voter.Kill()
+	recoverOn(t, standby)
+	wantRows(t, standby, "shop", "SELECT a FROM t", `[["two hosts"]]`)
 }

@@ -20,6 +20,8 @@ type Kind[S State] struct {
 	// Segments is true if the log is stored by package raftlog, and otherwise in bbolt. It is part of
 	// the data format.
 	Segments bool
+	// Standby is true if former voters keep receiving the log while the group has only one voter.
+	Standby bool
 	// Lease is how long a confirmed leader may answer reads without asking the voters again; 0 to ask
 	// every time. A new leader waits for the lease of the old one. It must never become shorter in a
 	// later version.

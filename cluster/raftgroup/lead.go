@@ -146,6 +146,9 @@ func (g *Group[S]) keepMembers(ctx context.Context) {
 // upToDate is the maximum number of missing entries for a node that counts as up to date.
 const upToDate = 512
 
+// standbyPatience is how long a standby may be silent. Once it is removed, it isn't added again.
+const standbyPatience = time.Minute
+
 // membersView returns the input of planMembers, or nil if all members are as wanted. Only otherwise
 // does it ask other nodes.
 func (g *Group[S]) membersView(s *Seat[S]) []memberView {
@@ -185,6 +188,10 @@ func (g *Group[S]) membersView(s *Seat[S]) []memberView {
 			m.Answers = err == nil
 			// A node without the newest configuration would refuse to vote for its voters.
 			m.UpToDate = err == nil && they.LastIndex+upToDate >= last && they.LastIndex >= f.Index()
+			if m.Answers {
+				s.answered[m.ID] = time.Now()
+			}
+			m.Standby = g.kind.Standby && len(want.GetVoters()) == 1 && time.Since(s.answered[m.ID]) < standbyPatience
 		}
 		view = append(view, *m)
 	}
@@ -200,6 +207,9 @@ func (g *Group[S]) takeStep(ctx context.Context, s *Seat[S], step change) error 
 	case step.Promote != "":
 		g.cfg.Log.InfoContext(ctx, "a replica has caught up and becomes a voter", "peer_id", step.Promote)
 		return s.Wait(ctx, s.Raft.AddVoter(raft.ServerID(step.Promote), addr(step.Promote), 0, EnqueueTimeout))
+	case step.Demote != "":
+		g.cfg.Log.InfoContext(ctx, "a replica loses its vote, and keeps a copy while there is only one voter", "peer_id", step.Demote)
+		return s.Wait(ctx, s.Raft.DemoteVoter(raft.ServerID(step.Demote), 0, EnqueueTimeout))
 	case step.Remove != "":
 		g.cfg.Log.InfoContext(ctx, "removing a replica", "peer_id", step.Remove)
 		return s.Wait(ctx, s.Raft.RemoveServer(raft.ServerID(step.Remove), 0, EnqueueTimeout))

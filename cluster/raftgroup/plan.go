@@ -14,12 +14,14 @@ type memberView struct {
 	Voter    bool // it is a voter
 	Answers  bool // it answers and belongs to this founding
 	UpToDate bool // it has nearly the whole log
+	Standby  bool // it should keep a copy without a vote if it isn't wanted
 }
 
 // change is one step. It names at most one node.
 type change struct {
 	Add      string // as a non-voter, to catch up
 	Promote  string // to voter
+	Demote   string // to non-voter
 	Remove   string
 	HandOver string // transfer leadership, because the leader should not be in the group
 }
@@ -58,6 +60,7 @@ func planMembers(members []memberView) change {
 		case m.Wanted || !m.Member:
 		case m.Self:
 			leaves = true
+		case !m.Voter && m.Standby:
 		case !m.Voter:
 			idle = cmp.Or(idle, m.ID)
 		case up:
@@ -70,6 +73,12 @@ func planMembers(members []memberView) change {
 		return change{} // an empty list doesn't dissolve the group
 	}
 	safe := func(voters, live int) bool { return live >= voters/2+1 }
+	dismiss := func(id string) change {
+		if slices.ContainsFunc(members, func(m memberView) bool { return m.ID == id && m.Standby }) {
+			return change{Demote: id}
+		}
+		return change{Remove: id}
+	}
 	switch {
 	case add != "":
 		return change{Add: add}
@@ -78,9 +87,9 @@ func planMembers(members []memberView) change {
 	case idle != "":
 		return change{Remove: idle}
 	case dead != "" && safe(voters-1, live):
-		return change{Remove: dead}
+		return dismiss(dead)
 	case spare != "" && coming == 0 && safe(voters-1, live-1):
-		return change{Remove: spare}
+		return dismiss(spare)
 	case leaves && coming == 0 && heir != "":
 		return change{HandOver: heir}
 	}

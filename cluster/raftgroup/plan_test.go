@@ -60,6 +60,11 @@ func TestStepsTowardsTheWantedMembers(t *testing.T) {
 			"a working voter stays if the rest would lack a majority",
 			[]memberView{self, with(voter("b"), unwanted), with(voter("c"), dead)}, change{},
 		},
+		{
+			"a standby loses only its vote",
+			[]memberView{self, with(with(voter("b"), unwanted), func(m *memberView) { m.Standby = true })}, change{Demote: "b"},
+		},
+		{"and stays", []memberView{self, {ID: "b", Member: true, Standby: true}}, change{}},
 		{"an unwanted non-voter is removed", []memberView{self, {ID: "b", Member: true}}, change{Remove: "b"}},
 		{
 			"an unwanted leader leaves last",
@@ -91,6 +96,7 @@ func TestStepsKeepAQuorumAndEnd(t *testing.T) {
 			m.Voter = m.Self || m.Member && rapid.Bool().Draw(t, "voter")
 			m.Answers = m.Self || rapid.Bool().Draw(t, "answers")
 			m.UpToDate = m.Self || m.Answers && m.Member && rapid.Bool().Draw(t, "up to date")
+			m.Standby = rapid.Bool().Draw(t, "standby")
 		}
 		quorum := func() bool {
 			voters, live := 0, 0
@@ -111,7 +117,7 @@ func TestStepsKeepAQuorumAndEnd(t *testing.T) {
 				return
 			}
 			at := slices.IndexFunc(members, func(m memberView) bool {
-				return m.ID == step.Add || m.ID == step.Promote || m.ID == step.Remove || m.ID == step.HandOver
+				return slices.Contains([]string{step.Add, step.Promote, step.Demote, step.Remove, step.HandOver}, m.ID)
 			})
 			m := &members[at]
 			switch {
@@ -120,8 +126,13 @@ func TestStepsKeepAQuorumAndEnd(t *testing.T) {
 				m.UpToDate = rapid.Bool().Draw(t, "catches up")
 			case step.Promote != "":
 				m.Voter = true
-			case step.Remove != "":
+			case step.Demote != "":
 				if m.Self || m.Wanted {
+					t.Fatalf("%s lost its vote", m.ID)
+				}
+				m.Voter = false
+			case step.Remove != "":
+				if m.Self || m.Wanted || m.Standby {
 					t.Fatalf("%s was removed", m.ID)
 				}
 				m.Member, m.Voter, m.UpToDate = false, false, false

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -34,6 +35,7 @@ type Seat[S State] struct {
 	done      chan struct{} // closed before Raft is stopped
 	gone      chan struct{} // closed when Raft has stopped
 	confirmer confirmer
+	answered  map[string]time.Time // when each peer last did; only keepMembers uses it
 
 	mu     sync.Mutex // guards the fields below
 	asked  map[string]*raftlink.Asker
@@ -46,7 +48,10 @@ func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	s = &Seat[S]{place: p, asked: map[string]*raftlink.Asker{}, done: make(chan struct{}), gone: make(chan struct{})}
+	s = &Seat[S]{
+		place: p, asked: map[string]*raftlink.Asker{}, answered: map[string]time.Time{},
+		done: make(chan struct{}), gone: make(chan struct{}),
+	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())

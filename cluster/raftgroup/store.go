@@ -31,7 +31,7 @@ func openStore(dir string, segments bool) (*store, error) {
 		return &store{bolt, bolt, []io.Closer{bolt}}, nil
 	}
 	log, err := raftlog.Open(filepath.Join(dir, "log")) // bbolt has locked out other processes
-	if errors.Is(err, raftlog.ErrDamaged) { // the state depends on the log, so it must go, too
+	if errors.Is(err, raftlog.ErrDamaged) {             // the state depends on the log, so it must go, too
 		err = fmt.Errorf("%w; if other voters have the data, move %s away, and this node gets a new copy", err, filepath.Dir(dir))
 	}
 	if err != nil {

@@ -50,7 +50,7 @@ func New(cfg Config) (g *Group, err error) {
 	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	g.Group, err = raftgroup.New(cfg, raftgroup.Kind[*fsm]{
 		Name: "the replicated databases", Metrics: "wasmatrix_sql_replica", Subject: "the replicated databases",
-		Durable: true, Segments: true, Lease: lease,
+		Durable: true, Segments: true, Standby: true, Lease: lease,
 		Open: func(o raftgroup.Opening) (*fsm, raft.SnapshotStore, error) {
 			f, err := openFSM(o, log)
 			if err != nil {
