@@ -33,9 +33,6 @@ const diskPatience = 3 * time.Second
 // errLeaving ends the context of all instances when the node leaves or the agent ends.
 var errLeaving = errors.New("its node left")
 
-// nodeDown is the reported failure of an instance that was live when the agent died.
-const nodeDown = "its node went down"
-
 // openJournal restores the records of the agent's earlier life. Live instances wait for Resume
 // before they run again.
 func (a *Agent) openJournal() error {
@@ -80,7 +77,7 @@ func (a *Agent) recover(rec *pb.Instance) {
 	rec.NodeName, rec.Usage = a.cfg.NodeName, fact.AtRest(rec.GetUsage())
 	rec.SecretState = nil // the values were only in memory
 	rec.Status, rec.RestartAt = pb.InstanceStatus_INSTANCE_STATUS_RESTARTING, nil
-	rec.LastError = nodeDown + "; waiting for the cluster to confirm the restart"
+	rec.LastError = fact.NodeDown + "; waiting for the cluster to confirm the restart"
 	i := newInstance(a.life, rec, &order{hash: hash, cause: context.Background()}, newOutput(&a.logLimits))
 	i.resumes, i.lease.held = true, true
 	close(i.left) // it is past starting: requests get its record
@@ -166,7 +163,7 @@ func (a *Agent) awaitResume(i *instance, rules policy) (retries uint32, goesOn b
 		a.finishStopped(i, end{})
 		return 0, false
 	}
-	return a.fail(i, rules, 0, end{why: nodeDown})
+	return a.fail(i, rules, 0, end{why: fact.NodeDown})
 }
 
 // fail records that a recovered instance does not run, and waits for the backoff of its policy. It

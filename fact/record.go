@@ -25,6 +25,9 @@ func Live(s pb.InstanceStatus) bool {
 	return false
 }
 
+// NodeDown is the reported failure of an instance that was live when its agent died.
+const NodeDown = "its node went down"
+
 // Ended reports whether an instance with this status has ended for good.
 func Ended(s pb.InstanceStatus) bool {
 	switch s {

@@ -100,9 +100,9 @@ func unseenInstance(id string, next *pb.InstanceSpec) *pb.Instance {
 }
 
 // FailsAtOnce reports whether an instance has failed right after its start, and waits for its next
-// one. Later, also a failure of its node has that status.
+// one. A failure of its node says nothing about the guest.
 func FailsAtOnce(i *pb.Instance) bool {
-	if fact.HasSchedule(i.GetSpec()) { // its start is that of the last run
+	if fact.HasSchedule(i.GetSpec()) || i.GetLastError() == fact.NodeDown { // a schedule's start is that of its last run
 		return false
 	}
 	return i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_RESTARTING && i.GetRestartAt() != nil && i.GetLastError() != "" &&

@@ -39,15 +39,18 @@ func TestReplacedInstancesAreFoundOnMissingNodes(t *testing.T) {
 }
 
 // An instance that has run for a while has replaced the old one, even if its node then fails. Once,
-// an update was undone because its new instance waited for a restart after a power failure.
+// an update was undone because its new instance waited for a restart after a power failure. And
+// the old version stayed after an update had succeeded, because a node was killed 57 ms later.
 func TestOnlyAnInstanceThatFailsAtOnceIsFailing(t *testing.T) {
 	now := time.Now()
 	for ran, want := range map[time.Duration]bool{10 * time.Millisecond: true, time.Minute: false} {
 		i := web("new", "n1", pb.InstanceStatus_INSTANCE_STATUS_RESTARTING, "old")
 		i.StartedAt, i.FinishedAt, i.RestartAt = timestamppb.New(now.Add(-ran)), timestamppb.New(now), timestamppb.New(now)
-		i.LastError = "its node went down"
-		if FailsAtOnce(i) != want {
+		if i.LastError = "exit code 1"; FailsAtOnce(i) != want {
 			t.Errorf("after %s, FailsAtOnce is %t", ran, !want)
+		}
+		if i.LastError = "its node went down"; FailsAtOnce(i) {
+			t.Errorf("after %s, the failure of its node counts as its own", ran)
 		}
 	}
 }
@@ -76,7 +79,7 @@ func TestUpdateIsFinishedOnce(t *testing.T) {
 func TestFailingInstanceIsNotStoppedForAnUnseenOne(t *testing.T) {
 	g, at := New("me"), timestamppb.New(now)
 	next := web("new", "n1", pb.InstanceStatus_INSTANCE_STATUS_RESTARTING, "old")
-	next.CreatedAt, next.StartedAt, next.FinishedAt, next.RestartAt, next.LastError = at, at, at, at, "its node went down"
+	next.CreatedAt, next.StartedAt, next.FinishedAt, next.RestartAt, next.LastError = at, at, at, at, "exit code 1"
 	g.Heard(next)
 	if _, failed := g.Lead().DecideUpdates(true, now); len(failed) > 0 {
 		t.Errorf("%v would be stopped", failed)
