@@ -71,7 +71,10 @@ func (g *Guard) Allow(ctx context.Context, c *pb.CapabilityCaller) error {
 
 // covers reports whether an instance runs on a node, and has the names and the grant of a call.
 func covers(i *pb.Instance, nodeID string, c *pb.CapabilityCaller) bool {
-	if i.GetNodeId() != nodeID || i.GetSpec().GetName() != c.GetName() || i.GetSpec().GetApp() != c.GetApp() {
+	if i.GetNodeId() != nodeID || i.GetSpec().GetName() != c.GetName() {
+		return false
+	}
+	if c.GetApp() != "" && c.GetApp() != i.GetSpec().GetApp() { // nodes of the first release send none
 		return false
 	}
 	// Fewer permissions could allow more: http:domain restricts http:request.

@@ -34,4 +34,8 @@ func TestForgedProviderCallsAreRecognized(t *testing.T) {
 	if covers(web, "a", &pb.CapabilityCaller{Name: "web", App: "bank", Grant: web.GetGrants()[0]}) {
 		t.Error("another app's database is allowed")
 	}
+	web.Spec.App = "shop"
+	if !covers(web, "a", &pb.CapabilityCaller{Name: "web", Grant: web.GetGrants()[0]}) {
+		t.Error("a node of the first release, which sends no app, is refused")
+	}
 }
