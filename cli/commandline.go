@@ -2,22 +2,25 @@ package cli
 
 import (
 	"fmt"
+	"iter"
+	"maps"
 	"os"
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v2"
+	"github.com/urfave/cli/v3"
 )
 
 // tidy returns a command line in the form that the library reads: the command, its flags by their
-// full names, and then the arguments. People also type `logs web -f`, `ps -aojson` and
+// full names, and then -- and the arguments. People also type `logs web -f`, `ps -aojson` and
 // `--addr … ps`. The error reports the first flag that is unknown or has an invalid value.
 //
 // Words after -- are not flags. After the module of `run`, `update` and `dev`, words may be meant
 // for the guest, so they stay as they are.
-func tidy(app *cli.App, args []string) ([]string, error) {
+func tidy(app *cli.Command, args []string) ([]string, error) {
 	if len(args) > 2 && (args[1] == "help" || args[1] == "h") {
-		args = append(slices.Concat(args[:1], args[2:]), "--help")
+		topic := slices.DeleteFunc(slices.Clone(args[2:]), func(word string) bool { return word == "help" })
+		args = slices.Concat(args[:1], topic, []string{"--help"})
 	}
 	args, err := commandFirst(app, args)
 	command, at := commandOf(app.Commands, args)
@@ -32,16 +35,44 @@ func tidy(app *cli.App, args []string) ([]string, error) {
 		word := t.next()
 		switch {
 		case word == "--":
-			return slices.Concat(args[:at], t.read, []string{word}, others, t.rest), t.err
+			others, t.rest = append(others, t.rest...), nil
 		case isFlag(word):
 			t.flag(word)
 		case forGuest:
-			return slices.Concat(args[:at], t.read, []string{word}, t.rest), t.err
+			others, t.rest = append([]string{word}, t.rest...), nil
 		default:
 			others = append(others, word)
 		}
 	}
+	if len(others) > 0 {
+		t.read = append(t.read, "--")
+	}
 	return slices.Concat(args[:at], t.read, others), t.err
+}
+
+// typedWords is where the root command has its command line, in the form that tidy returns.
+const typedWords = "typed"
+
+// typed returns the names and values of the flags on the command line of a top-level command.
+func typed(c *cli.Command) iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		words, _ := c.Root().Metadata[typedWords].([]string)
+		for _, word := range words[min(2, len(words)):] {
+			name, value, joined := strings.Cut(word, "=")
+			if !joined {
+				value = "true"
+			}
+			if !isFlag(word) || word == "--" || !yield(strings.TrimPrefix(name, "--"), value) {
+				return
+			}
+		}
+	}
+}
+
+// isTyped reports whether a flag is part of the command line.
+func isTyped(c *cli.Command, flag string) bool {
+	_, ok := maps.Collect(typed(c))[flag]
+	return ok
 }
 
 // dashes begin flags. Word processors and web pages turn -- into a longer one.
@@ -55,7 +86,7 @@ func isFlag(word string) bool {
 
 // commandFirst moves flags of the client commands, as in `wasmatrix --addr … module ls`, to after
 // the command's name.
-func commandFirst(app *cli.App, args []string) ([]string, error) {
+func commandFirst(app *cli.Command, args []string) ([]string, error) {
 	t := &typedFlags{name: app.Name, rest: args[1:], flags: slices.Concat(clientFlags(), app.Flags, []cli.Flag{cli.HelpFlag})}
 	name, commands := []string{app.Name}, app.Commands
 	for len(t.rest) > 0 && len(commands) > 0 && t.rest[0] != "--" {
@@ -67,7 +98,7 @@ func commandFirst(app *cli.App, args []string) ([]string, error) {
 		if n < 0 {
 			break
 		}
-		name, commands = append(name, t.next()), commands[n].Subcommands
+		name, commands = append(name, t.next()), commands[n].Commands
 		t.name = strings.Join(name, " ")
 	}
 	if len(commands) == 0 {
@@ -88,7 +119,7 @@ func commandOf(commands []*cli.Command, args []string) (command *cli.Command, at
 		if n < 0 {
 			break
 		}
-		command, commands = commands[n], commands[n].Subcommands
+		command, commands = commands[n], commands[n].Commands
 	}
 	if len(commands) > 0 {
 		return nil, at

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/urfave/cli/v2"
+	"github.com/urfave/cli/v3"
 )
 
 func TestCommandLinesAreReadAsPeopleTypeThem(t *testing.T) {
@@ -21,15 +21,16 @@ func TestCommandLinesAreReadAsPeopleTypeThem(t *testing.T) {
 		"ps –all":                                "ps --all",
 		"ps --all=yes --reverse=off":             "ps --all=true --reverse=false",
 		"ps --status Running,CRASHED":            "ps --status=running,crashed",
-		"logs web -f --tail 3":                   "logs --follow --tail=3 web",
+		"logs web -f --tail 3":                   "logs --follow --tail=3 -- web",
 		"logs web -f -- --tail":                  "logs --follow -- web --tail",
-		"stop a - b":                             "stop a - b",
+		"stop a - b":                             "stop -- a - b",
 		"-ojson module ls":                       "module ls --output=json",
-		"--addr :1 node drain --help a":          "node drain --addr=:1 --help a",
+		"--addr :1 node drain --help a":          "node drain --addr=:1 --help -- a",
 		"help node drain":                        "node drain --help",
 		"--version":                              "--version",
-		"run --restart On_Failure a.wasm -- -aq": "run --restart=on-failure a.wasm -- -aq",
-		"run a.wasm -ojson":                      "run a.wasm -ojson",
+		"h help":                                 "--help",
+		"run --restart On_Failure a.wasm -- -aq": "run --restart=on-failure -- a.wasm -- -aq",
+		"run a.wasm -ojson":                      "run -- a.wasm -ojson",
 	} {
 		got, err := tidy(tree(), strings.Fields("wasmatrix "+typed))
 		if line := strings.Join(got[1:], " "); err != nil || line != want {
@@ -88,7 +89,7 @@ func TestUnknownCommandsAreCorrected(t *testing.T) {
 	} {
 		commands := tree().Commands
 		if n := slices.IndexFunc(commands, func(one *cli.Command) bool { return one.Name == c.group }); n >= 0 {
-			commands = commands[n].Subcommands
+			commands = commands[n].Commands
 		}
 		if got := similar(c.typed, commandNames(commands)); got != c.want {
 			t.Errorf("%s %s is corrected to %q, want %q", c.group, c.typed, got, c.want)

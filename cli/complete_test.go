@@ -2,12 +2,13 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"net"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/urfave/cli/v2"
+	"github.com/urfave/cli/v3"
 )
 
 // Placeholders in help texts: complete.go suggests values for the proposed ones; the free ones can
@@ -49,7 +50,9 @@ func TestCompletionKnowsEveryPlaceholder(t *testing.T) {
 
 func propose(words ...string) []string {
 	app := tree()
-	app.Setup() // adds the help command
+	if err := app.Run(context.Background(), []string{"wasmatrix", "version"}); err != nil { // adds the help command
+		panic(err)
+	}
 	var found []string
 	for _, w := range (&completer{app: app}).propose(append([]string{"wasmatrix"}, words...)).words {
 		found = append(found, w.word)

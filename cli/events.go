@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/urfave/cli/v2"
+	"github.com/urfave/cli/v3"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -35,17 +35,17 @@ func eventsCommand() *cli.Command {
 			"    wasmatrix events -o json | jq '.[] | select(.type == \"instance.crashed\")'",
 		Flags: clientFlags(
 			&cli.BoolFlag{
-				Name: "follow", Aliases: []string{"f"}, DisableDefaultText: true, EnvVars: env("follow"),
+				Name: "follow", Aliases: []string{"f"}, Sources: env("follow"),
 				Usage: "keep showing new events",
 			},
 			&cli.GenericFlag{
-				Name: "tail", Aliases: []string{"n"}, Value: natural(), EnvVars: env("tail"),
+				Name: "tail", Aliases: []string{"n"}, Value: natural(), Sources: env("tail"),
 				Usage: "show only the last `N` past events; 0 shows all",
 			},
-			&cli.StringFlag{Name: "instance", Usage: "only events of the instance `REF`", EnvVars: env("instance")},
+			&cli.StringFlag{Name: "instance", Usage: "only events of the instance `REF`", Sources: env("instance")},
 		),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
-			if _, err := exactly(c.Context); err != nil {
+			if _, err := exactly(c.Command); err != nil {
 				return err
 			}
 			req := &pb.WatchEventsRequest{Follow: c.Bool("follow")}
@@ -87,7 +87,7 @@ func (c *client) pastEvents(ctx context.Context, req *pb.WatchEventsRequest) (al
 		return err
 	})
 	last = all
-	if tail := uint64(c.Uint("tail")); tail > 0 && tail < uint64(len(all)) {
+	if tail := c.Uint64("tail"); tail > 0 && tail < uint64(len(all)) {
 		last = all[uint64(len(all))-tail:]
 	}
 	return all, last, err
@@ -122,7 +122,7 @@ func followEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) er
 		return printEvent(c.out(), api.FromEvent(e))
 	}
 	shown := newShownEvents()
-	if c.Uint("tail") > 0 { // the stream doesn't tell where the past ends
+	if c.Uint64("tail") > 0 { // the stream doesn't tell where the past ends
 		all, last, err := c.pastEvents(ctx, req)
 		if err != nil {
 			return err

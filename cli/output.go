@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/urfave/cli/v2"
+	"github.com/urfave/cli/v3"
 
 	"github.com/wasmatrix/wasmatrix/api"
 )
@@ -94,7 +94,7 @@ func instanceTable(w io.Writer, instances []api.Instance, now time.Time) error {
 // idsFlag returns the flag of lists that print only ids, for other commands to use.
 func idsFlag() cli.Flag {
 	return &cli.BoolFlag{
-		Name: "quiet", Aliases: []string{"q"}, DisableDefaultText: true, Usage: "print only ids, one per line",
+		Name: "quiet", Aliases: []string{"q"}, Usage: "print only ids, one per line",
 	}
 }
 

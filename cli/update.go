@@ -4,12 +4,13 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/urfave/cli/v2"
+	"github.com/urfave/cli/v3"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -54,7 +55,7 @@ func updateCommand() *cli.Command {
 		return f.Names()[0] == "name" || f.Names()[0] == "count"
 	})
 	flags = append([]cli.Flag{&cli.GenericFlag{
-		Name: "count", Value: natural(), DefaultText: "as many as now",
+		Name: "count", Value: whole(0), DefaultText: "as many as now",
 		Usage: "run `N` instances from now on",
 	}}, flags...)
 	return &cli.Command{
@@ -72,10 +73,10 @@ func updateCommand() *cli.Command {
 		Action: asClient(func(ctx context.Context, c *client) error {
 			words := c.Args().Slice()
 			if len(words) == 0 {
-				return usagef(c.Context, "NAME is missing")
+				return usagef(c.Command, "NAME is missing")
 			}
 			if len(words) > 1 && strings.HasPrefix(words[1], "-") && words[1] != "--" {
-				return usagef(c.Context, "flag %q must come before NAME", words[1])
+				return usagef(c.Command, "flag %q must come before NAME", words[1])
 			}
 			return c.update(ctx, words[0], words[1:])
 		}),
@@ -92,7 +93,7 @@ func rollbackCommand() *cli.Command {
 			howUpdatesWork,
 		Flags: clientFlags(),
 		Action: asClient(func(ctx context.Context, c *client) error {
-			args, err := exactly(c.Context, "NAME")
+			args, err := exactly(c.Command, "NAME")
 			if err != nil {
 				return err
 			}
@@ -112,11 +113,11 @@ func (c *client) update(ctx context.Context, name string, words []string) error 
 	if err != nil {
 		return err
 	}
-	if count := c.Uint("count"); isTyped(c.App, "count") && (count == 0 || count > math.MaxInt32) {
-		return usagef(c.Context, "--count %d: must be at least 1; to stop all, run `wasmatrix stop %s`", count, name)
+	if count := c.Int("count"); isTyped(c.Command, "count") && (count < 1 || count > math.MaxInt32) {
+		return usagef(c.Command, "--count %d: must be at least 1; to stop all, run `wasmatrix stop %s`", count, name)
 	}
-	u := &pb.Update{Name: name, Count: uint32(c.Uint("count")), Spec: req.spec, Fields: &fieldmaskpb.FieldMask{}}
-	for _, flag := range changingFlags(c.Context) {
+	u := &pb.Update{Name: name, Count: uint32(c.Int("count")), Spec: req.spec, Fields: &fieldmaskpb.FieldMask{}}
+	for _, flag := range changingFlags(c.Command) {
 		u.Fields.Paths = append(u.Fields.Paths, fieldsOf[flag])
 		if flag == "schedule" { // it comes with a restart policy of its own
 			u.Fields.Paths = append(u.Fields.Paths, "restart_policy")
@@ -142,7 +143,7 @@ func (c *client) update(ctx context.Context, name string, words []string) error 
 }
 
 // changingFlags returns the flags of an update that change settings.
-func changingFlags(c *cli.Context) (names []string) {
+func changingFlags(c *cli.Command) (names []string) {
 	for flag := range fieldsOf {
 		if c.IsSet(flag) {
 			names = append(names, flag)
@@ -154,7 +155,7 @@ func changingFlags(c *cli.Context) (names []string) {
 
 // ignoreVariablesOfRun makes an update that names settings ignore variables such as
 // WASMATRIX_MEMORY, which are set for `run`. It must be called before the flags are parsed.
-func ignoreVariablesOfRun(app *cli.App) {
+func ignoreVariablesOfRun(app *cli.Command) {
 	settings := slices.DeleteFunc(slices.Clone(app.Command("update").Flags), func(f cli.Flag) bool {
 		return fieldsOf[f.Names()[0]] == "" && f.Names()[0] != "count"
 	})
@@ -162,27 +163,8 @@ func ignoreVariablesOfRun(app *cli.App) {
 		return
 	}
 	for _, f := range settings {
-		if f, ok := f.(interface{ GetEnvVars() []string }); ok {
-			clear(f.GetEnvVars())
-		}
+		_ = os.Unsetenv(envName(f.Names()[0])) // the name is valid
 	}
-}
-
-// typedWords is where the app has its command line, in the form that tidy returns.
-const typedWords = "typed"
-
-// isTyped reports whether a flag is part of the command line.
-func isTyped(app *cli.App, flag string) bool {
-	words, _ := app.Metadata[typedWords].([]string)
-	for _, word := range words[min(2, len(words)):] {
-		if !isFlag(word) || word == "--" {
-			return false
-		}
-		if name, _, _ := strings.Cut(word, "="); name == "--"+flag {
-			return true
-		}
-	}
-	return false
 }
 
 // carryOutUpdate has the cluster carry out an update, and prints the new instances. --timeout
@@ -247,6 +229,6 @@ func (c *client) showLastLines(ctx context.Context, id string) {
 	}
 	c.note("the last output of the new instance %s:", id)
 	for _, l := range lines {
-		fmt.Fprintln(c.App.ErrWriter, "  "+clean(string(l.entry.GetLine())))
+		fmt.Fprintln(c.ErrWriter, "  "+clean(string(l.entry.GetLine())))
 	}
 }

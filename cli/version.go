@@ -1,11 +1,12 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"runtime"
 
-	"github.com/urfave/cli/v2"
+	"github.com/urfave/cli/v3"
 )
 
 func versionCommand(build Build) *cli.Command {
@@ -14,7 +15,7 @@ func versionCommand(build Build) *cli.Command {
 		Usage:     "print the version, commit and Go version",
 		ArgsUsage: " ",
 		Flags:     []cli.Flag{outputFlag()},
-		Action: func(c *cli.Context) error {
+		Action: func(_ context.Context, c *cli.Command) error {
 			asked, err := jsonAsked(c)
 			if err != nil {
 				return err
@@ -22,7 +23,7 @@ func versionCommand(build Build) *cli.Command {
 			if _, err := exactly(c); err != nil {
 				return err
 			}
-			return printVersion(c.App.Writer, build, asked)
+			return printVersion(c.Writer, build, asked)
 		},
 	}
 }
