@@ -41,9 +41,9 @@ type appLine struct {
 // Key identifies the line on a page.
 func (l appLine) Key() string { return fmt.Sprint(l.InstanceID, "/", l.Seq) }
 
-func loadAppLog(m *moment, q question) (any, error) {
+func loadAppLog(m *moment, q question) (appLog, error) {
 	if _, err := m.App(q.ref); err != nil {
-		return nil, err
+		return appLog{}, err
 	}
 	return m.appLogs.get(q.URL(), func() (appLog, error) {
 		found, err := m.writers(q)

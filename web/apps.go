@@ -155,10 +155,10 @@ type appList struct {
 	More int // how many the overview leaves out
 }
 
-func loadApps(m *moment, q question) (any, error) {
+func loadApps(m *moment, q question) (appList, error) {
 	all, err := m.Apps("")
 	if err != nil {
-		return nil, err
+		return appList{}, err
 	}
 	routes, err := m.Routes()
 	list := appList{pages: q.pages(len(all))}
@@ -172,7 +172,7 @@ func loadApps(m *moment, q question) (any, error) {
 	return list, err
 }
 
-func loadApp(m *moment, q question) (any, error) { return m.App(q.ref) }
+func loadApp(m *moment, q question) (app, error) { return m.App(q.ref) }
 
 // appInstances is the first page of an app's live instances.
 type appInstances struct {
@@ -181,9 +181,9 @@ type appInstances struct {
 	App string
 }
 
-func loadAppInstances(m *moment, q question) (any, error) {
+func loadAppInstances(m *moment, q question) (appInstances, error) {
 	if _, err := m.App(q.ref); err != nil {
-		return nil, err
+		return appInstances{}, err
 	}
 	found, err := m.Instances(q.path, &pb.ListInstancesRequest{App: q.ref, Sort: pb.InstanceSort_INSTANCE_SORT_NAME, Limit: perPage})
 	return appInstances{found, q.ref}, err

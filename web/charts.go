@@ -37,7 +37,7 @@ type chartLine struct {
 	values []float64 // NaN where there is no sample
 }
 
-func loadCharts(m *moment, _ question) (any, error) {
+func loadCharts(m *moment, _ question) ([]chart, error) {
 	past, err := m.History()
 	if err != nil {
 		return nil, err

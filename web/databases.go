@@ -60,7 +60,7 @@ func chosenDatabases(m *moment, q question) ([]api.Database, error) {
 	return all, err
 }
 
-func loadDatabases(m *moment, q question) (any, error) {
+func loadDatabases(m *moment, q question) (databaseList, error) {
 	all, err := chosenDatabases(m, q)
 	list := databaseList{pages: q.pages(len(all))}
 	from := min(list.First()-1, len(all))
@@ -69,7 +69,7 @@ func loadDatabases(m *moment, q question) (any, error) {
 }
 
 // loadSlow returns the latest slow statements, newest first.
-func loadSlow(m *moment, q question) (any, error) {
+func loadSlow(m *moment, q question) ([]slowStatement, error) {
 	databases, err := chosenDatabases(m, q)
 	var all []slowStatement
 	for _, d := range databases {

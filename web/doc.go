@@ -5,14 +5,15 @@
 // to the leader, so every node shows the same. The server starts before the node has joined a
 // cluster, and answers 503 until it has.
 //
-// The status page consists of views, and each view of pieces that html/template renders. An open
-// page keeps a stream (live.go) that carries the pieces that changed. One hub (hub.go) watches the
-// cluster for all open pages of the node. After each change it creates a moment (moment.go), a
-// snapshot whose queries run once for all pages.
+// The status page consists of views, and each view of pieces (views.go). A function such as
+// loadApps in apps.go fetches the data of a piece, and showApps in apps_html.go renders it. Don't
+// use Go's templates: they stop the linker from dropping unused methods, which adds 7 MB.
+//
+// An open page keeps a stream (live.go) that carries the pieces that changed. One hub (hub.go)
+// watches the cluster for all open pages of the node. After each change it creates a moment
+// (moment.go), a snapshot whose queries run once for all pages.
 //
 // Anyone who can reach the port can send requests, so connections, concurrent requests, streams and
 // rendering are all limited. Names, arguments and output of guests are untrusted: they are only
 // ever shown as text, and the content security policy allows no script or style but our own.
-//
-// The package doesn't authenticate users yet.
 package web

@@ -5,11 +5,12 @@ import (
 	"crypto/sha256"
 	"embed"
 	"encoding/base64"
-	"html/template"
+	"fmt"
 	"io/fs"
 	"regexp"
-	"sync"
 	"time"
+
+	g "maragu.dev/gomponents"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -24,15 +25,10 @@ var (
 	build = digestOf(files)
 )
 
-// templates parses the templates at the first use, because that would delay every command.
-var templates = sync.OnceValue(func() *template.Template {
-	return template.Must(template.New("").Funcs(words).ParseFS(files, "page/*.html"))
-})
-
 // piece is a rendered part of a view.
 type piece struct {
-	Name string        `json:"name"`
-	HTML template.HTML `json:"html"`
+	Name string `json:"name"`
+	HTML string `json:"html"`
 	// Hash identifies the content, without relative times, which the page updates itself.
 	Hash string `json:"hash"`
 
@@ -76,22 +72,28 @@ func (m *moment) draw(q question) []piece {
 }
 
 func (m *moment) drawPart(p part, q question) piece {
-	drawn := piece{Name: p.name}
-	data, err := p.load(m, q)
-	name := p.name
+	show, problem := p.load(m, q)
+	if problem != nil {
+		show = func() g.Node { return showProblem(problem) }
+	}
+	html, err := render(show)
 	if err != nil {
-		drawn.problem = err
-		name, data = "problem", api.FromError(err)
-	}
-	var out bytes.Buffer
-	if err := templates().ExecuteTemplate(&out, name, data); err != nil {
-		drawn.problem = err
 		m.s.cfg.Log.Error("rendering a part of the status page failed", "component", p.name, "err", err)
-		return drawn
+		return piece{Name: p.name, problem: err}
 	}
-	drawn.HTML = template.HTML(out.String()) //nolint:gosec // rendered by html/template
-	drawn.Hash = hashOf(out.Bytes())
-	return drawn
+	return piece{Name: p.name, HTML: string(html), Hash: hashOf(html), problem: problem}
+}
+
+// render returns the HTML of a node. A mistake in a page must not end the process.
+func render(show func() g.Node) (html []byte, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("panic: %v", cause)
+		}
+	}()
+	var out bytes.Buffer
+	err = g.Group{show()}.Render(&out)
+	return out.Bytes(), err
 }
 
 // passing reports whether the piece has a temporary error. An open page then keeps the old content.

@@ -54,14 +54,14 @@ func (q question) listOf() (*pb.ListInstancesRequest, error) {
 	return req, err
 }
 
-func loadInstances(m *moment, q question) (any, error) {
+func loadInstances(m *moment, q question) (instanceList, error) {
 	req, err := q.listOf()
 	if err != nil {
-		return nil, err
+		return instanceList{}, err
 	}
 	found, err := m.Instances(q.URL(), req)
 	if err != nil {
-		return nil, err
+		return instanceList{}, err
 	}
 	list := instanceList{pages: q.pages(found.Total), Instances: found.Instances}
 	by := q.values.Get("sort")
@@ -82,7 +82,7 @@ func loadInstances(m *moment, q question) (any, error) {
 	return list, nil
 }
 
-func loadStatuses(m *moment, q question) (any, error) {
+func loadStatuses(m *moment, q question) ([]figure, error) {
 	status, err := m.Status()
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func loadStatuses(m *moment, q question) (any, error) {
 	return append(first, figures(in, func(name string) string { return q.with("status", name) }, chosen)...), nil
 }
 
-func loadRecord(m *moment, q question) (any, error) { return m.Instance(q.ref) }
+func loadRecord(m *moment, q question) (api.Instance, error) { return m.Instance(q.ref) }
 
 // lifeStory is the history of an instance, taken from its events.
 type lifeStory struct {
@@ -118,14 +118,14 @@ type lifeStory struct {
 // shownLife limits the events shown. A crash loop causes thousands.
 const shownLife = 12
 
-func loadLife(m *moment, q question) (any, error) {
+func loadLife(m *moment, q question) (lifeStory, error) {
 	one, err := m.Instance(q.ref)
 	if err != nil {
-		return nil, err
+		return lifeStory{}, err
 	}
 	events, err := m.eventsOf(&pb.WatchEventsRequest{InstanceId: one.InstanceID})
 	if err != nil {
-		return nil, err
+		return lifeStory{}, err
 	}
 	mine := newest(events, mostSpans, func(e api.Event) bool { return e.InstanceID == one.InstanceID })
 	story := lifeStory{

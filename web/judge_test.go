@@ -139,9 +139,9 @@ func TestControlCharactersBecomeVisible(t *testing.T) {
 }
 
 func TestCountsHaveThousandsSeparators(t *testing.T) {
-	for given, want := range map[any]string{0: "0", uint32(1234): "1,234", uint64(math.MaxUint64): "18,446,744,073,709,551,615"} {
-		if got, err := count(given); err != nil || got != want {
-			t.Errorf("%v is %q, want %q; %v", given, got, want, err)
+	for given, want := range map[uint64]string{0: "0", 1234: "1,234", math.MaxUint64: "18,446,744,073,709,551,615"} {
+		if got := count(given); got != want {
+			t.Errorf("%v is %q, want %q", given, got, want)
 		}
 	}
 }

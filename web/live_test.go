@@ -44,7 +44,7 @@ func TestOpenPageReceivesOnlyChangedPieces(t *testing.T) {
 	base := serve(t, c)
 	f := watch(t, base, "/instances", "")
 	first := f.swap()
-	if len(first) != 3 || !strings.Contains(string(first["instances"].HTML), "web-0") {
+	if len(first) != 3 || !strings.Contains(first["instances"].HTML, "web-0") {
 		t.Fatalf("first update: %v", first)
 	}
 	// A page that already has most pieces receives only the others.
@@ -54,7 +54,7 @@ func TestOpenPageReceivesOnlyChangedPieces(t *testing.T) {
 	}
 	c.crash("out of luck")
 	changed := f.swap()
-	if _, told := changed["summary"]; told || !strings.Contains(string(changed["statuses"].HTML), "crashed <b>2</b>") {
+	if _, told := changed["summary"]; told || !strings.Contains(changed["statuses"].HTML, "crashed <b>2</b>") {
 		t.Errorf("update after the crash: %v", changed)
 	}
 }
@@ -72,7 +72,7 @@ func TestOpenPagesShareRequestsToTheLeader(t *testing.T) {
 	}
 	c.crash("for all to see")
 	for _, f := range all {
-		for !strings.Contains(string(f.swap()["statuses"].HTML), "crashed <b>2</b>") {
+		for !strings.Contains(f.swap()["statuses"].HTML, "crashed <b>2</b>") {
 		}
 	}
 	c.mu.Lock()

@@ -22,10 +22,10 @@ type nodeList struct {
 	More  int // number of nodes not shown
 }
 
-func loadNodes(m *moment, q question) (any, error) {
+func loadNodes(m *moment, q question) (nodeList, error) {
 	all, err := m.Members()
 	if err != nil {
-		return nil, err
+		return nodeList{}, err
 	}
 	all = slices.Clone(all) // the moment shares the slice
 	rank := func(n api.Member) int {
@@ -59,7 +59,7 @@ func (m *moment) member(ref string) (api.Member, error) {
 	return all[i], nil
 }
 
-func loadNode(m *moment, q question) (any, error) { return m.member(q.ref) }
+func loadNode(m *moment, q question) (api.Member, error) { return m.member(q.ref) }
 
 // onNode lists the newest instances on a node.
 type onNode struct {
@@ -68,10 +68,10 @@ type onNode struct {
 	Link      string // to all instances on the node
 }
 
-func loadOnNode(m *moment, q question) (any, error) {
+func loadOnNode(m *moment, q question) (onNode, error) {
 	node, err := m.member(q.ref)
 	if err != nil {
-		return nil, err
+		return onNode{}, err
 	}
 	found, err := m.Instances(q.path, &pb.ListInstancesRequest{
 		Node: node.NodeID, Limit: fewRows, Sort: pb.InstanceSort_INSTANCE_SORT_STARTED, Descending: true,
@@ -79,7 +79,7 @@ func loadOnNode(m *moment, q question) (any, error) {
 	return onNode{found.Instances, found.Total, "/instances?node=" + url.QueryEscape(node.Name)}, err
 }
 
-func loadNodeEvents(m *moment, q question) (any, error) {
+func loadNodeEvents(m *moment, q question) ([]happening, error) {
 	node, err := m.member(q.ref)
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func loadNodeEvents(m *moment, q question) (any, error) {
 	return m.happenings(newest(events, 2*fewRows, func(e api.Event) bool { return e.NodeID == node.NodeID })), err
 }
 
-func loadProviders(m *moment, _ question) (any, error) { return m.Providers() }
+func loadProviders(m *moment, _ question) ([]api.Provider, error) { return m.Providers() }
 
 // eventList is one page of events, newest first.
 type eventList struct {
@@ -97,10 +97,10 @@ type eventList struct {
 	Events []happening
 }
 
-func loadEvents(m *moment, q question) (any, error) {
+func loadEvents(m *moment, q question) (eventList, error) {
 	events, err := m.Events()
 	if err != nil {
-		return nil, err
+		return eventList{}, err
 	}
 	kind, words := q.values.Get("type"), strings.ToLower(q.values.Get("q"))
 	var found []api.Event

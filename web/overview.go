@@ -19,7 +19,7 @@ type summary struct {
 }
 
 // loadSummary never fails: without a leader, the summary shows the reason.
-func loadSummary(m *moment, _ question) (any, error) {
+func loadSummary(m *moment, _ question) (summary, error) {
 	status, err := m.Status()
 	if err != nil {
 		return summary{Problem: api.FromError(err).Message}, nil
@@ -41,22 +41,22 @@ type concern struct {
 	Link  string
 }
 
-func loadAttention(m *moment, _ question) (any, error) {
+func loadAttention(m *moment, _ question) (attention, error) {
 	status, err := m.Status()
 	if err != nil {
-		return nil, err
+		return attention{}, err
 	}
 	members, err := m.Members()
 	if err != nil {
-		return nil, err
+		return attention{}, err
 	}
 	providers, err := m.Providers()
 	if err != nil && status.Copy == nil { // only the leader knows them
-		return nil, err
+		return attention{}, err
 	}
 	routes, err := m.Routes()
 	if err != nil {
-		return nil, err
+		return attention{}, err
 	}
 	apps, err := m.Apps("")
 	return judge(status, members, providers, routes, judgeApps(apps)...), err
@@ -156,7 +156,7 @@ type figure struct {
 // life lists statuses in display order.
 var life = []string{"running", "starting", "restarting", "crashed", "lost", "stopped"}
 
-func loadFigures(m *moment, _ question) (any, error) {
+func loadFigures(m *moment, _ question) ([]figure, error) {
 	status, err := m.Status()
 	if err != nil {
 		return nil, err
@@ -181,14 +181,14 @@ func figures(byStatus map[string]uint32, link func(string) string, chosen string
 	return all
 }
 
-func loadBusiest(m *moment, q question) (any, error) {
+func loadBusiest(m *moment, q question) (list, error) {
 	return m.Instances(q.path, &pb.ListInstancesRequest{
 		Statuses: []pb.InstanceStatus{pb.InstanceStatus_INSTANCE_STATUS_RUNNING},
 		Limit:    fewRows, Sort: pb.InstanceSort_INSTANCE_SORT_CPU, Descending: true,
 	})
 }
 
-func loadRecent(m *moment, _ question) (any, error) {
+func loadRecent(m *moment, _ question) ([]happening, error) {
 	events, err := m.Events()
 	return m.happenings(newest(events, fewRows, func(api.Event) bool { return true })), err
 }

@@ -1,14 +1,12 @@
 package web
 
 import (
-	"bytes"
 	"context"
-	"html/template"
 	"net/http"
 	"sync"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/api"
+	g "maragu.dev/gomponents"
 )
 
 // page renders a complete view, which works without JavaScript. Without a leader it shows the
@@ -77,18 +75,18 @@ func (s *Server) frame(q question) *frame {
 func (s *Server) failPage(w http.ResponseWriter, r *http.Request, code int, err error) {
 	q := question{path: r.URL.Path, view: &view{name: "nothing", title: "Not found"}}
 	f := s.frame(q)
-	var out bytes.Buffer
-	if err := templates().ExecuteTemplate(&out, "problem", api.FromError(err)); err != nil {
-		s.fail(w, r, err)
+	html, failure := render(func() g.Node { return showProblem(err) })
+	if failure != nil {
+		s.fail(w, r, failure)
 		return
 	}
-	f.Pieces = []piece{{Name: "problem", HTML: template.HTML(out.String())}} //nolint:gosec // rendered by html/template
+	f.Pieces = []piece{{Name: "problem", HTML: string(html)}}
 	s.writePage(w, r, code, f)
 }
 
 func (s *Server) writePage(w http.ResponseWriter, r *http.Request, code int, f *frame) {
-	var body bytes.Buffer // rendered before anything is sent, so that an error can still set the status
-	if err := templates().ExecuteTemplate(&body, "frame", f); err != nil {
+	body, err := render(func() g.Node { return showFrame(f) }) // before anything is sent, so that an error can set the status
+	if err != nil {
 		s.fail(w, r, err)
 		return
 	}
@@ -98,7 +96,7 @@ func (s *Server) writePage(w http.ResponseWriter, r *http.Request, code int, f *
 		h.Set("Retry-After", "1")
 	}
 	w.WriteHeader(code)
-	_, _ = w.Write(body.Bytes())
+	_, _ = w.Write(body)
 }
 
 // asset serves an embedded file. Its URL contains the build, so browsers may cache it forever.

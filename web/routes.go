@@ -56,10 +56,10 @@ func chosenRoutes(m *moment, q question) ([]api.Route, error) {
 	return all, err
 }
 
-func loadRoutes(m *moment, q question) (any, error) {
+func loadRoutes(m *moment, q question) (routeList, error) {
 	all, err := chosenRoutes(m, q)
 	if err != nil {
-		return nil, err
+		return routeList{}, err
 	}
 	list := routeList{pages: q.pages(len(all))}
 	from := min(list.First()-1, len(all))
@@ -73,14 +73,14 @@ type certificates struct {
 	Total int
 }
 
-func loadCertificates(m *moment, q question) (any, error) {
+func loadCertificates(m *moment, q question) (certificates, error) {
 	routes, err := chosenRoutes(m, q)
 	all := api.CertificatesOf(routes)
 	slices.SortStableFunc(all, func(a, b api.Certificate) int { return strings.Compare(b.Reason, a.Reason) })
 	return certificates{all[:min(len(all), perPage)], len(all)}, err
 }
 
-func loadFailures(m *moment, q question) (any, error) {
+func loadFailures(m *moment, q question) (failures, error) {
 	routes, err := chosenRoutes(m, q)
 	unknown := slices.ContainsFunc(routes, func(r api.Route) bool { return r.ResponsesPerSecond == nil })
 	return failures{failuresOf(routes, ""), unknown}, err
@@ -105,14 +105,14 @@ type ownRoutes struct {
 	Failures []failedRequest
 }
 
-func loadOwnRoutes(m *moment, q question) (any, error) {
+func loadOwnRoutes(m *moment, q question) (ownRoutes, error) {
 	one, err := m.Instance(q.ref)
 	if err != nil || len(one.HTTP) == 0 {
 		return ownRoutes{}, err
 	}
 	all, err := m.Routes()
 	if err != nil {
-		return nil, err
+		return ownRoutes{}, err
 	}
 	mine := routesOf(one.Name, one.HTTP, all)
 	return ownRoutes{mine, failuresOf(mine, one.InstanceID)}, nil

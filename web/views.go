@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	g "maragu.dev/gomponents"
+
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -24,10 +26,18 @@ type view struct {
 	pieces      []part
 }
 
-// part defines one piece of a view. load returns its data; an error is shown in its place.
+// part defines one piece of a view. load fetches its data, and returns a function that shows it. An
+// error is shown in its place.
 type part struct {
 	name string
-	load func(m *moment, q question) (any, error)
+	load func(m *moment, q question) (show func() g.Node, err error)
+}
+
+func partOf[T any](name string, load func(*moment, question) (T, error), show func(T) g.Node) part {
+	return part{name, func(m *moment, q question) (func() g.Node, error) {
+		data, err := load(m, q)
+		return func() g.Node { return show(data) }, err
+	}}
 }
 
 // question is a parsed URL: a view and its filters.
@@ -40,28 +50,40 @@ type question struct {
 
 // views returns the views by path. Paths that end in a slash are followed by a reference.
 func views() map[string]*view {
-	summary := part{"summary", loadSummary}
+	summary := partOf("summary", loadSummary, showSummary)
+	apps, nodes := partOf("apps", loadApps, showApps), partOf("tiles", loadNodes, showNodes)
 	return map[string]*view{
 		"/": {"overview", "Overview", []part{
-			summary, {"attention", loadAttention}, {"apps", loadApps}, {"figures", loadFigures}, {"charts", loadCharts},
-			{"tiles", loadNodes}, {"busiest", loadBusiest}, {"recent", loadRecent},
+			summary, partOf("attention", loadAttention, showAttention), apps, partOf("figures", loadFigures, showFigures),
+			partOf("charts", loadCharts, showCharts), nodes, partOf("busiest", loadBusiest, showBusiest),
+			partOf("recent", loadRecent, showRecent),
 		}},
-		"/apps": {"apps", "Apps", []part{summary, {"apps", loadApps}}},
+		"/apps": {"apps", "Apps", []part{summary, apps}},
 		"/apps/": {"app", "App", []part{
-			summary, {"app", loadApp}, {"app-routes", loadApp}, {"app-log", loadAppLog}, {"app-instances", loadAppInstances},
-			{"releases", loadApp},
+			summary, partOf("app", loadApp, showApp), partOf("app-routes", loadApp, showAppRoutes),
+			partOf("app-log", loadAppLog, showAppLog), partOf("app-instances", loadAppInstances, showAppInstances),
+			partOf("releases", loadApp, showReleases),
 		}},
-		"/instances": {"instances", "Instances", []part{summary, {"statuses", loadStatuses}, {"instances", loadInstances}}},
+		"/instances": {"instances", "Instances", []part{
+			summary, partOf("statuses", loadStatuses, showStatuses), partOf("instances", loadInstances, showInstances),
+		}},
 		"/instances/": {"instance", "Instance", []part{
-			summary, {"record", loadRecord}, {"own-routes", loadOwnRoutes}, {"life", loadLife},
+			summary, partOf("record", loadRecord, showRecord), partOf("own-routes", loadOwnRoutes, showOwnRoutes),
+			partOf("life", loadLife, showLife),
 		}},
-		"/nodes":     {"nodes", "Nodes", []part{summary, {"tiles", loadNodes}}},
-		"/nodes/":    {"node", "Node", []part{summary, {"node", loadNode}, {"on-node", loadOnNode}, {"at-node", loadNodeEvents}}},
-		"/providers": {"providers", "Providers", []part{summary, {"providers", loadProviders}}},
-		"/databases": {"databases", "Databases", []part{summary, {"databases", loadDatabases}, {"slow", loadSlow}}},
-		"/events":    {"events", "Events", []part{summary, {"events", loadEvents}}},
+		"/nodes": {"nodes", "Nodes", []part{summary, nodes}},
+		"/nodes/": {"node", "Node", []part{
+			summary, partOf("node", loadNode, showNode), partOf("on-node", loadOnNode, showOnNode),
+			partOf("at-node", loadNodeEvents, showNodeEvents),
+		}},
+		"/providers": {"providers", "Providers", []part{summary, partOf("providers", loadProviders, showProviders)}},
+		"/databases": {"databases", "Databases", []part{
+			summary, partOf("databases", loadDatabases, showDatabases), partOf("slow", loadSlow, showSlow),
+		}},
+		"/events": {"events", "Events", []part{summary, partOf("events", loadEvents, showEvents)}},
 		"/routes": {"routes", "Routes", []part{
-			summary, {"routes", loadRoutes}, {"certificates", loadCertificates}, {"failures", loadFailures},
+			summary, partOf("routes", loadRoutes, showRoutes), partOf("certificates", loadCertificates, showCertificates),
+			partOf("failures", loadFailures, showFailures),
 		}},
 	}
 }
@@ -172,6 +194,9 @@ func (p pages) First() int { return (p.Page-1)*perPage + 1 }
 
 // Last returns the position of the last row on the page.
 func (p pages) Last() int { return p.First() + p.Shown - 1 }
+
+// Several reports whether there are other pages.
+func (p pages) Several() bool { return p.Before() != "" || p.After() != "" }
 
 // Before returns the URL of the previous page, or "" on the first.
 func (p pages) Before() string {

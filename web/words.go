@@ -2,10 +2,8 @@ package web
 
 import (
 	"fmt"
-	"html/template"
 	"maps"
 	"math/big"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,29 +15,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 )
 
-// words are the template functions.
-var words = template.FuncMap{
-	"ago":        ago,
-	"at":         at,
-	"bytes":      humanize.IBytes,
-	"count":      count,
-	"computed":   computed,
-	"classes":    func() []string { return api.StatusClasses },
-	"cores":      cores,
-	"millicores": func(n uint32) string { return cores(float64(n) / 1000) },
-	"duration":   func(seconds float64) string { return age(time.Duration(seconds * float64(time.Second))) },
-	"restarts":   restartPolicy,
-	"rate":       rate,
-	"result":     releaseState,
-	"route":      linkToRoute,
-	"share":      shareOf,
-	"took":       took,
-	"escape":     url.PathEscape,
-	"labels":     pairs,
-	"plain":      plain,
-	"short":      short,
-	"stamp":      func(t time.Time) string { return t.Format(time.RFC3339Nano) },
-}
+func size(bytes uint64) string { return humanize.IBytes(bytes) }
+
+func millicores(n uint32) string { return cores(float64(n) / 1000) }
 
 // cores formats a number of CPU cores.
 func cores(n float64) string { return strconv.FormatFloat(n, 'f', 2, 64) }
@@ -50,16 +28,6 @@ func computed(seconds float64) string {
 		return strconv.FormatFloat(seconds, 'f', 1, 64) + " s"
 	}
 	return time.Duration(seconds * float64(time.Second)).Round(time.Second).String()
-}
-
-// ago returns the time since t as an element that the script keeps up to date.
-func ago(t *time.Time) template.HTML {
-	if t == nil {
-		return "–"
-	}
-	html := fmt.Sprintf(`<time datetime="%s" title="%s" data-ago>%s</time>`,
-		t.Format(time.RFC3339Nano), at(t), age(time.Since(*t)))
-	return template.HTML(html) //nolint:gosec // contains only formatted times
 }
 
 // at formats a time.
@@ -127,16 +95,8 @@ func short(id string) string {
 }
 
 // count formats a number with thousands separators.
-func count(n any) (string, error) {
-	switch n := n.(type) {
-	case int:
-		return humanize.Comma(int64(n)), nil
-	case uint32:
-		return humanize.Comma(int64(n)), nil
-	case uint64:
-		return humanize.BigComma(new(big.Int).SetUint64(n)), nil
-	}
-	return "", fmt.Errorf("cannot format %T as a count", n)
+func count[N int | uint32 | uint64](n N) string {
+	return humanize.BigComma(new(big.Int).SetUint64(uint64(max(n, 0))))
 }
 
 // restartPolicy describes a restart policy.
@@ -200,20 +160,9 @@ func (s share) Level() string {
 const nearlyFull = 0.9
 
 // shareOf returns the used part of a whole. It is unknown if the whole is 0.
-func shareOf(used, whole any) share {
-	of := func(n any) float64 {
-		switch n := n.(type) {
-		case uint32:
-			return float64(n)
-		case uint64:
-			return float64(n)
-		case float64:
-			return n
-		}
-		return 0
-	}
-	if of(whole) <= 0 {
+func shareOf[N uint32 | uint64 | float64](used, whole N) share {
+	if whole <= 0 {
 		return share{}
 	}
-	return share{true, of(used) / of(whole)}
+	return share{true, float64(used) / float64(whole)}
 }

@@ -1,0 +1,128 @@
+package web
+
+import (
+	"cmp"
+	"net/url"
+
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+
+	"github.com/wasmatrix/wasmatrix/api"
+)
+
+func showApps(l appList) g.Node {
+	overview := l.view.name == "overview"
+	if len(l.Apps) == 0 {
+		return g.If(!overview, empty("No apps. Deploy one with ", code("wasmatrix deploy"), "."))
+	}
+	return section("apps", either(overview, heading("apps", "Apps", true), heading("apps", "All apps", false)),
+		h.Ul(h.Class("tiles"), g.Map(l.Apps, appTile)),
+		either(l.More > 0, h.P(link("/apps", "All ", count(l.Total), " apps")), g.If(l.Several(), pager(l.pages))))
+}
+
+func appTile(a app) g.Node {
+	release := term("release", "–")
+	if r := a.Current(); r != nil {
+		release = h.Div(h.Dt(mix("release ", r.Number)), h.Dd(mix(ago(r.EndedAt), " ago")))
+	}
+	var routes []string
+	for _, r := range a.Routes[:min(len(a.Routes), fewRows)] {
+		routes = append(routes, r.Host+r.Path)
+	}
+	return tile(a.Name, a.State(),
+		tags(h.H3(link("/apps/"+url.PathEscape(a.Name), foreign(a.Name))), " ", state(a.State())),
+		h.Dl(h.Class("load"), release,
+			term("instances", count(a.Running), " of ", count(a.Count), " running"),
+			g.If(len(routes) > 0, term("requests",
+				orDash(a.Requests != 0, rate(a.Requests)), g.If(a.Errors != 0, mix(", ", alarming(rate(a.Errors), " fail")))))),
+		g.If(len(routes) > 0, h.P(h.Class("labels"), labels(routes), g.If(len(a.Routes) > fewRows, g.Text("…")))))
+}
+
+func showApp(a app) g.Node {
+	var deployed g.Node
+	if r := a.Current(); r != nil {
+		deployed = mix(" ", classed("muted", "deployed by ", foreign(r.DeployedBy), ", ", ago(r.EndedAt), " ago"))
+	}
+	title, newest := either(a.Release > 0, mix("Release ", a.Release), "No release has succeeded"), a.Newest()
+	return section("app", h.Class("card"),
+		tags(h.H2(h.ID("app"), title), " ", state(a.State()), deployed),
+		g.If(newest.Error != "", said("bad", "Release ", newest.Number, " failed",
+			g.If(newest.FailedComponent != "", mix(" in ", foreign(newest.FailedComponent))), ": ", foreign(newest.Error))),
+		h.Table(rows(a.Components, componentRow, "component", "running", "routes or schedule", "version")))
+}
+
+func componentRow(c api.Component) g.Node {
+	label, trigger := "routes", ""
+	if c.Schedule != "" {
+		label = "schedule"
+	}
+	for _, r := range c.HTTP {
+		trigger += r.Host + r.Path + " "
+	}
+	return h.Tr(key(c.Name),
+		cell("component", link("/instances?name="+url.QueryEscape(c.InstanceName)+"&status=all", foreign(c.Name))),
+		cell("running", count(c.Running), " of ", count(c.Count)),
+		cell(label, foreignCode(cmp.Or(trigger, c.Schedule, "–"))),
+		cell("version", classed("mono", h.Title(c.ModuleHash), short(c.ModuleHash))))
+}
+
+func showAppRoutes(a app) g.Node {
+	failed := a.Failures()
+	return g.If(len(a.Routes) > 0, card("app-routes", "Routes",
+		h.Table(h.Class("traffic"), caption("HTTP routes with the requests of the last minute"), traffic(a.Routes)),
+		g.If(len(failed) > 0, g.Group{h.H3(g.Text("Latest failed requests")), failedTable(failed)})))
+}
+
+func findOutput(f *frame) g.Node {
+	return searchForm(f.question, "text in the output",
+		choice("name", "Component", option("", "any", false), g.Map(f.Components, func(c api.Component) g.Node {
+			return option(c.InstanceName, c.Name, c.InstanceName == f.Value("name"))
+		})))
+}
+
+func showAppLog(l appLog) g.Node {
+	line := func(l appLine) g.Node {
+		return h.Li(key(l.Key()), h.Data("stream", l.Stream), mix(
+			h.Time(h.Title(at(l.Time)), g.Text(l.Clock())), " ",
+			link(pathOfInstance(l.InstanceID), h.Title(l.InstanceID), h.TabIndex("-1"), plain(l.Component)), " ",
+			classed("unseen", l.Stream), " ", foreign(l.Text)))
+	}
+	return g.Group{
+		g.If(l.Problem != "", notice("warn", plain(l.Problem))),
+		either(len(l.Lines) == 0, empty(either(l.Asked(), "No matching lines.", "No output yet.")),
+			h.Div(h.Class("log merged"), h.ID("merged"), h.Role("group"), h.Aria("label", "Lines of output"), h.TabIndex("0"),
+				h.Ol(g.Map(l.Lines, line)))),
+		h.P(h.Class("under"), key("under"), h.Span(mix(
+			"The latest lines", g.If(l.Read < l.Total, mix(" of ", l.Read, " of ", count(l.Total), " instances")),
+			", with times in UTC. ", code("wasmatrix logs "+plain(l.ref)), " shows more."))),
+	}
+}
+
+func showAppInstances(l appInstances) g.Node {
+	shown := len(l.Instances)
+	return card("app-instances", "Instances",
+		either(shown == 0, empty("No instances are running."), h.Table(rows(l.Instances, instanceRow,
+			"name", "status", "node", "started",
+			th(h.Class("restarts"), "restarts"), th(h.Class("cpu"), "cpu"), th(h.Class("memory"), "memory"), "last error"))),
+		h.P(g.If(l.Total > shown, mix("The first ", shown, " of ", count(l.Total), ". ")),
+			link("/instances?q="+url.QueryEscape(l.App)+".&status=all", "All instances, including ended ones")))
+}
+
+func showReleases(a app) g.Node {
+	return card("releases", "Releases", h.Table(rows(a.Releases, releaseRow, "release", "result", "ago", "by", "changes", "error")))
+}
+
+func releaseRow(r api.Release) g.Node {
+	var changes g.Group
+	for n, c := range r.Changes[:min(len(r.Changes), fewRows)] {
+		changes = append(changes, g.If(n > 0, g.Text(", ")), mix(c.Kind, " ", foreign(c.Component)))
+	}
+	return h.Tr(key(r.ReleaseID),
+		cell("release", r.Number),
+		cell("result", state(releaseState(r))),
+		cell("ago", h.Class("started"), ago(r.StartedAt)),
+		cell("by", foreign(r.DeployedBy)),
+		cell("changes", h.Span(
+			g.If(r.RollbackTo > 0, mix("rollback to ", r.RollbackTo, ": ")), changes, g.If(len(r.Changes) > fewRows, g.Text(", …")))),
+		cell("error", h.Class("error"), foreign(r.Error)))
+}

@@ -1,0 +1,103 @@
+package web
+
+import (
+	"slices"
+	"time"
+
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+)
+
+// logo is the image beside the name.
+const logo = `<svg viewBox="0 0 24 24" aria-hidden="true">` +
+	`<rect x="2" y="2" width="8" height="8" rx="2"/><rect x="14" y="2" width="8" height="8" rx="2"/>` +
+	`<rect x="2" y="14" width="8" height="8" rx="2"/><rect class="lit" x="14" y="14" width="8" height="8" rx="2"/></svg>`
+
+func showFrame(f *frame) g.Node {
+	now := f.Now.Format(time.RFC3339Nano)
+	addresses := []string{"status", "apps", "members", "instances", "providers", "databases", "routes", "history", "events"}
+	return h.Doctype(h.HTML(h.Lang("en"),
+		h.Head(
+			h.Meta(h.Charset("utf-8")),
+			h.Meta(h.Name("viewport"), h.Content("width=device-width, initial-scale=1")),
+			h.Meta(h.Name("color-scheme"), h.Content("light dark")),
+			h.TitleEl(mix(f.Title, " · ", g.If(f.Cluster != "", mix(f.Cluster, " · ")), "wasmatrix")),
+			h.Link(h.Rel("icon"), h.Href("/page.svg?"+f.Build), h.Type("image/svg+xml")),
+			h.Link(h.Rel("stylesheet"), h.Href("/page.css?"+f.Build)),
+			h.Script(h.Src("/page.js?"+f.Build), h.Defer()),
+			h.NoScript(h.Meta(g.Attr("http-equiv", "refresh"), h.Content("10")))),
+		h.Body(h.Data("build", f.Build), h.Data("now", now), h.Data("view", f.view.name),
+			link("#main", h.Class("skip"), "Skip to content"),
+			h.Header(
+				h.Div(h.Class("bar"),
+					link("/", h.Class("brand"), g.Raw(logo), "wasmatrix"),
+					showTabs(f.view.name),
+					h.P(h.Class("pulse"), h.ID("pulse"), g.Attr("hidden"), h.Span(g.Text("live")))),
+				g.Map(f.Pieces, func(p piece) g.Node { return g.If(p.Name == "summary", showPiece(p)) }),
+				h.P(h.Class("lost"), h.ID("lost"), h.Role("status"))),
+			showMain(f),
+			h.P(h.Class("unseen"), h.ID("spoken"), h.Role("status")),
+			h.Footer(
+				h.P(mix("Served by node ", foreign(f.Node), " at ", h.Time(h.DateTime(now), g.Text(at(&f.Now))), " · wasmatrix ", f.Version)),
+				h.P(mix("JSON: ", commas(addresses, func(name string) g.Node { return link("/v1/"+name, name) }),
+					" · ", link("/metrics", "metrics")))))))
+}
+
+func showTabs(current string) g.Node {
+	tab := func(path, title string, views ...string) g.Node {
+		return link(path, g.If(slices.Contains(views, current), h.Aria("current", "page")), title)
+	}
+	return h.Nav(h.Aria("label", "Views"),
+		tab("/", "Overview", "overview"),
+		tab("/apps", "Apps", "apps", "app"),
+		tab("/instances", "Instances", "instances", "instance"),
+		tab("/nodes", "Nodes", "nodes", "node"),
+		tab("/providers", "Providers", "providers"),
+		tab("/databases", "Databases", "databases"),
+		tab("/routes", "Routes", "routes"),
+		tab("/events", "Events", "events"))
+}
+
+func showMain(f *frame) g.Node {
+	title, form := g.Text(f.Title), g.Node(nil)
+	switch f.view.name {
+	case "overview":
+		title = mix(h.Class("unseen"), title)
+	case "instance":
+		title = g.Text("Instance")
+	case "node":
+		title = mix("Node ", foreign(f.ref))
+	case "instances":
+		form = findInstances(f)
+	case "events":
+		form = findEvents(f.question)
+	}
+	return h.Main(h.ID("main"), h.TabIndex("-1"), h.H1(title), form,
+		g.Map(f.Pieces, func(p piece) g.Node {
+			if p.Name == "app-log" {
+				return card("loghead", "Output", findOutput(f), showPiece(p))
+			}
+			return g.If(p.Name != "summary", showPiece(p))
+		}),
+		showLog(f.Log), showSignIn(f.SignIn))
+}
+
+func showPiece(p piece) g.Node {
+	return h.Div(h.Class("piece piece-"+p.Name), h.Data("piece", p.Name), h.Data("hash", p.Hash), g.Raw(p.HTML))
+}
+
+func showSignIn(s *signIn) g.Node {
+	if s == nil {
+		return nil
+	}
+	return g.Group{
+		g.If(s.Problem != "", notice("bad", s.Problem)),
+		h.Form(h.Class("signin"), h.Action("/signin"), h.Method("post"),
+			h.Label(h.For("token"), g.Text("Token")),
+			h.Input(h.ID("token"), h.Name("token"), h.Type("password"), h.AutoComplete("current-password"),
+				h.Required(), h.AutoFocus(), h.SpellCheck("false")),
+			h.Button(g.Text("Sign in"))),
+		h.P(h.Class("muted"), mix("Create a token on a host of the cluster with ", code("wasmatrix token create"),
+			". Or run ", code("wasmatrix ui"), ", which signs you in.")),
+	}
+}
