@@ -39,7 +39,7 @@ func readSettings(c *cli.Command) (*settings, error) {
 			text.Config = trimmed // files with environment variables may end lines with CRLF
 		}
 	}
-	merged, err := detached(&cli.Command{Name: c.FullName(), Flags: flags, Writer: c.Writer})
+	merged, err := detached(&cli.Command{Name: c.FullName(), Flags: flags, Writer: c.Writer, ErrWriter: c.ErrWriter})
 	if err != nil {
 		return nil, err
 	}
