@@ -56,6 +56,7 @@ var figures = []figure{
 	{"capability", capabilityCalls},
 	{"sql/calls", (*bench).sqlCalls},
 	{"sql/bulk", (*bench).sqlBulk},
+	{"sql/slow", (*bench).sqlSlow},
 	{"sql/large", (*bench).sqlLarge},
 	{"sql/binary", binarySize},
 	{"components", components},

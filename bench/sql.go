@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/internal/guest"
 )
 
 const (
@@ -15,6 +17,8 @@ const (
 	itemRows = 100_000
 	// manyWriters insert at once.
 	manyWriters = 64
+	// manySlow statements run at once.
+	manySlow = 100
 )
 
 // sqlCalls measures single statements, beside those of PostgreSQL and beside kv set.
@@ -69,6 +73,30 @@ func (b *bench) sqlBulk() {
 	report(b, what+"500 per statement, guest on another node", took(other, "500"), 3*time.Second, "")
 	report(b, what+"one per statement, in PostgreSQL", b.postgres().bulk(), 0, "")
 	b.stillLeads(c, leader)
+}
+
+// sqlSlow measures quick statements beside many that never end.
+func (b *bench) sqlSlow() {
+	c := b.withTable()
+	seconds, keys := fmt.Sprint(loadSeconds), fmt.Sprint(itemRows)
+	b.query(c, "sql", nil, "bulk", keys, "500")
+	leader, other := b.databaseLeader(c)
+	wasm := b.built(guest.BuildC(context.Background(), filepath.Join(b.root, "bench", "testdata", "querier.c")))
+	for _, slow := range []struct{ name, database, text string }{
+		{"loop", database, "WITH RECURSIVE up(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM up) SELECT count(*) FROM up"},
+		// A function can't be paused, so these take all places of their database.
+		{"function", "other", "SELECT instr(printf('%.*c', 1200000 + value, 'a'), printf('%.*c', 600000, 'a') || 'b') " +
+			"FROM generate_series(1, 100000)"},
+	} {
+		c.Any().Run("--name", slow.name, "--count", fmt.Sprint(manySlow), "--restart", "never", "--memory", "16MiB",
+			"--capability", "sql=sql:read,sql:database:"+slow.database, wasm, "--", "sql", "once", slow.database, slow.text)
+		beside := fmt.Sprintf(" beside %d statements in a %s in the database %s, p50", manySlow, slow.name, slow.database)
+		report(b, "select from another node"+beside, b.query(c, "sql", on(other), "select", seconds, keys)[0].p50, 0, "")
+		report(b, "insert from another node"+beside, b.query(c, "sql", on(other), "insert", seconds)[0].p50, 0, "")
+		b.stillLeads(c, leader)
+		var stopped any
+		c.Any().JSON(&stopped, "stop", slow.name)
+	}
 }
 
 // withTable returns a cluster whose database has an empty table.

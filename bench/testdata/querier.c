@@ -4,6 +4,7 @@
 //   insert SECONDS       commits one row after the other
 //   select SECONDS KEYS  reads rows by random keys
 //   bulk ROWS AT_ONCE    one call, which inserts rows in a transaction, AT_ONCE per statement
+//   once DATABASE TEXT   runs a statement there, and prints nothing
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,6 +50,11 @@ static void select_one(int key) {
 int main(int argc, char **argv) {
   if (argc < 4) return 2;
   db.capability = argv[1];
+  if (strcmp(argv[2], "once") == 0) {
+    db.database = argv[3];
+    run(argv[4], NULL, NULL);
+    return 0;
+  }
   int selects = strcmp(argv[2], "select") == 0, bulk = strcmp(argv[2], "bulk") == 0;
   int amount = atoi(argv[3]), other = argc > 4 ? atoi(argv[4]) : 1;
   memset(value, 'x', sizeof value - 1);

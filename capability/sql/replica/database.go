@@ -39,8 +39,8 @@ func newDatabase(g *Group, s *seat, term uint64, k key) *database {
 	file := s.State.file(k)
 	now := file.State()
 	return &database{
-		key: k, group: g, seat: s, term: term, file: file, pool: newPool(s.State.dir), size: now.Size, transactions: now.Transactions,
-		turn: make(chan struct{}, 1), ended: make(chan struct{}),
+		key: k, group: g, seat: s, term: term, file: file, pool: newPool(s.State.dir, g.cores),
+		size: now.Size, transactions: now.Transactions, turn: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 }
 

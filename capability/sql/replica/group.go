@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 )
 
@@ -37,6 +39,7 @@ type key struct{ provider, name string }
 type Group struct {
 	*raftgroup.Group[*fsm]
 
+	cores    sqlite.Cores
 	attempts attempts
 	commits  sync.WaitGroup // of the goroutines that pass batches to Raft
 
@@ -46,7 +49,7 @@ type Group struct {
 
 // New returns a group. It does nothing before Run.
 func New(cfg Config) (g *Group, err error) {
-	g = &Group{databases: map[key]*database{}}
+	g = &Group{cores: sqlite.NewCores(runtime.GOMAXPROCS(0)), databases: map[key]*database{}}
 	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	g.Group, err = raftgroup.New(cfg, raftgroup.Kind[*fsm]{
 		Name: "the replicated databases", Metrics: "wasmatrix_sql_replica", Subject: "the replicated databases",

@@ -22,7 +22,7 @@ const (
 // pool holds SQLite's connections to a database.
 type pool struct {
 	dir    string
-	budget sqlite.Budget
+	budget *sqlite.Budget
 	busy   chan struct{}
 
 	mu     sync.Mutex // guards the fields below
@@ -38,7 +38,9 @@ type pooled struct {
 	used  time.Time
 }
 
-func newPool(dir string) *pool { return &pool{dir: dir, busy: make(chan struct{}, maxBusy)} }
+func newPool(dir string, cores sqlite.Cores) *pool {
+	return &pool{dir: dir, budget: sqlite.NewBudget(cores), busy: make(chan struct{}, maxBusy)}
+}
 
 // take returns a connection, which must be given back.
 func (p *pool) take(ctx context.Context, source sqlite.Source, epoch uint64, patience time.Duration) (pooled, error) {
@@ -60,7 +62,7 @@ func (p *pool) take(ctx context.Context, source sqlite.Source, epoch uint64, pat
 		}
 		c.Close()
 	}
-	conn, err := sqlite.Open(source, p.dir, &p.budget)
+	conn, err := sqlite.Open(source, p.dir, p.budget)
 	if err != nil {
 		<-p.busy
 	}

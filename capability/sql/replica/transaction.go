@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"time"
 
 	"github.com/dustin/go-humanize"
 
@@ -133,6 +134,9 @@ func (t *transaction) Spill(size int64) error {
 	}
 	return nil
 }
+
+// Patience returns the provider's timeout.
+func (t *transaction) Patience() time.Duration { return t.limits.Patience }
 
 // Done closes the view. The turn lasts until the changes are passed on.
 func (t *transaction) Done() {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/ext/fts5"
@@ -26,6 +27,8 @@ type Source interface {
 	Grow(size int64) error
 	// Spill returns an error unless the connection's temporary files may grow to a size.
 	Spill(size int64) error
+	// Patience is how long a statement may wait before it begins.
+	Patience() time.Duration
 	// Done ends the transaction.
 	Done()
 }
@@ -42,6 +45,7 @@ type Conn struct {
 	name   string // of its file layer
 	dir    string // for temporary files
 	memory memory
+	cpu    computing
 
 	source   Source
 	counters *Counters
@@ -63,11 +67,11 @@ type Conn struct {
 // connection has its own.
 var opened atomic.Uint64
 
-// Open opens a connection. dir is for temporary files, and the budget is for memory.
+// Open opens a connection. dir is for temporary files.
 func Open(source Source, dir string, budget *Budget) (_ *Conn, err error) {
 	c := &Conn{
 		name: "wasmatrix" + strconv.FormatUint(opened.Add(1), 10), dir: dir, memory: memory{budget: budget},
-		source: source, counters: &Counters{}, cache: map[string]*Stmt{},
+		cpu: computing{budget: budget}, source: source, counters: &Counters{}, cache: map[string]*Stmt{},
 	}
 	vfs.Register(c.name, files{c})
 	err = c.guard(context.Background(), func() (err error) {
@@ -170,6 +174,10 @@ func (c *Conn) guard(ctx context.Context, call func() error) (err error) {
 		}
 	}()
 	if c.db != nil {
+		if err := c.cpu.begin(ctx, c.source.Patience()); err != nil {
+			return err
+		}
+		defer c.cpu.end()
 		c.db.SetInterrupt(interrupt{ctx, c})
 		defer c.memory.stopWith(ctx, &c.broken)()
 	}
@@ -186,12 +194,13 @@ type interrupt struct {
 	conn *Conn
 }
 
-// Err returns an error if the statement should end.
+// Err returns an error if the statement should end. It may let others compute first.
 func (i interrupt) Err() error {
 	if err := i.conn.memory.charge(); err != nil {
 		i.conn.broken = true
 		return i.conn.fail(err, sqlite3.INTERRUPT)
 	}
+	i.conn.cpu.pass()
 	return i.Context.Err()
 }
 
@@ -205,7 +214,7 @@ func (c *Conn) fail(why, code error) error {
 
 // Check returns an error unless a file is a sound SQLite database.
 func Check(ctx context.Context, file pages.Reader, dir string) error {
-	c, err := Open(readOnly{file}, dir, &Budget{})
+	c, err := Open(readOnly{file}, dir, NewBudget(NewCores(1)))
 	if err != nil {
 		return err
 	}
@@ -231,4 +240,5 @@ func (r readOnly) Read() (pages.Reader, error) { return r.file, nil }
 func (readOnly) Write() error                  { return errors.ErrUnsupported }
 func (readOnly) Grow(int64) error              { return errors.ErrUnsupported }
 func (readOnly) Spill(int64) error             { return nil }
+func (readOnly) Patience() time.Duration       { return 0 }
 func (readOnly) Done()                         {}

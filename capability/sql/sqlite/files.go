@@ -41,8 +41,10 @@ func (plain) DeviceCharacteristics() vfs.DeviceCharacteristic {
 	return vfs.IOCAP_POWERSAFE_OVERWRITE | vfs.IOCAP_SAFE_APPEND | vfs.IOCAP_SEQUENTIAL | vfs.IOCAP_SUBPAGE_READ
 }
 
-// io converts the result of a read or write.
+// io converts the result of a read or write. It lets others compute, since counting or sorting a
+// whole table is a single step for SQLite.
 func (p plain) io(n int, err error) (int, error) {
+	p.conn.cpu.pass()
 	switch {
 	case err == nil || err == io.EOF: //nolint:errorlint // the library compares it in the same way
 		return n, err
@@ -69,6 +71,8 @@ func (d database) Lock(level vfs.LockLevel) error {
 		c.main = pages.NewChanges(base, c.dir)
 	}
 	if level >= vfs.LOCK_RESERVED {
+		c.cpu.pause() // the writer that it waits for needs a place
+		defer c.cpu.resume()
 		if err := c.source.Write(); err != nil {
 			return c.fail(err, sqlite3.BUSY)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"runtime/debug"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -20,9 +19,6 @@ const (
 	// stopAfter is how long SQLite may take to notice that a statement was canceled.
 	stopAfter = 500 * time.Millisecond
 )
-
-// Budget limits the memory of several connections together. The zero value is ready to use.
-type Budget struct{ used atomic.Int64 }
 
 var errMemory = capability.Errorf(capability.Exhausted,
 	"the statements of this database need more than %d MiB of memory; work with smaller values or fewer rows at once", maxMemory>>20)

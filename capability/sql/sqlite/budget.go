@@ -1,0 +1,20 @@
+package sqlite
+
+import "sync/atomic"
+
+// Budget limits the memory and the CPU time of all connections to a database.
+type Budget struct {
+	used atomic.Int64 // bytes
+
+	cores  slots // of the node
+	places slots
+	// next admits one slow statement at a time to the queues for cores and places. So databases share
+	// the cores however many statements they have, and a new statement has few ahead of it.
+	next slots
+}
+
+// NewBudget returns the budget of a database.
+func NewBudget(cores Cores) *Budget {
+	places := max(leastPlaces, placesPerCore*cap(cores.slots))
+	return &Budget{cores: cores.slots, places: make(slots, places), next: make(slots, 1)}
+}
