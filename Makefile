@@ -20,8 +20,9 @@ LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 # e2e/rig builds with the same flags, to share the build cache.
 BUILD   := -tags '$(TAGS)'
 
-# Tools are pinned in a separate module, so that their dependencies don't affect ours.
-TOOL     := go tool -modfile=$(CURDIR)/tools/go.mod
+# Tools are pinned in a separate module, so that their dependencies don't affect ours. With the flags of `make
+# build`, they and the linter's analysis share its cache.
+TOOL     := CGO_ENABLED=0 go tool -modfile=$(CURDIR)/tools/go.mod
 BUF      ?= $(TOOL) buf
 GOLANGCI ?= $(TOOL) golangci-lint
 VULN     ?= $(TOOL) govulncheck
@@ -67,9 +68,8 @@ check-fmt: ## fail if code is not formatted
 	$(GOLANGCI) fmt --diff
 
 # proto/released.binpb.gz is the API of commit 64ca27c, which programs use. It must not break.
-lint: ## run go vet, golangci-lint and buf
-	go vet ./...
-	$(GOLANGCI) run
+lint: ## run golangci-lint, which includes go vet, and buf
+	$(GOLANGCI) run --build-tags '$(TAGS)'
 	cd proto && $(BUF) lint && $(BUF) breaking --against released.binpb.gz
 
 vuln: ## check the dependencies for known vulnerabilities
@@ -90,7 +90,7 @@ setup: ## install the programs that the tests need
 setup-and-compile:
 	@CGO_ENABLED=0 go build $(BUILD) ./... & scripts/setup.sh && wait
 
-# `make lint` runs go vet, so the tests don't: that saves a first run from analyzing all dependencies. Compilers are
+# `make lint` includes go vet, so the tests don't: that saves a first run from analyzing all dependencies. Compilers are
 # faster with more memory. The time limit is for tests that hang: compiling the guests of ./runtime takes two minutes of
 # CPU time, and many times as long on a slow, busy machine.
 TESTS := go test -vet=off -timeout 30m -toolexec 'env GOGC=400'
@@ -165,7 +165,7 @@ man: build ## generate the manual pages in bin/man
 
 # Platforms to build a release for: linux-amd64 or all.
 PLATFORMS ?= linux-amd64
-RELEASER  := go tool -modfile=$(CURDIR)/tools/release/go.mod goreleaser
+RELEASER  := CGO_ENABLED=0 go tool -modfile=$(CURDIR)/tools/release/go.mod goreleaser
 
 package: setup ## build a release without publishing it, and test its archive, packages and image
 	$(RELEASER) check
