@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -74,4 +76,50 @@ func TestLastOfThreeHostsHasTheDatabases(t *testing.T) {
 	voter.Kill()
 	recoverOn(t, standby)
 	wantRows(t, standby, "shop", "SELECT a FROM t", `[["two hosts"]]`)
+}
+
+func TestVoterWithADamagedLogGetsTheDatabasesAgain(t *testing.T) {
+	t.Parallel()
+	c := product.Form(t, 3)
+	waitVoters(t, c, 3)
+	n, other := c.Followers()[0], c.Leader()
+	dir := filepath.Join(n.DataDir, "databases")
+	hasCopy := func(text string) {
+		rig.Wait(t, "a copy with "+text, time.Minute, func() error {
+			query(t, other, "shop", "PRAGMA user_version = 1") // tells the followers what is committed
+			content, err := os.ReadFile(firstMatch(dir + "/*/files/sql.shop.*.db"))
+			return cmp.Or(err, rig.Want("found", bytes.Contains(content, []byte(text)), true))
+		})
+	}
+	query(t, other, "shop", "CREATE TABLE t AS SELECT 'the old row' AS a")
+	hasCopy("the old row")
+	n.Kill()
+	segment := firstMatch(dir + "/*/log/*.log")
+	log, err := os.ReadFile(segment)
+	if err != nil {
+		t.Fatal(err)
+	}
+	log[50]++ // in the first entry
+	if err := os.WriteFile(segment, log, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n.Restart()
+	rig.Wait(t, "the advice", time.Minute, func() error {
+		return rig.Want("logged", strings.Contains(n.Log(), "move "+dir+" away"), true)
+	})
+	rig.Wait(t, "a write through the damaged node", time.Minute, func() error {
+		return n.CLI("sql", "shop", "UPDATE t SET a = 'the new row'").Err()
+	})
+	n.Kill()
+	if err := os.Rename(dir, dir+".damaged"); err != nil {
+		t.Fatal(err)
+	}
+	n.Restart()
+	hasCopy("the new row")
+}
+
+// firstMatch returns the first file that matches a pattern, or else the pattern.
+func firstMatch(pattern string) string {
+	paths, _ := filepath.Glob(pattern) // the patterns are valid
+	return append(paths, pattern)[0]
 }
