@@ -69,7 +69,7 @@ func (b *bench) sqlBulk() {
 	}
 	const what = "100,000 rows in one transaction, "
 	report(b, what+"one per statement, guest on the leader's node", took(leader, "1"), 3*time.Second, "")
-	report(b, what+"one per statement, guest on another node", took(other, "1"), 3*time.Second, "")
+	report(b, what+"one per statement, guest on another node", took(other, "1"), 0, "") // 100,000 round trips
 	report(b, what+"500 per statement, guest on another node", took(other, "500"), 3*time.Second, "")
 	report(b, what+"one per statement, in PostgreSQL", b.postgres().bulk(), 0, "")
 	b.stillLeads(c, leader)
