@@ -75,13 +75,14 @@ lint: ## run golangci-lint, which includes go vet, and buf
 vuln: ## check the dependencies for known vulnerabilities
 	$(VULN) ./...
 
+# These modules require ours, so they need a change whenever one of our dependencies does.
+DEPENDENTS = $(dir $(shell git grep -l '^replace github.com/wasmatrix/wasmatrix ' -- '*/go.mod'))
+
 tidy: ## run go mod tidy in all modules
-	go mod tidy
-	cd tools && go mod tidy
-	cd tools/release && go mod tidy
+	for dir in . tools tools/release $(DEPENDENTS); do go -C $$dir mod tidy || exit; done
 
 check-tidy: ## fail if go.mod is not tidy
-	go mod tidy -diff
+	for dir in . $(DEPENDENTS); do go -C $$dir mod tidy -diff || exit; done
 
 setup: ## install the programs that the tests need
 	@scripts/setup.sh
