@@ -198,8 +198,20 @@ func (g *Group[S]) membersView(s *Seat[S]) []memberView {
 	return view
 }
 
+// recordedAddr returns the address of a node for Raft's configuration, which refuses duplicates. A
+// member that has moved, or whose host was installed again, may still have the same.
+func (g *Group[S]) recordedAddr(s *Seat[S], nodeID string) raft.ServerAddress {
+	addr := g.addrOf(nodeID)
+	for _, other := range s.Raft.GetConfiguration().Configuration().Servers {
+		if string(other.Address) == addr && string(other.ID) != nodeID {
+			return raftlink.Address(nodeID, addr) // nodes of the first release can't dial it, but they ask gossip first
+		}
+	}
+	return raft.ServerAddress(addr)
+}
+
 func (g *Group[S]) takeStep(ctx context.Context, s *Seat[S], step change) error {
-	addr := func(id string) raft.ServerAddress { return raft.ServerAddress(g.addrOf(id)) }
+	addr := func(id string) raft.ServerAddress { return g.recordedAddr(s, id) }
 	switch {
 	case step.Add != "":
 		g.cfg.Log.InfoContext(ctx, "adding a replica", "peer_id", step.Add)

@@ -18,6 +18,8 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/freeport"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 func TestTransactionsCountOnceWhileLeadersChange(t *testing.T) {
@@ -280,5 +282,23 @@ func TestFilesAreLoadedAndDumped(t *testing.T) {
 		t.Errorf("after the deletion, there are %v, %v", all, err)
 	}
 	g.want("CREATE TABLE t(w); SELECT count(*) FROM t", "0")
+	c.converged("db")
+}
+
+// Raft refused the new node forever, since the old one had its address. That one is only removed
+// after its successor has joined. make chaos found it with the seed 1941166244.
+func TestReinstalledHostReplacesTheVoterAtItsAddress(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 2)
+	addr := freeport.Addr(t)
+	old := c.startAt(addr, "old", t.TempDir())
+	c.follow(1, "n0")
+	c.do("db", "CREATE TABLE t AS SELECT 1 AS v")
+	old.stop()
+	c.addrs.Store("old", freeport.Addr(t)) // with TLS, no other node could answer for it
+	fresh := c.startAt(addr, "new", t.TempDir())
+	fresh.Follow(&pb.ReplicaGroup{Generation: 1, FounderId: "n0", Voters: []*pb.ProviderPlace{{NodeId: "new"}}})
+	waitFor(t, "it to answer", func() bool { return fresh.Current() != nil })
+	c.follow(1, "n0")
 	c.converged("db")
 }

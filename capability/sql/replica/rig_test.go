@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
@@ -62,7 +64,12 @@ func (c *cluster) all() []*node {
 
 func (c *cluster) start(id, dir string) *node {
 	c.t.Helper()
-	port, err := rpc.Listen("127.0.0.1:0", nil, nil)
+	return c.startAt("127.0.0.1:0", id, dir)
+}
+
+func (c *cluster) startAt(addr, id, dir string) *node {
+	c.t.Helper()
+	port, err := rpc.Listen(addr, nil, nil)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -135,7 +142,11 @@ func (c *cluster) follow(generation uint64, founder string) {
 				return true
 			}
 			voters := s.Raft.GetConfiguration().Configuration().Servers
-			return len(voters) != len(group.GetVoters()) || strings.Contains(fmt.Sprint(voters), "Nonvoter")
+			wanted := func(v raft.Server) bool {
+				return slices.ContainsFunc(c.all(), func(n *node) bool { return n.id == string(v.ID) })
+			}
+			return len(voters) != len(group.GetVoters()) || slices.ContainsFunc(voters, func(v raft.Server) bool { return !wanted(v) }) ||
+				strings.Contains(fmt.Sprint(voters), "Nonvoter")
 		})
 	})
 	c.leader()
