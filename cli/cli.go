@@ -45,7 +45,9 @@ func Main(args []string, stdout, stderr io.Writer, build Build) int {
 	args, err := tidy(app, args)
 	if err == nil {
 		app.Metadata = map[string]any{typedWords: args}
-		ignoreVariablesOfRun(app)
+		if len(args) > 1 && args[1] == "update" {
+			ignoreVariablesOfRun(app)
+		}
 		err = app.Run(context.Background(), args)
 	}
 	if err == nil {

@@ -156,3 +156,12 @@ func TestValuesHaveTheFormsThatPeopleKnow(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyUpdateIgnoresVariablesBesideFlags(t *testing.T) {
+	t.Setenv("WASMATRIX_MEMORY", "plenty")
+	var said strings.Builder
+	Main(strings.Fields("wasmatrix run --addr 127.0.0.1:1 --count 3 a.wasm"), &said, &said, Build{})
+	if !strings.Contains(said.String(), `invalid size "plenty"`) {
+		t.Errorf("run didn't read the variable: %s", &said)
+	}
+}
