@@ -84,15 +84,8 @@ func TestVoterWithADamagedLogGetsTheDatabasesAgain(t *testing.T) {
 	waitVoters(t, c, 3)
 	n, other := c.Followers()[0], c.Leader()
 	dir := filepath.Join(n.DataDir, "databases")
-	hasCopy := func(text string) {
-		rig.Wait(t, "a copy with "+text, time.Minute, func() error {
-			query(t, other, "shop", "PRAGMA user_version = 1") // tells the followers what is committed
-			content, err := os.ReadFile(firstMatch(dir + "/*/files/sql.shop.*.db"))
-			return cmp.Or(err, rig.Want("found", bytes.Contains(content, []byte(text)), true))
-		})
-	}
 	query(t, other, "shop", "CREATE TABLE t AS SELECT 'the old row' AS a")
-	hasCopy("the old row")
+	waitCopy(t, n, other, "the old row")
 	n.Kill()
 	segment := firstMatch(dir + "/*/log/*.log")
 	log, err := os.ReadFile(segment)
@@ -115,7 +108,39 @@ func TestVoterWithADamagedLogGetsTheDatabasesAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Restart()
-	hasCopy("the new row")
+	waitCopy(t, n, other, "the new row")
+}
+
+// Raft refused the new node forever, because the old one had its address.
+func TestReinstalledHostGetsTheDatabases(t *testing.T) {
+	t.Parallel()
+	c := product.Form(t, 3)
+	waitVoters(t, c, 3)
+	other := c.Leader()
+	query(t, other, "shop", "CREATE TABLE t AS SELECT 'the old row' AS a")
+	for _, n := range c.Followers() {
+		waitCopy(t, n, other, "the old row")
+	}
+	n := c.Followers()[0]
+	other.JSON(new(any), "node", "revoke", n.Name)
+	n.Kill()
+	if err := os.RemoveAll(n.DataDir); err != nil {
+		t.Fatal(err)
+	}
+	n.Start("--join", other.IP)
+	waitCopy(t, n, other, "the old row")
+}
+
+// waitCopy waits until a node's file of the database shop contains a text.
+func waitCopy(t *testing.T, n, via *rig.Node, text string) {
+	t.Helper()
+	rig.Wait(t, "a copy with "+text+" on "+n.Name, time.Minute, func() error {
+		if err := via.CLI("sql", "shop", "PRAGMA user_version = 1").Err(); err != nil { // tells the followers what is committed
+			return err
+		}
+		content, err := os.ReadFile(firstMatch(n.DataDir + "/databases/*/files/sql.shop.*.db"))
+		return cmp.Or(err, rig.Want("found", bytes.Contains(content, []byte(text)), true))
+	})
 }
 
 // firstMatch returns the first file that matches a pattern, or else the pattern.
