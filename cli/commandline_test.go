@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -163,5 +164,23 @@ func TestOnlyUpdateIgnoresVariablesBesideFlags(t *testing.T) {
 	Main(strings.Fields("wasmatrix run --addr 127.0.0.1:1 --count 3 a.wasm"), &said, &said, Build{})
 	if !strings.Contains(said.String(), `invalid size "plenty"`) {
 		t.Errorf("run didn't read the variable: %s", &said)
+	}
+}
+
+// Version 3 of the library ignores empty variables, so the constraints stayed, unlike in 64ca27c.
+func TestEmptyVariableRemovesTheConstraintsInAnUpdate(t *testing.T) {
+	t.Setenv("WASMATRIX_CONSTRAINT", "")
+	t.Setenv("WASMATRIX_CAPABILITY", "")
+	var changing []string
+	app := tree()
+	app.Command("update").Action = func(_ context.Context, c *cli.Command) error {
+		changing = changingFlags(c)
+		return nil
+	}
+	if err := app.Run(t.Context(), strings.Fields("wasmatrix update web m.wasm")); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(changing, []string{"constraint"}) {
+		t.Errorf("the update changes %q", changing)
 	}
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -19,6 +20,13 @@ func envName(flag string) string {
 }
 
 func env(flag string) cli.ValueSourceChain { return cli.EnvVars(envName(flag)) }
+
+// setsLabels reports whether a flag for labels or its variable is given. An empty one removes all
+// labels, but the library ignores empty variables.
+func setsLabels(c *cli.Command, flag string) bool {
+	_, inEnv := os.LookupEnv(envName(flag))
+	return inEnv || c.IsSet(flag)
+}
 
 // defaultOf returns the default of a flag as the docs show it, or "" if there is none.
 func defaultOf(f cli.DocGenerationFlag) string {

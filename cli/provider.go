@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -209,7 +208,7 @@ func updateProvider(ctx context.Context, c *client) error {
 		return err
 	}
 	req := &pb.UpdateProviderRequest{ProviderId: args[0], Config: config}
-	if _, inEnv := os.LookupEnv(envName("on")); inEnv || c.IsSet("on") { // an empty value removes the labels
+	if setsLabels(c.Command, "on") {
 		req.On = &pb.ProviderNodes{Constraints: on}
 	}
 	resp, err := ask(ctx, c, c.providers.UpdateProvider, req)

@@ -145,7 +145,7 @@ func (c *client) update(ctx context.Context, name string, words []string) error 
 // changingFlags returns the flags of an update that change settings.
 func changingFlags(c *cli.Command) (names []string) {
 	for flag := range fieldsOf {
-		if c.IsSet(flag) {
+		if c.IsSet(flag) || flag == "constraint" && setsLabels(c, flag) {
 			names = append(names, flag)
 		}
 	}
