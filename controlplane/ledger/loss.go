@@ -80,7 +80,7 @@ func (g *Ledger) nodeLost(e *entry, nodeID string, current bool) {
 	case current:
 		g.lose(e, last)
 	default:
-		e.record = nil
+		e.record, e.duplicates = nil, slices.DeleteFunc(e.duplicates, g.taken) // those are even older
 		g.succeed(e, last)
 	}
 }

@@ -341,3 +341,39 @@ func TestOrphanThatArrivesBeforeTheLossHidesNothingAfterwards(t *testing.T) {
 		t.Errorf("users see %v", got)
 	}
 }
+
+// lostWithADuplicate returns a ledger in which an instance has moved from n1 to n2. n1 was lost
+// before its copy was stopped.
+func lostWithADuplicate() (g *Ledger, n1 *pb.Node) {
+	g, n1 = New("me"), &pb.Node{NodeId: "n1", Epoch: 1, LostBootId: "boot", LostSeq: 5}
+	g.NodeListed("n1", Position{"boot", 5}, []*pb.Instance{instance("a", "n1", 1, 2, running)})
+	g.NodeListed("n2", Position{"boot", 5}, []*pb.Instance{instance("a", "n2", 2, 2, running)})
+	g.EpochsRaised([]*pb.Node{n1}, silent, now)
+	return g, n1
+}
+
+// In the storm 1941166244, stopped instances ran again after a power failure. The voters' files had
+// their duplicates on a revoked node, but no record of the stop.
+func TestCopyOfALostNodeRevivesNoEndedInstance(t *testing.T) {
+	for name, reported := range map[string][]*pb.Instance{"stopped": {instance("a", "n2", 2, 3, stopped)}, "forgotten": nil} {
+		g, n1 := lostWithADuplicate()
+		g.NodeListed("n2", Position{"boot", 6}, []*pb.Instance{instance("a", "n2", 2, 3, stopped)})
+		g.NodeListed("n2", Position{"boot", 7}, reported)
+		at, all := g.CopyOf("n1")
+		restarted := New("me")
+		restarted.NodeListed("n1", at, all)
+		restarted.EpochsRaised([]*pb.Node{n1}, silent, now)
+		if i := restarted.Get("a"); i != nil {
+			t.Errorf("%s: %v", name, i)
+		}
+	}
+}
+
+// A former voter doesn't hear that n2 stops the instance.
+func TestCopyOlderThanTheLossRevivesNoDuplicateOfALostNode(t *testing.T) {
+	g, _ := lostWithADuplicate()
+	g.EpochsRaised([]*pb.Node{{NodeId: "n2", Epoch: 1, LostBootId: "boot", LostSeq: 6}}, silent, now)
+	if i := g.Get("a"); i != nil {
+		t.Errorf("%v", i)
+	}
+}

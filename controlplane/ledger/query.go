@@ -162,12 +162,16 @@ func (g *Ledger) JournalVersion(nodeID string) uint64 {
 
 // CopyOf returns all records that a node's agent reported, including those of instances that are
 // being moved or that are duplicates. Another voter continues from that position.
+//
+// It leaves out a lost node's duplicates of instances that have ended. A voter that doesn't know of
+// the end would start them again.
 func (g *Ledger) CopyOf(nodeID string) (at Position, all []*pb.Instance) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	for _, e := range g.on(nodeID) {
+		ended := !fact.Live(e.record.GetStatus())
 		for _, i := range append([]*pb.Instance{e.record, e.hidden}, e.duplicates...) {
-			if i != nil && i.GetNodeId() == nodeID && isReal(i) {
+			if i != nil && i.GetNodeId() == nodeID && isReal(i) && (!ended || !g.taken(i)) {
 				all = append(all, i)
 			}
 		}
