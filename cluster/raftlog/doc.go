@@ -1,4 +1,4 @@
-// Package raftlog stores Raft's log in files that only grow.
+// Package raftlog stores Raft's log in files to which entries are only appended.
 //
 // A write takes one sync and hardly more bytes than its entries. In bbolt, it takes two syncs and
 // about ten pages. The log consists of segments, which are files with consecutive entries. Each

@@ -14,8 +14,14 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
-// segmentSize is the size from which the next write begins a new segment.
-const segmentSize = 4 << 20
+const (
+	// segmentSize is the size from which the next write begins a new segment.
+	segmentSize = 4 << 20
+	// A small write that makes a file longer adds this many zeros. The next writes replace them, so
+	// their syncs needn't store a new length, and take half as long.
+	padding    = 256 << 10
+	smallWrite = padding / 4
+)
 
 // ErrDamaged is wrapped by the error for an entry that was stored, but can't be read.
 var ErrDamaged = errors.New("the log is damaged")
@@ -33,7 +39,7 @@ type Log struct {
 	writing sync.Mutex // held during a change, around mu; guards the two fields below
 	// What deletions and failed writes have left on disk. It is cleared before the next write.
 	unused []*segment // in the order in which they must be deleted
-	untidy bool       // the newest segment may have bytes after its records, or lack a sync
+	untidy bool       // the newest segment may have more than zeros after its records, or lack a sync
 
 	mu       sync.RWMutex // guards the fields below, which only change under writing
 	segments []*segment   // oldest first; none is empty
@@ -45,7 +51,7 @@ var _ raft.LogStore = (*Log)(nil)
 
 // Open opens the log in a directory, and creates that if necessary. It reads all entries, and
 // returns [ErrDamaged] if one is damaged or missing.
-func Open(dir string) (*Log, error) { return open(dir, segmentSize, (*os.File).Sync) }
+func Open(dir string) (*Log, error) { return open(dir, segmentSize, syncData) }
 
 func open(dir string, size int64, sync func(*os.File) error) (*Log, error) {
 	// A killed process may have left writes without a sync, which Raft is going to rely on.
@@ -183,6 +189,11 @@ func (l *Log) extend(s *segment, entries []*raft.Log) error {
 		raw = s.salt.appendRecord(raw, e, at == 0)
 		ends = append(ends, s.size()+int64(len(raw)))
 	}
+	end := s.size() + int64(len(raw))
+	if end > s.length && len(raw) < smallWrite { // a full segment must end with a record
+		raw = append(raw, make([]byte, max(0, min(padding, l.segmentSize-end)))...)
+	}
+	s.length = max(s.length, s.size()+int64(len(raw)))
 	_, err := s.file.WriteAt(raw, s.size())
 	if err == nil {
 		err = l.sync(s.file)
@@ -255,6 +266,7 @@ func (l *Log) tidy() error {
 	}
 	if n := len(l.segments); l.untidy && n > 0 {
 		s := l.segments[n-1]
+		s.length = s.size()
 		if err := errors.Join(s.file.Truncate(s.size()), l.sync(s.file)); err != nil {
 			return err
 		}

@@ -303,6 +303,25 @@ func TestWritesWithoutASyncAreSyncedOrRemoved(t *testing.T) {
 	}
 }
 
+func TestFewSmallWritesChangeTheLengthOfAFile(t *testing.T) {
+	l, err := open(t.TempDir(), segmentSize, func(*os.File) error { return nil })
+	must(t, err)
+	defer l.Close()
+	lengths := map[int64]bool{}
+	for index := uint64(1); index <= 1000; index++ {
+		if index == 500 { // cuts the zeros off, too
+			must(t, l.StoreLogs(entries(index-1, 2, 500)))
+		}
+		must(t, l.StoreLogs(entries(index, 2, 500)))
+		info, err := l.segments[0].file.Stat()
+		must(t, err)
+		lengths[info.Size()] = true
+	}
+	if len(lengths) > 5 {
+		t.Errorf("1000 writes of 1 KB gave the file %d lengths", len(lengths))
+	}
+}
+
 func TestDataOfGuestsIsNeverTakenForARecord(t *testing.T) {
 	dir := t.TempDir()
 	l, err := Open(dir)

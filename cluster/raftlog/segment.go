@@ -15,10 +15,11 @@ const segmentName = "%020d-%08x.log"
 
 // segment is a file with consecutive entries.
 type segment struct {
-	file  *os.File
-	salt  salt
-	first uint64
-	ends  []int64 // of each record
+	file   *os.File
+	salt   salt
+	first  uint64
+	ends   []int64 // of each record
+	length int64   // of the newest file, with the zeros after its records
 }
 
 func createSegment(dir string, first uint64) (*segment, error) {
