@@ -71,6 +71,8 @@ type timing struct {
 	diskHang time.Duration
 	// How often the leader checks the group's members.
 	look time.Duration
+	// How long a standby may be silent. Once it is removed, it isn't added again.
+	standby time.Duration
 }
 
 func (c Config) timing() timing {
@@ -85,6 +87,7 @@ func (c Config) timing() timing {
 		ask:        x(time.Second),
 		diskHang:   x(5 * time.Second),
 		look:       x(time.Second),
+		standby:    x(time.Minute),
 	}
 }
 

@@ -146,9 +146,6 @@ func (g *Group[S]) keepMembers(ctx context.Context) {
 // upToDate is the maximum number of missing entries for a node that counts as up to date.
 const upToDate = 512
 
-// standbyPatience is how long a standby may be silent. Once it is removed, it isn't added again.
-const standbyPatience = time.Minute
-
 // membersView returns the input of planMembers, or nil if all members are as wanted. Only otherwise
 // does it ask other nodes.
 func (g *Group[S]) membersView(s *Seat[S]) []memberView {
@@ -191,7 +188,7 @@ func (g *Group[S]) membersView(s *Seat[S]) []memberView {
 			if m.Answers {
 				s.answered[m.ID] = time.Now()
 			}
-			m.Standby = g.kind.Standby && len(want.GetVoters()) == 1 && time.Since(s.answered[m.ID]) < standbyPatience
+			m.Standby = g.kind.Standby && len(want.GetVoters()) == 1 && time.Since(s.answered[m.ID]) < g.timing.standby
 		}
 		view = append(view, *m)
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -301,4 +303,27 @@ func TestReinstalledHostReplacesTheVoterAtItsAddress(t *testing.T) {
 	waitFor(t, "it to answer", func() bool { return fresh.Current() != nil })
 	c.follow(1, "n0")
 	c.converged("db")
+}
+
+func TestStandbyIsRemovedOnlyAfterALongSilence(t *testing.T) {
+	t.Parallel()
+	const limit = 6 * time.Second
+	c := &cluster{t: t, timing: limit.Minutes()}
+	voter, standby := c.start("n0", t.TempDir()), c.start("n1", t.TempDir())
+	c.follow(1, "n0")
+	for _, n := range c.all() {
+		n.Follow(&pb.ReplicaGroup{Generation: 1, FounderId: "n0", Voters: []*pb.ProviderPlace{{NodeId: "n0"}}})
+	}
+	members := func() []raft.Server { return voter.Current().Raft.GetConfiguration().Configuration().Servers }
+	waitFor(t, "it to lose its vote", func() bool {
+		return slices.ContainsFunc(members(), func(s raft.Server) bool { return s.Suffrage == raft.Nonvoter })
+	})
+	c.do("db", "CREATE TABLE t AS SELECT 1 AS v")
+	c.converged("db")
+	stopped := time.Now()
+	standby.stop()
+	waitFor(t, "it to be removed", func() bool { return len(members()) == 1 })
+	if silent := time.Since(stopped); silent < limit/2 {
+		t.Errorf("it was removed after %s", silent)
+	}
 }

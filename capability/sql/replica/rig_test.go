@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -38,8 +39,9 @@ type node struct {
 
 // cluster is a set of nodes that know each other's addresses.
 type cluster struct {
-	t     testing.TB
-	addrs sync.Map
+	t      testing.TB
+	addrs  sync.Map
+	timing float64 // the multiplier; 0 for the usual one
 
 	mu    sync.Mutex // guards nodes
 	nodes []*node
@@ -75,7 +77,7 @@ func (c *cluster) startAt(addr, id, dir string) *node {
 	}
 	n := &node{id: id, dir: dir}
 	c.addrs.Store(id, port.Addr().String())
-	timing := 0.5
+	timing := cmp.Or(c.timing, 0.5)
 	if _, measures := c.t.(*testing.B); measures {
 		timing = 1
 	}
