@@ -1,8 +1,8 @@
 // Package raftlog stores Raft's log in files to which entries are only appended.
 //
-// A write takes one sync and hardly more bytes than its entries. In bbolt, it takes two syncs and
-// about ten pages. The log consists of segments, which are files with consecutive entries. Each
-// entry is a record with checksums (record.go).
+// A write takes one sync. In bbolt, it takes two syncs and about ten pages. The log consists of
+// segments, which are files with consecutive entries. Each entry is a record with checksums
+// (record.go). The newest segment may end with zeros, which later writes replace.
 //
 // A write begins only after the one before is on disk. So a power failure can tear only the last
 // write, in any of its sectors, and [Open] cuts that off. A bad record that a later write follows
