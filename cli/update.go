@@ -63,7 +63,8 @@ func updateCommand() *cli.Command {
 		Usage:     "replace running instances by a new module or new settings, or change their number",
 		ArgsUsage: "NAME [MODULE] [-- ARG...]",
 		Description: "Replaces all instances with this name. Flags and arguments that are not given keep their values. A given flag\n" +
-			"replaces all its values, also if it is repeatable. `wasmatrix rollback` undoes an update.\n\n" +
+			"replaces all its values, also if it is repeatable. `wasmatrix rollback` undoes an update. If a flag changes\n" +
+			"a setting, variables for settings such as WASMATRIX_MEMORY are ignored.\n\n" +
 			howUpdatesWork + "\n\n" +
 			"    wasmatrix update web web-2.wasm\n" +
 			"    wasmatrix update --memory 128MiB --env MODE=fast web\n" +
