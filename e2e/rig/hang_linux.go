@@ -18,6 +18,10 @@ import (
 // errTrace is returned if strace could not attach to the process.
 var errTrace = errors.New("strace")
 
+// detachWithin is how long strace may take to detach before it is killed, which also frees the
+// process. It waits for ever for a child whose main thread has ended, like that of a compiler.
+const detachWithin = time.Second
+
 // BadDisk is a disk that hangs or fails, as seen by one process.
 type BadDisk struct {
 	cancel context.CancelFunc
@@ -95,6 +99,7 @@ func spoilDisk(t T, pid int, calls, outcome string) (*BadDisk, error) {
 		"-e", "trace="+calls, "-e", "inject="+calls+":"+outcome)
 	// strace detaches on SIGTERM, and the delayed calls continue.
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = detachWithin
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	if err := cmd.Start(); err != nil {
