@@ -68,8 +68,8 @@ func promotions(v votersView) (ids []string) {
 // raises the majority: without it the cluster tolerates as many failures as if it came back.
 //
 // Without a replacement, a dead voter keeps its vote until it has settled. Live voters keep theirs
-// while instances are moving. No step leaves fewer live voters than a majority of the new
-// configuration.
+// while instances are moving. So does the second of two, whatever gossip says: without it, there
+// would be no leader. No step leaves fewer live voters than a majority of the new configuration.
 func planVoters(v votersView) voterChange {
 	nodes := slices.Clone(v.Nodes)
 	slices.SortFunc(nodes, func(a, b nodeView) int { return cmp.Compare(a.ID, b.ID) })
@@ -103,6 +103,9 @@ func planVoters(v votersView) voterChange {
 	}
 	want := target(v.Target, max(present, live))
 	safe := func(voters, live int) bool { return live >= voters/2+1 }
+	if voters == 2 && v.Moving {
+		dead, gone = "", ""
+	}
 	switch {
 	case departed != "" && departed != v.Self && safe(voters-1, live):
 		return voterChange{Demote: departed}

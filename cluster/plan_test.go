@@ -149,6 +149,27 @@ func TestVotersKeepTheirVotesWhileInstancesMove(t *testing.T) {
 	}
 }
 
+// A voter was revoked, and the leader restarted. The last voter won the election, and removed the
+// former leader before gossip had announced its return, and before asking it for its copies.
+func TestSecondOfTwoVotersKeepsItsVoteWhileInstancesMove(t *testing.T) {
+	for _, settled := range []bool{false, true} {
+		v := drawn(3, "vd")
+		v.Nodes[1].Settled, v.Moving = settled, true
+		if got := steps(v); len(got) > 0 {
+			t.Errorf("while instances move: %v", got)
+		}
+		v.Moving = false
+		if got := steps(v); !slices.Equal(got, []string{"-n1"}) {
+			t.Errorf("afterwards: %v", got)
+		}
+	}
+	v := drawn(3, "vvdn")
+	v.Moving = true
+	if got := steps(v); !slices.Equal(got, []string{"+n3", "-n2"}) {
+		t.Errorf("one of three voters died: %v", got)
+	}
+}
+
 func TestDeadVoterIsReplacedWithoutDelay(t *testing.T) {
 	for _, test := range []struct {
 		name   string

@@ -31,10 +31,17 @@ const maxRest = 10
 func (c *Cluster) keepVoters(ctx context.Context) error {
 	look := newMetronome(c.ticking, c.cfg.timing().settle/2)
 	defer look.stop()
+	var (
+		term    uint64
+		elected time.Time // when this node became the leader of that term
+	)
 	for {
 		changed := c.Changed()
-		if c.Leadership().Self && !c.isLeaving() {
-			view := c.votersView()
+		if now := c.Leadership(); now.Self && !c.isLeaving() {
+			if now.Term != term {
+				term, elected = now.Term, time.Now()
+			}
+			view := c.votersView(elected)
 			step := planVoters(view)
 			if step.Promote != "" && !c.allAnswer(promotions(view)) {
 				continue // with other nodes, or fewer voters
@@ -151,14 +158,15 @@ func (c *Cluster) answers(nodeID string) error {
 	return nil
 }
 
-func (c *Cluster) votersView() votersView {
+// votersView returns what this node sees, which has led since its election.
+func (c *Cluster) votersView(elected time.Time) votersView {
 	voters := c.configuredVoters()
 	settle := c.cfg.timing().settle
 	quorum := c.Quorum()
 	moving := c.cfg.Moving != nil && c.cfg.Moving()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	v := votersView{Self: c.cfg.NodeID, Target: c.cfg.Voters, Moving: moving && time.Since(c.opened) < movesWithin*settle}
+	v := votersView{Self: c.cfg.NodeID, Target: c.cfg.Voters, Moving: moving && time.Since(elected) < movesWithin*settle}
 	for _, id := range voters {
 		if c.members[id] == nil { // gossip hasn't seen it since this node started
 			v.Nodes = append(v.Nodes, nodeView{ID: id, Voter: true, Settled: time.Since(c.opened) >= unseenFactor*settle})
