@@ -3,6 +3,7 @@ package controlplane
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"sync/atomic"
@@ -161,7 +162,7 @@ type orphanList struct {
 
 // takeCopy replaces this node's copy of a node by a voter's, if that is newer.
 func (s *Server) takeCopy(head *pb.ListCopiesResponse, silentFor time.Duration, all []*pb.Instance) {
-	nodeID, at := head.GetNodeId(), ledger.Position{BootID: head.GetBootId(), Seq: head.GetSeq()}
+	nodeID, at := head.GetNodeId(), positionOf(head)
 	s.copying.Lock()
 	defer s.copying.Unlock()
 	if s.isNews(nodeID, at, silentFor) {
@@ -179,6 +180,30 @@ func (s *Server) isNews(nodeID string, copied ledger.Position, silentFor time.Du
 	}
 	silent, ever := s.reporters.silence(nodeID)
 	return !ever || silentFor < silent
+}
+
+// positionOf returns the position of the copy that a message describes.
+func positionOf(m interface {
+	GetBootId() string
+	GetSeq() uint64
+}) ledger.Position {
+	return ledger.Position{BootID: m.GetBootId(), Seq: m.GetSeq()}
+}
+
+// catchUp fetches the leader's copy of a node that it suspects, if that is newer than this node's.
+func (s *Server) catchUp(ctx context.Context, req *pb.CheckNodeRequest) error {
+	id := req.GetNodeId()
+	if s.reporters.reporting(id) || !s.isNews(id, positionOf(req), req.GetSilentFor().AsDuration()) {
+		return nil
+	}
+	leader, ok := s.lastKnown(s.cluster.Leadership().NodeID)
+	if !ok {
+		return rpc.Errorf(rpc.NoLeader, "node %s knows no leader to ask for its copy of node %s", s.cfg.NodeName, id)
+	}
+	if _, err := s.pullCopies(ctx, leader, []string{id}); err != nil {
+		return fmt.Errorf("ask node %s for its copy of node %s: %w", leader.Name, id, err)
+	}
+	return nil
 }
 
 // ListCopies sends this node's copies of nodes that can't be asked themselves.

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -231,13 +230,17 @@ func (s *Server) tooManyVanished(sus *suspect, all map[string]*suspect) bool {
 }
 
 // missed reports whether a majority of the voters, including this node, has no report stream from a
-// node and gets no answer from it. It also fetches what those voters know of the node. Acknowledged
-// records are known to a majority of the voters (agent/witness.go), so at least one of those asked
-// has them.
+// node, gets no answer from it, and has the newest copy of its records.
+//
+// Acknowledged records are known to a majority of the voters (agent/witness.go), so at least one of
+// those asked has them, and this node fetches them. In turn, they fetch this node's copy: once the
+// node is declared lost, older ones don't count, and this leader may fail in the next moment.
 func (s *Server) missed(l *lead, nodeID string) (bool, error) {
-	if !missing(s.checkNode(l.ctx, nodeID)) {
+	ours := s.checkNode(l.ctx, nodeID)
+	if !missing(ours) {
 		return false, nil
 	}
+	req := &pb.CheckNodeRequest{NodeId: nodeID, BootId: ours.GetBootId(), Seq: ours.GetSeq(), SilentFor: ours.GetSilentFor()}
 	voters := s.cluster.Voters()
 	votes := 0
 	var (
@@ -258,7 +261,7 @@ func (s *Server) missed(l *lead, nodeID string) (bool, error) {
 		g.Go(func() error {
 			ctx, cancel := context.WithTimeout(l.ctx, 2*callTimeout) // the voter makes a call of its own
 			defer cancel()
-			seen, err := s.askAbout(ctx, m, nodeID)
+			seen, err := s.askAbout(ctx, m, req)
 			if err != nil {
 				s.cfg.Log.Debug("a voter did not report whether it can reach a node", "peer", m.Name, "about", nodeID, "err", err)
 				return nil // so it has no vote
@@ -266,7 +269,7 @@ func (s *Server) missed(l *lead, nodeID string) (bool, error) {
 			if !missing(seen) {
 				return nil
 			}
-			if s.isNews(nodeID, ledger.Position{BootID: seen.GetBootId(), Seq: seen.GetSeq()}, seen.GetSilentFor().AsDuration()) {
+			if s.isNews(nodeID, positionOf(seen), seen.GetSilentFor().AsDuration()) {
 				if _, err := s.pullCopies(ctx, m, []string{nodeID}); err != nil {
 					return fmt.Errorf("ask node %s: %w", m.Name, err)
 				}
@@ -278,15 +281,16 @@ func (s *Server) missed(l *lead, nodeID string) (bool, error) {
 		})
 	}
 	err := g.Wait()
-	return votes >= len(voters)/2+1, err
+	// If one voter had a newer copy, the others get it the next time.
+	return votes >= len(voters)/2+1 && s.ledger.Position(nodeID) == positionOf(ours), err
 }
 
-func (s *Server) askAbout(ctx context.Context, voter cluster.Member, nodeID string) (*pb.CheckNodeResponse, error) {
+func (s *Server) askAbout(ctx context.Context, voter cluster.Member, req *pb.CheckNodeRequest) (*pb.CheckNodeResponse, error) {
 	conn, err := s.peers.Conn(voter.NodeID, voter.RPCAddr)
 	if err != nil {
 		return nil, err
 	}
-	return pb.NewControlPlaneServiceClient(conn).CheckNode(ctx, &pb.CheckNodeRequest{NodeId: nodeID})
+	return pb.NewControlPlaneServiceClient(conn).CheckNode(ctx, req)
 }
 
 func missing(seen *pb.CheckNodeResponse) bool {
@@ -297,6 +301,9 @@ func missing(seen *pb.CheckNodeResponse) bool {
 func (s *Server) CheckNode(ctx context.Context, req *pb.CheckNodeRequest) (*pb.CheckNodeResponse, error) {
 	if _, ok := s.lastKnown(req.GetNodeId()); !ok {
 		return nil, rpc.Errorf(rpc.NodeNotFound, "node %s does not know node %q", s.cfg.NodeName, req.GetNodeId())
+	}
+	if err := s.catchUp(ctx, req); err != nil {
+		return nil, err
 	}
 	return s.checkNode(ctx, req.GetNodeId()), nil
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -16,7 +17,7 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// scene is a cluster of three nodes in which a test causes the faults itself.
+// scene is a cluster in which a test causes the faults itself.
 type scene struct {
 	*load
 
@@ -25,10 +26,10 @@ type scene struct {
 }
 
 // play runs a script, followed by the checks of a round.
-func play(t *testing.T, seed uint64, script func(scene)) {
+func play(t *testing.T, seed uint64, nodes int, script func(scene)) {
 	t.Helper()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	s := &Sim{Seed: seed, Shape: chaos.Shape{Nodes: 3}, Dir: t.TempDir()}
+	s := &Sim{Seed: seed, Shape: chaos.Shape{Nodes: nodes}, Dir: t.TempDir()}
 	synctest.Test(t, func(t *testing.T) {
 		s.script = func(l *load) { script(scene{l, t, rand.New(rand.NewPCG(seed, 1))}) }
 		if found, err := s.Run(t.Context()); err != nil || len(found) > 0 {
@@ -78,7 +79,7 @@ func (s scene) outage(third *node, between func()) {
 // In seed 240080185, the node dropped an instance before any voter had heard of it again.
 func TestInstancesThatOnlyALostNodeKnowsRunAgain(t *testing.T) {
 	for seed := range uint64(3) {
-		play(t, seed, func(s scene) {
+		play(t, seed, 3, func(s scene) {
 			s.must(s.startFleet(s.t.Context(), s.random))
 			s.outage(s.sim.nodes[seed], func() {
 				s.must(s.startGroup(s.t.Context(), s.random, 3, &pb.InstanceSpec{Name: "later", ModuleHash: s.sim.module,
@@ -88,8 +89,57 @@ func TestInstancesThatOnlyALostNodeKnowsRunAgain(t *testing.T) {
 	}
 }
 
+// The last reports of a node reach only the leader, which fails right after it has declared the
+// node lost. Once, the other voters then dropped their copies as outdated, and nobody had any.
+func TestInstancesOfALostNodeOutliveTheLeaderThatDeclaredIt(t *testing.T) {
+	for seed := range uint64(3) {
+		play(t, seed, 5, func(s scene) {
+			ctx, lost, leader := s.t.Context(), s.sim.nodes[3], s.sim.byID[s.sim.quorum.leader().id]
+			s.must(s.startGroup(ctx, s.random, 1, &pb.InstanceSpec{Name: "pinned", ModuleHash: s.sim.module,
+				Constraints:   map[string]string{"on": lost.name},
+				RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS}}))
+			s.must(lost.kill())
+			s.sim.net.change(func() {
+				for _, n := range s.sim.nodes[:voters] {
+					s.sim.net.cut[way{lost.addr, n.addr}] = n != leader
+				}
+			})
+			s.must(lost.start())
+			time.Sleep(time.Second)
+			s.must(lost.kill())
+			s.sim.net.change(func() { clear(s.sim.net.cut) })
+			s.awaitLoss(leader, lost)
+			s.must(leader.kill())
+			time.Sleep(20 * time.Second)
+
+			resp, err := pb.NewControlPlaneServiceClient(s.sim.ask(s.sim.nodes[4])).QueryInstance(ctx,
+				&pb.QueryInstanceRequest{Ref: "pinned"})
+			if resp.GetInstance().GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RESTARTING {
+				s.t.Errorf("seed %d: the instance should wait for a node, but the next leader says %v, %v", seed, resp, err)
+			}
+			s.must(errors.Join(leader.start(), lost.start()))
+			s.must(s.sim.formed(ctx))
+		})
+	}
+}
+
+// awaitLoss returns as soon as a voter knows that a node was declared lost.
+func (s scene) awaitLoss(voter, lost *node) {
+	for limit := time.After(time.Minute); ; {
+		changed := voter.life.fsm.Changed()
+		if n, _ := voter.life.fsm.Node(lost.id); n.GetState() == pb.NodeState_NODE_STATE_LOST {
+			return
+		}
+		select {
+		case <-changed:
+		case <-limit:
+			s.t.Fatalf("%s is not declared lost", lost.name)
+		}
+	}
+}
+
 func TestRunsAreNotRepeatedAfterAllVotersHaveRestarted(t *testing.T) {
-	play(t, 1, func(s scene) {
+	play(t, 1, 3, func(s scene) {
 		s.must(s.startJobs(s.t.Context(), s.random))
 		resp, err := pb.NewControlPlaneServiceClient(s.sim.ask(s.sim.nodes[0])).QueryInstance(s.t.Context(),
 			&pb.QueryInstanceRequest{Ref: "once"})
@@ -100,7 +150,7 @@ func TestRunsAreNotRepeatedAfterAllVotersHaveRestarted(t *testing.T) {
 
 // Once, the update gave up after 45 seconds, and blamed the node.
 func TestUpdateWaitsAMinuteForTheCheckPath(t *testing.T) {
-	play(t, 1, func(s scene) {
+	play(t, 1, 3, func(s scene) {
 		module, err := storeModule(s.sim.store, jobGuest()) // its output is no HTTP response
 		s.must(err)
 		s.must(s.startGroup(s.t.Context(), s.random, 3,
