@@ -19,7 +19,7 @@ import (
 var errTrace = errors.New("strace")
 
 // detachWithin is how long strace may take to detach before it is killed, which also frees the
-// process. It waits for ever for a child whose main thread has ended, like that of a compiler.
+// process. It hangs if the main thread of a child has just ended, like that of a compiler.
 const detachWithin = time.Second
 
 // BadDisk is a disk that hangs or fails, as seen by one process.
