@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -195,20 +196,25 @@ func (g *Group[S]) membersView(s *Seat[S]) []memberView {
 	return view
 }
 
-// recordedAddr returns the address of a node for Raft's configuration, which refuses duplicates. A
-// member that has moved, or whose host was installed again, may still have the same.
-func (g *Group[S]) recordedAddr(s *Seat[S], nodeID string) raft.ServerAddress {
-	addr := g.addrOf(nodeID)
-	for _, other := range s.Raft.GetConfiguration().Configuration().Servers {
-		if string(other.Address) == addr && string(other.ID) != nodeID {
-			return raftlink.Address(nodeID, addr) // nodes of the first release can't dial it, but they ask gossip first
-		}
+// recordedAddr returns the address of a node for Raft's configuration.
+//
+// A member keeps its address: Raft dials the one from gossip anyway, and has a data race when it
+// changes. Raft also refuses duplicates. A member that has moved, or whose host was installed
+// again, may still have the address of a new node.
+func recordedAddr(members []raft.Server, nodeID, addr string) raft.ServerAddress {
+	if n := slices.IndexFunc(members, func(m raft.Server) bool { return string(m.ID) == nodeID }); n >= 0 {
+		return members[n].Address
+	}
+	if slices.ContainsFunc(members, func(m raft.Server) bool { return string(m.Address) == addr }) {
+		return raftlink.Address(nodeID, addr) // nodes of the first release can't dial it, but they ask gossip first
 	}
 	return raft.ServerAddress(addr)
 }
 
 func (g *Group[S]) takeStep(ctx context.Context, s *Seat[S], step change) error {
-	addr := func(id string) raft.ServerAddress { return g.recordedAddr(s, id) }
+	addr := func(id string) raft.ServerAddress {
+		return recordedAddr(s.Raft.GetConfiguration().Configuration().Servers, id, g.addrOf(id))
+	}
 	switch {
 	case step.Add != "":
 		g.cfg.Log.InfoContext(ctx, "adding a replica", "peer_id", step.Add)
