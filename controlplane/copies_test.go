@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"errors"
 	"log/slog"
 	"sync/atomic"
 	"testing"
@@ -63,4 +64,51 @@ func TestLeaderAsksVotersThatGossipSeesLate(t *testing.T) {
 	if i := s.ledger.Get("i"); i.GetNodeId() != "n3" || s.ledger.Position("n3").Seq != 7 {
 		t.Errorf("the leader knows %v", i)
 	}
+}
+
+// twoVoters has the leader "me" and a second voter, n1.
+type twoVoters struct{ simulatedCluster }
+
+func (twoVoters) Voters() []string { return []string{"me", "n1"} }
+
+func TestNodeIsMissedOnlyWhenMostVotersHaveItsNewestCopy(t *testing.T) {
+	s, l, c := leads(t)
+	c.members[3].State = "dead"
+	s.cluster = twoVoters{c}
+	noRoute := errors.New("no route to the host")
+	voter := New(Config{NodeID: "n1", NodeName: "n1", Log: slog.New(slog.DiscardHandler)}, s.cluster, s.fsm,
+		rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return nil, noRoute }), discardEvents{})
+	reach := func(from, to *Server) {
+		server := grpc.NewServer()
+		to.Register(server)
+		conn := dialServed(t, server)
+		from.peers = rpc.NewPeersOver(func(nodeID, _ string) (rpc.Conn, error) {
+			if nodeID != to.cfg.NodeID {
+				return nil, noRoute
+			}
+			return conn, nil
+		})
+	}
+	hear := func(s *Server, seq uint64) {
+		s.reporters.copied("n3", 0)
+		s.ledger.NodeListed("n3", ledger.Position{BootID: "boot", Seq: seq}, []*pb.Instance{instance("i", "n3", 1, seq, running)})
+	}
+	expect := func(when string, want bool, ours, theirs uint64) {
+		t.Helper()
+		missed, err := s.missed(l, "n3")
+		a, b := s.ledger.Position("n3").Seq, voter.ledger.Position("n3").Seq
+		if err != nil || missed != want || a != ours || b != theirs {
+			t.Errorf("%s: missed is %t, %v; the leader has change %d and the voter %d", when, missed, err, a, b)
+		}
+	}
+	reach(s, voter)
+	hear(s, 7)
+	hear(voter, 5)
+	expect("the voter can't fetch the leader's copy", false, 7, 5)
+	reach(voter, s)
+	expect("it can", true, 7, 7)
+	expect("it is asked again", true, 7, 7)
+	hear(voter, 9)
+	expect("it has a copy that other voters may lack", false, 9, 9)
+	expect("they were asked for that one", true, 9, 9)
 }
