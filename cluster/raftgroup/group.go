@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -24,6 +25,7 @@ type Group[S State] struct {
 	kind    Kind[S]
 	timing  timing
 	metrics collector
+	damage  damage.List
 
 	switching sync.Mutex // held while the seat changes, around mu
 

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 )
 
 // Kind describes what a group replicates.
@@ -13,7 +15,8 @@ type Kind[S State] struct {
 	// Metrics is the beginning of the names of the group's metrics, and Subject what their help
 	// calls the group.
 	Metrics, Subject string
-	// Open returns the state of a seat, and the store for its snapshots.
+	// Open returns the state of a seat, and the store for its snapshots. If it returns a
+	// [*damage.Error], the group sets the whole copy aside and gets a new one.
 	Open func(Opening) (S, raft.SnapshotStore, error)
 	// Durable is true if the state survives a restart, so that Raft doesn't restore it.
 	Durable bool
@@ -29,6 +32,10 @@ type Kind[S State] struct {
 	// Upkeep is called about once a second on the leader, and again at once if it returns true. nil
 	// for nothing.
 	Upkeep func(context.Context, *Seat[S]) (more bool)
+	// Verify reads all files of the state, and compares the state with that of the other voters. It
+	// records damaged parts that the kind heals itself in [Opening.Damage]. It returns a
+	// [*damage.Error] if the whole copy must be replaced. nil for nothing.
+	Verify func(context.Context, *Seat[S], damage.Pace) error
 }
 
 // Opening holds the arguments of [Kind.Open].
@@ -40,6 +47,8 @@ type Opening struct {
 	// Recovering is true if the state only serves to found the group again: it gets the whole log,
 	// committed or not, and then writes a snapshot.
 	Recovering bool
+	// Damage lists the parts of the state that are damaged. It outlives the seat.
+	Damage *damage.List
 }
 
 // State is a group's state machine on one node.

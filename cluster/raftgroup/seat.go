@@ -103,7 +103,7 @@ func (g *Group[S]) openState(s *Seat[S], recovering bool) (S, raft.SnapshotStore
 		}
 		return store, nil
 	}
-	return g.kind.Open(Opening{Dir: dir, Log: s.store, Snapshots: snapshots, Recovering: recovering})
+	return g.kind.Open(Opening{Dir: dir, Log: s.store, Snapshots: snapshots, Recovering: recovering, Damage: &g.damage})
 }
 
 // found writes the first configuration, with this node as the only voter. Data of an earlier

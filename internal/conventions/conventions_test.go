@@ -94,15 +94,17 @@ var rules = map[string]rule{
 	"agent/modulestore": {nil, "it stores bytes by their hash"},
 
 	"cluster": {
-		[]string{"cluster/raftlink", "raftfsm", "rpc/identity", "proto", "internal/atomicfile"},
+		[]string{"cluster/damage", "cluster/raftlink", "raftfsm", "rpc/identity", "proto", "internal/atomicfile"},
 		"membership and leadership don't depend on what runs",
 	},
 	"cluster/raftgroup": {
-		[]string{"cluster/raftlink", "cluster/raftlog", "proto", "internal/atomicfile"},
+		[]string{"cluster/damage", "cluster/raftlink", "cluster/raftlog", "proto", "internal/atomicfile"},
 		"it runs a Raft group for any data, apart from the metadata",
 	},
-	"cluster/raftlink": {nil, "it guards the connections of any Raft group, whatever that replicates"},
-	"cluster/raftlog":  {[]string{"cluster/raftlink"}, "it stores the entries of any Raft group"},
+	"cluster/damage": {nil, "it describes damage, whoever finds it"},
+	"cluster/raftlink": {[]string{"cluster/damage", "internal/atomicfile"},
+		"it guards the connections and files of any Raft group, whatever that replicates"},
+	"cluster/raftlog": {[]string{"cluster/damage", "cluster/raftlink"}, "it stores the entries of any Raft group"},
 	"raftfsm": {
 		[]string{"proto"},
 		"every voter must apply a command alike, so it depends on nothing that differs between them",
@@ -113,7 +115,7 @@ var rules = map[string]rule{
 		"permissions are checked alike everywhere, and a backend knows nothing about nodes",
 	},
 	"capability/kv/replica": {
-		[]string{"capability", "cluster/raftgroup"},
+		[]string{"capability", "cluster/damage", "cluster/raftgroup"},
 		"the replicated keys are a Raft group of their own, apart from the metadata",
 	},
 	"capability/sql/pages": {nil, "it stores blocks, whatever they mean"},
@@ -122,7 +124,8 @@ var rules = map[string]rule{
 		"it runs statements, wherever their database is stored",
 	},
 	"capability/sql/replica": {
-		[]string{"capability", "capability/sql/pages", "capability/sql/sqlite", "cluster/raftgroup", "proto", "internal/atomicfile"},
+		[]string{"capability", "capability/sql/pages", "capability/sql/sqlite", "cluster/damage", "cluster/raftgroup", "proto",
+			"internal/atomicfile"},
 		"the replicated databases are a Raft group of their own, apart from the metadata",
 	},
 	"capability/sql/sqltest": {
