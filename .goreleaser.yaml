@@ -15,7 +15,7 @@ builds:
     goos: [linux]
     goarch: [amd64]
     flags: [-trimpath]
-    tags: [urfave_cli_no_template, grpcnotrace] # keep in sync with the Makefile, which explains them
+    tags: [urfave_cli_no_docs, grpcnotrace] # keep in sync with the Makefile, which explains them
     ldflags: ["-s -w -X main.version=v{{ .Version }} -X main.commit={{ .ShortCommit }}"]
     # For reproducible builds.
     mod_timestamp: "{{ .CommitTimestamp }}"

@@ -12,9 +12,8 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 COMMIT  := $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
-# These tags exclude code that runs Go's templates, which would keep the linker from dropping 7 MB of unused methods:
-# one way of urfave/cli to print help, and gRPC's tracing, which OpenTelemetry replaces.
-TAGS    := urfave_cli_no_template,grpcnotrace
+# These tags exclude unused code: the Markdown generator of urfave/cli, and gRPC's tracing, which OpenTelemetry replaces.
+TAGS    := urfave_cli_no_docs,grpcnotrace
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
 # e2e/rig builds with the same flags, to share the build cache.

@@ -30,7 +30,7 @@ func binarySize(b *bench) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	report(b, "size of the binary", float64(info.Size())/1e6, 55, "MB")
+	report(b, "size of the binary", float64(info.Size())/1e6, 80, "MB")
 }
 
 // idleNodes measures the resource usage of idle nodes.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -30,39 +30,39 @@ func joinTokenCommand() *cli.Command {
 		Flags: clientFlags(
 			quietFlag(),
 			&cli.StringFlag{
-				Name: "role", Value: string(identity.Voter), Sources: env("role"),
+				Name: "role", Value: string(identity.Voter), EnvVars: env("role"),
 				Usage: "`ROLE` of the new nodes: voter, or agent for hosts that must never know the cluster's own keys",
 			},
 			&cli.BoolFlag{
-				Name: "rotate", Sources: env("rotate"),
+				Name: "rotate", EnvVars: env("rotate"),
 				Usage: "replace the token; hosts that have joined don't notice it",
 			},
 			&cli.BoolFlag{
-				Name: "generate", Sources: env("generate"),
+				Name: "generate", EnvVars: env("generate"),
 				Usage: "make a token without a cluster, for agent --bootstrap-expect",
 			},
 		),
-		Action: func(ctx context.Context, c *cli.Command) error {
+		Action: func(c *cli.Context) error {
 			if role := identity.Role(c.String("role")); role != identity.Voter && role != identity.Agent {
 				return usagef(c, "--role %q: must be voter or agent", role)
 			}
 			if c.Bool("generate") {
-				_, err := fmt.Fprintln(c.Writer, identity.NewJoinToken(identity.Role(c.String("role"))).Reveal())
+				_, err := fmt.Fprintln(c.App.Writer, identity.NewJoinToken(identity.Role(c.String("role"))).Reveal())
 				return err
 			}
-			return asClient(joinToken)(ctx, c)
+			return asClient(joinToken)(c)
 		},
 	}
 }
 
 func quietFlag() cli.Flag {
 	return &cli.BoolFlag{
-		Name: "quiet", Aliases: []string{"q"}, Sources: env("quiet"), Usage: "print only the token",
+		Name: "quiet", Aliases: []string{"q"}, EnvVars: env("quiet"), Usage: "print only the token",
 	}
 }
 
 func joinToken(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.access.GetJoinToken, &pb.GetJoinTokenRequest{Role: c.String("role"), Rotate: c.Bool("rotate")})
@@ -116,7 +116,7 @@ func tokenCommand() *cli.Command {
 		Name:      "token",
 		Usage:     "manage the tokens of users",
 		ArgsUsage: "COMMAND",
-		Commands: []*cli.Command{
+		Subcommands: []*cli.Command{
 			{
 				Name:      "create",
 				Usage:     "create a token for a user",
@@ -128,11 +128,11 @@ func tokenCommand() *cli.Command {
 				Flags: clientFlags(
 					quietFlag(),
 					&cli.StringFlag{
-						Name: "role", Value: "operator", Sources: env("role"), Usage: "`ROLE` of the user: viewer, operator or admin",
+						Name: "role", Value: "operator", EnvVars: env("role"), Usage: "`ROLE` of the user: viewer, operator or admin",
 					},
 					&cli.StringFlag{Name: "name", DefaultText: "random", Usage: "`NAME` of the user, unique in the cluster"},
 					&cli.GenericFlag{
-						Name: "ttl", Value: duration(0), DefaultText: "no expiry", Sources: env("ttl"),
+						Name: "ttl", Value: duration(0), DefaultText: "no expiry", EnvVars: env("ttl"),
 						Usage: "let the token expire after this `TIME`",
 					},
 				),
@@ -154,7 +154,7 @@ func tokenCommand() *cli.Command {
 }
 
 func createToken(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	req := &pb.CreateTokenRequest{Name: cmp.Or(c.String("name"), "user-"+strings.ToLower(rand.Text()[:8])), Role: c.String("role")}
@@ -199,7 +199,7 @@ func userOf(u *pb.User) user {
 }
 
 func listTokens(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.access.ListTokens, &pb.ListTokensRequest{})
@@ -224,7 +224,7 @@ func listTokens(ctx context.Context, c *client) error {
 }
 
 func printAuthority(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.access.GetAuthority, &pb.GetAuthorityRequest{})
@@ -240,7 +240,7 @@ func printAuthority(ctx context.Context, c *client) error {
 }
 
 func revokeToken(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "NAME")
+	args, err := exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
@@ -255,7 +255,7 @@ func revokeToken(ctx context.Context, c *client) error {
 }
 
 func revokeNode(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "NAME")
+	args, err := exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}

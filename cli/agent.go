@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/node"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -45,7 +44,7 @@ func agentCommand(build Build) *cli.Command {
 			"    wasmatrix agent --bind 10.0.0.5\n" +
 			"    wasmatrix agent --bind 10.0.0.6 --join 10.0.0.5 --join-token @token.txt",
 		Flags: agentFlags(),
-		Action: func(ctx context.Context, c *cli.Command) error {
+		Action: func(c *cli.Context) error {
 			if _, err := exactly(c); err != nil {
 				return err
 			}
@@ -58,7 +57,7 @@ func agentCommand(build Build) *cli.Command {
 			if err != nil {
 				return err
 			}
-			if err := runAgent(ctx, c, build, s); err != nil {
+			if err := runAgent(c, build, s); err != nil {
 				return &agentError{err, s.String("log-format")}
 			}
 			return nil
@@ -75,7 +74,7 @@ type agentError struct {
 
 func (e *agentError) Unwrap() error { return e.error }
 
-func runAgent(ctx context.Context, c *cli.Command, build Build, s *settings) error {
+func runAgent(c *cli.Context, build Build, s *settings) error {
 	log, err := newLog(s)
 	if err != nil {
 		return s.invalid(err)
@@ -95,7 +94,7 @@ func runAgent(ctx context.Context, c *cli.Command, build Build, s *settings) err
 		systemd.ready(info)
 		logNextSteps(cfg.Log.With("node", info.NodeName), cfg, info)
 	}
-	ctx, stop := untilSignal(ctx, os.Exit)
+	ctx, stop := untilSignal(c.Context, os.Exit)
 	defer stop()
 	reload := newReloader(c, build, s, cfg, log)
 	cfg.Settings = reload.describe
@@ -114,184 +113,184 @@ func runAgent(ctx context.Context, c *cli.Command, build Build, s *settings) err
 func agentFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
-			Name: "config", Sources: env("config"),
+			Name: "config", EnvVars: env("config"),
 			Usage: "YAML configuration `FILE`; flags and environment variables override it; SIGHUP reloads it",
 		},
 		&cli.BoolFlag{
-			Name: "check-config", Sources: env("check-config"),
+			Name: "check-config", EnvVars: env("check-config"),
 			Usage: "check the configuration, print the settings that differ from the defaults, and exit",
 		},
 		&cli.StringSliceFlag{
-			Name: "join", Config: trimmed, Sources: env("join"),
+			Name: "join", EnvVars: env("join"),
 			Usage: "join the cluster through the gossip `ADDRESSES` of any members; repeatable or comma-separated",
 		},
 		&cli.StringFlag{
-			Name: "join-token", Sources: env("join-token"),
+			Name: "join-token", EnvVars: env("join-token"),
 			Usage: "`TOKEN` that lets this node join the cluster; with --bootstrap-expect, the secret that the founding nodes " +
 				"share; @FILE reads it from a file; ignored once the node has joined",
 		},
 		&cli.BoolFlag{
-			Name: "insecure", Sources: env("insecure"),
+			Name: "insecure", EnvVars: env("insecure"),
 			Usage: "use neither TLS nor authentication; requires a loopback --bind",
 		},
 		&cli.GenericFlag{
-			Name: "bootstrap-expect", Value: whole(0), Sources: env("bootstrap-expect"),
+			Name: "bootstrap-expect", Value: whole(0), EnvVars: env("bootstrap-expect"),
 			Usage: "wait for `N` nodes, then create the cluster together; set the same number on all of them",
 		},
 		&cli.StringFlag{
-			Name: "bootstrap-from", Sources: env("bootstrap-from"),
+			Name: "bootstrap-from", EnvVars: env("bootstrap-from"),
 			Usage: "create the cluster with the authority and the tokens in this snapshot `FILE`; used only if this node creates it",
 		},
 		&cli.StringFlag{
-			Name: "cluster-name", Value: "wasmatrix", Sources: env("cluster-name"),
+			Name: "cluster-name", Value: "wasmatrix", EnvVars: env("cluster-name"),
 			Usage: "`NAME` of the cluster; used only if this node creates it",
 		},
 		&cli.StringFlag{
-			Name: "name", DefaultText: "host name", Sources: env("name"),
+			Name: "name", DefaultText: "host name", EnvVars: env("name"),
 			Usage: "`NAME` of this node, unique in the cluster",
 		},
 		&cli.StringFlag{
-			Name: "data-dir", DefaultText: "/var/lib/wasmatrix as root, else $XDG_DATA_HOME/wasmatrix", Sources: env("data-dir"),
+			Name: "data-dir", DefaultText: "/var/lib/wasmatrix as root, else $XDG_DATA_HOME/wasmatrix", EnvVars: env("data-dir"),
 			Usage: "store the node's data in this `DIR`",
 		},
 		&cli.StringFlag{
-			Name: "bind", Value: "127.0.0.1", Sources: env("bind"),
+			Name: "bind", Value: "127.0.0.1", EnvVars: env("bind"),
 			Usage: "`IP` address to listen on, for all ports",
 		},
 		&cli.StringFlag{
-			Name: "advertise", DefaultText: "from --bind, else that of the default route", Sources: env("advertise"),
+			Name: "advertise", DefaultText: "from --bind, else that of the default route", EnvVars: env("advertise"),
 			Usage: "`IP` address at which other nodes reach this one",
 		},
-		&cli.GenericFlag{Name: "gossip-port", Value: whole(7400), Usage: "`PORT` for gossip, TCP and UDP", Sources: env("gossip-port")},
-		&cli.GenericFlag{Name: "rpc-port", Value: whole(7401), Usage: "`PORT` for gRPC and Raft", Sources: env("rpc-port")},
+		&cli.GenericFlag{Name: "gossip-port", Value: whole(7400), Usage: "`PORT` for gossip, TCP and UDP", EnvVars: env("gossip-port")},
+		&cli.GenericFlag{Name: "rpc-port", Value: whole(7401), Usage: "`PORT` for gRPC and Raft", EnvVars: env("rpc-port")},
 		&cli.GenericFlag{
-			Name: "http-port", Value: whole(7402), Sources: env("http-port"),
+			Name: "http-port", Value: whole(7402), EnvVars: env("http-port"),
 			Usage: "`PORT` for the status page, the JSON API and metrics",
 		},
 		&cli.GenericFlag{
-			Name: "nats-port", Value: whole(0), DefaultText: "0 (closed)", Sources: env("nats-port"),
+			Name: "nats-port", Value: whole(0), DefaultText: "0 (closed)", EnvVars: env("nats-port"),
 			Usage: "`PORT` for NATS clients that exchange messages with guests, with the token of a user",
 		},
 		&cli.GenericFlag{
-			Name: "nats-route-port", Value: whole(7404), Sources: env("nats-route-port"),
+			Name: "nats-route-port", Value: whole(7404), EnvVars: env("nats-route-port"),
 			Usage: "`PORT` for messaging between nodes",
 		},
 		&cli.GenericFlag{
-			Name: "ingress-port", Value: whole(defaultIngressPort), Sources: env("ingress-port"),
+			Name: "ingress-port", Value: whole(defaultIngressPort), EnvVars: env("ingress-port"),
 			Usage: "`PORT` for HTTP requests to guests; 0 turns it off; 443 by default with --ingress-acme",
 		},
 		&cli.StringFlag{
-			Name: "ingress-bind", DefaultText: "from --bind", Sources: env("ingress-bind"),
+			Name: "ingress-bind", DefaultText: "from --bind", EnvVars: env("ingress-bind"),
 			Usage: "`IP` address to listen on for HTTP requests to guests",
 		},
 		&cli.StringFlag{
-			Name: "ingress-tls", Sources: env("ingress-tls"),
+			Name: "ingress-tls", EnvVars: env("ingress-tls"),
 			Usage: "use HTTPS for these requests, with the certificates NAME.crt and keys NAME.key in `DIR`. They are chosen by server " +
 				"name and reloaded when they change. The port then rejects plain HTTP",
 		},
 		&cli.StringFlag{
-			Name: "ingress-acme", Sources: env("ingress-acme"),
+			Name: "ingress-acme", EnvVars: env("ingress-acme"),
 			Usage: "use HTTPS, and obtain and renew certificates for the host names of routes, with this `EMAIL` address as the " +
 				"contact. This accepts the authority's terms. It must reach port 80 or 443; set the same on all nodes",
 		},
 		&cli.StringFlag{
-			Name: "ingress-acme-ca", Value: node.LetsEncrypt, DefaultText: "Let's Encrypt", Sources: env("ingress-acme-ca"),
+			Name: "ingress-acme-ca", Value: node.LetsEncrypt, DefaultText: "Let's Encrypt", EnvVars: env("ingress-acme-ca"),
 			Usage: "`URL` of the directory of the ACME authority",
 		},
 		&cli.StringSliceFlag{
-			Name: "ingress-acme-allow", Config: trimmed, Sources: env("ingress-acme-allow"),
+			Name: "ingress-acme-allow", EnvVars: env("ingress-acme-allow"),
 			Usage: "let this host `NAME` below a wildcard route get a certificate on demand; repeatable or comma-separated",
 		},
 		&cli.StringFlag{
-			Name: "ingress-acme-ask", Sources: env("ingress-acme-ask"),
+			Name: "ingress-acme-ask", EnvVars: env("ingress-acme-ask"),
 			Usage: "let a name below a wildcard route get a certificate on demand if its guest answers `PATH`?domain=NAME with that name",
 		},
 		&cli.GenericFlag{
 			Name: "ingress-redirect-port", Value: whole(0), DefaultText: "80 with --ingress-acme, else 0 (closed)",
-			Sources: env("ingress-redirect-port"),
+			EnvVars: env("ingress-redirect-port"),
 			Usage:   "answer plain HTTP on this `PORT` with a redirect to HTTPS, and ACME challenges",
 		},
 		&cli.StringSliceFlag{
-			Name: "ingress-trusted-proxy", Config: trimmed, Sources: env("ingress-trusted-proxy"),
+			Name: "ingress-trusted-proxy", EnvVars: env("ingress-trusted-proxy"),
 			Usage: "keep the X-Forwarded-* headers of proxies with these `CIDR` addresses; repeatable or comma-separated",
 		},
 		&cli.StringFlag{
-			Name: "ingress-log", Value: "off", Sources: env("ingress-log"),
+			Name: "ingress-log", Value: "off", EnvVars: env("ingress-log"),
 			Usage: "write an access log of these requests to stdout in this `FORMAT`: off, common or json",
 		},
 		&cli.GenericFlag{
-			Name: "voters", Value: whole(3), Sources: env("voters"),
+			Name: "voters", Value: whole(3), EnvVars: env("voters"),
 			Usage: "keep `N` Raft voters in the cluster (an odd number); the other nodes are agents only",
 		},
 		&cli.StringSliceFlag{
-			Name: "label", Config: trimmed, Sources: env("label"),
+			Name: "label", EnvVars: env("label"),
 			Usage: "node label `K=V`, matched by placement constraints; repeatable or comma-separated",
 		},
 		&cli.GenericFlag{
-			Name: "max-instances", Value: whole(10_000), Sources: env("max-instances"),
+			Name: "max-instances", Value: whole(10_000), EnvVars: env("max-instances"),
 			Usage: "run at most `N` instances on this node",
 		},
 		&cli.StringFlag{
-			Name: "max-memory", DefaultText: "80% of RAM", Sources: env("max-memory"),
+			Name: "max-memory", DefaultText: "80% of RAM", EnvVars: env("max-memory"),
 			Usage: "accept instances until their memory limits add up to `SIZE`",
 		},
 		&cli.GenericFlag{
-			Name: "max-cpu", Value: millicores(), DefaultText: "1000 per core", Sources: env("max-cpu"),
+			Name: "max-cpu", Value: millicores(), DefaultText: "1000 per core", EnvVars: env("max-cpu"),
 			Usage: "accept instances until their CPU reservations (run --cpu) add up to `N` millicores",
 		},
 		&cli.StringFlag{
-			Name: "gossip-profile", Value: node.GossipLAN, Sources: env("gossip-profile"),
+			Name: "gossip-profile", Value: node.GossipLAN, EnvVars: env("gossip-profile"),
 			Usage: "failure detection `PROFILE`: lan (3s), or local (1s), which requires a fast network and idle CPU",
 		},
 		&cli.GenericFlag{
-			Name: "timing-multiplier", Value: factor(1), Sources: env("timing-multiplier"),
+			Name: "timing-multiplier", Value: factor(1), EnvVars: env("timing-multiplier"),
 			Usage: "multiply gossip and Raft timeouts by `FACTOR`, for slow networks or hosts",
 		},
 		&cli.GenericFlag{
-			Name: "node-loss-grace", Value: duration(0), Sources: env("node-loss-grace"),
+			Name: "node-loss-grace", Value: duration(0), EnvVars: env("node-loss-grace"),
 			DefaultText: "2s; 250ms with --gossip-profile local",
 			Usage:       "wait this `TIME` for a dead node to return before starting its instances elsewhere",
 		},
 		&cli.GenericFlag{
-			Name: "drain-timeout", Value: duration(30 * time.Second), Sources: env("drain-timeout"),
+			Name: "drain-timeout", Value: duration(30 * time.Second), EnvVars: env("drain-timeout"),
 			Usage: "maximum `TIME` for a graceful shutdown, including moving instances to other nodes",
 		},
 		&cli.StringSliceFlag{
-			Name: "etcd-endpoints", Config: trimmed, Sources: env("etcd-endpoints"),
+			Name: "etcd-endpoints", EnvVars: env("etcd-endpoints"),
 			Usage: "mirror the lists of nodes and providers to the etcd at `ADDRESSES` (HOST:PORT); repeatable " +
 				"or comma-separated; set the same on all nodes",
 		},
-		&cli.StringFlag{Name: "etcd-user", Usage: "etcd `USER` name", Sources: env("etcd-user")},
+		&cli.StringFlag{Name: "etcd-user", Usage: "etcd `USER` name", EnvVars: env("etcd-user")},
 		&cli.StringFlag{
-			Name: "etcd-password-file", Sources: env("etcd-password-file"),
+			Name: "etcd-password-file", EnvVars: env("etcd-password-file"),
 			Usage: "`FILE` that contains the etcd user's password",
 		},
 		&cli.StringFlag{
-			Name: "etcd-ca-file", Sources: env("etcd-ca-file"),
+			Name: "etcd-ca-file", EnvVars: env("etcd-ca-file"),
 			Usage: "`FILE` with CA certificates to verify etcd's certificate; enables TLS",
 		},
 		&cli.StringFlag{
-			Name: "etcd-cert-file", Sources: env("etcd-cert-file"),
+			Name: "etcd-cert-file", EnvVars: env("etcd-cert-file"),
 			Usage: "`FILE` with the client certificate for etcd",
 		},
 		&cli.StringFlag{
-			Name: "etcd-key-file", Sources: env("etcd-key-file"),
+			Name: "etcd-key-file", EnvVars: env("etcd-key-file"),
 			Usage: "`FILE` with the private key of the client certificate",
 		},
 		&cli.StringSliceFlag{
-			Name: "event-webhook", Config: trimmed, Sources: env("event-webhook"),
+			Name: "event-webhook", EnvVars: env("event-webhook"),
 			Usage: "send cluster events to this `URL` as CloudEvents; repeatable or comma-separated (escape a " +
 				"comma in a URL as %2C); set the same on all nodes",
 		},
 		&cli.StringFlag{
-			Name: "event-webhook-secret-file", Sources: env("event-webhook-secret-file"),
+			Name: "event-webhook-secret-file", EnvVars: env("event-webhook-secret-file"),
 			Usage: "`FILE` with the key that signs webhook requests",
 		},
 		&cli.StringFlag{
-			Name: "log-level", Value: "info", Sources: env("log-level"),
+			Name: "log-level", Value: "info", EnvVars: env("log-level"),
 			Usage: "minimum log `LEVEL`: debug, info, warn or error",
 		},
-		&cli.StringFlag{Name: "log-format", Value: "text", Usage: "log `FORMAT`: text or json", Sources: env("log-format")},
+		&cli.StringFlag{Name: "log-format", Value: "text", Usage: "log `FORMAT`: text or json", EnvVars: env("log-format")},
 	}
 }
 
@@ -324,7 +323,7 @@ func agentConfig(s *settings, build Build) (node.Config, error) {
 		IngressBind:      s.ip("ingress-bind"),
 		IngressTLS:       s.String("ingress-tls"),
 		IngressLog:       s.String("ingress-log"),
-		AccessLog:        s.Writer,
+		AccessLog:        s.App.Writer,
 		Join:             splitCommas(s.StringSlice("join")),
 		BootstrapExpect:  s.Int("bootstrap-expect"),
 		ClusterName:      s.String("cluster-name"),

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"google.golang.org/grpc"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -21,7 +21,7 @@ func appCommand() *cli.Command {
 		Name:      "app",
 		Usage:     "manage deployed apps",
 		ArgsUsage: "COMMAND",
-		Commands: []*cli.Command{
+		Subcommands: []*cli.Command{
 			{
 				Name: "ls", Usage: "list apps", ArgsUsage: " ",
 				Description: "RELEASE is the last one that succeeded. STATE, AGE and BY describe the newest one.",
@@ -67,9 +67,9 @@ func (c *client) namedApp(ctx context.Context, most int) (app api.App, err error
 	name := c.Args().First()
 	switch {
 	case name == "":
-		return app, usagef(c.Command, "APP is missing")
+		return app, usagef(c.Context, "APP is missing")
 	case c.Args().Len() > most:
-		return app, usagef(c.Command, "unexpected argument %q", c.Args().Get(most))
+		return app, usagef(c.Context, "unexpected argument %q", c.Args().Get(most))
 	}
 	apps, err := c.fetchApps(ctx, name)
 	if err != nil {
@@ -82,7 +82,7 @@ func (c *client) namedApp(ctx context.Context, most int) (app api.App, err error
 }
 
 func listApps(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	apps, err := c.fetchApps(ctx, "")
@@ -204,7 +204,7 @@ func rollBackApp(ctx context.Context, c *client) error {
 	if c.Args().Len() > 1 {
 		var err error
 		if number, err = strconv.ParseUint(strings.TrimLeft(c.Args().Get(1), "v#"), 10, 32); err != nil || number == 0 {
-			return usagef(c.Command, "release %q: must be a number from `wasmatrix app releases %s`", c.Args().Get(1), c.Args().First())
+			return usagef(c.Context, "release %q: must be a number from `wasmatrix app releases %s`", c.Args().Get(1), c.Args().First())
 		}
 	}
 	app, err := c.namedApp(ctx, 2)

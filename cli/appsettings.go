@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -9,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -104,7 +105,7 @@ func (a *appSource) component(from appfile.Component, notes io.Writer) (c appCom
 	if count < 0 || count > fact.MaxCount {
 		return c, fmt.Errorf("--count %d: must be between 0 and %d", count, fact.MaxCount)
 	}
-	req, err := specRequest(&client{Command: flags}, "deploy", words)
+	req, err := specRequest(&client{Context: flags}, "deploy", words)
 	if err != nil {
 		return c, err
 	}
@@ -116,32 +117,39 @@ func (a *appSource) component(from appfile.Component, notes io.Writer) (c appCom
 
 // flagsOf returns the settings of a component as flags. Unlike a command line, they don't depend on
 // the working directory or on variables such as WASMATRIX_MEMORY.
-func (a *appSource) flagsOf(c appfile.Component, notes io.Writer) (*cli.Command, error) {
-	all := specFlags()
-	for _, f := range all {
-		if list, ok := f.(*cli.StringSliceFlag); ok {
-			list.Config.TrimSpace = false // YAML has quotes for that
-		}
-	}
-	flags, err := detached(&cli.Command{Flags: all, DisableSliceFlagSeparator: true, ErrWriter: notes})
-	if err != nil {
-		return nil, err
-	}
-	for _, f := range all {
+func (a *appSource) flagsOf(c appfile.Component, notes io.Writer) (*cli.Context, error) {
+	set := flag.NewFlagSet(c.Name, flag.ContinueOnError)
+	for _, f := range specFlags() {
 		name := f.Names()[0]
-		for _, word := range c.Get(name).Words {
+		words := slices.Clone(c.Get(name).Words)
+		for n, word := range words {
 			if strings.HasPrefix(valueName(f), "DIR") {
-				word = a.local(word)
+				words[n] = a.local(word)
 			}
 			if key, value, _ := strings.Cut(word, "="); name == "env" && strings.HasPrefix(value, "@") {
-				word = key + "=@" + value // it is text, not the name of a file
-			}
-			if err := flags.Set(name, word); err != nil {
-				return nil, fmt.Errorf("--%s: %w", name, err)
+				words[n] = key + "=@" + value // it is text, not the name of a file
 			}
 		}
+		text := strings.Join(words, "")
+		switch f := f.(type) {
+		case *cli.GenericFlag:
+			set.Var(f.Value, name, "")
+		case *cli.BoolFlag:
+			set.Bool(name, f.Value, "")
+		case *cli.StringFlag:
+			set.String(name, f.Value, "")
+		case *cli.StringSliceFlag:
+			set.Var(cli.NewStringSlice(), name, "")
+			text = cli.NewStringSlice(words...).Serialize() // keeps commas and spaces
+		}
+		if len(words) == 0 {
+			continue
+		}
+		if err := set.Set(name, text); err != nil {
+			return nil, fmt.Errorf("--%s: %w", name, err)
+		}
 	}
-	return flags, nil
+	return cli.NewContext(&cli.App{ErrWriter: notes}, set, nil), nil
 }
 
 // local returns where a path of the app file is.

@@ -2,14 +2,13 @@ package cli
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
@@ -37,11 +36,11 @@ func TestComponentsMeanTheSameAsFlags(t *testing.T) {
 		t.Run(flags, func(t *testing.T) {
 			var want *startRequest
 			app := tree()
-			app.Command("run").Action = func(_ context.Context, c *cli.Command) (err error) {
-				want, err = runRequest(&client{Command: c})
+			app.Command("run").Action = func(c *cli.Context) (err error) {
+				want, err = runRequest(&client{Context: c})
 				return err
 			}
-			if err := app.Run(t.Context(), strings.Fields("wasmatrix run --name a.b "+flags+" m.wasm")); err != nil {
+			if err := app.Run(strings.Fields("wasmatrix run --name a.b " + flags + " m.wasm")); err != nil {
 				t.Fatal(err)
 			}
 			t.Setenv("WASMATRIX_MEMORY", "1GiB") // must not matter for a file

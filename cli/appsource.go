@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -33,11 +33,11 @@ type appSource struct {
 func variableFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
-			Name: "set", Sources: env("set"),
+			Name: "set", EnvVars: env("set"), KeepSpace: true,
 			Usage: "set a variable of the app file, as `KEY=VALUE`; overrides the environment; repeatable",
 		},
 		&cli.StringSliceFlag{
-			Name: "env-file", Config: trimmed, Sources: env("env-file"),
+			Name: "env-file", EnvVars: env("env-file"),
 			Usage: "read variables of the app file from a `FILE` with lines KEY=VALUE; the environment overrides them; repeatable",
 		},
 	}
@@ -58,7 +58,7 @@ func findAppFile(given string) string {
 }
 
 // readApp reads an app file with the variables of a command.
-func readApp(c *cli.Command, path string) (*appSource, error) {
+func readApp(c *cli.Context, path string) (*appSource, error) {
 	if filepath.Ext(path) == ".wasm" {
 		return nil, usagef(c, "%s is a module, not an app file; start it with `wasmatrix run %[1]s`", path)
 	}
@@ -90,7 +90,7 @@ func readApp(c *cli.Command, path string) (*appSource, error) {
 }
 
 // readEnvFiles returns the variables of --env-file that the environment lacks.
-func readEnvFiles(c *cli.Command) (map[string]string, error) {
+func readEnvFiles(c *cli.Context) (map[string]string, error) {
 	all := map[string]string{}
 	for _, path := range c.StringSlice("env-file") {
 		text, err := textfile.Read(path)
@@ -135,7 +135,7 @@ func (c *client) resolve(ctx context.Context, a *appSource) (_ *resolvedApp, err
 	}()
 	var problems appfile.Problems
 	for _, from := range a.Components {
-		one, err := a.component(from, c.ErrWriter)
+		one, err := a.component(from, c.App.ErrWriter)
 		if err != nil {
 			problems = append(problems, a.blame(from, err))
 			continue
@@ -143,7 +143,7 @@ func (c *client) resolve(ctx context.Context, a *appSource) (_ *resolvedApp, err
 		switch err := r.add(ctx, c, one); {
 		case err == nil:
 		case rpc.CodeOf(err) == rpc.InvalidRequest, rpc.CodeOf(err) == rpc.ModuleNotFound:
-			if errors.Is(err, fs.ErrNotExist) && from.Text("build") != "" && c.Name == "deploy" && !c.Bool("build") {
+			if errors.Is(err, fs.ErrNotExist) && from.Text("build") != "" && c.Command.Name == "deploy" && !c.Bool("build") {
 				err = fmt.Errorf("%w; to build it, add --build", err)
 			}
 			problems = append(problems, appfile.Problem{

@@ -18,7 +18,7 @@ import (
 // stops them, and so does a reader that closes the pipe of stdout.
 func (c *client) runAttached(ctx context.Context, req *startRequest) error {
 	if len(req.ids) > maxOutputs {
-		return usagef(c.Command, "--attach shows at most %d instances, not %d", maxOutputs, len(req.ids))
+		return usagef(c.Context, "--attach shows at most %d instances, not %d", maxOutputs, len(req.ids))
 	}
 	signaled, release := untilEnded(ctx, syscall.SIGPIPE)
 	defer release()

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -24,7 +24,7 @@ func capabilityCommand() *cli.Command {
 		Name:      "capability",
 		Usage:     "manage the permissions of instances",
 		ArgsUsage: "COMMAND",
-		Commands: []*cli.Command{
+		Subcommands: []*cli.Command{
 			{
 				Name:      "grant",
 				Usage:     "grant permissions to an instance",
@@ -63,9 +63,9 @@ func capabilityCommand() *cli.Command {
 func grantCapability(ctx context.Context, c *client) error {
 	args := c.Args().Slice()
 	if len(args) < 2 {
-		return usagef(c.Command, "%s is missing", []string{"REF", "ID=PERM"}[len(args)])
+		return usagef(c.Context, "%s is missing", []string{"REF", "ID=PERM"}[len(args)])
 	}
-	grants, err := parseGrants(c.Command, args[1:])
+	grants, err := parseGrants(c.Context, args[1:])
 	if err != nil {
 		return err
 	}
@@ -79,13 +79,13 @@ func grantCapability(ctx context.Context, c *client) error {
 func revokeCapability(ctx context.Context, c *client) error {
 	args := c.Args().Slice()
 	if len(args) < 2 {
-		return usagef(c.Command, "%s is missing", []string{"REF", "ID"}[len(args)])
+		return usagef(c.Context, "%s is missing", []string{"REF", "ID"}[len(args)])
 	}
 	var revoked []*pb.RevokeCapabilityRequest
 	for _, word := range args[1:] {
 		req := &pb.RevokeCapabilityRequest{Ref: args[0], CapabilityId: word}
 		if strings.ContainsAny(word, "=:") { // a permission contains a colon, an id doesn't
-			grants, err := parseGrants(c.Command, []string{word})
+			grants, err := parseGrants(c.Context, []string{word})
 			if err != nil {
 				return err
 			}
@@ -112,7 +112,7 @@ func revokeCapability(ctx context.Context, c *client) error {
 }
 
 func listCapabilities(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "REF")
+	args, err := exactly(c.Context, "REF")
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (c *client) printGrants(i *pb.Instance) error {
 }
 
 // parseGrants parses arguments of the form ID=PERM[,PERM...].
-func parseGrants(c *cli.Command, words []string) ([]*pb.Grant, error) {
+func parseGrants(c *cli.Context, words []string) ([]*pb.Grant, error) {
 	grants := make([]*pb.Grant, 0, len(words))
 	for _, word := range words {
 		g, err := capability.ParseGrant(word)

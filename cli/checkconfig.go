@@ -5,27 +5,27 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/node"
 )
 
 // checkConfig prints all problems that would keep a node from starting. If there are none, it
 // prints the settings that differ from their defaults, and where each was set.
-func checkConfig(c *cli.Command, build Build) error {
+func checkConfig(c *cli.Context, build Build) error {
 	s, err := checkedSettings(c, build)
 	if wrong, ok := errors.AsType[*settingsError](err); ok {
 		for _, problem := range wrong.problems {
-			fmt.Fprintln(c.Writer, clean(problem))
+			fmt.Fprintln(c.App.Writer, clean(problem))
 		}
 		return usagef(c, "invalid configuration: %s; the node would not start", count(len(wrong.problems), "problem"))
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(c.Writer, "ok")
+	fmt.Fprintln(c.App.Writer, "ok")
 	var rows [][]string
-	for _, f := range s.Flags {
+	for _, f := range s.Command.Flags {
 		if name := f.Names()[0]; s.given(name) && !slices.Contains(commandLineOnly, name) {
 			rows = append(rows, []string{name, s.value(f).shown, s.origins[name]})
 		}
@@ -33,12 +33,12 @@ func checkConfig(c *cli.Command, build Build) error {
 	if rows == nil {
 		return nil
 	}
-	return table(c.Writer, []column{{heading: "SETTING"}, {heading: "VALUE", least: 10}, {heading: "FROM"}}, rows)
+	return table(c.App.Writer, []column{{heading: "SETTING"}, {heading: "VALUE", least: 10}, {heading: "FROM"}}, rows)
 }
 
 // checkedSettings reads the settings, and validates them and the files and directories that they
 // refer to. The error lists all problems.
-func checkedSettings(c *cli.Command, build Build) (*settings, error) {
+func checkedSettings(c *cli.Context, build Build) (*settings, error) {
 	s, wrongFile := readSettings(c)
 	if s == nil {
 		return nil, wrongFile

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/charmbracelet/x/ansi"
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/appfile"
@@ -45,10 +44,8 @@ func Main(args []string, stdout, stderr io.Writer, build Build) int {
 	args, err := tidy(app, args)
 	if err == nil {
 		app.Metadata = map[string]any{typedWords: args}
-		if len(args) > 1 && args[1] == "update" {
-			ignoreVariablesOfRun(app)
-		}
-		err = app.Run(context.Background(), args)
+		ignoreVariablesOfRun(app)
+		err = app.Run(args)
 	}
 	if err == nil {
 		return exitDone
@@ -130,13 +127,22 @@ func (e *usageError) Error() string { return e.message }
 
 func (e *usageError) Unwrap() error { return e.cause }
 
-func usagef(c *cli.Command, format string, args ...any) error {
-	return &usageError{command: c.FullName(), message: fmt.Sprintf(format, args...)}
+func usagef(c *cli.Context, format string, args ...any) error {
+	return &usageError{command: commandName(c), message: fmt.Sprintf(format, args...)}
 }
 
-func newApp(stdout, stderr io.Writer, build Build) *cli.Command {
-	app := &cli.Command{
+// commandName returns the full name of the command, such as "wasmatrix node drain".
+func commandName(c *cli.Context) string {
+	if c.Command != nil && c.Command.HelpName != "" {
+		return c.Command.HelpName
+	}
+	return c.App.Name
+}
+
+func newApp(stdout, stderr io.Writer, build Build) *cli.App {
+	app := &cli.App{
 		Name:      "wasmatrix",
+		HelpName:  "wasmatrix",
 		Usage:     "run WebAssembly across hosts",
 		UsageText: "wasmatrix COMMAND [flags] [arguments]",
 		Description: "Start the first node with `wasmatrix agent` and add others with `wasmatrix agent --join ADDRESS`.\n" +
@@ -157,11 +163,13 @@ func newApp(stdout, stderr io.Writer, build Build) *cli.Command {
 			completionCommand(), completeCommand(), manCommand(build),
 			versionCommand(build),
 		},
-		Flags:        []cli.Flag{&cli.BoolFlag{Name: "version", Usage: "print the version", Local: true}},
-		Action:       atRoot(build),
-		StopOnNthArg: new(1), // flags after an unknown command are not the mistake
+		Flags:  []cli.Flag{&cli.BoolFlag{Name: "version", Usage: "print the version", DisableDefaultText: true}},
+		Action: atRoot(build),
+		// List values may contain commas. Flags that accept comma-separated lists are split where
+		// they are read.
+		DisableSliceFlagSeparator: true,
 		// Main prints all errors.
-		ExitErrHandler: func(context.Context, *cli.Command, error) {},
+		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError:   wrongFlags,
 	}
 	for _, c := range app.Commands {
@@ -177,50 +185,53 @@ func complete(c *cli.Command, above string) {
 		words = append(words, "[flags]")
 	}
 	c.UsageText = strings.TrimSpace(strings.Join(append(words, c.ArgsUsage), " "))
+	c.OnUsageError = wrongFlags
 	c.HideHelpCommand = true
-	c.DisableSliceFlagSeparator = true // flags that take lists with commas are split where they are read
-	if len(c.Commands) > 0 {
-		c.Action, c.StopOnNthArg = atGroup, new(1)
+	for _, f := range c.Flags {
+		if f, ok := f.(*cli.BoolFlag); ok {
+			f.DisableDefaultText = !f.Value // "default: false" goes without saying
+		}
 	}
-	for _, sub := range c.Commands {
+	if len(c.Subcommands) > 0 {
+		c.Action = atGroup
+	}
+	for _, sub := range c.Subcommands {
 		complete(sub, above+" "+c.Name)
 	}
 }
 
-func wrongFlags(_ context.Context, c *cli.Command, err error, _ bool) error {
-	return usagef(c, "%s", err)
-}
+func wrongFlags(c *cli.Context, err error, _ bool) error { return usagef(c, "%s", err) }
 
 // atRoot handles a command line without a known command.
 func atRoot(build Build) cli.ActionFunc {
-	return func(_ context.Context, c *cli.Command) error {
+	return func(c *cli.Context) error {
 		switch {
 		case c.Args().Present():
 			message := fmt.Sprintf("unknown command %q", c.Args().First())
-			if best := similar(c.Args().First(), commandNames(c.Root().Commands)); best != "" {
+			if best := similar(c.Args().First(), commandNames(c.App.Commands)); best != "" {
 				message += fmt.Sprintf("; did you mean %q?", best)
 			}
-			return &usageError{command: c.Root().Name, message: message}
+			return &usageError{command: c.App.Name, message: message}
 		case c.Bool("version"):
-			return printVersion(c.Writer, build, false)
+			return printVersion(c.App.Writer, build, false)
 		default:
-			return cli.ShowRootCommandHelp(c)
+			return cli.ShowAppHelp(c)
 		}
 	}
 }
 
 // atGroup handles a command group, such as `node`, without a known subcommand.
-func atGroup(_ context.Context, c *cli.Command) error {
-	names := commandNames(c.Commands)
+func atGroup(c *cli.Context) error {
+	names := commandNames(c.Command.Subcommands)
 	given := c.Args().First()
 	best := similar(given, names)
 	switch {
 	case given == "":
-		return usagef(c, "%s needs a command: %s", c.Name, strings.Join(names, ", "))
+		return usagef(c, "%s needs a command: %s", c.Command.Name, strings.Join(names, ", "))
 	case best != "":
-		return usagef(c, "%s has no command %q; did you mean %q?", c.Name, given, best)
+		return usagef(c, "%s has no command %q; did you mean %q?", c.Command.Name, given, best)
 	}
-	return usagef(c, "%s has no command %q; choose one of %s", c.Name, given, strings.Join(names, ", "))
+	return usagef(c, "%s has no command %q; choose one of %s", c.Command.Name, given, strings.Join(names, ", "))
 }
 
 // commandNames returns the names of the commands that users should know.
@@ -235,7 +246,7 @@ func commandNames(commands []*cli.Command) []string {
 }
 
 // exactly returns the arguments, or a usage error unless there is one for each name.
-func exactly(c *cli.Command, names ...string) ([]string, error) {
+func exactly(c *cli.Context, names ...string) ([]string, error) {
 	args := c.Args().Slice()
 	switch {
 	case len(args) < len(names):

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"google.golang.org/grpc"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -40,7 +40,7 @@ const defaultTimeout = 10 * time.Second
 
 // client is the connection to a node and the settings of a client command.
 type client struct {
-	*cli.Command
+	*cli.Context
 	destination
 
 	json     bool
@@ -64,20 +64,20 @@ type client struct {
 func clientFlags(own ...cli.Flag) []cli.Flag {
 	return append(own,
 		&cli.StringFlag{
-			Name: "addr", DefaultText: "the node on this host, else " + defaultAddr, Sources: env("addr"),
+			Name: "addr", DefaultText: "the node on this host, else " + defaultAddr, EnvVars: env("addr"),
 			Usage: "RPC `ADDRESS` of any node of the cluster; the port may be missing if it is 7401",
 		},
 		&cli.StringFlag{
-			Name: "token", DefaultText: "from the last login", Sources: env("token"),
+			Name: "token", DefaultText: "from the last login", EnvVars: env("token"),
 			Usage: "`TOKEN` of a user; @FILE reads it from a file",
 		},
 		outputFlag(),
 		&cli.StringFlag{
-			Name: "correlation-id", DefaultText: "random", Sources: env("correlation-id"),
+			Name: "correlation-id", DefaultText: "random", EnvVars: env("correlation-id"),
 			Usage: "`ID` of the request in logs, errors and events",
 		},
 		&cli.GenericFlag{
-			Name: "timeout", Value: duration(defaultTimeout), Sources: env("timeout"),
+			Name: "timeout", Value: duration(defaultTimeout), EnvVars: env("timeout"),
 			Usage: "give up after this `TIME`; until then, requests are retried while there is no leader",
 		},
 	)
@@ -85,13 +85,13 @@ func clientFlags(own ...cli.Flag) []cli.Flag {
 
 func outputFlag() cli.Flag {
 	return &cli.StringFlag{
-		Name: "output", Aliases: []string{"o"}, Value: "table", Sources: env("output"),
+		Name: "output", Aliases: []string{"o"}, Value: "table", EnvVars: env("output"),
 		Usage: "output `FORMAT`: table or json",
 	}
 }
 
 // jsonAsked reports whether --output asks for JSON.
-func jsonAsked(c *cli.Command) (bool, error) {
+func jsonAsked(c *cli.Context) (bool, error) {
 	switch format := c.String("output"); format {
 	case "json", "table", "": // empty if the environment variable is
 		return format == "json", nil
@@ -102,8 +102,8 @@ func jsonAsked(c *cli.Command) (bool, error) {
 
 // asClient returns an action that connects to a node and calls do.
 func asClient(do func(ctx context.Context, c *client) error) cli.ActionFunc {
-	return func(ctx context.Context, cc *cli.Command) (err error) {
-		c := &client{Command: cc, timeout: cc.Duration("timeout")}
+	return func(cc *cli.Context) (err error) {
+		c := &client{Context: cc, timeout: cc.Duration("timeout")}
 		if c.json, err = jsonAsked(cc); err != nil {
 			return err
 		}
@@ -117,9 +117,9 @@ func asClient(do func(ctx context.Context, c *client) error) cli.ActionFunc {
 		if err := rpc.CheckAddr(to.addr); err != nil {
 			return usagef(cc, "--addr: %s", err)
 		}
-		c.dial(ctx, to)
+		c.dial(to)
 		defer c.conn.Close()
-		ctx, err = c.correlated(ctx)
+		ctx, err := c.correlated(cc.Context)
 		if err != nil {
 			return err
 		}
@@ -128,9 +128,9 @@ func asClient(do func(ctx context.Context, c *client) error) cli.ActionFunc {
 }
 
 // dial connects the client to a node at the first call.
-func (c *client) dial(ctx context.Context, to destination) {
+func (c *client) dial(to destination) {
 	c.destination = to
-	c.confirmed = sync.OnceValue(func() error { return c.confirm(ctx) })
+	c.confirmed = sync.OnceValue(func() error { return c.confirm(c.Context.Context) })
 	c.conn = &lazyConn{open: func(ctx context.Context) (*grpc.ClientConn, error) {
 		if err := c.confirmed(); err != nil {
 			return nil, err
@@ -158,7 +158,7 @@ func (c *client) correlated(ctx context.Context) (context.Context, error) {
 	case id == "":
 		id = tracing.NewCorrelationID()
 	case !tracing.FitCorrelationID(id):
-		return nil, usagef(c.Command, "--correlation-id %q: must be 1 to 128 printable ASCII characters without spaces", id)
+		return nil, usagef(c.Context, "--correlation-id %q: must be 1 to 128 printable ASCII characters without spaces", id)
 	}
 	return tracing.WithCorrelationID(ctx, id), nil
 }
@@ -188,12 +188,12 @@ func ask[Request, Response any](
 	return resp, err
 }
 
-func (c *client) out() io.Writer { return c.Writer }
+func (c *client) out() io.Writer { return c.App.Writer }
 
 // note prints a remark for the user to stderr.
 func (c *client) note(format string, args ...any) {
-	label := screenOf(c.ErrWriter).paint(yellow, "note:")
-	fmt.Fprintf(c.ErrWriter, "%s %s\n", label, clean(fmt.Sprintf(format, args...)))
+	label := screenOf(c.App.ErrWriter).paint(yellow, "note:")
+	fmt.Fprintf(c.App.ErrWriter, "%s %s\n", label, clean(fmt.Sprintf(format, args...)))
 }
 
 // Limits of the wait between two attempts of follow.

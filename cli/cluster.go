@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -26,12 +26,12 @@ func membersCommand() *cli.Command {
 		Description: "Shows the leader's view. Without a leader, it shows the view of the node at --addr.",
 		Flags: clientFlags(
 			&cli.BoolFlag{
-				Name: "load", Sources: env("load"),
+				Name: "load", EnvVars: env("load"),
 				Usage: "show reserved and maximum resources, and what the node processes use",
 			},
 		),
 		Action: asClient(func(ctx context.Context, c *client) error {
-			if _, err := exactly(c.Command); err != nil {
+			if _, err := exactly(c.Context); err != nil {
 				return err
 			}
 			resp, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
@@ -114,11 +114,11 @@ func statusCommand() *cli.Command {
 		Description: "Without a leader, a voter answers from its copy of the records. The command then ends with the error\n" +
 			"NO_LEADER, and a warning says what to do.",
 		Flags: clientFlags(&cli.BoolFlag{
-			Name: "alive", Sources: env("alive"),
+			Name: "alive", EnvVars: env("alive"),
 			Usage: "only check that the node responds, for container health checks; it may lack a leader",
 		}),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
-			if _, err := exactly(c.Command); err != nil {
+			if _, err := exactly(c.Context); err != nil {
 				return err
 			}
 			if c.Bool("alive") {
@@ -202,7 +202,7 @@ func nodeCommand() *cli.Command {
 		Name:      "node",
 		Usage:     "drain nodes for maintenance, resume them, and revoke their certificates",
 		ArgsUsage: "COMMAND",
-		Commands: []*cli.Command{
+		Subcommands: []*cli.Command{
 			{
 				Name:      "drain",
 				Usage:     "move all instances off a node and stop placing new ones there",
@@ -212,7 +212,7 @@ func nodeCommand() *cli.Command {
 					"A drain ends when the node restarts, or with `wasmatrix node resume`. For maintenance with\n" +
 					"reboots, use --until-resume.",
 				Flags: clientFlags(&cli.BoolFlag{
-					Name: "until-resume", Sources: env("until-resume"),
+					Name: "until-resume", EnvVars: env("until-resume"),
 					Usage: "keep the node drained until `wasmatrix node resume`, also if it restarts",
 				}),
 				Action: asClient(drain),
@@ -252,7 +252,7 @@ type unmoved struct {
 }
 
 func drain(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "NAME")
+	args, err := exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
@@ -290,7 +290,7 @@ func printDrained(c *client, node string, resp *pb.DrainNodeResponse) error {
 }
 
 func resume(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "NAME")
+	args, err := exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}

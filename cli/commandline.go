@@ -2,13 +2,11 @@ package cli
 
 import (
 	"fmt"
-	"iter"
-	"maps"
 	"os"
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 )
 
 // tidy returns a command line in the form that the library reads: the command, its flags by their
@@ -17,7 +15,7 @@ import (
 //
 // Words after -- are not flags. After the module of `run`, `update` and `dev`, words may be meant
 // for the guest, so they stay as they are.
-func tidy(app *cli.Command, args []string) ([]string, error) {
+func tidy(app *cli.App, args []string) ([]string, error) {
 	if len(args) > 2 && (args[1] == "help" || args[1] == "h") {
 		topic := slices.DeleteFunc(slices.Clone(args[2:]), func(word string) bool { return word == "help" })
 		args = slices.Concat(args[:1], topic, []string{"--help"})
@@ -44,35 +42,25 @@ func tidy(app *cli.Command, args []string) ([]string, error) {
 			others = append(others, word)
 		}
 	}
+	if t.wantsHelp() { // the library would take an argument for the topic
+		return slices.Concat(args[:at], t.read), t.err
+	}
+	ignoreEmptyLists(command)
 	if len(others) > 0 {
 		t.read = append(t.read, "--")
 	}
 	return slices.Concat(args[:at], t.read, others), t.err
 }
 
-// typedWords is where the root command has its command line, in the form that tidy returns.
-const typedWords = "typed"
-
-// typed returns the names and values of the flags on the command line of a top-level command.
-func typed(c *cli.Command) iter.Seq2[string, string] {
-	return func(yield func(name, value string) bool) {
-		words, _ := c.Root().Metadata[typedWords].([]string)
-		for _, word := range words[min(2, len(words)):] {
-			name, value, joined := strings.Cut(word, "=")
-			if !joined {
-				value = "true"
-			}
-			if !isFlag(word) || word == "--" || !yield(strings.TrimPrefix(name, "--"), value) {
-				return
-			}
+// ignoreEmptyLists makes a command ignore the empty variables of repeatable flags, which the
+// library would read as one empty value. Flags for labels are the exception: their empty variables
+// remove all labels.
+func ignoreEmptyLists(c *cli.Command) {
+	for _, f := range c.Flags {
+		if name := f.Names()[0]; repeatable(f) && os.Getenv(envName(name)) == "" && name != "constraint" && name != "on" {
+			ignoreVariable(f)
 		}
 	}
-}
-
-// isTyped reports whether a flag is part of the command line.
-func isTyped(c *cli.Command, flag string) bool {
-	_, ok := maps.Collect(typed(c))[flag]
-	return ok
 }
 
 // dashes begin flags. Word processors and web pages turn -- into a longer one.
@@ -86,19 +74,25 @@ func isFlag(word string) bool {
 
 // commandFirst moves flags of the client commands, as in `wasmatrix --addr … module ls`, to after
 // the command's name.
-func commandFirst(app *cli.Command, args []string) ([]string, error) {
+func commandFirst(app *cli.App, args []string) ([]string, error) {
 	t := &typedFlags{name: app.Name, rest: args[1:], flags: slices.Concat(clientFlags(), app.Flags, []cli.Flag{cli.HelpFlag})}
 	name, commands := []string{app.Name}, app.Commands
-	for len(t.rest) > 0 && len(commands) > 0 && t.rest[0] != "--" {
+	for len(t.rest) > 0 && len(commands) > 0 {
+		if t.rest[0] == "--" {
+			if len(t.rest) == 1 || commandNamed(commands, t.rest[1]) == nil {
+				break
+			}
+			t.next() // the library would run the command, but without tidy's checks
+		}
 		if isFlag(t.rest[0]) {
 			t.flag(t.next())
 			continue
 		}
-		n := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(t.rest[0]) })
-		if n < 0 {
+		command := commandNamed(commands, t.rest[0])
+		if command == nil {
 			break
 		}
-		name, commands = append(name, t.next()), commands[n].Commands
+		name, commands = append(name, t.next()), command.Subcommands
 		t.name = strings.Join(name, " ")
 	}
 	if len(commands) == 0 {
@@ -115,16 +109,21 @@ func commandFirst(app *cli.Command, args []string) ([]string, error) {
 // its name. It returns nil for an unknown command or a command group.
 func commandOf(commands []*cli.Command, args []string) (command *cli.Command, at int) {
 	for at = 1; at < len(args); at++ {
-		n := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(args[at]) })
-		if n < 0 {
+		next := commandNamed(commands, args[at])
+		if next == nil {
 			break
 		}
-		command, commands = commands[n], commands[n].Commands
+		command, commands = next, next.Subcommands
 	}
 	if len(commands) > 0 {
 		return nil, at
 	}
 	return command, at
+}
+
+// commandNamed returns the command with a name or an alias, or nil.
+func commandNamed(commands []*cli.Command, name string) *cli.Command {
+	return (&cli.Command{Subcommands: commands}).Command(name)
 }
 
 // flagOf returns the flag with a name or an alias, or nil.
@@ -155,6 +154,16 @@ func (t *typedFlags) reject(format string, args ...any) {
 	if t.err == nil {
 		t.err = &usageError{command: t.name, message: fmt.Sprintf(format, args...)}
 	}
+}
+
+// wantsHelp reports whether the flags that were read ask for help. The last --help counts.
+func (t *typedFlags) wantsHelp() bool {
+	for _, word := range slices.Backward(t.read) {
+		if name, value, _ := strings.Cut(word, "="); name == "--help" {
+			return value != "false"
+		}
+	}
+	return false
 }
 
 // flag reads a word such as --all, --output=json, -o, -aq or -ojson, and the next one if that is

@@ -1,13 +1,12 @@
 package cli
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 )
 
 func TestCommandLinesAreReadAsPeopleTypeThem(t *testing.T) {
@@ -26,12 +25,15 @@ func TestCommandLinesAreReadAsPeopleTypeThem(t *testing.T) {
 		"logs web -f -- --tail":                  "logs --follow -- web --tail",
 		"stop a - b":                             "stop -- a - b",
 		"-ojson module ls":                       "module ls --output=json",
-		"--addr :1 node drain --help a":          "node drain --addr=:1 --help -- a",
+		"--addr :1 node drain --help a":          "node drain --addr=:1 --help",
 		"help node drain":                        "node drain --help",
 		"--version":                              "--version",
-		"h help":                                 "--help",
 		"run --restart On_Failure a.wasm -- -aq": "run --restart=on-failure -- a.wasm -- -aq",
 		"run a.wasm -ojson":                      "run -- a.wasm -ojson",
+		"-- logs web -f":                         "logs --follow -- web",
+		"h help":                                 "--help",
+		"logs web -h":                            "logs --help",
+		"logs web -h --help=no":                  "logs --help --help=false -- web",
 	} {
 		got, err := tidy(tree(), strings.Fields("wasmatrix "+typed))
 		if line := strings.Join(got[1:], " "); err != nil || line != want {
@@ -90,7 +92,7 @@ func TestUnknownCommandsAreCorrected(t *testing.T) {
 	} {
 		commands := tree().Commands
 		if n := slices.IndexFunc(commands, func(one *cli.Command) bool { return one.Name == c.group }); n >= 0 {
-			commands = commands[n].Commands
+			commands = commands[n].Subcommands
 		}
 		if got := similar(c.typed, commandNames(commands)); got != c.want {
 			t.Errorf("%s %s is corrected to %q, want %q", c.group, c.typed, got, c.want)
@@ -167,17 +169,21 @@ func TestOnlyUpdateIgnoresVariablesBesideFlags(t *testing.T) {
 	}
 }
 
-// Version 3 of the library ignores empty variables, so the constraints stayed, unlike in 64ca27c.
+// Empty variables of lists are ignored. That once kept the constraints, which 64ca27c removes.
 func TestEmptyVariableRemovesTheConstraintsInAnUpdate(t *testing.T) {
 	t.Setenv("WASMATRIX_CONSTRAINT", "")
 	t.Setenv("WASMATRIX_CAPABILITY", "")
 	var changing []string
 	app := tree()
-	app.Command("update").Action = func(_ context.Context, c *cli.Command) error {
+	app.Command("update").Action = func(c *cli.Context) error {
 		changing = changingFlags(c)
 		return nil
 	}
-	if err := app.Run(t.Context(), strings.Fields("wasmatrix update web m.wasm")); err != nil {
+	args, err := tidy(app, strings.Fields("wasmatrix update web m.wasm"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := app.Run(args); err != nil {
 		t.Fatal(err)
 	}
 	if !slices.Equal(changing, []string{"constraint"}) {

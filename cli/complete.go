@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -20,7 +20,7 @@ import (
 // determines what to suggest. Names and ids come from the node that the command itself would
 // contact.
 type completer struct {
-	app *cli.Command
+	app *cli.App
 }
 
 // proposal is one suggested word.
@@ -116,7 +116,7 @@ func (c *completer) read(words []string) *line {
 			if n < 0 {
 				return &line{} // unknown command: suggest nothing
 			}
-			l.command, l.commands = l.commands[n], l.commands[n].Commands
+			l.command, l.commands = l.commands[n], l.commands[n].Subcommands
 			if l.command.Name == "help" {
 				l.commands = c.app.Commands
 			}
@@ -149,7 +149,7 @@ func (l *line) flags() proposals {
 	if l.command != nil {
 		for _, f := range l.command.Flags {
 			doc, ok := f.(cli.DocGenerationFlag)
-			if _, again := l.given[f.Names()[0]]; !ok || !documentedFlag(f) || again && !repeatable(f) {
+			if _, again := l.given[f.Names()[0]]; !ok || again && !repeatable(f) {
 				continue
 			}
 			words = append(words, proposal{"--" + f.Names()[0], strings.ReplaceAll(doc.GetUsage(), "`", "")})
@@ -224,7 +224,7 @@ func (c *completer) argument(l *line, current string) proposals {
 	switch word := strings.TrimSuffix(synopsis[at], "..."); {
 	case word == "REF":
 		return ask.instances(current, slices.Contains([]string{"logs", "inspect"}, l.command.Name))
-	case word == "NAME" && slices.Contains(c.app.Command("secret").Commands, l.command):
+	case word == "NAME" && slices.Contains(c.app.Command("secret").Subcommands, l.command):
 		return ask.secrets()
 	case word == "NAME" || word == "NODE":
 		return ask.nodes()

@@ -2,13 +2,12 @@ package cli
 
 import (
 	"bytes"
-	"context"
 	"net"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 )
 
 // Placeholders in help texts: complete.go suggests values for the proposed ones; the free ones can
@@ -50,9 +49,7 @@ func TestCompletionKnowsEveryPlaceholder(t *testing.T) {
 
 func propose(words ...string) []string {
 	app := tree()
-	if err := app.Run(context.Background(), []string{"wasmatrix", "version"}); err != nil { // adds the help command
-		panic(err)
-	}
+	app.Setup() // adds the help command
 	var found []string
 	for _, w := range (&completer{app: app}).propose(append([]string{"wasmatrix"}, words...)).words {
 		found = append(found, w.word)

@@ -1,11 +1,10 @@
 package cli
 
 import (
-	"context"
 	_ "embed"
 	"io"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 )
 
 // The scripts call `wasmatrix __complete` for suggestions, so they don't depend on the set of
@@ -26,11 +25,11 @@ func completionCommand() *cli.Command {
 			Usage:       "print the completion script for " + shell,
 			ArgsUsage:   " ",
 			Description: help,
-			Action: func(_ context.Context, c *cli.Command) error {
+			Action: func(c *cli.Context) error {
 				if _, err := exactly(c); err != nil {
 					return err
 				}
-				_, err := io.WriteString(c.Writer, script)
+				_, err := io.WriteString(c.App.Writer, script)
 				return err
 			},
 		}
@@ -39,7 +38,7 @@ func completionCommand() *cli.Command {
 		Name:      "completion",
 		Usage:     "print a shell completion script",
 		ArgsUsage: "SHELL",
-		Commands: []*cli.Command{
+		Subcommands: []*cli.Command{
 			script("bash", bashCompletion, "To load completions in the current shell:\n\n"+
 				"    source <(wasmatrix completion bash)\n\n"+
 				"To load them in every new shell, add that line to ~/.bashrc.\n\n"+
@@ -70,12 +69,12 @@ func completeCommand() *cli.Command {
 		Name:            "__complete",
 		Hidden:          true,
 		SkipFlagParsing: true, // the flags belong to the command line that is being completed
-		Action: func(_ context.Context, c *cli.Command) error {
+		Action: func(c *cli.Context) error {
 			words := c.Args().Slice()
 			if len(words) == 0 {
 				words = []string{""}
 			}
-			return (&completer{app: c.Root()}).propose(append([]string{c.Root().Name}, words...)).print(c.Writer)
+			return (&completer{app: c.App}).propose(append([]string{c.App.Name}, words...)).print(c.App.Writer)
 		},
 	}
 }

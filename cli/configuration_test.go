@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 )
 
 // fileFlags returns the flags that a configuration file may set.
@@ -62,7 +62,7 @@ func configuration() string {
 		if slices.ContainsFunc(reloadable(), func(c reloadableSetting) bool { return c.flag == name }) {
 			when = "reload"
 		}
-		fallback := defaultOf(doc)
+		fallback := strings.Trim(doc.GetDefaultText(), `"`)
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | `--%s` | `%s` | %s |\n", key, valueKind(f), cmp.Or(fallback, "none"),
 			placeholder.ReplaceAllString(doc.GetUsage(), "$1"), name, doc.GetEnvVars()[0], when)
 	}
@@ -119,7 +119,7 @@ func TestExampleFileIsValidAndComplete(t *testing.T) {
 			t.Errorf("deploy/wasmatrix.yaml lacks %s", name)
 		}
 		// Commented-out lines show the default, unless the default is a description.
-		fallback := defaultOf(f.(cli.DocGenerationFlag))
+		fallback := strings.Trim(f.(cli.DocGenerationFlag).GetDefaultText(), `"`)
 		if chosen[name].place == "" && fallback != "" && !strings.Contains(fallback, " ") && one.values[0] != fallback {
 			t.Errorf("deploy/wasmatrix.yaml shows %s %q, want the default %q", name, one.values[0], fallback)
 		}

@@ -26,7 +26,7 @@ const hereTimeout = 2 * time.Second
 // confirm makes sure that the user knows which cluster a command changes, if it could be two: that
 // of the last login, and one on this host, which comes first until it ends.
 func (c *client) confirm(ctx context.Context) error {
-	if c.login == nil || slices.Contains(readers, c.Name) || c.Bool("plan") || c.Bool("list") || c.Bool("dump") {
+	if c.login == nil || slices.Contains(readers, c.Command.Name) || c.Bool("plan") || c.Bool("list") || c.Bool("dump") {
 		return nil
 	}
 	switch {
@@ -89,12 +89,12 @@ func (c *client) remark(format string, args ...any) {
 
 // interactive reports whether somebody can answer questions.
 func (c *client) interactive() bool {
-	return !c.json && screenOf(c.ErrWriter).terminal && term.IsTerminal(os.Stdin.Fd())
+	return !c.json && screenOf(c.App.ErrWriter).terminal && term.IsTerminal(os.Stdin.Fd())
 }
 
 // agrees asks the user a question.
 func (c *client) agrees(question string) bool {
-	fmt.Fprintf(c.ErrWriter, "%s [y/N] ", question)
+	fmt.Fprintf(c.App.ErrWriter, "%s [y/N] ", question)
 	var answer string
 	_, _ = fmt.Fscanln(os.Stdin, &answer) // an error means no
 	return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer))

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -34,15 +34,15 @@ func debugCommand() *cli.Command {
 			"Names, labels, addresses and crash reasons are always included, so review the archive before you share it.",
 		Flags: clientFlags(
 			&cli.StringFlag{
-				Name: "file", DefaultText: "wasmatrix-debug-TIME.tar.gz", Sources: env("file"),
+				Name: "file", DefaultText: "wasmatrix-debug-TIME.tar.gz", EnvVars: env("file"),
 				Usage: "write the archive to this `FILE`",
 			},
 			&cli.GenericFlag{
-				Name: "duration", Value: duration(5 * time.Second), Sources: env("duration"),
+				Name: "duration", Value: duration(5 * time.Second), EnvVars: env("duration"),
 				Usage: "record a CPU profile for this `TIME`, up to 1m; 0s records none",
 			},
 			&cli.BoolFlag{
-				Name: "with-guest-data", Sources: env("with-guest-data"),
+				Name: "with-guest-data", EnvVars: env("with-guest-data"),
 				Usage: "include arguments, environment and recent output of instances, which may contain secrets",
 			},
 			nodeFlag(), allNodesFlag(),
@@ -60,12 +60,12 @@ type debugBundle struct {
 }
 
 func collectDebug(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	d := c.Duration("duration")
 	if d < 0 || d > time.Minute {
-		return usagef(c.Command, "--duration %s: must be between 0s and 1m", d)
+		return usagef(c.Context, "--duration %s: must be between 0s and 1m", d)
 	}
 	now := time.Now().UTC()
 	name := "wasmatrix-debug-" + now.Format("20060102-150405")

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -30,14 +30,14 @@ func deployCommand() *cli.Command {
 			"3 if --exit-code finds differences, and 4 if the result is unknown or a release could not be undone.",
 		Flags: clientFlags(append([]cli.Flag{
 			&cli.BoolFlag{
-				Name: "plan", Sources: env("plan"),
+				Name: "plan", EnvVars: env("plan"),
 				Usage: "print the differences and whether everything fits, but change nothing",
 			},
 			&cli.BoolFlag{
-				Name: "exit-code", Sources: env("exit-code"),
+				Name: "exit-code", EnvVars: env("exit-code"),
 				Usage: "with --plan, exit with 3 if there are differences",
 			},
-			&cli.BoolFlag{Name: "build", Sources: env("build"), Usage: "run the build commands first"},
+			&cli.BoolFlag{Name: "build", EnvVars: env("build"), Usage: "run the build commands first"},
 		}, variableFlags()...)...),
 		Action: asClient(interruptible(deploy)),
 	}
@@ -59,17 +59,17 @@ func interruptible(do func(ctx context.Context, c *client) error) func(ctx conte
 func deploy(ctx context.Context, c *client) error {
 	switch {
 	case c.Args().Len() > 1:
-		return usagef(c.Command, "unexpected argument %q", c.Args().Get(1))
+		return usagef(c.Context, "unexpected argument %q", c.Args().Get(1))
 	case c.Bool("exit-code") && !c.Bool("plan"):
-		return usagef(c.Command, "--exit-code needs --plan")
+		return usagef(c.Context, "--exit-code needs --plan")
 	}
-	a, err := readApp(c.Command, findAppFile(c.Args().First()))
+	a, err := readApp(c.Context, findAppFile(c.Args().First()))
 	if err != nil {
 		return err
 	}
 	if c.Bool("build") {
 		for _, component := range a.builders() {
-			if err := a.build(ctx, component, c.ErrWriter); err != nil {
+			if err := a.build(ctx, component, c.App.ErrWriter); err != nil {
 				return err
 			}
 		}

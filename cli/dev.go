@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/node"
@@ -53,25 +53,22 @@ func devCommand(build Build) *cli.Command {
 			"Ctrl-C stops everything and deletes the data. Compiled code stays in the user's\n" +
 			"cache directory, so a large module starts faster the next time.",
 		Flags: slices.Concat([]cli.Flag{
-			&cli.GenericFlag{Name: "nodes", Value: whole(1), Usage: "start `N` nodes", Sources: env("nodes")},
+			&cli.GenericFlag{Name: "nodes", Value: whole(1), Usage: "start `N` nodes", EnvVars: env("nodes")},
 			&cli.BoolFlag{
-				Name: "no-open", Sources: env("no-open"),
+				Name: "no-open", EnvVars: env("no-open"),
 				Usage: "don't open the status page in a browser",
 			},
-			&cli.BoolFlag{
-				Name: "watch", Value: true, DefaultText: "true", Sources: env("watch"),
-				Usage: "reload the app or module when its files change",
-			},
+			&cli.BoolFlag{Name: "watch", Value: true, Usage: "reload the app or module when its files change", EnvVars: env("watch")},
 			&cli.StringFlag{
-				Name: "log-level", Value: "error", Sources: env("log-level"),
+				Name: "log-level", Value: "error", EnvVars: env("log-level"),
 				Usage: "minimum log `LEVEL` of the nodes: debug, info, warn or error",
 			},
 		}, variableFlags(), specFlags()),
-		Action: func(ctx context.Context, c *cli.Command) error { return runDev(ctx, c, build) },
+		Action: func(c *cli.Context) error { return runDev(c, build) },
 	}
 }
 
-func runDev(ctx context.Context, c *cli.Command, build Build) (err error) {
+func runDev(c *cli.Context, build Build) (err error) {
 	nodes := c.Int("nodes")
 	if nodes < 1 || nodes > maxDevNodes {
 		return usagef(c, "--nodes %d: must be between 1 and %d", nodes, maxDevNodes)
@@ -81,8 +78,8 @@ func runDev(ctx context.Context, c *cli.Command, build Build) (err error) {
 		return usagef(c, "--log-level %q: must be debug, info, warn or error", c.String("log-level"))
 	}
 	// Guests and nodes write concurrently.
-	c.Writer, c.ErrWriter = &lockedWriter{w: c.Writer}, &lockedWriter{w: c.ErrWriter}
-	client := &client{Command: c, timeout: defaultTimeout}
+	c.App.Writer, c.App.ErrWriter = &lockedWriter{w: c.App.Writer}, &lockedWriter{w: c.App.ErrWriter}
+	client := &client{Context: c, timeout: defaultTimeout}
 	app, err := newDevApp(client)
 	if err != nil {
 		return err
@@ -98,7 +95,7 @@ func runDev(ctx context.Context, c *cli.Command, build Build) (err error) {
 		return fmt.Errorf("create a directory for the nodes' data: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	ctx, stop := untilSignal(ctx, func(code int) {
+	ctx, stop := untilSignal(c.Context, func(code int) {
 		_ = os.RemoveAll(dir) // os.Exit skips the deferred call
 		os.Exit(code)
 	})
@@ -106,7 +103,7 @@ func runDev(ctx context.Context, c *cli.Command, build Build) (err error) {
 	ctx, hungUp := signal.NotifyContext(ctx, syscall.SIGHUP) // the terminal was closed
 	defer hungUp()
 
-	log := slog.New(slog.NewTextHandler(c.ErrWriter, &slog.HandlerOptions{Level: level}))
+	log := slog.New(slog.NewTextHandler(c.App.ErrWriter, &slog.HandlerOptions{Level: level}))
 	cluster := &devCluster{dir: dir, token: identity.NewJoinToken(identity.Voter), build: build, log: log}
 	defer func() {
 		level.Set(slog.LevelError + 1) // nodes that stop simultaneously log errors about each other
@@ -120,14 +117,14 @@ func runDev(ctx context.Context, c *cli.Command, build Build) (err error) {
 			return err
 		}
 	}
-	client.dial(ctx, destination{addr: cluster.socket()})
+	client.dial(destination{addr: cluster.socket()})
 	defer client.conn.Close()
 	withdraw, found := cluster.offerSocket()
 	defer withdraw()
 	if found {
 		client.precedeLogin()
 	}
-	cluster.printAddresses(c.Writer)
+	cluster.printAddresses(c.App.Writer)
 	cluster.noteIngress(client)
 	viewer, err := client.createViewer(ctx, "dev")
 	if err != nil {
@@ -139,9 +136,9 @@ func runDev(ctx context.Context, c *cli.Command, build Build) (err error) {
 		return err
 	}
 	if !found {
-		fmt.Fprintf(c.Writer, "To use other commands with this cluster: export WASMATRIX_ADDR=%s\n", cluster.socket())
+		fmt.Fprintf(c.App.Writer, "To use other commands with this cluster: export WASMATRIX_ADDR=%s\n", cluster.socket())
 	}
-	fmt.Fprintln(c.Writer, "Press Ctrl-C to stop the cluster and delete its data.")
+	fmt.Fprintln(c.App.Writer, "Press Ctrl-C to stop the cluster and delete its data.")
 	g.Go(page)
 	g.Go(func() error { return cluster.wait(ctx) })
 	if app != nil {

@@ -52,14 +52,14 @@ func newDevApp(c *client) (*devApp, error) {
 		return nil, nil
 	}
 	if c.Args().Len() > 1 {
-		return nil, usagef(c.Command, "unexpected argument %q; flags come before the app file", c.Args().Get(1))
+		return nil, usagef(c.Context, "unexpected argument %q; flags come before the app file", c.Args().Get(1))
 	}
 	for _, f := range specFlags() {
-		if name := f.Names()[0]; isTyped(c.Command, name) {
-			return nil, usagef(c.Command, "--%s needs a MODULE; the settings of an app are in %s", name, path)
+		if name := f.Names()[0]; isTyped(c.App, name) {
+			return nil, usagef(c.Context, "--%s needs a MODULE; the settings of an app are in %s", name, path)
 		}
 	}
-	app, err := readApp(c.Command, path)
+	app, err := readApp(c.Context, path)
 	return &devApp{client: c, path: path, app: app, files: scanner{}, built: map[string]contents{}}, err
 }
 
@@ -90,7 +90,7 @@ func (d *devApp) run(ctx context.Context) error {
 		d.page.show(err)
 		if err != nil {
 			for line := range strings.Lines(err.Error()) {
-				printErrorLine(d.ErrWriter, strings.TrimSuffix(line, "\n"))
+				printErrorLine(d.App.ErrWriter, strings.TrimSuffix(line, "\n"))
 			}
 			d.note("waiting for a change")
 		}
@@ -126,7 +126,7 @@ func addNew(seen, more contents) {
 }
 
 func (d *devApp) readFile(ctx context.Context) error {
-	app, err := readApp(d.Command, d.path)
+	app, err := readApp(d.Context, d.path)
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (d *devApp) build(ctx context.Context, c appfile.Component, sources content
 			break
 		}
 		failure := &buildError{}
-		if err = d.app.build(ctx, c, io.MultiWriter(d.ErrWriter, failure)); err != nil {
+		if err = d.app.build(ctx, c, io.MultiWriter(d.App.ErrWriter, failure)); err != nil {
 			failure.error, err = err, failure
 		}
 		now := d.scanSources(c)

@@ -55,10 +55,10 @@ func newDevModule(c *client) (*devModule, error) {
 		return nil, err
 	}
 	if isHash(req.module) || isHashBeginning(req.module) {
-		return nil, usagef(c.Command, "%s: must be a file; a new cluster has no modules to refer to by hash", req.module)
+		return nil, usagef(c.Context, "%s: must be a file; a new cluster has no modules to refer to by hash", req.module)
 	}
 	if req.module == fromStdin {
-		return nil, usagef(c.Command, "-: must be a file, because dev watches it; `wasmatrix run` also reads standard input")
+		return nil, usagef(c.Context, "-: must be a file, because dev watches it; `wasmatrix run` also reads standard input")
 	}
 	path, err := filepath.Abs(cmp.Or(req.static, req.module))
 	if err != nil {
@@ -122,7 +122,7 @@ func (d *devModule) run(ctx context.Context) error {
 
 // watchFiles watches the directories of --files, including new ones below them.
 func (d *devModule) watchFiles(w *fsnotify.Watcher) error {
-	directories, err := parseFiles(d.Command)
+	directories, err := parseFiles(d.Context)
 	if d.static {
 		directories = append(directories, directory{dir: d.path})
 	}

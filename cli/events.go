@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -35,17 +35,17 @@ func eventsCommand() *cli.Command {
 			"    wasmatrix events -o json | jq '.[] | select(.type == \"instance.crashed\")'",
 		Flags: clientFlags(
 			&cli.BoolFlag{
-				Name: "follow", Aliases: []string{"f"}, Sources: env("follow"),
+				Name: "follow", Aliases: []string{"f"}, EnvVars: env("follow"),
 				Usage: "keep showing new events",
 			},
 			&cli.GenericFlag{
-				Name: "tail", Aliases: []string{"n"}, Value: natural(), Sources: env("tail"),
+				Name: "tail", Aliases: []string{"n"}, Value: natural(), EnvVars: env("tail"),
 				Usage: "show only the last `N` past events; 0 shows all",
 			},
-			&cli.StringFlag{Name: "instance", Usage: "only events of the instance `REF`", Sources: env("instance")},
+			&cli.StringFlag{Name: "instance", Usage: "only events of the instance `REF`", EnvVars: env("instance")},
 		),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
-			if _, err := exactly(c.Command); err != nil {
+			if _, err := exactly(c.Context); err != nil {
 				return err
 			}
 			req := &pb.WatchEventsRequest{Follow: c.Bool("follow")}

@@ -11,7 +11,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -25,12 +25,12 @@ const shownLinks = 3
 func filesFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
-			Name: "files", Config: trimmed, Sources: env("files"),
+			Name: "files", EnvVars: env("files"),
 			Usage: "give the guest the files in a directory, as `DIR[:/PATH]`; the default path is /. Each instance has a copy that it " +
 				"may change, and that is lost when it ends; repeatable",
 		},
 		&cli.StringFlag{
-			Name: "scratch", Value: "64MiB", Sources: env("scratch"),
+			Name: "scratch", Value: "64MiB", EnvVars: env("scratch"),
 			Usage: "how much each instance may write to its files and to /tmp, a `SIZE`",
 		},
 	}
@@ -49,7 +49,7 @@ func parseDirectory(given string) directory {
 	return directory{dir: given, path: "/"}
 }
 
-func parseFiles(c *cli.Command) ([]directory, error) {
+func parseFiles(c *cli.Context) ([]directory, error) {
 	var all []directory
 	for _, given := range c.StringSlice("files") {
 		d := parseDirectory(given)

@@ -1,15 +1,13 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
@@ -19,33 +17,15 @@ func envName(flag string) string {
 	return "WASMATRIX_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-func env(flag string) cli.ValueSourceChain { return cli.EnvVars(envName(flag)) }
+func env(flag string) []string { return []string{envName(flag)} }
 
-// setsLabels reports whether a flag for labels or its variable is given. An empty one removes all
-// labels, but the library ignores empty variables.
-func setsLabels(c *cli.Command, flag string) bool {
-	_, inEnv := os.LookupEnv(envName(flag))
-	return inEnv || c.IsSet(flag)
-}
-
-// defaultOf returns the default of a flag as the docs show it, or "" if there is none.
-func defaultOf(f cli.DocGenerationFlag) string {
-	return cmp.Or(f.GetDefaultText(), strings.Trim(f.GetValue(), `"`))
-}
-
-// detached returns a command that holds the defaults of flags. It is never run, so it ignores the
-// environment, and changes only by Set.
-func detached(c *cli.Command) (*cli.Command, error) {
-	for _, f := range c.Flags {
-		if err := f.PreParse(); err != nil {
-			return nil, err
-		}
+// ignoreVariable keeps the library from reading the variable of a flag. The environment stays as it
+// is, because app files and their build commands read it, too.
+func ignoreVariable(f cli.Flag) {
+	if f, ok := f.(cli.DocGenerationFlag); ok {
+		clear(f.GetEnvVars())
 	}
-	return c, nil
 }
-
-// trimmed makes a flag remove the white space around its values.
-var trimmed = cli.StringConfig{TrimSpace: true}
 
 // parseSize parses a size such as 64MiB, 1.5GiB, 64MB (64,000,000 bytes) or 65536.
 func parseSize(s string) (uint64, error) {
@@ -135,7 +115,7 @@ func splitCommas(list []string) []string {
 }
 
 // sizeOf parses the value of a size flag.
-func sizeOf(c *cli.Command, flag string) (uint64, error) {
+func sizeOf(c *cli.Context, flag string) (uint64, error) {
 	n, err := parseSize(c.String(flag))
 	if err != nil {
 		return 0, usagef(c, "--%s: %s", flag, err)
@@ -144,7 +124,7 @@ func sizeOf(c *cli.Command, flag string) (uint64, error) {
 }
 
 // pairsOf parses the values of a K=V flag.
-func pairsOf(c *cli.Command, flag string, list []string) (map[string]string, error) {
+func pairsOf(c *cli.Context, flag string, list []string) (map[string]string, error) {
 	pairs, err := parsePairs(list)
 	if err != nil {
 		return nil, usagef(c, "--%s: %s", flag, err)

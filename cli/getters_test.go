@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"flag"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -8,14 +9,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 )
 
-// The library returns zero if a flag is read as another type than its own.
+// The library returns zero if the text of a flag does not fit the type that it is read as.
 func TestFlagsAreReadAsTheirOwnType(t *testing.T) {
 	getters := map[string]map[string]bool{} // by the name of the flag
 	all := commands()
-	all[""] = tree()
+	all[""] = &cli.Command{Flags: tree().Flags}
 	for _, c := range all {
 		for _, f := range c.Flags {
 			name := f.Names()[0]
@@ -49,13 +50,15 @@ func TestFlagsAreReadAsTheirOwnType(t *testing.T) {
 
 func getterOf(t *testing.T, f cli.Flag) string {
 	t.Helper()
-	if err := f.PreParse(); err != nil {
+	set := flag.NewFlagSet("", flag.ContinueOnError)
+	if err := f.Apply(set); err != nil {
 		t.Fatal(err)
 	}
-	switch f.Get().(type) {
+	value := set.Lookup(f.Names()[0]).Value.(flag.Getter).Get()
+	switch value.(type) {
 	case string:
 		return "String"
-	case []string:
+	case cli.StringSlice:
 		return "StringSlice"
 	case bool:
 		return "Bool"
@@ -68,6 +71,6 @@ func getterOf(t *testing.T, f cli.Flag) string {
 	case time.Duration:
 		return "Duration"
 	}
-	t.Fatalf("--%s has the unknown type %T", f.Names()[0], f.Get())
+	t.Fatalf("--%s has the unknown type %T", f.Names()[0], value)
 	return ""
 }

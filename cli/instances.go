@@ -5,7 +5,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -22,35 +22,35 @@ func psCommand() *cli.Command {
 		Description: "Lists running instances, or all with --all. A terminal shows shortened ids; pipes and JSON get full ids.",
 		Flags: clientFlags(
 			&cli.BoolFlag{
-				Name: "all", Aliases: []string{"a"}, Sources: env("all"),
+				Name: "all", Aliases: []string{"a"}, EnvVars: env("all"),
 				Usage: "include instances that have ended",
 			},
 			&cli.StringFlag{Name: "name", Usage: "only instances with this `NAME`"},
-			&cli.StringFlag{Name: "node", Usage: "only instances on this `NODE` (name or id)", Sources: env("node")},
+			&cli.StringFlag{Name: "node", Usage: "only instances on this `NODE` (name or id)", EnvVars: env("node")},
 			&cli.StringFlag{
-				Name: "filter", Sources: env("filter"),
+				Name: "filter", EnvVars: env("filter"),
 				Usage: "only instances with this `TEXT` in their id, name, module hash, node name or last error; ignores case",
 			},
 			&cli.StringSliceFlag{
-				Name: "status", Config: trimmed, Sources: env("status"),
+				Name: "status", EnvVars: env("status"),
 				Usage: "only instances with this `STATUS`: " + strings.Join(api.Statuses(), ", ") + "; repeatable or comma-separated",
 			},
 			&cli.StringFlag{
-				Name: "sort", Value: "created", Sources: env("sort"),
+				Name: "sort", Value: "created", EnvVars: env("sort"),
 				Usage: "sort by this `KEY`: " + strings.Join(api.Sorts(), ", "),
 			},
 			&cli.BoolFlag{
-				Name: "reverse", Aliases: []string{"r"}, Sources: env("reverse"),
+				Name: "reverse", Aliases: []string{"r"}, EnvVars: env("reverse"),
 				Usage: "reverse the order",
 			},
 			idsFlag(),
-			&cli.GenericFlag{Name: "limit", Value: natural(), Usage: "show at most `N` instances; 0 shows all", Sources: env("limit")},
+			&cli.GenericFlag{Name: "limit", Value: natural(), Usage: "show at most `N` instances; 0 shows all", EnvVars: env("limit")},
 		),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
-			if _, err := exactly(c.Command); err != nil {
+			if _, err := exactly(c.Context); err != nil {
 				return err
 			}
-			req, err := listRequest(c.Command)
+			req, err := listRequest(c.Context)
 			if err != nil {
 				return err
 			}
@@ -71,7 +71,7 @@ func psCommand() *cli.Command {
 }
 
 // listRequest converts the flags of ps into a request.
-func listRequest(c *cli.Command) (*pb.ListInstancesRequest, error) {
+func listRequest(c *cli.Context) (*pb.ListInstancesRequest, error) {
 	req := &pb.ListInstancesRequest{
 		All: c.Bool("all"), Name: c.String("name"), Node: c.String("node"), Filter: c.String("filter"),
 		Descending: c.Bool("reverse"),
@@ -134,7 +134,7 @@ func inspectCommand() *cli.Command {
 		Description: refHelp + " The name must belong to only one instance.",
 		Flags:       clientFlags(),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
-			args, err := exactly(c.Command, "REF")
+			args, err := exactly(c.Context, "REF")
 			if err != nil {
 				return err
 			}
@@ -166,7 +166,7 @@ func stopCommand() *cli.Command {
 		Action: asClient(func(ctx context.Context, c *client) error {
 			refs := c.Args().Slice()
 			if len(refs) == 0 {
-				return usagef(c.Command, "REF is missing")
+				return usagef(c.Context, "REF is missing")
 			}
 			resp, err := ask(ctx, c, c.control.StopInstance, &pb.StopInstanceRequest{Refs: refs})
 			if err != nil {

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -19,21 +19,21 @@ const maxCPU = 1000
 func limitFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.GenericFlag{
-			Name: "cpu", Value: millicores(), Sources: env("cpu"),
+			Name: "cpu", Value: millicores(), EnvVars: env("cpu"),
 			Usage: "reserve `N` thousandths of a core for each instance, up to 1000 (or 0.5 for half a core); also its weight when " +
 				"guests compete for the CPU. 0 reserves nothing and has the weight of 100",
 		},
 		&cli.BoolFlag{
-			Name: "cpu-hard", Sources: env("cpu-hard"),
+			Name: "cpu-hard", EnvVars: env("cpu-hard"),
 			Usage: "never let an instance use more than --cpu, even on an idle node",
 		},
 		&cli.GenericFlag{
-			Name: "fuel", Value: natural(), Sources: env("fuel"),
+			Name: "fuel", Value: natural(), EnvVars: env("fuel"),
 			Usage: "let each instance execute about `N` instructions in total, including restarts and moves. Then it crashes " +
 				"and is not restarted. With --http, this is the limit for each request. 0 means no limit",
 		},
 		&cli.GenericFlag{
-			Name: "run-timeout", Value: duration(0), Sources: env("run-timeout"),
+			Name: "run-timeout", Value: duration(0), EnvVars: env("run-timeout"),
 			Usage: "stop a guest that runs longer than this `TIME`; this counts as a failure for --restart. With --http, it is the time " +
 				"until the response begins, 30s by default. 0s means no limit",
 		},
@@ -41,7 +41,7 @@ func limitFlags() []cli.Flag {
 }
 
 // readLimits copies the values of these flags into a spec.
-func readLimits(c *cli.Command, spec *pb.InstanceSpec) error {
+func readLimits(c *cli.Context, spec *pb.InstanceSpec) error {
 	cpu, timeout := c.Uint64("cpu"), c.Duration("run-timeout")
 	switch {
 	case cpu > maxCPU:
@@ -52,7 +52,7 @@ func readLimits(c *cli.Command, spec *pb.InstanceSpec) error {
 		return usagef(c, "--run-timeout %s: must not be negative", timeout)
 	}
 	if cpu == 1 { // Docker and Kubernetes count cores
-		(&client{Command: c}).note("--cpu 1 is a thousandth of a core; for a whole one, use --cpu 1000 or 1.0")
+		(&client{Context: c}).note("--cpu 1 is a thousandth of a core; for a whole one, use --cpu 1000 or 1.0")
 	}
 	spec.CpuMillicores, spec.CpuHard, spec.Fuel = uint32(cpu), c.Bool("cpu-hard"), c.Uint64("fuel")
 	if timeout > 0 || c.IsSet("run-timeout") {

@@ -13,7 +13,7 @@ func newLog(s *settings) (*logging.Log, error) {
 	if err != nil {
 		err = fmt.Errorf("--log-level %w", err)
 	}
-	log, wrongFormat := logging.New(logging.Config{Level: level, Format: s.String("log-format"), Out: s.ErrWriter})
+	log, wrongFormat := logging.New(logging.Config{Level: level, Format: s.String("log-format"), Out: s.App.ErrWriter})
 	if wrongFormat != nil {
 		wrongFormat = fmt.Errorf("--log-format %w", wrongFormat)
 	}

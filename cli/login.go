@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/charmbracelet/x/term"
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -30,42 +30,42 @@ func loginCommand() *cli.Command {
 			"    wasmatrix login 10.0.0.5 --token @token.txt\n" +
 			"    wasmatrix login",
 		Flags: clientFlags(),
-		Action: func(ctx context.Context, cc *cli.Command) error {
+		Action: func(cc *cli.Context) error {
 			if !cc.Args().Present() && cc.String("token") == os.Getenv(envName("token")) {
-				return asClient(showDestination)(ctx, cc)
+				return asClient(showDestination)(cc)
 			}
-			return login(ctx, cc)
+			return login(cc)
 		},
 	}
 }
 
-func login(ctx context.Context, cc *cli.Command) error {
+func login(cc *cli.Context) error {
 	args, err := exactly(cc, "ADDRESS")
 	if err != nil {
 		return err
 	}
 	token := cc.String("token")
 	if token == "" {
-		if token, err = typedToken(ctx, cc); err != nil {
+		if token, err = typedToken(cc); err != nil {
 			return err
 		}
 	}
 	if err := errors.Join(cc.Set("addr", args[0]), cc.Set("token", token)); err != nil {
 		return err
 	}
-	return asClient(signIn)(ctx, cc)
+	return asClient(signIn)(cc)
 }
 
 // typedToken asks the user for a token, and doesn't show it.
-func typedToken(ctx context.Context, cc *cli.Command) (string, error) {
-	c := &client{Command: cc}
+func typedToken(cc *cli.Context) (string, error) {
+	c := &client{Context: cc}
 	c.json, _ = jsonAsked(cc) // asClient reports the error
 	if !c.interactive() {
 		return "", usagef(cc, "--token is missing; `wasmatrix token create` prints one on a host of the cluster")
 	}
-	fmt.Fprint(c.ErrWriter, "Token, from `wasmatrix token create` on a host of the cluster: ")
-	typed, err := readHidden(ctx)
-	fmt.Fprintln(c.ErrWriter)
+	fmt.Fprint(c.App.ErrWriter, "Token, from `wasmatrix token create` on a host of the cluster: ")
+	typed, err := readHidden(cc.Context)
+	fmt.Fprintln(c.App.ErrWriter)
 	if err != nil || typed == "" {
 		return "", usagef(cc, "no token was entered")
 	}
@@ -205,7 +205,7 @@ func logoutCommand() *cli.Command {
 	}
 }
 
-func logout(_ context.Context, cc *cli.Command) error {
+func logout(cc *cli.Context) error {
 	asked, err := jsonAsked(cc)
 	if err != nil {
 		return err
@@ -225,8 +225,8 @@ func logout(_ context.Context, cc *cli.Command) error {
 		return fmt.Errorf("forget the last login: %w", err)
 	}
 	if asked {
-		return printJSON(cc.Writer, map[string]string{"state": "signed_out"})
+		return printJSON(cc.App.Writer, map[string]string{"state": "signed_out"})
 	}
-	_, err = fmt.Fprintln(cc.Writer, said)
+	_, err = fmt.Fprintln(cc.App.Writer, said)
 	return err
 }

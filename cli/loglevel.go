@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -26,7 +26,7 @@ func logLevelCommand() *cli.Command {
 			"at --addr, unless you give --node or --all. The level lasts until the node restarts or reloads its\n" +
 			"configuration, or for the time given with --for.",
 		Flags: clientFlags(
-			&cli.GenericFlag{Name: "for", Value: duration(0), Usage: "restore the previous level after this `TIME`", Sources: env("for")},
+			&cli.GenericFlag{Name: "for", Value: duration(0), Usage: "restore the previous level after this `TIME`", EnvVars: env("for")},
 			nodeFlag(), allNodesFlag(),
 		),
 		Action: asClient(changeLogLevel),
@@ -35,13 +35,13 @@ func logLevelCommand() *cli.Command {
 
 func nodeFlag() cli.Flag {
 	return &cli.StringFlag{
-		Name: "node", DefaultText: "the one at --addr", Sources: env("node"),
+		Name: "node", DefaultText: "the one at --addr", EnvVars: env("node"),
 		Usage: "choose a `NODE` by name or id",
 	}
 }
 
 func allNodesFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "all", Usage: "choose all nodes of the cluster", Sources: env("all")}
+	return &cli.BoolFlag{Name: "all", Usage: "choose all nodes of the cluster", EnvVars: env("all")}
 }
 
 // nodesMeant returns the nodes chosen with --node and --all. An empty name stands for the node at
@@ -51,7 +51,7 @@ func (c *client) nodesMeant(ctx context.Context) ([]string, error) {
 	case !c.Bool("all"):
 		return []string{c.String("node")}, nil
 	case c.String("node") != "":
-		return nil, usagef(c.Command, "--node and --all exclude each other")
+		return nil, usagef(c.Context, "--node and --all exclude each other")
 	}
 	resp, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
 	if err != nil {
@@ -98,17 +98,17 @@ type logLevel struct {
 func changeLogLevel(ctx context.Context, c *client) error {
 	args := c.Args().Slice()
 	if len(args) > 1 {
-		return usagef(c.Command, "unexpected argument %q", args[1])
+		return usagef(c.Context, "unexpected argument %q", args[1])
 	}
 	req := &pb.ChangeLogLevelRequest{Level: c.Args().First()}
 	if req.GetLevel() != "" {
 		if _, err := logging.ParseLevel(req.GetLevel()); err != nil {
-			return usagef(c.Command, "LEVEL %s", err)
+			return usagef(c.Context, "LEVEL %s", err)
 		}
 	}
 	if c.IsSet("for") {
 		if d := c.Duration("for"); d <= 0 || req.GetLevel() == "" {
-			return usagef(c.Command, "--for %s: must be positive and needs a LEVEL", d)
+			return usagef(c.Context, "--for %s: must be positive and needs a LEVEL", d)
 		}
 		req.ValidFor = durationpb.New(c.Duration("for"))
 	}

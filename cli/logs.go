@@ -9,7 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/fact"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -45,33 +45,33 @@ func logsCommand() *cli.Command {
 			"    wasmatrix logs 01930000-0002 2>errors.txt",
 		Flags: clientFlags(
 			&cli.BoolFlag{
-				Name: "follow", Aliases: []string{"f"}, Sources: env("follow"),
+				Name: "follow", Aliases: []string{"f"}, EnvVars: env("follow"),
 				Usage: "keep showing new output until the instances end; with a name, new instances join in",
 			},
 			&cli.GenericFlag{
-				Name: "tail", Aliases: []string{"n"}, Value: natural(), Sources: env("tail"),
+				Name: "tail", Aliases: []string{"n"}, Value: natural(), EnvVars: env("tail"),
 				Usage: "show only the last `N` lines of each instance; 0 shows all",
 			},
 			runLogFlag(),
-			&cli.StringFlag{Name: "search", Sources: env("search"), Usage: "show only lines that contain this `TEXT`, ignoring case"},
-			&cli.StringFlag{Name: "since", Sources: env("since"), Usage: "show only lines that were written after this `TIME`"},
+			&cli.StringFlag{Name: "search", EnvVars: env("search"), Usage: "show only lines that contain this `TEXT`, ignoring case"},
+			&cli.StringFlag{Name: "since", EnvVars: env("since"), Usage: "show only lines that were written after this `TIME`"},
 			&cli.BoolFlag{
-				Name: "timestamps", Sources: env("timestamps"),
+				Name: "timestamps", EnvVars: env("timestamps"),
 				Usage: "begin each line with the time at which it was written",
 			},
 		),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
-			args, err := exactly(c.Command, "REF")
+			args, err := exactly(c.Context, "REF")
 			if err != nil {
 				return err
 			}
 			if c.Uint64("tail") > 1<<31 {
-				return usagef(c.Command, "--tail %d is too large; 0 shows all lines", c.Uint64("tail"))
+				return usagef(c.Context, "--tail %d is too large; 0 shows all lines", c.Uint64("tail"))
 			}
 			want := excerpt{tail: uint32(c.Uint64("tail")), search: c.String("search")}
 			if text := c.String("since"); text != "" {
 				if want.since, err = parseSince(text, time.Now()); err != nil {
-					return usagef(c.Command, "--since %q: %s", text, err)
+					return usagef(c.Context, "--since %q: %s", text, err)
 				}
 			}
 			if c.String("run") != "" {

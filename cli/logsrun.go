@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -17,7 +17,7 @@ import (
 
 func runLogFlag() cli.Flag {
 	return &cli.StringFlag{
-		Name: "run", Sources: env("run"),
+		Name: "run", EnvVars: env("run"),
 		Usage: "show only this `RUN` of a schedule: last, 2 for the one before it, and so on, or the time at which it was due",
 	}
 }
@@ -62,9 +62,9 @@ func (c *client) printRun(ctx context.Context, ref string, want excerpt) error {
 	run, err := parseRunRef(c.String("run"), time.Now())
 	switch {
 	case err != nil:
-		return usagef(c.Command, "--run %q: %s", c.String("run"), err)
+		return usagef(c.Context, "--run %q: %s", c.String("run"), err)
 	case c.Bool("follow"):
-		return usagef(c.Command, "--run can't be used with --follow, which shows all runs from now on")
+		return usagef(c.Context, "--run can't be used with --follow, which shows all runs from now on")
 	}
 	found, _, err := c.outputsOf(ctx, ref)
 	if err != nil {

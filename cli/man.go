@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"os"
@@ -13,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 )
 
 func manCommand(build Build) *cli.Command {
@@ -27,12 +26,12 @@ func manCommand(build Build) *cli.Command {
 			"    wasmatrix man --dir /usr/local/share/man/man1",
 		Flags: []cli.Flag{
 			&cli.StringFlag{
-				Name: "dir", Sources: env("dir"),
+				Name: "dir", EnvVars: env("dir"),
 				Usage: "write wasmatrix.1 and a page for each command to `DIR`; creates it if necessary",
 			},
 		},
-		Action: func(_ context.Context, c *cli.Command) error {
-			pages := manual{app: c.Root(), version: build.Version, date: manDate()}
+		Action: func(c *cli.Context) error {
+			pages := manual{app: c.App, version: build.Version, date: manDate()}
 			switch args := c.Args().Slice(); {
 			case len(args) > 1:
 				return usagef(c, "unexpected argument %q; the page of a command includes its subcommands", args[1])
@@ -41,14 +40,14 @@ func manCommand(build Build) *cli.Command {
 			case c.String("dir") != "":
 				return pages.write(c.String("dir"))
 			case len(args) == 0:
-				_, err := io.WriteString(c.Writer, pages.overview())
+				_, err := io.WriteString(c.App.Writer, pages.overview())
 				return err
 			default:
-				command := c.Root().Command(args[0])
+				command := c.App.Command(args[0])
 				if command == nil || !documented(command) {
 					return usagef(c, "unknown command %q", args[0])
 				}
-				_, err := io.WriteString(c.Writer, pages.page(command))
+				_, err := io.WriteString(c.App.Writer, pages.page(command))
 				return err
 			}
 		},
@@ -58,7 +57,7 @@ func manCommand(build Build) *cli.Command {
 // manual generates manual pages from the command tree: one for the program, and one for each
 // top-level command, including its subcommands. The pages use only the portable man macros.
 type manual struct {
-	app     *cli.Command
+	app     *cli.App
 	version string
 	date    string // may be empty
 }
@@ -174,10 +173,10 @@ type leaf struct {
 
 func leavesOf(prefix string, c *cli.Command) (leaves []leaf) {
 	name := prefix + " " + c.Name
-	if len(c.Commands) == 0 {
+	if len(c.Subcommands) == 0 {
 		return []leaf{{c, name}}
 	}
-	for _, sub := range c.Commands {
+	for _, sub := range c.Subcommands {
 		if documented(sub) {
 			leaves = append(leaves, leavesOf(name, sub)...)
 		}
@@ -187,7 +186,7 @@ func leavesOf(prefix string, c *cli.Command) (leaves []leaf) {
 
 func (l leaf) synopsis() string {
 	line := "\\fB" + escape(l.name) + "\\fR"
-	if slices.ContainsFunc(l.Flags, documentedFlag) {
+	if len(l.Flags) > 0 {
 		line += " [\\fIflags\\fR]"
 	}
 	if args := strings.TrimSpace(l.ArgsUsage); args != "" {
@@ -229,7 +228,7 @@ func flagEntry(f cli.Flag, doc cli.DocGenerationFlag) string {
 	}
 	usage := quotedWord.ReplaceAllString(escape(sentence(doc.GetUsage())), `\fI$1\fR`)
 	entry := ".TP\n" + strings.Join(names, ", ") + "\n" + usage + ".\n"
-	if fallback := defaultOf(doc); fallback != "" && doc.TakesValue() {
+	if fallback := strings.Trim(doc.GetDefaultText(), `"`); fallback != "" && doc.TakesValue() {
 		entry += "Default: " + escape(fallback) + ".\n"
 	}
 	if vars := doc.GetEnvVars(); len(vars) > 0 {

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -45,7 +45,7 @@ func moduleCommand() *cli.Command {
 		Name:      "module",
 		Usage:     "manage the modules that the cluster stores",
 		ArgsUsage: "COMMAND",
-		Commands: []*cli.Command{
+		Subcommands: []*cli.Command{
 			{
 				Name:        "push",
 				Usage:       "store a module in the cluster, so that you can run it by its hash",
@@ -86,7 +86,7 @@ func moduleCommand() *cli.Command {
 }
 
 func pushModule(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "FILE")
+	args, err := exactly(c.Context, "FILE")
 	if err != nil {
 		return err
 	}
@@ -245,7 +245,7 @@ func (c *client) pushOnce(ctx context.Context, m *moduleFile, progress *progress
 }
 
 func listModules(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.catalog.ListCatalog, &pb.ListCatalogRequest{})
@@ -270,7 +270,7 @@ func listModules(ctx context.Context, c *client) error {
 }
 
 func inspectModule(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "HASH")
+	args, err := exactly(c.Context, "HASH")
 	if err != nil {
 		return err
 	}
@@ -348,7 +348,7 @@ type removeFailure struct {
 // removeModule removes a module from all nodes. An unreachable node is not an error, because it
 // deletes the module itself after it returns.
 func removeModule(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "HASH")
+	args, err := exactly(c.Context, "HASH")
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -18,12 +18,12 @@ func operatorCommand() *cli.Command {
 		Name:      "operator",
 		Usage:     "diagnose nodes and repair the quorum",
 		ArgsUsage: "COMMAND",
-		Commands: []*cli.Command{
+		Subcommands: []*cli.Command{
 			{
 				Name:      "raft",
 				Usage:     "inspect and change the Raft quorum",
 				ArgsUsage: "COMMAND",
-				Commands: []*cli.Command{
+				Subcommands: []*cli.Command{
 					{
 						Name:      "ls",
 						Usage:     "list the voters",
@@ -51,7 +51,7 @@ func operatorCommand() *cli.Command {
 						ArgsUsage:   " ",
 						Description: "Returns once the new leader is elected.",
 						Flags: clientFlags(
-							&cli.StringFlag{Name: "to", Usage: "the new leader `NODE` (name or id)", DefaultText: "any voter", Sources: env("to")},
+							&cli.StringFlag{Name: "to", Usage: "the new leader `NODE` (name or id)", DefaultText: "any voter", EnvVars: env("to")},
 						),
 						Action: asClient(transferLeadership),
 					},
@@ -73,7 +73,7 @@ func operatorCommand() *cli.Command {
 					&cli.BoolFlag{Name: "yes", Usage: "create the quorum; confirms that the lost voters will not return"},
 					&cli.BoolFlag{Name: "force", Usage: "continue even if another surviving node has newer metadata or doesn't answer"},
 					&cli.StringFlag{
-						Name: "snapshot", Sources: env("snapshot"),
+						Name: "snapshot", EnvVars: env("snapshot"),
 						Usage: "take tokens and the key of the cluster's authority from this `FILE`; needed if the node never voted",
 					},
 				),
@@ -97,7 +97,7 @@ type raftServer struct {
 }
 
 func listRaft(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.operator.ListRaft, &pb.ListRaftRequest{})
@@ -153,7 +153,7 @@ func raftTable(w io.Writer, servers []raftServer, newest uint64) error {
 }
 
 func removeVoter(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "NODE")
+	args, err := exactly(c.Context, "NODE")
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func removeVoter(ctx context.Context, c *client) error {
 }
 
 func transferLeadership(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.operator.TransferLeadership, &pb.TransferLeadershipRequest{To: c.String("to")})
@@ -200,7 +200,7 @@ type recovered struct {
 }
 
 func recoverQuorum(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	req := &pb.RecoverQuorumRequest{DryRun: !c.Bool("yes"), Force: c.Bool("force")}

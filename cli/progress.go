@@ -32,7 +32,7 @@ type progress struct {
 }
 
 func (c *client) progress() *progress {
-	p := &progress{out: screenOf(c.ErrWriter), next: time.Now().Add(progressAfter)}
+	p := &progress{out: screenOf(c.App.ErrWriter), next: time.Now().Add(progressAfter)}
 	p.done = c.json || p.out.width == 0 || os.Getenv("TERM") == "dumb"
 	return p
 }

@@ -7,14 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // progressOn returns the progress of a command whose stderr is w.
 func progressOn(w screen, json bool) *progress {
-	return (&client{Command: &cli.Command{ErrWriter: w}, json: json}).progress()
+	return (&client{Context: cli.NewContext(&cli.App{ErrWriter: w}, nil, nil), json: json}).progress()
 }
 
 func TestQuickOperationShowsNoProgress(t *testing.T) {

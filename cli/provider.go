@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -29,7 +29,7 @@ func providerCommand() *cli.Command {
 		Name:      "provider",
 		Usage:     "manage the services that guests can use: key-value stores, databases, HTTP, TCP, messaging",
 		ArgsUsage: "COMMAND",
-		Commands: []*cli.Command{
+		Subcommands: []*cli.Command{
 			{
 				Name:      "ls",
 				Usage:     "list providers",
@@ -55,7 +55,7 @@ func providerCommand() *cli.Command {
 					"    wasmatrix provider start sql --id shop --backend @shop.url --set max_connections=50\n" +
 					"    wasmatrix provider start kv --id local --backend memory: --on disk=ssd",
 				Flags: clientFlags(slices.Concat([]cli.Flag{
-					&cli.StringFlag{Name: "id", Usage: "`ID` of the provider, as used in grants", Sources: env("id")},
+					&cli.StringFlag{Name: "id", Usage: "`ID` of the provider, as used in grants", EnvVars: env("id")},
 				}, providerFlags())...),
 				Action: asClient(startProvider),
 			},
@@ -82,15 +82,15 @@ func providerCommand() *cli.Command {
 func providerFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
-			Name: "backend", DefaultText: "depends on the type", Sources: env("backend"),
+			Name: "backend", DefaultText: "depends on the type", EnvVars: env("backend"),
 			Usage: "`URL` of the backend; @FILE reads it from a file",
 		},
 		&cli.StringSliceFlag{
-			Name: "on", Config: trimmed, Sources: env("on"),
+			Name: "on", EnvVars: env("on"),
 			Usage: "run it only on nodes with the label `K=V`; guests on other nodes can still use it; repeatable or comma-separated",
 		},
 		&cli.StringSliceFlag{
-			Name: "set", Config: trimmed, Sources: env("set"),
+			Name: "set", EnvVars: env("set"),
 			Usage: "set the option `K=V`: timeout (per call, or for each wait of an HTTP request, such as 5s); " +
 				"for http, max_body (such as 10MiB); for kv, quota and bucket_quota (such as 1GiB); " +
 				"for sql, quota, or with a server max_connections (per node) and ca (@FILE with certificates); repeatable",
@@ -99,7 +99,7 @@ func providerFlags() []cli.Flag {
 }
 
 func listProviders(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.providers.ListProviders, &pb.ListProvidersRequest{})
@@ -139,7 +139,7 @@ func firstFailure(p api.Provider) string {
 }
 
 func inspectProvider(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "ID")
+	args, err := exactly(c.Context, "ID")
 	if err != nil {
 		return err
 	}
@@ -166,14 +166,14 @@ func latencyWords(r api.CallRates) string {
 }
 
 func startProvider(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "TYPE")
+	args, err := exactly(c.Context, "TYPE")
 	if err != nil {
 		return err
 	}
 	if c.String("id") == "" {
-		return usagef(c.Command, "--id is missing: grants refer to the provider by its id")
+		return usagef(c.Context, "--id is missing: grants refer to the provider by its id")
 	}
-	config, on, err := providerConfig(c.Command)
+	config, on, err := providerConfig(c.Context)
 	if err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func startProvider(ctx context.Context, c *client) error {
 }
 
 func stopProvider(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "ID")
+	args, err := exactly(c.Context, "ID")
 	if err != nil {
 		return err
 	}
@@ -199,16 +199,16 @@ func stopProvider(ctx context.Context, c *client) error {
 }
 
 func updateProvider(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "ID")
+	args, err := exactly(c.Context, "ID")
 	if err != nil {
 		return err
 	}
-	config, on, err := providerConfig(c.Command)
+	config, on, err := providerConfig(c.Context)
 	if err != nil {
 		return err
 	}
 	req := &pb.UpdateProviderRequest{ProviderId: args[0], Config: config}
-	if setsLabels(c.Command, "on") {
+	if c.IsSet("on") {
 		req.On = &pb.ProviderNodes{Constraints: on}
 	}
 	resp, err := ask(ctx, c, c.providers.UpdateProvider, req)
@@ -219,7 +219,7 @@ func updateProvider(ctx context.Context, c *client) error {
 }
 
 // providerConfig returns the values of the provider flags.
-func providerConfig(c *cli.Command) (config, on map[string]string, err error) {
+func providerConfig(c *cli.Context) (config, on map[string]string, err error) {
 	if config, err = pairsOf(c, "set", c.StringSlice("set")); err != nil {
 		return nil, nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 )
 
 // docs/cli.md is generated from the command tree.
@@ -57,7 +57,7 @@ func TestEveryFlagHasHelpAndEnvironmentVariable(t *testing.T) {
 	}
 }
 
-func tree() *cli.Command { return newApp(io.Discard, io.Discard, Build{}) }
+func tree() *cli.App { return newApp(io.Discard, io.Discard, Build{}) }
 
 // commands returns all commands without subcommands, by their full names.
 func commands() map[string]*cli.Command {
@@ -65,10 +65,10 @@ func commands() map[string]*cli.Command {
 	var add func(prefix string, list []*cli.Command)
 	add = func(prefix string, list []*cli.Command) {
 		for _, c := range list {
-			if len(c.Commands) == 0 {
+			if len(c.Subcommands) == 0 {
 				all[prefix+c.Name] = c
 			}
-			add(prefix+c.Name+" ", c.Commands)
+			add(prefix+c.Name+" ", c.Subcommands)
 		}
 	}
 	add("", tree().Commands)
@@ -100,8 +100,8 @@ func reference() string {
 }
 
 func describe(b *strings.Builder, prefix string, c *cli.Command) {
-	if len(c.Commands) > 0 {
-		for _, sub := range c.Commands {
+	if len(c.Subcommands) > 0 {
+		for _, sub := range c.Subcommands {
 			describe(b, prefix+c.Name+" ", sub)
 		}
 		return
@@ -142,7 +142,7 @@ func describeFlag(b *strings.Builder, f cli.Flag) {
 			names = append(names, "`--"+name+value+"`")
 		}
 	}
-	fallback := defaultOf(doc)
+	fallback := strings.Trim(doc.GetDefaultText(), `"`)
 	if fallback == "" && doc.TakesValue() {
 		fallback = "none"
 	}

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/logging"
 	"github.com/wasmatrix/wasmatrix/node"
@@ -37,7 +37,7 @@ func reloadable() []reloadableSetting {
 
 // reloader reloads the configuration of a running node.
 type reloader struct {
-	command *cli.Command
+	command *cli.Context
 	build   Build
 	log     *logging.Log
 	node    string
@@ -48,7 +48,7 @@ type reloader struct {
 	since map[string]value // settings that were changed since the start
 }
 
-func newReloader(c *cli.Command, build Build, start *settings, cfg node.Config, log *logging.Log) *reloader {
+func newReloader(c *cli.Context, build Build, start *settings, cfg node.Config, log *logging.Log) *reloader {
 	return &reloader{
 		command: c, build: build, log: log, node: cfg.NodeName,
 		start: start, tuned: cfg.Tunable, since: map[string]value{},
@@ -109,7 +109,7 @@ func (r *reloader) reload() bool {
 	}
 	r.log.Level.Set(level) // overrides `wasmatrix operator log-level`
 	changed := 0
-	for _, f := range next.Flags {
+	for _, f := range next.Command.Flags {
 		name := f.Names()[0]
 		before, after := r.now(f), next.value(f)
 		if before.text == after.text {
@@ -145,7 +145,7 @@ func (r *reloader) now(f cli.Flag) value {
 // describe writes a table of all current settings, with secrets removed.
 func (r *reloader) describe(w io.Writer) error {
 	var rows [][]string
-	for _, f := range r.start.Flags {
+	for _, f := range r.start.Command.Flags {
 		if name := f.Names()[0]; !slices.Contains(commandLineOnly, name) || r.start.given(name) {
 			v := r.now(f)
 			rows = append(rows, []string{name, v.shown, cmp.Or(v.from, "default")})

@@ -50,12 +50,12 @@ func datasetOfDatabase(d *pb.Database) dataset {
 }
 
 func restoreSnapshot(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "FILE")
+	args, err := exactly(c.Context, "FILE")
 	if err != nil {
 		return err
 	}
 	if c.Bool("overwrite") && c.Bool("metadata-only") {
-		return usagef(c.Command, "--overwrite replaces keys and databases, so it can't be combined with --metadata-only")
+		return usagef(c.Context, "--overwrite replaces keys and databases, so it can't be combined with --metadata-only")
 	}
 	return withSnapshot(args[0], func(f *snapshotfile.File, _ int64) error {
 		if c.Bool("metadata-only") {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -18,22 +18,22 @@ import (
 func httpFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
-			Name: "http", Config: trimmed, Sources: env("http"),
+			Name: "http", EnvVars: env("http"),
 			Usage: "serve HTTP requests for this `[HOST]/PATH` and all paths below it, on the --ingress-port of every node; repeatable",
 		},
 		&cli.BoolFlag{
-			Name: "http-reuse", Sources: env("http-reuse"),
+			Name: "http-reuse", EnvVars: env("http-reuse"),
 			Usage: "let a guest answer one HTTP request after another, instead of a fresh one for each",
 		},
 		&cli.StringFlag{
-			Name: "http-check", Sources: env("http-check"),
+			Name: "http-check", EnvVars: env("http-check"),
 			Usage: "send a new instance requests once this `PATH` answers with a status of 2xx or 3xx; fail after a minute",
 		},
 	}
 }
 
 // readRoutes copies the routes of --http into a spec.
-func readRoutes(c *cli.Command, spec *pb.InstanceSpec) error {
+func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 	spec.HttpReuse, spec.HttpCheck = c.Bool("http-reuse"), c.String("http-check")
 	for _, text := range c.StringSlice("http") {
 		host, path, found := strings.Cut(text, "/")
@@ -66,19 +66,19 @@ func routesCommand() *cli.Command {
 			"With `agent --ingress-acme`, the certificates of the hosts follow, and why one could not be obtained.\n\n" +
 			"    wasmatrix routes /shop",
 		Flags: clientFlags(&cli.StringFlag{
-			Name: "retry", Sources: env("retry"),
+			Name: "retry", EnvVars: env("retry"),
 			Usage: "try again now to obtain the certificate for `HOST`, if the authority's limits allow it",
 		}),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
 			if c.String("retry") != "" {
-				if _, err := exactly(c.Command); err != nil {
+				if _, err := exactly(c.Context); err != nil {
 					return err
 				}
 				return c.retryCertificate(ctx, c.String("retry"))
 			}
 			chosen := c.Args().First()
 			if c.Args().Len() > 1 {
-				return usagef(c.Command, "unexpected argument %q", c.Args().Get(1))
+				return usagef(c.Context, "unexpected argument %q", c.Args().Get(1))
 			}
 			resp, err := ask(ctx, c, c.control.ListRoutes, &pb.ListRoutesRequest{})
 			if err != nil {

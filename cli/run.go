@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -49,11 +49,11 @@ func runCommand() *cli.Command {
 		Flags: clientFlags(
 			append(specFlags(),
 				&cli.BoolFlag{
-					Name: "attach", Sources: env("attach"),
+					Name: "attach", EnvVars: env("attach"),
 					Usage: "show the output until the instances end, and exit with the guest's code",
 				},
 				&cli.StringFlag{
-					Name: "instance-id", DefaultText: "random", Sources: env("instance-id"),
+					Name: "instance-id", DefaultText: "random", EnvVars: env("instance-id"),
 					Usage: "`UUID` of the instance; repeating a command with the same one doesn't start a second instance",
 				})...,
 		),
@@ -81,35 +81,35 @@ func runCommand() *cli.Command {
 func specFlags() []cli.Flag {
 	return slices.Concat([]cli.Flag{
 		&cli.StringFlag{Name: "name", Usage: "`NAME` of the instances", DefaultText: "the module's"},
-		&cli.GenericFlag{Name: "count", Value: whole(1), Usage: "run `N` instances", Sources: env("count")},
+		&cli.GenericFlag{Name: "count", Value: whole(1), Usage: "run `N` instances", EnvVars: env("count")},
 		&cli.StringFlag{
-			Name: "restart", Value: "on-failure", Sources: env("restart"),
+			Name: "restart", Value: "on-failure", EnvVars: env("restart"),
 			Usage: "restart `POLICY`: never, always or on-failure",
 		},
 		&cli.StringFlag{
-			Name: "on-partition", Value: "keep", Sources: env("on-partition"),
+			Name: "on-partition", Value: "keep", EnvVars: env("on-partition"),
 			Usage: "`WHAT` to do when the node loses contact with the leader: keep running, or stop before a replacement may start",
 		},
 		&cli.GenericFlag{
-			Name: "max-retries", Value: natural(), Sources: env("max-retries"),
+			Name: "max-retries", Value: natural(), EnvVars: env("max-retries"),
 			Usage: "give up after `N` restarts in a row; 0 means no limit",
 		},
 		&cli.GenericFlag{
-			Name: "backoff", Value: duration(time.Second), Sources: env("backoff"),
+			Name: "backoff", Value: duration(time.Second), EnvVars: env("backoff"),
 			Usage: "wait this `TIME` before the first restart, and twice as long before each further one, up to a minute",
 		},
 		&cli.StringSliceFlag{
-			Name: "env", Config: trimmed, Sources: env("env"),
+			Name: "env", EnvVars: env("env"),
 			Usage: "set the environment variable `K=V` for the guest; K=@FILE reads the value from a file; repeatable",
 		},
 		secretFlag(),
-		&cli.StringFlag{Name: "memory", Value: "64MiB", Usage: "memory limit of each instance, a `SIZE`", Sources: env("memory")},
+		&cli.StringFlag{Name: "memory", Value: "64MiB", Usage: "memory limit of each instance, a `SIZE`", EnvVars: env("memory")},
 		&cli.StringSliceFlag{
-			Name: "constraint", Config: trimmed, Sources: env("constraint"),
+			Name: "constraint", EnvVars: env("constraint"),
 			Usage: "run only on nodes with the label `K=V`; repeatable or comma-separated",
 		},
 		&cli.StringSliceFlag{
-			Name: "capability", Config: trimmed, Sources: env("capability"),
+			Name: "capability", EnvVars: env("capability"),
 			Usage: "grant permissions for a provider, as `ID=PERM[,PERM...]`; repeatable; see wasmatrix capability grant --help",
 		},
 	}, filesFlags(), httpFlags(), staticFlags(), []cli.Flag{scheduleFlag()}, limitFlags())
@@ -129,7 +129,7 @@ type startRequest struct {
 
 // runRequest converts the flags and arguments of run or dev into a request.
 func runRequest(c *client) (*startRequest, error) {
-	req, err := specRequest(c, c.Name, c.Args().Slice())
+	req, err := specRequest(c, c.Command.Name, c.Args().Slice())
 	if err != nil {
 		return nil, err
 	}
@@ -137,14 +137,14 @@ func runRequest(c *client) (*startRequest, error) {
 	if c.Bool("attach") && !c.IsSet("restart") && !clusterDecides {
 		req.spec.RestartPolicy.PolicyType = pb.PolicyType_POLICY_TYPE_NEVER
 	}
-	req.ids, err = instanceIDs(c.Command)
+	req.ids, err = instanceIDs(c.Context)
 	return req, err
 }
 
 // specRequest converts specFlags, the module and the arguments after command into a request without
 // ids.
 func specRequest(c *client, command string, words []string) (*startRequest, error) {
-	module, args, err := moduleAndArgs(c.Command, command, words)
+	module, args, err := moduleAndArgs(c.Context, command, words)
 	if err != nil {
 		return nil, err
 	}
@@ -152,17 +152,17 @@ func specRequest(c *client, command string, words []string) (*startRequest, erro
 		"keep": pb.OnPartition_ON_PARTITION_KEEP, "stop": pb.OnPartition_ON_PARTITION_STOP,
 	}[c.String("on-partition")]
 	if !ok {
-		return nil, usagef(c.Command, "--on-partition %q: must be keep or stop", c.String("on-partition"))
+		return nil, usagef(c.Context, "--on-partition %q: must be keep or stop", c.String("on-partition"))
 	}
 	restart, ok := policies[c.String("restart")]
 	if !ok {
-		return nil, usagef(c.Command, "--restart %q: must be never, always or on-failure", c.String("restart"))
+		return nil, usagef(c.Context, "--restart %q: must be never, always or on-failure", c.String("restart"))
 	}
 	if c.Uint64("max-retries") > 1<<31 {
-		return nil, usagef(c.Command, "--max-retries %d is too large; 0 means no limit", c.Uint64("max-retries"))
+		return nil, usagef(c.Context, "--max-retries %d is too large; 0 means no limit", c.Uint64("max-retries"))
 	}
 	if c.Duration("backoff") < 0 {
-		return nil, usagef(c.Command, "--backoff %s: must not be negative", c.Duration("backoff"))
+		return nil, usagef(c.Context, "--backoff %s: must not be negative", c.Duration("backoff"))
 	}
 	spec := &pb.InstanceSpec{
 		Name: c.String("name"), Args: args, OnPartition: onPartition,
@@ -170,45 +170,45 @@ func specRequest(c *client, command string, words []string) (*startRequest, erro
 			PolicyType: restart, MaxRetries: uint32(c.Uint64("max-retries")), Backoff: durationpb.New(c.Duration("backoff")),
 		},
 	}
-	if spec.MemoryLimitBytes, err = sizeOf(c.Command, "memory"); err != nil {
+	if spec.MemoryLimitBytes, err = sizeOf(c.Context, "memory"); err != nil {
 		return nil, err
 	}
-	scratch, err := sizeOf(c.Command, "scratch")
+	scratch, err := sizeOf(c.Context, "scratch")
 	if err != nil {
 		return nil, err
 	}
 	spec.ScratchLimitBytes = &scratch
-	directories, err := parseFiles(c.Command)
+	directories, err := parseFiles(c.Context)
 	if err != nil {
 		return nil, err
 	}
-	for _, read := range []func(*cli.Command, *pb.InstanceSpec) error{readLimits, readRoutes, readSchedule, readSecrets} {
-		if err := read(c.Command, spec); err != nil {
+	for _, read := range []func(*cli.Context, *pb.InstanceSpec) error{readLimits, readRoutes, readSchedule, readSecrets} {
+		if err := read(c.Context, spec); err != nil {
 			return nil, err
 		}
 	}
-	if spec.Env, err = pairsOf(c.Command, "env", c.StringSlice("env")); err != nil {
+	if spec.Env, err = pairsOf(c.Context, "env", c.StringSlice("env")); err != nil {
 		return nil, err
 	}
 	for name, given := range spec.GetEnv() {
 		if spec.Env[name], err = readValue(given); err != nil {
-			return nil, usagef(c.Command, "--env %s: %s", name, err)
+			return nil, usagef(c.Context, "--env %s: %s", name, err)
 		}
 	}
-	if spec.Constraints, err = pairsOf(c.Command, "constraint", splitCommas(c.StringSlice("constraint"))); err != nil {
+	if spec.Constraints, err = pairsOf(c.Context, "constraint", splitCommas(c.StringSlice("constraint"))); err != nil {
 		return nil, err
 	}
-	if spec.Grants, err = parseGrants(c.Command, c.StringSlice("capability")); err != nil {
+	if spec.Grants, err = parseGrants(c.Context, c.StringSlice("capability")); err != nil {
 		return nil, err
 	}
 	req := &startRequest{module: module, spec: spec, directories: directories}
-	req.static, err = readStatic(c.Command, spec)
+	req.static, err = readStatic(c.Context, spec)
 	return req, err
 }
 
 // moduleAndArgs splits the words after a command into the module and the arguments of the guest.
 // args is nil if there is no --.
-func moduleAndArgs(c *cli.Command, command string, words []string) (module string, args []string, err error) {
+func moduleAndArgs(c *cli.Context, command string, words []string) (module string, args []string, err error) {
 	switch {
 	case c.String("static") != "":
 		return "", nil, noModule(c, words)
@@ -227,8 +227,8 @@ func moduleAndArgs(c *cli.Command, command string, words []string) (module strin
 	if command == "dev" && onlyForRun(name) {
 		return "", nil, usagef(c, "%s is a flag of `wasmatrix run`, not of dev; %s", words[1], toGuest)
 	}
-	names := strings.TrimPrefix(command, c.Name) + " " + words[0]
-	right := flagsFirst(c, names, words[1:])
+	names := strings.TrimPrefix(command, c.Command.Name) + " " + words[0]
+	right := flagsFirst(c.Command, names, words[1:])
 	return "", nil, usagef(c, "flag %q must come before the module%s; %s", words[1], right, toGuest)
 }
 
@@ -275,7 +275,7 @@ func nameFor(module string) string {
 }
 
 // instanceIDs returns new ids for the instances, or the one given with --instance-id.
-func instanceIDs(c *cli.Command) ([]string, error) {
+func instanceIDs(c *cli.Context) ([]string, error) {
 	count := c.Int("count")
 	if count < 1 {
 		return nil, usagef(c, "--count %d: must be at least 1", count)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -12,14 +12,14 @@ import (
 
 func scheduleFlag() cli.Flag {
 	return &cli.StringFlag{
-		Name: "schedule", Sources: env("schedule"),
+		Name: "schedule", EnvVars: env("schedule"),
 		Usage: "run a guest at the times of this cron `EXPRESSION`, such as \"30 4 * * *\" or @daily, once in the cluster; " +
 			"in UTC, unless CRON_TZ=ZONE is in front of it",
 	}
 }
 
 // readSchedule copies --schedule into a spec.
-func readSchedule(c *cli.Command, spec *pb.InstanceSpec) error {
+func readSchedule(c *cli.Context, spec *pb.InstanceSpec) error {
 	spec.Schedule = c.String("schedule")
 	if spec.GetSchedule() == "" {
 		return nil

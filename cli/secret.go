@@ -13,7 +13,7 @@ import (
 
 	"github.com/charmbracelet/x/term"
 	"github.com/google/uuid"
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
@@ -33,7 +33,7 @@ func secretCommand() *cli.Command {
 		Name:      "secret",
 		Usage:     "manage passwords and keys for guests",
 		ArgsUsage: "COMMAND",
-		Commands: []*cli.Command{
+		Subcommands: []*cli.Command{
 			{
 				Name:      "set",
 				Usage:     "create or change a secret",
@@ -62,14 +62,14 @@ func secretCommand() *cli.Command {
 
 func secretFlag() cli.Flag {
 	return &cli.StringSliceFlag{
-		Name: "secret", Config: trimmed, Sources: env("secret"),
+		Name: "secret", EnvVars: env("secret"),
 		Usage: "give the guest a secret as an environment variable, as `VARIABLE=NAME`; repeatable; see wasmatrix secret set --help",
 	}
 }
 
 // readSecrets copies --secret into a spec. An empty value stands for none, so that an update can
 // remove the last one.
-func readSecrets(c *cli.Command, spec *pb.InstanceSpec) (err error) {
+func readSecrets(c *cli.Context, spec *pb.InstanceSpec) (err error) {
 	spec.Secrets, err = pairsOf(c, "secret", splitCommas(c.StringSlice("secret")))
 	return err
 }
@@ -78,11 +78,11 @@ func setSecret(ctx context.Context, c *client) error {
 	name := c.Args().First()
 	switch { // these errors quote nothing, because it may be the value
 	case name == "":
-		return usagef(c.Command, "NAME is missing")
+		return usagef(c.Context, "NAME is missing")
 	case strings.Contains(name, "="):
-		return usagef(c.Command, "NAME contains =; separate the name and the value with a space")
+		return usagef(c.Context, "NAME contains =; separate the name and the value with a space")
 	case c.Args().Len() > 2:
-		return usagef(c.Command, "too many arguments; put a value with spaces in quotes")
+		return usagef(c.Context, "too many arguments; put a value with spaces in quotes")
 	}
 	value, err := c.secretValue(ctx, name)
 	if err != nil {
@@ -122,14 +122,14 @@ func (c *client) secretValue(ctx context.Context, name string) (string, error) {
 	if given := c.Args().Get(1); c.Args().Len() == 2 && given != fromStdin {
 		value, err := readValue(given)
 		if cause, ok := errors.AsType[*os.PathError](err); ok {
-			return "", usagef(c.Command, "can't read the file after @: %s; if the value itself begins with @, write @@", cause.Err)
+			return "", usagef(c.Context, "can't read the file after @: %s; if the value itself begins with @, write @@", cause.Err)
 		}
 		return value, err
 	}
-	if in, ok := c.Reader.(*os.File); ok && term.IsTerminal(in.Fd()) {
+	if in, ok := c.App.Reader.(*os.File); ok && term.IsTerminal(in.Fd()) {
 		return c.askHidden(ctx, in, "Value of "+clean(name)+" (one line, not shown): ")
 	}
-	raw, err := textfile.ReadAll(io.LimitReader(c.Reader, longestSecret))
+	raw, err := textfile.ReadAll(io.LimitReader(c.App.Reader, longestSecret))
 	if err != nil {
 		return "", rpc.Errorf(rpc.InvalidRequest, "read the value from standard input: %w", err)
 	}
@@ -144,8 +144,8 @@ func (c *client) askHidden(ctx context.Context, in *os.File, prompt string) (str
 	}
 	ctx, release := untilEnded(ctx)
 	defer release()
-	fmt.Fprint(c.ErrWriter, prompt)
-	defer fmt.Fprintln(c.ErrWriter)
+	fmt.Fprint(c.App.ErrWriter, prompt)
+	defer fmt.Fprintln(c.App.ErrWriter)
 	var line []byte
 	read := make(chan struct{})
 	go func() { // a read can't be interrupted, so it may end with the process
@@ -185,7 +185,7 @@ func (c *client) awaitRenewal(ctx context.Context, name string) (*pb.SecretStatu
 }
 
 func listSecrets(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	statuses, err := c.secrets(ctx, "")
@@ -203,7 +203,7 @@ func listSecrets(ctx context.Context, c *client) error {
 }
 
 func removeSecret(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "NAME")
+	args, err := exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"net/url"
 	"os"
@@ -9,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/logging"
 )
@@ -20,7 +21,7 @@ var commandLineOnly = []string{"config", "check-config"}
 // settings holds the merged values of the agent's flags. The command line overrides the
 // environment, which overrides the configuration file, which overrides the defaults.
 type settings struct {
-	*cli.Command
+	*cli.Context
 
 	// The source of each value that was set: "command line", the name of an environment variable,
 	// or FILE:LINE:COLUMN. Flags that have their default are missing.
@@ -32,29 +33,35 @@ const fromCommandLine = "command line"
 // readSettings reads the command line, the environment and the configuration file. It can be called
 // again to pick up changes to the file. The error lists all problems in the file. If it is YAML,
 // the valid settings are returned, too.
-func readSettings(c *cli.Command) (*settings, error) {
+func readSettings(c *cli.Context) (*settings, error) {
 	flags := agentFlags()
+	set := flag.NewFlagSet(c.Command.Name, flag.ContinueOnError)
 	for _, f := range flags {
-		if text, ok := f.(*cli.StringFlag); ok {
-			text.Config = trimmed // files with environment variables may end lines with CRLF
+		if os.Getenv(envName(f.Names()[0])) == "" {
+			ignoreVariable(f) // an empty variable would override the default
+		}
+		if err := f.Apply(set); err != nil {
+			return nil, usagef(c, "%s", err)
 		}
 	}
-	merged, err := detached(&cli.Command{Name: c.FullName(), Flags: flags, Writer: c.Writer, ErrWriter: c.ErrWriter})
-	if err != nil {
-		return nil, err
-	}
-	s := &settings{Command: merged, origins: map[string]string{}}
-	for name, value := range typed(c) {
-		s.origins[name], err = fromCommandLine, errors.Join(err, s.Set(name, value))
-	}
-	for _, f := range flags {
-		name := f.Names()[0]
-		if value := os.Getenv(envName(name)); value != "" && !s.given(name) { // an empty one keeps the default
-			s.origins[name], err = envName(name), errors.Join(err, s.Set(name, value))
-		}
-	}
-	if err != nil {
+	if err := set.Parse(c.Lineage()[1].Args().Tail()); err != nil { // parsed successfully once before
 		return nil, usagef(c, "%s", err)
+	}
+	s := &settings{Context: cli.NewContext(c.App, set, nil), origins: map[string]string{}}
+	s.Command = &cli.Command{Name: c.Command.Name, HelpName: c.Command.HelpName, Flags: flags}
+	s.Context.Context = c.Context
+	for _, f := range flags {
+		if name := f.Names()[0]; os.Getenv(envName(name)) != "" {
+			s.origins[name] = envName(name)
+		}
+	}
+	set.Visit(func(f *flag.Flag) { s.origins[f.Name] = fromCommandLine })
+	for _, f := range flags { // files with environment variables may end lines with CRLF
+		if text, ok := f.(*cli.StringFlag); ok {
+			if err := set.Set(text.Name, strings.TrimSpace(s.String(text.Name))); err != nil {
+				return nil, usagef(c, "%s", err)
+			}
+		}
 	}
 	if s.String("config") == "" {
 		return s, nil
@@ -72,8 +79,12 @@ func readSettings(c *cli.Command) (*settings, error) {
 			continue
 		}
 		s.origins[name] = one.place
+		_, isText := flagOf(flags, name).(*cli.StringFlag)
 		for _, value := range one.values {
-			if err := s.Set(name, value); err != nil {
+			if isText {
+				value = strings.TrimSpace(value)
+			}
+			if err := set.Set(name, value); err != nil {
 				wrong = append(wrong, fmt.Errorf("%s: %s: %w", one.place, name, err))
 			}
 		}
@@ -105,12 +116,12 @@ func (s *settings) value(f cli.Flag) value {
 	name := f.Names()[0]
 	v := value{text: fmt.Sprint(s.Value(name)), from: s.origins[name]}
 	items := []string{v.text}
-	if list, ok := s.Value(name).([]string); ok {
-		items = splitCommas(list)
+	if list, ok := s.Value(name).(cli.StringSlice); ok {
+		items = splitCommas(list.Value())
 		v.text = strings.Join(items, ", ")
 	}
 	if doc, ok := f.(cli.DocGenerationFlag); ok && v.from == "" {
-		v.text = defaultOf(doc) // describes defaults that depend on the host
+		v.text = strings.Trim(doc.GetDefaultText(), `"`) // describes defaults that depend on the host
 		items = []string{v.text}
 	}
 	for i := range items {
@@ -171,7 +182,7 @@ func (s *settings) invalid(err error) error {
 }
 
 func (s *settings) usage(wrong *settingsError) error {
-	return &usageError{command: s.Name, message: wrong.Error(), cause: wrong}
+	return &usageError{command: commandName(s.Context), message: wrong.Error(), cause: wrong}
 }
 
 // unjoin returns the errors that were combined with errors.Join, or err itself.

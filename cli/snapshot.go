@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -20,7 +20,7 @@ func snapshotCommand() *cli.Command {
 		Name:      "snapshot",
 		Usage:     "back up and restore the cluster",
 		ArgsUsage: "COMMAND",
-		Commands: []*cli.Command{
+		Subcommands: []*cli.Command{
 			{
 				Name:      "save",
 				Usage:     "save metadata, keys and databases to a file",
@@ -61,7 +61,7 @@ func snapshotCommand() *cli.Command {
 }
 
 func metadataOnlyFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "metadata-only", Sources: env("metadata-only"), Usage: "leave out keys and databases"}
+	return &cli.BoolFlag{Name: "metadata-only", EnvVars: env("metadata-only"), Usage: "leave out keys and databases"}
 }
 
 // snapshotInfo is the JSON output of operator snapshot save and inspect.
@@ -123,7 +123,7 @@ func dataWords(buckets []savedBucket, databases []savedDatabase) string {
 }
 
 func saveSnapshot(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "FILE")
+	args, err := exactly(c.Context, "FILE")
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func saveKeys(
 	return nil, err
 }
 
-func inspectSnapshot(_ context.Context, c *cli.Command) error {
+func inspectSnapshot(c *cli.Context) error {
 	args, err := exactly(c, "FILE")
 	if err != nil {
 		return err
@@ -251,9 +251,9 @@ func inspectSnapshot(_ context.Context, c *cli.Command) error {
 			info.Databases = append(info.Databases, describeDatabase(d))
 		}
 		if asJSON {
-			return printJSON(c.Writer, info)
+			return printJSON(c.App.Writer, info)
 		}
-		return printSnapshot(c.Writer, info)
+		return printSnapshot(c.App.Writer, info)
 	})
 }
 

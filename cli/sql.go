@@ -10,7 +10,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -33,7 +33,7 @@ func sqlCommand() *cli.Command {
 			"    wasmatrix sql --list",
 		Flags: clientFlags(
 			&cli.StringFlag{
-				Name: "provider", Value: capability.TypeSQL, Sources: env("provider"), Usage: "`ID` of the provider that has the database",
+				Name: "provider", Value: capability.TypeSQL, EnvVars: env("provider"), Usage: "`ID` of the provider that has the database",
 			},
 			&cli.BoolFlag{Name: "list", Usage: "list the replicated databases"},
 			&cli.BoolFlag{Name: "dump", Usage: "copy the database to an SQLite file; - is standard output"},
@@ -52,14 +52,14 @@ func sql(ctx context.Context, c *client) error {
 	name := c.Args().First()
 	switch {
 	case len(chosen) > 1:
-		return usagef(c.Command, "--%s and --%s exclude each other", chosen[0], chosen[1])
+		return usagef(c.Context, "--%s and --%s exclude each other", chosen[0], chosen[1])
 	case c.Bool("list"):
 		return listDatabases(ctx, c)
 	case !c.Args().Present():
-		return usagef(c.Command, "DATABASE is missing; `wasmatrix sql --list` shows all")
+		return usagef(c.Context, "DATABASE is missing; `wasmatrix sql --list` shows all")
 	}
 	if err := capability.ValidateDatabase(name); err != nil {
-		return usagef(c.Command, "%s; DATABASE comes before the statement or file", err)
+		return usagef(c.Context, "%s; DATABASE comes before the statement or file", err)
 	}
 	switch {
 	case c.Bool("dump"):
@@ -69,13 +69,13 @@ func sql(ctx context.Context, c *client) error {
 	case c.Bool("delete"):
 		return deleteDatabase(ctx, c)
 	case c.NArg() > 2:
-		return usagef(c.Command, "unexpected argument %q; put the statement in quotes", c.Args().Get(2))
+		return usagef(c.Context, "unexpected argument %q; put the statement in quotes", c.Args().Get(2))
 	}
 	return runSQL(ctx, c)
 }
 
 func listDatabases(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	all, err := c.databases(ctx)
@@ -167,7 +167,7 @@ func (c *client) reportDatabase(w io.Writer, size uint64, format string, args ..
 }
 
 func deleteDatabase(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command, "DATABASE"); err != nil {
+	if _, err := exactly(c.Context, "DATABASE"); err != nil {
 		return err
 	}
 	d, err := c.existing(ctx)
@@ -184,7 +184,7 @@ func deleteDatabase(ctx context.Context, c *client) error {
 }
 
 func dumpDatabase(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "DATABASE", "FILE")
+	args, err := exactly(c.Context, "DATABASE", "FILE")
 	if err != nil {
 		return err
 	}
@@ -225,7 +225,7 @@ func journalOf(path string) string {
 const sqliteMagic = "SQLite format 3\x00"
 
 func loadDatabase(ctx context.Context, c *client) error {
-	args, err := exactly(c.Command, "DATABASE", "FILE")
+	args, err := exactly(c.Context, "DATABASE", "FILE")
 	if err != nil {
 		return err
 	}

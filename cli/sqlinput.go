@@ -86,7 +86,7 @@ func (s *sqlShell) prompt(ctx context.Context) error {
 			s.note("store the history: %s", err)
 		}
 	}()
-	fmt.Fprintf(s.ErrWriter, "Database %s (%s). Statements end with a semicolon; .help lists commands.\n",
+	fmt.Fprintf(s.App.ErrWriter, "Database %s (%s). Statements end with a semicolon; .help lists commands.\n",
 		s.database, clean(s.lines.Dialect))
 	for {
 		switch err := s.promptOnce(ctx, editor); {
@@ -141,7 +141,7 @@ func (s *sqlShell) promptOnce(ctx context.Context, editor *liner.State) error {
 	}
 	s.lines.Rest()
 	e := rpc.FromError(err)
-	printErrorLine(s.ErrWriter, fmt.Sprintf("%s (%s)", e.Message, e.Code))
+	printErrorLine(s.App.ErrWriter, fmt.Sprintf("%s (%s)", e.Message, e.Code))
 	return nil
 }
 

@@ -72,7 +72,7 @@ func runSQL(ctx context.Context, c *client) (err error) {
 		err = s.prompt(ctx)
 	default:
 		s.numbered = true
-		err = s.script(ctx, c.Reader)
+		err = s.script(ctx, c.App.Reader)
 	}
 	if err == nil && missing != "" && c.json { // earlier, it would have disturbed the JSON of an error
 		c.note("before this command: %s", missing)

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -17,18 +17,18 @@ var guestFields = []string{"args", "env", "secrets", "grants", "files", "http_re
 func staticFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
-			Name: "static", Sources: env("static"),
+			Name: "static", EnvVars: env("static"),
 			Usage: "serve the files in `DIR` for --http, without a module",
 		},
 		&cli.StringFlag{
-			Name: "static-fallback", Sources: env("static-fallback"),
+			Name: "static-fallback", EnvVars: env("static-fallback"),
 			Usage: "answer unknown paths with this `FILE` of --static, such as the index.html of a single-page app",
 		},
 	}
 }
 
 // readStatic copies the flags for static files into a spec, and returns their directory or "".
-func readStatic(c *cli.Command, spec *pb.InstanceSpec) (dir string, err error) {
+func readStatic(c *cli.Context, spec *pb.InstanceSpec) (dir string, err error) {
 	if fallback := c.String("static-fallback"); fallback != "" {
 		spec.StaticFallback = strings.TrimPrefix(path.Clean(filepath.ToSlash(fallback)), "/")
 	}
@@ -45,7 +45,7 @@ func readStatic(c *cli.Command, spec *pb.InstanceSpec) (dir string, err error) {
 }
 
 // noModule returns an error if a command with --static has further words.
-func noModule(c *cli.Command, words []string) error {
+func noModule(c *cli.Context, words []string) error {
 	if len(words) > 0 {
 		return usagef(c, "unexpected argument %q: --static serves files without a module; to give files to a guest, use --files",
 			words[0])

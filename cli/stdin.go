@@ -16,7 +16,7 @@ const fromStdin = "-"
 // openModule opens the module in a file or on standard input.
 func (c *client) openModule(module string) (*moduleFile, error) {
 	if module == fromStdin {
-		return openStdin(c.Reader)
+		return openStdin(c.App.Reader)
 	}
 	return openModule(module)
 }

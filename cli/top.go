@@ -10,7 +10,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 	"github.com/charmbracelet/x/term"
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -29,12 +29,12 @@ func topCommand() *cli.Command {
 			"instead.",
 		Flags: clientFlags(),
 		Action: asClient(func(ctx context.Context, c *client) error {
-			if _, err := exactly(c.Command); err != nil {
+			if _, err := exactly(c.Context); err != nil {
 				return err
 			}
 			out, isFile := c.out().(*os.File)
 			if c.json || !isFile || !term.IsTerminal(out.Fd()) || !term.IsTerminal(os.Stdin.Fd()) {
-				return usagef(c.Command, "top needs a terminal; in scripts use `wasmatrix ps`, `wasmatrix members` "+
+				return usagef(c.Context, "top needs a terminal; in scripts use `wasmatrix ps`, `wasmatrix members` "+
 					"or `wasmatrix events -f`, with -o json")
 			}
 			return c.top(ctx, out)

@@ -22,7 +22,7 @@ func (c *client) traced(ctx context.Context, do func(context.Context) error) err
 	ctx = propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{
 		"traceparent": os.Getenv("TRACEPARENT"), "tracestate": os.Getenv("TRACESTATE"),
 	})
-	traces, err := otlp.Open(ctx, otlp.Config{Version: c.Root().Version, Report: func(err error) {
+	traces, err := otlp.Open(ctx, otlp.Config{Version: c.App.Version, Report: func(err error) {
 		if err != nil {
 			c.note("can't send spans to the collector: %s", err)
 		}
@@ -37,7 +37,7 @@ func (c *client) traced(ctx context.Context, do func(context.Context) error) err
 			c.note("tracing is off: %s", err)
 		}
 	}()
-	ctx, span := tracing.Begin(ctx, traces.Tracer(), c.FullName(), trace.SpanKindInternal)
+	ctx, span := tracing.Begin(ctx, traces.Tracer(), commandName(c.Context), trace.SpanKindInternal)
 	err = do(ctx)
 	rpc.EndSpan(span, err)
 	return err

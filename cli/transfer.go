@@ -51,7 +51,7 @@ func (c *client) writeFile(ctx context.Context, name string, write func(context.
 	o := &output{report: c.out(), progress: c.progress()}
 	defer o.progress.end()
 	if name == fromStdin || isStdout(name) {
-		o.newFile, o.report = &newFile{File: os.Stdout, given: name}, c.ErrWriter
+		o.newFile, o.report = &newFile{File: os.Stdout, given: name}, c.App.ErrWriter
 		if screenOf(os.Stdout).terminal {
 			return nil, rpc.Errorf(rpc.InvalidRequest, "standard output is a terminal: pipe it into a command, or give a file")
 		}

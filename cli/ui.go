@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -30,14 +30,14 @@ func uiCommand() *cli.Command {
 		Description: "Serves the page on a free port of 127.0.0.1 until you press Ctrl-C, and forwards to the cluster over\n" +
 			"the connection of the command line. So the browser shows no certificate warning.",
 		Flags: clientFlags(&cli.BoolFlag{
-			Name: "no-open", Sources: env("no-open"), Usage: "print the address instead of opening a browser",
+			Name: "no-open", EnvVars: env("no-open"), Usage: "print the address instead of opening a browser",
 		}),
 		Action: asClient(ui),
 	}
 }
 
 func ui(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Command); err != nil {
+	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
 	members, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})

@@ -4,13 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
@@ -74,10 +73,10 @@ func updateCommand() *cli.Command {
 		Action: asClient(func(ctx context.Context, c *client) error {
 			words := c.Args().Slice()
 			if len(words) == 0 {
-				return usagef(c.Command, "NAME is missing")
+				return usagef(c.Context, "NAME is missing")
 			}
 			if len(words) > 1 && strings.HasPrefix(words[1], "-") && words[1] != "--" {
-				return usagef(c.Command, "flag %q must come before NAME", words[1])
+				return usagef(c.Context, "flag %q must come before NAME", words[1])
 			}
 			return c.update(ctx, words[0], words[1:])
 		}),
@@ -94,7 +93,7 @@ func rollbackCommand() *cli.Command {
 			howUpdatesWork,
 		Flags: clientFlags(),
 		Action: asClient(func(ctx context.Context, c *client) error {
-			args, err := exactly(c.Command, "NAME")
+			args, err := exactly(c.Context, "NAME")
 			if err != nil {
 				return err
 			}
@@ -114,11 +113,11 @@ func (c *client) update(ctx context.Context, name string, words []string) error 
 	if err != nil {
 		return err
 	}
-	if count := c.Int("count"); isTyped(c.Command, "count") && (count < 1 || count > math.MaxInt32) {
-		return usagef(c.Command, "--count %d: must be at least 1; to stop all, run `wasmatrix stop %s`", count, name)
+	if count := c.Int("count"); isTyped(c.App, "count") && (count < 1 || count > math.MaxInt32) {
+		return usagef(c.Context, "--count %d: must be at least 1; to stop all, run `wasmatrix stop %s`", count, name)
 	}
 	u := &pb.Update{Name: name, Count: uint32(c.Int("count")), Spec: req.spec, Fields: &fieldmaskpb.FieldMask{}}
-	for _, flag := range changingFlags(c.Command) {
+	for _, flag := range changingFlags(c.Context) {
 		u.Fields.Paths = append(u.Fields.Paths, fieldsOf[flag])
 		if flag == "schedule" { // it comes with a restart policy of its own
 			u.Fields.Paths = append(u.Fields.Paths, "restart_policy")
@@ -144,9 +143,9 @@ func (c *client) update(ctx context.Context, name string, words []string) error 
 }
 
 // changingFlags returns the flags of an update that change settings.
-func changingFlags(c *cli.Command) (names []string) {
+func changingFlags(c *cli.Context) (names []string) {
 	for flag := range fieldsOf {
-		if c.IsSet(flag) || flag == "constraint" && setsLabels(c, flag) {
+		if c.IsSet(flag) {
 			names = append(names, flag)
 		}
 	}
@@ -156,7 +155,7 @@ func changingFlags(c *cli.Command) (names []string) {
 
 // ignoreVariablesOfRun makes an update that names settings ignore variables such as
 // WASMATRIX_MEMORY, which are set for `run`. It must be called before the flags are parsed.
-func ignoreVariablesOfRun(app *cli.Command) {
+func ignoreVariablesOfRun(app *cli.App) {
 	settings := slices.DeleteFunc(slices.Clone(app.Command("update").Flags), func(f cli.Flag) bool {
 		return fieldsOf[f.Names()[0]] == "" && f.Names()[0] != "count"
 	})
@@ -164,8 +163,25 @@ func ignoreVariablesOfRun(app *cli.Command) {
 		return
 	}
 	for _, f := range settings {
-		_ = os.Unsetenv(envName(f.Names()[0])) // the name is valid
+		ignoreVariable(f)
 	}
+}
+
+// typedWords is where the app has its command line, in the form that tidy returns.
+const typedWords = "typed"
+
+// isTyped reports whether a flag is part of the command line.
+func isTyped(app *cli.App, flag string) bool {
+	words, _ := app.Metadata[typedWords].([]string)
+	for _, word := range words[min(2, len(words)):] {
+		if !isFlag(word) || word == "--" {
+			return false
+		}
+		if name, _, _ := strings.Cut(word, "="); name == "--"+flag {
+			return true
+		}
+	}
+	return false
 }
 
 // carryOutUpdate has the cluster carry out an update, and prints the new instances. --timeout
@@ -230,6 +246,6 @@ func (c *client) showLastLines(ctx context.Context, id string) {
 	}
 	c.note("the last output of the new instance %s:", id)
 	for _, l := range lines {
-		fmt.Fprintln(c.ErrWriter, "  "+clean(string(l.entry.GetLine())))
+		fmt.Fprintln(c.App.ErrWriter, "  "+clean(string(l.entry.GetLine())))
 	}
 }

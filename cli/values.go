@@ -10,22 +10,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 )
 
 // parsed is the value of a flag that isn't plain text. The command line, environment variables and
 // configuration files read it alike.
 type parsed[T any] struct {
-	value, fallback T
-	parse           func(text string) (T, error)
+	value T
+	parse func(text string) (T, error)
 }
 
-func parsedBy[T any](fallback T, parse func(text string) (T, error)) *parsed[T] {
-	return &parsed[T]{value: fallback, fallback: fallback, parse: parse}
-}
-
-// String returns the default, also after Set, because the library shows it as that.
-func (p *parsed[T]) String() string { return fmt.Sprint(p.fallback) }
+// String implements [flag.Value]. Getters of the library, such as Int, parse this text.
+func (p *parsed[T]) String() string { return fmt.Sprint(p.value) }
 
 // Get implements [flag.Getter].
 func (p *parsed[T]) Get() any { return p.value }
@@ -93,18 +89,18 @@ func boolean(word string) (string, error) {
 
 // whole returns the value of a flag for whole numbers.
 func whole(fallback int) *parsed[int] {
-	return parsedBy(fallback, func(text string) (int, error) {
+	return &parsed[int]{fallback, func(text string) (int, error) {
 		n, err := strconv.ParseInt(withoutExponent(text), 0, strconv.IntSize)
 		return int(n), checkNumber(text, n, err)
-	})
+	}}
 }
 
 // natural returns the value of a flag for whole numbers that are 0 by default and never negative.
 func natural() *parsed[uint64] {
-	return parsedBy(0, func(text string) (uint64, error) {
+	return &parsed[uint64]{0, func(text string) (uint64, error) {
 		n, err := strconv.ParseUint(withoutExponent(text), 0, 64)
 		return n, checkNumber(text, n, err)
-	})
+	}}
 }
 
 // withoutExponent returns 5000000000 for 5e9, and other texts unchanged.
@@ -133,7 +129,7 @@ func checkNumber(text string, read any, err error) error {
 // millicores returns the value of a flag for thousandths of a core. A number with a decimal point
 // counts cores, as in Docker, and 500m is the same as 500, as in Kubernetes.
 func millicores() *parsed[uint64] {
-	return parsedBy(0, func(text string) (uint64, error) {
+	return &parsed[uint64]{0, func(text string) (uint64, error) {
 		if strings.Contains(text, ".") {
 			cores, err := strconv.ParseFloat(text, 64)
 			if n := math.Round(cores * 1000); err == nil && n >= 0 && n <= 1<<32 && (n > 0 || cores == 0) {
@@ -143,23 +139,23 @@ func millicores() *parsed[uint64] {
 			return n, nil
 		}
 		return 0, errors.New("must be a number of thousandths of a core such as 500, or of cores such as 0.5")
-	})
+	}}
 }
 
 // factor returns the value of a flag for numbers that may have decimals.
 func factor(fallback float64) *parsed[float64] {
-	return parsedBy(fallback, func(text string) (float64, error) {
+	return &parsed[float64]{fallback, func(text string) (float64, error) {
 		n, err := strconv.ParseFloat(text, 64)
 		if err != nil {
 			return 0, errors.New("must be a number such as 1.5")
 		}
 		return n, nil
-	})
+	}}
 }
 
 // duration returns the value of a flag for durations.
 func duration(fallback time.Duration) *parsed[time.Duration] {
-	return parsedBy(fallback, parseDuration)
+	return &parsed[time.Duration]{fallback, parseDuration}
 }
 
 // longUnits are those that [time.ParseDuration] lacks, with their hours.

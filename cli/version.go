@@ -1,12 +1,11 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"runtime"
 
-	"github.com/urfave/cli/v3"
+	"github.com/urfave/cli/v2"
 )
 
 func versionCommand(build Build) *cli.Command {
@@ -15,7 +14,7 @@ func versionCommand(build Build) *cli.Command {
 		Usage:     "print the version, commit and Go version",
 		ArgsUsage: " ",
 		Flags:     []cli.Flag{outputFlag()},
-		Action: func(_ context.Context, c *cli.Command) error {
+		Action: func(c *cli.Context) error {
 			asked, err := jsonAsked(c)
 			if err != nil {
 				return err
@@ -23,7 +22,7 @@ func versionCommand(build Build) *cli.Command {
 			if _, err := exactly(c); err != nil {
 				return err
 			}
-			return printVersion(c.Writer, build, asked)
+			return printVersion(c.App.Writer, build, asked)
 		},
 	}
 }

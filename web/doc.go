@@ -6,8 +6,7 @@
 // cluster, and answers 503 until it has.
 //
 // The status page consists of views, and each view of pieces (views.go). A function such as
-// loadApps in apps.go fetches the data of a piece, and showApps in apps_html.go renders it. Don't
-// use Go's templates: they stop the linker from dropping unused methods, which adds 7 MB.
+// loadApps in apps.go fetches the data of a piece, and showApps in apps_html.go renders it.
 //
 // An open page keeps a stream (live.go) that carries the pieces that changed. One hub (hub.go)
 // watches the cluster for all open pages of the node. After each change it creates a moment

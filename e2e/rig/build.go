@@ -63,7 +63,7 @@ const wazevo = "github.com/tetratelabs/wazero/internal/engine/wazevo"
 
 // PlainFlags are those of `make build`, so that other builds share the cache. They go with
 // CGO_ENABLED=0.
-var PlainFlags = []string{"-trimpath", "-tags=urfave_cli_no_template,grpcnotrace"}
+var PlainFlags = []string{"-trimpath", "-tags=urfave_cli_no_docs,grpcnotrace"}
 
 // BuildClient builds the product into dir, without the race detector.
 func BuildClient(dir string) (Product, error) {
