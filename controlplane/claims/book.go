@@ -6,15 +6,14 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/keptfile"
 	"github.com/wasmatrix/wasmatrix/fact"
-	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -41,18 +40,15 @@ func New(path string) *Book {
 	return &Book{path: path, writing: make(chan struct{}, 1), last: map[string]*pb.Claim{}}
 }
 
-// Read takes in the claims of the file, if there is one.
+// Read takes in the claims of the file, if there is one. It takes in none of a damaged file.
 func (b *Book) Read() error {
 	kept := &pb.KeptClaims{}
-	raw, err := os.ReadFile(b.path)
+	err := keptfile.Read(b.path, kept)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err == nil {
-		err = proto.Unmarshal(raw, kept)
-	}
 	if err != nil {
-		return fmt.Errorf("read %s: %w", b.path, err)
+		return err
 	}
 	for _, c := range kept.GetClaims() {
 		b.enter(c)
@@ -77,12 +73,8 @@ func (b *Book) Keep(ctx context.Context, c *pb.Claim) (earlier *pb.Claim, err er
 		return nil, nil
 	}
 	all, changes := b.newest()
-	raw, err := proto.Marshal(&pb.KeptClaims{Claims: all})
-	if err == nil {
-		err = atomicfile.Write(b.path, raw)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("write %s: %w", b.path, err)
+	if err := keptfile.Write(b.path, &pb.KeptClaims{Claims: all}); err != nil {
+		return nil, err
 	}
 	b.written = changes
 	return nil, nil
