@@ -65,7 +65,7 @@ func (s *Server) collectLateCopies(l *lead) {
 func (s *Server) askVoters(l *lead) bool {
 	ctx, cancel := context.WithTimeout(l.ctx, copiesTimeout)
 	defer cancel()
-	silent := s.silentNodes(l)
+	silent := append(s.silentNodes(l), s.leftWithInstances()...)
 	var (
 		g       errgroup.Group
 		missing atomic.Bool
@@ -119,6 +119,17 @@ func (s *Server) silentNodes(l *lead) []string {
 	return silent
 }
 
+// leftWithInstances returns the ids of nodes that have left, although this node's copy has live
+// instances there. This node may have been away while they ended.
+func (s *Server) leftWithInstances() (ids []string) {
+	for _, n := range s.fsm.Nodes() {
+		if n.GetState() == pb.NodeState_NODE_STATE_LEFT && s.ledger.Usage(n.GetNodeId()).Instances > 0 {
+			ids = append(ids, n.GetNodeId())
+		}
+	}
+	return ids
+}
+
 // pullCopies fetches a voter's copies of some nodes, and keeps those that are newer than this
 // node's. It also adopts and returns the voter's list of instances that no node has.
 func (s *Server) pullCopies(ctx context.Context, voter cluster.Member, of []string) (orphans orphanList, err error) {
@@ -145,7 +156,7 @@ func (s *Server) pullCopies(ctx context.Context, voter cluster.Member, of []stri
 			continue
 		}
 		if id := piece.GetNodeId(); id == "" {
-			s.ledger.VoterListed(all)
+			s.takeOrphans(all, piece.GetSilentFor())
 			orphans = orphanList{all, piece.GetSettled()}
 		} else if slices.Contains(of, id) {
 			s.takeCopy(piece, piece.GetSilentFor().AsDuration(), all)
@@ -191,6 +202,7 @@ func positionOf(m interface {
 }
 
 // catchUp fetches the leader's copy of a node that it suspects, if that is newer than this node's.
+// It returns an error unless this node then has that copy: it may still follow an earlier leader.
 func (s *Server) catchUp(ctx context.Context, req *pb.CheckNodeRequest) error {
 	id := req.GetNodeId()
 	if s.reporters.reporting(id) || !s.isNews(id, positionOf(req), req.GetSilentFor().AsDuration()) {
@@ -202,6 +214,10 @@ func (s *Server) catchUp(ctx context.Context, req *pb.CheckNodeRequest) error {
 	}
 	if _, err := s.pullCopies(ctx, leader, []string{id}); err != nil {
 		return fmt.Errorf("ask node %s for its copy of node %s: %w", leader.Name, id, err)
+	}
+	if s.isNews(id, positionOf(req), req.GetSilentFor().AsDuration()) {
+		return rpc.Errorf(rpc.NoLeader, "node %s follows node %s, which lacks the newest copy of node %s",
+			s.cfg.NodeName, leader.Name, id)
 	}
 	return nil
 }
@@ -219,7 +235,7 @@ func (s *Server) ListCopies(req *pb.ListCopiesRequest, stream pb.ControlPlaneSer
 	}
 	l, err := s.leading()
 	settled := err == nil && !l.recovering()
-	return s.sendCopies(stream, &pb.ListCopiesResponse{Settled: settled}, s.ledger.Orphans())
+	return s.sendCopies(stream, &pb.ListCopiesResponse{Settled: settled, SilentFor: s.orphansAge.get()}, s.ledger.Orphans())
 }
 
 // copyOf returns this node's copy of another one, or nil if it has none.

@@ -4,26 +4,85 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/controlplane/keptfile"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// What ran on a node that is gone is known only to the voters, and two of three hosts have a single
-// voter. Its instances may wait for capacity for days. So each voter also keeps these copies in a
-// file. After a restart it continues with them, like a process that was frozen.
+// What ran on a node that is gone is known only to the voters, and all of them may restart. Its
+// instances may wait for capacity for days. So each voter also keeps these copies in a file. After
+// a restart it continues with them, like a process that was frozen.
 
-// copiesEvery is how often the file is brought up to date at least. A lost node changes it at once.
-const copiesEvery = time.Second
+const (
+	// copiesEvery is how often the file is brought up to date at least. A report stream that ends
+	// and a lost node change it at once.
+	copiesEvery = time.Second
+	// storePatience is how long a voter waits for its file before it confirms a loss. A failing disk
+	// must not keep the instances of a lost node from running.
+	storePatience = 2 * burst
+)
+
+// copiesFile tells others how far keepCopies is, and lets them wake it up.
+type copiesFile struct {
+	wanted chan struct{} // has a token when the file should be brought up to date
+
+	mu      sync.Mutex                 // guards the fields below
+	has     map[string]ledger.Position // by id of a silent node, what the last write included
+	written chan struct{}              // closed and replaced when has is replaced
+}
+
+func newCopiesFile() *copiesFile {
+	return &copiesFile{wanted: make(chan struct{}, 1), written: make(chan struct{})}
+}
+
+func (f *copiesFile) wake() {
+	select {
+	case f.wanted <- struct{}{}:
+	default:
+	}
+}
+
+func (f *copiesFile) wrote(has map[string]ledger.Position) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	close(f.written)
+	f.has, f.written = has, make(chan struct{})
+}
+
+func (f *copiesFile) position(nodeID string) (_ ledger.Position, written <-chan struct{}) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.has[nodeID], f.written
+}
+
+// awaitStored waits until the file has this voter's copy of a silent node, or the write has failed
+// or taken too long.
+func (s *Server) awaitStored(ctx context.Context, nodeID string) {
+	ctx, cancel := context.WithTimeout(ctx, storePatience)
+	defer cancel()
+	for s.cfg.CopiesPath != "" {
+		stored, written := s.copiesFile.position(nodeID)
+		if stored == s.ledger.Position(nodeID) {
+			return
+		}
+		s.copiesFile.wake()
+		select {
+		case <-written:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
 
 // keepCopies keeps the file up to date while this node is a voter, and deletes it otherwise.
 func (s *Server) keepCopies(ctx context.Context) {
@@ -33,21 +92,24 @@ func (s *Server) keepCopies(ctx context.Context) {
 	var (
 		written []*pb.ListCopiesResponse
 		due     = true // the file may be outdated
+		wroteAt time.Time
 		warned  bool
 	)
-	for {
+	for ctx.Err() == nil {
 		began, changed := time.Now(), s.cluster.Changed()
 		_, more := s.ledger.Waiting()
-		copies := s.silentCopies()
-		if due = due || !slices.EqualFunc(copies, written, equalCopies); due {
+		copies, positions := s.silentCopies()
+		if due || !slices.EqualFunc(copies, written, equalCopies) || len(copies) > 0 && time.Since(wroteAt) > outdatedAfter/3 {
 			err := s.writeCopies(copies)
 			if err != nil && !warned {
 				s.cfg.Log.WarnContext(ctx, "can't store which instances of lost nodes wait for another node; "+
 					"a restart may forget them; retrying", "path", s.cfg.CopiesPath, "err", err)
 			}
-			written, due, warned = copies, err != nil, err != nil
+			written, wroteAt, due, warned = copies, began, err != nil, err != nil
 		}
+		s.copiesFile.wrote(positions)
 		select {
+		case <-s.copiesFile.wanted:
 		case <-changed:
 		case <-more:
 		case <-time.After(copiesEvery):
@@ -59,11 +121,12 @@ func (s *Server) keepCopies(ctx context.Context) {
 }
 
 // silentCopies returns this voter's copies of the nodes that don't report to it, and the instances
-// that no node has.
-func (s *Server) silentCopies() (copies []*pb.ListCopiesResponse) {
+// that no node has. The positions include nodes without instances.
+func (s *Server) silentCopies() (copies []*pb.ListCopiesResponse, positions map[string]ledger.Position) {
 	if !slices.Contains(s.cluster.Voters(), s.cfg.NodeID) {
-		return nil
+		return nil, nil
 	}
+	positions = map[string]ledger.Position{}
 	keep := func(head *pb.ListCopiesResponse, all []*pb.Instance) {
 		if len(all) == 0 {
 			return
@@ -76,11 +139,12 @@ func (s *Server) silentCopies() (copies []*pb.ListCopiesResponse) {
 	}
 	for _, n := range s.fsm.Nodes() {
 		if id := n.GetNodeId(); id != s.cfg.NodeID && !s.reporters.reporting(id) {
+			positions[id] = s.ledger.Position(id)
 			keep(s.copyOf(id))
 		}
 	}
 	keep(&pb.ListCopiesResponse{}, s.ledger.Orphans())
-	return copies
+	return copies, positions
 }
 
 func equalCopies(a, b *pb.ListCopiesResponse) bool { return proto.Equal(a, b) }
@@ -99,11 +163,10 @@ func (s *Server) writeCopies(copies []*pb.ListCopiesResponse) error {
 			kept.SilentFor[c.GetNodeId()] = durationpb.New(silent)
 		}
 	}
-	raw, err := proto.Marshal(kept)
-	if err != nil {
-		return err
+	if age := s.orphansAge.get(); age != nil {
+		kept.SilentFor[""] = age
 	}
-	return atomicfile.Write(s.cfg.CopiesPath, raw)
+	return keptfile.Write(s.cfg.CopiesPath, kept)
 }
 
 // readCopies continues with the copies in the file. A damaged file is ignored, since the other
@@ -113,19 +176,19 @@ func (s *Server) readCopies() {
 		return
 	}
 	kept := &pb.KeptCopies{}
-	raw, err := os.ReadFile(s.cfg.CopiesPath)
+	err := keptfile.Read(s.cfg.CopiesPath, kept)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	if err == nil {
-		err = proto.Unmarshal(raw, kept)
-	}
 	if err != nil {
-		s.cfg.Log.Warn("can't read which instances of lost nodes wait for another node", "err",
-			fmt.Errorf("read %s: %w", s.cfg.CopiesPath, err))
+		s.cfg.Log.Warn("can't read which instances of lost nodes wait for another node; relying on the other voters",
+			"err", err)
 		return
 	}
 	age := max(0, time.Since(kept.GetWrittenAt().AsTime()))
+	if compared := kept.GetSilentFor()[""]; compared != nil {
+		s.orphansAge.lower(compared.AsDuration() + age)
+	}
 	for _, c := range kept.GetCopies() {
 		s.usages.hear(c.GetUsages(), time.Now())
 		if c.GetNodeId() == "" {

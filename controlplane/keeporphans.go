@@ -3,7 +3,13 @@ package controlplane
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // An orphan is an instance whose node was lost and that no other node has yet. No agent reports
@@ -14,6 +20,9 @@ const (
 	// leader placed disappear anyway when their new node reports them. The comparison finds those
 	// that were stopped and forgotten while this voter was down.
 	orphansEvery = 10 * time.Second
+	// outdatedAfter is how much older than another list of orphans a list must be not to count. Its
+	// instances may have been stopped since, and their ends are only known for ledger.KeepLost.
+	outdatedAfter = ledger.KeepLost / 2
 )
 
 // keepOrphans synchronizes this node's orphans with the leader's, while this node is a voter.
@@ -28,6 +37,9 @@ func (s *Server) keepOrphans(ctx context.Context) {
 			return
 		}
 		s.ledger.ForgetLost(time.Now())
+		if l, err := s.leading(); err == nil && !l.recovering() {
+			s.orphansAge.lower(0)
+		}
 		theirs, err := s.leadersOrphans(ctx)
 		if err != nil {
 			s.cfg.Log.DebugContext(ctx, "the leader did not list the instances that no node has; retrying", "err", err)
@@ -37,11 +49,12 @@ func (s *Server) keepOrphans(ctx context.Context) {
 			continue
 		}
 		doubted = s.ledger.LeaderListed(theirs.instances, doubted)
+		s.orphansAge.lower(0)
 	}
 }
 
-// leadersOrphans fetches the leader's orphans. The result is not settled if this node leads or is
-// not a voter.
+// leadersOrphans fetches the leader's orphans, and its newer copies of nodes that have left. The
+// result is not settled if this node leads or is not a voter.
 func (s *Server) leadersOrphans(ctx context.Context) (orphanList, error) {
 	leader := s.cluster.Leadership()
 	m, known := s.member(leader.NodeID)
@@ -50,5 +63,47 @@ func (s *Server) leadersOrphans(ctx context.Context) (orphanList, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, copiesTimeout)
 	defer cancel()
-	return s.pullCopies(ctx, m, nil)
+	return s.pullCopies(ctx, m, s.leftWithInstances())
+}
+
+// takeOrphans adds another voter's orphans to this node's. If one of the two voters was away for
+// long, only the list of the other one counts. age is nil if the other voter doesn't know it.
+func (s *Server) takeOrphans(theirs []*pb.Instance, age *durationpb.Duration) {
+	s.copying.Lock()
+	defer s.copying.Unlock()
+	if ours := s.orphansAge.get(); ours != nil && age != nil {
+		switch older := ours.AsDuration() - age.AsDuration(); {
+		case older < -outdatedAfter:
+			return
+		case older > outdatedAfter:
+			s.ledger.LeaderListed(theirs, s.ledger.LeaderListed(theirs, nil))
+			s.orphansAge.lower(age.AsDuration())
+		}
+	}
+	s.ledger.VoterListed(theirs)
+}
+
+// orphansAge holds when this node last led, or compared its orphans with the leader's.
+type orphansAge struct {
+	mu       sync.Mutex // guards compared
+	compared time.Time  // zero if it is unknown
+}
+
+// lower records that the orphans were up to date that long ago.
+func (a *orphansAge) lower(age time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if at := time.Now().Add(-age); at.After(a.compared) {
+		a.compared = at
+	}
+}
+
+// get returns the age, or nil if it is unknown.
+func (a *orphansAge) get() *durationpb.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.compared.IsZero() {
+		return nil
+	}
+	return durationpb.New(time.Since(a.compared))
 }

@@ -230,7 +230,7 @@ func (s *Server) tooManyVanished(sus *suspect, all map[string]*suspect) bool {
 }
 
 // missed reports whether a majority of the voters, including this node, has no report stream from a
-// node, gets no answer from it, and has the newest copy of its records.
+// node, gets no answer from it, and has the newest copy of its records on disk.
 //
 // Acknowledged records are known to a majority of the voters (agent/witness.go), so at least one of
 // those asked has them, and this node fetches them. In turn, they fetch this node's copy: once the
@@ -318,7 +318,9 @@ func (s *Server) checkNode(ctx context.Context, nodeID string) *pb.CheckNodeResp
 	if seen.GetAlive() || seen.GetReporting() {
 		return seen // no need to call the node
 	}
-	seen.Answered = s.answers(ctx, m)
+	if seen.Answered = s.answers(ctx, m); !seen.GetAnswered() {
+		s.awaitStored(ctx, nodeID)
+	}
 	return seen
 }
 

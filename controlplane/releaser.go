@@ -92,7 +92,7 @@ func (w *releaser) run() {
 // leader may have started instances on a node that failed before it could report them.
 func (w *releaser) awaitNodes() {
 	l := w.lead
-	silent := func(n *pb.Node) bool { return !gone(n) && !l.hasAnswered(n.GetNodeId()) }
+	silent := func(n *pb.Node) bool { return !gone(n) && !l.hasAnswered(n.GetNodeId()) && !w.server.longAbsent(n) }
 	for l.ctx.Err() == nil && time.Since(l.began) < unseenWithin && slices.ContainsFunc(w.server.fsm.Nodes(), silent) {
 		pause(l.ctx, releaseLook)
 	}

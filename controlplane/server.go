@@ -115,6 +115,7 @@ type Server struct {
 	peers   *rpc.Peers
 	local   LocalAgent
 
+	started   time.Time
 	lossGrace atomic.Int64 // a time.Duration; starts with Config.NodeLossGrace
 	ledger    *ledger.Ledger
 	events    *EventLog
@@ -127,7 +128,9 @@ type Server struct {
 	naming    sync.RWMutex // held for writing while a node loses its name, for reading by other registrations
 
 	// held while a voter's copy is compared with this node's and taken over; lock it before the ledger
-	copying sync.Mutex
+	copying    sync.Mutex
+	copiesFile *copiesFile
+	orphansAge orphansAge
 
 	updating chan struct{} // has a token while an update or a release begins
 
@@ -143,13 +146,15 @@ func New(cfg Config, c Cluster, fsm *raftfsm.FSM, peers *rpc.Peers, local LocalA
 		fsm:     fsm,
 		peers:   peers,
 		local:   local,
+		started: time.Now(),
 		ledger:  ledger.New(cfg.NodeID),
 		events:  NewEventLog(),
 		board:   newBoard(),
 		usages:  newUsages(),
 		metrics: newMetrics(),
 
-		updating: make(chan struct{}, 1),
+		copiesFile: newCopiesFile(),
+		updating:   make(chan struct{}, 1),
 	}
 	s.SetNodeLossGrace(s.cfg.NodeLossGrace)
 	return s

@@ -60,7 +60,7 @@ func (s *Server) termOf(ctx context.Context, voterID string) (uint64, error) {
 		return s.cluster.Term(), nil
 	}
 	m, ok := s.member(voterID)
-	if !ok {
+	if !ok || !reachable(m) && s.replaced(m) {
 		return 0, rpc.Errorf(rpc.NodeNotFound, "node %s does not know node %q", s.cfg.NodeName, voterID)
 	}
 	conn, err := s.peers.Conn(m.NodeID, m.RPCAddr)

@@ -68,10 +68,11 @@ func (s *Server) beginFinish(l *lead, work *sync.WaitGroup, replaced []ledger.Re
 // anyUnseen reports whether a node may have instances that this leader has never heard of. Nodes
 // that were declared lost drop theirs when they return.
 func (s *Server) anyUnseen(l *lead) bool {
-	return slices.ContainsFunc(s.fsm.Nodes(), func(n *pb.Node) bool {
-		return n.GetState() != pb.NodeState_NODE_STATE_LEFT && n.GetState() != pb.NodeState_NODE_STATE_LOST &&
-			!l.hasAnswered(n.GetNodeId()) && s.ledger.Position(n.GetNodeId()) == ledger.Position{}
-	})
+	return slices.ContainsFunc(s.fsm.Nodes(), func(n *pb.Node) bool { return s.isUnseen(l, n) })
+}
+
+func (s *Server) isUnseen(l *lead, n *pb.Node) bool {
+	return !gone(n) && !l.hasAnswered(n.GetNodeId()) && s.ledger.Position(n.GetNodeId()) == ledger.Position{}
 }
 
 // stopReplaced stops what some instances replace, before they are stopped themselves. Otherwise,

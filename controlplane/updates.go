@@ -330,7 +330,15 @@ func (s *Server) mayDecide(l *lead) bool {
 
 // knowsEnough reports whether this leader knows all instances, or has waited long enough for that.
 func (s *Server) knowsEnough(l *lead) bool {
-	return time.Since(l.began) > unseenWithin || s.knowsAll(l) && s.hasMostCopies(l) && !s.anyUnseen(l)
+	return time.Since(l.began) > unseenWithin || s.knowsAll(l) && s.hasMostCopies(l) &&
+		!slices.ContainsFunc(s.fsm.Nodes(), func(n *pb.Node) bool { return s.isUnseen(l, n) && !s.longAbsent(n) })
+}
+
+// longAbsent reports whether gossip has not seen a node for as long as a leader waits for one.
+// A voter may be absent for days, and must not delay updates after each election.
+func (s *Server) longAbsent(n *pb.Node) bool {
+	_, seen := s.member(n.GetNodeId())
+	return !seen && time.Since(s.started) > unseenWithin
 }
 
 // hasMostCopies reports whether a majority of the voters, including this one, has sent its copies

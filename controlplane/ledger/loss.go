@@ -72,7 +72,8 @@ func (g *Ledger) nodeLost(e *entry, nodeID string, current bool) {
 		e.wait("its node "+reserved.GetNodeName()+" was lost", reserved.GetGeneration()+1)
 	}
 	last := e.record
-	if isOrphan(last) && e.hidden.GetNodeId() == nodeID && g.taken(e.hidden) { // another voter knew of the loss first
+	// Another voter knew of the loss first, or the instance may have been stopped since this copy.
+	if (isOrphan(last) || !current) && e.hidden.GetNodeId() == nodeID && g.taken(e.hidden) {
 		e.hidden = nil
 	}
 	switch {

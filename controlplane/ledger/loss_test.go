@@ -377,3 +377,21 @@ func TestCopyOlderThanTheLossRevivesNoDuplicateOfALostNode(t *testing.T) {
 		t.Errorf("%v", i)
 	}
 }
+
+// A former voter had last heard that an instance was being moved. It was stopped long ago.
+func TestOutdatedCopiesOfAMoveReviveNothing(t *testing.T) {
+	for _, order := range [][]string{{"from", "to"}, {"to", "from"}} {
+		g := New("me")
+		always := pb.PolicyType_POLICY_TYPE_ALWAYS
+		g.NodeListed("from", Position{"boot", 5}, []*pb.Instance{withPolicy(instance("i", "from", 1, 2, running), always)})
+		g.NodeListed("to", Position{"boot", 5}, []*pb.Instance{
+			withPolicy(instance("i", "to", 2, 1, pb.InstanceStatus_INSTANCE_STATUS_STARTING), always),
+		})
+		for _, id := range order {
+			g.EpochsRaised([]*pb.Node{{NodeId: id, Epoch: 1, LostBootId: "boot", LostSeq: 90}}, silent, now)
+		}
+		if i := g.Get("i"); i != nil {
+			t.Errorf("after the loss of %v, the instance is %v", order, i)
+		}
+	}
+}

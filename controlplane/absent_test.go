@@ -1,0 +1,175 @@
+package controlplane
+
+import (
+	"context"
+	"log/slog"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/keptfile"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// These tests are about voters that are absent for long, or that lag behind.
+
+// threeVoters has the voters me, n1 and n2.
+type threeVoters struct {
+	simulatedCluster
+
+	leader string
+}
+
+func (threeVoters) Voters() []string                 { return []string{"me", "n1", "n2"} }
+func (c threeVoters) Leadership() cluster.Leadership { return cluster.Leadership{NodeID: c.leader} }
+
+// beside returns another voter of the cluster of s.
+func beside(s *Server, id string, c Cluster, copiesPath string) *Server {
+	return New(Config{NodeID: id, NodeName: id, CopiesPath: copiesPath, Log: slog.New(slog.DiscardHandler)},
+		c, s.fsm, s.peers, discardEvents{})
+}
+
+// connect makes all calls of one server reach another one.
+func connect(t *testing.T, from, to *Server) {
+	t.Helper()
+	server := grpc.NewServer()
+	to.Register(server)
+	conn := dialServed(t, server)
+	from.peers = rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return conn, nil })
+}
+
+func hearOfN3(s *Server, seq uint64) {
+	s.reporters.copied("n3", 0)
+	s.ledger.NodeListed("n3", ledger.Position{BootID: "boot", Seq: seq}, []*pb.Instance{instance("i", "n3", 1, seq, running)})
+}
+
+// Once, the file followed up to a second later. If the voters crashed then, the instances were
+// forgotten.
+func TestVoterStoresItsCopyBeforeItConfirmsALoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _, c := leads(t)
+		c.members[3].State = "dead"
+		s.cfg.CopiesPath = filepath.Join(t.TempDir(), "copies")
+		s.peers = rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return nil, context.Canceled })
+		go s.keepCopies(t.Context())
+		synctest.Wait()
+		hearOfN3(s, 7)
+		seen, err := s.CheckNode(t.Context(), &pb.CheckNodeRequest{NodeId: "n3"})
+		if err != nil || !missing(seen) {
+			t.Fatalf("the voter answers %v, %v", seen, err)
+		}
+		restarted := beside(s, "me", c, s.cfg.CopiesPath)
+		restarted.readCopies()
+		if restarted.ledger.Get("i") == nil {
+			t.Error("after a crash, the voter has forgotten the instance")
+		}
+	})
+}
+
+func TestVoterThatFollowsAnEarlierLeaderConfirmsNoLoss(t *testing.T) {
+	s, _, c := leads(t)
+	c.members[3].State = "dead"
+	voter, earlier := beside(s, "n1", threeVoters{c, "n2"}, ""), beside(s, "n2", threeVoters{c, "n2"}, "")
+	connect(t, voter, earlier)
+	hearOfN3(voter, 5)
+	hearOfN3(earlier, 6)
+	if seen, err := voter.CheckNode(t.Context(), &pb.CheckNodeRequest{NodeId: "n3", BootId: "boot", Seq: 7}); err == nil {
+		t.Errorf("the leader has change 7, and the voter answers %v", seen)
+	}
+}
+
+func TestOrphansOfAVoterThatWasAwayForLongDoNotReturn(t *testing.T) {
+	for name, tc := range map[string]struct {
+		away, othersAway time.Duration
+		returns          bool
+	}{
+		"it has restarted":            {time.Minute, 0, true},
+		"all were down for days":      {72 * time.Hour, 72 * time.Hour, true},
+		"the others went on for days": {72 * time.Hour, 0, false},
+	} {
+		for _, asks := range []bool{false, true} {
+			s, _, c := leads(t)
+			s.orphansAge.lower(tc.othersAway)
+			path := filepath.Join(t.TempDir(), "copies")
+			before := beside(s, "n1", threeVoters{c, ""}, path)
+			before.ledger.VoterListed([]*pb.Instance{instance("stopped since", "", 2, 0, running)})
+			before.orphansAge.lower(tc.away)
+			copies, _ := before.silentCopies()
+			if err := before.writeCopies(copies); err != nil {
+				t.Fatal(err)
+			}
+			returned := beside(s, "n1", threeVoters{c, ""}, path)
+			returned.readCopies()
+			leader, other := s, returned
+			if asks {
+				leader, other = returned, s
+			}
+			connect(t, leader, other)
+			if _, err := leader.pullCopies(t.Context(), cluster.Member{NodeID: other.cfg.NodeID}, nil); err != nil {
+				t.Fatal(err)
+			}
+			if waiting, _ := leader.ledger.Waiting(); len(waiting) > 0 != tc.returns {
+				t.Errorf("%s, and %s leads: these wait for a node: %v", name, leader.cfg.NodeID, waiting)
+			}
+		}
+	}
+}
+
+func TestReturnedVoterLearnsWhatEndedOnANodeThatHasLeft(t *testing.T) {
+	s, _, c := leads(t)
+	returned := beside(s, "n1", threeVoters{c, "me"}, "")
+	connect(t, returned, s)
+	hearOfN3(returned, 5)
+	s.reporters.copied("n3", 0)
+	s.ledger.NodeListed("n3", ledger.Position{BootID: "boot", Seq: 9}, nil)
+	write(t, s.fsm, &pb.Command{Op: &pb.Command_SetNodeState{SetNodeState: &pb.SetNodeState{
+		NodeId: "n3", State: pb.NodeState_NODE_STATE_LEFT,
+	}}})
+	if _, err := returned.leadersOrphans(t.Context()); err != nil || returned.ledger.Get("i") != nil {
+		t.Errorf("the voter knows %v, %v", returned.ledger.Get("i"), err)
+	}
+}
+
+// An old file would look as if its voter had been away, although it has only restarted.
+func TestFileOfCopiesStaysRecentWhileInstancesWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _, _ := leads(t)
+		s.cfg.CopiesPath = filepath.Join(t.TempDir(), "copies")
+		s.ledger.VoterListed([]*pb.Instance{instance("waits", "", 2, 0, running)})
+		go s.keepCopies(t.Context())
+		go s.keepOrphans(t.Context())
+		time.Sleep(2 * outdatedAfter) // simulated
+		kept := &pb.KeptCopies{}
+		err := keptfile.Read(s.cfg.CopiesPath, kept)
+		age := kept.GetSilentFor()[""]
+		if err != nil || age == nil || age.AsDuration()+time.Since(kept.GetWrittenAt().AsTime()) > outdatedAfter/2 {
+			t.Errorf("the file has %v, %v", kept, err)
+		}
+	})
+}
+
+// All hosts were stopped, and only two of the three were started again.
+func TestAbsentVoterDelaysUpdatesOnlyAfterTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, l, c := leads(t)
+		c.members = []cluster.Member{c.members[0], c.members[1], c.members[3]}
+		s.cluster = threeVoters{c, "me"}
+		delete(l.answered, "n2")
+		l.noteCopiesOf("n1")
+		if s.knowsEnough(l) {
+			t.Error("the third host may be about to start, but the leader doesn't wait for it")
+		}
+		time.Sleep(time.Hour) // simulated
+		l.began = time.Now()
+		(&releaser{server: s, lead: l}).awaitNodes()
+		if !s.knowsEnough(l) || time.Since(l.began) > 0 {
+			t.Errorf("an hour later, a new leader waits for it, and a release for %s", time.Since(l.began))
+		}
+	})
+}
