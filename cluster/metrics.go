@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
 // metrics counts events of this node's cluster part. Everything else is read at each scrape, but
@@ -99,7 +101,7 @@ func (m *metrics) wrote(path string, took time.Duration) {
 
 // datedSnapshots records when snapshots are taken.
 type datedSnapshots struct {
-	*raft.FileSnapshotStore
+	*raftlink.Snapshots
 
 	metrics *metrics
 }
@@ -122,7 +124,7 @@ func (s datedSnapshots) look() error {
 func (s datedSnapshots) Create(
 	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport,
 ) (raft.SnapshotSink, error) {
-	sink, err := s.FileSnapshotStore.Create(v, index, term, c, cIndex, t)
+	sink, err := s.Snapshots.Create(v, index, term, c, cIndex, t)
 	if err != nil {
 		return nil, err
 	}

@@ -31,8 +31,8 @@ const logFile = "raft.db"
 
 // stores is Raft's state on disk.
 type stores struct {
-	bolt      *raftboltdb.BoltStore
-	snapshots *raft.FileSnapshotStore
+	bolt      *raftlink.Bolt
+	snapshots *raftlink.Snapshots
 }
 
 func (c *Cluster) openStores(dir string) (s stores, err error) {
@@ -42,7 +42,7 @@ func (c *Cluster) openStores(dir string) (s stores, err error) {
 	if s.bolt, err = raftlink.Open(raftboltdb.Options{Path: filepath.Join(dir, logFile)}); err != nil {
 		return s, err
 	}
-	s.snapshots, err = raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, c.raftLogger())
+	s.snapshots, err = raftlink.OpenSnapshots(dir, snapshotsKept, c.raftLogger())
 	if err != nil {
 		return s, errors.Join(fmt.Errorf("open the snapshots: %w", err), s.bolt.Close())
 	}

@@ -6,7 +6,7 @@ import (
 	"syscall"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -24,8 +24,9 @@ func advised(err error) error {
 	if _, ok := errors.AsType[*cluster.VersionError](err); ok {
 		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
-	if _, ok := errors.AsType[*raftlink.DamagedError](err); ok {
-		return rpc.Errorf(rpc.InvalidRequest, "%w. The file has no instances. "+
+	if damage.Is(err) {
+		return rpc.Errorf(rpc.InvalidRequest, "%w: delete this file and start the node again; "+
+			"the other voters have the same data and send it to this node. The file has no instances. "+
 			"If there is no other voter, also run `wasmatrix operator recover` after the start", err)
 	}
 	switch {

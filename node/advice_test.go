@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -32,7 +32,7 @@ func TestListenErrorsAreReportedWithAdvice(t *testing.T) {
 func TestErrorsThatUsersCanFixAreInvalidRequests(t *testing.T) {
 	for _, err := range []error{
 		&cluster.NameTakenError{}, &cluster.ForeignClusterError{}, &cluster.CopiedError{}, &cluster.VersionError{},
-		&raftlink.DamagedError{},
+		&damage.Error{},
 	} {
 		if got := advised(fmt.Errorf("cluster: %w", err)); rpc.CodeOf(got) != rpc.InvalidRequest || !errors.Is(got, err) {
 			t.Errorf("%T: got %v", err, got)

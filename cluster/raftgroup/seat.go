@@ -97,7 +97,7 @@ func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error
 func (g *Group[S]) openState(s *Seat[S], recovering bool) (S, raft.SnapshotStore, error) {
 	dir := filepath.Join(g.cfg.Dir, s.Dir)
 	snapshots := func(keep int) (raft.SnapshotStore, error) {
-		store, err := raft.NewFileSnapshotStoreWithLogger(dir, keep, g.logger())
+		store, err := raftlink.OpenSnapshots(dir, keep, g.logger())
 		if err != nil {
 			return nil, fmt.Errorf("open the snapshots: %w", err)
 		}

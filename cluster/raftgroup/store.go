@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlog"
 )
@@ -31,7 +32,7 @@ func openStore(dir string, segments bool) (*store, error) {
 		return &store{bolt, bolt, []io.Closer{bolt}}, nil
 	}
 	log, err := raftlog.Open(filepath.Join(dir, "log")) // bbolt has locked out other processes
-	if errors.Is(err, raftlog.ErrDamaged) {             // the state depends on the log, so it must go, too
+	if damage.Is(err) {                                 // the state depends on the log, so it must go, too
 		err = fmt.Errorf("%w; if other voters have the data, move %s away, and this node gets a new copy", err, filepath.Dir(dir))
 	}
 	if err != nil {

@@ -3,7 +3,8 @@
 // A [Gate] accepts connections only from nodes of the same [Founding] of the group. It also answers
 // peers that ask for this node's term and newest log entry, outside of Raft's protocol.
 //
-// [Open] opens Raft's log and finds damage in it. A [Watchdog] wraps the log. While a write hangs
+// [Bolt] and [Snapshots] add checksums to Raft's stores, and [CheckWhole] checks that they fit
+// together. They report damage, but don't heal it. A [Watchdog] wraps the log. While a write hangs
 // or fails, it cuts the node's connections, so that the others elect a new leader.
 //
 // The package knows nothing about what the group replicates. The cluster's metadata and the

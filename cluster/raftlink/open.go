@@ -1,112 +1,187 @@
 package raftlink
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"runtime/debug"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bbolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 )
 
-// lockTimeout is how long Open waits for another process that uses the file.
-const lockTimeout = 2 * time.Second
+const (
+	// lockTimeout is how long Open waits for another process that uses the file.
+	lockTimeout = 2 * time.Second
+	// sealStep is how many bytes of old entries get their checksums in one transaction.
+	sealStep = 4 << 20
+)
 
-// Open opens the file with Raft's log, term and vote, and creates it if necessary.
+// Open opens the file with Raft's log, term and vote. It creates the file if it is missing or empty.
 //
-// It first reads the whole file, and returns an error if it is damaged. bbolt has no checksums: it
-// would crash the process when it comes across the damage.
-func Open(options raftboltdb.Options) (*raftboltdb.BoltStore, error) {
-	options.BoltOptions = &bbolt.Options{Timeout: lockTimeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType}
-	err := verify(options)
-	var store *raftboltdb.BoltStore
-	if err == nil {
-		store, err = raftboltdb.New(options)
-	}
-	if errors.Is(err, bbolterrors.ErrTimeout) {
+// It reads the whole file, and returns a [*damage.Error] if it is damaged. Whatever an older
+// version has written gets its checksum. If that is interrupted, the next call does the rest.
+// Only a snapshot can tell whether entries may be missing, so see [CheckWhole] for that.
+func Open(options raftboltdb.Options) (*Bolt, error) {
+	b, err := open(options)
+	switch {
+	case err == nil || damage.Is(err):
+		return b, err
+	case errors.Is(err, bbolterrors.ErrTimeout):
 		return nil, fmt.Errorf("%s is in use: is another agent running on this data dir?", options.Path)
 	}
-	if _, damaged := errors.AsType[*DamagedError](err); err != nil && !damaged {
-		err = fmt.Errorf("open %s: %w", options.Path, err)
+	return nil, fmt.Errorf("open %s: %w", options.Path, err)
+}
+
+func open(options raftboltdb.Options) (*Bolt, error) {
+	found, err := survey(options.Path)
+	if err != nil {
+		return nil, err
 	}
-	return store, err
-}
-
-// DamagedError is returned if the file with Raft's log can't be read.
-//
-// Deleting the file is safe although a voter must not forget its vote: while the node is down, the
-// leader replaces it as a voter.
-type DamagedError struct {
-	Path  string
-	cause any
-}
-
-func (e *DamagedError) Error() string {
-	return fmt.Sprintf("%s is damaged (%v): delete this file and start the node again; "+
-		"the other voters have the same data and send it to this node", e.Path, e.cause)
-}
-
-// verify returns an error if the file can't be read from start to end. A missing file is fine.
-func verify(options raftboltdb.Options) (err error) {
-	if info, err := os.Stat(options.Path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
-		return nil
+	b := &Bolt{}
+	b.held.Store(&found.held)
+	options.BoltOptions = boltOptions(&b.file)
+	if b.store, err = raftboltdb.New(options); err != nil {
+		return nil, err
 	}
-	readOnly := *options.BoltOptions
-	readOnly.ReadOnly = true // opening it for writing reads it in another goroutine, where a panic can't be caught
-	options.BoltOptions = &readOnly
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped into memory, and may be cut off
+	err = b.use(func(p *pages) error {
+		b.commit.Store(p.commit)
+		return b.checkEntries(found)
+	})
+	if err == nil {
+		err = b.sealOld(found)
+	}
+	if err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	return b, nil
+}
+
+// boltOptions returns options with which bbolt shares the file that it opens.
+func boltOptions(file **os.File) *bbolt.Options {
+	return &bbolt.Options{
+		Timeout: lockTimeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
+		OpenFile: func(path string, flag int, mode os.FileMode) (_ *os.File, err error) {
+			*file, err = os.OpenFile(path, flag, mode)
+			return *file, err
+		},
+	}
+}
+
+// contents describes what a file holds.
+type contents struct {
+	held       spans
+	oldEntries spans
+	oldValues  []element
+}
+
+// survey checks all pages and values of a file, before bbolt may rely on them.
+func survey(path string) (found contents, err error) {
+	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+		return found, nil
+	}
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
-		if damage := recover(); damage != nil {
-			err = &DamagedError{options.Path, damage}
+		if cause := recover(); cause != nil {
+			err = panicError(path, cause)
 		}
 	}()
-	complete, err := hasBuckets(options)
-	if err != nil || !complete {
-		return err
+	var file *os.File
+	options := boltOptions(&file)
+	options.ReadOnly = true // takes the lock, and reads only the meta pages
+	db, err := bbolt.Open(path, 0, options)
+	if _, system := errors.AsType[syscall.Errno](err); system || errors.Is(err, bbolterrors.ErrTimeout) {
+		return found, ReadError(path, err)
 	}
-	store, err := raftboltdb.New(options)
+	if err != nil {
+		return found, &damage.Error{Path: path, Cause: err}
+	}
+	defer db.Close()
+	p, err := readPages(file, map[uint64]bool{})
+	if err == nil {
+		err = p.checkLength()
+	}
+	if err == nil {
+		err = found.read(p)
+	}
+	return found, err
+}
+
+func (c *contents) read(p *pages) error {
+	err := p.walk(valuesBucket, walk{visit: func(key, value []byte) error {
+		if isOldValue(key, value) {
+			c.oldValues = append(c.oldValues, element{key: key, value: value})
+		} else if _, intact := unseal(value, key); !intact {
+			return damage.Errorf(p.file.Name(), "%q has a wrong checksum", key)
+		}
+		return nil
+	}})
 	if err != nil {
 		return err
 	}
-	defer store.Close()
-	first, err := store.FirstIndex()
-	if err != nil {
-		return &DamagedError{options.Path, err}
-	}
-	last, err := store.LastIndex()
-	if err != nil {
-		return &DamagedError{options.Path, err}
-	}
-	for index := max(first, 1); index <= last; index++ {
-		// After Raft has received a snapshot, the entries between its old and its new ones are missing.
-		if err := store.GetLog(index, new(raft.Log)); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
-			return &DamagedError{options.Path, err}
+	return p.walk(entriesBucket, walk{visit: func(key, value []byte) error {
+		if len(key) != len(keyOf(0)) || binary.BigEndian.Uint64(key) == 0 {
+			return damage.Errorf(p.file.Name(), "an entry has the index %x", key)
+		}
+		index := binary.BigEndian.Uint64(key)
+		if c.held = c.held.with(index); isOldEntry(value) {
+			c.oldEntries = c.oldEntries.with(index)
+		}
+		return nil
+	}})
+}
+
+// checkEntries reads all entries.
+func (b *Bolt) checkEntries(found contents) error {
+	for index := found.held.next(0); index != 0; index = found.held.next(index + 1) {
+		read := b.entry
+		if found.oldEntries.next(index) == index {
+			read = b.decode
+		}
+		if err := read(index, new(raft.Log)); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// hasBuckets reports whether the file was created completely, and visits all its pages.
-func hasBuckets(options raftboltdb.Options) (complete bool, err error) {
-	db, err := bbolt.Open(options.Path, 0, options.BoltOptions)
-	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable || errors.Is(err, bbolterrors.ErrTimeout) {
-		return false, err
-	}
-	if err != nil {
-		return false, &DamagedError{options.Path, err}
-	}
-	defer db.Close()
-	buckets := 0
-	err = db.View(func(tx *bbolt.Tx) error {
-		return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
-			buckets++
-			return b.ForEach(func(_, _ []byte) error { return nil })
+// sealOld stores the entries and values of older versions again, with checksums.
+func (b *Bolt) sealOld(found contents) error {
+	for index := found.oldEntries.next(0); index != 0; {
+		var batch []*raft.Log
+		err := b.guard(func() error {
+			for size := 0; size < sealStep && index != 0; index = found.oldEntries.next(index + 1) {
+				e := new(raft.Log)
+				if err := b.decode(index, e); err != nil {
+					return err
+				}
+				batch, size = append(batch, e), size+len(e.Data)
+			}
+			return nil
 		})
-	})
-	return buckets > 0, err
+		if err == nil {
+			err = b.StoreLogs(batch)
+		}
+		if err != nil {
+			return fmt.Errorf("add checksums to the entries: %w", err)
+		}
+	}
+	for _, v := range found.oldValues {
+		if err := b.Set(v.key, v.value); err != nil {
+			return fmt.Errorf("add a checksum to %s: %w", v.key, err)
+		}
+	}
+	return nil
+}
+
+func panicError(path string, cause any) *damage.Error {
+	return &damage.Error{Path: path, Cause: fmt.Errorf("bbolt can't read it: %v", cause)}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
@@ -23,11 +24,8 @@ const (
 	smallWrite = padding / 4
 )
 
-// ErrDamaged is wrapped by the error for an entry that was stored, but can't be read.
-var ErrDamaged = errors.New("the log is damaged")
-
 func damaged(path string, index uint64) error {
-	return fmt.Errorf("%w: %s has no intact entry %d", ErrDamaged, path, index)
+	return damage.Errorf(path, "it has no intact entry %d", index)
 }
 
 // Log is a [raft.LogStore]. Reads don't wait for writes. A write that has failed can be repeated.
@@ -50,7 +48,7 @@ type Log struct {
 var _ raft.LogStore = (*Log)(nil)
 
 // Open opens the log in a directory, and creates that if necessary. It reads all entries, and
-// returns [ErrDamaged] if one is damaged or missing.
+// returns a [*damage.Error] if one is damaged or missing.
 func Open(dir string) (*Log, error) { return open(dir, segmentSize, syncData) }
 
 func open(dir string, size int64, sync func(*os.File) error) (*Log, error) {
@@ -72,7 +70,7 @@ func open(dir string, size int64, sync func(*os.File) error) (*Log, error) {
 func (l *Log) load() error {
 	files, err := os.ReadDir(l.dir)
 	if err != nil {
-		return err
+		return raftlink.ReadError(l.dir, err)
 	}
 	files = slices.DeleteFunc(files, func(f os.DirEntry) bool { return parseName(f.Name()) == nil })
 	for at, f := range files {
@@ -131,7 +129,7 @@ func (l *Log) GetLog(index uint64, e *raft.Log) error {
 	if index < l.first || index >= l.next() {
 		return raft.ErrLogNotFound
 	}
-	return l.segments[l.holding(index)].read(index, e)
+	return l.segments[l.holding(index)].read(index, index+1, e)
 }
 
 // holding returns the position of the segment with an entry.
@@ -169,6 +167,9 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 		return l.extend(l.segments[n-1], entries)
 	}
 	s, err := createSegment(l.dir, from)
+	if errors.Is(err, os.ErrNotExist) {
+		return &damage.Error{Path: l.dir, Cause: err}
+	}
 	if err != nil {
 		return err
 	}
@@ -183,6 +184,9 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 
 // extend writes entries to the newest segment, or to a new one.
 func (l *Log) extend(s *segment, entries []*raft.Log) error {
+	if err := s.checkFile(true); err != nil {
+		return err
+	}
 	var raw []byte
 	ends := s.ends
 	for at, e := range entries {
@@ -266,6 +270,9 @@ func (l *Log) tidy() error {
 	}
 	if n := len(l.segments); l.untidy && n > 0 {
 		s := l.segments[n-1]
+		if err := s.checkFile(true); err != nil { // Truncate would fill a file that is cut off with zeros
+			return err
+		}
 		s.length = s.size()
 		if err := errors.Join(s.file.Truncate(s.size()), l.sync(s.file)); err != nil {
 			return err

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
@@ -255,7 +256,7 @@ func TestDamageIsNoticed(t *testing.T) {
 	names := slices.Sorted(maps.Keys(intact))
 	refused := func(what string, all files) {
 		all.writeTo(t, dir)
-		if _, err := open(dir, 200, noSync); !errors.Is(err, ErrDamaged) {
+		if _, err := open(dir, 200, noSync); !damage.Is(err) {
 			t.Fatalf("%s: %v", what, err)
 		}
 	}

@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
 // segmentName is the name of a segment, with the index of its first entry and its salt.
@@ -44,7 +47,7 @@ func parseName(name string) *segment {
 func (s *segment) open(path string, newest bool) error {
 	rest, err := os.ReadFile(path)
 	if err != nil {
-		return err
+		return raftlink.ReadError(path, err)
 	}
 	for len(rest) > 0 {
 		size := s.salt.readRecord(rest, s.next(), new(raft.Log))
@@ -72,15 +75,29 @@ func (s *segment) offset(index uint64) int64 {
 	return s.ends[index-s.first-1]
 }
 
-func (s *segment) read(index uint64, e *raft.Log) error {
-	raw := make([]byte, s.offset(index+1)-s.offset(index))
-	if _, err := s.file.ReadAt(raw, s.offset(index)); err != nil {
-		return fmt.Errorf("read entry %d from %s: %w", index, s.file.Name(), err)
+// read checks the entries from an index up to another one, and leaves the last of them in e.
+func (s *segment) read(from, next uint64, e *raft.Log) error {
+	raw := make([]byte, s.offset(next)-s.offset(from))
+	if _, err := s.file.ReadAt(raw, s.offset(from)); err != nil {
+		return fmt.Errorf("read entry %d: %w", from, raftlink.ReadError(s.file.Name(), err))
 	}
-	if s.salt.readRecord(raw, index, e) == 0 {
-		return damaged(s.file.Name(), index)
+	for index := from; index < next; index++ {
+		size := s.salt.readRecord(raw, index, e)
+		if size == 0 {
+			return damaged(s.file.Name(), index)
+		}
+		raw = raw[size:]
 	}
 	return nil
+}
+
+// checkFile returns an error if the file was deleted or replaced, or has a wrong length.
+func (s *segment) checkFile(newest bool) error {
+	size, err := raftlink.InPlace(s.file)
+	if err == nil && (size < s.size() || size > s.size() && !newest) {
+		return damage.Errorf(s.file.Name(), "it has %d bytes instead of %d", size, s.size())
+	}
+	return err
 }
 
 // remove deletes the file. It can be repeated after an error.
