@@ -36,6 +36,8 @@ type Kind[S State] struct {
 	// records damaged parts that the kind heals itself in [Opening.Damage]. It returns a
 	// [*damage.Error] if the whole copy must be replaced. nil for nothing.
 	Verify func(context.Context, *Seat[S], damage.Pace) error
+	// Answer returns the response to another replica's [Group.Call]. nil for none.
+	Answer func(ctx context.Context, s *Seat[S], request []byte) []byte
 }
 
 // Opening holds the arguments of [Kind.Open].

@@ -86,6 +86,7 @@ func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error
 		return s, fmt.Errorf("start raft: %w", err)
 	}
 	s.gate.Answer(s.Raft)
+	g.takeCalls(s)
 	if slices.Equal(votersOf(s.Raft), []string{g.cfg.NodeID}) {
 		// The only voter needn't wait for a leader. Raft stands for election at once when keepPace
 		// shortens this timeout again.

@@ -1,7 +1,8 @@
 // Package raftlink guards the connections between the members of a Raft group.
 //
 // A [Gate] accepts connections only from nodes of the same [Founding] of the group. It also answers
-// peers that ask for this node's term and newest log entry, outside of Raft's protocol.
+// peers that ask for this node's term and newest log entry, and passes their calls to a [Handler].
+// Both happen outside of Raft's protocol.
 //
 // [Bolt] and [Snapshots] add checksums to Raft's stores, and [CheckWhole] checks that they fit
 // together. They report damage, but don't heal it. A [Watchdog] wraps the log. While a write hangs

@@ -44,6 +44,7 @@ const (
 const (
 	forRaft      byte = 'R'
 	forQuestions byte = 'A' // the caller asks repeatedly for the other node's standing
+	forCalls     byte = 'C' // the caller sends one request to the other node's Handler
 )
 
 // hello returns what the dialing node sends first.
@@ -60,6 +61,7 @@ type Gate struct {
 
 	founding Founding
 	raft     atomic.Pointer[raft.Raft] // answers questions; nil until Raft runs
+	handler  atomic.Pointer[Handler]   // answers calls; nil for none
 	log      *slog.Logger
 
 	conns    chan net.Conn // unbuffered: Raft's
@@ -186,8 +188,10 @@ func (g *Gate) greet(conn net.Conn) {
 		g.log.Debug("rejected a raft connection", "addr", conn.RemoteAddr().String(), "err", err)
 	case purpose == forQuestions:
 		g.serve(conn)
-	case purpose == forRaft && !mayVote(conn):
+	case !mayVote(conn):
 		g.log.Warn("rejected a raft connection of a node that may not vote", "addr", conn.RemoteAddr().String())
+	case purpose == forCalls:
+		g.takeCall(conn)
 	case purpose == forRaft:
 		select {
 		case g.conns <- conn:

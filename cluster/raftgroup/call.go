@@ -1,0 +1,23 @@
+package raftgroup
+
+import (
+	"context"
+
+	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+)
+
+// ErrNoCalls is wrapped by the error of [Group.Call] if the other node runs, but takes no calls.
+var ErrNoCalls = raftlink.ErrNoCalls
+
+// Call sends a request to another replica, and returns what its [Kind.Answer] returns. Calls bypass
+// the log, so they need neither a leader nor a quorum.
+func (g *Group[S]) Call(ctx context.Context, s *Seat[S], nodeID string, request []byte) ([]byte, error) {
+	return s.gate.Call(ctx, string(raftlink.Address(nodeID, g.addrOf(nodeID))), g.timing.io/2, request)
+}
+
+// takeCalls passes the calls of other replicas to the kind. The seat's Raft must be running.
+func (g *Group[S]) takeCalls(s *Seat[S]) {
+	if g.kind.Answer != nil {
+		s.gate.Handle(func(ctx context.Context, request []byte) []byte { return g.kind.Answer(ctx, s, request) })
+	}
+}
