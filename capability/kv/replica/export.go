@@ -2,18 +2,15 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"time"
-
-	bbolterrors "go.etcd.io/bbolt/errors"
 )
 
 // Export calls each for the keys of all providers, as they were at one moment after the call began.
 // The keys of a bucket follow each other, in byte order. expires is zero for a key that doesn't
 // expire, and value is valid until each returns.
 //
-// It works only on the leader. each must not wait for other hosts: the store can't be closed
-// meanwhile.
+// It works only on the leader. each should not wait for other hosts: the store's file may grow to
+// twice its size meanwhile.
 func (g *Group) Export(
 	ctx context.Context, each func(provider, bucket, key string, value []byte, expires time.Time) error,
 ) error {
@@ -24,23 +21,24 @@ func (g *Group) Export(
 	if err := g.confirm(ctx, at); err != nil {
 		return ended(err)
 	}
-	err = at.State.view(func(p page) error {
-		now := at.State.now()
-		return p.records.ForEach(func(path, raw []byte) error {
-			r := decodeRecord(raw)
-			if r.expired(now) || ctx.Err() != nil {
-				return ctx.Err()
+	return g.readError(at.State.view(func(w *working) error {
+		all, now := w.freeze(), at.State.now()
+		defer all.release()
+		return all.read(func(content []byte) error {
+			for e := range entriesOf(content) {
+				if e.expired(now) {
+					continue
+				}
+				var expires time.Time
+				if e.Expires != forever {
+					expires = time.Unix(0, e.Expires)
+				}
+				in, key, _ := split(e.path) // paths are checked before they are stored
+				if err := each(in.provider, in.bucket, key, e.Value, expires); err != nil {
+					return err
+				}
 			}
-			var expires time.Time
-			if r.Expires != forever {
-				expires = time.Unix(0, r.Expires)
-			}
-			in, key, _ := split(path) // paths are checked before they are stored
-			return each(in.provider, in.bucket, key, r.Value, expires)
+			return ctx.Err()
 		})
-	})
-	if errors.Is(err, bbolterrors.ErrDatabaseNotOpen) { // the seat was just closed
-		return g.notLeader()
-	}
-	return err
+	}))
 }

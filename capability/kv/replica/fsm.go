@@ -9,44 +9,47 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"go.etcd.io/bbolt"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/kv/decimal"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 )
 
 // fsm applies the group's log to a working store. All decisions depend only on the log, including
 // its timestamps, so all replicas decide alike.
 type fsm struct {
-	dir string
-	log *slog.Logger
+	dir    string
+	log    *slog.Logger
+	damage *damage.List
 
 	// Only Raft's goroutine uses these fields.
-	calls  *calls
-	logged int64 // bytes of the log since the last snapshot
+	calls   *calls
+	backlog backlog
 
-	clock atomic.Int64  // the newest time of a command, in Unix nanoseconds
-	grown chan uint64   // holds a value when a snapshot is due
-	broke chan struct{} // closed when the store is no longer writable
+	store    atomic.Pointer[working]
+	clock    atomic.Int64  // the newest time of a command, in Unix nanoseconds
+	grown    chan uint64   // holds a value when a snapshot is due
+	broke    chan struct{} // closed when the store is damaged or not writable
+	breaking sync.Once
 
 	pending *semaphore.Weighted // bytes of writes in flight
-
-	mu    sync.RWMutex // guards the store pointer for readers
-	store *working
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
 
 // newFSM returns an FSM with an empty store.
-func newFSM(dir string, log *slog.Logger) (*fsm, error) {
+func newFSM(dir string, log *slog.Logger, damaged *damage.List) (*fsm, error) {
 	store, err := openWorking(dir)
 	if err != nil {
 		return nil, fmt.Errorf("open a working store: %w", err)
 	}
-	return &fsm{
-		dir: dir, log: log, calls: newCalls(maxCalls), store: store,
+	f := &fsm{
+		dir: dir, log: log, damage: damaged, calls: newCalls(maxCalls),
 		grown: make(chan uint64, 1), broke: make(chan struct{}), pending: semaphore.NewWeighted(maxPendingBytes),
-	}, nil
+	}
+	f.store.Store(store)
+	return f, nil
 }
 
 // Broke implements [raftgroup.State].
@@ -56,59 +59,58 @@ func (f *fsm) Broke() <-chan struct{} { return f.broke }
 func (f *fsm) Due() <-chan uint64 { return f.grown }
 
 // Close deletes the working store.
-func (f *fsm) Close() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.store.remove()
-}
+func (f *fsm) Close() error { return f.store.Load().file.remove() }
 
 // Apply applies one entry.
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies entries in one transaction and returns an answer for each.
+// ApplyBatch applies entries and returns an answer for each.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	answers := make([]any, len(logs))
-	if f.isBroken() {
-		for n := range answers {
-			answers[n] = answer{Code: storeBroke}
-		}
-		return answers
+	for n, l := range logs {
+		answers[n] = f.applyEntry(l)
 	}
-	err := f.store.Update(func(tx *bbolt.Tx) error {
-		p := pageOf(tx)
-		for n, l := range logs {
-			answers[n] = answer{}
-			if l.Type != raft.LogCommand {
-				continue
-			}
-			a, err := f.apply(p, l)
-			if err != nil {
-				return err
-			}
-			answers[n] = a
-			f.logged += int64(len(l.Data)) + entryOverhead
-		}
-		return nil
-	})
-	if err != nil {
-		f.log.Error("could not write the store of replicated keys; rebuilding it", "err", err)
-		close(f.broke) // calls, clock and usage are ahead of the store now and are discarded with it
-		for n := range answers {
-			answers[n] = answer{Code: storeBroke}
-		}
-		return answers
-	}
-	if f.logged >= max(snapshotBytes, f.store.usage.all()/2) {
+	if keep, due := f.backlog.due(f.usage().all()); due {
 		select {
-		case f.grown <- trailingLogs:
+		case f.grown <- keep:
 		default: // there is already a value
 		}
 	}
 	return answers
 }
 
-// entryOverhead is the size of a log entry without its command.
-const entryOverhead = 256
+func (f *fsm) applyEntry(l *raft.Log) (a answer) {
+	if f.isBroken() {
+		return answer{Code: storeBroke}
+	}
+	w := f.store.Load()
+	if l.Type == raft.LogCommand {
+		var err error
+		if a, err = f.apply(w, l); err != nil {
+			f.fail(err)
+			return answer{Code: storeBroke}
+		}
+		f.backlog.add(l)
+	}
+	return a
+}
+
+// workingPart is the name of the working store in the list of damaged parts.
+const workingPart = "the working store of the keys"
+
+// errBroken is returned to readers until the store has been rebuilt.
+var errBroken = errors.New("this node is rebuilding its store")
+
+// fail gives up the store. The group then opens a new state.
+func (f *fsm) fail(err error) {
+	f.breaking.Do(func() {
+		f.log.Error("the store of replicated keys has failed; rebuilding it", "err", err)
+		if damage.Is(err) {
+			f.damage.Found(workingPart, err)
+		}
+		close(f.broke)
+	})
+}
 
 func (f *fsm) isBroken() bool {
 	select {
@@ -136,7 +138,7 @@ func reading(newest, now int64) int64 {
 func (f *fsm) now() int64 { return reading(f.clock.Load(), time.Now().UnixNano()) }
 
 // apply applies one command. An error is a failure of the store, never of the command.
-func (f *fsm) apply(p page, l *raft.Log) (a answer, err error) {
+func (f *fsm) apply(w *working, l *raft.Log) (a answer, err error) {
 	c, err := decode(l.Data)
 	if err != nil {
 		return answer{Code: refused}, nil //nolint:nilerr // the answer contains the error
@@ -150,85 +152,101 @@ func (f *fsm) apply(p page, l *raft.Log) (a answer, err error) {
 	now := reading(f.clock.Load(), c.Now)
 	f.clock.Store(now)
 	if c.Op == opSweep {
-		return f.sweep(p, now, int(c.Limit))
+		return f.sweep(w, now, int(c.Limit))
 	}
 	at := path(c.Provider, c.Bucket, c.Key)
-	old, there := p.read(at, now)
-	var grown, more int64
-	if !there {
-		old = record{}
-		if grown, err = p.drop(at); err != nil { // there may be an expired record
-			return a, err
-		}
+	s, err := w.find(at)
+	if err != nil {
+		return a, err
 	}
-	switch {
-	case c.IfRevision != nil && *c.IfRevision != old.Revision:
-		a = answer{Code: conflict, Number: old.Revision}
-	case c.Op == opSet:
-		a.Number = l.Index
-		more, err = p.put(at, record{Revision: l.Index, Expires: expiresAfter(now, int64(c.TTL)), Value: c.Value})
-	case c.Op == opDelete:
-		if there {
-			a.Number = 1
-		}
-		more, err = p.drop(at)
-	case c.Op == opIncrement:
-		text := old.Value
-		if !there {
-			text = []byte("0")
-		}
-		sum, wrong := decimal.Add(text, c.By)
-		switch {
-		case errors.Is(wrong, decimal.ErrOverflow):
-			a.Code = overflow
-		case wrong != nil:
-			a.Code = notNumber
-		default:
-			a.Number = uint64(sum)
-			more, err = p.put(at, record{Revision: l.Index, Expires: old.Expires, Value: fmt.Append(nil, sum)})
-		}
+	var old *record
+	if s.live(now) {
+		old = &s.record
+	}
+	a, next := decide(&c, old, l.Index, now)
+	grown := -s.size(c.Key)
+	switch next {
+	case nil:
+		err = w.put(s, nil)
+	case old:
+		grown = 0
+	default:
+		grown += capability.KeySize(c.Key, len(next.Value))
+		err = w.put(s, appendEntry(nil, at, *next))
 	}
 	if err != nil {
 		return a, err
 	}
-	f.store.usage.applied(c.CallID, scope{c.Provider, c.Bucket}, grown+more)
+	w.usage.applied(c.CallID, scope{c.Provider, c.Bucket}, grown)
 	f.calls.add(call{ID: c.CallID, Print: c.print(), Answer: a})
 	return a, nil
 }
 
-func (f *fsm) sweep(p page, now int64, most int) (a answer, err error) {
-	for _, path := range p.expired(now, most) {
-		grown, err := p.drop(path)
+// decide returns the answer to a write, and the key's record after it. nil stands for no key.
+func decide(c *command, old *record, index uint64, now int64) (answer, *record) {
+	was := record{Value: []byte("0")}
+	if old != nil {
+		was = *old
+	}
+	switch {
+	case c.IfRevision != nil && *c.IfRevision != was.Revision:
+		return answer{Code: conflict, Number: was.Revision}, old
+	case c.Op == opSet:
+		return answer{Number: index}, &record{Revision: index, Expires: expiresAfter(now, int64(c.TTL)), Value: c.Value}
+	case c.Op == opDelete && old == nil:
+		return answer{}, nil
+	case c.Op == opDelete:
+		return answer{Number: 1}, nil
+	}
+	sum, err := decimal.Add(was.Value, c.By)
+	switch {
+	case errors.Is(err, decimal.ErrOverflow):
+		return answer{Code: overflow}, old
+	case err != nil:
+		return answer{Code: notNumber}, old
+	}
+	return answer{Number: uint64(sum)}, &record{Revision: index, Expires: was.Expires, Value: fmt.Append(nil, sum)}
+}
+
+func (f *fsm) sweep(w *working, now int64, most int) (a answer, err error) {
+	paths, err := w.expired(now, most)
+	if err != nil {
+		return a, err
+	}
+	for _, path := range paths {
+		s, err := w.find(path)
+		if err == nil {
+			err = w.put(s, nil)
+		}
 		if err != nil {
 			return a, err
 		}
-		at, _, _ := split(path)
-		f.store.usage.applied(CallID{}, at, grown)
-		a.Number++
+		at, key, _ := split(path)
+		w.usage.applied(CallID{}, at, -s.size(key))
 	}
-	return a, nil
+	f.backlog.swept += int64(len(paths))
+	return answer{Number: uint64(len(paths))}, nil
 }
 
 // usage returns how much is stored.
-func (f *fsm) usage() *usage {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	return f.store.usage
+func (f *fsm) usage() *usage { return f.store.Load().usage }
+
+// view lets fn read the store. If fn finds damage, view gives up the store and returns errBroken.
+func (f *fsm) view(fn func(*working) error) error {
+	if f.isBroken() { // it may lack writes
+		return errBroken
+	}
+	return f.checked(fn(f.store.Load()))
 }
 
-// view calls fn with a read transaction on the store.
-func (f *fsm) view(fn func(p page) error) error {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	return f.store.View(func(tx *bbolt.Tx) error { return fn(pageOf(tx)) })
+// checked gives up the store if the error of a read says that it is damaged.
+func (f *fsm) checked(err error) error {
+	if !damage.Is(err) {
+		return err
+	}
+	f.fail(err)
+	return errBroken
 }
 
 // expiredKeys reports whether there are expired keys to remove.
-func (f *fsm) expiredKeys() bool {
-	var due bool
-	err := f.view(func(p page) error {
-		due = len(p.expired(f.now(), 1)) > 0
-		return nil
-	})
-	return err == nil && due
-}
+func (f *fsm) expiredKeys() bool { return !f.isBroken() && f.store.Load().hasExpired(f.now()) }

@@ -17,11 +17,12 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/kv/decimal"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 )
 
 func emptyFSM(t testing.TB, dir string) *fsm {
 	t.Helper()
-	f, err := newFSM(dir, slog.New(slog.DiscardHandler))
+	f, err := newFSM(dir, slog.New(slog.DiscardHandler), &damage.List{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,32 +93,18 @@ func (m *model) apply(c command, index uint64) answer {
 func dump(t *rapid.T, f *fsm) map[string]record {
 	all := map[string]record{}
 	want := newUsage()
-	expiring := 0
-	err := f.view(func(p page) error {
-		c := p.records.Cursor()
-		for k, v := c.First(); k != nil; k, v = c.Next() {
-			r := decodeRecord(bytes.Clone(v))
-			all[string(k)] = r
-			at, key, _ := split(k)
-			want.applied(CallID{}, at, capability.KeySize(key, len(r.Value)))
-			if r.Expires != forever {
-				expiring++
-			}
-		}
-		c = p.expiry.Cursor()
-		for k, _ := c.First(); k != nil; k, _ = c.Next() {
-			expiring--
-			if r, ok := all[string(k[8:])]; !ok || !bytes.Equal(expiryKey(r.Expires, k[8:]), k) {
-				t.Errorf("the expiry index contains %q, but the record is %+v", k, r)
-			}
+	content := f.store.Load().freeze()
+	defer content.release()
+	err := content.read(func(content []byte) error {
+		for e := range entriesOf(bytes.Clone(content)) {
+			all[string(e.path)] = e.record
+			at, key, _ := split(e.path)
+			want.applied(CallID{}, at, capability.KeySize(key, len(e.Value)))
 		}
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
-	}
-	if expiring != 0 {
-		t.Errorf("%d expiry times are missing", expiring)
 	}
 	if got := f.usage(); got.total != want.total || !maps.Equal(got.used, want.used) {
 		t.Errorf("%d bytes are counted, %v, but the store has %d, %v", got.total, got.used, want.total, want.used)
@@ -327,7 +314,7 @@ func TestSmallStepsBackInTimeAreIgnored(t *testing.T) {
 
 func TestBrokenStoreRejectsCommands(t *testing.T) {
 	f := emptyFSM(t, t.TempDir())
-	if err := f.store.Close(); err != nil { // every write fails, as on a full disk
+	if err := f.Close(); err != nil { // every write fails, as on a full disk
 		t.Fatal(err)
 	}
 	c := command{Op: opSet, Provider: "p", Bucket: "b", Key: "k"}

@@ -18,11 +18,6 @@ const (
 	// Further writes wait until their context ends.
 	maxPendingBytes = 32 << 20
 	callOverhead    = 4 << 10
-	// Number of log entries kept for lagging replicas.
-	trailingLogs = 512
-	// A snapshot is due when the log has grown by this size, or by half the size of the store if
-	// that is more, because a snapshot writes the whole store.
-	snapshotBytes = 64 << 20
 	snapshotsKept = 2
 	// Maximum number of expired keys removed by one command.
 	sweepLimit = 1000
@@ -58,10 +53,11 @@ func New(cfg Config) (g *Group, err error) {
 			if err != nil {
 				return nil, nil, err
 			}
-			f, err := newFSM(g.working, log)
+			f, err := newFSM(g.working, log, o.Damage)
 			if err != nil {
 				return nil, nil, err
 			}
+			o.Damage.Healed(workingPart) // the previous state has deleted its file
 			return f, snapshots, nil
 		},
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -280,12 +281,13 @@ func TestBrokenStoreIsRebuilt(t *testing.T) {
 	n := c.leader()
 	put(t, n.Store("kv", capability.DefaultQuota), "k", "kept")
 	broken := n.Current()
-	if err := broken.State.store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	blocks := broken.State.store.Load().file
+	readOnly, err := os.Open(blocks.file.Name()) // every write fails, as on a full disk
+	must(t, errors.Join(err, blocks.file.Close()))
+	blocks.file = readOnly
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	_, err := n.Store("kv", capability.DefaultQuota).Set(ctx, "b", "other", nil, capability.SetOptions{})
+	_, err = n.Store("kv", capability.DefaultQuota).Set(ctx, "b", "other", nil, capability.SetOptions{})
 	if e := capability.FromError(err); e == nil || e.Status != capability.Unavailable {
 		t.Errorf("set: %v", err)
 	}
@@ -327,13 +329,10 @@ func TestExpiredKeysAreRemoved(t *testing.T) {
 		}
 	}
 	waitFor(t, "the store to be empty", func() string {
-		left := 0
-		err := n.Current().State.view(func(p page) error {
-			left = p.records.Stats().KeyN + p.expiry.Stats().KeyN
-			return nil
-		})
-		if left > 0 || err != nil {
-			return fmt.Sprint(left, " are left, ", err)
+		all := n.Current().State.store.Load().freeze()
+		defer all.release()
+		if left := all.entries(); left > 0 {
+			return fmt.Sprint(left, " are left")
 		}
 		return ""
 	})

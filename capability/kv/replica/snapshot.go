@@ -2,55 +2,52 @@ package replica
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/hashicorp/raft"
-	"go.etcd.io/bbolt"
+
+	"github.com/wasmatrix/wasmatrix/capability"
 )
 
 // snapshotMagic starts a snapshot and ends with its version. It is followed by the clock, the
-// number of calls, and the calls. Then come the records, each after a 1, and finally a 0 and their
+// number of calls, and the calls. Then come the entries, sorted by path, and finally a 0 and their
 // number. The number reveals truncated snapshots.
 const snapshotMagic = "wmkv\x01"
 
-const (
-	snapshotBuffer = 256 << 10
-	restoreBatch   = 4 << 20 // bytes per transaction
-)
+const snapshotBuffer = 256 << 10
 
 // snapshot is the state at one moment.
 type snapshot struct {
-	tx    *bbolt.Tx
-	clock int64
-	calls []call
+	of      *fsm
+	entries *frozen
+	clock   int64
+	calls   []call
 }
 
-// Snapshot returns a consistent view of the state, and restarts the count of logged bytes.
+// Snapshot returns a consistent view of the state, and starts a new backlog.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.isBroken() {
-		return nil, errors.New("the store is broken")
+		return nil, errBroken
 	}
-	tx, err := f.store.Begin(false)
-	if err != nil {
-		return nil, err
+	f.backlog = backlog{}
+	select {
+	case <-f.grown: // asked for again while this snapshot was on its way
+	default:
 	}
-	f.logged = 0
-	return &snapshot{tx: tx, clock: f.clock.Load(), calls: f.calls.all()}, nil
+	return &snapshot{of: f, entries: f.store.Load().freeze(), clock: f.clock.Load(), calls: f.calls.all()}, nil
 }
 
 // Release closes the view. A second call does nothing.
-func (s *snapshot) Release() {
-	_ = s.tx.Rollback() // ends a read transaction
-}
+func (s *snapshot) Release() { s.entries.release() }
 
-// Persist writes the snapshot and closes the view. raft.RecoverCluster never calls Release, and a
-// store with open readers can't be closed.
+// Persist writes the snapshot, unless the store is damaged.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	defer s.Release()
-	err := s.write(sink)
+	err := s.of.checked(s.write(sink))
 	if err != nil {
 		return errors.Join(fmt.Errorf("write a snapshot: %w", err), sink.Cancel())
 	}
@@ -71,21 +68,14 @@ func (s *snapshot) write(to io.Writer) error {
 	if _, err := w.Write(b); err != nil {
 		return err
 	}
-	var count uint64
-	cursor := s.tx.Bucket(recordsBucket).Cursor()
-	for path, raw := cursor.First(); path != nil; path, raw = cursor.Next() {
-		head := binary.AppendUvarint([]byte{1}, uint64(len(path)))
-		head = append(head, path...)
-		head = binary.AppendUvarint(head, uint64(len(raw)))
-		if _, err := w.Write(head); err != nil {
-			return err
-		}
-		if _, err := w.Write(raw); err != nil {
-			return err
-		}
-		count++
+	err := s.entries.read(func(content []byte) error {
+		_, err := w.Write(content)
+		return err
+	})
+	if err != nil {
+		return err
 	}
-	if _, err := w.Write(binary.BigEndian.AppendUint64([]byte{0}, count)); err != nil {
+	if _, err := w.Write(binary.BigEndian.AppendUint64([]byte{0}, s.entries.entries())); err != nil {
 		return err
 	}
 	return w.Flush()
@@ -93,20 +83,17 @@ func (s *snapshot) write(to io.Writer) error {
 
 // Restore replaces the state with a snapshot. A damaged snapshot changes nothing.
 func (f *fsm) Restore(source io.ReadCloser) error {
-	fresh, err := newFSM(f.dir, f.log)
+	fresh, err := newFSM(f.dir, f.log, f.damage)
 	if err != nil {
 		return errors.Join(err, source.Close())
 	}
 	if err := errors.Join(fresh.read(bufio.NewReaderSize(source, snapshotBuffer)), source.Close()); err != nil {
 		return errors.Join(fmt.Errorf("read a snapshot: %w", err), fresh.Close())
 	}
-	f.mu.Lock()
-	old := f.store
-	f.store = fresh.store
-	f.mu.Unlock()
-	f.calls, f.logged = fresh.calls, 0
+	old := f.store.Swap(fresh.store.Load())
+	f.calls, f.backlog = fresh.calls, backlog{}
 	f.clock.Store(fresh.clock.Load())
-	return old.remove()
+	return old.file.remove()
 }
 
 var errSnapshot = errors.New("the snapshot is damaged or has an unknown version")
@@ -124,17 +111,9 @@ func (f *fsm) read(r *bufio.Reader) error {
 	if err := f.readCalls(r); err != nil {
 		return err
 	}
-	var count uint64
-	for more := true; more; {
-		err := f.store.Update(func(tx *bbolt.Tx) (err error) {
-			var n uint64
-			n, more, err = f.readRecords(r, pageOf(tx))
-			count += n
-			return err
-		})
-		if err != nil {
-			return err
-		}
+	count, err := f.store.Load().load(r)
+	if err != nil {
+		return err
 	}
 	var said [8]byte
 	if _, err := io.ReadFull(r, said[:]); err != nil {
@@ -143,7 +122,8 @@ func (f *fsm) read(r *bufio.Reader) error {
 	if binary.BigEndian.Uint64(said[:]) != count {
 		return errSnapshot
 	}
-	return nil
+	_, err = io.Copy(io.Discard, r) // a source may report a wrong checksum only at its end
+	return err
 }
 
 func (f *fsm) readCalls(r *bufio.Reader) error {
@@ -169,42 +149,65 @@ func (f *fsm) readCalls(r *bufio.Reader) error {
 	return nil
 }
 
-// readRecords reads the records of one transaction and reports whether there may be more.
-func (f *fsm) readRecords(r *bufio.Reader, p page) (n uint64, more bool, err error) {
-	p.records.FillPercent = 0.9 // the records are sorted
-	for size := 0; size < restoreBatch; n++ {
-		kind, err := r.ReadByte()
-		switch {
+// load fills an empty store with the entries of a snapshot, and returns their number.
+func (w *working) load(r *bufio.Reader) (count uint64, err error) {
+	const fill = pageSize * 9 / 10 // leaves room for a few writes
+	var (
+		path, raw, last, content []byte
+		bucket                   []byte // how the paths of the current bucket begin
+		at                       scope
+		grown                    int64 // in that bucket
+	)
+	for ; ; count++ {
+		switch mark, err := r.ReadByte(); {
 		case err != nil:
-			return n, false, err
-		case kind == 0:
-			return n, false, nil
-		case kind != 1:
-			return n, false, errSnapshot
+			return count, err
+		case mark == 0:
+			w.usage.applied(CallID{}, at, grown)
+			return count, w.extend(content)
+		case mark != entryMark:
+			return count, errSnapshot
 		}
-		path, err := readBytes(r, 1, maxPath)
-		if err != nil {
-			return n, false, err
+		if path, err = readField(r, path, 1, maxPath); err != nil {
+			return count, err
 		}
-		raw, err := readBytes(r, recordHead, maxRecord)
-		if err != nil {
-			return n, false, err
+		if raw, err = readField(r, raw, recordHead, maxRecord); err != nil {
+			return count, err
 		}
-		at, _, ok := split(path)
-		if !ok {
-			return n, false, errSnapshot
+		if bucket == nil || !bytes.HasPrefix(path, bucket) {
+			w.usage.applied(CallID{}, at, grown)
+			next, key, ok := split(path)
+			if !ok {
+				return count, errSnapshot
+			}
+			bucket, at, grown = bytes.Clone(path[:len(path)-len(key)]), next, 0
 		}
-		grown, err := p.put(path, decodeRecord(raw))
-		if err != nil {
-			return n, false, err
+		key := string(path[len(bucket):])
+		sorted := bytes.Compare(path, last) > 0
+		if !sorted || len(content)+len(path)+len(raw) > fill {
+			if err := w.extend(content); err != nil {
+				return count, err
+			}
+			content = content[:0]
 		}
-		f.store.usage.applied(CallID{}, at, grown)
-		size += len(path) + len(raw)
+		grown += capability.KeySize(key, len(raw)-recordHead)
+		if sorted {
+			content, last = appendEntry(content, path, decodeRecord(raw)), append(last[:0], path...)
+		} else { // earlier versions wrote and accepted such snapshots after a key had changed on disk
+			s, err := w.find(path)
+			if err == nil {
+				err = w.put(s, appendEntry(nil, path, decodeRecord(raw)))
+			}
+			if err != nil {
+				return count, err
+			}
+			grown -= s.size(key)
+		}
 	}
-	return n, true, nil
 }
 
-func readBytes(r *bufio.Reader, least, most uint64) ([]byte, error) {
+// readField reads a length and that many bytes, into buffer if they fit.
+func readField(r *bufio.Reader, buffer []byte, least, most uint64) ([]byte, error) {
 	n, err := binary.ReadUvarint(r)
 	if err != nil {
 		return nil, err
@@ -212,7 +215,7 @@ func readBytes(r *bufio.Reader, least, most uint64) ([]byte, error) {
 	if n < least || n > most {
 		return nil, errSnapshot
 	}
-	b := make([]byte, n)
-	_, err = io.ReadFull(r, b)
-	return b, err
+	field := slices.Grow(buffer[:0], int(n))[:n]
+	_, err = io.ReadFull(r, field)
+	return field, err
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	bbolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
@@ -72,29 +71,31 @@ func (s *Store) Check(ctx context.Context) error {
 
 // Get returns the value of a key.
 func (s *Store) Get(ctx context.Context, bucket, key string) (e capability.Entry, err error) {
-	err = s.read(ctx, bucket, key, func(p page, now int64) error {
-		r, ok := p.read(path(s.provider, bucket, key), now)
-		if !ok {
-			return capability.Errorf(capability.NotFound, "there is no key %q in bucket %q", key, bucket)
-		}
-		e = capability.Entry{Value: append([]byte{}, r.Value...), Revision: r.Revision}
-		return nil
-	})
-	return e, err
+	r, ok, err := s.lookUp(ctx, bucket, key)
+	if err == nil && !ok {
+		err = capability.Errorf(capability.NotFound, "there is no key %q in bucket %q", key, bucket)
+	}
+	if err != nil {
+		return e, err
+	}
+	return capability.Entry{Value: append([]byte{}, r.Value...), Revision: r.Revision}, nil
 }
 
 // Exists reports whether a key exists, and its revision.
 func (s *Store) Exists(ctx context.Context, bucket, key string) (revision uint64, ok bool, err error) {
-	err = s.read(ctx, bucket, key, func(p page, now int64) error {
-		var r record
-		r, ok = p.read(path(s.provider, bucket, key), now)
-		revision = r.Revision
-		return nil
+	r, ok, err := s.lookUp(ctx, bucket, key)
+	return r.Revision, ok, err
+}
+
+func (s *Store) lookUp(ctx context.Context, bucket, key string) (r record, ok bool, err error) {
+	err = s.read(ctx, bucket, key, func(w *working, now int64) error {
+		at, err := w.get(path(s.provider, bucket, key))
+		if ok = at.live(now); ok {
+			r = at.record
+		}
+		return err
 	})
-	if !ok {
-		revision = 0
-	}
-	return revision, ok, err
+	return r, ok, err
 }
 
 // Set writes a key.
@@ -119,27 +120,30 @@ func (s *Store) List(ctx context.Context, bucket, prefix, after string, limit in
 	if limit <= 0 || limit > capability.MaxList {
 		limit = capability.MaxList
 	}
-	err = s.read(ctx, bucket, "k", func(p page, now int64) error {
+	err = s.read(ctx, bucket, "k", func(w *working, now int64) error {
 		base := path(s.provider, bucket, "")
 		within := append(bytes.Clone(base), prefix...)
 		from := within
 		if after != "" && after >= prefix {
 			from = append(append(bytes.Clone(base), after...), 0)
 		}
-		c := p.records.Cursor()
-		for k, raw := c.Seek(from); k != nil && bytes.HasPrefix(k, within); k, raw = c.Next() {
-			if decodeRecord(raw).expired(now) {
-				continue
-			}
-			if len(keys) == limit {
+		return w.scan(from, func(path []byte, expires int64) bool {
+			switch {
+			case !bytes.HasPrefix(path, within):
+				return false
+			case expired(expires, now):
+			case len(keys) == limit:
 				more = true
-				return nil
+			default:
+				keys = append(keys, string(path[len(base):]))
 			}
-			keys = append(keys, string(k[len(base):]))
-		}
-		return nil
+			return !more
+		})
 	})
-	return keys, more, err
+	if err != nil {
+		return nil, false, err
+	}
+	return keys, more, nil
 }
 
 func valid(ctx context.Context, bucket, key string) error {
@@ -162,7 +166,7 @@ func (g *Group) leading() (*seat, error) {
 }
 
 // read calls fn with a view that contains every write acknowledged before the call.
-func (s *Store) read(ctx context.Context, bucket, key string, fn func(p page, now int64) error) error {
+func (s *Store) read(ctx context.Context, bucket, key string, fn func(w *working, now int64) error) error {
 	if err := valid(ctx, bucket, key); err != nil {
 		return err
 	}
@@ -173,11 +177,15 @@ func (s *Store) read(ctx context.Context, bucket, key string, fn func(p page, no
 	if err := s.group.confirm(ctx, at); err != nil {
 		return ended(err)
 	}
-	err = at.State.view(func(p page) error { return fn(p, at.State.now()) })
-	if errors.Is(err, bbolterrors.ErrDatabaseNotOpen) { // the seat was just closed
-		return s.group.notLeader()
+	return ended(s.group.readError(at.State.view(func(w *working) error { return fn(w, at.State.now()) })))
+}
+
+// readError tells callers to try again if the store has failed or was just closed.
+func (g *Group) readError(err error) error {
+	if errors.Is(err, errBroken) || errors.Is(err, errClosed) {
+		return capability.Errorf(capability.Unavailable, "%w: %w", err, g.NotLeader())
 	}
-	return ended(err)
+	return err
 }
 
 // write replicates a command and returns the number in its answer.
@@ -248,7 +256,7 @@ func (s *Store) claim(ctx context.Context, at *seat, c *command) error {
 	for more := true; ; {
 		grown, err := at.State.growth(c)
 		if err != nil {
-			return nil //nolint:nilerr // the write fails, too, and then the store is rebuilt
+			return s.group.readError(err)
 		}
 		err = at.State.usage().claim(c.CallID, scope{c.Provider, c.Bucket}, grown, s.quota)
 		if err == nil || !more || !at.State.expiredKeys() {

@@ -85,13 +85,16 @@ func (u *usage) settleLocked(id CallID) {
 
 // growth returns how many bytes a write adds to the stored keys, given the current ones.
 func (f *fsm) growth(c *command) (more int64, err error) {
-	err = f.view(func(p page) error {
-		at := path(c.Provider, c.Bucket, c.Key)
+	err = f.view(func(w *working) error {
+		s, err := w.get(path(c.Provider, c.Bucket, c.Key))
+		if err != nil {
+			return err
+		}
 		size := len(c.Value)
 		if c.Op == opIncrement {
 			text := []byte("0")
-			if old, there := p.read(at, f.now()); there {
-				text = old.Value
+			if s.live(f.now()) {
+				text = s.Value
 			}
 			sum, err := decimal.Add(text, c.By)
 			if err != nil {
@@ -99,15 +102,16 @@ func (f *fsm) growth(c *command) (more int64, err error) {
 			}
 			size = len(strconv.FormatInt(sum, 10))
 		}
-		more = capability.KeySize(c.Key, size) - p.size(at)
+		more = capability.KeySize(c.Key, size) - s.size(c.Key)
 		return nil
 	})
 	return more, err
 }
 
-// split returns the parts of a path. ok is false if it is damaged.
-func split(path []byte) (at scope, key string, ok bool) {
-	r := fields{rest: path}
-	at = scope{r.text(maxName), r.text(maxName)}
-	return at, string(r.rest), !r.damaged
+// size returns how many bytes the key in a slot counts, expired or not.
+func (s slot) size(key string) int64 {
+	if !s.stored {
+		return 0
+	}
+	return capability.KeySize(key, len(s.Value))
 }
