@@ -29,6 +29,9 @@ type Kind[S State] struct {
 	// every time. A new leader waits for the lease of the old one. It must never become shorter in a
 	// later version.
 	Lease time.Duration
+	// Skip returns the index after which a founding continues a log that ends at last, also a new
+	// one. It must not be lower than last. nil to skip nothing.
+	Skip func(last uint64) uint64
 	// Upkeep is called about once a second on the leader, and again at once if it returns true. nil
 	// for nothing.
 	Upkeep func(context.Context, *Seat[S]) (more bool)

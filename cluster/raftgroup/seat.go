@@ -124,6 +124,7 @@ func (g *Group[S]) found(ctx context.Context, s *Seat[S]) (err error) {
 		ID: raft.ServerID(g.cfg.NodeID), Address: raft.ServerAddress(s.gate.Addr().String()), Suffrage: raft.Voter,
 	}}}
 	_, spells := raft.NewInmemTransport(raft.ServerAddress(s.gate.Addr().String())) // only encodes addresses here
+	snapshots = g.kind.skipping(snapshots)
 	switch {
 	case has:
 		if err := raft.RecoverCluster(g.raftConfig(), state, s.store, s.store, snapshots, spells, alone); err != nil {
@@ -133,7 +134,11 @@ func (g *Group[S]) found(ctx context.Context, s *Seat[S]) (err error) {
 		// This node has lost its disk. The others have the group's data and will add it.
 		g.cfg.Log.WarnContext(ctx, "this node founded the group but has lost its data; waiting until the others add it")
 	default:
-		if err := raft.BootstrapCluster(g.raftConfig(), s.store, s.store, snapshots, spells, alone); err != nil {
+		err := raft.BootstrapCluster(g.raftConfig(), s.store, s.store, snapshots, spells, alone)
+		if err == nil && g.kind.Skip != nil { // only a snapshot can skip indexes
+			err = raft.RecoverCluster(g.raftConfig(), state, s.store, s.store, snapshots, spells, alone)
+		}
+		if err != nil {
 			return fmt.Errorf("found the group: %w", err)
 		}
 	}

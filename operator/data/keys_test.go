@@ -113,6 +113,24 @@ func restore(t *testing.T, s *Service, overwrite bool, ranges ...*pb.KeyRange) {
 	}
 }
 
+// The revisions of a new cluster once began at 1 again, so that a compare-and-swap with a revision of
+// the old cluster could succeed.
+func TestRestoreRepeatsNoRevision(t *testing.T) {
+	t.Parallel()
+	old := lead(t)
+	set(t, old, map[string]string{"kv/b/lock": "saved"})
+	saved := export(t, old)
+	last, err := old.cfg.Keys.Store("kv", unlimited).Set(t.Context(), "b", "lock", []byte("later"), capability.SetOptions{})
+	must(t, err)
+	for name, s := range map[string]*Service{"the same cluster": old, "a new cluster": lead(t)} {
+		restore(t, s, true, saved...)
+		e, err := s.cfg.Keys.Store("kv", unlimited).Get(t.Context(), "b", "lock")
+		if err != nil || string(e.Value) != "saved" || e.Revision <= last {
+			t.Errorf("%s has %q at revision %d, %v; want a revision after %d", name, e.Value, e.Revision, err, last)
+		}
+	}
+}
+
 // many returns keys for more than two ranges, and some that are large.
 func many() map[string]string {
 	all := map[string]string{"kv/b/a": "1", "other/b/a": "2", "own:/b/a": "3"}

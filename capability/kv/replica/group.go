@@ -48,6 +48,7 @@ func New(cfg Config) (g *Group, err error) {
 	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	g.Group, err = raftgroup.New(cfg, raftgroup.Kind[*fsm]{
 		Name: "the replicated keys", Metrics: "wasmatrix_kv_replica", Subject: "the replicated key-value store", Upkeep: sweep,
+		Skip: func(last uint64) uint64 { return foundingIndex(last, time.Now()) },
 		Open: func(o raftgroup.Opening) (*fsm, raft.SnapshotStore, error) {
 			snapshots, err := o.Snapshots(snapshotsKept)
 			if err != nil {

@@ -311,7 +311,7 @@ func TestLogIsCompactedWhenItHasGrown(t *testing.T) {
 		}
 	}
 	waitFor(t, "a snapshot", func() string {
-		if all, err := c.leader().Current().Snapshots.List(); err != nil || len(all) == 0 {
+		if all, err := c.leader().Current().Snapshots.List(); err != nil || len(all) < 2 { // the founding wrote the first
 			return fmt.Sprint("none, ", err)
 		}
 		return ""
