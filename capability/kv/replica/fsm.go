@@ -32,6 +32,7 @@ type fsm struct {
 	grown    chan uint64   // holds a value when a snapshot is due
 	broke    chan struct{} // closed when the store is damaged or not writable
 	breaking sync.Once
+	history  history
 
 	pending *semaphore.Weighted // bytes of writes in flight
 }
@@ -92,6 +93,7 @@ func (f *fsm) applyEntry(l *raft.Log) (a answer) {
 		}
 		f.backlog.add(l)
 	}
+	f.history.add(mark{l.Index, w.digest})
 	return a
 }
 

@@ -18,7 +18,7 @@ const (
 	// Further writes wait until their context ends.
 	maxPendingBytes = 32 << 20
 	callOverhead    = 4 << 10
-	snapshotsKept = 2
+	snapshotsKept   = 2
 	// Maximum number of expired keys removed by one command.
 	sweepLimit = 1000
 )
@@ -39,15 +39,18 @@ type (
 type Group struct {
 	*raftgroup.Group[*fsm]
 
+	nodeID  string
+	dir     string
 	working string // the directory of the working stores, which is cleared at each start
 }
 
 // New returns a group. It does nothing before Run.
 func New(cfg Config) (g *Group, err error) {
-	g = &Group{working: filepath.Join(cfg.Dir, "working")}
+	g = &Group{nodeID: cfg.NodeID, dir: cfg.Dir, working: filepath.Join(cfg.Dir, "working")}
 	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	g.Group, err = raftgroup.New(cfg, raftgroup.Kind[*fsm]{
 		Name: "the replicated keys", Metrics: "wasmatrix_kv_replica", Subject: "the replicated key-value store", Upkeep: sweep,
+		Verify: g.verify, Answer: tellDigest,
 		Skip: func(last uint64) uint64 { return foundingIndex(last, time.Now()) },
 		Open: func(o raftgroup.Opening) (*fsm, raft.SnapshotStore, error) {
 			snapshots, err := o.Snapshots(snapshotsKept)

@@ -92,6 +92,7 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	}
 	old := f.store.Swap(fresh.store.Load())
 	f.calls, f.backlog = fresh.calls, backlog{}
+	f.history.clear()
 	f.clock.Store(fresh.clock.Load())
 	return old.file.remove()
 }
