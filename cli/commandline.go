@@ -17,7 +17,7 @@ import (
 // for the guest, so they stay as they are.
 func tidy(app *cli.App, args []string) ([]string, error) {
 	if len(args) > 2 && (args[1] == "help" || args[1] == "h") {
-		topic := slices.DeleteFunc(slices.Clone(args[2:]), func(word string) bool { return word == "help" })
+		topic := slices.DeleteFunc(slices.Clone(args[2:]), func(word string) bool { return word == "help" || word == "" })
 		args = slices.Concat(args[:1], topic, []string{"--help"})
 	}
 	args, err := commandFirst(app, args)
@@ -98,7 +98,7 @@ func commandFirst(app *cli.App, args []string) ([]string, error) {
 	if len(commands) == 0 {
 		return slices.Concat(name, t.read, t.rest), t.err
 	}
-	ofClient := func(f string) bool { return f != "--help" && f != "--version" }
+	ofClient := func(f string) bool { return !strings.HasPrefix(f, "--help") && !strings.HasPrefix(f, "--version") }
 	if len(t.rest) == 0 && slices.ContainsFunc(t.read, ofClient) {
 		t.reject("COMMAND is missing")
 	}

@@ -190,3 +190,14 @@ func TestEmptyVariableRemovesTheConstraintsInAnUpdate(t *testing.T) {
 		t.Errorf("the update changes %q", changing)
 	}
 }
+
+// 64ca27c prints the help for these command lines, but bf415049 rejected them.
+func TestCommandLinesWithoutACommandPrintTheHelp(t *testing.T) {
+	for _, args := range [][]string{{"help", ""}, {"--help=false"}, {"--version=false"}} {
+		var said strings.Builder
+		code := Main(append([]string{"wasmatrix"}, args...), &said, &said, Build{})
+		if code != exitDone || !strings.Contains(said.String(), "USAGE:") {
+			t.Errorf("%q has exit code %d: %s", args, code, &said)
+		}
+	}
+}
