@@ -25,19 +25,12 @@ const released = "64ca27c"
 // downgraded again. All commands are those of the released version.
 func TestRollingUpgradeAndDowngrade(t *testing.T) {
 	t.Parallel()
-	if err := exec.Command("git", "cat-file", "-e", released+"^{commit}").Run(); err != nil {
-		t.Skipf("this copy of the source has no history, so it lacks commit %s: %v", released, err)
-	}
-	dir := t.TempDir()
-	old, err := rig.BuildRevision(released, dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	old, source := buildReleased(t, released)
 	upgraded := product
 	upgraded.Client = old.Client
 	c := old.Form(t, 3)
 	waitVoters(t, c, 3)
-	data := store(t, c, filepath.Join(dir, "source"))
+	data := store(t, c, source)
 	data.check(t, c, "before the upgrade")
 
 	newcomer := c.Node("n4")
@@ -75,6 +68,20 @@ func TestRollingUpgradeAndDowngrade(t *testing.T) {
 		c.WaitFormed(4)
 		data.check(t, c, "after the downgrade of "+n.Name)
 	}
+}
+
+// buildReleased builds a commit, and returns it with the directory of its source.
+func buildReleased(t *testing.T, commit string) (old rig.Product, source string) {
+	t.Helper()
+	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
+		t.Skipf("this copy of the source has no history, so it lacks commit %s: %v", commit, err)
+	}
+	dir := t.TempDir()
+	old, err := rig.BuildRevision(commit, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return old, filepath.Join(dir, "source")
 }
 
 // worksWithAnOldLeader checks the status page and the current command line on a new node.

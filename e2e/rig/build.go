@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -75,8 +76,8 @@ func BuildClient(dir string) (Product, error) {
 	return NewProduct(binary), build(root, binary, "CGO_ENABLED=0", PlainFlags...)
 }
 
-// BuildRevision builds a git revision into dir, without the race detector. It returns an error if
-// the clone doesn't have the revision.
+// BuildRevision builds a git revision into dir, with the tags of its Makefile and without the race
+// detector. It returns an error if the clone doesn't have the revision.
 func BuildRevision(revision, dir string) (Product, error) {
 	root, err := Root()
 	if err != nil {
@@ -91,8 +92,16 @@ func BuildRevision(revision, dir string) (Product, error) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return Product{}, fmt.Errorf("get revision %s: %w\n%s", revision, err, out)
 	}
+	makefile, err := os.ReadFile(filepath.Join(source, "Makefile"))
+	if err != nil {
+		return Product{}, err
+	}
+	tags := regexp.MustCompile(`(?m)^TAGS +:= (\S+)$`).FindSubmatch(makefile)
+	if tags == nil {
+		return Product{}, fmt.Errorf("the Makefile of revision %s sets no TAGS", revision)
+	}
 	binary := filepath.Join(dir, "wasmatrix")
-	return NewProduct(binary), build(source, binary, "CGO_ENABLED=0", PlainFlags...)
+	return NewProduct(binary), build(source, binary, "CGO_ENABLED=0", "-trimpath", "-tags="+string(tags[1]))
 }
 
 func build(root, binary, env string, flags ...string) error {

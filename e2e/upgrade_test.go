@@ -1,0 +1,274 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/e2e/pebble"
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/internal/guest"
+)
+
+const (
+	// releasedWithData is the first released commit with databases, apps, secrets and certificates.
+	releasedWithData = "bf415049"
+	shopHost         = "shop.example.test"
+)
+
+// shop is a cluster of that commit with data of each kind.
+type shop struct {
+	*acmeCluster
+
+	old            rig.Product
+	appFile        string
+	admin, revoked string // tokens
+	serial         string // of the certificate
+	backup         string
+	keys, rows     *writer
+}
+
+// Three nodes are upgraded one by one, while clients write keys and rows. Commands are those of the
+// released version, unless it lacks them.
+func TestRollingUpgradeKeepsAllData(t *testing.T) {
+	t.Parallel()
+	old, source := buildReleased(t, releasedWithData)
+	s := &shop{acmeCluster: formACME(t, old, 3, pebble.Config{}), old: old}
+	waitVoters(t, s.Cluster, 3)
+	s.fill(t, source)
+	s.keys, s.rows = startWriter(t, s.Nodes(), s.writeKey), startWriter(t, s.Nodes(), s.writeRow)
+	s.check(t, "before the upgrade")
+
+	upgraded := product
+	upgraded.Client = old.Client
+	for at, n := range s.Nodes() {
+		n.Install(upgraded)
+		takeDown(t, n, at != 1)
+		n.Restart()
+		rig.Wait(t, n.Name+" to be ready", 2*time.Minute, func() error { return isReady(n) })
+		s.WaitFormed(3)
+		waitVoters(t, s.Cluster, 3)
+		s.check(t, "after the upgrade of "+n.Name)
+	}
+	s.keys.stop()
+	s.rows.stop()
+	s.hasAllWrites(t)
+	s.changes(t)
+	s.restores(t)
+}
+
+func (s *shop) fill(t *testing.T, source string) {
+	t.Helper()
+	notes, err := guest.BuildGo(t.Context(), filepath.Join(source, "examples", "notes", "go"), "-buildmode=c-shared")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.appFile, s.backup = filepath.Join(t.TempDir(), "wasmatrix.yaml"), filepath.Join(t.TempDir(), "backup")
+	app := fmt.Sprintf(`app: shop
+components:
+  notes: {module: %[2]q, http: %[1]s/notes, count: 2, capability: {kv: [kv:read, kv:write]}}
+  vault: {module: %[3]q, http: %[1]s/vault, count: 2, secret: {KEY: key}, env: "V=${V}"}
+`, shopHost, notes, guest.C(t, filepath.Join("testdata", "secret.c")))
+	if err := os.WriteFile(s.appFile, []byte(app), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n := s.Any()
+	s.authority.Name(n.IP, shopHost)
+	s.serve(shopHost)
+	s.serial = s.waitServed(shopHost)
+	n.JSON(new(any), "secret", "set", "key", planted)
+	for _, version := range []string{"V=1", "V=2"} {
+		n.JSON(new(any), "deploy", "--timeout", "2m", "--set", version, s.appFile)
+	}
+	var admin struct{ Token string }
+	n.JSON(&admin, "token", "create", "--name", "mia", "--role", "admin")
+	s.admin, s.revoked = admin.Token, createToken(t, n, "revoked")
+	n.JSON(new(any), "token", "revoke", "revoked")
+	stores(t, n, "set a 1", "set a = 1")
+	query(t, n, "shop", "CREATE TABLE t(id INTEGER PRIMARY KEY)")
+	query(t, n, "archive", "CREATE TABLE t(a); INSERT INTO t VALUES (randomblob(2000000))") // nobody writes to it later
+	n.JSON(new(any), "operator", "snapshot", "save", s.backup)
+}
+
+// ask sends a request to the app, and returns an error unless the answer contains a text.
+func (s *shop) ask(via *rig.Node, method, path, body, want string) error {
+	req, err := http.NewRequest(method, "https://"+shopHost+path, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	resp, err := s.client(via).Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	got, err := io.ReadAll(resp.Body)
+	if err == nil && (resp.StatusCode != http.StatusOK || !strings.Contains(string(got), want)) {
+		err = fmt.Errorf("%s through %s: %s %s, want %s", path, via.Name, resp.Status, got, want)
+	}
+	return err
+}
+
+func (s *shop) writeKey(via *rig.Node, id int) error {
+	return s.ask(via, http.MethodPut, fmt.Sprint("/notes/n", id), strconv.Itoa(id), "")
+}
+
+func (s *shop) writeRow(via *rig.Node, id int) error {
+	out, err := exec.Command(s.old.Client, "sql", "--addr", via.RPC(), "--token", s.admin, "--timeout", "5s",
+		"shop", fmt.Sprintf("INSERT INTO t VALUES (%d)", id)).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
+// check fails the test unless writes succeed, and each node serves what fill has stored.
+func (s *shop) check(t *testing.T, when string) {
+	t.Helper()
+	s.keys.waitForMore(t, "keys "+when)
+	s.rows.waitForMore(t, "rows "+when)
+	if serial := s.waitServed(shopHost); serial != s.serial {
+		t.Errorf("%s, the certificate is %s instead of %s", when, serial, s.serial)
+	}
+	for _, n := range s.Nodes() {
+		s.waitSecret(t, n, planted)
+		if err := n.CLIAs(s.admin, "app", "inspect", "shop").Err(); err != nil {
+			t.Errorf("%s, a user asks %s for the app: %v", when, n.Name, err)
+		}
+		if n.CLIAs(s.revoked, "ps").Err() == nil {
+			t.Errorf("%s, %s accepts a revoked token", when, n.Name)
+		}
+	}
+	wantRows(t, s.Any(), "archive", "SELECT length(a) FROM t", "[[2000000]]")
+}
+
+func (s *shop) waitSecret(t *testing.T, via *rig.Node, value string) {
+	t.Helper()
+	rig.Wait(t, "the secret through "+via.Name, time.Minute, func() error {
+		return s.ask(via, http.MethodGet, "/vault?show", "", backwards(value))
+	})
+}
+
+// hasAllWrites checks that no acknowledged write is lost.
+func (s *shop) hasAllWrites(t *testing.T) {
+	t.Helper()
+	for _, id := range s.keys.acknowledged() {
+		rig.Wait(t, "an acknowledged key", time.Minute, func() error {
+			return s.ask(s.Nodes()[id%3], http.MethodGet, fmt.Sprint("/notes/n", id), "", fmt.Sprintf(`"%d"`, id))
+		})
+	}
+	var rows [][1]int
+	if err := json.Unmarshal([]byte(query(t, s.Any(), "shop", "SELECT id FROM t")), &rows); err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range s.rows.acknowledged() {
+		if !slices.Contains(rows, [1]int{id}) {
+			t.Errorf("row %d is lost", id)
+		}
+	}
+	wantRows(t, s.Any(), "archive", "PRAGMA integrity_check", `[["ok"]]`)
+}
+
+// changes checks that the old command line changes old data on new nodes.
+func (s *shop) changes(t *testing.T) {
+	t.Helper()
+	n := s.Any()
+	n.JSON(new(any), "app", "rollback", "--timeout", "2m", "shop")
+	n.JSON(new(any), "deploy", "--timeout", "2m", "--set", "V=3", s.appFile)
+	var app api.App
+	if n.JSON(&app, "app", "inspect", "shop"); len(app.Releases) != 4 {
+		t.Errorf("after two releases in each version, the app is %+v", app)
+	}
+	n.JSON(new(any), "secret", "set", "--timeout", "2m", "key", "another")
+	s.waitSecret(t, n, "another")
+	s.wantAccepted(pebble.Finalize, 1)
+}
+
+// restores checks that backups by the old command line, of old and of new nodes, work on a new host.
+func (s *shop) restores(t *testing.T) {
+	t.Helper()
+	later := filepath.Join(t.TempDir(), "later")
+	s.Any().JSON(new(any), "operator", "snapshot", "save", later)
+	for _, n := range s.Nodes() {
+		n.Kill()
+	}
+	c := product.New(t)
+	n := c.Node("new")
+	n.Start("--bootstrap-from", s.backup, "--join-token", "")
+	c.WaitFormed(1)
+	if err := n.CLIAs(s.admin, "operator", "snapshot", "restore", s.backup).Err(); err != nil {
+		t.Fatal(err)
+	}
+	stores(t, n, "get a", "get a = 1")
+	wantRows(t, n, "archive", "SELECT length(a) FROM t", "[[2000000]]")
+	vault := n.Run("--secret", "KEY=key", guest.C(t, filepath.Join("testdata", "secret.c")), "--", "3600000")[0]
+	waitPrinted(t, n, vault.InstanceID, backwards(planted), 0)
+
+	n.Install(rig.Product{Node: product.Node, Client: s.old.Client})
+	n.JSON(new(any), "operator", "snapshot", "restore", "--overwrite", later)
+	last := slices.Max(s.rows.acknowledged())
+	wantRows(t, n, "shop", fmt.Sprint("SELECT count(*) FROM t WHERE id = ", last), "[[1]]")
+}
+
+// writer writes through all nodes in turn, and remembers what they have acknowledged.
+type writer struct {
+	stop func()
+
+	mu     sync.Mutex // guards the fields below
+	ids    []int
+	failed error // the last failure
+}
+
+func startWriter(t *testing.T, nodes []*rig.Node, write func(via *rig.Node, id int) error) *writer {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	var work sync.WaitGroup
+	w := &writer{stop: func() { cancel(); work.Wait() }}
+	t.Cleanup(w.stop)
+	work.Go(func() {
+		for id, tick := 0, time.Tick(200*time.Millisecond); ctx.Err() == nil; id++ {
+			err := write(nodes[id%len(nodes)], id)
+			w.mu.Lock()
+			if err == nil {
+				w.ids = append(w.ids, id)
+			} else {
+				w.failed = err
+			}
+			w.mu.Unlock()
+			<-tick
+		}
+	})
+	return w
+}
+
+func (w *writer) acknowledged() []int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.ids)
+}
+
+// waitForMore waits for three more writes in a row, which is one through each node.
+func (w *writer) waitForMore(t *testing.T, what string) {
+	t.Helper()
+	before := len(w.acknowledged())
+	rig.Wait(t, "writes of "+what, 2*time.Minute, func() error {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if n := len(w.ids); n < before+3 || w.ids[n-1]-w.ids[n-3] != 2 {
+			return errors.Join(fmt.Errorf("%d have succeeded", n-before), w.failed)
+		}
+		return nil
+	})
+}
