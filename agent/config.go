@@ -54,6 +54,8 @@ type Config struct {
 	// Requests returns how many HTTP requests this node has received, for the reports to the voters.
 	// Default: not reported.
 	Requests func() []*pb.RouteRequests
+	// Foreign reports whether an order comes from the leader of another cluster. Optional.
+	Foreign func(*pb.Fence) bool
 	// OnLeader is called when an order comes from a newer leader than the last one. Optional.
 	OnLeader func(nodeID, addr string, term uint64)
 	// Log is the agent's logger. Default: discard.

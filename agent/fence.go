@@ -26,6 +26,10 @@ func (a *Agent) obey(ctx context.Context, f *pb.Fence, do func() error) error {
 	if err := a.confirmTerm(ctx, f.GetTerm()); err != nil {
 		return err
 	}
+	if f != nil && a.cfg.Foreign != nil && a.cfg.Foreign(f) {
+		return rpc.Errorf(rpc.CommunicationFailure, "node %s doesn't know the leader %s, which may belong to another cluster",
+			a.cfg.NodeName, f.GetLeaderId())
+	}
 	a.mu.Lock()
 	newer, err := a.fenceLocked(f)
 	if err == nil && do != nil {

@@ -29,6 +29,7 @@ type Cluster struct {
 	openStream func() StreamLayer
 	peers      *peerFile
 	metrics    *metrics
+	foreign    foreignCalls
 
 	gossip *memberlist.Memberlist // set by Start
 	seat   atomic.Pointer[seat]   // set by Start

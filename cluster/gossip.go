@@ -51,7 +51,7 @@ func (c *Cluster) security() *security {
 	if c.cfg.Identity == nil {
 		return nil
 	}
-	return &security{identity: c.cfg.Identity, strangers: c.cfg.Strangers}
+	return &security{identity: c.cfg.Identity, strangers: c.cfg.Strangers, foreign: c.NoteForeignCall}
 }
 
 // mostPings limits the pings that spread one announcement. Gossip's regular ticks do the rest.

@@ -84,7 +84,8 @@ func (c *Cluster) compatible(peer *memberlist.Node, meta *pb.GossipMeta) error {
 		}
 	}
 	ours, theirs := c.ClusterID(), meta.GetClusterId()
-	if ours != "" && theirs != "" && ours != theirs {
+	if theirs != "" && ours != theirs && (ours != "" || c.Solitary()) { // a solitary node is about to choose its own id
+		c.NoteForeignCall(addr)
 		return &ForeignClusterError{Ours: ours, Theirs: theirs, Name: meta.GetName(), Addr: addr}
 	}
 	return c.nameFree(peer.Name, meta.GetName(), addr)

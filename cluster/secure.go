@@ -23,6 +23,8 @@ type security struct {
 	// strangers serves the TLS connections of callers that don't gossip: users, and nodes that want
 	// to join.
 	strangers func(net.Conn)
+	// foreign is told the address of a caller that is a node of another cluster.
+	foreign func(addr string)
 }
 
 // seal encrypts a packet.
@@ -99,6 +101,9 @@ func (s *security) server(conn net.Conn) (net.Conn, error) {
 		return nil, err
 	}
 	if err := secured.Handshake(); err != nil {
+		if identity.IsForeignNode(secured, err) {
+			s.foreign(conn.RemoteAddr().String())
+		}
 		return nil, err
 	}
 	return secured, conn.SetDeadline(time.Time{})

@@ -47,7 +47,9 @@ type Config struct {
 	ClaimsPath string
 	// Certificates returns the certificates for the host of a route; nil for none.
 	Certificates func(host string) []*pb.HostCertificate
-	Log          *slog.Logger
+	// Warnings returns what else `wasmatrix status` and the leader's log should say; nil for nothing.
+	Warnings func() []string
+	Log      *slog.Logger
 	// Registerer receives the metrics; nil for none.
 	Registerer prometheus.Registerer
 	// Tracer traces what the leader does on its own for an instance; nil for none.

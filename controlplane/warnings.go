@@ -22,6 +22,9 @@ const cutOff = "this node lost contact with most others at the same time, so it 
 
 // warnings returns what an operator should do, the most urgent first.
 func (s *Server) warnings(members []*pb.Member) (all []string) {
+	if s.cfg.Warnings != nil {
+		all = s.cfg.Warnings()
+	}
 	if without, _ := s.leaderless(); without >= electionMost {
 		reason, advice := s.whyLeaderless()
 		all = append(all, fmt.Sprintf("there is no leader, so nothing starts, stops or moves: %s; %s", reason, advice))

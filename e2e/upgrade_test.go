@@ -196,7 +196,7 @@ func (s *shop) changes(t *testing.T) {
 	s.wantAccepted(pebble.Finalize, 1)
 }
 
-// restores checks that backups by the old command line, of old and of new nodes, work on a new host.
+// restores checks that the old command line's backups of old and new nodes work on a new host.
 func (s *shop) restores(t *testing.T) {
 	t.Helper()
 	later := filepath.Join(t.TempDir(), "later")

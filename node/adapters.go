@@ -77,7 +77,7 @@ func (n *node) servesControlPlane(ctx context.Context) error {
 		return rpc.Errorf(rpc.NoLeader, "the new leader %q is still asking the nodes for their instances; try again",
 			status.GetLeaderName())
 	}
-	return nil
+	return n.stray(ctx)
 }
 
 // queryInstance returns the leader's record of an instance.

@@ -161,10 +161,15 @@ func (n *node) openCluster(context.Context) (err error) {
 		GossipProfile: cfg.GossipProfile, TimingMultiplier: cfg.TimingMultiplier, Log: cfg.Log, Registerer: n.metrics,
 		Identity: n.identity, Founder: n.admission.Founder, Strangers: n.port.Take,
 		Hold: (&rpc.Limit{PerAddr: maxGossipPerAddr, Total: maxGossip}).Hold,
-	}, n.fsm, func() cluster.StreamLayer { return n.port.RaftStream(n.addr(cfg.RPCPort)) })
-	if err != nil || n.identity == nil {
+	}, n.fsm, func() cluster.StreamLayer { return n.cluster.Screen(n.port.RaftStream(n.addr(cfg.RPCPort))) })
+	if err != nil {
 		return err
 	}
+	n.emptiness.replayed.Store(n.cluster.ClusterID() == "") // there is no log yet
+	if n.identity == nil {
+		return nil
+	}
+	n.port.OnForeignNode(n.cluster.NoteForeignCall)
 	n.access = access.New(n.identity, n.cluster, n.fsm, n.peers, n.secrets(),
 		func(e *pb.Event) { n.agent.RecordEvent(e) }, cfg.Log)
 	n.audit = access.OpenAuditLog(cfg.DataDir)
@@ -193,7 +198,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	n.replicas, err = replica.New(replica.Config{
 		NodeID: n.id, Dir: filepath.Join(cfg.DataDir, "keys"), TimingMultiplier: cfg.TimingMultiplier, Log: cfg.Log,
 		Registerer: n.metrics, Full: n.votersFull("keys"),
-		OpenStream: func() replica.StreamLayer { return n.port.ReplicaStream(n.addr(cfg.RPCPort)) }, Addr: n.rpcAddr,
+		OpenStream: func() replica.StreamLayer { return n.cluster.Screen(n.port.ReplicaStream(n.addr(cfg.RPCPort))) }, Addr: n.rpcAddr,
 	})
 	if err != nil {
 		return err
@@ -201,7 +206,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	n.databases, err = sqlreplica.New(sqlreplica.Config{
 		NodeID: n.id, Dir: filepath.Join(cfg.DataDir, "databases"), TimingMultiplier: cfg.TimingMultiplier, Log: cfg.Log,
 		Registerer: n.metrics, Full: n.votersFull("rows"),
-		OpenStream: func() replica.StreamLayer { return n.port.DatabaseStream(n.addr(cfg.RPCPort)) }, Addr: n.rpcAddr,
+		OpenStream: func() replica.StreamLayer { return n.cluster.Screen(n.port.DatabaseStream(n.addr(cfg.RPCPort))) }, Addr: n.rpcAddr,
 	})
 	if err != nil {
 		return err
@@ -221,7 +226,7 @@ func (n *node) openAgent(context.Context) (err error) {
 		Providers: n.providers,
 		NodeID:    n.id, NodeName: n.cfg.NodeName, JournalDir: filepath.Join(n.cfg.DataDir, "journal"),
 		MaxInstances: limits.Instances, MaxMemory: limits.Memory, MaxCPU: limits.CPU,
-		Process: n.process, Requests: n.requests, OnLeader: n.cluster.SetLeaderHint, Log: n.cfg.Log,
+		Process: n.process, Requests: n.requests, OnLeader: n.cluster.SetLeaderHint, Foreign: n.isForeignLeader, Log: n.cfg.Log,
 		Registerer: n.metrics, Tracer: n.traces.Tracer(),
 	}, n.engine, n.store, n.peers, voters{n.cluster})
 	return err
@@ -233,7 +238,7 @@ func (n *node) openControlPlane(context.Context) (err error) {
 	n.control = controlplane.New(controlplane.Config{
 		NodeID: n.id, NodeName: cfg.NodeName, RPCAddr: n.addr(cfg.RPCPort), Version: cfg.Version,
 		NodeLossGrace: cfg.NodeLossGrace, CopiesPath: filepath.Join(cfg.DataDir, "copies"),
-		ClaimsPath: filepath.Join(cfg.DataDir, "claims"), Certificates: n.describeCertificates,
+		ClaimsPath: filepath.Join(cfg.DataDir, "claims"), Certificates: n.describeCertificates, Warnings: n.strayWarnings,
 		Log: cfg.Log, Registerer: n.metrics, Tracer: n.traces.Tracer(),
 	}, n.cluster, n.fsm, n.peers, n.agent)
 	if len(cfg.Etcd.Endpoints) > 0 {
@@ -257,7 +262,7 @@ func (n *node) openServer(context.Context) error {
 	})
 	operators := operator.Config{
 		NodeID: n.id, NodeName: cfg.NodeName, Version: cfg.Version, DataDir: cfg.DataDir, Log: cfg.Log,
-		Logging: cfg.Logging, Sources: n.debugSources(),
+		Logging: cfg.Logging, Sources: n.debugSources(), Stray: n.stray,
 	}
 	if n.access != nil {
 		n.access.Register(n.server)
@@ -281,6 +286,7 @@ func (n *node) openWeb(context.Context) error {
 	n.self = pb.NewControlPlaneServiceClient(self)
 	n.web = web.New(web.Config{
 		Addr:         net.JoinHostPort(n.cfg.Bind, strconv.Itoa(n.cfg.HTTPPort)),
+		Stray:        n.stray,
 		ControlPlane: n.self, Providers: pb.NewProviderServiceClient(self), Apps: pb.NewAppServiceClient(self), Gatherer: n.metrics,
 		Data: pb.NewDataServiceClient(self), Registerer: n.metrics, Tracer: n.traces.Tracer(),
 		NodeName: n.cfg.NodeName, Version: n.cfg.Version, Log: n.cfg.Log, Session: n.webSession(), Secure: n.webSecurity(),

@@ -45,6 +45,8 @@ type node struct {
 	tuned        atomic.Pointer[Tunable] // the current values of the settings that can change
 	retuned      chan struct{}           // has a token when the leader must be told of a change
 
+	emptiness emptiness
+
 	admission access.Admission
 	identity  *identity.Keeper // nil without authentication
 	access    *access.Server   // nil without authentication

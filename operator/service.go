@@ -34,6 +34,9 @@ type Config struct {
 	Access Access
 	// Files that other parts of the node add to a bug report.
 	Sources []Source
+	// Stray returns an error while the cluster seems to be founded by mistake, so that its backup
+	// would be empty. nil for never.
+	Stray func(context.Context) error
 }
 
 // Access knows who may use the cluster.
@@ -335,6 +338,11 @@ func (s *Service) SaveSnapshot(ctx context.Context, _ *pb.SaveSnapshotRequest) (
 	}
 	if err := errors.Join(s.cluster.Barrier(ctx), s.cluster.VerifyLeader(ctx)); err != nil {
 		return nil, fmt.Errorf("make sure that the metadata is current: %w", err)
+	}
+	if s.cfg.Stray != nil {
+		if err := s.cfg.Stray(ctx); err != nil {
+			return nil, err
+		}
 	}
 	return &pb.SaveSnapshotResponse{Snapshot: s.snapshot()}, nil
 }

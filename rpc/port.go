@@ -55,8 +55,9 @@ type Port struct {
 	ln   net.Listener
 	grpc *lane
 
-	identity *identity.Keeper // nil without TLS
-	voter    func() string    // see PassUsersTo
+	identity *identity.Keeper  // nil without TLS
+	voter    func() string     // see PassUsersTo
+	foreign  func(addr string) // see OnForeignNode
 
 	work sync.WaitGroup
 
@@ -82,7 +83,7 @@ func newPort(ln net.Listener, id *identity.Keeper, log *slog.Logger) *Port {
 		log = slog.New(slog.DiscardHandler)
 	}
 	p := &Port{
-		log: log, identity: id, voter: func() string { return "" },
+		log: log, identity: id, voter: func() string { return "" }, foreign: func(string) {},
 		ln:      LimitConns(ln, &Limit{PerAddr: maxConnsPerAddr, Total: maxConns}, log),
 		grpc:    newLane(ln.Addr()),
 		streams: make(map[byte]*RaftStream),
@@ -99,6 +100,10 @@ func newPort(ln net.Listener, id *identity.Keeper, log *slog.Logger) *Port {
 // voter returns, unless it is empty. A node that doesn't vote can't check a user's token, and must
 // not see it. Call it before Run.
 func (p *Port) PassUsersTo(voter func() string) { p.voter = voter }
+
+// OnForeignNode makes the port report the address of each node of another cluster whose TLS
+// handshake fails. Call it before Run.
+func (p *Port) OnForeignNode(report func(addr string)) { p.foreign = report }
 
 // GRPC returns the listener for gRPC connections. It closes with the port.
 func (p *Port) GRPC() net.Listener { return p.grpc }

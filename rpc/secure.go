@@ -55,6 +55,9 @@ func (p *Port) open(conn net.Conn) (*openConn, byte, error) {
 		}
 		secured := tls.Server(conn, p.identity.Server(http2))
 		if err := secured.Handshake(); err != nil {
+			if identity.IsForeignNode(secured, err) {
+				p.foreign(conn.RemoteAddr().String())
+			}
 			return nil, 0, err
 		}
 		state := secured.ConnectionState()

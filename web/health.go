@@ -32,6 +32,9 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	status, err := s.askStatus(r.Context(), probeTimeout)
+	if err == nil && s.cfg.Stray != nil {
+		err = s.cfg.Stray(r.Context())
+	}
 	switch {
 	case err != nil:
 		refuse(w, http.StatusServiceUnavailable, s.explain(err))

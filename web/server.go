@@ -65,6 +65,8 @@ type Config struct {
 	Apps pb.AppServiceClient
 	// Data is a client of the same node for databases.
 	Data pb.DataServiceClient
+	// Stray returns an error while the cluster seems to be founded by mistake. Nil: never.
+	Stray func(context.Context) error
 	// Gatherer provides the metrics for /metrics.
 	Gatherer prometheus.Gatherer
 	// Registerer registers the metrics of this server. Nil: they aren't registered.

@@ -1,0 +1,88 @@
+package cluster
+
+import (
+	"net"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+)
+
+const (
+	// foreignCallsLast is how long after a call the other cluster still counts as calling. Its nodes
+	// dial a missing one at least twice in that time.
+	foreignCallsLast = 3 * joinAgainLate
+	// foreignHelloLimit is how long a caller may take to show that it is a node.
+	foreignHelloLimit = time.Second
+)
+
+// foreignCalls records calls by nodes of other clusters. Anybody can fake them.
+type foreignCalls struct {
+	mu   sync.Mutex // guards the fields below
+	host string     // of the first call since the last pause
+	last time.Time
+}
+
+// NoteForeignCall records that a node of another cluster has called from an address.
+func (c *Cluster) NoteForeignCall(addr string) {
+	f := &c.foreign
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.last) > foreignCallsLast {
+		f.host, _, _ = net.SplitHostPort(addr)
+	}
+	f.last = time.Now()
+}
+
+// ForeignCaller returns the IP address of a node of another cluster while such nodes keep calling,
+// and otherwise "". They call if this host was one of theirs.
+func (c *Cluster) ForeignCaller() string {
+	f := &c.foreign
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.last) > foreignCallsLast {
+		return ""
+	}
+	return f.host
+}
+
+// Solitary reports whether this node founds a cluster alone, and knows of no other node.
+func (c *Cluster) Solitary() bool {
+	if len(c.cfg.Join) > 0 || c.cfg.BootstrapExpect > 1 || len(c.peers.addresses()) > 0 {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.members) <= 1
+}
+
+// Screen returns a stream for a Raft group that accepts nobody while this node is solitary. Without
+// TLS, the leader of another cluster would take it for the voter that this host used to be, and
+// overwrite its log.
+func (c *Cluster) Screen(stream StreamLayer) StreamLayer {
+	if c.cfg.Identity != nil {
+		return stream
+	}
+	return screened{stream, c}
+}
+
+type screened struct {
+	StreamLayer
+
+	cluster *Cluster
+}
+
+// Accept waits for the next connection that may be from a node of this cluster.
+func (s screened) Accept() (net.Conn, error) {
+	for {
+		conn, err := s.StreamLayer.Accept()
+		if err != nil || !s.cluster.Solitary() {
+			return conn, err
+		}
+		// A node that has just joined may be known by now.
+		if conn.SetReadDeadline(time.Now().Add(foreignHelloLimit)) == nil && raftlink.SendsHello(conn) && s.cluster.Solitary() {
+			s.cluster.NoteForeignCall(conn.RemoteAddr().String())
+		}
+		_ = conn.Close() // nothing was written
+	}
+}
