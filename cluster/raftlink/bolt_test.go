@@ -136,7 +136,8 @@ func TestIntactFileIsNeverReported(t *testing.T) {
 			},
 			"": func(t *rapid.T) {
 				at, e := index.Draw(t, "read"), new(raft.Log)
-				if err := b.GetLog(at, e); errors.Is(err, raft.ErrLogNotFound) != (want[at] == nil) || want[at] != nil && !sameEntry(e, want[at]) {
+				err := b.GetLog(at, e)
+				if errors.Is(err, raft.ErrLogNotFound) != (want[at] == nil) || want[at] != nil && !sameEntry(e, want[at]) {
 					t.Fatalf("entry %d: %v", at, err)
 				}
 				if last, err := b.LastIndex(); err != nil || last != slices.Max(slices.AppendSeq([]uint64{0}, maps.Keys(want))) {

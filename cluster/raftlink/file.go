@@ -10,8 +10,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 )
 
-// ReadError returns a [*damage.Error] if a read has failed because the file is missing or too short, or
-// because the disk can't deliver it. It returns other errors unchanged, such as a lack of permission.
+// ReadError returns a [*damage.Error] if a read has failed because the file is missing or too
+// short, or because the disk can't deliver it. It returns other errors unchanged, such as a lack of
+// permission.
 func ReadError(path string, err error) error {
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
@@ -22,7 +23,7 @@ func ReadError(path string, err error) error {
 	return err
 }
 
-// InPlace returns the size of an open file, or a [*damage.Error] if the file was deleted or replaced.
+// InPlace returns the size of an open file, or a [*damage.Error] if it was deleted or replaced.
 // Reads and writes of such a file succeed, but the next start doesn't find it.
 func InPlace(f *os.File) (size int64, err error) {
 	opened, err := f.Stat()

@@ -25,7 +25,7 @@ const (
 	sealStep = 4 << 20
 )
 
-// Open opens the file with Raft's log, term and vote. It creates the file if it is missing or empty.
+// Open opens the file with Raft's log, term and vote. A missing or empty file is a new one.
 //
 // It reads the whole file, and returns a [*damage.Error] if it is damaged. Whatever an older
 // version has written gets its checksum. If that is interrupted, the next call does the rest.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"hash/fnv"
 	"os"
+	"slices"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 )
@@ -186,7 +187,7 @@ func (p *pages) read(id uint64) ([]byte, error) {
 		}
 		p.seen[used] = true
 	}
-	page = append(page, make([]byte, further*p.size)...)
+	page = slices.Grow(page, int(further*p.size))[:(further+1)*p.size]
 	_, err := p.file.ReadAt(page[p.size:], int64((id+1)*p.size))
 	return page, ReadError(p.file.Name(), err)
 }

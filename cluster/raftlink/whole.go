@@ -10,7 +10,7 @@ import (
 )
 
 // CheckWhole returns a [*damage.Error] for dir unless the log has all entries from the newest
-// snapshot to its own end. Entries that the snapshot covers may be missing. Raft must not be running.
+// snapshot to its own end. Entries that the snapshot covers may be missing. Raft must be stopped.
 func CheckWhole(dir string, log raft.LogStore, snapshots raft.SnapshotStore) error {
 	all, err := snapshots.List()
 	if err != nil {

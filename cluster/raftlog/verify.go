@@ -15,7 +15,8 @@ const verifyStep = 256 << 10
 // [*damage.Error] if a file is changed, cut off, deleted or replaced.
 func (l *Log) Verify(ctx context.Context, pace damage.Pace) error {
 	last, err := l.LastIndex()
-	for from, size := uint64(1), 0; err == nil && from <= last; {
+	for from := uint64(1); err == nil && from <= last; {
+		var size int
 		if from, size, err = l.verifySome(from); err != nil || size == 0 {
 			break
 		}
