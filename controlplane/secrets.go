@@ -37,7 +37,7 @@ type secretService struct {
 
 	server *Server
 
-	changing sync.Mutex // held from checking a change until it is stored
+	changing chan struct{} // has a token from checking a change until it is stored
 }
 
 // SetSecret implements the RPC of that name.
@@ -49,8 +49,11 @@ func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest)
 	if !fact.ValidID(req.GetVersion()) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "the version of secret %s is invalid: want a UUID in lower case", name)
 	}
-	c.changing.Lock()
-	defer c.changing.Unlock()
+	done, err := c.beginChange(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	statuses, err := c.statuses(ctx)
 	if err != nil {
 		return nil, err
@@ -86,6 +89,16 @@ func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest)
 	return &pb.SetSecretResponse{Changed: true}, nil
 }
 
+// beginChange waits until no other change is in progress. The caller must call done.
+func (c *secretService) beginChange(ctx context.Context) (done func(), err error) {
+	select {
+	case c.changing <- struct{}{}:
+		return func() { <-c.changing }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
 // allKnowSecrets returns an error if a node is too old for secrets. As the leader, it would have
 // guests started without theirs.
 func allKnowSecrets(nodes []*pb.Node) error {
@@ -115,8 +128,11 @@ func (c *secretService) ListSecrets(ctx context.Context, req *pb.ListSecretsRequ
 
 // RemoveSecret implements the RPC of that name.
 func (c *secretService) RemoveSecret(ctx context.Context, req *pb.RemoveSecretRequest) (*pb.RemoveSecretResponse, error) {
-	c.changing.Lock()
-	defer c.changing.Unlock()
+	done, err := c.beginChange(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	statuses, err := c.statuses(ctx)
 	if err != nil {
 		return nil, err

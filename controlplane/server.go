@@ -169,7 +169,7 @@ func (s *Server) SetNodeLossGrace(d time.Duration) { s.lossGrace.Store(int64(d))
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	pb.RegisterControlPlaneServiceServer(g, s)
 	pb.RegisterAppServiceServer(g, s.apps())
-	pb.RegisterSecretServiceServer(g, &secretService{server: s})
+	pb.RegisterSecretServiceServer(g, &secretService{server: s, changing: make(chan struct{}, 1)})
 	pb.RegisterScheduleServiceServer(g, newScheduleService(s))
 	pb.RegisterCatalogServiceServer(g, &catalogService{server: s})
 	pb.RegisterProviderServiceServer(g, &providerService{server: s})
