@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -147,7 +145,7 @@ func (b *bank) order(ctx context.Context, via *rig.Node, random *rand.Rand, kind
 		orders[n] = o
 	}
 	sent := time.Now()
-	answers, err := b.post(ctx, via, "", request.String(), len(orders))
+	answers, err := b.field.post(ctx, via, "/bank", request.String(), len(orders))
 	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "dial" {
 		return nil, err
 	}
@@ -187,29 +185,9 @@ func (o *Order) answer(line string) {
 
 // execute has a teller run SQL in a database.
 func (b *bank) execute(ctx context.Context, via *rig.Node, database, sql string) error {
-	answers, err := b.post(ctx, via, database, sql, 1)
+	answers, err := b.field.post(ctx, via, "/bank?"+database, sql, 1)
 	if err == nil && !strings.HasPrefix(answers[0], "0 ") {
 		err = errors.New(answers[0])
 	}
 	return err
-}
-
-// post sends a request to a teller, and returns the lines of its answer.
-func (b *bank) post(ctx context.Context, via *rig.Node, query, body string, lines int) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, visitLasts)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+via.IP+":8080/bank?"+query, strings.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	resp, err := b.field.links[via].http.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
-	if err == nil && (resp.StatusCode != http.StatusOK || strings.Count(string(answer), "\n") != lines) {
-		err = fmt.Errorf("status %d: %s", resp.StatusCode, answer)
-	}
-	return strings.Split(string(answer), "\n"), err
 }

@@ -10,6 +10,10 @@
 // Meanwhile, guests on all nodes transfer money in a replicated database. After each round, all
 // copies of it must be the same, and [CheckBooks] compares them with what the guests were told.
 //
+// On three hosts, rounds may instead have two overlapping faults that also destroy data
+// (overlap.go, harm.go). Then each [Clerk] stores keys, secrets, tokens or releases, and checks
+// that they survive. The cluster must heal before the next round (healing.go).
+//
 // The seed determines the faults ([Plan]). All requests, faults and observations are recorded in a
 // [History], a file with a JSON object per line. [Check] finds violations in a history. It is a
 // pure function that doesn't need a cluster.

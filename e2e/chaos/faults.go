@@ -35,6 +35,12 @@ var injectors = map[Kind]Injector{
 
 	KillInUpdate: killInUpdate{},
 	Hunt:         hunt{},
+
+	Terminate: terminate{},
+	Wipe:      wipe{},
+	Delete:    damage{},
+	Flip:      damage{},
+	Truncate:  damage{},
 }
 
 type kill struct{}

@@ -48,16 +48,47 @@ func newField(t rig.T, nodes []*rig.Node, history *History) (*field, error) {
 			return nil, fmt.Errorf("connect to %s: %w", n.Name, err)
 		}
 		t.Cleanup(func() { _ = conn.Close() })
-		transport := &http.Transport{DisableKeepAlives: true,
-			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-				return n.Dial(ctx, address)
-			}}
 		f.links[n] = &link{
-			conn: conn, http: &http.Client{Transport: transport},
+			conn: conn, http: &http.Client{Transport: transportTo(n)},
 			control: pb.NewControlPlaneServiceClient(conn), agent: pb.NewNodeAgentServiceClient(conn),
 		}
 	}
 	return f, nil
+}
+
+// transportTo returns a transport that connects from a node's host.
+func transportTo(n *rig.Node) *http.Transport {
+	return &http.Transport{DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return n.Dial(ctx, address) }}
+}
+
+// post sends a request to a guest, and returns the lines of its answer.
+func (f *field) post(ctx context.Context, via *rig.Node, path, body string, lines int) ([]string, error) {
+	answer, err := f.request(ctx, via, http.MethodPost, "http://"+via.IP+":8080"+path, body)
+	if err == nil && strings.Count(answer, "\n") != lines {
+		err = fmt.Errorf("want %d lines: %.500s", lines, answer)
+	}
+	return strings.Split(answer, "\n"), err
+}
+
+// request returns the body of an answer, or an error unless its status is 200.
+func (f *field) request(ctx context.Context, via *rig.Node, method, url, body string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, visitLasts)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return "", err
+	}
+	resp, err := f.links[via].http.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	answer, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("status %d: %s", resp.StatusCode, answer)
+	}
+	return string(answer), err
 }
 
 // leader returns the leader with the highest term according to the nodes that are up, or nil.
@@ -85,13 +116,18 @@ func (f *field) leader(ctx context.Context, down map[*rig.Node]bool) *rig.Node {
 
 // databaseLeader returns a node that is up and believes that it leads the databases, or nil.
 func (f *field) databaseLeader(ctx context.Context, down map[*rig.Node]bool) *rig.Node {
+	return f.groupLeader(ctx, down, "wasmatrix_sql_replica_is_leader")
+}
+
+// groupLeader returns a node that is up and on which a gauge is 1, or nil.
+func (f *field) groupLeader(ctx context.Context, down map[*rig.Node]bool, gauge string) *rig.Node {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for _, n := range f.nodes {
 		if down[n] {
 			continue
 		}
-		if leads, err := f.gauge(ctx, n, "wasmatrix_sql_replica_is_leader"); err == nil && leads == 1 {
+		if leads, err := f.gauge(ctx, n, gauge); err == nil && leads == 1 {
 			return n
 		}
 	}

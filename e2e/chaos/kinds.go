@@ -46,6 +46,16 @@ const (
 	Renew Kind = "renew"
 	// ClockStep shifts the wall clock of a node, and restores it later.
 	ClockStep Kind = "clock-step"
+	// Terminate stops a node with SIGTERM, and restarts it later.
+	Terminate Kind = "terminate"
+	// Wipe kills a node and erases its disk. The host returns as a new node.
+	Wipe Kind = "wipe"
+	// Delete deletes the files of a [Target].
+	Delete Kind = "delete"
+	// Flip changes up to 16 bits in a file of a [Target].
+	Flip Kind = "flip"
+	// Truncate cuts off the end of a file of a [Target].
+	Truncate Kind = "truncate"
 )
 
 // Faults are the kinds of faults that storms combine.

@@ -145,7 +145,7 @@ func (l *load) ask(via *rig.Node, into any, words ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), l.timeout+patience)
 	defer cancel()
 	verbs := 1
-	if words[0] == "node" {
+	if words[0] == "node" || words[0] == "operator" {
 		verbs = 2
 	}
 	cmd := via.Command(ctx, slices.Insert(words, verbs, "--timeout", l.timeout.String())...)
@@ -170,7 +170,7 @@ func (l *load) ask(via *rig.Node, into any, words ...string) (string, error) {
 	if e := result.Reported(); e != nil && slices.Contains(rejections, e.Code) {
 		return Failed, e
 	}
-	return Unknown, errors.New(strings.TrimSpace(result.Stderr))
+	return Unknown, errors.New(strings.TrimSpace(result.Stderr + result.Stdout))
 }
 
 // rejections are the error codes that mean that the attempt had no effect.

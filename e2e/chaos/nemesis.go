@@ -33,6 +33,9 @@ type nemesis struct {
 	down map[*rig.Node]bool
 	// Nodes that are affected by other faults.
 	struck map[Kind]map[*rig.Node]bool
+	// Whether faults come in overlapping pairs, and the nodes of the round's last fault.
+	overlaps bool
+	before   []*rig.Node
 }
 
 func newNemesis(f *field, m means) *nemesis {
@@ -52,6 +55,7 @@ type due struct {
 func (n *nemesis) strike(ctx context.Context, r Round) error {
 	began := time.Now()
 	var pending []due
+	n.before = nil
 	for _, f := range r.Faults {
 		pending = append(pending, due{at: began.Add(f.At), step: step{do: func() {
 			pending = append(pending, n.inject(ctx, f)...)
@@ -90,16 +94,20 @@ func (n *nemesis) inject(ctx context.Context, f Fault) []due {
 		nodes = append(nodes, n.field.nodes[i])
 	}
 	if f.Leader {
-		if leader := n.leader(ctx, n.down); leader != nil {
+		if leader := n.leaderFor(ctx, f); leader != nil {
 			nodes = slices.DeleteFunc(nodes, func(other *rig.Node) bool { return other == leader })
 			nodes = slices.Insert(nodes, 0, leader)
-			if f.Kind == CutLeader || f.Kind == CutOneWay {
+			if !n.overlaps && (f.Kind == CutLeader || f.Kind == CutOneWay) {
 				nodes = nodes[:1]
 			}
 		}
 	}
+	if n.overlaps {
+		nodes = []*rig.Node{Victim(f, nodes, n.before)}
+	}
 	began := time.Now()
 	struck, undo := injectors[f.Kind].Inject(n, f, nodes)
+	n.before = struck
 	e := Event{What: Struck, Fault: &f, Nodes: names(struck), Took: time.Since(began)}
 	if len(struck) == 0 {
 		e.What = Skipped
@@ -111,6 +119,17 @@ func (n *nemesis) inject(ctx context.Context, f Fault) []due {
 		dues = append(dues, due{step: s, at: began.Add(s.after), what: Event{What: Undone, Fault: &f, Nodes: names(struck)}})
 	}
 	return dues
+}
+
+// leaderFor returns the leader of the group that a fault damages, or else the usual one.
+func (n *nemesis) leaderFor(ctx context.Context, f Fault) *rig.Node {
+	switch f.Target.group() {
+	case AllKeys.group():
+		return n.field.groupLeader(ctx, n.down, "wasmatrix_kv_replica_is_leader")
+	case AllDatabases.group():
+		return n.field.databaseLeader(ctx, n.down)
+	}
+	return n.leader(ctx, n.down)
 }
 
 // free returns the first node that is neither killed nor paused, or nil.

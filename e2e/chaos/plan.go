@@ -21,7 +21,13 @@ type Shape struct {
 	Faults []Kind
 	// Each round has only one fault.
 	OneAtATime bool
+	// If there are any, each round has two overlapping faults, from these and from Faults. The
+	// cluster must have three nodes.
+	Harms []Harm
 }
+
+// Overlaps reports whether each round has two overlapping faults.
+func (s Shape) Overlaps() bool { return len(s.Harms) > 0 }
 
 // Round holds the faults of a round.
 type Round struct {
@@ -49,6 +55,12 @@ type Fault struct {
 	Weather rig.Weather `json:"weather,omitzero"`
 	// For ClockStep: the offset in whole seconds.
 	Step time.Duration `json:"step,omitempty"`
+	// For faults that damage files: see [Harm]. Spot is the seed that chooses the file and the bytes.
+	Target  Target `json:"target,omitempty"`
+	Running bool   `json:"running,omitempty"`
+	Spot    uint64 `json:"spot,omitempty"`
+	// For the second of two overlapping faults: it strikes the node of the first, instead of another.
+	SameNode bool `json:"same_node,omitempty"`
 }
 
 // String returns a short description.
@@ -57,10 +69,15 @@ func (f Fault) String() string {
 	switch {
 	case len(f.Pairs) > 0:
 		who = fmt.Sprint(f.Pairs)
+	case f.SameNode:
+		who = "the same node"
 	case f.Leader:
 		who = "the leader"
 	case f.Inward:
 		who += " inward"
+	}
+	if f.Target != "" {
+		who = fmt.Sprintf("%s on %s (running: %t)", f.Target, who, f.Running)
 	}
 	switch f.Kind {
 	case Slow:
@@ -75,6 +92,9 @@ func (f Fault) String() string {
 // Plan returns the faults of a storm, which depend only on the arguments. More rounds don't change
 // the first ones.
 func Plan(seed uint64, s Shape) []Round {
+	if s.Overlaps() {
+		return planOverlaps(seed, s)
+	}
 	// Each kind gets a round before one is repeated.
 	deck := slices.Clone(s.Faults)
 	random := rand.New(rand.NewPCG(seed, 0))

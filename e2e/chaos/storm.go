@@ -34,6 +34,9 @@ type Storm struct {
 	// Without any, the storm uses no database.
 	Teller    string
 	Customers int
+	// Path of the guest that stores keys (keys.go), for a storm with overlapping faults. Such a storm
+	// needs customers, and has neither HTTP traffic nor schedules.
+	Keys string
 	// The longest pause of a customer between two requests; 0 for 300 ms.
 	OrdersEvery time.Duration
 	// Faults of the leader strike the one of the databases, which may be another node.
@@ -93,9 +96,18 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 	if err := r.formed(ctx); err != nil {
 		t.Fatalf("before the storm: %v", err)
 	}
-	r.traffic = startTraffic(t, r.load, s.Handler, s.Servers)
+	play := r.round
+	if s.Shape.Overlaps() {
+		play, r.nemesis.overlaps = r.overlappingRound, true
+		if err := r.hireClerks(ctx); err != nil {
+			t.Fatalf("before the storm: %v", err)
+		}
+		defer func() { t.Logf("%s", clerksSummary(r.clerks)) }()
+	} else {
+		r.traffic = startTraffic(t, r.load, s.Handler, s.Servers)
+	}
 	for _, round := range Plan(s.Seed, s.Shape) {
-		if err := r.round(ctx, round); err != nil {
+		if err := play(ctx, round); err != nil {
 			report := r.report(round, err)
 			if err := r.keepEvidence(ctx, round, report); err != nil {
 				t.Logf("%v", err)
@@ -131,6 +143,7 @@ type run struct {
 	load    *load
 	traffic *traffic
 	bank    *bank // nil without customers
+	clerks  []*Clerk
 	// Violations of earlier rounds.
 	found []Violation
 }
