@@ -36,8 +36,8 @@ type clusterView struct {
 
 // outlook is what a node can notice changes of. Each bit stands for a node.
 type outlook struct {
-	leader       cluster.Leadership
-	known, alive uint64
+	leader              cluster.Leadership
+	known, alive, votes uint64
 }
 
 // peer is the gossip state of a node.
@@ -58,7 +58,7 @@ var (
 
 func newClusterView(s *Sim, l *life) *clusterView {
 	c := &clusterView{sim: s, life: l, changed: make(chan struct{})}
-	for _, n := range s.nodes {
+	for _, n := range s.all {
 		self := n == l.node
 		c.peers = append(c.peers, &peer{node: n, known: self, alive: self, since: time.Now(), dies: deadAfter})
 	}
@@ -93,7 +93,11 @@ func (c *clusterView) look(reaches func(a, b *node) bool, leader cluster.Leaders
 // noteLocked notifies those who wait for changes.
 func (c *clusterView) noteLocked() {
 	now := outlook{leader: c.leadershipLocked()}
+	voters := c.Voters()
 	for n, p := range c.peers {
+		if slices.Contains(voters, p.node.id) {
+			now.votes |= 1 << n
+		}
 		if p.known {
 			now.known |= 1 << n
 		}
@@ -124,7 +128,7 @@ func (c *clusterView) Leadership() cluster.Leadership {
 
 func (c *clusterView) leadershipLocked() cluster.Leadership {
 	v := c.life.node.voter
-	if v == nil {
+	if !slices.Contains(c.Voters(), c.life.node.id) {
 		if c.hint.NodeID == "" || !c.aliveLocked(c.hint.NodeID) {
 			return cluster.Leadership{}
 		}
@@ -171,14 +175,14 @@ func (c *clusterView) Member(nodeID string) (cluster.Member, bool) {
 }
 
 func (c *clusterView) membersLocked() []cluster.Member {
-	all := make([]cluster.Member, 0, len(c.peers))
+	all, voters := make([]cluster.Member, 0, len(c.peers)), c.Voters()
 	for _, p := range c.peers {
 		if !p.known {
 			continue
 		}
 		m := cluster.Member{
-			NodeID: p.node.id, Name: p.node.name, RPCAddr: p.node.addr, State: "dead", Voter: p.node.voter != nil,
-			Self: p.node == c.life.node,
+			NodeID: p.node.id, Name: p.node.name, RPCAddr: p.node.addr, State: "dead",
+			Voter: slices.Contains(voters, p.node.id), Self: p.node == c.life.node,
 		}
 		if p.alive {
 			m.State = "alive"
@@ -189,13 +193,7 @@ func (c *clusterView) membersLocked() []cluster.Member {
 }
 
 // Voters implements controlplane.Cluster.
-func (c *clusterView) Voters() []string {
-	var ids []string
-	for _, v := range c.sim.quorum.voters {
-		ids = append(ids, v.id)
-	}
-	return ids
-}
+func (c *clusterView) Voters() []string { return c.sim.quorum.ids() }
 
 // LastKnown implements controlplane.Cluster.
 func (c *clusterView) LastKnown() ([]*pb.Node, error) { return c.life.fsm.Nodes(), nil }

@@ -27,13 +27,23 @@ type conn struct {
 	net  *network
 	here *life // nil for a client
 	way  way
+	id   string // of the node at the other end; "" for any
 }
 
 var _ rpc.Conn = conn{}
 
 // dial returns the dial function for rpc.NewPeersOver.
 func (n *network) dial(here *life) func(nodeID, addr string) (rpc.Conn, error) {
-	return func(_, addr string) (rpc.Conn, error) { return conn{n, here, way{here.addr, addr}}, nil }
+	return func(id, addr string) (rpc.Conn, error) { return conn{n, here, way{here.addr, addr}, id}, nil }
+}
+
+// connect returns the wire to the other node. Like TLS, it rejects another node at its address.
+func (c conn) connect(ctx context.Context) (*wire, error) {
+	w, err := c.net.connect(ctx, c.here, c.way)
+	if err == nil && c.id != "" && c.id != w.there.node.id {
+		return nil, status.Errorf(codes.Unavailable, "connect to %s: the certificate is not that of node %s", c.way.to, c.id)
+	}
+	return w, err
 }
 
 // about returns the instances that a message concerns. Its fate then doesn't depend on messages
@@ -102,7 +112,7 @@ func timeLeft(ctx context.Context) (time.Duration, bool) {
 
 // Invoke implements rpc.Conn.
 func (c conn) Invoke(ctx context.Context, method string, args, reply any, _ ...grpc.CallOption) error {
-	w, err := c.net.connect(ctx, c.here, c.way)
+	w, err := c.connect(ctx)
 	if err != nil {
 		return statusOf(err)
 	}
@@ -163,7 +173,7 @@ func (c conn) Invoke(ctx context.Context, method string, args, reply any, _ ...g
 
 // NewStream implements rpc.Conn.
 func (c conn) NewStream(ctx context.Context, _ *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
-	w, err := c.net.connect(ctx, c.here, c.way)
+	w, err := c.connect(ctx)
 	if err != nil {
 		return nil, statusOf(err)
 	}

@@ -8,11 +8,17 @@
 // schedules, instances must never run twice, and once.go checks that all the time. In some, the
 // leader updates a group of instances (fleet.go), and guests run at the times of cron (jobs.go).
 //
+// Other schedules have exactly three hosts, and two overlapping faults in each round. These also
+// wipe disks and damage files (disk.go), while clients store secrets and releases. A wiped host
+// returns as a new node, and takes over the vote of the old one (voters.go). A disk
+// is destroyed only when no report of its node is late.
+//
 // The seed determines the faults, the requests, and what happens to the n-th message of each kind
 // between two nodes. It doesn't determine the order of goroutines that are due at the same time, or
 // the jitter of retries. So a seed usually reproduces a violation, but not always.
 //
 // The simulation doesn't cover failures below the level of messages, such as torn writes or
-// half-open connections. It also has no failing guests, no changes of voters and no nodes that
-// leave.
+// half-open connections. It also has no failing guests and no nodes that leave. Since Raft is
+// simulated, it says nothing about Raft's files, about healing them, or about how package cluster
+// chooses voters. It has no keys, databases or tokens, and all nodes share one store of modules.
 package sim

@@ -61,7 +61,7 @@ func (l *load) updateGroup(random *rand.Rand, name string) {
 
 // stillUpdating returns the updates that the leader has not ended.
 func (s *Sim) stillUpdating(round int) (found []chaos.Violation) {
-	for _, u := range s.nodes[0].life.fsm.Updates() {
+	for _, u := range s.nodes[0].current().life.fsm.Updates() {
 		if u.GetEndedAt() == nil {
 			found = append(found, chaos.Violation{Round: round, Problem: "an update does not end", Instance: u.GetName(),
 				Details: u.String()})

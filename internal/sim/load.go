@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/grpc"
 
 	"github.com/wasmatrix/wasmatrix/e2e/chaos"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -29,6 +30,7 @@ const (
 type load struct {
 	sim      *Sim
 	clients  []*user
+	clerks   []*chaos.Clerk
 	versions atomic.Int64 // the last one of any update
 }
 
@@ -50,6 +52,23 @@ func newLoad(s *Sim) *load {
 	return l
 }
 
+// hireClerks adds clients that store secrets and releases.
+func (l *load) hireClerks() {
+	var conns []grpc.ClientConnInterface
+	for _, n := range l.sim.nodes {
+		conns = append(conns, l.sim.ask(n))
+	}
+	l.clerks = chaos.MetadataClerks(conns, l.sim.module, thinks)
+}
+
+func (l *load) auditClerks(ctx context.Context, round int) (found []chaos.Violation) {
+	random := rand.New(rand.NewPCG(l.sim.Seed, uint64(round)<<32|0xc20000))
+	for _, c := range l.clerks {
+		found = append(found, c.Audit(ctx, round, settlesWithin, random)...)
+	}
+	return found
+}
+
 // during runs the clients until ctx is canceled, and waits for pending requests.
 func (l *load) during(ctx context.Context, round int) {
 	var work sync.WaitGroup
@@ -60,6 +79,9 @@ func (l *load) during(ctx context.Context, round int) {
 	random := rand.New(rand.NewPCG(l.sim.Seed, uint64(round)<<32))
 	if random.IntN(2) == 0 {
 		work.Go(func() { l.maintain(ctx, random) })
+	}
+	for n, c := range l.clerks {
+		work.Go(func() { c.Work(ctx, rand.New(rand.NewPCG(l.sim.Seed, uint64(round)<<32|0xc10000|uint64(n)))) })
 	}
 	if l.sim.Fleet {
 		work.Go(func() { l.updateFleet(ctx, rand.New(rand.NewPCG(l.sim.Seed, uint64(round)<<32|0xf1ee7))) })

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/chaos"
@@ -15,7 +16,7 @@ import (
 const answerWithin = 5 * time.Second
 
 // ask returns a client's connection to a node.
-func (s *Sim) ask(n *node) conn { return conn{s.net, nil, way{client, n.addr}} }
+func (s *Sim) ask(n *node) conn { return conn{net: s.net, way: way{client, n.addr}} }
 
 // formed waits until all nodes are alive and agree on a leader that has finished recovering.
 func (s *Sim) formed(ctx context.Context) error {
@@ -39,8 +40,11 @@ func (s *Sim) one(ctx context.Context) error {
 	defer cancel()
 	var agreed *pb.GetClusterStatusResponse
 	for _, n := range s.nodes {
-		if n.life == nil {
+		if n = n.current(); n.life == nil {
 			return fmt.Errorf("%s: %w", n.name, errDown)
+		}
+		if n.voter != nil && !slices.Contains(s.quorum.ids(), n.id) {
+			return fmt.Errorf("%s has no vote yet", n.name)
 		}
 		status, err := pb.NewControlPlaneServiceClient(s.ask(n)).GetClusterStatus(ctx, &pb.GetClusterStatusRequest{})
 		switch {

@@ -13,6 +13,7 @@ import (
 type nemesis struct {
 	sim     *Sim
 	pending []step
+	before  []*node // those of the last fault
 	err     error
 }
 
@@ -55,17 +56,27 @@ func (n *nemesis) strike(ctx context.Context, r chaos.Round) error {
 func (n *nemesis) inject(f chaos.Fault) {
 	var nodes []*node
 	for _, i := range f.Nodes {
-		nodes = append(nodes, n.sim.nodes[i])
+		nodes = append(nodes, n.sim.nodes[i].current())
 	}
 	if v := n.sim.quorum.leader(); f.Leader && v != nil {
 		leader := n.sim.byID[v.id]
 		nodes = slices.Insert(slices.DeleteFunc(nodes, func(other *node) bool { return other == leader }), 0, leader)
-		if f.Kind == chaos.CutLeader || f.Kind == chaos.CutOneWay {
+		if !n.sim.Shape.Overlaps() && (f.Kind == chaos.CutLeader || f.Kind == chaos.CutOneWay) {
 			nodes = nodes[:1]
 		}
 	}
+	if n.sim.Shape.Overlaps() {
+		nodes = []*node{chaos.Victim(f, nodes, n.before)}
+	}
+	if len(f.Pairs) > 0 {
+		nodes = nil
+	}
 	var struck []*node
 	switch f.Kind {
+	case chaos.Wipe:
+		struck = n.wipe(f, nodes[0])
+	case chaos.Delete, chaos.Flip, chaos.Truncate:
+		struck = n.damage(f, nodes[0])
 	case chaos.Kill:
 		struck = n.kill(f, nodes)
 	case chaos.PowerLoss:
@@ -78,6 +89,10 @@ func (n *nemesis) inject(f chaos.Fault) {
 		}
 		struck = nodes
 		n.cut(f, nodes)
+	}
+	n.before = nil
+	for _, one := range struck {
+		n.before = append(n.before, one.current())
 	}
 	what := chaos.Struck
 	if len(struck) == 0 {
@@ -153,7 +168,7 @@ func (n *nemesis) cut(f chaos.Fault, side []*node) {
 		for _, b := range n.sim.nodes {
 			switch {
 			case len(f.Pairs) > 0:
-			case slices.Contains(side, b):
+			case slices.Contains(names(side), b.name):
 			case f.Kind != chaos.CutOneWay:
 				both(a, b)
 			case f.Inward:

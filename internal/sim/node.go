@@ -25,7 +25,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// node is a host, with the state that outlives its process.
+// node is a member of the cluster, with the state that outlives its process.
 type node struct {
 	sim            *Sim
 	id, name, addr string
@@ -34,6 +34,15 @@ type node struct {
 
 	lives int
 	life  *life // nil while its process is not running
+	next  *node // the node that has taken over its host, after its disk was wiped
+}
+
+// current returns the newest node on the same host.
+func (n *node) current() *node {
+	for n.next != nil {
+		n = n.next
+	}
+	return n
 }
 
 // life is a process of a node, with the components that package node would create.
@@ -239,7 +248,7 @@ func (l *life) registerOnce(ctx context.Context) error {
 	self := &pb.Node{
 		NodeId: l.node.id, Name: l.node.name, RpcAddr: l.addr, State: pb.NodeState_NODE_STATE_ACTIVE,
 		Limits:       &pb.NodeLimits{MaxInstances: 1000, MaxMemoryBytes: 1 << 40, MaxCpuMillicores: 4000},
-		Capabilities: []string{fact.Schedules},
+		Capabilities: []string{fact.Schedules, fact.Secrets},
 		Labels:       map[string]string{"on": l.node.name},
 	}
 	return retry(ctx, l.random, func(ctx context.Context) error {

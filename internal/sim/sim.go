@@ -56,7 +56,8 @@ type Sim struct {
 	random  *rand.Rand // for gossip and the nemesis
 	net     *network
 	quorum  *quorum
-	nodes   []*node
+	nodes   []*node // the first node of each host
+	all     []*node // also those that take over wiped hosts
 	byID    map[string]*node
 	engine  *wasm.Engine
 	store   *modulestore.Store
@@ -94,20 +95,8 @@ func (s *Sim) Run(ctx context.Context) (found []chaos.Violation, err error) {
 }
 
 func (s *Sim) run(ctx context.Context) (found []chaos.Violation, err error) {
-	for i := range s.Shape.Nodes {
-		n := &node{
-			sim: s, id: fmt.Sprintf("%08d-0000-4000-8000-000000000000", i+1), name: fmt.Sprintf("n%d", i+1),
-			addr: fmt.Sprintf("10.0.0.%d:7401", i+1),
-			dir:  filepath.Join(s.Dir, fmt.Sprintf("n%d", i+1)),
-		}
-		if err := os.Mkdir(n.dir, 0o700); err != nil {
-			return nil, err
-		}
-		if i < voters && s.Shape.Nodes >= voters || i == 0 {
-			n.voter = &voter{id: n.id, addr: n.addr}
-			s.quorum.voters = append(s.quorum.voters, n.voter)
-		}
-		s.nodes, s.byID[n.id] = append(s.nodes, n), n
+	if err := s.createNodes(); err != nil {
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.takeDown()) }()
 	for _, n := range s.nodes {
@@ -141,15 +130,50 @@ func (s *Sim) run(ctx context.Context) (found []chaos.Violation, err error) {
 			return nil, fmt.Errorf("start the jobs: %w", err)
 		}
 	}
+	if s.Shape.Overlaps() {
+		clients.hireClerks()
+	}
 	for _, round := range chaos.Plan(s.Seed, s.Shape) {
 		if err := s.round(ctx, round, clients); err != nil {
 			return nil, err
+		}
+		if found = clients.auditClerks(ctx, round.Number); len(found) > 0 {
+			return found, s.failure()
 		}
 		if found, err = s.settled(ctx, round.Number); err != nil || len(found) > 0 {
 			return found, err
 		}
 	}
 	return nil, s.failure()
+}
+
+// createNodes creates the nodes without starting them. If disks are wiped, each host has a spare
+// node for each round.
+func (s *Sim) createNodes() error {
+	count := s.Shape.Nodes
+	if s.Shape.Overlaps() {
+		count *= 1 + s.Shape.Rounds
+	}
+	for i := range count {
+		host := i % s.Shape.Nodes
+		n := &node{
+			sim: s, id: fmt.Sprintf("%08d-0000-4000-8000-000000000000", i+1), name: fmt.Sprintf("n%d", host+1),
+			addr: fmt.Sprintf("10.0.0.%d:7401", host+1),
+			dir:  filepath.Join(s.Dir, fmt.Sprintf("n%d", i+1)),
+		}
+		if err := os.Mkdir(n.dir, 0o700); err != nil {
+			return err
+		}
+		if host < voters && s.Shape.Nodes >= voters || host == 0 {
+			n.voter = &voter{id: n.id, addr: n.addr}
+		}
+		if n.voter != nil && i == host {
+			s.quorum.voters = append(s.quorum.voters, n.voter)
+		}
+		s.all, s.byID[n.id] = append(s.all, n), n
+	}
+	s.nodes = s.all[:s.Shape.Nodes]
+	return nil
 }
 
 // round injects the faults of a round under load, and waits until the cluster has formed again.
@@ -233,6 +257,7 @@ func (s *Sim) drive(ctx context.Context) {
 		}
 		s.quorum.step()
 		if n%int(gossipEvery/pace) == 0 {
+			s.replaceVoters()
 			s.gossip()
 		}
 	}
@@ -246,15 +271,15 @@ func (s *Sim) gossip() {
 		return lives[a] != nil && lives[b] != nil && s.net.joined(a.addr, b.addr)
 	}
 	reaches := func(a, b *node) bool {
-		return direct(a, b) || slices.ContainsFunc(s.nodes, func(over *node) bool { return direct(a, over) && direct(over, b) })
+		return direct(a, b) || slices.ContainsFunc(s.all, func(over *node) bool { return direct(a, over) && direct(over, b) })
 	}
-	for _, n := range s.nodes {
+	for _, n := range s.all {
 		l := lives[n]
 		if l == nil || s.net.isFrozen(n.addr) {
 			continue
 		}
 		var leader cluster.Leadership
-		for _, other := range s.nodes {
+		for _, other := range s.all {
 			if direct(n, other) {
 				if hears := lives[other].cluster.Leadership(); hears.NodeID != "" && hears.Term > leader.Term {
 					hears.Self = false
@@ -279,7 +304,7 @@ func (s *Sim) alive() map[*node]*life {
 
 func (s *Sim) takeDown() error {
 	var errs []error
-	for _, n := range s.nodes {
+	for _, n := range s.all {
 		if n.life != nil {
 			errs = append(errs, n.kill())
 		}

@@ -27,6 +27,7 @@ var (
 	once = flag.Bool("sim.once", false, "instances must never run twice (default: depends on the seed)")
 	many = flag.Bool("sim.fleet", false, "the leader also updates a group of instances (default: depends on the seed)")
 	jobs = flag.Bool("sim.jobs", false, "instances with a cron schedule run (default: depends on the seed)")
+	pair = flag.Bool("sim.disks", false, "three hosts, whose faults overlap and destroy data (default: depends on the seed)")
 	logs = flag.Bool("sim.log", false, "print the logs and requests of all nodes")
 )
 
@@ -35,8 +36,18 @@ var faults = []chaos.Kind{
 	chaos.CutHalves, chaos.CutOne, chaos.CutLeader, chaos.CutOneWay, chaos.CutPairs, chaos.Kill, chaos.Pause, chaos.PowerLoss,
 }
 
+// harms are the simulated faults that destroy data.
+var harms = slices.Concat(
+	slices.Repeat([]chaos.Harm{{Kind: chaos.Wipe}}, 6),
+	chaos.Harms([]chaos.Kind{chaos.Flip, chaos.Truncate, chaos.Delete}, false, chaos.Copies, chaos.Claims),
+)
+
 // shapeOf returns the size of a seed's schedule.
-func shapeOf(seed uint64) chaos.Shape {
+func shapeOf(seed uint64, does mode) chaos.Shape {
+	if does.disks {
+		return chaos.Shape{Nodes: 3, Rounds: 2, Strike: 16 * time.Second, Harms: harms,
+			Faults: []chaos.Kind{chaos.Kill, chaos.Pause, chaos.CutOne, chaos.CutOneWay, chaos.CutPairs}}
+	}
 	random := rand.New(rand.NewPCG(seed, 0x5a9e))
 	return chaos.Shape{
 		Nodes: 3 + random.IntN(3), Rounds: 2, Strike: 12 * time.Second, LongestPause: 20 * time.Second, Faults: faults,
@@ -46,8 +57,8 @@ func shapeOf(seed uint64) chaos.Shape {
 // plant is a bug that is injected into requests.
 type plant func(node string, req any, serve func() (any, error)) (any, error)
 
-// mode is what clients do besides starting and stopping instances.
-type mode struct{ updates, once, fleet, jobs bool }
+// mode is what clients do besides starting and stopping instances, and whether disks fail.
+type mode struct{ updates, once, fleet, jobs, disks bool }
 
 // modeOf returns the mode of a seed, as far as no flag sets it. Consecutive seeds have all modes.
 func modeOf(seed uint64) mode {
@@ -55,7 +66,7 @@ func modeOf(seed uint64) mode {
 	flag.Visit(func(f *flag.Flag) { set[f.Name] = true })
 	on := func(name string, value bool, bit uint64) bool { return value || !set[name] && seed&bit != 0 }
 	return mode{updates: on("sim.updates", *ups, 1), once: on("sim.once", *once, 2), fleet: on("sim.fleet", *many, 4),
-		jobs: on("sim.jobs", *jobs, 8)}
+		jobs: on("sim.jobs", *jobs, 8), disks: on("sim.disks", *pair, 16)}
 }
 
 // run runs the schedule of a seed, and returns its violations and history.
@@ -65,7 +76,7 @@ func run(t *testing.T, seed uint64, does mode, planted plant) (found []chaos.Vio
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		s := &Sim{Seed: seed, Shape: shapeOf(seed), Clients: 3, Updates: does.updates, Once: does.once, Fleet: does.fleet,
+		s := &Sim{Seed: seed, Shape: shapeOf(seed, does), Clients: 3, Updates: does.updates, Once: does.once, Fleet: does.fleet,
 			Jobs: does.jobs, Dir: dir, Plant: planted}
 		if *logs {
 			s.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -84,7 +95,7 @@ func check(t *testing.T, seed uint64, does mode) {
 	t.Helper()
 	found, history := run(t, seed, does, nil)
 	repeat := fmt.Sprintf("make sim SIM_SEED=%d SIM_RUNS=1 SIM_FLAGS='-sim.log -sim.updates=%t -sim.once=%t -sim.fleet=%t "+
-		"-sim.jobs=%t'", seed, does.updates, does.once, does.fleet, does.jobs)
+		"-sim.jobs=%t -sim.disks=%t'", seed, does.updates, does.once, does.fleet, does.jobs, does.disks)
 	if len(found) == 0 {
 		if t.Failed() {
 			t.Logf("reproduce this with `%s`", repeat)
@@ -145,6 +156,16 @@ func TestUpdatesOfManyInstancesEndWithOneVersion(t *testing.T) {
 	}
 	for _, seed := range []uint64{401, 55020, 66049, 66052, 77084} {
 		check(t, seed, mode{fleet: true})
+	}
+}
+
+// On three hosts, instances, secrets and releases survive a lost disk during another fault.
+func TestOverlappingFaultsLoseNothing(t *testing.T) {
+	if *runs > 0 || *seed > 0 {
+		t.Skip("-sim.runs or -sim.seed selects other schedules")
+	}
+	for seed := uint64(1); seed <= 4; seed++ {
+		check(t, seed, mode{disks: true})
 	}
 }
 
@@ -228,7 +249,11 @@ func TestSeedsOfFixedBugsInAllModes(t *testing.T) {
 		1002190: "a drain moved a new version of a schedule before its start, and it lost its next time",
 		1016764: "a drain stopped both copies of a schedule",
 	} {
-		t.Run(what, func(t *testing.T) { check(t, seed, modeOf(seed)) })
+		t.Run(what, func(t *testing.T) {
+			does := modeOf(seed)
+			does.disks = false
+			check(t, seed, does)
+		})
 	}
 }
 
