@@ -110,14 +110,14 @@ func (c *Changes) copyBlock(n uint32) error {
 // Truncate sets the size. If the file grows again, the content of unwritten bytes is unspecified.
 func (c *Changes) Truncate(size int64) {
 	if size < c.size {
-		c.written.cut(blocks(size))
+		c.written.cut(Blocks(size))
 	}
 	c.size = size
 }
 
 // Add applies the changes of a later transaction.
 func (c *Changes) Add(later *Changes) error {
-	whole := spare.Get().(*block) //nolint:forcetypeassert // the pool has nothing else
+	whole := spareBlock()
 	defer spare.Put(whole)
 	for n := range later.written.slots {
 		if _, err := later.written.read(n, 0, whole[:]); err != nil {

@@ -4,5 +4,9 @@
 // it as it was, without blocking them. [Changes] holds what a transaction has written so far. Views
 // and changes move to temporary files when they grow, so memory doesn't depend on their size.
 //
+// A file keeps the checksum of each block in memory, and checks every read. Once a block is bad,
+// all reads return a [*DamageError], while transactions are still applied. The file's owner stores
+// the checksums, gets good blocks for [File.Mend], and calls [File.Recover].
+//
 // The package doesn't interpret the blocks, and knows nothing about SQLite or Raft.
 package pages

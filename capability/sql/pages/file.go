@@ -4,112 +4,274 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
 
-// File is a database on disk. It is safe for concurrent use.
+// File is a database on disk, with the checksums of its blocks. It is safe for concurrent use.
 type File struct {
-	dir   string                // for temporary files
-	shown atomic.Pointer[State] // a copy of now, for those who must not wait
+	dir    string                // for temporary files
+	shown  atomic.Pointer[State] // a copy of now, for those who must not wait
+	faults faults
 
 	mu          sync.RWMutex // guards the fields below; held while a transaction is applied
 	disk        *os.File     // nil before the first transaction
 	now         State
-	first       []byte        // the first block, which every transaction reads
+	checksums   []uint32      // of what the transactions have written, whatever the disk returns
+	ahead       bool          // the disk may have blocks of transactions that will be applied again
+	first       []byte        // the first block, which every transaction reads; nil if it isn't known
 	generations []*generation // of the open views, oldest first
+	watch       *Watch        // nil for none
+	closed      bool
 }
 
 // State describes a file after a transaction.
 type State struct {
 	Size         int64
 	Transactions uint64 // increases with each change
-	Epoch        uint64 // increases when the content is replaced by that of another database
+	Epoch        uint64 // increases when the content is replaced, other than by changes that SQLite has made
+	Sum          uint64 // of the blocks' checksums; files with the same content have the same
 }
 
-// NewFile returns an empty file. dir is for temporary files.
-func NewFile(dir string) *File {
-	f := &File{dir: dir, first: make([]byte, BlockSize)}
+// NewFile returns an empty file. dir is for temporary files. tell is called when the file becomes
+// damaged, and must not use it; nil for nobody.
+func NewFile(dir string, tell func(*DamageError)) *File {
+	f := &File{dir: dir, faults: faults{tell: tell}}
 	f.shown.Store(&State{})
 	return f
 }
 
-// Attach makes the file use one on disk, and cuts or extends that to the size of its state.
-func (f *File) Attach(disk *os.File, now State) error {
+// Attach makes the file use one on disk, and cuts or extends that to the size. It takes over the
+// checksums, one for each block.
+//
+// Unless the size is 0, the disk may have blocks of later transactions. So a block that doesn't
+// match its checksum is no sign of damage before [File.CatchUp].
+func (f *File) Attach(disk *os.File, size int64, transactions uint64, checksums []uint32) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.disk, f.now = disk, now
-	f.shown.Store(&now)
-	return f.resizeLocked(now.Size)
+	f.disk, f.checksums, f.ahead = disk, checksums, size > 0
+	f.now = State{Size: size, Transactions: transactions}
+	for n, checksum := range checksums {
+		f.now.Sum += weight(uint32(n), checksum)
+	}
+	f.showLocked()
+	return disk.Truncate(size)
 }
 
-func (f *File) resizeLocked(size int64) error {
-	if err := f.disk.Truncate(size); err != nil {
-		return err
+// CatchUp tells the file that all transactions were applied whose blocks may be on disk. It checks
+// the first block, which each transaction changes, and so notices a stale file.
+func (f *File) CatchUp() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.ahead = false
+	f.loadFirstLocked()
+}
+
+func (f *File) loadFirstLocked() {
+	if f.first != nil || f.now.Size == 0 {
+		return
 	}
-	return f.readDiskLocked(0, 0, f.first)
+	if first := make([]byte, BlockSize); f.readDiskLocked(0, first) == nil {
+		f.first = first
+	}
+}
+
+func (f *File) showLocked() {
+	now := f.now
+	f.shown.Store(&now)
 }
 
 // State returns the current state.
 func (f *File) State() State { return *f.shown.Load() }
 
-// ReadBlock reads from the current content, like [Reader.ReadBlock].
+// Checksums returns a copy of the current checksums, and the state that they belong to.
+func (f *File) Checksums() ([]uint32, State) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return slices.Clone(f.checksums), f.now
+}
+
+// ReadBlock reads from the current content, like [Reader.ReadBlock]. While any block of the file is
+// damaged, it returns a [*DamageError].
 func (f *File) ReadBlock(n uint32, offset int, to []byte) error {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
+	if err := f.Damage(); err != nil {
+		return err
+	}
 	return f.readLocked(n, offset, to)
 }
 
 func (f *File) readLocked(n uint32, offset int, to []byte) error {
 	switch {
-	case n == 0:
-		copy(to, f.first[offset:])
-	case n >= blocks(f.now.Size):
+	case n >= Blocks(f.now.Size):
 		clear(to)
+	case n == 0 && f.first != nil:
+		copy(to, f.first[offset:])
+	case len(to) == BlockSize:
+		return f.readDiskLocked(n, to)
 	default:
-		return f.readDiskLocked(n, offset, to)
+		whole := spareBlock()
+		defer spare.Put(whole)
+		if err := f.readDiskLocked(n, whole[:]); err != nil {
+			return err
+		}
+		copy(to, whole[offset:])
 	}
 	return nil
 }
 
-func (f *File) readDiskLocked(n uint32, offset int, to []byte) error {
-	read, err := f.disk.ReadAt(to, int64(n)*BlockSize+int64(offset))
-	if errors.Is(err, io.EOF) {
-		clear(to[read:])
+// readDiskLocked reads and checks a whole block.
+func (f *File) readDiskLocked(n uint32, to []byte) error {
+	err := f.readUncheckedLocked(n, to)
+	switch {
+	case errors.Is(err, os.ErrClosed):
+		return err
+	case err != nil:
+		return f.faults.add(n, f.damagef("block %d can't be read: %v", n, err))
+	case Checksum(to) == f.checksums[n]:
+		return nil
+	case f.ahead:
+		return ErrAhead
+	case f.checksums[n] == Unknown:
+		return f.faults.add(n, f.damagef("block %d is missing", n))
+	}
+	return f.faults.add(n, f.damagef("block %d doesn't match its checksum", n))
+}
+
+func (f *File) readUncheckedLocked(n uint32, to []byte) error {
+	read, err := f.disk.ReadAt(to[:lengthOf(n, f.now.Size)], int64(n)*BlockSize)
+	if clear(to[read:]); errors.Is(err, io.EOF) {
 		return nil
 	}
 	return err
 }
 
-// Apply writes the blocks of a transaction, which each passes to its argument, and sets the next
-// state. It doesn't sync. After an error, the file must not be used.
-func (f *File) Apply(next State, each func(write func(n uint32, block []byte) error) error) error {
+// lengthOf returns the bytes of a block that are part of a file.
+func lengthOf(n uint32, size int64) int64 { return min(BlockSize, size-int64(n)*BlockSize) }
+
+// Commit describes one or more transactions that are applied together.
+type Commit struct {
+	Size         int64 // of the file afterwards
+	Transactions uint64
+	Replaces     bool // the content is that of another database
+}
+
+// WriteFunc writes a whole block. If block is nil, only its checksum is known, and the file is
+// damaged until [File.Mend] gets the content.
+type WriteFunc func(n, checksum uint32, block []byte) error
+
+// Apply writes the blocks of a commit, which each passes to its argument. It doesn't sync. After an
+// error, the file must not be used.
+func (f *File) Apply(c Commit, each func(WriteFunc) error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	length := f.now.Size
-	err := each(func(n uint32, block []byte) error {
-		f.saveLocked(n)
-		if n == 0 {
-			copy(f.first, block)
+	if c.Replaces {
+		f.faults.clear()
+	}
+	for n := Blocks(f.now.Size); n < Blocks(c.Size); n++ {
+		f.checksums = append(f.checksums, emptyChecksum)
+		f.now.Sum += weight(n, emptyChecksum)
+	}
+	length, lastWritten := f.now.Size, false
+	err := each(func(n, checksum uint32, block []byte) error {
+		if n >= Blocks(c.Size) {
+			return nil
 		}
-		length = max(length, int64(n+1)*BlockSize)
-		_, err := f.disk.WriteAt(block, int64(n)*BlockSize)
-		return err
+		lastWritten = lastWritten || n == Blocks(c.Size)-1
+		if block != nil {
+			length = max(length, int64(n+1)*BlockSize)
+		}
+		return f.writeLocked(n, checksum, block, lengthOf(n, c.Size))
 	})
-	if err == nil && length != next.Size {
-		for n := uint32(next.Size / BlockSize); n < blocks(f.now.Size); n++ {
-			f.saveLocked(n)
-		}
-		err = f.resizeLocked(next.Size)
+	if err == nil && c.Size < f.now.Size {
+		err = f.shrinkLocked(c.Size, lastWritten)
+	}
+	if err == nil && length != c.Size {
+		err = f.disk.Truncate(c.Size)
 	}
 	if err != nil {
 		f.dropViewsLocked(len(f.generations), err)
 		return err
 	}
-	f.now = next
-	f.shown.Store(&next)
+	f.now.Size, f.now.Transactions = c.Size, f.now.Transactions+c.Transactions
+	if c.Replaces {
+		f.now.Epoch++
+	}
+	f.showLocked()
 	f.limitViewsLocked()
 	return nil
+}
+
+// writeLocked writes a block of which only the first bytes may be part of the file.
+func (f *File) writeLocked(n, checksum uint32, block []byte, length int64) error {
+	f.saveLocked(n)
+	if length < BlockSize {
+		if checksum = Unknown; block != nil {
+			block = slices.Concat(block[:length], emptyBlock[length:])
+			checksum = Checksum(block)
+		}
+	}
+	f.setChecksumLocked(n, checksum)
+	f.faults.forget(n)
+	if f.watch != nil {
+		f.watch.written[n] = true
+	}
+	if n == 0 {
+		if f.first = append(f.first[:0], block...); block == nil {
+			f.first = nil
+		}
+	}
+	if block == nil {
+		_ = f.faults.add(n, f.damagef("block %d was damaged before its transaction was committed", n)) // readers get the error
+		return nil
+	}
+	_, err := f.disk.WriteAt(block, int64(n)*BlockSize)
+	return err
+}
+
+func (f *File) setChecksumLocked(n, checksum uint32) {
+	f.now.Sum += weight(n, checksum) - weight(n, f.checksums[n])
+	f.checksums[n] = checksum
+}
+
+// shrinkLocked drops the checksums beyond a size. If pages are smaller than blocks, the file may
+// end within a block that the commit hasn't written. The new checksum must then come from the disk.
+func (f *File) shrinkLocked(size int64, lastWritten bool) error {
+	count := Blocks(size)
+	if size%BlockSize != 0 && !lastWritten {
+		last := make([]byte, BlockSize)
+		if err := f.readDiskLocked(count-1, last); err != nil && !errors.Is(err, ErrAhead) {
+			last = nil
+		}
+		if err := f.writeLocked(count-1, Unknown, last, size%BlockSize); err != nil {
+			return err
+		}
+	}
+	for n := count; n < Blocks(f.now.Size); n++ {
+		f.saveLocked(n)
+		f.now.Sum -= weight(n, f.checksums[n])
+		f.faults.forget(n)
+	}
+	if f.checksums = f.checksums[:count]; count == 0 {
+		f.first = nil
+	}
+	if f.watch != nil {
+		f.watch.least = min(f.watch.least, count)
+	}
+	return nil
+}
+
+// Sync writes the file to stable storage. It blocks no transaction.
+func (f *File) Sync() error {
+	f.mu.RLock()
+	disk := f.disk
+	f.mu.RUnlock()
+	if disk == nil {
+		return nil
+	}
+	return disk.Sync()
 }
 
 // Close ends all views and closes the file on disk.
@@ -117,7 +279,7 @@ func (f *File) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.dropViewsLocked(len(f.generations), os.ErrClosed)
-	if f.disk == nil {
+	if f.closed = true; f.disk == nil {
 		return nil
 	}
 	return f.disk.Close()

@@ -19,8 +19,8 @@ func openFile(t *testing.T) *File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := NewFile(dir)
-	if err := f.Attach(disk, State{}); err != nil {
+	f := NewFile(dir, nil)
+	if err := f.Attach(disk, 0, 0, nil); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -33,10 +33,10 @@ func openFile(t *testing.T) *File {
 
 // fill applies a transaction that fills blocks with a byte.
 func fill(f *File, first, count uint32, with byte, size int64) error {
-	return f.Apply(State{Size: size, Transactions: f.State().Transactions + 1}, func(write func(uint32, []byte) error) (err error) {
+	return f.Apply(Commit{Size: size, Transactions: 1}, func(write WriteFunc) (err error) {
 		block := bytes.Repeat([]byte{with}, BlockSize)
 		for n := range count {
-			err = errors.Join(err, write(first+n, block))
+			err = errors.Join(err, write(first+n, Checksum(block), block))
 		}
 		return err
 	})
@@ -72,8 +72,8 @@ func TestViewsKeepShowingTheirMoment(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"apply": func(t *rapid.T) {
 				size := 512 * rapid.Int64Range(0, 100).Draw(t, "size")
-				first := rapid.Uint32Range(0, blocks(size)).Draw(t, "first")
-				count := rapid.Uint32Range(0, blocks(size)-first).Draw(t, "count")
+				first := rapid.Uint32Range(0, Blocks(size)).Draw(t, "first")
+				count := rapid.Uint32Range(0, Blocks(size)-first).Draw(t, "count")
 				with := rapid.Byte().Draw(t, "with")
 				if err := fill(f, first, count, with, size); err != nil {
 					t.Fatal(err)
@@ -90,6 +90,14 @@ func TestViewsKeepShowingTheirMoment(t *testing.T) {
 				}
 			},
 			"": func(t *rapid.T) {
+				want, _ := Checksums(bytes.NewReader(model), int64(len(model)))
+				var sum uint64
+				for n, checksum := range want {
+					sum += weight(uint32(n), checksum)
+				}
+				if got, now := f.Checksums(); !slices.Equal(got, want) || now.Sum != sum {
+					t.Fatalf("the checksums are %x with the sum %x, want %x and %x", got, now.Sum, want, sum)
+				}
 				for n, v := range views {
 					if got, err := read(v); err != nil || !bytes.Equal(got, v.want) {
 						t.Fatalf("view %d has changed: %v", n, err)

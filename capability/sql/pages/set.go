@@ -18,8 +18,10 @@ type block = [BlockSize]byte
 // spare holds blocks with any content. Even the smallest transaction needs five.
 var spare = sync.Pool{New: func() any { return new(block) }}
 
-// blocks returns the number of blocks of a file.
-func blocks(size int64) uint32 { return uint32((size + BlockSize - 1) / BlockSize) }
+func spareBlock() *block { return spare.Get().(*block) } //nolint:forcetypeassert // the pool has nothing else
+
+// Blocks returns the number of blocks of a file.
+func Blocks(size int64) uint32 { return uint32((size + BlockSize - 1) / BlockSize) }
 
 // set holds blocks by their number. Reads may be concurrent.
 type set struct {
@@ -30,6 +32,8 @@ type set struct {
 	memory []*block
 	file   *os.File
 	name   string // of the file, if it couldn't be deleted while it is open
+	// The checksums of the slots in the file. Those that were written in parts have none.
+	checksums []uint32
 }
 
 func (s *set) has(n uint32) bool {
@@ -47,8 +51,26 @@ func (s *set) read(n uint32, offset int, to []byte) (bool, error) {
 		copy(to, s.memory[slot][offset:])
 		return true, nil
 	}
-	_, err := s.file.ReadAt(to, int64(slot-inMemory)*BlockSize+int64(offset))
-	return true, err
+	return true, s.readFile(slot-inMemory, offset, to)
+}
+
+var errTemporary = errors.New("a temporary file doesn't contain what was written to it; check the disk, and try it again")
+
+func (s *set) readFile(at uint32, offset int, to []byte) error {
+	if s.checksums[at] == Unknown {
+		_, err := s.file.ReadAt(to, int64(at)*BlockSize+int64(offset))
+		return err
+	}
+	whole := spareBlock()
+	defer spare.Put(whole)
+	if _, err := s.file.ReadAt(whole[:], int64(at)*BlockSize); err != nil {
+		return err
+	}
+	if Checksum(whole[:]) != s.checksums[at] {
+		return errTemporary
+	}
+	copy(to, whole[offset:])
+	return nil
 }
 
 // write writes to a block. A new one must be written as a whole.
@@ -66,17 +88,28 @@ func (s *set) write(n uint32, offset int, from []byte) error {
 	}
 	if slot < inMemory {
 		copy(s.memory[slot][offset:], from)
-	} else if _, err := s.file.WriteAt(from, int64(slot-inMemory)*BlockSize+int64(offset)); err != nil {
+	} else if err := s.writeFile(slot-inMemory, offset, from); err != nil {
 		return err
 	}
 	s.slots[n] = slot
 	return nil
 }
 
+func (s *set) writeFile(at uint32, offset int, from []byte) error {
+	for int(at) >= len(s.checksums) {
+		s.checksums = append(s.checksums, Unknown)
+	}
+	if s.checksums[at] = Unknown; len(from) == BlockSize {
+		s.checksums[at] = Checksum(from)
+	}
+	_, err := s.file.WriteAt(from, int64(at)*BlockSize+int64(offset))
+	return err
+}
+
 func (s *set) grow() error {
 	switch {
 	case s.used < inMemory:
-		s.memory = append(s.memory, spare.Get().(*block)) //nolint:forcetypeassert // the pool has nothing else
+		s.memory = append(s.memory, spareBlock())
 	case s.file == nil:
 		f, err := os.CreateTemp(s.dir, "temporary-*")
 		if err != nil {

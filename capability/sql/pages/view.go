@@ -51,7 +51,10 @@ func (v View) ReadBlock(n uint32, offset int, to []byte) error {
 	if v.lost != nil {
 		return v.lost
 	}
-	if n >= blocks(v.State.Size) {
+	if err := f.Damage(); err != nil {
+		return err
+	}
+	if n >= Blocks(v.State.Size) {
 		clear(to)
 		return nil
 	}
@@ -85,7 +88,7 @@ func (v View) Close() {
 func (g *generation) inherit(next *generation) error {
 	var block [BlockSize]byte
 	for n := range next.saved.slots {
-		if g.saved.has(n) || n >= blocks(g.State.Size) {
+		if g.saved.has(n) || n >= Blocks(g.State.Size) {
 			continue
 		}
 		if _, err := next.saved.read(n, 0, block[:]); err != nil {
@@ -104,13 +107,14 @@ func (f *File) saveLocked(n uint32) {
 		return
 	}
 	g := f.generations[len(f.generations)-1]
-	if n >= blocks(g.State.Size) || g.saved.has(n) {
+	if n >= Blocks(g.State.Size) || g.saved.has(n) {
 		return
 	}
-	var block [BlockSize]byte
-	err := f.readDiskLocked(n, 0, block[:])
+	whole := spareBlock()
+	defer spare.Put(whole)
+	err := f.readLocked(n, 0, whole[:])
 	if err == nil {
-		err = g.saved.write(n, 0, block[:])
+		err = g.saved.write(n, 0, whole[:])
 	}
 	if err != nil {
 		f.dropViewsLocked(len(f.generations), err)
@@ -121,7 +125,7 @@ func (f *File) saveLocked(n uint32) {
 func (f *File) limitViewsLocked() {
 	var saved, limit uint32
 	for _, g := range f.generations {
-		limit = max(limit, leastSaved, 2*blocks(g.State.Size))
+		limit = max(limit, leastSaved, 2*Blocks(g.State.Size))
 	}
 	for at, g := range slices.Backward(f.generations) {
 		if saved += g.saved.used; saved > limit {

@@ -83,12 +83,39 @@ func (g *Group) Dump(ctx context.Context, provider, name string) (r io.ReadClose
 		return nil, 0, err
 	}
 	defer g.release(d)
+	if err := d.awaitHealing(ctx, adminPatience); err != nil {
+		return nil, 0, err
+	}
 	view := d.file.View()
 	if view.Size() == 0 {
 		view.Close()
 		return nil, 0, notFound(d.key)
 	}
-	return &dump{Reader: io.NewSectionReader(pages.NewChanges(view, ""), 0, view.Size()), view: &view}, view.Size(), nil
+	content := healingView{view, func() error { return d.awaitHealing(ctx, adminPatience) }}
+	return &dump{Reader: io.NewSectionReader(pages.NewChanges(content, ""), 0, view.Size()), view: &view}, view.Size(), nil
+}
+
+// healingView is a view that waits for a damaged file to be healed, since a dump that has begun
+// can't be repeated.
+type healingView struct {
+	pages.View
+
+	await func() error
+}
+
+// ReadBlock implements [pages.Reader].
+func (v healingView) ReadBlock(n uint32, offset int, to []byte) error {
+	err := v.View.ReadBlock(n, offset, to)
+	if !isDamage(err) {
+		return err
+	}
+	if err := v.await(); err != nil {
+		return err
+	}
+	if err = v.View.ReadBlock(n, offset, to); isDamage(err) {
+		return again(err)
+	}
+	return err
 }
 
 type dump struct {

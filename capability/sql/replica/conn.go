@@ -119,6 +119,10 @@ func (c *Conn) run(ctx context.Context, call Call, s capability.Statement) (r ca
 	if r, done, err := c.repeat(ctx, call); done {
 		return r, err
 	}
+	if err := c.db.awaitHealing(ctx, c.txn.limits.Patience); err != nil {
+		c.drop()
+		return r, err
+	}
 	args, committed := sqlite.ArgumentsOf(&s), false
 	for text := s.Text; text != "" && err == nil; {
 		var changes *pages.Changes
@@ -129,6 +133,10 @@ func (c *Conn) run(ctx context.Context, call Call, s capability.Statement) (r ca
 		}
 		err = c.settle(ctx, call, changes, complete, err)
 		committed = committed || changes != nil
+	}
+	if isDamage(err) {
+		c.drop()
+		err = cmp.Or(c.db.awaitHealing(ctx, c.txn.limits.Patience), again(err))
 	}
 	if committed && isAgain(err) && capability.FromError(err).Status != capability.Timeout {
 		err = unsure(err)
@@ -186,10 +194,17 @@ func (c *Conn) runFirst(
 	began := time.Now()
 	err = stmt.Run(ctx, args, r)
 	c.db.ran(text[:len(text)-len(tail)], began)
+	if why := c.db.file.Damage(); why != nil && c.sql.Broken() { // PRAGMA integrity_check returns such errors as rows
+		return "", nil, why
+	}
 	if c.sql.Broken() {
 		return "", nil, err
 	}
-	return tail, c.sql.Committed(), err
+	if changes = c.sql.Committed(); changes != nil && c.db.file.State().Epoch != c.txn.epoch {
+		_ = changes.Close() // nothing in it is needed
+		return "", nil, &pages.DamageError{Cause: "the transaction may have read blocks that the other voters have corrected"}
+	}
+	return tail, changes, err
 }
 
 // writes reports whether the first words of a statement show that it needs the turn.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -106,6 +107,25 @@ func (d *disk) content() []byte {
 	return content
 }
 
+// scanned reads all files of a replica that has applied all entries, and returns what is damaged.
+func (d *disk) scanned() []damage.Finding {
+	d.t.Helper()
+	d.pass(d.horizon)
+	for _, s := range d.databases() {
+		if err := d.scan(d.t.Context(), s, damage.Now); err != nil {
+			d.t.Fatal(err)
+		}
+	}
+	return d.damage.Open()
+}
+
+func (d *disk) wantGood() {
+	d.t.Helper()
+	if found := d.scanned(); len(found) > 0 {
+		d.t.Fatalf("found %v", found)
+	}
+}
+
 // cuts returns what a file may be while it changes from before to after: with each number of blocks
 // written, the last of them only half.
 func cuts(before, after []byte) (all [][]byte) {
@@ -141,7 +161,7 @@ func TestLogRepairsAFileThatWasCutAtAnyWrite(t *testing.T) {
 		d := openDisk(t, t.TempDir())
 		d.apply(entries[:last+1]...)
 		d.checkpoint(entries[last])
-		path := d.stored[key{"sql", "db"}].disk.Name()
+		path := filepath.Join(d.fsm.dir, d.stored[key{"sql", "db"}].base)
 		versions := [][]byte{d.content()}
 		var files [][]byte
 		for _, l := range entries[last+1:] {
@@ -153,12 +173,13 @@ func TestLogRepairsAFileThatWasCutAtAnyWrite(t *testing.T) {
 			files = append(files, reordered(versions, r))
 		}
 		for _, file := range files {
-			if err := errors.Join(d.Close(), os.WriteFile(path, file, 0o600), d.load()); err != nil {
+			if err := errors.Join(d.Close(), os.WriteFile(path, file, 0o600), d.load(false)); err != nil {
 				t.Fatal(err)
 			}
 			if d.apply(entries[last+1:]...); !bytes.Equal(d.content(), want) {
 				t.Fatalf("with a snapshot after entry %d, a file of %d bytes wasn't repaired", last, len(file))
 			}
+			d.wantGood()
 			crashes++
 		}
 	}
@@ -210,6 +231,7 @@ func TestFilesThatChangeWhileTheyAreSentAreRepaired(t *testing.T) {
 		if to.apply(later...); !bytes.Equal(to.content(), want) {
 			t.Errorf("the copy of the snapshot after entry %d differs", last)
 		}
+		to.wantGood()
 		to.checkpoint(entries[len(entries)-1])
 		if left, err := filepath.Glob(filepath.Join(to.fsm.dir, "*")); err != nil || len(left) != 1 {
 			t.Errorf("the files are %v, %v", left, err)

@@ -3,24 +3,27 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 )
 
 // database is a database on the leader, for one term. It decides whose turn it is to write.
 type database struct {
 	key
 
-	group *Group
-	seat  *seat
-	term  uint64
-	file  *pages.File
-	pool  *pool
-	users int // guarded by the group's mu
+	group  *Group
+	seat   *seat
+	term   uint64
+	stored *stored
+	file   *pages.File // of stored
+	pool   *pool
+	users  int // guarded by the group's mu
 
 	turn   chan struct{} // full while somebody writes
 	ended  chan struct{}
@@ -36,10 +39,10 @@ type database struct {
 }
 
 func newDatabase(g *Group, s *seat, term uint64, k key) *database {
-	file := s.State.file(k)
-	now := file.State()
+	stored := s.State.database(k)
+	now := stored.file.State()
 	return &database{
-		key: k, group: g, seat: s, term: term, file: file, pool: newPool(s.State.dir, g.cores),
+		key: k, group: g, seat: s, term: term, stored: stored, file: stored.file, pool: newPool(s.State.dir, g.cores),
 		size: now.Size, transactions: now.Transactions, turn: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 }
@@ -74,6 +77,27 @@ func (d *database) confirm(ctx context.Context) error {
 		return d.gone()
 	}
 	return nil
+}
+
+// awaitHealing returns nil if the file isn't damaged, or is healed within the patience.
+func (d *database) awaitHealing(ctx context.Context, patience time.Duration) error {
+	if d.file.Damage() == nil {
+		return nil
+	}
+	until(ctx, patience, func() bool { return !d.seat.State.healing(d.stored) || !d.valid() })
+	switch why := d.file.Damage(); {
+	case why == nil:
+		return nil
+	case ctx.Err() != nil:
+		return capability.FromError(ctx.Err())
+	case d.stored.health.lost.Load() == why:
+		return capability.Errorf(capability.Internal, "%w, and no voter has a copy that is known to be good; "+
+			"replace it with wasmatrix sql --load, or run wasmatrix sql --delete and restore a backup",
+			&damage.Error{Path: d.part(), Cause: why})
+	default:
+		return again(fmt.Errorf("its copy of %s is damaged (%w), and it waits for the other voters; start those that are down",
+			d.part(), why))
+	}
 }
 
 // takeTurn waits until nobody else writes. c is nil unless the caller is a guest. If the one who

@@ -5,5 +5,8 @@
 // same files whatever the statements compute. On other nodes, calls return an error that wraps
 // [ErrAgain]. Each call has an id, by which a new leader recognizes a repetition.
 //
+// Each block has a checksum. A replica serves nothing from a damaged database, and gets the bad
+// blocks from the other replicas.
+//
 // The package knows nothing about gossip, gRPC or grants. DESIGN.md explains how it works.
 package replica

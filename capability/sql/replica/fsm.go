@@ -1,21 +1,21 @@
 package replica
 
 import (
-	"bufio"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -30,29 +30,46 @@ type fsm struct {
 	broke      chan struct{}
 	breaking   sync.Once
 
+	damage        *damage.List
+	heal, compare signal     // wake keepHealing and keepComparing
+	comparing     sync.Mutex // held during a comparison with the other replicas
+
+	applying sync.Mutex    // held while an entry is applied, around mu
+	applied  atomic.Uint64 // the last command, or a later entry if the manifest doesn't know
+	caughtUp atomic.Bool   // the files have no blocks of later entries
+
 	// Only Raft's goroutine uses these fields.
-	origin  string
 	reach   uint64
 	logged  int64  // bytes of the log since the last snapshot
 	entries uint64 // and its entries
 	term    uint64 // of the last entry
 	plain   records
+	// checksumBytes is how much of the last manifest the checksums took.
+	checksumBytes int64
 
 	mu      sync.Mutex // guards the fields below, and those of the databases
 	stored  map[key]*stored
 	retired []*os.File // files that the last snapshot may still name
 	calls   *calls
+	origin  string   // of the manifest that named the files
+	horizon *horizon // of the current files; nil after Close
 }
 
 // stored is a database on this node.
 type stored struct {
+	key
+
 	file *pages.File
-	disk *os.File // nil before its first transaction
+	base string // the name of the file; "" before its first transaction
+	// changed is the last entry that was applied to the file. The lock applying guards it.
+	changed uint64
+	health  health
 
 	// The blocks of a transaction that takes several entries, until its last one.
 	staged     *os.File
 	stagedSize int64
 	stagedTerm uint64
+	stagedSums []byte // as in the manifest
 }
 
 var errVoid = errors.New("the entry is damaged, or belongs to another leadership")
@@ -65,12 +82,14 @@ func (f *fsm) Due() <-chan uint64 { return f.due }
 
 // Close closes all files.
 func (f *fsm) Close() error {
+	f.snapshots.freeze(true)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.closeLocked()
 }
 
 func (f *fsm) closeLocked() (err error) {
+	f.caughtUp.Store(false)
 	for _, s := range f.stored {
 		f.unstageLocked(s)
 		err = errors.Join(err, s.file.Close())
@@ -78,7 +97,7 @@ func (f *fsm) closeLocked() (err error) {
 	for _, old := range f.retired {
 		err = errors.Join(err, old.Close())
 	}
-	f.stored, f.retired = map[key]*stored{}, nil
+	f.stored, f.retired, f.horizon = map[key]*stored{}, nil, nil
 	return err
 }
 
@@ -99,27 +118,43 @@ func (f *fsm) fail(err error) {
 	})
 }
 
-// file returns the file of a database, which is empty if it doesn't exist.
-func (f *fsm) file(k key) *pages.File {
+// database returns a database, which is empty if it doesn't exist.
+func (f *fsm) database(k key) *stored {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.storedLocked(k).file
+	return f.storedLocked(k)
+}
+
+// databases returns all databases that have a file.
+func (f *fsm) databases() map[key]*stored {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all := make(map[key]*stored, len(f.stored))
+	for k, s := range f.stored {
+		if s.base != "" {
+			all[k] = s
+		}
+	}
+	return all
 }
 
 func (f *fsm) storedLocked(k key) *stored {
 	s := f.stored[k]
 	if s == nil {
-		s = &stored{file: pages.NewFile(f.dir)}
+		s = &stored{key: k, file: pages.NewFile(f.dir, func(why *pages.DamageError) {
+			f.damage.Found(k.part(), why)
+			f.heal.send()
+		})}
 		f.stored[k] = s
 	}
 	return s
 }
 
-// forget undoes file for a database that was never written.
+// forget undoes database for a database that was never written.
 func (f *fsm) forget(k key) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if s := f.stored[k]; s != nil && s.disk == nil && s.staged == nil {
+	if s := f.stored[k]; s != nil && s.base == "" && s.staged == nil {
 		delete(f.stored, k)
 	}
 }
@@ -142,11 +177,14 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if f.isBroken() {
 		return errors.New("this node can't write its copy of the databases")
 	}
+	f.applying.Lock()
+	defer f.applying.Unlock()
 	e := decodeEntry(l.Data, &f.plain)
 	f.logged += int64(max(len(l.Data), len(e.GetBlocks())/8)) // a restart must write the blocks again
 	f.entries++
 	defer f.askForSnapshot()
 	if e == nil || e.GetTerm() != l.Term {
+		f.applied.Store(l.Index)
 		return errVoid
 	}
 	s, err := f.prepare(e)
@@ -155,11 +193,14 @@ func (f *fsm) Apply(l *raft.Log) any {
 	case e.GetCommit() == nil:
 		_, err = s.staged.WriteAt(e.GetBlocks(), e.GetStaged())
 	default:
+		s.changed = l.Index
 		err = f.commit(s, e)
 	}
 	if err != nil && !errors.Is(err, errVoid) {
 		f.fail(err)
+		return err
 	}
+	f.applied.Store(l.Index)
 	return err
 }
 
@@ -187,9 +228,12 @@ func (f *fsm) prepare(e *pb.DatabaseEntry) (s *stored, err error) {
 			s.staged, err = createFile(f.dir, k, ".staged")
 		}
 		s.stagedSize, s.stagedTerm = s.stagedSize+int64(len(e.GetBlocks())), f.term
-	case s.disk == nil:
-		if s.disk, err = createFile(f.dir, k, ".db"); err == nil {
-			err = s.file.Attach(s.disk, pages.State{})
+		s.stagedSums = appendStagedSums(s.stagedSums, e.GetBlocks())
+	case s.base == "":
+		var disk *os.File
+		if disk, err = createFile(f.dir, k, ".db"); err == nil {
+			s.base = filepath.Base(disk.Name())
+			err = s.file.Attach(disk, 0, 0, nil)
 		}
 	}
 	return s, err
@@ -205,23 +249,18 @@ func (f *fsm) unstageLocked(s *stored) {
 	if s.staged != nil {
 		f.retired = append(f.retired, s.staged)
 	}
-	s.staged, s.stagedSize, s.stagedTerm = nil, 0, 0
+	s.staged, s.stagedSize, s.stagedTerm, s.stagedSums = nil, 0, 0, nil
 }
 
 func (f *fsm) commit(s *stored, e *pb.DatabaseEntry) error {
 	c := e.GetCommit()
-	next := s.file.State()
-	next.Size = c.GetSize()
-	next.Transactions += c.GetTransactions()
-	if c.GetReplaces() {
-		next.Epoch++
-	}
-	err := s.file.Apply(next, func(write func(uint32, []byte) error) error {
+	next := pages.Commit{Size: c.GetSize(), Transactions: c.GetTransactions(), Replaces: c.GetReplaces()}
+	err := s.file.Apply(next, func(write pages.WriteFunc) error {
 		if err := s.eachStaged(write); err != nil {
 			return err
 		}
 		for b := e.GetBlocks(); len(b) > 0; b = b[record:] {
-			if err := write(binary.BigEndian.Uint32(b), b[4:record]); err != nil {
+			if err := write(binary.BigEndian.Uint32(b), pages.Checksum(b[4:record]), b[4:record]); err != nil {
 				return err
 			}
 		}
@@ -230,29 +269,15 @@ func (f *fsm) commit(s *stored, e *pb.DatabaseEntry) error {
 	if err != nil {
 		return err
 	}
+	if c.GetReplaces() { // which ends any damage
+		f.heal.send()
+	}
 	f.logged += s.stagedSize // the next snapshot deletes that file
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.unstageLocked(s)
 	for _, call := range c.GetCalls() {
 		f.calls.add(call)
-	}
-	return nil
-}
-
-func (s *stored) eachStaged(write func(uint32, []byte) error) error {
-	if s.staged == nil {
-		return nil
-	}
-	r := bufio.NewReaderSize(io.NewSectionReader(s.staged, 0, s.stagedSize), 64*record)
-	b := make([]byte, record)
-	for range s.stagedSize / record {
-		if _, err := io.ReadFull(r, b); err != nil {
-			return fmt.Errorf("read %s: %w", s.staged.Name(), err)
-		}
-		if err := write(binary.BigEndian.Uint32(b), b[4:]); err != nil {
-			return err
-		}
 	}
 	return nil
 }

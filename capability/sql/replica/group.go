@@ -39,6 +39,7 @@ type key struct{ provider, name string }
 type Group struct {
 	*raftgroup.Group[*fsm]
 
+	nodeID   string
 	cores    sqlite.Cores
 	attempts attempts
 	commits  sync.WaitGroup // of the goroutines that pass batches to Raft
@@ -49,11 +50,18 @@ type Group struct {
 
 // New returns a group. It does nothing before Run.
 func New(cfg Config) (g *Group, err error) {
-	g = &Group{cores: sqlite.NewCores(runtime.GOMAXPROCS(0)), databases: map[key]*database{}}
-	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
-	g.Group, err = raftgroup.New(cfg, raftgroup.Kind[*fsm]{
+	g = &Group{nodeID: cfg.NodeID, cores: sqlite.NewCores(runtime.GOMAXPROCS(0)), databases: map[key]*database{}}
+	g.Group, err = raftgroup.New(cfg, g.kind(cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))))
+	if err == nil && cfg.Registerer != nil {
+		err = cfg.Registerer.Register(collector{g})
+	}
+	return g, err
+}
+
+func (g *Group) kind(log *slog.Logger) raftgroup.Kind[*fsm] {
+	return raftgroup.Kind[*fsm]{
 		Name: "the replicated databases", Metrics: "wasmatrix_sql_replica", Subject: "the replicated databases",
-		Durable: true, Segments: true, Standby: true, Lease: lease,
+		Durable: true, Segments: true, Standby: true, Lease: lease, Verify: g.verify, Answer: answer,
 		Open: func(o raftgroup.Opening) (*fsm, raft.SnapshotStore, error) {
 			f, err := openFSM(o, log)
 			if err != nil {
@@ -61,11 +69,7 @@ func New(cfg Config) (g *Group, err error) {
 			}
 			return f, f.snapshots, nil
 		},
-	})
-	if err == nil && cfg.Registerer != nil {
-		err = cfg.Registerer.Register(collector{g})
 	}
-	return g, err
 }
 
 // Run takes part in the group until ctx ends.
@@ -73,6 +77,8 @@ func (g *Group) Run(ctx context.Context) error {
 	var work sync.WaitGroup
 	defer work.Wait()
 	work.Go(func() { g.keepTidy(ctx) })
+	work.Go(func() { g.withEachSeat(ctx, g.keepHealing) })
+	work.Go(func() { g.withEachSeat(ctx, g.keepComparing) })
 	return g.Group.Run(ctx)
 }
 
@@ -82,6 +88,38 @@ func (g *Group) Close() error {
 	g.tidy()
 	g.commits.Wait()
 	return err
+}
+
+// withEachSeat calls keep for each seat that this node gets. keep returns when its context ends.
+func (g *Group) withEachSeat(ctx context.Context, keep func(context.Context, *seat)) {
+	for last := (*seat)(nil); ctx.Err() == nil; {
+		changed := g.Changed()
+		s := g.Current()
+		if s == nil || s == last {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		last = s
+		seated, cancel := whileSeated(ctx, s)
+		keep(seated, s)
+		cancel()
+	}
+}
+
+// whileSeated returns a context that also ends when the seat's Raft has stopped.
+func whileSeated(ctx context.Context, s *seat) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() { // ends with the context
+		defer cancel()
+		select {
+		case <-s.Gone():
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
 }
 
 func (g *Group) keepTidy(ctx context.Context) {
@@ -132,6 +170,7 @@ func (g *Group) open(k key) (*database, error) {
 		if d != nil {
 			d.end()
 		}
+		s.State.catchUp(s)
 		d = newDatabase(g, s, term, k)
 		g.databases[k] = d
 	}

@@ -208,7 +208,7 @@ func TestLeaderThatCannotWriteItsFileOpensItAgain(t *testing.T) {
 	c.do("db", "CREATE TABLE t(v)")
 	state := c.leader().Current().State
 	state.mu.Lock()
-	err := state.stored[key{"sql", "db"}].disk.Close()
+	err := state.stored[key{"sql", "db"}].file.Close()
 	state.mu.Unlock()
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -42,6 +43,7 @@ type cluster struct {
 	t      testing.TB
 	addrs  sync.Map
 	timing float64 // the multiplier; 0 for the usual one
+	old    string  // the node that takes no calls when it starts, like one of data format 2
 
 	mu    sync.Mutex // guards nodes
 	nodes []*node
@@ -81,7 +83,7 @@ func (c *cluster) startAt(addr, id, dir string) *node {
 	if _, measures := c.t.(*testing.B); measures {
 		timing = 1
 	}
-	n.Group, err = New(Config{
+	cfg := Config{
 		NodeID: id, Dir: dir, TimingMultiplier: timing,
 		Addr: func(id string) string {
 			addr, _ := c.addrs.LoadOrStore(id, "")
@@ -97,7 +99,12 @@ func (c *cluster) startAt(addr, id, dir string) *node {
 			n.stream.Store(port.DatabaseStream(port.Addr().String()))
 			return n.stream.Load()
 		},
-	})
+	}
+	if n.Group, err = New(cfg); err == nil && id == c.old {
+		kind := n.kind(slog.New(slog.DiscardHandler))
+		kind.Answer = nil
+		n.Group.Group, err = raftgroup.New(cfg, kind)
+	}
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -196,7 +203,7 @@ func (c *cluster) converged(name string) {
 }
 
 func contentOf(f *fsm, name string) ([]byte, error) {
-	view := f.file(key{"sql", name}).View()
+	view := f.database(key{"sql", name}).file.View()
 	defer view.Close()
 	return io.ReadAll(io.NewSectionReader(pages.NewChanges(view, ""), 0, view.Size()))
 }

@@ -9,12 +9,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -27,34 +29,40 @@ const catchUp = 10 * time.Second
 
 // snapshots is Raft's store of snapshots. It has one: a manifest that names the files.
 type snapshots struct {
-	path string // of the manifest
-	dir  string // of the files
-	log  raft.LogStore
+	path  string // of the manifest
+	dir   string // of the files
+	log   raft.LogStore
+	state *fsm // has the files open
 
 	writing sync.Mutex // held while the manifest is replaced, around mu
+	frozen  bool       // the state is closed, and another one may own the manifest; guarded by writing
 
 	mu       sync.Mutex           // guards the fields below
 	manifest *pb.DatabaseManifest // nil if there is none
 	senders  int
 	sent     time.Time
+	refused  string // the snapshot that wasn't sent because a staged file is damaged
 }
 
 var _ raft.SnapshotStore = (*snapshots)(nil)
 
 func openSnapshots(path, dir string, log raft.LogStore) (*snapshots, error) {
 	s := &snapshots{path: path, dir: dir, log: log}
-	raw, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err != nil {
+	switch raw, err := os.ReadFile(path); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
 		return nil, err
+	default:
+		if s.manifest, err = decodeManifest(raw); err != nil {
+			return nil, &damage.Error{Path: path, Cause: err}
+		}
 	}
-	if s.manifest, err = decodeManifest(raw); err != nil {
-		return nil, fmt.Errorf("%s: %w; if other voters have the databases, move %s away, and this node gets a new copy",
-			path, err, filepath.Dir(filepath.Dir(path)))
+	first, err := log.FirstIndex()
+	if err == nil && first > s.manifest.GetIndex()+1 {
+		err = damage.Errorf(path, "it is missing or stale: it ends with entry %d, and the log begins with %d",
+			s.manifest.GetIndex(), first)
 	}
-	return s, nil
+	return s, err
 }
 
 func encodeManifest(m *pb.DatabaseManifest) ([]byte, error) {
@@ -62,7 +70,7 @@ func encodeManifest(m *pb.DatabaseManifest) ([]byte, error) {
 	return append(binary.BigEndian.AppendUint32([]byte(manifestMagic), crc32.ChecksumIEEE(raw)), raw...), err
 }
 
-var errManifest = errors.New("the manifest is damaged or has an unknown version")
+var errManifest = errors.New("the manifest doesn't match its checksum, or has an unknown version")
 
 func decodeManifest(raw []byte) (*pb.DatabaseManifest, error) {
 	const head = len(manifestMagic) + 4
@@ -106,6 +114,11 @@ func (s *snapshots) replace(m *pb.DatabaseManifest, own bool) error {
 	if own && m.GetOrigin() != s.current().GetOrigin() {
 		return errors.New("another replica has sent its files in the meantime")
 	}
+	return s.write(m)
+}
+
+// write writes a manifest. The lock writing must be held.
+func (s *snapshots) write(m *pb.DatabaseManifest) error {
 	raw, err := encodeManifest(m)
 	if err == nil {
 		err = atomicfile.Write(s.path, raw)
@@ -116,6 +129,59 @@ func (s *snapshots) replace(m *pb.DatabaseManifest, own bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.manifest = m
+	return nil
+}
+
+// amend changes what the manifest says about its files, without a new snapshot. edit gets a copy of
+// each database that outdated reports.
+func (s *snapshots) amend(outdated func(*pb.StoredDatabase) bool, edit func(*pb.StoredDatabase) error) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if s.frozen || !slices.ContainsFunc(s.current().GetDatabases(), outdated) {
+		return nil
+	}
+	m := proto.CloneOf(s.current())
+	for _, d := range m.GetDatabases() {
+		if !outdated(d) {
+			continue
+		}
+		if err := edit(d); err != nil {
+			return err
+		}
+	}
+	return s.write(m)
+}
+
+// freeze sets whether amend and verify leave the manifest alone.
+func (s *snapshots) freeze(frozen bool) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	s.frozen = frozen
+}
+
+// verify reads the manifest. If that is damaged, it writes it again from memory.
+func (s *snapshots) verify(found *damage.List) error {
+	const part = "manifest of the databases"
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if s.frozen || s.current() == nil {
+		return nil
+	}
+	var m *pb.DatabaseManifest
+	raw, err := os.ReadFile(s.path)
+	if err == nil {
+		m, err = decodeManifest(raw)
+	}
+	if err == nil && !proto.Equal(m, s.current()) {
+		err = errors.New("it is stale")
+	}
+	if err != nil {
+		found.Found(part, err)
+		if err := s.write(s.current()); err != nil {
+			return err
+		}
+	}
+	found.Healed(part)
 	return nil
 }
 

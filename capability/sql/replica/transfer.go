@@ -7,18 +7,23 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const (
-	// maxManifest is far more than the remembered calls and the databases take.
-	maxManifest = 64 << 20
+	// maxManifest is enough for the checksums of a terabyte.
+	maxManifest = 1 << 30
 	// syncEvery limits the received data that waits for the disk, so that other syncs stay quick.
 	syncEvery = 32 << 20
 )
@@ -26,6 +31,9 @@ const (
 // sender reads a snapshot for another replica: the length of the manifest, the manifest, its files,
 // and their reach. The files change meanwhile. The receiver repairs that with the log, as it would
 // after a crash.
+//
+// A receiver of data format 2 checks no block. So the sender fails when it finds damage, and Raft
+// tries again. Only damage that can't be healed is sent, as zeros.
 type sender struct {
 	store *snapshots
 	parts io.Reader
@@ -34,21 +42,27 @@ type sender struct {
 }
 
 func (s *snapshots) send(m *pb.DatabaseManifest) (_ io.ReadCloser, size int64, err error) {
-	raw, err := encodeManifest(m)
+	raw, err := encodeManifest(withoutDisputed(m))
 	if err != nil {
 		return nil, 0, err
 	}
 	r := &sender{store: s}
 	parts := []io.Reader{bytes.NewReader(binary.BigEndian.AppendUint64(nil, uint64(len(raw)))), bytes.NewReader(raw)}
 	size = int64(8 + len(raw) + 8)
-	for _, named := range filesOf(m) {
-		file, err := os.Open(filepath.Join(s.dir, named.GetName()))
-		if err != nil {
-			return nil, 0, errors.Join(err, r.Close())
+	for _, d := range m.GetDatabases() {
+		if content := d.GetContent(); content != nil {
+			parts = append(parts, io.LimitReader(&pieces{next: s.contentOf(d)}, content.GetSize()))
 		}
-		r.files = append(r.files, file)
-		parts = append(parts, io.LimitReader(io.MultiReader(file, zeros{}), named.GetSize())) // it may have shrunk
-		size += named.GetSize()
+		if staged := d.GetStaged(); staged != nil {
+			file, err := os.Open(filepath.Join(s.dir, staged.GetName()))
+			if err == nil { // without the file, all its blocks are bad
+				r.files = append(r.files, file)
+			} else if !errors.Is(err, fs.ErrNotExist) {
+				return nil, 0, errors.Join(err, r.Close())
+			}
+			parts = append(parts, io.LimitReader(&pieces{next: s.stagedOf(m, file, staged)}, staged.GetSize()))
+		}
+		size += d.GetContent().GetSize() + d.GetStaged().GetSize()
 	}
 	r.parts = io.MultiReader(append(parts, &reach{store: s})...)
 	return r, size, nil
@@ -60,8 +74,13 @@ func (r *sender) Read(b []byte) (int, error) {
 		r.store.mu.Lock()
 		r.store.senders++
 		r.store.mu.Unlock()
+		for k, s := range r.store.state.databases() { // rather than after gigabytes of other databases
+			if why := s.file.Damage(); why != nil && r.store.state.healing(s) {
+				return 0, fmt.Errorf("%s is being healed: %w", k.part(), why)
+			}
+		}
 	}
-	return r.parts.Read(b)
+	return fill(b, r.parts)
 }
 
 func (r *sender) Close() (err error) {
@@ -78,11 +97,86 @@ func (r *sender) Close() (err error) {
 	return err
 }
 
-type zeros struct{}
+// withoutDisputed returns a manifest without the checksums of disputed blocks. With them, the
+// receiver would count as a second voice for the sender's content.
+func withoutDisputed(m *pb.DatabaseManifest) *pb.DatabaseManifest {
+	if !slices.ContainsFunc(m.GetDatabases(), func(d *pb.StoredDatabase) bool { return len(d.GetDisputed()) > 0 }) {
+		return m
+	}
+	m = proto.CloneOf(m)
+	for _, d := range m.GetDatabases() {
+		for _, n := range d.GetDisputed() {
+			setChecksum(d.GetContent(), n, pages.Unknown)
+		}
+		d.Disputed = nil
+	}
+	return m
+}
 
-func (zeros) Read(b []byte) (int, error) {
-	clear(b)
-	return len(b), nil
+// pieces reads what next returns, one piece after another.
+type pieces struct {
+	next func() ([]byte, error)
+	left []byte
+}
+
+func (p *pieces) Read(b []byte) (n int, err error) {
+	if len(p.left) == 0 {
+		if p.left, err = p.next(); err != nil {
+			return 0, err
+		}
+	}
+	n = copy(b, p.left)
+	p.left = p.left[n:]
+	return n, nil
+}
+
+// contentOf returns a function that returns the next block of a database.
+func (s *snapshots) contentOf(d *pb.StoredDatabase) func() ([]byte, error) {
+	var (
+		k       = key{d.GetProviderId(), d.GetName()}
+		from    *stored
+		damaged bool // and that lasts
+		n       uint32
+		block   []byte
+	)
+	return func() ([]byte, error) {
+		if n == 0 {
+			if from = s.state.named(k, d.GetContent().GetName()); from == nil {
+				return nil, fmt.Errorf("the file of %s has been replaced", k.part())
+			}
+			damaged, block = from.file.Damage() != nil && !s.state.healing(from), make([]byte, pages.BlockSize)
+		}
+		_, err := from.file.Check(n, block)
+		switch n++; {
+		case damaged && (n == 1 || isDamage(err)): // without the first block, SQLite refuses the file
+			clear(block)
+		case err != nil && !errors.Is(err, pages.ErrAhead):
+			return nil, fmt.Errorf("read %s: %w", k.part(), err)
+		}
+		return block, nil
+	}
+}
+
+// stagedOf returns a function that returns the next record of a staged file. If one is damaged, it
+// fails once, and asks for a new snapshot. That has no such file if the transaction has ended.
+func (s *snapshots) stagedOf(m *pb.DatabaseManifest, file *os.File, named *pb.StoredFile) func() ([]byte, error) {
+	r := readStaged(file, named.GetChecksums())
+	return func() ([]byte, error) {
+		if _, _, good := r.next(); good {
+			return r.record, nil
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.refused == idOf(m) {
+			return r.record, nil
+		}
+		s.refused = idOf(m)
+		select {
+		case s.state.due <- snapshotBytes / (entryBlocks * record):
+		default: // one is due already
+		}
+		return nil, fmt.Errorf("%s is damaged", named.GetName())
+	}
 }
 
 // reach reads as the index of the last entry at the time when it is read.

@@ -22,6 +22,62 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// What is asked for.
+type CopyRequest_Kind int32
+
+const (
+	CopyRequest_KIND_UNSPECIFIED CopyRequest_Kind = 0
+	// The sum of each database.
+	CopyRequest_KIND_SUMS CopyRequest_Kind = 1
+	// The checksums of one database.
+	CopyRequest_KIND_CHECKSUMS CopyRequest_Kind = 2
+	// Blocks of one database.
+	CopyRequest_KIND_BLOCKS CopyRequest_Kind = 3
+)
+
+// Enum value maps for CopyRequest_Kind.
+var (
+	CopyRequest_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "KIND_SUMS",
+		2: "KIND_CHECKSUMS",
+		3: "KIND_BLOCKS",
+	}
+	CopyRequest_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED": 0,
+		"KIND_SUMS":        1,
+		"KIND_CHECKSUMS":   2,
+		"KIND_BLOCKS":      3,
+	}
+)
+
+func (x CopyRequest_Kind) Enum() *CopyRequest_Kind {
+	p := new(CopyRequest_Kind)
+	*p = x
+	return p
+}
+
+func (x CopyRequest_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CopyRequest_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_wasmatrix_v1_sql_proto_enumTypes[0].Descriptor()
+}
+
+func (CopyRequest_Kind) Type() protoreflect.EnumType {
+	return &file_wasmatrix_v1_sql_proto_enumTypes[0]
+}
+
+func (x CopyRequest_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CopyRequest_Kind.Descriptor instead.
+func (CopyRequest_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{11, 0}
+}
+
 // A stream of these is one connection of a guest to a database.
 type RunSQLRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -669,8 +725,10 @@ type DatabaseManifest struct {
 	Calls []*CommittedCall `protobuf:"bytes,8,rep,name=calls,proto3" json:"calls,omitempty"`
 	// There were earlier calls.
 	CallsForgotten bool `protobuf:"varint,9,opt,name=calls_forgotten,json=callsForgotten,proto3" json:"calls_forgotten,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The last DatabaseEntry up to the index; 0 if it is not known.
+	Applied       uint64 `protobuf:"varint,10,opt,name=applied,proto3" json:"applied,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DatabaseManifest) Reset() {
@@ -766,6 +824,13 @@ func (x *DatabaseManifest) GetCallsForgotten() bool {
 	return false
 }
 
+func (x *DatabaseManifest) GetApplied() uint64 {
+	if x != nil {
+		return x.Applied
+	}
+	return 0
+}
+
 // StoredDatabase is a database in a manifest.
 type StoredDatabase struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -775,8 +840,12 @@ type StoredDatabase struct {
 	// Not set while it is empty.
 	Content *StoredFile `protobuf:"bytes,4,opt,name=content,proto3" json:"content,omitempty"`
 	// The blocks of a transaction that isn't committed yet, and the term in which it was begun.
-	Staged        *StoredFile `protobuf:"bytes,5,opt,name=staged,proto3" json:"staged,omitempty"`
-	StagedTerm    uint64      `protobuf:"varint,6,opt,name=staged_term,json=stagedTerm,proto3" json:"staged_term,omitempty"`
+	Staged     *StoredFile `protobuf:"bytes,5,opt,name=staged,proto3" json:"staged,omitempty"`
+	StagedTerm uint64      `protobuf:"varint,6,opt,name=staged_term,json=stagedTerm,proto3" json:"staged_term,omitempty"`
+	// What is wrong with the content on this node; empty if nothing is known to be.
+	Damage string `protobuf:"bytes,7,opt,name=damage,proto3" json:"damage,omitempty"`
+	// The blocks in which the replicas differ, while no majority says which content is right.
+	Disputed      []uint32 `protobuf:"varint,8,rep,packed,name=disputed,proto3" json:"disputed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -853,11 +922,29 @@ func (x *StoredDatabase) GetStagedTerm() uint64 {
 	return 0
 }
 
+func (x *StoredDatabase) GetDamage() string {
+	if x != nil {
+		return x.Damage
+	}
+	return ""
+}
+
+func (x *StoredDatabase) GetDisputed() []uint32 {
+	if x != nil {
+		return x.Disputed
+	}
+	return nil
+}
+
 // StoredFile is a file beside a manifest.
 type StoredFile struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Size          int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Size  int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	// The CRC-32C of each block at the manifest's index, as 4 big-endian bytes. 0 is stored as 1, and
+	// means that the checksum isn't known. In a staged file, each checksum follows the number of its
+	// block. Data format 2 has none.
+	Checksums     []byte `protobuf:"bytes,3,opt,name=checksums,proto3" json:"checksums,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -902,6 +989,251 @@ func (x *StoredFile) GetName() string {
 func (x *StoredFile) GetSize() int64 {
 	if x != nil {
 		return x.Size
+	}
+	return 0
+}
+
+func (x *StoredFile) GetChecksums() []byte {
+	if x != nil {
+		return x.Checksums
+	}
+	return nil
+}
+
+// CopyRequest asks another replica about its copy of the databases.
+type CopyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  CopyRequest_Kind       `protobuf:"varint,1,opt,name=kind,proto3,enum=wasmatrix.v1.CopyRequest_Kind" json:"kind,omitempty"`
+	// Sums and checksums must include the entries up to this one.
+	Index      uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	ProviderId string `protobuf:"bytes,3,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Name       string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	// The checksums that the wanted blocks must have, by their numbers.
+	Blocks        map[uint32]uint32 `protobuf:"bytes,5,rep,name=blocks,proto3" json:"blocks,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"fixed32,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyRequest) Reset() {
+	*x = CopyRequest{}
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyRequest) ProtoMessage() {}
+
+func (x *CopyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyRequest.ProtoReflect.Descriptor instead.
+func (*CopyRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *CopyRequest) GetKind() CopyRequest_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return CopyRequest_KIND_UNSPECIFIED
+}
+
+func (x *CopyRequest) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *CopyRequest) GetProviderId() string {
+	if x != nil {
+		return x.ProviderId
+	}
+	return ""
+}
+
+func (x *CopyRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CopyRequest) GetBlocks() map[uint32]uint32 {
+	if x != nil {
+		return x.Blocks
+	}
+	return nil
+}
+
+// CopyResponse answers a CopyRequest.
+type CopyResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why there is no answer; empty if there is one.
+	Failure string `protobuf:"bytes,1,opt,name=failure,proto3" json:"failure,omitempty"`
+	// The last entry that the sums or checksums include.
+	Index uint64         `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	Sums  []*DatabaseSum `protobuf:"bytes,3,rep,name=sums,proto3" json:"sums,omitempty"`
+	// As in StoredFile.
+	Size      int64  `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	Checksums []byte `protobuf:"bytes,5,opt,name=checksums,proto3" json:"checksums,omitempty"`
+	// The wanted blocks that this replica has, by their numbers.
+	Blocks map[uint32][]byte `protobuf:"bytes,6,rep,name=blocks,proto3" json:"blocks,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The wanted blocks that are damaged here, too. Blocks in neither list have other content here.
+	Damaged       []uint32 `protobuf:"varint,7,rep,packed,name=damaged,proto3" json:"damaged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyResponse) Reset() {
+	*x = CopyResponse{}
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyResponse) ProtoMessage() {}
+
+func (x *CopyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyResponse.ProtoReflect.Descriptor instead.
+func (*CopyResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *CopyResponse) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *CopyResponse) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *CopyResponse) GetSums() []*DatabaseSum {
+	if x != nil {
+		return x.Sums
+	}
+	return nil
+}
+
+func (x *CopyResponse) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *CopyResponse) GetChecksums() []byte {
+	if x != nil {
+		return x.Checksums
+	}
+	return nil
+}
+
+func (x *CopyResponse) GetBlocks() map[uint32][]byte {
+	if x != nil {
+		return x.Blocks
+	}
+	return nil
+}
+
+func (x *CopyResponse) GetDamaged() []uint32 {
+	if x != nil {
+		return x.Damaged
+	}
+	return nil
+}
+
+// DatabaseSum is the sum of the checksums of a database's blocks.
+type DatabaseSum struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ProviderId    string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Sum           uint64                 `protobuf:"fixed64,3,opt,name=sum,proto3" json:"sum,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DatabaseSum) Reset() {
+	*x = DatabaseSum{}
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DatabaseSum) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DatabaseSum) ProtoMessage() {}
+
+func (x *DatabaseSum) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DatabaseSum.ProtoReflect.Descriptor instead.
+func (*DatabaseSum) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *DatabaseSum) GetProviderId() string {
+	if x != nil {
+		return x.ProviderId
+	}
+	return ""
+}
+
+func (x *DatabaseSum) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DatabaseSum) GetSum() uint64 {
+	if x != nil {
+		return x.Sum
 	}
 	return 0
 }
@@ -963,7 +1295,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\aoutcome\x18\x02 \x01(\fR\aoutcome\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
-	"incomplete\"\xd9\x02\n" +
+	"incomplete\"\xf3\x02\n" +
 	"\x10DatabaseManifest\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12$\n" +
@@ -973,7 +1305,9 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x05reach\x18\x06 \x01(\x04R\x05reach\x12:\n" +
 	"\tdatabases\x18\a \x03(\v2\x1c.wasmatrix.v1.StoredDatabaseR\tdatabases\x121\n" +
 	"\x05calls\x18\b \x03(\v2\x1b.wasmatrix.v1.CommittedCallR\x05calls\x12'\n" +
-	"\x0fcalls_forgotten\x18\t \x01(\bR\x0ecallsForgotten\"\xf0\x01\n" +
+	"\x0fcalls_forgotten\x18\t \x01(\bR\x0ecallsForgotten\x12\x18\n" +
+	"\aapplied\x18\n" +
+	" \x01(\x04R\aapplied\"\xa4\x02\n" +
 	"\x0eStoredDatabase\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x12\n" +
@@ -982,11 +1316,45 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\acontent\x18\x04 \x01(\v2\x18.wasmatrix.v1.StoredFileR\acontent\x120\n" +
 	"\x06staged\x18\x05 \x01(\v2\x18.wasmatrix.v1.StoredFileR\x06staged\x12\x1f\n" +
 	"\vstaged_term\x18\x06 \x01(\x04R\n" +
-	"stagedTerm\"4\n" +
+	"stagedTerm\x12\x16\n" +
+	"\x06damage\x18\a \x01(\tR\x06damage\x12\x1a\n" +
+	"\bdisputed\x18\b \x03(\rR\bdisputed\"R\n" +
 	"\n" +
 	"StoredFile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04sizeB\xac\x01\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x1c\n" +
+	"\tchecksums\x18\x03 \x01(\fR\tchecksums\"\xd8\x02\n" +
+	"\vCopyRequest\x122\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1e.wasmatrix.v1.CopyRequest.KindR\x04kind\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1f\n" +
+	"\vprovider_id\x18\x03 \x01(\tR\n" +
+	"providerId\x12\x12\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x12=\n" +
+	"\x06blocks\x18\x05 \x03(\v2%.wasmatrix.v1.CopyRequest.BlocksEntryR\x06blocks\x1a9\n" +
+	"\vBlocksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\aR\x05value:\x028\x01\"P\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
+	"\tKIND_SUMS\x10\x01\x12\x12\n" +
+	"\x0eKIND_CHECKSUMS\x10\x02\x12\x0f\n" +
+	"\vKIND_BLOCKS\x10\x03\"\xb4\x02\n" +
+	"\fCopyResponse\x12\x18\n" +
+	"\afailure\x18\x01 \x01(\tR\afailure\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12-\n" +
+	"\x04sums\x18\x03 \x03(\v2\x19.wasmatrix.v1.DatabaseSumR\x04sums\x12\x12\n" +
+	"\x04size\x18\x04 \x01(\x03R\x04size\x12\x1c\n" +
+	"\tchecksums\x18\x05 \x01(\fR\tchecksums\x12>\n" +
+	"\x06blocks\x18\x06 \x03(\v2&.wasmatrix.v1.CopyResponse.BlocksEntryR\x06blocks\x12\x18\n" +
+	"\adamaged\x18\a \x03(\rR\adamaged\x1a9\n" +
+	"\vBlocksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"T\n" +
+	"\vDatabaseSum\x12\x1f\n" +
+	"\vprovider_id\x18\x01 \x01(\tR\n" +
+	"providerId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
+	"\x03sum\x18\x03 \x01(\x06R\x03sumB\xac\x01\n" +
 	"\x10com.wasmatrix.v1B\bSqlProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -1001,38 +1369,49 @@ func file_wasmatrix_v1_sql_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_sql_proto_rawDescData
 }
 
-var file_wasmatrix_v1_sql_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_wasmatrix_v1_sql_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_wasmatrix_v1_sql_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_wasmatrix_v1_sql_proto_goTypes = []any{
-	(*RunSQLRequest)(nil),       // 0: wasmatrix.v1.RunSQLRequest
-	(*SQLCall)(nil),             // 1: wasmatrix.v1.SQLCall
-	(*RunSQLResponse)(nil),      // 2: wasmatrix.v1.RunSQLResponse
-	(*SQLOutcome)(nil),          // 3: wasmatrix.v1.SQLOutcome
-	(*SQLFailure)(nil),          // 4: wasmatrix.v1.SQLFailure
-	(*DatabaseEntry)(nil),       // 5: wasmatrix.v1.DatabaseEntry
-	(*DatabaseCommit)(nil),      // 6: wasmatrix.v1.DatabaseCommit
-	(*CommittedCall)(nil),       // 7: wasmatrix.v1.CommittedCall
-	(*DatabaseManifest)(nil),    // 8: wasmatrix.v1.DatabaseManifest
-	(*StoredDatabase)(nil),      // 9: wasmatrix.v1.StoredDatabase
-	(*StoredFile)(nil),          // 10: wasmatrix.v1.StoredFile
-	(*CapabilityCaller)(nil),    // 11: wasmatrix.v1.CapabilityCaller
-	(*durationpb.Duration)(nil), // 12: google.protobuf.Duration
+	(CopyRequest_Kind)(0),       // 0: wasmatrix.v1.CopyRequest.Kind
+	(*RunSQLRequest)(nil),       // 1: wasmatrix.v1.RunSQLRequest
+	(*SQLCall)(nil),             // 2: wasmatrix.v1.SQLCall
+	(*RunSQLResponse)(nil),      // 3: wasmatrix.v1.RunSQLResponse
+	(*SQLOutcome)(nil),          // 4: wasmatrix.v1.SQLOutcome
+	(*SQLFailure)(nil),          // 5: wasmatrix.v1.SQLFailure
+	(*DatabaseEntry)(nil),       // 6: wasmatrix.v1.DatabaseEntry
+	(*DatabaseCommit)(nil),      // 7: wasmatrix.v1.DatabaseCommit
+	(*CommittedCall)(nil),       // 8: wasmatrix.v1.CommittedCall
+	(*DatabaseManifest)(nil),    // 9: wasmatrix.v1.DatabaseManifest
+	(*StoredDatabase)(nil),      // 10: wasmatrix.v1.StoredDatabase
+	(*StoredFile)(nil),          // 11: wasmatrix.v1.StoredFile
+	(*CopyRequest)(nil),         // 12: wasmatrix.v1.CopyRequest
+	(*CopyResponse)(nil),        // 13: wasmatrix.v1.CopyResponse
+	(*DatabaseSum)(nil),         // 14: wasmatrix.v1.DatabaseSum
+	nil,                         // 15: wasmatrix.v1.CopyRequest.BlocksEntry
+	nil,                         // 16: wasmatrix.v1.CopyResponse.BlocksEntry
+	(*CapabilityCaller)(nil),    // 17: wasmatrix.v1.CapabilityCaller
+	(*durationpb.Duration)(nil), // 18: google.protobuf.Duration
 }
 var file_wasmatrix_v1_sql_proto_depIdxs = []int32{
-	11, // 0: wasmatrix.v1.SQLCall.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	12, // 1: wasmatrix.v1.SQLCall.age:type_name -> google.protobuf.Duration
-	3,  // 2: wasmatrix.v1.RunSQLResponse.outcome:type_name -> wasmatrix.v1.SQLOutcome
-	4,  // 3: wasmatrix.v1.RunSQLResponse.failure:type_name -> wasmatrix.v1.SQLFailure
-	6,  // 4: wasmatrix.v1.DatabaseEntry.commit:type_name -> wasmatrix.v1.DatabaseCommit
-	7,  // 5: wasmatrix.v1.DatabaseCommit.calls:type_name -> wasmatrix.v1.CommittedCall
-	9,  // 6: wasmatrix.v1.DatabaseManifest.databases:type_name -> wasmatrix.v1.StoredDatabase
-	7,  // 7: wasmatrix.v1.DatabaseManifest.calls:type_name -> wasmatrix.v1.CommittedCall
-	10, // 8: wasmatrix.v1.StoredDatabase.content:type_name -> wasmatrix.v1.StoredFile
-	10, // 9: wasmatrix.v1.StoredDatabase.staged:type_name -> wasmatrix.v1.StoredFile
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	17, // 0: wasmatrix.v1.SQLCall.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	18, // 1: wasmatrix.v1.SQLCall.age:type_name -> google.protobuf.Duration
+	4,  // 2: wasmatrix.v1.RunSQLResponse.outcome:type_name -> wasmatrix.v1.SQLOutcome
+	5,  // 3: wasmatrix.v1.RunSQLResponse.failure:type_name -> wasmatrix.v1.SQLFailure
+	7,  // 4: wasmatrix.v1.DatabaseEntry.commit:type_name -> wasmatrix.v1.DatabaseCommit
+	8,  // 5: wasmatrix.v1.DatabaseCommit.calls:type_name -> wasmatrix.v1.CommittedCall
+	10, // 6: wasmatrix.v1.DatabaseManifest.databases:type_name -> wasmatrix.v1.StoredDatabase
+	8,  // 7: wasmatrix.v1.DatabaseManifest.calls:type_name -> wasmatrix.v1.CommittedCall
+	11, // 8: wasmatrix.v1.StoredDatabase.content:type_name -> wasmatrix.v1.StoredFile
+	11, // 9: wasmatrix.v1.StoredDatabase.staged:type_name -> wasmatrix.v1.StoredFile
+	0,  // 10: wasmatrix.v1.CopyRequest.kind:type_name -> wasmatrix.v1.CopyRequest.Kind
+	15, // 11: wasmatrix.v1.CopyRequest.blocks:type_name -> wasmatrix.v1.CopyRequest.BlocksEntry
+	14, // 12: wasmatrix.v1.CopyResponse.sums:type_name -> wasmatrix.v1.DatabaseSum
+	16, // 13: wasmatrix.v1.CopyResponse.blocks:type_name -> wasmatrix.v1.CopyResponse.BlocksEntry
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_sql_proto_init() }
@@ -1046,13 +1425,14 @@ func file_wasmatrix_v1_sql_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_sql_proto_rawDesc), len(file_wasmatrix_v1_sql_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   11,
+			NumEnums:      1,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_wasmatrix_v1_sql_proto_goTypes,
 		DependencyIndexes: file_wasmatrix_v1_sql_proto_depIdxs,
+		EnumInfos:         file_wasmatrix_v1_sql_proto_enumTypes,
 		MessageInfos:      file_wasmatrix_v1_sql_proto_msgTypes,
 	}.Build()
 	File_wasmatrix_v1_sql_proto = out.File

@@ -1,0 +1,159 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+
+	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+const (
+	// blocksPerCall is the most blocks that one replica asks of another at once.
+	blocksPerCall = 1024
+	// callTimeout is how long a replica may take to answer.
+	callTimeout = 2 * lagPatience
+)
+
+// reply is what another replica has answered.
+type reply struct {
+	*pb.CopyResponse // nil after an error
+
+	from raft.Server
+	err  error
+}
+
+// peers returns the other members of the group, with or without a vote.
+func (g *Group) peers(s *seat) []raft.Server {
+	all := slices.Clone(s.Raft.GetConfiguration().Configuration().Servers)
+	return slices.DeleteFunc(all, func(m raft.Server) bool { return string(m.ID) == g.nodeID })
+}
+
+// askAll sends a request to several replicas at once, and returns their replies as they arrive.
+func (g *Group) askAll(ctx context.Context, s *seat, peers []raft.Server, request *pb.CopyRequest) iter.Seq[reply] {
+	return func(yield func(reply) bool) {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		raw, err := proto.Marshal(request)
+		replies := make(chan reply, len(peers)) // buffered, so that late replies don't block
+		for _, peer := range peers {
+			go func() { // ends with the call
+				r := reply{from: peer, err: err}
+				if err == nil {
+					r.CopyResponse, r.err = g.ask(ctx, s, peer, raw)
+				}
+				replies <- r
+			}()
+		}
+		for range peers {
+			select {
+			case r := <-replies:
+				if !yield(r) {
+					return
+				}
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+func (g *Group) ask(ctx context.Context, s *seat, peer raft.Server, request []byte) (*pb.CopyResponse, error) {
+	raw, err := g.Call(ctx, s, string(peer.ID), request)
+	if err != nil {
+		return nil, err
+	}
+	response := &pb.CopyResponse{}
+	if err := proto.Unmarshal(raw, response); err != nil {
+		return nil, err
+	}
+	if response.GetFailure() != "" {
+		return nil, errors.New(response.GetFailure())
+	}
+	return response, nil
+}
+
+// answer returns the response to another replica's request.
+func answer(ctx context.Context, s *seat, raw []byte) []byte {
+	request, response := &pb.CopyRequest{}, &pb.CopyResponse{Failure: "the request is not known"}
+	if proto.Unmarshal(raw, request) != nil {
+		request.Reset()
+	}
+	f, k := s.State, key{request.GetProviderId(), request.GetName()}
+	switch kind := request.GetKind(); kind {
+	case pb.CopyRequest_KIND_BLOCKS:
+		response = f.blocks(k, request.GetBlocks())
+	case pb.CopyRequest_KIND_SUMS, pb.CopyRequest_KIND_CHECKSUMS:
+		publish(s)
+		switch ready := await(ctx, s, request.GetIndex()); {
+		case ready && kind == pb.CopyRequest_KIND_SUMS:
+			response = f.sums()
+		case ready:
+			response = f.checksums(k)
+		default:
+			response = notCurrent()
+		}
+	default:
+	}
+	raw, err := proto.Marshal(response)
+	if err != nil {
+		return []byte{0} // which is no message
+	}
+	return raw
+}
+
+func notCurrent() *pb.CopyResponse { return &pb.CopyResponse{Failure: "the copy isn't current"} }
+
+// blocks returns those of the wanted blocks that have the wanted checksums here.
+func (f *fsm) blocks(k key, wanted map[uint32]uint32) *pb.CopyResponse {
+	response := &pb.CopyResponse{Blocks: map[uint32][]byte{}}
+	s := f.databases()[k]
+	if s == nil || len(wanted) > blocksPerCall {
+		return response
+	}
+	for n, checksum := range wanted {
+		block := make([]byte, pages.BlockSize)
+		switch own, err := s.file.Check(n, block); {
+		case pages.Checksum(block) == checksum:
+			response.Blocks[n] = block
+		case isDamage(err) && own == checksum:
+			response.Damaged = append(response.Damaged, n)
+		}
+	}
+	return response
+}
+
+// betweenEntries returns what describe says about the files, with the last entry that they have.
+func (f *fsm) betweenEntries(describe func(*pb.CopyResponse)) *pb.CopyResponse {
+	f.applying.Lock()
+	defer f.applying.Unlock()
+	response := &pb.CopyResponse{Index: f.applied.Load()}
+	if describe(response); !f.caughtUp.Load() || f.isBroken() {
+		return notCurrent()
+	}
+	return response
+}
+
+// sums returns the sum of each database.
+func (f *fsm) sums() *pb.CopyResponse {
+	return f.betweenEntries(func(response *pb.CopyResponse) {
+		for k, now := range f.states() {
+			response.Sums = append(response.Sums, &pb.DatabaseSum{ProviderId: k.provider, Name: k.name, Sum: now.Sum})
+		}
+	})
+}
+
+// checksums returns the checksums of a database.
+func (f *fsm) checksums(k key) *pb.CopyResponse {
+	return f.betweenEntries(func(response *pb.CopyResponse) {
+		if s := f.databases()[k]; s != nil {
+			checksums, now := s.file.Checksums()
+			response.Size, response.Checksums = now.Size, encodeChecksums(checksums)
+		}
+	})
+}

@@ -1,0 +1,102 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+const (
+	// pacedBlocks is how many blocks a scan reads between pauses.
+	pacedBlocks = 256
+	// healPatience is how long verify waits for the healing of what it has found.
+	healPatience = time.Minute
+)
+
+// verify reads all files of a seat, compares them with those of the other replicas, and waits for
+// the healing of damaged databases.
+func (g *Group) verify(ctx context.Context, s *seat, pace damage.Pace) error {
+	f := s.State
+	ctx, cancel := whileSeated(ctx, s)
+	defer cancel()
+	if err := f.snapshots.verify(f.damage); err != nil {
+		return err
+	}
+	if !await(ctx, s, 0) {
+		return cmp.Or(ctx.Err(), errors.New("this node hasn't caught up with the leader of the databases; try it again"))
+	}
+	var err error
+	for _, d := range f.databases() {
+		err = errors.Join(err, f.scan(ctx, d, pace))
+	}
+	for _, d := range f.snapshots.current().GetDatabases() {
+		err = errors.Join(err, f.scanStaged(ctx, d, pace))
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	_, failure := g.compare(ctx, s)
+	for _, d := range f.databases() {
+		if why := d.file.Damage(); why != nil && len(d.file.Bad())+len(d.file.Disputed()) == 0 { // somebody has put the file back
+			d.health.stuck.Store(nil)
+			d.health.lost.Store(nil)
+		}
+	}
+	f.heal.send()
+	for _, d := range f.databases() {
+		until(ctx, healPatience, func() bool { return !f.healing(d) })
+	}
+	f.report()
+	return errors.Join(err, failure)
+}
+
+// scan reads a database, so that its file knows all bad blocks.
+func (f *fsm) scan(ctx context.Context, s *stored, pace damage.Pace) error {
+	err := s.file.CheckPath()
+	block := make([]byte, pages.BlockSize)
+	for n := uint32(0); n < pages.Blocks(s.file.State().Size) && (err == nil || isDamage(err)); n++ {
+		if _, err = s.file.Check(n, block); n%pacedBlocks == pacedBlocks-1 {
+			err = cmp.Or(pace.Read(ctx, pacedBlocks*pages.BlockSize), err)
+		}
+	}
+	if err != nil && !isDamage(err) && f.named(s.key, s.base) == s { // a new copy closes the old files
+		return err
+	}
+	s.health.suspect.Store(false)
+	return nil
+}
+
+// scanStaged reads the staged file of a database in the manifest. Its damage does no harm yet: the
+// commit finds it again, and the database is healed then.
+func (f *fsm) scanStaged(ctx context.Context, d *pb.StoredDatabase, pace damage.Pace) error {
+	if d.GetStaged() == nil {
+		return nil
+	}
+	file, err := os.Open(filepath.Join(f.dir, d.GetStaged().GetName()))
+	if errors.Is(err, fs.ErrNotExist) { // as after a newer snapshot
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	for r, count := readStaged(file, d.GetStaged().GetChecksums()), 1; r.more() && err == nil; count++ {
+		if _, _, good := r.next(); !good {
+			f.log.WarnContext(ctx, "a block of an uncommitted transaction is damaged; this node gets it from another voter at the commit",
+				"path", file.Name())
+			break
+		}
+		if count%pacedBlocks == 0 {
+			err = pace.Read(ctx, pacedBlocks*record)
+		}
+	}
+	return err
+}
