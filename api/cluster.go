@@ -80,6 +80,8 @@ type Status struct {
 	Warnings []string `json:"warnings"`
 	// Null if there is a leader.
 	Copy *Copy `json:"copy"`
+	// The copies of the metadata, the keys and the databases. Empty without a leader.
+	Copies []DataCopies `json:"copies"`
 }
 
 // Leader identifies the leader.
@@ -120,6 +122,7 @@ func FromStatus(s *pb.GetClusterStatusResponse) Status {
 		ClusterName: s.GetClusterName(),
 		Warnings:    append([]string{}, s.GetWarnings()...),
 		Copy:        FromCopy(s.GetCopy()),
+		Copies:      fromDataCopies(s.GetCopies()),
 	}
 }
 

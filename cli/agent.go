@@ -222,6 +222,11 @@ func agentFlags() []cli.Flag {
 			Name: "voters", Value: whole(3), EnvVars: env("voters"),
 			Usage: "keep `N` Raft voters in the cluster (an odd number); the other nodes are agents only",
 		},
+		&cli.GenericFlag{
+			Name: "min-voters", Value: whole(3), EnvVars: env("min-voters"),
+			Usage: "once there are `N` voters, keep the vote of a missing one until another node takes it; " +
+				"with 1, the last voter acknowledges writes alone",
+		},
 		&cli.StringSliceFlag{
 			Name: "label", EnvVars: env("label"),
 			Usage: "node label `K=V`, matched by placement constraints; repeatable or comma-separated",
@@ -329,6 +334,7 @@ func agentConfig(s *settings, build Build) (node.Config, error) {
 		ClusterName:      s.String("cluster-name"),
 		Insecure:         s.Bool("insecure"),
 		Voters:           s.Int("voters"),
+		MinVoters:        s.Int("min-voters"),
 		TimingMultiplier: s.Float64("timing-multiplier"),
 		GossipProfile:    s.String("gossip-profile"),
 		Version:          build.Version,

@@ -187,6 +187,7 @@ func statusFields(w io.Writer, s api.Status) error {
 		{"recovering", recovering},
 		{"no answer yet", strings.Join(s.MissingNodes, ", ")},
 		{"voters", strings.Join(s.Voters, ", ")},
+		{"copies", strings.Join(append([]string{s.CopiesText()}, s.Lacks()...), "; ")},
 		{"members", fmt.Sprintf("%d alive, %d dead, %d left", s.Members.Alive, s.Members.Dead, s.Members.Left)},
 		{"instances", strings.Join(instances, ", ")},
 		{"version", s.Version},
@@ -200,7 +201,7 @@ func statusFields(w io.Writer, s api.Status) error {
 func nodeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "node",
-		Usage:     "drain nodes for maintenance, resume them, and revoke their certificates",
+		Usage:     "drain nodes for maintenance, resume or remove them, and revoke their certificates",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
@@ -224,6 +225,7 @@ func nodeCommand() *cli.Command {
 				Flags:     clientFlags(),
 				Action:    asClient(resume),
 			},
+			removeNodeCommand(),
 			{
 				Name:      "revoke",
 				Usage:     "make a node's certificate invalid, after its disk or host was stolen",

@@ -190,7 +190,7 @@ func (d *devCluster) add(ctx context.Context) error {
 		NodeName: name, DataDir: filepath.Join(d.dir, name), Bind: "127.0.0.1", JoinToken: &d.token,
 		GossipPort: ports[0], RPCPort: ports[1], HTTPPort: ports[2], NATSPort: ports[3], NATSRoutePort: ports[4],
 		IngressPort: ingress, IngressOptional: true, IngressWrap: d.page.before,
-		Voters: 3, GossipProfile: node.GossipLocal, TimingMultiplier: 1,
+		Voters: 3, MinVoters: 3, GossipProfile: node.GossipLocal, TimingMultiplier: 1,
 		Version: d.build.Version, Commit: d.build.Commit,
 		Log: d.log, Ready: func(info node.Info) { ready <- info },
 	}

@@ -39,7 +39,7 @@ func operatorCommand() *cli.Command {
 						ArgsUsage: "NODE",
 						Description: "NODE is a name or an id. The cluster replaces dead voters automatically while another node can take over.\n" +
 							"Use this command if it can't. It refuses to remove the leader, a voter that is alive, or one whose removal\n" +
-							"would leave too few live voters.",
+							"would leave too few live voters. To go on with fewer hosts, use `wasmatrix node remove`.",
 						Flags: clientFlags(
 							&cli.BoolFlag{Name: "force", Usage: "remove the voter even if it is alive or the quorum may be lost"},
 						),
@@ -58,6 +58,7 @@ func operatorCommand() *cli.Command {
 				},
 			},
 			snapshotCommand(),
+			verifyCommand(),
 			logLevelCommand(),
 			debugCommand(),
 			{
@@ -67,8 +68,10 @@ func operatorCommand() *cli.Command {
 				Description: "Run it on the host of a surviving node: it doesn't work with a token from elsewhere. That node becomes the\n" +
 					"only voter of a new quorum and keeps the metadata that it has. The cluster then adds more voters. Running\n" +
 					"instances are not interrupted. Old voters that return join the new quorum.\n" +
-					"The command fails while there is a leader or enough voters are alive. Without --yes it only shows what it\n" +
-					"would do.",
+					"The keys and the databases continue with their newest copy, on whichever node. If only they have lost their\n" +
+					"quorum, only they are founded again.\n" +
+					"The command fails while all groups have enough voters. Without --yes it only shows what it would do, and\n" +
+					"what would be lost.",
 				Flags: clientFlags(
 					&cli.BoolFlag{Name: "yes", Usage: "create the quorum; confirms that the lost voters will not return"},
 					&cli.BoolFlag{Name: "force", Usage: "continue even if another surviving node has newer metadata or doesn't answer"},
@@ -197,6 +200,16 @@ type recovered struct {
 	GivenUp    []string `json:"given_up"`
 	Survivors  []string `json:"survivors"`
 	Done       bool     `json:"done"`
+	// Without the metadata among them, the fields above are empty, except for Done.
+	Groups []recoveredGroup `json:"groups"`
+}
+
+// recoveredGroup is a Raft group that operator recover founds again.
+type recoveredGroup struct {
+	Group     string `json:"group"`
+	Node      string `json:"node"` // whose copy is kept
+	LastIndex uint64 `json:"last_index"`
+	Loss      string `json:"loss"`
 }
 
 func recoverQuorum(ctx context.Context, c *client) error {
@@ -223,6 +236,10 @@ func recoverQuorum(ctx context.Context, c *client) error {
 		NodeID: resp.GetFounderId(), Name: resp.GetFounderName(),
 		Generation: resp.GetGeneration(), Term: resp.GetTerm(), LastIndex: resp.GetLastIndex(),
 		GivenUp: append([]string{}, resp.GetGivenUp()...), Survivors: append([]string{}, resp.GetSurvivors()...), Done: c.Bool("yes"),
+		Groups: []recoveredGroup{},
+	}
+	for _, g := range resp.GetGroups() {
+		shape.Groups = append(shape.Groups, recoveredGroup{g.GetGroup(), g.GetFounderName(), g.GetLastIndex(), g.GetLoss()})
 	}
 	if c.json {
 		err = printJSON(c.out(), shape)
@@ -236,6 +253,17 @@ func recoverQuorum(ctx context.Context, c *client) error {
 }
 
 func recoveredFields(w io.Writer, r recovered) error {
+	var groups []field
+	for _, g := range r.Groups {
+		kept := fmt.Sprintf("the copy of %s, up to index %d", g.Node, g.LastIndex)
+		if g.LastIndex == 0 {
+			kept = "no node has a copy"
+		}
+		groups = append(groups, field{g.Group, kept + "; lost: " + g.Loss})
+	}
+	if r.NodeID == "" {
+		return fields(w, groups)
+	}
 	starts := fmt.Sprintf("metadata of %s, up to index %d", r.Name, r.LastIndex)
 	if r.LastIndex == 0 {
 		starts = fmt.Sprintf("only the cluster id: %s was never a voter; restore a snapshot to get the metadata back", r.Name)
@@ -244,11 +272,11 @@ func recoveredFields(w io.Writer, r recovered) error {
 	if r.Done {
 		term = fmt.Sprint(r.Term)
 	}
-	return fields(w, []field{
+	return fields(w, append([]field{
 		{"new quorum", fmt.Sprintf("number %d, created by %s", r.Generation, r.Name)},
 		{"starts with", starts},
 		{"lost voters", strings.Join(r.GivenUp, ", ")},
 		{"survivors", strings.Join(r.Survivors, ", ")},
 		{"term", term},
-	})
+	}, groups...))
 }

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -30,6 +30,7 @@ type Cluster struct {
 	peers      *peerFile
 	metrics    *metrics
 	foreign    foreignCalls
+	guard      *raftcopy.Guard
 
 	gossip *memberlist.Memberlist // set by Start
 	seat   atomic.Pointer[seat]   // set by Start
@@ -44,6 +45,8 @@ type Cluster struct {
 	beating bool      // the last value sent on beats; only followRaft uses it
 
 	diskFails atomic.Bool // Raft can't write, so its connections are cut
+
+	changing sync.Mutex // held while the voters or their least number change
 
 	switching sync.Mutex // held while the seat changes; guards closed
 	closed    bool
@@ -119,6 +122,14 @@ func New(cfg Config, fsm *raftfsm.FSM, openStream func() StreamLayer) (*Cluster,
 			c.clusterIDPath(), c.clusterID)
 	}
 	c.keptID = c.clusterID
+	c.guard, err = raftcopy.New(raftcopy.Config{
+		NodeID: cfg.NodeID, Group: raftcopy.Metadata, MarkPath: filepath.Join(cfg.DataDir, "raft.mark"),
+		AsideDir: filepath.Join(cfg.DataDir, "damaged"), AskTimeout: cfg.timing().ask,
+		Log: cfg.Log.With("group", "the metadata"), Event: cfg.Event,
+	})
+	if err != nil {
+		return nil, err
+	}
 	return c, c.registerMetrics()
 }
 
@@ -155,6 +166,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	g.Go(func() error { return c.keepVoters(ctx) })
 	g.Go(func() error { return c.checkClaims(ctx) })
 	g.Go(func() error { return c.followQuorum(ctx) })
+	g.Go(func() error { return c.replaceUnfit(ctx) })
 	g.Go(func() error {
 		select {
 		case err := <-c.fatal:
@@ -164,107 +176,6 @@ func (c *Cluster) Run(ctx context.Context) error {
 		}
 	})
 	return g.Wait()
-}
-
-// Leave hands over leadership, which takes milliseconds, then the vote, and then leaves gossip. If
-// ctx ends first, the other nodes detect that this one is gone.
-func (c *Cluster) Leave(ctx context.Context) error {
-	var errs []error
-	c.mu.Lock()
-	c.leaving = true
-	c.mu.Unlock()
-	if c.Leadership().Self {
-		if err := c.handLeadershipOver(ctx); err != nil {
-			errs = append(errs, fmt.Errorf("hand leadership over: %w", err))
-		}
-	}
-	if err := c.tell(); err != nil {
-		errs = append(errs, fmt.Errorf("announce that this node leaves: %w", err))
-	}
-	c.handVoteOver(ctx)
-	enough := c.hurry()
-	err := c.gossip.Leave(leaveTimeout)
-	enough()
-	if err != nil {
-		errs = append(errs, fmt.Errorf("leave gossip: %w", err))
-	}
-	return errors.Join(errs...)
-}
-
-// handLeadershipOver makes another voter the leader. If this node is the only voter, it first
-// promotes another node: a cluster of one or two nodes has a single voter, which must not be the
-// one that leaves.
-func (c *Cluster) handLeadershipOver(ctx context.Context) error {
-	if !c.othersVote() {
-		heir, err := c.heir(ctx)
-		if heir == "" {
-			return err // or this is the last node
-		}
-		if err := c.takeStep(voterChange{Promote: heir}); err != nil {
-			return err
-		}
-		// Raft would offer leadership even to a voter without a log, which can't take it. With two
-		// voters, the barrier is committed only once both have it.
-		if err := c.Barrier(ctx); err != nil {
-			return err
-		}
-	}
-	return c.TransferLeadership(ctx)
-}
-
-// heir returns a node that can become the only voter. If there is none, it returns "", and an error
-// if there are nodes that don't answer.
-func (c *Cluster) heir(ctx context.Context) (id string, err error) {
-	for _, id := range c.heirs() {
-		if ctx.Err() != nil {
-			return "", ctx.Err()
-		}
-		if err = c.answers(id); err == nil {
-			return id, nil
-		}
-	}
-	return "", err
-}
-
-func (c *Cluster) heirs() []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	var ids []string
-	for id, m := range c.members {
-		if !m.Self && !m.AgentOnly && m.State == stateAlive && !m.meta.GetLeaving() {
-			ids = append(ids, id)
-		}
-	}
-	slices.Sort(ids)
-	return ids
-}
-
-const (
-	// How long gossip may take to announce that this node has left.
-	leaveTimeout = 2 * time.Second
-	// How long a leaving voter waits until the leader has removed it.
-	voteTimeout = 3 * time.Second
-)
-
-// handVoteOver waits until the leader has removed this node from the voters.
-func (c *Cluster) handVoteOver(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
-	defer cancel()
-	for {
-		changed := c.Changed()
-		if ids := c.configuredVoters(); len(ids) < 2 || !contains(ids, c.cfg.NodeID) {
-			return
-		}
-		poll := time.NewTimer(50 * time.Millisecond) // a removed voter doesn't always receive the change
-		select {
-		case <-changed:
-		case <-poll.C:
-		case <-ctx.Done():
-			poll.Stop()
-			return
-		}
-		poll.Stop()
-	}
 }
 
 // Close closes gossip and the log. Call it after Run has returned. A second call does nothing.

@@ -306,12 +306,12 @@ func TestNewNodesThatFindEachOtherFirstJoinTheCluster(t *testing.T) {
 
 func TestOrderlyLeaveHandsLeadershipAndVoteOverAtOnce(t *testing.T) {
 	t.Parallel()
-	nodes := founded(t, 3)
+	nodes := founded(t, 4)
 	old := leaderOf(t, nodes)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	began := time.Now()
-	if err := old.Leave(ctx); err != nil {
+	if err := leave(ctx, old); err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("left in %s", time.Since(began))
@@ -354,7 +354,7 @@ func TestOnlyVoterPromotesAnotherBeforeItLeaves(t *testing.T) {
 	old := leaderOf(t, nodes)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	if err := old.Leave(ctx); err != nil {
+	if err := leave(ctx, old); err != nil {
 		t.Fatal(err)
 	}
 	old.kill()

@@ -41,6 +41,11 @@ type Config struct {
 	ClusterName string
 	// Number of Raft voters to keep while this node leads; odd. Default 3.
 	Voters int
+	// Once the cluster has had so many voters, a missing one keeps its vote until another node takes
+	// it. Odd. Default 3.
+	MinVoters int
+	// Event records that damage was found or healed. nil for no events.
+	Event func(kind string, details map[string]string)
 	// Moving reports whether instances of a node that is gone wait for another node. Only voters know
 	// them, so none of these loses its vote meanwhile.
 	Moving func() bool
@@ -79,6 +84,9 @@ func (c Config) withDefaults() Config {
 	if c.Voters == 0 {
 		c.Voters = 3
 	}
+	if c.MinVoters == 0 {
+		c.MinVoters = 3
+	}
 	if c.GossipProfile == "" {
 		c.GossipProfile = ProfileLAN
 	}
@@ -100,6 +108,8 @@ func (c Config) Validate() error {
 		return errors.New("node id and name are required")
 	case c.Voters%2 == 0:
 		return fmt.Errorf("%d voters: want an odd number", c.Voters)
+	case c.MinVoters%2 == 0:
+		return fmt.Errorf("at least %d voters: want an odd number", c.MinVoters)
 	case len(c.NodeName) > 64:
 		return fmt.Errorf("node name %q is longer than 64 characters", c.NodeName)
 	case c.GossipProfile != "" && c.GossipProfile != ProfileLAN && c.GossipProfile != ProfileLocal:
@@ -123,10 +133,12 @@ type timing struct {
 	// tenth to a fifth of it. That must be longer than beat and shorter than the followers'
 	// timeout.
 	leaderPace time.Duration
+	// How long another voter may take to say how far its log is.
+	ask time.Duration
 	// How long a write to the log may take before this node's Raft connections are cut.
 	diskHang time.Duration
-	// How long a node must be alive before it becomes a voter, and how long a dead voter that can't
-	// be replaced keeps its vote.
+	// How long a node must be alive before it becomes a voter, and how long a dead voter that the
+	// cluster can do without keeps its vote.
 	settle time.Duration
 }
 
@@ -142,6 +154,7 @@ func (c Config) timing() timing {
 		commit:         x(2 * time.Second),
 		beat:           x(125 * time.Millisecond),
 		leaderPace:     x(1500 * time.Millisecond),
+		ask:            x(time.Second),
 		diskHang:       x(5 * time.Second),
 		settle:         x(2 * time.Second),
 	}

@@ -93,8 +93,7 @@ func (c *Cluster) nameCluster(ctx context.Context) error {
 		id = uuid.NewString()
 	}
 	if name := c.cfg.ClusterName; name != "" && name != raftfsm.DefaultClusterName {
-		put := &pb.PutSetting{Key: raftfsm.SettingClusterName, Value: name}
-		if err := c.Apply(ctx, &pb.Command{Op: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
+		if err := c.Apply(ctx, raftfsm.PutSetting(raftfsm.SettingClusterName, name)); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
 // startGossip starts listening. joinForever decides whom to join.
@@ -172,10 +174,7 @@ func (l lineLog) Write(line []byte) (int, error) {
 	if l.hear != nil {
 		l.hear(text)
 	}
-	level := slog.LevelDebug
-	if strings.HasPrefix(text, "[ERR") {
-		level = slog.LevelInfo
-	}
+	level := raftlink.LevelOf(text)
 	if _, rest, ok := strings.Cut(text, "] "); ok {
 		text = strings.TrimSpace(rest)
 	}

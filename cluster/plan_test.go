@@ -30,12 +30,15 @@ func views() *rapid.Generator[votersView] {
 			case 1:
 				node.Left = true
 			}
+			node.Standby = !voter && rapid.Bool().Draw(t, "standby")
+			node.Removed = node.Left && rapid.Bool().Draw(t, "removed")
 			if n == 0 {
 				node = nodeView{ID: "n0", Alive: true, Voter: true, Settled: true}
 			}
 			v.Nodes = append(v.Nodes, node)
 		}
 		v.Moving = rapid.Bool().Draw(t, "moving")
+		v.Least = min(v.Target, rapid.SampledFrom([]int{1, 3, 5}).Draw(t, "least"))
 		return v
 	})
 }
@@ -70,7 +73,11 @@ func TestVoterStepsAreSafe(t *testing.T) {
 			}
 		}
 		voters, live := quorum(v.after(c))
-		if live < voters/2+1 {
+		before, _ := quorum(v)
+		if voters < before && voters < v.Least {
+			t.Fatalf("%+v leaves %d voters", c, voters)
+		}
+		if voters != before && live < voters/2+1 {
 			t.Fatalf("%+v leaves %d live of %d voters", c, live, voters)
 		}
 	})
@@ -98,8 +105,9 @@ func TestVotersConverge(t *testing.T) {
 		for range 50 {
 			c := planVoters(v)
 			if c == (voterChange{}) {
-				if _, live := quorum(v); settled && live != target(v.Target, present) {
-					t.Fatalf("ends with %d live voters of %d nodes, want %d: %+v", live, present, target(v.Target, present), v)
+				want := max(target(v.Target, present), min(v.Least, present))
+				if _, live := quorum(v); settled && live != want {
+					t.Fatalf("ends with %d live voters of %d nodes, want %d: %+v", live, present, want, v)
 				}
 				return
 			}
@@ -109,12 +117,16 @@ func TestVotersConverge(t *testing.T) {
 	})
 }
 
-// steps returns the steps that follow each other without waiting, as "+ID" and "-ID".
+// steps returns the steps that follow each other without waiting, as "+ID" and "-ID", and "=ID" for
+// a standby.
 func steps(v votersView) (taken []string) {
 	for c := planVoters(v); c != (voterChange{}); c = planVoters(v) {
-		if v = v.after(c); c.Promote != "" {
+		switch v = v.after(c); {
+		case c.Promote != "":
 			taken = append(taken, "+"+c.Promote)
-		} else {
+		case c.Standby != "":
+			taken = append(taken, "="+c.Standby)
+		default:
 			taken = append(taken, "-"+c.Demote)
 		}
 	}
@@ -122,10 +134,12 @@ func steps(v votersView) (taken []string) {
 }
 
 // drawn returns a view of the nodes n0, n1 and so on, by their letters: a live voter, a voter that
-// just died, one that left, and a live node without a vote.
+// just died, one that left, a live node without a vote, a voter that is long gone, a standby, and
+// an absent standby.
 func drawn(target int, nodes string) votersView {
 	states := map[rune]nodeView{'v': {Voter: true, Alive: true, Settled: true}, 'd': {Voter: true},
-		'l': {Voter: true, Left: true}, 'n': {Alive: true, Settled: true}}
+		'l': {Voter: true, Left: true}, 'n': {Alive: true, Settled: true},
+		'g': {Voter: true, Settled: true}, 's': {Standby: true, Alive: true, Settled: true}, 'a': {Standby: true, Settled: true}}
 	v := votersView{Self: "n0", Target: target}
 	for i, state := range nodes {
 		n := states[state]
@@ -144,7 +158,7 @@ func TestVotersKeepTheirVotesWhileInstancesMove(t *testing.T) {
 		t.Errorf("while instances move: %v", got)
 	}
 	v.Moving = false
-	if got := steps(v); !slices.Equal(got, []string{"-n2", "-n1"}) {
+	if got := steps(v); !slices.Equal(got, []string{"-n2", "-n1", "=n1"}) {
 		t.Errorf("afterwards: %v", got)
 	}
 }
@@ -184,6 +198,33 @@ func TestDeadVoterIsReplacedWithoutDelay(t *testing.T) {
 		{"no replacement: one of five may return in a moment", 5, "vvvvd", nil},
 	} {
 		if got := steps(drawn(test.target, test.nodes)); !slices.Equal(got, test.want) {
+			t.Errorf("%s: %v, want %v", test.name, got, test.want)
+		}
+	}
+}
+
+func TestMissingVoterKeepsItsVoteUntilAnotherNodeTakesIt(t *testing.T) {
+	for _, test := range []struct {
+		name          string
+		target, least int
+		nodes         string
+		want          []string
+	}{
+		{"one of three is gone", 3, 3, "vvg", nil},
+		{"one of three has left", 3, 3, "vvl", nil},
+		{"another node takes the vote first", 3, 3, "vvln", []string{"+n3", "-n2"}},
+		{"an operator has taken a vote away", 3, 3, "vv", nil},
+		{"five become three", 5, 3, "vvvgg", []string{"-n3", "-n4"}},
+		{"five stay five", 5, 5, "vvvgg", nil},
+		{"with a minimum of one", 3, 1, "vvg", []string{"-n2", "-n1", "=n1"}},
+		{"the second host keeps a copy", 3, 1, "vn", []string{"=n1"}},
+		{"also while it is away", 3, 1, "va", nil},
+		{"until there is another one", 3, 1, "van", []string{"=n2", "-n1"}},
+		{"and votes first", 3, 1, "vns", []string{"+n2", "+n1"}},
+	} {
+		v := drawn(test.target, test.nodes)
+		v.Least = test.least
+		if got := steps(v); !slices.Equal(got, test.want) {
 			t.Errorf("%s: %v, want %v", test.name, got, test.want)
 		}
 	}

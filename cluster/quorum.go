@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
@@ -154,6 +155,11 @@ func (c *Cluster) follow(q Quorum) error {
 // sit opens this node's seat in a quorum. The previous seat must be closed.
 func (c *Cluster) sit(q Quorum) error {
 	s, err := c.openSeat(q)
+	if damage.Is(err) && c.replaceable() {
+		if err = c.setAside(q, err); err == nil {
+			s, err = c.openSeat(q)
+		}
+	}
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -81,7 +82,7 @@ func (a addresses) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 		f := s.raft.GetConfiguration()
 		for _, server := range f.Configuration().Servers {
 			if server.ID == id && f.Error() == nil {
-				return raftlink.Address(string(id), string(server.Address)), nil
+				return raftlink.Address(string(id), strings.TrimPrefix(string(server.Address), string(id)+"@")), nil
 			}
 		}
 	}
@@ -138,7 +139,7 @@ func (c *Cluster) removedLocked() bool {
 
 // Votes reports whether this node is a voter, and so has up-to-date metadata.
 func (c *Cluster) Votes() bool {
-	if !contains(c.configuredVoters(), c.cfg.NodeID) {
+	if !contains(c.configuredVoters(), c.cfg.NodeID) || c.guard.Abstains() {
 		return false
 	}
 	c.mu.Lock()
@@ -211,7 +212,7 @@ func (c *Cluster) followRaft(ctx context.Context) error {
 			watched = now
 		}
 		c.keepPace()
-		now := fmt.Sprint(c.Leadership(), c.configuredVoters())
+		now := fmt.Sprint(c.Leadership(), c.configuredVoters(), c.Standbys())
 		if now != before {
 			before = now
 			c.announce()
@@ -268,15 +269,13 @@ func (c *Cluster) keepPace() {
 		}
 		c.beats <- beats
 	}
-	rc := c.raft().ReloadableConfig()
-	rc.HeartbeatTimeout, rc.ElectionTimeout = t.heartbeat, t.election
-	if leads {
-		rc.HeartbeatTimeout, rc.ElectionTimeout = t.leaderPace, max(t.leaderPace, t.election)
-	}
-	if rc == c.raft().ReloadableConfig() {
-		return
-	}
-	if err := c.raft().ReloadConfig(rc); err != nil {
+	err := c.seat.Load().reconfigure(func(rc *raft.ReloadableConfig) {
+		rc.HeartbeatTimeout, rc.ElectionTimeout = t.heartbeat, t.election
+		if leads {
+			rc.HeartbeatTimeout, rc.ElectionTimeout = t.leaderPace, max(t.leaderPace, t.election)
+		}
+	})
+	if err != nil {
 		c.cfg.Log.Error("could not change raft's timeouts; it keeps the old ones", "err", err)
 	}
 }
@@ -317,19 +316,11 @@ func (c *Cluster) tellIf(necessary func(told *pb.GossipMeta) bool) error {
 }
 
 // configuredVoters returns the ids of the voters in this node's Raft configuration.
-func (c *Cluster) configuredVoters() []string {
-	f := c.raft().GetConfiguration()
-	if f.Error() != nil {
-		return nil
-	}
-	var ids []string
-	for _, s := range f.Configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			ids = append(ids, string(s.ID))
-		}
-	}
-	return ids
-}
+func (c *Cluster) configuredVoters() []string { return raftlink.Voters(c.raft()) }
+
+// Standbys returns the ids of the nodes that keep a copy without a vote, from this node's Raft
+// configuration.
+func (c *Cluster) Standbys() []string { return raftlink.Standbys(c.raft()) }
 
 func (c *Cluster) apply(ctx context.Context, cmd *pb.Command) error {
 	raw, err := encode(cmd)
@@ -369,7 +360,8 @@ func (c *Cluster) VerifyLeader(ctx context.Context) error { return wait(ctx, c.r
 
 // TransferLeadership hands leadership to another voter.
 func (c *Cluster) TransferLeadership(ctx context.Context) error {
-	return wait(ctx, c.raft().LeadershipTransfer())
+	heirs := c.heirs()
+	return c.seat.Load().copy.HandOver(ctx, func(id string) bool { return contains(heirs, id) })
 }
 
 // wait waits for a Raft future until ctx ends.

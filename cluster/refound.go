@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"strconv"
 
@@ -58,11 +59,12 @@ func (c *Cluster) RaftStats() map[string]string { return c.raft().Stats() }
 // FoundQuorum makes this node the only voter of a new quorum. As its leader, it then adds further
 // voters. The new quorum starts from everything in this node's log, committed or not, because that
 // may include writes that the lost voters had acknowledged. The rest of the node keeps running. The
-// cluster won't wait for the nodes in givenUp to return.
+// cluster won't wait for the nodes in givenUp to return. The metadata gets the settings for that
+// quorum.
 //
 // The new quorum is prepared in its own directory and takes effect when one small file is written.
 // If the node dies before that, it still belongs to the old quorum, and the call can be repeated.
-func (c *Cluster) FoundQuorum(givenUp []string) error {
+func (c *Cluster) FoundQuorum(givenUp []string, settings func(Quorum) map[string]string) error {
 	c.switching.Lock()
 	defer c.switching.Unlock()
 	old := c.seat.Load()
@@ -73,7 +75,7 @@ func (c *Cluster) FoundQuorum(givenUp []string) error {
 	c.cfg.Log.Warn("founding a new quorum on request", "generation", q.Generation, "given_up", givenUp)
 	err := old.stop()
 	if err == nil {
-		err = c.prepare(q, old, givenUp)
+		err = c.prepare(q, old, givenUp, settings(q))
 	}
 	if err == nil {
 		err = writeQuorum(c.cfg.DataDir, q)
@@ -95,7 +97,7 @@ func (c *Cluster) FoundQuorum(givenUp []string) error {
 
 // prepare writes the initial state of a new quorum: a snapshot with this node as the only voter,
 // and a term higher than any known one.
-func (c *Cluster) prepare(q Quorum, old *seat, givenUp []string) error {
+func (c *Cluster) prepare(q Quorum, old *seat, givenUp []string, settings map[string]string) error {
 	fsm, index, term, err := replay(old.stores)
 	if err != nil {
 		return err
@@ -111,6 +113,13 @@ func (c *Cluster) prepare(q Quorum, old *seat, givenUp []string) error {
 			continue
 		}
 		if err := command(fsm, &pb.Command{Op: &pb.Command_GiveUpNode{GiveUpNode: &pb.GiveUpNode{NodeId: id}}}); err != nil {
+			return err
+		}
+	}
+	edits := map[string]string{raftfsm.SettingLeastVoters: ""}
+	maps.Copy(edits, settings)
+	for key, value := range edits {
+		if err := command(fsm, raftfsm.PutSetting(key, value)); err != nil {
 			return err
 		}
 	}
@@ -206,5 +215,5 @@ func (c *Cluster) RemoveVoter(ctx context.Context, nodeID string) error {
 
 // TransferLeadershipTo hands leadership to the given voter.
 func (c *Cluster) TransferLeadershipTo(ctx context.Context, nodeID string) error {
-	return wait(ctx, c.raft().LeadershipTransferToServer(raft.ServerID(nodeID), raft.ServerAddress(c.addrOf(nodeID))))
+	return c.seat.Load().copy.HandOver(ctx, func(id string) bool { return id == nodeID })
 }

@@ -64,7 +64,7 @@ func TestSurvivorFoundsANewQuorumWithItsMetadataAndAHigherTerm(t *testing.T) {
 		return ""
 	})
 	left, dead := survivor(t, nodes)
-	if err := left.FoundQuorum([]string{dead[0].cfg.NodeID, "some", "unknown"}); err != nil {
+	if err := left.FoundQuorum([]string{dead[0].cfg.NodeID, "some", "unknown"}, noSettings); err != nil {
 		t.Fatal(err)
 	}
 	now := waitLeads(t, left)
@@ -100,7 +100,7 @@ func TestOldVotersThatReturnTogetherFollowTheNewQuorum(t *testing.T) {
 	t.Parallel()
 	nodes := founded(t, 3)
 	left, dead := survivor(t, nodes)
-	if err := left.FoundQuorum(nil); err != nil {
+	if err := left.FoundQuorum(nil, noSettings); err != nil {
 		t.Fatal(err)
 	}
 	term := waitLeads(t, left).Term
@@ -126,7 +126,7 @@ func TestOldQuorumWithALeaderYieldsToTheNewOne(t *testing.T) {
 	t.Parallel()
 	nodes := founded(t, 3)
 	left, dead := survivor(t, nodes)
-	if err := left.FoundQuorum(nil); err != nil {
+	if err := left.FoundQuorum(nil, noSettings); err != nil {
 		t.Fatal(err)
 	}
 	term := waitLeads(t, left).Term
@@ -177,7 +177,7 @@ func TestNodeWithoutMetadataKeepsTheClusterIDInANewQuorum(t *testing.T) {
 			agent = n
 		}
 	}
-	if err := agent.FoundQuorum(nil); err != nil {
+	if err := agent.FoundQuorum(nil, noSettings); err != nil {
 		t.Fatal(err)
 	}
 	waitLeads(t, agent)
@@ -212,7 +212,7 @@ func TestFoundingCanBeRepeatedAfterACrash(t *testing.T) {
 	if back.Quorum() != (Quorum{}) {
 		t.Fatalf("it belongs to quorum %+v", back.Quorum())
 	}
-	if err := back.FoundQuorum(nil); err != nil {
+	if err := back.FoundQuorum(nil, noSettings); err != nil {
 		t.Fatal(err)
 	}
 	waitLeads(t, back)
@@ -232,7 +232,7 @@ func TestFailedFoundingChangesNothing(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(left.cfg.DataDir, "quorum.json", "x"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := left.FoundQuorum(nil); err == nil {
+	if err := left.FoundQuorum(nil, noSettings); err == nil {
 		t.Fatal("FoundQuorum succeeded")
 	}
 	if len(left.configuredVoters()) != 3 || left.Quorum() != (Quorum{}) || left.seat.Load().shut() {
@@ -241,7 +241,7 @@ func TestFailedFoundingChangesNothing(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(left.cfg.DataDir, "quorum.json")); err != nil {
 		t.Fatal(err)
 	}
-	if err := left.FoundQuorum(nil); err != nil {
+	if err := left.FoundQuorum(nil, noSettings); err != nil {
 		t.Fatal(err)
 	}
 	waitLeads(t, left)
@@ -250,7 +250,7 @@ func TestFailedFoundingChangesNothing(t *testing.T) {
 func TestQuorumWithALeaderIsNotReplaced(t *testing.T) {
 	t.Parallel()
 	n := founded(t, 1)[0]
-	if err := n.FoundQuorum(nil); err == nil {
+	if err := n.FoundQuorum(nil, noSettings); err == nil {
 		t.Fatal("FoundQuorum succeeded")
 	}
 	waitLeads(t, n)
@@ -284,7 +284,7 @@ func TestQuorumFoundedAfterADeadFounderReplacesItsQuorum(t *testing.T) {
 	t.Parallel()
 	nodes := founded(t, 4)
 	first, dead := survivor(t, nodes)
-	if err := first.FoundQuorum(nil); err != nil {
+	if err := first.FoundQuorum(nil, noSettings); err != nil {
 		t.Fatal(err)
 	}
 	second := without(without(without(nodes, dead[0]), dead[1]), first)[0]
@@ -298,7 +298,7 @@ func TestQuorumFoundedAfterADeadFounderReplacesItsQuorum(t *testing.T) {
 	})
 	first.kill()
 	waitFor(t, "the other survivor to have no leader", func() string { return second.Leadership().NodeID })
-	if err := second.FoundQuorum(nil); err != nil {
+	if err := second.FoundQuorum(nil, noSettings); err != nil {
 		t.Fatal(err)
 	}
 	waitLeads(t, second)
@@ -318,7 +318,7 @@ func TestLeaderConfirmsTheQuorumOfADeadFounder(t *testing.T) {
 	t.Parallel()
 	nodes := founded(t, 5)
 	founder, dead := survivor(t, nodes)
-	if err := founder.FoundQuorum(nil); err != nil {
+	if err := founder.FoundQuorum(nil, noSettings); err != nil {
 		t.Fatal(err)
 	}
 	rest := without(without(nodes, dead[0]), dead[1])

@@ -186,3 +186,11 @@ func again(cfg Config) Config {
 	cfg.Advertise = cfg.Bind
 	return cfg
 }
+
+// leave takes a node out of the cluster in order.
+func leave(ctx context.Context, n *testNode) error {
+	_, err := n.Resign(ctx)
+	return errors.Join(err, n.Leave())
+}
+
+func noSettings(Quorum) map[string]string { return nil }

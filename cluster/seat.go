@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
@@ -22,8 +23,11 @@ type seat struct {
 	quorum Quorum
 	gate   *raftlink.Gate
 	raft   *raft.Raft
+	copy   *raftcopy.Seat
 	done   chan struct{} // closed before Raft is stopped
 	end    func()        // closes done
+
+	configuring sync.Mutex // held while Raft's settings change
 }
 
 // logFile is the name of Raft's log in its quorum's directory.
@@ -57,6 +61,9 @@ func (c *Cluster) openSeat(q Quorum) (*seat, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.guard.Compare(raftlink.Founding(q), dir, opened.bolt, opened.snapshots); err != nil {
+		return nil, errors.Join(err, opened.bolt.Close())
+	}
 	has, err := raft.HasExistingState(opened.bolt, opened.bolt, opened.snapshots)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("read the log: %w", err), opened.bolt.Close())
@@ -67,22 +74,25 @@ func (c *Cluster) openSeat(q Quorum) (*seat, error) {
 	s.done = make(chan struct{})
 	s.end = sync.OnceFunc(func() { close(s.done) })
 	t := c.cfg.timing()
-	transport := raftlink.NewTransport(&raft.NetworkTransportConfig{
-		Stream: s.gate, MaxPool: 3, Timeout: raftIOTimeout, Logger: c.raftLogger(),
-		ServerAddressProvider: addresses{c},
+	s.copy = c.guard.NewSeat(raftcopy.Parts{
+		Founding: raftlink.Founding(q), Gate: s.gate, Addr: c.addrOf, Read: s.read, Rewrite: s.rewrite, Done: s.done,
 	})
+	transport := raftlink.NewTransport(&raft.NetworkTransportConfig{
+		Stream: s.gate, Timeout: raftIOTimeout, Logger: c.raftLogger(), ServerAddressProvider: addresses{c},
+	}, s.copy.Member())
 	path := filepath.Join(dir, logFile)
 	store := &raftlink.Watchdog{
-		Store: s.bolt, Limit: t.diskHang, Stream: stream, Log: c.cfg.Log.With("component", "raft"), Done: s.done,
+		Store: s.copy.Watch(s.bolt), Limit: t.diskHang, Stream: stream, Log: c.cfg.Log.With("component", "raft"), Done: s.done,
 		Wrote: func(took time.Duration) { c.metrics.wrote(path, took) }, Cut: c.cut,
 	}
 	snapshots := datedSnapshots{s.snapshots, c.metrics}
 	if err = snapshots.look(); err == nil {
-		s.raft, err = raft.NewRaft(c.raftConfig(t), c.fsm, store, store, snapshots, transport)
+		s.raft, err = raft.NewRaft(c.raftConfig(t), c.fsm, store, s.copy.Votes(store), s.copy.WatchSnapshots(snapshots), transport)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("start raft: %w", err), transport.Close(), s.bolt.Close())
+		return nil, errors.Join(fmt.Errorf("start raft: %w", s.copy.Explain(err)), transport.Close(), s.bolt.Close())
 	}
+	s.copy.Start(s.raft)
 	s.gate.Answer(s.raft)
 	c.mu.Lock()
 	named := c.clusterID != ""
@@ -117,7 +127,19 @@ func (c *Cluster) cut(cut bool) {
 // stop stops Raft. Its state on disk remains readable.
 func (s *seat) stop() error {
 	s.end()
+	defer s.copy.Wait()
 	return s.raft.Shutdown().Error()
+}
+
+// reconfigure changes settings of the running Raft.
+func (s *seat) reconfigure(change func(*raft.ReloadableConfig)) error {
+	s.configuring.Lock()
+	defer s.configuring.Unlock()
+	rc := s.raft.ReloadableConfig()
+	if change(&rc); rc == s.raft.ReloadableConfig() {
+		return nil
+	}
+	return s.raft.ReloadConfig(rc)
 }
 
 // close stops Raft and closes its log. A second call does nothing.

@@ -55,6 +55,9 @@ func TestNodesWithIdentitiesFormACluster(t *testing.T) {
 	})
 	lost := without(nodes, leaderOf(t, nodes))[0]
 	lost.kill()
+	if err := leaderOf(t, without(nodes, lost)).Remove(t.Context(), lost.cfg.NodeID); err != nil {
+		t.Fatal(err)
+	}
 	waitFor(t, "the lost voter to be removed", func() string {
 		if voters := leaderOf(t, without(nodes, lost)).configuredVoters(); len(voters) != 1 {
 			return "still there"

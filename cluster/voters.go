@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,7 @@ func (c *Cluster) keepVoters(ctx context.Context) error {
 	defer look.stop()
 	var (
 		term    uint64
+		applied uint64    // the last term in which this node has applied the whole log
 		elected time.Time // when this node became the leader of that term
 	)
 	for {
@@ -41,18 +43,12 @@ func (c *Cluster) keepVoters(ctx context.Context) error {
 			if now.Term != term {
 				term, elected = now.Term, time.Now()
 			}
-			view := c.votersView(elected)
-			step := planVoters(view)
-			if step.Promote != "" && !c.allAnswer(promotions(view)) {
-				continue // with other nodes, or fewer voters
+			// The setting with the least voters may be in entries that this node hasn't applied yet.
+			if applied != term && c.Barrier(ctx) == nil {
+				applied = term
 			}
-			err := c.takeStep(step)
-			if err == nil && step != (voterChange{}) {
+			if applied == term && c.changeVoters(ctx, elected) {
 				continue // at once: the next step may restore the cluster's tolerance for failures
-			}
-			if err != nil && !errors.Is(err, raft.ErrNotLeader) {
-				c.cfg.Log.WarnContext(ctx, "could not change the voters; retrying",
-					"promote", step.Promote, "demote", step.Demote, "err", err)
 			}
 		}
 		select {
@@ -65,6 +61,26 @@ func (c *Cluster) keepVoters(ctx context.Context) error {
 	}
 }
 
+// changeVoters takes one step, and reports whether there may be another one.
+func (c *Cluster) changeVoters(ctx context.Context, elected time.Time) (more bool) {
+	c.changing.Lock()
+	defer c.changing.Unlock()
+	view := c.votersView(elected)
+	step := planVoters(view)
+	if step.Promote != "" && !c.allAnswer(promotions(view)) || step.Standby != "" && !c.allAnswer([]string{step.Standby}) {
+		return true // with other nodes, or fewer voters
+	}
+	err := c.recordLeast(ctx, view.Least)
+	if err == nil {
+		err = c.takeStep(step)
+	}
+	if err != nil && !errors.Is(err, raft.ErrNotLeader) && ctx.Err() == nil {
+		c.cfg.Log.WarnContext(ctx, "could not change the voters; retrying",
+			"promote", cmp.Or(step.Promote, step.Standby), "demote", step.Demote, "err", err)
+	}
+	return err == nil && step != (voterChange{})
+}
+
 func (c *Cluster) isLeaving() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,38 +89,25 @@ func (c *Cluster) isLeaving() bool {
 
 // takeStep returns once the change is committed.
 func (c *Cluster) takeStep(step voterChange) error {
+	r := c.raft()
+	addr := func(id string) raft.ServerAddress {
+		return raftlink.RecordedAddr(r.GetConfiguration().Configuration().Servers, id, c.addrOf(id))
+	}
+	if step != (voterChange{}) {
+		defer c.wake() // Raft announces only members that come and go
+	}
 	switch {
 	case step.Promote != "":
-		addr := raft.ServerAddress(c.addrOf(step.Promote))
-		if old := c.replacedAt(addr, step.Promote); old != "" {
-			return c.takeStep(voterChange{Demote: old})
-		}
 		c.cfg.Log.Info("adding a voter", "peer_id", step.Promote)
-		return c.raft().AddVoter(raft.ServerID(step.Promote), addr, 0, enqueueTimeout).Error()
+		return r.AddVoter(raft.ServerID(step.Promote), addr(step.Promote), 0, enqueueTimeout).Error()
+	case step.Standby != "":
+		c.cfg.Log.Info("adding a standby, which keeps a copy while there is only one voter", "peer_id", step.Standby)
+		return r.AddNonvoter(raft.ServerID(step.Standby), addr(step.Standby), 0, enqueueTimeout).Error()
 	case step.Demote != "":
-		c.cfg.Log.Info("removing a voter", "peer_id", step.Demote)
-		return c.raft().RemoveServer(raft.ServerID(step.Demote), 0, enqueueTimeout).Error()
+		c.cfg.Log.Info("removing a voter or standby", "peer_id", step.Demote)
+		return r.RemoveServer(raft.ServerID(step.Demote), 0, enqueueTimeout).Error()
 	}
 	return nil
-}
-
-// replacedAt returns the dead voter whose address a new node has, or "". A host that lost its data
-// returns with another id, and Raft rejects two voters with one address. The quorum doesn't need a
-// dead voter, so it can be removed first.
-func (c *Cluster) replacedAt(addr raft.ServerAddress, nodeID string) string {
-	f := c.raft().GetConfiguration()
-	if f.Error() != nil {
-		return "" // Raft is shutting down
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, s := range f.Configuration().Servers {
-		m := c.members[string(s.ID)]
-		if s.Address == addr && string(s.ID) != nodeID && (m == nil || m.State != stateAlive) {
-			return string(s.ID)
-		}
-	}
-	return ""
 }
 
 // silence describes a node that could become a voter, but doesn't answer this one.
@@ -160,16 +163,21 @@ func (c *Cluster) answers(nodeID string) error {
 
 // votersView returns what this node sees, which has led since its election.
 func (c *Cluster) votersView(elected time.Time) votersView {
-	voters := c.configuredVoters()
+	voters, standbys := c.configuredVoters(), c.Standbys()
 	settle := c.cfg.timing().settle
 	quorum := c.Quorum()
 	moving := c.cfg.Moving != nil && c.cfg.Moving()
+	v := votersView{
+		Self: c.cfg.NodeID, Target: c.cfg.Voters, Least: c.leastVoters(), Moving: moving && time.Since(elected) < movesWithin*settle,
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	v := votersView{Self: c.cfg.NodeID, Target: c.cfg.Voters, Moving: moving && time.Since(elected) < movesWithin*settle}
-	for _, id := range voters {
+	for _, id := range slices.Concat(voters, standbys) {
 		if c.members[id] == nil { // gossip hasn't seen it since this node started
-			v.Nodes = append(v.Nodes, nodeView{ID: id, Voter: true, Settled: time.Since(c.opened) >= unseenFactor*settle})
+			v.Nodes = append(v.Nodes, nodeView{
+				ID: id, Voter: contains(voters, id), Standby: contains(standbys, id), Left: c.isRemoved(id), Removed: c.isRemoved(id),
+				Settled: time.Since(c.opened) >= unseenFactor*settle,
+			})
 		}
 	}
 	// A node that still belongs to an earlier quorum would reject this one's Raft traffic.
@@ -180,11 +188,12 @@ func (c *Cluster) votersView(elected time.Time) votersView {
 		if m.AgentOnly {
 			continue
 		}
-		left := m.State == stateLeft || m.meta.GetLeaving() || c.cfg.Identity.IsRevoked(id)
+		removed := c.isRemoved(id)
+		left := m.State == stateLeft || m.meta.GetLeaving() || removed
 		departed := m.State == stateAlive && left || m.State != stateAlive && time.Since(m.since) < movesWithin*settle
 		v.Moving = v.Moving || moving && departed
 		v.Nodes = append(v.Nodes, nodeView{
-			ID: id, Voter: slices.Contains(voters, id), Left: left,
+			ID: id, Voter: contains(voters, id), Standby: contains(standbys, id), Left: left, Removed: removed,
 			Alive:   m.State == stateAlive && !left && !m.meta.GetDiskFails(),
 			Settled: m.Self || time.Since(m.since) >= settle && (slices.Contains(voters, id) || mayRise(id, m)),
 		})

@@ -24,7 +24,8 @@ func votersInLog(t *testing.T, n *testNode) (counts []int) {
 			t.Fatal(err)
 		}
 		if entry.Type == raft.LogConfiguration {
-			counts = append(counts, len(raft.DecodeConfiguration(entry.Data).Servers))
+			servers := raft.DecodeConfiguration(entry.Data).Servers
+			counts = append(counts, len(slices.DeleteFunc(servers, func(s raft.Server) bool { return s.Suffrage != raft.Voter })))
 		}
 	}
 	return counts
@@ -49,7 +50,7 @@ func TestUnreachableNodeDoesNotLeaveTwoVoters(t *testing.T) {
 		}
 		return ""
 	})
-	if counts := votersInLog(t, first); !slices.Equal(counts, []int{1}) {
+	if counts := votersInLog(t, first); slices.Max(counts) != 1 {
 		t.Errorf("configurations had %v voters", counts)
 	}
 

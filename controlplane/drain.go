@@ -64,7 +64,8 @@ func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.D
 // isDraining reports whether a node is drained. Its state doesn't always say so: a node that had
 // left or was lost becomes active when it returns, even if it was drained until it is resumed.
 func (s *Server) isDraining(n *pb.Node) bool {
-	return n.GetState() == pb.NodeState_NODE_STATE_DRAINING || s.fsm.Setting(raftfsm.SettingDrained(n.GetNodeId())) != ""
+	return n.GetState() == pb.NodeState_NODE_STATE_DRAINING || s.fsm.Setting(raftfsm.SettingDrained(n.GetNodeId())) != "" ||
+		s.fsm.Setting(raftfsm.SettingRemoved(n.GetNodeId())) != ""
 }
 
 func (s *Server) moveAll(ctx context.Context, l *lead, nodeID string) *pb.DrainNodeResponse {

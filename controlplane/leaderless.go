@@ -12,6 +12,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // electionMost is how long an election takes at most, unless something is wrong. Until then,
@@ -149,6 +150,33 @@ func (s *Server) whyLeaderless() (reason, advice string) {
 	return explainVacancy(len(voters), silent, s.cfg.NodeName)
 }
 
+// NoLeader returns the error for a call that needs the leader while there is none.
+func (s *Server) NoLeader() error {
+	if without, _ := s.leaderless(); without < electionMost || s.cluster.ClusterID() == "" {
+		return rpc.Errorf(rpc.NoLeader, "no leader is known; if that lasts, run wasmatrix operator raft ls")
+	}
+	reason, advice := s.whyLeaderless()
+	return rpc.Errorf(rpc.NoLeader, "no leader is known, because %s; %s", reason, advice)
+}
+
+// Missing names the voters of a Raft group that can't be reached and says what to do, or returns ""
+// if the others are a majority.
+func (s *Server) Missing(voters []string) string {
+	var silent []string
+	for _, id := range voters {
+		if m, _ := s.member(id); !reachable(m) {
+			n, _ := s.fsm.Node(id)
+			silent = append(silent, cmp.Or(m.Name, n.GetName(), id))
+		}
+	}
+	if len(voters)-len(silent) > len(voters)/2 || len(voters) == 0 {
+		return ""
+	}
+	slices.Sort(silent)
+	reason, advice := explainVacancy(len(voters), silent, s.cfg.NodeName)
+	return reason + "; " + advice
+}
+
 // allVoters returns the voters sorted by name, including those that can't be reached.
 func (s *Server) allVoters() (voters []cluster.Member) {
 	ids := s.cluster.Voters()
@@ -192,6 +220,9 @@ func (s *Server) registered() []*pb.Node {
 	return all
 }
 
+// fewerVoters names the ways to a cluster that does without missing voters.
+const fewerVoters = "To do with fewer hosts in future, take them out with `wasmatrix node remove`, or set --min-voters 1"
+
 // explainVacancy explains why there is no leader, as seen by a node that can't reach some of the
 // voters.
 func explainVacancy(voters int, silent []string, node string) (reason, advice string) {
@@ -206,5 +237,5 @@ func explainVacancy(voters int, silent []string, node string) (reason, advice st
 	}
 	return fmt.Sprintf("%d of %d voters can't be reached (%s)", len(silent), voters, strings.Join(silent, ", ")),
 		fmt.Sprintf("start %s again, without deleting any data. Only if that is impossible, found a new quorum: "+
-			"`wasmatrix operator recover` on %s previews it", start, node)
+			"`wasmatrix operator recover` on %s previews it. "+fewerVoters, start, node)
 }

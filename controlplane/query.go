@@ -102,17 +102,11 @@ func (s *Server) GetClusterStatus(ctx context.Context, _ *pb.GetClusterStatusReq
 	}
 	for _, m := range members {
 		resp.Members[m.GetState()]++
-		if m.GetRole() != "agent" {
-			resp.Voters = append(resp.Voters, m.GetName())
-		}
 	}
-	if from.lead == nil { // gossip may not have seen some since this node has started
-		resp.Voters = nil
-		for _, m := range s.allVoters() {
-			resp.Voters = append(resp.Voters, m.Name)
-		}
+	for _, m := range s.allVoters() {
+		resp.Voters = append(resp.Voters, m.Name)
 	}
-	slices.Sort(resp.Voters)
+	resp.Copies, _ = s.cfg.DataCopies()
 	return resp, nil
 }
 

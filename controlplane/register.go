@@ -44,6 +44,10 @@ func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) 
 			"node %q belongs to cluster %s, but this is cluster %s; "+
 				"to let it join this one, start it with an empty data directory", node.GetName(), theirs, ours)
 	}
+	if s.fsm.Setting(raftfsm.SettingRemoved(node.GetNodeId())) == raftfsm.Removed {
+		return nil, rpc.Errorf(rpc.InvalidRequest,
+			"node %q was removed from the cluster; to add the host again, empty its data directory", node.GetName())
+	}
 	known, _ := s.fsm.Node(node.GetNodeId())
 	if at := known.GetGossipAddr(); at != node.GetGossipAddr() && s.cluster.RunsAt(ctx, node.GetNodeId(), at) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", &cluster.CopiedError{NodeID: node.GetNodeId(), Addr: at})

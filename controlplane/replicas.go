@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -17,8 +15,8 @@ import (
 var groupSettings = map[string]string{capability.TypeKV: raftfsm.SettingReplicas, capability.TypeSQL: raftfsm.SettingDatabases}
 
 // keepReplicas recreates the Raft groups of the replicated keys and databases after operator
-// recover founded a new quorum. Like that quorum, the new groups drop the previous voters. It
-// reports whether that is done.
+// recover founded a new quorum, unless it has chosen a copy for them. Like that quorum, the new
+// groups drop the previous voters. It reports whether that is done.
 func (s *Server) keepReplicas(l *lead) bool {
 	for _, setting := range groupSettings {
 		group := s.group(setting)
@@ -55,7 +53,7 @@ func (s *Server) foundGroup(ctx context.Context, l *lead, setting string) error 
 }
 
 func (s *Server) putGroup(ctx context.Context, setting string) error {
-	return s.putSetting(ctx, setting, fmt.Sprintf("%d/%s", s.cluster.Quorum().Generation+1, s.cfg.NodeID))
+	return s.putSetting(ctx, setting, raftfsm.FoundingValue(s.cluster.Quorum().Generation+1, s.cfg.NodeID))
 }
 
 // replicas returns the Raft group of the replicated keys, or nil if there is none yet.
@@ -63,15 +61,18 @@ func (s *Server) replicas() *pb.ReplicaGroup { return s.group(raftfsm.SettingRep
 
 // group returns the Raft group of a setting, or nil if there is none yet.
 func (s *Server) group(setting string) *pb.ReplicaGroup {
-	number, founder, ok := strings.Cut(s.fsm.Setting(setting), "/")
-	generation, err := strconv.ParseUint(number, 10, 64)
-	if !ok || err != nil {
+	generation, founder, ok := s.fsm.Founding(setting)
+	if !ok {
 		return nil
 	}
-	group := &pb.ReplicaGroup{Generation: generation, FounderId: founder}
-	for _, id := range slices.Sorted(slices.Values(s.cluster.Voters())) {
-		m, _ := s.member(id)
-		group.Voters = append(group.Voters, &pb.ProviderPlace{NodeId: id, RpcAddr: m.RPCAddr})
+	places := func(ids []string) (all []*pb.ProviderPlace) {
+		for _, id := range slices.Sorted(slices.Values(ids)) {
+			m, _ := s.member(id)
+			all = append(all, &pb.ProviderPlace{NodeId: id, RpcAddr: m.RPCAddr})
+		}
+		return all
 	}
-	return group
+	return &pb.ReplicaGroup{
+		Generation: generation, FounderId: founder, Voters: places(s.cluster.Voters()), Standbys: places(s.cfg.Standbys()),
+	}
 }

@@ -49,7 +49,11 @@ type Config struct {
 	Certificates func(host string) []*pb.HostCertificate
 	// Warnings returns what else `wasmatrix status` and the leader's log should say; nil for nothing.
 	Warnings func() []string
-	Log      *slog.Logger
+	// Standbys returns the ids of the nodes that keep a copy of the data without a vote; nil for none.
+	Standbys func() []string
+	// DataCopies returns how many good copies the data has, and warnings about that; nil for nothing.
+	DataCopies func() ([]*pb.DataCopies, []string)
+	Log        *slog.Logger
 	// Registerer receives the metrics; nil for none.
 	Registerer prometheus.Registerer
 	// Tracer traces what the leader does on its own for an instance; nil for none.
@@ -65,6 +69,12 @@ func (c Config) withDefaults() Config {
 	}
 	if c.ModuleRound == 0 {
 		c.ModuleRound = 10 * time.Second
+	}
+	if c.Standbys == nil {
+		c.Standbys = func() []string { return nil }
+	}
+	if c.DataCopies == nil {
+		c.DataCopies = func() ([]*pb.DataCopies, []string) { return nil, nil }
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

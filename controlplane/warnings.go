@@ -32,7 +32,8 @@ func (s *Server) warnings(members []*pb.Member) (all []string) {
 		all = append(all, fmt.Sprintf("%s can't be reached, but the instances there have not moved: `wasmatrix events` says why",
 			strings.Join(stuck, ", ")))
 	}
-	return slices.Concat(all, warnings(members), s.autoTLSWarnings())
+	_, copies := s.cfg.DataCopies()
+	return slices.Concat(all, copies, fullDisks(members), warnings(members), s.autoTLSWarnings())
 }
 
 // stuck names the dead nodes whose instances should run elsewhere by now.
@@ -44,6 +45,17 @@ func (s *Server) stuck(members []*pb.Member) (names []string) {
 		}
 	}
 	return names
+}
+
+// fullDisks names the voters that soon can't keep their copies current.
+func fullDisks(members []*pb.Member) (all []string) {
+	for _, m := range members {
+		if m.GetRole() != "agent" && m.GetVitals().GetDiskNearlyFull() && m.GetState() != "dead" && m.GetState() != "left" {
+			all = append(all, fmt.Sprintf("the disk of voter %s is nearly full, "+
+				"and guests can store data only while most voters have space: free some in its data directory", m.GetName()))
+		}
+	}
+	return all
 }
 
 // warnings returns what an operator should change although everything seems to work.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/wasmatrix/wasmatrix/agent"
@@ -46,6 +47,9 @@ func (l leader) Leader() (nodeID, addr string, self, ok bool) {
 // CopyHolder returns the node that answers queries while there is no leader.
 func (l leader) CopyHolder() (nodeID, addr string, self, ok bool) { return l.control.CopyHolder() }
 
+// NoLeader says why there is no leader.
+func (l leader) NoLeader() error { return l.control.NoLeader() }
+
 // keys adapts the Raft group of the replicated keys to the providers.
 type keys struct{ *replica.Group }
 
@@ -65,7 +69,7 @@ func (k keys) WithCallID(ctx context.Context, id []byte) context.Context {
 }
 
 // servesControlPlane returns an error while this node can't serve the control plane: it knows no
-// leader, or the leader is still recovering.
+// leader, the leader is still recovering, or this voter's copies are not current.
 func (n *node) servesControlPlane(ctx context.Context) error {
 	status, err := n.self.GetClusterStatus(ctx, &pb.GetClusterStatusRequest{})
 	switch {
@@ -77,7 +81,7 @@ func (n *node) servesControlPlane(ctx context.Context) error {
 		return rpc.Errorf(rpc.NoLeader, "the new leader %q is still asking the nodes for their instances; try again",
 			status.GetLeaderName())
 	}
-	return n.stray(ctx)
+	return cmp.Or(n.stray(ctx), n.operator.Ready(ctx, status))
 }
 
 // queryInstance returns the leader's record of an instance.

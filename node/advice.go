@@ -25,9 +25,9 @@ func advised(err error) error {
 		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
 	if damage.Is(err) {
-		return rpc.Errorf(rpc.InvalidRequest, "%w: delete this file and start the node again; "+
-			"the other voters have the same data and send it to this node. The file has no instances. "+
-			"If there is no other voter, also run `wasmatrix operator recover` after the start", err)
+		return rpc.Errorf(rpc.InvalidRequest, "%w, and no other node has the metadata: "+
+			"move raft.db and snapshots out of that directory, start the node again, run `wasmatrix operator recover`, "+
+			"and restore a snapshot. Keys and databases are kept", err)
 	}
 	switch {
 	case causedBy(err, syscall.EADDRINUSE):

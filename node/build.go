@@ -157,6 +157,7 @@ func (n *node) openCluster(context.Context) (err error) {
 		Bind: cfg.Bind, Advertise: n.ip, GossipPort: cfg.GossipPort, RPCPort: cfg.RPCPort, HTTPPort: cfg.HTTPPort,
 		NATSPort: cfg.NATSPort, NATSRoutePort: cfg.NATSRoutePort,
 		Join: cfg.Join, BootstrapExpect: cfg.BootstrapExpect, ClusterName: cfg.ClusterName, Voters: cfg.Voters,
+		MinVoters: cfg.MinVoters, Event: n.damageEvent,
 		Moving:        func() bool { return n.control.Moving() },
 		GossipProfile: cfg.GossipProfile, TimingMultiplier: cfg.TimingMultiplier, Log: cfg.Log, Registerer: n.metrics,
 		Identity: n.identity, Founder: n.admission.Founder, Strangers: n.port.Take,
@@ -195,20 +196,10 @@ func (n *node) openMessages(context.Context) (err error) {
 // openProviders creates the providers of capabilities, and the replicated keys and databases.
 func (n *node) openProviders(context.Context) (err error) {
 	cfg := n.cfg
-	n.replicas, err = replica.New(replica.Config{
-		NodeID: n.id, Dir: filepath.Join(cfg.DataDir, "keys"), TimingMultiplier: cfg.TimingMultiplier, Log: cfg.Log,
-		Registerer: n.metrics, Full: n.votersFull("keys"),
-		OpenStream: func() replica.StreamLayer { return n.cluster.Screen(n.port.ReplicaStream(n.addr(cfg.RPCPort))) }, Addr: n.rpcAddr,
-	})
-	if err != nil {
+	if n.replicas, err = replica.New(n.groupConfig("keys", "keys", n.port.ReplicaStream)); err != nil {
 		return err
 	}
-	n.databases, err = sqlreplica.New(sqlreplica.Config{
-		NodeID: n.id, Dir: filepath.Join(cfg.DataDir, "databases"), TimingMultiplier: cfg.TimingMultiplier, Log: cfg.Log,
-		Registerer: n.metrics, Full: n.votersFull("rows"),
-		OpenStream: func() replica.StreamLayer { return n.cluster.Screen(n.port.DatabaseStream(n.addr(cfg.RPCPort))) }, Addr: n.rpcAddr,
-	})
-	if err != nil {
+	if n.databases, err = sqlreplica.New(n.groupConfig("databases", "rows", n.port.DatabaseStream)); err != nil {
 		return err
 	}
 	n.providers = provider.New(provider.Config{
@@ -218,6 +209,17 @@ func (n *node) openProviders(context.Context) (err error) {
 		Open: provider.Engines{NodeName: cfg.NodeName, Messages: n.messages.Dial, IsNode: n.isNode, Log: cfg.Log}.Open,
 	}, n.peers)
 	return nil
+}
+
+// groupConfig configures a Raft group with its directory, what guests store in it, and its
+// connections.
+func (n *node) groupConfig(dir, data string, stream func(addr string) *rpc.RaftStream) replica.Config {
+	return replica.Config{
+		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, dir), TimingMultiplier: n.cfg.TimingMultiplier,
+		OpenStream: func() replica.StreamLayer { return n.cluster.Screen(stream(n.addr(n.cfg.RPCPort))) }, Addr: n.rpcAddr,
+		Full: n.votersFull(data), Cramped: n.cramped, Missing: n.missingVoters, Event: n.damageEvent,
+		Log: n.cfg.Log, Registerer: n.metrics,
+	}
 }
 
 func (n *node) openAgent(context.Context) (err error) {
@@ -239,6 +241,7 @@ func (n *node) openControlPlane(context.Context) (err error) {
 		NodeID: n.id, NodeName: cfg.NodeName, RPCAddr: n.addr(cfg.RPCPort), Version: cfg.Version,
 		NodeLossGrace: cfg.NodeLossGrace, CopiesPath: filepath.Join(cfg.DataDir, "copies"),
 		ClaimsPath: filepath.Join(cfg.DataDir, "claims"), Certificates: n.describeCertificates, Warnings: n.strayWarnings,
+		Standbys: n.cluster.Standbys, DataCopies: func() ([]*pb.DataCopies, []string) { return n.operator.Copies() },
 		Log: cfg.Log, Registerer: n.metrics, Tracer: n.traces.Tracer(),
 	}, n.cluster, n.fsm, n.peers, n.agent)
 	if len(cfg.Etcd.Endpoints) > 0 {
@@ -261,6 +264,7 @@ func (n *node) openServer(context.Context) error {
 		Ready: n.servesControlPlane, Registerer: n.metrics, Tracer: n.traces.Tracer(), Access: n.callers(),
 	})
 	operators := operator.Config{
+		Keys: n.replicas, Databases: n.databases, Drain: n.control.DrainNode, Event: n.agent.RecordEvent,
 		NodeID: n.id, NodeName: cfg.NodeName, Version: cfg.Version, DataDir: cfg.DataDir, Log: cfg.Log,
 		Logging: cfg.Logging, Sources: n.debugSources(), Stray: n.stray,
 	}
@@ -273,8 +277,9 @@ func (n *node) openServer(context.Context) error {
 	n.ingress.Register(n.server)
 	autotls.Register(n.server, n.certificates, n.issuer)
 	n.dataService().Register(n.server)
-	operator.New(operators, n.cluster, n.fsm, n.peers).Register(n.server)
-	return nil
+	n.operator = operator.New(operators, n.cluster, n.fsm, n.peers)
+	n.operator.Register(n.server)
+	return n.metrics.Register(n.operator)
 }
 
 // openWeb opens the port for the status page, the JSON API and metrics.
@@ -290,6 +295,7 @@ func (n *node) openWeb(context.Context) error {
 		ControlPlane: n.self, Providers: pb.NewProviderServiceClient(self), Apps: pb.NewAppServiceClient(self), Gatherer: n.metrics,
 		Data: pb.NewDataServiceClient(self), Registerer: n.metrics, Tracer: n.traces.Tracer(),
 		NodeName: n.cfg.NodeName, Version: n.cfg.Version, Log: n.cfg.Log, Session: n.webSession(), Secure: n.webSecurity(),
+		Current: n.operator.Ready,
 	})
 	return n.web.Listen()
 }

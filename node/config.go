@@ -81,6 +81,9 @@ type Config struct {
 	ClusterName string
 	// How many Raft voters the cluster has while this node leads; an odd number.
 	Voters int
+	// How many of them keep their votes while they are missing, once the cluster has had so many; an
+	// odd number.
+	MinVoters int
 	// How fast gossip detects dead nodes: GossipLAN or GossipLocal.
 	GossipProfile string
 	// Factor for all timeouts of gossip and Raft; normally 1.
@@ -165,6 +168,7 @@ func (c Config) Validate() error {
 		flagOf[p.port] = p.flag
 	}
 	check(c.Voters > 0 && c.Voters%2 == 1, "--voters %d: want an odd number", c.Voters)
+	check(c.MinVoters > 0 && c.MinVoters%2 == 1, "--min-voters %d: want an odd number", c.MinVoters)
 	check(c.BootstrapExpect >= 0, "--bootstrap-expect %d is negative", c.BootstrapExpect)
 	check(c.GossipProfile == GossipLAN || c.GossipProfile == GossipLocal, "--gossip-profile %q: want lan or local",
 		c.GossipProfile)

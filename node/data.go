@@ -40,3 +40,11 @@ func (d databases) List(ctx context.Context) (all []*pb.Database, err error) {
 	}
 	return all, err
 }
+
+// damageEvent records that this node has found or healed damage.
+func (n *node) damageEvent(kind string, details map[string]string) {
+	n.agent.RecordEvent(&pb.Event{Type: kind, NodeId: n.id, Name: n.cfg.NodeName, Details: details})
+}
+
+// missingVoters names the missing voters of the keys or databases, if they have no quorum.
+func (n *node) missingVoters(ids []string) string { return n.control.Missing(ids) }

@@ -2,14 +2,16 @@ package node
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/dustin/go-humanize"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 )
 
-// Guests can't store more keys or rows while the disk of a voter has less free space than a tenth
-// of its size, within these limits. Nor can they write more to their files while that is so on
+// Guests can't store more keys or rows unless most voters have more free space than a tenth of
+// their disks, within these limits. Nor can they write more to their files while that is so on
 // their own node. The rest is for the journal, the logs of Raft and snapshots. Their files grow by
 // 16 MiB at a time.
 const (
@@ -31,29 +33,39 @@ func littleSpace(dir string) string {
 	return fmt.Sprintf("only %s of %s are free in %s", humanize.IBytes(free), humanize.IBytes(size), dir)
 }
 
-// votersFull returns a function that returns an error if a voter, which would store the keys or
-// rows of guests, has a nearly full disk.
+// votersFull returns a function that returns an error unless most voters, which would store the
+// keys or rows of guests, have space for them.
 func (n *node) votersFull(data string) func() error {
 	return func() error {
-		name := n.fullVoter()
-		if name == "" {
+		voters := n.cluster.Voters()
+		var full []string
+		for _, id := range voters {
+			if n.cramped(id) {
+				m, _ := n.cluster.Member(id)
+				full = append(full, m.Name)
+			}
+		}
+		if len(full) == 0 {
+			return nil
+		}
+		roomy := slices.DeleteFunc(slices.Clone(voters), func(id string) bool {
+			m, _ := n.cluster.Member(id)
+			return m.State != "alive" || slices.Contains(full, m.Name)
+		})
+		if len(roomy) > len(voters)/2 {
 			return nil
 		}
 		return capability.Errorf(capability.Exhausted,
-			"the disk of node %s is nearly full; guests can only delete %s until there is space in its data directory", name, data)
+			"the disk of node %s is nearly full; guests can only delete %s until there is space in its data directory",
+			strings.Join(full, " and node "), data)
 	}
 }
 
-// fullVoter returns the name of a voter whose disk is nearly full, or "". Other voters report that
-// every few seconds.
-func (n *node) fullVoter() string {
-	if nearlyFull(n.cfg.DataDir) {
-		return n.cfg.NodeName
+// cramped reports whether the disk of a voter is nearly full. Other voters report that every few
+// seconds.
+func (n *node) cramped(nodeID string) bool {
+	if nodeID == n.id {
+		return nearlyFull(n.cfg.DataDir)
 	}
-	for _, id := range n.cluster.Voters() {
-		if m, ok := n.cluster.Member(id); ok && n.control.Vitals(id).GetDiskNearlyFull() {
-			return m.Name
-		}
-	}
-	return ""
+	return n.control.Vitals(nodeID).GetDiskNearlyFull()
 }

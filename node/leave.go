@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -31,10 +33,34 @@ func (n *node) leave(ctx context.Context) {
 		stop()
 	}
 	n.agent.StopAll(ctx)
-	if err := n.cluster.Leave(ctx); err != nil {
+	if err := errors.Join(n.handOver(ctx), n.cluster.Leave()); err != nil {
 		n.cfg.Log.WarnContext(ctx, "could not leave the cluster cleanly", "err", err)
 	}
 	n.cfg.Log.InfoContext(ctx, "left", "duration", time.Since(began))
+}
+
+// handOver hands over the leadership of all three groups. If another node takes this one's vote, it
+// waits until that node has the data.
+func (n *node) handOver(ctx context.Context) error {
+	var (
+		keys, databases error
+		groups          sync.WaitGroup
+	)
+	groups.Go(func() { keys = n.replicas.Resign(ctx) })
+	groups.Go(func() { databases = n.databases.Resign(ctx) })
+	keepsVote, err := n.cluster.Resign(ctx)
+	if groups.Wait(); !keepsVote {
+		groups.Go(func() { keys = n.replicas.Leave(ctx) })
+		groups.Go(func() { databases = n.databases.Leave(ctx) })
+		groups.Wait()
+	}
+	if keys != nil {
+		err = errors.Join(err, fmt.Errorf("hand the keys over: %w", keys))
+	}
+	if databases != nil {
+		err = errors.Join(err, fmt.Errorf("hand the databases over: %w", databases))
+	}
+	return err
 }
 
 // hasCompany reports whether there is another node that could take the instances.

@@ -52,7 +52,7 @@ func startNode(t *testing.T, changes ...func(*Config)) *testNode {
 	cfg := Config{
 		NodeName: "n1", DataDir: t.TempDir(), Bind: ip, GossipPort: 7400, RPCPort: 7401, HTTPPort: 7402,
 		NATSPort: 7403, NATSRoutePort: 7404, IngressPort: 8080,
-		Voters: 3, GossipProfile: GossipLAN, TimingMultiplier: 1,
+		Voters: 3, MinVoters: 3, GossipProfile: GossipLAN, TimingMultiplier: 1,
 		Tunable: Tunable{MaxInstances: 10_000, MaxMemory: 1 << 40, MaxCPU: 1000, NodeLossGrace: time.Second,
 			DrainTimeout: time.Second},
 		// nothing listens there, which does no harm

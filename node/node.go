@@ -25,6 +25,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/ingress"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/logging"
+	"github.com/wasmatrix/wasmatrix/operator"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -52,21 +53,22 @@ type node struct {
 	access    *access.Server   // nil without authentication
 	audit     *access.AuditLog // nil without authentication
 
-	metrics *prometheus.Registry
-	port    *rpc.Port
-	peers   *rpc.Peers
-	self    pb.ControlPlaneServiceClient // this node's own server, which forwards to the leader
-	store   *modulestore.Store
-	engine  *runtime.Engine
-	agent   *agent.Agent
-	fsm     *raftfsm.FSM
-	cluster *cluster.Cluster
-	control *controlplane.Server
-	server  *grpc.Server
-	web     *web.Server
-	ingress *ingress.Server
-	public  net.Listener    // for the ingress; nil without one
-	passed  *rpc.RaftStream // HTTP requests from other nodes
+	metrics  *prometheus.Registry
+	port     *rpc.Port
+	peers    *rpc.Peers
+	self     pb.ControlPlaneServiceClient // this node's own server, which forwards to the leader
+	store    *modulestore.Store
+	engine   *runtime.Engine
+	agent    *agent.Agent
+	fsm      *raftfsm.FSM
+	cluster  *cluster.Cluster
+	control  *controlplane.Server
+	operator *operator.Service
+	server   *grpc.Server
+	web      *web.Server
+	ingress  *ingress.Server
+	public   net.Listener    // for the ingress; nil without one
+	passed   *rpc.RaftStream // HTTP requests from other nodes
 
 	plain        net.Listener    // for redirects to HTTPS; nil without them
 	certificates *autotls.Keeper // nil without ACME
@@ -140,6 +142,7 @@ func (n *node) run(ctx context.Context) error {
 	if n.mirror != nil {
 		parts.start("mirror", n.mirror.Run)
 	}
+	parts.start("operator", n.operator.Run)
 	parts.start("notifier", n.notifier.Run)
 	parts.start("contact", n.keepContact)
 	parts.start("tidying", n.tidy)
@@ -171,7 +174,7 @@ func (n *node) runCluster(ctx context.Context) error {
 }
 
 // runReplicas runs this node's member of the Raft group of the replicated keys. In the end it
-// transfers the group's leadership, while the port is still open.
+// closes the group, while the port is still open.
 func (n *node) runReplicas(ctx context.Context) error {
 	return errors.Join(n.replicas.Run(ctx), n.replicas.Close())
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -21,6 +23,9 @@ func (s *Service) RecoverQuorum(ctx context.Context, req *pb.RecoverQuorumReques
 	}
 	defer s.recovering.Unlock()
 	surveyed := s.survey(ctx)
+	if groups, err := s.foundGroups(ctx, surveyed, req); err != nil || len(groups) > 0 {
+		return &pb.RecoverQuorumResponse{Groups: groups}, err
+	}
 	p, err := surveyed.judge(req.GetForce())
 	if err != nil {
 		return nil, err
@@ -29,6 +34,11 @@ func (s *Service) RecoverQuorum(ctx context.Context, req *pb.RecoverQuorumReques
 		FounderId: s.cfg.NodeID, FounderName: s.cfg.NodeName, Survivors: p.Survivors, LastIndex: p.LastIndex,
 		Generation: s.cluster.Quorum().Generation + 1,
 	}
+	metadata := &pb.RecoveredGroup{
+		Group: raftcopy.Metadata, FounderId: s.cfg.NodeID, FounderName: s.cfg.NodeName, LastIndex: p.LastIndex,
+		Generation: resp.GetGeneration(), Loss: surveyed.loss(raftcopy.Metadata, s.cfg.NodeID),
+	}
+	resp.Groups = append([]*pb.RecoveredGroup{metadata}, surveyed.groups(resp.GetGeneration())...)
 	for _, id := range p.GivenUp {
 		resp.GivenUp = append(resp.GivenUp, surveyed.name(id))
 	}
@@ -46,7 +56,8 @@ func (s *Service) RecoverQuorum(ctx context.Context, req *pb.RecoverQuorumReques
 			return nil, err
 		}
 	}
-	if err := s.cluster.FoundQuorum(p.GivenUp); err != nil {
+	settings := func(q cluster.Quorum) map[string]string { return foundings(surveyed.groups(q.Generation)) }
+	if err := s.cluster.FoundQuorum(p.GivenUp, settings); err != nil {
 		return nil, err
 	}
 	// The new quorum exists from here on, even if the caller has disconnected.
@@ -66,6 +77,26 @@ func (s *Service) RecoverQuorum(ctx context.Context, req *pb.RecoverQuorumReques
 				s.cfg.NodeName, ctx.Err())
 		}
 	}
+}
+
+// foundGroups lets the metadata's leader, if there is one, found the groups again that have lost
+// their quorum, and returns these.
+func (s *Service) foundGroups(ctx context.Context, surveyed survey, req *pb.RecoverQuorumRequest) ([]*pb.RecoveredGroup, error) {
+	for _, m := range surveyed.Members {
+		if st := surveyed.States[m.NodeID]; !st.GetLeads() || len(st.GetCopies()) == 0 { // older versions can't
+			continue
+		}
+		c, err := s.client(m.NodeID, m.RPCAddr)
+		if err != nil {
+			return nil, err
+		}
+		resp, err := c.FoundGroups(ctx, &pb.FoundGroupsRequest{DryRun: req.GetDryRun(), Force: req.GetForce()})
+		if err != nil {
+			return nil, rpc.FromError(err)
+		}
+		return resp.GetGroups(), nil
+	}
+	return nil, nil
 }
 
 func (s *Service) survey(ctx context.Context) survey {

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/logging"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -37,6 +39,22 @@ type Config struct {
 	// Stray returns an error while the cluster seems to be founded by mistake, so that its backup
 	// would be empty. nil for never.
 	Stray func(context.Context) error
+	// This node's copies of the other two groups.
+	Keys, Databases Copy
+	// Drain moves the instances of a node away, while this node leads.
+	Drain func(context.Context, *pb.DrainNodeRequest) (*pb.DrainNodeResponse, error)
+	// Event records an event of the cluster.
+	Event func(*pb.Event)
+}
+
+// Copy is this node's copy of a Raft group.
+type Copy interface {
+	// Copy describes it, or returns nil if the node has never had one.
+	Copy() *pb.DataCopy
+	// Ready returns an error unless the node votes, and the copy is good and current.
+	Ready(context.Context) error
+	// Verify reads the copy, and returns the parts that are damaged or were healed meanwhile.
+	Verify(context.Context, damage.Pace) ([]damage.Finding, error)
 }
 
 // Access knows who may use the cluster.
@@ -46,6 +64,8 @@ type Access interface {
 	CheckFounder(saved *pb.Security) error
 	// Adopt stores settings from a snapshot, unless the node has its own.
 	Adopt(saved *pb.Security) error
+	// RevokeNode makes the certificates of a node invalid, while this node leads.
+	RevokeNode(context.Context, *pb.RevokeNodeRequest) (*pb.RevokeNodeResponse, error)
 }
 
 // Service serves OperatorService on one node.
@@ -56,14 +76,33 @@ type Service struct {
 	cluster *cluster.Cluster
 	fsm     *raftfsm.FSM
 	peers   *rpc.Peers
+	copies  map[string]Copy // by group
+	census  census
+	started time.Time
 
+	revokeSoon chan string // ids of removed nodes
+
+	refounding sync.Mutex // held while the other groups are founded again
 	recovering sync.Mutex // held while a new quorum is being founded
 	collecting sync.Mutex // held while debug data is being collected
 }
 
 // New returns a service, which starts nothing by itself.
 func New(cfg Config, c *cluster.Cluster, fsm *raftfsm.FSM, peers *rpc.Peers) *Service {
-	return &Service{cfg: cfg, cluster: c, fsm: fsm, peers: peers}
+	return &Service{
+		cfg: cfg, cluster: c, fsm: fsm, peers: peers, started: time.Now(), revokeSoon: make(chan string),
+		copies: map[string]Copy{raftcopy.Metadata: c.Metadata(), raftcopy.Keys: cfg.Keys, raftcopy.Databases: cfg.Databases},
+	}
+}
+
+// Run counts the copies while this node leads, and searches its own for damage, until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	var work sync.WaitGroup
+	work.Go(func() { s.keepCensus(ctx) })
+	work.Go(func() { s.keepVerifying(ctx) })
+	work.Go(func() { s.keepRevoking(ctx) })
+	work.Wait()
+	return nil
 }
 
 // Register adds the service to a gRPC server.
@@ -72,11 +111,17 @@ func (s *Service) Register(g *grpc.Server) { pb.RegisterOperatorServiceServer(g,
 // state returns this node's Raft state.
 func (s *Service) state() *pb.RaftState {
 	st := s.cluster.RaftState()
+	var copies []*pb.DataCopy
+	for _, name := range []string{raftcopy.Metadata, raftcopy.Keys, raftcopy.Databases} {
+		if c := s.copies[name].Copy(); c != nil {
+			copies = append(copies, c)
+		}
+	}
 	return &pb.RaftState{
 		NodeId: s.cfg.NodeID, NodeName: s.cfg.NodeName, Leads: st.Leads,
 		QuorumGeneration: st.Quorum.Generation, QuorumFounder: st.Quorum.Founder, Term: st.Term,
 		LastIndex: st.LastIndex, LastTerm: st.LastTerm, CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex,
-		VoterIds: st.VoterIDs,
+		VoterIds: st.VoterIDs, Copies: copies,
 	}
 }
 
@@ -92,7 +137,11 @@ func (s *Service) client(nodeID, addr string) (pb.OperatorServiceClient, error) 
 // ListRaft implements the RPC.
 func (s *Service) ListRaft(ctx context.Context, req *pb.ListRaftRequest) (*pb.ListRaftResponse, error) {
 	if req.GetLocal() {
-		return &pb.ListRaftResponse{State: s.state()}, nil
+		st := s.state()
+		if req.GetWithDigest() {
+			st.Digest, st.DigestIndex = s.fsm.Digest()
+		}
+		return &pb.ListRaftResponse{State: st}, nil
 	}
 	states, _ := s.askAll(ctx, s.cluster.Members())
 	resp := &pb.ListRaftResponse{State: s.state()}
@@ -144,7 +193,7 @@ func (s *Service) askAll(ctx context.Context, members []cluster.Member) (map[str
 			continue
 		}
 		wg.Go(func() {
-			st, err := s.ask(ctx, m)
+			st, err := s.ask(ctx, m, &pb.ListRaftRequest{Local: true})
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -158,14 +207,14 @@ func (s *Service) askAll(ctx context.Context, members []cluster.Member) (map[str
 	return states, silent
 }
 
-func (s *Service) ask(ctx context.Context, m cluster.Member) (*pb.RaftState, error) {
+func (s *Service) ask(ctx context.Context, m cluster.Member, req *pb.ListRaftRequest) (*pb.RaftState, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	c, err := s.client(m.NodeID, m.RPCAddr)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := c.ListRaft(ctx, &pb.ListRaftRequest{Local: true})
+	resp, err := c.ListRaft(ctx, req)
 	if err != nil {
 		return nil, rpc.FromError(err)
 	}
@@ -203,6 +252,9 @@ func (s *Service) resolve(ref string) (cluster.Member, error) {
 			return m, nil
 		}
 	}
+	if n, ok := s.fsm.Find(ref); ok { // nodes that have left may have had the same name
+		ref = n.GetNodeId()
+	}
 	for id, m := range members {
 		if id == ref || m.Name == ref {
 			m.Voter = false
@@ -210,125 +262,6 @@ func (s *Service) resolve(ref string) (cluster.Member, error) {
 		}
 	}
 	return cluster.Member{}, rpc.Errorf(rpc.NodeNotFound, "no node has the name or id %q; see wasmatrix operator raft ls", ref)
-}
-
-// RemoveVoter implements the RPC.
-func (s *Service) RemoveVoter(ctx context.Context, req *pb.RemoveVoterRequest) (*pb.RemoveVoterResponse, error) {
-	if err := s.leading(); err != nil {
-		return nil, err
-	}
-	m, err := s.resolve(req.GetNode())
-	if err != nil {
-		return nil, err
-	}
-	voters, members := s.cluster.Voters(), s.byID()
-	live := 0
-	for _, id := range voters {
-		if id != m.NodeID && members[id].State == "alive" {
-			live++
-		}
-	}
-	switch rest := len(voters) - 1; {
-	case !m.Voter:
-		return nil, rpc.Errorf(rpc.InvalidRequest, "node %s is not a voter; see wasmatrix operator raft ls", m.Name)
-	case m.NodeID == s.cfg.NodeID:
-		return nil, rpc.Errorf(rpc.InvalidRequest,
-			"node %s is the leader: transfer leadership first, with wasmatrix operator raft transfer", m.Name)
-	case req.GetForce():
-	case live < rest/2+1:
-		return nil, rpc.Errorf(rpc.InvalidRequest,
-			"without %s, only %d of %d voters would be alive, too few to elect a leader: "+
-				"bring a dead voter back or remove it first, or remove %s anyway with --force", m.Name, live, rest, m.Name)
-	case m.State == "alive":
-		return nil, rpc.Errorf(rpc.InvalidRequest,
-			"node %s is alive, so the cluster may make it a voter again: "+
-				"stop the node, and another one replaces it, or remove it anyway with --force", m.Name)
-	}
-	if err := s.cluster.RemoveVoter(ctx, m.NodeID); err != nil {
-		return nil, fmt.Errorf("remove voter %s: %w", m.Name, err)
-	}
-	s.cfg.Log.WarnContext(ctx, "an operator removed a voter", "peer", m.Name, "peer_id", m.NodeID, "force", req.GetForce())
-	return &pb.RemoveVoterResponse{NodeId: m.NodeID, Name: m.Name}, nil
-}
-
-// TransferLeadership implements the RPC.
-//
-// The node that was asked calls the leader directly and then waits for the new one. Normal
-// forwarding wouldn't work, because it ends a call when the leader changes.
-func (s *Service) TransferLeadership(
-	ctx context.Context, req *pb.TransferLeadershipRequest,
-) (*pb.TransferLeadershipResponse, error) {
-	before := s.cluster.Leadership()
-	switch {
-	case req.GetDirect() || before.Self:
-		if err := s.handOver(ctx, req.GetTo()); err != nil || req.GetDirect() {
-			return &pb.TransferLeadershipResponse{}, err
-		}
-	case before.Addr == "":
-		return nil, rpc.Errorf(rpc.NoLeader, "no leader is known at the moment; if that lasts, see wasmatrix operator raft ls")
-	default:
-		c, err := s.client(before.NodeID, before.Addr)
-		if err == nil {
-			_, err = c.TransferLeadership(ctx, &pb.TransferLeadershipRequest{To: req.GetTo(), Direct: true})
-		}
-		if err != nil {
-			return nil, rpc.FromError(err)
-		}
-	}
-	return s.waitLeader(ctx, req.GetTo(), before)
-}
-
-// handOver makes another voter the leader.
-func (s *Service) handOver(ctx context.Context, to string) error {
-	if err := s.leading(); err != nil {
-		return err
-	}
-	members := s.byID()
-	var heirs []string
-	for _, id := range s.cluster.Voters() {
-		if id != s.cfg.NodeID && members[id].State == "alive" {
-			heirs = append(heirs, members[id].Name)
-		}
-	}
-	slices.Sort(heirs)
-	if to == "" {
-		if len(heirs) == 0 {
-			return rpc.Errorf(rpc.InvalidRequest,
-				"node %s leads, and no other voter is alive; see wasmatrix operator raft ls", s.cfg.NodeName)
-		}
-		return s.cluster.TransferLeadership(ctx)
-	}
-	m, err := s.resolve(to)
-	switch {
-	case err != nil:
-		return err
-	case m.NodeID == s.cfg.NodeID:
-		return nil // it already leads
-	case !slices.Contains(heirs, m.Name):
-		return rpc.Errorf(rpc.InvalidRequest, "node %s can't lead: it must be one of the live voters (%s)",
-			m.Name, strings.Join(append(heirs, s.cfg.NodeName), ", "))
-	}
-	return s.cluster.TransferLeadershipTo(ctx, m.NodeID)
-}
-
-// waitLeader waits until this node knows the new leader: the requested node, or any other than
-// before.
-func (s *Service) waitLeader(ctx context.Context, to string, before cluster.Leadership) (*pb.TransferLeadershipResponse, error) {
-	for {
-		changed := s.cluster.Changed()
-		now := s.cluster.Leadership()
-		name := s.byID()[now.NodeID].Name
-		asked := to != "" && (to == name || to == now.NodeID)
-		if now.NodeID != "" && (asked || to == "" && now.NodeID != before.NodeID) {
-			return &pb.TransferLeadershipResponse{LeaderId: now.NodeID, LeaderName: name, Term: now.Term}, nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return nil, rpc.Errorf(rpc.Timeout,
-				"leadership was transferred, but this node doesn't know the new leader yet: %w", ctx.Err())
-		}
-	}
 }
 
 // SaveSnapshot implements the RPC.

@@ -64,6 +64,7 @@ func (s survey) judge(force bool) (plan, error) {
 		switch st := s.States[id]; {
 		case !alive[id]:
 			p.GivenUp = append(p.GivenUp, id)
+		case len(st.GetCopies()) > 0 && st.GetCopies()[0].GetAbstains():
 		case st == nil || slices.Contains(st.GetVoterIds(), id): // otherwise it knows a newer configuration without itself
 			living = append(living, s.name(id))
 		}
@@ -85,10 +86,10 @@ func (s survey) judge(force bool) (plan, error) {
 			"recover on that node with --addr, or lose these entries with --force",
 			best.GetNodeName(), self.GetNodeName(), best.GetLastIndex(), best.GetLastTerm(),
 			self.GetLastIndex(), self.GetLastTerm())
-	case len(s.Silent) > 0:
-		name := slices.Sorted(maps.Keys(s.Silent))[0]
-		return plan{}, refuse("node %s is alive but did not report its state (%v), and it may have newer entries; "+
-			"stop it, or ignore it with --force", name, s.Silent[name])
+	default:
+		if err := s.allAnswered(); err != nil {
+			return plan{}, err
+		}
 	}
 	return p, nil
 }

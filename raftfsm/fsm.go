@@ -20,6 +20,7 @@ type FSM struct {
 	providers map[string]*pb.Provider
 	settings  map[string]string
 	security  *pb.Security  // nil in clusters without authentication
+	applied   uint64        // the index of the last command; 0 if a snapshot came after it
 	changed   chan struct{} // closed and replaced on each change
 }
 
@@ -58,6 +59,7 @@ func (f *FSM) Apply(entry *raft.Log) any {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.applied = entry.Index
 	if err := f.applyLocked(cmd); err != nil {
 		return err
 	}

@@ -11,26 +11,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// SettingReplicas is the setting that records the founding of the group that replicates keys: its
-// number and the founding node. It is never reverted.
-const SettingReplicas = "kv.replicas"
-
-// SettingDatabases is the same for the group that replicates databases.
-const SettingDatabases = "sql.replicas"
-
-// SettingClusterName is the setting with the cluster's name. Without it, the name is
-// DefaultClusterName.
-const (
-	SettingClusterName = "cluster.name"
-	DefaultClusterName = "wasmatrix"
-)
-
-// SettingDrained returns the setting that marks a node as drained. The node's state can't do that,
-// because it changes when the node leaves, is lost and returns.
-func SettingDrained(nodeID string) string { return drainedPrefix + nodeID }
-
-const drainedPrefix = "node.drained/"
-
 // Backup returns the state to save. It lacks the releases: they are never restored, and those of a
 // hundred apps would make it too large for one message.
 func (f *FSM) Backup() *pb.Metadata {
@@ -39,14 +19,15 @@ func (f *FSM) Backup() *pb.Metadata {
 	return m
 }
 
-// KeepCurrent replaces the marks of drained nodes, the updates, the releases and the foundings of
-// Raft groups in a saved state with the current ones. They are facts: a group would keep waiting
+// KeepCurrent replaces the marks of drained and removed nodes, the updates, the releases, the least
+// voters and the foundings of Raft groups in a saved state with the current ones.
+// They are facts: a group would keep waiting
 // for a founder of another cluster. Merge can't do that: during an upgrade, all voters must merge
 // alike.
 func KeepCurrent(now, saved *pb.Metadata) {
 	isMark := func(key, _ string) bool {
 		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix) || strings.HasPrefix(key, releasePrefix) ||
-			key == SettingReplicas || key == SettingDatabases
+			strings.HasPrefix(key, removedPrefix) || key == SettingLeastVoters || key == SettingReplicas || key == SettingDatabases
 	}
 	maps.DeleteFunc(saved.GetSettings(), isMark)
 	for key, value := range now.GetSettings() {
@@ -169,5 +150,6 @@ func (f *FSM) Reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.resetLocked(&pb.Metadata{})
+	f.applied = 0
 	f.wakeLocked()
 }

@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -36,8 +37,22 @@ func (f *FSM) Restore(r io.ReadCloser) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.resetLocked(m)
+	f.applied = 0
 	f.wakeLocked()
 	return nil
+}
+
+// Digest returns a hash of the state, and the index of the last command in it. The index is 0 if it
+// isn't known.
+func (f *FSM) Digest() (digest []byte, index uint64) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	raw, err := encode(f.metadataLocked())
+	if err != nil {
+		return nil, 0 // a snapshot reports that
+	}
+	sum := sha256.Sum256(raw)
+	return sum[:], f.applied
 }
 
 func (f *FSM) resetLocked(m *pb.Metadata) {

@@ -136,6 +136,9 @@ func (f *forwarder) target(ctx context.Context, method string) (target, error) {
 	}
 	switch {
 	case !ok:
+		if why, knows := f.leader.(interface{ NoLeader() error }); knows {
+			return target{}, why.NoLeader()
+		}
 		return target{}, Errorf(NoLeader, "no leader is known; if that lasts, run wasmatrix operator raft ls")
 	case self:
 		return target{self: true}, nil

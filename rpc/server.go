@@ -14,6 +14,8 @@ import (
 )
 
 // LeaderFinder returns the leader that this node knows.
+//
+// If it also has a method NoLeader() error, that returns the error for calls while there is none.
 type LeaderFinder interface {
 	// Leader returns the leader's id and gRPC address, and whether it is this node. ok is false if no
 	// leader is known.

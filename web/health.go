@@ -24,8 +24,8 @@ func healthy(w http.ResponseWriter, _ *http.Request) {
 // ctx ends.
 func (s *Server) Leave(ctx context.Context) { s.probes.leave(ctx) }
 
-// ready answers 200 if the node knows a leader that has finished recovering, and otherwise 503 with
-// the reason.
+// ready answers 200 if the node knows a leader that has finished recovering, and its copies of the
+// data are current. Otherwise it answers 503 with the reason.
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	if s.probes.asked(r.RemoteAddr) {
 		refuse(w, http.StatusServiceUnavailable, rpc.Errorf(rpc.CommunicationFailure, "this node is leaving the cluster"))
@@ -48,6 +48,14 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 		}
 		refuse(w, http.StatusServiceUnavailable, err)
 	default:
+		if s.cfg.Current != nil {
+			ctx, cancel := context.WithTimeout(r.Context(), probeTimeout)
+			defer cancel()
+			if err := s.cfg.Current(ctx, status); err != nil {
+				refuse(w, http.StatusServiceUnavailable, rpc.FromError(err))
+				return
+			}
+		}
 		healthy(w, r)
 	}
 }

@@ -74,7 +74,7 @@ func judge(status *api.Status, members []api.Member, providers []api.Provider, r
 	if status.Recovering {
 		add("warn", "", "A new leader is collecting reports from the nodes. Some instances may be missing.")
 	}
-	all = append(all, judgeMembers(status, members)...)
+	all = slices.Concat(all, judgeMembers(status, members), judgeCopies(status))
 	for _, p := range providers {
 		for node, what := range p.Failures {
 			add("bad", "/providers", "Provider %s is failing on %s: %s", p.ProviderID, node, what)
@@ -104,6 +104,13 @@ func judge(status *api.Status, members []api.Member, providers []api.Provider, r
 		}
 	}
 	return at
+}
+
+func judgeCopies(status *api.Status) (all []concern) {
+	for _, lack := range status.Lacks() {
+		all = append(all, concern{"warn", "Node " + lack, "/nodes"})
+	}
+	return all
 }
 
 func judgeMembers(status *api.Status, members []api.Member) []concern {

@@ -75,6 +75,9 @@ type Config struct {
 	NodeName, Version string
 	// Log receives log records. Nil: nothing is logged.
 	Log *slog.Logger
+	// Current returns an error if the node is a voter whose copies of the data aren't current; nil for
+	// never.
+	Current func(context.Context, *pb.GetClusterStatusResponse) error
 	// Session returns an error unless a token belongs to a user. The context that it returns ends with
 	// ctx, or when the token is no longer valid. Nil: everybody may read everything.
 	Session func(ctx context.Context, token, addr string) (context.Context, error)

@@ -13,15 +13,22 @@ import (
 // Config configures a Group.
 type Config struct {
 	NodeID string // a UUID that never changes
-	Dir    string // holds the log and the snapshots; created when the group is founded
+	Dir    string // holds the log and the snapshots; created when the group is founded. The mark is beside it
 
 	// OpenStream returns a new stream for the group's connections and closes the previous one.
 	OpenStream func() StreamLayer
 	// Addr returns a node's address from gossip, or "" if it is not known.
 	Addr func(nodeID string) string
-	// Full returns an error while a replica has no disk space for more data. Data can still be
+	// Full returns an error while too few replicas have disk space for more data. Data can still be
 	// deleted then. It is called before each write. nil for never.
 	Full func() error
+	// Cramped reports whether a node's disk is nearly full, so that it shouldn't lead. nil for never.
+	Cramped func(nodeID string) bool
+	// Missing names the missing ones of these voters and says what to do, or returns "" if enough of
+	// them are alive. nil for nothing.
+	Missing func(voters []string) string
+	// Event records that damage was found or healed. nil for no events.
+	Event func(kind string, details map[string]string)
 	// Multiplies every timeout below, for slow machines and networks. Default 1.
 	TimingMultiplier float64
 
@@ -41,6 +48,12 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Full == nil {
 		c.Full = func() error { return nil }
+	}
+	if c.Cramped == nil {
+		c.Cramped = func(string) bool { return false }
+	}
+	if c.Missing == nil {
+		c.Missing = func([]string) string { return "" }
 	}
 	if c.Addr == nil {
 		c.Addr = func(string) string { return "" }
@@ -71,7 +84,8 @@ type timing struct {
 	diskHang time.Duration
 	// How often the leader checks the group's members.
 	look time.Duration
-	// How long a standby may be silent. Once it is removed, it isn't added again.
+	// How long a standby that no leader has named may be silent. Once it is removed, it isn't added
+	// again.
 	standby time.Duration
 }
 

@@ -101,7 +101,7 @@ func (g *Group[S]) askVoters(s *Seat[S], term uint64) error {
 	if !s.Leads() {
 		return g.NotLeader()
 	}
-	voters := votersOf(s.Raft)
+	voters := raftlink.Voters(s.Raft)
 	need := len(voters)/2 + 1
 	var open []string
 	for _, id := range voters {

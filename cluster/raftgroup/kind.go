@@ -7,11 +7,19 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+)
+
+// The groups, by the names that operators see.
+const (
+	Keys      = raftcopy.Keys
+	Databases = raftcopy.Databases
 )
 
 // Kind describes what a group replicates.
 type Kind[S State] struct {
-	Name string // for messages, such as "the replicated keys"
+	Name  string // for messages, such as "the replicated keys"
+	Group string // for operators: Keys or Databases
 	// Metrics is the beginning of the names of the group's metrics, and Subject what their help
 	// calls the group.
 	Metrics, Subject string
@@ -23,8 +31,6 @@ type Kind[S State] struct {
 	// Segments is true if the log is stored by package raftlog, and otherwise in bbolt. It is part of
 	// the data format.
 	Segments bool
-	// Standby is true if former voters keep receiving the log while the group has only one voter.
-	Standby bool
 	// Lease is how long a confirmed leader may answer reads without asking the voters again; 0 to ask
 	// every time. A new leader waits for the lease of the old one. It must never become shorter in a
 	// later version.
@@ -74,9 +80,13 @@ type State interface {
 type NotLeader struct {
 	NodeID string
 	of     string
+	why    string // if there can't be a leader
 }
 
 func (e *NotLeader) Error() string {
+	if e.why != "" {
+		return e.of + " have no leader: " + e.why
+	}
 	if e.NodeID == "" {
 		return "the leader of " + e.of + " is not known"
 	}

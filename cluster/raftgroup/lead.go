@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
@@ -123,10 +124,17 @@ func (g *Group[S]) keepMembers(ctx context.Context) {
 			if g.kind.Upkeep != nil && g.kind.Upkeep(ctx, s) {
 				continue
 			}
+			if err := g.stepBack(ctx, s); err != nil && !errors.Is(err, raftcopy.ErrNoHeir) {
+				g.cfg.Log.DebugContext(ctx, "could not hand over the leadership of the group; retrying", "err", err)
+			}
 			if g.Gathered(s) != nil { // writes wait for the second voter
 				look = time.After(g.timing.look / 10)
 			}
-			step := planMembers(g.membersView(s))
+			view := g.membersView(s)
+			if slices.ContainsFunc(view, func(m memberView) bool { return m.Member && m.Answers && !m.UpToDate }) {
+				look = time.After(g.timing.look / 10) // the next step waits for that member
+			}
+			step := planMembers(view)
 			switch err := g.takeStep(ctx, s, step); {
 			case err == nil && step != (change{}):
 				continue
@@ -150,33 +158,40 @@ const upToDate = 512
 // membersView returns the input of planMembers, or nil if all members are as wanted. Only otherwise
 // does it ask other nodes.
 func (g *Group[S]) membersView(s *Seat[S]) []memberView {
-	f := s.Raft.GetConfiguration()
-	if f.Error() != nil {
-		return nil
-	}
-	members := map[string]*memberView{}
-	settled := true
-	for _, server := range f.Configuration().Servers {
-		id := string(server.ID)
-		members[id] = &memberView{ID: id, Self: id == g.cfg.NodeID, Member: true, Voter: server.Suffrage == raft.Voter}
-		settled = settled && members[id].Voter
-	}
 	want := g.wantedGroup()
 	current := raftlink.Founding{Generation: want.GetGeneration(), Founder: want.GetFounderId()} == s.Founding
 	if !current || len(want.GetVoters()) == 0 {
 		return nil
 	}
-	for _, v := range want.GetVoters() {
-		m := members[v.GetNodeId()]
-		if m == nil {
-			settled = false
-			m = &memberView{ID: v.GetNodeId(), Self: v.GetNodeId() == g.cfg.NodeID}
-			members[m.ID] = m
+	members := map[string]*memberView{}
+	member := func(id string) *memberView {
+		if members[id] == nil {
+			members[id] = &memberView{ID: id, Self: id == g.cfg.NodeID}
 		}
-		m.Wanted = true
+		return members[id]
 	}
-	if settled && len(want.GetVoters()) == len(members) {
+	servers := s.Raft.GetConfiguration().Configuration().Servers
+	for _, server := range servers {
+		m := member(string(server.ID))
+		m.Member, m.Voter = true, server.Suffrage == raft.Voter
+	}
+	for _, v := range want.GetVoters() {
+		member(v.GetNodeId()).Wanted = true
+	}
+	for _, v := range want.GetStandbys() {
+		member(v.GetNodeId()).Standby = true
+	}
+	settled := true
+	for _, m := range members {
+		settled = settled && m.Voter == m.Wanted && m.Member == (m.Wanted || m.Standby)
+	}
+	if settled {
 		return nil
+	}
+	// Raft doesn't tell the index of its configuration. It is no later than the end of the log at the
+	// moment when this node first saw that configuration.
+	if !slices.Equal(servers, s.configured) || s.configuredIn != s.Raft.CurrentTerm() {
+		s.configured, s.configuredIn, s.configuredBy = servers, s.Raft.CurrentTerm(), s.Raft.LastIndex()
 	}
 	var view []memberView
 	for _, m := range members {
@@ -185,35 +200,22 @@ func (g *Group[S]) membersView(s *Seat[S]) []memberView {
 			they, err := g.ask(s, keeper, m.ID)
 			m.Answers = err == nil
 			// A node without the newest configuration would refuse to vote for its voters.
-			m.UpToDate = err == nil && they.LastIndex+upToDate >= last && they.LastIndex >= f.Index()
+			m.UpToDate = err == nil && they.LastIndex+upToDate >= last && they.LastIndex >= s.configuredBy
 			if m.Answers {
 				s.answered[m.ID] = time.Now()
 			}
-			m.Standby = g.kind.Standby && len(want.GetVoters()) == 1 && time.Since(s.answered[m.ID]) < g.timing.standby
+			// Older leaders of the metadata name no standby.
+			unnamed := len(want.GetVoters()) == 1 && len(want.GetStandbys()) == 0
+			m.Standby = m.Standby || unnamed && m.Member && time.Since(s.answered[m.ID]) < g.timing.standby
 		}
 		view = append(view, *m)
 	}
 	return view
 }
 
-// recordedAddr returns the address of a node for Raft's configuration.
-//
-// A member keeps its address: Raft dials the one from gossip anyway, and has a data race when it
-// changes. Raft also refuses duplicates. A member that has moved, or whose host was installed
-// again, may still have the address of a new node.
-func recordedAddr(members []raft.Server, nodeID, addr string) raft.ServerAddress {
-	if n := slices.IndexFunc(members, func(m raft.Server) bool { return string(m.ID) == nodeID }); n >= 0 {
-		return members[n].Address
-	}
-	if slices.ContainsFunc(members, func(m raft.Server) bool { return string(m.Address) == addr }) {
-		return raftlink.Address(nodeID, addr) // nodes of the first release can't dial it, but they ask gossip first
-	}
-	return raft.ServerAddress(addr)
-}
-
 func (g *Group[S]) takeStep(ctx context.Context, s *Seat[S], step change) error {
 	addr := func(id string) raft.ServerAddress {
-		return recordedAddr(s.Raft.GetConfiguration().Configuration().Servers, id, g.addrOf(id))
+		return raftlink.RecordedAddr(s.Raft.GetConfiguration().Configuration().Servers, id, g.addrOf(id))
 	}
 	switch {
 	case step.Add != "":
@@ -246,10 +248,7 @@ func (g *Group[S]) keepLog(ctx context.Context) {
 		}
 		select {
 		case trailing := <-due:
-			err := s.reconfigure(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailing })
-			if err == nil {
-				err = s.Wait(ctx, s.Raft.Snapshot())
-			}
+			err := s.snapshot(ctx, trailing)
 			if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && ctx.Err() == nil {
 				g.cfg.Log.WarnContext(ctx, "could not take a snapshot of the group; its log keeps growing", "err", err)
 			}
@@ -258,4 +257,12 @@ func (g *Group[S]) keepLog(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// snapshot takes a snapshot, and keeps so many entries before it in the log.
+func (s *Seat[S]) snapshot(ctx context.Context, trailing uint64) error {
+	if err := s.reconfigure(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailing }); err != nil {
+		return err
+	}
+	return s.Wait(ctx, s.Raft.Snapshot())
 }

@@ -22,6 +22,23 @@ type place struct {
 	Pending bool `json:"founding,omitempty"`
 }
 
+// place returns the node's place, if it has one. The mark has a checksum and isn't deleted with the
+// directory, so it corrects the file. But a new founding is in the file first.
+func (g *Group[S]) place(seated *Seat[S]) (p place, ok bool, err error) {
+	if seated != nil {
+		return seated.place, true, nil
+	}
+	p, ok, err = readPlace(g.cfg.Dir)
+	m := g.guard.Mark()
+	marked := place{Founding: m.Founding, Dir: m.Dir}
+	want := g.wantedGroup()
+	announced := want == nil || p.Founding == raftlink.Founding{Generation: want.GetGeneration(), Founder: want.GetFounderId()}
+	if m.Generation == 0 || m.Dir == "" || p == marked || ok && p.Generation > m.Generation && announced {
+		return p, ok, err
+	}
+	return marked, true, writePlace(g.cfg.Dir, marked)
+}
+
 func placePath(dir string) string { return filepath.Join(dir, "group.json") }
 
 // readPlace returns the node's place, if it has one.

@@ -31,11 +31,11 @@ type change struct {
 //
 // New members come first, and catch up before they become voters. A voter is added or removed only
 // if the up-to-date voters remain a majority. A working voter is removed only after all reachable
-// new members have joined.
+// new members have joined. A missing voter keeps its vote until another node has taken it.
 func planMembers(members []memberView) change {
 	members = slices.Clone(members)
 	slices.SortFunc(members, func(a, b memberView) int { return cmp.Compare(a.ID, b.ID) })
-	var voters, live, coming int
+	var voters, wanted, live, coming int
 	var add, promote, idle, dead, spare, heir string
 	leaves := false
 	for _, m := range members {
@@ -46,7 +46,12 @@ func planMembers(members []memberView) change {
 				live++
 			}
 		}
+		if m.Wanted {
+			wanted++
+		}
 		switch {
+		case m.Standby && !m.Wanted && !m.Member && m.Answers:
+			add = cmp.Or(add, m.ID)
 		case m.Wanted && !m.Member && m.Answers:
 			coming++
 			add = cmp.Or(add, m.ID)
@@ -69,7 +74,7 @@ func planMembers(members []memberView) change {
 			dead = cmp.Or(dead, m.ID)
 		}
 	}
-	if !slices.ContainsFunc(members, func(m memberView) bool { return m.Wanted }) {
+	if wanted == 0 {
 		return change{} // an empty list doesn't dissolve the group
 	}
 	safe := func(voters, live int) bool { return live >= voters/2+1 }
@@ -86,9 +91,9 @@ func planMembers(members []memberView) change {
 		return change{Promote: promote}
 	case idle != "":
 		return change{Remove: idle}
-	case dead != "" && safe(voters-1, live):
+	case dead != "" && voters > wanted && safe(voters-1, live):
 		return dismiss(dead)
-	case spare != "" && coming == 0 && safe(voters-1, live-1):
+	case spare != "" && voters > wanted && coming == 0 && safe(voters-1, live-1):
 		return dismiss(spare)
 	case leaves && coming == 0 && heir != "":
 		return change{HandOver: heir}

@@ -50,6 +50,12 @@ func TestStepsTowardsTheWantedMembers(t *testing.T) {
 			"and then removed", []memberView{self, voter("b"), with(with(voter("c"), unwanted), dead), voter("d")},
 			change{Remove: "c"},
 		},
+		{
+			"but not before its replacement votes",
+			[]memberView{self, voter("b"), with(with(voter("c"), unwanted), dead), {ID: "d", Wanted: true, Member: true, Answers: true}},
+			change{},
+		},
+		{"a standby is added", []memberView{self, {ID: "b", Standby: true, Answers: true}}, change{Add: "b"}},
 		{"a dead voter of two is removed", []memberView{self, with(with(voter("b"), unwanted), dead)}, change{Remove: "b"}},
 		{
 			"a working voter stays until the new members have joined",

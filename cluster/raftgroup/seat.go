@@ -16,6 +16,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
@@ -28,6 +30,7 @@ type Seat[S State] struct {
 	State     S
 	Snapshots raft.SnapshotStore // nil until State is open
 
+	copy      *raftcopy.Seat
 	gate      *raftlink.Gate
 	store     *store
 	transport *raftlink.Transport
@@ -35,7 +38,13 @@ type Seat[S State] struct {
 	done      chan struct{} // closed before Raft is stopped
 	gone      chan struct{} // closed when Raft has stopped
 	confirmer confirmer
-	answered  map[string]time.Time // when each peer last did; only keepMembers uses it
+	handing   sync.Mutex // held while the leadership is handed over
+
+	// Only keepMembers uses these fields.
+	answered     map[string]time.Time // when each peer last did
+	configured   []raft.Server        // the last configuration that it saw
+	configuredIn uint64               // the term in which it did
+	configuredBy uint64               // a log that reaches this index has that configuration
 
 	mu     sync.Mutex // guards the fields below
 	asked  map[string]*raftlink.Asker
@@ -70,24 +79,34 @@ func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error
 	if s.State, s.Snapshots, err = g.openState(s, false); err != nil {
 		return s, err
 	}
-	s.transport = raftlink.NewTransport(&raft.NetworkTransportConfig{
-		Stream: s.gate, MaxPool: 3, Timeout: g.timing.io, Logger: g.logger(),
-		ServerAddressProvider: addresses(g.addrOf), MsgpackUseNewTimeFormat: true,
+	if err := g.guard.Compare(p.Founding, dir, s.store, s.Snapshots); err != nil {
+		return s, err
+	}
+	s.copy = g.guard.NewSeat(raftcopy.Parts{
+		Founding: p.Founding, Gate: s.gate, Addr: g.addrOf, Done: s.done,
+		Read:    func(ctx context.Context, pace damage.Pace) error { return g.read(ctx, s, pace) },
+		Rewrite: func(ctx context.Context) error { return s.snapshot(ctx, 0) },
 	})
+	s.transport = raftlink.NewTransport(&raft.NetworkTransportConfig{
+		Stream: s.gate, Timeout: g.timing.io, Logger: g.logger(),
+		ServerAddressProvider: addresses(g.addrOf), MsgpackUseNewTimeFormat: true,
+	}, s.copy.Member())
 	store := &raftlink.Watchdog{
-		Store: s.store, Limit: g.timing.diskHang, Stream: stream, Log: g.cfg.Log.With("component", "replica"), Done: s.done,
+		Store: s.copy.Watch(s.store), Limit: g.timing.diskHang, Stream: stream, Done: s.done,
+		Log: g.cfg.Log.With("component", "replica"),
 	}
 	log, err := raft.NewLogCache(cachedLogs, withoutGaps{store})
 	if err != nil {
 		return s, err
 	}
-	s.Raft, err = raft.NewRaft(g.raftConfig(), s.State, log, store, s.Snapshots, s.transport)
+	s.Raft, err = raft.NewRaft(g.raftConfig(), s.State, log, s.copy.Votes(store), s.copy.WatchSnapshots(s.Snapshots), s.transport)
 	if err != nil {
-		return s, fmt.Errorf("start raft: %w", err)
+		return s, fmt.Errorf("start raft: %w", s.copy.Explain(err))
 	}
+	s.copy.Start(s.Raft)
 	s.gate.Answer(s.Raft)
 	g.takeCalls(s)
-	if slices.Equal(votersOf(s.Raft), []string{g.cfg.NodeID}) {
+	if slices.Equal(raftlink.Voters(s.Raft), []string{g.cfg.NodeID}) {
 		// The only voter needn't wait for a leader. Raft stands for election at once when keepPace
 		// shortens this timeout again.
 		return s, s.reconfigure(func(rc *raft.ReloadableConfig) { rc.HeartbeatTimeout++; rc.ElectionTimeout++ })
@@ -104,7 +123,7 @@ func (g *Group[S]) openState(s *Seat[S], recovering bool) (S, raft.SnapshotStore
 		}
 		return store, nil
 	}
-	return g.kind.Open(Opening{Dir: dir, Log: s.store, Snapshots: snapshots, Recovering: recovering, Damage: &g.damage})
+	return g.kind.Open(Opening{Dir: dir, Log: s.store, Snapshots: snapshots, Recovering: recovering, Damage: &g.guard.Damage})
 }
 
 // found writes the first configuration, with this node as the only voter. Data of an earlier
@@ -116,43 +135,55 @@ func (g *Group[S]) found(ctx context.Context, s *Seat[S]) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, state.Close()) }()
-	has, err := raft.HasExistingState(s.store, s.store, snapshots)
+	last, err := s.store.LastIndex()
 	if err != nil {
 		return fmt.Errorf("read the log: %w", err)
+	}
+	kept, err := snapshots.List()
+	if err != nil {
+		return fmt.Errorf("list the snapshots: %w", err)
 	}
 	alone := raft.Configuration{Servers: []raft.Server{{
 		ID: raft.ServerID(g.cfg.NodeID), Address: raft.ServerAddress(s.gate.Addr().String()), Suffrage: raft.Voter,
 	}}}
 	_, spells := raft.NewInmemTransport(raft.ServerAddress(s.gate.Addr().String())) // only encodes addresses here
 	snapshots = g.kind.skipping(snapshots)
+	voters := []string{g.cfg.NodeID}
 	switch {
-	case has:
+	case last > 0 || len(kept) > 0:
+		if err := raftlink.CheckWhole(filepath.Join(g.cfg.Dir, s.Dir), s.store, snapshots); err != nil {
+			return err
+		}
 		if err := raft.RecoverCluster(g.raftConfig(), state, s.store, s.store, snapshots, spells, alone); err != nil {
 			return fmt.Errorf("found the group with existing data: %w", err)
 		}
 	case g.foundedBefore(ctx, s):
-		// This node has lost its disk. The others have the group's data and will add it.
+		voters = g.wantedMembers()
 		g.cfg.Log.WarnContext(ctx, "this node founded the group but has lost its data; waiting until the others add it")
 	default:
-		err := raft.BootstrapCluster(g.raftConfig(), s.store, s.store, snapshots, spells, alone)
-		if err == nil && g.kind.Skip != nil { // only a snapshot can skip indexes
-			err = raft.RecoverCluster(g.raftConfig(), state, s.store, s.store, snapshots, spells, alone)
-		}
-		if err != nil {
+		// A node that lost its copy has kept its term, and Raft would take that for a state.
+		if err := s.store.SetUint64([]byte("CurrentTerm"), 0); err != nil {
 			return fmt.Errorf("found the group: %w", err)
 		}
+		if err := raft.BootstrapCluster(g.raftConfig(), s.store, s.store, snapshots, spells, alone); err != nil {
+			return fmt.Errorf("found the group: %w", err)
+		}
+	}
+	if err := g.guard.Founded(s.Founding, s.Dir, voters); err != nil {
+		return err
 	}
 	s.Pending = false
 	return writePlace(g.cfg.Dir, s.place)
 }
 
-// foundedBefore reports whether another voter has a log of this founding.
+// foundedBefore reports whether another member has a log of this founding. That is for a node whose
+// mark is lost, too.
 func (g *Group[S]) foundedBefore(ctx context.Context, s *Seat[S]) bool {
-	for _, v := range g.wantedGroup().GetVoters() {
-		if v.GetNodeId() == g.cfg.NodeID || ctx.Err() != nil {
+	for _, id := range g.wantedMembers() {
+		if id == g.cfg.NodeID || ctx.Err() != nil {
 			continue
 		}
-		if they, err := g.ask(s, keeper, v.GetNodeId()); err == nil && they.LastIndex > 0 {
+		if they, err := g.ask(s, keeper, id); err == nil && they.LastIndex > 0 {
 			return true
 		}
 	}
@@ -179,6 +210,9 @@ func (s *Seat[S]) close() error {
 		err = errors.Join(err, s.Raft.Shutdown().Error())
 	}
 	close(s.gone)
+	if s.copy != nil {
+		s.copy.Wait()
+	}
 	if s.transport != nil {
 		err = errors.Join(err, s.transport.Close())
 	}
@@ -198,6 +232,7 @@ func (s *Seat[S]) close() error {
 const (
 	keeper = "keeper " // keepMembers
 	reader = "reader " // askVoters
+	leaver = "leaver " // Leave
 )
 
 // Gone returns a channel that is closed when Raft has stopped.
@@ -276,7 +311,7 @@ func (g *Group[S]) addrOf(nodeID string) string {
 	if addr := g.cfg.Addr(nodeID); addr != "" {
 		return addr
 	}
-	voters := g.wantedGroup().GetVoters()
+	voters := slices.Concat(g.wantedGroup().GetVoters(), g.wantedGroup().GetStandbys())
 	if n := slices.IndexFunc(voters, func(v *placeOf) bool { return v.GetNodeId() == nodeID }); n >= 0 {
 		return voters[n].GetRpcAddr()
 	}
@@ -294,10 +329,7 @@ type lineLog struct{ log *slog.Logger }
 // Write forwards one line.
 func (l lineLog) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
-	level := slog.LevelDebug
-	if strings.HasPrefix(text, "[ERR") {
-		level = slog.LevelInfo
-	}
+	level := raftlink.LevelOf(text)
 	if _, rest, ok := strings.Cut(text, "] "); ok {
 		text = strings.TrimSpace(rest)
 	}

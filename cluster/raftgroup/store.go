@@ -1,9 +1,8 @@
 package raftgroup
 
 import (
+	"context"
 	"errors"
-	"fmt"
-	"io"
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
@@ -19,7 +18,13 @@ type store struct {
 	raft.LogStore
 	raft.StableStore
 
-	open []io.Closer
+	open []file
+}
+
+// file is a part of a store.
+type file interface {
+	Verify(ctx context.Context, pace damage.Pace) error
+	Close() error
 }
 
 // openStore opens the store in a directory. See [Kind] for segments.
@@ -29,16 +34,23 @@ func openStore(dir string, segments bool) (*store, error) {
 		return nil, err
 	}
 	if !segments {
-		return &store{bolt, bolt, []io.Closer{bolt}}, nil
+		return &store{bolt, bolt, []file{bolt}}, nil
 	}
 	log, err := raftlog.Open(filepath.Join(dir, "log")) // bbolt has locked out other processes
-	if damage.Is(err) {                                 // the state depends on the log, so it must go, too
-		err = fmt.Errorf("%w; if other voters have the data, move %s away, and this node gets a new copy", err, filepath.Dir(dir))
-	}
 	if err != nil {
 		return nil, errors.Join(err, bolt.Close())
 	}
-	return &store{log, bolt, []io.Closer{log, bolt}}, nil
+	return &store{log, bolt, []file{log, bolt}}, nil
+}
+
+// verify reads its files.
+func (s *store) verify(ctx context.Context, pace damage.Pace) error {
+	for _, f := range s.open {
+		if err := f.Verify(ctx, pace); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Close closes its files.

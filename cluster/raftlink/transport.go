@@ -1,6 +1,7 @@
 package raftlink
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -10,20 +11,33 @@ import (
 
 // Transport is Raft's network transport without the requests on which Raft panics. Raft stores log
 // entries before it decodes them, so a single bad one would also end every later start.
+//
+// It also keeps a node out of elections (abstain.go), and waits for absent followers (absent.go).
 type Transport struct {
 	*raft.NetworkTransport
 
+	member  Member
+	beats   beats
 	checked chan raft.RPC // unbuffered: Raft's
 	done    chan struct{}
 	work    sync.WaitGroup
 	end     sync.Once
 }
 
+// Member describes the node that uses a transport.
+type Member struct {
+	// Abstains reports whether the node must neither vote nor stand for election. nil for never.
+	Abstains func() bool
+	// Done is closed before Raft is shut down.
+	Done <-chan struct{}
+}
+
 // NewTransport returns a transport that serves until it is closed.
-func NewTransport(cfg *raft.NetworkTransportConfig) *Transport {
+func NewTransport(cfg *raft.NetworkTransportConfig, member Member) *Transport {
+	cfg.MaxPool = pooled
 	t := &Transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(cfg),
-		checked:          make(chan raft.RPC), done: make(chan struct{}),
+		member:           member, checked: make(chan raft.RPC), done: make(chan struct{}),
 	}
 	t.work.Go(t.check)
 	return t
@@ -44,7 +58,7 @@ func (t *Transport) check() {
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
-			if err := flaw(rpc.Command); err != nil {
+			if err := cmp.Or(flaw(rpc.Command), t.mayTakePart(rpc.Command)); err != nil {
 				rpc.Respond(nil, fmt.Errorf("rejected %T: %w", rpc.Command, err))
 				continue
 			}

@@ -19,20 +19,33 @@ import (
 // follow brings the node's identity and files up to date.
 func (s *Server) follow(ctx context.Context) error {
 	if !s.cluster.Votes() {
-		return errors.Join(s.askTrust(ctx), s.renew(ctx, nil))
+		var kept error
+		if security := s.fsm.Security(); security != nil && slices.Contains(s.cluster.Standbys(), s.identity.Current().Node.ID) {
+			kept = s.keep(security) // for a new quorum
+		}
+		return errors.Join(kept, s.askTrust(ctx), s.renew(ctx, nil))
 	}
 	security := s.fsm.Security()
 	if security == nil {
 		return s.restore(ctx)
 	}
-	if s.kept != security.GetVersion() {
-		if err := s.files.writeSecurity(security); err != nil {
-			return err
-		}
-		s.kept = security.GetVersion()
+	if err := s.keep(security); err != nil {
+		return err
 	}
 	return errors.Join(s.replaceGossipKey(ctx, security), s.trust(gossipKeys(security), security.GetRevokedNodeIds()),
 		s.renew(ctx, security))
+}
+
+// keep writes the settings to disk, unless it has done so.
+func (s *Server) keep(security *pb.Security) error {
+	if s.kept == security.GetVersion() {
+		return nil
+	}
+	if err := s.files.writeSecurity(security); err != nil {
+		return err
+	}
+	s.kept = security.GetVersion()
+	return nil
 }
 
 // gossipKeys returns the keys that nodes accept. They send with the first one.

@@ -95,12 +95,16 @@ var rules = map[string]rule{
 	"agent/modulestore": {nil, "it stores bytes by their hash"},
 
 	"cluster": {
-		[]string{"cluster/damage", "cluster/raftlink", "raftfsm", "rpc/identity", "proto", "internal/atomicfile"},
+		[]string{"cluster/damage", "cluster/raftcopy", "cluster/raftlink", "raftfsm", "rpc/identity", "proto", "internal/atomicfile"},
 		"membership and leadership don't depend on what runs",
 	},
 	"cluster/raftgroup": {
-		[]string{"cluster/damage", "cluster/raftlink", "cluster/raftlog", "proto", "internal/atomicfile"},
+		[]string{"cluster/damage", "cluster/raftcopy", "cluster/raftlink", "cluster/raftlog", "proto", "internal/atomicfile"},
 		"it runs a Raft group for any data, apart from the metadata",
+	},
+	"cluster/raftcopy": {
+		[]string{"cluster/damage", "cluster/raftlink", "proto", "internal/atomicfile"},
+		"it looks after a copy of any Raft group, and doesn't choose the members",
 	},
 	"cluster/damage": {nil, "it describes damage, whoever finds it"},
 	"cluster/raftlink": {[]string{"cluster/damage", "internal/atomicfile"},

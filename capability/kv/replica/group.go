@@ -51,7 +51,8 @@ func New(cfg Config) (g *Group, err error) {
 	g.Group, err = raftgroup.New(cfg, raftgroup.Kind[*fsm]{
 		Name: "the replicated keys", Metrics: "wasmatrix_kv_replica", Subject: "the replicated key-value store", Upkeep: sweep,
 		Verify: g.verify, Answer: tellDigest,
-		Skip: func(last uint64) uint64 { return foundingIndex(last, time.Now()) },
+		Skip:  func(last uint64) uint64 { return foundingIndex(last, time.Now()) },
+		Group: raftgroup.Keys,
 		Open: func(o raftgroup.Opening) (*fsm, raft.SnapshotStore, error) {
 			snapshots, err := o.Snapshots(snapshotsKept)
 			if err != nil {

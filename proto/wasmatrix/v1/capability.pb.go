@@ -1844,7 +1844,9 @@ type ReplicaGroup struct {
 	Generation uint64 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
 	FounderId  string `protobuf:"bytes,2,opt,name=founder_id,json=founderId,proto3" json:"founder_id,omitempty"`
 	// The nodes that should be members.
-	Voters        []*ProviderPlace `protobuf:"bytes,3,rep,name=voters,proto3" json:"voters,omitempty"`
+	Voters []*ProviderPlace `protobuf:"bytes,3,rep,name=voters,proto3" json:"voters,omitempty"`
+	// The nodes that should keep a copy without a vote.
+	Standbys      []*ProviderPlace `protobuf:"bytes,4,rep,name=standbys,proto3" json:"standbys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1896,6 +1898,13 @@ func (x *ReplicaGroup) GetFounderId() string {
 func (x *ReplicaGroup) GetVoters() []*ProviderPlace {
 	if x != nil {
 		return x.Voters
+	}
+	return nil
+}
+
+func (x *ReplicaGroup) GetStandbys() []*ProviderPlace {
+	if x != nil {
+		return x.Standbys
 	}
 	return nil
 }
@@ -2075,14 +2084,15 @@ const file_wasmatrix_v1_capability_proto_rawDesc = "" +
 	"\x05nodes\x18\x01 \x03(\v2\x1b.wasmatrix.v1.ProviderPlaceR\x05nodes\"C\n" +
 	"\rProviderPlace\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x19\n" +
-	"\brpc_addr\x18\x02 \x01(\tR\arpcAddr\"\x82\x01\n" +
+	"\brpc_addr\x18\x02 \x01(\tR\arpcAddr\"\xbb\x01\n" +
 	"\fReplicaGroup\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
 	"generation\x12\x1d\n" +
 	"\n" +
 	"founder_id\x18\x02 \x01(\tR\tfounderId\x123\n" +
-	"\x06voters\x18\x03 \x03(\v2\x1b.wasmatrix.v1.ProviderPlaceR\x06voters\"\xa1\x01\n" +
+	"\x06voters\x18\x03 \x03(\v2\x1b.wasmatrix.v1.ProviderPlaceR\x06voters\x127\n" +
+	"\bstandbys\x18\x04 \x03(\v2\x1b.wasmatrix.v1.ProviderPlaceR\bstandbys\"\xa1\x01\n" +
 	"\x14SetProvidersResponse\x12L\n" +
 	"\bfailures\x18\x01 \x03(\v20.wasmatrix.v1.SetProvidersResponse.FailuresEntryR\bfailures\x1a;\n" +
 	"\rFailuresEntry\x12\x10\n" +
@@ -2177,13 +2187,14 @@ var file_wasmatrix_v1_capability_proto_depIdxs = []int32{
 	26, // 34: wasmatrix.v1.SetProvidersRequest.databases:type_name -> wasmatrix.v1.ReplicaGroup
 	25, // 35: wasmatrix.v1.ProviderPlaces.nodes:type_name -> wasmatrix.v1.ProviderPlace
 	25, // 36: wasmatrix.v1.ReplicaGroup.voters:type_name -> wasmatrix.v1.ProviderPlace
-	29, // 37: wasmatrix.v1.SetProvidersResponse.failures:type_name -> wasmatrix.v1.SetProvidersResponse.FailuresEntry
-	24, // 38: wasmatrix.v1.SetProvidersRequest.PlacesEntry.value:type_name -> wasmatrix.v1.ProviderPlaces
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	25, // 37: wasmatrix.v1.ReplicaGroup.standbys:type_name -> wasmatrix.v1.ProviderPlace
+	29, // 38: wasmatrix.v1.SetProvidersResponse.failures:type_name -> wasmatrix.v1.SetProvidersResponse.FailuresEntry
+	24, // 39: wasmatrix.v1.SetProvidersRequest.PlacesEntry.value:type_name -> wasmatrix.v1.ProviderPlaces
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_capability_proto_init() }

@@ -1911,7 +1911,10 @@ type GetClusterStatusResponse struct {
 	// What an operator should change, for people to read. Empty if everything is fine.
 	Warnings []string `protobuf:"bytes,12,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// Set if there is no leader.
-	Copy          *Copy `protobuf:"bytes,13,opt,name=copy,proto3" json:"copy,omitempty"`
+	Copy *Copy `protobuf:"bytes,13,opt,name=copy,proto3" json:"copy,omitempty"`
+	// The copies of the metadata, and of the keys and databases once they exist. Empty for a moment
+	// after an election.
+	Copies        []*DataCopies `protobuf:"bytes,14,rep,name=copies,proto3" json:"copies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2033,6 +2036,13 @@ func (x *GetClusterStatusResponse) GetWarnings() []string {
 func (x *GetClusterStatusResponse) GetCopy() *Copy {
 	if x != nil {
 		return x.Copy
+	}
+	return nil
+}
+
+func (x *GetClusterStatusResponse) GetCopies() []*DataCopies {
+	if x != nil {
+		return x.Copies
 	}
 	return nil
 }
@@ -3416,7 +3426,7 @@ var File_wasmatrix_v1_control_plane_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\n" +
-	" wasmatrix/v1/control_plane.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ewasmatrix/v1/certificate.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xa2\x01\n" +
+	" wasmatrix/v1/control_plane.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ewasmatrix/v1/certificate.proto\x1a\x1bwasmatrix/v1/datacopy.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xa2\x01\n" +
 	"\x04Copy\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12@\n" +
 	"\x0eleaderless_for\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\rleaderlessFor\x12;\n" +
@@ -3556,7 +3566,7 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x13WatchEventsResponse\x12+\n" +
 	"\x06events\x18\x01 \x03(\v2\x13.wasmatrix.v1.EventR\x06events\x12&\n" +
 	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"\x19\n" +
-	"\x17GetClusterStatusRequest\"\x87\x05\n" +
+	"\x17GetClusterStatusRequest\"\xb9\x05\n" +
 	"\x18GetClusterStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -3575,7 +3585,8 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	" \x01(\tR\aversion\x12!\n" +
 	"\fcluster_name\x18\v \x01(\tR\vclusterName\x12\x1a\n" +
 	"\bwarnings\x18\f \x03(\tR\bwarnings\x12&\n" +
-	"\x04copy\x18\r \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\x1a:\n" +
+	"\x04copy\x18\r \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\x120\n" +
+	"\x06copies\x18\x0e \x03(\v2\x18.wasmatrix.v1.DataCopiesR\x06copies\x1a:\n" +
 	"\fMembersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a<\n" +
@@ -3823,11 +3834,12 @@ var file_wasmatrix_v1_control_plane_proto_goTypes = []any{
 	(*NodeLoad)(nil),                 // 68: wasmatrix.v1.NodeLoad
 	(*InstanceUsage)(nil),            // 69: wasmatrix.v1.InstanceUsage
 	(*timestamppb.Timestamp)(nil),    // 70: google.protobuf.Timestamp
-	(*NodeLimits)(nil),               // 71: wasmatrix.v1.NodeLimits
-	(*NodeVitals)(nil),               // 72: wasmatrix.v1.NodeVitals
-	(*HTTPRoute)(nil),                // 73: wasmatrix.v1.HTTPRoute
-	(*FailedRequest)(nil),            // 74: wasmatrix.v1.FailedRequest
-	(*HostCertificate)(nil),          // 75: wasmatrix.v1.HostCertificate
+	(*DataCopies)(nil),               // 71: wasmatrix.v1.DataCopies
+	(*NodeLimits)(nil),               // 72: wasmatrix.v1.NodeLimits
+	(*NodeVitals)(nil),               // 73: wasmatrix.v1.NodeVitals
+	(*HTTPRoute)(nil),                // 74: wasmatrix.v1.HTTPRoute
+	(*FailedRequest)(nil),            // 75: wasmatrix.v1.FailedRequest
+	(*HostCertificate)(nil),          // 76: wasmatrix.v1.HostCertificate
 }
 var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
 	57, // 0: wasmatrix.v1.Copy.leaderless_for:type_name -> google.protobuf.Duration
@@ -3869,83 +3881,84 @@ var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
 	52, // 36: wasmatrix.v1.GetClusterStatusResponse.members:type_name -> wasmatrix.v1.GetClusterStatusResponse.MembersEntry
 	53, // 37: wasmatrix.v1.GetClusterStatusResponse.instances:type_name -> wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
 	1,  // 38: wasmatrix.v1.GetClusterStatusResponse.copy:type_name -> wasmatrix.v1.Copy
-	32, // 39: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
-	54, // 40: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
-	71, // 41: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
-	72, // 42: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
-	35, // 43: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
-	57, // 44: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
-	57, // 45: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
-	70, // 46: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
-	70, // 47: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
-	57, // 48: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
-	55, // 49: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
-	36, // 50: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
-	57, // 51: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
-	57, // 52: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
-	57, // 53: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
-	57, // 54: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
-	57, // 55: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
-	59, // 56: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
-	69, // 57: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
-	70, // 58: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
-	42, // 59: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
-	56, // 60: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
-	46, // 61: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
-	70, // 62: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	70, // 63: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
-	49, // 64: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
-	1,  // 65: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
-	73, // 66: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
-	36, // 67: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
-	74, // 68: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
-	75, // 69: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
-	57, // 70: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
-	3,  // 71: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
-	8,  // 72: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
-	6,  // 73: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
-	10, // 74: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
-	12, // 75: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
-	14, // 76: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
-	16, // 77: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
-	18, // 78: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
-	20, // 79: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
-	22, // 80: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
-	24, // 81: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
-	26, // 82: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
-	28, // 83: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
-	30, // 84: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
-	47, // 85: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
-	33, // 86: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
-	37, // 87: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
-	39, // 88: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
-	41, // 89: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
-	44, // 90: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
-	4,  // 91: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
-	9,  // 92: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
-	7,  // 93: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
-	11, // 94: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
-	13, // 95: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
-	15, // 96: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
-	17, // 97: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
-	19, // 98: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
-	21, // 99: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
-	23, // 100: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
-	25, // 101: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
-	27, // 102: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
-	29, // 103: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
-	31, // 104: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
-	48, // 105: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
-	34, // 106: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
-	38, // 107: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
-	40, // 108: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
-	42, // 109: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
-	45, // 110: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
-	91, // [91:111] is the sub-list for method output_type
-	71, // [71:91] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	71, // 39: wasmatrix.v1.GetClusterStatusResponse.copies:type_name -> wasmatrix.v1.DataCopies
+	32, // 40: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
+	54, // 41: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
+	72, // 42: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
+	73, // 43: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
+	35, // 44: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
+	57, // 45: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
+	57, // 46: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
+	70, // 47: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
+	70, // 48: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
+	57, // 49: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
+	55, // 50: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
+	36, // 51: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
+	57, // 52: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
+	57, // 53: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
+	57, // 54: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
+	57, // 55: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
+	57, // 56: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
+	59, // 57: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
+	69, // 58: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
+	70, // 59: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
+	42, // 60: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
+	56, // 61: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
+	46, // 62: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
+	70, // 63: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	70, // 64: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
+	49, // 65: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
+	1,  // 66: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
+	74, // 67: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
+	36, // 68: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
+	75, // 69: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
+	76, // 70: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
+	57, // 71: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
+	3,  // 72: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
+	8,  // 73: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
+	6,  // 74: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
+	10, // 75: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
+	12, // 76: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
+	14, // 77: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
+	16, // 78: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
+	18, // 79: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
+	20, // 80: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
+	22, // 81: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
+	24, // 82: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
+	26, // 83: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
+	28, // 84: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
+	30, // 85: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
+	47, // 86: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
+	33, // 87: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
+	37, // 88: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
+	39, // 89: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
+	41, // 90: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
+	44, // 91: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
+	4,  // 92: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
+	9,  // 93: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
+	7,  // 94: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
+	11, // 95: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
+	13, // 96: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
+	15, // 97: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
+	17, // 98: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
+	19, // 99: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
+	21, // 100: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
+	23, // 101: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
+	25, // 102: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
+	27, // 103: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
+	29, // 104: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
+	31, // 105: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
+	48, // 106: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
+	34, // 107: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
+	38, // 108: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
+	40, // 109: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
+	42, // 110: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
+	45, // 111: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
+	92, // [92:112] is the sub-list for method output_type
+	72, // [72:92] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_control_plane_proto_init() }
@@ -3955,6 +3968,7 @@ func file_wasmatrix_v1_control_plane_proto_init() {
 	}
 	file_wasmatrix_v1_access_proto_init()
 	file_wasmatrix_v1_certificate_proto_init()
+	file_wasmatrix_v1_datacopy_proto_init()
 	file_wasmatrix_v1_types_proto_init()
 	file_wasmatrix_v1_update_proto_init()
 	type x struct{}

@@ -26,7 +26,9 @@ const (
 type ListRaftRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Answer with the called node's own data, without asking the leader.
-	Local         bool `protobuf:"varint,1,opt,name=local,proto3" json:"local,omitempty"`
+	Local bool `protobuf:"varint,1,opt,name=local,proto3" json:"local,omitempty"`
+	// With local: also return the digest of the metadata.
+	WithDigest    bool `protobuf:"varint,2,opt,name=with_digest,json=withDigest,proto3" json:"with_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -64,6 +66,13 @@ func (*ListRaftRequest) Descriptor() ([]byte, []int) {
 func (x *ListRaftRequest) GetLocal() bool {
 	if x != nil {
 		return x.Local
+	}
+	return false
+}
+
+func (x *ListRaftRequest) GetWithDigest() bool {
+	if x != nil {
+		return x.WithDigest
 	}
 	return false
 }
@@ -138,7 +147,12 @@ type RaftState struct {
 	CommitIndex  uint64 `protobuf:"varint,9,opt,name=commit_index,json=commitIndex,proto3" json:"commit_index,omitempty"`
 	AppliedIndex uint64 `protobuf:"varint,10,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	// The voters in the newest configuration that the node knows.
-	VoterIds      []string `protobuf:"bytes,11,rep,name=voter_ids,json=voterIds,proto3" json:"voter_ids,omitempty"`
+	VoterIds []string `protobuf:"bytes,11,rep,name=voter_ids,json=voterIds,proto3" json:"voter_ids,omitempty"`
+	// The node's copies of all groups. Older versions report none.
+	Copies []*DataCopy `protobuf:"bytes,12,rep,name=copies,proto3" json:"copies,omitempty"`
+	// A hash of the metadata, and the last command that it includes; 0 if that isn't known.
+	Digest        []byte `protobuf:"bytes,13,opt,name=digest,proto3" json:"digest,omitempty"`
+	DigestIndex   uint64 `protobuf:"varint,14,opt,name=digest_index,json=digestIndex,proto3" json:"digest_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -248,6 +262,27 @@ func (x *RaftState) GetVoterIds() []string {
 		return x.VoterIds
 	}
 	return nil
+}
+
+func (x *RaftState) GetCopies() []*DataCopy {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+func (x *RaftState) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *RaftState) GetDigestIndex() uint64 {
+	if x != nil {
+		return x.DigestIndex
+	}
+	return 0
 }
 
 // RaftServer is a member of the quorum.
@@ -451,6 +486,273 @@ func (x *RemoveVoterResponse) GetName() string {
 	return ""
 }
 
+type RemoveNodeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A node's name or id.
+	Node          string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveNodeRequest) Reset() {
+	*x = RemoveNodeRequest{}
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveNodeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveNodeRequest) ProtoMessage() {}
+
+func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
+func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RemoveNodeRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+type RemoveNodeResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The names of the voters that remain.
+	Voters        []string `protobuf:"bytes,3,rep,name=voters,proto3" json:"voters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveNodeResponse) Reset() {
+	*x = RemoveNodeResponse{}
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveNodeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveNodeResponse) ProtoMessage() {}
+
+func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
+func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *RemoveNodeResponse) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *RemoveNodeResponse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RemoveNodeResponse) GetVoters() []string {
+	if x != nil {
+		return x.Voters
+	}
+	return nil
+}
+
+type VerifyCopiesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Check only the copies of the called node.
+	Local         bool `protobuf:"varint,1,opt,name=local,proto3" json:"local,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VerifyCopiesRequest) Reset() {
+	*x = VerifyCopiesRequest{}
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VerifyCopiesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VerifyCopiesRequest) ProtoMessage() {}
+
+func (x *VerifyCopiesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VerifyCopiesRequest.ProtoReflect.Descriptor instead.
+func (*VerifyCopiesRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *VerifyCopiesRequest) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
+}
+
+type VerifyCopiesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Copies        []*VerifiedCopy        `protobuf:"bytes,1,rep,name=copies,proto3" json:"copies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VerifyCopiesResponse) Reset() {
+	*x = VerifyCopiesResponse{}
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VerifyCopiesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VerifyCopiesResponse) ProtoMessage() {}
+
+func (x *VerifyCopiesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VerifyCopiesResponse.ProtoReflect.Descriptor instead.
+func (*VerifyCopiesResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *VerifyCopiesResponse) GetCopies() []*VerifiedCopy {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+// VerifiedCopy is the result of reading one node's copy of one group.
+type VerifiedCopy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// As in DataCopy; empty if the node couldn't be asked.
+	Group string `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	// What was damaged during the check.
+	Damage []*Damage `protobuf:"bytes,3,rep,name=damage,proto3" json:"damage,omitempty"`
+	// Why the check is incomplete.
+	Error         string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VerifiedCopy) Reset() {
+	*x = VerifiedCopy{}
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VerifiedCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VerifiedCopy) ProtoMessage() {}
+
+func (x *VerifiedCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VerifiedCopy.ProtoReflect.Descriptor instead.
+func (*VerifiedCopy) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *VerifiedCopy) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *VerifiedCopy) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *VerifiedCopy) GetDamage() []*Damage {
+	if x != nil {
+		return x.Damage
+	}
+	return nil
+}
+
+func (x *VerifiedCopy) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 type TransferLeadershipRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name or id of the new leader; empty for any voter.
@@ -463,7 +765,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -475,7 +777,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -488,7 +790,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{6}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TransferLeadershipRequest) GetTo() string {
@@ -516,7 +818,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -528,7 +830,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -541,7 +843,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{7}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TransferLeadershipResponse) GetLeaderId() string {
@@ -585,7 +887,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -597,7 +899,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -610,7 +912,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{8}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Snapshot) GetVersion() uint32 {
@@ -677,7 +979,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -689,7 +991,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -702,7 +1004,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{9}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{14}
 }
 
 type SaveSnapshotResponse struct {
@@ -714,7 +1016,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -726,7 +1028,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -739,7 +1041,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{10}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SaveSnapshotResponse) GetSnapshot() *Snapshot {
@@ -760,7 +1062,7 @@ type RestoreSnapshotRequest struct {
 
 func (x *RestoreSnapshotRequest) Reset() {
 	*x = RestoreSnapshotRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -772,7 +1074,7 @@ func (x *RestoreSnapshotRequest) String() string {
 func (*RestoreSnapshotRequest) ProtoMessage() {}
 
 func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -785,7 +1087,7 @@ func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{11}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RestoreSnapshotRequest) GetSnapshot() *Snapshot {
@@ -818,7 +1120,7 @@ type RestoreSnapshotResponse struct {
 
 func (x *RestoreSnapshotResponse) Reset() {
 	*x = RestoreSnapshotResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +1132,7 @@ func (x *RestoreSnapshotResponse) String() string {
 func (*RestoreSnapshotResponse) ProtoMessage() {}
 
 func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +1145,7 @@ func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{12}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RestoreSnapshotResponse) GetAdded() []string {
@@ -895,7 +1197,7 @@ type RecoverQuorumRequest struct {
 
 func (x *RecoverQuorumRequest) Reset() {
 	*x = RecoverQuorumRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +1209,7 @@ func (x *RecoverQuorumRequest) String() string {
 func (*RecoverQuorumRequest) ProtoMessage() {}
 
 func (x *RecoverQuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +1222,7 @@ func (x *RecoverQuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverQuorumRequest.ProtoReflect.Descriptor instead.
 func (*RecoverQuorumRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{13}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RecoverQuorumRequest) GetDryRun() bool {
@@ -955,14 +1257,17 @@ type RecoverQuorumResponse struct {
 	// The last log index from which the new quorum starts; 0 if the founder has no log.
 	LastIndex uint64 `protobuf:"varint,6,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	// The founder's term as the leader; 0 before it is elected.
-	Term          uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
+	Term uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
+	// The groups that are founded again. If the metadata is not among them, it keeps its leader, and
+	// the fields above are not set.
+	Groups        []*RecoveredGroup `protobuf:"bytes,8,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RecoverQuorumResponse) Reset() {
 	*x = RecoverQuorumResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -974,7 +1279,7 @@ func (x *RecoverQuorumResponse) String() string {
 func (*RecoverQuorumResponse) ProtoMessage() {}
 
 func (x *RecoverQuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -987,7 +1292,7 @@ func (x *RecoverQuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverQuorumResponse.ProtoReflect.Descriptor instead.
 func (*RecoverQuorumResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{14}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RecoverQuorumResponse) GetFounderId() string {
@@ -1039,6 +1344,198 @@ func (x *RecoverQuorumResponse) GetTerm() uint64 {
 	return 0
 }
 
+func (x *RecoverQuorumResponse) GetGroups() []*RecoveredGroup {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+// RecoveredGroup describes a new founding of a Raft group.
+type RecoveredGroup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in DataCopy.
+	Group string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// The node whose copy is kept, and the newest entry of that copy; 0 if no node has one.
+	FounderId   string `protobuf:"bytes,2,opt,name=founder_id,json=founderId,proto3" json:"founder_id,omitempty"`
+	FounderName string `protobuf:"bytes,3,opt,name=founder_name,json=founderName,proto3" json:"founder_name,omitempty"`
+	LastIndex   uint64 `protobuf:"varint,4,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
+	Generation  uint64 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
+	// What is lost, for people to read.
+	Loss          string `protobuf:"bytes,6,opt,name=loss,proto3" json:"loss,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveredGroup) Reset() {
+	*x = RecoveredGroup{}
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveredGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveredGroup) ProtoMessage() {}
+
+func (x *RecoveredGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveredGroup.ProtoReflect.Descriptor instead.
+func (*RecoveredGroup) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *RecoveredGroup) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *RecoveredGroup) GetFounderId() string {
+	if x != nil {
+		return x.FounderId
+	}
+	return ""
+}
+
+func (x *RecoveredGroup) GetFounderName() string {
+	if x != nil {
+		return x.FounderName
+	}
+	return ""
+}
+
+func (x *RecoveredGroup) GetLastIndex() uint64 {
+	if x != nil {
+		return x.LastIndex
+	}
+	return 0
+}
+
+func (x *RecoveredGroup) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *RecoveredGroup) GetLoss() string {
+	if x != nil {
+		return x.Loss
+	}
+	return ""
+}
+
+type FoundGroupsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in RecoverQuorumRequest.
+	DryRun        bool `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Force         bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FoundGroupsRequest) Reset() {
+	*x = FoundGroupsRequest{}
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FoundGroupsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FoundGroupsRequest) ProtoMessage() {}
+
+func (x *FoundGroupsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FoundGroupsRequest.ProtoReflect.Descriptor instead.
+func (*FoundGroupsRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *FoundGroupsRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *FoundGroupsRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+type FoundGroupsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Groups        []*RecoveredGroup      `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FoundGroupsResponse) Reset() {
+	*x = FoundGroupsResponse{}
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FoundGroupsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FoundGroupsResponse) ProtoMessage() {}
+
+func (x *FoundGroupsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FoundGroupsResponse.ProtoReflect.Descriptor instead.
+func (*FoundGroupsResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *FoundGroupsResponse) GetGroups() []*RecoveredGroup {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
 type ChangeLogLevelRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node's name or id; empty for the called node.
@@ -1054,7 +1551,7 @@ type ChangeLogLevelRequest struct {
 
 func (x *ChangeLogLevelRequest) Reset() {
 	*x = ChangeLogLevelRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1563,7 @@ func (x *ChangeLogLevelRequest) String() string {
 func (*ChangeLogLevelRequest) ProtoMessage() {}
 
 func (x *ChangeLogLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1576,7 @@ func (x *ChangeLogLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeLogLevelRequest.ProtoReflect.Descriptor instead.
 func (*ChangeLogLevelRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{15}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ChangeLogLevelRequest) GetNode() string {
@@ -1118,7 +1615,7 @@ type ChangeLogLevelResponse struct {
 
 func (x *ChangeLogLevelResponse) Reset() {
 	*x = ChangeLogLevelResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1130,7 +1627,7 @@ func (x *ChangeLogLevelResponse) String() string {
 func (*ChangeLogLevelResponse) ProtoMessage() {}
 
 func (x *ChangeLogLevelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1143,7 +1640,7 @@ func (x *ChangeLogLevelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeLogLevelResponse.ProtoReflect.Descriptor instead.
 func (*ChangeLogLevelResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{16}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ChangeLogLevelResponse) GetNodeId() string {
@@ -1195,7 +1692,7 @@ type CollectDebugRequest struct {
 
 func (x *CollectDebugRequest) Reset() {
 	*x = CollectDebugRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1704,7 @@ func (x *CollectDebugRequest) String() string {
 func (*CollectDebugRequest) ProtoMessage() {}
 
 func (x *CollectDebugRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1717,7 @@ func (x *CollectDebugRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectDebugRequest.ProtoReflect.Descriptor instead.
 func (*CollectDebugRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{17}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CollectDebugRequest) GetNode() string {
@@ -1260,7 +1757,7 @@ type CollectDebugResponse struct {
 
 func (x *CollectDebugResponse) Reset() {
 	*x = CollectDebugResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1272,7 +1769,7 @@ func (x *CollectDebugResponse) String() string {
 func (*CollectDebugResponse) ProtoMessage() {}
 
 func (x *CollectDebugResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1285,7 +1782,7 @@ func (x *CollectDebugResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectDebugResponse.ProtoReflect.Descriptor instead.
 func (*CollectDebugResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{18}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CollectDebugResponse) GetNodeId() string {
@@ -1327,12 +1824,14 @@ var File_wasmatrix_v1_operator_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\n" +
-	"\x1bwasmatrix/v1/operator.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17wasmatrix/v1/raft.proto\"'\n" +
+	"\x1bwasmatrix/v1/operator.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bwasmatrix/v1/datacopy.proto\x1a\x17wasmatrix/v1/raft.proto\"H\n" +
 	"\x0fListRaftRequest\x12\x14\n" +
-	"\x05local\x18\x01 \x01(\bR\x05local\"u\n" +
+	"\x05local\x18\x01 \x01(\bR\x05local\x12\x1f\n" +
+	"\vwith_digest\x18\x02 \x01(\bR\n" +
+	"withDigest\"u\n" +
 	"\x10ListRaftResponse\x12-\n" +
 	"\x05state\x18\x01 \x01(\v2\x17.wasmatrix.v1.RaftStateR\x05state\x122\n" +
-	"\aservers\x18\x02 \x03(\v2\x18.wasmatrix.v1.RaftServerR\aservers\"\xe0\x02\n" +
+	"\aservers\x18\x02 \x03(\v2\x18.wasmatrix.v1.RaftServerR\aservers\"\xcb\x03\n" +
 	"\tRaftState\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1b\n" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x14\n" +
@@ -1346,7 +1845,10 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\fcommit_index\x18\t \x01(\x04R\vcommitIndex\x12#\n" +
 	"\rapplied_index\x18\n" +
 	" \x01(\x04R\fappliedIndex\x12\x1b\n" +
-	"\tvoter_ids\x18\v \x03(\tR\bvoterIds\"\xc3\x01\n" +
+	"\tvoter_ids\x18\v \x03(\tR\bvoterIds\x12.\n" +
+	"\x06copies\x18\f \x03(\v2\x16.wasmatrix.v1.DataCopyR\x06copies\x12\x16\n" +
+	"\x06digest\x18\r \x01(\fR\x06digest\x12!\n" +
+	"\fdigest_index\x18\x0e \x01(\x04R\vdigestIndex\"\xc3\x01\n" +
 	"\n" +
 	"RaftServer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
@@ -1361,7 +1863,22 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"B\n" +
 	"\x13RemoveVoterResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"C\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"'\n" +
+	"\x11RemoveNodeRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"Y\n" +
+	"\x12RemoveNodeResponse\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
+	"\x06voters\x18\x03 \x03(\tR\x06voters\"+\n" +
+	"\x13VerifyCopiesRequest\x12\x14\n" +
+	"\x05local\x18\x01 \x01(\bR\x05local\"J\n" +
+	"\x14VerifyCopiesResponse\x122\n" +
+	"\x06copies\x18\x01 \x03(\v2\x1a.wasmatrix.v1.VerifiedCopyR\x06copies\"|\n" +
+	"\fVerifiedCopy\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12,\n" +
+	"\x06damage\x18\x03 \x03(\v2\x14.wasmatrix.v1.DamageR\x06damage\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\"C\n" +
 	"\x19TransferLeadershipRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x16\n" +
 	"\x06direct\x18\x02 \x01(\bR\x06direct\"n\n" +
@@ -1395,7 +1912,7 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\x14RecoverQuorumRequest\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x122\n" +
-	"\bsecurity\x18\x03 \x01(\v2\x16.wasmatrix.v1.SecurityR\bsecurity\"\xe5\x01\n" +
+	"\bsecurity\x18\x03 \x01(\v2\x16.wasmatrix.v1.SecurityR\bsecurity\"\x9b\x02\n" +
 	"\x15RecoverQuorumResponse\x12\x1d\n" +
 	"\n" +
 	"founder_id\x18\x01 \x01(\tR\tfounderId\x12!\n" +
@@ -1407,7 +1924,24 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\tsurvivors\x18\x05 \x03(\tR\tsurvivors\x12\x1d\n" +
 	"\n" +
 	"last_index\x18\x06 \x01(\x04R\tlastIndex\x12\x12\n" +
-	"\x04term\x18\a \x01(\x04R\x04term\"y\n" +
+	"\x04term\x18\a \x01(\x04R\x04term\x124\n" +
+	"\x06groups\x18\b \x03(\v2\x1c.wasmatrix.v1.RecoveredGroupR\x06groups\"\xbb\x01\n" +
+	"\x0eRecoveredGroup\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1d\n" +
+	"\n" +
+	"founder_id\x18\x02 \x01(\tR\tfounderId\x12!\n" +
+	"\ffounder_name\x18\x03 \x01(\tR\vfounderName\x12\x1d\n" +
+	"\n" +
+	"last_index\x18\x04 \x01(\x04R\tlastIndex\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x05 \x01(\x04R\n" +
+	"generation\x12\x12\n" +
+	"\x04loss\x18\x06 \x01(\tR\x04loss\"C\n" +
+	"\x12FoundGroupsRequest\x12\x17\n" +
+	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x14\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"K\n" +
+	"\x13FoundGroupsResponse\x124\n" +
+	"\x06groups\x18\x01 \x03(\v2\x1c.wasmatrix.v1.RecoveredGroupR\x06groups\"y\n" +
 	"\x15ChangeLogLevelRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\tR\x05level\x126\n" +
@@ -1428,14 +1962,18 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x12\n" +
 	"\x04file\x18\x03 \x01(\tR\x04file\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error2\xa5\x06\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error2\xbe\b\n" +
 	"\x0fOperatorService\x12Q\n" +
 	"\bListRaft\x12\x1d.wasmatrix.v1.ListRaftRequest\x1a\x1e.wasmatrix.v1.ListRaftResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
-	"\vRemoveVoter\x12 .wasmatrix.v1.RemoveVoterRequest\x1a!.wasmatrix.v1.RemoveVoterResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12n\n" +
+	"\vRemoveVoter\x12 .wasmatrix.v1.RemoveVoterRequest\x1a!.wasmatrix.v1.RemoveVoterResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12Z\n" +
+	"\n" +
+	"RemoveNode\x12\x1f.wasmatrix.v1.RemoveNodeRequest\x1a .wasmatrix.v1.RemoveNodeResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12\\\n" +
+	"\fVerifyCopies\x12!.wasmatrix.v1.VerifyCopiesRequest\x1a\".wasmatrix.v1.VerifyCopiesResponse\"\x05\xa2\xbb\x18\x01\x04\x12n\n" +
 	"\x12TransferLeadership\x12'.wasmatrix.v1.TransferLeadershipRequest\x1a(.wasmatrix.v1.TransferLeadershipResponse\"\x05\xa2\xbb\x18\x01\x04\x12`\n" +
 	"\fSaveSnapshot\x12!.wasmatrix.v1.SaveSnapshotRequest\x1a\".wasmatrix.v1.SaveSnapshotResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12i\n" +
 	"\x0fRestoreSnapshot\x12$.wasmatrix.v1.RestoreSnapshotRequest\x1a%.wasmatrix.v1.RestoreSnapshotResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12_\n" +
-	"\rRecoverQuorum\x12\".wasmatrix.v1.RecoverQuorumRequest\x1a#.wasmatrix.v1.RecoverQuorumResponse\"\x05\xa2\xbb\x18\x01\a\x12b\n" +
+	"\rRecoverQuorum\x12\".wasmatrix.v1.RecoverQuorumRequest\x1a#.wasmatrix.v1.RecoverQuorumResponse\"\x05\xa2\xbb\x18\x01\a\x12]\n" +
+	"\vFoundGroups\x12 .wasmatrix.v1.FoundGroupsRequest\x1a!.wasmatrix.v1.FoundGroupsResponse\"\t\xa2\xbb\x18\x01\x06\xa8\xbb\x18\x01\x12b\n" +
 	"\x0eChangeLogLevel\x12#.wasmatrix.v1.ChangeLogLevelRequest\x1a$.wasmatrix.v1.ChangeLogLevelResponse\"\x05\xa2\xbb\x18\x01\x04\x12^\n" +
 	"\fCollectDebug\x12!.wasmatrix.v1.CollectDebugRequest\x1a\".wasmatrix.v1.CollectDebugResponse\"\x05\xa2\xbb\x18\x01\x040\x01B\xb1\x01\n" +
 	"\x10com.wasmatrix.v1B\rOperatorProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
@@ -1452,7 +1990,7 @@ func file_wasmatrix_v1_operator_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_operator_proto_rawDescData
 }
 
-var file_wasmatrix_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_wasmatrix_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_wasmatrix_v1_operator_proto_goTypes = []any{
 	(*ListRaftRequest)(nil),            // 0: wasmatrix.v1.ListRaftRequest
 	(*ListRaftResponse)(nil),           // 1: wasmatrix.v1.ListRaftResponse
@@ -1460,57 +1998,78 @@ var file_wasmatrix_v1_operator_proto_goTypes = []any{
 	(*RaftServer)(nil),                 // 3: wasmatrix.v1.RaftServer
 	(*RemoveVoterRequest)(nil),         // 4: wasmatrix.v1.RemoveVoterRequest
 	(*RemoveVoterResponse)(nil),        // 5: wasmatrix.v1.RemoveVoterResponse
-	(*TransferLeadershipRequest)(nil),  // 6: wasmatrix.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 7: wasmatrix.v1.TransferLeadershipResponse
-	(*Snapshot)(nil),                   // 8: wasmatrix.v1.Snapshot
-	(*SaveSnapshotRequest)(nil),        // 9: wasmatrix.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),       // 10: wasmatrix.v1.SaveSnapshotResponse
-	(*RestoreSnapshotRequest)(nil),     // 11: wasmatrix.v1.RestoreSnapshotRequest
-	(*RestoreSnapshotResponse)(nil),    // 12: wasmatrix.v1.RestoreSnapshotResponse
-	(*RecoverQuorumRequest)(nil),       // 13: wasmatrix.v1.RecoverQuorumRequest
-	(*RecoverQuorumResponse)(nil),      // 14: wasmatrix.v1.RecoverQuorumResponse
-	(*ChangeLogLevelRequest)(nil),      // 15: wasmatrix.v1.ChangeLogLevelRequest
-	(*ChangeLogLevelResponse)(nil),     // 16: wasmatrix.v1.ChangeLogLevelResponse
-	(*CollectDebugRequest)(nil),        // 17: wasmatrix.v1.CollectDebugRequest
-	(*CollectDebugResponse)(nil),       // 18: wasmatrix.v1.CollectDebugResponse
-	(*timestamppb.Timestamp)(nil),      // 19: google.protobuf.Timestamp
-	(*Metadata)(nil),                   // 20: wasmatrix.v1.Metadata
-	(*Security)(nil),                   // 21: wasmatrix.v1.Security
-	(*durationpb.Duration)(nil),        // 22: google.protobuf.Duration
+	(*RemoveNodeRequest)(nil),          // 6: wasmatrix.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),         // 7: wasmatrix.v1.RemoveNodeResponse
+	(*VerifyCopiesRequest)(nil),        // 8: wasmatrix.v1.VerifyCopiesRequest
+	(*VerifyCopiesResponse)(nil),       // 9: wasmatrix.v1.VerifyCopiesResponse
+	(*VerifiedCopy)(nil),               // 10: wasmatrix.v1.VerifiedCopy
+	(*TransferLeadershipRequest)(nil),  // 11: wasmatrix.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 12: wasmatrix.v1.TransferLeadershipResponse
+	(*Snapshot)(nil),                   // 13: wasmatrix.v1.Snapshot
+	(*SaveSnapshotRequest)(nil),        // 14: wasmatrix.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),       // 15: wasmatrix.v1.SaveSnapshotResponse
+	(*RestoreSnapshotRequest)(nil),     // 16: wasmatrix.v1.RestoreSnapshotRequest
+	(*RestoreSnapshotResponse)(nil),    // 17: wasmatrix.v1.RestoreSnapshotResponse
+	(*RecoverQuorumRequest)(nil),       // 18: wasmatrix.v1.RecoverQuorumRequest
+	(*RecoverQuorumResponse)(nil),      // 19: wasmatrix.v1.RecoverQuorumResponse
+	(*RecoveredGroup)(nil),             // 20: wasmatrix.v1.RecoveredGroup
+	(*FoundGroupsRequest)(nil),         // 21: wasmatrix.v1.FoundGroupsRequest
+	(*FoundGroupsResponse)(nil),        // 22: wasmatrix.v1.FoundGroupsResponse
+	(*ChangeLogLevelRequest)(nil),      // 23: wasmatrix.v1.ChangeLogLevelRequest
+	(*ChangeLogLevelResponse)(nil),     // 24: wasmatrix.v1.ChangeLogLevelResponse
+	(*CollectDebugRequest)(nil),        // 25: wasmatrix.v1.CollectDebugRequest
+	(*CollectDebugResponse)(nil),       // 26: wasmatrix.v1.CollectDebugResponse
+	(*DataCopy)(nil),                   // 27: wasmatrix.v1.DataCopy
+	(*Damage)(nil),                     // 28: wasmatrix.v1.Damage
+	(*timestamppb.Timestamp)(nil),      // 29: google.protobuf.Timestamp
+	(*Metadata)(nil),                   // 30: wasmatrix.v1.Metadata
+	(*Security)(nil),                   // 31: wasmatrix.v1.Security
+	(*durationpb.Duration)(nil),        // 32: google.protobuf.Duration
 }
 var file_wasmatrix_v1_operator_proto_depIdxs = []int32{
 	2,  // 0: wasmatrix.v1.ListRaftResponse.state:type_name -> wasmatrix.v1.RaftState
 	3,  // 1: wasmatrix.v1.ListRaftResponse.servers:type_name -> wasmatrix.v1.RaftServer
-	2,  // 2: wasmatrix.v1.RaftServer.raft:type_name -> wasmatrix.v1.RaftState
-	19, // 3: wasmatrix.v1.Snapshot.taken_at:type_name -> google.protobuf.Timestamp
-	20, // 4: wasmatrix.v1.Snapshot.metadata:type_name -> wasmatrix.v1.Metadata
-	8,  // 5: wasmatrix.v1.SaveSnapshotResponse.snapshot:type_name -> wasmatrix.v1.Snapshot
-	8,  // 6: wasmatrix.v1.RestoreSnapshotRequest.snapshot:type_name -> wasmatrix.v1.Snapshot
-	21, // 7: wasmatrix.v1.RecoverQuorumRequest.security:type_name -> wasmatrix.v1.Security
-	22, // 8: wasmatrix.v1.ChangeLogLevelRequest.valid_for:type_name -> google.protobuf.Duration
-	19, // 9: wasmatrix.v1.ChangeLogLevelResponse.until:type_name -> google.protobuf.Timestamp
-	22, // 10: wasmatrix.v1.CollectDebugRequest.cpu_for:type_name -> google.protobuf.Duration
-	0,  // 11: wasmatrix.v1.OperatorService.ListRaft:input_type -> wasmatrix.v1.ListRaftRequest
-	4,  // 12: wasmatrix.v1.OperatorService.RemoveVoter:input_type -> wasmatrix.v1.RemoveVoterRequest
-	6,  // 13: wasmatrix.v1.OperatorService.TransferLeadership:input_type -> wasmatrix.v1.TransferLeadershipRequest
-	9,  // 14: wasmatrix.v1.OperatorService.SaveSnapshot:input_type -> wasmatrix.v1.SaveSnapshotRequest
-	11, // 15: wasmatrix.v1.OperatorService.RestoreSnapshot:input_type -> wasmatrix.v1.RestoreSnapshotRequest
-	13, // 16: wasmatrix.v1.OperatorService.RecoverQuorum:input_type -> wasmatrix.v1.RecoverQuorumRequest
-	15, // 17: wasmatrix.v1.OperatorService.ChangeLogLevel:input_type -> wasmatrix.v1.ChangeLogLevelRequest
-	17, // 18: wasmatrix.v1.OperatorService.CollectDebug:input_type -> wasmatrix.v1.CollectDebugRequest
-	1,  // 19: wasmatrix.v1.OperatorService.ListRaft:output_type -> wasmatrix.v1.ListRaftResponse
-	5,  // 20: wasmatrix.v1.OperatorService.RemoveVoter:output_type -> wasmatrix.v1.RemoveVoterResponse
-	7,  // 21: wasmatrix.v1.OperatorService.TransferLeadership:output_type -> wasmatrix.v1.TransferLeadershipResponse
-	10, // 22: wasmatrix.v1.OperatorService.SaveSnapshot:output_type -> wasmatrix.v1.SaveSnapshotResponse
-	12, // 23: wasmatrix.v1.OperatorService.RestoreSnapshot:output_type -> wasmatrix.v1.RestoreSnapshotResponse
-	14, // 24: wasmatrix.v1.OperatorService.RecoverQuorum:output_type -> wasmatrix.v1.RecoverQuorumResponse
-	16, // 25: wasmatrix.v1.OperatorService.ChangeLogLevel:output_type -> wasmatrix.v1.ChangeLogLevelResponse
-	18, // 26: wasmatrix.v1.OperatorService.CollectDebug:output_type -> wasmatrix.v1.CollectDebugResponse
-	19, // [19:27] is the sub-list for method output_type
-	11, // [11:19] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	27, // 2: wasmatrix.v1.RaftState.copies:type_name -> wasmatrix.v1.DataCopy
+	2,  // 3: wasmatrix.v1.RaftServer.raft:type_name -> wasmatrix.v1.RaftState
+	10, // 4: wasmatrix.v1.VerifyCopiesResponse.copies:type_name -> wasmatrix.v1.VerifiedCopy
+	28, // 5: wasmatrix.v1.VerifiedCopy.damage:type_name -> wasmatrix.v1.Damage
+	29, // 6: wasmatrix.v1.Snapshot.taken_at:type_name -> google.protobuf.Timestamp
+	30, // 7: wasmatrix.v1.Snapshot.metadata:type_name -> wasmatrix.v1.Metadata
+	13, // 8: wasmatrix.v1.SaveSnapshotResponse.snapshot:type_name -> wasmatrix.v1.Snapshot
+	13, // 9: wasmatrix.v1.RestoreSnapshotRequest.snapshot:type_name -> wasmatrix.v1.Snapshot
+	31, // 10: wasmatrix.v1.RecoverQuorumRequest.security:type_name -> wasmatrix.v1.Security
+	20, // 11: wasmatrix.v1.RecoverQuorumResponse.groups:type_name -> wasmatrix.v1.RecoveredGroup
+	20, // 12: wasmatrix.v1.FoundGroupsResponse.groups:type_name -> wasmatrix.v1.RecoveredGroup
+	32, // 13: wasmatrix.v1.ChangeLogLevelRequest.valid_for:type_name -> google.protobuf.Duration
+	29, // 14: wasmatrix.v1.ChangeLogLevelResponse.until:type_name -> google.protobuf.Timestamp
+	32, // 15: wasmatrix.v1.CollectDebugRequest.cpu_for:type_name -> google.protobuf.Duration
+	0,  // 16: wasmatrix.v1.OperatorService.ListRaft:input_type -> wasmatrix.v1.ListRaftRequest
+	4,  // 17: wasmatrix.v1.OperatorService.RemoveVoter:input_type -> wasmatrix.v1.RemoveVoterRequest
+	6,  // 18: wasmatrix.v1.OperatorService.RemoveNode:input_type -> wasmatrix.v1.RemoveNodeRequest
+	8,  // 19: wasmatrix.v1.OperatorService.VerifyCopies:input_type -> wasmatrix.v1.VerifyCopiesRequest
+	11, // 20: wasmatrix.v1.OperatorService.TransferLeadership:input_type -> wasmatrix.v1.TransferLeadershipRequest
+	14, // 21: wasmatrix.v1.OperatorService.SaveSnapshot:input_type -> wasmatrix.v1.SaveSnapshotRequest
+	16, // 22: wasmatrix.v1.OperatorService.RestoreSnapshot:input_type -> wasmatrix.v1.RestoreSnapshotRequest
+	18, // 23: wasmatrix.v1.OperatorService.RecoverQuorum:input_type -> wasmatrix.v1.RecoverQuorumRequest
+	21, // 24: wasmatrix.v1.OperatorService.FoundGroups:input_type -> wasmatrix.v1.FoundGroupsRequest
+	23, // 25: wasmatrix.v1.OperatorService.ChangeLogLevel:input_type -> wasmatrix.v1.ChangeLogLevelRequest
+	25, // 26: wasmatrix.v1.OperatorService.CollectDebug:input_type -> wasmatrix.v1.CollectDebugRequest
+	1,  // 27: wasmatrix.v1.OperatorService.ListRaft:output_type -> wasmatrix.v1.ListRaftResponse
+	5,  // 28: wasmatrix.v1.OperatorService.RemoveVoter:output_type -> wasmatrix.v1.RemoveVoterResponse
+	7,  // 29: wasmatrix.v1.OperatorService.RemoveNode:output_type -> wasmatrix.v1.RemoveNodeResponse
+	9,  // 30: wasmatrix.v1.OperatorService.VerifyCopies:output_type -> wasmatrix.v1.VerifyCopiesResponse
+	12, // 31: wasmatrix.v1.OperatorService.TransferLeadership:output_type -> wasmatrix.v1.TransferLeadershipResponse
+	15, // 32: wasmatrix.v1.OperatorService.SaveSnapshot:output_type -> wasmatrix.v1.SaveSnapshotResponse
+	17, // 33: wasmatrix.v1.OperatorService.RestoreSnapshot:output_type -> wasmatrix.v1.RestoreSnapshotResponse
+	19, // 34: wasmatrix.v1.OperatorService.RecoverQuorum:output_type -> wasmatrix.v1.RecoverQuorumResponse
+	22, // 35: wasmatrix.v1.OperatorService.FoundGroups:output_type -> wasmatrix.v1.FoundGroupsResponse
+	24, // 36: wasmatrix.v1.OperatorService.ChangeLogLevel:output_type -> wasmatrix.v1.ChangeLogLevelResponse
+	26, // 37: wasmatrix.v1.OperatorService.CollectDebug:output_type -> wasmatrix.v1.CollectDebugResponse
+	27, // [27:38] is the sub-list for method output_type
+	16, // [16:27] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_operator_proto_init() }
@@ -1519,6 +2078,7 @@ func file_wasmatrix_v1_operator_proto_init() {
 		return
 	}
 	file_wasmatrix_v1_access_proto_init()
+	file_wasmatrix_v1_datacopy_proto_init()
 	file_wasmatrix_v1_raft_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1526,7 +2086,7 @@ func file_wasmatrix_v1_operator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_operator_proto_rawDesc), len(file_wasmatrix_v1_operator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,10 +21,13 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	OperatorService_ListRaft_FullMethodName           = "/wasmatrix.v1.OperatorService/ListRaft"
 	OperatorService_RemoveVoter_FullMethodName        = "/wasmatrix.v1.OperatorService/RemoveVoter"
+	OperatorService_RemoveNode_FullMethodName         = "/wasmatrix.v1.OperatorService/RemoveNode"
+	OperatorService_VerifyCopies_FullMethodName       = "/wasmatrix.v1.OperatorService/VerifyCopies"
 	OperatorService_TransferLeadership_FullMethodName = "/wasmatrix.v1.OperatorService/TransferLeadership"
 	OperatorService_SaveSnapshot_FullMethodName       = "/wasmatrix.v1.OperatorService/SaveSnapshot"
 	OperatorService_RestoreSnapshot_FullMethodName    = "/wasmatrix.v1.OperatorService/RestoreSnapshot"
 	OperatorService_RecoverQuorum_FullMethodName      = "/wasmatrix.v1.OperatorService/RecoverQuorum"
+	OperatorService_FoundGroups_FullMethodName        = "/wasmatrix.v1.OperatorService/FoundGroups"
 	OperatorService_ChangeLogLevel_FullMethodName     = "/wasmatrix.v1.OperatorService/ChangeLogLevel"
 	OperatorService_CollectDebug_FullMethodName       = "/wasmatrix.v1.OperatorService/CollectDebug"
 )
@@ -41,15 +44,24 @@ type OperatorServiceClient interface {
 	ListRaft(ctx context.Context, in *ListRaftRequest, opts ...grpc.CallOption) (*ListRaftResponse, error)
 	// RemoveVoter removes a node from the voters.
 	RemoveVoter(ctx context.Context, in *RemoveVoterRequest, opts ...grpc.CallOption) (*RemoveVoterResponse, error)
+	// RemoveNode takes a node out of the cluster for good. It returns when other nodes have its
+	// instances, its vote and its data. A repeated call continues where an earlier one ended.
+	RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error)
+	// VerifyCopies lets all nodes that keep a copy of the data read and compare it.
+	VerifyCopies(ctx context.Context, in *VerifyCopiesRequest, opts ...grpc.CallOption) (*VerifyCopiesResponse, error)
 	// TransferLeadership makes another voter the leader, and returns when it is.
 	TransferLeadership(ctx context.Context, in *TransferLeadershipRequest, opts ...grpc.CallOption) (*TransferLeadershipResponse, error)
 	// SaveSnapshot returns the leader's metadata.
 	SaveSnapshot(ctx context.Context, in *SaveSnapshotRequest, opts ...grpc.CallOption) (*SaveSnapshotResponse, error)
 	// RestoreSnapshot merges saved metadata into the present metadata.
 	RestoreSnapshot(ctx context.Context, in *RestoreSnapshotRequest, opts ...grpc.CallOption) (*RestoreSnapshotResponse, error)
-	// RecoverQuorum founds a new quorum on the called node. It is never forwarded, and works only
-	// through the node's socket: a stolen token must not be enough to split a cluster.
+	// RecoverQuorum founds a new quorum on the called node. If the metadata has a leader, it founds only
+	// the groups of the keys and databases again that have lost their quorum. It is never forwarded, and
+	// works only through the node's socket: a stolen token must not be enough to split a cluster.
 	RecoverQuorum(ctx context.Context, in *RecoverQuorumRequest, opts ...grpc.CallOption) (*RecoverQuorumResponse, error)
+	// FoundGroups is how the node that serves RecoverQuorum tells the leader about new foundings. The
+	// leader checks itself that the groups have lost their quorum, and chooses the founders.
+	FoundGroups(ctx context.Context, in *FoundGroupsRequest, opts ...grpc.CallOption) (*FoundGroupsResponse, error)
 	// ChangeLogLevel returns a node's log level, and changes it if requested.
 	ChangeLogLevel(ctx context.Context, in *ChangeLogLevelRequest, opts ...grpc.CallOption) (*ChangeLogLevelResponse, error)
 	// CollectDebug streams the files that a bug report needs from a node. A node serves one such call
@@ -79,6 +91,26 @@ func (c *operatorServiceClient) RemoveVoter(ctx context.Context, in *RemoveVoter
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RemoveVoterResponse)
 	err := c.cc.Invoke(ctx, OperatorService_RemoveVoter_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorServiceClient) RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RemoveNodeResponse)
+	err := c.cc.Invoke(ctx, OperatorService_RemoveNode_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorServiceClient) VerifyCopies(ctx context.Context, in *VerifyCopiesRequest, opts ...grpc.CallOption) (*VerifyCopiesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(VerifyCopiesResponse)
+	err := c.cc.Invoke(ctx, OperatorService_VerifyCopies_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -119,6 +151,16 @@ func (c *operatorServiceClient) RecoverQuorum(ctx context.Context, in *RecoverQu
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RecoverQuorumResponse)
 	err := c.cc.Invoke(ctx, OperatorService_RecoverQuorum_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorServiceClient) FoundGroups(ctx context.Context, in *FoundGroupsRequest, opts ...grpc.CallOption) (*FoundGroupsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FoundGroupsResponse)
+	err := c.cc.Invoke(ctx, OperatorService_FoundGroups_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -166,15 +208,24 @@ type OperatorServiceServer interface {
 	ListRaft(context.Context, *ListRaftRequest) (*ListRaftResponse, error)
 	// RemoveVoter removes a node from the voters.
 	RemoveVoter(context.Context, *RemoveVoterRequest) (*RemoveVoterResponse, error)
+	// RemoveNode takes a node out of the cluster for good. It returns when other nodes have its
+	// instances, its vote and its data. A repeated call continues where an earlier one ended.
+	RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error)
+	// VerifyCopies lets all nodes that keep a copy of the data read and compare it.
+	VerifyCopies(context.Context, *VerifyCopiesRequest) (*VerifyCopiesResponse, error)
 	// TransferLeadership makes another voter the leader, and returns when it is.
 	TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error)
 	// SaveSnapshot returns the leader's metadata.
 	SaveSnapshot(context.Context, *SaveSnapshotRequest) (*SaveSnapshotResponse, error)
 	// RestoreSnapshot merges saved metadata into the present metadata.
 	RestoreSnapshot(context.Context, *RestoreSnapshotRequest) (*RestoreSnapshotResponse, error)
-	// RecoverQuorum founds a new quorum on the called node. It is never forwarded, and works only
-	// through the node's socket: a stolen token must not be enough to split a cluster.
+	// RecoverQuorum founds a new quorum on the called node. If the metadata has a leader, it founds only
+	// the groups of the keys and databases again that have lost their quorum. It is never forwarded, and
+	// works only through the node's socket: a stolen token must not be enough to split a cluster.
 	RecoverQuorum(context.Context, *RecoverQuorumRequest) (*RecoverQuorumResponse, error)
+	// FoundGroups is how the node that serves RecoverQuorum tells the leader about new foundings. The
+	// leader checks itself that the groups have lost their quorum, and chooses the founders.
+	FoundGroups(context.Context, *FoundGroupsRequest) (*FoundGroupsResponse, error)
 	// ChangeLogLevel returns a node's log level, and changes it if requested.
 	ChangeLogLevel(context.Context, *ChangeLogLevelRequest) (*ChangeLogLevelResponse, error)
 	// CollectDebug streams the files that a bug report needs from a node. A node serves one such call
@@ -196,6 +247,12 @@ func (UnimplementedOperatorServiceServer) ListRaft(context.Context, *ListRaftReq
 func (UnimplementedOperatorServiceServer) RemoveVoter(context.Context, *RemoveVoterRequest) (*RemoveVoterResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveVoter not implemented")
 }
+func (UnimplementedOperatorServiceServer) RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RemoveNode not implemented")
+}
+func (UnimplementedOperatorServiceServer) VerifyCopies(context.Context, *VerifyCopiesRequest) (*VerifyCopiesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method VerifyCopies not implemented")
+}
 func (UnimplementedOperatorServiceServer) TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TransferLeadership not implemented")
 }
@@ -207,6 +264,9 @@ func (UnimplementedOperatorServiceServer) RestoreSnapshot(context.Context, *Rest
 }
 func (UnimplementedOperatorServiceServer) RecoverQuorum(context.Context, *RecoverQuorumRequest) (*RecoverQuorumResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RecoverQuorum not implemented")
+}
+func (UnimplementedOperatorServiceServer) FoundGroups(context.Context, *FoundGroupsRequest) (*FoundGroupsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FoundGroups not implemented")
 }
 func (UnimplementedOperatorServiceServer) ChangeLogLevel(context.Context, *ChangeLogLevelRequest) (*ChangeLogLevelResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ChangeLogLevel not implemented")
@@ -267,6 +327,42 @@ func _OperatorService_RemoveVoter_Handler(srv interface{}, ctx context.Context, 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OperatorServiceServer).RemoveVoter(ctx, req.(*RemoveVoterRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OperatorService_RemoveNode_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RemoveNodeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServiceServer).RemoveNode(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OperatorService_RemoveNode_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServiceServer).RemoveNode(ctx, req.(*RemoveNodeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OperatorService_VerifyCopies_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(VerifyCopiesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServiceServer).VerifyCopies(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OperatorService_VerifyCopies_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServiceServer).VerifyCopies(ctx, req.(*VerifyCopiesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -343,6 +439,24 @@ func _OperatorService_RecoverQuorum_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OperatorService_FoundGroups_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FoundGroupsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServiceServer).FoundGroups(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OperatorService_FoundGroups_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServiceServer).FoundGroups(ctx, req.(*FoundGroupsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _OperatorService_ChangeLogLevel_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ChangeLogLevelRequest)
 	if err := dec(in); err != nil {
@@ -388,6 +502,14 @@ var OperatorService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _OperatorService_RemoveVoter_Handler,
 		},
 		{
+			MethodName: "RemoveNode",
+			Handler:    _OperatorService_RemoveNode_Handler,
+		},
+		{
+			MethodName: "VerifyCopies",
+			Handler:    _OperatorService_VerifyCopies_Handler,
+		},
+		{
 			MethodName: "TransferLeadership",
 			Handler:    _OperatorService_TransferLeadership_Handler,
 		},
@@ -402,6 +524,10 @@ var OperatorService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RecoverQuorum",
 			Handler:    _OperatorService_RecoverQuorum_Handler,
+		},
+		{
+			MethodName: "FoundGroups",
+			Handler:    _OperatorService_FoundGroups_Handler,
 		},
 		{
 			MethodName: "ChangeLogLevel",

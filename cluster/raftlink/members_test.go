@@ -1,4 +1,4 @@
-package raftgroup
+package raftlink
 
 import (
 	"testing"
@@ -16,7 +16,7 @@ func TestRecordedAddressesAreUniqueAndNeverChange(t *testing.T) {
 		{"old", "c:1", "a:1"},
 		{"reinstalled", "b:1", "reinstalled@b:1"},
 	} {
-		if got := recordedAddr(members, c.node, c.at); string(got) != c.want {
+		if got := RecordedAddr(members, c.node, c.at); string(got) != c.want {
 			t.Errorf("node %s at %s is recorded as %q, want %q", c.node, c.at, got, c.want)
 		}
 	}

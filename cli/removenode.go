@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+func removeNodeCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "remove",
+		Usage:     "take a host out of the cluster for good",
+		ArgsUsage: "NAME",
+		Description: "Returns when other nodes have its instances, its vote and its data. If no other node can take the vote, the\n" +
+			"cluster goes on with fewer voters: two hosts have one voter, and the other one keeps a copy. A node that\n" +
+			"still runs exits. To add its host again, empty the data directory.\n\n" +
+			"The command needs a leader, so remove one host of three before you stop a second one. Without --timeout, it\n" +
+			"waits for up to an hour. If it is interrupted, run it again.",
+		Flags:  clientFlags(),
+		Action: asClient(removeNode),
+	}
+}
+
+func removeNode(ctx context.Context, c *client) error {
+	args, err := exactly(c.Context, "NAME")
+	if err != nil {
+		return err
+	}
+	// A missing leader is reported after the usual time.
+	if _, err := ask(ctx, c, c.control.GetClusterStatus, &pb.GetClusterStatusRequest{}); err != nil {
+		return err
+	}
+	c.allowForData()
+	resp, err := ask(ctx, c, c.operator.RemoveNode, &pb.RemoveNodeRequest{Node: args[0]})
+	if rpc.CodeOf(err) == rpc.Timeout {
+		return rpc.Errorf(rpc.Timeout,
+			"node %s is not fully removed yet; see wasmatrix status, and run the command again: %w", args[0], err)
+	}
+	if err != nil {
+		return err
+	}
+	if c.json {
+		return printJSON(c.out(), map[string]any{
+			"node": resp.GetName(), "node_id": resp.GetNodeId(), "state": "removed", "voters": resp.GetVoters(),
+		})
+	}
+	_, err = fmt.Fprintf(c.out(), "removed node %s; the voters are %s\n",
+		clean(resp.GetName()), clean(strings.Join(resp.GetVoters(), ", ")))
+	return err
+}
+
+// allowForData gives a call the time to copy or read all data, unless the user has set a limit.
+func (c *client) allowForData() {
+	if !c.IsSet("timeout") {
+		c.timeout = time.Hour
+	}
+}

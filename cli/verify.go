@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"context"
+	"io"
+
+	"github.com/urfave/cli/v2"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+func verifyCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "verify",
+		Usage:     "check and compare all copies of all data",
+		ArgsUsage: " ",
+		Description: "Each voter reads its copy of the metadata, the keys and the databases, checks all checksums, and compares it\n" +
+			"with the others. Voters do the same slowly in the background, three times a day. A damaged copy is replaced\n" +
+			"automatically; run the command again to see that it was.\n\n" +
+			"The exit code is 1 if a copy was damaged or could not be checked. Without --timeout, the command waits for up\n" +
+			"to an hour.",
+		Flags:  clientFlags(),
+		Action: asClient(verifyCopies),
+	}
+}
+
+// verified is the JSON output of operator verify for one copy, or one damaged part of it.
+type verified struct {
+	Node   string `json:"node"`
+	Group  string `json:"group"`  // empty if the node couldn't be asked
+	Result string `json:"result"` // ok, healing, healed, lost or unknown
+	Part   string `json:"part"`
+	Reason string `json:"reason"`
+}
+
+func verifyCopies(ctx context.Context, c *client) error {
+	if _, err := exactly(c.Context); err != nil {
+		return err
+	}
+	if _, err := ask(ctx, c, c.operator.ListRaft, &pb.ListRaftRequest{Local: true}); err != nil { // don't wait an hour for the node
+		return err
+	}
+	c.allowForData()
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	resp, err := c.operator.VerifyCopies(ctx, &pb.VerifyCopiesRequest{})
+	if err != nil {
+		return err
+	}
+	rows, damaged, unknown := []verified{}, 0, 0
+	for _, one := range resp.GetCopies() {
+		for _, d := range one.GetDamage() {
+			rows = append(rows, verified{one.GetNode(), one.GetGroup(), d.GetState(), d.GetPart(), d.GetCause()})
+		}
+		switch {
+		case len(one.GetDamage()) > 0:
+			damaged++
+		case one.GetError() != "":
+			unknown++
+			rows = append(rows, verified{Node: one.GetNode(), Group: one.GetGroup(), Result: "unknown", Reason: one.GetError()})
+		default:
+			rows = append(rows, verified{Node: one.GetNode(), Group: one.GetGroup(), Result: "ok"})
+		}
+	}
+	if c.json {
+		err = printJSON(c.out(), rows)
+	} else {
+		err = verifiedTable(c.out(), rows)
+	}
+	switch {
+	case err != nil:
+		return err
+	case damaged > 0:
+		return rpc.Errorf(rpc.Internal,
+			"%d of %d copies had damage: check the disks of those nodes; wasmatrix status shows what is left of it",
+			damaged, len(resp.GetCopies()))
+	case unknown > 0:
+		return rpc.Errorf(rpc.Internal, "no damage was found, but not all copies could be checked; see wasmatrix status")
+	}
+	return nil
+}
+
+func verifiedTable(w io.Writer, all []verified) error {
+	rows := make([][]string, 0, len(all))
+	for _, v := range all {
+		if v.Part != "" {
+			v.Reason = v.Part + ": " + v.Reason
+		}
+		rows = append(rows, []string{v.Node, v.Group, v.Result, v.Reason})
+	}
+	return table(w, []column{{heading: "NODE"}, {heading: "GROUP"}, {heading: "RESULT"}, {heading: "REASON"}}, rows)
+}

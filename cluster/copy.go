@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// Copy is this node's copy of the metadata.
+type Copy struct{ cluster *Cluster }
+
+// Metadata returns this node's copy of the metadata.
+func (c *Cluster) Metadata() Copy { return Copy{c} }
+
+func (c Copy) seat() *raftcopy.Seat { return c.cluster.seat.Load().copy }
+
+// Copy describes the copy.
+func (c Copy) Copy() *pb.DataCopy { return c.cluster.guard.Describe(c.seat()) }
+
+// Ready returns an error unless this node votes, and its copy is good and current.
+func (c Copy) Ready(ctx context.Context) error { return c.seat().Ready(ctx) }
+
+// Verify reads the copy, and returns the parts that are damaged or were healed meanwhile.
+func (c Copy) Verify(ctx context.Context, pace damage.Pace) ([]damage.Finding, error) {
+	since := c.cluster.guard.Damage.Watch()
+	err := c.seat().Verify(ctx, pace)
+	return since(), err
+}
+
+// Differs records that the copy differs from that of most voters. The node gets a new one.
+// It returns the finding.
+func (c Copy) Differs(index uint64) []damage.Finding {
+	since := c.cluster.guard.Damage.Watch()
+	s := c.cluster.seat.Load()
+	s.copy.Wrong(damage.Errorf(s.quorum.dir(c.cluster.cfg.DataDir),
+		"at entry %d, the metadata differs from that of most voters", index))
+	return since()
+}
+
+func (s *seat) read(ctx context.Context, pace damage.Pace) error {
+	if err := s.bolt.Verify(ctx, pace); err != nil {
+		return err
+	}
+	return s.snapshots.Verify(ctx, pace)
+}
+
+func (s *seat) rewrite(ctx context.Context) error {
+	err := s.reconfigure(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = 0 })
+	if err == nil {
+		err = wait(ctx, s.raft.Snapshot())
+	}
+	return errors.Join(err, s.reconfigure(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailingLogs }))
+}
+
+// replaceable reports whether other nodes may have what this node's copy has.
+func (c *Cluster) replaceable() bool { return len(c.peers.addresses()) > 0 }
+
+// setAside moves the files of a quorum away. Its seat must be closed.
+func (c *Cluster) setAside(q Quorum, cause error) error {
+	c.fsm.Reset()
+	dir := q.dir(c.cfg.DataDir)
+	return c.guard.SetAside(raftlink.Founding(q), cause, filepath.Join(dir, logFile), filepath.Join(dir, "snapshots"))
+}
+
+// replaceUnfit gives the node an empty seat whenever its copy is unfit. It returns an error if
+// there is no other node.
+func (c *Cluster) replaceUnfit(ctx context.Context) error {
+	for {
+		changed, s := c.Changed(), c.seat.Load()
+		select {
+		case cause := <-s.copy.Unfit():
+			if !c.replaceable() {
+				return cause
+			}
+			if err := c.replace(s, cause); err != nil { // followQuorum opens the seat again
+				c.cfg.Log.ErrorContext(ctx, "could not replace the damaged copy of the metadata; retrying", "err", err)
+				c.wake()
+			}
+		case <-changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (c *Cluster) replace(old *seat, cause error) error {
+	c.switching.Lock()
+	defer c.switching.Unlock()
+	if c.closed || c.seat.Load() != old {
+		return nil
+	}
+	if err := old.close(); err != nil {
+		c.cfg.Log.Warn("the damaged log was not closed cleanly", "err", err)
+	}
+	if err := c.setAside(old.quorum, cause); err != nil {
+		return fmt.Errorf("%w; its cause: %w", err, cause)
+	}
+	return c.sit(old.quorum)
+}

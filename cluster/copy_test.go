@@ -1,0 +1,220 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+)
+
+// current starts a cluster, and waits until all its voters have their copies and have recorded
+// that.
+func current(t *testing.T, n int) []*testNode {
+	t.Helper()
+	nodes := founded(t, n)
+	for _, n := range nodes {
+		waitReady(t, n)
+	}
+	return nodes
+}
+
+func waitReady(t *testing.T, n *testNode) {
+	t.Helper()
+	waitFor(t, n.cfg.NodeName+" to be ready", func() string {
+		if err := n.Metadata().Ready(t.Context()); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
+}
+
+func set(t *testing.T, nodes []*testNode, value string) {
+	t.Helper()
+	waitFor(t, "a write", func() string {
+		if err := leaderOf(t, nodes).Apply(t.Context(), raftfsm.PutSetting("key", value)); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
+}
+
+func waitValue(t *testing.T, want string, nodes ...*testNode) {
+	t.Helper()
+	for _, n := range nodes {
+		waitFor(t, n.cfg.NodeName+" to have "+want, func() string {
+			if got := n.fsm.Setting("key"); got != want {
+				return "it has " + got + "."
+			}
+			return ""
+		})
+	}
+}
+
+// change overwrites all places at which a node's log has a text.
+func change(t *testing.T, n *testNode, text string) {
+	t.Helper()
+	path := filepath.Join(n.cfg.DataDir, logFile)
+	raw, err := os.ReadFile(path)
+	if err != nil || !bytes.Contains(raw, []byte(text)) {
+		t.Fatalf("%s lacks %q: %v", path, text, err)
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for at := range raw {
+		if bytes.HasPrefix(raw[at:], []byte(text)) {
+			if _, err := f.WriteAt([]byte("#"), int64(at)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+func TestAnyTwoOfThreeContinueAfterAllHaveLeft(t *testing.T) {
+	t.Parallel()
+	nodes := current(t, 3)
+	for i, n := range nodes {
+		if i < 2 {
+			set(t, nodes[i:], fmt.Sprint("value ", i))
+		}
+		if keepsVote, _ := n.Resign(t.Context()); !keepsVote { // the last one has nobody to hand over to
+			t.Errorf("node %d has lost its vote", i)
+		}
+		n.kill()
+	}
+	back := []*testNode{start(t, nodes[0].cfg), start(t, nodes[1].cfg)}
+	waitValue(t, "value 1", back...)
+}
+
+// Raft lets a node without a log vote for anybody. With that vote, the node that missed a write
+// would lead, and overwrite the only copy of that write.
+func TestVoterThatLostItsLogDoesNotElectAStaleLeader(t *testing.T) {
+	t.Parallel()
+	nodes := current(t, 3)
+	stale, wiped, good := nodes[0], nodes[1], nodes[2]
+	stale.kill()
+	set(t, nodes[1:], "acknowledged")
+	wiped.kill()
+	good.kill()
+	if err := os.Remove(filepath.Join(wiped.cfg.DataDir, logFile)); err != nil {
+		t.Fatal(err)
+	}
+	stale, wiped = start(t, stale.cfg), start(t, wiped.cfg)
+	waitFor(t, "the stale node to be refused", func() string {
+		if stale.Leadership().Self {
+			t.Fatal("the stale node leads")
+		}
+		if since := time.Since(stale.opened); since < 6*stale.cfg.withDefaults().timing().election {
+			return "it has had " + since.String()
+		}
+		return ""
+	})
+	if err := wiped.Metadata().Ready(t.Context()); err == nil {
+		t.Error("the node without a log is ready")
+	}
+	good = start(t, good.cfg)
+	waitValue(t, "acknowledged", stale, wiped, good)
+	waitReady(t, wiped)
+	good.kill()
+	set(t, []*testNode{stale, wiped}, "with its vote")
+}
+
+// Without TLS, the new node answers at the address of the old one.
+func TestHostWithANewDiskDoesNotVoteForItsFormerNode(t *testing.T) {
+	t.Parallel()
+	nodes := current(t, 3)
+	stale, wiped, good := nodes[0], nodes[1], nodes[2]
+	stale.kill()
+	set(t, nodes[1:], "acknowledged")
+	wiped.kill()
+	good.kill()
+	fresh := config(t, wiped.cfg.NodeName, gossipAddr(stale.cfg))
+	fresh.Bind, fresh.Advertise = wiped.cfg.Bind, wiped.cfg.Advertise
+	stale, wiped = start(t, stale.cfg), start(t, fresh)
+	waitFor(t, "the stale node to be refused", func() string {
+		if stale.Leadership().Self {
+			t.Fatal("the stale node leads")
+		}
+		if since := time.Since(stale.opened); since < 6*stale.cfg.withDefaults().timing().election {
+			return "it has had " + since.String()
+		}
+		return ""
+	})
+	good = start(t, good.cfg)
+	waitValue(t, "acknowledged", stale, wiped, good)
+	waitReady(t, wiped)
+}
+
+func TestDamagedMetadataIsReplaced(t *testing.T) {
+	t.Parallel()
+	for _, running := range []bool{false, true} {
+		t.Run(fmt.Sprint("running ", running), func(t *testing.T) {
+			t.Parallel()
+			nodes := current(t, 3)
+			set(t, nodes, "a long value")
+			waitValue(t, "a long value", nodes...)
+			n := leaderOf(t, nodes)
+			if running {
+				change(t, n, "a long value")
+				if found, err := n.Metadata().Verify(t.Context(), damage.Now); err != nil || len(found) != 1 {
+					t.Fatalf("found %v, %v", found, err)
+				}
+			} else {
+				n.kill()
+				change(t, n, "a long value")
+				n = start(t, n.cfg)
+			}
+			waitReady(t, n)
+			waitValue(t, "a long value", n)
+			if found, err := n.Metadata().Verify(t.Context(), damage.Now); err != nil || len(found) > 0 {
+				t.Errorf("afterwards: %v, %v", found, err)
+			}
+		})
+	}
+}
+
+func TestSingleNodeRewritesItsDamagedLog(t *testing.T) {
+	t.Parallel()
+	n := current(t, 1)[0]
+	set(t, []*testNode{n}, "a long value")
+	change(t, n, "a long value")
+	if found, err := n.Metadata().Verify(t.Context(), damage.Now); err != nil || len(found) != 1 {
+		t.Fatalf("found %v, %v", found, err)
+	}
+	waitFor(t, "the damage to go", func() string {
+		if open := n.guard.Damage.Open(); len(open) > 0 {
+			return fmt.Sprint(open)
+		}
+		return ""
+	})
+	n.kill()
+	waitValue(t, "a long value", start(t, n.cfg))
+}
+
+func TestRemovedVoterLeavesOneVoterAndAStandby(t *testing.T) {
+	t.Parallel()
+	nodes := current(t, 3)
+	leader := leaderOf(t, nodes)
+	gone, rest := without(nodes, leader)[0], without(nodes, leader)[1]
+	gone.kill()
+	if err := leader.Remove(t.Context(), gone.cfg.NodeID); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "one voter and a standby", func() string {
+		voters, standbys := leader.configuredVoters(), leader.Standbys()
+		if len(voters) != 1 || len(standbys) != 1 || slices.Contains(standbys, gone.cfg.NodeID) {
+			return fmt.Sprint(voters, standbys)
+		}
+		return ""
+	})
+	set(t, []*testNode{leader, rest}, "copied")
+	waitValue(t, "copied", leader, rest)
+}

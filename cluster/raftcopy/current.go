@@ -1,0 +1,98 @@
+package raftcopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+)
+
+const (
+	// inFlight is how long entries that the leader has may take to arrive at a follower that keeps up.
+	inFlight = 500 * time.Millisecond
+	// lookAgain is the delay between two looks at the log. Raft doesn't announce new entries.
+	lookAgain = 10 * time.Millisecond
+	// askAgain is the delay before a node that abstains asks the leader again.
+	askAgain = 100 * time.Millisecond
+)
+
+// Ready returns an error unless this node votes, and has a good copy with everything that was
+// acknowledged before the call. Damage that nothing can heal doesn't count: waiting won't help.
+func (s *Seat) Ready(ctx context.Context) error {
+	for _, f := range s.guard.Damage.Open() {
+		if f.State == damage.Found {
+			return fmt.Errorf("it is getting a new copy, because %s", f.Cause)
+		}
+	}
+	committed := s.Raft.CommitIndex()
+	if err := s.hasLog(ctx); err != nil {
+		return err
+	}
+	if !slices.Contains(raftlink.Voters(s.Raft), s.guard.cfg.NodeID) {
+		return errors.New("it has no vote yet")
+	}
+	if applied := s.Raft.AppliedIndex(); applied < committed {
+		return fmt.Errorf("it has applied %d of %d entries", applied, committed)
+	}
+	return nil
+}
+
+// hasLog returns an error unless this node has the entries that the leader had at the call.
+func (s *Seat) hasLog(ctx context.Context) error {
+	leader := s.leader()
+	switch {
+	case s.Raft.State() == raft.Leader:
+		return nil
+	case leader == "":
+		return errors.New("it knows no leader")
+	}
+	theirs, err := s.Ask(leader)
+	if err != nil {
+		return fmt.Errorf("ask the leader: %w", err)
+	}
+	if !theirs.Leads {
+		return errors.New("the leader is changing")
+	}
+	ctx, cancel := context.WithTimeout(ctx, inFlight)
+	defer cancel()
+	for {
+		// A log that ends with an entry of the leader's term is the beginning of the leader's log.
+		index, term := s.lastEntry()
+		if term == theirs.Term && index >= theirs.LastIndex {
+			return nil
+		}
+		if !pause(ctx, lookAgain) {
+			return fmt.Errorf("it has %d of %d entries", min(index, theirs.LastIndex-1), theirs.LastIndex)
+		}
+	}
+}
+
+// catchUp ends an abstention when the node has the leader's log. That log has every entry that was
+// committed with this node's help before it forgot them.
+func (s *Seat) catchUp(ctx context.Context) {
+	if !s.guard.Abstains() {
+		return
+	}
+	led := s.observe(func(data any) bool { _, is := data.(raft.LeaderObservation); return is })
+	for s.hasLog(ctx) != nil {
+		var again <-chan time.Time
+		if s.leader() != "" {
+			again = time.After(askAgain)
+		}
+		select {
+		case <-led:
+		case <-again:
+		case <-ctx.Done():
+			return
+		}
+	}
+	if err := s.guard.caughtUp(s.Founding); err != nil {
+		s.guard.cfg.Log.WarnContext(ctx, "could not tidy up after a copy was replaced", "err", err)
+	}
+}

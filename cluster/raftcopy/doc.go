@@ -1,0 +1,13 @@
+// Package raftcopy looks after one node's copy of a Raft group. The metadata, the keys and the
+// databases each have one, so they all behave alike towards operators.
+//
+// Raft assumes that a voter never forgets an entry or a vote. A voter that did could elect a leader
+// that lacks acknowledged writes. So a [Guard] keeps a [Mark] outside of the copy, which says how
+// far the log has been. A node whose log is deleted, cut, stale or set aside as damaged abstains
+// from elections until a leader has sent it everything again.
+//
+// A [Seat] is the copy while Raft runs on it. It says whether the copy is current, hands leadership
+// over, and decides when a damaged copy can be replaced without costing the quorum.
+//
+// The package doesn't open or close Raft, and doesn't choose the members.
+package raftcopy

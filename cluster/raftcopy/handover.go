@@ -1,0 +1,45 @@
+package raftcopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+)
+
+// ErrNoHeir is returned by HandOver if no other voter could lead.
+var ErrNoHeir = errors.New("no other voter with a current copy answers")
+
+// mostBehind is how many entries a member that keeps up may lack.
+const mostBehind = 512
+
+func keepsUp(theirs raftlink.Standing, ours uint64) bool {
+	return theirs.LastIndex > 0 && theirs.LastIndex+mostBehind >= ours
+}
+
+// HandOver makes another voter the leader. With fit, it considers only those that are fit. Raft
+// itself may choose an absent voter, and refuses all writes until it has given up on that one.
+func (s *Seat) HandOver(ctx context.Context, fit func(nodeID string) bool) error {
+	if s.Raft.State() != raft.Leader {
+		return raft.ErrNotLeader
+	}
+	ours, others := s.Raft.LastIndex(), s.askVoters()
+	err := ErrNoHeir
+	for _, id := range slices.SortedFunc(maps.Keys(others), func(a, b string) int {
+		return cmp.Or(cmp.Compare(others[b].LastIndex, others[a].LastIndex), cmp.Compare(a, b))
+	}) {
+		if !keepsUp(others[id], ours) || fit != nil && !fit(id) {
+			continue
+		}
+		err = wait(ctx, s.Raft.LeadershipTransferToServer(raft.ServerID(id), raftlink.Address(id, s.Addr(id))))
+		if err == nil || ctx.Err() != nil || s.Raft.State() != raft.Leader {
+			break
+		}
+	}
+	return err
+}

@@ -1,0 +1,109 @@
+package raftcopy
+
+import (
+	"errors"
+	"io"
+	"runtime"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+)
+
+// Watch returns a store that ends the seat when it comes across damage. It belongs below the
+// watchdog, which would repeat a write to a damaged file without end.
+func (s *Seat) Watch(store raftlink.Store) raftlink.Store { return watched{store, s} }
+
+type watched struct {
+	raftlink.Store
+
+	seat *Seat
+}
+
+// GetLog doesn't return if the entry is damaged and Raft runs. Raft would panic if it has to apply
+// that entry, so the goroutine ends with the seat instead.
+func (w watched) GetLog(index uint64, l *raft.Log) error {
+	err := w.check(w.Store.GetLog(index, l))
+	if damage.Is(err) && w.seat.running.Load() {
+		<-w.seat.Done
+		runtime.Goexit()
+	}
+	return err
+}
+
+func (w watched) StoreLog(l *raft.Log) error        { return w.check(w.Store.StoreLog(l)) }
+func (w watched) StoreLogs(l []*raft.Log) error     { return w.check(w.Store.StoreLogs(l)) }
+func (w watched) DeleteRange(from, to uint64) error { return w.check(w.Store.DeleteRange(from, to)) }
+func (w watched) Set(key, value []byte) error       { return w.check(w.Store.Set(key, value)) }
+
+func (w watched) SetUint64(key []byte, value uint64) error {
+	return w.check(w.Store.SetUint64(key, value))
+}
+
+func (w watched) Get(key []byte) ([]byte, error) {
+	value, err := w.Store.Get(key)
+	return value, w.check(err)
+}
+
+func (w watched) GetUint64(key []byte) (uint64, error) {
+	value, err := w.Store.GetUint64(key)
+	return value, w.check(err)
+}
+
+func (w watched) check(err error) error {
+	if damage.Is(err) {
+		w.seat.guard.found(err)
+		w.seat.giveUp(err)
+	}
+	return err
+}
+
+// Votes returns a store that refuses votes while the node abstains. The transport can't stop a node
+// that votes for itself, because an old entry names it as the only voter.
+func (s *Seat) Votes(store raft.StableStore) raft.StableStore { return votes{store, s.guard} }
+
+type votes struct {
+	raft.StableStore
+
+	guard *Guard
+}
+
+func (v votes) SetUint64(key []byte, value uint64) error {
+	if string(key) == "LastVoteTerm" && v.guard.Abstains() { // Raft's own key
+		return raftlink.ErrAbstains
+	}
+	return v.StableStore.SetUint64(key, value)
+}
+
+// WatchSnapshots returns a store that reports the damage that it comes across.
+func (s *Seat) WatchSnapshots(store raft.SnapshotStore) raft.SnapshotStore {
+	return snapshots{store, s}
+}
+
+type snapshots struct {
+	raft.SnapshotStore
+
+	seat *Seat
+}
+
+func (s snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, content, err := s.SnapshotStore.Open(id)
+	if damage.Is(err) {
+		s.seat.Suspect(err)
+	}
+	return meta, content, err
+}
+
+// Explain returns the error of starting Raft together with the damage that caused it, if any. Raft
+// keeps only the text of its stores' errors.
+func (s *Seat) Explain(err error) error {
+	select {
+	case cause := <-s.unfit:
+		return errors.Join(cause, err)
+	case cause := <-s.suspected:
+		return errors.Join(cause, err)
+	default:
+		return err
+	}
+}

@@ -1,0 +1,84 @@
+package raftgroup
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+)
+
+// leaveAgain is the delay between two looks at a group that this node is leaving. A follower's
+// configuration changes without notice.
+const leaveAgain = 50 * time.Millisecond
+
+// Resign hands the leadership over if another voter can take it, now and whenever this node is
+// elected again. Run must be running.
+func (g *Group[S]) Resign(ctx context.Context) error {
+	g.mu.Lock()
+	g.leaving = true
+	g.mu.Unlock()
+	s := g.Current()
+	if s == nil {
+		return nil
+	}
+	err := g.stepBack(ctx, s)
+	if errors.Is(err, raftcopy.ErrNoHeir) || errors.Is(err, raft.ErrNotLeader) {
+		return nil
+	}
+	return err
+}
+
+// stepBack hands the leadership over if this node is leaving, or if its disk is nearly full and
+// that of another voter isn't.
+func (g *Group[S]) stepBack(ctx context.Context, s *Seat[S]) error {
+	g.mu.Lock()
+	leaving := g.leaving
+	g.mu.Unlock()
+	if !leaving && !g.cfg.Cramped(g.cfg.NodeID) {
+		return nil
+	}
+	s.handing.Lock()
+	defer s.handing.Unlock()
+	return s.copy.HandOver(ctx, func(id string) bool { return leaving || !g.cfg.Cramped(id) && g.cfg.Full() == nil })
+}
+
+// Leave waits until another node has this node's vote, and so its data. Call it when the node has
+// lost its vote for the metadata. It returns early if the group can't change its members.
+func (g *Group[S]) Leave(ctx context.Context) error {
+	for possible := time.Now(); ; {
+		s := g.Current()
+		if s == nil || !slices.Contains(raftlink.Voters(s.Raft), g.cfg.NodeID) {
+			return nil
+		}
+		if g.mayMove(s) {
+			possible = time.Now()
+		} else if time.Since(possible) > 3*g.timing.election {
+			return errors.New("the group has no leader, or no other voter answers")
+		}
+		select {
+		case <-time.After(leaveAgain):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// mayMove reports whether the group has a leader, and other nodes that can take this node's place.
+func (g *Group[S]) mayMove(s *Seat[S]) bool {
+	if _, leader := s.Raft.LeaderWithID(); leader == "" {
+		return false
+	}
+	wanted := g.wantedGroup().GetVoters()
+	return len(wanted) > 0 && !slices.ContainsFunc(wanted, func(v *placeOf) bool {
+		if v.GetNodeId() == g.cfg.NodeID {
+			return true
+		}
+		_, err := g.ask(s, leaver, v.GetNodeId())
+		return err != nil
+	})
+}

@@ -1,0 +1,41 @@
+package raftlink
+
+import (
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
+
+// Voters returns the ids of the voters in the newest configuration.
+func Voters(r *raft.Raft) []string { return members(r, raft.Voter) }
+
+// Standbys returns the ids of the members without a vote in the newest configuration.
+func Standbys(r *raft.Raft) []string { return members(r, raft.Nonvoter) }
+
+func members(r *raft.Raft, suffrage raft.ServerSuffrage) (ids []string) {
+	f := r.GetConfiguration()
+	if f.Error() != nil {
+		return nil
+	}
+	for _, s := range f.Configuration().Servers {
+		if s.Suffrage == suffrage {
+			ids = append(ids, string(s.ID))
+		}
+	}
+	return ids
+}
+
+// RecordedAddr returns the address of a node for Raft's configuration.
+//
+// A member keeps its address: Raft dials the one from gossip anyway, and has a data race when it
+// changes. Raft also refuses duplicates. A member that has moved, or whose host was installed
+// again, may still have the address of a new node.
+func RecordedAddr(members []raft.Server, nodeID, addr string) raft.ServerAddress {
+	if n := slices.IndexFunc(members, func(m raft.Server) bool { return string(m.ID) == nodeID }); n >= 0 {
+		return members[n].Address
+	}
+	if slices.ContainsFunc(members, func(m raft.Server) bool { return string(m.Address) == addr }) {
+		return Address(nodeID, addr) // nodes of the first release can't dial it, but they ask gossip first
+	}
+	return raft.ServerAddress(addr)
+}

@@ -1,0 +1,44 @@
+package operator
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// promotedWithin is how long after its start a node may expect to replace a missing voter.
+const promotedWithin = 10 * time.Second
+
+// Ready returns an error if this node is a voter, or is about to become one, and lacks a good,
+// current copy of any group. So the next host can be restarted when it returns nil. status is the
+// leader's: a node that has lost its copy doesn't know that it votes.
+func (s *Service) Ready(ctx context.Context, status *pb.GetClusterStatusResponse) error {
+	if self, _ := s.cluster.Member(s.cfg.NodeID); self.AgentOnly {
+		return nil
+	}
+	if !slices.Contains(status.GetVoters(), s.cfg.NodeName) {
+		if len(status.GetVoters()) > 1 && time.Since(s.started) < promotedWithin && hasAbsent(status.GetCopies()) {
+			return rpc.Errorf(rpc.NoLeader, "this node is about to replace a missing voter")
+		}
+		return nil
+	}
+	var checks errgroup.Group
+	for _, g := range s.groups() {
+		checks.Go(func() error {
+			if err := s.copies[g.Name].Ready(ctx); err != nil {
+				return rpc.Errorf(rpc.NoLeader, "this voter's copy of the %s is not current: %s", g.Name, err.Error())
+			}
+			return nil
+		})
+	}
+	return checks.Wait()
+}
+
+func hasAbsent(all []*pb.DataCopies) bool {
+	return len(all) > 0 && slices.ContainsFunc(all[0].GetLacking(), (*pb.LackingCopy).GetAbsent)
+}
