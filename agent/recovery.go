@@ -46,6 +46,9 @@ func (a *Agent) openJournal() error {
 	a.journal = j
 	a.epoch, a.term = number(found.Meta[metaEpoch]), number(found.Meta[metaTerm])
 	a.version.recovered = number(found.Meta[metaVersion])
+	if slices.ContainsFunc(found.Damage, func(d journal.Damage) bool { return !d.Torn }) {
+		a.version.recovered = 0 // like an older copy of the disk: the voters' records replace these
+	}
 	a.version.newest.Store(a.version.recovered)
 	a.version.saved.Store(a.version.recovered)
 	slices.SortFunc(found.Records, func(a, b *pb.Instance) int { // retention expects the oldest end first

@@ -136,6 +136,21 @@ func TestReturnedVoterLearnsWhatEndedOnANodeThatHasLeft(t *testing.T) {
 	}
 }
 
+// In seed 162 of the simulation, a node with a damaged journal sent the leader its copy of itself.
+func TestCopyOfAnOutdatedJournalDoesNotReplaceANewerOne(t *testing.T) {
+	s, _, c := leads(t)
+	s.ledger.JournalHeard("n3", &pb.JournalState{Version: 4})
+	hearOfN3(s, 5)
+	restarted := beside(s, "n1", threeVoters{c, "me"}, "")
+	restarted.ledger.JournalHeard("n3", &pb.JournalState{Version: 3, Recovered: true})
+	restarted.ledger.NodeListed("n3", ledger.Position{BootID: "next boot", Seq: 1}, nil)
+	restarted.reporters.copied("n3", -time.Minute) // it stays the most recent one
+	connect(t, s, restarted)
+	if _, err := s.pullCopies(t.Context(), cluster.Member{NodeID: "n1"}, []string{"n3"}); err != nil || s.ledger.Get("i") == nil {
+		t.Errorf("the leader has forgotten the instance: %v", err)
+	}
+}
+
 // An old file would look as if its voter had been away, although it has only restarted.
 func TestFileOfCopiesStaysRecentWhileInstancesWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -132,7 +132,18 @@ func (s *Server) leftWithInstances() (ids []string) {
 
 // pullCopies fetches a voter's copies of some nodes, and keeps those that are newer than this
 // node's. It also adopts and returns the voter's list of instances that no node has.
-func (s *Server) pullCopies(ctx context.Context, voter cluster.Member, of []string) (orphans orphanList, err error) {
+func (s *Server) pullCopies(ctx context.Context, voter cluster.Member, of []string) (orphanList, error) {
+	return s.pullCopiesWith(ctx, voter, of, func(head *pb.ListCopiesResponse, silentFor time.Duration, all []*pb.Instance) {
+		// A voter that has restarted accepts any journal, also one that this node knows to be outdated.
+		if from := head.GetRecovered(); from == nil || from.GetVersion() >= s.ledger.JournalVersion(head.GetNodeId()) {
+			s.takeCopy(head, silentFor, all)
+		}
+	})
+}
+
+// pullCopiesWith is like pullCopies, but passes the copies to take.
+func (s *Server) pullCopiesWith(ctx context.Context, voter cluster.Member, of []string,
+	take func(head *pb.ListCopiesResponse, silentFor time.Duration, all []*pb.Instance)) (orphans orphanList, err error) {
 	conn, err := s.peers.Conn(voter.NodeID, voter.RPCAddr)
 	if err != nil {
 		return orphans, err
@@ -159,7 +170,7 @@ func (s *Server) pullCopies(ctx context.Context, voter cluster.Member, of []stri
 			s.takeOrphans(all, piece.GetSilentFor())
 			orphans = orphanList{all, piece.GetSettled()}
 		} else if slices.Contains(of, id) {
-			s.takeCopy(piece, piece.GetSilentFor().AsDuration(), all)
+			take(piece, piece.GetSilentFor().AsDuration(), all)
 		}
 		all = nil
 	}
@@ -212,7 +223,7 @@ func (s *Server) catchUp(ctx context.Context, req *pb.CheckNodeRequest) error {
 	if !ok {
 		return rpc.Errorf(rpc.NoLeader, "node %s knows no leader to ask for its copy of node %s", s.cfg.NodeName, id)
 	}
-	if _, err := s.pullCopies(ctx, leader, []string{id}); err != nil {
+	if _, err := s.pullCopiesWith(ctx, leader, []string{id}, s.takeCopy); err != nil {
 		return fmt.Errorf("ask node %s for its copy of node %s: %w", leader.Name, id, err)
 	}
 	if s.isNews(id, positionOf(req), req.GetSilentFor().AsDuration()) {
@@ -245,7 +256,8 @@ func (s *Server) copyOf(nodeID string) (head *pb.ListCopiesResponse, all []*pb.I
 	if at.BootID == "" || !ever {
 		return nil, nil
 	}
-	return &pb.ListCopiesResponse{NodeId: nodeID, BootId: at.BootID, Seq: at.Seq, SilentFor: durationpb.New(silent)}, all
+	return &pb.ListCopiesResponse{NodeId: nodeID, BootId: at.BootID, Seq: at.Seq, SilentFor: durationpb.New(silent),
+		Recovered: s.ledger.Recovered(nodeID)}, all
 }
 
 func (s *Server) sendCopies(stream pb.ControlPlaneService_ListCopiesServer, head *pb.ListCopiesResponse,

@@ -312,6 +312,7 @@ func (s *Server) checkNode(ctx context.Context, nodeID string) *pb.CheckNodeResp
 	m, _ := s.lastKnown(nodeID)
 	at := s.ledger.Position(nodeID)
 	seen := &pb.CheckNodeResponse{Alive: reachable(m), Reporting: s.reporters.reporting(nodeID), BootId: at.BootID, Seq: at.Seq}
+	seen.JournalVersion = s.ledger.JournalVersion(nodeID)
 	if silent, ever := s.reporters.silence(nodeID); ever {
 		seen.SilentFor = durationpb.New(silent)
 	}

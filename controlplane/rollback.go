@@ -2,7 +2,10 @@ package controlplane
 
 import (
 	"context"
+	"sync"
+	"time"
 
+	"github.com/wasmatrix/wasmatrix/cluster"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -10,12 +13,19 @@ import (
 // If a host is restored from an older copy of its disk, its agent's journal lists instances that
 // were stopped since, and lacks newer ones. The voters' records of the node are newer then. So they
 // keep them, and the leader declares the node's earlier life lost when it registers. That starts
-// what was live elsewhere, and the agent drops what it has recovered.
+// what was live elsewhere, and the agent drops what it has recovered. A damaged journal counts as
+// an older one.
 
 // replaceOutdated declares the earlier life of a node lost if it has returned with an older
 // journal.
 func (s *Server) replaceOutdated(ctx context.Context, l *lead, nodeID string, journal *pb.JournalState) error {
-	if !journal.GetRecovered() || !s.ledger.JournalHeard(nodeID, journal) {
+	if !journal.GetRecovered() {
+		return nil
+	}
+	if err := s.askForLaterLife(ctx, nodeID, journal.GetVersion()); err != nil {
+		return rpc.Errorf(rpc.CommunicationFailure, "a voter has newer records than the node, but did not send them: %w", err)
+	}
+	if !s.ledger.JournalHeard(nodeID, journal) {
 		return nil
 	}
 	if err := l.waitRecovered(ctx); err != nil {
@@ -32,4 +42,54 @@ func (s *Server) replaceOutdated(ctx context.Context, l *lead, nodeID string, jo
 		return rpc.Errorf(rpc.CommunicationFailure, "node %s has older data than the cluster knows of; try again", m.Name)
 	}
 	return nil
+}
+
+// askForLaterLife fetches the copy of a node from a voter that knows a later version of its journal
+// than the node itself. The leader may know less: it may have restarted too, or be that node.
+func (s *Server) askForLaterLife(ctx context.Context, nodeID string, version uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
+	defer cancel()
+	voter, heard := s.latestJournal(ctx, nodeID)
+	if heard <= version || heard < s.ledger.JournalVersion(nodeID) {
+		return nil
+	}
+	_, err := s.pullCopiesWith(ctx, voter, []string{nodeID}, func(head *pb.ListCopiesResponse, silentFor time.Duration,
+		all []*pb.Instance) {
+		s.copying.Lock()
+		defer s.copying.Unlock()
+		s.ledger.JournalHeard(nodeID, &pb.JournalState{Version: heard}) // rejects new report streams
+		s.reporters.begin(nodeID)                                       // ends the open one
+		s.reporters.end(nodeID)
+		s.ledger.NodeListed(nodeID, positionOf(head), s.ledger.Trusted(nodeID, positionOf(head), all))
+		s.reporters.copied(nodeID, silentFor)
+	})
+	return err
+}
+
+// latestJournal returns the highest version of a node's journal that another voter knows, and that
+// voter. It doesn't ask voters that are known to be away.
+func (s *Server) latestJournal(ctx context.Context, nodeID string) (voter cluster.Member, version uint64) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	var (
+		asking sync.WaitGroup
+		mu     sync.Mutex // guards the results
+	)
+	for _, id := range s.cluster.Voters() {
+		m, _ := s.lastKnown(id)
+		// Gossip may need longer than an election to see a voter.
+		if id == s.cfg.NodeID || id == nodeID || !reachable(m) && time.Since(s.started) > unseenWithin {
+			continue
+		}
+		asking.Go(func() {
+			seen, err := s.askAbout(ctx, m, &pb.CheckNodeRequest{NodeId: nodeID})
+			mu.Lock()
+			defer mu.Unlock()
+			if err == nil && seen.GetJournalVersion() > version {
+				voter, version = m, seen.GetJournalVersion()
+			}
+		})
+	}
+	asking.Wait()
+	return voter, version
 }

@@ -23,6 +23,8 @@ func (p Position) includes(other Position) bool {
 type node struct {
 	at      Position // up to which change they are known
 	journal uint64   // the last version of the agent's journal
+	// Set while the records are from a journal that no leader has accepted yet.
+	recovered *pb.JournalState
 	// The node's epoch in the metadata. The node has lost the live instances that it accepted in a
 	// lower one.
 	epoch  uint64
@@ -222,8 +224,21 @@ func (g *Ledger) JournalHeard(nodeID string, journal *pb.JournalState) (outdated
 	defer g.mu.Unlock()
 	n := g.node(nodeID)
 	if journal.GetRecovered() {
-		return journal.GetVersion() < n.journal
+		if outdated = journal.GetVersion() < n.journal; !outdated {
+			n.recovered = journal
+		}
+		return outdated
 	}
-	n.journal = journal.GetVersion()
+	n.journal, n.recovered = journal.GetVersion(), nil
 	return false
+}
+
+// Recovered returns the journal that a node's records are from, or nil if a leader has accepted it.
+func (g *Ledger) Recovered(nodeID string) *pb.JournalState {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	if n := g.nodes[nodeID]; n != nil {
+		return n.recovered
+	}
+	return nil
 }

@@ -123,6 +123,25 @@ func TestInstancesOfALostNodeOutliveTheLeaderThatDeclaredIt(t *testing.T) {
 	}
 }
 
+// Only a follower still knows what ran on a node whose journal is damaged.
+func TestInstancesOutliveADamagedJournalWhileTheLeaderRestarts(t *testing.T) {
+	for seed := range uint64(6) {
+		play(t, seed, 3, func(s scene) {
+			s.must(s.startFleet(s.t.Context(), s.random))
+			time.Sleep(2 * time.Second)
+			damaged, other := s.sim.nodes[0], s.sim.nodes[1]
+			s.must(errors.Join(damaged.kill(), other.kill()))
+			for spot := range uint64(4) {
+				_, err := chaos.Damage(chaos.Fault{Kind: []chaos.Kind{chaos.Flip, chaos.Delete}[seed%2], Spot: spot},
+					lastEntry, filepath.Join(damaged.dir, "2"))
+				s.must(err)
+			}
+			s.must(errors.Join(damaged.start(), other.start()))
+			s.must(s.sim.formed(s.t.Context()))
+		})
+	}
+}
+
 // awaitLoss returns as soon as a voter knows that a node was declared lost.
 func (s scene) awaitLoss(voter, lost *node) {
 	for limit := time.After(time.Minute); ; {

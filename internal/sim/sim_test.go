@@ -39,7 +39,7 @@ var faults = []chaos.Kind{
 // harms are the simulated faults that destroy data.
 var harms = slices.Concat(
 	slices.Repeat([]chaos.Harm{{Kind: chaos.Wipe}}, 6),
-	chaos.Harms([]chaos.Kind{chaos.Flip, chaos.Truncate, chaos.Delete}, false, chaos.Copies, chaos.Claims),
+	chaos.Harms([]chaos.Kind{chaos.Flip, chaos.Truncate, chaos.Delete}, false, chaos.Journal, chaos.Copies, chaos.Claims),
 )
 
 // shapeOf returns the size of a seed's schedule.
