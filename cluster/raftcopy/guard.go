@@ -139,7 +139,7 @@ func (g *Guard) Compare(f raftlink.Founding, dir string, store raftlink.Store, s
 	case err != nil:
 		return err
 	}
-	g.found(damage.Errorf(dir, "it is missing or stale: it ends at entry %d in term %d, and has had entry %d and term %d",
+	g.found(m.Voters, damage.Errorf(dir, "it is missing or stale: it ends at entry %d in term %d, but has had entry %d and term %d",
 		index, term, m.Index, m.Term))
 	if term < m.Term { // a deposed leader must not find a follower here
 		return store.SetUint64(keyTerm, m.Term)
@@ -165,10 +165,10 @@ func endOf(store raftlink.Store, snapshots raft.SnapshotStore) (index, term uint
 	return index, term, nil
 }
 
-// found records that the whole copy is damaged.
-func (g *Guard) found(cause error) {
+// found records that the whole copy of a group with these voters is damaged.
+func (g *Guard) found(voters []string, cause error) {
 	g.Damage.Found(wholeCopy, cause)
-	if slices.Equal(g.Mark().Voters, []string{g.cfg.NodeID}) {
+	if slices.Equal(voters, []string{g.cfg.NodeID}) {
 		g.Damage.Lost(wholeCopy)
 	}
 }
@@ -182,7 +182,7 @@ func (g *Guard) Refuse(cause error) {
 // SetAside moves the files of a damaged copy away, so that the node starts without any. They are
 // deleted when the node has a new copy. Raft must not be running.
 func (g *Guard) SetAside(f raftlink.Founding, cause error, paths ...string) error {
-	g.found(cause)
+	g.found(g.Mark().Voters, cause)
 	if err := g.change(f, func(m *Mark) { m.Abstains = true }); err != nil {
 		return err
 	}

@@ -98,7 +98,7 @@ func (s *Seat) mend(ctx context.Context, cause error) bool {
 			s.guard.Damage.Healed(wholeCopy)
 			return true
 		}
-		s.guard.found(cause)
+		s.guard.found(raftlink.Voters(s.Raft), cause)
 	}
 }
 

@@ -69,14 +69,21 @@ func (s *Seat) Wait() { s.work.Wait() }
 const (
 	// markEvery is how often the mark follows the log. Each change costs two syncs.
 	markEvery = 5 * time.Second
-	// markSoon applies after a change of the leader, which usually means a new term or new voters.
+	// markSoon applies after a change of the leader or the members, which means a new term or new
+	// voters.
 	markSoon = 500 * time.Millisecond
 )
 
 // keepMark records how far the log is. A node outside of the group has no leader, and needs no
 // timer.
 func (s *Seat) keepMark(ctx context.Context) {
-	changed := s.observe(func(data any) bool { _, is := data.(raft.LeaderObservation); return is })
+	changed := s.observe(func(data any) bool {
+		switch data.(type) {
+		case raft.LeaderObservation, raft.PeerObservation:
+			return true
+		}
+		return false
+	})
 	defer s.record(ctx)
 	for due := time.After(markSoon); ; {
 		select {

@@ -53,7 +53,7 @@ func (w watched) GetUint64(key []byte) (uint64, error) {
 
 func (w watched) check(err error) error {
 	if damage.Is(err) {
-		w.seat.guard.found(err)
+		w.seat.guard.Damage.Found(wholeCopy, err)
 		w.seat.giveUp(err)
 	}
 	return err

@@ -136,9 +136,9 @@ func (g *Group[S]) sit(ctx context.Context, p place) error {
 
 // replaceable reports whether other voters may have what the copy of a place has.
 func (g *Group[S]) replaceable(p place) bool {
-	voters := g.guard.Mark().Voters
-	if len(voters) == 0 { // an older version has written the copy
-		voters = g.wantedMembers()
+	voters := slices.Clone(g.guard.Mark().Voters)
+	for _, v := range g.wantedGroup().GetVoters() { // the mark may be missing, or lag behind
+		voters = append(voters, v.GetNodeId())
 	}
 	return !p.Pending && slices.ContainsFunc(voters, func(id string) bool { return id != g.cfg.NodeID })
 }
