@@ -95,6 +95,7 @@ func (s *Server) keepCopies(ctx context.Context) {
 		wroteAt time.Time
 		warned  bool
 	)
+	defer s.keepLastCopies(ctx)
 	for ctx.Err() == nil {
 		began, changed := time.Now(), s.cluster.Changed()
 		_, more := s.ledger.Waiting()
@@ -120,9 +121,33 @@ func (s *Server) keepCopies(ctx context.Context) {
 	}
 }
 
-// silentCopies returns this voter's copies of the nodes that don't report to it, and the instances
-// that no node has. The positions include nodes without instances.
-func (s *Server) silentCopies() (copies []*pb.ListCopiesResponse, positions map[string]ledger.Position) {
+// keepLastCopies stores the copies of all nodes if this voter's departure ends the quorum. The
+// nodes that stop later can't move their instances, and may not be among those that are started
+// again.
+func (s *Server) keepLastCopies(ctx context.Context) {
+	voters, staying := s.cluster.Voters(), 0
+	for _, id := range voters {
+		if m, _ := s.member(id); id != s.cfg.NodeID && reachable(m) {
+			staying++
+		}
+	}
+	if self, _ := s.member(s.cfg.NodeID); self.State != "left" || len(voters) < 3 || staying > len(voters)/2 {
+		return
+	}
+	copies, _ := s.copiesOf(func(string) bool { return true })
+	if err := s.writeCopies(copies); err != nil {
+		s.cfg.Log.WarnContext(ctx, "can't store which instances the other nodes run", "path", s.cfg.CopiesPath, "err", err)
+	}
+}
+
+// silentCopies returns this voter's copies of the nodes that don't report to it.
+func (s *Server) silentCopies() ([]*pb.ListCopiesResponse, map[string]ledger.Position) {
+	return s.copiesOf(func(id string) bool { return !s.reporters.reporting(id) })
+}
+
+// copiesOf returns this voter's copies of some other nodes, and the instances that no node has. The
+// positions include nodes without instances.
+func (s *Server) copiesOf(wanted func(nodeID string) bool) (copies []*pb.ListCopiesResponse, positions map[string]ledger.Position) {
 	if !slices.Contains(s.cluster.Voters(), s.cfg.NodeID) {
 		return nil, nil
 	}
@@ -138,7 +163,7 @@ func (s *Server) silentCopies() (copies []*pb.ListCopiesResponse, positions map[
 		copies = append(copies, head)
 	}
 	for _, n := range s.fsm.Nodes() {
-		if id := n.GetNodeId(); id != s.cfg.NodeID && !s.reporters.reporting(id) {
+		if id := n.GetNodeId(); id != s.cfg.NodeID && wanted(id) {
 			positions[id] = s.ledger.Position(id)
 			keep(s.copyOf(id))
 		}
