@@ -64,6 +64,7 @@ var stateColors = map[string]string{
 
 // eventColors maps notable event types to colors.
 var eventColors = map[string]string{
+	"data.damaged": red, "data.lost": red,
 	"instance.crashed": red, "instance.lost": red, "node.lost": red, "capability.denied": red, "auth.denied": red,
 	"instance.restarted": yellow, "instance.relocated": yellow,
 	"instance.started": green, "node.joined": green,

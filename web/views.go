@@ -160,7 +160,7 @@ func (q question) EventTypes() []string {
 	known := []string{
 		"", "instance", "instance.started", "instance.stopped", "instance.crashed", "instance.restarted",
 		"instance.relocated", "instance.lost", "node", "leader", "capability", "capability.denied", "provider",
-		"auth.denied", "token", "app", "secret",
+		"auth.denied", "token", "app", "secret", "data",
 	}
 	if chosen := q.Value("type"); !slices.Contains(known, chosen) {
 		known = append(known, chosen)

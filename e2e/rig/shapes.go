@@ -73,6 +73,14 @@ type Status struct {
 	Instances map[string]int `json:"instances"`
 	Version   string         `json:"version"`
 	Warnings  []string       `json:"warnings"`
+	Copies    []struct {
+		Group   string   `json:"group"`
+		Good    []string `json:"good"`
+		Lacking []struct {
+			Node   string `json:"node"`
+			Reason string `json:"reason"`
+		} `json:"lacking"`
+	} `json:"copies"`
 }
 
 // Event is an event in the JSON output.
