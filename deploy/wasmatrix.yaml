@@ -46,6 +46,7 @@
 
 # Cluster behavior. Use the same values on all nodes.
 #voters: 3
+#min-voters: 3
 #gossip-profile: lan
 #timing-multiplier: 1
 #node-loss-grace: 2s

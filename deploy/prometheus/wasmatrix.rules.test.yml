@@ -11,6 +11,7 @@ tests:
       - {series: 'wasmatrix_raft_voters{cluster="c", instance="a:7402", state="alive"}', values: 3x80}
       - {series: 'wasmatrix_raft_voters{cluster="c", instance="a:7402", state="dead"}', values: 0x80}
       - {series: 'wasmatrix_raft_voters{cluster="c", instance="a:7402", state="left"}', values: 0x80}
+      - {series: 'wasmatrix_data_copy_lacking{cluster="c", instance="a:7402", group="keys", holder="b"}', values: 0x80}
       - {series: 'wasmatrix_cluster_nodes{cluster="c", instance="a:7402", state="alive"}', values: 3x80}
       - {series: 'wasmatrix_cluster_nodes{cluster="c", instance="a:7402", state="dead"}', values: 0x80}
       - {series: 'wasmatrix_cluster_nodes{cluster="c", instance="a:7402", state="suspect"}', values: 0x80}
@@ -155,6 +156,16 @@ tests:
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 5m
+  - name: a voter lacks a copy
+    interval: 15s
+    input_series:
+      - {series: 'wasmatrix_data_copy_lacking{cluster="c", instance="a:7402", group="keys", holder="b"}', values: 0x4 1x76}
+      - {series: 'wasmatrix_data_copy_lacking{cluster="c", instance="a:7402", group="keys", holder="d"}', values: 0x4 1x20 0x56}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="WasmatrixDataCopyLacking", alertstate="firing", severity="warning", cluster="c", holder="b"}', value: 1}
   - name: a node is dead
     interval: 15s
     input_series:

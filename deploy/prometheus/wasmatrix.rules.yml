@@ -40,6 +40,14 @@ groups:
           summary: 'Cluster {{ $labels.cluster }} loses its leader if one more voter fails'
           description: 'Only {{ $value }} voters are alive. Restart the dead voter or add a node.'
           runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/alerts.md#wasmatrixquorumatrisk
+      - alert: WasmatrixDataCopyLacking
+        expr: max by (cluster, holder) (wasmatrix_data_copy_lacking) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Node {{ $labels.holder }} has no good, current copy of the data of cluster {{ $labels.cluster }}'
+          description: 'The data has fewer copies than it should. wasmatrix status says why.'
+          runbook_url: https://github.com/wasmatrix/wasmatrix/blob/main/docs/alerts.md#wasmatrixdatacopylacking
       - alert: WasmatrixNodeDead
         expr: max by (cluster) (wasmatrix_cluster_nodes{state="dead"}) > 0
         for: 1m
