@@ -45,3 +45,12 @@ func BenchmarkConnectionWithSettings(b *testing.B) {
 		g.Close()
 	}
 }
+
+// The table is larger than SQLite's cache, so each block is read from the file.
+func BenchmarkScan(b *testing.B) {
+	g := founded(b, 1).leader().connect(b, "db")
+	g.do("CREATE TABLE t(v); INSERT INTO t SELECT hex(randomblob(50)) FROM generate_series(1, 200000)")
+	for b.Loop() {
+		g.do("SELECT sum(length(v)) FROM t")
+	}
+}

@@ -54,7 +54,8 @@ func (g *Group) compare(ctx context.Context, s *seat) (complete bool, err error)
 	f.comparing.Lock()
 	defer f.comparing.Unlock()
 	own := f.sums()
-	if own.GetFailure() != "" {
+	peers := g.peers(s)
+	if removed := len(peers) == len(s.Raft.GetConfiguration().Configuration().Servers); removed || own.GetFailure() != "" {
 		return false, nil
 	}
 	differ := map[key]bool{}
@@ -63,7 +64,6 @@ func (g *Group) compare(ctx context.Context, s *seat) (complete bool, err error)
 	}
 	publish(s)
 	var present []raft.Server
-	peers := g.peers(s)
 	for r := range g.askAll(ctx, s, peers, &pb.CopyRequest{Kind: pb.CopyRequest_KIND_SUMS, Index: own.GetIndex()}) {
 		if r.err == nil {
 			present = append(present, r.from)
