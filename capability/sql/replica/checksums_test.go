@@ -252,3 +252,25 @@ func TestDamagedManifestMakesTheWholeCopyUnusable(t *testing.T) {
 		}
 	}
 }
+
+// A leader that has just started may need to send its copy before it can apply its log.
+func TestFilesThatAreAheadOfTheirChecksumsAreSentWithoutDamage(t *testing.T) {
+	t.Parallel()
+	entries, want := history(t)
+	from, to := openDisk(t, t.TempDir()), openDisk(t, t.TempDir())
+	from.apply(entries[0])
+	from.checkpoint(entries[0])
+	from.apply(entries[1:]...)
+	must(t, errors.Join(from.Close(), from.load(false)))
+	sent, err := from.sent()
+	must(t, err)
+	sink := to.sink(entries[0])
+	_, err = sink.Write(sent)
+	must(t, errors.Join(err, sink.Close(), to.Restore(nil)))
+	for _, d := range []*disk{from, to} {
+		d.apply(entries[1:]...)
+		if d.wantGood(); !bytes.Equal(d.content(), want) {
+			t.Error("the content differs")
+		}
+	}
+}
