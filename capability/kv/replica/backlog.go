@@ -1,6 +1,12 @@
 package replica
 
-import "github.com/hashicorp/raft"
+import (
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
 
 // A snapshot writes the whole store, so the limits of the backlog grow with the store.
 const (
@@ -10,9 +16,12 @@ const (
 	// entryOverhead is the size of a log entry without its command.
 	entryOverhead = 256
 	// It is also due after this many changes, or after one for each bytesPerChange of the store if
-	// that is more. At a start, one change takes as long as about half that many bytes of a snapshot.
-	snapshotChanges = 1 << 15
-	bytesPerChange  = 8 << 10
+	// that is more. At a start, these changes take about as long as the snapshot.
+	snapshotChanges = 1 << 14
+	bytesPerChange  = 16 << 10
+	// That limit doesn't apply for this long after a snapshot was sent. Otherwise, under load, the
+	// log might be gone whenever a replica on a slow network has received its snapshot.
+	catchUpTime = 30 * time.Second
 	// Minimum number of log entries kept for lagging replicas.
 	trailingLogs = 512
 )
@@ -30,10 +39,47 @@ func (b *backlog) add(l *raft.Log) {
 
 // due reports whether a store of that size needs a snapshot, and how many entries the log should
 // keep.
-func (b *backlog) due(stored int64) (keep uint64, due bool) {
+func (b *backlog) due(stored int64, catchingUp bool) (keep uint64, due bool) {
 	if b.bytes >= max(snapshotBytes, stored/2) {
 		return trailingLogs, true
 	}
 	// These entries are small. While they stay, a lagging replica needs no snapshot.
-	return uint64(max(trailingLogs, b.entries)), b.entries+b.swept >= max(snapshotChanges, stored/bytesPerChange)
+	keep = uint64(max(trailingLogs, b.entries))
+	return keep, !catchingUp && b.entries+b.swept >= max(snapshotChanges, stored/bytesPerChange)
+}
+
+// transfers records when Raft last read from a snapshot.
+type transfers struct{ last atomic.Pointer[time.Time] }
+
+// recent reports whether a replica may still be catching up from a snapshot.
+func (t *transfers) recent() bool {
+	last := t.last.Load()
+	return last != nil && time.Since(*last) < catchUpTime
+}
+
+// watchedSnapshots is a store whose readers count as transfers.
+type watchedSnapshots struct {
+	raft.SnapshotStore
+
+	transfers *transfers
+}
+
+// Open implements [raft.SnapshotStore].
+func (s watchedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, r, err := s.SnapshotStore.Open(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	return meta, watchedReader{r, s.transfers}, nil
+}
+
+type watchedReader struct {
+	io.ReadCloser
+
+	transfers *transfers
+}
+
+func (r watchedReader) Read(p []byte) (int, error) {
+	r.transfers.last.Store(new(time.Now()))
+	return r.ReadCloser.Read(p)
 }

@@ -33,6 +33,7 @@ type fsm struct {
 	broke    chan struct{} // closed when the store is damaged or not writable
 	breaking sync.Once
 	history  history
+	sent     transfers
 
 	pending *semaphore.Weighted // bytes of writes in flight
 }
@@ -71,7 +72,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	for n, l := range logs {
 		answers[n] = f.applyEntry(l)
 	}
-	if keep, due := f.backlog.due(f.usage().all()); due {
+	if keep, due := f.backlog.due(f.usage().all(), f.sent.recent()); due {
 		select {
 		case f.grown <- keep:
 		default: // there is already a value

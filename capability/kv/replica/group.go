@@ -63,7 +63,7 @@ func New(cfg Config) (g *Group, err error) {
 				return nil, nil, err
 			}
 			o.Damage.Healed(workingPart) // the previous state has deleted its file
-			return f, snapshots, nil
+			return f, watchedSnapshots{snapshots, &f.sent}, nil
 		},
 	})
 	return g, err

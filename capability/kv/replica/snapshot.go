@@ -93,6 +93,7 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	old := f.store.Swap(fresh.store.Load())
 	f.calls, f.backlog = fresh.calls, backlog{}
 	f.history.clear()
+	f.sent.last.Store(nil) // this node read the snapshot for itself
 	f.clock.Store(fresh.clock.Load())
 	return old.file.remove()
 }

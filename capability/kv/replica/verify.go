@@ -19,6 +19,11 @@ import (
 
 // verify implements [raftgroup.Kind.Verify].
 func (g *Group) verify(ctx context.Context, s *seat, pace damage.Pace) error {
+	if snapshots, ok := s.Snapshots.(watchedSnapshots); ok { // the group can't see through the wrapper
+		if err := snapshots.verify(ctx, pace); err != nil {
+			return err
+		}
+	}
 	err := s.State.view(func(w *working) error { return w.verify(ctx, pace) })
 	switch {
 	case errors.Is(err, errBroken):
@@ -27,6 +32,17 @@ func (g *Group) verify(ctx context.Context, s *seat, pace damage.Pace) error {
 		return fmt.Errorf("read the keys: %w", err)
 	}
 	return g.compare(ctx, s)
+}
+
+// verify reads all snapshots.
+func (s watchedSnapshots) verify(ctx context.Context, pace damage.Pace) error {
+	store, ok := s.SnapshotStore.(interface {
+		Verify(context.Context, damage.Pace) error
+	})
+	if !ok {
+		return fmt.Errorf("a %T can't verify its snapshots", s.SnapshotStore)
+	}
+	return store.Verify(ctx, pace)
 }
 
 // verify reads all blocks.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -90,6 +92,20 @@ func TestOnlyTheVoterThatDiffersGivesUpItsCopy(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestVerifyReadsTheSnapshots(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	must(t, verifyKeys(t, n))
+	files, err := filepath.Glob(filepath.Join(n.dir, "*", "snapshots", "*", "state.bin"))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("the snapshots are %q, %v", files, err)
+	}
+	must(t, os.Truncate(files[0], 1))
+	if err := verifyKeys(t, n); !damage.Is(err) {
+		t.Errorf("a cut snapshot gave %v", err)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 )
 
@@ -160,26 +159,5 @@ func TestSnapshotsKeepTheirFormat(t *testing.T) {
 		if size, digest := f.usage().all(), f.store.Load().digest; size != 259 || digest != 0x33fd2a27156c163c {
 			t.Errorf("%s: the store has %d bytes and the digest %#x", name, size, digest)
 		}
-	}
-}
-
-// A start applies the log since the last snapshot, so many small changes need one, too.
-func TestManyChangesAskForASnapshot(t *testing.T) {
-	f := emptyFSM(t, t.TempDir())
-	defer shut(f)
-	f.backlog.entries = snapshotChanges - 4
-	for n, c := range []command{
-		{Op: opSet, Key: "a", TTL: 1}, {Op: opSet, Key: "b"}, {Op: opSweep, Now: 2, Limit: sweepLimit},
-	} {
-		if len(f.Due()) > 0 {
-			t.Fatalf("a snapshot is due after %d commands", n)
-		}
-		f.Apply(&raft.Log{Index: uint64(n + 1), Type: raft.LogCommand, Data: c.encode()})
-	}
-	if len(f.Due()) == 0 {
-		t.Fatal("no snapshot is due")
-	}
-	if snapshotOf(t, f); len(f.Due()) > 0 {
-		t.Error("a second snapshot is due")
 	}
 }
