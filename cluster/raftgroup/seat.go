@@ -165,7 +165,11 @@ func (g *Group[S]) found(ctx context.Context, s *Seat[S]) (err error) {
 		if err := s.store.SetUint64([]byte("CurrentTerm"), 0); err != nil {
 			return fmt.Errorf("found the group: %w", err)
 		}
-		if err := raft.BootstrapCluster(g.raftConfig(), s.store, s.store, snapshots, spells, alone); err != nil {
+		err := raft.BootstrapCluster(g.raftConfig(), s.store, s.store, snapshots, spells, alone)
+		if err == nil && g.kind.Skip != nil { // only a snapshot can skip indexes
+			err = raft.RecoverCluster(g.raftConfig(), state, s.store, s.store, snapshots, spells, alone)
+		}
+		if err != nil {
 			return fmt.Errorf("found the group: %w", err)
 		}
 	}
