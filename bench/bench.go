@@ -21,6 +21,7 @@ type bench struct {
 	hosts   int
 	// databaseMiB is the size of the large database.
 	databaseMiB int
+	keys        int // in the figure of that name
 	rows        []row
 
 	figure string // the current one

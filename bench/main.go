@@ -54,6 +54,7 @@ var figures = []figure{
 	{"hosts-starved", starvedHosts},
 	{"engines", besideEngines},
 	{"capability", capabilityCalls},
+	{"keys", manyKeys},
 	{"sql/calls", (*bench).sqlCalls},
 	{"sql/bulk", (*bench).sqlBulk},
 	{"sql/slow", (*bench).sqlSlow},
@@ -84,6 +85,7 @@ func main() {
 	steady := flag.Duration("steady", 10*time.Minute, "how long to observe a cluster with busy guests")
 	hosts := flag.Int("hosts", 100, "number of real nodes in the figures hosts and hosts-*")
 	database := flag.Int("database", 1024, "size of the database in the figure sql/large, in `MiB`")
+	keys := flag.Int("keys", 1_000_000, "number of keys in the figure keys")
 	disk := flag.String("serve-slow-disk", "", "internal: simulate a slow disk at `MEMORY:MOUNTPOINT`")
 	hello := flag.Bool("serve-hello", false, "internal: answer HTTP requests")
 	files := flag.String("serve-files", "", "internal: answer them with the files in `DIR`")
@@ -95,7 +97,7 @@ func main() {
 	case *hello:
 		err = serveHello(*files)
 	default:
-		err = run(*only, &bench{rounds: *rounds, steady: *steady, hosts: *hosts, databaseMiB: *database})
+		err = run(*only, &bench{rounds: *rounds, steady: *steady, hosts: *hosts, databaseMiB: *database, keys: *keys})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)

@@ -53,8 +53,8 @@ func (s *Service) ExportKeys(req *pb.ExportKeysRequest, stream grpc.ServerStream
 	})
 }
 
-// exportKeys copies the keys to a file before it sends them. While the store is being read, it keeps
-// the blocks that writes replace, and that must not depend on the speed of a client.
+// exportKeys copies the keys to a file before it sends them. While the store is being read, it
+// keeps the blocks that writes replace, and that must not depend on the speed of a client.
 func (s *Service) exportKeys(stream grpc.ServerStreamingServer[pb.ExportKeysResponse]) error {
 	spool, err := os.CreateTemp(s.cfg.DataDir, "export-")
 	if err == nil {

@@ -113,8 +113,8 @@ func restore(t *testing.T, s *Service, overwrite bool, ranges ...*pb.KeyRange) {
 	}
 }
 
-// The revisions of a new cluster once began at 1 again, so that a compare-and-swap with a revision of
-// the old cluster could succeed.
+// The revisions of a new cluster once began at 1 again, so that a compare-and-swap with a revision
+// of the old cluster could succeed.
 func TestRestoreRepeatsNoRevision(t *testing.T) {
 	t.Parallel()
 	old := lead(t)

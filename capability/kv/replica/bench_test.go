@@ -148,18 +148,19 @@ func bareRaft(b *testing.B, n int) *raft.Raft {
 // BenchmarkIdle measures the CPU time of an unused group of three nodes in this process.
 func BenchmarkIdle(b *testing.B) {
 	founded(b, 3)
-	used := func() time.Duration {
-		var u syscall.Rusage
-		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-			b.Fatal(err)
-		}
-		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-	}
 	const rest = 10 * time.Second
 	b.ResetTimer()
-	before := used()
+	before := cpuTime(b)
 	for range b.N {
 		<-time.After(rest)
 	}
-	b.ReportMetric(100*float64(used()-before)/float64(time.Duration(b.N)*rest), "%-of-a-core")
+	b.ReportMetric(100*float64(cpuTime(b)-before)/float64(time.Duration(b.N)*rest), "%-of-a-core")
+}
+
+// cpuTime returns what this process has used.
+func cpuTime(b *testing.B) time.Duration {
+	b.Helper()
+	var u syscall.Rusage
+	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

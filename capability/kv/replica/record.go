@@ -62,8 +62,8 @@ func split(path []byte) (at scope, key string, ok bool) {
 	return at, string(r.rest), !r.damaged
 }
 
-// entry is a record with its path. Blocks and snapshots encode it alike: entryMark, the path and the
-// record, both after their lengths.
+// entry is a record with its path. Blocks and snapshots encode it alike: entryMark, the path and
+// the record, both after their lengths.
 type entry struct {
 	record
 

@@ -29,7 +29,10 @@ func (c *cluster) applied(index uint64) {
 }
 
 // verifyKeys checks only the state. What the group makes of the result is not the subject here.
-func verifyKeys(t *testing.T, n *node) error { return n.verify(t.Context(), n.Current(), damage.Now) }
+func verifyKeys(t *testing.T, n *node) error {
+	t.Helper()
+	return n.verify(t.Context(), n.Current(), damage.Now)
+}
 
 func TestVerifyFindsDamageThatNobodyReads(t *testing.T) {
 	t.Parallel()
