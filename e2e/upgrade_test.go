@@ -66,6 +66,7 @@ func TestRollingUpgradeKeepsAllData(t *testing.T) {
 	s.keys.stop()
 	s.rows.stop()
 	s.hasAllWrites(t)
+	s.hasGoodCopies(t)
 	s.changes(t)
 	s.restores(t)
 }
@@ -179,6 +180,23 @@ func (s *shop) hasAllWrites(t *testing.T) {
 		}
 	}
 	wantRows(t, s.Any(), "archive", "PRAGMA integrity_check", `[["ok"]]`)
+}
+
+// hasGoodCopies checks that the migrated copies are equal, and that none was taken for damaged and
+// replaced.
+func (s *shop) hasGoodCopies(t *testing.T) {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), product.Client, "operator", "verify", "--addr", s.Any().Addr()).CombinedOutput()
+	if err != nil {
+		t.Errorf("verify: %v: %s", err, out)
+	}
+	for _, n := range s.Nodes() {
+		for line := range strings.Lines(n.Log()) {
+			if strings.Contains(line, "damaged") {
+				t.Errorf("%s logs %s", n.Name, line)
+			}
+		}
+	}
 }
 
 // changes checks that the old command line changes old data on new nodes.
