@@ -26,6 +26,7 @@ var DiskHarms = slices.Concat(
 	Harms([]Kind{Delete}, true, AllKeys, AllDatabases),
 	Harms([]Kind{Flip, Truncate}, false, raftFiles...),
 	Harms([]Kind{Flip, Truncate}, true, raftFiles...),
+	Harms([]Kind{Flip, Truncate}, true, KeyFiles), // a node creates them anew when it starts
 )
 
 var raftFiles = []Target{MetadataLog, MetadataSnapshots, KeysLog, KeysSnapshots, DatabasesLog, DatabaseFiles, DatabaseSnapshots}
@@ -35,12 +36,13 @@ var places = map[Target][]string{
 	MetadataLog:       {"raft.db"},
 	MetadataSnapshots: {"snapshots"},
 	AllKeys:           {"keys"},
-	KeysLog:           {"keys/*/raft.db", "keys/*/log"},
+	KeysLog:           {"keys/*/raft.db"},
 	KeysSnapshots:     {"keys/*/snapshots"},
 	AllDatabases:      {"databases"},
+	KeyFiles:          {"keys/working"},
 	DatabasesLog:      {"databases/*/log", "databases/*/raft.db"},
 	DatabaseFiles:     {"databases/*/files"},
-	DatabaseSnapshots: {"databases/*/manifest", "databases/*/snapshots"},
+	DatabaseSnapshots: {"databases/*/manifest"},
 }
 
 // leavesWithin limits how long a node may take to exit after SIGTERM.
@@ -91,18 +93,21 @@ func (damage) Inject(n *nemesis, f Fault, nodes []*rig.Node) (struck []*rig.Node
 	} else if struck, undo = (kill{}).Inject(n, f, nodes); struck == nil {
 		return nil, nil
 	}
-	var paths []string
-	for _, pattern := range places[f.Target] {
-		found, _ := filepath.Glob(filepath.Join(struck[0].DataDir, pattern)) // the patterns are valid
-		paths = append(paths, found...)
-	}
-	did, err := Damage(f, 0, paths...)
+	did, err := Damage(f, 0, pathsOf(struck[0], f.Target)...)
 	if err != nil && !f.Running { // a running node may replace the file at any time
 		n.field.t.Errorf("damage the %s of %s: %v", f.Target, struck[0].Name, err)
 	}
 	did = strings.ReplaceAll(did, struck[0].DataDir+"/", "")
 	n.field.logf("  %s %s: %s", time.Now().Format("15:04:05.000"), struck[0].Name, did)
 	return struck, undo
+}
+
+func pathsOf(n *rig.Node, target Target) (paths []string) {
+	for _, pattern := range places[target] {
+		found, _ := filepath.Glob(filepath.Join(n.DataDir, pattern)) // the patterns are valid
+		paths = append(paths, found...)
+	}
+	return paths
 }
 
 // Damage carries out a fault of the kind Delete, Flip or Truncate on files and directories, and

@@ -37,13 +37,18 @@ func (r *run) hireClerks(ctx context.Context) error {
 	for n, node := range nodes {
 		conns = append(conns, r.field.links[node].conn)
 		r.clerks = append(r.clerks, &Clerk{Name: fmt.Sprint("key", n+1), Shelf: keyShelf{r.field}, Nodes: len(nodes),
-			Keep: 100, Pause: 60 * time.Millisecond, ReadsAlways: true})
+			Keep: 30, Pause: 60 * time.Millisecond, ReadsAlways: true})
 	}
 	r.clerks = append(r.clerks, &Clerk{Name: "token", Shelf: tokens{r.field, map[string]identity.UserToken{}},
 		Nodes: len(nodes), Keep: 5, Pause: 500 * time.Millisecond})
 	r.clerks = append(r.clerks, MetadataClerks(conns, pushed.Hash, 50*time.Millisecond)...)
 	if err := r.bank.open(ctx, r.FormsWithin); err != nil {
 		return err
+	}
+	if r.Snapshots {
+		if err := r.provokeSnapshots(ctx); err != nil {
+			return err
+		}
 	}
 	if found := r.auditClerks(ctx, 0); len(found) > 0 {
 		return violations(found)

@@ -9,8 +9,8 @@ import (
 const (
 	// keysName is the name of the instances of testdata/keys.c, and so of their bucket.
 	keysName = "keys"
-	// keyRepeats is how often a stored value repeats the item's. Large values make the voters take
-	// snapshots.
+	// keyRepeats is how often a stored value repeats the item's. Large values are more likely to
+	// be damaged.
 	keyRepeats = 1000
 	// keyNotFound is a status of the guest ABI.
 	keyNotFound = "-6"

@@ -18,6 +18,7 @@ const (
 	AllKeys           Target = "keys"
 	KeysLog           Target = "keys/log"
 	KeysSnapshots     Target = "keys/snapshots"
+	KeyFiles          Target = "keys/files"
 	AllDatabases      Target = "databases"
 	DatabasesLog      Target = "databases/log"
 	DatabaseFiles     Target = "databases/files"

@@ -37,6 +37,8 @@ type Storm struct {
 	// Path of the guest that stores keys (keys.go), for a storm with overlapping faults. Such a storm
 	// needs customers, and has neither HTTP traffic nor schedules.
 	Keys string
+	// Whether such a storm first makes the voters take snapshots, which takes about a minute.
+	Snapshots bool
 	// The longest pause of a customer between two requests; 0 for 300 ms.
 	OrdersEvery time.Duration
 	// Faults of the leader strike the one of the databases, which may be another node.

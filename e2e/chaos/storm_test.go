@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -87,6 +88,42 @@ func TestStormOfTransfers(t *testing.T) {
 	})
 }
 
+// On three hosts, two faults overlap in each round, and most rounds destroy data of a voter.
+// -chaos.faults selects among both kinds.
+func TestStormOfOverlappingFaults(t *testing.T) {
+	if *rounds == 0 {
+		t.Skip("needs -chaos.rounds")
+	}
+	shape := Shape{Nodes: 3, Rounds: *rounds, Strike: 10 * time.Second, Faults: Outages, Harms: DiskHarms}
+	if kinds := chosen(t, nil); kinds != nil {
+		shape.Faults = slices.DeleteFunc(slices.Clone(Outages), func(k Kind) bool { return !slices.Contains(kinds, k) })
+		shape.Harms = slices.DeleteFunc(slices.Clone(DiskHarms), func(h Harm) bool { return !slices.Contains(kinds, h.Kind) })
+		if len(shape.Faults) == 0 || len(shape.Harms) == 0 {
+			t.Skipf("-chaos.faults needs one of %v, and one that destroys data", Outages)
+		}
+	}
+	storm(t, Storm{
+		Shape: shape, Snapshots: true, Clients: 1, Customers: 1, CommandTimeout: 5 * time.Second, Aftermath: time.Second,
+		FormsWithin: time.Minute, SettlesWithin: time.Minute, Watch: 2 * pulseEvery,
+	})
+}
+
+// The short storm has one round. Without time for snapshots, it damages only other files.
+func TestShortStormOfOverlappingFaults(t *testing.T) {
+	if *rounds > 0 {
+		t.Skip("-chaos.rounds selects the long storm")
+	}
+	t.Parallel()
+	harms := slices.DeleteFunc(slices.Clone(DiskHarms), func(h Harm) bool {
+		return strings.HasSuffix(string(h.Target), "snapshots")
+	})
+	storm(t, Storm{
+		Shape:   Shape{Nodes: 3, Rounds: 1, Strike: 8 * time.Second, Faults: Outages, Harms: harms},
+		Clients: 1, Customers: 1, CommandTimeout: 5 * time.Second, Aftermath: time.Second,
+		FormsWithin: 2 * time.Minute, SettlesWithin: time.Minute, Watch: 2 * pulseEvery,
+	})
+}
+
 // chosen returns the faults of -chaos.faults, or else the usual ones.
 func chosen(t *testing.T, usual []Kind) (faults []Kind) {
 	t.Helper()
@@ -130,6 +167,9 @@ func storm(t *testing.T, s Storm) {
 	s.Handler = guest.C(t, filepath.Join("testdata", "record.c"))
 	s.Job, s.Servers = guest.C(t, filepath.Join("testdata", "job.c")), cmp.Or(s.Servers, 2)
 	s.Teller = guest.C(t, filepath.Join("testdata", "teller.c"))
+	if s.Shape.Overlaps() {
+		s.Keys = guest.C(t, filepath.Join("testdata", "keys.c"))
+	}
 	began := time.Now()
 	s.Run(t.Context(), t)
 	t.Logf("%d rounds in %s", s.Shape.Rounds, time.Since(began).Round(time.Millisecond))

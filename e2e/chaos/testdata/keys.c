@@ -1,13 +1,13 @@
 // Carries out the orders in the body of an HTTP request, on the instance's bucket.
 //
-//   order:   set KEY VALUE | get KEY | delete KEY
+//   order:   set KEY VALUE | get KEY | delete KEY | fill KEY
 //   answer:  0 VALUE | STATUS MESSAGE
 #include <stdio.h>
 #include <string.h>
 
 #include <wasmatrix.h>
 
-static char line[20000], answer[20000];
+static char line[20000], answer[20000], ballast[128 << 10];
 
 int main(void) {
   wm_kv kv = {.capability = "kv"};
@@ -17,6 +17,8 @@ int main(void) {
     int status, size = 0;
     if (strcmp(verb, "set") == 0) {
       status = wm_kv_set(kv, key, value, strlen(value));
+    } else if (strcmp(verb, "fill") == 0) {
+      status = wm_kv_set(kv, key, memset(ballast, 'b', sizeof ballast), sizeof ballast);
     } else if (strcmp(verb, "delete") == 0) {
       status = wm_kv_delete(kv, key);
     } else {
