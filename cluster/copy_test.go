@@ -218,3 +218,23 @@ func TestRemovedVoterLeavesOneVoterAndAStandby(t *testing.T) {
 	set(t, []*testNode{leader, rest}, "copied")
 	waitValue(t, "copied", leader, rest)
 }
+
+// An operator removed a live voter before gossip had noticed the death of another one. The leader
+// was left with the dead one.
+func TestVoterStaysWhileTheOthersDoNotAnswer(t *testing.T) {
+	t.Parallel()
+	nodes := current(t, 3)
+	leader := leaderOf(t, nodes)
+	dead, live := without(nodes, leader)[0], without(nodes, leader)[1]
+	dead.kill()
+	if err := leader.Remove(t.Context(), live.cfg.NodeID); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "gossip to notice the death", func() string {
+		if m, _ := leader.Member(dead.cfg.NodeID); m.State != stateDead {
+			return m.State
+		}
+		return ""
+	})
+	set(t, []*testNode{leader, live}, "still works")
+}

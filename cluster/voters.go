@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -71,6 +72,9 @@ func (c *Cluster) changeVoters(ctx context.Context, elected time.Time) (more boo
 		return true // with other nodes, or fewer voters
 	}
 	err := c.recordLeast(ctx, view.Least)
+	if err == nil && step.Demote != "" {
+		err = c.checkQuorumWithout(step.Demote)
+	}
 	if err == nil {
 		err = c.takeStep(step)
 	}
@@ -79,6 +83,27 @@ func (c *Cluster) changeVoters(ctx context.Context, elected time.Time) (more boo
 			"promote", cmp.Or(step.Promote, step.Standby), "demote", step.Demote, "err", err)
 	}
 	return err == nil && step != (voterChange{})
+}
+
+// checkQuorumWithout returns an error unless the voters that answer now are a majority without a
+// node. Gossip takes seconds to notice a death, and a wrong step could cost the quorum for good.
+func (c *Cluster) checkQuorumWithout(nodeID string) error {
+	rest := slices.DeleteFunc(c.configuredVoters(), func(id string) bool { return id == nodeID })
+	var (
+		silent atomic.Int32
+		asked  sync.WaitGroup
+	)
+	for _, id := range rest {
+		asked.Go(func() {
+			if id != c.cfg.NodeID && c.answers(id) != nil {
+				silent.Add(1)
+			}
+		})
+	}
+	if asked.Wait(); len(rest)-int(silent.Load()) <= len(rest)/2 {
+		return fmt.Errorf("%d of the %d voters that would remain don't answer", silent.Load(), len(rest))
+	}
+	return nil
 }
 
 func (c *Cluster) isLeaving() bool {

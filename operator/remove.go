@@ -21,8 +21,13 @@ func (s *Service) RemoveNode(ctx context.Context, req *pb.RemoveNodeRequest) (*p
 	if err != nil {
 		return nil, err
 	}
-	if err := checkRemoval(m, s.holders(), s.cluster.Members()); err != nil {
+	holders := s.holders()
+	answered := s.askHolders(ctx, holders)
+	if err := checkRemoval(m, holders, answered, s.cluster.Members()); err != nil {
 		return nil, err
+	}
+	if _, asked := answered[m.NodeID]; asked && answered[m.NodeID] == nil { // gossip will notice it soon
+		m.State = "dead"
 	}
 	if m.Self {
 		if err := s.cluster.HandOver(ctx); err != nil {
@@ -48,14 +53,14 @@ func (s *Service) RemoveNode(ctx context.Context, req *pb.RemoveNodeRequest) (*p
 }
 
 // checkRemoval returns an error if the cluster couldn't go on without a node.
-func checkRemoval(m cluster.Member, holders, members []cluster.Member) error {
+func checkRemoval(m cluster.Member, holders []cluster.Member, answered states, members []cluster.Member) error {
 	if !slices.ContainsFunc(members, func(other cluster.Member) bool {
 		return other.NodeID != m.NodeID && other.State == "alive" && !other.AgentOnly
 	}) {
 		return refuse("no other live node could take the data of node %s: add a host first", m.Name)
 	}
 	for _, other := range holders {
-		if m.Voter && m.State == "alive" && other.Voter && other.State != "alive" {
+		if m.Voter && answered[m.NodeID] != nil && other.Voter && answered[other.NodeID] == nil {
 			return refuse("voter %s is missing, so the cluster needs node %s: start or remove %[1]s first", other.Name, m.Name)
 		}
 	}
