@@ -147,7 +147,7 @@ func (s *Server) silentCopies() ([]*pb.ListCopiesResponse, map[string]ledger.Pos
 
 // copiesOf returns this voter's copies of some other nodes, and the instances that no node has. The
 // positions include nodes without instances.
-func (s *Server) copiesOf(wanted func(nodeID string) bool) (copies []*pb.ListCopiesResponse, positions map[string]ledger.Position) {
+func (s *Server) copiesOf(wanted func(id string) bool) (copies []*pb.ListCopiesResponse, positions map[string]ledger.Position) {
 	if !slices.Contains(s.cluster.Voters(), s.cfg.NodeID) {
 		return nil, nil
 	}

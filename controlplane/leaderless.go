@@ -159,8 +159,8 @@ func (s *Server) NoLeader() error {
 	return rpc.Errorf(rpc.NoLeader, "no leader is known, because %s; %s", reason, advice)
 }
 
-// Missing names the voters of a Raft group that can't be reached and says what to do, or returns ""
-// if the others are a majority.
+// Missing names the voters of a Raft group without a leader that can't be reached, and says what to
+// do. It returns "" if there are none.
 func (s *Server) Missing(voters []string) string {
 	var silent []string
 	for _, id := range voters {
@@ -169,10 +169,14 @@ func (s *Server) Missing(voters []string) string {
 			silent = append(silent, cmp.Or(m.Name, n.GetName(), id))
 		}
 	}
-	if len(voters)-len(silent) > len(voters)/2 || len(voters) == 0 {
-		return ""
-	}
 	slices.Sort(silent)
+	switch {
+	case len(silent) == 0:
+		return ""
+	case len(voters)-len(silent) > len(voters)/2:
+		return strings.Join(silent, " and ") + " can't be reached, and the other voters have not elected one; " +
+			"if that lasts, run wasmatrix status"
+	}
 	reason, advice := explainVacancy(len(voters), silent, s.cfg.NodeName)
 	return reason + "; " + advice
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -49,7 +50,24 @@ func (s *Service) Copies() ([]*pb.DataCopies, []string) {
 		return nil, nil
 	}
 	t := tally{Groups: s.groups(), Holders: s.holders(), Now: now, Before: before}
-	return t.count(), t.warnings()
+	return t.count(), slices.Concat(s.quorumWarnings(t), t.warnings())
+}
+
+// quorumWarnings names the groups that can't elect a leader, although the metadata has one.
+func (s *Service) quorumWarnings(t tally) (all []string) {
+	for _, g := range t.Groups[1:] {
+		id, newest := t.Now.newest(g.Name)
+		if newest.GetLeaderId() == id || !(survey{Members: s.cluster.Members(), States: t.Now}).lostQuorum(g) {
+			continue
+		}
+		var names []string
+		for _, m := range s.members(newest.GetVoterIds()) {
+			names = append(names, m.Name)
+		}
+		all = append(all, fmt.Sprintf("the %s are unavailable, because too few of their voters (%s) are running with a copy: "+
+			"start those that are down. Only if that is impossible, see `wasmatrix operator recover`", g.Name, strings.Join(names, ", ")))
+	}
+	return all
 }
 
 // keepCensus asks the voters for their copies while this node leads.

@@ -28,7 +28,7 @@ func (g *Guard) tell(f damage.Finding) {
 	switch f.State {
 	case damage.Found:
 		kind = "data.damaged"
-		g.cfg.Log.Warn("this node's copy is damaged; getting a new one from the other voters", "part", f.Part, "err", f.Cause)
+		g.cfg.Log.Warn("this node's copy is damaged; looking for a good one on the other voters", "part", f.Part, "err", f.Cause)
 	case damage.Lost:
 		kind = "data.lost"
 		g.cfg.Log.Error("this node's copy is damaged, and no other voter has a good one; `wasmatrix status` says what to do",

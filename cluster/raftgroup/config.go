@@ -24,8 +24,8 @@ type Config struct {
 	Full func() error
 	// Cramped reports whether a node's disk is nearly full, so that it shouldn't lead. nil for never.
 	Cramped func(nodeID string) bool
-	// Missing names the missing ones of these voters and says what to do, or returns "" if enough of
-	// them are alive. nil for nothing.
+	// Missing names the missing ones of these voters and says what to do, or returns "". nil for
+	// nothing.
 	Missing func(voters []string) string
 	// Event records that damage was found or healed. nil for no events.
 	Event func(kind string, details map[string]string)

@@ -163,14 +163,14 @@ func (g *Group[S]) NotLeader() *NotLeader {
 		}
 	}
 	if e.NodeID == "" {
-		e.why = g.whyLeaderless()
+		e.why = g.WhyLeaderless()
 	}
 	return e
 }
 
-// whyLeaderless returns why the group can't elect a leader and what to do, or "" if that isn't
+// WhyLeaderless returns why the group can't elect a leader and what to do, or "" if that isn't
 // known.
-func (g *Group[S]) whyLeaderless() string {
+func (g *Group[S]) WhyLeaderless() string {
 	m := g.guard.Mark()
 	if g.guard.Unusable() && slices.Equal(m.Voters, []string{g.cfg.NodeID}) {
 		return "the copy of its only voter is damaged or missing; `wasmatrix operator recover` says what is left"

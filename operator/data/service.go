@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -52,6 +53,9 @@ type Control interface {
 type Group interface {
 	// Leader returns the group's leader, or "" if this node doesn't know it.
 	Leader() (nodeID string, self bool)
+	// WhyLeaderless returns why the group can't elect a leader and what to do, or "" if that isn't
+	// known.
+	WhyLeaderless() string
 }
 
 // Keys are the replicated keys. They work on the leader of their group.
@@ -143,8 +147,8 @@ func (s *Service) serve(ctx context.Context, g group, w work) error {
 	hops := len(metadata.ValueFromIncomingContext(ctx, hopHeader))
 	to, _ := s.cfg.Cluster.Member(next)
 	if next == "" || to.RPCAddr == "" || hops >= maxHops {
-		return rpc.Errorf(rpc.NoLeader, "node %s knows no leader of the %s; if that lasts, run wasmatrix operator raft ls",
-			s.cfg.NodeName, g.name)
+		return rpc.Errorf(rpc.NoLeader, "node %s knows no leader of the %s; %s",
+			s.cfg.NodeName, g.name, cmp.Or(g.WhyLeaderless(), "if that lasts, run wasmatrix status"))
 	}
 	conn, err := s.cfg.Peers.Conn(next, to.RPCAddr)
 	if err != nil {
