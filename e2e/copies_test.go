@@ -93,6 +93,20 @@ func overwrite(t *testing.T, path, text string) {
 	}
 }
 
+// damageLogs changes an entry in each of the three logs of a node.
+func damageLogs(t *testing.T, n *rig.Node) {
+	t.Helper()
+	for pattern, text := range map[string]string{
+		"raft.db": "kv.replicas", "keys/group-*/raft.db": "first", "databases/group-*/log/*.log": n.IP,
+	} {
+		files, err := filepath.Glob(filepath.Join(n.DataDir, pattern))
+		if err != nil || len(files) == 0 {
+			t.Fatalf("%s: %v, %v", pattern, files, err)
+		}
+		overwrite(t, files[0], text)
+	}
+}
+
 // While one of three hosts was down, the cluster shrank to one voter. Its disk then took everything
 // since with it, and a revoked token worked again.
 func TestNothingIsLostIfADiskDiesWhileAHostIsDown(t *testing.T) {
@@ -165,6 +179,11 @@ func TestVoterWithoutItsDataWaitsForTheOthers(t *testing.T) {
 	if r := founder.CLI("sql", "--timeout", "2s", "shop", "CREATE TABLE IF NOT EXISTS t(a)"); r.Code == 0 {
 		t.Error("a write was acknowledged")
 	}
+	rig.Wait(t, "a warning", copiesWithin, func() error {
+		status, err := founder.TryStatus()
+		all := fmt.Sprint(status.Warnings)
+		return errors.Join(err, rig.Want(all, strings.Contains(all, "the databases are unavailable"), true))
+	})
 	away.Restart()
 	waitReadyz(t, founder, away)
 	waitCopies(t, founder, 3)
@@ -180,15 +199,7 @@ func TestVerifyFindsAndHealsDamageInAllLogs(t *testing.T) {
 	if r := n.CLI("operator", "verify"); r.Code != 0 {
 		t.Fatal(r.Err(), r.Stdout)
 	}
-	for pattern, text := range map[string]string{
-		"raft.db": "kv.replicas", "keys/group-*/raft.db": "first", "databases/group-*/log/*.log": n.IP,
-	} {
-		files, err := filepath.Glob(filepath.Join(n.DataDir, pattern))
-		if err != nil || len(files) == 0 {
-			t.Fatalf("%s: %v, %v", pattern, files, err)
-		}
-		overwrite(t, files[0], text)
-	}
+	damageLogs(t, n)
 	if r := c.Followers()[0].CLI("operator", "verify"); r.Code != 1 || !strings.Contains(r.Stderr, "3 of 9 copies") {
 		t.Errorf("exit code %d: %s%s", r.Code, r.Stdout, r.Stderr)
 	}
@@ -198,6 +209,41 @@ func TestVerifyFindsAndHealsDamageInAllLogs(t *testing.T) {
 	}
 	c.Followers()[0].Kill()
 	waitRows(t, c.Any(), "first")
+}
+
+func TestSingleNodeRewritesDamagedLogs(t *testing.T) {
+	t.Parallel()
+	n := withData(t, 1).Any()
+	damageLogs(t, n)
+	if r := n.CLI("operator", "verify"); r.Code != 1 {
+		t.Errorf("exit code %d: %s", r.Code, r.Stdout)
+	}
+	rig.Wait(t, "the damage to go", copiesWithin, func() error { return n.CLI("operator", "verify").Err() })
+	n.Kill()
+	n.Restart()
+	waitRows(t, n, "first")
+	stores(t, n, "get first", "get first = 1")
+}
+
+func TestSingleNodeStartsAGroupEmptyOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	n := withData(t, 1).Any()
+	n.Kill()
+	files, _ := filepath.Glob(filepath.Join(n.DataDir, "databases/group-*/log/*.log"))
+	overwrite(t, files[0], n.IP)
+	n.Restart()
+	rig.Wait(t, "advice", copiesWithin, func() error {
+		r := n.CLI("sql", "--timeout", "1s", "shop", "SELECT 1")
+		return rig.Want(r.Stderr, strings.Contains(r.Stderr, "operator recover"), true)
+	})
+	stores(t, n, "get first", "get first = 1")
+	if r := n.CLI("operator", "recover", "--yes"); r.Code != 0 || !strings.Contains(r.Stdout, "everything") {
+		t.Fatal(r.Err(), r.Stdout)
+	}
+	wantRows(t, n, "shop", "SELECT count(*) FROM sqlite_schema", "[[0]]")
+	if _, err := os.Stat(files[0]); err != nil {
+		t.Errorf("the damaged copy is gone: %v", err)
+	}
 }
 
 func TestStandbyHasEverythingAfterTheVoterIsLost(t *testing.T) {
@@ -222,7 +268,7 @@ func TestStandbyHasEverythingAfterTheVoterIsLost(t *testing.T) {
 	voter.Restart()
 	rig.Wait(t, "a preview", copiesWithin, func() error {
 		r := standby.CLI("operator", "recover")
-		return rig.Want(r.Stdout+r.Stderr, strings.Contains(r.Stdout, "the copy of "+standby.Name), true)
+		return rig.Want(r.Stdout+r.Stderr, strings.Contains(r.Stdout, `"node": "`+standby.Name), true)
 	})
 	if r := standby.CLI("operator", "recover", "--yes"); r.Code != 0 || strings.Contains(r.Stdout, "metadata") {
 		t.Fatal(r.Err(), r.Stdout)

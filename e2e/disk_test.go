@@ -219,7 +219,7 @@ func TestVoterWithReadOnlyDiskLeavesRaftAndKeepsRunning(t *testing.T) {
 	})
 }
 
-func TestVoterReturnsAfterItsDamagedLogWasDeleted(t *testing.T) {
+func TestVoterWithADamagedLogGetsTheMetadataAgain(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 3)
 	waitVoters(t, c, 3)
@@ -231,15 +231,11 @@ func TestVoterReturnsAfterItsDamagedLogWasDeleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Restart()
-	if code := n.WaitExit(30 * time.Second); code != 1 || !strings.Contains(n.Log(), file+" is damaged") {
-		t.Errorf("exit code %d", code)
-	}
-	if err := os.Remove(file); err != nil {
-		t.Fatal(err)
-	}
-	n.Restart()
 	c.WaitFormed(3)
-	waitVoters(t, c, 3)
+	waitReadyz(t, n)
+	if !strings.Contains(n.Log(), file+" is damaged") {
+		t.Error("the log doesn't name the file")
+	}
 	waitRunning(t, n, "steady", 3)
 }
 

@@ -85,7 +85,7 @@ func loseAndReturn(t *testing.T, c *rig.Cluster, lost *rig.Node) {
 // Two of three nodes have one voter. Only that one knows the instance.
 func TestInstanceWaitsForANodeDuringARestartOfTheOnlyVoter(t *testing.T) {
 	t.Parallel()
-	c := product.New(t)
+	c := product.New(t, "--min-voters", "1")
 	c.Node("n1").Start("--label", "on=n1")
 	for _, name := range []string{"n2", "n3"} {
 		c.Node(name).Start("--join", c.Get("n1").Gossip(), "--label", "on="+name)

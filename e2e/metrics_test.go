@@ -80,12 +80,13 @@ func TestMetricsShowALostLeader(t *testing.T) {
 	}
 	lost.Kill()
 	next := c.Leader()
-	waitMetrics(t, next, map[string]float64{ // two nodes have one voter
-		"wasmatrix_raft_is_leader": 1, "wasmatrix_raft_voters alive": 1, "wasmatrix_raft_voters dead": 0,
-		"wasmatrix_recovery_seconds":    1,
-		"wasmatrix_cluster_nodes alive": 2, "wasmatrix_cluster_nodes dead": 1,
+	waitMetrics(t, next, map[string]float64{
+		"wasmatrix_raft_is_leader": 1, "wasmatrix_raft_voters alive": 2, "wasmatrix_raft_voters dead": 1,
+		"wasmatrix_data_copies metadata": 2,
+		"wasmatrix_recovery_seconds":     1,
+		"wasmatrix_cluster_nodes alive":  2, "wasmatrix_cluster_nodes dead": 1,
 		"wasmatrix_node_losses_total": 1, "wasmatrix_relocations_total ok": moved, "wasmatrix_cluster_waiting_instances": 0,
-		"wasmatrix_cluster_instances running": 9, "wasmatrix_cluster_recovering": 0, "wasmatrix_report_streams open": 1,
+		"wasmatrix_cluster_instances running": 9, "wasmatrix_cluster_recovering": 0, "wasmatrix_report_streams open": 2,
 	})
 	for _, n := range c.Nodes() {
 		if n == lost {

@@ -78,6 +78,9 @@ func TestClusterRecoversFromAPowerCutWithOneNodeLate(t *testing.T) {
 	ended := byID(c.Any().Run("--name", "ended", "--count", "3", "--restart", "always", actor(t), "--", "forever"))
 	c.Any().CLI("stop", "ended")
 	nodes := c.Nodes()
+	for _, n := range nodes { // so that none notices the end of another
+		n.Pause()
+	}
 	for _, n := range nodes {
 		n.Kill()
 	}

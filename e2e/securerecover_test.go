@@ -3,6 +3,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,7 +46,14 @@ func TestNewQuorumTrustsTheSameUsersAndNodes(t *testing.T) {
 func TestNewQuorumWithoutAVoterNeedsABackup(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 3, "--voters", "1")
-	voter, left := c.Leader(), c.Followers()[0]
+	voter, left, standby := c.Leader(), c.Followers()[0], c.Followers()[1]
+	rig.Wait(t, "a standby", movedWithin, func() error {
+		copies := voter.Status().Copies
+		if len(copies) > 0 && slices.Contains(copies[0].Good, left.Name) {
+			left, standby = standby, left
+		}
+		return rig.Want("it has a copy", len(copies) > 0 && slices.Contains(copies[0].Good, standby.Name), true)
+	})
 	user := createToken(t, voter, "kept")
 	backup := filepath.Join(t.TempDir(), "backup")
 	voter.JSON(&struct{}{}, "operator", "snapshot", "save", backup)
@@ -53,6 +61,7 @@ func TestNewQuorumWithoutAVoterNeedsABackup(t *testing.T) {
 	foreign := filepath.Join(t.TempDir(), "foreign")
 	other.JSON(&struct{}{}, "operator", "snapshot", "save", foreign)
 	voter.Kill()
+	standby.Kill()
 	if err := os.RemoveAll(voter.DataDir); err != nil {
 		t.Fatal(err)
 	}

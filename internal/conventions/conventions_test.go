@@ -44,7 +44,7 @@ var rules = map[string]rule{
 	"api":  {[]string{"rpc", "proto"}, "it converts wire messages and errors to the documented JSON, for cli and web alike"},
 
 	"operator": {
-		[]string{"cluster", "raftfsm", "logging", "rpc", "proto"},
+		[]string{"cluster", "cluster/damage", "cluster/raftcopy", "cluster/raftlink", "raftfsm", "logging", "rpc", "proto"},
 		"it diagnoses nodes and repairs the quorum, and doesn't touch instances",
 	},
 	"operator/data": {

@@ -71,7 +71,12 @@ func TestMembersFollowTheWantedGroup(t *testing.T) {
 
 	// Down to one.
 	c.follow(c.group(1, "n0", back))
-	c.settled(back)
+	waitFor(t, "one voter", func() string {
+		if voters := votersOf(back.Current().Raft); c.leads() != back || len(voters) != 1 {
+			return fmt.Sprint(voters)
+		}
+		return ""
+	})
 	for n, value := range []string{"one", "two", "three", "four", "five"} {
 		wantValue(t, kv, fmt.Sprint("k", n), value)
 	}

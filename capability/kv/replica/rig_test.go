@@ -243,9 +243,10 @@ func (c *cluster) settled(nodes ...*node) {
 // compact makes a node take a snapshot and shorten its log.
 func (c *cluster) compact(n *node) {
 	c.t.Helper()
+	before := n.Current().Raft.Stats()["last_snapshot_index"]
 	n.Current().State.grown <- trailingLogs
 	waitFor(c.t, "a snapshot", func() string {
-		if n.Current().Raft.Stats()["last_snapshot_index"] == "0" {
+		if n.Current().Raft.Stats()["last_snapshot_index"] == before {
 			return "none"
 		}
 		return ""
