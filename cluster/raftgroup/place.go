@@ -32,9 +32,13 @@ func (g *Group[S]) place(seated *Seat[S]) (p place, ok bool, err error) {
 	m := g.guard.Mark()
 	marked := place{Founding: m.Founding, Dir: m.Dir}
 	want := g.wantedGroup()
-	announced := want == nil || p.Founding == raftlink.Founding{Generation: want.GetGeneration(), Founder: want.GetFounderId()}
-	if m.Generation == 0 || m.Dir == "" || p == marked || ok && p.Generation > m.Generation && announced {
+	switch newer := ok && p.Generation > m.Generation; {
+	case m.Generation == 0 || m.Dir == "" || p == marked:
 		return p, ok, err
+	case newer && want == nil: // only the leader can tell a new founding from a changed digit
+		return place{}, false, nil
+	case newer && p.Founding == raftlink.Founding{Generation: want.GetGeneration(), Founder: want.GetFounderId()}:
+		return p, true, nil
 	}
 	return marked, true, writePlace(g.cfg.Dir, marked)
 }

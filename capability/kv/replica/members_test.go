@@ -184,6 +184,25 @@ func TestFounderWithoutItsDiskDoesNotFoundAgain(t *testing.T) {
 	wantValue(t, anywhere{c, "kv", capability.DefaultQuota}, "k", "newer")
 }
 
+func TestMarkCorrectsTheFileThatNamesTheFounding(t *testing.T) {
+	t.Parallel()
+	for _, content := range []string{"", `{"generation":9,"founder":"n0","dir":"group-1-n0"}`, `{"generation":1,"fo`} {
+		c := founded(t, 1)
+		put(t, anywhere{c, "kv", capability.DefaultQuota}, "k", "kept")
+		n := c.node("n0")
+		c.kill(n)
+		if err := os.WriteFile(filepath.Join(n.dir, "group.json"), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n = c.start("n0", n.dir)
+		n.Follow(c.group(1, "n0", n))
+		wantValue(t, anywhere{c, "kv", capability.DefaultQuota}, "k", "kept")
+		if generation := n.Copy().GetGeneration(); generation != 1 {
+			t.Errorf("with %q, the node is in generation %d", content, generation)
+		}
+	}
+}
+
 func TestInterruptedFoundingIsCompleted(t *testing.T) {
 	t.Parallel()
 	for _, bootstrapped := range []bool{false, true} {
