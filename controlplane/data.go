@@ -31,6 +31,9 @@ func (s *Server) ProviderSettings(id, providerType string) (none capability.Sett
 		return none, err
 	}
 	p, err := s.provider(id)
+	if err != nil && s.fsm.Setting(settingSeeded) == "" {
+		return none, rpc.Errorf(rpc.NoLeader, "the new cluster is still creating its providers; try again")
+	}
 	if err != nil {
 		return none, err
 	}

@@ -45,6 +45,10 @@ func (s *Service) UseDatabase(stream sqlStream) error {
 	}
 	defer c.Close()
 	dialect, err := c.CheckDatabase(ctx, id.CapabilityID, id.Database)
+	if e := capability.FromError(err); e != nil && e.Status == capability.UnknownGrant { // the leader knows it
+		return rpc.Errorf(rpc.CommunicationFailure, "node %s has not received provider %q from the leader yet; try again",
+			s.cfg.NodeName, id.CapabilityID)
+	}
 	if err != nil {
 		return rpc.Errorf(rpc.ProviderUnavailable, "%w", err)
 	}
