@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -18,7 +17,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
-	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/keptfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -134,17 +133,15 @@ func (h *Host) Start() error {
 	if h.cfg.Path == "" {
 		return nil
 	}
-	raw, err := os.ReadFile(h.cfg.Path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("read the stored providers: %w", err)
-	}
 	table := &pb.SetProvidersRequest{}
-	if err := proto.Unmarshal(raw, table); err != nil {
+	switch err := keptfile.Read(h.cfg.Path, table); {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case errors.Is(err, keptfile.ErrDamaged): // it names the foundings and voters of the keys and databases
 		h.cfg.Log.Warn("the stored providers are damaged; waiting for the leader to send them", "path", h.cfg.Path, "err", err)
 		return nil
+	case err != nil:
+		return fmt.Errorf("read the stored providers: %w", err)
 	}
 	h.setting.Lock()
 	defer h.setting.Unlock()
@@ -252,11 +249,7 @@ func (h *Host) remember(table *pb.SetProvidersRequest) {
 	if h.cfg.Path == "" || h.stored != nil && sameContent(table, h.stored) {
 		return
 	}
-	raw, err := proto.Marshal(table)
-	if err == nil {
-		err = atomicfile.Write(h.cfg.Path, raw)
-	}
-	if err != nil { // not fatal: the leader sends the table again after a restart
+	if err := keptfile.Write(h.cfg.Path, table); err != nil { // not fatal: the leader sends the table again after a restart
 		h.cfg.Log.Warn("can't store the providers; a restart without a leader will miss changes", "path", h.cfg.Path, "err", err)
 		return
 	}

@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/wasmatrix/wasmatrix/controlplane/keptfile"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/keptfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 

@@ -54,15 +54,15 @@ var rules = map[string]rule{
 	"operator/snapshotfile": {[]string{"proto"}, "it is a file format"},
 
 	"controlplane": {
-		[]string{"controlplane/claims", "controlplane/keptfile", "controlplane/ledger",
+		[]string{"controlplane/claims", "internal/keptfile", "controlplane/ledger",
 			"controlplane/rollout", "fact", "fact/vitals", "capability", "cluster", "raftfsm", "rpc",
 			"tracing", "proto"},
 		"it talks to every agent over gRPC, also to the one on its own node",
 	},
-	"controlplane/ledger":   {[]string{"fact", "proto"}, "it decides about instances, without I/O"},
-	"controlplane/claims":   {[]string{"controlplane/keptfile", "fact", "proto"}, "it stores claims, and calls no other node"},
-	"controlplane/keptfile": {[]string{"internal/atomicfile"}, "it stores any message"},
-	"controlplane/rollout":  {[]string{"fact", "proto"}, "it decides about updates, without I/O"},
+	"controlplane/ledger":  {[]string{"fact", "proto"}, "it decides about instances, without I/O"},
+	"controlplane/claims":  {[]string{"internal/keptfile", "fact", "proto"}, "it stores claims, and calls no other node"},
+	"internal/keptfile":    {[]string{"internal/atomicfile"}, "it stores any message"},
+	"controlplane/rollout": {[]string{"fact", "proto"}, "it decides about updates, without I/O"},
 	"controlplane/access": {
 		[]string{"cluster", "raftfsm", "fact", "rpc", "rpc/identity", "tracing", "proto"},
 		"it decides about nodes and users, whatever they run",
@@ -146,7 +146,7 @@ var rules = map[string]rule{
 		"it compares a call with the guest's record, whatever the provider",
 	},
 	"capability/provider": {
-		[]string{"capability", "capability/sql/replica", "rpc", "tracing", "proto", "internal/atomicfile"},
+		[]string{"capability", "capability/sql/replica", "rpc", "tracing", "proto", "internal/keptfile"},
 		"it runs backends and finds those on other nodes, whoever calls them",
 	},
 
