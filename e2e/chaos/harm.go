@@ -111,7 +111,7 @@ func pathsOf(n *rig.Node, target Target) (paths []string) {
 }
 
 // Damage carries out a fault of the kind Delete, Flip or Truncate on files and directories, and
-// says what it did. Flip spares that many bytes at the end of a file.
+// says what it did. The damage begins at least spare bytes before the end of a file.
 func Damage(f Fault, spare int, paths ...string) (did string, err error) {
 	if f.Kind == Delete {
 		for _, path := range paths {
@@ -129,7 +129,7 @@ func Damage(f Fault, spare int, paths ...string) (did string, err error) {
 		return path + " has nothing to damage", err
 	}
 	if f.Kind == Truncate {
-		size := pickByte(random, content)
+		size := pickByte(random, content[:len(content)-spare])
 		return fmt.Sprintf("cut %s from %d to %d bytes", path, len(content), size), os.Truncate(path, size)
 	}
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)

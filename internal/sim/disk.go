@@ -7,14 +7,18 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/chaos"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// lastEntry is more than the size of an entry in the journals here. A changed byte in the last one
-// looks like a write that a crash has interrupted.
-const lastEntry = 512
+// Damage at the end of a journal looks like a write that a crash has interrupted. So faults spare
+// the last entry, and those that the agent has not numbered yet.
+const (
+	lastEntry     = 512 // bytes, at most
+	numberedAfter = 1100 * time.Millisecond
+)
 
 // wipe kills a node. Its host returns later as a new node, with the same name and address.
 func (n *nemesis) wipe(f chaos.Fault, victim *node) []*node {
@@ -44,7 +48,8 @@ func (n *nemesis) awaitReports(victim *node) bool {
 			return false
 		}
 		seen, err := other.life.control.CheckNode(ctx, &pb.CheckNodeRequest{NodeId: victim.id})
-		return err != nil || own.refresh(victim.life) != nil || seen.GetBootId() != own.bootID || seen.GetSeq() != own.seq
+		return err != nil || own.refresh(victim.life) != nil || seen.GetBootId() != own.bootID || seen.GetSeq() != own.seq ||
+			seen.GetJournalVersion() != victim.life.agent.JournalState().GetVersion()
 	}
 	for slices.ContainsFunc(n.sim.all, lags) {
 		if sleep(ctx, pace) != nil {
@@ -63,18 +68,33 @@ func (s *Sim) spare(old *node) *node {
 // damage kills a node, and deletes, changes or cuts one of its files. The node reads them only when
 // it starts again.
 func (n *nemesis) damage(f chaos.Fault, victim *node) []*node {
-	if f.Target == chaos.Journal && !n.awaitReports(victim) || n.kill(f, []*node{victim}) == nil {
+	path, spare := filepath.Join(victim.dir, filepath.Base(string(f.Target))), 0
+	if f.Target == chaos.Journal {
+		if victim.life == nil {
+			return nil
+		}
+		before := journalSize(victim)
+		if sleep(victim.life.ctx, numberedAfter) != nil || !n.awaitReports(victim) {
+			return nil
+		}
+		path, spare = filepath.Join(victim.dir, fmt.Sprint(victim.lives+1)), max(lastEntry, journalSize(victim)-before)
+	}
+	if n.kill(f, []*node{victim}) == nil {
 		return nil
 	}
-	name, spare := filepath.Base(string(f.Target)), 0
-	if f.Target == chaos.Journal {
-		name, spare = fmt.Sprint(victim.lives+1), lastEntry
-	}
-	path := filepath.Join(victim.dir, name)
 	did, err := chaos.Damage(f, spare, path)
 	if !errors.Is(err, os.ErrNotExist) {
 		n.err = errors.Join(n.err, err)
 	}
 	n.sim.log.Info("nemesis", "did", did)
 	return []*node{victim}
+}
+
+// journalSize returns the size of a running node's journal, or 0 if it has none yet.
+func journalSize(n *node) int {
+	info, err := os.Stat(filepath.Join(n.life.journal, "journal"))
+	if err != nil {
+		return 0
+	}
+	return int(info.Size())
 }
