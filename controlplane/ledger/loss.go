@@ -26,6 +26,8 @@ const (
 	// (agent/config.go).
 	KeepLost = time.Hour
 	maxLost  = 1000
+	// justLost tells a new loss from an earlier one that a restarted voter reads in its log.
+	justLost = 5 * time.Second
 )
 
 // EpochsRaised applies the node epochs of the metadata. A node with a higher epoch than before was
@@ -44,7 +46,9 @@ func (g *Ledger) EpochsRaised(nodes []*pb.Node, reports func(nodeID string) bool
 			known.lost = n.GetLostAt().AsTime()
 		}
 		known.lostLongAgo = now.Sub(known.lost) > KeepLost
-		current := known.isCurrent(known.at) || reports(id)
+		// A node that is lost while it reports its recovered journal has returned with older data.
+		known.rejected = known.recovered != nil && reports(id) && !known.isCurrent(known.at) && now.Sub(known.lost) < justLost
+		current := known.isCurrent(known.at) || reports(id) && !known.rejected
 		for _, e := range g.on(id) {
 			g.nodeLost(e, id, current)
 			g.file(e)

@@ -395,3 +395,16 @@ func TestOutdatedCopiesOfAMoveReviveNothing(t *testing.T) {
 		}
 	}
 }
+
+// In seed 20021 of the simulation, a restarted voter accepted a journal that the leader rejected.
+func TestRecordsOfARejectedJournalBecomeNoOrphans(t *testing.T) {
+	g := New("me")
+	stoppedSince := withPolicy(instance("i", "n1", 1, 2, running), pb.PolicyType_POLICY_TYPE_ALWAYS)
+	g.JournalHeard("n1", &pb.JournalState{Version: 7, Recovered: true})
+	g.NodeListed("n1", Position{"next boot", 1}, []*pb.Instance{stoppedSince})
+	g.EpochsRaised([]*pb.Node{{NodeId: "n1", Epoch: 1, LostBootId: "boot", LostSeq: 90}}, func(string) bool { return true }, now)
+	g.NodeListed("n1", Position{"next boot", 1}, []*pb.Instance{stoppedSince}) // it doesn't know its new epoch yet
+	if i := g.Get("i"); i != nil {
+		t.Errorf("the instance is %v", i)
+	}
+}

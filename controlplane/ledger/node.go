@@ -25,6 +25,7 @@ type node struct {
 	journal uint64   // the last version of the agent's journal
 	// Set while the records are from a journal that no leader has accepted yet.
 	recovered *pb.JournalState
+	rejected  bool // the leader has found that journal outdated
 	// The node's epoch in the metadata. The node has lost the live instances that it accepted in a
 	// lower one.
 	epoch  uint64
@@ -162,6 +163,7 @@ func (g *Ledger) heard(i *pb.Instance) {
 	switch {
 	case !taken:
 		e.merge(i)
+	case g.node(i.GetNodeId()).rejected:
 	case e.record != nil || !g.node(i.GetNodeId()).lostLongAgo:
 		g.lose(e, i)
 	}
@@ -229,7 +231,7 @@ func (g *Ledger) JournalHeard(nodeID string, journal *pb.JournalState) (outdated
 		}
 		return outdated
 	}
-	n.journal, n.recovered = journal.GetVersion(), nil
+	n.journal, n.recovered, n.rejected = journal.GetVersion(), nil, false
 	return false
 }
 
