@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -50,6 +51,8 @@ type Server struct {
 	certificatesMu sync.Mutex // guards certificates
 
 	certificates map[string]certificate // by what they are for; see ForClients
+
+	applied atomic.Uint64 // the last term in which this node has led and applied the whole log
 }
 
 // New returns a server for a node with an identity. It announces events with the given function.
@@ -74,6 +77,18 @@ func (s *Server) settings() (*pb.Security, error) {
 		return known, nil
 	}
 	return nil, errNotReady()
+}
+
+// newest returns the settings on the leader. A node that is elected right after its start still has
+// those of its snapshot.
+func (s *Server) newest(ctx context.Context) (*pb.Security, error) {
+	if term := s.cluster.Term(); s.applied.Load() != term {
+		if err := s.cluster.Barrier(ctx); err != nil {
+			return nil, err
+		}
+		s.applied.Store(term)
+	}
+	return s.settings()
 }
 
 // AdmitNode issues a certificate to a node that proves that it may join, or that it is a member.
@@ -181,7 +196,7 @@ func (s *Server) GetJoinToken(ctx context.Context, req *pb.GetJoinTokenRequest) 
 			return nil, err
 		}
 	}
-	security, err := s.settings()
+	security, err := s.newest(ctx)
 	return &pb.GetJoinTokenResponse{Token: security.GetJoinTokens()[string(role)]}, err
 }
 
@@ -246,8 +261,8 @@ func (s *Server) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (*
 }
 
 // ListTokens returns the users.
-func (s *Server) ListTokens(context.Context, *pb.ListTokensRequest) (*pb.ListTokensResponse, error) {
-	security, err := s.settings()
+func (s *Server) ListTokens(ctx context.Context, _ *pb.ListTokensRequest) (*pb.ListTokensResponse, error) {
+	security, err := s.newest(ctx)
 	resp := &pb.ListTokensResponse{}
 	for _, user := range security.GetUsers() {
 		resp.Users = append(resp.Users, withoutHash(user))
@@ -282,7 +297,7 @@ func withoutHash(user *pb.User) *pb.User {
 func (s *Server) change(ctx context.Context, do func(*pb.Security) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	known, err := s.settings()
+	known, err := s.newest(ctx)
 	if err != nil {
 		return err
 	}
