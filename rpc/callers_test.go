@@ -107,6 +107,9 @@ var callers = map[string]string{
 
 	"OperatorService/ListRaft":           "viewer operator admin agent voter",
 	"OperatorService/RemoveVoter":        "admin voter",
+	"OperatorService/RemoveNode":         "admin voter",
+	"OperatorService/VerifyCopies":       "admin voter",
+	"OperatorService/FoundGroups":        "voter",
 	"OperatorService/TransferLeadership": "admin voter",
 	"OperatorService/SaveSnapshot":       "admin voter",
 	"OperatorService/RestoreSnapshot":    "admin voter",
