@@ -12,7 +12,8 @@ import (
 // Transport is Raft's network transport without the requests on which Raft panics. Raft stores log
 // entries before it decodes them, so a single bad one would also end every later start.
 //
-// It also keeps a node out of elections (abstain.go), and waits for absent followers (absent.go).
+// It also keeps a node out of elections (abstain.go), waits for absent followers (absent.go), and
+// keeps pipelines from blocking (pipeline.go).
 type Transport struct {
 	*raft.NetworkTransport
 
