@@ -112,6 +112,10 @@ func (s *Seat) rewrite(ctx context.Context) bool {
 		if s.Rewrite(ctx) != nil {
 			return false
 		}
+		select {
+		case <-s.suspected: //nolint:errcheck // the read finds that damage again if it is still there
+		default:
+		}
 		if s.Read(ctx, damage.Now) == nil {
 			return true
 		}
