@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
@@ -41,6 +42,25 @@ func (g *Group[S]) place(seated *Seat[S]) (p place, ok bool, err error) {
 		return p, true, nil
 	}
 	return marked, true, writePlace(g.cfg.Dir, marked)
+}
+
+// verifyPlace writes the file again unless it has the place of the seat. Otherwise the node would
+// depend on its mark alone at the next start.
+func (g *Group[S]) verifyPlace(s *Seat[S]) error {
+	const part = "the record of the founding"
+	g.switching.Lock()
+	defer g.switching.Unlock()
+	if g.Current() != s {
+		return nil
+	}
+	if p, _, err := readPlace(g.cfg.Dir); err != nil || p != s.place {
+		g.guard.Damage.Found(part, damage.Errorf(placePath(g.cfg.Dir), "it is changed, missing or unreadable"))
+		if err := writePlace(g.cfg.Dir, s.place); err != nil {
+			return fmt.Errorf("write this node's group again: %w", err)
+		}
+	}
+	g.guard.Damage.Healed(part)
+	return nil
 }
 
 func placePath(dir string) string { return filepath.Join(dir, "group.json") }

@@ -39,7 +39,7 @@ func (g *Group[S]) Verify(ctx context.Context, pace damage.Pace) ([]damage.Findi
 	if s == nil {
 		return since(), nil
 	}
-	err := s.copy.Verify(ctx, pace)
+	err := errors.Join(s.copy.Verify(ctx, pace), g.verifyPlace(s))
 	return since(), err
 }
 

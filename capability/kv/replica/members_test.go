@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
@@ -200,6 +201,27 @@ func TestMarkCorrectsTheFileThatNamesTheFounding(t *testing.T) {
 		if generation := n.Copy().GetGeneration(); generation != 1 {
 			t.Errorf("with %q, the node is in generation %d", content, generation)
 		}
+	}
+}
+
+// Damage to this file stayed until the next start. If the mark was damaged by then, the node didn't
+// join the group again.
+func TestVerifyMendsTheFileThatNamesTheFounding(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).node("n0")
+	path := filepath.Join(n.dir, "group.json")
+	good, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Truncate(path, 10); err != nil {
+		t.Fatal(err)
+	}
+	if found, err := n.Verify(t.Context(), damage.Now); err != nil || len(found) != 1 || found[0].State != damage.Healed {
+		t.Errorf("Verify returned %v, %v; want one part that is healed", found, err)
+	}
+	if content, err := os.ReadFile(path); err != nil || string(content) != string(good) {
+		t.Errorf("the file has %q (%v), want %q", content, err, good)
 	}
 }
 
