@@ -2,6 +2,7 @@ package raftlink
 
 import (
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -29,7 +30,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	if err != nil {
 		return nil, err
 	}
-	p := &pipeline{AppendPipeline: inner, responses: make(chan raft.AppendFuture, mostUnread), done: make(chan struct{})}
+	p := &pipeline{AppendPipeline: inner, responses: make(chan raft.AppendFuture, mostUnread+1), done: make(chan struct{})}
 	p.work.Go(p.collect)
 	return p, nil
 }
@@ -38,12 +39,11 @@ func (p *pipeline) collect() {
 	for {
 		select {
 		case response := <-p.AppendPipeline.Consumer():
-			select {
-			case p.responses <- response:
-			default:
+			if len(p.responses) == mostUnread {
 				_ = p.AppendPipeline.Close() // the next request fails, and Raft goes on without the pipeline
 				return
 			}
+			p.responses <- response
 		case <-p.done:
 			return
 		}
@@ -52,8 +52,21 @@ func (p *pipeline) collect() {
 
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
+// Close ends the responses with a failure. If the sender has come across a damaged entry, its
+// goroutine ends without telling Raft's reader, and the shutdown would wait for that reader.
 func (p *pipeline) Close() error {
-	p.end.Do(func() { close(p.done) })
-	p.work.Wait()
+	p.end.Do(func() {
+		close(p.done)
+		p.work.Wait()
+		p.responses <- unanswered{}
+	})
 	return p.AppendPipeline.Close()
 }
+
+// unanswered is a request that has failed.
+type unanswered struct{}
+
+func (unanswered) Error() error                          { return raft.ErrPipelineShutdown }
+func (unanswered) Start() time.Time                      { return time.Now() }
+func (unanswered) Request() *raft.AppendEntriesRequest   { return &raft.AppendEntriesRequest{} }
+func (unanswered) Response() *raft.AppendEntriesResponse { return &raft.AppendEntriesResponse{} }

@@ -30,15 +30,8 @@ func (mute) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 func TestPipelineDoesNotWaitForItsResponsesToBeRead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		transport := NewTransport(&raft.NetworkTransportConfig{
-			Stream: mute{make(chan struct{})}, Timeout: time.Second, Logger: hclog.NewNullLogger(),
-		}, Member{})
-		defer transport.Close()
-		p, err := transport.AppendEntriesPipeline("follower", "anywhere")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer p.Close()
+		p := mutePipeline(t)
+		var err error
 		for sent := 0; err == nil; sent++ {
 			if sent > 2*mostUnread {
 				t.Fatalf("the pipeline is open with %d unread responses", sent)
@@ -49,4 +42,33 @@ func TestPipelineDoesNotWaitForItsResponsesToBeRead(t *testing.T) {
 			t.Errorf("the last request failed with %v", err)
 		}
 	})
+}
+
+// A leader that read a damaged entry for a pipeline never got a new copy. Its Raft couldn't shut
+// down, because the reader of that pipeline still waited.
+func TestClosedPipelineEndsItsReader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := mutePipeline(t)
+		if err := p.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if last := <-p.Consumer(); last.Response().Success || last.Response().Term > last.Request().Term {
+			t.Errorf("the last response is %+v, want a failure in the same term", last.Response())
+		}
+	})
+}
+
+func mutePipeline(t *testing.T) raft.AppendPipeline {
+	t.Helper()
+	transport := NewTransport(&raft.NetworkTransportConfig{
+		Stream: mute{make(chan struct{})}, Timeout: time.Second, Logger: hclog.NewNullLogger(),
+	}, Member{})
+	t.Cleanup(func() { _ = transport.Close() })
+	p, err := transport.AppendEntriesPipeline("follower", "anywhere")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = p.Close() })
+	return p
 }
