@@ -37,12 +37,14 @@ CHAOS_FLAGS  ?=
 SIM_RUNS  ?= 500
 SIM_SEED  ?= 0
 SIM_FLAGS ?=
+# The same for the keys and databases: see internal/sim/data/sim_test.go.
+SIM_DATA_FLAGS ?=
 
 # `make bench BENCH_FLAGS='-only hosts'` measures only these figures. See bench/main.go for all flags.
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build generate check-generated fmt check-fmt lint vuln tidy check-tidy setup setup-and-compile test test-unit test-e2e test-arm64 large chaos sim man package demo screenshots bench fuzz clean
+.PHONY: help build generate check-generated fmt check-fmt lint vuln tidy check-tidy setup setup-and-compile test test-unit test-e2e test-arm64 large chaos sim sim-data man package demo screenshots bench fuzz clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -108,8 +110,8 @@ TESTS_RACE := GORACE=atexit_sleep_ms=0 $(TESTS) -race -gcflags=all=-dwarf=false 
 	-gcflags='$(WAZEVO)/ssa=-race=false -dwarf=false' -gcflags='$(WAZEVO)/backend/...=-race=false -dwarf=false' \
 	-gcflags='github.com/ncruces/go-sqlite3-wasm/...=-race=false -dwarf=false'
 
-# These tests have hardly any concurrency, and take several times as long with the race detector.
-WITHOUT_RACE := ./internal/conventions ./internal/sim ./runtime/meter
+# These tests take several times as long with the race detector. They have hardly any concurrency, or short timeouts.
+WITHOUT_RACE := ./internal/conventions ./internal/sim ./internal/sim/data ./runtime/meter
 
 # These take the longest, so they run first.
 SLOWEST := ./runtime ./cluster ./web ./internal/guest
@@ -159,6 +161,10 @@ chaos: setup ## inject random faults into a real cluster and check for lost or d
 
 sim: ## run SIM_RUNS random schedules of simulated clusters with the same checks
 	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run 'ManySchedules' ./internal/sim -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_FLAGS)
+	$(MAKE) sim-data
+
+sim-data: ## run only the schedules of `make sim` that check keys and databases
+	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run 'ManySchedules' ./internal/sim/data -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_DATA_FLAGS)
 
 man: build ## generate the manual pages in bin/man
 	rm -rf bin/man && bin/wasmatrix man --dir bin/man

@@ -1,0 +1,25 @@
+// Package data runs the real Raft groups of the keys and the databases on three hosts in one
+// process, and injects two overlapping faults at a time.
+//
+// Raft, both replicas and their files are real. The network is in memory (network.go), and a
+// stand-in for the metadata's leader names the voters (sim.go). Each seed produces a schedule of
+// rounds (plan.go). Hosts are killed, stopped in order and cut off. Their disks are wiped, and
+// files are deleted, changed, cut or replaced by older ones (nemesis.go). No round destroys two
+// copies of one group, so the cluster must recover without an operator. Hosts verify their copies
+// and take snapshots at random moments (host.go).
+//
+// Clients write and read all the time (load.go). No acknowledged write may be lost, and no read may
+// return a damaged or outdated value. No host may report damage in a copy that no fault has struck.
+// After each round, all hosts must become ready, and Verify must find nothing.
+//
+// The time is real, with a tenth of Raft's timeouts. In a testing/synctest bubble, time stands
+// still while a goroutine waits for a mutex. Two mutexes are held while their holder waits for the
+// network: Seat.handing in package raftgroup, and fsm.comparing in the replica of the databases. So
+// the seed determines the faults, but not what they interrupt, and may need several runs to
+// reproduce a violation.
+//
+// The simulation doesn't cover the metadata's own group, how its leader chooses voters, gossip, or
+// package provider. A killed host closes its files, so there are no torn writes, and a missing
+// fsync goes unnoticed. A host whose files are damaged while it is down has written its mark last.
+// Disks never hang or fill up, and no transaction takes several entries.
+package data

@@ -1,0 +1,114 @@
+package data
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+)
+
+// slots is the number of keys or rows of a series.
+const slots = 12
+
+// series is a sequence of numbered writes, which fill the slots in turn. Each write succeeds only
+// if its slot holds the previous one. So a later write can't hide that an earlier one was lost.
+type series struct {
+	sim   *sim
+	name  string
+	group string
+	store store
+
+	done atomic.Int64 // so many writes are acknowledged, and the next one may have taken effect
+}
+
+// store keeps the slots of a series in one of the groups.
+type store interface {
+	// write returns the call that makes a write. It takes effect once, however often it is made.
+	write(number int64, value []byte) call
+	// read returns the value of a slot, or nil.
+	read(ctx context.Context, n *node, slot int64) ([]byte, error)
+}
+
+// call is a request to the node that leads. It may be repeated if its error wraps errAgain.
+type call func(context.Context, *node) error
+
+var errAgain = errors.New("try again")
+
+// value returns what a write stores. Some values are larger than a block.
+func (s *series) value(number int64) []byte {
+	return bytes.Repeat(fmt.Appendf(nil, "%d of %s;", number, s.name), 1+int(number*number*31%500))
+}
+
+// keepWriting writes until ctx ends.
+func (s *series) keepWriting(ctx context.Context) {
+	for number := int64(0); pause(ctx, rand.N(2*second)); number++ {
+		if err := s.onLeader(ctx, s.store.write(number, s.value(number))); err != nil {
+			s.sim.violate("write %d of %s: %w", number, s.name, err)
+			return
+		}
+		s.done.Store(number + 1)
+	}
+}
+
+// keepReading reads until ctx ends. Every other read is of the newest write.
+func (s *series) keepReading(ctx context.Context) {
+	for pause(ctx, rand.N(2*second)) {
+		if done := s.done.Load(); done > 0 {
+			s.check(ctx, (done-1-rand.Int64N(2)*rand.Int64N(min(done, slots)))%slots)
+		}
+	}
+}
+
+// checkAll reads all slots that have been written.
+func (s *series) checkAll(ctx context.Context) {
+	for slot := range min(s.done.Load(), slots) {
+		s.check(ctx, slot)
+	}
+}
+
+// check reads a slot that has been written. It must hold its newest acknowledged write, or a later
+// one.
+func (s *series) check(ctx context.Context, slot int64) {
+	err := s.onLeader(ctx, func(ctx context.Context, n *node) error {
+		newest := slot + (s.done.Load()-1-slot)/slots*slots
+		value, err := s.store.read(ctx, n, slot)
+		if err != nil {
+			return err
+		}
+		for number := newest; number <= s.done.Load(); number += slots {
+			if bytes.Equal(value, s.value(number)) {
+				return nil
+			}
+		}
+		return fmt.Errorf("write %d was acknowledged, but the slot has %d bytes that begin with %.30q", newest, len(value), value)
+	})
+	if err != nil {
+		s.sim.violate("read slot %d of %s: %w", slot, s.name, err)
+	}
+}
+
+// onLeader repeats a call until it is answered, or ctx ends. Clients reach all hosts, so they also
+// call a leader that is cut off and doesn't know of its successor.
+func (s *series) onLeader(ctx context.Context, c call) error {
+	for {
+		leaders := slices.DeleteFunc(slices.Clone(s.sim.hosts), func(h *host) bool { return !h.leads(s.group) })
+		if len(leaders) > 0 {
+			h := leaders[rand.IntN(len(leaders))]
+			attempt, cancel := context.WithTimeout(ctx, 10*second)
+			err := h.use(attempt, c)
+			cancel()
+			if err == nil {
+				return nil
+			}
+			if !errors.Is(err, errAgain) && !errors.Is(err, errDown) {
+				return fmt.Errorf("on %s: %w", h.nodeID(), err)
+			}
+		}
+		if !pause(ctx, second/5) {
+			return context.Cause(ctx)
+		}
+	}
+}
