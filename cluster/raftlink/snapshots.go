@@ -194,6 +194,9 @@ func (s *sink) Close() error {
 	if err == nil {
 		err = one.load()
 	}
+	if err != nil && s.store.find(s.ID()) != nil { // a snapshot of the same millisecond has that name
+		return errors.Join(err, s.store.removeUnfinished(s.ID()))
+	}
 	if err != nil {
 		return errors.Join(err, s.store.removeUnfinished(s.ID()), removeSnapshots(one))
 	}

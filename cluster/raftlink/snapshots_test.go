@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -178,4 +179,19 @@ func TestOnlyASnapshotExplainsMissingEntries(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+// Snapshots of one entry and one millisecond have the same name. The second one failed, and its
+// cleanup deleted the first.
+func TestSnapshotSurvivesAnotherOfTheSameName(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		s := openSnapshots(t, dir)
+		takeSnapshot(t, s, 7)
+		if err := beginSnapshot(t, s, 7).Close(); err == nil {
+			t.Error("the second snapshot has replaced the first")
+		}
+		wantSnapshots(t, dir, s, 7)
+	})
 }
