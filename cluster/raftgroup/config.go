@@ -82,6 +82,8 @@ type timing struct {
 	ask time.Duration
 	// How long a write to the log may take before this node's Raft connections are cut.
 	diskHang time.Duration
+	// How long the writes of a new group wait for all its voters.
+	gather time.Duration
 	// How often the leader checks the group's members.
 	look time.Duration
 	// How long a standby that no leader has named may be silent. Once it is removed, it isn't added
@@ -100,6 +102,7 @@ func (c Config) timing() timing {
 		io:         x(10 * time.Second),
 		ask:        x(time.Second),
 		diskHang:   x(5 * time.Second),
+		gather:     x(2 * time.Second),
 		look:       x(time.Second),
 		standby:    x(time.Minute),
 	}

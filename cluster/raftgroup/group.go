@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -180,9 +181,13 @@ func (g *Group[S]) WhyLeaderless() string {
 
 // Gathered returns an error while the leader is the only one of several wanted voters: the group
 // was just founded, or the cluster had one node until now. A write would be lost with that node.
+//
+// A new group also waits a moment for its other voters. Two of three would stop if either lost its
+// disk.
 func (g *Group[S]) Gathered(s *Seat[S]) error {
-	if wanted := len(g.wantedGroup().GetVoters()); wanted > 1 && len(raftlink.Voters(s.Raft)) == 1 {
-		return fmt.Errorf("%s are starting: 1 of %d replicas is ready", g.kind.Name, wanted)
+	wanted, voters := len(g.wantedGroup().GetVoters()), len(raftlink.Voters(s.Raft))
+	if voters < wanted && (voters == 1 || time.Since(s.founded) < g.timing.gather) {
+		return fmt.Errorf("%s are starting: %d of %d replicas are ready", g.kind.Name, voters, wanted)
 	}
 	return nil
 }

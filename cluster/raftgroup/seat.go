@@ -37,6 +37,7 @@ type Seat[S State] struct {
 	ready     atomic.Uint64 // the term in which this node leads and has applied all earlier writes
 	done      chan struct{} // closed before Raft is stopped
 	gone      chan struct{} // closed when Raft has stopped
+	founded   time.Time     // when this node founded the group, if this seat did
 	confirmer confirmer
 	handing   sync.Mutex // held while the leadership is handed over
 
@@ -176,7 +177,7 @@ func (g *Group[S]) found(ctx context.Context, s *Seat[S]) (err error) {
 	if err := g.guard.Founded(s.Founding, s.Dir, voters); err != nil {
 		return err
 	}
-	s.Pending = false
+	s.Pending, s.founded = false, time.Now()
 	return writePlace(g.cfg.Dir, s.place)
 }
 
