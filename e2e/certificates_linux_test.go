@@ -77,6 +77,7 @@ func TestExpiredCertificateIsRenewedOnlyWithAKnownKey(t *testing.T) {
 	voter := c.Leader()
 	agent := c.Followers()[0]
 	agent.Kill()
+	remove(t, agent, "security.json") // with it, a standby issues its own certificate
 	expire(t, agent, voter, false)
 	agent.Restart()
 	c.WaitFormed(2)
@@ -84,6 +85,7 @@ func TestExpiredCertificateIsRenewedOnlyWithAKnownKey(t *testing.T) {
 		t.Errorf("the certificate expires in %s", left)
 	}
 	agent.Kill()
+	remove(t, agent, "security.json") // with it, a standby issues its own certificate
 	expire(t, agent, voter, true)
 	agent.Restart()
 	if code := agent.WaitExit(20 * time.Second); code == 0 || !strings.Contains(agent.Log(), "the cluster no longer knows its key") {

@@ -56,6 +56,7 @@ func TestFirstHostWithANewDiskIsNotReady(t *testing.T) {
 			waitVoters(t, c, 3)
 			first, other := c.Nodes()[0], c.Nodes()[1]
 			query(t, other, "shop", "CREATE TABLE t(a); INSERT INTO t VALUES (1)")
+			waitReadyz(t, c.Nodes()...)
 			newDisk(t, first)
 			first.Restart()
 			waitStray(t, first)
