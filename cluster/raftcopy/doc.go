@@ -6,7 +6,7 @@
 // far the log has been. A node whose log is deleted, cut, stale or set aside as damaged abstains
 // from elections until a leader has sent it everything again.
 //
-// A [Seat] is the copy while Raft runs on it. It says whether the copy is current, hands leadership
+// A [Seat] is the copy while Raft runs on it. It checks that the copy is current, hands leadership
 // over, and decides when a damaged copy can be replaced without costing the quorum.
 //
 // The package doesn't open or close Raft, and doesn't choose the members.

@@ -38,7 +38,7 @@ func (w *Watch) Decide(right func(n, own uint32, disputed bool) uint32) (all boo
 		switch checksum {
 		case Unknown:
 			all = false
-			f.faults.raise(f.damagef("the voters differ in block %d, and no majority says which is right", n))
+			f.faults.raise(f.damagef("the voters differ in block %d, and no version has a majority", n))
 		case own:
 		default:
 			changed = true
