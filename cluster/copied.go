@@ -14,6 +14,9 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // A data directory contains the identity of its node. If a host is cloned, two nodes have the same
@@ -65,7 +68,11 @@ func (c *Cluster) checkCopied(ctx context.Context) error {
 		if i < 0 {
 			continue // that node may have just started, too
 		}
-		if at := nodes[i].addr().String(); nodes[i].runs() && c.RunsAt(ctx, c.cfg.NodeID, at) {
+		if !nodes[i].runs() {
+			return nil
+		}
+		at := nodes[i].addr().String()
+		if _, runs := c.findAt(ctx, c.cfg.NodeID, at); runs {
 			return &CopiedError{NodeID: c.cfg.NodeID, Addr: at}
 		}
 		return nil
@@ -73,10 +80,15 @@ func (c *Cluster) checkCopied(ctx context.Context) error {
 	return nil
 }
 
-// RunsAt reports whether a node answers at a gossip address, and says that this is its address.
-func (c *Cluster) RunsAt(ctx context.Context, nodeID, addr string) bool {
-	_, runs := c.findAt(ctx, nodeID, addr)
-	return runs
+// NameAt asks the node at a gossip address for its name, which may be newer than what gossip says.
+// It returns "" if another node answers, or none.
+func (c *Cluster) NameAt(ctx context.Context, nodeID, addr string) string {
+	found, runs := c.findAt(ctx, nodeID, addr)
+	var meta pb.GossipMeta
+	if !runs || proto.Unmarshal(found.Meta, &meta) != nil {
+		return ""
+	}
+	return meta.GetName()
 }
 
 // findAt asks the node at a gossip address for its own entry in the list of members. It returns

@@ -26,9 +26,9 @@ func TestCopyOfARunningNodeIsRejected(t *testing.T) {
 	if err := second.Start(t.Context()); !errors.As(err, &copied) || copied.Addr != gossipAddr(running.cfg) {
 		t.Errorf("got %v", err)
 	}
-	for id, runs := range map[string]bool{running.cfg.NodeID: true, nodes[0].cfg.NodeID: false, uuid.NewString(): false} {
-		if got := nodes[0].RunsAt(t.Context(), id, gossipAddr(running.cfg)); got != runs {
-			t.Errorf("node %s runs at the address of %s: %v", id, running.cfg.NodeID, got)
+	for id, name := range map[string]string{running.cfg.NodeID: running.cfg.NodeName, nodes[0].cfg.NodeID: "", uuid.NewString(): ""} {
+		if got := nodes[0].NameAt(t.Context(), id, gossipAddr(running.cfg)); got != name {
+			t.Errorf("node %s at the address of %s has the name %q, want %q", id, running.cfg.NodeID, got, name)
 		}
 	}
 }

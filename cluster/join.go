@@ -9,9 +9,6 @@ import (
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
-	"google.golang.org/protobuf/proto"
-
-	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const (
@@ -199,12 +196,7 @@ func (c *Cluster) wasRefused(err error) bool {
 // be gone or have a new name, and gossip notices that only after seconds.
 func (c *Cluster) willLast(ctx context.Context, refusal error) bool {
 	taken, ok := errors.AsType[*NameTakenError](refusal)
-	if !ok {
-		return true
-	}
-	other, runs := c.findAt(ctx, taken.NodeID, taken.Addr)
-	var meta pb.GossipMeta
-	return runs && proto.Unmarshal(other.Meta, &meta) == nil && meta.GetName() == taken.Name
+	return !ok || c.NameAt(ctx, taken.NodeID, taken.Addr) == taken.Name
 }
 
 func (c *Cluster) lastRefusal() error {

@@ -86,9 +86,11 @@ func (c simulatedCluster) Member(nodeID string) (cluster.Member, bool) {
 	return c.members[n], true
 }
 
-func (c simulatedCluster) RunsAt(_ context.Context, nodeID, addr string) bool {
-	m, ok := c.Member(nodeID)
-	return ok && reachable(m) && m.GossipAddr == addr
+func (c simulatedCluster) NameAt(_ context.Context, nodeID, addr string) string {
+	if m, ok := c.Member(nodeID); ok && reachable(m) && m.GossipAddr == addr {
+		return m.Name
+	}
+	return ""
 }
 
 func (c simulatedCluster) Term() uint64 {

@@ -49,7 +49,7 @@ func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) 
 			"node %q was removed from the cluster; to add the host again, empty its data directory", node.GetName())
 	}
 	known, _ := s.fsm.Node(node.GetNodeId())
-	if at := known.GetGossipAddr(); at != node.GetGossipAddr() && s.cluster.RunsAt(ctx, node.GetNodeId(), at) {
+	if at := known.GetGossipAddr(); at != node.GetGossipAddr() && s.cluster.NameAt(ctx, node.GetNodeId(), at) != "" {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", &cluster.CopiedError{NodeID: node.GetNodeId(), Addr: at})
 	}
 	if err := s.replaceOutdated(ctx, l, node.GetNodeId(), req.GetJournal()); err != nil {
@@ -198,11 +198,17 @@ func (s *Server) putNode(ctx context.Context, l *lead, node *pb.Node) error {
 // node lives under this name, or may do so. Gossip needs seconds to notice that it is gone.
 func (s *Server) freeName(ctx context.Context, l *lead, taken *raftfsm.NameTakenError, node *pb.Node) error {
 	old, _ := s.lastKnown(taken.NodeID)
-	switch {
-	case reachable(old) && old.Name != taken.Name: // it is about to register its new name
+	if reachable(old) && old.Name != taken.Name { // it is about to register its new name
 		return s.dropName(ctx, taken)
-	case reachable(old) && old.RPCAddr != node.GetRpcAddr() && s.cluster.RunsAt(ctx, old.NodeID, old.GossipAddr):
-		return rpc.Errorf(rpc.InvalidRequest, "%w", taken)
+	}
+	if reachable(old) && old.RPCAddr != node.GetRpcAddr() {
+		switch s.cluster.NameAt(ctx, old.NodeID, old.GossipAddr) {
+		case "":
+		case taken.Name:
+			return rpc.Errorf(rpc.InvalidRequest, "%w", taken)
+		default: // it has restarted with a new name, and gossip hasn't told this node yet
+			return s.dropName(ctx, taken)
+		}
 	}
 	if err := l.waitRecovered(ctx); err != nil {
 		return err

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -103,4 +105,40 @@ func TestNodeCannotFillTheMetadata(t *testing.T) {
 			t.Errorf("a registration of 1 MiB: %v", err)
 		}
 	})
+}
+
+// lateGossip is a cluster whose nodes have other names than its gossip says.
+type lateGossip struct {
+	simulatedCluster
+
+	t     *testing.T
+	s     *Server
+	names map[string]string // by node id
+}
+
+func (c lateGossip) NameAt(_ context.Context, nodeID, _ string) string { return c.names[nodeID] }
+
+func (c lateGossip) Apply(_ context.Context, cmd *pb.Command) error {
+	raw, err := proto.Marshal(cmd)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	err, _ = c.s.fsm.Apply(&raft.Log{Data: raw}).(error)
+	return err
+}
+
+// Two hosts swapped their names, and registered before gossip told the leader. Both were refused
+// and exited, because a node still answered at the address of each old name.
+func TestNameIsTakenOnlyWhileItsNodeAnswersWithIt(t *testing.T) {
+	for answer, free := range map[string]bool{"web": false, "db": true} {
+		s, l, c := leads(t)
+		c.members[1].Name = "web"
+		write(t, s.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: &pb.Node{NodeId: "n1", Name: "web"}}}})
+		s.cluster = lateGossip{simulatedCluster: c, t: t, s: s, names: map[string]string{"n1": answer}}
+		err := s.putNode(t.Context(), l, &pb.Node{NodeId: "n2", Name: "web", RpcAddr: "10.0.0.2:7401"})
+		renamed, _ := s.fsm.Node("n2")
+		if free && (err != nil || renamed.GetName() != "web") || !free && rpc.CodeOf(err) != rpc.InvalidRequest {
+			t.Errorf("the old web answers as %s: the other node has the name %s, and got %v", answer, renamed.GetName(), err)
+		}
+	}
 }

@@ -91,8 +91,8 @@ type Cluster interface {
 	// LastKnown returns the nodes in the metadata on this node's disk, committed or not.
 	LastKnown() ([]*pb.Node, error)
 	ClusterID() string
-	// RunsAt reports whether a node answers at a gossip address, and says that this is its address.
-	RunsAt(ctx context.Context, nodeID, addr string) bool
+	// NameAt asks the node at a gossip address for its name. It returns "" if the node isn't there.
+	NameAt(ctx context.Context, nodeID, addr string) string
 	// Changed returns a channel that is closed when any of the above may have changed.
 	Changed() <-chan struct{}
 	Apply(ctx context.Context, cmd *pb.Command) error

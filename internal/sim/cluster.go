@@ -227,8 +227,8 @@ func (c *clusterView) Term() uint64 {
 // Quorum implements controlplane.Cluster. The simulation has no quorum recovery.
 func (c *clusterView) Quorum() cluster.Quorum { return cluster.Quorum{} }
 
-// RunsAt implements controlplane.Cluster. The simulation has no copied nodes.
-func (c *clusterView) RunsAt(context.Context, string, string) bool { return false }
+// NameAt implements controlplane.Cluster. The simulation has no copied or renamed nodes.
+func (c *clusterView) NameAt(context.Context, string, string) string { return "" }
 
 // VerifyLeader implements controlplane.Cluster.
 func (c *clusterView) VerifyLeader(ctx context.Context) error {
