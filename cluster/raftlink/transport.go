@@ -12,8 +12,7 @@ import (
 // Transport is Raft's network transport without the requests on which Raft panics. Raft stores log
 // entries before it decodes them, so a single bad one would also end every later start.
 //
-// It also keeps a node out of elections (abstain.go), waits for absent followers (absent.go), and
-// keeps pipelines from blocking (pipeline.go).
+// It also keeps a node out of elections (abstain.go), and waits for absent followers (absent.go).
 type Transport struct {
 	*raft.NetworkTransport
 
@@ -36,6 +35,9 @@ type Member struct {
 // NewTransport returns a transport that serves until it is closed.
 func NewTransport(cfg *raft.NetworkTransportConfig, member Member) *Transport {
 	cfg.MaxPool = pooled
+	// Raft's pipeline sends one batch for each wakeup, so the rest of a burst waits for the commit
+	// timeout. It can also block forever after a failed request.
+	cfg.MaxRPCsInFlight = 1
 	t := &Transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(cfg),
 		member:           member, checked: make(chan raft.RPC), done: make(chan struct{}),
