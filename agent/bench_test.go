@@ -17,7 +17,7 @@ func BenchmarkStart(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			h := newHost(b, "n1", nil, func(c *Config) { c.JournalDir = dir })
 			s := spec(h.push(actor(b)), "sleep", "3600000")
-			h.Resume(0, nil)
+			h.Resume(nil)
 			var took []time.Duration
 			for b.Loop() {
 				id := newID()

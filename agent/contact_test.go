@@ -228,7 +228,7 @@ func TestRecoveredInstanceNeedsClearanceDespiteContact(t *testing.T) {
 	h := newHost(t, "n1", nil, func(c *Config) { c.JournalDir = dir })
 	h.push(module)
 	h.contact.granted(time.Now(), time.Minute, nil)
-	h.Resume(0, nil)
+	h.Resume(nil)
 	for h.ContactRequest().GetWaiting()[rec.GetInstanceId()] != 1 {
 		if h.query(rec.GetInstanceId()).GetStatus() == isRunning {
 			t.Fatal("it runs without the leader's word")
@@ -242,7 +242,7 @@ func TestRecoveredInstanceNeedsClearanceDespiteContact(t *testing.T) {
 // The order was sent before the node was declared lost, and arrives after the node has come back.
 func TestOrderFromBeforeANodeLossIsRejected(t *testing.T) {
 	h := newHost(t, "n1", nil, nil)
-	h.Resume(1, nil)
+	h.Resume(&pb.RegisterNodeResponse{Epoch: 1})
 	s := spec(h.push(actor(t)), "sleep", "100000")
 	s.OnPartition = pb.OnPartition_ON_PARTITION_STOP
 	if i, err := h.start(s, newID(), 1); rpc.CodeOf(err) != rpc.CommunicationFailure {

@@ -143,6 +143,7 @@ func TestGrantsSurviveARestartOfTheAgent(t *testing.T) {
 	id := newID()
 	t.Run("before", func(t *testing.T) {
 		h := newHost(t, "a", nil, func(c *Config) { c.JournalDir = dir })
+		h.Resume(nil)
 		hash := h.push(actor(t))
 		h.mustStart(withPolicy(granted(spec(hash, "sleep", "600000"), grant("kv:read")), always, 0, time.Second), id)
 		if _, err := h.changeGrants(id, 1, []*pb.Grant{grant("kv:write")}, []*pb.Grant{grant("kv:read")}); err != nil {

@@ -187,6 +187,7 @@ func TestFuelBudgetMovesWithTheInstance(t *testing.T) {
 // The node crashes during a run and comes back with its journal.
 func TestFuelBudgetSurvivesACrashOfTheNode(t *testing.T) {
 	before := newHost(t, "n1", nil, func(c *Config) { c.JournalDir = t.TempDir() })
+	before.Resume(nil)
 	hash := before.push(actor(t))
 	id, s := newID(), counting(hash, "print", "done", "sleep", "1000000")
 	one := costs(before, hash, "print", "done", "exit", "1")
@@ -206,7 +207,7 @@ func TestFuelBudgetSurvivesACrashOfTheNode(t *testing.T) {
 	}
 	after := newHost(t, "n1", nil, func(c *Config) { c.JournalDir = dir })
 	after.push(actor(t))
-	after.Resume(0, nil)
+	after.Resume(nil)
 	wantSpent(t, after.waitFor(id, crashed), 1)
 }
 

@@ -45,6 +45,7 @@ func expectValues(t *testing.T, got, want map[string]float64) {
 func TestMetricsCountInstances(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	h := newHost(t, "n1", nil, func(c *Config) { c.Registerer, c.MaxMemory, c.MaxCPU, c.JournalDir = reg, 1<<30, 2500, t.TempDir() })
+	h.Resume(nil)
 	hash := h.push(actor(t))
 	h.mustStart(spec(hash, "sleep", "1000000"), newID())
 	id := newID()

@@ -28,6 +28,9 @@ func (a *Agent) startInstances(
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "module %q: %w", req.GetSpec().GetModuleHash(), err)
 	}
+	if err := a.awaitAccepted(ctx); err != nil {
+		return nil, err
+	}
 	o := &order{hash: hash, sources: req.GetModuleSources(), cause: tracing.Follow(context.Background(), ctx)}
 	admitted, err := a.admitAll(ctx, req, o)
 	if err != nil {

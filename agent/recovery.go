@@ -30,6 +30,9 @@ const (
 // so that the instance can start on another node.
 const diskPatience = 3 * time.Second
 
+// acceptPatience is how long a start waits for the registration of a node that has just started.
+const acceptPatience = 3 * time.Second
+
 // errLeaving ends the context of all instances when the node leaves or the agent ends.
 var errLeaving = errors.New("its node left")
 
@@ -119,23 +122,22 @@ func (a *Agent) Resuming() map[string]uint64 {
 	return waiting
 }
 
-// Resume lets recovered instances run again, after the node has registered with the leader. epoch
-// is the node's epoch in the metadata. superseded lists instances that the cluster knows in a
-// higher generation.
+// Resume lets recovered instances run again, with the leader's answer to the node's registration.
 //
 // The agent drops superseded instances, and all of them if the epoch is higher than the one it
 // knows. The restart policies decide about the others, as after a crash.
-func (a *Agent) Resume(epoch uint64, superseded []string) {
+func (a *Agent) Resume(answer *pb.RegisterNodeResponse) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.raiseEpochLocked(epoch)
+	a.raiseEpochLocked(answer.GetEpoch())
 	select {
 	case <-a.resumed: // the node has registered again
+		a.version.exceed(answer.GetJournalVersion())
 		return
 	default:
 	}
 	a.dropTakenLocked(true)
-	for _, id := range superseded {
+	for _, id := range answer.GetSuperseded() {
 		if i := a.live[id]; i != nil && i.resumes {
 			a.stopLocked(id, true, errStopped)
 		}
@@ -151,8 +153,46 @@ func (a *Agent) Resume(epoch uint64, superseded []string) {
 		for _, i := range dropped {
 			<-i.done
 		}
+		a.takeBack(answer.GetEnded())
+		a.version.exceed(answer.GetJournalVersion())
 		close(a.version.compared)
 	}()
+}
+
+// takeBack adds the records of ended instances that an outdated journal lacks. It waits for the
+// disk, since the voters replace their copies by this agent's list next.
+func (a *Agent) takeBack(ended []*pb.Instance) {
+	if len(ended) == 0 {
+		return
+	}
+	a.mu.Lock()
+	for _, rec := range ended {
+		id := rec.GetInstanceId()
+		if own := a.facts.get(id); a.live[id] == nil && (own == nil || fact.Merge(own, rec) == rec) && a.put(rec, nil) {
+			a.retainLocked(endedInstance{id: id, generation: rec.GetGeneration(), at: time.Now()})
+		}
+	}
+	a.mu.Unlock()
+	if err := a.durable(a.life); err != nil {
+		a.log.Warn("could not store which instances had ended before the journal was lost", "err", err)
+	}
+}
+
+// awaitAccepted waits until the leader has accepted the journal. An instance that started earlier
+// would be dropped with the rest of an outdated journal, although its start was acknowledged.
+func (a *Agent) awaitAccepted(ctx context.Context) error {
+	if !a.JournalState().GetRecovered() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, acceptPatience)
+	defer cancel()
+	select {
+	case <-a.version.compared:
+		return nil
+	case <-ctx.Done():
+		return rpc.Errorf(rpc.CommunicationFailure, "node %s has just started, and has not registered with the leader yet; try again",
+			a.cfg.NodeName)
+	}
 }
 
 // awaitResume waits until a recovered instance may run again, and for the backoff of its policy. It

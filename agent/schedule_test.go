@@ -102,7 +102,7 @@ func newTimeTraveler(t *testing.T, dir string, module []byte) *timeTraveler {
 	ctx, cancel := context.WithCancel(context.Background())
 	ran := make(chan error, 1)
 	go func() { ran <- a.Run(ctx) }()
-	a.Resume(0, nil)
+	a.Resume(nil)
 	return &timeTraveler{Agent: a, t: t, hash: hashOf(module), boss: boss, end: func() {
 		cancel()
 		for _, err := range []error{<-ran, peers.Close(), engine.Close(context.Background())} {
@@ -403,7 +403,7 @@ func TestManySchedulesStartAtOnce(t *testing.T) {
 	h := newHost(t, "n1", nil, func(c *Config) { c.JournalDir = t.TempDir() })
 	s := spec(h.push(actor(t)))
 	s.Schedule, s.RestartPolicy.PolicyType = "@yearly", onSchedule
-	h.Resume(0, nil)
+	h.Resume(nil)
 	due := timestamppb.New(time.Now().Add(5 * time.Second))
 	req := &pb.NodeAgentServiceStartInstanceRequest{Fence: fence, Spec: s}
 	for range 1000 {

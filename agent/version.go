@@ -81,11 +81,11 @@ func (a *Agent) JournalState() *pb.JournalState {
 // versionLag is how many versions the leader may be behind another voter.
 const versionLag = 1000
 
-// Outdated raises the version of the journal above the one that the voters have heard of.
-func (a *Agent) Outdated(heard uint64) {
+// exceed raises the version above the one that the voters have heard of.
+func (v *version) exceed(heard uint64) {
 	for {
-		newest := a.version.newest.Load()
-		if heard <= a.version.recovered || newest > heard || a.version.newest.CompareAndSwap(newest, heard+versionLag) {
+		newest := v.newest.Load()
+		if heard <= v.recovered || newest > heard || v.newest.CompareAndSwap(newest, heard+versionLag) {
 			return
 		}
 	}

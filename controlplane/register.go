@@ -88,7 +88,8 @@ func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) 
 		return nil, err
 	}
 	return &pb.RegisterNodeResponse{ClusterId: ours, Epoch: known.GetEpoch(), Term: l.fence.GetTerm(),
-		Superseded: superseded, JournalVersion: s.ledger.JournalVersion(node.GetNodeId())}, nil
+		Superseded: superseded, JournalVersion: s.ledger.JournalVersion(node.GetNodeId()),
+		Ended: s.endedSince(node.GetNodeId(), req.GetJournal())}, nil
 }
 
 const (

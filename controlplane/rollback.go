@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,8 +14,8 @@ import (
 // If a host is restored from an older copy of its disk, its agent's journal lists instances that
 // were stopped since, and lacks newer ones. The voters' records of the node are newer then. So they
 // keep them, and the leader declares the node's earlier life lost when it registers. That starts
-// what was live elsewhere, and the agent drops what it has recovered. A damaged journal counts as
-// an older one.
+// what was live elsewhere. The agent drops what it has recovered, and gets back the records of what
+// had ended. A damaged journal counts as an older one.
 
 // replaceOutdated declares the earlier life of a node lost if it has returned with an older
 // journal.
@@ -26,6 +27,7 @@ func (s *Server) replaceOutdated(ctx context.Context, l *lead, nodeID string, jo
 		return rpc.Errorf(rpc.CommunicationFailure, "a voter has newer records than the node, but did not send them: %w", err)
 	}
 	if !s.ledger.JournalHeard(nodeID, journal) {
+		s.ledger.JournalAccepted(nodeID)
 		return nil
 	}
 	if err := l.waitRecovered(ctx); err != nil {
@@ -42,6 +44,18 @@ func (s *Server) replaceOutdated(ctx context.Context, l *lead, nodeID string, jo
 		return rpc.Errorf(rpc.CommunicationFailure, "node %s has older data than the cluster knows of; try again", m.Name)
 	}
 	return nil
+}
+
+// endedSince returns the records that a node with an outdated journal must keep again: those of its
+// instances that have ended. If they don't fit into one message, the oldest are left out.
+func (s *Server) endedSince(nodeID string, journal *pb.JournalState) []*pb.Instance {
+	if !journal.GetRecovered() || journal.GetVersion() >= s.ledger.JournalVersion(nodeID) {
+		return nil
+	}
+	ended := slices.DeleteFunc(s.ledger.OnNode(nodeID), live)
+	slices.SortFunc(ended, func(a, b *pb.Instance) int { return b.GetFinishedAt().AsTime().Compare(a.GetFinishedAt().AsTime()) })
+	s.usages.joinAll(ended)
+	return rpc.Parts(ended)[0]
 }
 
 // askForLaterLife fetches the copy of a node from a voter that knows a later version of its journal

@@ -141,8 +141,7 @@ func (n *node) registerOnce(ctx context.Context) (clusterID string, _ error) {
 	if err != nil {
 		return "", rpc.FromError(err)
 	}
-	n.agent.Outdated(resp.GetJournalVersion())
-	n.agent.Resume(resp.GetEpoch(), resp.GetSuperseded())
+	n.agent.Resume(resp)
 	return resp.GetClusterId(), nil
 }
 

@@ -408,3 +408,22 @@ func TestRecordsOfARejectedJournalBecomeNoOrphans(t *testing.T) {
 		t.Errorf("the instance is %v", i)
 	}
 }
+
+// In seed 1000017 of the simulation, a node returned with a sound journal before the next leader
+// had learned of its loss. That leader took the journal for the reason, and forgot the instances.
+func TestRecordsOfAnAcceptedJournalBecomeOrphans(t *testing.T) {
+	g := New("me")
+	ran := withPolicy(instance("i", "n1", 1, 2, running), pb.PolicyType_POLICY_TYPE_ALWAYS)
+	g.JournalHeard("n1", &pb.JournalState{Version: 7, Recovered: true})
+	g.NodeListed("n1", Position{"next boot", 1}, []*pb.Instance{ran})
+	g.EpochsRaised([]*pb.Node{{NodeId: "n1", Epoch: 1, LostBootId: "boot", LostSeq: 90}}, func(string) bool { return true }, now)
+	g.NodeListed("n1", Position{"next boot", 1}, []*pb.Instance{ran})
+	g.JournalAccepted("n1")
+	if at := g.Position("n1"); at != (Position{}) {
+		t.Errorf("the position is %v, so the node would not send its list again", at)
+	}
+	g.NodeListed("n1", Position{"next boot", 1}, []*pb.Instance{ran})
+	if waiting, _ := g.Waiting(); len(waiting) != 1 {
+		t.Errorf("%v wait for a node, want the instance", waiting)
+	}
+}

@@ -25,7 +25,7 @@ type node struct {
 	journal uint64   // the last version of the agent's journal
 	// Set while the records are from a journal that no leader has accepted yet.
 	recovered *pb.JournalState
-	rejected  bool // the leader has found that journal outdated
+	rejected  bool // the leader seems to have found that journal outdated
 	// The node's epoch in the metadata. The node has lost the live instances that it accepted in a
 	// lower one.
 	epoch  uint64
@@ -233,6 +233,16 @@ func (g *Ledger) JournalHeard(nodeID string, journal *pb.JournalState) (outdated
 	}
 	n.journal, n.recovered, n.rejected = journal.GetVersion(), nil, false
 	return false
+}
+
+// JournalAccepted records that no voter knows a later journal than the one with which a node has
+// returned. Its next full list counts, also if this node took it for the reason of the node's loss.
+func (g *Ledger) JournalAccepted(nodeID string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if n := g.node(nodeID); n.rejected {
+		n.rejected, n.at = false, Position{}
+	}
 }
 
 // Recovered returns the journal that a node's records are from, or nil if a leader has accepted it.

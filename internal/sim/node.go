@@ -173,6 +173,7 @@ func (l *life) serve(ctx context.Context, method string, raw []byte) ([]byte, er
 		info.FullMethod = method
 		l.node.sim.log.DebugContext(ctx, "serving", "at", l.node.name, "method", path.Base(method), "request", req)
 		l.followOrder(req)
+		defer l.followOrder(req)
 		next := handler
 		if plant := l.node.sim.Plant; plant != nil {
 			next = func(ctx context.Context, req any) (any, error) {
@@ -257,8 +258,7 @@ func (l *life) registerOnce(ctx context.Context) error {
 		resp, err := l.self.RegisterNode(ctx, &pb.RegisterNodeRequest{Node: self, ClusterId: clusterID,
 			Resuming: l.agent.Resuming(), Journal: l.agent.JournalState()})
 		if err == nil {
-			l.agent.Outdated(resp.GetJournalVersion())
-			l.agent.Resume(resp.GetEpoch(), resp.GetSuperseded())
+			l.agent.Resume(resp)
 		}
 		return err
 	})

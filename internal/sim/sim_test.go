@@ -167,6 +167,13 @@ func TestOverlappingFaultsLoseNothing(t *testing.T) {
 	for seed := uint64(1); seed <= 4; seed++ {
 		check(t, seed, mode{disks: true})
 	}
+	// In 1001861, a node with a damaged journal dropped an instance that it had just started. In
+	// 1000166 and 1002042, the record of a stop was lost with the journal.
+	for _, seed := range []uint64{1001861, 1000166, 1002042} {
+		does := modeOf(seed)
+		does.disks = true
+		check(t, seed, does)
+	}
 }
 
 // The leader starts an instance with on_partition stop elsewhere only after it has ended. In 7187,

@@ -1213,8 +1213,11 @@ type RegisterNodeResponse struct {
 	Superseded []string `protobuf:"bytes,4,rep,name=superseded,proto3" json:"superseded,omitempty"`
 	// The latest version of the node's journal that the leader has heard of.
 	JournalVersion uint64 `protobuf:"varint,5,opt,name=journal_version,json=journalVersion,proto3" json:"journal_version,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// If the node has returned with an older or damaged journal: the records of its instances that
+	// have ended. Only they keep outdated copies elsewhere from running again.
+	Ended         []*Instance `protobuf:"bytes,6,rep,name=ended,proto3" json:"ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegisterNodeResponse) Reset() {
@@ -1280,6 +1283,13 @@ func (x *RegisterNodeResponse) GetJournalVersion() uint64 {
 		return x.JournalVersion
 	}
 	return 0
+}
+
+func (x *RegisterNodeResponse) GetEnded() []*Instance {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
 }
 
 type RenewContactRequest struct {
@@ -3527,7 +3537,7 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\ajournal\x18\x04 \x01(\v2\x1a.wasmatrix.v1.JournalStateR\ajournal\x1a;\n" +
 	"\rResumingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa8\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd6\x01\n" +
 	"\x14RegisterNodeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
@@ -3536,7 +3546,8 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\n" +
 	"superseded\x18\x04 \x03(\tR\n" +
 	"superseded\x12'\n" +
-	"\x0fjournal_version\x18\x05 \x01(\x04R\x0ejournalVersion\"\xd3\x01\n" +
+	"\x0fjournal_version\x18\x05 \x01(\x04R\x0ejournalVersion\x12,\n" +
+	"\x05ended\x18\x06 \x03(\v2\x16.wasmatrix.v1.InstanceR\x05ended\"\xd3\x01\n" +
 	"\x13RenewContactRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -3886,101 +3897,102 @@ var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
 	64, // 20: wasmatrix.v1.RegisterNodeRequest.node:type_name -> wasmatrix.v1.Node
 	50, // 21: wasmatrix.v1.RegisterNodeRequest.resuming:type_name -> wasmatrix.v1.RegisterNodeRequest.ResumingEntry
 	65, // 22: wasmatrix.v1.RegisterNodeRequest.journal:type_name -> wasmatrix.v1.JournalState
-	51, // 23: wasmatrix.v1.RenewContactRequest.waiting:type_name -> wasmatrix.v1.RenewContactRequest.WaitingEntry
-	66, // 24: wasmatrix.v1.RenewContactResponse.fence:type_name -> wasmatrix.v1.Fence
-	57, // 25: wasmatrix.v1.RenewContactResponse.valid_for:type_name -> google.protobuf.Duration
-	59, // 26: wasmatrix.v1.ReportStatusRequest.instances:type_name -> wasmatrix.v1.Instance
-	67, // 27: wasmatrix.v1.ReportStatusRequest.events:type_name -> wasmatrix.v1.Event
-	68, // 28: wasmatrix.v1.ReportStatusRequest.load:type_name -> wasmatrix.v1.NodeLoad
-	69, // 29: wasmatrix.v1.ReportStatusRequest.usages:type_name -> wasmatrix.v1.InstanceUsage
-	65, // 30: wasmatrix.v1.ReportStatusRequest.journal:type_name -> wasmatrix.v1.JournalState
-	59, // 31: wasmatrix.v1.DrainNodeResponse.moved:type_name -> wasmatrix.v1.Instance
-	5,  // 32: wasmatrix.v1.DrainNodeResponse.unmoved:type_name -> wasmatrix.v1.StartFailure
-	70, // 33: wasmatrix.v1.WatchEventsRequest.since:type_name -> google.protobuf.Timestamp
-	67, // 34: wasmatrix.v1.WatchEventsResponse.events:type_name -> wasmatrix.v1.Event
-	1,  // 35: wasmatrix.v1.WatchEventsResponse.copy:type_name -> wasmatrix.v1.Copy
-	52, // 36: wasmatrix.v1.GetClusterStatusResponse.members:type_name -> wasmatrix.v1.GetClusterStatusResponse.MembersEntry
-	53, // 37: wasmatrix.v1.GetClusterStatusResponse.instances:type_name -> wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
-	1,  // 38: wasmatrix.v1.GetClusterStatusResponse.copy:type_name -> wasmatrix.v1.Copy
-	71, // 39: wasmatrix.v1.GetClusterStatusResponse.copies:type_name -> wasmatrix.v1.DataCopies
-	32, // 40: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
-	54, // 41: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
-	72, // 42: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
-	73, // 43: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
-	35, // 44: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
-	57, // 45: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
-	57, // 46: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
-	70, // 47: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
-	70, // 48: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
-	57, // 49: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
-	55, // 50: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
-	36, // 51: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
-	57, // 52: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
-	57, // 53: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
-	57, // 54: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
-	57, // 55: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
-	57, // 56: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
-	59, // 57: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
-	69, // 58: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
-	65, // 59: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
-	70, // 60: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
-	42, // 61: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
-	56, // 62: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
-	46, // 63: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
-	70, // 64: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	70, // 65: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
-	49, // 66: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
-	1,  // 67: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
-	74, // 68: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
-	36, // 69: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
-	75, // 70: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
-	76, // 71: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
-	57, // 72: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
-	3,  // 73: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
-	8,  // 74: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
-	6,  // 75: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
-	10, // 76: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
-	12, // 77: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
-	14, // 78: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
-	16, // 79: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
-	18, // 80: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
-	20, // 81: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
-	22, // 82: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
-	24, // 83: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
-	26, // 84: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
-	28, // 85: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
-	30, // 86: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
-	47, // 87: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
-	33, // 88: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
-	37, // 89: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
-	39, // 90: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
-	41, // 91: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
-	44, // 92: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
-	4,  // 93: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
-	9,  // 94: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
-	7,  // 95: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
-	11, // 96: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
-	13, // 97: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
-	15, // 98: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
-	17, // 99: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
-	19, // 100: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
-	21, // 101: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
-	23, // 102: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
-	25, // 103: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
-	27, // 104: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
-	29, // 105: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
-	31, // 106: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
-	48, // 107: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
-	34, // 108: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
-	38, // 109: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
-	40, // 110: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
-	42, // 111: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
-	45, // 112: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
-	93, // [93:113] is the sub-list for method output_type
-	73, // [73:93] is the sub-list for method input_type
-	73, // [73:73] is the sub-list for extension type_name
-	73, // [73:73] is the sub-list for extension extendee
-	0,  // [0:73] is the sub-list for field type_name
+	59, // 23: wasmatrix.v1.RegisterNodeResponse.ended:type_name -> wasmatrix.v1.Instance
+	51, // 24: wasmatrix.v1.RenewContactRequest.waiting:type_name -> wasmatrix.v1.RenewContactRequest.WaitingEntry
+	66, // 25: wasmatrix.v1.RenewContactResponse.fence:type_name -> wasmatrix.v1.Fence
+	57, // 26: wasmatrix.v1.RenewContactResponse.valid_for:type_name -> google.protobuf.Duration
+	59, // 27: wasmatrix.v1.ReportStatusRequest.instances:type_name -> wasmatrix.v1.Instance
+	67, // 28: wasmatrix.v1.ReportStatusRequest.events:type_name -> wasmatrix.v1.Event
+	68, // 29: wasmatrix.v1.ReportStatusRequest.load:type_name -> wasmatrix.v1.NodeLoad
+	69, // 30: wasmatrix.v1.ReportStatusRequest.usages:type_name -> wasmatrix.v1.InstanceUsage
+	65, // 31: wasmatrix.v1.ReportStatusRequest.journal:type_name -> wasmatrix.v1.JournalState
+	59, // 32: wasmatrix.v1.DrainNodeResponse.moved:type_name -> wasmatrix.v1.Instance
+	5,  // 33: wasmatrix.v1.DrainNodeResponse.unmoved:type_name -> wasmatrix.v1.StartFailure
+	70, // 34: wasmatrix.v1.WatchEventsRequest.since:type_name -> google.protobuf.Timestamp
+	67, // 35: wasmatrix.v1.WatchEventsResponse.events:type_name -> wasmatrix.v1.Event
+	1,  // 36: wasmatrix.v1.WatchEventsResponse.copy:type_name -> wasmatrix.v1.Copy
+	52, // 37: wasmatrix.v1.GetClusterStatusResponse.members:type_name -> wasmatrix.v1.GetClusterStatusResponse.MembersEntry
+	53, // 38: wasmatrix.v1.GetClusterStatusResponse.instances:type_name -> wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
+	1,  // 39: wasmatrix.v1.GetClusterStatusResponse.copy:type_name -> wasmatrix.v1.Copy
+	71, // 40: wasmatrix.v1.GetClusterStatusResponse.copies:type_name -> wasmatrix.v1.DataCopies
+	32, // 41: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
+	54, // 42: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
+	72, // 43: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
+	73, // 44: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
+	35, // 45: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
+	57, // 46: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
+	57, // 47: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
+	70, // 48: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
+	70, // 49: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
+	57, // 50: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
+	55, // 51: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
+	36, // 52: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
+	57, // 53: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
+	57, // 54: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
+	57, // 55: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
+	57, // 56: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
+	57, // 57: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
+	59, // 58: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
+	69, // 59: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
+	65, // 60: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
+	70, // 61: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
+	42, // 62: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
+	56, // 63: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
+	46, // 64: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
+	70, // 65: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	70, // 66: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
+	49, // 67: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
+	1,  // 68: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
+	74, // 69: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
+	36, // 70: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
+	75, // 71: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
+	76, // 72: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
+	57, // 73: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
+	3,  // 74: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
+	8,  // 75: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
+	6,  // 76: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
+	10, // 77: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
+	12, // 78: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
+	14, // 79: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
+	16, // 80: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
+	18, // 81: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
+	20, // 82: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
+	22, // 83: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
+	24, // 84: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
+	26, // 85: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
+	28, // 86: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
+	30, // 87: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
+	47, // 88: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
+	33, // 89: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
+	37, // 90: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
+	39, // 91: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
+	41, // 92: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
+	44, // 93: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
+	4,  // 94: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
+	9,  // 95: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
+	7,  // 96: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
+	11, // 97: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
+	13, // 98: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
+	15, // 99: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
+	17, // 100: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
+	19, // 101: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
+	21, // 102: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
+	23, // 103: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
+	25, // 104: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
+	27, // 105: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
+	29, // 106: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
+	31, // 107: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
+	48, // 108: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
+	34, // 109: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
+	38, // 110: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
+	40, // 111: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
+	42, // 112: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
+	45, // 113: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
+	94, // [94:114] is the sub-list for method output_type
+	74, // [74:94] is the sub-list for method input_type
+	74, // [74:74] is the sub-list for extension type_name
+	74, // [74:74] is the sub-list for extension extendee
+	0,  // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_control_plane_proto_init() }

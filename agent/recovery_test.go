@@ -1,0 +1,51 @@
+package agent
+
+import (
+	"context"
+	"testing"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// A node returned with a damaged journal, and started an instance before it had registered. The
+// leader then declared its earlier life lost, and the acknowledged instance was dropped with it.
+func TestNothingStartsBeforeTheLeaderHasAcceptedTheJournal(t *testing.T) {
+	h := newHost(t, "n1", nil, func(c *Config) { c.JournalDir = t.TempDir() })
+	s, id := spec(h.push(actor(t)), "sleep", "100000"), newID()
+	impatient, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := h.startInstances(impatient, &pb.NodeAgentServiceStartInstanceRequest{
+		Fence: &pb.Fence{Term: 1}, Spec: s, Orders: []*pb.StartOrder{{InstanceId: id, Generation: 1}},
+	})
+	wantCode(t, err, rpc.CommunicationFailure)
+	if rec := h.facts.get(id); rec != nil {
+		t.Fatalf("the agent has accepted %v", rec)
+	}
+	h.Resume(&pb.RegisterNodeResponse{Epoch: 1})
+	if rec := h.mustStart(s, id); rec.GetNodeEpoch() != 1 {
+		t.Errorf("it runs in epoch %d, want the new one", rec.GetNodeEpoch())
+	}
+}
+
+// A node lost its journal, and with it the only record of a stop. A node that had been cut off
+// returned with its copy of the instance, which then ran on.
+func TestLostJournalGetsBackWhatHadEnded(t *testing.T) {
+	id := newID()
+	var stop *pb.Instance
+	t.Run("first disk", func(t *testing.T) {
+		h := newHost(t, "n1", nil, nil)
+		h.mustStart(spec(h.push(actor(t)), "sleep", "100000"), id)
+		stop = h.stopOne(id, false)
+	})
+	dir := t.TempDir()
+	t.Run("without its journal", func(t *testing.T) {
+		h := newHost(t, "n1", nil, func(c *Config) { c.JournalDir = dir })
+		h.Resume(&pb.RegisterNodeResponse{Epoch: 1, JournalVersion: 7, Ended: []*pb.Instance{stop}})
+		<-h.version.compared
+	})
+	h := newHost(t, "n1", nil, func(c *Config) { c.JournalDir = dir })
+	if got := h.query(id).GetStatus(); got != isStopped {
+		t.Errorf("after another restart, the instance is %s", got)
+	}
+}
