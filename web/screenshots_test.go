@@ -31,9 +31,7 @@ func TestScreenshots(t *testing.T) {
 		{"overview", "/", "light", 1280, 900},
 		{"overview-dark", "/", "dark", 1280, 900},
 		{"app", "/apps/storefront", "light", 1280, 1150},
-		{"instances", "/instances?sort=name", "light", 1280, 800},
 		{"instance", "/instances/stock-sync", "light", 1280, 1100},
-		{"providers", "/providers", "light", 1280, 560},
 		{"phone", "/", "light", 390, 844},
 	} {
 		p := b.Tab(shot.width, shot.height, chromedp.EmulateScale(2))
