@@ -16,10 +16,11 @@ var tours = [][]string{
 // section and the command.
 var elsewhere = []struct{ commands, why string }{
 	{`: make (demo|test)\b`, "CI runs it, and make test would run this test"},
+	{`^README.md, : git clone `, "the hosts start in a copy of this checkout"},
 	{`: make build$`, "it built the binary under test"},
 	{`: nats (request|sub) `, "make setup doesn't install it; TestNATSClientsNeedAToken signs in the same way"},
 	{`^docs/building.md, Components for HTTP: `, "it downloads compilers, so make large runs it"},
-	{`^docs/sql-guests.md, : `, "compiling it takes long; TestGuestbookInGo runs it"},
+	{`^docs/sql-guests.md, : `, "docs/getting-started.md runs it, and compiling it takes long"},
 	{`^docs/sql-guests.md, Components: `, "it downloads compilers, so make large runs it"},
 	{`^docs/building.md, .*: (npm|tools-js/)`, "it downloads a compiler"},
 	{`^examples/README.md, .*(api.example.com|sky blue)`, "it needs the API of a language model; tests in runtime simulate one"},
