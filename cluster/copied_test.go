@@ -26,7 +26,8 @@ func TestCopyOfARunningNodeIsRejected(t *testing.T) {
 	if err := second.Start(t.Context()); !errors.As(err, &copied) || copied.Addr != gossipAddr(running.cfg) {
 		t.Errorf("got %v", err)
 	}
-	for id, name := range map[string]string{running.cfg.NodeID: running.cfg.NodeName, nodes[0].cfg.NodeID: "", uuid.NewString(): ""} {
+	nameByID := map[string]string{running.cfg.NodeID: running.cfg.NodeName, nodes[0].cfg.NodeID: "", uuid.NewString(): ""}
+	for id, name := range nameByID {
 		if got := nodes[0].NameAt(t.Context(), id, gossipAddr(running.cfg)); got != name {
 			t.Errorf("node %s at the address of %s has the name %q, want %q", id, running.cfg.NodeID, got, name)
 		}

@@ -60,7 +60,8 @@ func (s *Sim) checkJobs(round int, formed time.Time, history []chaos.Event) (fou
 }
 
 // followOrder follows the jobs of a start order that the agent has accepted. It is called before
-// and after the order, since an agent that has just started accepts nothing until it has registered.
+// and after the order, since an agent that has just started accepts nothing until it has
+// registered.
 func (l *life) followOrder(req any) {
 	order, _ := req.(*pb.NodeAgentServiceStartInstanceRequest)
 	if !fact.HasSchedule(order.GetSpec()) {
