@@ -22,7 +22,9 @@ type bench struct {
 	// databaseMiB is the size of the large database.
 	databaseMiB int
 	keys        int // in the figure of that name
-	rows        []row
+	// against is the binary of another version, or "".
+	against string
+	rows    []row
 
 	figure string // the current one
 }

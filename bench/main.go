@@ -59,6 +59,7 @@ var figures = []figure{
 	{"sql/bulk", (*bench).sqlBulk},
 	{"sql/slow", (*bench).sqlSlow},
 	{"sql/large", (*bench).sqlLarge},
+	{"sql/against", (*bench).sqlAgainst},
 	{"sql/binary", binarySize},
 	{"components", components},
 	{"http", httpRequests},
@@ -86,6 +87,7 @@ func main() {
 	hosts := flag.Int("hosts", 100, "number of real nodes in the figures hosts and hosts-*")
 	database := flag.Int("database", 1024, "size of the database in the figure sql/large, in `MiB`")
 	keys := flag.Int("keys", 1_000_000, "number of keys in the figure keys")
+	against := flag.String("against", "", "`binary` of another version, for the figure sql/against")
 	disk := flag.String("serve-slow-disk", "", "internal: simulate a slow disk at `MEMORY:MOUNTPOINT`")
 	hello := flag.Bool("serve-hello", false, "internal: answer HTTP requests")
 	files := flag.String("serve-files", "", "internal: answer them with the files in `DIR`")
@@ -97,7 +99,8 @@ func main() {
 	case *hello:
 		err = serveHello(*files)
 	default:
-		err = run(*only, &bench{rounds: *rounds, steady: *steady, hosts: *hosts, databaseMiB: *database, keys: *keys})
+		err = run(*only, &bench{rounds: *rounds, steady: *steady, hosts: *hosts, databaseMiB: *database, keys: *keys,
+			against: *against})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
