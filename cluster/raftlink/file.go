@@ -26,6 +26,9 @@ func ReadError(path string, err error) error {
 // InPlace returns the size of an open file, or a [*damage.Error] if it was deleted or replaced.
 // Reads and writes of such a file succeed, but the next start doesn't find it.
 func InPlace(f *os.File) (size int64, err error) {
+	if size, ok := quicklyInPlace(f); ok {
+		return size, nil
+	}
 	opened, err := f.Stat()
 	if err != nil {
 		return 0, ReadError(f.Name(), err)

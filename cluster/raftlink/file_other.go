@@ -1,0 +1,8 @@
+//go:build !linux
+
+package raftlink
+
+import "os"
+
+// quicklyInPlace reports false, since only Linux has a quicker way than Stat.
+func quicklyInPlace(*os.File) (size int64, ok bool) { return 0, false }
