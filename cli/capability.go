@@ -16,7 +16,9 @@ import (
 
 const permissionHelp = "ID is the id of a provider; `wasmatrix provider ls` lists them. PERM depends on its type:\n\n" +
 	"    kv         kv:read, kv:write, kv:delete for the bucket named after the instance; kv:bucket:NAME for others\n" +
+	"    sql        sql:read, and also sql:write for changes, in the instance's own database; sql:database:NAME for others\n" +
 	"    http       http:request for all hosts; add http:domain:HOST to allow only some\n" +
+	"    tcp        tcp:connect:HOST:PORT for connections to one host; PORT is a number or *\n" +
 	"    messaging  msg:publish, msg:subscribe for all subjects; msg:publish:SUBJECT, msg:subscribe:SUBJECT for one"
 
 func capabilityCommand() *cli.Command {
