@@ -69,11 +69,11 @@ func joinToken(ctx context.Context, c *client) error {
 	if err != nil {
 		return explainInsecure(err)
 	}
-	if c.json {
-		return printJSON(c.out(), map[string]string{"role": c.String("role"), "token": resp.GetToken()})
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, map[string]string{"role": c.String("role"), "token": resp.GetToken()})
 	}
 	if c.Bool("quiet") {
-		_, err = fmt.Fprintln(c.out(), resp.GetToken())
+		_, err = fmt.Fprintln(c.IO.Out, resp.GetToken())
 		return err
 	}
 	members, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
@@ -87,7 +87,7 @@ func joinToken(ctx context.Context, c *client) error {
 			break
 		}
 	}
-	_, err = fmt.Fprintf(c.out(), "On the new host, run:\n\n    wasmatrix agent --bind ITS-IP --join %s --join-token %s\n",
+	_, err = fmt.Fprintf(c.IO.Out, "On the new host, run:\n\n    wasmatrix agent --bind ITS-IP --join %s --join-token %s\n",
 		seed, resp.GetToken())
 	return err
 }
@@ -168,15 +168,15 @@ func createToken(ctx context.Context, c *client) error {
 	if err != nil {
 		return explainInsecure(err)
 	}
-	if c.json {
+	if c.IO.JSON {
 		shown := userOf(resp.GetUser())
 		shown.Token = resp.GetToken()
-		return printJSON(c.out(), shown)
+		return printJSON(c.IO.Out, shown)
 	}
 	if !c.Bool("quiet") {
-		c.note("this token of %q is shown only once", resp.GetUser().GetName())
+		c.IO.Note("this token of %q is shown only once", resp.GetUser().GetName())
 	}
-	_, err = fmt.Fprintln(c.out(), resp.GetToken())
+	_, err = fmt.Fprintln(c.IO.Out, resp.GetToken())
 	return err
 }
 
@@ -217,10 +217,12 @@ func listTokens(ctx context.Context, c *client) error {
 		}
 		rows = append(rows, []string{one.Name, one.Role, one.CreatedAt.Format(time.RFC3339), expires})
 	}
-	if c.json {
-		return printJSON(c.out(), all)
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, all)
 	}
-	return table(c.out(), []column{{heading: "NAME"}, {heading: "ROLE"}, {heading: "CREATED", spare: 1}, {heading: "EXPIRES"}}, rows)
+	return table(c.IO.Out, []column{
+		{heading: "NAME"}, {heading: "ROLE"}, {heading: "CREATED", spare: 1}, {heading: "EXPIRES"},
+	}, rows)
 }
 
 func printAuthority(ctx context.Context, c *client) error {
@@ -232,10 +234,10 @@ func printAuthority(ctx context.Context, c *client) error {
 		return explainInsecure(err)
 	}
 	cert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: resp.GetCertificate()})
-	if c.json {
-		return printJSON(c.out(), map[string]string{"certificate": string(cert)})
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, map[string]string{"certificate": string(cert)})
 	}
-	_, err = c.out().Write(cert)
+	_, err = c.IO.Out.Write(cert)
 	return err
 }
 
@@ -247,10 +249,10 @@ func revokeToken(ctx context.Context, c *client) error {
 	if _, err := ask(ctx, c, c.access.RevokeToken, &pb.RevokeTokenRequest{Name: args[0]}); err != nil {
 		return explainInsecure(err)
 	}
-	if c.json {
-		return printJSON(c.out(), map[string]string{"name": args[0], "state": "revoked"})
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, map[string]string{"name": args[0], "state": "revoked"})
 	}
-	_, err = fmt.Fprintf(c.out(), "revoked the token of %s\n", clean(args[0]))
+	_, err = fmt.Fprintf(c.IO.Out, "revoked the token of %s\n", clean(args[0]))
 	return err
 }
 
@@ -263,9 +265,9 @@ func revokeNode(ctx context.Context, c *client) error {
 	if err != nil {
 		return explainInsecure(err)
 	}
-	if c.json {
-		return printJSON(c.out(), map[string]string{"node": args[0], "node_id": resp.GetNodeId(), "state": "revoked"})
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, map[string]string{"node": args[0], "node_id": resp.GetNodeId(), "state": "revoked"})
 	}
-	_, err = fmt.Fprintf(c.out(), "node %s can no longer connect to the cluster\n", clean(args[0]))
+	_, err = fmt.Fprintf(c.IO.Out, "node %s can no longer connect to the cluster\n", clean(args[0]))
 	return err
 }

@@ -89,10 +89,10 @@ func listApps(ctx context.Context, c *client) error {
 	switch {
 	case err != nil:
 		return err
-	case c.json:
-		return printJSON(c.out(), apps)
+	case c.IO.JSON:
+		return printJSON(c.IO.Out, apps)
 	case c.onlyIDs():
-		return printIDs(c.out(), apps, func(a api.App) string { return a.Name }, 64) // names are not shortened
+		return printIDs(c.IO.Out, apps, func(a api.App) string { return a.Name }, 64) // names are not shortened
 	}
 	var rows [][]string
 	for _, app := range apps {
@@ -107,7 +107,7 @@ func listApps(ctx context.Context, c *client) error {
 			age(newest.StartedAt, time.Now()), newest.DeployedBy, routeWords(routes),
 		})
 	}
-	return table(c.out(), []column{
+	return table(c.IO.Out, []column{
 		{heading: "APP"}, {heading: "RELEASE"}, {heading: "RUNNING"}, {heading: "NEWEST"}, {heading: "STATE", states: true},
 		{heading: "AGE", spare: 1}, {heading: "BY", least: 8, spare: 3}, {heading: "ROUTES", least: 12, spare: 2},
 	}, rows)
@@ -136,8 +136,8 @@ func inspectApp(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	if c.json {
-		return printJSON(c.out(), app)
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, app)
 	}
 	all := []field{{"app", app.Name}, {"release", releaseNumber(app)}}
 	if n := slices.IndexFunc(app.Releases, func(r api.Release) bool { return r.Number == app.Release }); n >= 0 {
@@ -146,7 +146,7 @@ func inspectApp(ctx context.Context, c *client) error {
 	if r := app.Releases[0]; r.Number != app.Release {
 		all = append(all, field{fmt.Sprint("release ", r.Number), releaseState(r) + ": " + releaseSummary(r)})
 	}
-	if err := fields(c.out(), all); err != nil {
+	if err := fields(c.IO.Out, all); err != nil {
 		return err
 	}
 	var rows [][]string
@@ -156,8 +156,8 @@ func inspectApp(ctx context.Context, c *client) error {
 			routeWords(one.HTTP), one.Schedule,
 		})
 	}
-	fmt.Fprintln(c.out())
-	return table(c.out(), []column{
+	fmt.Fprintln(c.IO.Out)
+	return table(c.IO.Out, []column{
 		{heading: "COMPONENT"}, {heading: "RUNNING"}, {heading: "MODULE", spare: 2}, {heading: "ROUTES", least: 12},
 		{heading: "SCHEDULE", least: 12, spare: 1},
 	}, rows)
@@ -168,14 +168,14 @@ func listReleases(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	if c.json {
-		return printJSON(c.out(), app.Releases)
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, app.Releases)
 	}
 	var rows [][]string
 	for _, r := range app.Releases {
 		rows = append(rows, []string{fmt.Sprint(r.Number), releaseState(r), moment(r.StartedAt), r.DeployedBy, releaseSummary(r)})
 	}
-	return table(c.out(), []column{
+	return table(c.IO.Out, []column{
 		{heading: "RELEASE"}, {heading: "STATE", states: true}, {heading: "STARTED", spare: 1}, {heading: "BY", least: 8},
 		{heading: "CHANGES", least: 16},
 	}, rows)

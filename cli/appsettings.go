@@ -105,7 +105,7 @@ func (a *appSource) component(from appfile.Component, notes io.Writer) (c appCom
 	if count < 0 || count > fact.MaxCount {
 		return c, fmt.Errorf("--count %d: must be between 0 and %d", count, fact.MaxCount)
 	}
-	req, err := specRequest(&client{Context: flags}, "deploy", words)
+	req, err := specRequest(flags, "deploy", words)
 	if err != nil {
 		return c, err
 	}

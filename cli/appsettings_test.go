@@ -37,7 +37,7 @@ func TestComponentsMeanTheSameAsFlags(t *testing.T) {
 			var want *startRequest
 			app := tree()
 			app.Command("run").Action = func(c *cli.Context) (err error) {
-				want, err = runRequest(&client{Context: c})
+				want, err = runRequest(c)
 				return err
 			}
 			if err := app.Run(strings.Fields("wasmatrix run --name a.b " + flags + " m.wasm")); err != nil {

@@ -135,7 +135,7 @@ func (c *client) resolve(ctx context.Context, a *appSource) (_ *resolvedApp, err
 	}()
 	var problems appfile.Problems
 	for _, from := range a.Components {
-		one, err := a.component(from, c.App.ErrWriter)
+		one, err := a.component(from, c.IO.Err)
 		if err != nil {
 			problems = append(problems, a.blame(from, err))
 			continue

@@ -37,7 +37,7 @@ func (c *client) runAttached(ctx context.Context, req *startRequest) error {
 		return err
 	}
 	for _, f := range failures {
-		c.note("instance %s did not start: %s (%s)", f.GetInstanceId(), f.GetMessage(), f.GetErrorCode())
+		c.IO.Note("instance %s did not start: %s (%s)", f.GetInstanceId(), f.GetMessage(), f.GetErrorCode())
 	}
 
 	c.noteURLs(signaled, started)
@@ -76,7 +76,7 @@ func (c *client) stopAll(ctx context.Context, ids []string) bool {
 		g.Go(func() error {
 			_, err := ask(ctx, c, c.control.StopInstance, &pb.StopInstanceRequest{Refs: []string{id}})
 			if err != nil && rpc.CodeOf(err) != rpc.InstanceNotFound { // then it has not started
-				c.note("instance %s may still run: %s; to stop it, run `wasmatrix stop %s`", id, rpc.FromError(err).Message, id)
+				c.IO.Note("instance %s may still run: %s; to stop it, run `wasmatrix stop %s`", id, rpc.FromError(err).Message, id)
 				return err
 			}
 			return nil
@@ -97,7 +97,7 @@ func (c *client) showToEnd(ctx context.Context, started []*pb.Instance) error {
 	for n, i := range started {
 		outputs.Go(func() {
 			f := &follower{
-				client: c, ref: i.GetInstanceId(), whole: true, remark: c.note,
+				client: c, ref: i.GetInstanceId(), whole: true, remark: c.IO.Note,
 				show: func(e *pb.LogEntry) error { return printer.print(logLine{i, e}) },
 			}
 			if outcomes[n] = f.run(ctx); outcomes[n] == nil {

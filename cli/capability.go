@@ -106,7 +106,7 @@ func revokeCapability(ctx context.Context, c *client) error {
 			return err
 		}
 		if slices.EqualFunc(i.GetGrants(), resp.GetInstance().GetGrants(), func(a, b *pb.Grant) bool { return proto.Equal(a, b) }) {
-			c.note("%s doesn't have %s, so nothing was revoked", args[0], args[1+n])
+			c.IO.Note("%s doesn't have %s, so nothing was revoked", args[0], args[1+n])
 		}
 		i = resp.GetInstance()
 	}
@@ -127,14 +127,14 @@ func listCapabilities(ctx context.Context, c *client) error {
 
 func (c *client) printGrants(i *pb.Instance) error {
 	grants := api.FromGrants(i.GetGrants())
-	if c.json {
-		return printJSON(c.out(), grants)
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, grants)
 	}
 	rows := make([][]string, 0, len(grants))
 	for _, g := range grants {
 		rows = append(rows, []string{g.CapabilityID, g.ProviderType, strings.Join(g.Permissions, ",")})
 	}
-	return table(c.out(), []column{{heading: "CAPABILITY"}, {heading: "TYPE", spare: 1}, {heading: "PERMISSIONS"}}, rows)
+	return table(c.IO.Out, []column{{heading: "CAPABILITY"}, {heading: "TYPE", spare: 1}, {heading: "PERMISSIONS"}}, rows)
 }
 
 // parseGrants parses arguments of the form ID=PERM[,PERM...].

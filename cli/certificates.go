@@ -51,7 +51,7 @@ func toSecond(t *time.Time) string {
 
 // retryCertificate ends the pause after a certificate could not be obtained.
 func (c *client) retryCertificate(ctx context.Context, host string) error {
-	resp, err := ask(ctx, c, pb.NewCertificateServiceClient(c.conn).RetryCertificate, &pb.RetryCertificateRequest{Host: host})
+	resp, err := ask(ctx, c, c.certificates.RetryCertificate, &pb.RetryCertificateRequest{Host: host})
 	if err != nil {
 		return err
 	}
@@ -60,12 +60,12 @@ func (c *client) retryCertificate(ctx context.Context, host string) error {
 		due = new(resp.GetRetryAt().AsTime())
 	}
 	switch {
-	case c.json:
-		return printJSON(c.out(), map[string]any{"host": host, "retry_at": due})
+	case c.IO.JSON:
+		return printJSON(c.IO.Out, map[string]any{"host": host, "retry_at": due})
 	case due != nil:
-		_, err = fmt.Fprintf(c.out(), "The limits of the authority allow the next attempt at %s.\n", toSecond(due))
+		_, err = fmt.Fprintf(c.IO.Out, "The limits of the authority allow the next attempt at %s.\n", toSecond(due))
 	default:
-		_, err = fmt.Fprintln(c.out(), "The cluster is trying again. `wasmatrix routes` shows the result.")
+		_, err = fmt.Fprintln(c.IO.Out, "The cluster is trying again. `wasmatrix routes` shows the result.")
 	}
 	return err
 }

@@ -2,14 +2,13 @@ package cli
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"os"
 	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
 	"google.golang.org/grpc"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -38,26 +37,35 @@ func localDir() (string, error) {
 // nodes.
 const defaultTimeout = 10 * time.Second
 
-// client is the connection to a node and the settings of a client command.
+// client is what a command needs to call a cluster. It is not safe to change its fields while calls
+// are in flight.
 type client struct {
-	*cli.Context
-	destination
+	*cli.Context // the command's flags and arguments
 
-	json     bool
-	timeout  time.Duration
-	conn     *lazyConn
-	access   pb.AccessServiceClient
-	control  pb.ControlPlaneServiceClient
-	modules  pb.ModuleServiceClient
-	catalog  pb.CatalogServiceClient
-	operator pb.OperatorServiceClient
+	IO      IO
+	to      destination
+	timeout time.Duration // how long the cluster may not answer
 
-	apps      pb.AppServiceClient
-	data      pb.DataServiceClient
-	providers pb.ProviderServiceClient
+	// The services of the node. They share conn.
+	access       pb.AccessServiceClient
+	apps         pb.AppServiceClient
+	catalog      pb.CatalogServiceClient
+	certificates pb.CertificateServiceClient
+	control      pb.ControlPlaneServiceClient
+	data         pb.DataServiceClient
+	health       healthpb.HealthClient
+	modules      pb.ModuleServiceClient
+	operator     pb.OperatorServiceClient
+	providers    pb.ProviderServiceClient
+	secrets      pb.SecretServiceClient
 
-	// confirmed calls confirm once.
-	confirmed func() error
+	conn      *lazyConn
+	confirmed func() error // calls confirm once
+}
+
+// newClient returns a client with the default timeout. It can't make calls before it has dialed.
+func newClient(cc *cli.Context) *client {
+	return &client{Context: cc, IO: IO{Out: cc.App.Writer, Err: cc.App.ErrWriter}, timeout: defaultTimeout}
 }
 
 // clientFlags returns the command's own flags, followed by those that all client commands have.
@@ -103,8 +111,9 @@ func jsonAsked(c *cli.Context) (bool, error) {
 // asClient returns an action that connects to a node and calls do.
 func asClient(do func(ctx context.Context, c *client) error) cli.ActionFunc {
 	return func(cc *cli.Context) (err error) {
-		c := &client{Context: cc, timeout: cc.Duration("timeout")}
-		if c.json, err = jsonAsked(cc); err != nil {
+		c := newClient(cc)
+		c.timeout = cc.Duration("timeout")
+		if c.IO.JSON, err = jsonAsked(cc); err != nil {
 			return err
 		}
 		if c.timeout <= 0 {
@@ -118,7 +127,7 @@ func asClient(do func(ctx context.Context, c *client) error) cli.ActionFunc {
 			return usagef(cc, "--addr: %s", err)
 		}
 		c.dial(to)
-		defer c.conn.Close()
+		defer c.Close()
 		ctx, err := c.correlated(cc.Context)
 		if err != nil {
 			return err
@@ -129,26 +138,32 @@ func asClient(do func(ctx context.Context, c *client) error) cli.ActionFunc {
 
 // dial connects the client to a node at the first call.
 func (c *client) dial(to destination) {
-	c.destination = to
+	c.to = to
 	c.confirmed = sync.OnceValue(func() error { return c.confirm(c.Context.Context) })
 	c.conn = &lazyConn{open: func(ctx context.Context) (*grpc.ClientConn, error) {
 		if err := c.confirmed(); err != nil {
 			return nil, err
 		}
-		if err := c.findToken(ctx); err != nil {
+		if err := c.to.findToken(ctx); err != nil {
 			return nil, err
 		}
-		return rpc.Dial(c.addr, c.token, c.more...)
+		return rpc.Dial(c.to.addr, c.to.token, c.to.more...)
 	}}
 	c.access = pb.NewAccessServiceClient(c.conn)
-	c.control = pb.NewControlPlaneServiceClient(c.conn)
-	c.modules = pb.NewModuleServiceClient(c.conn)
-	c.catalog = pb.NewCatalogServiceClient(c.conn)
-	c.operator = pb.NewOperatorServiceClient(c.conn)
 	c.apps = pb.NewAppServiceClient(c.conn)
+	c.catalog = pb.NewCatalogServiceClient(c.conn)
+	c.certificates = pb.NewCertificateServiceClient(c.conn)
+	c.control = pb.NewControlPlaneServiceClient(c.conn)
 	c.data = pb.NewDataServiceClient(c.conn)
+	c.health = healthpb.NewHealthClient(c.conn)
+	c.modules = pb.NewModuleServiceClient(c.conn)
+	c.operator = pb.NewOperatorServiceClient(c.conn)
 	c.providers = pb.NewProviderServiceClient(c.conn)
+	c.secrets = pb.NewSecretServiceClient(c.conn)
 }
+
+// Close closes the connection.
+func (c *client) Close() error { return c.conn.Close() }
 
 // correlated returns a context with the correlation id under which logs and events record the
 // request.
@@ -168,7 +183,7 @@ func (c *client) hinted(err error) error {
 	if rpc.CodeOf(err) == rpc.CommunicationFailure && c.conn.reached() {
 		return err
 	}
-	return c.advise(err)
+	return c.to.advise(err)
 }
 
 // ask makes a call and retries it for up to --timeout if that may help. The call must be
@@ -186,14 +201,6 @@ func ask[Request, Response any](
 		return err
 	})
 	return resp, err
-}
-
-func (c *client) out() io.Writer { return c.App.Writer }
-
-// note prints a remark for the user to stderr.
-func (c *client) note(format string, args ...any) {
-	label := screenOf(c.App.ErrWriter).paint(yellow, "note:")
-	fmt.Fprintf(c.App.ErrWriter, "%s %s\n", label, clean(fmt.Sprintf(format, args...)))
 }
 
 // Limits of the wait between two attempts of follow.

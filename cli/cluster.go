@@ -39,21 +39,21 @@ func membersCommand() *cli.Command {
 				return err
 			}
 			members := api.FromMembers(resp.GetMembers())
-			if c.json {
-				return printJSON(c.out(), members)
+			if c.IO.JSON {
+				return printJSON(c.IO.Out, members)
 			}
 			for _, m := range members {
 				if m.Vitals != nil && m.Vitals.DiskProblem != "" {
-					defer c.note("the disk of %s needs attention: %s", m.Name, m.Vitals.DiskProblem) // below the table
+					defer c.IO.Note("the disk of %s needs attention: %s", m.Name, m.Vitals.DiskProblem) // below the table
 				}
 			}
 			for _, text := range resp.GetWarnings() {
-				defer c.note("%s", text)
+				defer c.IO.Note("%s", text)
 			}
 			if c.Bool("load") {
-				return loadTable(c.out(), members)
+				return loadTable(c.IO.Out, members)
 			}
-			return memberTable(c.out(), members)
+			return memberTable(c.IO.Out, members)
 		}),
 	}
 }
@@ -141,10 +141,10 @@ func statusCommand() *cli.Command {
 }
 
 func (c *client) printStatus(status api.Status) error {
-	if c.json {
-		return printJSON(c.out(), status)
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, status)
 	}
-	return statusFields(c.out(), status)
+	return statusFields(c.IO.Out, status)
 }
 
 // checkAlive returns an error if the node doesn't respond. Restarting a node because the cluster
@@ -152,14 +152,14 @@ func (c *client) printStatus(status api.Status) error {
 func checkAlive(ctx context.Context, c *client) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	_, err := healthpb.NewHealthClient(c.conn).Check(ctx, &healthpb.HealthCheckRequest{})
+	_, err := c.health.Check(ctx, &healthpb.HealthCheckRequest{})
 	if err != nil && rpc.CodeOf(err) != rpc.NoLeader { // it is waiting to be admitted to a cluster
 		return err
 	}
-	if c.json {
-		return printJSON(c.out(), map[string]bool{"alive": true})
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, map[string]bool{"alive": true})
 	}
-	_, err = fmt.Fprintln(c.out(), "the node is alive")
+	_, err = fmt.Fprintln(c.IO.Out, "the node is alive")
 	return err
 }
 
@@ -277,18 +277,18 @@ func drain(ctx context.Context, c *client) error {
 }
 
 func printDrained(c *client, node string, resp *pb.DrainNodeResponse) error {
-	if c.json {
+	if c.IO.JSON {
 		answer := drained{Node: node, State: "draining", Moved: api.FromInstances(resp.GetMoved()), Unmoved: []unmoved{}}
 		for _, f := range resp.GetUnmoved() {
 			answer.Unmoved = append(answer.Unmoved, unmoved{f.GetInstanceId(), f.GetErrorCode(), f.GetMessage()})
 		}
-		return printJSON(c.out(), answer)
+		return printJSON(c.IO.Out, answer)
 	}
-	_, err := fmt.Fprintf(c.out(), "node %s accepts no new instances; moved %d instances\n", clean(node), len(resp.GetMoved()))
+	_, err := fmt.Fprintf(c.IO.Out, "node %s accepts no new instances; moved %d instances\n", clean(node), len(resp.GetMoved()))
 	if err != nil || len(resp.GetMoved()) == 0 {
 		return err
 	}
-	return printInstances(c.out(), false, api.FromInstances(resp.GetMoved()))
+	return printInstances(c.IO.Out, false, api.FromInstances(resp.GetMoved()))
 }
 
 func resume(ctx context.Context, c *client) error {
@@ -299,9 +299,9 @@ func resume(ctx context.Context, c *client) error {
 	if _, err := ask(ctx, c, c.control.DrainNode, &pb.DrainNodeRequest{Node: args[0], Resume: true}); err != nil {
 		return err
 	}
-	if c.json {
-		return printJSON(c.out(), drained{Node: args[0], State: "alive", Moved: []api.Instance{}, Unmoved: []unmoved{}})
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, drained{Node: args[0], State: "alive", Moved: []api.Instance{}, Unmoved: []unmoved{}})
 	}
-	_, err = fmt.Fprintf(c.out(), "node %s accepts new instances again\n", clean(args[0]))
+	_, err = fmt.Fprintf(c.IO.Out, "node %s accepts new instances again\n", clean(args[0]))
 	return err
 }

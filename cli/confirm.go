@@ -3,13 +3,8 @@ package cli
 import (
 	"context"
 	"crypto/sha256"
-	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/charmbracelet/x/term"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -26,24 +21,24 @@ const hereTimeout = 2 * time.Second
 // confirm makes sure that the user knows which cluster a command changes, if it could be two: that
 // of the last login, and one on this host, which comes first until it ends.
 func (c *client) confirm(ctx context.Context) error {
-	if c.login == nil || slices.Contains(readers, c.Command.Name) || c.Bool("plan") || c.Bool("list") || c.Bool("dump") {
+	if c.to.login == nil || slices.Contains(readers, c.Command.Name) || c.Bool("plan") || c.Bool("list") || c.Bool("dump") {
 		return nil
 	}
 	switch {
-	case c.by == byHost:
-		if here := c.here(ctx); here != "" {
-			c.remark("this changes %s; to use %s, add --addr %s", here, c.login, c.login.Addr)
+	case c.to.by == byHost:
+		if here := c.to.here(ctx); here != "" {
+			c.IO.Remark("this changes %s; to use %s, add --addr %s", here, c.to.login, c.to.login.Addr)
 			c.precedeLogin()
 		}
-	case c.by == byLogin && c.login.Local:
-		c.remark("no node runs on this host any more, so this changes %s", c.login)
-		if !c.interactive() {
+	case c.to.by == byLogin && c.to.login.Local:
+		c.IO.Remark("no node runs on this host any more, so this changes %s", c.to.login)
+		if !c.IO.Interactive() {
 			return nil
 		}
-		if !c.agrees("Continue?") {
+		if !c.IO.Agrees("Continue?") {
 			return rpc.Errorf(rpc.InvalidRequest, "nothing was changed; choose a cluster with --addr, or start the other one again")
 		}
-		return c.login.setLocal(false)
+		return c.to.login.setLocal(false)
 	}
 	return nil
 }
@@ -76,26 +71,6 @@ func (c *client) precedeLogin() {
 		err = last.setLocal(true)
 	}
 	if err != nil {
-		c.remark("%s", err)
+		c.IO.Remark("%s", err)
 	}
-}
-
-// remark is like note, but doesn't disturb programs that read JSON errors.
-func (c *client) remark(format string, args ...any) {
-	if !c.json {
-		c.note(format, args...)
-	}
-}
-
-// interactive reports whether somebody can answer questions.
-func (c *client) interactive() bool {
-	return !c.json && screenOf(c.App.ErrWriter).terminal && term.IsTerminal(os.Stdin.Fd())
-}
-
-// agrees asks the user a question.
-func (c *client) agrees(question string) bool {
-	fmt.Fprintf(c.App.ErrWriter, "%s [y/N] ", question)
-	var answer string
-	_, _ = fmt.Fscanln(os.Stdin, &answer) // an error means no
-	return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer))
 }

@@ -38,6 +38,6 @@ func (c *client) noteCopy(from *pb.Copy) {
 	if ages == nil {
 		ages = []string{"up to date"}
 	}
-	c.note("there has been no leader for %s, so node %s answers from its copy of the records, which is %s",
+	c.IO.Note("there has been no leader for %s, so node %s answers from its copy of the records, which is %s",
 		lasted(from.GetLeaderlessFor().AsDuration()), from.GetNodeName(), strings.Join(ages, ", "))
 }

@@ -75,7 +75,7 @@ func collectDebug(ctx context.Context, c *client) error {
 	}
 	nodes, err := c.nodesMeant(ctx)
 	if err != nil { // a cluster that can't list its nodes needs a bug report most
-		c.note("can't list the nodes, so only the one at --addr is included: %s", err)
+		c.IO.Note("can't list the nodes, so only the one at --addr is included: %s", err)
 		nodes = []string{""}
 	}
 	out, err := newBundle(path, name)
@@ -105,13 +105,13 @@ func collectDebug(ctx context.Context, c *client) error {
 	}
 	slices.Sort(out.nodes)
 	made := debugBundle{File: path, SizeBytes: size, Nodes: out.nodes, Errors: append([]string{}, out.errs...)}
-	if c.json {
-		return printJSON(c.out(), made)
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, made)
 	}
 	for _, e := range made.Errors {
-		c.note("missing: %s", e)
+		c.IO.Note("missing: %s", e)
 	}
-	_, err = fmt.Fprintf(c.out(), "%s  %s, from %s\n", clean(path), formatSize(uint64(size)), clean(strings.Join(made.Nodes, ", ")))
+	_, err = fmt.Fprintf(c.IO.Out, "%s  %s, from %s\n", clean(path), formatSize(uint64(size)), clean(strings.Join(made.Nodes, ", ")))
 	return err
 }
 

@@ -69,12 +69,12 @@ func deploy(ctx context.Context, c *client) error {
 	}
 	if c.Bool("build") {
 		for _, component := range a.builders() {
-			if err := a.build(ctx, component, c.App.ErrWriter); err != nil {
+			if err := a.build(ctx, component, c.IO.Err); err != nil {
 				return err
 			}
 		}
 	} else if len(a.unused) > 0 {
-		c.remark("--set %s: the app file has no such variable", strings.Join(a.unused, ", "))
+		c.IO.Remark("--set %s: the app file has no such variable", strings.Join(a.unused, ", "))
 	}
 	resolved, err := c.resolve(ctx, a)
 	if err != nil {
@@ -107,15 +107,15 @@ func (c *client) plan(ctx context.Context, req *pb.PlanReleaseRequest) error {
 	}
 	r, fits := resp.GetRelease(), resp.GetMisfit() == ""
 	switch {
-	case c.json:
-		err = printJSON(c.out(), planned{req.GetApp(), r != nil, api.FromRelease(r).Changes, fits})
+	case c.IO.JSON:
+		err = printJSON(c.IO.Out, planned{req.GetApp(), r != nil, api.FromRelease(r).Changes, fits})
 	case r == nil:
-		_, err = fmt.Fprintf(c.out(), "%s runs like this already.\n", req.GetApp())
+		_, err = fmt.Fprintf(c.IO.Out, "%s runs like this already.\n", req.GetApp())
 	case fits:
-		_, err = fmt.Fprintf(c.out(), "%sThis would be release %d of %s. Everything fits.\n",
-			changeLines(screenOf(c.out()), r), r.GetNumber(), r.GetApp())
+		_, err = fmt.Fprintf(c.IO.Out, "%sThis would be release %d of %s. Everything fits.\n",
+			changeLines(screenOf(c.IO.Out), r), r.GetNumber(), r.GetApp())
 	default:
-		_, err = fmt.Fprint(c.out(), changeLines(screenOf(c.out()), r))
+		_, err = fmt.Fprint(c.IO.Out, changeLines(screenOf(c.IO.Out), r))
 	}
 	switch {
 	case !fits:

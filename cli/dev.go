@@ -79,7 +79,7 @@ func runDev(c *cli.Context, build Build) (err error) {
 	}
 	// Guests and nodes write concurrently.
 	c.App.Writer, c.App.ErrWriter = &lockedWriter{w: c.App.Writer}, &lockedWriter{w: c.App.ErrWriter}
-	client := &client{Context: c, timeout: defaultTimeout}
+	client := newClient(c)
 	app, err := newDevApp(client)
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func runDev(c *cli.Context, build Build) (err error) {
 		}
 	}
 	client.dial(destination{addr: cluster.socket()})
-	defer client.conn.Close()
+	defer client.Close()
 	withdraw, found := cluster.offerSocket()
 	defer withdraw()
 	if found {
@@ -260,7 +260,7 @@ func (d *devCluster) printAddresses(w io.Writer) {
 func (d *devCluster) noteIngress(c *client) {
 	_, port, err := net.SplitHostPort(d.nodes[0].info.Ingress)
 	if usual := strconv.Itoa(defaultIngressPort); err == nil && port != usual {
-		c.note("port %s is used by another program, so this cluster receives HTTP requests on port %s", usual, port)
+		c.IO.Note("port %s is used by another program, so this cluster receives HTTP requests on port %s", usual, port)
 	}
 }
 

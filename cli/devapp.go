@@ -26,7 +26,7 @@ const mostRebuilds = 3
 
 // devApp runs an app. When files change, it builds what depends on them, and deploys the app again.
 type devApp struct {
-	*client
+	client *client
 
 	path    string // of the app file
 	ingress string // where the cluster receives HTTP requests
@@ -69,7 +69,7 @@ func (d *devApp) start(ctx context.Context, g *errgroup.Group) {
 	for _, c := range d.app.Components {
 		names = append(names, c.Name)
 	}
-	g.Go(func() error { return d.showComponents(ctx, names) })
+	g.Go(func() error { return d.client.showComponents(ctx, names) })
 	g.Go(func() error { return d.run(ctx) })
 }
 
@@ -84,15 +84,15 @@ func (d *devApp) run(ctx context.Context) error {
 			return nil
 		default:
 		}
-		if !d.Bool("watch") {
+		if !d.client.Bool("watch") {
 			return err
 		}
 		d.page.show(err)
 		if err != nil {
 			for line := range strings.Lines(err.Error()) {
-				printErrorLine(d.App.ErrWriter, strings.TrimSuffix(line, "\n"))
+				printErrorLine(d.client.IO.Err, strings.TrimSuffix(line, "\n"))
 			}
-			d.note("waiting for a change")
+			d.client.IO.Note("waiting for a change")
 		}
 		d.awaitChange(ctx, seen)
 	}
@@ -126,12 +126,12 @@ func addNew(seen, more contents) {
 }
 
 func (d *devApp) readFile(ctx context.Context) error {
-	app, err := readApp(d.Context, d.path)
+	app, err := readApp(d.client.Context, d.path)
 	if err != nil {
 		return err
 	}
 	if app.App != d.app.App { // the old name holds the routes
-		if _, _, err := d.carryOutRelease(ctx, &pb.StartReleaseRequest{App: d.app.App, Removal: true}); err != nil {
+		if _, _, err := d.client.carryOutRelease(ctx, &pb.StartReleaseRequest{App: d.app.App, Removal: true}); err != nil {
 			return err
 		}
 	}
@@ -151,18 +151,18 @@ func (d *devApp) build(ctx context.Context, c appfile.Component, sources content
 	}
 	for _, path := range c.Get("watch").Words {
 		if _, err := os.Stat(d.app.local(path)); err != nil {
-			d.note("%s: watch takes files and directories: %s", c.Get("watch").Place, err)
+			d.client.IO.Note("%s: watch takes files and directories: %s", c.Get("watch").Place, err)
 		}
 	}
 	for round, changed := 1, "all"; changed != "" && ctx.Err() == nil; round++ {
 		if round > mostRebuilds {
-			d.note("%s changes with each build of %s, and is ignored from now on", changed, c.Name)
+			d.client.IO.Note("%s changes with each build of %s, and is ignored from now on", changed, c.Name)
 			d.generated = append(d.generated, changed)
 			delete(sources, changed)
 			break
 		}
 		failure := &buildError{}
-		if err = d.app.build(ctx, c, io.MultiWriter(d.App.ErrWriter, failure)); err != nil {
+		if err = d.app.build(ctx, c, io.MultiWriter(d.client.IO.Err, failure)); err != nil {
 			failure.error, err = err, failure
 		}
 		now := d.scanSources(c)
@@ -175,7 +175,7 @@ func (d *devApp) build(ctx context.Context, c appfile.Component, sources content
 }
 
 func (d *devApp) deploy(ctx context.Context) error {
-	resolved, err := d.resolve(ctx, d.app)
+	resolved, err := d.client.resolve(ctx, d.app)
 	if err != nil {
 		return err
 	}
@@ -187,24 +187,23 @@ func (d *devApp) deploy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r, changed, err := d.carryOutRelease(ctx,
+	r, changed, err := d.client.carryOutRelease(ctx,
 		&pb.StartReleaseRequest{App: d.app.App, Components: resolved.components, ModuleNodeIds: holders})
 	if err != nil {
 		return err
 	}
 	if changed || d.page.shown() {
-		fmt.Fprintf(d.out(), "Release %d of %s is running.\n", r.GetNumber(), r.GetApp())
+		fmt.Fprintf(d.client.IO.Out, "Release %d of %s is running.\n", r.GetNumber(), r.GetApp())
 	}
 	if routes := routesOf(r); fmt.Sprint(routes) != fmt.Sprint(d.routes) {
 		d.routes = routes
-		d.noteRoutes("http://"+d.ingress, routes)
+		d.client.noteRoutes("http://"+d.ingress, routes)
 	}
 	return nil
 }
 
 // setSecrets gives each secret the value of the variable in which guests get it.
 func (d *devApp) setSecrets(ctx context.Context, components []*pb.Component) error {
-	secrets := pb.NewSecretServiceClient(d.conn)
 	variables := map[string]string{} // by secret
 	for _, c := range components {
 		for variable, name := range c.GetSpec().GetSecrets() {
@@ -217,7 +216,7 @@ func (d *devApp) setSecrets(ctx context.Context, components []*pb.Component) err
 		value, _ := d.app.variable(variables[name])
 		if value != "" {
 			req := &pb.SetSecretRequest{Name: name, Value: value, Version: uuid.NewString()}
-			if _, err := ask(ctx, d.client, secrets.SetSecret, req); err != nil {
+			if _, err := ask(ctx, d.client, d.client.secrets.SetSecret, req); err != nil {
 				return fmt.Errorf("set the secret %s: %w", name, err)
 			}
 		} else if !d.hasSecret(ctx, name) {
@@ -230,7 +229,7 @@ func (d *devApp) setSecrets(ctx context.Context, components []*pb.Component) err
 }
 
 func (d *devApp) hasSecret(ctx context.Context, name string) bool {
-	resp, err := ask(ctx, d.client, pb.NewSecretServiceClient(d.conn).ListSecrets, &pb.ListSecretsRequest{Name: name})
+	resp, err := ask(ctx, d.client, d.client.secrets.ListSecrets, &pb.ListSecretsRequest{Name: name})
 	return err == nil && len(resp.GetSecrets()) > 0
 }
 
@@ -253,7 +252,8 @@ func (d *devApp) awaitChange(ctx context.Context, seen contents) {
 }
 
 func (d *devApp) scanSettings() contents {
-	return d.files.scan(append([]string{d.path}, d.StringSlice("env-file")...), func(string, fs.DirEntry) bool { return true })
+	paths := append([]string{d.path}, d.client.StringSlice("env-file")...)
+	return d.files.scan(paths, func(string, fs.DirEntry) bool { return true })
 }
 
 func (d *devApp) scanSources(c appfile.Component) contents {

@@ -23,7 +23,7 @@ func (c *client) showComponents(ctx context.Context, names []string) error {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
-			c.note("can't look for new instances: %s", err)
+			c.IO.Note("can't look for new instances: %s", err)
 			continue
 		}
 		for _, i := range list.Instances {
@@ -35,9 +35,9 @@ func (c *client) showComponents(ctx context.Context, names []string) error {
 			printer.addOf(app, i)
 			show := func(e *pb.LogEntry) error { return printer.print(logLine{i, e}) }
 			outputs.Go(func() {
-				f := &follower{client: c, ref: i.GetInstanceId(), show: show, remark: c.note}
+				f := &follower{client: c, ref: i.GetInstanceId(), show: show, remark: c.IO.Note}
 				if err := f.run(ctx); err != nil && ctx.Err() == nil {
-					c.note("can't follow the output of %s: %s", name, err)
+					c.IO.Note("can't follow the output of %s: %s", name, err)
 				}
 			})
 		}

@@ -35,7 +35,7 @@ const (
 // devModule runs the module in a file. When the file or the files for the guest change, it starts
 // new instances and then stops the old ones.
 type devModule struct {
-	*client
+	client *client
 
 	path    string
 	static  bool   // path is a directory of static files, not a module
@@ -50,7 +50,7 @@ type devModule struct {
 
 // newDevModule returns the module that the command line names.
 func newDevModule(c *client) (*devModule, error) {
-	req, err := runRequest(c)
+	req, err := runRequest(c.Context)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func newDevModule(c *client) (*devModule, error) {
 func (d *devModule) run(ctx context.Context) error {
 	defer d.outputs.Wait()
 	defer func() { d.stop() }()
-	if !d.Bool("watch") {
+	if !d.client.Bool("watch") {
 		if err := d.replace(ctx); err != nil {
 			return err
 		}
@@ -99,7 +99,7 @@ func (d *devModule) run(ctx context.Context) error {
 				timer.Reset(devSettle)
 			}
 		case err := <-watcher.Errors:
-			d.note("some file changes may have been missed: %s", err)
+			d.client.IO.Note("some file changes may have been missed: %s", err)
 			timer.Reset(devSettle)
 		case <-timer.C:
 			why := errors.Join(d.watchFiles(watcher), d.checkFile())
@@ -112,7 +112,7 @@ func (d *devModule) run(ctx context.Context) error {
 				why = d.replace(ctx)
 			}
 			if why != nil && ctx.Err() == nil {
-				d.note("%s: %s; %s", filepath.Base(d.path), why, d.fallback())
+				d.client.IO.Note("%s: %s; %s", filepath.Base(d.path), why, d.fallback())
 			}
 		case <-ctx.Done():
 			return nil
@@ -122,7 +122,7 @@ func (d *devModule) run(ctx context.Context) error {
 
 // watchFiles watches the directories of --files, including new ones below them.
 func (d *devModule) watchFiles(w *fsnotify.Watcher) error {
-	directories, err := parseFiles(d.Context)
+	directories, err := parseFiles(d.client.Context)
 	if d.static {
 		directories = append(directories, directory{dir: d.path})
 	}
@@ -143,7 +143,7 @@ func (d *devModule) isInFiles(path string) bool {
 	if below, err := filepath.Rel(d.path, path); d.static && err == nil {
 		return filepath.IsLocal(below)
 	}
-	return slices.ContainsFunc(d.StringSlice("files"), func(given string) bool {
+	return slices.ContainsFunc(d.client.StringSlice("files"), func(given string) bool {
 		dir, err := filepath.Abs(parseDirectory(given).dir)
 		below, outside := filepath.Rel(dir, path)
 		return err == nil && outside == nil && filepath.IsLocal(below)
@@ -159,7 +159,7 @@ func (d *devModule) fallback() string {
 
 // replace starts the current content of the file, and then stops the previous module.
 func (d *devModule) replace(ctx context.Context) error {
-	req, err := runRequest(d.client) // generates new instance ids
+	req, err := runRequest(d.client.Context) // generates new instance ids
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (d *devModule) replace(ctx context.Context) error {
 	if req.spec.Name == "" {
 		req.spec.Name = nameFor(d.path)
 	}
-	packed, err := d.packFiles(req)
+	packed, err := d.client.packFiles(req)
 	if err != nil {
 		return err
 	}
@@ -190,12 +190,12 @@ func (d *devModule) replace(ctx context.Context) error {
 	if content == d.content {
 		return nil
 	}
-	holders, err := d.ensureAll(ctx, append(packed, module...))
+	holders, err := d.client.ensureAll(ctx, append(packed, module...))
 	if err != nil {
 		return err
 	}
 	d.ending.Store(len(d.running) > 0) // the cluster may stop them as soon as others replace them
-	started, failures, err := d.start(ctx, req, holders)
+	started, failures, err := d.client.start(ctx, req, holders)
 	if err == nil {
 		err = failureOf(failures, len(started)+len(failures))
 	}
@@ -213,13 +213,13 @@ func (d *devModule) replace(ctx context.Context) error {
 		d.finish()
 		d.ending.Store(false)
 		if d.static || strings.HasPrefix(d.content, req.spec.GetModuleHash()) {
-			d.note("the files of %s changed; it has the new ones", filepath.Base(d.path))
+			d.client.IO.Note("the files of %s changed; it has the new ones", filepath.Base(d.path))
 		} else {
-			d.note("%s changed; the new module is running", filepath.Base(d.path))
+			d.client.IO.Note("%s changed; the new module is running", filepath.Base(d.path))
 		}
 	}
 	if d.content == "" {
-		d.noteRoutes("http://"+d.ingress, req.spec.GetHttp())
+		d.client.noteRoutes("http://"+d.ingress, req.spec.GetHttp())
 	}
 	d.content, d.running = content, idsOfInstances(started)
 	d.showAll(ctx, started)
@@ -230,7 +230,7 @@ func (d *devModule) replace(ctx context.Context) error {
 func (d *devModule) showAll(ctx context.Context, started []*pb.Instance) {
 	following, stop := context.WithCancel(ctx)
 	d.stop = stop
-	printer := d.newLogPrinter()
+	printer := d.client.newLogPrinter()
 	for _, i := range started {
 		printer.add(i.GetInstanceId())
 	}
@@ -268,20 +268,20 @@ func (d *devModule) end(ctx context.Context, ids []string) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	_, err := ask(ctx, d.client, d.control.StopInstance, &pb.StopInstanceRequest{Refs: ids})
+	_, err := ask(ctx, d.client, d.client.control.StopInstance, &pb.StopInstanceRequest{Refs: ids})
 	return err
 }
 
 // show prints what an instance writes, until it ends.
 func (d *devModule) show(ctx context.Context, i *pb.Instance, printer *logPrinter) {
 	show := func(e *pb.LogEntry) error { return printer.print(logLine{i, e}) }
-	err := (&follower{client: d.client, ref: i.GetInstanceId(), show: show, remark: d.client.note}).run(ctx)
+	err := (&follower{client: d.client, ref: i.GetInstanceId(), show: show, remark: d.client.IO.Note}).run(ctx)
 	switch {
 	case ctx.Err() != nil, d.ending.Load():
 	case err != nil:
-		d.note("can't follow the output of instance %s: %s", i.GetInstanceId(), err)
+		d.client.IO.Note("can't follow the output of instance %s: %s", i.GetInstanceId(), err)
 	default:
-		d.note("instance %s has ended; `wasmatrix inspect %s` shows why", i.GetInstanceId(), i.GetInstanceId())
+		d.client.IO.Note("instance %s has ended; `wasmatrix inspect %s` shows why", i.GetInstanceId(), i.GetInstanceId())
 	}
 }
 

@@ -98,15 +98,15 @@ func listEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) erro
 	if err != nil {
 		return err
 	}
-	if c.json {
+	if c.IO.JSON {
 		events := make([]api.Event, 0, len(last))
 		for _, e := range last {
 			events = append(events, api.FromEvent(e))
 		}
-		return printJSON(c.out(), events)
+		return printJSON(c.IO.Out, events)
 	}
 	for _, e := range last {
-		if err := printEvent(c.out(), api.FromEvent(e)); err != nil {
+		if err := printEvent(c.IO.Out, api.FromEvent(e)); err != nil {
 			return err
 		}
 	}
@@ -116,10 +116,10 @@ func listEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) erro
 // followEvents prints the events that the leader keeps, and then new ones.
 func followEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) error {
 	show := func(e *pb.Event) error {
-		if c.json {
-			return printJSONLine(c.out(), api.FromEvent(e))
+		if c.IO.JSON {
+			return printJSONLine(c.IO.Out, api.FromEvent(e))
 		}
-		return printEvent(c.out(), api.FromEvent(e))
+		return printEvent(c.IO.Out, api.FromEvent(e))
 	}
 	shown := newShownEvents()
 	if c.Uint64("tail") > 0 { // the stream doesn't tell where the past ends

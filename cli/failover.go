@@ -52,7 +52,7 @@ func (c *client) withFailover(ctx context.Context, do func(context.Context, *cli
 	if err != nil {
 		return err
 	}
-	f := &failover{client: c, addr: c.addr, conn: first, nodes: []string{c.addr}}
+	f := &failover{client: c, addr: c.to.addr, conn: first, nodes: []string{c.to.addr}}
 	moving := *c
 	moving.control, moving.apps = pb.NewControlPlaneServiceClient(f), pb.NewAppServiceClient(f)
 	ctx, cancel := context.WithCancel(ctx)
@@ -184,13 +184,13 @@ func (f *failover) change(ctx context.Context) {
 	f.addr, f.conn = chosen.addr, chosen.conn
 	f.mu.Unlock()
 	_ = old.Close() // ends its calls, so that they are repeated
-	f.client.note("no answer from the cluster through %s; continuing through %s", before, chosen.addr)
+	f.client.IO.Note("no answer from the cluster through %s; continuing through %s", before, chosen.addr)
 }
 
 // dial connects to another node with the user's token. Who uses a socket has none, but may have
 // signed in to the cluster.
 func (f *failover) dial(ctx context.Context, addr string) (*grpc.ClientConn, error) {
-	to := f.client.destination
+	to := f.client.to
 	to.tokenless = to.token == nil
 	to.addr = addr
 	if err := to.findToken(ctx); err != nil {

@@ -108,7 +108,7 @@ func (c *client) pack(dir string, how files.Packing) (_ *moduleFile, err error) 
 			closeAll([]*moduleFile{file})
 		}
 	}()
-	progress := c.progress()
+	progress := c.IO.Progress()
 	defer progress.end()
 	sum := sha256.New()
 	packed, err := how.Pack(io.MultiWriter(to, sum, writerFunc(func(b []byte) {
@@ -133,7 +133,7 @@ func (c *client) pack(dir string, how files.Packing) (_ *moduleFile, err error) 
 		if how.Public {
 			who = "requests"
 		}
-		c.note("%s can't follow symbolic links that lead out of %s: %s", who, dir, names)
+		c.IO.Note("%s can't follow symbolic links that lead out of %s: %s", who, dir, names)
 	}
 	file.hash = hashPrefix + hex.EncodeToString(sum.Sum(nil))
 	return file, nil

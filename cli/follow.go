@@ -12,7 +12,7 @@ import (
 // follower follows the output of one instance, through reconnects and to other nodes. It shows each
 // line once.
 type follower struct {
-	*client
+	client *client
 
 	ref    string
 	tail   uint32
@@ -74,7 +74,7 @@ func (l *lines) next(e *pb.LogEntry) (fresh bool, lost string) {
 
 // run returns nil when the instance has ended and all its output was shown.
 func (f *follower) run(ctx context.Context) error {
-	return f.follow(ctx, f.once)
+	return f.client.follow(ctx, f.once)
 }
 
 // once follows the instance on its current node. It returns nil when the instance has ended and all
@@ -91,7 +91,7 @@ func (f *follower) once(ctx context.Context) (came bool, err error) {
 	if !f.begun {
 		req.Tail = f.tail
 	}
-	came, err = f.readLogs(ctx, req, func(e *pb.LogEntry) error {
+	came, err = f.client.readLogs(ctx, req, func(e *pb.LogEntry) error {
 		if f.whole && !f.begun && e.GetSeq() > 1 {
 			f.remark("the first %d lines were overwritten by newer ones before they could be shown", e.GetSeq()-1)
 		}
@@ -144,9 +144,9 @@ func (f *follower) ended(ctx context.Context) error {
 
 // lookUp returns the current record of the instance. Several attempts fit into --timeout.
 func (f *follower) lookUp(ctx context.Context) (*pb.Instance, error) {
-	ctx, cancel := context.WithTimeout(ctx, f.timeout/4)
+	ctx, cancel := context.WithTimeout(ctx, f.client.timeout/4)
 	defer cancel()
-	resp, err := f.control.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: f.ref})
+	resp, err := f.client.control.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: f.ref})
 	if rpc.CodeOf(err) == rpc.Timeout {
 		err = rpc.Errorf(rpc.CommunicationFailure, "%w", err) // another attempt may help
 	}

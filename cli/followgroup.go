@@ -17,7 +17,7 @@ const joinEvery = time.Second
 // groupFollower follows the output of one instance, or of all instances of a name, including those
 // that start later.
 type groupFollower struct {
-	*client
+	client *client
 
 	name    string // empty if an app or only one instance was asked for
 	want    excerpt
@@ -56,7 +56,7 @@ func (g *groupFollower) run(ctx context.Context, found []*pb.Instance) error {
 		g.members[i.GetInstanceId()] = &member{}
 	}
 	tasks, ctx := errgroup.WithContext(ctx)
-	for _, i := range g.newest(shown(found)) {
+	for _, i := range g.client.newest(shown(found)) {
 		delete(g.members, i.GetInstanceId())
 		g.join(ctx, tasks, i, g.want.tail)
 	}
@@ -85,7 +85,7 @@ func (g *groupFollower) watch(ctx context.Context, tasks *errgroup.Group) error 
 		case g.active == 0:
 			return err
 		case end.err != nil:
-			g.note("%s; the other instances are still followed", rpc.FromError(end.err).Message)
+			g.client.IO.Note("%s; the other instances are still followed", rpc.FromError(end.err).Message)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func (g *groupFollower) joinNew(ctx context.Context, tasks *errgroup.Group) erro
 	if g.single() {
 		return nil
 	}
-	list, err := g.fetch(ctx, &pb.ListInstancesRequest{
+	list, err := g.client.fetch(ctx, &pb.ListInstancesRequest{
 		Name: g.name, App: g.want.app, All: true,
 		Sort: pb.InstanceSort_INSTANCE_SORT_CREATED, Descending: true, Limit: maxOutputs,
 	})
@@ -130,7 +130,9 @@ func (g *groupFollower) join(ctx context.Context, tasks *errgroup.Group, i *pb.I
 			}
 			return g.printer.print(logLine{i, e})
 		},
-		remark: func(format string, args ...any) { g.note("instance %s: "+format, append([]any{id}, args...)...) },
+		remark: func(format string, args ...any) {
+			g.client.IO.Note("instance %s: "+format, append([]any{id}, args...)...)
+		},
 	}}
 	g.members[id] = m
 	g.start(ctx, tasks, m)

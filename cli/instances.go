@@ -59,13 +59,13 @@ func psCommand() *cli.Command {
 				return err
 			}
 			if rest := list.Total - len(list.Instances); rest > 0 {
-				c.note("%d more instances are not shown (--limit %d)", rest, req.GetLimit())
+				c.IO.Note("%d more instances are not shown (--limit %d)", rest, req.GetLimit())
 			}
 			instances := api.FromInstances(list.Instances)
 			if c.onlyIDs() {
-				return printIDs(c.out(), instances, func(i api.Instance) string { return i.InstanceID }, shortestID)
+				return printIDs(c.IO.Out, instances, func(i api.Instance) string { return i.InstanceID }, shortestID)
 			}
-			return printInstances(c.out(), c.json, instances)
+			return printInstances(c.IO.Out, c.IO.JSON, instances)
 		})),
 	}
 }
@@ -118,10 +118,10 @@ func (c *client) list(ctx context.Context, req *pb.ListInstancesRequest) (*api.L
 	}
 	c.noteCopy(list.Copy)
 	if list.Recovering {
-		c.note("the new leader is still collecting the state of the nodes: instances may be missing")
+		c.IO.Note("the new leader is still collecting the state of the nodes: instances may be missing")
 	}
 	if list.Copy == nil && len(list.Missing) > 0 {
-		c.note("no answer from %s: their instances may be missing or out of date", strings.Join(list.Missing, ", "))
+		c.IO.Note("no answer from %s: their instances may be missing or out of date", strings.Join(list.Missing, ", "))
 	}
 	return list, nil
 }
@@ -145,13 +145,13 @@ func inspectCommand() *cli.Command {
 			c.noteCopy(resp.GetCopy())
 			instance := api.FromInstance(resp.GetInstance())
 			if silentFor := resp.GetInstance().GetSilentFor(); silentFor != nil {
-				c.note("node %s can't be reached: %s ago, the instance was %s",
+				c.IO.Note("node %s can't be reached: %s ago, the instance was %s",
 					instance.NodeName, lasted(silentFor.AsDuration()), instance.ReportedStatus)
 			}
-			if c.json {
-				return printJSON(c.out(), instance)
+			if c.IO.JSON {
+				return printJSON(c.IO.Out, instance)
 			}
-			return instanceFields(c.out(), instance)
+			return instanceFields(c.IO.Out, instance)
 		})),
 	}
 }
@@ -173,9 +173,9 @@ func stopCommand() *cli.Command {
 				return err
 			}
 			for _, note := range resp.GetNotes() {
-				c.note("%s", note)
+				c.IO.Note("%s", note)
 			}
-			return printInstances(c.out(), c.json, api.FromInstances(resp.GetInstances()))
+			return printInstances(c.IO.Out, c.IO.JSON, api.FromInstances(resp.GetInstances()))
 		}),
 	}
 }

@@ -52,7 +52,7 @@ func readLimits(c *cli.Context, spec *pb.InstanceSpec) error {
 		return usagef(c, "--run-timeout %s: must not be negative", timeout)
 	}
 	if cpu == 1 { // Docker and Kubernetes count cores
-		(&client{Context: c}).note("--cpu 1 is a thousandth of a core; for a whole one, use --cpu 1000 or 1.0")
+		IO{Err: c.App.ErrWriter}.Note("--cpu 1 is a thousandth of a core; for a whole one, use --cpu 1000 or 1.0")
 	}
 	spec.CpuMillicores, spec.CpuHard, spec.Fuel = uint32(cpu), c.Bool("cpu-hard"), c.Uint64("fuel")
 	if timeout > 0 || c.IsSet("run-timeout") {

@@ -58,14 +58,13 @@ func login(cc *cli.Context) error {
 
 // typedToken asks the user for a token, and doesn't show it.
 func typedToken(cc *cli.Context) (string, error) {
-	c := &client{Context: cc}
-	c.json, _ = jsonAsked(cc) // asClient reports the error
-	if !c.interactive() {
+	asJSON, _ := jsonAsked(cc) // asClient reports the error
+	if !(IO{Err: cc.App.ErrWriter, JSON: asJSON}).Interactive() {
 		return "", usagef(cc, "--token is missing; `wasmatrix token create` prints one on a host of the cluster")
 	}
-	fmt.Fprint(c.App.ErrWriter, "Token, from `wasmatrix token create` on a host of the cluster: ")
+	fmt.Fprint(cc.App.ErrWriter, "Token, from `wasmatrix token create` on a host of the cluster: ")
 	typed, err := readHidden(cc.Context)
-	fmt.Fprintln(c.App.ErrWriter)
+	fmt.Fprintln(cc.App.ErrWriter)
 	if err != nil || typed == "" {
 		return "", usagef(cc, "no token was entered")
 	}
@@ -90,13 +89,13 @@ func readHidden(ctx context.Context) (string, error) {
 }
 
 func signIn(ctx context.Context, c *client) error {
-	err := greet(ctx, c.addr, c.token.Authority) // the call below tries again to reach the node
+	err := greet(ctx, c.to.addr, c.to.token.Authority) // the call below tries again to reach the node
 	switch {
 	case errors.Is(err, identity.ErrOtherCluster):
 		return err
 	case errors.Is(err, errPlain):
 		return rpc.Errorf(rpc.InvalidRequest, "the cluster at %s has no authentication; use it with --addr or %s",
-			c.addr, envName("addr"))
+			c.to.addr, envName("addr"))
 	}
 	status, err := ask(ctx, c, c.control.GetClusterStatus, &pb.GetClusterStatusRequest{})
 	if err != nil {
@@ -107,16 +106,16 @@ func signIn(ctx context.Context, c *client) error {
 		return err
 	}
 	s := &session{
-		Addr: c.addr, Token: c.token.Reveal(), Cluster: status.GetClusterName(), Nodes: spares(members.GetMembers(), c.addr),
+		Addr: c.to.addr, Token: c.to.token.Reveal(), Cluster: status.GetClusterName(), Nodes: spares(members.GetMembers(), c.to.addr),
 	}
 	when := c.whenUsed(ctx, s)
 	if err := s.write(); err != nil {
 		return err
 	}
-	if c.json {
-		return printJSON(c.out(), map[string]string{"addr": c.addr, "cluster_id": status.GetClusterId()})
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, map[string]string{"addr": c.to.addr, "cluster_id": status.GetClusterId()})
 	}
-	_, err = fmt.Fprintf(c.out(), "signed in to cluster %s; other commands use it %s\n", clean(status.GetClusterId()), when)
+	_, err = fmt.Fprintf(c.IO.Out, "signed in to cluster %s; other commands use it %s\n", clean(status.GetClusterId()), when)
 	return err
 }
 
@@ -144,7 +143,7 @@ func (c *client) whenUsed(ctx context.Context, s *session) string {
 		here = destination{addr: local, login: s}.here(ctx)
 	}
 	if s.Local = here != ""; s.Local {
-		c.remark("commands use %s until it ends; to use %s, add --addr %s", here, s, s.Addr)
+		c.IO.Remark("commands use %s until it ends; to use %s, add --addr %s", here, s, s.Addr)
 		return "when no node runs on this host"
 	}
 	return "from now on"
@@ -160,7 +159,7 @@ var reasons = map[origin]string{
 
 // showDestination prints which cluster commands use.
 func showDestination(ctx context.Context, c *client) error {
-	if c.by == byDefault && rpc.CodeOf(c.findToken(ctx)) == rpc.CommunicationFailure {
+	if c.to.by == byDefault && rpc.CodeOf(c.to.findToken(ctx)) == rpc.CommunicationFailure {
 		return rpc.Errorf(rpc.Unauthenticated, "you are not signed in, and no node runs on this host; "+
 			"use `wasmatrix login ADDRESS`, or start a node with `wasmatrix dev`")
 	}
@@ -174,22 +173,22 @@ func showDestination(ctx context.Context, c *client) error {
 		ClusterName string `json:"cluster_name"`
 		ChosenBy    origin `json:"chosen_by"`
 		Login       string `json:"login"` // the address; empty without a login
-	}{Addr: c.addr, ClusterID: status.GetClusterId(), ClusterName: status.GetClusterName(), ChosenBy: c.by}
-	if c.login != nil {
-		shown.Login = c.login.Addr
+	}{Addr: c.to.addr, ClusterID: status.GetClusterId(), ClusterName: status.GetClusterName(), ChosenBy: c.to.by}
+	if c.to.login != nil {
+		shown.Login = c.to.login.Addr
 	}
-	if c.json {
-		return printJSON(c.out(), shown)
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, shown)
 	}
 	other := ""
-	if c.login != nil && c.by != byLogin {
-		other = c.login.String()
+	if c.to.login != nil && c.to.by != byLogin {
+		other = c.to.login.String()
 	}
-	return fields(c.out(), []field{
+	return fields(c.IO.Out, []field{
 		{"cluster", shown.ClusterName},
 		{"cluster id", shown.ClusterID},
 		{"address", shown.Addr},
-		{"chosen by", reasons[c.by]},
+		{"chosen by", reasons[c.to.by]},
 		{"last login", other},
 	})
 }

@@ -134,8 +134,8 @@ func changeLogLevel(ctx context.Context, c *client) error {
 	if len(levels) == 0 {
 		return errs[0]
 	}
-	if c.json {
-		err = printJSON(c.out(), levels)
+	if c.IO.JSON {
+		err = printJSON(c.IO.Out, levels)
 	} else {
 		err = logLevelTable(c, levels)
 	}
@@ -160,5 +160,5 @@ func logLevelTable(c *client, levels []logLevel) error {
 		}
 		rows = append(rows, []string{l.Name, l.Level, until})
 	}
-	return table(c.out(), []column{{heading: "NODE"}, {heading: "LEVEL"}, {heading: "UNTIL"}}, rows)
+	return table(c.IO.Out, []column{{heading: "NODE"}, {heading: "LEVEL"}, {heading: "UNTIL"}}, rows)
 }

@@ -27,7 +27,7 @@ type logPrinter struct {
 }
 
 func (c *client) newLogPrinter() *logPrinter {
-	return &logPrinter{json: c.json, times: c.Bool("timestamps"), stdout: screenOf(c.out()), stderr: screenOf(c.App.ErrWriter)}
+	return &logPrinter{json: c.IO.JSON, times: c.Bool("timestamps"), stdout: screenOf(c.IO.Out), stderr: screenOf(c.IO.Err)}
 }
 
 // add prepares for the output of one more instance.

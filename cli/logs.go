@@ -157,7 +157,7 @@ func (c *client) newest(found []*pb.Instance) []*pb.Instance {
 	if extra <= 0 {
 		return found
 	}
-	c.note("showing the newest %d of %d instances; for another one, give its id", maxOutputs, len(found))
+	c.IO.Note("showing the newest %d of %d instances; for another one, give its id", maxOutputs, len(found))
 	return found[extra:]
 }
 
@@ -192,12 +192,12 @@ func (c *client) printLogs(ctx context.Context, found []*pb.Instance, want excer
 }
 
 func (c *client) printLines(found []*pb.Instance, lines []logLine, app string) error {
-	if c.json {
+	if c.IO.JSON {
 		shapes := make([]logShape, 0, len(lines))
 		for _, l := range lines {
 			shapes = append(shapes, l.shape())
 		}
-		return printJSON(c.out(), shapes)
+		return printJSON(c.IO.Out, shapes)
 	}
 	printer := c.newLogPrinter()
 	for _, i := range found {

@@ -81,7 +81,7 @@ func (c *client) printRun(ctx context.Context, ref string, want excerpt) error {
 			return err
 		}
 		if err != nil {
-			c.note("the runs of instance %s are missing: %s", i.GetInstanceId(), err)
+			c.IO.Note("the runs of instance %s are missing: %s", i.GetInstanceId(), err)
 		}
 		outputs = append(outputs, slices.DeleteFunc(lines, func(l logLine) bool { return l.entry.GetRunDueAt() == nil }))
 	}
@@ -90,7 +90,7 @@ func (c *client) printRun(ctx context.Context, ref string, want excerpt) error {
 		return rpc.Errorf(rpc.InstanceNotFound, "%s: %w", ref, err)
 	}
 	if first := lines[0].entry; first.GetStream() != "wasmatrix" {
-		c.note("the beginning of this run's output is no longer kept")
+		c.IO.Note("the beginning of this run's output is no longer kept")
 	}
 	found = slices.DeleteFunc(found, func(i *pb.Instance) bool {
 		return !slices.ContainsFunc(lines, func(l logLine) bool { return l.instance == i })

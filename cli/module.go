@@ -99,14 +99,14 @@ func pushModule(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	if c.json {
-		return printJSON(c.out(), struct {
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, struct {
 			ModuleHash string   `json:"module_hash"`
 			SizeBytes  int64    `json:"size_bytes"`
 			NodeIDs    []string `json:"node_ids"`
 		}{file.hash, file.size, append([]string{}, holders...)})
 	}
-	_, err = fmt.Fprintf(c.out(), "%s  %s, on %d nodes\n", file.hash, formatSize(uint64(file.size)), len(holders))
+	_, err = fmt.Fprintf(c.IO.Out, "%s  %s, on %d nodes\n", file.hash, formatSize(uint64(file.size)), len(holders))
 	return err
 }
 
@@ -205,7 +205,7 @@ func (c *client) ensure(ctx context.Context, m *moduleFile) ([]string, error) {
 func (c *client) push(ctx context.Context, m *moduleFile) (holders []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout+time.Duration(m.size)*time.Second/pushRate)
 	defer cancel()
-	progress := c.progress()
+	progress := c.IO.Progress()
 	defer progress.end()
 	err = rpc.Retry(ctx, func(ctx context.Context) error {
 		holders, err = c.pushOnce(ctx, m, progress)
@@ -253,20 +253,20 @@ func listModules(ctx context.Context, c *client) error {
 		return err
 	}
 	if silent := resp.GetSilentNodes(); len(silent) > 0 {
-		c.note("no answer from %s: modules that only they store are missing", strings.Join(silent, ", "))
+		c.IO.Note("no answer from %s: modules that only they store are missing", strings.Join(silent, ", "))
 	}
 	modules := make([]api.Module, 0, len(resp.GetModules()))
 	for _, m := range resp.GetModules() {
 		modules = append(modules, api.FromModule(m))
 	}
 	slices.SortStableFunc(modules, func(a, b api.Module) int { return compareAges(a.StoredAt, b.StoredAt) })
-	if c.json {
-		return printJSON(c.out(), modules)
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, modules)
 	}
 	if c.onlyIDs() {
-		return printIDs(c.out(), modules, func(m api.Module) string { return m.ModuleHash }, shortestHash)
+		return printIDs(c.IO.Out, modules, func(m api.Module) string { return m.ModuleHash }, shortestHash)
 	}
-	return moduleTable(c.out(), modules, time.Now())
+	return moduleTable(c.IO.Out, modules, time.Now())
 }
 
 func inspectModule(ctx context.Context, c *client) error {
@@ -287,8 +287,8 @@ func inspectModule(ctx context.Context, c *client) error {
 			continue
 		}
 		m := api.FromModule(listed)
-		if c.json {
-			return printJSON(c.out(), m)
+		if c.IO.JSON {
+			return printJSON(c.IO.Out, m)
 		}
 		all := []field{
 			{"module", m.ModuleHash}, {"kind", m.Kind}, {"size", formatSize(m.SizeBytes)}, {"stored", moment(m.StoredAt)},
@@ -300,7 +300,7 @@ func inspectModule(ctx context.Context, c *client) error {
 		for _, name := range m.Exports {
 			all = append(all, field{"export", name})
 		}
-		return fields(c.out(), all)
+		return fields(c.IO.Out, all)
 	}
 	return rpc.Errorf(rpc.ModuleNotFound, "module %s has just been removed", hash)
 }
@@ -360,9 +360,9 @@ func removeModule(ctx context.Context, c *client) error {
 	for _, f := range resp.GetFailures() {
 		switch code := rpc.Code(f.GetErrorCode()); code {
 		case rpc.CommunicationFailure, rpc.Timeout:
-			c.note("can't reach node %s (%s); it deletes the module an hour after it returns", f.GetNodeName(), f.GetMessage())
+			c.IO.Note("can't reach node %s (%s); it deletes the module an hour after it returns", f.GetNodeName(), f.GetMessage())
 		default:
-			c.note("node %s could not remove the module: %s", f.GetNodeName(), f.GetMessage())
+			c.IO.Note("node %s could not remove the module: %s", f.GetNodeName(), f.GetMessage())
 			failed = rpc.Errorf(code, "module %s is still on node %s: %s", resp.GetModuleHash(), f.GetNodeName(), f.GetMessage())
 		}
 	}
@@ -373,16 +373,16 @@ func removeModule(ctx context.Context, c *client) error {
 }
 
 func printRemoved(c *client, resp *pb.RemoveModuleResponse) error {
-	if c.json {
+	if c.IO.JSON {
 		answer := removed{
 			ModuleHash: resp.GetModuleHash(), Nodes: append([]string{}, resp.GetNodeNames()...), Failures: []removeFailure{},
 		}
 		for _, f := range resp.GetFailures() {
 			answer.Failures = append(answer.Failures, removeFailure{f.GetNodeName(), f.GetErrorCode(), f.GetMessage()})
 		}
-		return printJSON(c.out(), answer)
+		return printJSON(c.IO.Out, answer)
 	}
 	nodes := cmp.Or(strings.Join(resp.GetNodeNames(), ", "), "no node")
-	_, err := fmt.Fprintf(c.out(), "%s  removed from %s\n", clean(resp.GetModuleHash()), clean(nodes))
+	_, err := fmt.Fprintf(c.IO.Out, "%s  removed from %s\n", clean(resp.GetModuleHash()), clean(nodes))
 	return err
 }

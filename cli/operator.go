@@ -109,20 +109,20 @@ func listRaft(ctx context.Context, c *client) error {
 	}
 	st := resp.GetState()
 	if !st.GetLeads() {
-		c.note("there is no leader; this is the view of node %s, up to index %d in term %d of quorum %d",
+		c.IO.Note("there is no leader; this is the view of node %s, up to index %d in term %d of quorum %d",
 			st.GetNodeName(), st.GetLastIndex(), st.GetTerm(), st.GetQuorumGeneration())
 	}
 	if len(resp.GetServers()) == 0 {
-		c.note("node %s is not a voter and knows none; ask another node", st.GetNodeName())
+		c.IO.Note("node %s is not a voter and knows none; ask another node", st.GetNodeName())
 	}
 	servers := make([]raftServer, 0, len(resp.GetServers()))
 	for _, s := range resp.GetServers() {
 		servers = append(servers, raftServerOf(s))
 	}
-	if c.json {
-		return printJSON(c.out(), servers)
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, servers)
 	}
-	return raftTable(c.out(), servers, st.GetLastIndex())
+	return raftTable(c.IO.Out, servers, st.GetLastIndex())
 }
 
 func raftServerOf(s *pb.RaftServer) raftServer {
@@ -164,10 +164,10 @@ func removeVoter(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	if c.json {
-		return printJSON(c.out(), map[string]string{"node_id": resp.GetNodeId(), "name": resp.GetName()})
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, map[string]string{"node_id": resp.GetNodeId(), "name": resp.GetName()})
 	}
-	_, err = fmt.Fprintf(c.out(), "node %s is no longer a voter\n", clean(cmp.Or(resp.GetName(), resp.GetNodeId())))
+	_, err = fmt.Fprintf(c.IO.Out, "node %s is no longer a voter\n", clean(cmp.Or(resp.GetName(), resp.GetNodeId())))
 	return err
 }
 
@@ -179,14 +179,14 @@ func transferLeadership(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	if c.json {
-		return printJSON(c.out(), struct {
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, struct {
 			NodeID string `json:"node_id"`
 			Name   string `json:"name"`
 			Term   uint64 `json:"term"`
 		}{resp.GetLeaderId(), resp.GetLeaderName(), resp.GetTerm()})
 	}
-	_, err = fmt.Fprintf(c.out(), "node %s is now the leader, in term %d\n", clean(resp.GetLeaderName()), resp.GetTerm())
+	_, err = fmt.Fprintf(c.IO.Out, "node %s is now the leader, in term %d\n", clean(resp.GetLeaderName()), resp.GetTerm())
 	return err
 }
 
@@ -241,10 +241,10 @@ func recoverQuorum(ctx context.Context, c *client) error {
 	for _, g := range resp.GetGroups() {
 		shape.Groups = append(shape.Groups, recoveredGroup{g.GetGroup(), g.GetFounderName(), g.GetLastIndex(), g.GetLoss()})
 	}
-	if c.json {
-		err = printJSON(c.out(), shape)
+	if c.IO.JSON {
+		err = printJSON(c.IO.Out, shape)
 	} else {
-		err = recoveredFields(c.out(), shape)
+		err = recoveredFields(c.IO.Out, shape)
 	}
 	if err == nil && !shape.Done {
 		err = rpc.Errorf(rpc.InvalidRequest, "nothing was changed; make sure that the lost voters will not return, then add --yes")

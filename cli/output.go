@@ -99,7 +99,7 @@ func idsFlag() cli.Flag {
 }
 
 // onlyIDs reports whether the user wants nothing but ids. JSON contains them anyway.
-func (c *client) onlyIDs() bool { return c.Bool("quiet") && !c.json }
+func (c *client) onlyIDs() bool { return c.Bool("quiet") && !c.IO.JSON }
 
 // printIDs prints the ids of all items, one per line. On a terminal they have at least shortest
 // characters.

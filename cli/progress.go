@@ -31,9 +31,10 @@ type progress struct {
 	done  bool
 }
 
-func (c *client) progress() *progress {
-	p := &progress{out: screenOf(c.App.ErrWriter), next: time.Now().Add(progressAfter)}
-	p.done = c.json || p.out.width == 0 || os.Getenv("TERM") == "dumb"
+// Progress returns the progress line for a new operation. The caller must end it.
+func (o IO) Progress() *progress {
+	p := &progress{out: screenOf(o.Err), next: time.Now().Add(progressAfter)}
+	p.done = o.JSON || p.out.width == 0 || os.Getenv("TERM") == "dumb"
 	return p
 }
 
@@ -84,7 +85,7 @@ const clockSkew = time.Minute
 func (c *client) watchStarts(ctx context.Context, ids []string) *startProgress {
 	ctx, cancel := context.WithCancel(ctx)
 	p := &startProgress{
-		progress: c.progress(), cancel: cancel, ended: make(chan struct{}),
+		progress: c.IO.Progress(), cancel: cancel, ended: make(chan struct{}),
 		started: make(map[string]bool, len(ids)), crashed: map[string]bool{},
 	}
 	if p.done || len(ids) == 1 {

@@ -7,14 +7,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/urfave/cli/v2"
-
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // progressOn returns the progress of a command whose stderr is w.
 func progressOn(w screen, json bool) *progress {
-	return (&client{Context: cli.NewContext(&cli.App{ErrWriter: w}, nil, nil), json: json}).progress()
+	return IO{Err: w, JSON: json}.Progress()
 }
 
 func TestQuickOperationShowsNoProgress(t *testing.T) {

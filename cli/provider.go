@@ -107,10 +107,10 @@ func listProviders(ctx context.Context, c *client) error {
 		return err
 	}
 	all := api.FromProviders(resp.GetProviders())
-	if c.json {
-		return printJSON(c.out(), all)
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, all)
 	}
-	return providerTable(c.out(), all)
+	return providerTable(c.IO.Out, all)
 }
 
 func providerTable(w io.Writer, all []api.Provider) error {
@@ -244,10 +244,10 @@ func providerConfig(c *cli.Context) (config, on map[string]string, err error) {
 
 func (c *client) printProvider(s *pb.ProviderStatus) error {
 	p := api.FromProvider(s)
-	if c.json {
-		return printJSON(c.out(), p)
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, p)
 	}
-	return providerFields(c.out(), p)
+	return providerFields(c.IO.Out, p)
 }
 
 func providerFields(w io.Writer, p api.Provider) error {

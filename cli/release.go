@@ -40,11 +40,11 @@ func (c *client) release(ctx context.Context, req *pb.StartReleaseRequest) error
 			return err
 		}
 		if req.RollbackTo != nil && len(r.GetRevoked()) > 0 {
-			c.remark("these permissions stay revoked until a deploy grants them: %s", strings.Join(r.GetRevoked(), ", "))
+			c.IO.Remark("these permissions stay revoked until a deploy grants them: %s", strings.Join(r.GetRevoked(), ", "))
 		}
 		urls := c.urlsOf(ctx, routesOf(r), "")
-		if c.json {
-			return printJSON(c.out(), released{api.FromRelease(r), changed, append([]string{}, urls...)})
+		if c.IO.JSON {
+			return printJSON(c.IO.Out, released{api.FromRelease(r), changed, append([]string{}, urls...)})
 		}
 		result := fmt.Sprintf("Release %d of %s is running.", r.GetNumber(), r.GetApp())
 		switch {
@@ -55,7 +55,7 @@ func (c *client) release(ctx context.Context, req *pb.StartReleaseRequest) error
 		case r.GetRollbackTo() > 0:
 			result += fmt.Sprintf(" It is a copy of release %d.", r.GetRollbackTo())
 		}
-		_, err = fmt.Fprintln(c.out(), strings.Join(append([]string{result}, urls...), "\n"))
+		_, err = fmt.Fprintln(c.IO.Out, strings.Join(append([]string{result}, urls...), "\n"))
 		return err
 	})
 }
@@ -81,8 +81,8 @@ func (c *client) carryOutRelease(ctx context.Context, req *pb.StartReleaseReques
 	if r = started.GetRelease(); r == nil || started.GetUnchanged() {
 		return r, false, err
 	}
-	if !c.json {
-		fmt.Fprint(c.out(), changeLines(screenOf(c.out()), r))
+	if !c.IO.JSON {
+		fmt.Fprint(c.IO.Out, changeLines(screenOf(c.IO.Out), r))
 	}
 	if r, err = c.awaitRelease(ctx, r); err != nil {
 		return nil, false, c.unknownResult(ctx, req.GetApp(), err)
@@ -117,14 +117,14 @@ func (c *client) startRelease(ctx context.Context, req *pb.StartReleaseRequest) 
 			return resp, err
 		case busy != told:
 			told = busy
-			c.remark("%s; waiting for that", busy)
+			c.IO.Remark("%s; waiting for that", busy)
 		}
 	}
 }
 
 // awaitRelease waits until a release has ended. The leader gives it up if it makes no progress.
 func (c *client) awaitRelease(ctx context.Context, r *pb.Release) (*pb.Release, error) {
-	progress := c.progress()
+	progress := c.IO.Progress()
 	defer progress.end()
 	for began := time.Now(); r.GetEndedAt() == nil; {
 		resp, err := ask(ctx, c, c.apps.WaitRelease, &pb.WaitReleaseRequest{App: r.GetApp(), ReleaseId: r.GetReleaseId()})
@@ -163,7 +163,7 @@ func releaseActivity(resp *pb.WaitReleaseResponse) string {
 func (c *client) unknownResult(ctx context.Context, app string, err error) error {
 	advice := fmt.Sprintf("the cluster finishes a release that it has begun; see `wasmatrix app releases %s`", app)
 	if exitOf(ctx) != nil {
-		c.remark("%s", advice)
+		c.IO.Remark("%s", advice)
 	}
 	e := rpc.FromError(err)
 	return rpc.Errorf(e.Code, "%s; %s", e.Message, advice).With(unsettled, "true")

@@ -45,12 +45,12 @@ func removeNode(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	if c.json {
-		return printJSON(c.out(), map[string]any{
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, map[string]any{
 			"node": resp.GetName(), "node_id": resp.GetNodeId(), "state": "removed", "voters": resp.GetVoters(),
 		})
 	}
-	_, err = fmt.Fprintf(c.out(), "removed node %s; the voters are %s\n",
+	_, err = fmt.Fprintf(c.IO.Out, "removed node %s; the voters are %s\n",
 		clean(resp.GetName()), clean(strings.Join(resp.GetVoters(), ", ")))
 	return err
 }

@@ -30,7 +30,7 @@ type restored struct {
 
 // restoration is a restore in progress.
 type restoration struct {
-	*client
+	client *client
 	restored
 
 	file      *snapshotfile.File
@@ -78,12 +78,13 @@ func (r *restoration) run(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	if len(r.inUse) > 0 && !r.overwrite && r.interactive() {
-		r.note("the cluster has data in %s", listDatasets(r.inUse))
-		r.overwrite = r.agrees(fmt.Sprintf("Replace it by that of %s, and lose all later changes?", r.TakenAt.Format(time.RFC3339)))
+	if len(r.inUse) > 0 && !r.overwrite && r.client.IO.Interactive() {
+		r.client.IO.Note("the cluster has data in %s", listDatasets(r.inUse))
+		question := fmt.Sprintf("Replace it by that of %s, and lose all later changes?", r.TakenAt.Format(time.RFC3339))
+		r.overwrite = r.client.IO.Agrees(question)
 	}
-	req := &pb.RestoreSnapshotRequest{Snapshot: r.file.Snapshot, Force: r.Bool("force")}
-	resp, err := ask(ctx, r.client, r.operator.RestoreSnapshot, req)
+	req := &pb.RestoreSnapshotRequest{Snapshot: r.file.Snapshot, Force: r.client.Bool("force")}
+	resp, err := ask(ctx, r.client, r.client.operator.RestoreSnapshot, req)
 	if err != nil {
 		return err
 	}
@@ -93,7 +94,7 @@ func (r *restoration) run(ctx context.Context) error {
 		return fmt.Errorf("%w; the restore is incomplete, so run the same command again", err)
 	}
 	for _, note := range resp.GetNotes() {
-		r.note("%s", note)
+		r.client.IO.Note("%s", note)
 	}
 	return r.report()
 }
@@ -108,7 +109,7 @@ func (r *restoration) compare(ctx context.Context) error {
 		for _, b := range some {
 			req.Buckets = append(req.Buckets, b.Bucket)
 		}
-		resp, err := ask(ctx, r.client, r.data.CheckBuckets, req)
+		resp, err := ask(ctx, r.client, r.client.data.CheckBuckets, req)
 		if err != nil {
 			return err
 		}
@@ -119,7 +120,7 @@ func (r *restoration) compare(ctx context.Context) error {
 	if len(r.file.Databases) == 0 {
 		return nil
 	}
-	now, err := r.databases(ctx)
+	now, err := r.client.databases(ctx)
 	for _, d := range r.file.Databases {
 		if findDatabase(now, d.GetProviderId(), d.GetName()) != nil {
 			r.inUse[datasetOfDatabase(d.Database)] = true
@@ -145,7 +146,7 @@ func (r *restoration) restoreData(ctx context.Context) error {
 }
 
 func (r *restoration) restoreBucket(ctx context.Context, b snapshotfile.Bucket) error {
-	progress := r.progress()
+	progress := r.client.IO.Progress()
 	defer progress.end()
 	done, sent := describeBucket(b), 0
 	for keys, err := range b.Ranges() {
@@ -153,8 +154,8 @@ func (r *restoration) restoreBucket(ctx context.Context, b snapshotfile.Bucket) 
 			return rpc.Errorf(rpc.InvalidRequest, "read the file: %w", err)
 		}
 		req := &pb.RestoreKeysRequest{Range: keys, BackupId: r.file.ID, Overwrite: r.inUse[datasetOfBucket(b.Bucket)]}
-		err = r.persist(ctx, func(ctx context.Context) error {
-			resp, err := r.data.RestoreKeys(ctx, req)
+		err = r.client.persist(ctx, func(ctx context.Context) error {
+			resp, err := r.client.data.RestoreKeys(ctx, req)
 			done.Keys -= uint64(resp.GetExpired())
 			return err
 		})
@@ -172,9 +173,9 @@ func (r *restoration) restoreDatabase(ctx context.Context, d snapshotfile.Databa
 	at := datasetOfDatabase(d.Database)
 	kept := r.inUse[at] && !r.overwrite
 	if !kept {
-		kept, err = r.uploadDatabase(ctx, &pb.LoadDatabaseRequest{
+		kept, err = r.client.uploadDatabase(ctx, &pb.LoadDatabaseRequest{
 			ProviderId: d.GetProviderId(), Database: d.GetName(), SizeBytes: d.GetSizeBytes(), Restore: true,
-			Replace: r.inUse[at] || r.Bool("overwrite"),
+			Replace: r.inUse[at] || r.client.Bool("overwrite"),
 		}, d.Content)
 	}
 	if kept {
@@ -194,16 +195,16 @@ func (r *restoration) report() error {
 		kept[dataset{"database", d.ProviderID, d.Name}] = true
 	}
 	if len(kept) > 0 {
-		r.note("not restored, because the cluster has data there: %s; --overwrite replaces it", listDatasets(kept))
+		r.client.IO.Note("not restored, because the cluster has data there: %s; --overwrite replaces it", listDatasets(kept))
 	}
-	if r.json {
-		return printJSON(r.out(), r.restored)
+	if r.client.IO.JSON {
+		return printJSON(r.client.IO.Out, r.restored)
 	}
 	data := ""
-	if !r.file.MetadataOnly && !r.Bool("metadata-only") {
+	if !r.file.MetadataOnly && !r.client.Bool("metadata-only") {
 		data = ", " + dataWords(r.Buckets, r.Databases)
 	}
-	_, err := fmt.Fprintf(r.out(),
+	_, err := fmt.Fprintf(r.client.IO.Out,
 		"restored the snapshot of node %s from %s: %d nodes added, %d epochs raised, %d providers, %d settings%s\n",
 		clean(r.file.Snapshot.GetTakenBy()), r.TakenAt.Format(time.RFC3339), len(r.Added), len(r.Raised), r.Providers, r.Settings, data)
 	return err

@@ -91,16 +91,16 @@ func routesCommand() *cli.Command {
 					return err
 				}
 			}
-			if c.json {
-				return printJSON(c.out(), routes)
+			if c.IO.JSON {
+				return printJSON(c.IO.Out, routes)
 			}
-			if err := routeTable(c.out(), routes); err != nil {
+			if err := routeTable(c.IO.Out, routes); err != nil {
 				return err
 			}
-			if err := certificateTable(c.out(), routes); err != nil || chosen == "" {
+			if err := certificateTable(c.IO.Out, routes); err != nil || chosen == "" {
 				return err
 			}
-			return failureTable(c.out(), routes)
+			return failureTable(c.IO.Out, routes)
 		})),
 	}
 }

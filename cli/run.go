@@ -58,7 +58,7 @@ func runCommand() *cli.Command {
 				})...,
 		),
 		Action: asClient(func(ctx context.Context, c *client) error {
-			req, err := runRequest(c)
+			req, err := runRequest(c.Context)
 			if err != nil {
 				return err
 			}
@@ -128,7 +128,7 @@ type startRequest struct {
 }
 
 // runRequest converts the flags and arguments of run or dev into a request.
-func runRequest(c *client) (*startRequest, error) {
+func runRequest(c *cli.Context) (*startRequest, error) {
 	req, err := specRequest(c, c.Command.Name, c.Args().Slice())
 	if err != nil {
 		return nil, err
@@ -137,14 +137,14 @@ func runRequest(c *client) (*startRequest, error) {
 	if c.Bool("attach") && !c.IsSet("restart") && !clusterDecides {
 		req.spec.RestartPolicy.PolicyType = pb.PolicyType_POLICY_TYPE_NEVER
 	}
-	req.ids, err = instanceIDs(c.Context)
+	req.ids, err = instanceIDs(c)
 	return req, err
 }
 
 // specRequest converts specFlags, the module and the arguments after command into a request without
 // ids.
-func specRequest(c *client, command string, words []string) (*startRequest, error) {
-	module, args, err := moduleAndArgs(c.Context, command, words)
+func specRequest(c *cli.Context, command string, words []string) (*startRequest, error) {
+	module, args, err := moduleAndArgs(c, command, words)
 	if err != nil {
 		return nil, err
 	}
@@ -152,17 +152,17 @@ func specRequest(c *client, command string, words []string) (*startRequest, erro
 		"keep": pb.OnPartition_ON_PARTITION_KEEP, "stop": pb.OnPartition_ON_PARTITION_STOP,
 	}[c.String("on-partition")]
 	if !ok {
-		return nil, usagef(c.Context, "--on-partition %q: must be keep or stop", c.String("on-partition"))
+		return nil, usagef(c, "--on-partition %q: must be keep or stop", c.String("on-partition"))
 	}
 	restart, ok := policies[c.String("restart")]
 	if !ok {
-		return nil, usagef(c.Context, "--restart %q: must be never, always or on-failure", c.String("restart"))
+		return nil, usagef(c, "--restart %q: must be never, always or on-failure", c.String("restart"))
 	}
 	if c.Uint64("max-retries") > 1<<31 {
-		return nil, usagef(c.Context, "--max-retries %d is too large; 0 means no limit", c.Uint64("max-retries"))
+		return nil, usagef(c, "--max-retries %d is too large; 0 means no limit", c.Uint64("max-retries"))
 	}
 	if c.Duration("backoff") < 0 {
-		return nil, usagef(c.Context, "--backoff %s: must not be negative", c.Duration("backoff"))
+		return nil, usagef(c, "--backoff %s: must not be negative", c.Duration("backoff"))
 	}
 	spec := &pb.InstanceSpec{
 		Name: c.String("name"), Args: args, OnPartition: onPartition,
@@ -170,39 +170,39 @@ func specRequest(c *client, command string, words []string) (*startRequest, erro
 			PolicyType: restart, MaxRetries: uint32(c.Uint64("max-retries")), Backoff: durationpb.New(c.Duration("backoff")),
 		},
 	}
-	if spec.MemoryLimitBytes, err = sizeOf(c.Context, "memory"); err != nil {
+	if spec.MemoryLimitBytes, err = sizeOf(c, "memory"); err != nil {
 		return nil, err
 	}
-	scratch, err := sizeOf(c.Context, "scratch")
+	scratch, err := sizeOf(c, "scratch")
 	if err != nil {
 		return nil, err
 	}
 	spec.ScratchLimitBytes = &scratch
-	directories, err := parseFiles(c.Context)
+	directories, err := parseFiles(c)
 	if err != nil {
 		return nil, err
 	}
 	for _, read := range []func(*cli.Context, *pb.InstanceSpec) error{readLimits, readRoutes, readSchedule, readSecrets} {
-		if err := read(c.Context, spec); err != nil {
+		if err := read(c, spec); err != nil {
 			return nil, err
 		}
 	}
-	if spec.Env, err = pairsOf(c.Context, "env", c.StringSlice("env")); err != nil {
+	if spec.Env, err = pairsOf(c, "env", c.StringSlice("env")); err != nil {
 		return nil, err
 	}
 	for name, given := range spec.GetEnv() {
 		if spec.Env[name], err = readValue(given); err != nil {
-			return nil, usagef(c.Context, "--env %s: %s", name, err)
+			return nil, usagef(c, "--env %s: %s", name, err)
 		}
 	}
-	if spec.Constraints, err = pairsOf(c.Context, "constraint", splitCommas(c.StringSlice("constraint"))); err != nil {
+	if spec.Constraints, err = pairsOf(c, "constraint", splitCommas(c.StringSlice("constraint"))); err != nil {
 		return nil, err
 	}
-	if spec.Grants, err = parseGrants(c.Context, c.StringSlice("capability")); err != nil {
+	if spec.Grants, err = parseGrants(c, c.StringSlice("capability")); err != nil {
 		return nil, err
 	}
 	req := &startRequest{module: module, spec: spec, directories: directories}
-	req.static, err = readStatic(c.Context, spec)
+	req.static, err = readStatic(c, spec)
 	return req, err
 }
 
@@ -304,7 +304,7 @@ func instanceIDs(c *cli.Context) ([]string, error) {
 func (c *client) run(ctx context.Context, req *startRequest) error {
 	started, failures, err := c.uploadAndStart(ctx, req)
 	if len(started) > 0 {
-		if err := printInstances(c.out(), c.json, api.FromInstances(started)); err != nil {
+		if err := printInstances(c.IO.Out, c.IO.JSON, api.FromInstances(started)); err != nil {
 			return err
 		}
 	}
@@ -315,8 +315,8 @@ func (c *client) run(ctx context.Context, req *startRequest) error {
 	c.noteOthers(ctx, req.spec.GetName(), len(started))
 	if err := failureOf(failures, len(started)+len(failures)); err != nil {
 		for _, f := range failures {
-			if !c.json && !strings.Contains(err.Error(), f.GetMessage()) { // err gives the most frequent reason
-				c.note("instance %s did not start: %s (%s)", f.GetInstanceId(), f.GetMessage(), f.GetErrorCode())
+			if !c.IO.JSON && !strings.Contains(err.Error(), f.GetMessage()) { // err gives the most frequent reason
+				c.IO.Note("instance %s did not start: %s (%s)", f.GetInstanceId(), f.GetMessage(), f.GetErrorCode())
 			}
 		}
 		return err
@@ -326,12 +326,12 @@ func (c *client) run(ctx context.Context, req *startRequest) error {
 
 // noteOthers says if there were instances with the name before: a repeated run adds more.
 func (c *client) noteOthers(ctx context.Context, name string, started int) {
-	if c.json {
+	if c.IO.JSON {
 		return
 	}
 	list, err := c.fetch(ctx, &pb.ListInstancesRequest{Name: name})
 	if err == nil && len(list.Instances) > started { // without an answer, the instances run anyway
-		c.note("%d instances of %s run now; to change their number, use `wasmatrix update --count N %s`",
+		c.IO.Note("%d instances of %s run now; to change their number, use `wasmatrix update --count N %s`",
 			len(list.Instances), name, name)
 	}
 }
@@ -342,11 +342,11 @@ func (c *client) noteAsked(req *startRequest) {
 	switch ids := strings.Join(req.ids, " "); {
 	case !req.asked:
 	case len(req.ids) == 1:
-		c.note("the instance may start anyway; to stop it, run `wasmatrix stop %s`", ids)
+		c.IO.Note("the instance may start anyway; to stop it, run `wasmatrix stop %s`", ids)
 	case len(req.ids) <= 10:
-		c.note("the instances may start anyway; to stop them, run `wasmatrix stop %s`", ids)
+		c.IO.Note("the instances may start anyway; to stop them, run `wasmatrix stop %s`", ids)
 	default:
-		c.note("the instances may start anyway; `wasmatrix stop %s` stops all with this name", req.spec.GetName())
+		c.IO.Note("the instances may start anyway; `wasmatrix stop %s` stops all with this name", req.spec.GetName())
 	}
 }
 
@@ -355,7 +355,7 @@ func (c *client) uploadAndStart(
 	ctx context.Context, req *startRequest,
 ) (started []*pb.Instance, failures []*pb.StartFailure, err error) {
 	if len(req.spec.GetSecrets()) > 0 { // an old leader would start the guests without them
-		if _, err := c.secrets(ctx, ""); err != nil {
+		if _, err := c.fetchSecrets(ctx, ""); err != nil {
 			return nil, nil, err
 		}
 	}

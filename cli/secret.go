@@ -91,13 +91,13 @@ func setSecret(ctx context.Context, c *client) error {
 	if value = value[:min(len(value), longestSecret)]; !utf8.ValidString(value) {
 		return rpc.Errorf(rpc.InvalidRequest, "the value of secret %s is not text in UTF-8: encode it with base64", name)
 	}
-	resp, err := ask(ctx, c, pb.NewSecretServiceClient(c.conn).SetSecret,
+	resp, err := ask(ctx, c, c.secrets.SetSecret,
 		&pb.SetSecretRequest{Name: name, Value: value, Version: uuid.NewString()})
 	if err != nil {
 		return explainNoSecrets(err)
 	}
 	if !resp.GetChanged() {
-		c.note("secret %s has this value already", name)
+		c.IO.Note("secret %s has this value already", name)
 	}
 	status, err := c.awaitRenewal(ctx, name)
 	if err != nil {
@@ -109,12 +109,12 @@ func setSecret(ctx context.Context, c *client) error {
 			name, status.GetError(), status.GetOutdated(), status.GetInstances(), id).With("instance_id", id)
 	}
 	if n := status.GetOutdated(); n > 0 {
-		c.note("%d of %d instances keep the earlier value, because they have --restart never", n, status.GetInstances())
+		c.IO.Note("%d of %d instances keep the earlier value, because they have --restart never", n, status.GetInstances())
 	}
-	if c.json {
-		return printJSON(c.out(), api.FromSecret(status))
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, api.FromSecret(status))
 	}
-	return secretTable(c.out(), []api.Secret{api.FromSecret(status)})
+	return secretTable(c.IO.Out, []api.Secret{api.FromSecret(status)})
 }
 
 // secretValue returns the value for `secret set`.
@@ -144,8 +144,8 @@ func (c *client) askHidden(ctx context.Context, in *os.File, prompt string) (str
 	}
 	ctx, release := untilEnded(ctx)
 	defer release()
-	fmt.Fprint(c.App.ErrWriter, prompt)
-	defer fmt.Fprintln(c.App.ErrWriter)
+	fmt.Fprint(c.IO.Err, prompt)
+	defer fmt.Fprintln(c.IO.Err)
 	var line []byte
 	read := make(chan struct{})
 	go func() { // a read can't be interrupted, so it may end with the process
@@ -162,7 +162,7 @@ func (c *client) askHidden(ctx context.Context, in *os.File, prompt string) (str
 
 // awaitRenewal waits until no further instance is going to get the value of a secret.
 func (c *client) awaitRenewal(ctx context.Context, name string) (*pb.SecretStatus, error) {
-	progress := c.progress()
+	progress := c.IO.Progress()
 	defer progress.end()
 	for last, pending := time.Now(), uint32(0); ; {
 		status, err := c.secret(ctx, name)
@@ -188,7 +188,7 @@ func listSecrets(ctx context.Context, c *client) error {
 	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
-	statuses, err := c.secrets(ctx, "")
+	statuses, err := c.fetchSecrets(ctx, "")
 	if err != nil {
 		return err
 	}
@@ -196,10 +196,10 @@ func listSecrets(ctx context.Context, c *client) error {
 	for _, s := range statuses {
 		all = append(all, api.FromSecret(s))
 	}
-	if c.json {
-		return printJSON(c.out(), all)
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, all)
 	}
-	return secretTable(c.out(), all)
+	return secretTable(c.IO.Out, all)
 }
 
 func removeSecret(ctx context.Context, c *client) error {
@@ -211,19 +211,19 @@ func removeSecret(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	if _, err := ask(ctx, c, pb.NewSecretServiceClient(c.conn).RemoveSecret, &pb.RemoveSecretRequest{Name: args[0]}); err != nil {
+	if _, err := ask(ctx, c, c.secrets.RemoveSecret, &pb.RemoveSecretRequest{Name: args[0]}); err != nil {
 		return err
 	}
-	if c.json {
-		return printJSON(c.out(), api.FromSecret(status))
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, api.FromSecret(status))
 	}
-	_, err = fmt.Fprintf(c.out(), "%s  removed\n", clean(status.GetName()))
+	_, err = fmt.Fprintf(c.IO.Out, "%s  removed\n", clean(status.GetName()))
 	return err
 }
 
 // secret returns the status of a secret that must exist.
 func (c *client) secret(ctx context.Context, name string) (*pb.SecretStatus, error) {
-	found, err := c.secrets(ctx, name)
+	found, err := c.fetchSecrets(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -233,9 +233,9 @@ func (c *client) secret(ctx context.Context, name string) (*pb.SecretStatus, err
 	return found[0], nil
 }
 
-// secrets returns the secret with a name, or all.
-func (c *client) secrets(ctx context.Context, name string) ([]*pb.SecretStatus, error) {
-	resp, err := ask(ctx, c, pb.NewSecretServiceClient(c.conn).ListSecrets, &pb.ListSecretsRequest{Name: name})
+// fetchSecrets returns the secret with a name, or all.
+func (c *client) fetchSecrets(ctx context.Context, name string) ([]*pb.SecretStatus, error) {
+	resp, err := ask(ctx, c, c.secrets.ListSecrets, &pb.ListSecretsRequest{Name: name})
 	return resp.GetSecrets(), explainNoSecrets(err)
 }
 

@@ -139,7 +139,7 @@ func saveSnapshot(ctx context.Context, c *client) error {
 			if !rpc.UnknownMethod(err) || file.size > 0 {
 				return err
 			}
-			c.note("the snapshot has only metadata: keys and databases are saved once all nodes are upgraded")
+			c.IO.Note("the snapshot has only metadata: keys and databases are saved once all nodes are upgraded")
 		}
 		info.MetadataOnly = true
 		return snapshotfile.WriteMetadata(file, resp.GetSnapshot())
@@ -147,7 +147,7 @@ func saveSnapshot(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	if info.SizeBytes = file.size; c.json {
+	if info.SizeBytes = file.size; c.IO.JSON {
 		return printJSON(file.report, info)
 	}
 	data := ""

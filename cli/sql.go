@@ -86,14 +86,14 @@ func listDatabases(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	if c.json {
-		return printJSON(c.out(), api.FromDatabases(all))
+	if c.IO.JSON {
+		return printJSON(c.IO.Out, api.FromDatabases(all))
 	}
 	var rows [][]string
 	for _, d := range all {
 		rows = append(rows, []string{d.GetName(), d.GetProviderId(), formatSize(d.GetSizeBytes()), fmt.Sprint(d.GetTransactions())})
 	}
-	return table(c.out(), []column{{heading: "NAME"}, {heading: "PROVIDER"}, {heading: "SIZE"}, {heading: "TRANSACTIONS"}}, rows)
+	return table(c.IO.Out, []column{{heading: "NAME"}, {heading: "PROVIDER"}, {heading: "SIZE"}, {heading: "TRANSACTIONS"}}, rows)
 }
 
 // checkReplicated returns an error unless --provider stores its databases in the cluster.
@@ -149,9 +149,9 @@ func (c *client) mayDestroy(verb string, d *pb.Database) error {
 	switch {
 	case c.Bool("yes"):
 		return nil
-	case !c.interactive():
+	case !c.IO.Interactive():
 		return rpc.Errorf(rpc.InvalidRequest, "this would %s %s; add --yes to do that", verb, what)
-	case !c.agrees(fmt.Sprintf("Really %s %s? Its data is lost.", verb, what)):
+	case !c.IO.Agrees(fmt.Sprintf("Really %s %s? Its data is lost.", verb, what)):
 		return rpc.Errorf(rpc.InvalidRequest, "nothing was changed")
 	}
 	return nil
@@ -159,7 +159,7 @@ func (c *client) mayDestroy(verb string, d *pb.Database) error {
 
 // reportDatabase prints what has happened to the database of the command line.
 func (c *client) reportDatabase(w io.Writer, size uint64, format string, args ...any) error {
-	if c.json {
+	if c.IO.JSON {
 		return printJSON(w, savedDatabase{c.String("provider"), c.Args().First(), size})
 	}
 	_, err := fmt.Fprintf(w, "%s (%s)\n", clean(fmt.Sprintf(format, args...)), formatSize(size))
@@ -180,7 +180,7 @@ func deleteDatabase(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	return c.reportDatabase(c.out(), d.GetSizeBytes(), "deleted database %s", d.GetName())
+	return c.reportDatabase(c.IO.Out, d.GetSizeBytes(), "deleted database %s", d.GetName())
 }
 
 func dumpDatabase(ctx context.Context, c *client) error {
@@ -254,9 +254,9 @@ func loadDatabase(ctx context.Context, c *client) error {
 	case kept:
 		return rpc.Errorf(rpc.InvalidRequest, "database %q was created meanwhile; add --yes to replace it", name)
 	case old == nil:
-		return c.reportDatabase(c.out(), uint64(size), "created database %s from %s", name, path)
+		return c.reportDatabase(c.IO.Out, uint64(size), "created database %s from %s", name, path)
 	}
-	return c.reportDatabase(c.out(), uint64(size), "replaced database %s by %s", name, path)
+	return c.reportDatabase(c.IO.Out, uint64(size), "replaced database %s by %s", name, path)
 }
 
 // checkSQLite returns an error for a file that is something else, or only a part of a database.

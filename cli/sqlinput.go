@@ -79,20 +79,20 @@ func (s *sqlShell) prompt(ctx context.Context) error {
 		return string([]rune(line)[:at]), []string{" "}, string([]rune(line)[at:])
 	})
 	if err := readHistory(editor); err != nil {
-		s.note("read the history: %s", err)
+		s.client.IO.Note("read the history: %s", err)
 	}
 	defer func() {
 		if err := writeHistory(editor); err != nil {
-			s.note("store the history: %s", err)
+			s.client.IO.Note("store the history: %s", err)
 		}
 	}()
-	fmt.Fprintf(s.App.ErrWriter, "Database %s (%s). Statements end with a semicolon; .help lists commands.\n",
+	fmt.Fprintf(s.client.IO.Err, "Database %s (%s). Statements end with a semicolon; .help lists commands.\n",
 		s.database, clean(s.lines.Dialect))
 	for {
 		switch err := s.promptOnce(ctx, editor); {
 		case errors.Is(err, errQuit):
 			if s.inTransaction {
-				s.note("the open transaction was rolled back")
+				s.client.IO.Note("the open transaction was rolled back")
 			}
 			return nil
 		case err != nil:
@@ -116,9 +116,9 @@ func (s *sqlShell) promptOnce(ctx context.Context, editor *liner.State) error {
 		s.lines.Rest()
 		return nil
 	case errors.Is(err, io.EOF):
-		fmt.Fprintln(s.out())
+		fmt.Fprintln(s.client.IO.Out)
 		if len(s.lines.Rest()) > 0 {
-			s.note("the last statement has no semicolon, so it has not run")
+			s.client.IO.Note("the last statement has no semicolon, so it has not run")
 		}
 		return errQuit
 	case err != nil:
@@ -141,7 +141,7 @@ func (s *sqlShell) promptOnce(ctx context.Context, editor *liner.State) error {
 	}
 	s.lines.Rest()
 	e := rpc.FromError(err)
-	printErrorLine(s.App.ErrWriter, fmt.Sprintf("%s (%s)", e.Message, e.Code))
+	printErrorLine(s.client.IO.Err, fmt.Sprintf("%s (%s)", e.Message, e.Code))
 	return nil
 }
 

@@ -27,26 +27,26 @@ type sqlResult struct {
 // print prints the result of a statement.
 func (s *sqlShell) print(r *pb.UseDatabaseResponse) (err error) {
 	switch {
-	case s.json:
-		return printJSONLine(s.out(), resultOf(r))
+	case s.client.IO.JSON:
+		return printJSONLine(s.client.IO.Out, resultOf(r))
 	case len(r.GetColumns()) > 0:
-		return printRows(s.out(), r.GetColumns(), r.GetRows())
+		return printRows(s.client.IO.Out, r.GetColumns(), r.GetRows())
 	case s.chatty && r.GetChanges() > 0:
-		_, err = fmt.Fprintf(s.out(), "changed %s\n", count(int(r.GetChanges()), "row"))
+		_, err = fmt.Fprintf(s.client.IO.Out, "changed %s\n", count(int(r.GetChanges()), "row"))
 	}
 	return err
 }
 
 // printLines prints the values of a result as they are, one after the other.
 func (s *sqlShell) printLines(r *pb.UseDatabaseResponse) error {
-	if s.json {
+	if s.client.IO.JSON {
 		return s.print(r)
 	}
 	var b strings.Builder
 	for v := range capability.Values(r.GetRows()).All() {
 		b.WriteString(escaped(strings.ReplaceAll(string(v.Bytes), "\r\n", "\n"), "\n\t") + "\n")
 	}
-	_, err := io.WriteString(s.out(), b.String())
+	_, err := io.WriteString(s.client.IO.Out, b.String())
 	return err
 }
 

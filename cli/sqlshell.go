@@ -27,7 +27,7 @@ const (
 
 // sqlShell runs what a user types, or a script, in one connection to a database.
 type sqlShell struct {
-	*client
+	client *client
 
 	database string
 	lines    sqltext.Splitter
@@ -60,9 +60,9 @@ func runSQL(ctx context.Context, c *client) (err error) {
 		}
 	}
 	if missing != "" {
-		c.remark("%s; the first change creates it", missing)
+		c.IO.Remark("%s; the first change creates it", missing)
 	}
-	terminal := screenOf(c.out()).terminal
+	terminal := screenOf(c.IO.Out).terminal
 	switch statement := c.Args().Get(1); {
 	case c.NArg() == 2:
 		s.chatty, s.numbered = terminal, strings.Contains(strings.TrimSpace(statement), "\n")
@@ -74,19 +74,20 @@ func runSQL(ctx context.Context, c *client) (err error) {
 		s.numbered = true
 		err = s.script(ctx, c.App.Reader)
 	}
-	if err == nil && missing != "" && c.json { // earlier, it would have disturbed the JSON of an error
-		c.note("before this command: %s", missing)
+	if err == nil && missing != "" && c.IO.JSON { // earlier, it would have disturbed the JSON of an error
+		c.IO.Note("before this command: %s", missing)
 	}
 	return err
 }
 
 func (s *sqlShell) connect(ctx context.Context) error {
-	return s.persist(ctx, func(ctx context.Context) (err error) {
+	return s.client.persist(ctx, func(ctx context.Context) (err error) {
 		ctx, s.hangUp = context.WithCancel(ctx)
-		stream, err := s.data.UseDatabase(ctx)
+		stream, err := s.client.data.UseDatabase(ctx)
 		var resp *pb.UseDatabaseResponse
 		if err == nil {
-			_ = stream.Send(&pb.UseDatabaseRequest{ProviderId: s.String("provider"), Database: s.database}) // Recv returns the reason
+			first := &pb.UseDatabaseRequest{ProviderId: s.client.String("provider"), Database: s.database}
+			_ = stream.Send(first) // Recv returns the reason
 			resp, err = stream.Recv()
 		}
 		if err != nil {
@@ -236,7 +237,7 @@ func (s *sqlShell) passInterrupts() (stop func()) {
 		for _, react := range []func(){func() { _ = stream.Send(&pb.UseDatabaseRequest{Interrupt: true}) }, hangUp} {
 			select {
 			case <-s.interrupts:
-				fmt.Fprintln(s.out())
+				fmt.Fprintln(s.client.IO.Out)
 				react()
 			case <-answered:
 				return
@@ -274,7 +275,7 @@ func (s *sqlShell) dotCommand(ctx context.Context, words []string) error {
 	case command == ".quit" || command == ".exit" || command == ".q":
 		return errQuit
 	case command == ".help":
-		_, err := io.WriteString(s.out(), dotHelp)
+		_, err := io.WriteString(s.client.IO.Out, dotHelp)
 		return err
 	case command == ".tables" && len(words) == 1:
 		query = tablesIn[dialect]

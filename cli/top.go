@@ -32,8 +32,8 @@ func topCommand() *cli.Command {
 			if _, err := exactly(c.Context); err != nil {
 				return err
 			}
-			out, isFile := c.out().(*os.File)
-			if c.json || !isFile || !term.IsTerminal(out.Fd()) || !term.IsTerminal(os.Stdin.Fd()) {
+			out, isFile := c.IO.Out.(*os.File)
+			if c.IO.JSON || !isFile || !term.IsTerminal(out.Fd()) || !term.IsTerminal(os.Stdin.Fd()) {
 				return usagef(c.Context, "top needs a terminal; in scripts use `wasmatrix ps`, `wasmatrix members` "+
 					"or `wasmatrix events -f`, with -o json")
 			}
@@ -46,7 +46,7 @@ func topCommand() *cli.Command {
 func (c *client) top(ctx context.Context, out *os.File) error {
 	ctx, cancel := context.WithCancel(ctx)
 	feed := &topFeed{client: c, ctx: ctx}
-	model := newTopModel(feed, c.addr, screenOf(out).color)
+	model := newTopModel(feed, c.to.addr, screenOf(out).color)
 	program := tea.NewProgram(model, tea.WithContext(ctx), tea.WithOutput(out))
 	feed.send = program.Send
 	feed.spawn(feed.events)
@@ -61,7 +61,7 @@ func (c *client) top(ctx context.Context, out *os.File) error {
 
 // topFeed requests the data that the live view shows.
 type topFeed struct {
-	*client
+	client *client
 
 	ctx     context.Context // ends when the user quits; all streams use it
 	send    func(tea.Msg)   // sends to the model; a no-op after the program has ended
@@ -113,16 +113,16 @@ func (f *topFeed) snapshot(q topQuery) tea.Cmd {
 		ctx, cancel := context.WithTimeout(f.ctx, topPatience)
 		defer cancel()
 		s := topSnapshot{query: q}
-		status, err := f.control.GetClusterStatus(ctx, &pb.GetClusterStatusRequest{})
+		status, err := f.client.control.GetClusterStatus(ctx, &pb.GetClusterStatusRequest{})
 		if err == nil {
 			shape := api.FromStatus(status)
 			s.status = &shape
 		}
-		members, errMembers := f.control.ListMembers(ctx, &pb.ListMembersRequest{})
+		members, errMembers := f.client.control.ListMembers(ctx, &pb.ListMembersRequest{})
 		if errMembers == nil {
 			s.members = api.FromMembers(members.GetMembers())
 		}
-		if history, err := f.control.GetHistory(ctx, &pb.GetHistoryRequest{}); err == nil && len(history.GetSamples()) > 0 {
+		if history, err := f.client.control.GetHistory(ctx, &pb.GetHistoryRequest{}); err == nil && len(history.GetSamples()) > 0 {
 			samples := api.FromHistory(history).Samples
 			s.rates = &samples[len(samples)-1]
 		}
@@ -145,7 +145,7 @@ func (f *topFeed) instances(ctx context.Context, q topQuery) (*api.List, error) 
 		All: q.all, Filter: q.filter, Sort: q.sort, Descending: q.descending,
 		Offset: uint32(q.offset), Limit: uint32(q.limit),
 	}
-	stream, err := f.control.ListInstances(ctx, req)
+	stream, err := f.client.control.ListInstances(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +157,7 @@ func (f *topFeed) look(id string) tea.Cmd {
 	return func() tea.Msg {
 		ctx, cancel := context.WithTimeout(f.ctx, topPatience)
 		defer cancel()
-		resp, err := f.control.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: id})
+		resp, err := f.client.control.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: id})
 		if err != nil {
 			return topInstance{id: id, err: err}
 		}
@@ -175,7 +175,7 @@ func (f *topFeed) spawn(stream func(context.Context)) {
 func (f *topFeed) events(ctx context.Context) {
 	seen := newMemory(rememberEvents) // a new stream repeats old events
 	f.keepOpen(ctx, func(ctx context.Context) error {
-		return f.eachEvent(ctx, &pb.WatchEventsRequest{Follow: true}, func(e *pb.Event) error {
+		return f.client.eachEvent(ctx, &pb.WatchEventsRequest{Follow: true}, func(e *pb.Event) error {
 			if seen.add(e.GetEventId()) {
 				f.send(topEvent{api.FromEvent(e)})
 			}

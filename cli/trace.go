@@ -24,17 +24,17 @@ func (c *client) traced(ctx context.Context, do func(context.Context) error) err
 	})
 	traces, err := otlp.Open(ctx, otlp.Config{Version: c.App.Version, Report: func(err error) {
 		if err != nil {
-			c.note("can't send spans to the collector: %s", err)
+			c.IO.Note("can't send spans to the collector: %s", err)
 		}
 	}})
 	if err != nil {
-		c.note("tracing is off: %s", err)
+		c.IO.Note("tracing is off: %s", err)
 	}
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tracesTimeout)
 		defer cancel()
 		if err := traces.Close(ctx); err != nil {
-			c.note("tracing is off: %s", err)
+			c.IO.Note("tracing is off: %s", err)
 		}
 	}()
 	ctx, span := tracing.Begin(ctx, traces.Tracer(), commandName(c.Context), trace.SpanKindInternal)

@@ -48,10 +48,10 @@ func (c *client) writeFile(ctx context.Context, name string, write func(context.
 	}
 	ctx, release := untilEnded(ctx) // to remove the incomplete file
 	defer release()
-	o := &output{report: c.out(), progress: c.progress()}
+	o := &output{report: c.IO.Out, progress: c.IO.Progress()}
 	defer o.progress.end()
 	if name == fromStdin || isStdout(name) {
-		o.newFile, o.report = &newFile{File: os.Stdout, given: name}, c.App.ErrWriter
+		o.newFile, o.report = &newFile{File: os.Stdout, given: name}, c.IO.Err
 		if screenOf(os.Stdout).terminal {
 			return nil, rpc.Errorf(rpc.InvalidRequest, "standard output is a terminal: pipe it into a command, or give a file")
 		}
@@ -154,7 +154,7 @@ func (c *client) downloadDatabase(
 func (c *client) uploadDatabase(
 	ctx context.Context, first *pb.LoadDatabaseRequest, content func() iter.Seq2[[]byte, error],
 ) (kept bool, _ error) {
-	progress := c.progress()
+	progress := c.IO.Progress()
 	defer progress.end()
 	err := c.persist(ctx, func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)

@@ -51,7 +51,7 @@ func ui(ctx context.Context, c *client) error {
 			break
 		}
 	}
-	token := c.token
+	token := c.to.token
 	if token == nil { // through the node's socket
 		name := "ui-" + rand.Text()[:8]
 		token, err = c.createViewer(ctx, name)
@@ -73,7 +73,7 @@ func ui(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	c.note("press Ctrl-C to close the page")
+	c.IO.Note("press Ctrl-C to close the page")
 	return serve()
 }
 
@@ -93,10 +93,10 @@ func (c *client) createViewer(ctx context.Context, name string) (*identity.UserT
 func (c *client) openPage(page string) error {
 	if !c.Bool("no-open") && hasDisplay() {
 		if err := openBrowser(page); err != nil {
-			c.note("could not open a browser: %s", err)
+			c.IO.Note("could not open a browser: %s", err)
 		}
 	}
-	_, err := fmt.Fprintf(c.out(), "The status page is at %s\n", page)
+	_, err := fmt.Fprintf(c.IO.Out, "The status page is at %s\n", page)
 	return err
 }
 

@@ -109,7 +109,7 @@ func (c *client) update(ctx context.Context, name string, words []string) error 
 	if !withModule && c.String("static") == "" {
 		words = append([]string{"-"}, words...) // it isn't read
 	}
-	req, err := specRequest(c, "update "+name, words)
+	req, err := specRequest(c.Context, "update "+name, words)
 	if err != nil {
 		return err
 	}
@@ -213,14 +213,14 @@ func (c *client) reportUpdate(ctx context.Context, u *pb.Update, resp *pb.Update
 	result := resp.GetUpdate()
 	if result.GetState() == pb.UpdateState_UPDATE_STATE_FAILED {
 		c.showLastLines(ctx, result.GetFailedInstanceId())
-		c.note("the update was undone")
+		c.IO.Note("the update was undone")
 		return rpc.Errorf(rpc.Code(result.GetErrorCode()), "%s", result.GetError()).With("instance_id", result.GetFailedInstanceId())
 	}
 	if result == nil {
-		c.note("%s runs like this already", u.GetName())
+		c.IO.Note("%s runs like this already", u.GetName())
 	}
 	if n := resp.GetFinishing(); n > 0 {
-		c.note("%d old instances have not ended yet; the cluster stops them when their requests have finished", n)
+		c.IO.Note("%d old instances have not ended yet; the cluster stops them when their requests have finished", n)
 	}
 	started := slices.DeleteFunc(slices.Clone(resp.GetInstances()), func(i *pb.Instance) bool {
 		return i.GetSpec().GetUpdateId() != u.GetUpdateId()
@@ -228,7 +228,7 @@ func (c *client) reportUpdate(ctx context.Context, u *pb.Update, resp *pb.Update
 	if len(started) == 0 {
 		started = resp.GetInstances()
 	}
-	return printInstances(c.out(), c.json, api.FromInstances(started))
+	return printInstances(c.IO.Out, c.IO.JSON, api.FromInstances(started))
 }
 
 // lastLines is how much of the output of a failed instance is shown.
@@ -236,7 +236,7 @@ const lastLines = 10
 
 // showLastLines prints the last output of an instance that made an update fail, if there is any.
 func (c *client) showLastLines(ctx context.Context, id string) {
-	if id == "" || c.json {
+	if id == "" || c.IO.JSON {
 		return
 	}
 	i := &pb.Instance{InstanceId: id}
@@ -244,8 +244,8 @@ func (c *client) showLastLines(ctx context.Context, id string) {
 	if err != nil || len(lines) == 0 { // it may never have run
 		return
 	}
-	c.note("the last output of the new instance %s:", id)
+	c.IO.Note("the last output of the new instance %s:", id)
 	for _, l := range lines {
-		fmt.Fprintln(c.App.ErrWriter, "  "+clean(string(l.entry.GetLine())))
+		fmt.Fprintln(c.IO.Err, "  "+clean(string(l.entry.GetLine())))
 	}
 }

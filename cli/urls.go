@@ -11,11 +11,11 @@ import (
 
 // noteURLs prints where the routes of new instances can be reached.
 func (c *client) noteURLs(ctx context.Context, started []*pb.Instance) {
-	if c.json || len(started) == 0 {
+	if c.IO.JSON || len(started) == 0 {
 		return
 	}
 	for _, u := range c.urlsOf(ctx, started[0].GetSpec().GetHttp(), started[0].GetNodeId()) {
-		c.note("serving %s", u)
+		c.IO.Note("serving %s", u)
 	}
 }
 
@@ -27,7 +27,7 @@ func (c *client) urlsOf(ctx context.Context, routes []*pb.HTTPRoute, nodeID stri
 	}
 	resp, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
 	if err != nil {
-		c.note("can't tell the URL, because the nodes can't be listed: %s", err)
+		c.IO.Note("can't tell the URL, because the nodes can't be listed: %s", err)
 		return nil
 	}
 	receives := slices.DeleteFunc(resp.GetMembers(), func(m *pb.Member) bool {
@@ -38,7 +38,7 @@ func (c *client) urlsOf(ctx context.Context, routes []*pb.HTTPRoute, nodeID stri
 	}
 	near := func(m *pb.Member) int {
 		switch {
-		case m.GetRpcAddr() == c.addr:
+		case m.GetRpcAddr() == c.to.addr:
 			return 0
 		case m.GetNodeId() == nodeID:
 			return 1
@@ -52,14 +52,14 @@ func (c *client) urlsOf(ctx context.Context, routes []*pb.HTTPRoute, nodeID stri
 // noteRoutes prints the URLs of routes on a node that receives requests at a URL.
 func (c *client) noteRoutes(ingress string, routes []*pb.HTTPRoute) {
 	for _, u := range c.urlsAt(ingress, routes) {
-		c.note("serving %s", u)
+		c.IO.Note("serving %s", u)
 	}
 }
 
 func (c *client) urlsAt(ingress string, routes []*pb.HTTPRoute) (urls []string) {
 	at, err := url.Parse(ingress)
 	if err != nil {
-		c.note("the node has an invalid URL for HTTP requests: %s", err)
+		c.IO.Note("the node has an invalid URL for HTTP requests: %s", err)
 		return nil
 	}
 	host, port := at.Hostname(), at.Port()

@@ -17,7 +17,7 @@ func TestEmptyVariablesOfListsAreIgnored(t *testing.T) {
 	}
 	app := tree()
 	app.Command("run").Action = func(c *cli.Context) error {
-		_, err := runRequest(&client{Context: c})
+		_, err := runRequest(c)
 		return err
 	}
 	args, err := tidy(app, strings.Fields("wasmatrix run m.wasm"))

@@ -63,10 +63,10 @@ func verifyCopies(ctx context.Context, c *client) error {
 			rows = append(rows, verified{Node: one.GetNode(), Group: one.GetGroup(), Result: "ok"})
 		}
 	}
-	if c.json {
-		err = printJSON(c.out(), rows)
+	if c.IO.JSON {
+		err = printJSON(c.IO.Out, rows)
 	} else {
-		err = verifiedTable(c.out(), rows)
+		err = verifiedTable(c.IO.Out, rows)
 	}
 	switch {
 	case err != nil:

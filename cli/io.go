@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/charmbracelet/x/term"
+)
+
+// IO is how a command talks to its user: results go to Out, and everything else goes to Err.
+type IO struct {
+	Out  io.Writer
+	Err  io.Writer
+	JSON bool // the user has asked for JSON, so a program probably reads both
+}
+
+// Note prints a remark for the user.
+func (o IO) Note(format string, args ...any) {
+	label := screenOf(o.Err).paint(yellow, "note:")
+	fmt.Fprintf(o.Err, "%s %s\n", label, clean(fmt.Sprintf(format, args...)))
+}
+
+// Remark is like Note, but doesn't disturb programs that read JSON errors.
+func (o IO) Remark(format string, args ...any) {
+	if !o.JSON {
+		o.Note(format, args...)
+	}
+}
+
+// Interactive reports whether somebody can answer questions.
+func (o IO) Interactive() bool {
+	return !o.JSON && screenOf(o.Err).terminal && term.IsTerminal(os.Stdin.Fd())
+}
+
+// Agrees asks the user a question, and reports whether the answer is yes.
+func (o IO) Agrees(question string) bool {
+	fmt.Fprintf(o.Err, "%s [y/N] ", question)
+	var answer string
+	_, _ = fmt.Fscanln(os.Stdin, &answer) // an error means no
+	return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer))
+}
