@@ -63,7 +63,7 @@ func (c *client) fetchApps(ctx context.Context, name string) ([]api.App, error) 
 }
 
 // namedApp returns the app that the first argument names. most is how many arguments there may be.
-func (c *client) namedApp(ctx context.Context, most int) (app api.App, err error) {
+func namedApp(ctx context.Context, c *client, most int) (app api.App, err error) {
 	name := c.Args().First()
 	switch {
 	case name == "":
@@ -132,7 +132,7 @@ func releaseState(r api.Release) string {
 }
 
 func inspectApp(ctx context.Context, c *client) error {
-	app, err := c.namedApp(ctx, 1)
+	app, err := namedApp(ctx, c, 1)
 	if err != nil {
 		return err
 	}
@@ -164,7 +164,7 @@ func inspectApp(ctx context.Context, c *client) error {
 }
 
 func listReleases(ctx context.Context, c *client) error {
-	app, err := c.namedApp(ctx, 1)
+	app, err := namedApp(ctx, c, 1)
 	if err != nil {
 		return err
 	}
@@ -207,19 +207,19 @@ func rollBackApp(ctx context.Context, c *client) error {
 			return usagef(c.Context, "release %q: must be a number from `wasmatrix app releases %s`", c.Args().Get(1), c.Args().First())
 		}
 	}
-	app, err := c.namedApp(ctx, 2)
+	app, err := namedApp(ctx, c, 2)
 	if err != nil {
 		return err
 	}
-	return c.release(ctx, &pb.StartReleaseRequest{App: app.Name, RollbackTo: new(uint32(number))})
+	return runRelease(ctx, c, &pb.StartReleaseRequest{App: app.Name, RollbackTo: new(uint32(number))})
 }
 
 func removeApp(ctx context.Context, c *client) error {
-	app, err := c.namedApp(ctx, 1)
+	app, err := namedApp(ctx, c, 1)
 	if err != nil {
 		return err
 	}
-	return c.release(ctx, &pb.StartReleaseRequest{App: app.Name, Removal: true})
+	return runRelease(ctx, c, &pb.StartReleaseRequest{App: app.Name, Removal: true})
 }
 
 // apps suggests the names of apps.

@@ -124,9 +124,9 @@ type resolvedApp struct {
 	packed     []*moduleFile
 }
 
-// resolve checks the components of an app, and reads their modules and files. The caller must close
-// the result.
-func (c *client) resolve(ctx context.Context, a *appSource) (_ *resolvedApp, err error) {
+// resolveApp checks the components of an app, and reads their modules and files. The caller must
+// close the result.
+func resolveApp(ctx context.Context, c *client, a *appSource) (_ *resolvedApp, err error) {
 	r := &resolvedApp{modules: map[string]*moduleFile{}}
 	defer func() {
 		if err != nil {
@@ -171,7 +171,7 @@ func (r *resolvedApp) add(ctx context.Context, c *client, one appComponent) (err
 	switch req := one.request; {
 	case req.module == "":
 	case isHash(req.module), isHashBeginning(req.module):
-		if req.spec.ModuleHash, err = c.wholeHash(ctx, req.module); err != nil {
+		if req.spec.ModuleHash, err = wholeHash(ctx, c, req.module); err != nil {
 			return err
 		}
 	default:
@@ -184,7 +184,7 @@ func (r *resolvedApp) add(ctx context.Context, c *client, one appComponent) (err
 		}
 		req.spec.ModuleHash = r.modules[req.module].hash
 	}
-	packed, err := c.packFiles(one.request)
+	packed, err := packFiles(c, one.request)
 	if err == nil {
 		r.components, r.packed = append(r.components, one.message()), append(r.packed, packed...)
 	}
@@ -194,7 +194,7 @@ func (r *resolvedApp) add(ctx context.Context, c *client, one appComponent) (err
 // upload makes sure that the cluster stores the modules and files. It returns nodes that have them.
 func (r *resolvedApp) upload(ctx context.Context, c *client) (holders []string, err error) {
 	for _, file := range slices.AppendSeq(slices.Clone(r.packed), maps.Values(r.modules)) {
-		more, err := c.ensure(ctx, file)
+		more, err := ensureFile(ctx, c, file)
 		if err != nil {
 			e := rpc.FromError(err)
 			return nil, rpc.Errorf(e.Code, "upload %s: %w", file.shown, e)

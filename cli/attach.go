@@ -16,17 +16,17 @@ import (
 
 // runAttached starts the instances, shows their output, and returns when all have ended. A signal
 // stops them, and so does a reader that closes the pipe of stdout.
-func (c *client) runAttached(ctx context.Context, req *startRequest) error {
+func runAttached(ctx context.Context, c *client, req *startRequest) error {
 	if len(req.ids) > maxOutputs {
 		return usagef(c.Context, "--attach shows at most %d instances, not %d", maxOutputs, len(req.ids))
 	}
 	signaled, release := untilEnded(ctx, syscall.SIGPIPE)
 	defer release()
 	ids := slices.Clone(req.ids)
-	started, failures, err := c.uploadAndStart(signaled, req)
+	started, failures, err := uploadAndStart(signaled, c, req)
 	if ended := exitOf(signaled); ended != nil {
 		if req.asked {
-			c.stopAll(ctx, ids)
+			stopAll(ctx, c, ids)
 		}
 		return ended
 	}
@@ -40,7 +40,7 @@ func (c *client) runAttached(ctx context.Context, req *startRequest) error {
 		c.IO.Note("instance %s did not start: %s (%s)", f.GetInstanceId(), f.GetMessage(), f.GetErrorCode())
 	}
 
-	c.noteURLs(signaled, started)
+	noteURLs(signaled, c, started)
 	following, cut := context.WithCancel(ctx)
 	stopped := make(chan struct{})
 	go func() {
@@ -49,18 +49,18 @@ func (c *client) runAttached(ctx context.Context, req *startRequest) error {
 		case <-signaled.Done():
 		case <-following.Done():
 		}
-		if exitOf(signaled) != nil && !c.stopAll(ctx, ids) {
+		if exitOf(signaled) != nil && !stopAll(ctx, c, ids) {
 			cut() // their output may not end
 		}
 	}()
-	err = c.showToEnd(following, started)
+	err = showToEnd(following, c, started)
 	cut()
 	<-stopped
 	switch ended := exitOf(signaled); {
 	case ended != nil:
 		return ended
 	case errors.Is(err, syscall.EPIPE): // the signal is on its way
-		c.stopAll(ctx, ids)
+		stopAll(ctx, c, ids)
 		return &exit{signal: syscall.SIGPIPE}
 	case err != nil:
 		return err
@@ -69,7 +69,7 @@ func (c *client) runAttached(ctx context.Context, req *startRequest) error {
 }
 
 // stopAll stops those of the instances that exist, and reports whether that worked.
-func (c *client) stopAll(ctx context.Context, ids []string) bool {
+func stopAll(ctx context.Context, c *client, ids []string) bool {
 	var g errgroup.Group
 	g.SetLimit(readAtOnce)
 	for _, id := range ids {
@@ -87,8 +87,8 @@ func (c *client) stopAll(ctx context.Context, ids []string) bool {
 
 // showToEnd prints what the instances write until all have ended. It returns nil if all guests
 // succeeded, and otherwise the reason of the first one that didn't.
-func (c *client) showToEnd(ctx context.Context, started []*pb.Instance) error {
-	printer := c.newLogPrinter()
+func showToEnd(ctx context.Context, c *client, started []*pb.Instance) error {
+	printer := newLogPrinter(c)
 	for _, i := range started {
 		printer.add(i.GetInstanceId())
 	}

@@ -75,7 +75,7 @@ func grantCapability(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	return c.printGrants(resp.GetInstance())
+	return printGrants(c, resp.GetInstance())
 }
 
 func revokeCapability(ctx context.Context, c *client) error {
@@ -110,7 +110,7 @@ func revokeCapability(ctx context.Context, c *client) error {
 		}
 		i = resp.GetInstance()
 	}
-	return c.printGrants(i)
+	return printGrants(c, i)
 }
 
 func listCapabilities(ctx context.Context, c *client) error {
@@ -122,10 +122,10 @@ func listCapabilities(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	return c.printGrants(resp.GetInstance())
+	return printGrants(c, resp.GetInstance())
 }
 
-func (c *client) printGrants(i *pb.Instance) error {
+func printGrants(c *client, i *pb.Instance) error {
 	grants := api.FromGrants(i.GetGrants())
 	if c.IO.JSON {
 		return printJSON(c.IO.Out, grants)

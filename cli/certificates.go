@@ -50,7 +50,7 @@ func toSecond(t *time.Time) string {
 }
 
 // retryCertificate ends the pause after a certificate could not be obtained.
-func (c *client) retryCertificate(ctx context.Context, host string) error {
+func retryCertificate(ctx context.Context, c *client, host string) error {
 	resp, err := ask(ctx, c, c.certificates.RetryCertificate, &pb.RetryCertificateRequest{Host: host})
 	if err != nil {
 		return err

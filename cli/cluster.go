@@ -128,7 +128,7 @@ func statusCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.printStatus(api.FromStatus(resp)); err != nil {
+			if err := printStatus(c, api.FromStatus(resp)); err != nil {
 				return err
 			}
 			c.noteCopy(resp.GetCopy())
@@ -140,7 +140,7 @@ func statusCommand() *cli.Command {
 	}
 }
 
-func (c *client) printStatus(status api.Status) error {
+func printStatus(c *client, status api.Status) error {
 	if c.IO.JSON {
 		return printJSON(c.IO.Out, status)
 	}

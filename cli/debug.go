@@ -83,13 +83,13 @@ func collectDebug(ctx context.Context, c *client) error {
 		return err
 	}
 	defer out.file.discard()
-	c.clusterFiles(ctx, out)
+	clusterFiles(ctx, c, out)
 	errs := forEachNode(nodes, func(_ int, node string) error {
 		req := &pb.CollectDebugRequest{Node: node, WithGuestData: c.Bool("with-guest-data")}
 		if d > 0 {
 			req.CpuFor = durationpb.New(d)
 		}
-		return c.nodeFiles(ctx, out, req, d)
+		return nodeFiles(ctx, c, out, req, d)
 	})
 	if len(out.nodes) == 0 {
 		return errs[0]
@@ -116,7 +116,7 @@ func collectDebug(ctx context.Context, c *client) error {
 }
 
 // clusterFiles adds the state of the cluster, as far as it is available.
-func (c *client) clusterFiles(ctx context.Context, out *bundle) {
+func clusterFiles(ctx context.Context, c *client, out *bundle) {
 	put := func(file string, get func(ctx context.Context) (any, error)) {
 		ctx, cancel := context.WithTimeout(ctx, c.timeout)
 		defer cancel()
@@ -149,7 +149,7 @@ func (c *client) clusterFiles(ctx context.Context, out *bundle) {
 		return api.FromProviders(resp.GetProviders()), err
 	})
 	put("instances.json", func(ctx context.Context) (any, error) {
-		all, err := c.allInstances(ctx)
+		all, err := allInstances(ctx, c)
 		if !c.Bool("with-guest-data") {
 			for i := range all {
 				all[i].Args = nil
@@ -159,7 +159,7 @@ func (c *client) clusterFiles(ctx context.Context, out *bundle) {
 	})
 	put("events.json", func(ctx context.Context) (any, error) {
 		events := []api.Event{}
-		_, err := c.watch(ctx, &pb.WatchEventsRequest{}, func(e *pb.Event) error {
+		_, err := watchEvents(ctx, c, &pb.WatchEventsRequest{}, func(e *pb.Event) error {
 			events = append(events, api.FromEvent(e))
 			return nil
 		})
@@ -167,7 +167,7 @@ func (c *client) clusterFiles(ctx context.Context, out *bundle) {
 	})
 }
 
-func (c *client) allInstances(ctx context.Context) ([]api.Instance, error) {
+func allInstances(ctx context.Context, c *client) ([]api.Instance, error) {
 	all := []api.Instance{}
 	stream, err := c.control.ListInstances(ctx, &pb.ListInstancesRequest{All: true})
 	if err != nil {
@@ -190,7 +190,7 @@ func (c *client) allInstances(ctx context.Context) ([]api.Instance, error) {
 var plainName = regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]*$`)
 
 // nodeFiles adds the files that one node sends. After an error, it keeps those that have arrived.
-func (c *client) nodeFiles(ctx context.Context, out *bundle, req *pb.CollectDebugRequest, watched time.Duration) error {
+func nodeFiles(ctx context.Context, c *client, out *bundle, req *pb.CollectDebugRequest, watched time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, watched+c.timeout)
 	defer cancel()
 	stream, err := c.operator.CollectDebug(ctx, req)

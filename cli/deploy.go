@@ -76,19 +76,19 @@ func deploy(ctx context.Context, c *client) error {
 	} else if len(a.unused) > 0 {
 		c.IO.Remark("--set %s: the app file has no such variable", strings.Join(a.unused, ", "))
 	}
-	resolved, err := c.resolve(ctx, a)
+	resolved, err := resolveApp(ctx, c, a)
 	if err != nil {
 		return err
 	}
 	defer resolved.close()
 	if c.Bool("plan") {
-		return c.plan(ctx, &pb.PlanReleaseRequest{App: a.App, Components: resolved.components})
+		return planRelease(ctx, c, &pb.PlanReleaseRequest{App: a.App, Components: resolved.components})
 	}
 	holders, err := resolved.upload(ctx, c)
 	if err != nil {
 		return err
 	}
-	return c.release(ctx, &pb.StartReleaseRequest{App: a.App, Components: resolved.components, ModuleNodeIds: holders})
+	return runRelease(ctx, c, &pb.StartReleaseRequest{App: a.App, Components: resolved.components, ModuleNodeIds: holders})
 }
 
 // planned is the JSON output of deploy --plan.
@@ -99,8 +99,8 @@ type planned struct {
 	Fits    bool         `json:"fits"`
 }
 
-// plan prints what a deploy would change. It returns an error if that doesn't fit.
-func (c *client) plan(ctx context.Context, req *pb.PlanReleaseRequest) error {
+// planRelease prints what a deploy would change. It returns an error if that doesn't fit.
+func planRelease(ctx context.Context, c *client, req *pb.PlanReleaseRequest) error {
 	resp, err := ask(ctx, c, c.apps.PlanRelease, req)
 	if err != nil {
 		return err

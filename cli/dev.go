@@ -126,12 +126,12 @@ func runDev(c *cli.Context, build Build) (err error) {
 	}
 	cluster.printAddresses(c.App.Writer)
 	cluster.noteIngress(client)
-	viewer, err := client.createViewer(ctx, "dev")
+	viewer, err := createViewer(ctx, client, "dev")
 	if err != nil {
 		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	page, err := client.offerPage(ctx, cluster.nodes[0].info.HTTPAddr, viewer)
+	page, err := offerPage(ctx, client, cluster.nodes[0].info.HTTPAddr, viewer)
 	if err != nil {
 		return err
 	}

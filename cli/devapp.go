@@ -69,7 +69,7 @@ func (d *devApp) start(ctx context.Context, g *errgroup.Group) {
 	for _, c := range d.app.Components {
 		names = append(names, c.Name)
 	}
-	g.Go(func() error { return d.client.showComponents(ctx, names) })
+	g.Go(func() error { return showComponents(ctx, d.client, names) })
 	g.Go(func() error { return d.run(ctx) })
 }
 
@@ -131,7 +131,7 @@ func (d *devApp) readFile(ctx context.Context) error {
 		return err
 	}
 	if app.App != d.app.App { // the old name holds the routes
-		if _, _, err := d.client.carryOutRelease(ctx, &pb.StartReleaseRequest{App: d.app.App, Removal: true}); err != nil {
+		if _, _, err := carryOutRelease(ctx, d.client, &pb.StartReleaseRequest{App: d.app.App, Removal: true}); err != nil {
 			return err
 		}
 	}
@@ -175,7 +175,7 @@ func (d *devApp) build(ctx context.Context, c appfile.Component, sources content
 }
 
 func (d *devApp) deploy(ctx context.Context) error {
-	resolved, err := d.client.resolve(ctx, d.app)
+	resolved, err := resolveApp(ctx, d.client, d.app)
 	if err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func (d *devApp) deploy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r, changed, err := d.client.carryOutRelease(ctx,
+	r, changed, err := carryOutRelease(ctx, d.client,
 		&pb.StartReleaseRequest{App: d.app.App, Components: resolved.components, ModuleNodeIds: holders})
 	if err != nil {
 		return err
@@ -197,7 +197,7 @@ func (d *devApp) deploy(ctx context.Context) error {
 	}
 	if routes := routesOf(r); fmt.Sprint(routes) != fmt.Sprint(d.routes) {
 		d.routes = routes
-		d.client.noteRoutes("http://"+d.ingress, routes)
+		noteRoutes(d.client, "http://"+d.ingress, routes)
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 
 // showComponents prints the output of all instances until ctx ends. Each line begins with the name
 // of its component. names are those that are known in advance.
-func (c *client) showComponents(ctx context.Context, names []string) error {
-	printer := c.newLogPrinter()
+func showComponents(ctx context.Context, c *client, names []string) error {
+	printer := newLogPrinter(c)
 	for _, name := range names {
 		printer.components, printer.width = append(printer.components, name), max(printer.width, len(name))
 	}

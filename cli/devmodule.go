@@ -178,7 +178,7 @@ func (d *devModule) replace(ctx context.Context) error {
 	if req.spec.Name == "" {
 		req.spec.Name = nameFor(d.path)
 	}
-	packed, err := d.client.packFiles(req)
+	packed, err := packFiles(d.client, req)
 	if err != nil {
 		return err
 	}
@@ -190,12 +190,12 @@ func (d *devModule) replace(ctx context.Context) error {
 	if content == d.content {
 		return nil
 	}
-	holders, err := d.client.ensureAll(ctx, append(packed, module...))
+	holders, err := ensureAll(ctx, d.client, append(packed, module...))
 	if err != nil {
 		return err
 	}
 	d.ending.Store(len(d.running) > 0) // the cluster may stop them as soon as others replace them
-	started, failures, err := d.client.start(ctx, req, holders)
+	started, failures, err := startInstances(ctx, d.client, req, holders)
 	if err == nil {
 		err = failureOf(failures, len(started)+len(failures))
 	}
@@ -219,7 +219,7 @@ func (d *devModule) replace(ctx context.Context) error {
 		}
 	}
 	if d.content == "" {
-		d.client.noteRoutes("http://"+d.ingress, req.spec.GetHttp())
+		noteRoutes(d.client, "http://"+d.ingress, req.spec.GetHttp())
 	}
 	d.content, d.running = content, idsOfInstances(started)
 	d.showAll(ctx, started)
@@ -230,7 +230,7 @@ func (d *devModule) replace(ctx context.Context) error {
 func (d *devModule) showAll(ctx context.Context, started []*pb.Instance) {
 	following, stop := context.WithCancel(ctx)
 	d.stop = stop
-	printer := d.client.newLogPrinter()
+	printer := newLogPrinter(d.client)
 	for _, i := range started {
 		printer.add(i.GetInstanceId())
 	}

@@ -50,7 +50,7 @@ func eventsCommand() *cli.Command {
 			}
 			req := &pb.WatchEventsRequest{Follow: c.Bool("follow")}
 			if ref := c.String("instance"); ref != "" {
-				id, err := c.instanceID(ctx, ref)
+				id, err := instanceID(ctx, c, ref)
 				if err != nil {
 					return err
 				}
@@ -66,7 +66,7 @@ func eventsCommand() *cli.Command {
 
 // instanceID returns the id of the instance that ref stands for. It doesn't look up a complete id,
 // because events may outlive the record of their instance.
-func (c *client) instanceID(ctx context.Context, ref string) (string, error) {
+func instanceID(ctx context.Context, c *client, ref string) (string, error) {
 	if id, err := uuid.Parse(ref); err == nil && id.String() == ref {
 		return ref, nil
 	}
@@ -75,12 +75,12 @@ func (c *client) instanceID(ctx context.Context, ref string) (string, error) {
 }
 
 // pastEvents returns the events that the leader keeps, or only the last ones if --tail says so.
-func (c *client) pastEvents(ctx context.Context, req *pb.WatchEventsRequest) (all, last []*pb.Event, err error) {
+func pastEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) (all, last []*pb.Event, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	err = rpc.Retry(ctx, func(ctx context.Context) error {
 		all = nil
-		_, err := c.watch(ctx, &pb.WatchEventsRequest{InstanceId: req.GetInstanceId()}, func(e *pb.Event) error {
+		_, err := watchEvents(ctx, c, &pb.WatchEventsRequest{InstanceId: req.GetInstanceId()}, func(e *pb.Event) error {
 			all = append(all, e)
 			return nil
 		})
@@ -94,7 +94,7 @@ func (c *client) pastEvents(ctx context.Context, req *pb.WatchEventsRequest) (al
 }
 
 func listEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) error {
-	_, last, err := c.pastEvents(ctx, req)
+	_, last, err := pastEvents(ctx, c, req)
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func followEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) er
 	}
 	shown := newShownEvents()
 	if c.Uint64("tail") > 0 { // the stream doesn't tell where the past ends
-		all, last, err := c.pastEvents(ctx, req)
+		all, last, err := pastEvents(ctx, c, req)
 		if err != nil {
 			return err
 		}
@@ -136,21 +136,21 @@ func followEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) er
 			}
 		}
 	}
-	return c.eachNewEvent(ctx, req, shown, show)
+	return eachNewEvent(ctx, c, req, shown, show)
 }
 
 // eachEvent calls each once for every event, through reconnects and changes of leader.
-func (c *client) eachEvent(ctx context.Context, req *pb.WatchEventsRequest, each func(*pb.Event) error) error {
-	return c.eachNewEvent(ctx, req, newShownEvents(), each)
+func eachEvent(ctx context.Context, c *client, req *pb.WatchEventsRequest, each func(*pb.Event) error) error {
+	return eachNewEvent(ctx, c, req, newShownEvents(), each)
 }
 
 // eachNewEvent is like eachEvent, without those that were shown already.
-func (c *client) eachNewEvent(
-	ctx context.Context, req *pb.WatchEventsRequest, shown *shownEvents, each func(*pb.Event) error,
+func eachNewEvent(
+	ctx context.Context, c *client, req *pb.WatchEventsRequest, shown *shownEvents, each func(*pb.Event) error,
 ) error {
 	return c.follow(ctx, func(ctx context.Context) (bool, error) {
 		req.Since = shown.since()
-		came, err := c.watch(ctx, req, func(e *pb.Event) error {
+		came, err := watchEvents(ctx, c, req, func(e *pb.Event) error {
 			if !shown.add(e, time.Now()) {
 				return nil
 			}
@@ -163,8 +163,8 @@ func (c *client) eachNewEvent(
 	})
 }
 
-// watch passes each event of one stream to a function, and reports whether any came.
-func (c *client) watch(ctx context.Context, req *pb.WatchEventsRequest, each func(*pb.Event) error) (came bool, err error) {
+// watchEvents passes each event of one stream to a function, and reports whether any came.
+func watchEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest, each func(*pb.Event) error) (came bool, err error) {
 	stream, err := c.control.WatchEvents(ctx, req)
 	if err != nil {
 		return false, err

@@ -64,7 +64,7 @@ func parseFiles(c *cli.Context) ([]directory, error) {
 }
 
 // packFiles packs the directories of a request, and adds them to its spec.
-func (c *client) packFiles(req *startRequest) (packed []*moduleFile, err error) {
+func packFiles(c *client, req *startRequest) (packed []*moduleFile, err error) {
 	defer func() {
 		if err != nil {
 			closeAll(packed)
@@ -72,14 +72,14 @@ func (c *client) packFiles(req *startRequest) (packed []*moduleFile, err error) 
 	}()
 	req.spec.Files = nil
 	if req.static != "" {
-		file, err := c.pack(req.static, files.Packing{Timeless: true, Public: true})
+		file, err := packDirectory(c, req.static, files.Packing{Timeless: true, Public: true})
 		if err != nil {
 			return nil, err
 		}
 		packed, req.spec.ModuleHash = append(packed, file), file.hash
 	}
 	for _, d := range req.directories {
-		file, err := c.pack(d.dir, files.Packing{Timeless: req.timeless})
+		file, err := packDirectory(c, d.dir, files.Packing{Timeless: req.timeless})
 		if err != nil {
 			return packed, err
 		}
@@ -96,8 +96,8 @@ func closeAll(packed []*moduleFile) {
 	}
 }
 
-// pack packs a directory into a temporary file.
-func (c *client) pack(dir string, how files.Packing) (_ *moduleFile, err error) {
+// packDirectory packs a directory into a temporary file.
+func packDirectory(c *client, dir string, how files.Packing) (_ *moduleFile, err error) {
 	to, err := os.CreateTemp("", "wasmatrix-files-*")
 	if err != nil {
 		return nil, fmt.Errorf("pack %s: %w", dir, err)
@@ -148,9 +148,9 @@ func (w writerFunc) Write(b []byte) (int, error) {
 
 // ensureAll makes sure that the node at --addr stores all of these, and returns the nodes known to
 // have them.
-func (c *client) ensureAll(ctx context.Context, all []*moduleFile) (holders []string, err error) {
+func ensureAll(ctx context.Context, c *client, all []*moduleFile) (holders []string, err error) {
 	for _, file := range all {
-		more, err := c.ensure(ctx, file)
+		more, err := ensureFile(ctx, c, file)
 		if err != nil {
 			return nil, err
 		}
@@ -160,9 +160,9 @@ func (c *client) ensureAll(ctx context.Context, all []*moduleFile) (holders []st
 }
 
 // pushAll uploads all of these, even if the node at --addr has them.
-func (c *client) pushAll(ctx context.Context, all []*moduleFile) (holders []string, err error) {
+func pushAll(ctx context.Context, c *client, all []*moduleFile) (holders []string, err error) {
 	for _, file := range all {
-		more, err := c.push(ctx, file)
+		more, err := pushFile(ctx, c, file)
 		if err != nil {
 			return nil, err
 		}

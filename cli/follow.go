@@ -91,7 +91,7 @@ func (f *follower) once(ctx context.Context) (came bool, err error) {
 	if !f.begun {
 		req.Tail = f.tail
 	}
-	came, err = f.client.readLogs(ctx, req, func(e *pb.LogEntry) error {
+	came, err = readLogs(ctx, f.client, req, func(e *pb.LogEntry) error {
 		if f.whole && !f.begun && e.GetSeq() > 1 {
 			f.remark("the first %d lines were overwritten by newer ones before they could be shown", e.GetSeq()-1)
 		}

@@ -42,7 +42,7 @@ type ending struct {
 
 func newGroupFollower(c *client, name string, want excerpt) *groupFollower {
 	return &groupFollower{
-		client: c, name: name, want: want, printer: c.newLogPrinter(), members: map[string]*member{}, ended: make(chan ending),
+		client: c, name: name, want: want, printer: newLogPrinter(c), members: map[string]*member{}, ended: make(chan ending),
 	}
 }
 
@@ -56,7 +56,7 @@ func (g *groupFollower) run(ctx context.Context, found []*pb.Instance) error {
 		g.members[i.GetInstanceId()] = &member{}
 	}
 	tasks, ctx := errgroup.WithContext(ctx)
-	for _, i := range g.client.newest(shown(found)) {
+	for _, i := range newestInstances(g.client, shown(found)) {
 		delete(g.members, i.GetInstanceId())
 		g.join(ctx, tasks, i, g.want.tail)
 	}

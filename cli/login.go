@@ -108,7 +108,7 @@ func signIn(ctx context.Context, c *client) error {
 	s := &session{
 		Addr: c.to.addr, Token: c.to.token.Reveal(), Cluster: status.GetClusterName(), Nodes: spares(members.GetMembers(), c.to.addr),
 	}
-	when := c.whenUsed(ctx, s)
+	when := whenUsed(ctx, c, s)
 	if err := s.write(); err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func spares(members []*pb.Member, addr string) (all []string) {
 
 // whenUsed describes when other commands use a new login. If a cluster on this host comes first, it
 // tells the user so.
-func (c *client) whenUsed(ctx context.Context, s *session) string {
+func whenUsed(ctx context.Context, c *client, s *session) string {
 	if addr := nodeAddr(os.Getenv(envName("addr"))); addr != "" && addr != s.Addr {
 		return "when " + envName("addr") + " is not set"
 	}

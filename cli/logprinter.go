@@ -26,7 +26,7 @@ type logPrinter struct {
 	components []string // of an app; their names begin the lines instead of ids
 }
 
-func (c *client) newLogPrinter() *logPrinter {
+func newLogPrinter(c *client) *logPrinter {
 	return &logPrinter{json: c.IO.JSON, times: c.Bool("timestamps"), stdout: screenOf(c.IO.Out), stderr: screenOf(c.IO.Err)}
 }
 

@@ -75,24 +75,24 @@ func logsCommand() *cli.Command {
 				}
 			}
 			if c.String("run") != "" {
-				return c.printRun(ctx, args[0], want)
+				return printRun(ctx, c, args[0], want)
 			}
-			return c.showLogs(ctx, args[0], want)
+			return showLogs(ctx, c, args[0], want)
 		})),
 	}
 }
 
 // showLogs prints the output of the app or the instances that ref stands for.
-func (c *client) showLogs(ctx context.Context, ref string, want excerpt) error {
-	ofApp, err := c.ofApp(ctx, ref)
+func showLogs(ctx context.Context, c *client, ref string, want excerpt) error {
+	ofApp, err := ofApp(ctx, c, ref)
 	if err != nil {
 		return err
 	}
 	if len(ofApp) > 0 {
 		want.app = ref
-		return c.appLogs(ctx, ofApp, want)
+		return appLogs(ctx, c, ofApp, want)
 	}
-	found, name, err := c.outputsOf(ctx, ref)
+	found, name, err := outputsOf(ctx, c, ref)
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (c *client) showLogs(ctx context.Context, ref string, want excerpt) error {
 			return newGroupFollower(c, name, want).run(ctx, found)
 		})
 	}
-	return c.printLogs(ctx, shown(found), want)
+	return printLogs(ctx, c, shown(found), want)
 }
 
 // excerpt selects lines of an output.
@@ -120,7 +120,7 @@ func (x excerpt) has(e *pb.LogEntry) bool {
 
 // outputsOf returns the instances that ref stands for. If ref is a name, it returns that too, with
 // all instances of the name, the oldest first.
-func (c *client) outputsOf(ctx context.Context, ref string) (found []*pb.Instance, name string, err error) {
+func outputsOf(ctx context.Context, c *client, ref string) (found []*pb.Instance, name string, err error) {
 	resp, err := ask(ctx, c, c.control.QueryInstance, &pb.QueryInstanceRequest{Ref: ref})
 	one := resp.GetInstance()
 	switch {
@@ -151,8 +151,9 @@ func shown(found []*pb.Instance) []*pb.Instance {
 	return found
 }
 
-// newest leaves out the oldest instances if there are more than can be shown at once, and says so.
-func (c *client) newest(found []*pb.Instance) []*pb.Instance {
+// newestInstances leaves out the oldest instances if there are more than can be shown at once, and
+// says so.
+func newestInstances(c *client, found []*pb.Instance) []*pb.Instance {
 	extra := len(found) - maxOutputs
 	if extra <= 0 {
 		return found
@@ -163,14 +164,14 @@ func (c *client) newest(found []*pb.Instance) []*pb.Instance {
 
 // printLogs prints what the instances have written so far, ordered by time. If some outputs can't
 // be read, it prints the others and returns an error.
-func (c *client) printLogs(ctx context.Context, found []*pb.Instance, want excerpt) error {
-	found = c.newest(found)
+func printLogs(ctx context.Context, c *client, found []*pb.Instance, want excerpt) error {
+	found = newestInstances(c, found)
 	outputs, failures := make([][]logLine, len(found)), make([]error, len(found))
 	var g errgroup.Group
 	g.SetLimit(readAtOnce)
 	for n, i := range found {
 		g.Go(func() error {
-			outputs[n], failures[n] = c.kept(ctx, i, want)
+			outputs[n], failures[n] = keptLines(ctx, c, i, want)
 			return nil
 		})
 	}
@@ -181,7 +182,7 @@ func (c *client) printLogs(ctx context.Context, found []*pb.Instance, want excer
 	if len(failures) == len(found) {
 		return failures[0]
 	}
-	if err := c.printLines(found, byTime(outputs), want.app); err != nil {
+	if err := printLines(c, found, byTime(outputs), want.app); err != nil {
 		return err
 	}
 	if len(failures) > 0 {
@@ -191,7 +192,7 @@ func (c *client) printLogs(ctx context.Context, found []*pb.Instance, want excer
 	return nil
 }
 
-func (c *client) printLines(found []*pb.Instance, lines []logLine, app string) error {
+func printLines(c *client, found []*pb.Instance, lines []logLine, app string) error {
 	if c.IO.JSON {
 		shapes := make([]logShape, 0, len(lines))
 		for _, l := range lines {
@@ -199,7 +200,7 @@ func (c *client) printLines(found []*pb.Instance, lines []logLine, app string) e
 		}
 		return printJSON(c.IO.Out, shapes)
 	}
-	printer := c.newLogPrinter()
+	printer := newLogPrinter(c)
 	for _, i := range found {
 		printer.addOf(app, i)
 	}
@@ -211,14 +212,14 @@ func (c *client) printLines(found []*pb.Instance, lines []logLine, app string) e
 	return nil
 }
 
-// kept returns the wanted output of an instance, as far as its node still keeps it.
-func (c *client) kept(ctx context.Context, i *pb.Instance, want excerpt) (lines []logLine, err error) {
+// keptLines returns the wanted output of an instance, as far as its node still keeps it.
+func keptLines(ctx context.Context, c *client, i *pb.Instance, want excerpt) (lines []logLine, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	req := &pb.FollowLogsRequest{Ref: i.GetInstanceId(), Tail: want.tail, Search: want.search}
 	read := func(ctx context.Context) error {
 		lines = nil
-		_, err := c.readLogs(ctx, req, func(e *pb.LogEntry) error {
+		_, err := readLogs(ctx, c, req, func(e *pb.LogEntry) error {
 			if want.has(e) {
 				lines = append(lines, logLine{i, e})
 			}
@@ -238,7 +239,7 @@ func (c *client) kept(ctx context.Context, i *pb.Instance, want excerpt) (lines 
 }
 
 // readLogs passes each entry of one stream to a function, and reports whether any came.
-func (c *client) readLogs(ctx context.Context, req *pb.FollowLogsRequest, each func(*pb.LogEntry) error) (came bool, err error) {
+func readLogs(ctx context.Context, c *client, req *pb.FollowLogsRequest, each func(*pb.LogEntry) error) (came bool, err error) {
 	stream, err := c.control.FollowLogs(ctx, req)
 	if err != nil {
 		return false, err

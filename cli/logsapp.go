@@ -14,7 +14,7 @@ import (
 // ofApp returns the instances of the app with a name, or nil if there is no such app. It looks for
 // instances first, because a node of an earlier version records a question about apps as an attempt
 // without permission.
-func (c *client) ofApp(ctx context.Context, name string) ([]*pb.Instance, error) {
+func ofApp(ctx context.Context, c *client, name string) ([]*pb.Instance, error) {
 	prefix := fact.ComponentName(name, "")
 	list, err := c.fetch(ctx, &pb.ListInstancesRequest{App: name, Filter: prefix, All: true})
 	if err != nil {
@@ -37,7 +37,7 @@ func (c *client) ofApp(ctx context.Context, name string) ([]*pb.Instance, error)
 
 // appLogs prints the output of all components of an app. Without --follow, that includes instances
 // that have ended, because they show why a release has failed.
-func (c *client) appLogs(ctx context.Context, all []*pb.Instance, want excerpt) error {
+func appLogs(ctx context.Context, c *client, all []*pb.Instance, want excerpt) error {
 	if c.Bool("follow") {
 		return c.withFailover(ctx, func(ctx context.Context, c *client) error {
 			return newGroupFollower(c, "", want).run(ctx, all)
@@ -53,7 +53,7 @@ func (c *client) appLogs(ctx context.Context, all []*pb.Instance, want excerpt) 
 		}
 	}
 	if found := slices.Concat(ended, running); len(found) > 0 {
-		return c.printLogs(ctx, found, want)
+		return printLogs(ctx, c, found, want)
 	}
-	return c.printLogs(ctx, all, want)
+	return printLogs(ctx, c, all, want)
 }

@@ -58,7 +58,7 @@ func (r runRef) choose(dues []time.Time) (due time.Time, ok bool) {
 
 // printRun prints the output of one scheduled run. It may be a run of an instance that an update
 // has replaced since.
-func (c *client) printRun(ctx context.Context, ref string, want excerpt) error {
+func printRun(ctx context.Context, c *client, ref string, want excerpt) error {
 	run, err := parseRunRef(c.String("run"), time.Now())
 	switch {
 	case err != nil:
@@ -66,7 +66,7 @@ func (c *client) printRun(ctx context.Context, ref string, want excerpt) error {
 	case c.Bool("follow"):
 		return usagef(c.Context, "--run can't be used with --follow, which shows all runs from now on")
 	}
-	found, _, err := c.outputsOf(ctx, ref)
+	found, _, err := outputsOf(ctx, c, ref)
 	if err != nil {
 		return err
 	}
@@ -75,8 +75,8 @@ func (c *client) printRun(ctx context.Context, ref string, want excerpt) error {
 		return rpc.Errorf(rpc.InvalidRequest, "%s has no schedule; leave out --run to see its output", ref)
 	}
 	var outputs [][]logLine
-	for _, i := range c.newest(found) {
-		lines, err := c.kept(ctx, i, excerpt{})
+	for _, i := range newestInstances(c, found) {
+		lines, err := keptLines(ctx, c, i, excerpt{})
 		if err != nil && live(i) {
 			return err
 		}
@@ -99,7 +99,7 @@ func (c *client) printRun(ctx context.Context, ref string, want excerpt) error {
 	if want.tail > 0 {
 		lines = lines[max(0, len(lines)-int(want.tail)):]
 	}
-	return c.printLines(found, lines, "")
+	return printLines(c, found, lines, "")
 }
 
 // linesOfRun returns at least one line, or an error that says which runs there are.

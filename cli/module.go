@@ -95,7 +95,7 @@ func pushModule(ctx context.Context, c *client) error {
 		return err
 	}
 	defer file.Close()
-	holders, err := c.push(ctx, file)
+	holders, err := pushFile(ctx, c, file)
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func isHashBeginning(s string) bool {
 }
 
 // wholeHash returns the hash of the only module in the cluster that starts with beginning.
-func (c *client) wholeHash(ctx context.Context, beginning string) (string, error) {
+func wholeHash(ctx context.Context, c *client, beginning string) (string, error) {
 	resp, err := ask(ctx, c, c.catalog.ListCatalog, &pb.ListCatalogRequest{})
 	if err != nil {
 		return "", err
@@ -187,9 +187,9 @@ func openModule(path string) (_ *moduleFile, err error) {
 	return &moduleFile{File: f, hash: hashPrefix + hex.EncodeToString(sum.Sum(nil)), size: size, shown: filepath.Base(path)}, nil
 }
 
-// ensure makes sure that the node at --addr stores a module, and returns the nodes known to have
-// it. If the module was already there, it returns none: then the voters have it too.
-func (c *client) ensure(ctx context.Context, m *moduleFile) ([]string, error) {
+// ensureFile makes sure that the node at --addr stores a module, and returns the nodes known to
+// have it. If the module was already there, it returns none: then the voters have it too.
+func ensureFile(ctx context.Context, c *client, m *moduleFile) ([]string, error) {
 	stat, err := ask(ctx, c, c.modules.StatModule, &pb.StatModuleRequest{ModuleHash: m.hash})
 	if err != nil {
 		return nil, err
@@ -197,24 +197,24 @@ func (c *client) ensure(ctx context.Context, m *moduleFile) ([]string, error) {
 	if stat.GetPresent() {
 		return nil, nil
 	}
-	return c.push(ctx, m)
+	return pushFile(ctx, c, m)
 }
 
-// push uploads a module and returns the nodes that store it. After an interruption, the node
+// pushFile uploads a module and returns the nodes that store it. After an interruption, the node
 // resumes from what it has.
-func (c *client) push(ctx context.Context, m *moduleFile) (holders []string, err error) {
+func pushFile(ctx context.Context, c *client, m *moduleFile) (holders []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout+time.Duration(m.size)*time.Second/pushRate)
 	defer cancel()
 	progress := c.IO.Progress()
 	defer progress.end()
 	err = rpc.Retry(ctx, func(ctx context.Context) error {
-		holders, err = c.pushOnce(ctx, m, progress)
+		holders, err = pushOnce(ctx, c, m, progress)
 		return err
 	})
 	return holders, err
 }
 
-func (c *client) pushOnce(ctx context.Context, m *moduleFile, progress *progress) ([]string, error) {
+func pushOnce(ctx context.Context, c *client, m *moduleFile, progress *progress) ([]string, error) {
 	if _, err := m.Seek(0, io.SeekStart); err != nil {
 		return nil, fmt.Errorf("read the module: %w", err)
 	}
@@ -274,7 +274,7 @@ func inspectModule(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	hash, err := c.wholeHash(ctx, hashPrefix+strings.TrimPrefix(args[0], hashPrefix))
+	hash, err := wholeHash(ctx, c, hashPrefix+strings.TrimPrefix(args[0], hashPrefix))
 	if err != nil {
 		return err
 	}

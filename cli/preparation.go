@@ -22,10 +22,10 @@ const (
 // startBatch starts instances and waits until they run or have failed. A node may have to fetch and
 // compile the module first, which can take minutes: --timeout limits only the time without
 // progress.
-func (c *client) startBatch(
-	ctx context.Context, req *pb.StartInstanceRequest, progress *startProgress,
+func startBatch(
+	ctx context.Context, c *client, req *pb.StartInstanceRequest, progress *startProgress,
 ) (*pb.StartInstanceResponse, error) {
-	watch := c.watchPreparation(ctx, req.GetInstanceIds(), progress)
+	watch := watchPreparation(ctx, c, req.GetInstanceIds(), progress)
 	defer watch.close()
 	for began := time.Now(); ; {
 		asked := time.Now()
@@ -74,7 +74,7 @@ type preparationWatch struct {
 	progress time.Time  // when the last step forward was seen
 }
 
-func (c *client) watchPreparation(ctx context.Context, ids []string, progress *startProgress) *preparationWatch {
+func watchPreparation(ctx context.Context, c *client, ids []string, progress *startProgress) *preparationWatch {
 	ctx, cancel := context.WithCancel(ctx)
 	w := &preparationWatch{cancel: cancel, ended: make(chan struct{})}
 	go func() {
@@ -85,10 +85,10 @@ func (c *client) watchPreparation(ctx context.Context, ids []string, progress *s
 }
 
 // watchUpdate is like watchPreparation for the instances that an update starts.
-func (c *client) watchUpdate(ctx context.Context, u *pb.Update) *preparationWatch {
+func watchUpdate(ctx context.Context, c *client, u *pb.Update) *preparationWatch {
 	ctx, cancel := context.WithCancel(ctx)
 	w := &preparationWatch{cancel: cancel, ended: make(chan struct{})}
-	progress := c.watchStarts(ctx, []string{u.GetUpdateId()}) // shows only what is told
+	progress := watchStarts(ctx, c, []string{u.GetUpdateId()}) // shows only what is told
 	go func() {
 		defer close(w.ended)
 		defer progress.close()

@@ -82,7 +82,7 @@ type startProgress struct {
 const clockSkew = time.Minute
 
 // watchStarts shows how many of the instances have started, until it is closed.
-func (c *client) watchStarts(ctx context.Context, ids []string) *startProgress {
+func watchStarts(ctx context.Context, c *client, ids []string) *startProgress {
 	ctx, cancel := context.WithCancel(ctx)
 	p := &startProgress{
 		progress: c.IO.Progress(), cancel: cancel, ended: make(chan struct{}),
@@ -99,7 +99,7 @@ func (c *client) watchStarts(ctx context.Context, ids []string) *startProgress {
 		defer close(p.ended)
 		// Without events there is no progress to show. The start request itself reports errors.
 		req := &pb.WatchEventsRequest{Follow: true, Since: timestamppb.New(time.Now().Add(-clockSkew))}
-		_, _ = c.watch(ctx, req, func(e *pb.Event) error {
+		_, _ = watchEvents(ctx, c, req, func(e *pb.Event) error {
 			p.heard(e)
 			return nil
 		})

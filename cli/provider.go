@@ -147,7 +147,7 @@ func inspectProvider(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	return c.printProvider(resp.GetProviders()[0])
+	return printProvider(c, resp.GetProviders()[0])
 }
 
 // callWords and latencyWords describe the calls of the last minute.
@@ -183,7 +183,7 @@ func startProvider(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	return c.printProvider(resp.GetProvider())
+	return printProvider(c, resp.GetProvider())
 }
 
 func stopProvider(ctx context.Context, c *client) error {
@@ -195,7 +195,7 @@ func stopProvider(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	return c.printProvider(resp.GetProvider())
+	return printProvider(c, resp.GetProvider())
 }
 
 func updateProvider(ctx context.Context, c *client) error {
@@ -215,7 +215,7 @@ func updateProvider(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	return c.printProvider(resp.GetProvider())
+	return printProvider(c, resp.GetProvider())
 }
 
 // providerConfig returns the values of the provider flags.
@@ -242,7 +242,7 @@ func providerConfig(c *cli.Context) (config, on map[string]string, err error) {
 	return config, on, err
 }
 
-func (c *client) printProvider(s *pb.ProviderStatus) error {
+func printProvider(c *client, s *pb.ProviderStatus) error {
 	p := api.FromProvider(s)
 	if c.IO.JSON {
 		return printJSON(c.IO.Out, p)

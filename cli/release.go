@@ -31,18 +31,18 @@ type released struct {
 	URLs    []string `json:"urls"`
 }
 
-// release has the cluster carry out a release, and prints the result. If the node at --addr fails
-// meanwhile, it asks the others.
-func (c *client) release(ctx context.Context, req *pb.StartReleaseRequest) error {
+// runRelease has the cluster carry out a release, and prints the result. If the node at --addr
+// fails meanwhile, it asks the others.
+func runRelease(ctx context.Context, c *client, req *pb.StartReleaseRequest) error {
 	return c.withFailover(ctx, func(ctx context.Context, c *client) error {
-		r, changed, err := c.carryOutRelease(ctx, req)
+		r, changed, err := carryOutRelease(ctx, c, req)
 		if err != nil {
 			return err
 		}
 		if req.RollbackTo != nil && len(r.GetRevoked()) > 0 {
 			c.IO.Remark("these permissions stay revoked until a deploy grants them: %s", strings.Join(r.GetRevoked(), ", "))
 		}
-		urls := c.urlsOf(ctx, routesOf(r), "")
+		urls := urlsOf(ctx, c, routesOf(r), "")
 		if c.IO.JSON {
 			return printJSON(c.IO.Out, released{api.FromRelease(r), changed, append([]string{}, urls...)})
 		}
@@ -71,24 +71,24 @@ func routesOf(r *pb.Release) (routes []*pb.HTTPRoute) {
 
 // carryOutRelease starts a release, prints its changes, and waits for its end. If there is nothing
 // to change, it returns the current release.
-func (c *client) carryOutRelease(ctx context.Context, req *pb.StartReleaseRequest) (r *pb.Release, changed bool, err error) {
+func carryOutRelease(ctx context.Context, c *client, req *pb.StartReleaseRequest) (r *pb.Release, changed bool, err error) {
 	id, err := uuid.NewV7()
 	if err != nil {
 		return nil, false, fmt.Errorf("create a release id: %w", err)
 	}
 	req.ReleaseId, req.DeployedBy = id.String(), localUser()
-	started, err := c.startRelease(ctx, req)
+	started, err := startRelease(ctx, c, req)
 	if r = started.GetRelease(); r == nil || started.GetUnchanged() {
 		return r, false, err
 	}
 	if !c.IO.JSON {
 		fmt.Fprint(c.IO.Out, changeLines(screenOf(c.IO.Out), r))
 	}
-	if r, err = c.awaitRelease(ctx, r); err != nil {
-		return nil, false, c.unknownResult(ctx, req.GetApp(), err)
+	if r, err = awaitRelease(ctx, c, r); err != nil {
+		return nil, false, unknownResult(ctx, c, req.GetApp(), err)
 	}
 	if r.GetState() == pb.UpdateState_UPDATE_STATE_FAILED {
-		c.showLastLines(ctx, r.GetFailure().GetInstanceId())
+		showLastLines(ctx, c, r.GetFailure().GetInstanceId())
 		return r, false, releaseFailure(r)
 	}
 	return r, true, nil
@@ -107,12 +107,12 @@ func localUser() string {
 }
 
 // startRelease requests a release until nobody else changes the app.
-func (c *client) startRelease(ctx context.Context, req *pb.StartReleaseRequest) (*pb.StartReleaseResponse, error) {
+func startRelease(ctx context.Context, c *client, req *pb.StartReleaseRequest) (*pb.StartReleaseResponse, error) {
 	for told := ""; ; pause(ctx, busyAgain) {
 		resp, err := ask(ctx, c, c.apps.StartRelease, req)
 		switch busy := resp.GetBusy(); {
 		case err != nil && (rpc.Retryable(err) || rpc.CodeOf(err) == rpc.Timeout):
-			return nil, c.unknownResult(ctx, req.GetApp(), err)
+			return nil, unknownResult(ctx, c, req.GetApp(), err)
 		case busy == "":
 			return resp, err
 		case busy != told:
@@ -123,7 +123,7 @@ func (c *client) startRelease(ctx context.Context, req *pb.StartReleaseRequest) 
 }
 
 // awaitRelease waits until a release has ended. The leader gives it up if it makes no progress.
-func (c *client) awaitRelease(ctx context.Context, r *pb.Release) (*pb.Release, error) {
+func awaitRelease(ctx context.Context, c *client, r *pb.Release) (*pb.Release, error) {
 	progress := c.IO.Progress()
 	defer progress.end()
 	for began := time.Now(); r.GetEndedAt() == nil; {
@@ -160,7 +160,7 @@ func releaseActivity(resp *pb.WaitReleaseResponse) string {
 }
 
 // unknownResult returns the error of a command that lost sight of its release.
-func (c *client) unknownResult(ctx context.Context, app string, err error) error {
+func unknownResult(ctx context.Context, c *client, app string, err error) error {
 	advice := fmt.Sprintf("the cluster finishes a release that it has begun; see `wasmatrix app releases %s`", app)
 	if exitOf(ctx) != nil {
 		c.IO.Remark("%s", advice)

@@ -120,7 +120,7 @@ func (r *restoration) compare(ctx context.Context) error {
 	if len(r.file.Databases) == 0 {
 		return nil
 	}
-	now, err := r.client.databases(ctx)
+	now, err := fetchDatabases(ctx, r.client)
 	for _, d := range r.file.Databases {
 		if findDatabase(now, d.GetProviderId(), d.GetName()) != nil {
 			r.inUse[datasetOfDatabase(d.Database)] = true
@@ -173,7 +173,7 @@ func (r *restoration) restoreDatabase(ctx context.Context, d snapshotfile.Databa
 	at := datasetOfDatabase(d.Database)
 	kept := r.inUse[at] && !r.overwrite
 	if !kept {
-		kept, err = r.client.uploadDatabase(ctx, &pb.LoadDatabaseRequest{
+		kept, err = uploadDatabase(ctx, r.client, &pb.LoadDatabaseRequest{
 			ProviderId: d.GetProviderId(), Database: d.GetName(), SizeBytes: d.GetSizeBytes(), Restore: true,
 			Replace: r.inUse[at] || r.client.Bool("overwrite"),
 		}, d.Content)

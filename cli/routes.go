@@ -74,7 +74,7 @@ func routesCommand() *cli.Command {
 				if _, err := exactly(c.Context); err != nil {
 					return err
 				}
-				return c.retryCertificate(ctx, c.String("retry"))
+				return retryCertificate(ctx, c, c.String("retry"))
 			}
 			chosen := c.Args().First()
 			if c.Args().Len() > 1 {

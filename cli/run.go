@@ -63,13 +63,13 @@ func runCommand() *cli.Command {
 				return err
 			}
 			if c.Bool("attach") {
-				return c.withFailover(ctx, func(ctx context.Context, c *client) error { return c.runAttached(ctx, req) })
+				return c.withFailover(ctx, func(ctx context.Context, c *client) error { return runAttached(ctx, c, req) })
 			}
 			ctx, release := untilEnded(ctx)
 			defer release()
-			err = c.run(ctx, req)
+			err = runDetached(ctx, c, req)
 			if ended := exitOf(ctx); ended != nil && err != nil {
-				c.noteAsked(req)
+				noteAsked(c, req)
 				return ended
 			}
 			return err
@@ -300,9 +300,9 @@ func instanceIDs(c *cli.Context) ([]string, error) {
 	return ids, nil
 }
 
-// run starts the instances and prints those that started, even if others failed.
-func (c *client) run(ctx context.Context, req *startRequest) error {
-	started, failures, err := c.uploadAndStart(ctx, req)
+// runDetached starts the instances and prints those that started, even if others failed.
+func runDetached(ctx context.Context, c *client, req *startRequest) error {
+	started, failures, err := uploadAndStart(ctx, c, req)
 	if len(started) > 0 {
 		if err := printInstances(c.IO.Out, c.IO.JSON, api.FromInstances(started)); err != nil {
 			return err
@@ -311,8 +311,8 @@ func (c *client) run(ctx context.Context, req *startRequest) error {
 	if err != nil {
 		return err
 	}
-	c.noteURLs(ctx, started)
-	c.noteOthers(ctx, req.spec.GetName(), len(started))
+	noteURLs(ctx, c, started)
+	noteOthers(ctx, c, req.spec.GetName(), len(started))
 	if err := failureOf(failures, len(started)+len(failures)); err != nil {
 		for _, f := range failures {
 			if !c.IO.JSON && !strings.Contains(err.Error(), f.GetMessage()) { // err gives the most frequent reason
@@ -325,7 +325,7 @@ func (c *client) run(ctx context.Context, req *startRequest) error {
 }
 
 // noteOthers says if there were instances with the name before: a repeated run adds more.
-func (c *client) noteOthers(ctx context.Context, name string, started int) {
+func noteOthers(ctx context.Context, c *client, name string, started int) {
 	if c.IO.JSON {
 		return
 	}
@@ -338,7 +338,7 @@ func (c *client) noteOthers(ctx context.Context, name string, started int) {
 
 // noteAsked says how to stop the instances that the cluster may start although the command was
 // interrupted.
-func (c *client) noteAsked(req *startRequest) {
+func noteAsked(c *client, req *startRequest) {
 	switch ids := strings.Join(req.ids, " "); {
 	case !req.asked:
 	case len(req.ids) == 1:
@@ -351,27 +351,27 @@ func (c *client) noteAsked(req *startRequest) {
 }
 
 // uploadAndStart starts the instances, and waits until each runs or has failed.
-func (c *client) uploadAndStart(
-	ctx context.Context, req *startRequest,
+func uploadAndStart(
+	ctx context.Context, c *client, req *startRequest,
 ) (started []*pb.Instance, failures []*pb.StartFailure, err error) {
 	if len(req.spec.GetSecrets()) > 0 { // an old leader would start the guests without them
 		if _, err := c.fetchSecrets(ctx, ""); err != nil {
 			return nil, nil, err
 		}
 	}
-	uploads, holders, closeFiles, err := c.upload(ctx, req)
+	uploads, holders, closeFiles, err := uploadRequest(ctx, c, req)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer closeFiles()
 	req.asked = true
-	started, failures, err = c.start(ctx, req, holders)
+	started, failures, err = startInstances(ctx, c, req, holders)
 	if len(uploads) > 0 && err == nil && lacksModule(failures) {
 		// No node that could pass the module or files on has them, so push them again.
 		var more []*pb.Instance
-		if holders, err = c.pushAll(ctx, uploads); err == nil {
+		if holders, err = pushAll(ctx, c, uploads); err == nil {
 			req.ids = idsOf(failures)
-			more, failures, err = c.start(ctx, req, holders)
+			more, failures, err = startInstances(ctx, c, req, holders)
 			started = append(started, more...)
 		}
 	}
@@ -381,13 +381,13 @@ func (c *client) uploadAndStart(
 	return started, failures, err
 }
 
-// upload makes sure that a node has the module and files of a request, and completes its spec.
-// holders are the nodes known to have them. The caller must close the files.
-func (c *client) upload(
-	ctx context.Context, req *startRequest,
+// uploadRequest makes sure that a node has the module and files of a request, and completes its
+// spec. holders are the nodes known to have them. The caller must close the files.
+func uploadRequest(
+	ctx context.Context, c *client, req *startRequest,
 ) (uploads []*moduleFile, holders []string, closeFiles func(), err error) {
 	if isHashBeginning(req.module) {
-		if req.module, err = c.wholeHash(ctx, req.module); err != nil {
+		if req.module, err = wholeHash(ctx, c, req.module); err != nil {
 			return nil, nil, nil, err
 		}
 	}
@@ -395,14 +395,14 @@ func (c *client) upload(
 	req.spec.ModuleHash = req.module
 	var module []*moduleFile // empty if only its hash is known, or if an update keeps the module
 	if !isHash(req.module) && req.module != "" {
-		file, err := c.openModule(req.module)
+		file, err := openModuleOrStdin(c, req.module)
 		if err != nil {
 			return nil, nil, nil, err
 		}
 		req.spec.ModuleHash = file.hash
 		module = append(module, file)
 	}
-	packed, err := c.packFiles(req)
+	packed, err := packFiles(c, req)
 	closeFiles = func() {
 		for _, file := range module {
 			_ = file.Close() // it was only read
@@ -411,7 +411,7 @@ func (c *client) upload(
 	}
 	uploads = slices.Concat(module, packed)
 	if err == nil {
-		holders, err = c.ensureAll(ctx, uploads)
+		holders, err = ensureAll(ctx, c, uploads)
 	}
 	if err != nil {
 		closeFiles()
@@ -419,14 +419,14 @@ func (c *client) upload(
 	return uploads, holders, closeFiles, err
 }
 
-// start starts the instances in batches and waits for them.
-func (c *client) start(
-	ctx context.Context, req *startRequest, holders []string,
+// startInstances starts the instances in batches and waits for them.
+func startInstances(
+	ctx context.Context, c *client, req *startRequest, holders []string,
 ) (started []*pb.Instance, failures []*pb.StartFailure, err error) {
-	progress := c.watchStarts(ctx, req.ids)
+	progress := watchStarts(ctx, c, req.ids)
 	defer progress.close()
 	for batch := range slices.Chunk(req.ids, rpc.PartLength(req.spec)) {
-		resp, err := c.startBatch(ctx, &pb.StartInstanceRequest{Spec: req.spec, InstanceIds: batch, ModuleNodeIds: holders}, progress)
+		resp, err := startBatch(ctx, c, &pb.StartInstanceRequest{Spec: req.spec, InstanceIds: batch, ModuleNodeIds: holders}, progress)
 		if rpc.CodeOf(err) == rpc.ModuleNotFound {
 			for _, id := range batch {
 				failures = append(failures, &pb.StartFailure{

@@ -84,7 +84,7 @@ func setSecret(ctx context.Context, c *client) error {
 	case c.Args().Len() > 2:
 		return usagef(c.Context, "too many arguments; put a value with spaces in quotes")
 	}
-	value, err := c.secretValue(ctx, name)
+	value, err := secretValue(ctx, c, name)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func setSecret(ctx context.Context, c *client) error {
 	if !resp.GetChanged() {
 		c.IO.Note("secret %s has this value already", name)
 	}
-	status, err := c.awaitRenewal(ctx, name)
+	status, err := awaitRenewal(ctx, c, name)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func setSecret(ctx context.Context, c *client) error {
 }
 
 // secretValue returns the value for `secret set`.
-func (c *client) secretValue(ctx context.Context, name string) (string, error) {
+func secretValue(ctx context.Context, c *client, name string) (string, error) {
 	if given := c.Args().Get(1); c.Args().Len() == 2 && given != fromStdin {
 		value, err := readValue(given)
 		if cause, ok := errors.AsType[*os.PathError](err); ok {
@@ -127,7 +127,7 @@ func (c *client) secretValue(ctx context.Context, name string) (string, error) {
 		return value, err
 	}
 	if in, ok := c.App.Reader.(*os.File); ok && term.IsTerminal(in.Fd()) {
-		return c.askHidden(ctx, in, "Value of "+clean(name)+" (one line, not shown): ")
+		return askHidden(ctx, c, in, "Value of "+clean(name)+" (one line, not shown): ")
 	}
 	raw, err := textfile.ReadAll(io.LimitReader(c.App.Reader, longestSecret))
 	if err != nil {
@@ -137,7 +137,7 @@ func (c *client) secretValue(ctx context.Context, name string) (string, error) {
 }
 
 // askHidden reads a line that the terminal doesn't show. Ctrl-C leaves the terminal as it was.
-func (c *client) askHidden(ctx context.Context, in *os.File, prompt string) (string, error) {
+func askHidden(ctx context.Context, c *client, in *os.File, prompt string) (string, error) {
 	before, err := term.GetState(in.Fd())
 	if err != nil {
 		return "", fmt.Errorf("read from the terminal: %w", err)
@@ -161,11 +161,11 @@ func (c *client) askHidden(ctx context.Context, in *os.File, prompt string) (str
 }
 
 // awaitRenewal waits until no further instance is going to get the value of a secret.
-func (c *client) awaitRenewal(ctx context.Context, name string) (*pb.SecretStatus, error) {
+func awaitRenewal(ctx context.Context, c *client, name string) (*pb.SecretStatus, error) {
 	progress := c.IO.Progress()
 	defer progress.end()
 	for last, pending := time.Now(), uint32(0); ; {
-		status, err := c.secret(ctx, name)
+		status, err := secretStatus(ctx, c, name)
 		switch {
 		case err != nil || status.GetPending() == 0:
 			return status, err
@@ -207,7 +207,7 @@ func removeSecret(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	status, err := c.secret(ctx, args[0])
+	status, err := secretStatus(ctx, c, args[0])
 	if err != nil {
 		return err
 	}
@@ -221,8 +221,8 @@ func removeSecret(ctx context.Context, c *client) error {
 	return err
 }
 
-// secret returns the status of a secret that must exist.
-func (c *client) secret(ctx context.Context, name string) (*pb.SecretStatus, error) {
+// secretStatus returns the status of a secret that must exist.
+func secretStatus(ctx context.Context, c *client, name string) (*pb.SecretStatus, error) {
 	found, err := c.fetchSecrets(ctx, name)
 	if err != nil {
 		return nil, err

@@ -135,7 +135,7 @@ func saveSnapshot(ctx context.Context, c *client) error {
 		}
 		info = describeSnapshot(args[0], resp.GetSnapshot())
 		if !c.Bool("metadata-only") {
-			err := c.saveData(ctx, file, resp.GetSnapshot(), &info)
+			err := saveData(ctx, c, file, resp.GetSnapshot(), &info)
 			if !rpc.UnknownMethod(err) || file.size > 0 {
 				return err
 			}
@@ -161,8 +161,8 @@ func saveSnapshot(ctx context.Context, c *client) error {
 
 // saveData writes a snapshot with keys and databases. If a node is too old for that, it writes
 // nothing.
-func (c *client) saveData(ctx context.Context, file io.Writer, s *pb.Snapshot, info *snapshotInfo) error {
-	databases, err := c.databases(ctx)
+func saveData(ctx context.Context, c *client, file io.Writer, s *pb.Snapshot, info *snapshotInfo) error {
+	databases, err := fetchDatabases(ctx, c)
 	if err != nil {
 		return fmt.Errorf("save the databases: %w", err)
 	}
@@ -190,12 +190,12 @@ func (c *client) saveData(ctx context.Context, file io.Writer, s *pb.Snapshot, i
 	}
 	for _, d := range databases {
 		began := false
-		err := c.downloadDatabase(ctx, d.GetProviderId(), d.GetName(), func(size uint64) (io.Writer, error) {
+		err := downloadDatabase(ctx, c, d.GetProviderId(), d.GetName(), func(size uint64) (io.Writer, error) {
 			began = true
 			info.Databases = append(info.Databases, savedDatabase{d.GetProviderId(), d.GetName(), size})
 			return w, w.Database(d.GetProviderId(), d.GetName(), size)
 		})
-		if err != nil && (began || !c.wasDeleted(ctx, d)) {
+		if err != nil && (began || !wasDeleted(ctx, c, d)) {
 			return fmt.Errorf("save database %q: %w", d.GetName(), err)
 		}
 	}
@@ -203,8 +203,8 @@ func (c *client) saveData(ctx context.Context, file io.Writer, s *pb.Snapshot, i
 }
 
 // wasDeleted reports whether a database is gone.
-func (c *client) wasDeleted(ctx context.Context, d *pb.Database) bool {
-	now, err := c.databases(ctx)
+func wasDeleted(ctx context.Context, c *client, d *pb.Database) bool {
+	now, err := fetchDatabases(ctx, c)
 	return err == nil && findDatabase(now, d.GetProviderId(), d.GetName()) == nil
 }
 

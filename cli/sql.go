@@ -78,9 +78,9 @@ func listDatabases(ctx context.Context, c *client) error {
 	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
-	all, err := c.databases(ctx)
+	all, err := fetchDatabases(ctx, c)
 	if err == nil && c.IsSet("provider") {
-		err = c.checkReplicated(ctx)
+		err = checkReplicated(ctx, c)
 		all = slices.DeleteFunc(all, func(d *pb.Database) bool { return d.GetProviderId() != c.String("provider") })
 	}
 	if err != nil {
@@ -97,7 +97,7 @@ func listDatabases(ctx context.Context, c *client) error {
 }
 
 // checkReplicated returns an error unless --provider stores its databases in the cluster.
-func (c *client) checkReplicated(ctx context.Context) error {
+func checkReplicated(ctx context.Context, c *client) error {
 	id := c.String("provider")
 	resp, err := ask(ctx, c, c.providers.ListProviders, &pb.ListProvidersRequest{ProviderId: id})
 	for _, status := range resp.GetProviders() {
@@ -113,11 +113,11 @@ func (c *client) checkReplicated(ctx context.Context) error {
 	return err
 }
 
-// lookUp returns the replicated database of the command line. If there is none, it says so in
-// missing.
-func (c *client) lookUp(ctx context.Context) (d *pb.Database, missing string, err error) {
+// lookUpDatabase returns the replicated database of the command line. If there is none, it says so
+// in missing.
+func lookUpDatabase(ctx context.Context, c *client) (d *pb.Database, missing string, err error) {
 	providerID, name := c.String("provider"), c.Args().First()
-	all, err := c.databases(ctx)
+	all, err := fetchDatabases(ctx, c)
 	if d = findDatabase(all, providerID, name); d != nil || err != nil {
 		return d, "", err
 	}
@@ -131,12 +131,12 @@ func (c *client) lookUp(ctx context.Context) (d *pb.Database, missing string, er
 	if best := similar(name, names); best != "" {
 		missing += fmt.Sprintf(" (did you mean %q?)", best)
 	}
-	return nil, missing, c.checkReplicated(ctx)
+	return nil, missing, checkReplicated(ctx, c)
 }
 
-// existing returns the replicated database of the command line, or an error.
-func (c *client) existing(ctx context.Context) (*pb.Database, error) {
-	d, missing, err := c.lookUp(ctx)
+// existingDatabase returns the replicated database of the command line, or an error.
+func existingDatabase(ctx context.Context, c *client) (*pb.Database, error) {
+	d, missing, err := lookUpDatabase(ctx, c)
 	if d == nil && err == nil {
 		err = rpc.Errorf(rpc.InvalidRequest, "%s; `wasmatrix sql --list` shows all", missing)
 	}
@@ -144,7 +144,7 @@ func (c *client) existing(ctx context.Context) (*pb.Database, error) {
 }
 
 // mayDestroy returns an error unless the user confirms that a database is lost.
-func (c *client) mayDestroy(verb string, d *pb.Database) error {
+func mayDestroy(c *client, verb string, d *pb.Database) error {
 	what := fmt.Sprintf("database %q with %s", d.GetName(), formatSize(d.GetSizeBytes()))
 	switch {
 	case c.Bool("yes"):
@@ -158,7 +158,7 @@ func (c *client) mayDestroy(verb string, d *pb.Database) error {
 }
 
 // reportDatabase prints what has happened to the database of the command line.
-func (c *client) reportDatabase(w io.Writer, size uint64, format string, args ...any) error {
+func reportDatabase(c *client, w io.Writer, size uint64, format string, args ...any) error {
 	if c.IO.JSON {
 		return printJSON(w, savedDatabase{c.String("provider"), c.Args().First(), size})
 	}
@@ -170,9 +170,9 @@ func deleteDatabase(ctx context.Context, c *client) error {
 	if _, err := exactly(c.Context, "DATABASE"); err != nil {
 		return err
 	}
-	d, err := c.existing(ctx)
+	d, err := existingDatabase(ctx, c)
 	if err == nil {
-		err = c.mayDestroy("delete", d)
+		err = mayDestroy(c, "delete", d)
 	}
 	if err == nil {
 		_, err = ask(ctx, c, c.data.DeleteDatabase, &pb.DeleteDatabaseRequest{ProviderId: d.GetProviderId(), Database: d.GetName()})
@@ -180,7 +180,7 @@ func deleteDatabase(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	return c.reportDatabase(c.IO.Out, d.GetSizeBytes(), "deleted database %s", d.GetName())
+	return reportDatabase(c, c.IO.Out, d.GetSizeBytes(), "deleted database %s", d.GetName())
 }
 
 func dumpDatabase(ctx context.Context, c *client) error {
@@ -193,17 +193,17 @@ func dumpDatabase(ctx context.Context, c *client) error {
 			"SQLite would apply %s to the new file and damage it; close the programs that use %s, or choose another name",
 			journal, args[1])
 	}
-	d, err := c.existing(ctx)
+	d, err := existingDatabase(ctx, c)
 	if err != nil {
 		return err
 	}
 	file, err := c.writeFile(ctx, args[1], func(ctx context.Context, file *output) error {
-		return c.downloadDatabase(ctx, d.GetProviderId(), d.GetName(), func(uint64) (io.Writer, error) { return file, nil })
+		return downloadDatabase(ctx, c, d.GetProviderId(), d.GetName(), func(uint64) (io.Writer, error) { return file, nil })
 	})
 	if err != nil {
 		return err
 	}
-	return c.reportDatabase(file.report, file.size, "copied database %s to %s", args[0], args[1])
+	return reportDatabase(c, file.report, file.size, "copied database %s to %s", args[0], args[1])
 }
 
 // journalOf returns the file with changes that belong to an SQLite file, or "". A journal that is
@@ -238,14 +238,14 @@ func loadDatabase(ctx context.Context, c *client) error {
 	if err := checkSQLite(name, path, file); err != nil {
 		return err
 	}
-	old, _, err := c.lookUp(ctx)
+	old, _, err := lookUpDatabase(ctx, c)
 	if old != nil {
-		err = c.mayDestroy("replace", old)
+		err = mayDestroy(c, "replace", old)
 	}
 	if err != nil {
 		return err
 	}
-	kept, err := c.uploadDatabase(ctx, &pb.LoadDatabaseRequest{
+	kept, err := uploadDatabase(ctx, c, &pb.LoadDatabaseRequest{
 		ProviderId: c.String("provider"), Database: name, SizeBytes: uint64(size), Replace: old != nil || c.Bool("yes"),
 	}, func() iter.Seq2[[]byte, error] { return pieces(file, size) })
 	switch {
@@ -254,9 +254,9 @@ func loadDatabase(ctx context.Context, c *client) error {
 	case kept:
 		return rpc.Errorf(rpc.InvalidRequest, "database %q was created meanwhile; add --yes to replace it", name)
 	case old == nil:
-		return c.reportDatabase(c.IO.Out, uint64(size), "created database %s from %s", name, path)
+		return reportDatabase(c, c.IO.Out, uint64(size), "created database %s from %s", name, path)
 	}
-	return c.reportDatabase(c.IO.Out, uint64(size), "replaced database %s by %s", name, path)
+	return reportDatabase(c, c.IO.Out, uint64(size), "replaced database %s by %s", name, path)
 }
 
 // checkSQLite returns an error for a file that is something else, or only a part of a database.

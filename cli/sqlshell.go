@@ -55,7 +55,7 @@ func runSQL(ctx context.Context, c *client) (err error) {
 	defer s.disconnect()
 	missing := ""
 	if s.replicated {
-		if _, missing, err = c.lookUp(ctx); err != nil {
+		if _, missing, err = lookUpDatabase(ctx, c); err != nil {
 			return err
 		}
 	}

@@ -13,8 +13,8 @@ import (
 // fromStdin is the MODULE that stands for standard input.
 const fromStdin = "-"
 
-// openModule opens the module in a file or on standard input.
-func (c *client) openModule(module string) (*moduleFile, error) {
+// openModuleOrStdin opens the module in a file or on standard input.
+func openModuleOrStdin(c *client, module string) (*moduleFile, error) {
 	if module == fromStdin {
 		return openStdin(c.App.Reader)
 	}

@@ -37,13 +37,13 @@ func topCommand() *cli.Command {
 				return usagef(c.Context, "top needs a terminal; in scripts use `wasmatrix ps`, `wasmatrix members` "+
 					"or `wasmatrix events -f`, with -o json")
 			}
-			return c.top(ctx, out)
+			return showTop(ctx, c, out)
 		}),
 	}
 }
 
-// top shows the live view until the user quits.
-func (c *client) top(ctx context.Context, out *os.File) error {
+// showTop shows the live view until the user quits.
+func showTop(ctx context.Context, c *client, out *os.File) error {
 	ctx, cancel := context.WithCancel(ctx)
 	feed := &topFeed{client: c, ctx: ctx}
 	model := newTopModel(feed, c.to.addr, screenOf(out).color)
@@ -175,7 +175,7 @@ func (f *topFeed) spawn(stream func(context.Context)) {
 func (f *topFeed) events(ctx context.Context) {
 	seen := newMemory(rememberEvents) // a new stream repeats old events
 	f.keepOpen(ctx, func(ctx context.Context) error {
-		return f.client.eachEvent(ctx, &pb.WatchEventsRequest{Follow: true}, func(e *pb.Event) error {
+		return eachEvent(ctx, f.client, &pb.WatchEventsRequest{Follow: true}, func(e *pb.Event) error {
 			if seen.add(e.GetEventId()) {
 				f.send(topEvent{api.FromEvent(e)})
 			}

@@ -116,8 +116,8 @@ func openInput(name string) (_ *os.File, size int64, err error) {
 }
 
 // downloadDatabase copies a database to the writer that begin returns.
-func (c *client) downloadDatabase(
-	ctx context.Context, providerID, name string, begin func(size uint64) (io.Writer, error),
+func downloadDatabase(
+	ctx context.Context, c *client, providerID, name string, begin func(size uint64) (io.Writer, error),
 ) error {
 	var (
 		stream pb.DataService_DumpDatabaseClient
@@ -151,8 +151,8 @@ func (c *client) downloadDatabase(
 
 // uploadDatabase loads a database from the pieces that content returns for each attempt. It reports
 // whether the cluster has kept its own database instead.
-func (c *client) uploadDatabase(
-	ctx context.Context, first *pb.LoadDatabaseRequest, content func() iter.Seq2[[]byte, error],
+func uploadDatabase(
+	ctx context.Context, c *client, first *pb.LoadDatabaseRequest, content func() iter.Seq2[[]byte, error],
 ) (kept bool, _ error) {
 	progress := c.IO.Progress()
 	defer progress.end()
@@ -181,8 +181,8 @@ func (c *client) uploadDatabase(
 	return kept, err
 }
 
-// databases returns the replicated databases.
-func (c *client) databases(ctx context.Context) ([]*pb.Database, error) {
+// fetchDatabases returns the replicated databases.
+func fetchDatabases(ctx context.Context, c *client) ([]*pb.Database, error) {
 	resp, err := ask(ctx, c, c.data.ListDatabases, &pb.ListDatabasesRequest{})
 	return resp.GetDatabases(), err
 }

@@ -54,9 +54,9 @@ func ui(ctx context.Context, c *client) error {
 	token := c.to.token
 	if token == nil { // through the node's socket
 		name := "ui-" + rand.Text()[:8]
-		token, err = c.createViewer(ctx, name)
+		token, err = createViewer(ctx, c, name)
 		if isUnimplemented(err) { // the page needs no token
-			return c.openPage("http://" + addr)
+			return openPage(c, "http://"+addr)
 		}
 		if err != nil {
 			return err
@@ -69,7 +69,7 @@ func ui(ctx context.Context, c *client) error {
 	}
 	ctx, stop := untilSignal(ctx, func(int) {})
 	defer stop()
-	serve, err := c.offerPage(ctx, addr, token)
+	serve, err := offerPage(ctx, c, addr, token)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func ui(ctx context.Context, c *client) error {
 }
 
 // createViewer creates a token that can only read.
-func (c *client) createViewer(ctx context.Context, name string) (*identity.UserToken, error) {
+func createViewer(ctx context.Context, c *client, name string) (*identity.UserToken, error) {
 	resp, err := c.access.CreateToken(ctx, &pb.CreateTokenRequest{
 		Name: name, Role: "viewer", ExpiresAt: timestamppb.New(time.Now().Add(uiTokenLife)),
 	})
@@ -90,7 +90,7 @@ func (c *client) createViewer(ctx context.Context, name string) (*identity.UserT
 }
 
 // openPage prints the address of the status page and opens it.
-func (c *client) openPage(page string) error {
+func openPage(c *client, page string) error {
 	if !c.Bool("no-open") && hasDisplay() {
 		if err := openBrowser(page); err != nil {
 			c.IO.Note("could not open a browser: %s", err)
@@ -102,14 +102,14 @@ func (c *client) openPage(page string) error {
 
 // offerPage listens on a port of 127.0.0.1 for the status page, and opens it. The returned function
 // serves it until ctx ends.
-func (c *client) offerPage(ctx context.Context, addr string, token *identity.UserToken) (serve func() error, err error) {
+func offerPage(ctx context.Context, c *client, addr string, token *identity.UserToken) (serve func() error, err error) {
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
 	code := rand.Text()
 	server := &http.Server{Handler: uiHandler(addr, token, code), ReadHeaderTimeout: 10 * time.Second}
-	if err := c.openPage(fmt.Sprintf("http://%s/?code=%s", ln.Addr(), code)); err != nil {
+	if err := openPage(c, fmt.Sprintf("http://%s/?code=%s", ln.Addr(), code)); err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
 	return func() error {

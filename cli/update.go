@@ -78,7 +78,7 @@ func updateCommand() *cli.Command {
 			if len(words) > 1 && strings.HasPrefix(words[1], "-") && words[1] != "--" {
 				return usagef(c.Context, "flag %q must come before NAME", words[1])
 			}
-			return c.update(ctx, words[0], words[1:])
+			return updateInstances(ctx, c, words[0], words[1:])
 		}),
 	}
 }
@@ -97,14 +97,14 @@ func rollbackCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			return c.carryOutUpdate(ctx, &pb.Update{Name: args[0], Rollback: true})
+			return carryOutUpdate(ctx, c, &pb.Update{Name: args[0], Rollback: true})
 		}),
 	}
 }
 
-// update replaces the instances with a name. words are the module, which may be missing, and the
-// arguments of the guest.
-func (c *client) update(ctx context.Context, name string, words []string) error {
+// updateInstances replaces the instances with a name. words are the module, which may be missing,
+// and the arguments of the guest.
+func updateInstances(ctx context.Context, c *client, name string, words []string) error {
 	withModule := len(words) > 0 && words[0] != "--"
 	if !withModule && c.String("static") == "" {
 		words = append([]string{"-"}, words...) // it isn't read
@@ -134,12 +134,12 @@ func (c *client) update(ctx context.Context, name string, words []string) error 
 	if req.static != "" {
 		u.Fields.Paths = slices.Concat(u.Fields.Paths, []string{"module_hash", "static"}, guestFields)
 	}
-	_, holders, closeFiles, err := c.upload(ctx, req)
+	_, holders, closeFiles, err := uploadRequest(ctx, c, req)
 	if u.ModuleNodeIds = holders; err != nil {
 		return err
 	}
 	defer closeFiles()
-	return c.carryOutUpdate(ctx, u)
+	return carryOutUpdate(ctx, c, u)
 }
 
 // changingFlags returns the flags of an update that change settings.
@@ -186,13 +186,13 @@ func isTyped(app *cli.App, flag string) bool {
 
 // carryOutUpdate has the cluster carry out an update, and prints the new instances. --timeout
 // limits only the time without progress: a large module may take longer to fetch and compile.
-func (c *client) carryOutUpdate(ctx context.Context, u *pb.Update) error {
+func carryOutUpdate(ctx context.Context, c *client, u *pb.Update) error {
 	id, err := uuid.NewV7()
 	if err != nil {
 		return fmt.Errorf("create an update id: %w", err)
 	}
 	u.UpdateId = id.String()
-	watch := c.watchUpdate(ctx, u)
+	watch := watchUpdate(ctx, c, u)
 	var resp *pb.UpdateInstancesResponse
 	for {
 		asked := time.Now()
@@ -205,14 +205,14 @@ func (c *client) carryOutUpdate(ctx context.Context, u *pb.Update) error {
 	if err != nil {
 		return err
 	}
-	return c.reportUpdate(ctx, u, resp)
+	return reportUpdate(ctx, c, u, resp)
 }
 
 // reportUpdate prints the result of an update, or returns why it has failed.
-func (c *client) reportUpdate(ctx context.Context, u *pb.Update, resp *pb.UpdateInstancesResponse) error {
+func reportUpdate(ctx context.Context, c *client, u *pb.Update, resp *pb.UpdateInstancesResponse) error {
 	result := resp.GetUpdate()
 	if result.GetState() == pb.UpdateState_UPDATE_STATE_FAILED {
-		c.showLastLines(ctx, result.GetFailedInstanceId())
+		showLastLines(ctx, c, result.GetFailedInstanceId())
 		c.IO.Note("the update was undone")
 		return rpc.Errorf(rpc.Code(result.GetErrorCode()), "%s", result.GetError()).With("instance_id", result.GetFailedInstanceId())
 	}
@@ -235,12 +235,12 @@ func (c *client) reportUpdate(ctx context.Context, u *pb.Update, resp *pb.Update
 const lastLines = 10
 
 // showLastLines prints the last output of an instance that made an update fail, if there is any.
-func (c *client) showLastLines(ctx context.Context, id string) {
+func showLastLines(ctx context.Context, c *client, id string) {
 	if id == "" || c.IO.JSON {
 		return
 	}
 	i := &pb.Instance{InstanceId: id}
-	lines, err := c.kept(ctx, i, excerpt{tail: lastLines})
+	lines, err := keptLines(ctx, c, i, excerpt{tail: lastLines})
 	if err != nil || len(lines) == 0 { // it may never have run
 		return
 	}

@@ -10,18 +10,18 @@ import (
 )
 
 // noteURLs prints where the routes of new instances can be reached.
-func (c *client) noteURLs(ctx context.Context, started []*pb.Instance) {
+func noteURLs(ctx context.Context, c *client, started []*pb.Instance) {
 	if c.IO.JSON || len(started) == 0 {
 		return
 	}
-	for _, u := range c.urlsOf(ctx, started[0].GetSpec().GetHttp(), started[0].GetNodeId()) {
+	for _, u := range urlsOf(ctx, c, started[0].GetSpec().GetHttp(), started[0].GetNodeId()) {
 		c.IO.Note("serving %s", u)
 	}
 }
 
 // urlsOf returns the URLs of routes. Any node takes requests; the one that the user talks to comes
 // first, and then the given one.
-func (c *client) urlsOf(ctx context.Context, routes []*pb.HTTPRoute, nodeID string) []string {
+func urlsOf(ctx context.Context, c *client, routes []*pb.HTTPRoute, nodeID string) []string {
 	if len(routes) == 0 {
 		return nil
 	}
@@ -46,17 +46,17 @@ func (c *client) urlsOf(ctx context.Context, routes []*pb.HTTPRoute, nodeID stri
 		return 2
 	}
 	node := slices.MinFunc(receives, func(a, b *pb.Member) int { return near(a) - near(b) })
-	return c.urlsAt(node.GetIngressUrl(), routes)
+	return urlsAt(c, node.GetIngressUrl(), routes)
 }
 
 // noteRoutes prints the URLs of routes on a node that receives requests at a URL.
-func (c *client) noteRoutes(ingress string, routes []*pb.HTTPRoute) {
-	for _, u := range c.urlsAt(ingress, routes) {
+func noteRoutes(c *client, ingress string, routes []*pb.HTTPRoute) {
+	for _, u := range urlsAt(c, ingress, routes) {
 		c.IO.Note("serving %s", u)
 	}
 }
 
-func (c *client) urlsAt(ingress string, routes []*pb.HTTPRoute) (urls []string) {
+func urlsAt(c *client, ingress string, routes []*pb.HTTPRoute) (urls []string) {
 	at, err := url.Parse(ingress)
 	if err != nil {
 		c.IO.Note("the node has an invalid URL for HTTP requests: %s", err)
