@@ -48,19 +48,7 @@ func agentCommand(build Build) *cli.Command {
 			if _, err := exactly(c); err != nil {
 				return err
 			}
-			if c.Bool("check-config") {
-				return checkConfig(c, build)
-			}
-			node.CreatePrivateFiles()
-			signal.Ignore(syscall.SIGPIPE) // the reader of the log may go away
-			s, err := readSettings(c)
-			if err != nil {
-				return err
-			}
-			if err := runAgent(c, build, s); err != nil {
-				return &agentError{err, s.String("log-format")}
-			}
-			return nil
+			return startAgent(c, build)
 		},
 	}
 }
@@ -474,4 +462,21 @@ func logNextSteps(log *slog.Logger, cfg node.Config, info node.Info) {
 		return
 	}
 	log.Info("next: add another host", "command", "wasmatrix join-token"+here)
+}
+
+// startAgent runs a node until a signal stops it. With --check-config, it only checks the settings.
+func startAgent(c *cli.Context, build Build) error {
+	if c.Bool("check-config") {
+		return checkConfig(c, build)
+	}
+	node.CreatePrivateFiles()
+	signal.Ignore(syscall.SIGPIPE) // the reader of the log may go away
+	s, err := readSettings(c)
+	if err != nil {
+		return err
+	}
+	if err := runAgent(c, build, s); err != nil {
+		return &agentError{err, s.String("log-format")}
+	}
+	return nil
 }

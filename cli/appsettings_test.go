@@ -35,11 +35,11 @@ func TestComponentsMeanTheSameAsFlags(t *testing.T) {
 	} {
 		t.Run(flags, func(t *testing.T) {
 			var want *startRequest
-			app := tree()
-			app.Command("run").Action = func(c *cli.Context) (err error) {
+			run := &cli.Command{Name: "run", Flags: specFlags(), Action: func(c *cli.Context) (err error) {
 				want, err = runRequest(c)
 				return err
-			}
+			}}
+			app := &cli.App{Commands: []*cli.Command{run}, DisableSliceFlagSeparator: true}
 			if err := app.Run(strings.Fields("wasmatrix run --name a.b " + flags + " m.wasm")); err != nil {
 				t.Fatal(err)
 			}

@@ -68,10 +68,13 @@ func runAttached(ctx context.Context, c *client, req *startRequest) error {
 	return failureOf(failures, len(ids))
 }
 
+// stopAtOnce is how many instances are stopped at the same time.
+const stopAtOnce = 10
+
 // stopAll stops those of the instances that exist, and reports whether that worked.
 func stopAll(ctx context.Context, c *client, ids []string) bool {
 	var g errgroup.Group
-	g.SetLimit(readAtOnce)
+	g.SetLimit(stopAtOnce)
 	for _, id := range ids {
 		g.Go(func() error {
 			_, err := ask(ctx, c, c.control.StopInstance, &pb.StopInstanceRequest{Refs: []string{id}})
@@ -97,8 +100,7 @@ func showToEnd(ctx context.Context, c *client, started []*pb.Instance) error {
 	for n, i := range started {
 		outputs.Go(func() {
 			f := &follower{
-				client: c, ref: i.GetInstanceId(), whole: true, remark: c.IO.Note,
-				show: func(e *pb.LogEntry) error { return printer.print(logLine{i, e}) },
+				client: c, ref: i.GetInstanceId(), whole: true, remark: c.IO.Note, show: printer.of(i),
 			}
 			if outcomes[n] = f.run(ctx); outcomes[n] == nil {
 				outcomes[n] = outcomeOf(i.GetInstanceId(), f.last)

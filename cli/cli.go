@@ -41,9 +41,9 @@ const (
 func Main(args []string, stdout, stderr io.Writer, build Build) int {
 	cli.FlagStringer = flagHelp
 	app := newApp(stdout, stderr, build)
-	args, err := tidy(app, args)
+	args, err := tidy(app, clientFlags(), args)
 	if err == nil {
-		app.Metadata = map[string]any{typedWords: args}
+		keepTyped(app, args)
 		ignoreVariablesOfRun(app)
 		err = app.Run(args)
 	}

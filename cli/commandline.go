@@ -14,18 +14,18 @@ import (
 // `--addr … ps`. The error reports the first flag that is unknown or has an invalid value.
 //
 // Words after -- are not flags. After the module of `run`, `update` and `dev`, words may be meant
-// for the guest, so they stay as they are.
-func tidy(app *cli.App, args []string) ([]string, error) {
+// for the guest, so they stay as they are. Flags in shared may come before the command.
+func tidy(app *cli.App, shared []cli.Flag, args []string) ([]string, error) {
 	if len(args) > 2 && (args[1] == "help" || args[1] == "h") {
 		topic := slices.DeleteFunc(slices.Clone(args[2:]), func(word string) bool { return word == "help" || word == "" })
 		args = slices.Concat(args[:1], topic, []string{"--help"})
 	}
-	args, err := commandFirst(app, args)
+	args, err := commandFirst(app, shared, args)
 	command, at := commandOf(app.Commands, args)
 	if err != nil || command == nil || command.SkipFlagParsing {
 		return args, err
 	}
-	t := &typedFlags{name: strings.Join(args[:at], " "), flags: slices.Concat(command.Flags, []cli.Flag{cli.HelpFlag})}
+	t := &typedFlags{app: app, name: strings.Join(args[:at], " "), flags: slices.Concat(command.Flags, []cli.Flag{cli.HelpFlag})}
 	t.environment()
 	forGuest := slices.Contains([]string{"run", "update", "dev"}, args[1])
 	var others []string
@@ -74,8 +74,8 @@ func isFlag(word string) bool {
 
 // commandFirst moves flags of the client commands, as in `wasmatrix --addr … module ls`, to after
 // the command's name.
-func commandFirst(app *cli.App, args []string) ([]string, error) {
-	t := &typedFlags{name: app.Name, rest: args[1:], flags: slices.Concat(clientFlags(), app.Flags, []cli.Flag{cli.HelpFlag})}
+func commandFirst(app *cli.App, shared []cli.Flag, args []string) ([]string, error) {
+	t := &typedFlags{app: app, name: app.Name, rest: args[1:], flags: slices.Concat(shared, app.Flags, []cli.Flag{cli.HelpFlag})}
 	name, commands := []string{app.Name}, app.Commands
 	for len(t.rest) > 0 && len(commands) > 0 {
 		if t.rest[0] == "--" {
@@ -137,6 +137,7 @@ func flagOf(flags []cli.Flag, name string) cli.Flag {
 
 // typedFlags reads the flags of a command as people type them.
 type typedFlags struct {
+	app   *cli.App
 	name  string // of the command, such as "wasmatrix node drain"
 	flags []cli.Flag
 	rest  []string // words that are still to be read
@@ -201,7 +202,7 @@ func (t *typedFlags) combines(letters string) bool {
 }
 
 func (t *typedFlags) unknown(word, name string) {
-	if t.name == "wasmatrix dev" && onlyForRun(name) {
+	if t.name == "wasmatrix dev" && onlyForRun(t.app, name) {
 		t.reject("%s is a flag of `wasmatrix run`, not of dev", word)
 		return
 	}
@@ -261,4 +262,9 @@ func (t *typedFlags) environment() {
 			_ = os.Setenv(variable, clean) // the name is valid
 		}
 	}
+}
+
+// onlyForRun reports whether run has a flag that dev lacks.
+func onlyForRun(app *cli.App, name string) bool {
+	return flagOf(app.Command("run").Flags, name) != nil && flagOf(app.Command("dev").Flags, name) == nil
 }

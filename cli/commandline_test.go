@@ -35,7 +35,7 @@ func TestCommandLinesAreReadAsPeopleTypeThem(t *testing.T) {
 		"logs web -h":                            "logs --help",
 		"logs web -h --help=no":                  "logs --help --help=false -- web",
 	} {
-		got, err := tidy(tree(), strings.Fields("wasmatrix "+typed))
+		got, err := tidy(tree(), clientFlags(), strings.Fields("wasmatrix "+typed))
 		if line := strings.Join(got[1:], " "); err != nil || line != want {
 			t.Errorf("%s is read as %s, %v; want %s", typed, line, err, want)
 		}
@@ -61,7 +61,7 @@ func TestWrongFlagsAreExplained(t *testing.T) {
 		"run --count many x.wasm":     `--count "many": must be a whole number such as 3`,
 		"ps --al --addr x --timeot 2": "unknown flag --al; did you mean --all?",
 	} {
-		if _, err := tidy(tree(), strings.Fields("wasmatrix "+typed)); err == nil || err.Error() != want {
+		if _, err := tidy(tree(), clientFlags(), strings.Fields("wasmatrix "+typed)); err == nil || err.Error() != want {
 			t.Errorf("%s: %v\nwant %s", typed, err, want)
 		}
 	}
@@ -71,12 +71,12 @@ func TestVariablesAreReadLikeFlags(t *testing.T) {
 	t.Setenv("WASMATRIX_ALL", "yes\r")
 	t.Setenv("WASMATRIX_OUTPUT", `"JSON"`)
 	t.Setenv("WASMATRIX_TIMEOUT", "\ufeff1d")
-	args, err := tidy(tree(), []string{"wasmatrix", "ps"})
+	args, err := tidy(tree(), clientFlags(), []string{"wasmatrix", "ps"})
 	if err != nil || !wantsJSON(args) {
 		t.Errorf("%q, %v", args, err)
 	}
 	t.Setenv("WASMATRIX_LIMIT", "x")
-	if _, err := tidy(tree(), []string{"wasmatrix", "ps"}); err == nil ||
+	if _, err := tidy(tree(), clientFlags(), []string{"wasmatrix", "ps"}); err == nil ||
 		err.Error() != `WASMATRIX_LIMIT="x": must be a whole number such as 3` {
 		t.Error(err)
 	}
@@ -179,7 +179,7 @@ func TestEmptyVariableRemovesTheConstraintsInAnUpdate(t *testing.T) {
 		changing = changingFlags(c)
 		return nil
 	}
-	args, err := tidy(app, strings.Fields("wasmatrix update web m.wasm"))
+	args, err := tidy(app, clientFlags(), strings.Fields("wasmatrix update web m.wasm"))
 	if err != nil {
 		t.Fatal(err)
 	}

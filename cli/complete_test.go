@@ -47,12 +47,17 @@ func TestCompletionKnowsEveryPlaceholder(t *testing.T) {
 	}
 }
 
-func propose(words ...string) []string {
-	app := tree()
-	app.Setup() // adds the help command
-	var found []string
-	for _, w := range (&completer{app: app}).propose(append([]string{"wasmatrix"}, words...)).words {
-		found = append(found, w.word)
+// propose returns the words that a shell gets for a command line.
+func propose(t *testing.T, words ...string) (found []string) {
+	t.Helper()
+	var out strings.Builder
+	if code := Main(append([]string{"wasmatrix", "__complete"}, words...), &out, &out, Build{}); code != exitDone {
+		t.Fatalf("exit code %d: %s", code, &out)
+	}
+	for line := range strings.Lines(out.String()) {
+		if word, _, isWord := strings.Cut(line, "\t"); isWord {
+			found = append(found, word)
+		}
 	}
 	return found
 }
@@ -81,7 +86,7 @@ func TestCompletionParsesTheLineLikeTheCommand(t *testing.T) {
 		"ps --he":                         "--help",
 	} {
 		words := strings.Split(line, " ")
-		if got := strings.Join(propose(words...), " "); got != want {
+		if got := strings.Join(propose(t, words...), " "); got != want {
 			t.Errorf("suggestions for %q are %q, want %q", line, got, want)
 		}
 	}

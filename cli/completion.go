@@ -69,12 +69,16 @@ func completeCommand() *cli.Command {
 		Name:            "__complete",
 		Hidden:          true,
 		SkipFlagParsing: true, // the flags belong to the command line that is being completed
-		Action: func(c *cli.Context) error {
-			words := c.Args().Slice()
-			if len(words) == 0 {
-				words = []string{""}
-			}
-			return (&completer{app: c.App}).propose(append([]string{c.App.Name}, words...)).print(c.App.Writer)
-		},
+		Action:          printProposals,
 	}
+}
+
+// printProposals prints the completions of the last argument. The arguments are the words of a
+// command line up to the cursor.
+func printProposals(c *cli.Context) error {
+	words := c.Args().Slice()
+	if len(words) == 0 {
+		words = []string{""}
+	}
+	return (&completer{app: c.App}).propose(append([]string{c.App.Name}, words...)).print(c.App.Writer)
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -59,7 +60,7 @@ func configuration() string {
 		if slices.Contains(commandLineOnly, name) {
 			key, when = "", ""
 		}
-		if slices.ContainsFunc(reloadable(), func(c reloadableSetting) bool { return c.flag == name }) {
+		if isReloadable(name) {
 			when = "reload"
 		}
 		fallback := strings.Trim(doc.GetDefaultText(), `"`)
@@ -77,7 +78,7 @@ func valueKind(f cli.Flag) string {
 		}
 		return "list"
 	case *cli.GenericFlag:
-		if _, ok := f.Value.(*parsed[time.Duration]); ok {
+		if _, ok := f.Value.(flag.Getter).Get().(time.Duration); ok {
 			return "duration"
 		}
 		return "number"

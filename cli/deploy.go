@@ -39,7 +39,7 @@ func deployCommand() *cli.Command {
 			},
 			&cli.BoolFlag{Name: "build", EnvVars: env("build"), Usage: "run the build commands first"},
 		}, variableFlags()...)...),
-		Action: asClient(interruptible(deploy)),
+		Action: asClient(interruptible(deployApp)),
 	}
 }
 
@@ -56,7 +56,7 @@ func interruptible(do func(ctx context.Context, c *client) error) func(ctx conte
 	}
 }
 
-func deploy(ctx context.Context, c *client) error {
+func deployApp(ctx context.Context, c *client) error {
 	switch {
 	case c.Args().Len() > 1:
 		return usagef(c.Context, "unexpected argument %q", c.Args().Get(1))

@@ -117,6 +117,13 @@ func (to *destination) findToken(ctx context.Context) error {
 	return nil
 }
 
+// otherNode returns the destination for another node of the same cluster. Without a token,
+// findToken looks for one again.
+func (to destination) otherNode(addr string) destination {
+	to.addr, to.tokenless = addr, to.token == nil
+	return to
+}
+
 // userToken parses the value of --token.
 func userToken(given string) (*identity.UserToken, error) {
 	text, err := readValue(given)

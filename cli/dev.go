@@ -78,7 +78,7 @@ func runDev(c *cli.Context, build Build) (err error) {
 		return usagef(c, "--log-level %q: must be debug, info, warn or error", c.String("log-level"))
 	}
 	// Guests and nodes write concurrently.
-	c.App.Writer, c.App.ErrWriter = &lockedWriter{w: c.App.Writer}, &lockedWriter{w: c.App.ErrWriter}
+	c.App.Writer, c.App.ErrWriter = lockWriter(c.App.Writer), lockWriter(c.App.ErrWriter)
 	client := newClient(c)
 	app, err := newDevApp(client)
 	if err != nil {
@@ -376,6 +376,9 @@ type lockedWriter struct {
 
 	w io.Writer
 }
+
+// lockWriter returns a writer that is safe for concurrent use. It is a terminal if w is one.
+func lockWriter(w io.Writer) io.Writer { return &lockedWriter{w: w} }
 
 func (l *lockedWriter) Write(p []byte) (int, error) {
 	l.mu.Lock()

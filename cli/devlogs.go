@@ -12,9 +12,7 @@ import (
 // of its component. names are those that are known in advance.
 func showComponents(ctx context.Context, c *client, names []string) error {
 	printer := newLogPrinter(c)
-	for _, name := range names {
-		printer.components, printer.width = append(printer.components, name), max(printer.width, len(name))
-	}
+	printer.addComponents(names)
 	var outputs sync.WaitGroup
 	defer outputs.Wait()
 	for followed := map[string]bool{}; ; pause(ctx, devSettle) {
@@ -33,9 +31,8 @@ func showComponents(ctx context.Context, c *client, names []string) error {
 			}
 			followed[i.GetInstanceId()] = true
 			printer.addOf(app, i)
-			show := func(e *pb.LogEntry) error { return printer.print(logLine{i, e}) }
 			outputs.Go(func() {
-				f := &follower{client: c, ref: i.GetInstanceId(), show: show, remark: c.IO.Note}
+				f := &follower{client: c, ref: i.GetInstanceId(), show: printer.of(i), remark: c.IO.Note}
 				if err := f.run(ctx); err != nil && ctx.Err() == nil {
 					c.IO.Note("can't follow the output of %s: %s", name, err)
 				}

@@ -274,8 +274,7 @@ func (d *devModule) end(ctx context.Context, ids []string) error {
 
 // show prints what an instance writes, until it ends.
 func (d *devModule) show(ctx context.Context, i *pb.Instance, printer *logPrinter) {
-	show := func(e *pb.LogEntry) error { return printer.print(logLine{i, e}) }
-	err := (&follower{client: d.client, ref: i.GetInstanceId(), show: show, remark: d.client.IO.Note}).run(ctx)
+	err := (&follower{client: d.client, ref: i.GetInstanceId(), show: printer.of(i), remark: d.client.IO.Note}).run(ctx)
 	switch {
 	case ctx.Err() != nil, d.ending.Load():
 	case err != nil:

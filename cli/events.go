@@ -48,18 +48,7 @@ func eventsCommand() *cli.Command {
 			if _, err := exactly(c.Context); err != nil {
 				return err
 			}
-			req := &pb.WatchEventsRequest{Follow: c.Bool("follow")}
-			if ref := c.String("instance"); ref != "" {
-				id, err := instanceID(ctx, c, ref)
-				if err != nil {
-					return err
-				}
-				req.InstanceId = id
-			}
-			if req.GetFollow() {
-				return c.withFailover(ctx, func(ctx context.Context, c *client) error { return followEvents(ctx, c, req) })
-			}
-			return listEvents(ctx, c, req)
+			return showEvents(ctx, c)
 		})),
 	}
 }
@@ -194,7 +183,7 @@ func printEvent(w io.Writer, e api.Event) error {
 	if e.InstanceID != "" {
 		subject = strings.TrimSpace(e.InstanceID + " " + e.Name)
 	}
-	kind := screenOf(w).paint(eventColors[e.Type], pad(clean(e.Type), 20))
+	kind := screenOf(w).paint(eventColor(e.Type), pad(clean(e.Type), 20))
 	line := fmt.Sprintf("%-29s  %s  %s  %s", moment(e.Time), kind, clean(subject), clean(eventDetails(e.Details)))
 	_, err := fmt.Fprintln(w, strings.TrimRight(line, " "))
 	return err
@@ -269,4 +258,20 @@ func (m *memory) add(word string) bool {
 	m.ring[m.next] = word
 	m.next = (m.next + 1) % len(m.ring)
 	return true
+}
+
+// showEvents prints events, as the flags of `wasmatrix events` select them.
+func showEvents(ctx context.Context, c *client) error {
+	req := &pb.WatchEventsRequest{Follow: c.Bool("follow")}
+	if ref := c.String("instance"); ref != "" {
+		id, err := instanceID(ctx, c, ref)
+		if err != nil {
+			return err
+		}
+		req.InstanceId = id
+	}
+	if req.GetFollow() {
+		return c.withFailover(ctx, func(ctx context.Context, c *client) error { return followEvents(ctx, c, req) })
+	}
+	return listEvents(ctx, c, req)
 }

@@ -190,9 +190,7 @@ func (f *failover) change(ctx context.Context) {
 // dial connects to another node with the user's token. Who uses a socket has none, but may have
 // signed in to the cluster.
 func (f *failover) dial(ctx context.Context, addr string) (*grpc.ClientConn, error) {
-	to := f.client.to
-	to.tokenless = to.token == nil
-	to.addr = addr
+	to := f.client.to.otherNode(addr)
 	if err := to.findToken(ctx); err != nil {
 		return nil, err
 	}

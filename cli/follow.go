@@ -13,17 +13,18 @@ import (
 // line once.
 type follower struct {
 	client *client
-
-	ref    string
-	tail   uint32
-	search string // the text that lines must contain; their numbers have gaps then
-	show   func(*pb.LogEntry) error
+	ref    string                           // the instance's id or name
+	tail   uint32                           // how many earlier lines to show; 0 for all
+	whole  bool                             // also tell about missing lines before the first one
+	show   func(*pb.LogEntry) error         // is called for each line
 	remark func(format string, args ...any) // tells the user about lines that are missing
 
-	whole bool // also tell about missing lines before the first one
-	begun bool
-	lines lines
-	last  *pb.Instance // the record of the ended instance; nil if it was deleted
+	// last is the record of the ended instance, once run has returned; nil if it was deleted.
+	last *pb.Instance
+
+	search string // the text that lines must contain; their numbers have gaps then
+	begun  bool
+	lines  lines
 }
 
 // place identifies an instance's life on one node. Its lines are numbered from 1 within it.

@@ -26,9 +26,13 @@ func TestFlagsAreReadAsTheirOwnType(t *testing.T) {
 			getters[name][getterOf(t, f)] = true
 		}
 	}
-	files, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
+	var files []string
+	for _, pattern := range []string{"*.go", "*/*.go"} {
+		found, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, found...)
 	}
 	read := regexp.MustCompile(`\.(String|StringSlice|Bool|Duration|Float\d*|U?[Ii]nt\d*)\("([a-z-]+)"\)`)
 	calls := 0

@@ -51,6 +51,21 @@ func (p *logPrinter) addOf(app string, i *pb.Instance) {
 	}
 }
 
+// addComponents prepares for the output of an app's components, so that their lines are aligned
+// from the start.
+func (p *logPrinter) addComponents(names []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, name := range names {
+		p.components, p.width = append(p.components, name), max(p.width, len(name))
+	}
+}
+
+// of returns a function that prints the lines of an instance.
+func (p *logPrinter) of(i *pb.Instance) func(*pb.LogEntry) error {
+	return func(e *pb.LogEntry) error { return p.print(logLine{i, e}) }
+}
+
 func componentOf(i *pb.Instance) string {
 	_, component, _ := strings.Cut(i.GetSpec().GetName(), ".")
 	return clean(component)

@@ -65,19 +65,7 @@ func logsCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			if c.Uint64("tail") > 1<<31 {
-				return usagef(c.Context, "--tail %d is too large; 0 shows all lines", c.Uint64("tail"))
-			}
-			want := excerpt{tail: uint32(c.Uint64("tail")), search: c.String("search")}
-			if text := c.String("since"); text != "" {
-				if want.since, err = parseSince(text, time.Now()); err != nil {
-					return usagef(c.Context, "--since %q: %s", text, err)
-				}
-			}
-			if c.String("run") != "" {
-				return printRun(ctx, c, args[0], want)
-			}
-			return showLogs(ctx, c, args[0], want)
+			return showOutput(ctx, c, args[0])
 		})),
 	}
 }
@@ -301,4 +289,22 @@ func byTime(outputs [][]logLine) []logLine {
 		merged = append(merged, l.logLine)
 	}
 	return merged
+}
+
+// showOutput prints the output of the app or the instances that ref stands for, as the flags of
+// `wasmatrix logs` select it.
+func showOutput(ctx context.Context, c *client, ref string) (err error) {
+	if c.Uint64("tail") > 1<<31 {
+		return usagef(c.Context, "--tail %d is too large; 0 shows all lines", c.Uint64("tail"))
+	}
+	want := excerpt{tail: uint32(c.Uint64("tail")), search: c.String("search")}
+	if text := c.String("since"); text != "" {
+		if want.since, err = parseSince(text, time.Now()); err != nil {
+			return usagef(c.Context, "--since %q: %s", text, err)
+		}
+	}
+	if c.String("run") != "" {
+		return printRun(ctx, c, ref, want)
+	}
+	return showLogs(ctx, c, ref, want)
 }

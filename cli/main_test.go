@@ -12,11 +12,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the golden files and the generated pages in docs/")
 
 func TestMain(m *testing.M) {
-	// Golden files contain local times. Setting time.Local instead would race with background
-	// goroutines of libraries.
-	if err := os.Setenv("TZ", "UTC"); err != nil {
-		panic(err)
-	}
+	useUTC()
 	testscript.Main(m, map[string]func(){
 		"wasmatrix": func() {
 			os.Exit(Main(os.Args, os.Stdout, os.Stderr, Build{Version: "v1.2.3", Commit: "abcdef123456"}))
@@ -47,5 +43,13 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	if code != args[0] {
 		ts.Fatalf("exit code %s, want %s", code, args[0])
+	}
+}
+
+// useUTC sets the time zone, because golden files contain local times. TestMain must call it.
+func useUTC() {
+	// Setting time.Local instead would race with background goroutines of libraries.
+	if err := os.Setenv("TZ", "UTC"); err != nil {
+		panic(err)
 	}
 }

@@ -30,27 +30,7 @@ func manCommand(build Build) *cli.Command {
 				Usage: "write wasmatrix.1 and a page for each command to `DIR`; creates it if necessary",
 			},
 		},
-		Action: func(c *cli.Context) error {
-			pages := manual{app: c.App, version: build.Version, date: manDate()}
-			switch args := c.Args().Slice(); {
-			case len(args) > 1:
-				return usagef(c, "unexpected argument %q; the page of a command includes its subcommands", args[1])
-			case c.String("dir") != "" && len(args) > 0:
-				return usagef(c, "--dir writes all pages; remove it or the argument %q", args[0])
-			case c.String("dir") != "":
-				return pages.write(c.String("dir"))
-			case len(args) == 0:
-				_, err := io.WriteString(c.App.Writer, pages.overview())
-				return err
-			default:
-				command := c.App.Command(args[0])
-				if command == nil || !documented(command) {
-					return usagef(c, "unknown command %q", args[0])
-				}
-				_, err := io.WriteString(c.App.Writer, pages.page(command))
-				return err
-			}
-		},
+		Action: func(c *cli.Context) error { return printManual(c, build.Version) },
 	}
 }
 
@@ -273,4 +253,27 @@ func escape(text string) string {
 		}
 	}
 	return strings.Join(lines, "\n")
+}
+
+// printManual prints the page that the arguments of `wasmatrix man` name, or writes all to --dir.
+func printManual(c *cli.Context, version string) error {
+	pages := manual{app: c.App, version: version, date: manDate()}
+	switch args := c.Args().Slice(); {
+	case len(args) > 1:
+		return usagef(c, "unexpected argument %q; the page of a command includes its subcommands", args[1])
+	case c.String("dir") != "" && len(args) > 0:
+		return usagef(c, "--dir writes all pages; remove it or the argument %q", args[0])
+	case c.String("dir") != "":
+		return pages.write(c.String("dir"))
+	case len(args) == 0:
+		_, err := io.WriteString(c.App.Writer, pages.overview())
+		return err
+	default:
+		command := c.App.Command(args[0])
+		if command == nil || !documented(command) {
+			return usagef(c, "unknown command %q", args[0])
+		}
+		_, err := io.WriteString(c.App.Writer, pages.page(command))
+		return err
+	}
 }

@@ -312,7 +312,7 @@ func compareAges(a, b *time.Time) int {
 }
 
 // shortestHash is the minimum length of a shortened hash, enough to be unique in practice.
-const shortestHash = len(hashPrefix) + 12
+const shortestHash = len("sha256:") + 12
 
 func moduleTable(w io.Writer, modules []api.Module, now time.Time) error {
 	rows := make([][]string, 0, len(modules))

@@ -52,6 +52,13 @@ func (p *progress) show(format string, args ...any) {
 	io.WriteString(p.out, "\r"+text+"\x1b[K") //nolint:errcheck // progress is optional
 }
 
+// hidden reports whether updates of the line have no effect.
+func (p *progress) hidden() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.done
+}
+
 // end removes the line.
 func (p *progress) end() {
 	p.mu.Lock()
@@ -88,7 +95,7 @@ func watchStarts(ctx context.Context, c *client, ids []string) *startProgress {
 		progress: c.IO.Progress(), cancel: cancel, ended: make(chan struct{}),
 		started: make(map[string]bool, len(ids)), crashed: map[string]bool{},
 	}
-	if p.done || len(ids) == 1 {
+	if p.hidden() || len(ids) == 1 {
 		close(p.ended)
 		return p
 	}

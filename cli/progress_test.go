@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -68,7 +69,7 @@ func TestProgressIsShownOnlyOnATerminal(t *testing.T) {
 
 func TestStartsAreCountedOnce(t *testing.T) {
 	p := &startProgress{
-		progress: &progress{done: true}, crashed: map[string]bool{},
+		progress: IO{Err: io.Discard}.Progress(), crashed: map[string]bool{},
 		started: map[string]bool{"a": false, "b": false, "c": false},
 	}
 	for _, word := range strings.Fields("a:started x:started a:crashed a:restarted a:crashed a:started b:started b:stopped") {

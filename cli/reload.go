@@ -35,6 +35,11 @@ func reloadable() []reloadableSetting {
 	}
 }
 
+// isReloadable reports whether a running node can change the setting of a flag.
+func isReloadable(flag string) bool {
+	return slices.ContainsFunc(reloadable(), func(s reloadableSetting) bool { return s.flag == flag })
+}
+
 // reloader reloads the configuration of a running node.
 type reloader struct {
 	command *cli.Context

@@ -62,17 +62,7 @@ func runCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			if c.Bool("attach") {
-				return c.withFailover(ctx, func(ctx context.Context, c *client) error { return runAttached(ctx, c, req) })
-			}
-			ctx, release := untilEnded(ctx)
-			defer release()
-			err = runDetached(ctx, c, req)
-			if ended := exitOf(ctx); ended != nil && err != nil {
-				noteAsked(c, req)
-				return ended
-			}
-			return err
+			return runInstances(ctx, c, req)
 		}),
 	}
 }
@@ -224,7 +214,7 @@ func moduleAndArgs(c *cli.Context, command string, words []string) (module strin
 		return "", nil, usagef(c, "unexpected argument %q; %s", words[1], toGuest)
 	}
 	name, _, _ := strings.Cut(strings.TrimLeft(words[1], "-"), "=")
-	if command == "dev" && onlyForRun(name) {
+	if command == "dev" && onlyForRun(c.App, name) {
 		return "", nil, usagef(c, "%s is a flag of `wasmatrix run`, not of dev; %s", words[1], toGuest)
 	}
 	names := strings.TrimPrefix(command, c.Command.Name) + " " + words[0]
@@ -247,11 +237,6 @@ func flagsFirst(command *cli.Command, names string, words []string) string {
 		line = append(line, "--")
 	}
 	return ": `" + strings.Join(append(line, t.rest...), " ") + "`"
-}
-
-// onlyForRun reports whether run has a flag that dev lacks.
-func onlyForRun(name string) bool {
-	return flagOf(runCommand().Flags, name) != nil && flagOf(devCommand(Build{}).Flags, name) == nil
 }
 
 // nameFor derives an instance name from a module: its hash, or the base name of its file without
@@ -443,4 +428,20 @@ func startInstances(
 		progress.fail(len(resp.GetFailures()))
 	}
 	return started, failures, nil
+}
+
+// runInstances starts the instances of a request and prints them. With --attach, it shows their
+// output until they end instead.
+func runInstances(ctx context.Context, c *client, req *startRequest) error {
+	if c.Bool("attach") {
+		return c.withFailover(ctx, func(ctx context.Context, c *client) error { return runAttached(ctx, c, req) })
+	}
+	ctx, release := untilEnded(ctx)
+	defer release()
+	err := runDetached(ctx, c, req)
+	if ended := exitOf(ctx); ended != nil && err != nil {
+		noteAsked(c, req)
+		return ended
+	}
+	return err
 }

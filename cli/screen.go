@@ -62,6 +62,12 @@ var stateColors = map[string]string{
 	"succeeded": green, "deploying": yellow, "removing": yellow, "undoing": yellow, "failed": red,
 }
 
+// stateColor returns the color of a state, or "" if it has none.
+func stateColor(state string) string { return stateColors[state] }
+
+// eventColor returns the color of a type of events, or "" if it has none.
+func eventColor(eventType string) string { return eventColors[eventType] }
+
 // eventColors maps notable event types to colors.
 var eventColors = map[string]string{
 	"data.damaged": red, "data.lost": red,

@@ -128,7 +128,7 @@ func saveSnapshot(ctx context.Context, c *client) error {
 		return err
 	}
 	var info snapshotInfo
-	file, err := c.writeFile(ctx, args[0], func(ctx context.Context, file *output) error {
+	file, err := c.writeFile(ctx, args[0], func(ctx context.Context, file *outputFile) error {
 		resp, err := ask(ctx, c, c.operator.SaveSnapshot, &pb.SaveSnapshotRequest{})
 		if err != nil {
 			return err

@@ -197,7 +197,7 @@ func dumpDatabase(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	file, err := c.writeFile(ctx, args[1], func(ctx context.Context, file *output) error {
+	file, err := c.writeFile(ctx, args[1], func(ctx context.Context, file *outputFile) error {
 		return downloadDatabase(ctx, c, d.GetProviderId(), d.GetName(), func(uint64) (io.Writer, error) { return file, nil })
 	})
 	if err != nil {

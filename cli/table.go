@@ -87,7 +87,7 @@ func (s screen) line(columns []column, widths []int, row []string, painted bool)
 		cell = shorten(cell, widths[n])
 		blanks = widths[n] - ansi.StringWidth(cell) + len(gap)
 		if painted && columns[n].states {
-			cell = s.paint(stateColors[cell], cell)
+			cell = s.paint(stateColor(cell), cell)
 		}
 		b.WriteString(cell)
 	}
@@ -164,7 +164,7 @@ func fields(w io.Writer, all []field) error {
 	for _, f := range all {
 		value := clean(f.value)
 		if f.name == "status" || f.name == "state" {
-			value = out.paint(stateColors[value], value)
+			value = out.paint(stateColor(value), value)
 		}
 		b.WriteString(pad(clean(f.name)+":", width+1) + gap + value + "\n")
 	}

@@ -126,7 +126,7 @@ func (m *topModel) summary() string {
 	var words []string
 	for _, state := range api.Statuses() {
 		if n := m.status.Instances[state]; n > 0 {
-			words = append(words, m.paint(stateColors[state], fmt.Sprintf("%d %s", n, state)))
+			words = append(words, m.paint(stateColor(state), fmt.Sprintf("%d %s", n, state)))
 		}
 	}
 	if words == nil {
@@ -243,7 +243,7 @@ func (m *topModel) eventLines() []string {
 		if e.InstanceID != "" {
 			subject = fmt.Sprintf("%s %.13s", e.Name, e.InstanceID)
 		}
-		kind := m.paint(eventColors[e.Type], pad(clean(e.Type), 20))
+		kind := m.paint(eventColor(e.Type), pad(clean(e.Type), 20))
 		lines = append(lines, fmt.Sprintf("%8s  %s  %s  %s", at, kind, clean(subject), clean(pairs(details))))
 	}
 	return fill(lines, rows+1)

@@ -31,8 +31,8 @@ func (c *client) persist(ctx context.Context, attempt func(context.Context) erro
 	}
 }
 
-// output is a file with data from the cluster that a command writes.
-type output struct {
+// outputFile is a file with data from the cluster that a command writes.
+type outputFile struct {
 	*newFile
 
 	report   io.Writer // where the command says what it has done
@@ -40,18 +40,27 @@ type output struct {
 	size     uint64
 }
 
-// writeFile calls write with a new file, which appears only if write succeeds. "-" is standard
-// output.
-func (c *client) writeFile(ctx context.Context, name string, write func(context.Context, *output) error) (_ *output, err error) {
+// writeFile is like saveFile. It asks its questions first, while Ctrl-C still ends the command.
+func (c *client) writeFile(
+	ctx context.Context, name string, write func(context.Context, *outputFile) error,
+) (*outputFile, error) {
 	if err := c.confirmed(); err != nil {
 		return nil, err
 	}
+	return saveFile(ctx, c.IO, name, write)
+}
+
+// saveFile calls write with a new file, which appears only if write succeeds. "-" is standard
+// output.
+func saveFile(
+	ctx context.Context, user IO, name string, write func(context.Context, *outputFile) error,
+) (_ *outputFile, err error) {
 	ctx, release := untilEnded(ctx) // to remove the incomplete file
 	defer release()
-	o := &output{report: c.IO.Out, progress: c.IO.Progress()}
+	o := &outputFile{report: user.Out, progress: user.Progress()}
 	defer o.progress.end()
 	if name == fromStdin || isStdout(name) {
-		o.newFile, o.report = &newFile{File: os.Stdout, given: name}, c.IO.Err
+		o.newFile, o.report = &newFile{File: os.Stdout, given: name}, user.Err
 		if screenOf(os.Stdout).terminal {
 			return nil, rpc.Errorf(rpc.InvalidRequest, "standard output is a terminal: pipe it into a command, or give a file")
 		}
@@ -76,7 +85,7 @@ func isStdout(name string) bool {
 	return err == nil && stdoutErr == nil && os.SameFile(file, stdout) && file.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0
 }
 
-func (o *output) Write(content []byte) (int, error) {
+func (o *outputFile) Write(content []byte) (int, error) {
 	n, err := o.newFile.Write(content)
 	o.size += uint64(n)
 	o.progress.show("saved %s", formatSize(o.size))

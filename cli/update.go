@@ -170,6 +170,9 @@ func ignoreVariablesOfRun(app *cli.App) {
 // typedWords is where the app has its command line, in the form that tidy returns.
 const typedWords = "typed"
 
+// keepTyped stores the result of tidy for isTyped.
+func keepTyped(app *cli.App, args []string) { app.Metadata = map[string]any{typedWords: args} }
+
 // isTyped reports whether a flag is part of the command line.
 func isTyped(app *cli.App, flag string) bool {
 	words, _ := app.Metadata[typedWords].([]string)

@@ -20,7 +20,7 @@ func TestEmptyVariablesOfListsAreIgnored(t *testing.T) {
 		_, err := runRequest(c)
 		return err
 	}
-	args, err := tidy(app, strings.Fields("wasmatrix run m.wasm"))
+	args, err := tidy(app, clientFlags(), strings.Fields("wasmatrix run m.wasm"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestSettingsKeepDefaultsApartFromValues(t *testing.T) {
 		if err := os.WriteFile(path, []byte(c.file), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		app := tree()
+		app := &cli.App{Commands: []*cli.Command{{Name: "agent", Flags: agentFlags()}}}
 		app.Command("agent").Action = func(command *cli.Context) error {
 			s, err := readSettings(command)
 			if err != nil {

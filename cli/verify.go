@@ -38,7 +38,8 @@ func verifyCopies(ctx context.Context, c *client) error {
 	if _, err := exactly(c.Context); err != nil {
 		return err
 	}
-	if _, err := ask(ctx, c, c.operator.ListRaft, &pb.ListRaftRequest{Local: true}); err != nil { // don't wait an hour for the node
+	// Don't wait an hour for the node.
+	if _, err := ask(ctx, c, c.operator.ListRaft, &pb.ListRaftRequest{Local: true}); err != nil {
 		return err
 	}
 	c.allowForData()
