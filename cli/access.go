@@ -15,6 +15,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -30,21 +33,21 @@ func joinTokenCommand() *cli.Command {
 		Flags: clientFlags(
 			quietFlag(),
 			&cli.StringFlag{
-				Name: "role", Value: string(identity.Voter), EnvVars: env("role"),
+				Name: "role", Value: string(identity.Voter), EnvVars: flags.Env("role"),
 				Usage: "`ROLE` of the new nodes: voter, or agent for hosts that must never know the cluster's own keys",
 			},
 			&cli.BoolFlag{
-				Name: "rotate", EnvVars: env("rotate"),
+				Name: "rotate", EnvVars: flags.Env("rotate"),
 				Usage: "replace the token; hosts that have joined don't notice it",
 			},
 			&cli.BoolFlag{
-				Name: "generate", EnvVars: env("generate"),
+				Name: "generate", EnvVars: flags.Env("generate"),
 				Usage: "make a token without a cluster, for agent --bootstrap-expect",
 			},
 		),
 		Action: func(c *cli.Context) error {
 			if role := identity.Role(c.String("role")); role != identity.Voter && role != identity.Agent {
-				return usagef(c, "--role %q: must be voter or agent", role)
+				return usage.Errorf(c, "--role %q: must be voter or agent", role)
 			}
 			if c.Bool("generate") {
 				_, err := fmt.Fprintln(c.App.Writer, identity.NewJoinToken(identity.Role(c.String("role"))).Reveal())
@@ -57,12 +60,12 @@ func joinTokenCommand() *cli.Command {
 
 func quietFlag() cli.Flag {
 	return &cli.BoolFlag{
-		Name: "quiet", Aliases: []string{"q"}, EnvVars: env("quiet"), Usage: "print only the token",
+		Name: "quiet", Aliases: []string{"q"}, EnvVars: flags.Env("quiet"), Usage: "print only the token",
 	}
 }
 
 func joinToken(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.access.GetJoinToken, &pb.GetJoinTokenRequest{Role: c.String("role"), Rotate: c.Bool("rotate")})
@@ -70,7 +73,7 @@ func joinToken(ctx context.Context, c *client) error {
 		return explainInsecure(err)
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, map[string]string{"role": c.String("role"), "token": resp.GetToken()})
+		return output.JSON(c.IO.Out, map[string]string{"role": c.String("role"), "token": resp.GetToken()})
 	}
 	if c.Bool("quiet") {
 		_, err = fmt.Fprintln(c.IO.Out, resp.GetToken())
@@ -128,11 +131,11 @@ func tokenCommand() *cli.Command {
 				Flags: clientFlags(
 					quietFlag(),
 					&cli.StringFlag{
-						Name: "role", Value: "operator", EnvVars: env("role"), Usage: "`ROLE` of the user: viewer, operator or admin",
+						Name: "role", Value: "operator", EnvVars: flags.Env("role"), Usage: "`ROLE` of the user: viewer, operator or admin",
 					},
 					&cli.StringFlag{Name: "name", DefaultText: "random", Usage: "`NAME` of the user, unique in the cluster"},
 					&cli.GenericFlag{
-						Name: "ttl", Value: duration(0), DefaultText: "no expiry", EnvVars: env("ttl"),
+						Name: "ttl", Value: flags.Duration(0), DefaultText: "no expiry", EnvVars: flags.Env("ttl"),
 						Usage: "let the token expire after this `TIME`",
 					},
 				),
@@ -154,7 +157,7 @@ func tokenCommand() *cli.Command {
 }
 
 func createToken(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	req := &pb.CreateTokenRequest{Name: cmp.Or(c.String("name"), "user-"+strings.ToLower(rand.Text()[:8])), Role: c.String("role")}
@@ -171,7 +174,7 @@ func createToken(ctx context.Context, c *client) error {
 	if c.IO.JSON {
 		shown := userOf(resp.GetUser())
 		shown.Token = resp.GetToken()
-		return printJSON(c.IO.Out, shown)
+		return output.JSON(c.IO.Out, shown)
 	}
 	if !c.Bool("quiet") {
 		c.IO.Note("this token of %q is shown only once", resp.GetUser().GetName())
@@ -199,7 +202,7 @@ func userOf(u *pb.User) user {
 }
 
 func listTokens(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.access.ListTokens, &pb.ListTokensRequest{})
@@ -218,15 +221,15 @@ func listTokens(ctx context.Context, c *client) error {
 		rows = append(rows, []string{one.Name, one.Role, one.CreatedAt.Format(time.RFC3339), expires})
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, all)
+		return output.JSON(c.IO.Out, all)
 	}
-	return table(c.IO.Out, []column{
-		{heading: "NAME"}, {heading: "ROLE"}, {heading: "CREATED", spare: 1}, {heading: "EXPIRES"},
+	return output.Table(c.IO.Out, []output.Column{
+		{Heading: "NAME"}, {Heading: "ROLE"}, {Heading: "CREATED", Spare: 1}, {Heading: "EXPIRES"},
 	}, rows)
 }
 
 func printAuthority(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.access.GetAuthority, &pb.GetAuthorityRequest{})
@@ -235,14 +238,14 @@ func printAuthority(ctx context.Context, c *client) error {
 	}
 	cert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: resp.GetCertificate()})
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, map[string]string{"certificate": string(cert)})
+		return output.JSON(c.IO.Out, map[string]string{"certificate": string(cert)})
 	}
 	_, err = c.IO.Out.Write(cert)
 	return err
 }
 
 func revokeToken(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "NAME")
+	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
@@ -250,14 +253,14 @@ func revokeToken(ctx context.Context, c *client) error {
 		return explainInsecure(err)
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, map[string]string{"name": args[0], "state": "revoked"})
+		return output.JSON(c.IO.Out, map[string]string{"name": args[0], "state": "revoked"})
 	}
-	_, err = fmt.Fprintf(c.IO.Out, "revoked the token of %s\n", clean(args[0]))
+	_, err = fmt.Fprintf(c.IO.Out, "revoked the token of %s\n", output.Clean(args[0]))
 	return err
 }
 
 func revokeNode(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "NAME")
+	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
@@ -266,8 +269,8 @@ func revokeNode(ctx context.Context, c *client) error {
 		return explainInsecure(err)
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, map[string]string{"node": args[0], "node_id": resp.GetNodeId(), "state": "revoked"})
+		return output.JSON(c.IO.Out, map[string]string{"node": args[0], "node_id": resp.GetNodeId(), "state": "revoked"})
 	}
-	_, err = fmt.Fprintf(c.IO.Out, "node %s can no longer connect to the cluster\n", clean(args[0]))
+	_, err = fmt.Fprintf(c.IO.Out, "node %s can no longer connect to the cluster\n", output.Clean(args[0]))
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -29,10 +30,10 @@ func (a *appSource) builders() (all []appfile.Component) {
 }
 
 // build runs the build command of a component in the directory of the app file.
-func (a *appSource) build(ctx context.Context, c appfile.Component, output io.Writer) error {
-	fmt.Fprintf(output, "building %s: %s\n", c.Name, clean(c.Text("build")))
+func (a *appSource) build(ctx context.Context, c appfile.Component, out io.Writer) error {
+	fmt.Fprintf(out, "building %s: %s\n", c.Name, output.Clean(c.Text("build")))
 	cmd := shellCommand(ctx, c.Text("build"))
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = a.dir, output, output, buildRest
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = a.dir, out, out, buildRest
 	cmd.Env = cmd.Environ()
 	for name, value := range a.variables {
 		cmd.Env = append(cmd.Env, name+"="+value)

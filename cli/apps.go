@@ -12,6 +12,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -25,7 +29,7 @@ func appCommand() *cli.Command {
 			{
 				Name: "ls", Usage: "list apps", ArgsUsage: " ",
 				Description: "RELEASE is the last one that succeeded. STATE, AGE and BY describe the newest one.",
-				Flags:       clientFlags(idsFlag()), Action: asClient(query(listApps)),
+				Flags:       clientFlags(flags.IDs()), Action: asClient(query(listApps)),
 			},
 			{
 				Name: "inspect", Usage: "show the components of an app", ArgsUsage: "APP",
@@ -67,9 +71,9 @@ func namedApp(ctx context.Context, c *client, most int) (app api.App, err error)
 	name := c.Args().First()
 	switch {
 	case name == "":
-		return app, usagef(c.Context, "APP is missing")
+		return app, usage.Errorf(c.Context, "APP is missing")
 	case c.Args().Len() > most:
-		return app, usagef(c.Context, "unexpected argument %q", c.Args().Get(most))
+		return app, usage.Errorf(c.Context, "unexpected argument %q", c.Args().Get(most))
 	}
 	apps, err := c.fetchApps(ctx, name)
 	if err != nil {
@@ -82,7 +86,7 @@ func namedApp(ctx context.Context, c *client, most int) (app api.App, err error)
 }
 
 func listApps(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	apps, err := c.fetchApps(ctx, "")
@@ -90,9 +94,9 @@ func listApps(ctx context.Context, c *client) error {
 	case err != nil:
 		return err
 	case c.IO.JSON:
-		return printJSON(c.IO.Out, apps)
+		return output.JSON(c.IO.Out, apps)
 	case c.onlyIDs():
-		return printIDs(c.IO.Out, apps, func(a api.App) string { return a.Name }, 64) // names are not shortened
+		return output.IDs(c.IO.Out, apps, func(a api.App) string { return a.Name }, 64) // names are not shortened
 	}
 	var rows [][]string
 	for _, app := range apps {
@@ -104,12 +108,12 @@ func listApps(ctx context.Context, c *client) error {
 		newest := app.Releases[0]
 		rows = append(rows, []string{
 			app.Name, releaseNumber(app), fmt.Sprintf("%d/%d", running, count), fmt.Sprint(newest.Number), releaseState(newest),
-			age(newest.StartedAt, time.Now()), newest.DeployedBy, routeWords(routes),
+			output.Age(newest.StartedAt, time.Now()), newest.DeployedBy, view.RouteWords(routes),
 		})
 	}
-	return table(c.IO.Out, []column{
-		{heading: "APP"}, {heading: "RELEASE"}, {heading: "RUNNING"}, {heading: "NEWEST"}, {heading: "STATE", states: true},
-		{heading: "AGE", spare: 1}, {heading: "BY", least: 8, spare: 3}, {heading: "ROUTES", least: 12, spare: 2},
+	return output.Table(c.IO.Out, []output.Column{
+		{Heading: "APP"}, {Heading: "RELEASE"}, {Heading: "RUNNING"}, {Heading: "NEWEST"}, {Heading: "STATE", States: true},
+		{Heading: "AGE", Spare: 1}, {Heading: "BY", Least: 8, Spare: 3}, {Heading: "ROUTES", Least: 12, Spare: 2},
 	}, rows)
 }
 
@@ -137,29 +141,31 @@ func inspectApp(ctx context.Context, c *client) error {
 		return err
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, app)
+		return output.JSON(c.IO.Out, app)
 	}
-	all := []field{{"app", app.Name}, {"release", releaseNumber(app)}}
+	all := []output.Field{{Name: "app", Value: app.Name}, {Name: "release", Value: releaseNumber(app)}}
 	if n := slices.IndexFunc(app.Releases, func(r api.Release) bool { return r.Number == app.Release }); n >= 0 {
-		all = append(all, field{"deployed", moment(app.Releases[n].StartedAt) + " by " + app.Releases[n].DeployedBy})
+		all = append(all, output.Field{
+			Name: "deployed", Value: output.Moment(app.Releases[n].StartedAt) + " by " + app.Releases[n].DeployedBy,
+		})
 	}
 	if r := app.Releases[0]; r.Number != app.Release {
-		all = append(all, field{fmt.Sprint("release ", r.Number), releaseState(r) + ": " + releaseSummary(r)})
+		all = append(all, output.Field{Name: fmt.Sprint("release ", r.Number), Value: releaseState(r) + ": " + releaseSummary(r)})
 	}
-	if err := fields(c.IO.Out, all); err != nil {
+	if err := output.Fields(c.IO.Out, all); err != nil {
 		return err
 	}
 	var rows [][]string
 	for _, one := range app.Components {
 		rows = append(rows, []string{
-			one.Name, fmt.Sprintf("%d/%d", one.Running, one.Count), one.ModuleHash[:min(len(one.ModuleHash), shortestHash)],
-			routeWords(one.HTTP), one.Schedule,
+			one.Name, fmt.Sprintf("%d/%d", one.Running, one.Count), one.ModuleHash[:min(len(one.ModuleHash), output.ShortestHash)],
+			view.RouteWords(one.HTTP), one.Schedule,
 		})
 	}
 	fmt.Fprintln(c.IO.Out)
-	return table(c.IO.Out, []column{
-		{heading: "COMPONENT"}, {heading: "RUNNING"}, {heading: "MODULE", spare: 2}, {heading: "ROUTES", least: 12},
-		{heading: "SCHEDULE", least: 12, spare: 1},
+	return output.Table(c.IO.Out, []output.Column{
+		{Heading: "COMPONENT"}, {Heading: "RUNNING"}, {Heading: "MODULE", Spare: 2}, {Heading: "ROUTES", Least: 12},
+		{Heading: "SCHEDULE", Least: 12, Spare: 1},
 	}, rows)
 }
 
@@ -169,15 +175,17 @@ func listReleases(ctx context.Context, c *client) error {
 		return err
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, app.Releases)
+		return output.JSON(c.IO.Out, app.Releases)
 	}
 	var rows [][]string
 	for _, r := range app.Releases {
-		rows = append(rows, []string{fmt.Sprint(r.Number), releaseState(r), moment(r.StartedAt), r.DeployedBy, releaseSummary(r)})
+		rows = append(rows, []string{
+			fmt.Sprint(r.Number), releaseState(r), output.Moment(r.StartedAt), r.DeployedBy, releaseSummary(r),
+		})
 	}
-	return table(c.IO.Out, []column{
-		{heading: "RELEASE"}, {heading: "STATE", states: true}, {heading: "STARTED", spare: 1}, {heading: "BY", least: 8},
-		{heading: "CHANGES", least: 16},
+	return output.Table(c.IO.Out, []output.Column{
+		{Heading: "RELEASE"}, {Heading: "STATE", States: true}, {Heading: "STARTED", Spare: 1}, {Heading: "BY", Least: 8},
+		{Heading: "CHANGES", Least: 16},
 	}, rows)
 }
 
@@ -204,7 +212,8 @@ func rollBackApp(ctx context.Context, c *client) error {
 	if c.Args().Len() > 1 {
 		var err error
 		if number, err = strconv.ParseUint(strings.TrimLeft(c.Args().Get(1), "v#"), 10, 32); err != nil || number == 0 {
-			return usagef(c.Context, "release %q: must be a number from `wasmatrix app releases %s`", c.Args().Get(1), c.Args().First())
+			return usage.Errorf(c.Context, "release %q: must be a number from `wasmatrix app releases %s`", c.Args().Get(1),
+				c.Args().First())
 		}
 	}
 	app, err := namedApp(ctx, c, 2)

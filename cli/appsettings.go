@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -44,14 +45,15 @@ func settingOf(f cli.Flag) appfile.Setting {
 		return strings.HasPrefix(clause, "repeatable") || strings.Contains(clause, "@FILE")
 	})
 	s := appfile.Setting{
-		Name: f.Names()[0], Help: asSettings(strings.ReplaceAll(strings.Join(clauses, "; "), "`", "")), Choices: values[f.Names()[0]],
-		Read: func(word string) (string, error) { return readable(f, word) },
+		Name: f.Names()[0], Help: asSettings(strings.ReplaceAll(strings.Join(clauses, "; "), "`", "")),
+		Choices: flags.Choices[f.Names()[0]],
+		Read:    func(word string) (string, error) { return flags.Readable(f, word) },
 	}
 	switch _, several := f.(*cli.StringSliceFlag); {
 	case !several:
-	case !strings.Contains(valueName(f), "="):
+	case !strings.Contains(flags.ValueName(f), "="):
 		s.Kind = appfile.List
-	case strings.HasSuffix(valueName(f), "...]"):
+	case strings.HasSuffix(flags.ValueName(f), "...]"):
 		s.Kind = appfile.PairLists
 	default:
 		s.Kind = appfile.Pairs
@@ -63,7 +65,7 @@ func settingOf(f cli.Flag) appfile.Setting {
 func asSettings(text string) string {
 	text = strings.ReplaceAll(text, "such as --http /", "such as http: /")
 	return flagMention.ReplaceAllStringFunc(text, func(mention string) string {
-		if before, name, _ := strings.Cut(mention, "--"); flagOf(specFlags(), name) != nil {
+		if before, name, _ := strings.Cut(mention, "--"); flags.Find(specFlags(), name) != nil {
 			return before + name
 		}
 		return mention
@@ -123,7 +125,7 @@ func (a *appSource) flagsOf(c appfile.Component, notes io.Writer) (*cli.Context,
 		name := f.Names()[0]
 		words := slices.Clone(c.Get(name).Words)
 		for n, word := range words {
-			if strings.HasPrefix(valueName(f), "DIR") {
+			if strings.HasPrefix(flags.ValueName(f), "DIR") {
 				words[n] = a.local(word)
 			}
 			if key, value, _ := strings.Cut(word, "="); name == "env" && strings.HasPrefix(value, "@") {

@@ -12,6 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/cli/clitest"
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
 // wasmatrix.schema.json is generated from the flags by `go test ./cli -update`.
@@ -20,7 +23,7 @@ func TestSchemaIsUpToDate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkGolden(t, filepath.Join("..", "wasmatrix.schema.json"), schema)
+	clitest.Golden(t, filepath.Join("..", "wasmatrix.schema.json"), schema)
 }
 
 func TestComponentsMeanTheSameAsFlags(t *testing.T) {
@@ -45,7 +48,7 @@ func TestComponentsMeanTheSameAsFlags(t *testing.T) {
 			}
 			t.Setenv("WASMATRIX_MEMORY", "1GiB") // must not matter for a file
 			file, err := appfile.Parse("f", []byte("{app: a, components: {b: {module: m.wasm, "+settings+"}}}"),
-				appfile.Options{Settings: appSettings(), Similar: similar, Lookup: os.LookupEnv})
+				appfile.Options{Settings: appSettings(), Similar: usage.Similar, Lookup: os.LookupEnv})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -83,7 +86,7 @@ func TestWrongSettingsAreFoundWithoutACluster(t *testing.T) {
 		}
 		var stderr bytes.Buffer
 		code := Main([]string{"wasmatrix", "deploy", "--addr", "unix://" + filepath.Join(t.TempDir(), "none")}, io.Discard, &stderr, Build{})
-		if code != exitUsage || !strings.HasPrefix(stderr.String(), "error: wasmatrix.yml:"+want) {
+		if code != exit.Usage || !strings.HasPrefix(stderr.String(), "error: wasmatrix.yml:"+want) {
 			t.Errorf("%s: exit code %d, %swant %s", settings, code, &stderr, want)
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -33,11 +35,11 @@ type appSource struct {
 func variableFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
-			Name: "set", EnvVars: env("set"), KeepSpace: true,
+			Name: "set", EnvVars: flags.Env("set"), KeepSpace: true,
 			Usage: "set a variable of the app file, as `KEY=VALUE`; overrides the environment; repeatable",
 		},
 		&cli.StringSliceFlag{
-			Name: "env-file", EnvVars: env("env-file"),
+			Name: "env-file", EnvVars: flags.Env("env-file"),
 			Usage: "read variables of the app file from a `FILE` with lines KEY=VALUE; the environment overrides them; repeatable",
 		},
 	}
@@ -60,13 +62,13 @@ func findAppFile(given string) string {
 // readApp reads an app file with the variables of a command.
 func readApp(c *cli.Context, path string) (*appSource, error) {
 	if filepath.Ext(path) == ".wasm" {
-		return nil, usagef(c, "%s is a module, not an app file; start it with `wasmatrix run %[1]s`", path)
+		return nil, usage.Errorf(c, "%s is a module, not an app file; start it with `wasmatrix run %[1]s`", path)
 	}
 	text, err := textfile.Read(path)
 	if err != nil {
-		return nil, usagef(c, "read the app file: %s", err)
+		return nil, usage.Errorf(c, "read the app file: %s", err)
 	}
-	set, err := pairsOf(c, "set", c.StringSlice("set"))
+	set, err := flags.Pairs(c, "set", c.StringSlice("set"))
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +78,7 @@ func readApp(c *cli.Context, path string) (*appSource, error) {
 	}
 	maps.Copy(a.variables, set)
 	a.File, err = appfile.Parse(path, text, appfile.Options{
-		Settings: appSettings(), Similar: similar,
+		Settings: appSettings(), Similar: usage.Similar,
 		Lookup: func(name string) (string, bool) {
 			delete(set, name)
 			return a.variable(name)
@@ -95,7 +97,7 @@ func readEnvFiles(c *cli.Context) (map[string]string, error) {
 	for _, path := range c.StringSlice("env-file") {
 		text, err := textfile.Read(path)
 		if err != nil {
-			return nil, usagef(c, "--env-file: %s", err)
+			return nil, usage.Errorf(c, "--env-file: %s", err)
 		}
 		some, err := appfile.ParseEnv(path, text)
 		if err != nil {

@@ -10,6 +10,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -18,13 +21,13 @@ import (
 // stops them, and so does a reader that closes the pipe of stdout.
 func runAttached(ctx context.Context, c *client, req *startRequest) error {
 	if len(req.ids) > maxOutputs {
-		return usagef(c.Context, "--attach shows at most %d instances, not %d", maxOutputs, len(req.ids))
+		return usage.Errorf(c.Context, "--attach shows at most %d instances, not %d", maxOutputs, len(req.ids))
 	}
-	signaled, release := untilEnded(ctx, syscall.SIGPIPE)
+	signaled, release := exit.UntilEnded(ctx, syscall.SIGPIPE)
 	defer release()
 	ids := slices.Clone(req.ids)
 	started, failures, err := uploadAndStart(signaled, c, req)
-	if ended := exitOf(signaled); ended != nil {
+	if ended := exit.Of(signaled); ended != nil {
 		if req.asked {
 			stopAll(ctx, c, ids)
 		}
@@ -49,19 +52,19 @@ func runAttached(ctx context.Context, c *client, req *startRequest) error {
 		case <-signaled.Done():
 		case <-following.Done():
 		}
-		if exitOf(signaled) != nil && !stopAll(ctx, c, ids) {
+		if exit.Of(signaled) != nil && !stopAll(ctx, c, ids) {
 			cut() // their output may not end
 		}
 	}()
 	err = showToEnd(following, c, started)
 	cut()
 	<-stopped
-	switch ended := exitOf(signaled); {
+	switch ended := exit.Of(signaled); {
 	case ended != nil:
 		return ended
 	case errors.Is(err, syscall.EPIPE): // the signal is on its way
 		stopAll(ctx, c, ids)
-		return &exit{signal: syscall.SIGPIPE}
+		return &exit.Error{Signal: syscall.SIGPIPE}
 	case err != nil:
 		return err
 	}
@@ -125,9 +128,9 @@ func outcomeOf(id string, i *pb.Instance) error {
 	case i.ExitCode != nil && i.GetExitCode() == 0:
 		return nil
 	case i.ExitCode != nil:
-		return &exit{code: int(i.GetExitCode())}
+		return &exit.Error{Code: int(i.GetExitCode())}
 	case i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_STOPPED:
 		return rpc.Errorf(rpc.InvalidRequest, "instance %s was stopped", id)
 	}
-	return rpc.Errorf(rpc.InvalidRequest, "instance %s failed: %s", id, lastWord(api.FromInstance(i)))
+	return rpc.Errorf(rpc.InvalidRequest, "instance %s failed: %s", id, view.LastWord(api.FromInstance(i)))
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/logging"
 )
 
@@ -59,7 +60,7 @@ func (b *bundle) addLocked(name string, content []byte) error {
 
 func (b *bundle) addJSON(name string, v any) error {
 	var content bytes.Buffer
-	if err := printJSON(&content, v); err != nil {
+	if err := output.JSON(&content, v); err != nil {
 		return err
 	}
 	return b.add(name, content.Bytes())
@@ -69,7 +70,7 @@ func (b *bundle) addJSON(name string, v any) error {
 func (b *bundle) fail(format string, args ...any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.errs = append(b.errs, clean(fmt.Sprintf(format, args...)))
+	b.errs = append(b.errs, output.Clean(fmt.Sprintf(format, args...)))
 }
 
 // answered records a node whose files are in the archive.

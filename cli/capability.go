@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -11,6 +10,8 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -65,7 +66,7 @@ func capabilityCommand() *cli.Command {
 func grantCapability(ctx context.Context, c *client) error {
 	args := c.Args().Slice()
 	if len(args) < 2 {
-		return usagef(c.Context, "%s is missing", []string{"REF", "ID=PERM"}[len(args)])
+		return usage.Errorf(c.Context, "%s is missing", []string{"REF", "ID=PERM"}[len(args)])
 	}
 	grants, err := parseGrants(c.Context, args[1:])
 	if err != nil {
@@ -81,7 +82,7 @@ func grantCapability(ctx context.Context, c *client) error {
 func revokeCapability(ctx context.Context, c *client) error {
 	args := c.Args().Slice()
 	if len(args) < 2 {
-		return usagef(c.Context, "%s is missing", []string{"REF", "ID"}[len(args)])
+		return usage.Errorf(c.Context, "%s is missing", []string{"REF", "ID"}[len(args)])
 	}
 	var revoked []*pb.RevokeCapabilityRequest
 	for _, word := range args[1:] {
@@ -114,7 +115,7 @@ func revokeCapability(ctx context.Context, c *client) error {
 }
 
 func listCapabilities(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "REF")
+	args, err := usage.Exactly(c.Context, "REF")
 	if err != nil {
 		return err
 	}
@@ -128,13 +129,15 @@ func listCapabilities(ctx context.Context, c *client) error {
 func printGrants(c *client, i *pb.Instance) error {
 	grants := api.FromGrants(i.GetGrants())
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, grants)
+		return output.JSON(c.IO.Out, grants)
 	}
 	rows := make([][]string, 0, len(grants))
 	for _, g := range grants {
 		rows = append(rows, []string{g.CapabilityID, g.ProviderType, strings.Join(g.Permissions, ",")})
 	}
-	return table(c.IO.Out, []column{{heading: "CAPABILITY"}, {heading: "TYPE", spare: 1}, {heading: "PERMISSIONS"}}, rows)
+	return output.Table(c.IO.Out, []output.Column{
+		{Heading: "CAPABILITY"}, {Heading: "TYPE", Spare: 1}, {Heading: "PERMISSIONS"},
+	}, rows)
 }
 
 // parseGrants parses arguments of the form ID=PERM[,PERM...].
@@ -143,18 +146,9 @@ func parseGrants(c *cli.Context, words []string) ([]*pb.Grant, error) {
 	for _, word := range words {
 		g, err := capability.ParseGrant(word)
 		if err != nil {
-			return nil, usagef(c, "%s", err)
+			return nil, usage.Errorf(c, "%s", err)
 		}
 		grants = append(grants, g)
 	}
 	return grants, nil
-}
-
-// grantWords formats grants in the form in which the user gives them.
-func grantWords(grants []api.Capability) string {
-	words := make([]string, 0, len(grants))
-	for _, g := range grants {
-		words = append(words, fmt.Sprintf("%s=%s", g.CapabilityID, strings.Join(g.Permissions, ",")))
-	}
-	return strings.Join(words, " ")
 }

@@ -9,14 +9,18 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // changeMarks has the sign and the color of each kind of change.
-var changeMarks = map[string]struct{ sign, color string }{"added": {"+", green}, "changed": {"~", yellow}, "removed": {"-", red}}
+var changeMarks = map[string]struct{ sign, color string }{
+	"added": {"+", output.Green}, "changed": {"~", output.Yellow}, "removed": {"-", output.Red},
+}
 
 // changeLines describes the changes of a release, with the names of the app file.
-func changeLines(out screen, r *pb.Release) string {
+func changeLines(out output.Screen, r *pb.Release) string {
 	specs := map[string]*pb.InstanceSpec{}
 	for _, c := range r.GetComponents() {
 		specs[c.GetName()] = c.GetSpec()
@@ -24,7 +28,7 @@ func changeLines(out screen, r *pb.Release) string {
 	var b strings.Builder
 	for n, c := range api.FromRelease(r).Changes {
 		mark := changeMarks[c.Kind]
-		b.WriteString(out.paint(mark.color, mark.sign+" "+clean(c.Component)))
+		b.WriteString(out.Paint(mark.color, mark.sign+" "+output.Clean(c.Component)))
 		if count := max(c.Count, c.CountBefore); c.Kind != "changed" && count != 1 {
 			fmt.Fprintf(&b, " (%d instances)", count)
 		}
@@ -32,7 +36,7 @@ func changeLines(out screen, r *pb.Release) string {
 			fmt.Fprintf(&b, "\n    count: %d → %d", c.CountBefore, c.Count)
 		}
 		for _, path := range c.Fields {
-			b.WriteString("\n    " + clean(difference(path, r.GetChanges()[n].GetSpecBefore(), specs[c.Component])))
+			b.WriteString("\n    " + output.Clean(difference(path, r.GetChanges()[n].GetSpecBefore(), specs[c.Component])))
 		}
 		b.WriteString("\n")
 	}
@@ -68,15 +72,15 @@ func settingText(spec *pb.InstanceSpec, path string) string {
 	}
 	switch i := api.FromInstance(&pb.Instance{Spec: spec, Grants: spec.GetGrants()}); path {
 	case "module_hash":
-		return i.ModuleHash[:min(len(i.ModuleHash), shortestHash)]
+		return i.ModuleHash[:min(len(i.ModuleHash), output.ShortestHash)]
 	case "args":
-		return quoted(i.Args)
+		return output.Quoted(i.Args)
 	case "http":
-		return routeWords(i.HTTP)
+		return view.RouteWords(i.HTTP)
 	case "grants":
-		return grantWords(i.Capabilities)
+		return view.GrantWords(i.Capabilities)
 	case "files":
-		return mounts(i.Files)
+		return view.Mounts(i.Files)
 	case "on_partition":
 		return i.OnPartition
 	case "restart_policy.policy_type":
@@ -102,7 +106,7 @@ func fieldText(m protoreflect.Message, path string) string {
 		}
 		return fieldText(m.Get(f).Message(), rest)
 	case strings.HasSuffix(name, "_bytes"):
-		return formatSize(m.Get(f).Uint())
+		return output.Size(m.Get(f).Uint())
 	}
 	return m.Get(f).String()
 }

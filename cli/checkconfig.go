@@ -7,6 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/node"
 )
 
@@ -16,9 +18,9 @@ func checkConfig(c *cli.Context, build Build) error {
 	s, err := checkedSettings(c, build)
 	if wrong, ok := errors.AsType[*settingsError](err); ok {
 		for _, problem := range wrong.problems {
-			fmt.Fprintln(c.App.Writer, clean(problem))
+			fmt.Fprintln(c.App.Writer, output.Clean(problem))
 		}
-		return usagef(c, "invalid configuration: %s; the node would not start", count(len(wrong.problems), "problem"))
+		return usage.Errorf(c, "invalid configuration: %s; the node would not start", output.Count(len(wrong.problems), "problem"))
 	}
 	if err != nil {
 		return err
@@ -33,7 +35,7 @@ func checkConfig(c *cli.Context, build Build) error {
 	if rows == nil {
 		return nil
 	}
-	return table(c.App.Writer, []column{{heading: "SETTING"}, {heading: "VALUE", least: 10}, {heading: "FROM"}}, rows)
+	return output.Table(c.App.Writer, []output.Column{{Heading: "SETTING"}, {Heading: "VALUE", Least: 10}, {Heading: "FROM"}}, rows)
 }
 
 // checkedSettings reads the settings, and validates them and the files and directories that they
@@ -58,11 +60,4 @@ func checkedSettings(c *cli.Context, build Build) (*settings, error) {
 		return nil, s.usage(wrong)
 	}
 	return s, nil
-}
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

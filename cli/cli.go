@@ -1,23 +1,23 @@
 package cli
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/charmbracelet/x/ansi"
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/tracing"
 )
@@ -28,38 +28,29 @@ type Build struct {
 	Commit  string
 }
 
-// Exit codes.
-const (
-	exitDone      = 0
-	exitFailed    = 1
-	exitUsage     = 2
-	exitDifferent = 3 // deploy --plan --exit-code has found differences
-	exitUnsettled = 4 // an app may run neither as before nor as requested
-)
-
 // Main runs one command line and returns the exit code. args starts with the program name.
 func Main(args []string, stdout, stderr io.Writer, build Build) int {
 	cli.FlagStringer = flagHelp
 	app := newApp(stdout, stderr, build)
-	args, err := tidy(app, clientFlags(), args)
+	args, err := flags.Tidy(app, clientFlags(), args)
 	if err == nil {
-		keepTyped(app, args)
+		flags.KeepTyped(app, args)
 		ignoreVariablesOfRun(app)
 		err = app.Run(args)
 	}
 	if err == nil {
-		return exitDone
+		return exit.Done
 	}
-	if ended, ok := errors.AsType[*exit](err); ok {
-		return ended.end()
+	if ended, ok := errors.AsType[*exit.Error](err); ok {
+		return ended.End()
 	}
 	asLog := logsJSON(args, err)
-	usage, wrong := errors.AsType[*usageError](err)
+	mistake, wrong := errors.AsType[*usage.Error](err)
 	if _, ok := errors.AsType[cli.ExitCoder](err); ok && !wrong { // such as `help` for an unknown command
-		usage, wrong = &usageError{command: "wasmatrix", message: err.Error()}, true
+		mistake, wrong = &usage.Error{Command: "wasmatrix", Message: err.Error()}, true
 	}
 	if wrong {
-		err = rpc.Errorf(rpc.InvalidRequest, "%w", usage)
+		err = rpc.Errorf(rpc.InvalidRequest, "%w", mistake)
 	}
 	if _, node := errors.AsType[*agentError](err); !node {
 		err = localError(err)
@@ -68,20 +59,20 @@ func Main(args []string, stdout, stderr io.Writer, build Build) int {
 	problems, inFile := errors.AsType[appfile.Problems](err)
 	switch {
 	case wantsJSON(args):
-		printJSON(stderr, api.FromError(err)) //nolint:errcheck // there is no other place to report it
+		output.JSON(stderr, api.FromError(err)) //nolint:errcheck // there is no other place to report it
 	case asLog:
 		slog.New(slog.NewJSONHandler(stderr, nil)).Error("the node can't run", "err", e.Message, "code", e.Code)
 	case inFile:
 		for _, p := range problems {
-			printErrorLine(stderr, fmt.Sprintf("%s (%s)", p, e.Code))
+			output.ErrorLine(stderr, fmt.Sprintf("%s (%s)", p, e.Code))
 		}
 	default:
-		printErrorLine(stderr, fmt.Sprintf("%s (%s)", e.Message, e.Code))
+		output.ErrorLine(stderr, fmt.Sprintf("%s (%s)", e.Message, e.Code))
 		if id := e.Details[tracing.CorrelationKey]; e.Code == rpc.Internal && id != "" {
-			fmt.Fprintf(stderr, "for details, search the logs of the nodes for correlation id %s\n", clean(id))
+			fmt.Fprintf(stderr, "for details, search the logs of the nodes for correlation id %s\n", output.Clean(id))
 		}
 		if wrong {
-			fmt.Fprintf(stderr, "run `%s --help` for usage\n", usage.command)
+			fmt.Fprintf(stderr, "run `%s --help` for usage\n", mistake.Command)
 		}
 	}
 	return exitCodeOf(e, wrong || inFile)
@@ -92,15 +83,11 @@ func Main(args []string, stdout, stderr io.Writer, build Build) int {
 func exitCodeOf(e *rpc.Error, mistake bool) int {
 	switch {
 	case mistake:
-		return exitUsage
+		return exit.Usage
 	case e.Details[unsettled] != "":
-		return exitUnsettled
+		return exit.Unsettled
 	}
-	return exitFailed
-}
-
-func printErrorLine(stderr io.Writer, text string) {
-	fmt.Fprintf(stderr, "%s %s\n", screenOf(stderr).paint(red, "error:"), clean(text))
+	return exit.Failed
 }
 
 // helpWidth is the width of descriptions in the help of a command.
@@ -114,29 +101,6 @@ func flagHelp(f cli.Flag) string {
 	name, usage, _ := strings.Cut(flagOnOneLine(f), "\t")
 	name, _, _ = strings.Cut(name, " [ ") // the library repeats the name of a repeatable flag
 	return name + "\n" + ansi.Wrap(usage, helpWidth, "")
-}
-
-// usageError reports a command line that can't be parsed or makes no sense.
-type usageError struct {
-	command string // whose help explains the right usage, such as "wasmatrix node drain"
-	message string
-	cause   error // may be nil
-}
-
-func (e *usageError) Error() string { return e.message }
-
-func (e *usageError) Unwrap() error { return e.cause }
-
-func usagef(c *cli.Context, format string, args ...any) error {
-	return &usageError{command: commandName(c), message: fmt.Sprintf(format, args...)}
-}
-
-// commandName returns the full name of the command, such as "wasmatrix node drain".
-func commandName(c *cli.Context) string {
-	if c.Command != nil && c.Command.HelpName != "" {
-		return c.Command.HelpName
-	}
-	return c.App.Name
 }
 
 func newApp(stdout, stderr io.Writer, build Build) *cli.App {
@@ -200,7 +164,7 @@ func complete(c *cli.Command, above string) {
 	}
 }
 
-func wrongFlags(c *cli.Context, err error, _ bool) error { return usagef(c, "%s", err) }
+func wrongFlags(c *cli.Context, err error, _ bool) error { return usage.Errorf(c, "%s", err) }
 
 // atRoot handles a command line without a known command.
 func atRoot(build Build) cli.ActionFunc {
@@ -208,10 +172,10 @@ func atRoot(build Build) cli.ActionFunc {
 		switch {
 		case c.Args().Present():
 			message := fmt.Sprintf("unknown command %q", c.Args().First())
-			if best := similar(c.Args().First(), commandNames(c.App.Commands)); best != "" {
+			if best := usage.Similar(c.Args().First(), commandNames(c.App.Commands)); best != "" {
 				message += fmt.Sprintf("; did you mean %q?", best)
 			}
-			return &usageError{command: c.App.Name, message: message}
+			return &usage.Error{Command: c.App.Name, Message: message}
 		case c.Bool("version"):
 			return printVersion(c.App.Writer, build, false)
 		default:
@@ -224,37 +188,25 @@ func atRoot(build Build) cli.ActionFunc {
 func atGroup(c *cli.Context) error {
 	names := commandNames(c.Command.Subcommands)
 	given := c.Args().First()
-	best := similar(given, names)
+	best := usage.Similar(given, names)
 	switch {
 	case given == "":
-		return usagef(c, "%s needs a command: %s", c.Command.Name, strings.Join(names, ", "))
+		return usage.Errorf(c, "%s needs a command: %s", c.Command.Name, strings.Join(names, ", "))
 	case best != "":
-		return usagef(c, "%s has no command %q; did you mean %q?", c.Command.Name, given, best)
+		return usage.Errorf(c, "%s has no command %q; did you mean %q?", c.Command.Name, given, best)
 	}
-	return usagef(c, "%s has no command %q; choose one of %s", c.Command.Name, given, strings.Join(names, ", "))
+	return usage.Errorf(c, "%s has no command %q; choose one of %s", c.Command.Name, given, strings.Join(names, ", "))
 }
 
 // commandNames returns the names of the commands that users should know.
 func commandNames(commands []*cli.Command) []string {
 	var names []string
 	for _, c := range commands {
-		if documented(c) {
+		if usage.Documented(c) {
 			names = append(names, c.Name)
 		}
 	}
 	return names
-}
-
-// exactly returns the arguments, or a usage error unless there is one for each name.
-func exactly(c *cli.Context, names ...string) ([]string, error) {
-	args := c.Args().Slice()
-	switch {
-	case len(args) < len(names):
-		return nil, usagef(c, "%s is missing", names[len(args)])
-	case len(args) > len(names):
-		return nil, usagef(c, "unexpected argument %q", args[len(names)])
-	}
-	return args, nil
 }
 
 // wantsJSON reports whether a command line asks for JSON output, even if it can't be parsed.
@@ -274,7 +226,7 @@ func valueOf(args []string, names ...string) string {
 	if end := slices.Index(args, "--"); end >= 0 {
 		args = args[:end]
 	}
-	given := os.Getenv(envName(names[0]))
+	given := os.Getenv(flags.EnvName(names[0]))
 	for i, arg := range args {
 		name, value, joined := strings.Cut(arg, "=")
 		flag := strings.TrimPrefix(strings.TrimPrefix(name, "-"), "-")
@@ -287,28 +239,4 @@ func valueOf(args []string, names ...string) string {
 		given = value
 	}
 	return given
-}
-
-func printJSON(w io.Writer, v any) error { return writeJSON(w, v, "  ") }
-
-// printJSONLine prints one object on one line.
-func printJSONLine(w io.Writer, v any) error { return writeJSON(w, v, "") }
-
-// terminalControls matches control characters that encoding/json doesn't escape, although some
-// terminals obey them.
-var terminalControls = regexp.MustCompile(`[\x7f-\x{9f}]`)
-
-func writeJSON(w io.Writer, v any, indent string) error {
-	var b bytes.Buffer
-	encoder := json.NewEncoder(&b)
-	encoder.SetEscapeHTML(false)
-	encoder.SetIndent("", indent)
-	if err := encoder.Encode(v); err != nil {
-		return err
-	}
-	_, err := w.Write(terminalControls.ReplaceAllFunc(b.Bytes(), func(c []byte) []byte {
-		r, _ := utf8.DecodeRune(c)
-		return fmt.Appendf(nil, `\u%04x`, r)
-	}))
-	return err
 }

@@ -10,6 +10,9 @@ import (
 	"google.golang.org/grpc"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/tracing"
@@ -27,7 +30,7 @@ func localNode() (addr string, ok bool) {
 
 // localDir returns the data directory in which commands look for a node.
 func localDir() (string, error) {
-	if dir := os.Getenv(envName("data-dir")); dir != "" {
+	if dir := os.Getenv(flags.EnvName("data-dir")); dir != "" {
 		return dir, nil
 	}
 	return dataDir()
@@ -42,7 +45,7 @@ const defaultTimeout = 10 * time.Second
 type client struct {
 	*cli.Context // the command's flags and arguments
 
-	IO      IO
+	IO      output.IO
 	to      destination
 	timeout time.Duration // how long the cluster may not answer
 
@@ -65,47 +68,30 @@ type client struct {
 
 // newClient returns a client with the default timeout. It can't make calls before it has dialed.
 func newClient(cc *cli.Context) *client {
-	return &client{Context: cc, IO: IO{Out: cc.App.Writer, Err: cc.App.ErrWriter}, timeout: defaultTimeout}
+	return &client{Context: cc, IO: output.IO{Out: cc.App.Writer, Err: cc.App.ErrWriter}, timeout: defaultTimeout}
 }
 
 // clientFlags returns the command's own flags, followed by those that all client commands have.
 func clientFlags(own ...cli.Flag) []cli.Flag {
 	return append(own,
 		&cli.StringFlag{
-			Name: "addr", DefaultText: "the node on this host, else " + defaultAddr, EnvVars: env("addr"),
+			Name: "addr", DefaultText: "the node on this host, else " + defaultAddr, EnvVars: flags.Env("addr"),
 			Usage: "RPC `ADDRESS` of any node of the cluster; the port may be missing if it is 7401",
 		},
 		&cli.StringFlag{
-			Name: "token", DefaultText: "from the last login", EnvVars: env("token"),
+			Name: "token", DefaultText: "from the last login", EnvVars: flags.Env("token"),
 			Usage: "`TOKEN` of a user; @FILE reads it from a file",
 		},
-		outputFlag(),
+		flags.Output(),
 		&cli.StringFlag{
-			Name: "correlation-id", DefaultText: "random", EnvVars: env("correlation-id"),
+			Name: "correlation-id", DefaultText: "random", EnvVars: flags.Env("correlation-id"),
 			Usage: "`ID` of the request in logs, errors and events",
 		},
 		&cli.GenericFlag{
-			Name: "timeout", Value: duration(defaultTimeout), EnvVars: env("timeout"),
+			Name: "timeout", Value: flags.Duration(defaultTimeout), EnvVars: flags.Env("timeout"),
 			Usage: "give up after this `TIME`; until then, requests are retried while there is no leader",
 		},
 	)
-}
-
-func outputFlag() cli.Flag {
-	return &cli.StringFlag{
-		Name: "output", Aliases: []string{"o"}, Value: "table", EnvVars: env("output"),
-		Usage: "output `FORMAT`: table or json",
-	}
-}
-
-// jsonAsked reports whether --output asks for JSON.
-func jsonAsked(c *cli.Context) (bool, error) {
-	switch format := c.String("output"); format {
-	case "json", "table", "": // empty if the environment variable is
-		return format == "json", nil
-	default:
-		return false, usagef(c, "--output %q: must be table or json", format)
-	}
 }
 
 // asClient returns an action that connects to a node and calls do.
@@ -113,18 +99,18 @@ func asClient(do func(ctx context.Context, c *client) error) cli.ActionFunc {
 	return func(cc *cli.Context) (err error) {
 		c := newClient(cc)
 		c.timeout = cc.Duration("timeout")
-		if c.IO.JSON, err = jsonAsked(cc); err != nil {
+		if c.IO.JSON, err = flags.JSONAsked(cc); err != nil {
 			return err
 		}
 		if c.timeout <= 0 {
-			return usagef(cc, "--timeout %s: must be positive", c.timeout)
+			return usage.Errorf(cc, "--timeout %s: must be positive", c.timeout)
 		}
 		to, err := destinationOf(cc.String("addr"), cc.String("token"))
 		if err != nil {
 			return err
 		}
 		if err := rpc.CheckAddr(to.addr); err != nil {
-			return usagef(cc, "--addr: %s", err)
+			return usage.Errorf(cc, "--addr: %s", err)
 		}
 		c.dial(to)
 		defer c.Close()
@@ -173,7 +159,7 @@ func (c *client) correlated(ctx context.Context) (context.Context, error) {
 	case id == "":
 		id = tracing.NewCorrelationID()
 	case !tracing.FitCorrelationID(id):
-		return nil, usagef(c.Context, "--correlation-id %q: must be 1 to 128 printable ASCII characters without spaces", id)
+		return nil, usage.Errorf(c.Context, "--correlation-id %q: must be 1 to 128 printable ASCII characters without spaces", id)
 	}
 	return tracing.WithCorrelationID(ctx, id), nil
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -123,28 +121,5 @@ func TestInstanceThatCrashedAtOnceFailsTheRun(t *testing.T) {
 	if err := crashOf([]*pb.Instance{running, crashed}); err == nil ||
 		err.Error() != "1 of 2 instances crashed immediately; b: exit code 7; run `wasmatrix logs b` to see its output" {
 		t.Errorf("among others: %v", err)
-	}
-}
-
-func TestFirstSignalLeavesTheClusterAndSecondExits(t *testing.T) {
-	exited := make(chan int, 1)
-	ctx, stop := untilSignal(t.Context(), func(code int) { exited <- code })
-	defer stop()
-	self, err := os.FindProcess(os.Getpid())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := self.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	<-ctx.Done()
-	if !errors.Is(context.Cause(ctx), errSignal) {
-		t.Errorf("the cause is %v", context.Cause(ctx))
-	}
-	if err := self.Signal(syscall.SIGINT); err != nil {
-		t.Fatal(err)
-	}
-	if code := <-exited; code != 1 {
-		t.Errorf("exit code %d, want 1", code)
 	}
 }

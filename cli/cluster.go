@@ -3,17 +3,15 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
-	"maps"
-	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -26,12 +24,12 @@ func membersCommand() *cli.Command {
 		Description: "Shows the leader's view. Without a leader, it shows the view of the node at --addr.",
 		Flags: clientFlags(
 			&cli.BoolFlag{
-				Name: "load", EnvVars: env("load"),
+				Name: "load", EnvVars: flags.Env("load"),
 				Usage: "show reserved and maximum resources, and what the node processes use",
 			},
 		),
 		Action: asClient(func(ctx context.Context, c *client) error {
-			if _, err := exactly(c.Context); err != nil {
+			if _, err := usage.Exactly(c.Context); err != nil {
 				return err
 			}
 			resp, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
@@ -40,7 +38,7 @@ func membersCommand() *cli.Command {
 			}
 			members := api.FromMembers(resp.GetMembers())
 			if c.IO.JSON {
-				return printJSON(c.IO.Out, members)
+				return output.JSON(c.IO.Out, members)
 			}
 			for _, m := range members {
 				if m.Vitals != nil && m.Vitals.DiskProblem != "" {
@@ -51,59 +49,11 @@ func membersCommand() *cli.Command {
 				defer c.IO.Note("%s", text)
 			}
 			if c.Bool("load") {
-				return loadTable(c.IO.Out, members)
+				return view.LoadTable(c.IO.Out, members)
 			}
-			return memberTable(c.IO.Out, members)
+			return view.MemberTable(c.IO.Out, members)
 		}),
 	}
-}
-
-func memberTable(w io.Writer, members []api.Member) error {
-	rows := make([][]string, 0, len(members))
-	for _, m := range members {
-		rows = append(rows, []string{
-			m.Name, m.Role, m.State, fmt.Sprint(m.Instances), m.GossipAddr, m.RPCAddr, m.HTTPAddr, pairs(m.Labels), m.Version,
-		})
-	}
-	return table(w, []column{
-		{heading: "NAME"}, {heading: "ROLE"}, {heading: "STATE", states: true}, {heading: "INSTANCES", spare: 1},
-		{heading: "GOSSIP", spare: 5}, {heading: "RPC"}, {heading: "HTTP", spare: 3}, {heading: "LABELS", least: 12, spare: 2},
-		{heading: "VERSION", least: 8, spare: 4},
-	}, rows)
-}
-
-func loadTable(w io.Writer, members []api.Member) error {
-	rows := make([][]string, 0, len(members))
-	for _, m := range members {
-		row := []string{
-			m.Name, m.Role, m.State, fmt.Sprintf("%d/%d", m.Instances, m.MaxInstances),
-			formatSize(m.CommittedMemoryBytes) + "/" + formatSize(m.MaxMemoryBytes), promised(m), "", "", "", "", "", pairs(m.Labels),
-		}
-		if v := m.Vitals; v != nil {
-			up := time.Duration(v.UpSeconds * float64(time.Second))
-			copy(row[6:], []string{
-				fmt.Sprintf("%.2f/%d", v.CPUUsedCores, v.CPUCores), formatSize(v.ResidentBytes),
-				fmt.Sprint(v.Starts), fmt.Sprint(v.Crashes), lasted(up),
-			})
-		}
-		rows = append(rows, row)
-	}
-	return table(w, []column{
-		{heading: "NAME"}, {heading: "ROLE", spare: 3}, {heading: "STATE", states: true},
-		{heading: "INSTANCES"}, {heading: "COMMITTED"}, {heading: "PROMISED", spare: 6}, {heading: "CPU"}, {heading: "RESIDENT"},
-		{heading: "STARTS", spare: 4}, {heading: "CRASHES", spare: 2}, {heading: "UP", spare: 5},
-		{heading: "LABELS", least: 12, spare: 1},
-	}, rows)
-}
-
-// promised returns the reserved and the maximum CPU of a node in cores, or an empty string if its
-// version reserves none.
-func promised(m api.Member) string {
-	if m.MaxCPUMillicores == 0 {
-		return ""
-	}
-	cores := func(millicores uint32) string { return strconv.FormatFloat(float64(millicores)/1000, 'f', -1, 64) }
-	return cores(m.CommittedCPUMillicores) + "/" + cores(m.MaxCPUMillicores)
 }
 
 func statusCommand() *cli.Command {
@@ -114,11 +64,11 @@ func statusCommand() *cli.Command {
 		Description: "Without a leader, a voter answers from its copy of the records. The command then ends with the error\n" +
 			"NO_LEADER, and a warning says what to do.",
 		Flags: clientFlags(&cli.BoolFlag{
-			Name: "alive", EnvVars: env("alive"),
+			Name: "alive", EnvVars: flags.Env("alive"),
 			Usage: "only check that the node responds, for container health checks; it may lack a leader",
 		}),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
-			if _, err := exactly(c.Context); err != nil {
+			if _, err := usage.Exactly(c.Context); err != nil {
 				return err
 			}
 			if c.Bool("alive") {
@@ -142,9 +92,9 @@ func statusCommand() *cli.Command {
 
 func printStatus(c *client, status api.Status) error {
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, status)
+		return output.JSON(c.IO.Out, status)
 	}
-	return statusFields(c.IO.Out, status)
+	return view.StatusFields(c.IO.Out, status)
 }
 
 // checkAlive returns an error if the node doesn't respond. Restarting a node because the cluster
@@ -157,45 +107,10 @@ func checkAlive(ctx context.Context, c *client) error {
 		return err
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, map[string]bool{"alive": true})
+		return output.JSON(c.IO.Out, map[string]bool{"alive": true})
 	}
 	_, err = fmt.Fprintln(c.IO.Out, "the node is alive")
 	return err
-}
-
-func statusFields(w io.Writer, s api.Status) error {
-	var instances []string
-	for _, word := range slices.Sorted(maps.Keys(s.Instances)) {
-		instances = append(instances, fmt.Sprintf("%d %s", s.Instances[word], word))
-	}
-	if instances == nil {
-		instances = []string{"none"}
-	}
-	leader := s.Leader.Name
-	if s.Copy != nil {
-		leader = "none"
-	}
-	recovering := ""
-	if s.Recovering {
-		recovering = "the new leader is still collecting the state of the nodes"
-	}
-	all := []field{
-		{"cluster", s.ClusterName},
-		{"cluster id", s.ClusterID},
-		{"leader", leader},
-		{"term", fmt.Sprint(s.Term)},
-		{"recovering", recovering},
-		{"no answer yet", strings.Join(s.MissingNodes, ", ")},
-		{"voters", strings.Join(s.Voters, ", ")},
-		{"copies", strings.Join(append([]string{s.CopiesText()}, s.Lacks()...), "; ")},
-		{"members", fmt.Sprintf("%d alive, %d dead, %d left", s.Members.Alive, s.Members.Dead, s.Members.Left)},
-		{"instances", strings.Join(instances, ", ")},
-		{"version", s.Version},
-	}
-	for _, text := range s.Warnings {
-		all = append(all, field{"warning", text})
-	}
-	return fields(w, all)
 }
 
 func nodeCommand() *cli.Command {
@@ -213,7 +128,7 @@ func nodeCommand() *cli.Command {
 					"A drain ends when the node restarts, or with `wasmatrix node resume`. For maintenance with\n" +
 					"reboots, use --until-resume.",
 				Flags: clientFlags(&cli.BoolFlag{
-					Name: "until-resume", EnvVars: env("until-resume"),
+					Name: "until-resume", EnvVars: flags.Env("until-resume"),
 					Usage: "keep the node drained until `wasmatrix node resume`, also if it restarts",
 				}),
 				Action: asClient(drain),
@@ -254,7 +169,7 @@ type unmoved struct {
 }
 
 func drain(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "NAME")
+	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
@@ -282,17 +197,18 @@ func printDrained(c *client, node string, resp *pb.DrainNodeResponse) error {
 		for _, f := range resp.GetUnmoved() {
 			answer.Unmoved = append(answer.Unmoved, unmoved{f.GetInstanceId(), f.GetErrorCode(), f.GetMessage()})
 		}
-		return printJSON(c.IO.Out, answer)
+		return output.JSON(c.IO.Out, answer)
 	}
-	_, err := fmt.Fprintf(c.IO.Out, "node %s accepts no new instances; moved %d instances\n", clean(node), len(resp.GetMoved()))
+	_, err := fmt.Fprintf(c.IO.Out, "node %s accepts no new instances; moved %d instances\n", output.Clean(node),
+		len(resp.GetMoved()))
 	if err != nil || len(resp.GetMoved()) == 0 {
 		return err
 	}
-	return printInstances(c.IO.Out, false, api.FromInstances(resp.GetMoved()))
+	return view.Instances(c.IO.Out, false, api.FromInstances(resp.GetMoved()))
 }
 
 func resume(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "NAME")
+	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
@@ -300,8 +216,8 @@ func resume(ctx context.Context, c *client) error {
 		return err
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, drained{Node: args[0], State: "alive", Moved: []api.Instance{}, Unmoved: []unmoved{}})
+		return output.JSON(c.IO.Out, drained{Node: args[0], State: "alive", Moved: []api.Instance{}, Unmoved: []unmoved{}})
 	}
-	_, err = fmt.Fprintf(c.IO.Out, "node %s accepts new instances again\n", clean(args[0]))
+	_, err = fmt.Fprintf(c.IO.Out, "node %s accepts new instances again\n", output.Clean(args[0]))
 	return err
 }

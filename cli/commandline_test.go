@@ -4,9 +4,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
 func TestCommandLinesAreReadAsPeopleTypeThem(t *testing.T) {
@@ -35,7 +38,7 @@ func TestCommandLinesAreReadAsPeopleTypeThem(t *testing.T) {
 		"logs web -h":                            "logs --help",
 		"logs web -h --help=no":                  "logs --help --help=false -- web",
 	} {
-		got, err := tidy(tree(), clientFlags(), strings.Fields("wasmatrix "+typed))
+		got, err := flags.Tidy(tree(), clientFlags(), strings.Fields("wasmatrix "+typed))
 		if line := strings.Join(got[1:], " "); err != nil || line != want {
 			t.Errorf("%s is read as %s, %v; want %s", typed, line, err, want)
 		}
@@ -61,7 +64,7 @@ func TestWrongFlagsAreExplained(t *testing.T) {
 		"run --count many x.wasm":     `--count "many": must be a whole number such as 3`,
 		"ps --al --addr x --timeot 2": "unknown flag --al; did you mean --all?",
 	} {
-		if _, err := tidy(tree(), clientFlags(), strings.Fields("wasmatrix "+typed)); err == nil || err.Error() != want {
+		if _, err := flags.Tidy(tree(), clientFlags(), strings.Fields("wasmatrix "+typed)); err == nil || err.Error() != want {
 			t.Errorf("%s: %v\nwant %s", typed, err, want)
 		}
 	}
@@ -71,12 +74,12 @@ func TestVariablesAreReadLikeFlags(t *testing.T) {
 	t.Setenv("WASMATRIX_ALL", "yes\r")
 	t.Setenv("WASMATRIX_OUTPUT", `"JSON"`)
 	t.Setenv("WASMATRIX_TIMEOUT", "\ufeff1d")
-	args, err := tidy(tree(), clientFlags(), []string{"wasmatrix", "ps"})
+	args, err := flags.Tidy(tree(), clientFlags(), []string{"wasmatrix", "ps"})
 	if err != nil || !wantsJSON(args) {
 		t.Errorf("%q, %v", args, err)
 	}
 	t.Setenv("WASMATRIX_LIMIT", "x")
-	if _, err := tidy(tree(), clientFlags(), []string{"wasmatrix", "ps"}); err == nil ||
+	if _, err := flags.Tidy(tree(), clientFlags(), []string{"wasmatrix", "ps"}); err == nil ||
 		err.Error() != `WASMATRIX_LIMIT="x": must be a whole number such as 3` {
 		t.Error(err)
 	}
@@ -94,7 +97,7 @@ func TestUnknownCommandsAreCorrected(t *testing.T) {
 		if n := slices.IndexFunc(commands, func(one *cli.Command) bool { return one.Name == c.group }); n >= 0 {
 			commands = commands[n].Subcommands
 		}
-		if got := similar(c.typed, commandNames(commands)); got != c.want {
+		if got := usage.Similar(c.typed, commandNames(commands)); got != c.want {
 			t.Errorf("%s %s is corrected to %q, want %q", c.group, c.typed, got, c.want)
 		}
 	}
@@ -111,51 +114,9 @@ func TestSynonymsNameCommandsOrFlags(t *testing.T) {
 			known[f.Names()[0]] = true
 		}
 	}
-	for _, set := range synonyms {
+	for _, set := range usage.Synonyms {
 		if !known[set[0]] {
 			t.Errorf("there is neither a command nor a flag %s", set[0])
-		}
-	}
-}
-
-func TestValuesHaveTheFormsThatPeopleKnow(t *testing.T) {
-	for text, want := range map[string]time.Duration{
-		"10s": 10 * time.Second, "10": 10 * time.Second, "0": 0, "1.5": 1500 * time.Millisecond, "1h30m": 90 * time.Minute,
-		"1d": 24 * time.Hour, "1d12h": 36 * time.Hour, "0.5d": 12 * time.Hour, "2w": 14 * 24 * time.Hour, "-1d": -24 * time.Hour,
-		"10 S": 10 * time.Second, "'30s'": 30 * time.Second, "\ufeff5m\n": 5 * time.Minute,
-	} {
-		d := duration(0)
-		if err := d.Set(text); err != nil || d.value != want {
-			t.Errorf("%q is %s, %v; want %s", text, d, err, want)
-		}
-	}
-	for text, want := range map[string]uint64{
-		"500": 500, "0.5": 500, ".25": 250, "1.0": 1000, "2.5": 2500, "500m": 500, "0": 0, "0.0": 0, `"100"`: 100,
-	} {
-		n := millicores()
-		if err := n.Set(text); err != nil || n.value != want {
-			t.Errorf("%q are %d millicores, %v; want %d", text, n.value, err, want)
-		}
-	}
-	for text, want := range map[string]uint64{"5e9": 5_000_000_000, "5_000": 5000, "7\n": 7, "0x10": 16, "0": 0} {
-		n := natural()
-		if err := n.Set(text); err != nil || n.value != want {
-			t.Errorf("%q is %d, %v; want %d", text, n.value, err, want)
-		}
-	}
-	for _, text := range []string{"", "soon", "1x", "d", "1.2.3d", "1e3", "inf", "99999999w"} {
-		if d, err := parseDuration(text); err == nil {
-			t.Errorf("%q is the duration %s", text, d)
-		}
-	}
-	for _, text := range []string{"", "half", "0.0001", "-0.5", "0,5", "1e300", "inf.", "0100", "50%"} {
-		if n := millicores(); n.Set(text) == nil {
-			t.Errorf("%q are %d millicores", text, n.value)
-		}
-	}
-	for _, text := range []string{"e9", "5e99", "5e-1", "-1", "1.5e3", "3.0"} {
-		if n := natural(); n.Set(text) == nil {
-			t.Errorf("%q is %d", text, n.value)
 		}
 	}
 }
@@ -179,7 +140,7 @@ func TestEmptyVariableRemovesTheConstraintsInAnUpdate(t *testing.T) {
 		changing = changingFlags(c)
 		return nil
 	}
-	args, err := tidy(app, clientFlags(), strings.Fields("wasmatrix update web m.wasm"))
+	args, err := flags.Tidy(app, clientFlags(), strings.Fields("wasmatrix update web m.wasm"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -196,7 +157,7 @@ func TestCommandLinesWithoutACommandPrintTheHelp(t *testing.T) {
 	for _, args := range [][]string{{"help", ""}, {"--help=false"}, {"--version=false"}} {
 		var said strings.Builder
 		code := Main(append([]string{"wasmatrix"}, args...), &said, &said, Build{})
-		if code != exitDone || !strings.Contains(said.String(), "USAGE:") {
+		if code != exit.Done || !strings.Contains(said.String(), "USAGE:") {
 			t.Errorf("%q has exit code %d: %s", args, code, &said)
 		}
 	}

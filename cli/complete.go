@@ -11,8 +11,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
 )
 
 // completer suggests completions for a command line. It derives them from the command tree, so that
@@ -34,19 +35,6 @@ type proposals struct {
 	words []proposal
 	files string // also complete file names: "wasm" or "any" for files, "dirs" for directories
 	glued bool   // don't add a space after the word, since it is incomplete
-}
-
-// values lists the values of flags that accept only a few.
-var values = map[string][]string{
-	"output":         {"table", "json"},
-	"restart":        {"never", "always", "on-failure"},
-	"on-partition":   {"keep", "stop"},
-	"log-level":      {"debug", "info", "warn", "error"},
-	"log-format":     {"text", "json"},
-	"gossip-profile": {"lan", "local"},
-	"ingress-log":    {"off", "common", "json"},
-	"status":         api.Statuses(),
-	"sort":           api.Sorts(),
 }
 
 // propose completes the last word of a command line. The first word is the program's name.
@@ -106,7 +94,7 @@ func (c *completer) read(words []string) *line {
 			case f == nil:
 			case joined:
 				l.given[f.Names()[0]] = value
-			case takesValue(f):
+			case flags.TakesValue(f):
 				l.pending = f
 			default:
 				l.given[f.Names()[0]] = ""
@@ -131,7 +119,7 @@ func (l *line) flag(word string) cli.Flag {
 	if l.command == nil {
 		return nil
 	}
-	return flagOf(l.command.Flags, strings.TrimLeft(word, "-"))
+	return flags.Find(l.command.Flags, strings.TrimLeft(word, "-"))
 }
 
 func (l *line) has(flag string) bool {
@@ -139,28 +127,18 @@ func (l *line) has(flag string) bool {
 	return given
 }
 
-func takesValue(f cli.Flag) bool {
-	doc, ok := f.(cli.DocGenerationFlag)
-	return ok && doc.TakesValue()
-}
-
 func (l *line) flags() proposals {
 	words := []proposal{{"--help", "show help"}}
 	if l.command != nil {
 		for _, f := range l.command.Flags {
 			doc, ok := f.(cli.DocGenerationFlag)
-			if _, again := l.given[f.Names()[0]]; !ok || again && !repeatable(f) {
+			if _, again := l.given[f.Names()[0]]; !ok || again && !flags.Repeatable(f) {
 				continue
 			}
 			words = append(words, proposal{"--" + f.Names()[0], strings.ReplaceAll(doc.GetUsage(), "`", "")})
 		}
 	}
 	return proposals{words: words}
-}
-
-func repeatable(f cli.Flag) bool {
-	_, many := f.(*cli.StringSliceFlag)
-	return many
 }
 
 func (l *line) subcommands() proposals {
@@ -176,11 +154,11 @@ func (l *line) subcommands() proposals {
 // flagValue suggests values for a flag, based on its name or on the placeholder in its help text.
 func (c *completer) flagValue(l *line, f cli.Flag, current string) proposals {
 	name := f.Names()[0]
-	if fixed := values[name]; fixed != nil {
+	if fixed := flags.Choices[name]; fixed != nil {
 		return list(fixed...)
 	}
 	ask := l.asker()
-	switch word := valueName(f); {
+	switch word := flags.ValueName(f); {
 	case word == "APP":
 		return ask.apps()
 	case word == "FILE" || word == "[FILE]":
@@ -245,7 +223,7 @@ func (c *completer) argument(l *line, current string) proposals {
 	case word == "TYPE":
 		return list(capability.Types()...)
 	case word == "[LEVEL]":
-		return list(values["log-level"]...)
+		return list(flags.Choices["log-level"]...)
 	case word == "ID":
 		return ask.providers()
 	case word == "[ROUTE]":
@@ -269,7 +247,7 @@ func list(words ...string) proposals {
 func (p proposals) print(w io.Writer) error {
 	var b strings.Builder
 	for _, word := range p.words {
-		fmt.Fprintf(&b, "%s\t%s\n", clean(word.word), clean(word.help))
+		fmt.Fprintf(&b, "%s\t%s\n", output.Clean(word.word), output.Clean(word.help))
 	}
 	if p.files != "" {
 		fmt.Fprintf(&b, ":files %s\n", p.files)
@@ -286,14 +264,14 @@ func (p proposals) print(w io.Writer) error {
 func (l *line) asker() asker {
 	addr, given := l.given["addr"]
 	if !given {
-		addr = os.Getenv(envName("addr"))
+		addr = os.Getenv(flags.EnvName("addr"))
 	}
 	if l.command == nil || !slices.ContainsFunc(l.command.Flags, func(f cli.Flag) bool { return f.Names()[0] == "addr" }) {
 		return asker{}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), askAtMost)
 	defer cancel()
-	to, err := destinationOf(addr, os.Getenv(envName("token")))
+	to, err := destinationOf(addr, os.Getenv(flags.EnvName("token")))
 	if err != nil || to.findToken(ctx) != nil {
 		return asker{}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -147,7 +148,7 @@ func (a asker) modules() proposals {
 		}
 		for _, m := range resp.GetModules() {
 			module := api.FromModule(m)
-			help := fmt.Sprintf("%s, %d live instances", formatSize(module.SizeBytes), module.LiveInstances)
+			help := fmt.Sprintf("%s, %d live instances", output.Size(module.SizeBytes), module.LiveInstances)
 			p.words = append(p.words, proposal{module.ModuleHash, help})
 		}
 		return p
@@ -194,7 +195,7 @@ func (a asker) databases(providerID string) proposals {
 		}
 		for _, d := range resp.GetDatabases() {
 			if d.GetProviderId() == providerID {
-				p.words = append(p.words, proposal{d.GetName(), formatSize(d.GetSizeBytes())})
+				p.words = append(p.words, proposal{d.GetName(), output.Size(d.GetSizeBytes())})
 			}
 		}
 		return p

@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
 )
 
 // Placeholders in help texts: complete.go suggests values for the proposed ones; the free ones can
@@ -24,17 +27,17 @@ func TestCompletionKnowsEveryPlaceholder(t *testing.T) {
 	for name, c := range commands() {
 		words := strings.Fields(c.ArgsUsage)
 		for _, f := range c.Flags {
-			if takesValue(f) {
-				words = append(words, valueName(f))
+			if flags.TakesValue(f) {
+				words = append(words, flags.ValueName(f))
 			}
-			fixed := values[f.Names()[0]]
+			fixed := flags.Choices[f.Names()[0]]
 			for _, value := range fixed {
 				if usage := f.(cli.DocGenerationFlag).GetUsage(); !strings.Contains(usage, value) {
 					t.Errorf("%s --%s: completion suggests %s, but the help text %q lacks it", name, f.Names()[0], value, usage)
 				}
 			}
 			few := strings.Fields("FORMAT KEY LEVEL POLICY PROFILE WHAT")
-			if fixed == nil && slices.Contains(few, valueName(f)) {
+			if fixed == nil && slices.Contains(few, flags.ValueName(f)) {
 				t.Errorf("%s --%s accepts a fixed set of values; add them to values in complete.go", name, f.Names()[0])
 			}
 		}
@@ -51,7 +54,7 @@ func TestCompletionKnowsEveryPlaceholder(t *testing.T) {
 func propose(t *testing.T, words ...string) (found []string) {
 	t.Helper()
 	var out strings.Builder
-	if code := Main(append([]string{"wasmatrix", "__complete"}, words...), &out, &out, Build{}); code != exitDone {
+	if code := Main(append([]string{"wasmatrix", "__complete"}, words...), &out, &out, Build{}); code != exit.Done {
 		t.Fatalf("exit code %d: %s", code, &out)
 	}
 	for line := range strings.Lines(out.String()) {

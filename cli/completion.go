@@ -5,6 +5,8 @@ import (
 	"io"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
 // The scripts call `wasmatrix __complete` for suggestions, so they don't depend on the set of
@@ -26,7 +28,7 @@ func completionCommand() *cli.Command {
 			ArgsUsage:   " ",
 			Description: help,
 			Action: func(c *cli.Context) error {
-				if _, err := exactly(c); err != nil {
+				if _, err := usage.Exactly(c); err != nil {
 					return err
 				}
 				_, err := io.WriteString(c.App.Writer, script)

@@ -11,6 +11,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
 // configLimit is the maximum size of a configuration file in bytes. A larger file is something
@@ -43,7 +47,7 @@ func readConfigFile(name string, flags []cli.Flag) (map[string]setting, error) {
 		return nil, fmt.Errorf("--config: %w", err)
 	}
 	if len(raw) > configLimit {
-		return nil, fmt.Errorf("--config: %s is larger than %s; is it a configuration file?", name, formatSize(configLimit))
+		return nil, fmt.Errorf("--config: %s is larger than %s; is it a configuration file?", name, output.Size(configLimit))
 	}
 	return decodeConfig(name, raw, flags)
 }
@@ -159,7 +163,7 @@ func (r *configReader) flag(key *yaml.Node) cli.Flag {
 		}
 		names = append(names, f.Names()[0])
 	}
-	switch best := similar(key.Value, names); {
+	switch best := usage.Similar(key.Value, names); {
 	case slices.Contains(commandLineOnly, key.Value):
 		r.reject(key, "%s can only be set on the command line or in the environment", key.Value)
 	case best != "":
@@ -175,7 +179,7 @@ func (r *configReader) list(f *cli.StringSliceFlag, n *yaml.Node) []string {
 	name := f.Names()[0]
 	var words []string
 	switch {
-	case n.Kind == yaml.MappingNode && valueName(f) == "K=V":
+	case n.Kind == yaml.MappingNode && flags.ValueName(f) == "K=V":
 		r.pairs(n, func(key, value *yaml.Node) {
 			word, ok := r.text(name+" "+key.Value, value)
 			switch {
@@ -223,8 +227,8 @@ func (r *configReader) scalar(f cli.Flag, n *yaml.Node) (string, bool) {
 	if !ok {
 		return "", false
 	}
-	word, err := readable(f, word)
-	if _, wrong := parseSize(word); wrong != nil && valueName(f) == "SIZE" {
+	word, err := flags.Readable(f, word)
+	if _, wrong := flags.ParseSize(word); wrong != nil && flags.ValueName(f) == "SIZE" {
 		err = errors.New("must be a size such as 8GiB")
 	}
 	if err != nil {
@@ -247,19 +251,8 @@ func describeNode(n *yaml.Node) string {
 	case strings.Contains(n.Value, "://"): // it may contain a password
 		return "a URL"
 	case n.ShortTag() == "!!str":
-		return fmt.Sprintf("the string %q", shorten(n.Value, 40))
+		return fmt.Sprintf("the string %q", output.Shorten(n.Value, 40))
 	default:
-		return "the " + strings.TrimLeft(n.ShortTag(), "!") + " " + shorten(n.Value, 40)
+		return "the " + strings.TrimLeft(n.ShortTag(), "!") + " " + output.Shorten(n.Value, 40)
 	}
-}
-
-// valueName returns the placeholder for a flag's value in its help text, such as FILE.
-func valueName(f cli.Flag) string {
-	if doc, ok := f.(cli.DocGenerationFlag); ok {
-		if _, rest, found := strings.Cut(doc.GetUsage(), "`"); found {
-			name, _, _ := strings.Cut(rest, "`")
-			return name
-		}
-	}
-	return ""
 }

@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/clitest"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
 )
 
 // fileFlags returns the flags that a configuration file may set.
@@ -23,7 +26,7 @@ func fileFlags() []cli.Flag {
 }
 
 func TestConfigurationReferenceIsUpToDate(t *testing.T) {
-	checkGolden(t, filepath.Join("..", "docs", "configuration.md"), []byte(configuration()))
+	clitest.Golden(t, filepath.Join("..", "docs", "configuration.md"), []byte(configuration()))
 }
 
 func configuration() string {
@@ -73,7 +76,7 @@ func configuration() string {
 func valueKind(f cli.Flag) string {
 	switch f := f.(type) {
 	case *cli.StringSliceFlag:
-		if valueName(f) == "K=V" {
+		if flags.ValueName(f) == "K=V" {
 			return "map"
 		}
 		return "list"
@@ -85,7 +88,7 @@ func valueKind(f cli.Flag) string {
 	case *cli.BoolFlag:
 		return "boolean"
 	}
-	if valueName(f) == "SIZE" {
+	if flags.ValueName(f) == "SIZE" {
 		return "size"
 	}
 	return "string"

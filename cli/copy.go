@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -29,7 +30,7 @@ func (c *client) noteCopy(from *pb.Copy) {
 		if n.GetSilentFor() == nil {
 			ages = append(ages, "missing for "+n.GetName())
 		} else {
-			ages = append(ages, lasted(n.GetSilentFor().AsDuration())+" old for "+n.GetName())
+			ages = append(ages, output.Lasted(n.GetSilentFor().AsDuration())+" old for "+n.GetName())
 		}
 	}
 	if rest := len(silent) - len(ages); rest > 0 {
@@ -39,5 +40,5 @@ func (c *client) noteCopy(from *pb.Copy) {
 		ages = []string{"up to date"}
 	}
 	c.IO.Note("there has been no leader for %s, so node %s answers from its copy of the records, which is %s",
-		lasted(from.GetLeaderlessFor().AsDuration()), from.GetNodeName(), strings.Join(ages, ", "))
+		output.Lasted(from.GetLeaderlessFor().AsDuration()), from.GetNodeName(), strings.Join(ages, ", "))
 }

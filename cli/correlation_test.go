@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/cli/exit"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -43,7 +44,7 @@ func TestInternalErrorShowsTheCorrelationID(t *testing.T) {
 		var stdout, stderr bytes.Buffer
 		args := []string{"wasmatrix", "status", "--addr", l.Addr().String(), "-o", format, "--correlation-id", "deploy-7"}
 		code := Main(args, &stdout, &stderr, Build{})
-		if code != exitFailed || !strings.Contains(stderr.String(), want) {
+		if code != exit.Failed || !strings.Contains(stderr.String(), want) {
 			t.Errorf("-o %s: %d, %s", format, code, stderr.String())
 		}
 	}

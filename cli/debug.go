@@ -15,6 +15,10 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -34,15 +38,15 @@ func debugCommand() *cli.Command {
 			"Names, labels, addresses and crash reasons are always included, so review the archive before you share it.",
 		Flags: clientFlags(
 			&cli.StringFlag{
-				Name: "file", DefaultText: "wasmatrix-debug-TIME.tar.gz", EnvVars: env("file"),
+				Name: "file", DefaultText: "wasmatrix-debug-TIME.tar.gz", EnvVars: flags.Env("file"),
 				Usage: "write the archive to this `FILE`",
 			},
 			&cli.GenericFlag{
-				Name: "duration", Value: duration(5 * time.Second), EnvVars: env("duration"),
+				Name: "duration", Value: flags.Duration(5 * time.Second), EnvVars: flags.Env("duration"),
 				Usage: "record a CPU profile for this `TIME`, up to 1m; 0s records none",
 			},
 			&cli.BoolFlag{
-				Name: "with-guest-data", EnvVars: env("with-guest-data"),
+				Name: "with-guest-data", EnvVars: flags.Env("with-guest-data"),
 				Usage: "include arguments, environment and recent output of instances, which may contain secrets",
 			},
 			nodeFlag(), allNodesFlag(),
@@ -60,12 +64,12 @@ type debugBundle struct {
 }
 
 func collectDebug(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	d := c.Duration("duration")
 	if d < 0 || d > time.Minute {
-		return usagef(c.Context, "--duration %s: must be between 0s and 1m", d)
+		return usage.Errorf(c.Context, "--duration %s: must be between 0s and 1m", d)
 	}
 	now := time.Now().UTC()
 	name := "wasmatrix-debug-" + now.Format("20060102-150405")
@@ -106,12 +110,13 @@ func collectDebug(ctx context.Context, c *client) error {
 	slices.Sort(out.nodes)
 	made := debugBundle{File: path, SizeBytes: size, Nodes: out.nodes, Errors: append([]string{}, out.errs...)}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, made)
+		return output.JSON(c.IO.Out, made)
 	}
 	for _, e := range made.Errors {
 		c.IO.Note("missing: %s", e)
 	}
-	_, err = fmt.Fprintf(c.IO.Out, "%s  %s, from %s\n", clean(path), formatSize(uint64(size)), clean(strings.Join(made.Nodes, ", ")))
+	_, err = fmt.Fprintf(c.IO.Out, "%s  %s, from %s\n", output.Clean(path), output.Size(uint64(size)),
+		output.Clean(strings.Join(made.Nodes, ", ")))
 	return err
 }
 
@@ -138,9 +143,9 @@ func clusterFiles(ctx context.Context, c *client, out *bundle) {
 	})
 	put("raft.json", func(ctx context.Context) (any, error) {
 		resp, err := c.operator.ListRaft(ctx, &pb.ListRaftRequest{})
-		servers := []raftServer{}
+		servers := []view.RaftServer{}
 		for _, s := range resp.GetServers() {
-			servers = append(servers, raftServerOf(s))
+			servers = append(servers, view.RaftServerOf(s))
 		}
 		return servers, err
 	})
@@ -207,7 +212,7 @@ func nodeFiles(ctx context.Context, c *client, out *bundle, req *pb.CollectDebug
 			break
 		}
 		if name, total = piece.GetNodeName(), total+len(piece.GetData()); total > maxNodeFiles {
-			err = fmt.Errorf("it sent more than %s", formatSize(maxNodeFiles))
+			err = fmt.Errorf("it sent more than %s", output.Size(maxNodeFiles))
 			break
 		}
 		file := piece.GetFile()

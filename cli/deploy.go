@@ -8,6 +8,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -30,14 +34,14 @@ func deployCommand() *cli.Command {
 			"3 if --exit-code finds differences, and 4 if the result is unknown or a release could not be undone.",
 		Flags: clientFlags(append([]cli.Flag{
 			&cli.BoolFlag{
-				Name: "plan", EnvVars: env("plan"),
+				Name: "plan", EnvVars: flags.Env("plan"),
 				Usage: "print the differences and whether everything fits, but change nothing",
 			},
 			&cli.BoolFlag{
-				Name: "exit-code", EnvVars: env("exit-code"),
+				Name: "exit-code", EnvVars: flags.Env("exit-code"),
 				Usage: "with --plan, exit with 3 if there are differences",
 			},
-			&cli.BoolFlag{Name: "build", EnvVars: env("build"), Usage: "run the build commands first"},
+			&cli.BoolFlag{Name: "build", EnvVars: flags.Env("build"), Usage: "run the build commands first"},
 		}, variableFlags()...)...),
 		Action: asClient(interruptible(deployApp)),
 	}
@@ -46,10 +50,10 @@ func deployCommand() *cli.Command {
 // interruptible lets an action clean up before a signal ends the command.
 func interruptible(do func(ctx context.Context, c *client) error) func(ctx context.Context, c *client) error {
 	return func(ctx context.Context, c *client) error {
-		ctx, release := untilEnded(ctx)
+		ctx, release := exit.UntilEnded(ctx)
 		defer release()
 		err := do(ctx, c)
-		if ended := exitOf(ctx); ended != nil && err != nil {
+		if ended := exit.Of(ctx); ended != nil && err != nil {
 			return ended
 		}
 		return err
@@ -59,9 +63,9 @@ func interruptible(do func(ctx context.Context, c *client) error) func(ctx conte
 func deployApp(ctx context.Context, c *client) error {
 	switch {
 	case c.Args().Len() > 1:
-		return usagef(c.Context, "unexpected argument %q", c.Args().Get(1))
+		return usage.Errorf(c.Context, "unexpected argument %q", c.Args().Get(1))
 	case c.Bool("exit-code") && !c.Bool("plan"):
-		return usagef(c.Context, "--exit-code needs --plan")
+		return usage.Errorf(c.Context, "--exit-code needs --plan")
 	}
 	a, err := readApp(c.Context, findAppFile(c.Args().First()))
 	if err != nil {
@@ -108,20 +112,20 @@ func planRelease(ctx context.Context, c *client, req *pb.PlanReleaseRequest) err
 	r, fits := resp.GetRelease(), resp.GetMisfit() == ""
 	switch {
 	case c.IO.JSON:
-		err = printJSON(c.IO.Out, planned{req.GetApp(), r != nil, api.FromRelease(r).Changes, fits})
+		err = output.JSON(c.IO.Out, planned{req.GetApp(), r != nil, api.FromRelease(r).Changes, fits})
 	case r == nil:
 		_, err = fmt.Fprintf(c.IO.Out, "%s runs like this already.\n", req.GetApp())
 	case fits:
 		_, err = fmt.Fprintf(c.IO.Out, "%sThis would be release %d of %s. Everything fits.\n",
-			changeLines(screenOf(c.IO.Out), r), r.GetNumber(), r.GetApp())
+			changeLines(output.ScreenOf(c.IO.Out), r), r.GetNumber(), r.GetApp())
 	default:
-		_, err = fmt.Fprint(c.IO.Out, changeLines(screenOf(c.IO.Out), r))
+		_, err = fmt.Fprint(c.IO.Out, changeLines(output.ScreenOf(c.IO.Out), r))
 	}
 	switch {
 	case !fits:
 		return rpc.Errorf(rpc.ResourceExhausted, "%s", resp.GetMisfit())
 	case err == nil && r != nil && c.Bool("exit-code"):
-		return &exit{code: exitDifferent}
+		return &exit.Error{Code: exit.Different}
 	}
 	return err
 }

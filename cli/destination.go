@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
@@ -126,7 +127,7 @@ func (to destination) otherNode(addr string) destination {
 
 // userToken parses the value of --token.
 func userToken(given string) (*identity.UserToken, error) {
-	text, err := readValue(given)
+	text, err := flags.ReadValue(given)
 	if err != nil {
 		return nil, fmt.Errorf("--token: %w", err)
 	}

@@ -14,13 +14,16 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/node"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -53,14 +56,16 @@ func devCommand(build Build) *cli.Command {
 			"Ctrl-C stops everything and deletes the data. Compiled code stays in the user's\n" +
 			"cache directory, so a large module starts faster the next time.",
 		Flags: slices.Concat([]cli.Flag{
-			&cli.GenericFlag{Name: "nodes", Value: whole(1), Usage: "start `N` nodes", EnvVars: env("nodes")},
+			&cli.GenericFlag{Name: "nodes", Value: flags.Whole(1), Usage: "start `N` nodes", EnvVars: flags.Env("nodes")},
 			&cli.BoolFlag{
-				Name: "no-open", EnvVars: env("no-open"),
+				Name: "no-open", EnvVars: flags.Env("no-open"),
 				Usage: "don't open the status page in a browser",
 			},
-			&cli.BoolFlag{Name: "watch", Value: true, Usage: "reload the app or module when its files change", EnvVars: env("watch")},
+			&cli.BoolFlag{
+				Name: "watch", Value: true, Usage: "reload the app or module when its files change", EnvVars: flags.Env("watch"),
+			},
 			&cli.StringFlag{
-				Name: "log-level", Value: "error", EnvVars: env("log-level"),
+				Name: "log-level", Value: "error", EnvVars: flags.Env("log-level"),
 				Usage: "minimum log `LEVEL` of the nodes: debug, info, warn or error",
 			},
 		}, variableFlags(), specFlags()),
@@ -71,14 +76,14 @@ func devCommand(build Build) *cli.Command {
 func runDev(c *cli.Context, build Build) (err error) {
 	nodes := c.Int("nodes")
 	if nodes < 1 || nodes > maxDevNodes {
-		return usagef(c, "--nodes %d: must be between 1 and %d", nodes, maxDevNodes)
+		return usage.Errorf(c, "--nodes %d: must be between 1 and %d", nodes, maxDevNodes)
 	}
 	level := new(slog.LevelVar)
 	if err := level.UnmarshalText([]byte(c.String("log-level"))); err != nil {
-		return usagef(c, "--log-level %q: must be debug, info, warn or error", c.String("log-level"))
+		return usage.Errorf(c, "--log-level %q: must be debug, info, warn or error", c.String("log-level"))
 	}
 	// Guests and nodes write concurrently.
-	c.App.Writer, c.App.ErrWriter = lockWriter(c.App.Writer), lockWriter(c.App.ErrWriter)
+	c.App.Writer, c.App.ErrWriter = output.LockWriter(c.App.Writer), output.LockWriter(c.App.ErrWriter)
 	client := newClient(c)
 	app, err := newDevApp(client)
 	if err != nil {
@@ -95,7 +100,7 @@ func runDev(c *cli.Context, build Build) (err error) {
 		return fmt.Errorf("create a directory for the nodes' data: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	ctx, stop := untilSignal(c.Context, func(code int) {
+	ctx, stop := exit.UntilSignal(c.Context, func(code int) {
 		_ = os.RemoveAll(dir) // os.Exit skips the deferred call
 		os.Exit(code)
 	})
@@ -368,20 +373,4 @@ func allFree(ports [5]int) error {
 		return err
 	}
 	return u.Close()
-}
-
-// lockedWriter serializes writes, so that concurrent writers don't mix their lines.
-type lockedWriter struct {
-	mu sync.Mutex // held during each write
-
-	w io.Writer
-}
-
-// lockWriter returns a writer that is safe for concurrent use. It is a terminal if w is one.
-func lockWriter(w io.Writer) io.Writer { return &lockedWriter{w: w} }
-
-func (l *lockedWriter) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.w.Write(p)
 }

@@ -16,6 +16,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -52,11 +55,11 @@ func newDevApp(c *client) (*devApp, error) {
 		return nil, nil
 	}
 	if c.Args().Len() > 1 {
-		return nil, usagef(c.Context, "unexpected argument %q; flags come before the app file", c.Args().Get(1))
+		return nil, usage.Errorf(c.Context, "unexpected argument %q; flags come before the app file", c.Args().Get(1))
 	}
 	for _, f := range specFlags() {
-		if name := f.Names()[0]; isTyped(c.App, name) {
-			return nil, usagef(c.Context, "--%s needs a MODULE; the settings of an app are in %s", name, path)
+		if name := f.Names()[0]; flags.IsTyped(c.App, name) {
+			return nil, usage.Errorf(c.Context, "--%s needs a MODULE; the settings of an app are in %s", name, path)
 		}
 	}
 	app, err := readApp(c.Context, path)
@@ -90,7 +93,7 @@ func (d *devApp) run(ctx context.Context) error {
 		d.page.show(err)
 		if err != nil {
 			for line := range strings.Lines(err.Error()) {
-				printErrorLine(d.client.IO.Err, strings.TrimSuffix(line, "\n"))
+				output.ErrorLine(d.client.IO.Err, strings.TrimSuffix(line, "\n"))
 			}
 			d.client.IO.Note("waiting for a change")
 		}

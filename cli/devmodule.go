@@ -18,6 +18,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/runtime"
 )
@@ -55,10 +56,10 @@ func newDevModule(c *client) (*devModule, error) {
 		return nil, err
 	}
 	if isHash(req.module) || isHashBeginning(req.module) {
-		return nil, usagef(c.Context, "%s: must be a file; a new cluster has no modules to refer to by hash", req.module)
+		return nil, usage.Errorf(c.Context, "%s: must be a file; a new cluster has no modules to refer to by hash", req.module)
 	}
 	if req.module == fromStdin {
-		return nil, usagef(c.Context, "-: must be a file, because dev watches it; `wasmatrix run` also reads standard input")
+		return nil, usage.Errorf(c.Context, "-: must be a file, because dev watches it; `wasmatrix run` also reads standard input")
 	}
 	path, err := filepath.Abs(cmp.Or(req.static, req.module))
 	if err != nil {

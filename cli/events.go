@@ -3,10 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"maps"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -14,9 +11,12 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
-	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
 // rememberEvents is how many events are remembered to recognize duplicates after a reconnect. It
@@ -35,17 +35,17 @@ func eventsCommand() *cli.Command {
 			"    wasmatrix events -o json | jq '.[] | select(.type == \"instance.crashed\")'",
 		Flags: clientFlags(
 			&cli.BoolFlag{
-				Name: "follow", Aliases: []string{"f"}, EnvVars: env("follow"),
+				Name: "follow", Aliases: []string{"f"}, EnvVars: flags.Env("follow"),
 				Usage: "keep showing new events",
 			},
 			&cli.GenericFlag{
-				Name: "tail", Aliases: []string{"n"}, Value: natural(), EnvVars: env("tail"),
+				Name: "tail", Aliases: []string{"n"}, Value: flags.Natural(), EnvVars: flags.Env("tail"),
 				Usage: "show only the last `N` past events; 0 shows all",
 			},
-			&cli.StringFlag{Name: "instance", Usage: "only events of the instance `REF`", EnvVars: env("instance")},
+			&cli.StringFlag{Name: "instance", Usage: "only events of the instance `REF`", EnvVars: flags.Env("instance")},
 		),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
-			if _, err := exactly(c.Context); err != nil {
+			if _, err := usage.Exactly(c.Context); err != nil {
 				return err
 			}
 			return showEvents(ctx, c)
@@ -92,10 +92,10 @@ func listEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) erro
 		for _, e := range last {
 			events = append(events, api.FromEvent(e))
 		}
-		return printJSON(c.IO.Out, events)
+		return output.JSON(c.IO.Out, events)
 	}
 	for _, e := range last {
-		if err := printEvent(c.IO.Out, api.FromEvent(e)); err != nil {
+		if err := view.Event(c.IO.Out, api.FromEvent(e)); err != nil {
 			return err
 		}
 	}
@@ -106,9 +106,9 @@ func listEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) erro
 func followEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) error {
 	show := func(e *pb.Event) error {
 		if c.IO.JSON {
-			return printJSONLine(c.IO.Out, api.FromEvent(e))
+			return output.JSONLine(c.IO.Out, api.FromEvent(e))
 		}
-		return printEvent(c.IO.Out, api.FromEvent(e))
+		return view.Event(c.IO.Out, api.FromEvent(e))
 	}
 	shown := newShownEvents()
 	if c.Uint64("tail") > 0 { // the stream doesn't tell where the past ends
@@ -174,30 +174,6 @@ func watchEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest, eac
 			}
 		}
 	}
-}
-
-// printEvent prints an event as one line. The columns have fixed widths, since later events are
-// unknown.
-func printEvent(w io.Writer, e api.Event) error {
-	subject := e.Name
-	if e.InstanceID != "" {
-		subject = strings.TrimSpace(e.InstanceID + " " + e.Name)
-	}
-	kind := screenOf(w).paint(eventColor(e.Type), pad(clean(e.Type), 20))
-	line := fmt.Sprintf("%-29s  %s  %s  %s", moment(e.Time), kind, clean(subject), clean(eventDetails(e.Details)))
-	_, err := fmt.Fprintln(w, strings.TrimRight(line, " "))
-	return err
-}
-
-// eventDetails formats the details of an event, with the correlation id last.
-func eventDetails(details map[string]string) string {
-	request := map[string]string{}
-	rest := maps.Clone(details)
-	if id := rest[tracing.CorrelationKey]; id != "" {
-		request[tracing.CorrelationKey] = id
-		delete(rest, tracing.CorrelationKey)
-	}
-	return strings.TrimSpace(pairs(rest) + " " + pairs(request))
 }
 
 // eventsOverlap is how far before the latest event a new stream starts. Events carry the clock of

@@ -13,7 +13,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -25,12 +27,12 @@ const shownLinks = 3
 func filesFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
-			Name: "files", EnvVars: env("files"),
+			Name: "files", EnvVars: flags.Env("files"),
 			Usage: "give the guest the files in a directory, as `DIR[:/PATH]`; the default path is /. Each instance has a copy that it " +
 				"may change, and that is lost when it ends; repeatable",
 		},
 		&cli.StringFlag{
-			Name: "scratch", Value: "64MiB", EnvVars: env("scratch"),
+			Name: "scratch", Value: "64MiB", EnvVars: flags.Env("scratch"),
 			Usage: "how much each instance may write to its files and to /tmp, a `SIZE`",
 		},
 	}
@@ -54,9 +56,9 @@ func parseFiles(c *cli.Context) ([]directory, error) {
 	for _, given := range c.StringSlice("files") {
 		d := parseDirectory(given)
 		if info, err := os.Stat(d.dir); err != nil {
-			return nil, usagef(c, "--files %s: %s", given, err)
+			return nil, usage.Errorf(c, "--files %s: %s", given, err)
 		} else if !info.IsDir() {
-			return nil, usagef(c, "--files %s: %s is not a directory", given, d.dir)
+			return nil, usage.Errorf(c, "--files %s: %s is not a directory", given, d.dir)
 		}
 		all = append(all, d)
 	}
@@ -109,11 +111,11 @@ func packDirectory(c *client, dir string, how files.Packing) (_ *moduleFile, err
 		}
 	}()
 	progress := c.IO.Progress()
-	defer progress.end()
+	defer progress.End()
 	sum := sha256.New()
 	packed, err := how.Pack(io.MultiWriter(to, sum, writerFunc(func(b []byte) {
 		file.size += int64(len(b))
-		progress.show("packing %s: %s", dir, formatSize(uint64(file.size)))
+		progress.Show("packing %s: %s", dir, output.Size(uint64(file.size)))
 	})), dir, maxModule)
 	if large, ok := errors.AsType[*files.TooLargeError](err); ok {
 		return nil, rpc.Errorf(rpc.ResourceExhausted, "%s: %w", dir, large)
@@ -169,13 +171,4 @@ func pushAll(ctx context.Context, c *client, all []*moduleFile) (holders []strin
 		holders = append(holders, more...)
 	}
 	return holders, nil
-}
-
-// mounts describes the files of an instance.
-func mounts(all []api.Files) string {
-	words := make([]string, 0, len(all))
-	for _, f := range all {
-		words = append(words, f.Path+" ("+f.FilesHash[:min(len(f.FilesHash), shortestHash)]+")")
-	}
-	return strings.Join(words, ", ")
 }

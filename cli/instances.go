@@ -8,6 +8,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -22,32 +26,34 @@ func psCommand() *cli.Command {
 		Description: "Lists running instances, or all with --all. A terminal shows shortened ids; pipes and JSON get full ids.",
 		Flags: clientFlags(
 			&cli.BoolFlag{
-				Name: "all", Aliases: []string{"a"}, EnvVars: env("all"),
+				Name: "all", Aliases: []string{"a"}, EnvVars: flags.Env("all"),
 				Usage: "include instances that have ended",
 			},
 			&cli.StringFlag{Name: "name", Usage: "only instances with this `NAME`"},
-			&cli.StringFlag{Name: "node", Usage: "only instances on this `NODE` (name or id)", EnvVars: env("node")},
+			&cli.StringFlag{Name: "node", Usage: "only instances on this `NODE` (name or id)", EnvVars: flags.Env("node")},
 			&cli.StringFlag{
-				Name: "filter", EnvVars: env("filter"),
+				Name: "filter", EnvVars: flags.Env("filter"),
 				Usage: "only instances with this `TEXT` in their id, name, module hash, node name or last error; ignores case",
 			},
 			&cli.StringSliceFlag{
-				Name: "status", EnvVars: env("status"),
+				Name: "status", EnvVars: flags.Env("status"),
 				Usage: "only instances with this `STATUS`: " + strings.Join(api.Statuses(), ", ") + "; repeatable or comma-separated",
 			},
 			&cli.StringFlag{
-				Name: "sort", Value: "created", EnvVars: env("sort"),
+				Name: "sort", Value: "created", EnvVars: flags.Env("sort"),
 				Usage: "sort by this `KEY`: " + strings.Join(api.Sorts(), ", "),
 			},
 			&cli.BoolFlag{
-				Name: "reverse", Aliases: []string{"r"}, EnvVars: env("reverse"),
+				Name: "reverse", Aliases: []string{"r"}, EnvVars: flags.Env("reverse"),
 				Usage: "reverse the order",
 			},
-			idsFlag(),
-			&cli.GenericFlag{Name: "limit", Value: natural(), Usage: "show at most `N` instances; 0 shows all", EnvVars: env("limit")},
+			flags.IDs(),
+			&cli.GenericFlag{
+				Name: "limit", Value: flags.Natural(), Usage: "show at most `N` instances; 0 shows all", EnvVars: flags.Env("limit"),
+			},
 		),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
-			if _, err := exactly(c.Context); err != nil {
+			if _, err := usage.Exactly(c.Context); err != nil {
 				return err
 			}
 			req, err := listRequest(c.Context)
@@ -63,9 +69,9 @@ func psCommand() *cli.Command {
 			}
 			instances := api.FromInstances(list.Instances)
 			if c.onlyIDs() {
-				return printIDs(c.IO.Out, instances, func(i api.Instance) string { return i.InstanceID }, shortestID)
+				return output.IDs(c.IO.Out, instances, func(i api.Instance) string { return i.InstanceID }, output.ShortestID)
 			}
-			return printInstances(c.IO.Out, c.IO.JSON, instances)
+			return view.Instances(c.IO.Out, c.IO.JSON, instances)
 		})),
 	}
 }
@@ -76,17 +82,17 @@ func listRequest(c *cli.Context) (*pb.ListInstancesRequest, error) {
 		All: c.Bool("all"), Name: c.String("name"), Node: c.String("node"), Filter: c.String("filter"),
 		Descending: c.Bool("reverse"),
 	}
-	for _, word := range splitCommas(c.StringSlice("status")) {
+	for _, word := range flags.SplitCommas(c.StringSlice("status")) {
 		status, ok := api.StatusNamed(word)
 		if !ok {
-			return nil, usagef(c, "--status %q: must be one of %s", word, strings.Join(api.Statuses(), ", "))
+			return nil, usage.Errorf(c, "--status %q: must be one of %s", word, strings.Join(api.Statuses(), ", "))
 		}
 		req.Statuses = append(req.Statuses, status)
 	}
 	if key := c.String("sort"); key != "" { // empty if the environment variable is
 		sort, ok := api.SortNamed(key)
 		if !ok {
-			return nil, usagef(c, "--sort %q: must be one of %s", key, strings.Join(api.Sorts(), ", "))
+			return nil, usage.Errorf(c, "--sort %q: must be one of %s", key, strings.Join(api.Sorts(), ", "))
 		}
 		req.Sort = sort
 	}
@@ -134,7 +140,7 @@ func inspectCommand() *cli.Command {
 		Description: refHelp + " The name must belong to only one instance.",
 		Flags:       clientFlags(),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
-			args, err := exactly(c.Context, "REF")
+			args, err := usage.Exactly(c.Context, "REF")
 			if err != nil {
 				return err
 			}
@@ -146,12 +152,12 @@ func inspectCommand() *cli.Command {
 			instance := api.FromInstance(resp.GetInstance())
 			if silentFor := resp.GetInstance().GetSilentFor(); silentFor != nil {
 				c.IO.Note("node %s can't be reached: %s ago, the instance was %s",
-					instance.NodeName, lasted(silentFor.AsDuration()), instance.ReportedStatus)
+					instance.NodeName, output.Lasted(silentFor.AsDuration()), instance.ReportedStatus)
 			}
 			if c.IO.JSON {
-				return printJSON(c.IO.Out, instance)
+				return output.JSON(c.IO.Out, instance)
 			}
-			return instanceFields(c.IO.Out, instance)
+			return view.InstanceFields(c.IO.Out, instance)
 		})),
 	}
 }
@@ -166,7 +172,7 @@ func stopCommand() *cli.Command {
 		Action: asClient(func(ctx context.Context, c *client) error {
 			refs := c.Args().Slice()
 			if len(refs) == 0 {
-				return usagef(c.Context, "REF is missing")
+				return usage.Errorf(c.Context, "REF is missing")
 			}
 			resp, err := ask(ctx, c, c.control.StopInstance, &pb.StopInstanceRequest{Refs: refs})
 			if err != nil {
@@ -175,7 +181,7 @@ func stopCommand() *cli.Command {
 			for _, note := range resp.GetNotes() {
 				c.IO.Note("%s", note)
 			}
-			return printInstances(c.IO.Out, c.IO.JSON, api.FromInstances(resp.GetInstances()))
+			return view.Instances(c.IO.Out, c.IO.JSON, api.FromInstances(resp.GetInstances()))
 		}),
 	}
 }

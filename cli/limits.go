@@ -1,14 +1,12 @@
 package cli
 
 import (
-	"fmt"
-	"strconv"
-	"time"
-
 	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -19,21 +17,21 @@ const maxCPU = 1000
 func limitFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.GenericFlag{
-			Name: "cpu", Value: millicores(), EnvVars: env("cpu"),
+			Name: "cpu", Value: flags.Millicores(), EnvVars: flags.Env("cpu"),
 			Usage: "reserve `N` thousandths of a core for each instance, up to 1000 (or 0.5 for half a core); also its weight when " +
 				"guests compete for the CPU. 0 reserves nothing and has the weight of 100",
 		},
 		&cli.BoolFlag{
-			Name: "cpu-hard", EnvVars: env("cpu-hard"),
+			Name: "cpu-hard", EnvVars: flags.Env("cpu-hard"),
 			Usage: "never let an instance use more than --cpu, even on an idle node",
 		},
 		&cli.GenericFlag{
-			Name: "fuel", Value: natural(), EnvVars: env("fuel"),
+			Name: "fuel", Value: flags.Natural(), EnvVars: flags.Env("fuel"),
 			Usage: "let each instance execute about `N` instructions in total, including restarts and moves. Then it crashes " +
 				"and is not restarted. With --http, this is the limit for each request. 0 means no limit",
 		},
 		&cli.GenericFlag{
-			Name: "run-timeout", Value: duration(0), EnvVars: env("run-timeout"),
+			Name: "run-timeout", Value: flags.Duration(0), EnvVars: flags.Env("run-timeout"),
 			Usage: "stop a guest that runs longer than this `TIME`; this counts as a failure for --restart. With --http, it is the time " +
 				"until the response begins, 30s by default. 0s means no limit",
 		},
@@ -45,42 +43,18 @@ func readLimits(c *cli.Context, spec *pb.InstanceSpec) error {
 	cpu, timeout := c.Uint64("cpu"), c.Duration("run-timeout")
 	switch {
 	case cpu > maxCPU:
-		return usagef(c, "--cpu %d: must be at most %d, because a guest runs on one core at a time", cpu, maxCPU)
+		return usage.Errorf(c, "--cpu %d: must be at most %d, because a guest runs on one core at a time", cpu, maxCPU)
 	case c.Bool("cpu-hard") && cpu == 0:
-		return usagef(c, "--cpu-hard needs --cpu, which sets the limit")
+		return usage.Errorf(c, "--cpu-hard needs --cpu, which sets the limit")
 	case timeout < 0:
-		return usagef(c, "--run-timeout %s: must not be negative", timeout)
+		return usage.Errorf(c, "--run-timeout %s: must not be negative", timeout)
 	}
 	if cpu == 1 { // Docker and Kubernetes count cores
-		IO{Err: c.App.ErrWriter}.Note("--cpu 1 is a thousandth of a core; for a whole one, use --cpu 1000 or 1.0")
+		output.IO{Err: c.App.ErrWriter}.Note("--cpu 1 is a thousandth of a core; for a whole one, use --cpu 1000 or 1.0")
 	}
 	spec.CpuMillicores, spec.CpuHard, spec.Fuel = uint32(cpu), c.Bool("cpu-hard"), c.Uint64("fuel")
 	if timeout > 0 || c.IsSet("run-timeout") {
 		spec.RunTimeout = durationpb.New(timeout)
 	}
 	return nil
-}
-
-// cpuWords describes the CPU reservation of an instance. It returns an empty string if there is
-// none.
-func cpuWords(i api.Instance) string {
-	switch {
-	case i.CPUMillicores == 0:
-		return ""
-	case i.CPUHard:
-		return fmt.Sprintf("%d millicores, hard limit", i.CPUMillicores)
-	}
-	return fmt.Sprintf("%d millicores", i.CPUMillicores)
-}
-
-// limitFields returns the limits that an instance has on computing.
-func limitFields(i api.Instance) []field {
-	fuel, timeout := "", ""
-	if i.Fuel > 0 {
-		fuel = strconv.FormatUint(i.Fuel, 10)
-	}
-	if i.RunTimeoutSeconds > 0 {
-		timeout = time.Duration(i.RunTimeoutSeconds * float64(time.Second)).String()
-	}
-	return []field{{"cpu", cpuWords(i)}, {"fuel limit", fuel}, {"run timeout", timeout}}
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/charmbracelet/x/term"
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -31,7 +34,7 @@ func loginCommand() *cli.Command {
 			"    wasmatrix login",
 		Flags: clientFlags(),
 		Action: func(cc *cli.Context) error {
-			if !cc.Args().Present() && cc.String("token") == os.Getenv(envName("token")) {
+			if !cc.Args().Present() && cc.String("token") == os.Getenv(flags.EnvName("token")) {
 				return asClient(showDestination)(cc)
 			}
 			return login(cc)
@@ -40,7 +43,7 @@ func loginCommand() *cli.Command {
 }
 
 func login(cc *cli.Context) error {
-	args, err := exactly(cc, "ADDRESS")
+	args, err := usage.Exactly(cc, "ADDRESS")
 	if err != nil {
 		return err
 	}
@@ -58,15 +61,15 @@ func login(cc *cli.Context) error {
 
 // typedToken asks the user for a token, and doesn't show it.
 func typedToken(cc *cli.Context) (string, error) {
-	asJSON, _ := jsonAsked(cc) // asClient reports the error
-	if !(IO{Err: cc.App.ErrWriter, JSON: asJSON}).Interactive() {
-		return "", usagef(cc, "--token is missing; `wasmatrix token create` prints one on a host of the cluster")
+	asJSON, _ := flags.JSONAsked(cc) // asClient reports the error
+	if !(output.IO{Err: cc.App.ErrWriter, JSON: asJSON}).Interactive() {
+		return "", usage.Errorf(cc, "--token is missing; `wasmatrix token create` prints one on a host of the cluster")
 	}
 	fmt.Fprint(cc.App.ErrWriter, "Token, from `wasmatrix token create` on a host of the cluster: ")
 	typed, err := readHidden(cc.Context)
 	fmt.Fprintln(cc.App.ErrWriter)
 	if err != nil || typed == "" {
-		return "", usagef(cc, "no token was entered")
+		return "", usage.Errorf(cc, "no token was entered")
 	}
 	return typed, nil
 }
@@ -95,7 +98,7 @@ func signIn(ctx context.Context, c *client) error {
 		return err
 	case errors.Is(err, errPlain):
 		return rpc.Errorf(rpc.InvalidRequest, "the cluster at %s has no authentication; use it with --addr or %s",
-			c.to.addr, envName("addr"))
+			c.to.addr, flags.EnvName("addr"))
 	}
 	status, err := ask(ctx, c, c.control.GetClusterStatus, &pb.GetClusterStatusRequest{})
 	if err != nil {
@@ -113,9 +116,9 @@ func signIn(ctx context.Context, c *client) error {
 		return err
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, map[string]string{"addr": c.to.addr, "cluster_id": status.GetClusterId()})
+		return output.JSON(c.IO.Out, map[string]string{"addr": c.to.addr, "cluster_id": status.GetClusterId()})
 	}
-	_, err = fmt.Fprintf(c.IO.Out, "signed in to cluster %s; other commands use it %s\n", clean(status.GetClusterId()), when)
+	_, err = fmt.Fprintf(c.IO.Out, "signed in to cluster %s; other commands use it %s\n", output.Clean(status.GetClusterId()), when)
 	return err
 }
 
@@ -135,8 +138,8 @@ func spares(members []*pb.Member, addr string) (all []string) {
 // whenUsed describes when other commands use a new login. If a cluster on this host comes first, it
 // tells the user so.
 func whenUsed(ctx context.Context, c *client, s *session) string {
-	if addr := nodeAddr(os.Getenv(envName("addr"))); addr != "" && addr != s.Addr {
-		return "when " + envName("addr") + " is not set"
+	if addr := nodeAddr(os.Getenv(flags.EnvName("addr"))); addr != "" && addr != s.Addr {
+		return "when " + flags.EnvName("addr") + " is not set"
 	}
 	here := ""
 	if local, ok := localNode(); ok {
@@ -151,7 +154,7 @@ func whenUsed(ctx context.Context, c *client, s *session) string {
 
 // reasons explain the choice of a destination.
 var reasons = map[origin]string{
-	byAddr:    "--addr or " + envName("addr"),
+	byAddr:    "--addr or " + flags.EnvName("addr"),
 	byHost:    "a node runs on this host",
 	byLogin:   "the last login",
 	byDefault: "the default address",
@@ -178,18 +181,18 @@ func showDestination(ctx context.Context, c *client) error {
 		shown.Login = c.to.login.Addr
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, shown)
+		return output.JSON(c.IO.Out, shown)
 	}
 	other := ""
 	if c.to.login != nil && c.to.by != byLogin {
 		other = c.to.login.String()
 	}
-	return fields(c.IO.Out, []field{
-		{"cluster", shown.ClusterName},
-		{"cluster id", shown.ClusterID},
-		{"address", shown.Addr},
-		{"chosen by", reasons[c.to.by]},
-		{"last login", other},
+	return output.Fields(c.IO.Out, []output.Field{
+		{Name: "cluster", Value: shown.ClusterName},
+		{Name: "cluster id", Value: shown.ClusterID},
+		{Name: "address", Value: shown.Addr},
+		{Name: "chosen by", Value: reasons[c.to.by]},
+		{Name: "last login", Value: other},
 	})
 }
 
@@ -199,17 +202,17 @@ func logoutCommand() *cli.Command {
 		Usage:       "forget the last login",
 		ArgsUsage:   " ",
 		Description: "The token remains valid. To end that, use `wasmatrix token revoke`.",
-		Flags:       []cli.Flag{outputFlag()},
+		Flags:       []cli.Flag{flags.Output()},
 		Action:      logout,
 	}
 }
 
 func logout(cc *cli.Context) error {
-	asked, err := jsonAsked(cc)
+	asked, err := flags.JSONAsked(cc)
 	if err != nil {
 		return err
 	}
-	if _, err := exactly(cc); err != nil {
+	if _, err := usage.Exactly(cc); err != nil {
 		return err
 	}
 	path, err := sessionPath()
@@ -224,7 +227,7 @@ func logout(cc *cli.Context) error {
 		return fmt.Errorf("forget the last login: %w", err)
 	}
 	if asked {
-		return printJSON(cc.App.Writer, map[string]string{"state": "signed_out"})
+		return output.JSON(cc.App.Writer, map[string]string{"state": "signed_out"})
 	}
 	_, err = fmt.Fprintln(cc.App.Writer, said)
 	return err

@@ -12,6 +12,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/logging"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -26,7 +29,9 @@ func logLevelCommand() *cli.Command {
 			"at --addr, unless you give --node or --all. The level lasts until the node restarts or reloads its\n" +
 			"configuration, or for the time given with --for.",
 		Flags: clientFlags(
-			&cli.GenericFlag{Name: "for", Value: duration(0), Usage: "restore the previous level after this `TIME`", EnvVars: env("for")},
+			&cli.GenericFlag{
+				Name: "for", Value: flags.Duration(0), Usage: "restore the previous level after this `TIME`", EnvVars: flags.Env("for"),
+			},
 			nodeFlag(), allNodesFlag(),
 		),
 		Action: asClient(changeLogLevel),
@@ -35,13 +40,13 @@ func logLevelCommand() *cli.Command {
 
 func nodeFlag() cli.Flag {
 	return &cli.StringFlag{
-		Name: "node", DefaultText: "the one at --addr", EnvVars: env("node"),
+		Name: "node", DefaultText: "the one at --addr", EnvVars: flags.Env("node"),
 		Usage: "choose a `NODE` by name or id",
 	}
 }
 
 func allNodesFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "all", Usage: "choose all nodes of the cluster", EnvVars: env("all")}
+	return &cli.BoolFlag{Name: "all", Usage: "choose all nodes of the cluster", EnvVars: flags.Env("all")}
 }
 
 // nodesMeant returns the nodes chosen with --node and --all. An empty name stands for the node at
@@ -51,7 +56,7 @@ func (c *client) nodesMeant(ctx context.Context) ([]string, error) {
 	case !c.Bool("all"):
 		return []string{c.String("node")}, nil
 	case c.String("node") != "":
-		return nil, usagef(c.Context, "--node and --all exclude each other")
+		return nil, usage.Errorf(c.Context, "--node and --all exclude each other")
 	}
 	resp, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
 	if err != nil {
@@ -98,17 +103,17 @@ type logLevel struct {
 func changeLogLevel(ctx context.Context, c *client) error {
 	args := c.Args().Slice()
 	if len(args) > 1 {
-		return usagef(c.Context, "unexpected argument %q", args[1])
+		return usage.Errorf(c.Context, "unexpected argument %q", args[1])
 	}
 	req := &pb.ChangeLogLevelRequest{Level: c.Args().First()}
 	if req.GetLevel() != "" {
 		if _, err := logging.ParseLevel(req.GetLevel()); err != nil {
-			return usagef(c.Context, "LEVEL %s", err)
+			return usage.Errorf(c.Context, "LEVEL %s", err)
 		}
 	}
 	if c.IsSet("for") {
 		if d := c.Duration("for"); d <= 0 || req.GetLevel() == "" {
-			return usagef(c.Context, "--for %s: must be positive and needs a LEVEL", d)
+			return usage.Errorf(c.Context, "--for %s: must be positive and needs a LEVEL", d)
 		}
 		req.ValidFor = durationpb.New(c.Duration("for"))
 	}
@@ -135,7 +140,7 @@ func changeLogLevel(ctx context.Context, c *client) error {
 		return errs[0]
 	}
 	if c.IO.JSON {
-		err = printJSON(c.IO.Out, levels)
+		err = output.JSON(c.IO.Out, levels)
 	} else {
 		err = logLevelTable(c, levels)
 	}
@@ -160,5 +165,5 @@ func logLevelTable(c *client, levels []logLevel) error {
 		}
 		rows = append(rows, []string{l.Name, l.Level, until})
 	}
-	return table(c.IO.Out, []column{{heading: "NODE"}, {heading: "LEVEL"}, {heading: "UNTIL"}}, rows)
+	return output.Table(c.IO.Out, []output.Column{{Heading: "NODE"}, {Heading: "LEVEL"}, {Heading: "UNTIL"}}, rows)
 }

@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -17,7 +18,7 @@ import (
 // with the instance's id.
 type logPrinter struct {
 	json, times    bool
-	stdout, stderr screen
+	stdout, stderr output.Screen
 
 	mu    sync.Mutex // guards what follows, and keeps lines whole
 	ids   []string   // in the order in which they were added, which decides their colors
@@ -27,7 +28,9 @@ type logPrinter struct {
 }
 
 func newLogPrinter(c *client) *logPrinter {
-	return &logPrinter{json: c.IO.JSON, times: c.Bool("timestamps"), stdout: screenOf(c.IO.Out), stderr: screenOf(c.IO.Err)}
+	return &logPrinter{
+		json: c.IO.JSON, times: c.Bool("timestamps"), stdout: output.ScreenOf(c.IO.Out), stderr: output.ScreenOf(c.IO.Err),
+	}
 }
 
 // add prepares for the output of one more instance.
@@ -35,7 +38,7 @@ func (p *logPrinter) add(id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ids = append(p.ids, id)
-	p.width = prefixWidth(p.ids, shortestID)
+	p.width = output.PrefixWidth(p.ids, output.ShortestID)
 }
 
 // addOf is like add for an instance of an app. app is empty for other instances.
@@ -68,7 +71,7 @@ func (p *logPrinter) of(i *pb.Instance) func(*pb.LogEntry) error {
 
 func componentOf(i *pb.Instance) string {
 	_, component, _ := strings.Cut(i.GetSpec().GetName(), ".")
-	return clean(component)
+	return output.Clean(component)
 }
 
 // print prints a line to the stream that the guest wrote it to, or as JSON to stdout.
@@ -76,21 +79,21 @@ func (p *logPrinter) print(l logLine) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.json {
-		return printJSONLine(p.stdout, l.shape())
+		return output.JSONLine(p.stdout, l.shape())
 	}
 	out, text := p.stdout, l.entry.GetLine()
 	if l.entry.GetStream() != "stdout" {
 		out = p.stderr
 	}
-	if out.terminal {
-		text = visible(text, out.color)
+	if out.Terminal {
+		text = visible(text, out.Color)
 	}
 	line := []byte(p.prefix(out, l.instance.GetInstanceId()))
 	if n := slices.Index(p.components, componentOf(l.instance)); n >= 0 {
-		line = []byte(out.paint(prefixColors[n%len(prefixColors)], fmt.Sprintf("%-*s |", p.width, p.components[n])) + " ")
+		line = []byte(out.Paint(prefixColors[n%len(prefixColors)], fmt.Sprintf("%-*s |", p.width, p.components[n])) + " ")
 	}
 	if at := l.entry.GetTime().AsTime(); p.times {
-		line = append(line, moment(&at)+"  "...)
+		line = append(line, output.Moment(&at)+"  "...)
 	}
 	if l.entry.GetStream() == "wasmatrix" {
 		line = append(line, "note: "...)
@@ -107,15 +110,15 @@ var prefixColors = []string{
 
 // prefix returns what a line of an instance starts with. As in tables, only a terminal gets short
 // ids.
-func (p *logPrinter) prefix(out screen, id string) string {
+func (p *logPrinter) prefix(out output.Screen, id string) string {
 	if len(p.ids) < 2 {
 		return ""
 	}
 	color := prefixColors[slices.Index(p.ids, id)%len(prefixColors)]
-	if out.width > 0 {
+	if out.Width > 0 {
 		id = id[:min(p.width, len(id))]
 	}
-	return out.paint(color, id+" |") + " "
+	return out.Paint(color, id+" |") + " "
 }
 
 // styles matches an escape sequence that only sets colors and styles. It excludes code 8, which
@@ -146,7 +149,7 @@ func visible(line []byte, color bool) []byte {
 		safe, line = utf8.AppendRune(safe, r), line[n:]
 	}
 	if styled {
-		safe = append(safe, plain...)
+		safe = append(safe, output.Plain...)
 	}
 	return safe
 }

@@ -7,12 +7,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/fact"
-
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -45,23 +47,25 @@ func logsCommand() *cli.Command {
 			"    wasmatrix logs 01930000-0002 2>errors.txt",
 		Flags: clientFlags(
 			&cli.BoolFlag{
-				Name: "follow", Aliases: []string{"f"}, EnvVars: env("follow"),
+				Name: "follow", Aliases: []string{"f"}, EnvVars: flags.Env("follow"),
 				Usage: "keep showing new output until the instances end; with a name, new instances join in",
 			},
 			&cli.GenericFlag{
-				Name: "tail", Aliases: []string{"n"}, Value: natural(), EnvVars: env("tail"),
+				Name: "tail", Aliases: []string{"n"}, Value: flags.Natural(), EnvVars: flags.Env("tail"),
 				Usage: "show only the last `N` lines of each instance; 0 shows all",
 			},
 			runLogFlag(),
-			&cli.StringFlag{Name: "search", EnvVars: env("search"), Usage: "show only lines that contain this `TEXT`, ignoring case"},
-			&cli.StringFlag{Name: "since", EnvVars: env("since"), Usage: "show only lines that were written after this `TIME`"},
+			&cli.StringFlag{
+				Name: "search", EnvVars: flags.Env("search"), Usage: "show only lines that contain this `TEXT`, ignoring case",
+			},
+			&cli.StringFlag{Name: "since", EnvVars: flags.Env("since"), Usage: "show only lines that were written after this `TIME`"},
 			&cli.BoolFlag{
-				Name: "timestamps", EnvVars: env("timestamps"),
+				Name: "timestamps", EnvVars: flags.Env("timestamps"),
 				Usage: "begin each line with the time at which it was written",
 			},
 		),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
-			args, err := exactly(c.Context, "REF")
+			args, err := usage.Exactly(c.Context, "REF")
 			if err != nil {
 				return err
 			}
@@ -186,7 +190,7 @@ func printLines(c *client, found []*pb.Instance, lines []logLine, app string) er
 		for _, l := range lines {
 			shapes = append(shapes, l.shape())
 		}
-		return printJSON(c.IO.Out, shapes)
+		return output.JSON(c.IO.Out, shapes)
 	}
 	printer := newLogPrinter(c)
 	for _, i := range found {
@@ -295,12 +299,12 @@ func byTime(outputs [][]logLine) []logLine {
 // `wasmatrix logs` select it.
 func showOutput(ctx context.Context, c *client, ref string) (err error) {
 	if c.Uint64("tail") > 1<<31 {
-		return usagef(c.Context, "--tail %d is too large; 0 shows all lines", c.Uint64("tail"))
+		return usage.Errorf(c.Context, "--tail %d is too large; 0 shows all lines", c.Uint64("tail"))
 	}
 	want := excerpt{tail: uint32(c.Uint64("tail")), search: c.String("search")}
 	if text := c.String("since"); text != "" {
 		if want.since, err = parseSince(text, time.Now()); err != nil {
-			return usagef(c.Context, "--since %q: %s", text, err)
+			return usage.Errorf(c.Context, "--since %q: %s", text, err)
 		}
 	}
 	if c.String("run") != "" {

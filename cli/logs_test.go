@@ -10,26 +10,13 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"pgregory.net/rapid"
 
+	"github.com/wasmatrix/wasmatrix/cli/clitest"
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// hostile maps output that attacks the reader's terminal to what the terminal gets instead.
-var hostile = map[string]string{
-	"\x1b]52;c;cm0gLXJm\x07":         "�]52;c;cm0gLXJm�",          // OSC 52 writes to the clipboard
-	"\x1b]0;root@host\x1b\\":         "�]0;root@host�\\",          // window title
-	"\x1b[2J\x1b[1;1Hall is well":    "�[2J�[1;1Hall is well",     // clears the screen
-	"\x1b[3A\x1b[Kno error":          "�[3A�[Kno error",           // overwrites earlier lines
-	"web | ok\r other | crashed":     "web | ok� other | crashed", // overwrites the prefix
-	"\u009b2J\u009d0;title\u009c":    "�2J�0;title�",              // C1 controls in UTF-8
-	"\x9b2J\x9d0;title\x9c":          "�2J�0;title�",              // and as single bytes
-	"\x1bP$q\"p\x1b\\ \x1b[6n\x05":   "�P$q\"p�\\ �[6n�",          // has the terminal type an answer
-	"\x1b[8mhidden\x1b[31;8mas well": "�[8mhidden�[31;8mas well",  // invisible text
-	"\x1b[31\x1b[2Jm":                "�[31�[2Jm",
-	"tab\there, 宽 é \u200d ok\r":     "tab\there, 宽 é \u200d ok",
-}
-
 func TestGuestOutputCannotSteerTheTerminal(t *testing.T) {
-	for text, want := range hostile {
+	for text, want := range clitest.Hostile {
 		if got := string(visible([]byte(text), true)); got != want {
 			t.Errorf("%q is printed as %q, want %q", text, got, want)
 		}
@@ -38,10 +25,10 @@ func TestGuestOutputCannotSteerTheTerminal(t *testing.T) {
 
 func TestGuestOutputKeepsItsColorsOnATerminal(t *testing.T) {
 	for text, want := range map[string]string{
-		"\x1b[1;31mred\x1b[0m": "\x1b[1;31mred\x1b[0m" + plain,
-		"\x1b[mplain":          "\x1b[mplain" + plain,
-		"\x1b[38;5;8mgray":     "\x1b[38;5;8mgray" + plain,
-		"\x1b[48;2;8;8;8;4mx":  "\x1b[48;2;8;8;8;4mx" + plain,
+		"\x1b[1;31mred\x1b[0m": "\x1b[1;31mred\x1b[0m" + output.Plain,
+		"\x1b[mplain":          "\x1b[mplain" + output.Plain,
+		"\x1b[38;5;8mgray":     "\x1b[38;5;8mgray" + output.Plain,
+		"\x1b[48;2;8;8;8;4mx":  "\x1b[48;2;8;8;8;4mx" + output.Plain,
 	} {
 		if got := string(visible([]byte(text), true)); got != want {
 			t.Errorf("%q is printed as %q, want %q", text, got, want)
@@ -53,7 +40,7 @@ func TestGuestOutputKeepsItsColorsOnATerminal(t *testing.T) {
 }
 
 func FuzzVisible(f *testing.F) {
-	for text := range hostile {
+	for text := range clitest.Hostile {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
@@ -82,7 +69,9 @@ func entryOf(id, stream, text string) logLine {
 func TestSeveralInstancesArePrefixedAndColored(t *testing.T) {
 	const a, b = "01930000-0001-7000-8000-000000000001", "01930000-0002-7000-8000-000000000002"
 	var out, errs bytes.Buffer
-	p := &logPrinter{stdout: screen{Writer: &out, width: 80, color: true, terminal: true}, stderr: screen{Writer: &errs}}
+	p := &logPrinter{
+		stdout: output.Screen{Writer: &out, Width: 80, Color: true, Terminal: true}, stderr: output.Screen{Writer: &errs},
+	}
 	show := func(lines ...logLine) {
 		for _, l := range lines {
 			if err := p.print(l); err != nil {
@@ -106,7 +95,7 @@ func TestSeveralInstancesArePrefixedAndColored(t *testing.T) {
 func TestJSONNamesTheInstanceAndHasNoControlCharacters(t *testing.T) {
 	const text = "\x1b[2J \u009b2J \x7f"
 	var out bytes.Buffer
-	if err := (&logPrinter{json: true, stdout: screen{Writer: &out}}).print(entryOf("1", "stdout", text)); err != nil {
+	if err := (&logPrinter{json: true, stdout: output.Screen{Writer: &out}}).print(entryOf("1", "stdout", text)); err != nil {
 		t.Fatal(err)
 	}
 	if strings.ContainsAny(out.String(), "\x1b\u009b\x7f") || strings.Count(out.String(), "\n") != 1 {

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/fact"
-
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )

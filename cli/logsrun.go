@@ -11,13 +11,15 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 func runLogFlag() cli.Flag {
 	return &cli.StringFlag{
-		Name: "run", EnvVars: env("run"),
+		Name: "run", EnvVars: flags.Env("run"),
 		Usage: "show only this `RUN` of a schedule: last, 2 for the one before it, and so on, or the time at which it was due",
 	}
 }
@@ -62,9 +64,9 @@ func printRun(ctx context.Context, c *client, ref string, want excerpt) error {
 	run, err := parseRunRef(c.String("run"), time.Now())
 	switch {
 	case err != nil:
-		return usagef(c.Context, "--run %q: %s", c.String("run"), err)
+		return usage.Errorf(c.Context, "--run %q: %s", c.String("run"), err)
 	case c.Bool("follow"):
-		return usagef(c.Context, "--run can't be used with --follow, which shows all runs from now on")
+		return usage.Errorf(c.Context, "--run can't be used with --follow, which shows all runs from now on")
 	}
 	found, _, err := outputsOf(ctx, c, ref)
 	if err != nil {

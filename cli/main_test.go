@@ -1,18 +1,17 @@
 package cli
 
 import (
-	"flag"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/wasmatrix/wasmatrix/cli/clitest"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden files and the generated pages in docs/")
-
 func TestMain(m *testing.M) {
-	useUTC()
+	clitest.UseUTC()
 	testscript.Main(m, map[string]func(){
 		"wasmatrix": func() {
 			os.Exit(Main(os.Args, os.Stdout, os.Stderr, Build{Version: "v1.2.3", Commit: "abcdef123456"}))
@@ -23,7 +22,7 @@ func TestMain(m *testing.M) {
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:           filepath.Join("testdata", "script"),
-		UpdateScripts: *update,
+		UpdateScripts: *clitest.Update,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"exits": exits,
 		},
@@ -43,13 +42,5 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	if code != args[0] {
 		ts.Fatalf("exit code %s, want %s", code, args[0])
-	}
-}
-
-// useUTC sets the time zone, because golden files contain local times. TestMain must call it.
-func useUTC() {
-	// Setting time.Local instead would race with background goroutines of libraries.
-	if err := os.Setenv("TZ", "UTC"); err != nil {
-		panic(err)
 	}
 }

@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
 func manCommand(build Build) *cli.Command {
@@ -26,7 +29,7 @@ func manCommand(build Build) *cli.Command {
 			"    wasmatrix man --dir /usr/local/share/man/man1",
 		Flags: []cli.Flag{
 			&cli.StringFlag{
-				Name: "dir", EnvVars: env("dir"),
+				Name: "dir", EnvVars: flags.Env("dir"),
 				Usage: "write wasmatrix.1 and a page for each command to `DIR`; creates it if necessary",
 			},
 		},
@@ -41,9 +44,6 @@ type manual struct {
 	version string
 	date    string // may be empty
 }
-
-// documented reports whether a command gets a manual page.
-func documented(c *cli.Command) bool { return !c.Hidden && c.Name != "help" }
 
 // manDate returns the date of the pages. It doesn't depend on the current time, so builds are
 // reproducible.
@@ -73,7 +73,7 @@ func (m manual) write(dir string) error {
 	}
 	add(m.app.Name, m.overview())
 	for _, c := range m.app.Commands {
-		if documented(c) {
+		if usage.Documented(c) {
 			add(m.app.Name+"-"+c.Name, m.page(c))
 		}
 	}
@@ -108,7 +108,7 @@ func (m manual) overview() string {
 		".SH DESCRIPTION\n" + prose(m.app.Description) + ".SH COMMANDS\n")
 	var seeAlso []string
 	for _, c := range m.app.Commands {
-		if documented(c) {
+		if usage.Documented(c) {
 			fmt.Fprintf(&b, ".TP\n\\fB%s\\fR\n%s.\n", escape(c.Name), escape(sentence(c.Usage)))
 			seeAlso = append(seeAlso, "\\fB"+escape(m.app.Name+"-"+c.Name)+"\\fR(1)")
 		}
@@ -157,7 +157,7 @@ func leavesOf(prefix string, c *cli.Command) (leaves []leaf) {
 		return []leaf{{c, name}}
 	}
 	for _, sub := range c.Subcommands {
-		if documented(sub) {
+		if usage.Documented(sub) {
 			leaves = append(leaves, leavesOf(name, sub)...)
 		}
 	}
@@ -201,7 +201,7 @@ func flagEntry(f cli.Flag, doc cli.DocGenerationFlag) string {
 			dashes = "-"
 		}
 		word := "\\fB" + escape(dashes+name) + "\\fR"
-		if value := valueName(f); value != "" && doc.TakesValue() {
+		if value := flags.ValueName(f); value != "" && doc.TakesValue() {
 			word += " \\fI" + escape(value) + "\\fR"
 		}
 		names = append(names, word)
@@ -260,9 +260,9 @@ func printManual(c *cli.Context, version string) error {
 	pages := manual{app: c.App, version: version, date: manDate()}
 	switch args := c.Args().Slice(); {
 	case len(args) > 1:
-		return usagef(c, "unexpected argument %q; the page of a command includes its subcommands", args[1])
+		return usage.Errorf(c, "unexpected argument %q; the page of a command includes its subcommands", args[1])
 	case c.String("dir") != "" && len(args) > 0:
-		return usagef(c, "--dir writes all pages; remove it or the argument %q", args[0])
+		return usage.Errorf(c, "--dir writes all pages; remove it or the argument %q", args[0])
 	case c.String("dir") != "":
 		return pages.write(c.String("dir"))
 	case len(args) == 0:
@@ -270,8 +270,8 @@ func printManual(c *cli.Context, version string) error {
 		return err
 	default:
 		command := c.App.Command(args[0])
-		if command == nil || !documented(command) {
-			return usagef(c, "unknown command %q", args[0])
+		if command == nil || !usage.Documented(command) {
+			return usage.Errorf(c, "unknown command %q", args[0])
 		}
 		_, err := io.WriteString(c.App.Writer, pages.page(command))
 		return err

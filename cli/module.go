@@ -18,6 +18,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -61,7 +65,7 @@ func moduleCommand() *cli.Command {
 				Description: "KIND is module, handler (a module that answers HTTP requests), component or files. NODES lists\n" +
 					"the nodes that store it, and INSTANCES counts the live instances that use it. NODES is empty if none\n" +
 					"of the nodes that answered has it. A terminal shows shortened hashes; pipes and JSON get full ones.",
-				Flags:  clientFlags(idsFlag()),
+				Flags:  clientFlags(flags.IDs()),
 				Action: asClient(listModules),
 			},
 			{
@@ -86,7 +90,7 @@ func moduleCommand() *cli.Command {
 }
 
 func pushModule(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "FILE")
+	args, err := usage.Exactly(c.Context, "FILE")
 	if err != nil {
 		return err
 	}
@@ -100,13 +104,13 @@ func pushModule(ctx context.Context, c *client) error {
 		return err
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, struct {
+		return output.JSON(c.IO.Out, struct {
 			ModuleHash string   `json:"module_hash"`
 			SizeBytes  int64    `json:"size_bytes"`
 			NodeIDs    []string `json:"node_ids"`
 		}{file.hash, file.size, append([]string{}, holders...)})
 	}
-	_, err = fmt.Fprintf(c.IO.Out, "%s  %s, on %d nodes\n", file.hash, formatSize(uint64(file.size)), len(holders))
+	_, err = fmt.Fprintf(c.IO.Out, "%s  %s, on %d nodes\n", file.hash, output.Size(uint64(file.size)), len(holders))
 	return err
 }
 
@@ -182,7 +186,7 @@ func openModule(path string) (_ *moduleFile, err error) {
 	case size == 0:
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is empty, not a WebAssembly module", path)
 	case size > maxModule:
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is larger than %s, the maximum size of a module", path, formatSize(maxModule))
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is larger than %s, the maximum size of a module", path, output.Size(maxModule))
 	}
 	return &moduleFile{File: f, hash: hashPrefix + hex.EncodeToString(sum.Sum(nil)), size: size, shown: filepath.Base(path)}, nil
 }
@@ -206,7 +210,7 @@ func pushFile(ctx context.Context, c *client, m *moduleFile) (holders []string, 
 	ctx, cancel := context.WithTimeout(ctx, c.timeout+time.Duration(m.size)*time.Second/pushRate)
 	defer cancel()
 	progress := c.IO.Progress()
-	defer progress.end()
+	defer progress.End()
 	err = rpc.Retry(ctx, func(ctx context.Context) error {
 		holders, err = pushOnce(ctx, c, m, progress)
 		return err
@@ -214,7 +218,7 @@ func pushFile(ctx context.Context, c *client, m *moduleFile) (holders []string, 
 	return holders, err
 }
 
-func pushOnce(ctx context.Context, c *client, m *moduleFile, progress *progress) ([]string, error) {
+func pushOnce(ctx context.Context, c *client, m *moduleFile, progress *output.Progress) ([]string, error) {
 	if _, err := m.Seek(0, io.SeekStart); err != nil {
 		return nil, fmt.Errorf("read the module: %w", err)
 	}
@@ -237,15 +241,15 @@ func pushOnce(ctx context.Context, c *client, m *moduleFile, progress *progress)
 		}
 		message = &pb.PushModuleRequest{}
 		sent := m.size - left
-		progress.show("pushing %s: %s of %s (%d%%)",
-			m.shown, formatSize(uint64(sent)), formatSize(uint64(m.size)), 100*sent/m.size)
+		progress.Show("pushing %s: %s of %s (%d%%)",
+			m.shown, output.Size(uint64(sent)), output.Size(uint64(m.size)), 100*sent/m.size)
 	}
 	resp, err := stream.CloseAndRecv()
 	return resp.GetNodeIds(), err
 }
 
 func listModules(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.catalog.ListCatalog, &pb.ListCatalogRequest{})
@@ -261,16 +265,16 @@ func listModules(ctx context.Context, c *client) error {
 	}
 	slices.SortStableFunc(modules, func(a, b api.Module) int { return compareAges(a.StoredAt, b.StoredAt) })
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, modules)
+		return output.JSON(c.IO.Out, modules)
 	}
 	if c.onlyIDs() {
-		return printIDs(c.IO.Out, modules, func(m api.Module) string { return m.ModuleHash }, shortestHash)
+		return output.IDs(c.IO.Out, modules, func(m api.Module) string { return m.ModuleHash }, output.ShortestHash)
 	}
-	return moduleTable(c.IO.Out, modules, time.Now())
+	return view.ModuleTable(c.IO.Out, modules, time.Now())
 }
 
 func inspectModule(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "HASH")
+	args, err := usage.Exactly(c.Context, "HASH")
 	if err != nil {
 		return err
 	}
@@ -288,19 +292,21 @@ func inspectModule(ctx context.Context, c *client) error {
 		}
 		m := api.FromModule(listed)
 		if c.IO.JSON {
-			return printJSON(c.IO.Out, m)
+			return output.JSON(c.IO.Out, m)
 		}
-		all := []field{
-			{"module", m.ModuleHash}, {"kind", m.Kind}, {"size", formatSize(m.SizeBytes)}, {"stored", moment(m.StoredAt)},
-			{"nodes", strings.Join(m.Nodes, ", ")}, {"instances", fmt.Sprintf("%d, of which %d are live", m.Instances, m.LiveInstances)},
+		all := []output.Field{
+			{Name: "module", Value: m.ModuleHash}, {Name: "kind", Value: m.Kind}, {Name: "size", Value: output.Size(m.SizeBytes)},
+			{Name: "stored", Value: output.Moment(m.StoredAt)},
+			{Name: "nodes", Value: strings.Join(m.Nodes, ", ")},
+			{Name: "instances", Value: fmt.Sprintf("%d, of which %d are live", m.Instances, m.LiveInstances)},
 		}
 		for _, name := range m.Imports {
-			all = append(all, field{"import", name})
+			all = append(all, output.Field{Name: "import", Value: name})
 		}
 		for _, name := range m.Exports {
-			all = append(all, field{"export", name})
+			all = append(all, output.Field{Name: "export", Value: name})
 		}
-		return fields(c.IO.Out, all)
+		return output.Fields(c.IO.Out, all)
 	}
 	return rpc.Errorf(rpc.ModuleNotFound, "module %s has just been removed", hash)
 }
@@ -309,27 +315,6 @@ func inspectModule(ctx context.Context, c *client) error {
 func compareAges(a, b *time.Time) int {
 	var zero time.Time
 	return cmp.Or(a, &zero).Compare(*cmp.Or(b, &zero))
-}
-
-// shortestHash is the minimum length of a shortened hash, enough to be unique in practice.
-const shortestHash = len("sha256:") + 12
-
-func moduleTable(w io.Writer, modules []api.Module, now time.Time) error {
-	rows := make([][]string, 0, len(modules))
-	hashes := make([]string, 0, len(modules))
-	for _, m := range modules {
-		hashes = append(hashes, m.ModuleHash)
-	}
-	hashes = shortIDs(w, hashes, shortestHash)
-	for n, m := range modules {
-		rows = append(rows, []string{
-			hashes[n], m.Kind, formatSize(m.SizeBytes), strings.Join(m.Nodes, ", "), fmt.Sprint(m.LiveInstances), age(m.StoredAt, now),
-		})
-	}
-	return table(w, []column{
-		{heading: "MODULE"}, {heading: "KIND", spare: 5}, {heading: "SIZE", spare: 2}, {heading: "NODES", least: 12, spare: 3},
-		{heading: "INSTANCES", spare: 1}, {heading: "AGE", spare: 4},
-	}, rows)
 }
 
 // removed is the JSON output of module rm.
@@ -348,7 +333,7 @@ type removeFailure struct {
 // removeModule removes a module from all nodes. An unreachable node is not an error, because it
 // deletes the module itself after it returns.
 func removeModule(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "HASH")
+	args, err := usage.Exactly(c.Context, "HASH")
 	if err != nil {
 		return err
 	}
@@ -380,9 +365,9 @@ func printRemoved(c *client, resp *pb.RemoveModuleResponse) error {
 		for _, f := range resp.GetFailures() {
 			answer.Failures = append(answer.Failures, removeFailure{f.GetNodeName(), f.GetErrorCode(), f.GetMessage()})
 		}
-		return printJSON(c.IO.Out, answer)
+		return output.JSON(c.IO.Out, answer)
 	}
 	nodes := cmp.Or(strings.Join(resp.GetNodeNames(), ", "), "no node")
-	_, err := fmt.Fprintf(c.IO.Out, "%s  removed from %s\n", clean(resp.GetModuleHash()), clean(nodes))
+	_, err := fmt.Fprintf(c.IO.Out, "%s  removed from %s\n", output.Clean(resp.GetModuleHash()), output.Clean(nodes))
 	return err
 }

@@ -9,6 +9,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -51,7 +55,9 @@ func operatorCommand() *cli.Command {
 						ArgsUsage:   " ",
 						Description: "Returns once the new leader is elected.",
 						Flags: clientFlags(
-							&cli.StringFlag{Name: "to", Usage: "the new leader `NODE` (name or id)", DefaultText: "any voter", EnvVars: env("to")},
+							&cli.StringFlag{
+								Name: "to", Usage: "the new leader `NODE` (name or id)", DefaultText: "any voter", EnvVars: flags.Env("to"),
+							},
 						),
 						Action: asClient(transferLeadership),
 					},
@@ -76,7 +82,7 @@ func operatorCommand() *cli.Command {
 					&cli.BoolFlag{Name: "yes", Usage: "create the quorum; confirms that the lost voters will not return"},
 					&cli.BoolFlag{Name: "force", Usage: "continue even if another surviving node has newer metadata or doesn't answer"},
 					&cli.StringFlag{
-						Name: "snapshot", EnvVars: env("snapshot"),
+						Name: "snapshot", EnvVars: flags.Env("snapshot"),
 						Usage: "take tokens and the key of the cluster's authority from this `FILE`; needed if the node never voted",
 					},
 				),
@@ -86,21 +92,8 @@ func operatorCommand() *cli.Command {
 	}
 }
 
-// raftServer is the JSON output of operator raft ls for one voter.
-type raftServer struct {
-	NodeID  string `json:"node_id"`
-	Name    string `json:"name"`
-	RPCAddr string `json:"rpc_addr"`
-	Role    string `json:"role"`  // leader or voter
-	State   string `json:"state"` // according to gossip; "unknown" if it has never seen the node
-	// Reported by the node itself; null if it doesn't answer.
-	Term       *uint64 `json:"term"`
-	LastIndex  *uint64 `json:"last_index"`
-	Generation *uint64 `json:"quorum_generation"`
-}
-
 func listRaft(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.operator.ListRaft, &pb.ListRaftRequest{})
@@ -115,48 +108,18 @@ func listRaft(ctx context.Context, c *client) error {
 	if len(resp.GetServers()) == 0 {
 		c.IO.Note("node %s is not a voter and knows none; ask another node", st.GetNodeName())
 	}
-	servers := make([]raftServer, 0, len(resp.GetServers()))
+	servers := make([]view.RaftServer, 0, len(resp.GetServers()))
 	for _, s := range resp.GetServers() {
-		servers = append(servers, raftServerOf(s))
+		servers = append(servers, view.RaftServerOf(s))
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, servers)
+		return output.JSON(c.IO.Out, servers)
 	}
-	return raftTable(c.IO.Out, servers, st.GetLastIndex())
-}
-
-func raftServerOf(s *pb.RaftServer) raftServer {
-	shape := raftServer{
-		NodeID: s.GetNodeId(), Name: s.GetName(), RPCAddr: s.GetRpcAddr(), Role: "voter", State: cmp.Or(s.GetState(), "unknown"),
-	}
-	if s.GetLeads() {
-		shape.Role = "leader"
-	}
-	if r := s.GetRaft(); r != nil {
-		term, last, generation := r.GetTerm(), r.GetLastIndex(), r.GetQuorumGeneration()
-		shape.Term, shape.LastIndex, shape.Generation = &term, &last, &generation
-	}
-	return shape
-}
-
-func raftTable(w io.Writer, servers []raftServer, newest uint64) error {
-	rows := make([][]string, 0, len(servers))
-	for _, s := range servers {
-		var term, last, behind string
-		if s.Term != nil {
-			term, last = fmt.Sprint(*s.Term), fmt.Sprint(*s.LastIndex)
-			behind = fmt.Sprint(max(newest, *s.LastIndex) - *s.LastIndex)
-		}
-		rows = append(rows, []string{s.Name, s.NodeID, s.RPCAddr, s.Role, s.State, term, last, behind})
-	}
-	return table(w, []column{
-		{heading: "NAME"}, {heading: "ID", spare: 3}, {heading: "RPC", spare: 2}, {heading: "ROLE"}, {heading: "STATE", states: true},
-		{heading: "TERM", spare: 1}, {heading: "LAST INDEX"}, {heading: "BEHIND"},
-	}, rows)
+	return view.RaftTable(c.IO.Out, servers, st.GetLastIndex())
 }
 
 func removeVoter(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "NODE")
+	args, err := usage.Exactly(c.Context, "NODE")
 	if err != nil {
 		return err
 	}
@@ -165,14 +128,14 @@ func removeVoter(ctx context.Context, c *client) error {
 		return err
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, map[string]string{"node_id": resp.GetNodeId(), "name": resp.GetName()})
+		return output.JSON(c.IO.Out, map[string]string{"node_id": resp.GetNodeId(), "name": resp.GetName()})
 	}
-	_, err = fmt.Fprintf(c.IO.Out, "node %s is no longer a voter\n", clean(cmp.Or(resp.GetName(), resp.GetNodeId())))
+	_, err = fmt.Fprintf(c.IO.Out, "node %s is no longer a voter\n", output.Clean(cmp.Or(resp.GetName(), resp.GetNodeId())))
 	return err
 }
 
 func transferLeadership(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.operator.TransferLeadership, &pb.TransferLeadershipRequest{To: c.String("to")})
@@ -180,13 +143,13 @@ func transferLeadership(ctx context.Context, c *client) error {
 		return err
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, struct {
+		return output.JSON(c.IO.Out, struct {
 			NodeID string `json:"node_id"`
 			Name   string `json:"name"`
 			Term   uint64 `json:"term"`
 		}{resp.GetLeaderId(), resp.GetLeaderName(), resp.GetTerm()})
 	}
-	_, err = fmt.Fprintf(c.IO.Out, "node %s is now the leader, in term %d\n", clean(resp.GetLeaderName()), resp.GetTerm())
+	_, err = fmt.Fprintf(c.IO.Out, "node %s is now the leader, in term %d\n", output.Clean(resp.GetLeaderName()), resp.GetTerm())
 	return err
 }
 
@@ -213,7 +176,7 @@ type recoveredGroup struct {
 }
 
 func recoverQuorum(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	req := &pb.RecoverQuorumRequest{DryRun: !c.Bool("yes"), Force: c.Bool("force")}
@@ -242,7 +205,7 @@ func recoverQuorum(ctx context.Context, c *client) error {
 		shape.Groups = append(shape.Groups, recoveredGroup{g.GetGroup(), g.GetFounderName(), g.GetLastIndex(), g.GetLoss()})
 	}
 	if c.IO.JSON {
-		err = printJSON(c.IO.Out, shape)
+		err = output.JSON(c.IO.Out, shape)
 	} else {
 		err = recoveredFields(c.IO.Out, shape)
 	}
@@ -253,16 +216,16 @@ func recoverQuorum(ctx context.Context, c *client) error {
 }
 
 func recoveredFields(w io.Writer, r recovered) error {
-	var groups []field
+	var groups []output.Field
 	for _, g := range r.Groups {
 		kept := fmt.Sprintf("the copy of %s, up to index %d", g.Node, g.LastIndex)
 		if g.LastIndex == 0 {
 			kept = "no node has a copy"
 		}
-		groups = append(groups, field{g.Group, kept + "; lost: " + g.Loss})
+		groups = append(groups, output.Field{Name: g.Group, Value: kept + "; lost: " + g.Loss})
 	}
 	if r.NodeID == "" {
-		return fields(w, groups)
+		return output.Fields(w, groups)
 	}
 	starts := fmt.Sprintf("metadata of %s, up to index %d", r.Name, r.LastIndex)
 	if r.LastIndex == 0 {
@@ -272,11 +235,11 @@ func recoveredFields(w io.Writer, r recovered) error {
 	if r.Done {
 		term = fmt.Sprint(r.Term)
 	}
-	return fields(w, append([]field{
-		{"new quorum", fmt.Sprintf("number %d, created by %s", r.Generation, r.Name)},
-		{"starts with", starts},
-		{"lost voters", strings.Join(r.GivenUp, ", ")},
-		{"survivors", strings.Join(r.Survivors, ", ")},
-		{"term", term},
+	return output.Fields(w, append([]output.Field{
+		{Name: "new quorum", Value: fmt.Sprintf("number %d, created by %s", r.Generation, r.Name)},
+		{Name: "starts with", Value: starts},
+		{Name: "lost voters", Value: strings.Join(r.GivenUp, ", ")},
+		{Name: "survivors", Value: strings.Join(r.Survivors, ", ")},
+		{Name: "term", Value: term},
 	}, groups...))
 }

@@ -2,12 +2,11 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -143,7 +142,7 @@ func (w *preparationWatch) run(ctx context.Context, c *client, ids []string, pro
 				compilingSince = time.Now()
 			}
 			progress.prepare("compiling the module on node %s (%s)%s",
-				resp.GetInstance().GetNodeName(), time.Since(compilingSince).Round(time.Second), bar(now.GetCompiledPercent()))
+				resp.GetInstance().GetNodeName(), time.Since(compilingSince).Round(time.Second), output.Bar(now.GetCompiledPercent()))
 		case now.GetPhase() == pb.Preparation_PHASE_CHECKING:
 			progress.prepare("waiting until %s answers on node %s",
 				resp.GetInstance().GetSpec().GetHttpCheck(), resp.GetInstance().GetNodeName())
@@ -151,25 +150,13 @@ func (w *preparationWatch) run(ctx context.Context, c *client, ids []string, pro
 			continue
 		default:
 			progress.prepare("fetching the module on node %s: %s of %s",
-				resp.GetInstance().GetNodeName(), formatSize(now.GetFetchedBytes()), formatSize(now.GetTotalBytes()))
+				resp.GetInstance().GetNodeName(), output.Size(now.GetFetchedBytes()), output.Size(now.GetTotalBytes()))
 		}
 		before = now
 		w.mu.Lock()
 		w.progress = time.Now()
 		w.mu.Unlock()
 	}
-}
-
-// barWidth is the length of a progress bar.
-const barWidth = 20
-
-// bar returns a progress bar, or nothing if the progress is unknown.
-func bar(percent uint32) string {
-	if percent == 0 {
-		return ""
-	}
-	done := int(min(percent, 100)) * barWidth / 100
-	return fmt.Sprintf(" [%s%s] about %d%%", strings.Repeat("=", done), strings.Repeat(" ", barWidth-done), percent)
 }
 
 func (w *preparationWatch) lastProgress() time.Time {

@@ -2,15 +2,16 @@ package cli
 
 import (
 	"context"
-	"fmt"
-	"io"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -55,7 +56,7 @@ func providerCommand() *cli.Command {
 					"    wasmatrix provider start sql --id shop --backend @shop.url --set max_connections=50\n" +
 					"    wasmatrix provider start kv --id local --backend memory: --on disk=ssd",
 				Flags: clientFlags(slices.Concat([]cli.Flag{
-					&cli.StringFlag{Name: "id", Usage: "`ID` of the provider, as used in grants", EnvVars: env("id")},
+					&cli.StringFlag{Name: "id", Usage: "`ID` of the provider, as used in grants", EnvVars: flags.Env("id")},
 				}, providerFlags())...),
 				Action: asClient(startProvider),
 			},
@@ -82,15 +83,15 @@ func providerCommand() *cli.Command {
 func providerFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
-			Name: "backend", DefaultText: "depends on the type", EnvVars: env("backend"),
+			Name: "backend", DefaultText: "depends on the type", EnvVars: flags.Env("backend"),
 			Usage: "`URL` of the backend; @FILE reads it from a file",
 		},
 		&cli.StringSliceFlag{
-			Name: "on", EnvVars: env("on"),
+			Name: "on", EnvVars: flags.Env("on"),
 			Usage: "run it only on nodes with the label `K=V`; guests on other nodes can still use it; repeatable or comma-separated",
 		},
 		&cli.StringSliceFlag{
-			Name: "set", EnvVars: env("set"),
+			Name: "set", EnvVars: flags.Env("set"),
 			Usage: "set the option `K=V`: timeout (per call, or for each wait of an HTTP request, such as 5s); " +
 				"for http, max_body (such as 10MiB); for kv, quota and bucket_quota (such as 1GiB); " +
 				"for sql, quota, or with a server max_connections (per node) and ca (@FILE with certificates); repeatable",
@@ -99,7 +100,7 @@ func providerFlags() []cli.Flag {
 }
 
 func listProviders(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	resp, err := ask(ctx, c, c.providers.ListProviders, &pb.ListProvidersRequest{})
@@ -108,38 +109,13 @@ func listProviders(ctx context.Context, c *client) error {
 	}
 	all := api.FromProviders(resp.GetProviders())
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, all)
+		return output.JSON(c.IO.Out, all)
 	}
-	return providerTable(c.IO.Out, all)
-}
-
-func providerTable(w io.Writer, all []api.Provider) error {
-	rows := make([][]string, 0, len(all))
-	for _, p := range all {
-		rows = append(rows, []string{
-			p.ProviderID, p.ProviderType, p.State, p.Backend, strings.Join(p.Nodes, ","),
-			formatRate(p.Calls.CallsPerSecond), formatRate(p.Calls.ErrorsPerSecond),
-			formatSeconds(p.Calls.LatencyP50Seconds), formatSeconds(p.Calls.LatencyP99Seconds),
-			firstFailure(p),
-		})
-	}
-	return table(w, []column{
-		{heading: "ID"}, {heading: "TYPE", spare: 2}, {heading: "STATE", states: true}, {heading: "BACKEND", least: 16, spare: 3},
-		{heading: "NODES", least: 12, spare: 4}, {heading: "CALLS/S", spare: 5}, {heading: "ERRORS/S", spare: 6},
-		{heading: "P50", spare: 8}, {heading: "P99", spare: 7},
-		{heading: "ERROR", least: 20, spare: 1},
-	}, rows)
-}
-
-func firstFailure(p api.Provider) string {
-	for _, node := range slices.Sorted(maps.Keys(p.Failures)) {
-		return node + ": " + p.Failures[node]
-	}
-	return ""
+	return view.ProviderTable(c.IO.Out, all)
 }
 
 func inspectProvider(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "ID")
+	args, err := usage.Exactly(c.Context, "ID")
 	if err != nil {
 		return err
 	}
@@ -150,28 +126,13 @@ func inspectProvider(ctx context.Context, c *client) error {
 	return printProvider(c, resp.GetProviders()[0])
 }
 
-// callWords and latencyWords describe the calls of the last minute.
-func callWords(r api.CallRates) string {
-	if r.LatencyP50Seconds == nil {
-		return "none in the last minute"
-	}
-	return fmt.Sprintf("%s/s, %s errors/s in the last minute", formatRate(r.CallsPerSecond), formatRate(r.ErrorsPerSecond))
-}
-
-func latencyWords(r api.CallRates) string {
-	if r.LatencyP50Seconds == nil {
-		return ""
-	}
-	return fmt.Sprintf("half within %s, 99%% within %s", formatSeconds(r.LatencyP50Seconds), formatSeconds(r.LatencyP99Seconds))
-}
-
 func startProvider(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "TYPE")
+	args, err := usage.Exactly(c.Context, "TYPE")
 	if err != nil {
 		return err
 	}
 	if c.String("id") == "" {
-		return usagef(c.Context, "--id is missing: grants refer to the provider by its id")
+		return usage.Errorf(c.Context, "--id is missing: grants refer to the provider by its id")
 	}
 	config, on, err := providerConfig(c.Context)
 	if err != nil {
@@ -187,7 +148,7 @@ func startProvider(ctx context.Context, c *client) error {
 }
 
 func stopProvider(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "ID")
+	args, err := usage.Exactly(c.Context, "ID")
 	if err != nil {
 		return err
 	}
@@ -199,7 +160,7 @@ func stopProvider(ctx context.Context, c *client) error {
 }
 
 func updateProvider(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "ID")
+	args, err := usage.Exactly(c.Context, "ID")
 	if err != nil {
 		return err
 	}
@@ -220,55 +181,32 @@ func updateProvider(ctx context.Context, c *client) error {
 
 // providerConfig returns the values of the provider flags.
 func providerConfig(c *cli.Context) (config, on map[string]string, err error) {
-	if config, err = pairsOf(c, "set", c.StringSlice("set")); err != nil {
+	if config, err = flags.Pairs(c, "set", c.StringSlice("set")); err != nil {
 		return nil, nil, err
 	}
 	if ca := config["ca"]; ca != "" {
-		if config["ca"], err = readValue(ca); err != nil {
-			return nil, nil, usagef(c, "--set ca: %s", err)
+		if config["ca"], err = flags.ReadValue(ca); err != nil {
+			return nil, nil, usage.Errorf(c, "--set ca: %s", err)
 		}
 		if config["ca"] == "" { // it would remove the setting
-			return nil, nil, usagef(c, "--set ca: the file %s is empty", ca[1:])
+			return nil, nil, usage.Errorf(c, "--set ca: the file %s is empty", ca[1:])
 		}
 	}
-	backend, err := readValue(c.String("backend"))
+	backend, err := flags.ReadValue(c.String("backend"))
 	if err != nil {
-		return nil, nil, usagef(c, "--backend: %s", err)
+		return nil, nil, usage.Errorf(c, "--backend: %s", err)
 	}
 	if backend = strings.TrimSpace(backend); backend != "" {
 		config["backend"] = backend
 	}
-	on, err = pairsOf(c, "on", splitCommas(c.StringSlice("on")))
+	on, err = flags.Pairs(c, "on", flags.SplitCommas(c.StringSlice("on")))
 	return config, on, err
 }
 
 func printProvider(c *client, s *pb.ProviderStatus) error {
 	p := api.FromProvider(s)
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, p)
+		return output.JSON(c.IO.Out, p)
 	}
-	return providerFields(c.IO.Out, p)
-}
-
-func providerFields(w io.Writer, p api.Provider) error {
-	config := maps.Clone(p.Config)
-	if ca := config["ca"]; ca != "" {
-		config["ca"] = fmt.Sprintf("(%d in PEM)", strings.Count(ca, "BEGIN CERTIFICATE"))
-	}
-	all := []field{
-		{"id", p.ProviderID},
-		{"type", p.ProviderType},
-		{"state", p.State},
-		{"backend", p.Backend},
-		{"configuration", pairs(config)},
-		{"on", pairs(p.On)},
-		{"nodes", strings.Join(p.Nodes, ", ")},
-		{"version", p.Version},
-		{"calls", callWords(p.Calls)},
-		{"latency", latencyWords(p.Calls)},
-	}
-	for _, node := range slices.Sorted(maps.Keys(p.Failures)) {
-		all = append(all, field{"error on " + node, p.Failures[node]})
-	}
-	return fields(w, all)
+	return view.ProviderFields(c.IO.Out, p)
 }

@@ -10,11 +10,14 @@ import (
 	"testing"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/clitest"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
 )
 
 // docs/cli.md is generated from the command tree.
 func TestReferenceIsUpToDate(t *testing.T) {
-	checkGolden(t, filepath.Join("..", "docs", "cli.md"), []byte(reference()))
+	clitest.Golden(t, filepath.Join("..", "docs", "cli.md"), []byte(reference()))
 }
 
 // flagOnly reports whether a flag has no environment variable. A variable that is set for another
@@ -45,7 +48,7 @@ func TestEveryFlagHasHelpAndEnvironmentVariable(t *testing.T) {
 			}
 			var want []string
 			if !flagOnly(name, f.Names()[0]) {
-				want = []string{envName(f.Names()[0])}
+				want = []string{flags.EnvName(f.Names()[0])}
 			}
 			if !slices.Equal(doc.GetEnvVars(), want) {
 				t.Errorf("%s --%s: environment variables %q, want %q", name, f.Names()[0], doc.GetEnvVars(), want)

@@ -11,6 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -44,7 +46,7 @@ func runRelease(ctx context.Context, c *client, req *pb.StartReleaseRequest) err
 		}
 		urls := urlsOf(ctx, c, routesOf(r), "")
 		if c.IO.JSON {
-			return printJSON(c.IO.Out, released{api.FromRelease(r), changed, append([]string{}, urls...)})
+			return output.JSON(c.IO.Out, released{api.FromRelease(r), changed, append([]string{}, urls...)})
 		}
 		result := fmt.Sprintf("Release %d of %s is running.", r.GetNumber(), r.GetApp())
 		switch {
@@ -82,7 +84,7 @@ func carryOutRelease(ctx context.Context, c *client, req *pb.StartReleaseRequest
 		return r, false, err
 	}
 	if !c.IO.JSON {
-		fmt.Fprint(c.IO.Out, changeLines(screenOf(c.IO.Out), r))
+		fmt.Fprint(c.IO.Out, changeLines(output.ScreenOf(c.IO.Out), r))
 	}
 	if r, err = awaitRelease(ctx, c, r); err != nil {
 		return nil, false, unknownResult(ctx, c, req.GetApp(), err)
@@ -125,7 +127,7 @@ func startRelease(ctx context.Context, c *client, req *pb.StartReleaseRequest) (
 // awaitRelease waits until a release has ended. The leader gives it up if it makes no progress.
 func awaitRelease(ctx context.Context, c *client, r *pb.Release) (*pb.Release, error) {
 	progress := c.IO.Progress()
-	defer progress.end()
+	defer progress.End()
 	for began := time.Now(); r.GetEndedAt() == nil; {
 		resp, err := ask(ctx, c, c.apps.WaitRelease, &pb.WaitReleaseRequest{App: r.GetApp(), ReleaseId: r.GetReleaseId()})
 		switch {
@@ -138,7 +140,7 @@ func awaitRelease(ctx context.Context, c *client, r *pb.Release) (*pb.Release, e
 			return nil, rpc.Errorf(rpc.InvalidRequest, "somebody has removed %s in the meantime", r.GetApp())
 		}
 		r = resp.GetRelease()
-		progress.show("%s (%s)", releaseActivity(resp), time.Since(began).Round(time.Second))
+		progress.Show("%s (%s)", releaseActivity(resp), time.Since(began).Round(time.Second))
 	}
 	return r, nil
 }
@@ -150,9 +152,9 @@ func releaseActivity(resp *pb.WaitReleaseResponse) string {
 		return resp.GetRelease().GetFailedComponent() + " has failed; undoing the release"
 	case p.GetPhase() == pb.Preparation_PHASE_FETCHING:
 		return fmt.Sprintf("fetching %s on node %s: %s of %s",
-			spec.GetName(), node, formatSize(p.GetFetchedBytes()), formatSize(p.GetTotalBytes()))
+			spec.GetName(), node, output.Size(p.GetFetchedBytes()), output.Size(p.GetTotalBytes()))
 	case p.GetPhase() == pb.Preparation_PHASE_COMPILING:
-		return fmt.Sprintf("compiling %s on node %s%s", spec.GetName(), node, bar(p.GetCompiledPercent()))
+		return fmt.Sprintf("compiling %s on node %s%s", spec.GetName(), node, output.Bar(p.GetCompiledPercent()))
 	case p.GetPhase() == pb.Preparation_PHASE_CHECKING:
 		return fmt.Sprintf("waiting until %s answers %s on node %s", spec.GetName(), spec.GetHttpCheck(), node)
 	}
@@ -162,7 +164,7 @@ func releaseActivity(resp *pb.WaitReleaseResponse) string {
 // unknownResult returns the error of a command that lost sight of its release.
 func unknownResult(ctx context.Context, c *client, app string, err error) error {
 	advice := fmt.Sprintf("the cluster finishes a release that it has begun; see `wasmatrix app releases %s`", app)
-	if exitOf(ctx) != nil {
+	if exit.Of(ctx) != nil {
 		c.IO.Remark("%s", advice)
 	}
 	e := rpc.FromError(err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/logging"
 	"github.com/wasmatrix/wasmatrix/node"
 )
@@ -156,5 +157,5 @@ func (r *reloader) describe(w io.Writer) error {
 			rows = append(rows, []string{name, v.shown, cmp.Or(v.from, "default")})
 		}
 	}
-	return table(w, []column{{heading: "SETTING"}, {heading: "VALUE"}, {heading: "FROM"}}, rows)
+	return output.Table(w, []output.Column{{Heading: "SETTING"}, {Heading: "VALUE"}, {Heading: "FROM"}}, rows)
 }

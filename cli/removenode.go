@@ -8,6 +8,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -28,7 +30,7 @@ func removeNodeCommand() *cli.Command {
 }
 
 func removeNode(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "NAME")
+	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
@@ -46,12 +48,12 @@ func removeNode(ctx context.Context, c *client) error {
 		return err
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, map[string]any{
+		return output.JSON(c.IO.Out, map[string]any{
 			"node": resp.GetName(), "node_id": resp.GetNodeId(), "state": "removed", "voters": resp.GetVoters(),
 		})
 	}
 	_, err = fmt.Fprintf(c.IO.Out, "removed node %s; the voters are %s\n",
-		clean(resp.GetName()), clean(strings.Join(resp.GetVoters(), ", ")))
+		output.Clean(resp.GetName()), output.Clean(strings.Join(resp.GetVoters(), ", ")))
 	return err
 }
 

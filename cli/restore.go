@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/node"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -50,12 +52,12 @@ func datasetOfDatabase(d *pb.Database) dataset {
 }
 
 func restoreSnapshot(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "FILE")
+	args, err := usage.Exactly(c.Context, "FILE")
 	if err != nil {
 		return err
 	}
 	if c.Bool("overwrite") && c.Bool("metadata-only") {
-		return usagef(c.Context, "--overwrite replaces keys and databases, so it can't be combined with --metadata-only")
+		return usage.Errorf(c.Context, "--overwrite replaces keys and databases, so it can't be combined with --metadata-only")
 	}
 	return withSnapshot(args[0], func(f *snapshotfile.File, _ int64) error {
 		if c.Bool("metadata-only") {
@@ -147,7 +149,7 @@ func (r *restoration) restoreData(ctx context.Context) error {
 
 func (r *restoration) restoreBucket(ctx context.Context, b snapshotfile.Bucket) error {
 	progress := r.client.IO.Progress()
-	defer progress.end()
+	defer progress.End()
 	done, sent := describeBucket(b), 0
 	for keys, err := range b.Ranges() {
 		if err != nil {
@@ -163,7 +165,7 @@ func (r *restoration) restoreBucket(ctx context.Context, b snapshotfile.Bucket) 
 			return err
 		}
 		sent += len(keys.GetKeys())
-		progress.show("restoring bucket %s: %d of %d keys", b.GetName(), sent, b.Keys)
+		progress.Show("restoring bucket %s: %d of %d keys", b.GetName(), sent, b.Keys)
 	}
 	r.Buckets = append(r.Buckets, done)
 	return nil
@@ -198,7 +200,7 @@ func (r *restoration) report() error {
 		r.client.IO.Note("not restored, because the cluster has data there: %s; --overwrite replaces it", listDatasets(kept))
 	}
 	if r.client.IO.JSON {
-		return printJSON(r.client.IO.Out, r.restored)
+		return output.JSON(r.client.IO.Out, r.restored)
 	}
 	data := ""
 	if !r.file.MetadataOnly && !r.client.Bool("metadata-only") {
@@ -206,7 +208,8 @@ func (r *restoration) report() error {
 	}
 	_, err := fmt.Fprintf(r.client.IO.Out,
 		"restored the snapshot of node %s from %s: %d nodes added, %d epochs raised, %d providers, %d settings%s\n",
-		clean(r.file.Snapshot.GetTakenBy()), r.TakenAt.Format(time.RFC3339), len(r.Added), len(r.Raised), r.Providers, r.Settings, data)
+		output.Clean(r.file.Snapshot.GetTakenBy()), r.TakenAt.Format(time.RFC3339), len(r.Added), len(r.Raised), r.Providers,
+		r.Settings, data)
 	return err
 }
 

@@ -2,14 +2,15 @@ package cli
 
 import (
 	"context"
-	"fmt"
-	"io"
-	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -18,15 +19,15 @@ import (
 func httpFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
-			Name: "http", EnvVars: env("http"),
+			Name: "http", EnvVars: flags.Env("http"),
 			Usage: "serve HTTP requests for this `[HOST]/PATH` and all paths below it, on the --ingress-port of every node; repeatable",
 		},
 		&cli.BoolFlag{
-			Name: "http-reuse", EnvVars: env("http-reuse"),
+			Name: "http-reuse", EnvVars: flags.Env("http-reuse"),
 			Usage: "let a guest answer one HTTP request after another, instead of a fresh one for each",
 		},
 		&cli.StringFlag{
-			Name: "http-check", EnvVars: env("http-check"),
+			Name: "http-check", EnvVars: flags.Env("http-check"),
 			Usage: "send a new instance requests once this `PATH` answers with a status of 2xx or 3xx; fail after a minute",
 		},
 	}
@@ -38,7 +39,7 @@ func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 	for _, text := range c.StringSlice("http") {
 		host, path, found := strings.Cut(text, "/")
 		if !found {
-			return usagef(c, "--http %q: must be [HOST]/PATH, for example /api or example.com/api", text)
+			return usage.Errorf(c, "--http %q: must be [HOST]/PATH, for example /api or example.com/api", text)
 		}
 		spec.Http = append(spec.Http, &pb.HTTPRoute{Host: host, Path: "/" + path})
 	}
@@ -47,7 +48,7 @@ func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 	}
 	for _, flag := range []string{"restart", "max-retries", "backoff", "on-partition"} {
 		if c.IsSet(flag) {
-			return usagef(c, "--%s can't be used with --http, because the cluster starts guests for requests", flag)
+			return usage.Errorf(c, "--%s can't be used with --http, because the cluster starts guests for requests", flag)
 		}
 	}
 	spec.RestartPolicy = nil // the cluster chooses it
@@ -66,19 +67,19 @@ func routesCommand() *cli.Command {
 			"With `agent --ingress-acme`, the certificates of the hosts follow, and why one could not be obtained.\n\n" +
 			"    wasmatrix routes /shop",
 		Flags: clientFlags(&cli.StringFlag{
-			Name: "retry", EnvVars: env("retry"),
+			Name: "retry", EnvVars: flags.Env("retry"),
 			Usage: "try again now to obtain the certificate for `HOST`, if the authority's limits allow it",
 		}),
 		Action: asClient(query(func(ctx context.Context, c *client) error {
 			if c.String("retry") != "" {
-				if _, err := exactly(c.Context); err != nil {
+				if _, err := usage.Exactly(c.Context); err != nil {
 					return err
 				}
 				return retryCertificate(ctx, c, c.String("retry"))
 			}
 			chosen := c.Args().First()
 			if c.Args().Len() > 1 {
-				return usagef(c.Context, "unexpected argument %q", c.Args().Get(1))
+				return usage.Errorf(c.Context, "unexpected argument %q", c.Args().Get(1))
 			}
 			resp, err := ask(ctx, c, c.control.ListRoutes, &pb.ListRoutesRequest{})
 			if err != nil {
@@ -92,15 +93,15 @@ func routesCommand() *cli.Command {
 				}
 			}
 			if c.IO.JSON {
-				return printJSON(c.IO.Out, routes)
+				return output.JSON(c.IO.Out, routes)
 			}
-			if err := routeTable(c.IO.Out, routes); err != nil {
+			if err := view.RouteTable(c.IO.Out, routes); err != nil {
 				return err
 			}
-			if err := certificateTable(c.IO.Out, routes); err != nil || chosen == "" {
+			if err := view.CertificateTable(c.IO.Out, routes); err != nil || chosen == "" {
 				return err
 			}
-			return failureTable(c.IO.Out, routes)
+			return view.FailureTable(c.IO.Out, routes)
 		})),
 	}
 }
@@ -118,61 +119,4 @@ func choose(routes []api.Route, asked string) ([]api.Route, error) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "no running instance serves the route %q; `wasmatrix routes` lists all", asked)
 	}
 	return found, nil
-}
-
-func routeTable(w io.Writer, routes []api.Route) error {
-	columns := []column{
-		{heading: "ROUTE"}, {heading: "NAME", least: 12}, {heading: "INSTANCES", spare: 1}, {heading: "REQUESTS/S"},
-		{heading: "ERRORS/S"}, {heading: "P50", spare: 3}, {heading: "P99", spare: 2},
-	}
-	for _, class := range api.StatusClasses {
-		columns = append(columns, column{heading: strings.ToUpper(class) + "/S", spare: 4})
-	}
-	rows := make([][]string, 0, len(routes))
-	for _, r := range routes {
-		row := []string{
-			r.Host + r.Path, r.Name, fmt.Sprint(r.Instances),
-			formatRate(r.Requests.CallsPerSecond), formatRate(r.Requests.ErrorsPerSecond),
-			formatSeconds(r.Requests.LatencyP50Seconds), formatSeconds(r.Requests.LatencyP99Seconds),
-		}
-		for _, class := range api.StatusClasses {
-			if rate, known := r.ResponsesPerSecond[class]; known {
-				row = append(row, formatRate(rate))
-			} else {
-				row = append(row, "")
-			}
-		}
-		rows = append(rows, row)
-	}
-	return table(w, columns, rows)
-}
-
-// failureTable lists the latest failed requests of some routes, newest first.
-func failureTable(w io.Writer, routes []api.Route) error {
-	var all []api.FailedRequest
-	for _, r := range routes {
-		all = append(all, r.Failures...)
-	}
-	if len(all) == 0 {
-		words := "No failed requests."
-		if slices.ContainsFunc(routes, func(r api.Route) bool { return r.ResponsesPerSecond == nil }) {
-			words = "The leader has an earlier version, which doesn't list failed requests."
-		}
-		_, err := fmt.Fprintf(w, "\n%s\n", words)
-		return err
-	}
-	slices.SortStableFunc(all, func(a, b api.FailedRequest) int { return b.Time.Compare(*a.Time) })
-	rows := make([][]string, 0, len(all))
-	for _, f := range all {
-		rows = append(rows, []string{
-			moment(f.Time), fmt.Sprint(f.Status), f.Method, f.Path, formatSeconds(&f.DurationSeconds), f.InstanceID, f.Reason,
-		})
-	}
-	if _, err := io.WriteString(w, "\n"); err != nil {
-		return err
-	}
-	return table(w, []column{
-		{heading: "FAILED AT", spare: 1}, {heading: "STATUS"}, {heading: "METHOD", least: 6, spare: 2}, {heading: "PATH", least: 16},
-		{heading: "DURATION", spare: 3}, {heading: "INSTANCE", spare: 4}, {heading: "REASON", least: 24},
-	}, rows)
 }

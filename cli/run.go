@@ -14,6 +14,10 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -49,11 +53,11 @@ func runCommand() *cli.Command {
 		Flags: clientFlags(
 			append(specFlags(),
 				&cli.BoolFlag{
-					Name: "attach", EnvVars: env("attach"),
+					Name: "attach", EnvVars: flags.Env("attach"),
 					Usage: "show the output until the instances end, and exit with the guest's code",
 				},
 				&cli.StringFlag{
-					Name: "instance-id", DefaultText: "random", EnvVars: env("instance-id"),
+					Name: "instance-id", DefaultText: "random", EnvVars: flags.Env("instance-id"),
 					Usage: "`UUID` of the instance; repeating a command with the same one doesn't start a second instance",
 				})...,
 		),
@@ -71,35 +75,35 @@ func runCommand() *cli.Command {
 func specFlags() []cli.Flag {
 	return slices.Concat([]cli.Flag{
 		&cli.StringFlag{Name: "name", Usage: "`NAME` of the instances", DefaultText: "the module's"},
-		&cli.GenericFlag{Name: "count", Value: whole(1), Usage: "run `N` instances", EnvVars: env("count")},
+		&cli.GenericFlag{Name: "count", Value: flags.Whole(1), Usage: "run `N` instances", EnvVars: flags.Env("count")},
 		&cli.StringFlag{
-			Name: "restart", Value: "on-failure", EnvVars: env("restart"),
+			Name: "restart", Value: "on-failure", EnvVars: flags.Env("restart"),
 			Usage: "restart `POLICY`: never, always or on-failure",
 		},
 		&cli.StringFlag{
-			Name: "on-partition", Value: "keep", EnvVars: env("on-partition"),
+			Name: "on-partition", Value: "keep", EnvVars: flags.Env("on-partition"),
 			Usage: "`WHAT` to do when the node loses contact with the leader: keep running, or stop before a replacement may start",
 		},
 		&cli.GenericFlag{
-			Name: "max-retries", Value: natural(), EnvVars: env("max-retries"),
+			Name: "max-retries", Value: flags.Natural(), EnvVars: flags.Env("max-retries"),
 			Usage: "give up after `N` restarts in a row; 0 means no limit",
 		},
 		&cli.GenericFlag{
-			Name: "backoff", Value: duration(time.Second), EnvVars: env("backoff"),
+			Name: "backoff", Value: flags.Duration(time.Second), EnvVars: flags.Env("backoff"),
 			Usage: "wait this `TIME` before the first restart, and twice as long before each further one, up to a minute",
 		},
 		&cli.StringSliceFlag{
-			Name: "env", EnvVars: env("env"),
+			Name: "env", EnvVars: flags.Env("env"),
 			Usage: "set the environment variable `K=V` for the guest; K=@FILE reads the value from a file; repeatable",
 		},
 		secretFlag(),
-		&cli.StringFlag{Name: "memory", Value: "64MiB", Usage: "memory limit of each instance, a `SIZE`", EnvVars: env("memory")},
+		&cli.StringFlag{Name: "memory", Value: "64MiB", Usage: "memory limit of each instance, a `SIZE`", EnvVars: flags.Env("memory")},
 		&cli.StringSliceFlag{
-			Name: "constraint", EnvVars: env("constraint"),
+			Name: "constraint", EnvVars: flags.Env("constraint"),
 			Usage: "run only on nodes with the label `K=V`; repeatable or comma-separated",
 		},
 		&cli.StringSliceFlag{
-			Name: "capability", EnvVars: env("capability"),
+			Name: "capability", EnvVars: flags.Env("capability"),
 			Usage: "grant permissions for a provider, as `ID=PERM[,PERM...]`; repeatable; see wasmatrix capability grant --help",
 		},
 	}, filesFlags(), httpFlags(), staticFlags(), []cli.Flag{scheduleFlag()}, limitFlags())
@@ -142,17 +146,17 @@ func specRequest(c *cli.Context, command string, words []string) (*startRequest,
 		"keep": pb.OnPartition_ON_PARTITION_KEEP, "stop": pb.OnPartition_ON_PARTITION_STOP,
 	}[c.String("on-partition")]
 	if !ok {
-		return nil, usagef(c, "--on-partition %q: must be keep or stop", c.String("on-partition"))
+		return nil, usage.Errorf(c, "--on-partition %q: must be keep or stop", c.String("on-partition"))
 	}
 	restart, ok := policies[c.String("restart")]
 	if !ok {
-		return nil, usagef(c, "--restart %q: must be never, always or on-failure", c.String("restart"))
+		return nil, usage.Errorf(c, "--restart %q: must be never, always or on-failure", c.String("restart"))
 	}
 	if c.Uint64("max-retries") > 1<<31 {
-		return nil, usagef(c, "--max-retries %d is too large; 0 means no limit", c.Uint64("max-retries"))
+		return nil, usage.Errorf(c, "--max-retries %d is too large; 0 means no limit", c.Uint64("max-retries"))
 	}
 	if c.Duration("backoff") < 0 {
-		return nil, usagef(c, "--backoff %s: must not be negative", c.Duration("backoff"))
+		return nil, usage.Errorf(c, "--backoff %s: must not be negative", c.Duration("backoff"))
 	}
 	spec := &pb.InstanceSpec{
 		Name: c.String("name"), Args: args, OnPartition: onPartition,
@@ -160,10 +164,10 @@ func specRequest(c *cli.Context, command string, words []string) (*startRequest,
 			PolicyType: restart, MaxRetries: uint32(c.Uint64("max-retries")), Backoff: durationpb.New(c.Duration("backoff")),
 		},
 	}
-	if spec.MemoryLimitBytes, err = sizeOf(c, "memory"); err != nil {
+	if spec.MemoryLimitBytes, err = flags.Size(c, "memory"); err != nil {
 		return nil, err
 	}
-	scratch, err := sizeOf(c, "scratch")
+	scratch, err := flags.Size(c, "scratch")
 	if err != nil {
 		return nil, err
 	}
@@ -177,15 +181,15 @@ func specRequest(c *cli.Context, command string, words []string) (*startRequest,
 			return nil, err
 		}
 	}
-	if spec.Env, err = pairsOf(c, "env", c.StringSlice("env")); err != nil {
+	if spec.Env, err = flags.Pairs(c, "env", c.StringSlice("env")); err != nil {
 		return nil, err
 	}
 	for name, given := range spec.GetEnv() {
-		if spec.Env[name], err = readValue(given); err != nil {
-			return nil, usagef(c, "--env %s: %s", name, err)
+		if spec.Env[name], err = flags.ReadValue(given); err != nil {
+			return nil, usage.Errorf(c, "--env %s: %s", name, err)
 		}
 	}
-	if spec.Constraints, err = pairsOf(c, "constraint", splitCommas(c.StringSlice("constraint"))); err != nil {
+	if spec.Constraints, err = flags.Pairs(c, "constraint", flags.SplitCommas(c.StringSlice("constraint"))); err != nil {
 		return nil, err
 	}
 	if spec.Grants, err = parseGrants(c, c.StringSlice("capability")); err != nil {
@@ -203,7 +207,7 @@ func moduleAndArgs(c *cli.Context, command string, words []string) (module strin
 	case c.String("static") != "":
 		return "", nil, noModule(c, words)
 	case len(words) == 0 || words[0] == "":
-		return "", nil, usagef(c, "MODULE is missing")
+		return "", nil, usage.Errorf(c, "MODULE is missing")
 	case len(words) == 1:
 		return words[0], nil, nil
 	case words[1] == "--":
@@ -211,32 +215,15 @@ func moduleAndArgs(c *cli.Context, command string, words []string) (module strin
 	}
 	toGuest := fmt.Sprintf("to pass it to the guest, use `wasmatrix %s %s -- %s`", command, words[0], strings.Join(words[1:], " "))
 	if !strings.HasPrefix(words[1], "-") {
-		return "", nil, usagef(c, "unexpected argument %q; %s", words[1], toGuest)
+		return "", nil, usage.Errorf(c, "unexpected argument %q; %s", words[1], toGuest)
 	}
 	name, _, _ := strings.Cut(strings.TrimLeft(words[1], "-"), "=")
-	if command == "dev" && onlyForRun(c.App, name) {
-		return "", nil, usagef(c, "%s is a flag of `wasmatrix run`, not of dev; %s", words[1], toGuest)
+	if command == "dev" && flags.OnlyForRun(c.App, name) {
+		return "", nil, usage.Errorf(c, "%s is a flag of `wasmatrix run`, not of dev; %s", words[1], toGuest)
 	}
 	names := strings.TrimPrefix(command, c.Command.Name) + " " + words[0]
-	right := flagsFirst(c.Command, names, words[1:])
-	return "", nil, usagef(c, "flag %q must come before the module%s; %s", words[1], right, toGuest)
-}
-
-// flagsFirst returns the command line with the flags before the names. It returns "" if a flag is
-// invalid.
-func flagsFirst(command *cli.Command, names string, words []string) string {
-	t := &typedFlags{flags: command.Flags, rest: words}
-	for len(t.rest) > 0 && t.rest[0] != "--" && isFlag(t.rest[0]) {
-		t.flag(t.next())
-	}
-	if t.err != nil {
-		return ""
-	}
-	line := slices.Concat([]string{"wasmatrix", command.Name}, t.read, []string{strings.TrimSpace(names)})
-	if len(t.rest) > 0 && t.rest[0] != "--" {
-		line = append(line, "--")
-	}
-	return ": `" + strings.Join(append(line, t.rest...), " ") + "`"
+	right := flags.BeforeNames(c.Command, names, words[1:])
+	return "", nil, usage.Errorf(c, "flag %q must come before the module%s; %s", words[1], right, toGuest)
 }
 
 // nameFor derives an instance name from a module: its hash, or the base name of its file without
@@ -263,14 +250,14 @@ func nameFor(module string) string {
 func instanceIDs(c *cli.Context) ([]string, error) {
 	count := c.Int("count")
 	if count < 1 {
-		return nil, usagef(c, "--count %d: must be at least 1", count)
+		return nil, usage.Errorf(c, "--count %d: must be at least 1", count)
 	}
 	if id := c.String("instance-id"); id != "" {
 		if parsed, err := uuid.Parse(id); err != nil || parsed.String() != id {
-			return nil, usagef(c, "--instance-id %q: must be a lower-case UUID", id)
+			return nil, usage.Errorf(c, "--instance-id %q: must be a lower-case UUID", id)
 		}
 		if count != 1 {
-			return nil, usagef(c, "--instance-id needs --count 1, not %d", count)
+			return nil, usage.Errorf(c, "--instance-id needs --count 1, not %d", count)
 		}
 		return []string{id}, nil
 	}
@@ -289,7 +276,7 @@ func instanceIDs(c *cli.Context) ([]string, error) {
 func runDetached(ctx context.Context, c *client, req *startRequest) error {
 	started, failures, err := uploadAndStart(ctx, c, req)
 	if len(started) > 0 {
-		if err := printInstances(c.IO.Out, c.IO.JSON, api.FromInstances(started)); err != nil {
+		if err := view.Instances(c.IO.Out, c.IO.JSON, api.FromInstances(started)); err != nil {
 			return err
 		}
 	}
@@ -436,10 +423,10 @@ func runInstances(ctx context.Context, c *client, req *startRequest) error {
 	if c.Bool("attach") {
 		return c.withFailover(ctx, func(ctx context.Context, c *client) error { return runAttached(ctx, c, req) })
 	}
-	ctx, release := untilEnded(ctx)
+	ctx, release := exit.UntilEnded(ctx)
 	defer release()
 	err := runDetached(ctx, c, req)
-	if ended := exitOf(ctx); ended != nil && err != nil {
+	if ended := exit.Of(ctx); ended != nil && err != nil {
 		noteAsked(c, req)
 		return ended
 	}

@@ -16,6 +16,11 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -62,7 +67,7 @@ func secretCommand() *cli.Command {
 
 func secretFlag() cli.Flag {
 	return &cli.StringSliceFlag{
-		Name: "secret", EnvVars: env("secret"),
+		Name: "secret", EnvVars: flags.Env("secret"),
 		Usage: "give the guest a secret as an environment variable, as `VARIABLE=NAME`; repeatable; see wasmatrix secret set --help",
 	}
 }
@@ -70,7 +75,7 @@ func secretFlag() cli.Flag {
 // readSecrets copies --secret into a spec. An empty value stands for none, so that an update can
 // remove the last one.
 func readSecrets(c *cli.Context, spec *pb.InstanceSpec) (err error) {
-	spec.Secrets, err = pairsOf(c, "secret", splitCommas(c.StringSlice("secret")))
+	spec.Secrets, err = flags.Pairs(c, "secret", flags.SplitCommas(c.StringSlice("secret")))
 	return err
 }
 
@@ -78,11 +83,11 @@ func setSecret(ctx context.Context, c *client) error {
 	name := c.Args().First()
 	switch { // these errors quote nothing, because it may be the value
 	case name == "":
-		return usagef(c.Context, "NAME is missing")
+		return usage.Errorf(c.Context, "NAME is missing")
 	case strings.Contains(name, "="):
-		return usagef(c.Context, "NAME contains =; separate the name and the value with a space")
+		return usage.Errorf(c.Context, "NAME contains =; separate the name and the value with a space")
 	case c.Args().Len() > 2:
-		return usagef(c.Context, "too many arguments; put a value with spaces in quotes")
+		return usage.Errorf(c.Context, "too many arguments; put a value with spaces in quotes")
 	}
 	value, err := secretValue(ctx, c, name)
 	if err != nil {
@@ -112,22 +117,22 @@ func setSecret(ctx context.Context, c *client) error {
 		c.IO.Note("%d of %d instances keep the earlier value, because they have --restart never", n, status.GetInstances())
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, api.FromSecret(status))
+		return output.JSON(c.IO.Out, api.FromSecret(status))
 	}
-	return secretTable(c.IO.Out, []api.Secret{api.FromSecret(status)})
+	return view.SecretTable(c.IO.Out, []api.Secret{api.FromSecret(status)})
 }
 
 // secretValue returns the value for `secret set`.
 func secretValue(ctx context.Context, c *client, name string) (string, error) {
 	if given := c.Args().Get(1); c.Args().Len() == 2 && given != fromStdin {
-		value, err := readValue(given)
+		value, err := flags.ReadValue(given)
 		if cause, ok := errors.AsType[*os.PathError](err); ok {
-			return "", usagef(c.Context, "can't read the file after @: %s; if the value itself begins with @, write @@", cause.Err)
+			return "", usage.Errorf(c.Context, "can't read the file after @: %s; if the value itself begins with @, write @@", cause.Err)
 		}
 		return value, err
 	}
 	if in, ok := c.App.Reader.(*os.File); ok && term.IsTerminal(in.Fd()) {
-		return askHidden(ctx, c, in, "Value of "+clean(name)+" (one line, not shown): ")
+		return askHidden(ctx, c, in, "Value of "+output.Clean(name)+" (one line, not shown): ")
 	}
 	raw, err := textfile.ReadAll(io.LimitReader(c.App.Reader, longestSecret))
 	if err != nil {
@@ -142,7 +147,7 @@ func askHidden(ctx context.Context, c *client, in *os.File, prompt string) (stri
 	if err != nil {
 		return "", fmt.Errorf("read from the terminal: %w", err)
 	}
-	ctx, release := untilEnded(ctx)
+	ctx, release := exit.UntilEnded(ctx)
 	defer release()
 	fmt.Fprint(c.IO.Err, prompt)
 	defer fmt.Fprintln(c.IO.Err)
@@ -163,7 +168,7 @@ func askHidden(ctx context.Context, c *client, in *os.File, prompt string) (stri
 // awaitRenewal waits until no further instance is going to get the value of a secret.
 func awaitRenewal(ctx context.Context, c *client, name string) (*pb.SecretStatus, error) {
 	progress := c.IO.Progress()
-	defer progress.end()
+	defer progress.End()
 	for last, pending := time.Now(), uint32(0); ; {
 		status, err := secretStatus(ctx, c, name)
 		switch {
@@ -175,7 +180,7 @@ func awaitRenewal(ctx context.Context, c *client, name string) (*pb.SecretStatus
 			return nil, rpc.Errorf(rpc.Timeout, "secret %s is stored, but %d of %d instances don't have it yet; "+
 				"the cluster goes on with that, see `wasmatrix secret ls`", name, pending, status.GetInstances())
 		}
-		progress.show("%d of %d instances have the new value", status.GetInstances()-status.GetOutdated(), status.GetInstances())
+		progress.Show("%d of %d instances have the new value", status.GetInstances()-status.GetOutdated(), status.GetInstances())
 		select {
 		case <-time.After(secretLook):
 		case <-ctx.Done():
@@ -185,7 +190,7 @@ func awaitRenewal(ctx context.Context, c *client, name string) (*pb.SecretStatus
 }
 
 func listSecrets(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	statuses, err := c.fetchSecrets(ctx, "")
@@ -197,13 +202,13 @@ func listSecrets(ctx context.Context, c *client) error {
 		all = append(all, api.FromSecret(s))
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, all)
+		return output.JSON(c.IO.Out, all)
 	}
-	return secretTable(c.IO.Out, all)
+	return view.SecretTable(c.IO.Out, all)
 }
 
 func removeSecret(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "NAME")
+	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
@@ -215,9 +220,9 @@ func removeSecret(ctx context.Context, c *client) error {
 		return err
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, api.FromSecret(status))
+		return output.JSON(c.IO.Out, api.FromSecret(status))
 	}
-	_, err = fmt.Fprintf(c.IO.Out, "%s  removed\n", clean(status.GetName()))
+	_, err = fmt.Fprintf(c.IO.Out, "%s  removed\n", output.Clean(status.GetName()))
 	return err
 }
 
@@ -245,16 +250,4 @@ func explainNoSecrets(err error) error {
 		return rpc.Errorf(rpc.InvalidRequest, "this node or the leader is too old for secrets: upgrade all nodes first")
 	}
 	return err
-}
-
-func secretTable(w io.Writer, all []api.Secret) error {
-	rows := make([][]string, 0, len(all))
-	for _, s := range all {
-		rows = append(rows, []string{
-			s.Name, moment(s.ChangedAt), strings.Join(s.UsedBy, ", "), fmt.Sprintf("%d/%d", s.Instances-s.Outdated, s.Instances), s.Error,
-		})
-	}
-	return table(w, []column{
-		{heading: "NAME"}, {heading: "CHANGED", spare: 1}, {heading: "USED BY"}, {heading: "UP TO DATE"}, {heading: "ERROR"},
-	}, rows)
 }

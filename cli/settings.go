@@ -12,6 +12,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/logging"
 )
 
@@ -34,39 +36,39 @@ const fromCommandLine = "command line"
 // again to pick up changes to the file. The error lists all problems in the file. If it is YAML,
 // the valid settings are returned, too.
 func readSettings(c *cli.Context) (*settings, error) {
-	flags := agentFlags()
+	declared := agentFlags()
 	set := flag.NewFlagSet(c.Command.Name, flag.ContinueOnError)
-	for _, f := range flags {
-		if os.Getenv(envName(f.Names()[0])) == "" {
-			ignoreVariable(f) // an empty variable would override the default
+	for _, f := range declared {
+		if os.Getenv(flags.EnvName(f.Names()[0])) == "" {
+			flags.IgnoreVariable(f) // an empty variable would override the default
 		}
 		if err := f.Apply(set); err != nil {
-			return nil, usagef(c, "%s", err)
+			return nil, usage.Errorf(c, "%s", err)
 		}
 	}
 	if err := set.Parse(c.Lineage()[1].Args().Tail()); err != nil { // parsed successfully once before
-		return nil, usagef(c, "%s", err)
+		return nil, usage.Errorf(c, "%s", err)
 	}
 	s := &settings{Context: cli.NewContext(c.App, set, nil), origins: map[string]string{}}
-	s.Command = &cli.Command{Name: c.Command.Name, HelpName: c.Command.HelpName, Flags: flags}
+	s.Command = &cli.Command{Name: c.Command.Name, HelpName: c.Command.HelpName, Flags: declared}
 	s.Context.Context = c.Context
-	for _, f := range flags {
-		if name := f.Names()[0]; os.Getenv(envName(name)) != "" {
-			s.origins[name] = envName(name)
+	for _, f := range declared {
+		if name := f.Names()[0]; os.Getenv(flags.EnvName(name)) != "" {
+			s.origins[name] = flags.EnvName(name)
 		}
 	}
 	set.Visit(func(f *flag.Flag) { s.origins[f.Name] = fromCommandLine })
-	for _, f := range flags { // files with environment variables may end lines with CRLF
+	for _, f := range declared { // files with environment variables may end lines with CRLF
 		if text, ok := f.(*cli.StringFlag); ok {
 			if err := set.Set(text.Name, strings.TrimSpace(s.String(text.Name))); err != nil {
-				return nil, usagef(c, "%s", err)
+				return nil, usage.Errorf(c, "%s", err)
 			}
 		}
 	}
 	if s.String("config") == "" {
 		return s, nil
 	}
-	inFile := slices.DeleteFunc(slices.Clone(flags), func(f cli.Flag) bool {
+	inFile := slices.DeleteFunc(slices.Clone(declared), func(f cli.Flag) bool {
 		return slices.Contains(commandLineOnly, f.Names()[0])
 	})
 	file, err := readConfigFile(s.String("config"), inFile)
@@ -79,7 +81,7 @@ func readSettings(c *cli.Context) (*settings, error) {
 			continue
 		}
 		s.origins[name] = one.place
-		_, isText := flagOf(flags, name).(*cli.StringFlag)
+		_, isText := flags.Find(declared, name).(*cli.StringFlag)
 		for _, value := range one.values {
 			if isText {
 				value = strings.TrimSpace(value)
@@ -117,7 +119,7 @@ func (s *settings) value(f cli.Flag) value {
 	v := value{text: fmt.Sprint(s.Value(name)), from: s.origins[name]}
 	items := []string{v.text}
 	if list, ok := s.Value(name).(cli.StringSlice); ok {
-		items = splitCommas(list.Value())
+		items = flags.SplitCommas(list.Value())
 		v.text = strings.Join(items, ", ")
 	}
 	if doc, ok := f.(cli.DocGenerationFlag); ok && v.from == "" {
@@ -126,9 +128,9 @@ func (s *settings) value(f cli.Flag) value {
 	}
 	for i := range items {
 		switch {
-		case valueName(f) == "URL":
+		case flags.ValueName(f) == "URL":
 			items[i] = hostOf(items[i])
-		case valueName(f) == "TOKEN" && items[i] != "" && !strings.HasPrefix(items[i], "@"):
+		case flags.ValueName(f) == "TOKEN" && items[i] != "" && !strings.HasPrefix(items[i], "@"):
 			items[i] = "REDACTED"
 		}
 	}
@@ -182,7 +184,7 @@ func (s *settings) invalid(err error) error {
 }
 
 func (s *settings) usage(wrong *settingsError) error {
-	return &usageError{command: commandName(s.Context), message: wrong.Error(), cause: wrong}
+	return &usage.Error{Command: usage.CommandName(s.Context), Message: wrong.Error(), Cause: wrong}
 }
 
 // unjoin returns the errors that were combined with errors.Join, or err itself.

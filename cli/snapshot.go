@@ -10,6 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -36,7 +39,7 @@ func snapshotCommand() *cli.Command {
 				Usage:       "check a snapshot file and show what it contains",
 				ArgsUsage:   "FILE",
 				Description: "Reads the whole file, and fails if it is damaged or incomplete. It needs no cluster.",
-				Flags:       []cli.Flag{outputFlag()},
+				Flags:       []cli.Flag{flags.Output()},
 				Action:      inspectSnapshot,
 			},
 			{
@@ -61,7 +64,7 @@ func snapshotCommand() *cli.Command {
 }
 
 func metadataOnlyFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "metadata-only", EnvVars: env("metadata-only"), Usage: "leave out keys and databases"}
+	return &cli.BoolFlag{Name: "metadata-only", EnvVars: flags.Env("metadata-only"), Usage: "leave out keys and databases"}
 }
 
 // snapshotInfo is the JSON output of operator snapshot save and inspect.
@@ -119,11 +122,11 @@ func dataWords(buckets []savedBucket, databases []savedDatabase) string {
 	for _, b := range buckets {
 		keys += int(b.Keys)
 	}
-	return count(keys, "key") + " and " + count(len(databases), "database")
+	return output.Count(keys, "key") + " and " + output.Count(len(databases), "database")
 }
 
 func saveSnapshot(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "FILE")
+	args, err := usage.Exactly(c.Context, "FILE")
 	if err != nil {
 		return err
 	}
@@ -148,14 +151,15 @@ func saveSnapshot(ctx context.Context, c *client) error {
 		return err
 	}
 	if info.SizeBytes = file.size; c.IO.JSON {
-		return printJSON(file.report, info)
+		return output.JSON(file.report, info)
 	}
 	data := ""
 	if !info.MetadataOnly {
 		data = ", with " + dataWords(info.Buckets, info.Databases)
 	}
 	_, err = fmt.Fprintf(file.report, "%s  %s: %d nodes and %d providers of cluster %s, up to index %d in term %d%s\n",
-		clean(args[0]), formatSize(file.size), info.Nodes, info.Providers, clean(info.ClusterID), info.Index, info.Term, data)
+		output.Clean(args[0]), output.Size(file.size), info.Nodes, info.Providers, output.Clean(info.ClusterID), info.Index,
+		info.Term, data)
 	return err
 }
 
@@ -233,11 +237,11 @@ func saveKeys(
 }
 
 func inspectSnapshot(c *cli.Context) error {
-	args, err := exactly(c, "FILE")
+	args, err := usage.Exactly(c, "FILE")
 	if err != nil {
 		return err
 	}
-	asJSON, err := jsonAsked(c)
+	asJSON, err := flags.JSONAsked(c)
 	if err != nil {
 		return err
 	}
@@ -251,7 +255,7 @@ func inspectSnapshot(c *cli.Context) error {
 			info.Databases = append(info.Databases, describeDatabase(d))
 		}
 		if asJSON {
-			return printJSON(c.App.Writer, info)
+			return output.JSON(c.App.Writer, info)
 		}
 		return printSnapshot(c.App.Writer, info)
 	})
@@ -262,27 +266,28 @@ func printSnapshot(w io.Writer, info snapshotInfo) error {
 	if info.MetadataOnly {
 		data = "none; only metadata was saved"
 	}
-	err := fields(w, []field{
-		{"file", info.File + ", " + formatSize(info.SizeBytes) + ", undamaged"},
-		{"cluster", info.ClusterID},
-		{"taken", moment(&info.TakenAt) + " by node " + info.TakenBy},
-		{"version", info.Version},
-		{"metadata", count(info.Nodes, "node") + ", " + count(info.Providers, "provider") + " and " + count(info.Tokens, "token")},
-		{"data", data},
+	err := output.Fields(w, []output.Field{
+		{Name: "file", Value: info.File + ", " + output.Size(info.SizeBytes) + ", undamaged"},
+		{Name: "cluster", Value: info.ClusterID},
+		{Name: "taken", Value: output.Moment(&info.TakenAt) + " by node " + info.TakenBy},
+		{Name: "version", Value: info.Version},
+		{Name: "metadata", Value: output.Count(info.Nodes, "node") + ", " + output.Count(info.Providers, "provider") + " and " +
+			output.Count(info.Tokens, "token")},
+		{Name: "data", Value: data},
 	})
 	var rows [][]string
 	for _, b := range info.Buckets {
-		rows = append(rows, []string{"bucket", b.ProviderID, b.Name, strconv.FormatUint(b.Keys, 10), formatSize(b.SizeBytes)})
+		rows = append(rows, []string{"bucket", b.ProviderID, b.Name, strconv.FormatUint(b.Keys, 10), output.Size(b.SizeBytes)})
 	}
 	for _, d := range info.Databases {
-		rows = append(rows, []string{"database", d.ProviderID, d.Name, "", formatSize(d.SizeBytes)})
+		rows = append(rows, []string{"database", d.ProviderID, d.Name, "", output.Size(d.SizeBytes)})
 	}
 	if err != nil || len(rows) == 0 {
 		return err
 	}
 	fmt.Fprintln(w)
-	columns := []column{{heading: "KIND"}, {heading: "PROVIDER"}, {heading: "NAME"}, {heading: "KEYS"}, {heading: "SIZE"}}
-	return table(w, columns, rows)
+	columns := []output.Column{{Heading: "KIND"}, {Heading: "PROVIDER"}, {Heading: "NAME"}, {Heading: "KEYS"}, {Heading: "SIZE"}}
+	return output.Table(w, columns, rows)
 }
 
 // withSnapshot checks a whole file, and then calls do.

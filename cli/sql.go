@@ -14,6 +14,9 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -33,7 +36,8 @@ func sqlCommand() *cli.Command {
 			"    wasmatrix sql --list",
 		Flags: clientFlags(
 			&cli.StringFlag{
-				Name: "provider", Value: capability.TypeSQL, EnvVars: env("provider"), Usage: "`ID` of the provider that has the database",
+				Name: "provider", Value: capability.TypeSQL, EnvVars: flags.Env("provider"),
+				Usage: "`ID` of the provider that has the database",
 			},
 			&cli.BoolFlag{Name: "list", Usage: "list the replicated databases"},
 			&cli.BoolFlag{Name: "dump", Usage: "copy the database to an SQLite file; - is standard output"},
@@ -52,14 +56,14 @@ func sql(ctx context.Context, c *client) error {
 	name := c.Args().First()
 	switch {
 	case len(chosen) > 1:
-		return usagef(c.Context, "--%s and --%s exclude each other", chosen[0], chosen[1])
+		return usage.Errorf(c.Context, "--%s and --%s exclude each other", chosen[0], chosen[1])
 	case c.Bool("list"):
 		return listDatabases(ctx, c)
 	case !c.Args().Present():
-		return usagef(c.Context, "DATABASE is missing; `wasmatrix sql --list` shows all")
+		return usage.Errorf(c.Context, "DATABASE is missing; `wasmatrix sql --list` shows all")
 	}
 	if err := capability.ValidateDatabase(name); err != nil {
-		return usagef(c.Context, "%s; DATABASE comes before the statement or file", err)
+		return usage.Errorf(c.Context, "%s; DATABASE comes before the statement or file", err)
 	}
 	switch {
 	case c.Bool("dump"):
@@ -69,13 +73,13 @@ func sql(ctx context.Context, c *client) error {
 	case c.Bool("delete"):
 		return deleteDatabase(ctx, c)
 	case c.NArg() > 2:
-		return usagef(c.Context, "unexpected argument %q; put the statement in quotes", c.Args().Get(2))
+		return usage.Errorf(c.Context, "unexpected argument %q; put the statement in quotes", c.Args().Get(2))
 	}
 	return runSQL(ctx, c)
 }
 
 func listDatabases(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	all, err := fetchDatabases(ctx, c)
@@ -87,13 +91,15 @@ func listDatabases(ctx context.Context, c *client) error {
 		return err
 	}
 	if c.IO.JSON {
-		return printJSON(c.IO.Out, api.FromDatabases(all))
+		return output.JSON(c.IO.Out, api.FromDatabases(all))
 	}
 	var rows [][]string
 	for _, d := range all {
-		rows = append(rows, []string{d.GetName(), d.GetProviderId(), formatSize(d.GetSizeBytes()), fmt.Sprint(d.GetTransactions())})
+		rows = append(rows, []string{d.GetName(), d.GetProviderId(), output.Size(d.GetSizeBytes()), fmt.Sprint(d.GetTransactions())})
 	}
-	return table(c.IO.Out, []column{{heading: "NAME"}, {heading: "PROVIDER"}, {heading: "SIZE"}, {heading: "TRANSACTIONS"}}, rows)
+	return output.Table(c.IO.Out, []output.Column{
+		{Heading: "NAME"}, {Heading: "PROVIDER"}, {Heading: "SIZE"}, {Heading: "TRANSACTIONS"},
+	}, rows)
 }
 
 // checkReplicated returns an error unless --provider stores its databases in the cluster.
@@ -128,7 +134,7 @@ func lookUpDatabase(ctx context.Context, c *client) (d *pb.Database, missing str
 		}
 	}
 	missing = fmt.Sprintf("there is no database %q", name)
-	if best := similar(name, names); best != "" {
+	if best := usage.Similar(name, names); best != "" {
 		missing += fmt.Sprintf(" (did you mean %q?)", best)
 	}
 	return nil, missing, checkReplicated(ctx, c)
@@ -145,7 +151,7 @@ func existingDatabase(ctx context.Context, c *client) (*pb.Database, error) {
 
 // mayDestroy returns an error unless the user confirms that a database is lost.
 func mayDestroy(c *client, verb string, d *pb.Database) error {
-	what := fmt.Sprintf("database %q with %s", d.GetName(), formatSize(d.GetSizeBytes()))
+	what := fmt.Sprintf("database %q with %s", d.GetName(), output.Size(d.GetSizeBytes()))
 	switch {
 	case c.Bool("yes"):
 		return nil
@@ -160,14 +166,14 @@ func mayDestroy(c *client, verb string, d *pb.Database) error {
 // reportDatabase prints what has happened to the database of the command line.
 func reportDatabase(c *client, w io.Writer, size uint64, format string, args ...any) error {
 	if c.IO.JSON {
-		return printJSON(w, savedDatabase{c.String("provider"), c.Args().First(), size})
+		return output.JSON(w, savedDatabase{c.String("provider"), c.Args().First(), size})
 	}
-	_, err := fmt.Fprintf(w, "%s (%s)\n", clean(fmt.Sprintf(format, args...)), formatSize(size))
+	_, err := fmt.Fprintf(w, "%s (%s)\n", output.Clean(fmt.Sprintf(format, args...)), output.Size(size))
 	return err
 }
 
 func deleteDatabase(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context, "DATABASE"); err != nil {
+	if _, err := usage.Exactly(c.Context, "DATABASE"); err != nil {
 		return err
 	}
 	d, err := existingDatabase(ctx, c)
@@ -184,7 +190,7 @@ func deleteDatabase(ctx context.Context, c *client) error {
 }
 
 func dumpDatabase(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "DATABASE", "FILE")
+	args, err := usage.Exactly(c.Context, "DATABASE", "FILE")
 	if err != nil {
 		return err
 	}
@@ -225,7 +231,7 @@ func journalOf(path string) string {
 const sqliteMagic = "SQLite format 3\x00"
 
 func loadDatabase(ctx context.Context, c *client) error {
-	args, err := exactly(c.Context, "DATABASE", "FILE")
+	args, err := usage.Exactly(c.Context, "DATABASE", "FILE")
 	if err != nil {
 		return err
 	}

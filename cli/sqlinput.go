@@ -18,6 +18,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -48,7 +49,7 @@ func (s *sqlShell) script(ctx context.Context, from io.Reader) error {
 	case failed != nil:
 		return failed
 	case errors.Is(lines.Err(), bufio.ErrTooLong):
-		return s.at(s.lines.Lines()+1, rpc.Errorf(rpc.ResourceExhausted, "the line is longer than %s", formatSize(maxScriptLine)))
+		return s.at(s.lines.Lines()+1, rpc.Errorf(rpc.ResourceExhausted, "the line is longer than %s", output.Size(maxScriptLine)))
 	case lines.Err() != nil:
 		return rpc.Errorf(rpc.InvalidRequest, "read the script: %w", lines.Err())
 	}
@@ -87,7 +88,7 @@ func (s *sqlShell) prompt(ctx context.Context) error {
 		}
 	}()
 	fmt.Fprintf(s.client.IO.Err, "Database %s (%s). Statements end with a semicolon; .help lists commands.\n",
-		s.database, clean(s.lines.Dialect))
+		s.database, output.Clean(s.lines.Dialect))
 	for {
 		switch err := s.promptOnce(ctx, editor); {
 		case errors.Is(err, errQuit):
@@ -141,7 +142,7 @@ func (s *sqlShell) promptOnce(ctx context.Context, editor *liner.State) error {
 	}
 	s.lines.Rest()
 	e := rpc.FromError(err)
-	printErrorLine(s.client.IO.Err, fmt.Sprintf("%s (%s)", e.Message, e.Code))
+	output.ErrorLine(s.client.IO.Err, fmt.Sprintf("%s (%s)", e.Message, e.Code))
 	return nil
 }
 
@@ -160,7 +161,7 @@ func readHistory(editor *liner.State) error {
 		return nil
 	}
 	for line := range strings.Lines(string(raw)) {
-		editor.AppendHistory(clean(strings.TrimSuffix(line, "\n")))
+		editor.AppendHistory(output.Clean(strings.TrimSuffix(line, "\n")))
 	}
 	return err
 }

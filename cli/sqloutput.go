@@ -14,6 +14,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -28,11 +29,11 @@ type sqlResult struct {
 func (s *sqlShell) print(r *pb.UseDatabaseResponse) (err error) {
 	switch {
 	case s.client.IO.JSON:
-		return printJSONLine(s.client.IO.Out, resultOf(r))
+		return output.JSONLine(s.client.IO.Out, resultOf(r))
 	case len(r.GetColumns()) > 0:
 		return printRows(s.client.IO.Out, r.GetColumns(), r.GetRows())
 	case s.chatty && r.GetChanges() > 0:
-		_, err = fmt.Fprintf(s.client.IO.Out, "changed %s\n", count(int(r.GetChanges()), "row"))
+		_, err = fmt.Fprintf(s.client.IO.Out, "changed %s\n", output.Count(int(r.GetChanges()), "row"))
 	}
 	return err
 }
@@ -153,7 +154,7 @@ func printRows(w io.Writer, columns []string, rows capability.Values) error {
 				row[at] = cell + blanks
 			}
 		}
-		fmt.Fprintln(out, strings.Join(row, gap)) // Flush returns the error
+		fmt.Fprintln(out, strings.Join(row, output.Gap)) // Flush returns the error
 	}
 	return out.Flush()
 }

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -62,12 +63,12 @@ func runSQL(ctx context.Context, c *client) (err error) {
 	if missing != "" {
 		c.IO.Remark("%s; the first change creates it", missing)
 	}
-	terminal := screenOf(c.IO.Out).terminal
+	terminal := output.ScreenOf(c.IO.Out).Terminal
 	switch statement := c.Args().Get(1); {
 	case c.NArg() == 2:
 		s.chatty, s.numbered = terminal, strings.Contains(strings.TrimSpace(statement), "\n")
 		err = s.script(ctx, strings.NewReader(statement))
-	case terminal && screenOf(os.Stdin).terminal:
+	case terminal && output.ScreenOf(os.Stdin).Terminal:
 		s.chatty = true
 		err = s.prompt(ctx)
 	default:
@@ -133,7 +134,7 @@ func (s *sqlShell) take(ctx context.Context, line string) error {
 
 func statementTooLarge() error {
 	return rpc.Errorf(rpc.ResourceExhausted, "the statement is larger than %s, or lacks a closing quote",
-		formatSize(capability.MaxStatement))
+		output.Size(capability.MaxStatement))
 }
 
 func (s *sqlShell) queue(ctx context.Context, statements []sqltext.Statement) error {
@@ -190,7 +191,7 @@ func (s *sqlShell) run(ctx context.Context, batch []sqltext.Statement, show func
 			return s.at(one.Line, lostConnection(err, sent))
 		}
 		if s.inTransaction = resp.GetInTransaction(); resp.GetErrorStatus() != "" {
-			reason := shorten(clean(resp.GetError()), longestReason) + dumpHint(one.Text)
+			reason := output.Shorten(output.Clean(resp.GetError()), longestReason) + dumpHint(one.Text)
 			return s.at(one.Line, rpc.Errorf(rpc.Code(resp.GetErrorStatus()), "%s", reason))
 		}
 		if err := show(resp); err != nil {

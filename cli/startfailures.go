@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -74,10 +75,10 @@ func crashOf(started []*pb.Instance) error {
 		return nil
 	}
 	first := crashed[0]
-	message := fmt.Sprintf("instance %s crashed immediately: %s", first.GetInstanceId(), lastWord(api.FromInstance(first)))
+	message := fmt.Sprintf("instance %s crashed immediately: %s", first.GetInstanceId(), view.LastWord(api.FromInstance(first)))
 	if len(started) > 1 {
 		message = fmt.Sprintf("%d of %d instances crashed immediately; %s: %s",
-			len(crashed), len(started), first.GetInstanceId(), lastWord(api.FromInstance(first)))
+			len(crashed), len(started), first.GetInstanceId(), view.LastWord(api.FromInstance(first)))
 	}
 	message += fmt.Sprintf("; run `wasmatrix logs %s` to see its output", first.GetInstanceId())
 	return rpc.Errorf(rpc.InvalidRequest, "%s", message).With("instance_id", first.GetInstanceId()).With("status", "crashed")

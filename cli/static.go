@@ -8,6 +8,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -17,11 +19,11 @@ var guestFields = []string{"args", "env", "secrets", "grants", "files", "http_re
 func staticFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
-			Name: "static", EnvVars: env("static"),
+			Name: "static", EnvVars: flags.Env("static"),
 			Usage: "serve the files in `DIR` for --http, without a module",
 		},
 		&cli.StringFlag{
-			Name: "static-fallback", EnvVars: env("static-fallback"),
+			Name: "static-fallback", EnvVars: flags.Env("static-fallback"),
 			Usage: "answer unknown paths with this `FILE` of --static, such as the index.html of a single-page app",
 		},
 	}
@@ -36,9 +38,9 @@ func readStatic(c *cli.Context, spec *pb.InstanceSpec) (dir string, err error) {
 		return "", nil
 	}
 	if info, err := os.Stat(dir); err != nil {
-		return "", usagef(c, "--static %s: %s", dir, err)
+		return "", usage.Errorf(c, "--static %s: %s", dir, err)
 	} else if !info.IsDir() {
-		return "", usagef(c, "--static %s: must be a directory", dir)
+		return "", usage.Errorf(c, "--static %s: must be a directory", dir)
 	}
 	spec.Static = true
 	return filepath.Abs(dir) // instances are named after it, also if it is "."
@@ -47,7 +49,7 @@ func readStatic(c *cli.Context, spec *pb.InstanceSpec) (dir string, err error) {
 // noModule returns an error if a command with --static has further words.
 func noModule(c *cli.Context, words []string) error {
 	if len(words) > 0 {
-		return usagef(c, "unexpected argument %q: --static serves files without a module; to give files to a guest, use --files",
+		return usage.Errorf(c, "unexpected argument %q: --static serves files without a module; to give files to a guest, use --files",
 			words[0])
 	}
 	return nil

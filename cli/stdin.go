@@ -7,6 +7,7 @@ import (
 
 	"github.com/charmbracelet/x/term"
 
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -42,7 +43,7 @@ func openStdin(in io.Reader) (_ *moduleFile, err error) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "standard input is empty, not a WebAssembly module")
 	case size > maxModule:
 		return nil, rpc.Errorf(rpc.InvalidRequest, "the module on standard input is larger than %s, the maximum size of a module",
-			formatSize(maxModule))
+			output.Size(maxModule))
 	}
 	file, err := openModule(spool.Name())
 	if err == nil {

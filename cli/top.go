@@ -13,6 +13,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -29,12 +31,12 @@ func topCommand() *cli.Command {
 			"instead.",
 		Flags: clientFlags(),
 		Action: asClient(func(ctx context.Context, c *client) error {
-			if _, err := exactly(c.Context); err != nil {
+			if _, err := usage.Exactly(c.Context); err != nil {
 				return err
 			}
 			out, isFile := c.IO.Out.(*os.File)
 			if c.IO.JSON || !isFile || !term.IsTerminal(out.Fd()) || !term.IsTerminal(os.Stdin.Fd()) {
-				return usagef(c.Context, "top needs a terminal; in scripts use `wasmatrix ps`, `wasmatrix members` "+
+				return usage.Errorf(c.Context, "top needs a terminal; in scripts use `wasmatrix ps`, `wasmatrix members` "+
 					"or `wasmatrix events -f`, with -o json")
 			}
 			return showTop(ctx, c, out)
@@ -46,7 +48,7 @@ func topCommand() *cli.Command {
 func showTop(ctx context.Context, c *client, out *os.File) error {
 	ctx, cancel := context.WithCancel(ctx)
 	feed := &topFeed{client: c, ctx: ctx}
-	model := newTopModel(feed, c.to.addr, screenOf(out).color)
+	model := newTopModel(feed, c.to.addr, output.ScreenOf(out).Color)
 	program := tea.NewProgram(model, tea.WithContext(ctx), tea.WithOutput(out))
 	feed.send = program.Send
 	feed.spawn(feed.events)

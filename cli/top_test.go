@@ -17,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/clitest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -50,7 +51,7 @@ func topCluster(instances int) *cluster {
 			InstanceId: fmt.Sprintf("01930000-%04x-7000-8000-%012x", n, n),
 			Spec:       &pb.InstanceSpec{Name: "web", MemoryLimitBytes: 64 << 20, ModuleHash: "sha256:ab12"},
 			NodeName:   "host-5", Status: pb.InstanceStatus_INSTANCE_STATUS_RUNNING,
-			CreatedAt: timestamppb.New(sampleTime.Add(-time.Hour)), Generation: 1,
+			CreatedAt: timestamppb.New(clitest.Now.Add(-time.Hour)), Generation: 1,
 			Usage: &pb.Usage{
 				CpuTime: durationpb.New(90 * time.Second), Fuel: 9e10,
 				MemoryBytes: 3 << 20, MemoryPeakBytes: 3 << 20, CpuUsedCores: 0.5,
@@ -79,11 +80,11 @@ func (c *cluster) answer(m *topModel) topSnapshot {
 // topScreen returns a model that has received data and some events.
 func topScreen(width, height int, c *cluster) *topModel {
 	m := newTopModel(&topFeed{}, "127.0.0.1:7401", false)
-	m.now = sampleTime
+	m.now = clitest.Now
 	m.Update(tea.WindowSizeMsg{Width: width, Height: height})
 	answerAll(m, c)
 	for n, kind := range []string{"node.joined", "instance.started", "instance.crashed", "node.lost", "instance.relocated"} {
-		at := sampleTime.Add(time.Duration(n) * time.Second)
+		at := clitest.Now.Add(time.Duration(n) * time.Second)
 		e := api.Event{Time: &at, Type: kind, Name: "host-7"}
 		if strings.HasPrefix(kind, "instance") {
 			e.InstanceID, e.Name, e.Details = c.instances[0].GetInstanceId(), "web", map[string]string{"error": "exit code 3\x1b[31m"}
@@ -200,7 +201,7 @@ func TestTopMatchesGoldenFrames(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			checkGolden(t, filepath.Join("testdata", "top", name+".golden"), []byte(frame(draw(topCluster(25)))))
+			clitest.Golden(t, filepath.Join("testdata", "top", name+".golden"), []byte(frame(draw(topCluster(25)))))
 		})
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -63,11 +65,11 @@ func (m *topModel) View() tea.View {
 	return view
 }
 
-func (m *topModel) screen(to *bytes.Buffer) screen {
-	return screen{Writer: to, width: m.width, color: m.color}
+func (m *topModel) screen(to *bytes.Buffer) output.Screen {
+	return output.Screen{Writer: to, Width: m.width, Color: m.color}
 }
 
-func (m *topModel) paint(color, text string) string { return m.screen(nil).paint(color, text) }
+func (m *topModel) paint(color, text string) string { return m.screen(nil).Paint(color, text) }
 
 // title formats the heading of a section.
 func (m *topModel) title(text string) string { return m.paint(bold, text) }
@@ -76,14 +78,14 @@ func (m *topModel) clusterLines() []string {
 	line := "wasmatrix"
 	if s := m.status; s != nil {
 		line = fmt.Sprintf("cluster %.8s  leader %s  term %d  voters %s",
-			clean(s.ClusterID), clean(cmp.Or(s.Leader.Name, "none")), s.Term, clean(strings.Join(s.Voters, ", ")))
+			output.Clean(s.ClusterID), output.Clean(cmp.Or(s.Leader.Name, "none")), s.Term, output.Clean(strings.Join(s.Voters, ", ")))
 	}
 	clock := ""
 	if !m.now.IsZero() {
 		clock = m.now.Local().Format(time.TimeOnly)
 	}
-	if left := m.width - len(clock) - len(gap); clock != "" && left > 0 {
-		line = pad(shorten(line, left), left) + gap + clock
+	if left := m.width - len(clock) - len(output.Gap); clock != "" && left > 0 {
+		line = output.Pad(output.Shorten(line, left), left) + output.Gap + clock
 	}
 	return []string{m.title(line), m.headline()}
 }
@@ -93,20 +95,20 @@ func (m *topModel) headline() string {
 	s := m.status
 	switch {
 	case rpc.CodeOf(m.err) == rpc.NoLeader:
-		return m.paint(red, "no leader "+m.since()+noLeaderHint)
+		return m.paint(output.Red, "no leader "+m.since()+noLeaderHint)
 	case m.err != nil:
 		message := fmt.Sprintf("incomplete data from %s %s, retrying: %s", m.addr, m.since(), rpc.FromError(m.err).Message)
-		return m.paint(red, clean(message))
+		return m.paint(output.Red, output.Clean(message))
 	case s == nil:
 		return "connecting to " + m.addr
 	case s.Leader.Name == "":
-		return m.paint(red, "no leader"+noLeaderHint)
+		return m.paint(output.Red, "no leader"+noLeaderHint)
 	case s.Recovering && len(s.MissingNodes) > 0:
-		return m.paint(yellow, "recovering: waiting for "+clean(strings.Join(s.MissingNodes, ", ")))
+		return m.paint(output.Yellow, "recovering: waiting for "+output.Clean(strings.Join(s.MissingNodes, ", ")))
 	case s.Recovering:
-		return m.paint(yellow, "recovering: the new leader is asking all nodes for their instances")
+		return m.paint(output.Yellow, "recovering: the new leader is asking all nodes for their instances")
 	case !m.leaderChangedAt.IsZero() && m.now.Sub(m.leaderChangedAt) < topNews:
-		return m.paint(yellow, clean(fmt.Sprintf("%s took over leadership from %s", s.Leader.Name, m.formerLeader)))
+		return m.paint(output.Yellow, output.Clean(fmt.Sprintf("%s took over leadership from %s", s.Leader.Name, m.formerLeader)))
 	default:
 		return m.summary()
 	}
@@ -119,14 +121,14 @@ func (m *topModel) since() string {
 	if m.completeAt.IsZero() {
 		return "since the start"
 	}
-	return "for " + age(&m.completeAt, m.now)
+	return "for " + output.Age(&m.completeAt, m.now)
 }
 
 func (m *topModel) summary() string {
 	var words []string
 	for _, state := range api.Statuses() {
 		if n := m.status.Instances[state]; n > 0 {
-			words = append(words, m.paint(stateColor(state), fmt.Sprintf("%d %s", n, state)))
+			words = append(words, m.paint(output.StateColor(state), fmt.Sprintf("%d %s", n, state)))
 		}
 	}
 	if words == nil {
@@ -134,7 +136,7 @@ func (m *topModel) summary() string {
 	}
 	nodes := fmt.Sprintf("nodes: %d alive", m.status.Members.Alive)
 	if n := m.status.Members.Dead; n > 0 {
-		nodes += ", " + m.paint(red, fmt.Sprintf("%d dead", n))
+		nodes += ", " + m.paint(output.Red, fmt.Sprintf("%d dead", n))
 	}
 	return nodes + "   instances: " + strings.Join(words, ", ")
 }
@@ -148,7 +150,7 @@ func (m *topModel) renderTable(chosen int, draw func(io.Writer) error) []string 
 	lines := strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n")
 	lines[0] = m.title(lines[0])
 	if n := chosen + 1; chosen >= 0 && n < len(lines) {
-		lines[n] = reverse + pad(ansi.Strip(lines[n]), m.width) + plain
+		lines[n] = reverse + output.Pad(ansi.Strip(lines[n]), m.width) + output.Plain
 	}
 	return lines
 }
@@ -163,7 +165,7 @@ func (m *topModel) nodeLines() []string {
 		left = len(members) - most + 1
 		members = members[:most-1]
 	}
-	lines := m.renderTable(-1, func(w io.Writer) error { return loadTable(w, members) })
+	lines := m.renderTable(-1, func(w io.Writer) error { return view.LoadTable(w, members) })
 	if left > 0 {
 		lines = append(lines, fmt.Sprintf("… and %d more", left))
 	}
@@ -195,14 +197,14 @@ func (m *topModel) instanceLines() []string {
 		what += ", reversed"
 	}
 	if m.filter != "" {
-		what += fmt.Sprintf("  matching %q", clean(m.filter))
+		what += fmt.Sprintf("  matching %q", output.Clean(m.filter))
 	}
 	lines := []string{m.title(what)}
 	if len(m.list.Instances) == 0 {
 		return fill(append(lines, m.emptyMessage()), rows+2)
 	}
 	instances := m.list.Instances[:min(len(m.list.Instances), rows)]
-	draw := func(w io.Writer) error { return instanceTable(w, api.FromInstances(instances), m.now) }
+	draw := func(w io.Writer) error { return view.InstanceTable(w, api.FromInstances(instances), m.now) }
 	return fill(append(lines, m.renderTable(m.cursor, draw)...), rows+2)
 }
 
@@ -224,9 +226,9 @@ func (m *topModel) eventLines() []string {
 	what := "EVENTS"
 	if r := m.rates; r != nil {
 		what += fmt.Sprintf("  starts %s/s  crashes %s/s  calls %s/s",
-			formatRate(r.StartsPerSecond), formatRate(r.CrashesPerSecond), formatRate(r.Calls.CallsPerSecond))
+			output.Rate(r.StartsPerSecond), output.Rate(r.CrashesPerSecond), output.Rate(r.Calls.CallsPerSecond))
 		if r.Calls.LatencyP99Seconds != nil {
-			what += ", p99 " + formatSeconds(r.Calls.LatencyP99Seconds)
+			what += ", p99 " + output.Seconds(r.Calls.LatencyP99Seconds)
 		}
 	}
 	lines := []string{m.title(what)}
@@ -243,8 +245,8 @@ func (m *topModel) eventLines() []string {
 		if e.InstanceID != "" {
 			subject = fmt.Sprintf("%s %.13s", e.Name, e.InstanceID)
 		}
-		kind := m.paint(eventColor(e.Type), pad(clean(e.Type), 20))
-		lines = append(lines, fmt.Sprintf("%8s  %s  %s  %s", at, kind, clean(subject), clean(pairs(details))))
+		kind := m.paint(view.EventColor(e.Type), output.Pad(output.Clean(e.Type), 20))
+		lines = append(lines, fmt.Sprintf("%8s  %s  %s  %s", at, kind, output.Clean(subject), output.Clean(output.Pairs(details))))
 	}
 	return fill(lines, rows+1)
 }
@@ -265,35 +267,35 @@ func (m *topModel) detailLines(height int) []string {
 	if d.instance != nil {
 		i := *d.instance
 		var out bytes.Buffer
-		if err := fields(m.screen(&out), slices.Concat([]field{
-			{"name", i.Name},
-			{"status", i.Status},
-			{"node", i.NodeName},
-			{"module", i.ModuleHash},
-			{"arguments", quoted(i.Args)},
-			{"memory limit", formatSize(i.MemoryLimitBytes)},
-			{"cpu", cpuWords(i)},
-		}, usageFields(i), []field{
-			{"capabilities", grantWords(i.Capabilities)},
-			{"restart policy", policy(i.RestartPolicy)},
-			{"restarts", fmt.Sprintf("%d, generation %d", i.Restarts, i.Generation)},
-			{"started", moment(i.StartedAt)},
-			{"finished", moment(i.FinishedAt)},
-			{"last exit", lastWord(i)},
+		if err := output.Fields(m.screen(&out), slices.Concat([]output.Field{
+			{Name: "name", Value: i.Name},
+			{Name: "status", Value: i.Status},
+			{Name: "node", Value: i.NodeName},
+			{Name: "module", Value: i.ModuleHash},
+			{Name: "arguments", Value: output.Quoted(i.Args)},
+			{Name: "memory limit", Value: output.Size(i.MemoryLimitBytes)},
+			{Name: "cpu", Value: view.CPUWords(i)},
+		}, view.UsageFields(i), []output.Field{
+			{Name: "capabilities", Value: view.GrantWords(i.Capabilities)},
+			{Name: "restart policy", Value: view.Policy(i.RestartPolicy)},
+			{Name: "restarts", Value: fmt.Sprintf("%d, generation %d", i.Restarts, i.Generation)},
+			{Name: "started", Value: output.Moment(i.StartedAt)},
+			{Name: "finished", Value: output.Moment(i.FinishedAt)},
+			{Name: "last exit", Value: view.LastWord(i)},
 		})); err != nil { // writing to a buffer can't fail
 			return []string{err.Error()}
 		}
 		lines = append(lines, strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n")...)
 	}
 	if d.err != nil {
-		lines = append(lines, m.paint(red, clean(rpc.FromError(d.err).Message)))
+		lines = append(lines, m.paint(output.Red, output.Clean(rpc.FromError(d.err).Message)))
 	}
 	for n, line := range lines {
 		lines[n] = ansi.Truncate(line, m.width, "…")
 	}
 	lines = append(lines, "", m.title("OUTPUT"))
 	for _, line := range lastOf(d.lines, max(height-len(lines), 0)) {
-		lines = append(lines, shorten(clean(line), m.width))
+		lines = append(lines, output.Shorten(output.Clean(line), m.width))
 	}
 	return lines
 }
@@ -303,7 +305,7 @@ func (m *topModel) keys() string {
 	case m.help:
 		return "press any key to go back"
 	case m.typing:
-		return "filter: " + clean(m.filter) + "▏  Enter apply  Esc clear"
+		return "filter: " + output.Clean(m.filter) + "▏  Enter apply  Esc clear"
 	case m.detail != nil:
 		return "Esc back   ? help   q quit"
 	default:

@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/tracing"
 	"github.com/wasmatrix/wasmatrix/tracing/otlp"
@@ -37,7 +38,7 @@ func (c *client) traced(ctx context.Context, do func(context.Context) error) err
 			c.IO.Note("tracing is off: %s", err)
 		}
 	}()
-	ctx, span := tracing.Begin(ctx, traces.Tracer(), commandName(c.Context), trace.SpanKindInternal)
+	ctx, span := tracing.Begin(ctx, traces.Tracer(), usage.CommandName(c.Context), trace.SpanKindInternal)
 	err = do(ctx)
 	rpc.EndSpan(span, err)
 	return err

@@ -9,6 +9,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -36,7 +38,7 @@ type outputFile struct {
 	*newFile
 
 	report   io.Writer // where the command says what it has done
-	progress *progress
+	progress *output.Progress
 	size     uint64
 }
 
@@ -53,15 +55,15 @@ func (c *client) writeFile(
 // saveFile calls write with a new file, which appears only if write succeeds. "-" is standard
 // output.
 func saveFile(
-	ctx context.Context, user IO, name string, write func(context.Context, *outputFile) error,
+	ctx context.Context, user output.IO, name string, write func(context.Context, *outputFile) error,
 ) (_ *outputFile, err error) {
-	ctx, release := untilEnded(ctx) // to remove the incomplete file
+	ctx, release := exit.UntilEnded(ctx) // to remove the incomplete file
 	defer release()
 	o := &outputFile{report: user.Out, progress: user.Progress()}
-	defer o.progress.end()
+	defer o.progress.End()
 	if name == fromStdin || isStdout(name) {
 		o.newFile, o.report = &newFile{File: os.Stdout, given: name}, user.Err
-		if screenOf(os.Stdout).terminal {
+		if output.ScreenOf(os.Stdout).Terminal {
 			return nil, rpc.Errorf(rpc.InvalidRequest, "standard output is a terminal: pipe it into a command, or give a file")
 		}
 	} else if o.newFile, err = createFile(name); err != nil {
@@ -69,7 +71,7 @@ func saveFile(
 	}
 	defer o.discard()
 	err = write(ctx, o)
-	if ended := exitOf(ctx); ended != nil {
+	if ended := exit.Of(ctx); ended != nil {
 		return nil, ended
 	}
 	if err != nil {
@@ -88,7 +90,7 @@ func isStdout(name string) bool {
 func (o *outputFile) Write(content []byte) (int, error) {
 	n, err := o.newFile.Write(content)
 	o.size += uint64(n)
-	o.progress.show("saved %s", formatSize(o.size))
+	o.progress.Show("saved %s", output.Size(o.size))
 	return n, err
 }
 
@@ -110,7 +112,7 @@ func openInput(name string) (_ *os.File, size int64, err error) {
 		return nil, 0, err
 	case info.IsDir():
 		return nil, 0, rpc.Errorf(rpc.InvalidRequest, "%s is a directory; add the name of a file", name)
-	case screenOf(f).terminal:
+	case output.ScreenOf(f).Terminal:
 		return nil, 0, rpc.Errorf(rpc.InvalidRequest, "standard input is a terminal: pipe a file into the command, or give its name")
 	}
 	spool, err := os.CreateTemp("", "wasmatrix-input-")
@@ -164,7 +166,7 @@ func uploadDatabase(
 	ctx context.Context, c *client, first *pb.LoadDatabaseRequest, content func() iter.Seq2[[]byte, error],
 ) (kept bool, _ error) {
 	progress := c.IO.Progress()
-	defer progress.end()
+	defer progress.End()
 	err := c.persist(ctx, func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -181,7 +183,8 @@ func uploadDatabase(
 				break
 			}
 			sent, failed = sent+len(piece), stream.Send(&pb.LoadDatabaseRequest{Data: piece})
-			progress.show("loading database %s: %s of %s", first.GetDatabase(), formatSize(uint64(sent)), formatSize(first.GetSizeBytes()))
+			progress.Show("loading database %s: %s of %s", first.GetDatabase(), output.Size(uint64(sent)),
+				output.Size(first.GetSizeBytes()))
 		}
 		resp, err := stream.CloseAndRecv() // also says why Send has failed
 		kept = resp.GetKept()

@@ -14,6 +14,9 @@ import (
 	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -30,14 +33,14 @@ func uiCommand() *cli.Command {
 		Description: "Serves the page on a free port of 127.0.0.1 until you press Ctrl-C, and forwards to the cluster over\n" +
 			"the connection of the command line. So the browser shows no certificate warning.",
 		Flags: clientFlags(&cli.BoolFlag{
-			Name: "no-open", EnvVars: env("no-open"), Usage: "print the address instead of opening a browser",
+			Name: "no-open", EnvVars: flags.Env("no-open"), Usage: "print the address instead of opening a browser",
 		}),
 		Action: asClient(ui),
 	}
 }
 
 func ui(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	members, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
@@ -67,7 +70,7 @@ func ui(ctx context.Context, c *client) error {
 			_, _ = c.access.RevokeToken(ctx, &pb.RevokeTokenRequest{Name: name}) // it expires anyway
 		}()
 	}
-	ctx, stop := untilSignal(ctx, func(int) {})
+	ctx, stop := exit.UntilSignal(ctx, func(int) {})
 	defer stop()
 	serve, err := offerPage(ctx, c, addr, token)
 	if err != nil {

@@ -13,6 +13,10 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -50,13 +54,13 @@ var fieldsOf = map[string]string{
 }
 
 func updateCommand() *cli.Command {
-	flags := slices.DeleteFunc(specFlags(), func(f cli.Flag) bool {
+	own := slices.DeleteFunc(specFlags(), func(f cli.Flag) bool {
 		return f.Names()[0] == "name" || f.Names()[0] == "count"
 	})
-	flags = append([]cli.Flag{&cli.GenericFlag{
-		Name: "count", Value: whole(0), DefaultText: "as many as now",
+	own = append([]cli.Flag{&cli.GenericFlag{
+		Name: "count", Value: flags.Whole(0), DefaultText: "as many as now",
 		Usage: "run `N` instances from now on",
-	}}, flags...)
+	}}, own...)
 	return &cli.Command{
 		Name:      "update",
 		Usage:     "replace running instances by a new module or new settings, or change their number",
@@ -69,14 +73,14 @@ func updateCommand() *cli.Command {
 			"    wasmatrix update --memory 128MiB --env MODE=fast web\n" +
 			"    wasmatrix update --static ./public site\n" +
 			"    wasmatrix update --count 5 web",
-		Flags: clientFlags(flags...),
+		Flags: clientFlags(own...),
 		Action: asClient(func(ctx context.Context, c *client) error {
 			words := c.Args().Slice()
 			if len(words) == 0 {
-				return usagef(c.Context, "NAME is missing")
+				return usage.Errorf(c.Context, "NAME is missing")
 			}
 			if len(words) > 1 && strings.HasPrefix(words[1], "-") && words[1] != "--" {
-				return usagef(c.Context, "flag %q must come before NAME", words[1])
+				return usage.Errorf(c.Context, "flag %q must come before NAME", words[1])
 			}
 			return updateInstances(ctx, c, words[0], words[1:])
 		}),
@@ -93,7 +97,7 @@ func rollbackCommand() *cli.Command {
 			howUpdatesWork,
 		Flags: clientFlags(),
 		Action: asClient(func(ctx context.Context, c *client) error {
-			args, err := exactly(c.Context, "NAME")
+			args, err := usage.Exactly(c.Context, "NAME")
 			if err != nil {
 				return err
 			}
@@ -113,8 +117,8 @@ func updateInstances(ctx context.Context, c *client, name string, words []string
 	if err != nil {
 		return err
 	}
-	if count := c.Int("count"); isTyped(c.App, "count") && (count < 1 || count > math.MaxInt32) {
-		return usagef(c.Context, "--count %d: must be at least 1; to stop all, run `wasmatrix stop %s`", count, name)
+	if count := c.Int("count"); flags.IsTyped(c.App, "count") && (count < 1 || count > math.MaxInt32) {
+		return usage.Errorf(c.Context, "--count %d: must be at least 1; to stop all, run `wasmatrix stop %s`", count, name)
 	}
 	u := &pb.Update{Name: name, Count: uint32(c.Int("count")), Spec: req.spec, Fields: &fieldmaskpb.FieldMask{}}
 	for _, flag := range changingFlags(c.Context) {
@@ -159,32 +163,13 @@ func ignoreVariablesOfRun(app *cli.App) {
 	settings := slices.DeleteFunc(slices.Clone(app.Command("update").Flags), func(f cli.Flag) bool {
 		return fieldsOf[f.Names()[0]] == "" && f.Names()[0] != "count"
 	})
-	if isTyped(app, "help") || !slices.ContainsFunc(settings, func(f cli.Flag) bool { return isTyped(app, f.Names()[0]) }) {
+	if flags.IsTyped(app, "help") ||
+		!slices.ContainsFunc(settings, func(f cli.Flag) bool { return flags.IsTyped(app, f.Names()[0]) }) {
 		return
 	}
 	for _, f := range settings {
-		ignoreVariable(f)
+		flags.IgnoreVariable(f)
 	}
-}
-
-// typedWords is where the app has its command line, in the form that tidy returns.
-const typedWords = "typed"
-
-// keepTyped stores the result of tidy for isTyped.
-func keepTyped(app *cli.App, args []string) { app.Metadata = map[string]any{typedWords: args} }
-
-// isTyped reports whether a flag is part of the command line.
-func isTyped(app *cli.App, flag string) bool {
-	words, _ := app.Metadata[typedWords].([]string)
-	for _, word := range words[min(2, len(words)):] {
-		if !isFlag(word) || word == "--" {
-			return false
-		}
-		if name, _, _ := strings.Cut(word, "="); name == "--"+flag {
-			return true
-		}
-	}
-	return false
 }
 
 // carryOutUpdate has the cluster carry out an update, and prints the new instances. --timeout
@@ -231,7 +216,7 @@ func reportUpdate(ctx context.Context, c *client, u *pb.Update, resp *pb.UpdateI
 	if len(started) == 0 {
 		started = resp.GetInstances()
 	}
-	return printInstances(c.IO.Out, c.IO.JSON, api.FromInstances(started))
+	return view.Instances(c.IO.Out, c.IO.JSON, api.FromInstances(started))
 }
 
 // lastLines is how much of the output of a failed instance is shown.
@@ -249,6 +234,6 @@ func showLastLines(ctx context.Context, c *client, id string) {
 	}
 	c.IO.Note("the last output of the new instance %s:", id)
 	for _, l := range lines {
-		fmt.Fprintln(c.IO.Err, "  "+clean(string(l.entry.GetLine())))
+		fmt.Fprintln(c.IO.Err, "  "+output.Clean(string(l.entry.GetLine())))
 	}
 }

@@ -7,20 +7,23 @@ import (
 	"testing"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
 )
 
 // Templates of services and CI jobs leave variables empty. The library reads that as one empty
 // value, which commands would reject.
 func TestEmptyVariablesOfListsAreIgnored(t *testing.T) {
 	for _, name := range []string{"env", "capability", "http", "files", "secret"} {
-		t.Setenv(envName(name), "")
+		t.Setenv(flags.EnvName(name), "")
 	}
 	app := tree()
 	app.Command("run").Action = func(c *cli.Context) error {
 		_, err := runRequest(c)
 		return err
 	}
-	args, err := tidy(app, clientFlags(), strings.Fields("wasmatrix run m.wasm"))
+	args, err := flags.Tidy(app, clientFlags(), strings.Fields("wasmatrix run m.wasm"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +34,7 @@ func TestEmptyVariablesOfListsAreIgnored(t *testing.T) {
 		t.Error("the variable is gone, so app files can't use it")
 	}
 	var help strings.Builder
-	if code := Main(strings.Fields("wasmatrix run --help m.wasm"), &help, &help, Build{}); code != exitDone ||
+	if code := Main(strings.Fields("wasmatrix run --help m.wasm"), &help, &help, Build{}); code != exit.Done ||
 		!strings.Contains(help.String(), "$WASMATRIX_ENV") {
 		t.Errorf("the help has exit code %d, and must name the variable:\n%s", code, &help)
 	}
@@ -54,7 +57,7 @@ func TestSettingsKeepDefaultsApartFromValues(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			if got := s.value(flagOf(s.Command.Flags, c.flag)).text; got != c.want {
+			if got := s.value(flags.Find(s.Command.Flags, c.flag)).text; got != c.want {
 				t.Errorf("with %q, %s is %q, want %q", c.file, c.flag, got, c.want)
 			}
 			return nil

@@ -6,6 +6,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -35,7 +37,7 @@ type verified struct {
 }
 
 func verifyCopies(ctx context.Context, c *client) error {
-	if _, err := exactly(c.Context); err != nil {
+	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	// Don't wait an hour for the node.
@@ -65,7 +67,7 @@ func verifyCopies(ctx context.Context, c *client) error {
 		}
 	}
 	if c.IO.JSON {
-		err = printJSON(c.IO.Out, rows)
+		err = output.JSON(c.IO.Out, rows)
 	} else {
 		err = verifiedTable(c.IO.Out, rows)
 	}
@@ -90,5 +92,5 @@ func verifiedTable(w io.Writer, all []verified) error {
 		}
 		rows = append(rows, []string{v.Node, v.Group, v.Result, v.Reason})
 	}
-	return table(w, []column{{heading: "NODE"}, {heading: "GROUP"}, {heading: "RESULT"}, {heading: "REASON"}}, rows)
+	return output.Table(w, []output.Column{{Heading: "NODE"}, {Heading: "GROUP"}, {Heading: "RESULT"}, {Heading: "REASON"}}, rows)
 }

@@ -6,6 +6,10 @@ import (
 	"runtime"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
 func versionCommand(build Build) *cli.Command {
@@ -13,13 +17,13 @@ func versionCommand(build Build) *cli.Command {
 		Name:      "version",
 		Usage:     "print the version, commit and Go version",
 		ArgsUsage: " ",
-		Flags:     []cli.Flag{outputFlag()},
+		Flags:     []cli.Flag{flags.Output()},
 		Action: func(c *cli.Context) error {
-			asked, err := jsonAsked(c)
+			asked, err := flags.JSONAsked(c)
 			if err != nil {
 				return err
 			}
-			if _, err := exactly(c); err != nil {
+			if _, err := usage.Exactly(c); err != nil {
 				return err
 			}
 			return printVersion(c.App.Writer, build, asked)
@@ -29,7 +33,7 @@ func versionCommand(build Build) *cli.Command {
 
 func printVersion(w io.Writer, build Build, json bool) error {
 	if json {
-		return printJSON(w, struct {
+		return output.JSON(w, struct {
 			Version   string `json:"version"`
 			Commit    string `json:"commit"`
 			GoVersion string `json:"go_version"`

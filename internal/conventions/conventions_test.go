@@ -32,11 +32,17 @@ type rule struct {
 // other, the lower one declares an interface. The longest matching path applies.
 var rules = map[string]rule{
 	".": {[]string{"cli", "runtime"}, "main only starts the command line, or the compiler"},
-	"cli": {
-		[]string{"node", "api", "capability", "logging", "rpc", "rpc/identity", "runtime", "runtime/files", "tracing", "proto",
-			"appfile", "fact", "operator/snapshotfile", "internal/atomicfile", "internal/sqltext", "internal/textfile"},
-		"every command is an RPC client, except agent, which runs a node",
-	},
+	"cli": {[]string{"cli/exit", "cli/flags", "cli/output", "cli/usage", "cli/view", "api", "appfile", "capability", "fact",
+		"logging", "node", "operator/snapshotfile", "rpc", "rpc/identity", "runtime", "runtime/files", "tracing",
+		"internal/atomicfile", "internal/sqltext", "internal/textfile", "proto"},
+		"every command is an RPC client, except agent, which runs a node"},
+	"cli/clitest": {nil, "it compares bytes with files, for tests"},
+	"cli/exit":    {nil, "it ends any command"},
+	"cli/flags":   {[]string{"cli/usage", "api", "internal/textfile"}, "it parses what people type, before any call is made"},
+	"cli/output":  {nil, "it formats text, whatever that describes"},
+	"cli/usage":   {nil, "every part of the command line reports mistakes"},
+	"cli/view":    {[]string{"cli/output", "api", "tracing", "proto"}, "it prints values, and makes no calls"},
+
 	"appfile": {[]string{"fact"}, "it reads the structure of a file; its caller knows the settings"},
 
 	"node": {[]string{"*"}, "it builds a node from all parts, and is the only package that knows them all"},

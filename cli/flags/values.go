@@ -1,4 +1,4 @@
-package cli
+package flags
 
 import (
 	"errors"
@@ -11,23 +11,25 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/api"
 )
 
-// parsed is the value of a flag that isn't plain text. The command line, environment variables and
+// Value is the value of a flag that isn't plain text. The command line, environment variables and
 // configuration files read it alike.
-type parsed[T any] struct {
+type Value[T any] struct {
 	value T
 	parse func(text string) (T, error)
 }
 
 // String implements [flag.Value]. Getters of the library, such as Int, parse this text.
-func (p *parsed[T]) String() string { return fmt.Sprint(p.value) }
+func (p *Value[T]) String() string { return fmt.Sprint(p.value) }
 
 // Get implements [flag.Getter].
-func (p *parsed[T]) Get() any { return p.value }
+func (p *Value[T]) Get() any { return p.value }
 
 // Set implements [flag.Value].
-func (p *parsed[T]) Set(text string) error {
+func (p *Value[T]) Set(text string) error {
 	value, err := p.parse(unquoted(text))
 	if err == nil {
 		p.value = value
@@ -36,7 +38,7 @@ func (p *parsed[T]) Set(text string) error {
 }
 
 // check returns the error of Set, but changes nothing.
-func (p *parsed[T]) check(text string) error {
+func (p *Value[T]) check(text string) error {
 	_, err := p.parse(unquoted(text))
 	return err
 }
@@ -53,16 +55,16 @@ func unquoted(text string) string {
 	return strings.TrimSpace(text)
 }
 
-// readable returns a value for a flag in the form that commands expect, such as true for yes. The
+// Readable returns a value for a flag in the form that commands expect, such as true for yes. The
 // error says what to write instead.
-func readable(f cli.Flag, text string) (string, error) {
+func Readable(f cli.Flag, text string) (string, error) {
 	switch f := f.(type) {
 	case *cli.GenericFlag:
 		return text, f.Value.(interface{ check(text string) error }).check(text)
 	case *cli.BoolFlag:
 		return boolean(text)
 	}
-	few := values[f.Names()[0]]
+	few := Choices[f.Names()[0]]
 	if few == nil {
 		return text, nil
 	}
@@ -87,17 +89,17 @@ func boolean(word string) (string, error) {
 	return "", errors.New("must be true or false")
 }
 
-// whole returns the value of a flag for whole numbers.
-func whole(fallback int) *parsed[int] {
-	return &parsed[int]{fallback, func(text string) (int, error) {
+// Whole returns the value of a flag for whole numbers.
+func Whole(fallback int) *Value[int] {
+	return &Value[int]{fallback, func(text string) (int, error) {
 		n, err := strconv.ParseInt(withoutExponent(text), 0, strconv.IntSize)
 		return int(n), checkNumber(text, n, err)
 	}}
 }
 
-// natural returns the value of a flag for whole numbers that are 0 by default and never negative.
-func natural() *parsed[uint64] {
-	return &parsed[uint64]{0, func(text string) (uint64, error) {
+// Natural returns the value of a flag for whole numbers that are 0 by default and never negative.
+func Natural() *Value[uint64] {
+	return &Value[uint64]{0, func(text string) (uint64, error) {
 		n, err := strconv.ParseUint(withoutExponent(text), 0, 64)
 		return n, checkNumber(text, n, err)
 	}}
@@ -126,10 +128,10 @@ func checkNumber(text string, read any, err error) error {
 	return nil
 }
 
-// millicores returns the value of a flag for thousandths of a core. A number with a decimal point
+// Millicores returns the value of a flag for thousandths of a core. A number with a decimal point
 // counts cores, as in Docker, and 500m is the same as 500, as in Kubernetes.
-func millicores() *parsed[uint64] {
-	return &parsed[uint64]{0, func(text string) (uint64, error) {
+func Millicores() *Value[uint64] {
+	return &Value[uint64]{0, func(text string) (uint64, error) {
 		if strings.Contains(text, ".") {
 			cores, err := strconv.ParseFloat(text, 64)
 			if n := math.Round(cores * 1000); err == nil && n >= 0 && n <= 1<<32 && (n > 0 || cores == 0) {
@@ -142,9 +144,9 @@ func millicores() *parsed[uint64] {
 	}}
 }
 
-// factor returns the value of a flag for numbers that may have decimals.
-func factor(fallback float64) *parsed[float64] {
-	return &parsed[float64]{fallback, func(text string) (float64, error) {
+// Factor returns the value of a flag for numbers that may have decimals.
+func Factor(fallback float64) *Value[float64] {
+	return &Value[float64]{fallback, func(text string) (float64, error) {
 		n, err := strconv.ParseFloat(text, 64)
 		if err != nil {
 			return 0, errors.New("must be a number such as 1.5")
@@ -153,9 +155,9 @@ func factor(fallback float64) *parsed[float64] {
 	}}
 }
 
-// duration returns the value of a flag for durations.
-func duration(fallback time.Duration) *parsed[time.Duration] {
-	return &parsed[time.Duration]{fallback, parseDuration}
+// Duration returns the value of a flag for durations.
+func Duration(fallback time.Duration) *Value[time.Duration] {
+	return &Value[time.Duration]{fallback, parseDuration}
 }
 
 // longUnits are those that [time.ParseDuration] lacks, with their hours.
@@ -182,4 +184,17 @@ func parseDuration(text string) (time.Duration, error) {
 		return 0, errors.New("must be a duration such as 30s, 5m or 1d")
 	}
 	return d, nil
+}
+
+// Choices lists the values of flags that accept only a few.
+var Choices = map[string][]string{
+	"output":         {"table", "json"},
+	"restart":        {"never", "always", "on-failure"},
+	"on-partition":   {"keep", "stop"},
+	"log-level":      {"debug", "info", "warn", "error"},
+	"log-format":     {"text", "json"},
+	"gossip-profile": {"lan", "local"},
+	"ingress-log":    {"off", "common", "json"},
+	"status":         api.Statuses(),
+	"sort":           api.Sorts(),
 }

@@ -1,4 +1,4 @@
-package cli
+package output
 
 import (
 	"io"
@@ -8,35 +8,35 @@ import (
 	"github.com/charmbracelet/x/ansi"
 )
 
-// column describes a table column and how it adapts to a narrow terminal. Pipes always get full
+// Column describes a table column and how it adapts to a narrow terminal. Pipes always get full
 // tables.
-type column struct {
-	heading string
-	// least is the width below which cells are not shortened. 0 means never shorten, for values
+type Column struct {
+	Heading string
+	// Least is the width below which cells are not shortened. 0 means never shorten, for values
 	// that users copy, such as ids.
-	least int
-	// spare decides which columns are hidden first: those with the highest number. Columns with 0
+	Least int
+	// Spare decides which columns are hidden first: those with the highest number. Columns with 0
 	// are always shown.
-	spare int
-	// states colors the cells, which hold states.
-	states bool
+	Spare int
+	// States colors the cells, which hold states.
+	States bool
 }
 
-// gap separates columns.
-const gap = "  "
+// Gap separates columns.
+const Gap = "  "
 
 // mark follows the heading of a table with hidden columns.
 const (
-	mark      = gap + "…"
-	markWidth = len(gap) + 1
+	mark      = Gap + "…"
+	markWidth = len(Gap) + 1
 )
 
-// table prints rows under a heading, in aligned columns.
-func table(w io.Writer, columns []column, rows [][]string) error {
-	out := screenOf(w)
+// Table prints rows under a heading, in aligned columns.
+func Table(w io.Writer, columns []Column, rows [][]string) error {
+	out := ScreenOf(w)
 	heading := make([]string, 0, len(columns))
 	for _, c := range columns {
-		heading = append(heading, c.heading)
+		heading = append(heading, c.Heading)
 	}
 	cells := [][]string{heading}
 	for _, row := range rows {
@@ -49,8 +49,8 @@ func table(w io.Writer, columns []column, rows [][]string) error {
 		}
 	}
 	whole := true
-	if out.width > 0 {
-		widths, whole = fit(columns, widths, out.width)
+	if out.Width > 0 {
+		widths, whole = fit(columns, widths, out.Width)
 	}
 	var b strings.Builder
 	for n, row := range cells {
@@ -68,7 +68,7 @@ func table(w io.Writer, columns []column, rows [][]string) error {
 func cleaned(row []string) []string {
 	row = slices.Clone(row)
 	for n, cell := range row {
-		if row[n] = clean(cell); row[n] == "" {
+		if row[n] = Clean(cell); row[n] == "" {
 			row[n] = "-"
 		}
 	}
@@ -76,7 +76,7 @@ func cleaned(row []string) []string {
 }
 
 // line formats a row. Columns with width 0 are hidden.
-func (s screen) line(columns []column, widths []int, row []string, painted bool) string {
+func (s Screen) line(columns []Column, widths []int, row []string, painted bool) string {
 	var b strings.Builder
 	blanks := 0 // written before the next cell, so that no line ends with blanks
 	for n, cell := range row {
@@ -84,10 +84,10 @@ func (s screen) line(columns []column, widths []int, row []string, painted bool)
 			continue
 		}
 		b.WriteString(strings.Repeat(" ", blanks))
-		cell = shorten(cell, widths[n])
-		blanks = widths[n] - ansi.StringWidth(cell) + len(gap)
-		if painted && columns[n].states {
-			cell = s.paint(stateColor(cell), cell)
+		cell = Shorten(cell, widths[n])
+		blanks = widths[n] - ansi.StringWidth(cell) + len(Gap)
+		if painted && columns[n].States {
+			cell = s.Paint(StateColor(cell), cell)
 		}
 		b.WriteString(cell)
 	}
@@ -97,7 +97,7 @@ func (s screen) line(columns []column, widths []int, row []string, painted bool)
 // fit returns the column widths for a terminal that is room wide, and whether all columns are
 // shown. It first shortens columns as far as they allow, then hides columns by setting their width
 // to 0. The result may still be wider than room if the remaining columns don't fit.
-func fit(columns []column, widths []int, room int) (fitting []int, whole bool) {
+func fit(columns []Column, widths []int, room int) (fitting []int, whole bool) {
 	if fitting = squeeze(columns, widths, room); total(fitting) <= room {
 		return fitting, true
 	}
@@ -105,12 +105,12 @@ func fit(columns []column, widths []int, room int) (fitting []int, whole bool) {
 	for n := range order {
 		order[n] = n
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return columns[a].spare - columns[b].spare })
+	slices.SortStableFunc(order, func(a, b int) int { return columns[a].Spare - columns[b].Spare })
 	shown := make([]int, len(columns))
 	whole = true
 	for _, n := range order {
 		shown[n] = widths[n]
-		if columns[n].spare > 0 && total(squeeze(columns, shown, room-markWidth)) > room-markWidth {
+		if columns[n].Spare > 0 && total(squeeze(columns, shown, room-markWidth)) > room-markWidth {
 			shown[n], whole = 0, false
 		}
 	}
@@ -121,12 +121,12 @@ func fit(columns []column, widths []int, room int) (fitting []int, whole bool) {
 }
 
 // squeeze shortens the widest columns, as far as they allow, until the line fits.
-func squeeze(columns []column, widths []int, room int) []int {
+func squeeze(columns []Column, widths []int, room int) []int {
 	widths = slices.Clone(widths)
 	for over := total(widths) - room; over > 0; over-- {
 		widest := -1
 		for n, c := range columns {
-			if c.least > 0 && widths[n] > max(c.least, len(c.heading)) && (widest < 0 || widths[n] >= widths[widest]) {
+			if c.Least > 0 && widths[n] > max(c.Least, len(c.Heading)) && (widest < 0 || widths[n] >= widths[widest]) {
 				widest = n
 			}
 		}
@@ -146,27 +146,27 @@ func total(widths []int) int {
 			sum, shown = sum+width, shown+1
 		}
 	}
-	return sum + max(shown-1, 0)*len(gap)
+	return sum + max(shown-1, 0)*len(Gap)
 }
 
-// field is one line in the description of a single object.
-type field struct{ name, value string }
+// Field is one line in the description of a single object.
+type Field struct{ Name, Value string }
 
-// fields prints the description of a single object. It omits empty fields.
-func fields(w io.Writer, all []field) error {
-	out := screenOf(w)
-	all = slices.DeleteFunc(slices.Clone(all), func(f field) bool { return f.value == "" })
+// Fields prints the description of a single object. It omits empty fields.
+func Fields(w io.Writer, all []Field) error {
+	out := ScreenOf(w)
+	all = slices.DeleteFunc(slices.Clone(all), func(f Field) bool { return f.Value == "" })
 	width := 0
 	for _, f := range all {
-		width = max(width, ansi.StringWidth(clean(f.name)))
+		width = max(width, ansi.StringWidth(Clean(f.Name)))
 	}
 	var b strings.Builder
 	for _, f := range all {
-		value := clean(f.value)
-		if f.name == "status" || f.name == "state" {
-			value = out.paint(stateColor(value), value)
+		value := Clean(f.Value)
+		if f.Name == "status" || f.Name == "state" {
+			value = out.Paint(StateColor(value), value)
 		}
-		b.WriteString(pad(clean(f.name)+":", width+1) + gap + value + "\n")
+		b.WriteString(Pad(Clean(f.Name)+":", width+1) + Gap + value + "\n")
 	}
 	_, err := io.WriteString(out, b.String())
 	return err

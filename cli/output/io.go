@@ -1,4 +1,4 @@
-package cli
+package output
 
 import (
 	"fmt"
@@ -19,8 +19,8 @@ type IO struct {
 
 // Note prints a remark for the user.
 func (o IO) Note(format string, args ...any) {
-	label := screenOf(o.Err).paint(yellow, "note:")
-	fmt.Fprintf(o.Err, "%s %s\n", label, clean(fmt.Sprintf(format, args...)))
+	label := ScreenOf(o.Err).Paint(Yellow, "note:")
+	fmt.Fprintf(o.Err, "%s %s\n", label, Clean(fmt.Sprintf(format, args...)))
 }
 
 // Remark is like Note, but doesn't disturb programs that read JSON errors.
@@ -32,7 +32,7 @@ func (o IO) Remark(format string, args ...any) {
 
 // Interactive reports whether somebody can answer questions.
 func (o IO) Interactive() bool {
-	return !o.JSON && screenOf(o.Err).terminal && term.IsTerminal(os.Stdin.Fd())
+	return !o.JSON && ScreenOf(o.Err).Terminal && term.IsTerminal(os.Stdin.Fd())
 }
 
 // Agrees asks the user a question, and reports whether the answer is yes.
@@ -41,4 +41,9 @@ func (o IO) Agrees(question string) bool {
 	var answer string
 	_, _ = fmt.Fscanln(os.Stdin, &answer) // an error means no
 	return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer))
+}
+
+// ErrorLine prints one line of an error.
+func ErrorLine(stderr io.Writer, text string) {
+	fmt.Fprintf(stderr, "%s %s\n", ScreenOf(stderr).Paint(Red, "error:"), Clean(text))
 }

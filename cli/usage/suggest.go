@@ -1,12 +1,12 @@
-package cli
+package usage
 
 import (
 	"slices"
 	"strings"
 )
 
-// synonyms are words for the same thing in other tools. Each set lists our own words first.
-var synonyms = [][]string{
+// Synonyms are words for the same thing in other tools. Each set lists our own words first.
+var Synonyms = [][]string{
 	{"ps", "ls", "list", "get"},
 	{"stop", "rm", "remove", "revoke", "delete", "del", "kill", "destroy", "terminate", "down"},
 	{"inspect", "status", "describe", "show", "info"},
@@ -29,10 +29,10 @@ var synonyms = [][]string{
 	{"tail", "lines"},
 }
 
-// similar returns the name that a user probably means with an unknown word, or an empty string.
-func similar(word string, names []string) string {
+// Similar returns the name that a user probably means with an unknown word, or an empty string.
+func Similar(word string, names []string) string {
 	word = strings.ToLower(strings.ReplaceAll(word, "_", "-"))
-	for _, set := range synonyms {
+	for _, set := range Synonyms {
 		if !slices.Contains(set, word) {
 			continue
 		}

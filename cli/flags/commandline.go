@@ -1,4 +1,4 @@
-package cli
+package flags
 
 import (
 	"fmt"
@@ -7,15 +7,17 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
-// tidy returns a command line in the form that the library reads: the command, its flags by their
+// Tidy returns a command line in the form that the library reads: the command, its flags by their
 // full names, and then -- and the arguments. People also type `logs web -f`, `ps -aojson` and
 // `--addr … ps`. The error reports the first flag that is unknown or has an invalid value.
 //
 // Words after -- are not flags. After the module of `run`, `update` and `dev`, words may be meant
 // for the guest, so they stay as they are. Flags in shared may come before the command.
-func tidy(app *cli.App, shared []cli.Flag, args []string) ([]string, error) {
+func Tidy(app *cli.App, shared []cli.Flag, args []string) ([]string, error) {
 	if len(args) > 2 && (args[1] == "help" || args[1] == "h") {
 		topic := slices.DeleteFunc(slices.Clone(args[2:]), func(word string) bool { return word == "help" || word == "" })
 		args = slices.Concat(args[:1], topic, []string{"--help"})
@@ -57,8 +59,8 @@ func tidy(app *cli.App, shared []cli.Flag, args []string) ([]string, error) {
 // remove all labels.
 func ignoreEmptyLists(c *cli.Command) {
 	for _, f := range c.Flags {
-		if name := f.Names()[0]; repeatable(f) && os.Getenv(envName(name)) == "" && name != "constraint" && name != "on" {
-			ignoreVariable(f)
+		if name := f.Names()[0]; Repeatable(f) && os.Getenv(EnvName(name)) == "" && name != "constraint" && name != "on" {
+			IgnoreVariable(f)
 		}
 	}
 }
@@ -82,7 +84,7 @@ func commandFirst(app *cli.App, shared []cli.Flag, args []string) ([]string, err
 			if len(t.rest) == 1 || commandNamed(commands, t.rest[1]) == nil {
 				break
 			}
-			t.next() // the library would run the command, but without tidy's checks
+			t.next() // the library would run the command, but without Tidy's checks
 		}
 		if isFlag(t.rest[0]) {
 			t.flag(t.next())
@@ -126,15 +128,6 @@ func commandNamed(commands []*cli.Command, name string) *cli.Command {
 	return (&cli.Command{Subcommands: commands}).Command(name)
 }
 
-// flagOf returns the flag with a name or an alias, or nil.
-func flagOf(flags []cli.Flag, name string) cli.Flag {
-	n := slices.IndexFunc(flags, func(f cli.Flag) bool { return slices.Contains(f.Names(), name) })
-	if n < 0 {
-		return nil
-	}
-	return flags[n]
-}
-
 // typedFlags reads the flags of a command as people type them.
 type typedFlags struct {
 	app   *cli.App
@@ -153,7 +146,7 @@ func (t *typedFlags) next() string {
 
 func (t *typedFlags) reject(format string, args ...any) {
 	if t.err == nil {
-		t.err = &usageError{command: t.name, message: fmt.Sprintf(format, args...)}
+		t.err = &usage.Error{Command: t.name, Message: fmt.Sprintf(format, args...)}
 	}
 }
 
@@ -172,7 +165,7 @@ func (t *typedFlags) wantsHelp() bool {
 func (t *typedFlags) flag(word string) {
 	letters := strings.TrimLeft(word, dashes)
 	name, value, joined := strings.Cut(letters, "=")
-	if f := flagOf(t.flags, name); f != nil {
+	if f := Find(t.flags, name); f != nil {
 		t.add(f, value, joined)
 		return
 	}
@@ -181,8 +174,8 @@ func (t *typedFlags) flag(word string) {
 		return
 	}
 	for letters != "" {
-		f := flagOf(t.flags, letters[:1])
-		if letters = letters[1:]; takesValue(f) {
+		f := Find(t.flags, letters[:1])
+		if letters = letters[1:]; TakesValue(f) {
 			t.add(f, strings.TrimPrefix(letters, "="), letters != "")
 			return
 		}
@@ -193,8 +186,8 @@ func (t *typedFlags) flag(word string) {
 // combines reports whether letters are short flags. One that takes a value ends them.
 func (t *typedFlags) combines(letters string) bool {
 	for n := range letters {
-		f := flagOf(t.flags, letters[n:n+1])
-		if f == nil || takesValue(f) {
+		f := Find(t.flags, letters[n:n+1])
+		if f == nil || TakesValue(f) {
 			return f != nil
 		}
 	}
@@ -202,7 +195,7 @@ func (t *typedFlags) combines(letters string) bool {
 }
 
 func (t *typedFlags) unknown(word, name string) {
-	if t.name == "wasmatrix dev" && onlyForRun(t.app, name) {
+	if t.name == "wasmatrix dev" && OnlyForRun(t.app, name) {
 		t.reject("%s is a flag of `wasmatrix run`, not of dev", word)
 		return
 	}
@@ -215,7 +208,7 @@ func (t *typedFlags) unknown(word, name string) {
 		return
 	}
 	word, _, _ = strings.Cut(word, "=")
-	if best := similar(name, names); best != "" {
+	if best := usage.Similar(name, names); best != "" {
 		t.reject("unknown flag %s; did you mean --%s?", word, best)
 		return
 	}
@@ -226,16 +219,16 @@ func (t *typedFlags) unknown(word, name string) {
 func (t *typedFlags) add(f cli.Flag, value string, joined bool) {
 	name := f.Names()[0]
 	switch {
-	case takesValue(f) && !joined && len(t.rest) == 0:
-		t.reject("--%s needs a value: %s", name, valueName(f))
+	case TakesValue(f) && !joined && len(t.rest) == 0:
+		t.reject("--%s needs a value: %s", name, ValueName(f))
 		return
-	case takesValue(f) && !joined:
+	case TakesValue(f) && !joined:
 		value = t.next()
-	case !takesValue(f) && !joined:
+	case !TakesValue(f) && !joined:
 		t.read = append(t.read, "--"+name)
 		return
 	}
-	clean, err := readable(f, value)
+	clean, err := Readable(f, value)
 	if err != nil {
 		t.reject("--%s %q: %s", name, value, err)
 	}
@@ -246,7 +239,7 @@ func (t *typedFlags) add(f cli.Flag, value string, joined bool) {
 func (t *typedFlags) environment() {
 	for _, f := range t.flags {
 		doc, ok := f.(cli.DocGenerationFlag)
-		if !ok || repeatable(f) || len(doc.GetEnvVars()) == 0 {
+		if !ok || Repeatable(f) || len(doc.GetEnvVars()) == 0 {
 			continue
 		}
 		variable := doc.GetEnvVars()[0]
@@ -254,7 +247,7 @@ func (t *typedFlags) environment() {
 		clean := unquoted(value)
 		if clean != "" {
 			var err error
-			if clean, err = readable(f, clean); err != nil {
+			if clean, err = Readable(f, clean); err != nil {
 				t.reject("%s=%q: %s", variable, value, err)
 			}
 		}
@@ -264,7 +257,44 @@ func (t *typedFlags) environment() {
 	}
 }
 
-// onlyForRun reports whether run has a flag that dev lacks.
-func onlyForRun(app *cli.App, name string) bool {
-	return flagOf(app.Command("run").Flags, name) != nil && flagOf(app.Command("dev").Flags, name) == nil
+// OnlyForRun reports whether run has a flag that dev lacks.
+func OnlyForRun(app *cli.App, name string) bool {
+	return Find(app.Command("run").Flags, name) != nil && Find(app.Command("dev").Flags, name) == nil
+}
+
+// BeforeNames returns the command line with the flags before the names. It returns "" if a flag is
+// invalid.
+func BeforeNames(command *cli.Command, names string, words []string) string {
+	t := &typedFlags{flags: command.Flags, rest: words}
+	for len(t.rest) > 0 && t.rest[0] != "--" && isFlag(t.rest[0]) {
+		t.flag(t.next())
+	}
+	if t.err != nil {
+		return ""
+	}
+	line := slices.Concat([]string{"wasmatrix", command.Name}, t.read, []string{strings.TrimSpace(names)})
+	if len(t.rest) > 0 && t.rest[0] != "--" {
+		line = append(line, "--")
+	}
+	return ": `" + strings.Join(append(line, t.rest...), " ") + "`"
+}
+
+// typedWords is where the app has its command line, in the form that Tidy returns.
+const typedWords = "typed"
+
+// KeepTyped stores the result of [Tidy] for [IsTyped].
+func KeepTyped(app *cli.App, args []string) { app.Metadata = map[string]any{typedWords: args} }
+
+// IsTyped reports whether a flag is part of the command line.
+func IsTyped(app *cli.App, flag string) bool {
+	words, _ := app.Metadata[typedWords].([]string)
+	for _, word := range words[min(2, len(words)):] {
+		if !isFlag(word) || word == "--" {
+			return false
+		}
+		if name, _, _ := strings.Cut(word, "="); name == "--"+flag {
+			return true
+		}
+	}
+	return false
 }
