@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -30,7 +31,7 @@ func joinTokenCommand() *cli.Command {
 		ArgsUsage: " ",
 		Description: "Anybody with the token can add nodes, so keep it secret. It doesn't expire. Nodes need it only until\n" +
 			"they have joined.",
-		Flags: clientFlags(
+		Flags: client.Flags(
 			quietFlag(),
 			&cli.StringFlag{
 				Name: "role", Value: string(identity.Voter), EnvVars: flags.Env("role"),
@@ -53,7 +54,7 @@ func joinTokenCommand() *cli.Command {
 				_, err := fmt.Fprintln(c.App.Writer, identity.NewJoinToken(identity.Role(c.String("role"))).Reveal())
 				return err
 			}
-			return asClient(joinToken)(c)
+			return client.Action(joinToken)(c)
 		},
 	}
 }
@@ -64,11 +65,11 @@ func quietFlag() cli.Flag {
 	}
 }
 
-func joinToken(ctx context.Context, c *client) error {
+func joinToken(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.access.GetJoinToken, &pb.GetJoinTokenRequest{Role: c.String("role"), Rotate: c.Bool("rotate")})
+	resp, err := client.Ask(ctx, c, c.Access.GetJoinToken, &pb.GetJoinTokenRequest{Role: c.String("role"), Rotate: c.Bool("rotate")})
 	if err != nil {
 		return explainInsecure(err)
 	}
@@ -79,7 +80,7 @@ func joinToken(ctx context.Context, c *client) error {
 		_, err = fmt.Fprintln(c.IO.Out, resp.GetToken())
 		return err
 	}
-	members, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
+	members, err := client.Ask(ctx, c, c.Control.ListMembers, &pb.ListMembersRequest{})
 	if err != nil {
 		return err
 	}
@@ -128,7 +129,7 @@ func tokenCommand() *cli.Command {
 					"    viewer    sees everything, including the output of guests\n" +
 					"    operator  also runs and stops instances, and changes their permissions and secrets\n" +
 					"    admin     also manages nodes, providers and tokens",
-				Flags: clientFlags(
+				Flags: client.Flags(
 					quietFlag(),
 					&cli.StringFlag{
 						Name: "role", Value: "operator", EnvVars: flags.Env("role"), Usage: "`ROLE` of the user: viewer, operator or admin",
@@ -139,24 +140,24 @@ func tokenCommand() *cli.Command {
 						Usage: "let the token expire after this `TIME`",
 					},
 				),
-				Action: asClient(createToken),
+				Action: client.Action(createToken),
 			},
 			{
-				Name: "ls", Usage: "list the tokens of users", ArgsUsage: " ", Flags: clientFlags(), Action: asClient(listTokens),
+				Name: "ls", Usage: "list the tokens of users", ArgsUsage: " ", Flags: client.Flags(), Action: client.Action(listTokens),
 			},
 			{
-				Name: "revoke", Usage: "delete a user's token", ArgsUsage: "NAME", Flags: clientFlags(), Action: asClient(revokeToken),
+				Name: "revoke", Usage: "delete a user's token", ArgsUsage: "NAME", Flags: client.Flags(), Action: client.Action(revokeToken),
 			},
 			{
 				Name: "ca", Usage: "print the certificate with which other programs verify the cluster", ArgsUsage: " ",
 				Description: "NATS clients need it, for example `nats --tlsca FILE`. It is not secret.",
-				Flags:       clientFlags(), Action: asClient(printAuthority),
+				Flags:       client.Flags(), Action: client.Action(printAuthority),
 			},
 		},
 	}
 }
 
-func createToken(ctx context.Context, c *client) error {
+func createToken(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
@@ -165,9 +166,9 @@ func createToken(ctx context.Context, c *client) error {
 		req.ExpiresAt = timestamppb.New(time.Now().Add(ttl))
 	}
 	// This isn't repeated: the first attempt may have created the token.
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	resp, err := c.access.CreateToken(ctx, req)
+	resp, err := c.Access.CreateToken(ctx, req)
 	if err != nil {
 		return explainInsecure(err)
 	}
@@ -201,11 +202,11 @@ func userOf(u *pb.User) user {
 	return shown
 }
 
-func listTokens(ctx context.Context, c *client) error {
+func listTokens(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.access.ListTokens, &pb.ListTokensRequest{})
+	resp, err := client.Ask(ctx, c, c.Access.ListTokens, &pb.ListTokensRequest{})
 	if err != nil {
 		return explainInsecure(err)
 	}
@@ -228,11 +229,11 @@ func listTokens(ctx context.Context, c *client) error {
 	}, rows)
 }
 
-func printAuthority(ctx context.Context, c *client) error {
+func printAuthority(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.access.GetAuthority, &pb.GetAuthorityRequest{})
+	resp, err := client.Ask(ctx, c, c.Access.GetAuthority, &pb.GetAuthorityRequest{})
 	if err != nil {
 		return explainInsecure(err)
 	}
@@ -244,12 +245,12 @@ func printAuthority(ctx context.Context, c *client) error {
 	return err
 }
 
-func revokeToken(ctx context.Context, c *client) error {
+func revokeToken(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
-	if _, err := ask(ctx, c, c.access.RevokeToken, &pb.RevokeTokenRequest{Name: args[0]}); err != nil {
+	if _, err := client.Ask(ctx, c, c.Access.RevokeToken, &pb.RevokeTokenRequest{Name: args[0]}); err != nil {
 		return explainInsecure(err)
 	}
 	if c.IO.JSON {
@@ -259,12 +260,12 @@ func revokeToken(ctx context.Context, c *client) error {
 	return err
 }
 
-func revokeNode(ctx context.Context, c *client) error {
+func revokeNode(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.access.RevokeNode, &pb.RevokeNodeRequest{Node: args[0]})
+	resp, err := client.Ask(ctx, c, c.Access.RevokeNode, &pb.RevokeNodeRequest{Node: args[0]})
 	if err != nil {
 		return explainInsecure(err)
 	}

@@ -8,13 +8,13 @@ import (
 	"net/netip"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -358,7 +358,7 @@ func agentConfig(s *settings, build Build) (node.Config, error) {
 		}
 	}
 	if cfg.DataDir == "" {
-		if cfg.DataDir, err = dataDir(); err != nil {
+		if cfg.DataDir, err = destination.DataDir(); err != nil {
 			errs = append(errs, fmt.Errorf("can't determine a data directory (%w): set --data-dir", err))
 		}
 	}
@@ -439,26 +439,11 @@ func maxMemory(s *settings) (uint64, error) {
 	return uint64(float64(total) * memoryShare), nil
 }
 
-// dataDir returns the default data directory.
-func dataDir() (string, error) {
-	if os.Geteuid() == 0 {
-		return systemDir, nil
-	}
-	if dir := os.Getenv("XDG_DATA_HOME"); filepath.IsAbs(dir) { // the XDG specification says to ignore relative paths
-		return filepath.Join(dir, "wasmatrix"), nil
-	}
-	home, err := os.UserHomeDir()
-	if err != nil {
-		return "", err
-	}
-	return filepath.Join(home, ".local", "share", "wasmatrix"), nil
-}
-
 // logNextSteps logs the node's addresses and the commands to type next.
 func logNextSteps(log *slog.Logger, cfg node.Config, info node.Info) {
 	log.Info("ready", "node_id", info.NodeID, "cluster_id", info.ClusterID, "rpc_addr", info.RPCAddr)
 	here := "" // what tells commands on this host where the node is
-	if dir, err := localDir(); err != nil || dir != cfg.DataDir {
+	if dir, err := destination.LocalDir(); err != nil || dir != cfg.DataDir {
 		here = " --addr " + rpc.SocketScheme + rpc.SocketPath(cfg.DataDir)
 	}
 	log.Info("next: view the cluster", "command", "wasmatrix members"+here, "page", "wasmatrix ui"+here)

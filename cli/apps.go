@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -29,45 +30,34 @@ func appCommand() *cli.Command {
 			{
 				Name: "ls", Usage: "list apps", ArgsUsage: " ",
 				Description: "RELEASE is the last one that succeeded. STATE, AGE and BY describe the newest one.",
-				Flags:       clientFlags(flags.IDs()), Action: asClient(query(listApps)),
+				Flags:       client.Flags(flags.IDs()), Action: client.Action(client.Query(listApps)),
 			},
 			{
 				Name: "inspect", Usage: "show the components of an app", ArgsUsage: "APP",
-				Flags: clientFlags(), Action: asClient(query(inspectApp)),
+				Flags: client.Flags(), Action: client.Action(client.Query(inspectApp)),
 			},
 			{
 				Name: "releases", Usage: "list the last 20 releases of an app", ArgsUsage: "APP",
-				Flags: clientFlags(), Action: asClient(query(listReleases)),
+				Flags: client.Flags(), Action: client.Action(client.Query(listReleases)),
 			},
 			{
 				Name: "rollback", Usage: "deploy an earlier release again", ArgsUsage: "APP [RELEASE]",
 				Description: "Without RELEASE, it returns to the last successful release that was different. A rollback is a\n" +
 					"new release, so a second one undoes the first. The modules and files of five successful releases are kept.\n" +
 					"The exit codes are those of `wasmatrix deploy`.",
-				Flags: clientFlags(), Action: asClient(interruptible(rollBackApp)),
+				Flags: client.Flags(), Action: client.Action(client.Interruptible(rollBackApp)),
 			},
 			{
 				Name: "rm", Usage: "stop all components of an app, and delete its releases", ArgsUsage: "APP",
 				Description: "Secrets and the data that the app has stored are kept.",
-				Flags:       clientFlags(), Action: asClient(interruptible(removeApp)),
+				Flags:       client.Flags(), Action: client.Action(client.Interruptible(removeApp)),
 			},
 		},
 	}
 }
 
-// fetchApps returns the app with a name, or all apps.
-func (c *client) fetchApps(ctx context.Context, name string) ([]api.App, error) {
-	resp, err := ask(ctx, c, c.apps.ListApps, &pb.ListAppsRequest{Name: name})
-	c.noteCopy(resp.GetCopy())
-	apps := []api.App{}
-	for _, app := range resp.GetApps() {
-		apps = append(apps, api.FromApp(app))
-	}
-	return apps, err
-}
-
 // namedApp returns the app that the first argument names. most is how many arguments there may be.
-func namedApp(ctx context.Context, c *client, most int) (app api.App, err error) {
+func namedApp(ctx context.Context, c *client.Client, most int) (app api.App, err error) {
 	name := c.Args().First()
 	switch {
 	case name == "":
@@ -75,7 +65,7 @@ func namedApp(ctx context.Context, c *client, most int) (app api.App, err error)
 	case c.Args().Len() > most:
 		return app, usage.Errorf(c.Context, "unexpected argument %q", c.Args().Get(most))
 	}
-	apps, err := c.fetchApps(ctx, name)
+	apps, err := c.FetchApps(ctx, name)
 	if err != nil {
 		return app, err
 	}
@@ -85,17 +75,17 @@ func namedApp(ctx context.Context, c *client, most int) (app api.App, err error)
 	return apps[0], nil
 }
 
-func listApps(ctx context.Context, c *client) error {
+func listApps(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
-	apps, err := c.fetchApps(ctx, "")
+	apps, err := c.FetchApps(ctx, "")
 	switch {
 	case err != nil:
 		return err
 	case c.IO.JSON:
 		return output.JSON(c.IO.Out, apps)
-	case c.onlyIDs():
+	case c.OnlyIDs():
 		return output.IDs(c.IO.Out, apps, func(a api.App) string { return a.Name }, 64) // names are not shortened
 	}
 	var rows [][]string
@@ -135,7 +125,7 @@ func releaseState(r api.Release) string {
 	return "deploying"
 }
 
-func inspectApp(ctx context.Context, c *client) error {
+func inspectApp(ctx context.Context, c *client.Client) error {
 	app, err := namedApp(ctx, c, 1)
 	if err != nil {
 		return err
@@ -169,7 +159,7 @@ func inspectApp(ctx context.Context, c *client) error {
 	}, rows)
 }
 
-func listReleases(ctx context.Context, c *client) error {
+func listReleases(ctx context.Context, c *client.Client) error {
 	app, err := namedApp(ctx, c, 1)
 	if err != nil {
 		return err
@@ -207,7 +197,7 @@ func releaseSummary(r api.Release) string {
 	return strings.Join(words, " ")
 }
 
-func rollBackApp(ctx context.Context, c *client) error {
+func rollBackApp(ctx context.Context, c *client.Client) error {
 	var number uint64
 	if c.Args().Len() > 1 {
 		var err error
@@ -223,7 +213,7 @@ func rollBackApp(ctx context.Context, c *client) error {
 	return runRelease(ctx, c, &pb.StartReleaseRequest{App: app.Name, RollbackTo: new(uint32(number))})
 }
 
-func removeApp(ctx context.Context, c *client) error {
+func removeApp(ctx context.Context, c *client.Client) error {
 	app, err := namedApp(ctx, c, 1)
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -128,7 +129,7 @@ type resolvedApp struct {
 
 // resolveApp checks the components of an app, and reads their modules and files. The caller must
 // close the result.
-func resolveApp(ctx context.Context, c *client, a *appSource) (_ *resolvedApp, err error) {
+func resolveApp(ctx context.Context, c *client.Client, a *appSource) (_ *resolvedApp, err error) {
 	r := &resolvedApp{modules: map[string]*moduleFile{}}
 	defer func() {
 		if err != nil {
@@ -169,7 +170,7 @@ func resolveApp(ctx context.Context, c *client, a *appSource) (_ *resolvedApp, e
 }
 
 // add reads the module and files of a component.
-func (r *resolvedApp) add(ctx context.Context, c *client, one appComponent) (err error) {
+func (r *resolvedApp) add(ctx context.Context, c *client.Client, one appComponent) (err error) {
 	switch req := one.request; {
 	case req.module == "":
 	case isHash(req.module), isHashBeginning(req.module):
@@ -194,7 +195,7 @@ func (r *resolvedApp) add(ctx context.Context, c *client, one appComponent) (err
 }
 
 // upload makes sure that the cluster stores the modules and files. It returns nodes that have them.
-func (r *resolvedApp) upload(ctx context.Context, c *client) (holders []string, err error) {
+func (r *resolvedApp) upload(ctx context.Context, c *client.Client) (holders []string, err error) {
 	for _, file := range slices.AppendSeq(slices.Clone(r.packed), maps.Values(r.modules)) {
 		more, err := ensureFile(ctx, c, file)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
@@ -19,7 +20,7 @@ import (
 
 // runAttached starts the instances, shows their output, and returns when all have ended. A signal
 // stops them, and so does a reader that closes the pipe of stdout.
-func runAttached(ctx context.Context, c *client, req *startRequest) error {
+func runAttached(ctx context.Context, c *client.Client, req *startRequest) error {
 	if len(req.ids) > maxOutputs {
 		return usage.Errorf(c.Context, "--attach shows at most %d instances, not %d", maxOutputs, len(req.ids))
 	}
@@ -75,12 +76,12 @@ func runAttached(ctx context.Context, c *client, req *startRequest) error {
 const stopAtOnce = 10
 
 // stopAll stops those of the instances that exist, and reports whether that worked.
-func stopAll(ctx context.Context, c *client, ids []string) bool {
+func stopAll(ctx context.Context, c *client.Client, ids []string) bool {
 	var g errgroup.Group
 	g.SetLimit(stopAtOnce)
 	for _, id := range ids {
 		g.Go(func() error {
-			_, err := ask(ctx, c, c.control.StopInstance, &pb.StopInstanceRequest{Refs: []string{id}})
+			_, err := client.Ask(ctx, c, c.Control.StopInstance, &pb.StopInstanceRequest{Refs: []string{id}})
 			if err != nil && rpc.CodeOf(err) != rpc.InstanceNotFound { // then it has not started
 				c.IO.Note("instance %s may still run: %s; to stop it, run `wasmatrix stop %s`", id, rpc.FromError(err).Message, id)
 				return err
@@ -93,7 +94,7 @@ func stopAll(ctx context.Context, c *client, ids []string) bool {
 
 // showToEnd prints what the instances write until all have ended. It returns nil if all guests
 // succeeded, and otherwise the reason of the first one that didn't.
-func showToEnd(ctx context.Context, c *client, started []*pb.Instance) error {
+func showToEnd(ctx context.Context, c *client.Client, started []*pb.Instance) error {
 	printer := newLogPrinter(c)
 	for _, i := range started {
 		printer.add(i.GetInstanceId())

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/logging"
 )
@@ -18,7 +19,7 @@ import (
 // bundle is a .tar.gz that is being written.
 type bundle struct {
 	root string // the top-level directory in the archive
-	file *newFile
+	file *localfile.File
 
 	mu     sync.Mutex // guards what follows
 	zipped *gzip.Writer
@@ -28,7 +29,7 @@ type bundle struct {
 }
 
 func newBundle(path, root string) (*bundle, error) {
-	f, err := createFile(path)
+	f, err := localfile.Create(path)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +97,7 @@ func (b *bundle) finish(readme string) (size int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	return info.Size(), b.file.keep()
+	return info.Size(), b.file.Keep()
 }
 
 // readme describes the contents of an archive.

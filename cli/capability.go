@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -35,8 +36,8 @@ func capabilityCommand() *cli.Command {
 				Description: refHelp + " The name must belong to only one instance.\n" +
 					"Existing permissions stay. " + permissionHelp + "\n\nExample:\n\n" +
 					"    wasmatrix capability grant web kv=kv:read,kv:write http=http:request,http:domain:api.example.com",
-				Flags:  clientFlags(),
-				Action: asClient(grantCapability),
+				Flags:  client.Flags(),
+				Action: client.Action(grantCapability),
 			},
 			{
 				Name:      "revoke",
@@ -48,22 +49,22 @@ func capabilityCommand() *cli.Command {
 					"changes nothing.\n\n" +
 					"    wasmatrix capability revoke web kv=kv:write\n" +
 					"    wasmatrix capability revoke web http",
-				Flags:  clientFlags(),
-				Action: asClient(revokeCapability),
+				Flags:  client.Flags(),
+				Action: client.Action(revokeCapability),
 			},
 			{
 				Name:        "ls",
 				Usage:       "list the permissions of an instance",
 				ArgsUsage:   "REF",
 				Description: refHelp + " The name must belong to only one instance.",
-				Flags:       clientFlags(),
-				Action:      asClient(listCapabilities),
+				Flags:       client.Flags(),
+				Action:      client.Action(listCapabilities),
 			},
 		},
 	}
 }
 
-func grantCapability(ctx context.Context, c *client) error {
+func grantCapability(ctx context.Context, c *client.Client) error {
 	args := c.Args().Slice()
 	if len(args) < 2 {
 		return usage.Errorf(c.Context, "%s is missing", []string{"REF", "ID=PERM"}[len(args)])
@@ -72,14 +73,14 @@ func grantCapability(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.control.AssignCapability, &pb.AssignCapabilityRequest{Ref: args[0], Grants: grants})
+	resp, err := client.Ask(ctx, c, c.Control.AssignCapability, &pb.AssignCapabilityRequest{Ref: args[0], Grants: grants})
 	if err != nil {
 		return err
 	}
 	return printGrants(c, resp.GetInstance())
 }
 
-func revokeCapability(ctx context.Context, c *client) error {
+func revokeCapability(ctx context.Context, c *client.Client) error {
 	args := c.Args().Slice()
 	if len(args) < 2 {
 		return usage.Errorf(c.Context, "%s is missing", []string{"REF", "ID"}[len(args)])
@@ -96,13 +97,13 @@ func revokeCapability(ctx context.Context, c *client) error {
 		}
 		revoked = append(revoked, req)
 	}
-	before, err := ask(ctx, c, c.control.QueryInstance, &pb.QueryInstanceRequest{Ref: args[0]})
+	before, err := client.Ask(ctx, c, c.Control.QueryInstance, &pb.QueryInstanceRequest{Ref: args[0]})
 	if err != nil {
 		return err
 	}
 	i := before.GetInstance()
 	for n, req := range revoked {
-		resp, err := ask(ctx, c, c.control.RevokeCapability, req)
+		resp, err := client.Ask(ctx, c, c.Control.RevokeCapability, req)
 		if err != nil {
 			return err
 		}
@@ -114,19 +115,19 @@ func revokeCapability(ctx context.Context, c *client) error {
 	return printGrants(c, i)
 }
 
-func listCapabilities(ctx context.Context, c *client) error {
+func listCapabilities(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "REF")
 	if err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.control.QueryInstance, &pb.QueryInstanceRequest{Ref: args[0]})
+	resp, err := client.Ask(ctx, c, c.Control.QueryInstance, &pb.QueryInstanceRequest{Ref: args[0]})
 	if err != nil {
 		return err
 	}
 	return printGrants(c, resp.GetInstance())
 }
 
-func printGrants(c *client, i *pb.Instance) error {
+func printGrants(c *client.Client, i *pb.Instance) error {
 	grants := api.FromGrants(i.GetGrants())
 	if c.IO.JSON {
 		return output.JSON(c.IO.Out, grants)

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // retryCertificate ends the pause after a certificate could not be obtained.
-func retryCertificate(ctx context.Context, c *client, host string) error {
-	resp, err := ask(ctx, c, c.certificates.RetryCertificate, &pb.RetryCertificateRequest{Host: host})
+func retryCertificate(ctx context.Context, c *client.Client, host string) error {
+	resp, err := client.Ask(ctx, c, c.Certificates.RetryCertificate, &pb.RetryCertificateRequest{Host: host})
 	if err != nil {
 		return err
 	}

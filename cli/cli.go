@@ -14,8 +14,10 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -32,7 +34,7 @@ type Build struct {
 func Main(args []string, stdout, stderr io.Writer, build Build) int {
 	cli.FlagStringer = flagHelp
 	app := newApp(stdout, stderr, build)
-	args, err := flags.Tidy(app, clientFlags(), args)
+	args, err := flags.Tidy(app, client.Flags(), args)
 	if err == nil {
 		flags.KeepTyped(app, args)
 		ignoreVariablesOfRun(app)
@@ -53,7 +55,7 @@ func Main(args []string, stdout, stderr io.Writer, build Build) int {
 		err = rpc.Errorf(rpc.InvalidRequest, "%w", mistake)
 	}
 	if _, node := errors.AsType[*agentError](err); !node {
-		err = localError(err)
+		err = localfile.Explain(err)
 	}
 	e := rpc.FromError(err)
 	problems, inFile := errors.AsType[appfile.Problems](err)

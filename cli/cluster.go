@@ -8,6 +8,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -22,17 +23,17 @@ func membersCommand() *cli.Command {
 		Usage:       "list the nodes of the cluster",
 		ArgsUsage:   " ",
 		Description: "Shows the leader's view. Without a leader, it shows the view of the node at --addr.",
-		Flags: clientFlags(
+		Flags: client.Flags(
 			&cli.BoolFlag{
 				Name: "load", EnvVars: flags.Env("load"),
 				Usage: "show reserved and maximum resources, and what the node processes use",
 			},
 		),
-		Action: asClient(func(ctx context.Context, c *client) error {
+		Action: client.Action(func(ctx context.Context, c *client.Client) error {
 			if _, err := usage.Exactly(c.Context); err != nil {
 				return err
 			}
-			resp, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
+			resp, err := client.Ask(ctx, c, c.Control.ListMembers, &pb.ListMembersRequest{})
 			if err != nil {
 				return err
 			}
@@ -63,25 +64,25 @@ func statusCommand() *cli.Command {
 		ArgsUsage: " ",
 		Description: "Without a leader, a voter answers from its copy of the records. The command then ends with the error\n" +
 			"NO_LEADER, and a warning says what to do.",
-		Flags: clientFlags(&cli.BoolFlag{
+		Flags: client.Flags(&cli.BoolFlag{
 			Name: "alive", EnvVars: flags.Env("alive"),
 			Usage: "only check that the node responds, for container health checks; it may lack a leader",
 		}),
-		Action: asClient(query(func(ctx context.Context, c *client) error {
+		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
 			if _, err := usage.Exactly(c.Context); err != nil {
 				return err
 			}
 			if c.Bool("alive") {
 				return checkAlive(ctx, c)
 			}
-			resp, err := ask(ctx, c, c.control.GetClusterStatus, &pb.GetClusterStatusRequest{})
+			resp, err := client.Ask(ctx, c, c.Control.GetClusterStatus, &pb.GetClusterStatusRequest{})
 			if err != nil {
 				return err
 			}
 			if err := printStatus(c, api.FromStatus(resp)); err != nil {
 				return err
 			}
-			c.noteCopy(resp.GetCopy())
+			c.NoteCopy(resp.GetCopy())
 			if resp.GetCopy() != nil { // scripts rely on the exit code
 				return rpc.Errorf(rpc.NoLeader, "the cluster has no leader; its warnings say what to do")
 			}
@@ -90,7 +91,7 @@ func statusCommand() *cli.Command {
 	}
 }
 
-func printStatus(c *client, status api.Status) error {
+func printStatus(c *client.Client, status api.Status) error {
 	if c.IO.JSON {
 		return output.JSON(c.IO.Out, status)
 	}
@@ -99,10 +100,10 @@ func printStatus(c *client, status api.Status) error {
 
 // checkAlive returns an error if the node doesn't respond. Restarting a node because the cluster
 // has no leader would only make things worse.
-func checkAlive(ctx context.Context, c *client) error {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+func checkAlive(ctx context.Context, c *client.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	_, err := c.health.Check(ctx, &healthpb.HealthCheckRequest{})
+	_, err := c.Health.Check(ctx, &healthpb.HealthCheckRequest{})
 	if err != nil && rpc.CodeOf(err) != rpc.NoLeader { // it is waiting to be admitted to a cluster
 		return err
 	}
@@ -127,18 +128,18 @@ func nodeCommand() *cli.Command {
 					"aren't moved. The command then fails and names them, but the node remains drained.\n\n" +
 					"A drain ends when the node restarts, or with `wasmatrix node resume`. For maintenance with\n" +
 					"reboots, use --until-resume.",
-				Flags: clientFlags(&cli.BoolFlag{
+				Flags: client.Flags(&cli.BoolFlag{
 					Name: "until-resume", EnvVars: flags.Env("until-resume"),
 					Usage: "keep the node drained until `wasmatrix node resume`, also if it restarts",
 				}),
-				Action: asClient(drain),
+				Action: client.Action(drain),
 			},
 			{
 				Name:      "resume",
 				Usage:     "let a drained node accept instances again",
 				ArgsUsage: "NAME",
-				Flags:     clientFlags(),
-				Action:    asClient(resume),
+				Flags:     client.Flags(),
+				Action:    client.Action(resume),
 			},
 			removeNodeCommand(),
 			{
@@ -147,8 +148,8 @@ func nodeCommand() *cli.Command {
 				ArgsUsage: "NAME",
 				Description: "The others close their connections to the node, and start its instances elsewhere. A node that still runs\n" +
 					"exits when it learns of this. To add its host again, empty the data directory and use a join token.",
-				Flags:  clientFlags(),
-				Action: asClient(revokeNode),
+				Flags:  client.Flags(),
+				Action: client.Action(revokeNode),
 			},
 		},
 	}
@@ -168,12 +169,12 @@ type unmoved struct {
 	Message    string `json:"message"`
 }
 
-func drain(ctx context.Context, c *client) error {
+func drain(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.control.DrainNode, &pb.DrainNodeRequest{Node: args[0], UntilResumed: c.Bool("until-resume")})
+	resp, err := client.Ask(ctx, c, c.Control.DrainNode, &pb.DrainNodeRequest{Node: args[0], UntilResumed: c.Bool("until-resume")})
 	if rpc.CodeOf(err) == rpc.Timeout {
 		return rpc.Errorf(rpc.Timeout,
 			"node %s is not fully drained yet; run the command again with a longer --timeout: %w", args[0], err)
@@ -191,7 +192,7 @@ func drain(ctx context.Context, c *client) error {
 	return nil
 }
 
-func printDrained(c *client, node string, resp *pb.DrainNodeResponse) error {
+func printDrained(c *client.Client, node string, resp *pb.DrainNodeResponse) error {
 	if c.IO.JSON {
 		answer := drained{Node: node, State: "draining", Moved: api.FromInstances(resp.GetMoved()), Unmoved: []unmoved{}}
 		for _, f := range resp.GetUnmoved() {
@@ -207,12 +208,12 @@ func printDrained(c *client, node string, resp *pb.DrainNodeResponse) error {
 	return view.Instances(c.IO.Out, false, api.FromInstances(resp.GetMoved()))
 }
 
-func resume(ctx context.Context, c *client) error {
+func resume(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
-	if _, err := ask(ctx, c, c.control.DrainNode, &pb.DrainNodeRequest{Node: args[0], Resume: true}); err != nil {
+	if _, err := client.Ask(ctx, c, c.Control.DrainNode, &pb.DrainNodeRequest{Node: args[0], Resume: true}); err != nil {
 		return err
 	}
 	if c.IO.JSON {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -38,7 +39,7 @@ func TestCommandLinesAreReadAsPeopleTypeThem(t *testing.T) {
 		"logs web -h":                            "logs --help",
 		"logs web -h --help=no":                  "logs --help --help=false -- web",
 	} {
-		got, err := flags.Tidy(tree(), clientFlags(), strings.Fields("wasmatrix "+typed))
+		got, err := flags.Tidy(tree(), client.Flags(), strings.Fields("wasmatrix "+typed))
 		if line := strings.Join(got[1:], " "); err != nil || line != want {
 			t.Errorf("%s is read as %s, %v; want %s", typed, line, err, want)
 		}
@@ -64,7 +65,7 @@ func TestWrongFlagsAreExplained(t *testing.T) {
 		"run --count many x.wasm":     `--count "many": must be a whole number such as 3`,
 		"ps --al --addr x --timeot 2": "unknown flag --al; did you mean --all?",
 	} {
-		if _, err := flags.Tidy(tree(), clientFlags(), strings.Fields("wasmatrix "+typed)); err == nil || err.Error() != want {
+		if _, err := flags.Tidy(tree(), client.Flags(), strings.Fields("wasmatrix "+typed)); err == nil || err.Error() != want {
 			t.Errorf("%s: %v\nwant %s", typed, err, want)
 		}
 	}
@@ -74,12 +75,12 @@ func TestVariablesAreReadLikeFlags(t *testing.T) {
 	t.Setenv("WASMATRIX_ALL", "yes\r")
 	t.Setenv("WASMATRIX_OUTPUT", `"JSON"`)
 	t.Setenv("WASMATRIX_TIMEOUT", "\ufeff1d")
-	args, err := flags.Tidy(tree(), clientFlags(), []string{"wasmatrix", "ps"})
+	args, err := flags.Tidy(tree(), client.Flags(), []string{"wasmatrix", "ps"})
 	if err != nil || !wantsJSON(args) {
 		t.Errorf("%q, %v", args, err)
 	}
 	t.Setenv("WASMATRIX_LIMIT", "x")
-	if _, err := flags.Tidy(tree(), clientFlags(), []string{"wasmatrix", "ps"}); err == nil ||
+	if _, err := flags.Tidy(tree(), client.Flags(), []string{"wasmatrix", "ps"}); err == nil ||
 		err.Error() != `WASMATRIX_LIMIT="x": must be a whole number such as 3` {
 		t.Error(err)
 	}
@@ -140,7 +141,7 @@ func TestEmptyVariableRemovesTheConstraintsInAnUpdate(t *testing.T) {
 		changing = changingFlags(c)
 		return nil
 	}
-	args, err := flags.Tidy(app, clientFlags(), strings.Fields("wasmatrix update web m.wasm"))
+	args, err := flags.Tidy(app, client.Flags(), strings.Fields("wasmatrix update web m.wasm"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 )
@@ -271,9 +272,9 @@ func (l *line) asker() asker {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), askAtMost)
 	defer cancel()
-	to, err := destinationOf(addr, os.Getenv(flags.EnvName("token")))
-	if err != nil || to.findToken(ctx) != nil {
+	to, err := destination.Of(addr, os.Getenv(flags.EnvName("token")))
+	if err != nil || to.FindToken(ctx) != nil {
 		return asker{}
 	}
-	return asker{addr: to.addr, token: to.token}
+	return asker{addr: to.Addr, token: to.Token}
 }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -36,7 +37,7 @@ func debugCommand() *cli.Command {
 			"in the archive explains the files, and errors.txt lists nodes that did not answer.\n\n" +
 			"Passwords are removed. Arguments, environment and output of guests are included only with --with-guest-data.\n" +
 			"Names, labels, addresses and crash reasons are always included, so review the archive before you share it.",
-		Flags: clientFlags(
+		Flags: client.Flags(
 			&cli.StringFlag{
 				Name: "file", DefaultText: "wasmatrix-debug-TIME.tar.gz", EnvVars: flags.Env("file"),
 				Usage: "write the archive to this `FILE`",
@@ -49,9 +50,9 @@ func debugCommand() *cli.Command {
 				Name: "with-guest-data", EnvVars: flags.Env("with-guest-data"),
 				Usage: "include arguments, environment and recent output of instances, which may contain secrets",
 			},
-			nodeFlag(), allNodesFlag(),
+			client.NodeFlag(), client.AllNodesFlag(),
 		),
-		Action: asClient(collectDebug),
+		Action: client.Action(collectDebug),
 	}
 }
 
@@ -63,7 +64,7 @@ type debugBundle struct {
 	Errors    []string `json:"errors"`
 }
 
-func collectDebug(ctx context.Context, c *client) error {
+func collectDebug(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
@@ -77,7 +78,7 @@ func collectDebug(ctx context.Context, c *client) error {
 	if path == "" {
 		path = name + ".tar.gz"
 	}
-	nodes, err := c.nodesMeant(ctx)
+	nodes, err := c.NodesMeant(ctx)
 	if err != nil { // a cluster that can't list its nodes needs a bug report most
 		c.IO.Note("can't list the nodes, so only the one at --addr is included: %s", err)
 		nodes = []string{""}
@@ -86,9 +87,9 @@ func collectDebug(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	defer out.file.discard()
+	defer out.file.Discard()
 	clusterFiles(ctx, c, out)
-	errs := forEachNode(nodes, func(_ int, node string) error {
+	errs := client.ForEachNode(nodes, func(_ int, node string) error {
 		req := &pb.CollectDebugRequest{Node: node, WithGuestData: c.Bool("with-guest-data")}
 		if d > 0 {
 			req.CpuFor = durationpb.New(d)
@@ -121,9 +122,9 @@ func collectDebug(ctx context.Context, c *client) error {
 }
 
 // clusterFiles adds the state of the cluster, as far as it is available.
-func clusterFiles(ctx context.Context, c *client, out *bundle) {
+func clusterFiles(ctx context.Context, c *client.Client, out *bundle) {
 	put := func(file string, get func(ctx context.Context) (any, error)) {
-		ctx, cancel := context.WithTimeout(ctx, c.timeout)
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 		defer cancel()
 		shape, err := get(ctx)
 		if err == nil {
@@ -134,15 +135,15 @@ func clusterFiles(ctx context.Context, c *client, out *bundle) {
 		}
 	}
 	put("status.json", func(ctx context.Context) (any, error) {
-		resp, err := c.control.GetClusterStatus(ctx, &pb.GetClusterStatusRequest{})
+		resp, err := c.Control.GetClusterStatus(ctx, &pb.GetClusterStatusRequest{})
 		return api.FromStatus(resp), err
 	})
 	put("members.json", func(ctx context.Context) (any, error) {
-		resp, err := c.control.ListMembers(ctx, &pb.ListMembersRequest{})
+		resp, err := c.Control.ListMembers(ctx, &pb.ListMembersRequest{})
 		return api.FromMembers(resp.GetMembers()), err
 	})
 	put("raft.json", func(ctx context.Context) (any, error) {
-		resp, err := c.operator.ListRaft(ctx, &pb.ListRaftRequest{})
+		resp, err := c.Operator.ListRaft(ctx, &pb.ListRaftRequest{})
 		servers := []view.RaftServer{}
 		for _, s := range resp.GetServers() {
 			servers = append(servers, view.RaftServerOf(s))
@@ -150,7 +151,7 @@ func clusterFiles(ctx context.Context, c *client, out *bundle) {
 		return servers, err
 	})
 	put("providers.json", func(ctx context.Context) (any, error) {
-		resp, err := c.providers.ListProviders(ctx, &pb.ListProvidersRequest{})
+		resp, err := c.Providers.ListProviders(ctx, &pb.ListProvidersRequest{})
 		return api.FromProviders(resp.GetProviders()), err
 	})
 	put("instances.json", func(ctx context.Context) (any, error) {
@@ -172,9 +173,9 @@ func clusterFiles(ctx context.Context, c *client, out *bundle) {
 	})
 }
 
-func allInstances(ctx context.Context, c *client) ([]api.Instance, error) {
+func allInstances(ctx context.Context, c *client.Client) ([]api.Instance, error) {
 	all := []api.Instance{}
-	stream, err := c.control.ListInstances(ctx, &pb.ListInstancesRequest{All: true})
+	stream, err := c.Control.ListInstances(ctx, &pb.ListInstancesRequest{All: true})
 	if err != nil {
 		return all, err
 	}
@@ -195,10 +196,10 @@ func allInstances(ctx context.Context, c *client) ([]api.Instance, error) {
 var plainName = regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]*$`)
 
 // nodeFiles adds the files that one node sends. After an error, it keeps those that have arrived.
-func nodeFiles(ctx context.Context, c *client, out *bundle, req *pb.CollectDebugRequest, watched time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, watched+c.timeout)
+func nodeFiles(ctx context.Context, c *client.Client, out *bundle, req *pb.CollectDebugRequest, watched time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, watched+c.Timeout)
 	defer cancel()
-	stream, err := c.operator.CollectDebug(ctx, req)
+	stream, err := c.Operator.CollectDebug(ctx, req)
 	if err != nil {
 		return err
 	}

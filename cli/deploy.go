@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
@@ -32,7 +33,7 @@ func deployCommand() *cli.Command {
 			"deploying the app, the command waits for them. --timeout limits only how long the cluster may not answer.\n\n" +
 			"Exit codes: 0 if the app runs as described, 1 if it runs as before, 2 for a mistake in the command or the file,\n" +
 			"3 if --exit-code finds differences, and 4 if the result is unknown or a release could not be undone.",
-		Flags: clientFlags(append([]cli.Flag{
+		Flags: client.Flags(append([]cli.Flag{
 			&cli.BoolFlag{
 				Name: "plan", EnvVars: flags.Env("plan"),
 				Usage: "print the differences and whether everything fits, but change nothing",
@@ -43,24 +44,11 @@ func deployCommand() *cli.Command {
 			},
 			&cli.BoolFlag{Name: "build", EnvVars: flags.Env("build"), Usage: "run the build commands first"},
 		}, variableFlags()...)...),
-		Action: asClient(interruptible(deployApp)),
+		Action: client.Action(client.Interruptible(deployApp)),
 	}
 }
 
-// interruptible lets an action clean up before a signal ends the command.
-func interruptible(do func(ctx context.Context, c *client) error) func(ctx context.Context, c *client) error {
-	return func(ctx context.Context, c *client) error {
-		ctx, release := exit.UntilEnded(ctx)
-		defer release()
-		err := do(ctx, c)
-		if ended := exit.Of(ctx); ended != nil && err != nil {
-			return ended
-		}
-		return err
-	}
-}
-
-func deployApp(ctx context.Context, c *client) error {
+func deployApp(ctx context.Context, c *client.Client) error {
 	switch {
 	case c.Args().Len() > 1:
 		return usage.Errorf(c.Context, "unexpected argument %q", c.Args().Get(1))
@@ -104,8 +92,8 @@ type planned struct {
 }
 
 // planRelease prints what a deploy would change. It returns an error if that doesn't fit.
-func planRelease(ctx context.Context, c *client, req *pb.PlanReleaseRequest) error {
-	resp, err := ask(ctx, c, c.apps.PlanRelease, req)
+func planRelease(ctx context.Context, c *client.Client, req *pb.PlanReleaseRequest) error {
+	resp, err := client.Ask(ctx, c, c.Apps.PlanRelease, req)
 	if err != nil {
 		return err
 	}

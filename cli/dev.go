@@ -20,6 +20,8 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
@@ -84,7 +86,7 @@ func runDev(c *cli.Context, build Build) (err error) {
 	}
 	// Guests and nodes write concurrently.
 	c.App.Writer, c.App.ErrWriter = output.LockWriter(c.App.Writer), output.LockWriter(c.App.ErrWriter)
-	client := newClient(c)
+	client := client.New(c)
 	app, err := newDevApp(client)
 	if err != nil {
 		return err
@@ -122,12 +124,12 @@ func runDev(c *cli.Context, build Build) (err error) {
 			return err
 		}
 	}
-	client.dial(destination{addr: cluster.socket()})
+	client.Dial(destination.Destination{Addr: cluster.socket()})
 	defer client.Close()
 	withdraw, found := cluster.offerSocket()
 	defer withdraw()
 	if found {
-		client.precedeLogin()
+		client.PrecedeLogin()
 	}
 	cluster.printAddresses(c.App.Writer)
 	cluster.noteIngress(client)
@@ -262,7 +264,7 @@ func (d *devCluster) printAddresses(w io.Writer) {
 }
 
 // noteIngress says where HTTP requests go if the usual port is taken.
-func (d *devCluster) noteIngress(c *client) {
+func (d *devCluster) noteIngress(c *client.Client) {
 	_, port, err := net.SplitHostPort(d.nodes[0].info.Ingress)
 	if usual := strconv.Itoa(defaultIngressPort); err == nil && port != usual {
 		c.IO.Note("port %s is used by another program, so this cluster receives HTTP requests on port %s", usual, port)
@@ -278,10 +280,10 @@ func (d *devCluster) socket() string {
 // installed node would be. found is false if there is such a node, or the link can't be created.
 func (d *devCluster) offerSocket() (withdraw func(), found bool) {
 	nothing := func() {}
-	if _, taken := localNode(); taken {
+	if _, taken := destination.LocalNode(); taken {
 		return nothing, false
 	}
-	dir, err := localDir()
+	dir, err := destination.LocalDir()
 	if err != nil {
 		return nothing, false
 	}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -29,7 +30,7 @@ const mostRebuilds = 3
 
 // devApp runs an app. When files change, it builds what depends on them, and deploys the app again.
 type devApp struct {
-	client *client
+	client *client.Client
 
 	path    string // of the app file
 	ingress string // where the cluster receives HTTP requests
@@ -45,7 +46,7 @@ type devApp struct {
 
 // newDevApp returns the app that the command line names, or else the one in this directory. It
 // returns nil if there is none.
-func newDevApp(c *client) (*devApp, error) {
+func newDevApp(c *client.Client) (*devApp, error) {
 	given := c.Args().First()
 	path := findAppFile(given)
 	if ext := filepath.Ext(path); ext != ".yaml" && ext != ".yml" || c.String("static") != "" {
@@ -219,7 +220,7 @@ func (d *devApp) setSecrets(ctx context.Context, components []*pb.Component) err
 		value, _ := d.app.variable(variables[name])
 		if value != "" {
 			req := &pb.SetSecretRequest{Name: name, Value: value, Version: uuid.NewString()}
-			if _, err := ask(ctx, d.client, d.client.secrets.SetSecret, req); err != nil {
+			if _, err := client.Ask(ctx, d.client, d.client.Secrets.SetSecret, req); err != nil {
 				return fmt.Errorf("set the secret %s: %w", name, err)
 			}
 		} else if !d.hasSecret(ctx, name) {
@@ -232,7 +233,7 @@ func (d *devApp) setSecrets(ctx context.Context, components []*pb.Component) err
 }
 
 func (d *devApp) hasSecret(ctx context.Context, name string) bool {
-	resp, err := ask(ctx, d.client, d.client.secrets.ListSecrets, &pb.ListSecretsRequest{Name: name})
+	resp, err := client.Ask(ctx, d.client, d.client.Secrets.ListSecrets, &pb.ListSecretsRequest{Name: name})
 	return err == nil && len(resp.GetSecrets()) > 0
 }
 
@@ -250,7 +251,7 @@ func (d *devApp) awaitChange(ctx context.Context, seen contents) {
 			return
 		}
 		last = now
-		pause(ctx, min(devSettle+10*time.Since(began), devPatience)) // large projects get longer pauses
+		client.Pause(ctx, min(devSettle+10*time.Since(began), devPatience)) // large projects get longer pauses
 	}
 }
 

@@ -5,18 +5,19 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // showComponents prints the output of all instances until ctx ends. Each line begins with the name
 // of its component. names are those that are known in advance.
-func showComponents(ctx context.Context, c *client, names []string) error {
+func showComponents(ctx context.Context, c *client.Client, names []string) error {
 	printer := newLogPrinter(c)
 	printer.addComponents(names)
 	var outputs sync.WaitGroup
 	defer outputs.Wait()
-	for followed := map[string]bool{}; ; pause(ctx, devSettle) {
-		list, err := c.fetch(ctx, &pb.ListInstancesRequest{All: true})
+	for followed := map[string]bool{}; ; client.Pause(ctx, devSettle) {
+		list, err := c.FetchInstances(ctx, &pb.ListInstancesRequest{All: true})
 		switch {
 		case ctx.Err() != nil:
 			return nil

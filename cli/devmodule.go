@@ -18,6 +18,8 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/runtime"
@@ -36,7 +38,7 @@ const (
 // devModule runs the module in a file. When the file or the files for the guest change, it starts
 // new instances and then stops the old ones.
 type devModule struct {
-	client *client
+	client *client.Client
 
 	path    string
 	static  bool   // path is a directory of static files, not a module
@@ -50,7 +52,7 @@ type devModule struct {
 }
 
 // newDevModule returns the module that the command line names.
-func newDevModule(c *client) (*devModule, error) {
+func newDevModule(c *client.Client) (*devModule, error) {
 	req, err := runRequest(c.Context)
 	if err != nil {
 		return nil, err
@@ -58,7 +60,7 @@ func newDevModule(c *client) (*devModule, error) {
 	if isHash(req.module) || isHashBeginning(req.module) {
 		return nil, usage.Errorf(c.Context, "%s: must be a file; a new cluster has no modules to refer to by hash", req.module)
 	}
-	if req.module == fromStdin {
+	if req.module == localfile.Stdio {
 		return nil, usage.Errorf(c.Context, "-: must be a file, because dev watches it; `wasmatrix run` also reads standard input")
 	}
 	path, err := filepath.Abs(cmp.Or(req.static, req.module))
@@ -269,7 +271,7 @@ func (d *devModule) end(ctx context.Context, ids []string) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	_, err := ask(ctx, d.client, d.client.control.StopInstance, &pb.StopInstanceRequest{Refs: ids})
+	_, err := client.Ask(ctx, d.client, d.client.Control.StopInstance, &pb.StopInstanceRequest{Refs: ids})
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -33,7 +34,7 @@ func eventsCommand() *cli.Command {
 			"of --timeout.\n\n" +
 			"    wasmatrix events -f --tail 20\n" +
 			"    wasmatrix events -o json | jq '.[] | select(.type == \"instance.crashed\")'",
-		Flags: clientFlags(
+		Flags: client.Flags(
 			&cli.BoolFlag{
 				Name: "follow", Aliases: []string{"f"}, EnvVars: flags.Env("follow"),
 				Usage: "keep showing new events",
@@ -44,7 +45,7 @@ func eventsCommand() *cli.Command {
 			},
 			&cli.StringFlag{Name: "instance", Usage: "only events of the instance `REF`", EnvVars: flags.Env("instance")},
 		),
-		Action: asClient(query(func(ctx context.Context, c *client) error {
+		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
 			if _, err := usage.Exactly(c.Context); err != nil {
 				return err
 			}
@@ -55,17 +56,17 @@ func eventsCommand() *cli.Command {
 
 // instanceID returns the id of the instance that ref stands for. It doesn't look up a complete id,
 // because events may outlive the record of their instance.
-func instanceID(ctx context.Context, c *client, ref string) (string, error) {
+func instanceID(ctx context.Context, c *client.Client, ref string) (string, error) {
 	if id, err := uuid.Parse(ref); err == nil && id.String() == ref {
 		return ref, nil
 	}
-	resp, err := ask(ctx, c, c.control.QueryInstance, &pb.QueryInstanceRequest{Ref: ref})
+	resp, err := client.Ask(ctx, c, c.Control.QueryInstance, &pb.QueryInstanceRequest{Ref: ref})
 	return resp.GetInstance().GetInstanceId(), err
 }
 
 // pastEvents returns the events that the leader keeps, or only the last ones if --tail says so.
-func pastEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) (all, last []*pb.Event, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+func pastEvents(ctx context.Context, c *client.Client, req *pb.WatchEventsRequest) (all, last []*pb.Event, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	err = rpc.Retry(ctx, func(ctx context.Context) error {
 		all = nil
@@ -82,7 +83,7 @@ func pastEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) (all
 	return all, last, err
 }
 
-func listEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) error {
+func listEvents(ctx context.Context, c *client.Client, req *pb.WatchEventsRequest) error {
 	_, last, err := pastEvents(ctx, c, req)
 	if err != nil {
 		return err
@@ -103,7 +104,7 @@ func listEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) erro
 }
 
 // followEvents prints the events that the leader keeps, and then new ones.
-func followEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) error {
+func followEvents(ctx context.Context, c *client.Client, req *pb.WatchEventsRequest) error {
 	show := func(e *pb.Event) error {
 		if c.IO.JSON {
 			return output.JSONLine(c.IO.Out, api.FromEvent(e))
@@ -129,15 +130,15 @@ func followEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest) er
 }
 
 // eachEvent calls each once for every event, through reconnects and changes of leader.
-func eachEvent(ctx context.Context, c *client, req *pb.WatchEventsRequest, each func(*pb.Event) error) error {
+func eachEvent(ctx context.Context, c *client.Client, req *pb.WatchEventsRequest, each func(*pb.Event) error) error {
 	return eachNewEvent(ctx, c, req, newShownEvents(), each)
 }
 
 // eachNewEvent is like eachEvent, without those that were shown already.
 func eachNewEvent(
-	ctx context.Context, c *client, req *pb.WatchEventsRequest, shown *shownEvents, each func(*pb.Event) error,
+	ctx context.Context, c *client.Client, req *pb.WatchEventsRequest, shown *shownEvents, each func(*pb.Event) error,
 ) error {
-	return c.follow(ctx, func(ctx context.Context) (bool, error) {
+	return c.Follow(ctx, func(ctx context.Context) (bool, error) {
 		req.Since = shown.since()
 		came, err := watchEvents(ctx, c, req, func(e *pb.Event) error {
 			if !shown.add(e, time.Now()) {
@@ -153,8 +154,10 @@ func eachNewEvent(
 }
 
 // watchEvents passes each event of one stream to a function, and reports whether any came.
-func watchEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest, each func(*pb.Event) error) (came bool, err error) {
-	stream, err := c.control.WatchEvents(ctx, req)
+func watchEvents(
+	ctx context.Context, c *client.Client, req *pb.WatchEventsRequest, each func(*pb.Event) error,
+) (came bool, err error) {
+	stream, err := c.Control.WatchEvents(ctx, req)
 	if err != nil {
 		return false, err
 	}
@@ -167,7 +170,7 @@ func watchEvents(ctx context.Context, c *client, req *pb.WatchEventsRequest, eac
 			return came, err
 		}
 		came = true
-		c.noteCopy(some.GetCopy())
+		c.NoteCopy(some.GetCopy())
 		for _, e := range some.GetEvents() {
 			if err := each(e); err != nil {
 				return came, err
@@ -237,7 +240,7 @@ func (m *memory) add(word string) bool {
 }
 
 // showEvents prints events, as the flags of `wasmatrix events` select them.
-func showEvents(ctx context.Context, c *client) error {
+func showEvents(ctx context.Context, c *client.Client) error {
 	req := &pb.WatchEventsRequest{Follow: c.Bool("follow")}
 	if ref := c.String("instance"); ref != "" {
 		id, err := instanceID(ctx, c, ref)
@@ -247,7 +250,7 @@ func showEvents(ctx context.Context, c *client) error {
 		req.InstanceId = id
 	}
 	if req.GetFollow() {
-		return c.withFailover(ctx, func(ctx context.Context, c *client) error { return followEvents(ctx, c, req) })
+		return c.WithFailover(ctx, func(ctx context.Context, c *client.Client) error { return followEvents(ctx, c, req) })
 	}
 	return listEvents(ctx, c, req)
 }

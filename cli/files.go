@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -66,7 +67,7 @@ func parseFiles(c *cli.Context) ([]directory, error) {
 }
 
 // packFiles packs the directories of a request, and adds them to its spec.
-func packFiles(c *client, req *startRequest) (packed []*moduleFile, err error) {
+func packFiles(c *client.Client, req *startRequest) (packed []*moduleFile, err error) {
 	defer func() {
 		if err != nil {
 			closeAll(packed)
@@ -99,7 +100,7 @@ func closeAll(packed []*moduleFile) {
 }
 
 // packDirectory packs a directory into a temporary file.
-func packDirectory(c *client, dir string, how files.Packing) (_ *moduleFile, err error) {
+func packDirectory(c *client.Client, dir string, how files.Packing) (_ *moduleFile, err error) {
 	to, err := os.CreateTemp("", "wasmatrix-files-*")
 	if err != nil {
 		return nil, fmt.Errorf("pack %s: %w", dir, err)
@@ -150,7 +151,7 @@ func (w writerFunc) Write(b []byte) (int, error) {
 
 // ensureAll makes sure that the node at --addr stores all of these, and returns the nodes known to
 // have them.
-func ensureAll(ctx context.Context, c *client, all []*moduleFile) (holders []string, err error) {
+func ensureAll(ctx context.Context, c *client.Client, all []*moduleFile) (holders []string, err error) {
 	for _, file := range all {
 		more, err := ensureFile(ctx, c, file)
 		if err != nil {
@@ -162,7 +163,7 @@ func ensureAll(ctx context.Context, c *client, all []*moduleFile) (holders []str
 }
 
 // pushAll uploads all of these, even if the node at --addr has them.
-func pushAll(ctx context.Context, c *client, all []*moduleFile) (holders []string, err error) {
+func pushAll(ctx context.Context, c *client.Client, all []*moduleFile) (holders []string, err error) {
 	for _, file := range all {
 		more, err := pushFile(ctx, c, file)
 		if err != nil {

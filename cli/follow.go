@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -12,7 +13,7 @@ import (
 // follower follows the output of one instance, through reconnects and to other nodes. It shows each
 // line once.
 type follower struct {
-	client *client
+	client *client.Client
 	ref    string                           // the instance's id or name
 	tail   uint32                           // how many earlier lines to show; 0 for all
 	whole  bool                             // also tell about missing lines before the first one
@@ -75,7 +76,7 @@ func (l *lines) next(e *pb.LogEntry) (fresh bool, lost string) {
 
 // run returns nil when the instance has ended and all its output was shown.
 func (f *follower) run(ctx context.Context) error {
-	return f.client.follow(ctx, f.once)
+	return f.client.Follow(ctx, f.once)
 }
 
 // once follows the instance on its current node. It returns nil when the instance has ended and all
@@ -145,9 +146,9 @@ func (f *follower) ended(ctx context.Context) error {
 
 // lookUp returns the current record of the instance. Several attempts fit into --timeout.
 func (f *follower) lookUp(ctx context.Context) (*pb.Instance, error) {
-	ctx, cancel := context.WithTimeout(ctx, f.client.timeout/4)
+	ctx, cancel := context.WithTimeout(ctx, f.client.Timeout/4)
 	defer cancel()
-	resp, err := f.client.control.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: f.ref})
+	resp, err := f.client.Control.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: f.ref})
 	if rpc.CodeOf(err) == rpc.Timeout {
 		err = rpc.Errorf(rpc.CommunicationFailure, "%w", err) // another attempt may help
 	}

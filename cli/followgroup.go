@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -17,7 +18,7 @@ const joinEvery = time.Second
 // groupFollower follows the output of one instance, or of all instances of a name, including those
 // that start later.
 type groupFollower struct {
-	client *client
+	client *client.Client
 
 	name    string // empty if an app or only one instance was asked for
 	want    excerpt
@@ -40,7 +41,7 @@ type ending struct {
 	err    error // nil if the instance has ended
 }
 
-func newGroupFollower(c *client, name string, want excerpt) *groupFollower {
+func newGroupFollower(c *client.Client, name string, want excerpt) *groupFollower {
 	return &groupFollower{
 		client: c, name: name, want: want, printer: newLogPrinter(c), members: map[string]*member{}, ended: make(chan ending),
 	}
@@ -96,7 +97,7 @@ func (g *groupFollower) joinNew(ctx context.Context, tasks *errgroup.Group) erro
 	if g.single() {
 		return nil
 	}
-	list, err := g.client.fetch(ctx, &pb.ListInstancesRequest{
+	list, err := g.client.FetchInstances(ctx, &pb.ListInstancesRequest{
 		Name: g.name, App: g.want.app, All: true,
 		Sort: pb.InstanceSort_INSTANCE_SORT_CREATED, Descending: true, Limit: maxOutputs,
 	})

@@ -8,12 +8,12 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 const refHelp = "REF is an instance's name, its id, or the first characters of its id."
@@ -24,7 +24,7 @@ func psCommand() *cli.Command {
 		Usage:       "list instances",
 		ArgsUsage:   " ",
 		Description: "Lists running instances, or all with --all. A terminal shows shortened ids; pipes and JSON get full ids.",
-		Flags: clientFlags(
+		Flags: client.Flags(
 			&cli.BoolFlag{
 				Name: "all", Aliases: []string{"a"}, EnvVars: flags.Env("all"),
 				Usage: "include instances that have ended",
@@ -52,7 +52,7 @@ func psCommand() *cli.Command {
 				Name: "limit", Value: flags.Natural(), Usage: "show at most `N` instances; 0 shows all", EnvVars: flags.Env("limit"),
 			},
 		),
-		Action: asClient(query(func(ctx context.Context, c *client) error {
+		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
 			if _, err := usage.Exactly(c.Context); err != nil {
 				return err
 			}
@@ -60,7 +60,7 @@ func psCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			list, err := c.list(ctx, req)
+			list, err := c.ListInstances(ctx, req)
 			if err != nil {
 				return err
 			}
@@ -68,7 +68,7 @@ func psCommand() *cli.Command {
 				c.IO.Note("%d more instances are not shown (--limit %d)", rest, req.GetLimit())
 			}
 			instances := api.FromInstances(list.Instances)
-			if c.onlyIDs() {
+			if c.OnlyIDs() {
 				return output.IDs(c.IO.Out, instances, func(i api.Instance) string { return i.InstanceID }, output.ShortestID)
 			}
 			return view.Instances(c.IO.Out, c.IO.JSON, instances)
@@ -102,53 +102,23 @@ func listRequest(c *cli.Context) (*pb.ListInstancesRequest, error) {
 	return req, nil
 }
 
-// fetch returns the requested instances.
-func (c *client) fetch(ctx context.Context, req *pb.ListInstancesRequest) (list *api.List, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
-	err = rpc.Retry(ctx, func(ctx context.Context) error {
-		stream, err := c.control.ListInstances(ctx, req)
-		if err == nil {
-			list, err = api.ReadList(stream)
-		}
-		return err
-	})
-	return list, err
-}
-
-// list returns the requested instances, and prints a note if some may be missing.
-func (c *client) list(ctx context.Context, req *pb.ListInstancesRequest) (*api.List, error) {
-	list, err := c.fetch(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	c.noteCopy(list.Copy)
-	if list.Recovering {
-		c.IO.Note("the new leader is still collecting the state of the nodes: instances may be missing")
-	}
-	if list.Copy == nil && len(list.Missing) > 0 {
-		c.IO.Note("no answer from %s: their instances may be missing or out of date", strings.Join(list.Missing, ", "))
-	}
-	return list, nil
-}
-
 func inspectCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "inspect",
 		Usage:       "show details of an instance",
 		ArgsUsage:   "REF",
 		Description: refHelp + " The name must belong to only one instance.",
-		Flags:       clientFlags(),
-		Action: asClient(query(func(ctx context.Context, c *client) error {
+		Flags:       client.Flags(),
+		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
 			args, err := usage.Exactly(c.Context, "REF")
 			if err != nil {
 				return err
 			}
-			resp, err := ask(ctx, c, c.control.QueryInstance, &pb.QueryInstanceRequest{Ref: args[0]})
+			resp, err := client.Ask(ctx, c, c.Control.QueryInstance, &pb.QueryInstanceRequest{Ref: args[0]})
 			if err != nil {
 				return err
 			}
-			c.noteCopy(resp.GetCopy())
+			c.NoteCopy(resp.GetCopy())
 			instance := api.FromInstance(resp.GetInstance())
 			if silentFor := resp.GetInstance().GetSilentFor(); silentFor != nil {
 				c.IO.Note("node %s can't be reached: %s ago, the instance was %s",
@@ -168,13 +138,13 @@ func stopCommand() *cli.Command {
 		Usage:       "stop one or more instances",
 		ArgsUsage:   "REF...",
 		Description: refHelp + " A name stops all instances with that name.",
-		Flags:       clientFlags(),
-		Action: asClient(func(ctx context.Context, c *client) error {
+		Flags:       client.Flags(),
+		Action: client.Action(func(ctx context.Context, c *client.Client) error {
 			refs := c.Args().Slice()
 			if len(refs) == 0 {
 				return usage.Errorf(c.Context, "REF is missing")
 			}
-			resp, err := ask(ctx, c, c.control.StopInstance, &pb.StopInstanceRequest{Refs: refs})
+			resp, err := client.Ask(ctx, c, c.Control.StopInstance, &pb.StopInstanceRequest{Refs: refs})
 			if err != nil {
 				return err
 			}

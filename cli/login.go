@@ -12,6 +12,8 @@ import (
 	"github.com/charmbracelet/x/term"
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -32,10 +34,10 @@ func loginCommand() *cli.Command {
 			"node runs on this host whose socket you can open.\n\n" +
 			"    wasmatrix login 10.0.0.5 --token @token.txt\n" +
 			"    wasmatrix login",
-		Flags: clientFlags(),
+		Flags: client.Flags(),
 		Action: func(cc *cli.Context) error {
 			if !cc.Args().Present() && cc.String("token") == os.Getenv(flags.EnvName("token")) {
-				return asClient(showDestination)(cc)
+				return client.Action(showDestination)(cc)
 			}
 			return login(cc)
 		},
@@ -56,12 +58,12 @@ func login(cc *cli.Context) error {
 	if err := errors.Join(cc.Set("addr", args[0]), cc.Set("token", token)); err != nil {
 		return err
 	}
-	return asClient(signIn)(cc)
+	return client.Action(signIn)(cc)
 }
 
 // typedToken asks the user for a token, and doesn't show it.
 func typedToken(cc *cli.Context) (string, error) {
-	asJSON, _ := flags.JSONAsked(cc) // asClient reports the error
+	asJSON, _ := flags.JSONAsked(cc) // client.Action reports the error
 	if !(output.IO{Err: cc.App.ErrWriter, JSON: asJSON}).Interactive() {
 		return "", usage.Errorf(cc, "--token is missing; `wasmatrix token create` prints one on a host of the cluster")
 	}
@@ -91,32 +93,32 @@ func readHidden(ctx context.Context) (string, error) {
 	return string(line), err
 }
 
-func signIn(ctx context.Context, c *client) error {
-	err := greet(ctx, c.to.addr, c.to.token.Authority) // the call below tries again to reach the node
+func signIn(ctx context.Context, c *client.Client) error {
+	err := destination.Greet(ctx, c.To.Addr, c.To.Token.Authority) // the call below tries again to reach the node
 	switch {
 	case errors.Is(err, identity.ErrOtherCluster):
 		return err
-	case errors.Is(err, errPlain):
+	case errors.Is(err, destination.ErrPlain):
 		return rpc.Errorf(rpc.InvalidRequest, "the cluster at %s has no authentication; use it with --addr or %s",
-			c.to.addr, flags.EnvName("addr"))
+			c.To.Addr, flags.EnvName("addr"))
 	}
-	status, err := ask(ctx, c, c.control.GetClusterStatus, &pb.GetClusterStatusRequest{})
+	status, err := client.Ask(ctx, c, c.Control.GetClusterStatus, &pb.GetClusterStatusRequest{})
 	if err != nil {
 		return err
 	}
-	members, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
+	members, err := client.Ask(ctx, c, c.Control.ListMembers, &pb.ListMembersRequest{})
 	if err != nil {
 		return err
 	}
-	s := &session{
-		Addr: c.to.addr, Token: c.to.token.Reveal(), Cluster: status.GetClusterName(), Nodes: spares(members.GetMembers(), c.to.addr),
+	s := &destination.Session{
+		Addr: c.To.Addr, Token: c.To.Token.Reveal(), Cluster: status.GetClusterName(), Nodes: spares(members.GetMembers(), c.To.Addr),
 	}
 	when := whenUsed(ctx, c, s)
-	if err := s.write(); err != nil {
+	if err := s.Write(); err != nil {
 		return err
 	}
 	if c.IO.JSON {
-		return output.JSON(c.IO.Out, map[string]string{"addr": c.to.addr, "cluster_id": status.GetClusterId()})
+		return output.JSON(c.IO.Out, map[string]string{"addr": c.To.Addr, "cluster_id": status.GetClusterId()})
 	}
 	_, err = fmt.Fprintf(c.IO.Out, "signed in to cluster %s; other commands use it %s\n", output.Clean(status.GetClusterId()), when)
 	return err
@@ -137,13 +139,13 @@ func spares(members []*pb.Member, addr string) (all []string) {
 
 // whenUsed describes when other commands use a new login. If a cluster on this host comes first, it
 // tells the user so.
-func whenUsed(ctx context.Context, c *client, s *session) string {
-	if addr := nodeAddr(os.Getenv(flags.EnvName("addr"))); addr != "" && addr != s.Addr {
+func whenUsed(ctx context.Context, c *client.Client, s *destination.Session) string {
+	if addr := destination.NodeAddr(os.Getenv(flags.EnvName("addr"))); addr != "" && addr != s.Addr {
 		return "when " + flags.EnvName("addr") + " is not set"
 	}
 	here := ""
-	if local, ok := localNode(); ok {
-		here = destination{addr: local, login: s}.here(ctx)
+	if local, ok := destination.LocalNode(); ok {
+		here = destination.Destination{Addr: local, Login: s}.Here(ctx)
 	}
 	if s.Local = here != ""; s.Local {
 		c.IO.Remark("commands use %s until it ends; to use %s, add --addr %s", here, s, s.Addr)
@@ -153,45 +155,45 @@ func whenUsed(ctx context.Context, c *client, s *session) string {
 }
 
 // reasons explain the choice of a destination.
-var reasons = map[origin]string{
-	byAddr:    "--addr or " + flags.EnvName("addr"),
-	byHost:    "a node runs on this host",
-	byLogin:   "the last login",
-	byDefault: "the default address",
+var reasons = map[destination.Origin]string{
+	destination.ByAddr:    "--addr or " + flags.EnvName("addr"),
+	destination.ByHost:    "a node runs on this host",
+	destination.ByLogin:   "the last login",
+	destination.ByDefault: "the default address",
 }
 
 // showDestination prints which cluster commands use.
-func showDestination(ctx context.Context, c *client) error {
-	if c.to.by == byDefault && rpc.CodeOf(c.to.findToken(ctx)) == rpc.CommunicationFailure {
+func showDestination(ctx context.Context, c *client.Client) error {
+	if c.To.By == destination.ByDefault && rpc.CodeOf(c.To.FindToken(ctx)) == rpc.CommunicationFailure {
 		return rpc.Errorf(rpc.Unauthenticated, "you are not signed in, and no node runs on this host; "+
 			"use `wasmatrix login ADDRESS`, or start a node with `wasmatrix dev`")
 	}
-	status, err := ask(ctx, c, c.control.GetClusterStatus, &pb.GetClusterStatusRequest{})
+	status, err := client.Ask(ctx, c, c.Control.GetClusterStatus, &pb.GetClusterStatusRequest{})
 	if err != nil {
 		return err
 	}
 	shown := struct {
-		Addr        string `json:"addr"`
-		ClusterID   string `json:"cluster_id"`
-		ClusterName string `json:"cluster_name"`
-		ChosenBy    origin `json:"chosen_by"`
-		Login       string `json:"login"` // the address; empty without a login
-	}{Addr: c.to.addr, ClusterID: status.GetClusterId(), ClusterName: status.GetClusterName(), ChosenBy: c.to.by}
-	if c.to.login != nil {
-		shown.Login = c.to.login.Addr
+		Addr        string             `json:"addr"`
+		ClusterID   string             `json:"cluster_id"`
+		ClusterName string             `json:"cluster_name"`
+		ChosenBy    destination.Origin `json:"chosen_by"`
+		Login       string             `json:"login"` // the address; empty without a login
+	}{Addr: c.To.Addr, ClusterID: status.GetClusterId(), ClusterName: status.GetClusterName(), ChosenBy: c.To.By}
+	if c.To.Login != nil {
+		shown.Login = c.To.Login.Addr
 	}
 	if c.IO.JSON {
 		return output.JSON(c.IO.Out, shown)
 	}
 	other := ""
-	if c.to.login != nil && c.to.by != byLogin {
-		other = c.to.login.String()
+	if c.To.Login != nil && c.To.By != destination.ByLogin {
+		other = c.To.Login.String()
 	}
 	return output.Fields(c.IO.Out, []output.Field{
 		{Name: "cluster", Value: shown.ClusterName},
 		{Name: "cluster id", Value: shown.ClusterID},
 		{Name: "address", Value: shown.Addr},
-		{Name: "chosen by", Value: reasons[c.to.by]},
+		{Name: "chosen by", Value: reasons[c.To.By]},
 		{Name: "last login", Value: other},
 	})
 }
@@ -215,7 +217,7 @@ func logout(cc *cli.Context) error {
 	if _, err := usage.Exactly(cc); err != nil {
 		return err
 	}
-	path, err := sessionPath()
+	path, err := destination.SessionPath()
 	if err == nil {
 		err = os.Remove(path)
 	}

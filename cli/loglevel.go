@@ -5,13 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -28,67 +27,14 @@ func logLevelCommand() *cli.Command {
 		Description: "LEVEL is debug, info, warn or error. Without LEVEL, the command shows the current one. It applies to the node\n" +
 			"at --addr, unless you give --node or --all. The level lasts until the node restarts or reloads its\n" +
 			"configuration, or for the time given with --for.",
-		Flags: clientFlags(
+		Flags: client.Flags(
 			&cli.GenericFlag{
 				Name: "for", Value: flags.Duration(0), Usage: "restore the previous level after this `TIME`", EnvVars: flags.Env("for"),
 			},
-			nodeFlag(), allNodesFlag(),
+			client.NodeFlag(), client.AllNodesFlag(),
 		),
-		Action: asClient(changeLogLevel),
+		Action: client.Action(changeLogLevel),
 	}
-}
-
-func nodeFlag() cli.Flag {
-	return &cli.StringFlag{
-		Name: "node", DefaultText: "the one at --addr", EnvVars: flags.Env("node"),
-		Usage: "choose a `NODE` by name or id",
-	}
-}
-
-func allNodesFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "all", Usage: "choose all nodes of the cluster", EnvVars: flags.Env("all")}
-}
-
-// nodesMeant returns the nodes chosen with --node and --all. An empty name stands for the node at
-// --addr.
-func (c *client) nodesMeant(ctx context.Context) ([]string, error) {
-	switch {
-	case !c.Bool("all"):
-		return []string{c.String("node")}, nil
-	case c.String("node") != "":
-		return nil, usage.Errorf(c.Context, "--node and --all exclude each other")
-	}
-	resp, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, m := range api.FromMembers(resp.GetMembers()) {
-		if m.State != "left" {
-			names = append(names, m.Name)
-		}
-	}
-	return names, nil
-}
-
-// nodesAtOnce is how many nodes are asked at the same time.
-const nodesAtOnce = 8
-
-// forEachNode calls do for each node, several at a time, and returns their errors in the order of
-// the nodes.
-func forEachNode(nodes []string, do func(i int, node string) error) []error {
-	errs := make([]error, len(nodes))
-	turns := make(chan struct{}, nodesAtOnce)
-	var wg sync.WaitGroup
-	for i, node := range nodes {
-		wg.Go(func() {
-			turns <- struct{}{}
-			defer func() { <-turns }()
-			errs[i] = do(i, node)
-		})
-	}
-	wg.Wait()
-	return errs
 }
 
 // logLevel is the JSON output of operator log-level for one node.
@@ -100,7 +46,7 @@ type logLevel struct {
 	Then   string     `json:"then"`  // the level after that
 }
 
-func changeLogLevel(ctx context.Context, c *client) error {
+func changeLogLevel(ctx context.Context, c *client.Client) error {
 	args := c.Args().Slice()
 	if len(args) > 1 {
 		return usage.Errorf(c.Context, "unexpected argument %q", args[1])
@@ -117,14 +63,14 @@ func changeLogLevel(ctx context.Context, c *client) error {
 		}
 		req.ValidFor = durationpb.New(c.Duration("for"))
 	}
-	nodes, err := c.nodesMeant(ctx)
+	nodes, err := c.NodesMeant(ctx)
 	if err != nil {
 		return err
 	}
 	answers := make([]*pb.ChangeLogLevelResponse, len(nodes))
-	errs := forEachNode(nodes, func(i int, node string) (err error) {
+	errs := client.ForEachNode(nodes, func(i int, node string) (err error) {
 		one := &pb.ChangeLogLevelRequest{Node: node, Level: req.GetLevel(), ValidFor: req.GetValidFor()}
-		answers[i], err = ask(ctx, c, c.operator.ChangeLogLevel, one)
+		answers[i], err = client.Ask(ctx, c, c.Operator.ChangeLogLevel, one)
 		if err != nil && len(nodes) > 1 {
 			err = rpc.Errorf(rpc.CodeOf(err), "node %s: %w", node, err)
 		}
@@ -156,7 +102,7 @@ func logLevelOf(a *pb.ChangeLogLevelResponse) logLevel {
 	return l
 }
 
-func logLevelTable(c *client, levels []logLevel) error {
+func logLevelTable(c *client.Client, levels []logLevel) error {
 	rows := make([][]string, 0, len(levels))
 	for _, l := range levels {
 		until := ""

@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -27,7 +28,7 @@ type logPrinter struct {
 	components []string // of an app; their names begin the lines instead of ids
 }
 
-func newLogPrinter(c *client) *logPrinter {
+func newLogPrinter(c *client.Client) *logPrinter {
 	return &logPrinter{
 		json: c.IO.JSON, times: c.Bool("timestamps"), stdout: output.ScreenOf(c.IO.Out), stderr: output.ScreenOf(c.IO.Err),
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -45,7 +46,7 @@ func logsCommand() *cli.Command {
 			"    wasmatrix logs --run last cleanup\n" +
 			"    wasmatrix logs --search timeout shop\n" +
 			"    wasmatrix logs 01930000-0002 2>errors.txt",
-		Flags: clientFlags(
+		Flags: client.Flags(
 			&cli.BoolFlag{
 				Name: "follow", Aliases: []string{"f"}, EnvVars: flags.Env("follow"),
 				Usage: "keep showing new output until the instances end; with a name, new instances join in",
@@ -64,7 +65,7 @@ func logsCommand() *cli.Command {
 				Usage: "begin each line with the time at which it was written",
 			},
 		),
-		Action: asClient(query(func(ctx context.Context, c *client) error {
+		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
 			args, err := usage.Exactly(c.Context, "REF")
 			if err != nil {
 				return err
@@ -75,7 +76,7 @@ func logsCommand() *cli.Command {
 }
 
 // showLogs prints the output of the app or the instances that ref stands for.
-func showLogs(ctx context.Context, c *client, ref string, want excerpt) error {
+func showLogs(ctx context.Context, c *client.Client, ref string, want excerpt) error {
 	ofApp, err := ofApp(ctx, c, ref)
 	if err != nil {
 		return err
@@ -89,7 +90,7 @@ func showLogs(ctx context.Context, c *client, ref string, want excerpt) error {
 		return err
 	}
 	if c.Bool("follow") {
-		return c.withFailover(ctx, func(ctx context.Context, c *client) error {
+		return c.WithFailover(ctx, func(ctx context.Context, c *client.Client) error {
 			return newGroupFollower(c, name, want).run(ctx, found)
 		})
 	}
@@ -112,17 +113,17 @@ func (x excerpt) has(e *pb.LogEntry) bool {
 
 // outputsOf returns the instances that ref stands for. If ref is a name, it returns that too, with
 // all instances of the name, the oldest first.
-func outputsOf(ctx context.Context, c *client, ref string) (found []*pb.Instance, name string, err error) {
-	resp, err := ask(ctx, c, c.control.QueryInstance, &pb.QueryInstanceRequest{Ref: ref})
+func outputsOf(ctx context.Context, c *client.Client, ref string) (found []*pb.Instance, name string, err error) {
+	resp, err := client.Ask(ctx, c, c.Control.QueryInstance, &pb.QueryInstanceRequest{Ref: ref})
 	one := resp.GetInstance()
 	switch {
 	case err != nil && rpc.CodeOf(err) != rpc.InvalidRequest: // which it is if ref stands for several
 		return nil, "", err
 	case err == nil && (one.GetInstanceId() == ref || one.GetSpec().GetName() != ref):
-		c.noteCopy(resp.GetCopy())
+		c.NoteCopy(resp.GetCopy())
 		return []*pb.Instance{one}, "", nil
 	}
-	list, listErr := c.list(ctx, &pb.ListInstancesRequest{Name: ref, All: true})
+	list, listErr := c.ListInstances(ctx, &pb.ListInstancesRequest{Name: ref, All: true})
 	if listErr != nil {
 		return nil, "", listErr
 	}
@@ -145,7 +146,7 @@ func shown(found []*pb.Instance) []*pb.Instance {
 
 // newestInstances leaves out the oldest instances if there are more than can be shown at once, and
 // says so.
-func newestInstances(c *client, found []*pb.Instance) []*pb.Instance {
+func newestInstances(c *client.Client, found []*pb.Instance) []*pb.Instance {
 	extra := len(found) - maxOutputs
 	if extra <= 0 {
 		return found
@@ -156,7 +157,7 @@ func newestInstances(c *client, found []*pb.Instance) []*pb.Instance {
 
 // printLogs prints what the instances have written so far, ordered by time. If some outputs can't
 // be read, it prints the others and returns an error.
-func printLogs(ctx context.Context, c *client, found []*pb.Instance, want excerpt) error {
+func printLogs(ctx context.Context, c *client.Client, found []*pb.Instance, want excerpt) error {
 	found = newestInstances(c, found)
 	outputs, failures := make([][]logLine, len(found)), make([]error, len(found))
 	var g errgroup.Group
@@ -184,7 +185,7 @@ func printLogs(ctx context.Context, c *client, found []*pb.Instance, want excerp
 	return nil
 }
 
-func printLines(c *client, found []*pb.Instance, lines []logLine, app string) error {
+func printLines(c *client.Client, found []*pb.Instance, lines []logLine, app string) error {
 	if c.IO.JSON {
 		shapes := make([]logShape, 0, len(lines))
 		for _, l := range lines {
@@ -205,8 +206,8 @@ func printLines(c *client, found []*pb.Instance, lines []logLine, app string) er
 }
 
 // keptLines returns the wanted output of an instance, as far as its node still keeps it.
-func keptLines(ctx context.Context, c *client, i *pb.Instance, want excerpt) (lines []logLine, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+func keptLines(ctx context.Context, c *client.Client, i *pb.Instance, want excerpt) (lines []logLine, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	req := &pb.FollowLogsRequest{Ref: i.GetInstanceId(), Tail: want.tail, Search: want.search}
 	read := func(ctx context.Context) error {
@@ -231,8 +232,10 @@ func keptLines(ctx context.Context, c *client, i *pb.Instance, want excerpt) (li
 }
 
 // readLogs passes each entry of one stream to a function, and reports whether any came.
-func readLogs(ctx context.Context, c *client, req *pb.FollowLogsRequest, each func(*pb.LogEntry) error) (came bool, err error) {
-	stream, err := c.control.FollowLogs(ctx, req)
+func readLogs(
+	ctx context.Context, c *client.Client, req *pb.FollowLogsRequest, each func(*pb.LogEntry) error,
+) (came bool, err error) {
+	stream, err := c.Control.FollowLogs(ctx, req)
 	if err != nil {
 		return false, err
 	}
@@ -297,7 +300,7 @@ func byTime(outputs [][]logLine) []logLine {
 
 // showOutput prints the output of the app or the instances that ref stands for, as the flags of
 // `wasmatrix logs` select it.
-func showOutput(ctx context.Context, c *client, ref string) (err error) {
+func showOutput(ctx context.Context, c *client.Client, ref string) (err error) {
 	if c.Uint64("tail") > 1<<31 {
 		return usage.Errorf(c.Context, "--tail %d is too large; 0 shows all lines", c.Uint64("tail"))
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -13,9 +14,9 @@ import (
 // ofApp returns the instances of the app with a name, or nil if there is no such app. It looks for
 // instances first, because a node of an earlier version records a question about apps as an attempt
 // without permission.
-func ofApp(ctx context.Context, c *client, name string) ([]*pb.Instance, error) {
+func ofApp(ctx context.Context, c *client.Client, name string) ([]*pb.Instance, error) {
 	prefix := fact.ComponentName(name, "")
-	list, err := c.fetch(ctx, &pb.ListInstancesRequest{App: name, Filter: prefix, All: true})
+	list, err := c.FetchInstances(ctx, &pb.ListInstancesRequest{App: name, Filter: prefix, All: true})
 	if err != nil {
 		return nil, err
 	}
@@ -25,7 +26,7 @@ func ofApp(ctx context.Context, c *client, name string) ([]*pb.Instance, error) 
 	if len(found) == 0 {
 		return nil, nil
 	}
-	switch apps, err := c.fetchApps(ctx, name); {
+	switch apps, err := c.FetchApps(ctx, name); {
 	case rpc.UnknownMethod(err):
 		return nil, nil
 	case len(apps) == 0:
@@ -36,9 +37,9 @@ func ofApp(ctx context.Context, c *client, name string) ([]*pb.Instance, error) 
 
 // appLogs prints the output of all components of an app. Without --follow, that includes instances
 // that have ended, because they show why a release has failed.
-func appLogs(ctx context.Context, c *client, all []*pb.Instance, want excerpt) error {
+func appLogs(ctx context.Context, c *client.Client, all []*pb.Instance, want excerpt) error {
 	if c.Bool("follow") {
-		return c.withFailover(ctx, func(ctx context.Context, c *client) error {
+		return c.WithFailover(ctx, func(ctx context.Context, c *client.Client) error {
 			return newGroupFollower(c, "", want).run(ctx, all)
 		})
 	}

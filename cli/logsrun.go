@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -60,7 +61,7 @@ func (r runRef) choose(dues []time.Time) (due time.Time, ok bool) {
 
 // printRun prints the output of one scheduled run. It may be a run of an instance that an update
 // has replaced since.
-func printRun(ctx context.Context, c *client, ref string, want excerpt) error {
+func printRun(ctx context.Context, c *client.Client, ref string, want excerpt) error {
 	run, err := parseRunRef(c.String("run"), time.Now())
 	switch {
 	case err != nil:

@@ -18,6 +18,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -55,8 +56,8 @@ func moduleCommand() *cli.Command {
 				Usage:       "store a module in the cluster, so that you can run it by its hash",
 				ArgsUsage:   "FILE",
 				Description: "The module is stored on the node at --addr and on the voters. It is deleted an hour after its last use.",
-				Flags:       clientFlags(),
-				Action:      asClient(pushModule),
+				Flags:       client.Flags(),
+				Action:      client.Action(pushModule),
 			},
 			{
 				Name:      "ls",
@@ -65,16 +66,16 @@ func moduleCommand() *cli.Command {
 				Description: "KIND is module, handler (a module that answers HTTP requests), component or files. NODES lists\n" +
 					"the nodes that store it, and INSTANCES counts the live instances that use it. NODES is empty if none\n" +
 					"of the nodes that answered has it. A terminal shows shortened hashes; pipes and JSON get full ones.",
-				Flags:  clientFlags(flags.IDs()),
-				Action: asClient(listModules),
+				Flags:  client.Flags(flags.IDs()),
+				Action: client.Action(listModules),
 			},
 			{
 				Name:        "inspect",
 				Usage:       "show details of a module, such as the imports and exports of a component",
 				ArgsUsage:   "HASH",
 				Description: "HASH is the module's hash or its first digits, with or without sha256:.",
-				Flags:       clientFlags(),
-				Action:      asClient(inspectModule),
+				Flags:       client.Flags(),
+				Action:      client.Action(inspectModule),
 			},
 			{
 				Name:      "rm",
@@ -82,14 +83,14 @@ func moduleCommand() *cli.Command {
 				ArgsUsage: "HASH",
 				Description: "HASH is the module's hash or its first digits, with or without sha256:. A module can't be removed while an\n" +
 					"instance uses it, or has used it in the last hour. Unused modules are deleted automatically after an hour.",
-				Flags:  clientFlags(),
-				Action: asClient(removeModule),
+				Flags:  client.Flags(),
+				Action: client.Action(removeModule),
 			},
 		},
 	}
 }
 
-func pushModule(ctx context.Context, c *client) error {
+func pushModule(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "FILE")
 	if err != nil {
 		return err
@@ -134,8 +135,8 @@ func isHashBeginning(s string) bool {
 }
 
 // wholeHash returns the hash of the only module in the cluster that starts with beginning.
-func wholeHash(ctx context.Context, c *client, beginning string) (string, error) {
-	resp, err := ask(ctx, c, c.catalog.ListCatalog, &pb.ListCatalogRequest{})
+func wholeHash(ctx context.Context, c *client.Client, beginning string) (string, error) {
+	resp, err := client.Ask(ctx, c, c.Catalog.ListCatalog, &pb.ListCatalogRequest{})
 	if err != nil {
 		return "", err
 	}
@@ -193,8 +194,8 @@ func openModule(path string) (_ *moduleFile, err error) {
 
 // ensureFile makes sure that the node at --addr stores a module, and returns the nodes known to
 // have it. If the module was already there, it returns none: then the voters have it too.
-func ensureFile(ctx context.Context, c *client, m *moduleFile) ([]string, error) {
-	stat, err := ask(ctx, c, c.modules.StatModule, &pb.StatModuleRequest{ModuleHash: m.hash})
+func ensureFile(ctx context.Context, c *client.Client, m *moduleFile) ([]string, error) {
+	stat, err := client.Ask(ctx, c, c.Modules.StatModule, &pb.StatModuleRequest{ModuleHash: m.hash})
 	if err != nil {
 		return nil, err
 	}
@@ -206,8 +207,8 @@ func ensureFile(ctx context.Context, c *client, m *moduleFile) ([]string, error)
 
 // pushFile uploads a module and returns the nodes that store it. After an interruption, the node
 // resumes from what it has.
-func pushFile(ctx context.Context, c *client, m *moduleFile) (holders []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout+time.Duration(m.size)*time.Second/pushRate)
+func pushFile(ctx context.Context, c *client.Client, m *moduleFile) (holders []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout+time.Duration(m.size)*time.Second/pushRate)
 	defer cancel()
 	progress := c.IO.Progress()
 	defer progress.End()
@@ -218,11 +219,11 @@ func pushFile(ctx context.Context, c *client, m *moduleFile) (holders []string, 
 	return holders, err
 }
 
-func pushOnce(ctx context.Context, c *client, m *moduleFile, progress *output.Progress) ([]string, error) {
+func pushOnce(ctx context.Context, c *client.Client, m *moduleFile, progress *output.Progress) ([]string, error) {
 	if _, err := m.Seek(0, io.SeekStart); err != nil {
 		return nil, fmt.Errorf("read the module: %w", err)
 	}
-	stream, err := c.modules.PushModule(ctx)
+	stream, err := c.Modules.PushModule(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -248,11 +249,11 @@ func pushOnce(ctx context.Context, c *client, m *moduleFile, progress *output.Pr
 	return resp.GetNodeIds(), err
 }
 
-func listModules(ctx context.Context, c *client) error {
+func listModules(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.catalog.ListCatalog, &pb.ListCatalogRequest{})
+	resp, err := client.Ask(ctx, c, c.Catalog.ListCatalog, &pb.ListCatalogRequest{})
 	if err != nil {
 		return err
 	}
@@ -267,13 +268,13 @@ func listModules(ctx context.Context, c *client) error {
 	if c.IO.JSON {
 		return output.JSON(c.IO.Out, modules)
 	}
-	if c.onlyIDs() {
+	if c.OnlyIDs() {
 		return output.IDs(c.IO.Out, modules, func(m api.Module) string { return m.ModuleHash }, output.ShortestHash)
 	}
 	return view.ModuleTable(c.IO.Out, modules, time.Now())
 }
 
-func inspectModule(ctx context.Context, c *client) error {
+func inspectModule(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "HASH")
 	if err != nil {
 		return err
@@ -282,7 +283,7 @@ func inspectModule(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.catalog.ListCatalog, &pb.ListCatalogRequest{})
+	resp, err := client.Ask(ctx, c, c.Catalog.ListCatalog, &pb.ListCatalogRequest{})
 	if err != nil {
 		return err
 	}
@@ -332,12 +333,12 @@ type removeFailure struct {
 
 // removeModule removes a module from all nodes. An unreachable node is not an error, because it
 // deletes the module itself after it returns.
-func removeModule(ctx context.Context, c *client) error {
+func removeModule(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "HASH")
 	if err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.catalog.RemoveModule, &pb.RemoveModuleRequest{Ref: args[0]})
+	resp, err := client.Ask(ctx, c, c.Catalog.RemoveModule, &pb.RemoveModuleRequest{Ref: args[0]})
 	if err != nil {
 		return err
 	}
@@ -357,7 +358,7 @@ func removeModule(ctx context.Context, c *client) error {
 	return failed
 }
 
-func printRemoved(c *client, resp *pb.RemoveModuleResponse) error {
+func printRemoved(c *client.Client, resp *pb.RemoveModuleResponse) error {
 	if c.IO.JSON {
 		answer := removed{
 			ModuleHash: resp.GetModuleHash(), Nodes: append([]string{}, resp.GetNodeNames()...), Failures: []removeFailure{},

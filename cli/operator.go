@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -34,8 +35,8 @@ func operatorCommand() *cli.Command {
 						ArgsUsage: " ",
 						Description: "Shows the leader's view. Without a leader, it shows the view of the node at --addr, and a note says so.\n" +
 							"BEHIND is the number of log entries that a voter is missing; it is empty if the voter doesn't answer.",
-						Flags:  clientFlags(),
-						Action: asClient(listRaft),
+						Flags:  client.Flags(),
+						Action: client.Action(listRaft),
 					},
 					{
 						Name:      "remove",
@@ -44,22 +45,22 @@ func operatorCommand() *cli.Command {
 						Description: "NODE is a name or an id. The cluster replaces dead voters automatically while another node can take over.\n" +
 							"Use this command if it can't. It refuses to remove the leader, a voter that is alive, or one whose removal\n" +
 							"would leave too few live voters. To go on with fewer hosts, use `wasmatrix node remove`.",
-						Flags: clientFlags(
+						Flags: client.Flags(
 							&cli.BoolFlag{Name: "force", Usage: "remove the voter even if it is alive or the quorum may be lost"},
 						),
-						Action: asClient(removeVoter),
+						Action: client.Action(removeVoter),
 					},
 					{
 						Name:        "transfer",
 						Usage:       "transfer leadership to another voter",
 						ArgsUsage:   " ",
 						Description: "Returns once the new leader is elected.",
-						Flags: clientFlags(
+						Flags: client.Flags(
 							&cli.StringFlag{
 								Name: "to", Usage: "the new leader `NODE` (name or id)", DefaultText: "any voter", EnvVars: flags.Env("to"),
 							},
 						),
-						Action: asClient(transferLeadership),
+						Action: client.Action(transferLeadership),
 					},
 				},
 			},
@@ -78,7 +79,7 @@ func operatorCommand() *cli.Command {
 					"quorum, only they are founded again.\n" +
 					"The command fails while all groups have enough voters. Without --yes it only shows what it would do, and\n" +
 					"what would be lost.",
-				Flags: clientFlags(
+				Flags: client.Flags(
 					&cli.BoolFlag{Name: "yes", Usage: "create the quorum; confirms that the lost voters will not return"},
 					&cli.BoolFlag{Name: "force", Usage: "continue even if another surviving node has newer metadata or doesn't answer"},
 					&cli.StringFlag{
@@ -86,17 +87,17 @@ func operatorCommand() *cli.Command {
 						Usage: "take tokens and the key of the cluster's authority from this `FILE`; needed if the node never voted",
 					},
 				),
-				Action: asClient(recoverQuorum),
+				Action: client.Action(recoverQuorum),
 			},
 		},
 	}
 }
 
-func listRaft(ctx context.Context, c *client) error {
+func listRaft(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.operator.ListRaft, &pb.ListRaftRequest{})
+	resp, err := client.Ask(ctx, c, c.Operator.ListRaft, &pb.ListRaftRequest{})
 	if err != nil {
 		return err
 	}
@@ -118,12 +119,12 @@ func listRaft(ctx context.Context, c *client) error {
 	return view.RaftTable(c.IO.Out, servers, st.GetLastIndex())
 }
 
-func removeVoter(ctx context.Context, c *client) error {
+func removeVoter(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "NODE")
 	if err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.operator.RemoveVoter, &pb.RemoveVoterRequest{Node: args[0], Force: c.Bool("force")})
+	resp, err := client.Ask(ctx, c, c.Operator.RemoveVoter, &pb.RemoveVoterRequest{Node: args[0], Force: c.Bool("force")})
 	if err != nil {
 		return err
 	}
@@ -134,11 +135,11 @@ func removeVoter(ctx context.Context, c *client) error {
 	return err
 }
 
-func transferLeadership(ctx context.Context, c *client) error {
+func transferLeadership(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.operator.TransferLeadership, &pb.TransferLeadershipRequest{To: c.String("to")})
+	resp, err := client.Ask(ctx, c, c.Operator.TransferLeadership, &pb.TransferLeadershipRequest{To: c.String("to")})
 	if err != nil {
 		return err
 	}
@@ -175,7 +176,7 @@ type recoveredGroup struct {
 	Loss      string `json:"loss"`
 }
 
-func recoverQuorum(ctx context.Context, c *client) error {
+func recoverQuorum(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
@@ -189,9 +190,9 @@ func recoverQuorum(ctx context.Context, c *client) error {
 	}
 	// This call is not retried. If the answer is lost, `raft ls` shows the result, while a second
 	// call would be refused.
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	resp, err := c.operator.RecoverQuorum(ctx, req)
+	resp, err := c.Operator.RecoverQuorum(ctx, req)
 	if err != nil {
 		return err
 	}

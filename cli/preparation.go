@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -22,19 +23,19 @@ const (
 // compile the module first, which can take minutes: --timeout limits only the time without
 // progress.
 func startBatch(
-	ctx context.Context, c *client, req *pb.StartInstanceRequest, progress *startProgress,
+	ctx context.Context, c *client.Client, req *pb.StartInstanceRequest, progress *startProgress,
 ) (*pb.StartInstanceResponse, error) {
 	watch := watchPreparation(ctx, c, req.GetInstanceIds(), progress)
 	defer watch.close()
 	for began := time.Now(); ; {
 		asked := time.Now()
-		resp, err := ask(ctx, c, c.control.StartInstance, req)
+		resp, err := client.Ask(ctx, c, c.Control.StartInstance, req)
 		switch starting := firstStarting(resp.GetInstances()); {
 		case timedOut(resp, err) && watch.lastProgress().After(asked):
 			continue // the same ids find what this request has begun
 		case err != nil || starting == nil:
 			return resp, err
-		case time.Since(began) > c.timeout && time.Since(watch.lastProgress()) > c.timeout:
+		case time.Since(began) > c.Timeout && time.Since(watch.lastProgress()) > c.Timeout:
 			return nil, rpc.Errorf(rpc.Timeout, "instance %s is still starting on node %s; `wasmatrix inspect %s` shows its status",
 				starting.GetInstanceId(), starting.GetNodeName(), starting.GetInstanceId())
 		}
@@ -73,7 +74,7 @@ type preparationWatch struct {
 	progress time.Time  // when the last step forward was seen
 }
 
-func watchPreparation(ctx context.Context, c *client, ids []string, progress *startProgress) *preparationWatch {
+func watchPreparation(ctx context.Context, c *client.Client, ids []string, progress *startProgress) *preparationWatch {
 	ctx, cancel := context.WithCancel(ctx)
 	w := &preparationWatch{cancel: cancel, ended: make(chan struct{})}
 	go func() {
@@ -84,7 +85,7 @@ func watchPreparation(ctx context.Context, c *client, ids []string, progress *st
 }
 
 // watchUpdate is like watchPreparation for the instances that an update starts.
-func watchUpdate(ctx context.Context, c *client, u *pb.Update) *preparationWatch {
+func watchUpdate(ctx context.Context, c *client.Client, u *pb.Update) *preparationWatch {
 	ctx, cancel := context.WithCancel(ctx)
 	w := &preparationWatch{cancel: cancel, ended: make(chan struct{})}
 	progress := watchStarts(ctx, c, []string{u.GetUpdateId()}) // shows only what is told
@@ -100,7 +101,7 @@ func watchUpdate(ctx context.Context, c *client, u *pb.Update) *preparationWatch
 				return
 			}
 			// UpdateInstances reports errors. Without an answer there is no progress to see.
-			list, _ := c.fetch(ctx, &pb.ListInstancesRequest{Name: u.GetName()})
+			list, _ := c.FetchInstances(ctx, &pb.ListInstancesRequest{Name: u.GetName()})
 			if list == nil {
 				continue
 			}
@@ -117,8 +118,8 @@ func watchUpdate(ctx context.Context, c *client, u *pb.Update) *preparationWatch
 }
 
 // run looks at the first instance that is still starting, until there is none or ctx ends.
-func (w *preparationWatch) run(ctx context.Context, c *client, ids []string, progress *startProgress) {
-	tick := time.NewTicker(min(preparationEvery, c.timeout/4+1))
+func (w *preparationWatch) run(ctx context.Context, c *client.Client, ids []string, progress *startProgress) {
+	tick := time.NewTicker(min(preparationEvery, c.Timeout/4+1))
 	defer tick.Stop()
 	var before *pb.Preparation
 	compilingSince := time.Time{}
@@ -129,7 +130,7 @@ func (w *preparationWatch) run(ctx context.Context, c *client, ids []string, pro
 			return
 		}
 		// StartInstance reports errors. Without an answer there is no progress to see.
-		resp, err := c.control.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: ids[0]})
+		resp, err := c.Control.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: ids[0]})
 		now := resp.GetPreparation()
 		switch {
 		case err != nil:

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -32,7 +33,7 @@ type startProgress struct {
 const clockSkew = time.Minute
 
 // watchStarts shows how many of the instances have started, until it is closed.
-func watchStarts(ctx context.Context, c *client, ids []string) *startProgress {
+func watchStarts(ctx context.Context, c *client.Client, ids []string) *startProgress {
 	ctx, cancel := context.WithCancel(ctx)
 	p := &startProgress{
 		Progress: c.IO.Progress(), cancel: cancel, ended: make(chan struct{}),

@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -37,15 +38,15 @@ func providerCommand() *cli.Command {
 				ArgsUsage: " ",
 				Description: "A new cluster has the providers kv, sql, http, messaging and tcp. Calls, errors and latencies cover\n" +
 					"the last minute on all nodes.",
-				Flags:  clientFlags(),
-				Action: asClient(listProviders),
+				Flags:  client.Flags(),
+				Action: client.Action(listProviders),
 			},
 			{
 				Name:      "inspect",
 				Usage:     "show details and errors of a provider",
 				ArgsUsage: "ID",
-				Flags:     clientFlags(),
-				Action:    asClient(inspectProvider),
+				Flags:     client.Flags(),
+				Action:    client.Action(inspectProvider),
 			},
 			{
 				Name:      "start",
@@ -55,26 +56,26 @@ func providerCommand() *cli.Command {
 					"    wasmatrix provider start kv --id cache --backend redis://10.0.0.9:6379 --set timeout=2s\n" +
 					"    wasmatrix provider start sql --id shop --backend @shop.url --set max_connections=50\n" +
 					"    wasmatrix provider start kv --id local --backend memory: --on disk=ssd",
-				Flags: clientFlags(slices.Concat([]cli.Flag{
+				Flags: client.Flags(slices.Concat([]cli.Flag{
 					&cli.StringFlag{Name: "id", Usage: "`ID` of the provider, as used in grants", EnvVars: flags.Env("id")},
 				}, providerFlags())...),
-				Action: asClient(startProvider),
+				Action: client.Action(startProvider),
 			},
 			{
 				Name:        "stop",
 				Usage:       "stop a provider",
 				ArgsUsage:   "ID",
 				Description: "Guests keep running, but their calls to it fail. Its data is kept, unless the backend is memory:.",
-				Flags:       clientFlags(),
-				Action:      asClient(stopProvider),
+				Flags:       client.Flags(),
+				Action:      client.Action(stopProvider),
 			},
 			{
 				Name:        "update",
 				Usage:       "change a provider's backend, configuration or nodes",
 				ArgsUsage:   "ID",
 				Description: "Guests that use it keep running. Changing the backend doesn't copy any data.\n" + backendHelp,
-				Flags:       clientFlags(providerFlags()...),
-				Action:      asClient(updateProvider),
+				Flags:       client.Flags(providerFlags()...),
+				Action:      client.Action(updateProvider),
 			},
 		},
 	}
@@ -99,11 +100,11 @@ func providerFlags() []cli.Flag {
 	}
 }
 
-func listProviders(ctx context.Context, c *client) error {
+func listProviders(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.providers.ListProviders, &pb.ListProvidersRequest{})
+	resp, err := client.Ask(ctx, c, c.Providers.ListProviders, &pb.ListProvidersRequest{})
 	if err != nil {
 		return err
 	}
@@ -114,19 +115,19 @@ func listProviders(ctx context.Context, c *client) error {
 	return view.ProviderTable(c.IO.Out, all)
 }
 
-func inspectProvider(ctx context.Context, c *client) error {
+func inspectProvider(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "ID")
 	if err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.providers.ListProviders, &pb.ListProvidersRequest{ProviderId: args[0]})
+	resp, err := client.Ask(ctx, c, c.Providers.ListProviders, &pb.ListProvidersRequest{ProviderId: args[0]})
 	if err != nil {
 		return err
 	}
 	return printProvider(c, resp.GetProviders()[0])
 }
 
-func startProvider(ctx context.Context, c *client) error {
+func startProvider(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "TYPE")
 	if err != nil {
 		return err
@@ -138,7 +139,7 @@ func startProvider(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.providers.StartProvider, &pb.StartProviderRequest{Provider: &pb.Provider{
+	resp, err := client.Ask(ctx, c, c.Providers.StartProvider, &pb.StartProviderRequest{Provider: &pb.Provider{
 		ProviderId: c.String("id"), ProviderType: args[0], Config: config, Constraints: on,
 	}})
 	if err != nil {
@@ -147,19 +148,19 @@ func startProvider(ctx context.Context, c *client) error {
 	return printProvider(c, resp.GetProvider())
 }
 
-func stopProvider(ctx context.Context, c *client) error {
+func stopProvider(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "ID")
 	if err != nil {
 		return err
 	}
-	resp, err := ask(ctx, c, c.providers.StopProvider, &pb.StopProviderRequest{ProviderId: args[0]})
+	resp, err := client.Ask(ctx, c, c.Providers.StopProvider, &pb.StopProviderRequest{ProviderId: args[0]})
 	if err != nil {
 		return err
 	}
 	return printProvider(c, resp.GetProvider())
 }
 
-func updateProvider(ctx context.Context, c *client) error {
+func updateProvider(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "ID")
 	if err != nil {
 		return err
@@ -172,7 +173,7 @@ func updateProvider(ctx context.Context, c *client) error {
 	if c.IsSet("on") {
 		req.On = &pb.ProviderNodes{Constraints: on}
 	}
-	resp, err := ask(ctx, c, c.providers.UpdateProvider, req)
+	resp, err := client.Ask(ctx, c, c.Providers.UpdateProvider, req)
 	if err != nil {
 		return err
 	}
@@ -203,7 +204,7 @@ func providerConfig(c *cli.Context) (config, on map[string]string, err error) {
 	return config, on, err
 }
 
-func printProvider(c *client, s *pb.ProviderStatus) error {
+func printProvider(c *client.Client, s *pb.ProviderStatus) error {
 	p := api.FromProvider(s)
 	if c.IO.JSON {
 		return output.JSON(c.IO.Out, p)

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -35,8 +36,8 @@ type released struct {
 
 // runRelease has the cluster carry out a release, and prints the result. If the node at --addr
 // fails meanwhile, it asks the others.
-func runRelease(ctx context.Context, c *client, req *pb.StartReleaseRequest) error {
-	return c.withFailover(ctx, func(ctx context.Context, c *client) error {
+func runRelease(ctx context.Context, c *client.Client, req *pb.StartReleaseRequest) error {
+	return c.WithFailover(ctx, func(ctx context.Context, c *client.Client) error {
 		r, changed, err := carryOutRelease(ctx, c, req)
 		if err != nil {
 			return err
@@ -73,7 +74,9 @@ func routesOf(r *pb.Release) (routes []*pb.HTTPRoute) {
 
 // carryOutRelease starts a release, prints its changes, and waits for its end. If there is nothing
 // to change, it returns the current release.
-func carryOutRelease(ctx context.Context, c *client, req *pb.StartReleaseRequest) (r *pb.Release, changed bool, err error) {
+func carryOutRelease(
+	ctx context.Context, c *client.Client, req *pb.StartReleaseRequest,
+) (r *pb.Release, changed bool, err error) {
 	id, err := uuid.NewV7()
 	if err != nil {
 		return nil, false, fmt.Errorf("create a release id: %w", err)
@@ -109,9 +112,9 @@ func localUser() string {
 }
 
 // startRelease requests a release until nobody else changes the app.
-func startRelease(ctx context.Context, c *client, req *pb.StartReleaseRequest) (*pb.StartReleaseResponse, error) {
-	for told := ""; ; pause(ctx, busyAgain) {
-		resp, err := ask(ctx, c, c.apps.StartRelease, req)
+func startRelease(ctx context.Context, c *client.Client, req *pb.StartReleaseRequest) (*pb.StartReleaseResponse, error) {
+	for told := ""; ; client.Pause(ctx, busyAgain) {
+		resp, err := client.Ask(ctx, c, c.Apps.StartRelease, req)
 		switch busy := resp.GetBusy(); {
 		case err != nil && (rpc.Retryable(err) || rpc.CodeOf(err) == rpc.Timeout):
 			return nil, unknownResult(ctx, c, req.GetApp(), err)
@@ -125,11 +128,11 @@ func startRelease(ctx context.Context, c *client, req *pb.StartReleaseRequest) (
 }
 
 // awaitRelease waits until a release has ended. The leader gives it up if it makes no progress.
-func awaitRelease(ctx context.Context, c *client, r *pb.Release) (*pb.Release, error) {
+func awaitRelease(ctx context.Context, c *client.Client, r *pb.Release) (*pb.Release, error) {
 	progress := c.IO.Progress()
 	defer progress.End()
 	for began := time.Now(); r.GetEndedAt() == nil; {
-		resp, err := ask(ctx, c, c.apps.WaitRelease, &pb.WaitReleaseRequest{App: r.GetApp(), ReleaseId: r.GetReleaseId()})
+		resp, err := client.Ask(ctx, c, c.Apps.WaitRelease, &pb.WaitReleaseRequest{App: r.GetApp(), ReleaseId: r.GetReleaseId()})
 		switch {
 		case err != nil:
 			return nil, err
@@ -162,7 +165,7 @@ func releaseActivity(resp *pb.WaitReleaseResponse) string {
 }
 
 // unknownResult returns the error of a command that lost sight of its release.
-func unknownResult(ctx context.Context, c *client, app string, err error) error {
+func unknownResult(ctx context.Context, c *client.Client, app string, err error) error {
 	advice := fmt.Sprintf("the cluster finishes a release that it has begun; see `wasmatrix app releases %s`", app)
 	if exit.Of(ctx) != nil {
 		c.IO.Remark("%s", advice)

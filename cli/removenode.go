@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -24,22 +24,22 @@ func removeNodeCommand() *cli.Command {
 			"still runs exits. To add its host again, empty the data directory.\n\n" +
 			"The command needs a leader, so remove one host of three before you stop a second one. Without --timeout, it\n" +
 			"waits for up to an hour. If it is interrupted, run it again.",
-		Flags:  clientFlags(),
-		Action: asClient(removeNode),
+		Flags:  client.Flags(),
+		Action: client.Action(removeNode),
 	}
 }
 
-func removeNode(ctx context.Context, c *client) error {
+func removeNode(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
 	}
 	// A missing leader is reported after the usual time.
-	if _, err := ask(ctx, c, c.control.GetClusterStatus, &pb.GetClusterStatusRequest{}); err != nil {
+	if _, err := client.Ask(ctx, c, c.Control.GetClusterStatus, &pb.GetClusterStatusRequest{}); err != nil {
 		return err
 	}
-	c.allowForData()
-	resp, err := ask(ctx, c, c.operator.RemoveNode, &pb.RemoveNodeRequest{Node: args[0]})
+	c.AllowForData()
+	resp, err := client.Ask(ctx, c, c.Operator.RemoveNode, &pb.RemoveNodeRequest{Node: args[0]})
 	if rpc.CodeOf(err) == rpc.Timeout {
 		return rpc.Errorf(rpc.Timeout,
 			"node %s is not fully removed yet; see wasmatrix status, and run the command again: %w", args[0], err)
@@ -55,11 +55,4 @@ func removeNode(ctx context.Context, c *client) error {
 	_, err = fmt.Fprintf(c.IO.Out, "removed node %s; the voters are %s\n",
 		output.Clean(resp.GetName()), output.Clean(strings.Join(resp.GetVoters(), ", ")))
 	return err
-}
-
-// allowForData gives a call the time to copy or read all data, unless the user has set a limit.
-func (c *client) allowForData() {
-	if !c.IsSet("timeout") {
-		c.timeout = time.Hour
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/node"
@@ -32,7 +33,7 @@ type restored struct {
 
 // restoration is a restore in progress.
 type restoration struct {
-	client *client
+	client *client.Client
 	restored
 
 	file      *snapshotfile.File
@@ -51,7 +52,7 @@ func datasetOfDatabase(d *pb.Database) dataset {
 	return dataset{"database", d.GetProviderId(), d.GetName()}
 }
 
-func restoreSnapshot(ctx context.Context, c *client) error {
+func restoreSnapshot(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "FILE")
 	if err != nil {
 		return err
@@ -86,7 +87,7 @@ func (r *restoration) run(ctx context.Context) error {
 		r.overwrite = r.client.IO.Agrees(question)
 	}
 	req := &pb.RestoreSnapshotRequest{Snapshot: r.file.Snapshot, Force: r.client.Bool("force")}
-	resp, err := ask(ctx, r.client, r.client.operator.RestoreSnapshot, req)
+	resp, err := client.Ask(ctx, r.client, r.client.Operator.RestoreSnapshot, req)
 	if err != nil {
 		return err
 	}
@@ -111,7 +112,7 @@ func (r *restoration) compare(ctx context.Context) error {
 		for _, b := range some {
 			req.Buckets = append(req.Buckets, b.Bucket)
 		}
-		resp, err := ask(ctx, r.client, r.client.data.CheckBuckets, req)
+		resp, err := client.Ask(ctx, r.client, r.client.Data.CheckBuckets, req)
 		if err != nil {
 			return err
 		}
@@ -156,8 +157,8 @@ func (r *restoration) restoreBucket(ctx context.Context, b snapshotfile.Bucket) 
 			return rpc.Errorf(rpc.InvalidRequest, "read the file: %w", err)
 		}
 		req := &pb.RestoreKeysRequest{Range: keys, BackupId: r.file.ID, Overwrite: r.inUse[datasetOfBucket(b.Bucket)]}
-		err = r.client.persist(ctx, func(ctx context.Context) error {
-			resp, err := r.client.data.RestoreKeys(ctx, req)
+		err = r.client.Persist(ctx, func(ctx context.Context) error {
+			resp, err := r.client.Data.RestoreKeys(ctx, req)
 			done.Keys -= uint64(resp.GetExpired())
 			return err
 		})

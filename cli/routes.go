@@ -7,6 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -66,11 +67,11 @@ func routesCommand() *cli.Command {
 			"each route. Status 520 stands for an incomplete response. `wasmatrix logs` shows what the guest printed.\n\n" +
 			"With `agent --ingress-acme`, the certificates of the hosts follow, and why one could not be obtained.\n\n" +
 			"    wasmatrix routes /shop",
-		Flags: clientFlags(&cli.StringFlag{
+		Flags: client.Flags(&cli.StringFlag{
 			Name: "retry", EnvVars: flags.Env("retry"),
 			Usage: "try again now to obtain the certificate for `HOST`, if the authority's limits allow it",
 		}),
-		Action: asClient(query(func(ctx context.Context, c *client) error {
+		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
 			if c.String("retry") != "" {
 				if _, err := usage.Exactly(c.Context); err != nil {
 					return err
@@ -81,11 +82,11 @@ func routesCommand() *cli.Command {
 			if c.Args().Len() > 1 {
 				return usage.Errorf(c.Context, "unexpected argument %q", c.Args().Get(1))
 			}
-			resp, err := ask(ctx, c, c.control.ListRoutes, &pb.ListRoutesRequest{})
+			resp, err := client.Ask(ctx, c, c.Control.ListRoutes, &pb.ListRoutesRequest{})
 			if err != nil {
 				return err
 			}
-			c.noteCopy(resp.GetCopy())
+			c.NoteCopy(resp.GetCopy())
 			routes := api.FromRoutes(resp.GetRoutes())
 			if chosen != "" {
 				if routes, err = choose(routes, chosen); err != nil {

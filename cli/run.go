@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -50,7 +51,7 @@ func runCommand() *cli.Command {
 			"    wasmatrix run --restart never --fuel 5000000000 --run-timeout 1m batch.wasm\n" +
 			"    wasmatrix run --secret API_KEY=api-key --env MODE=fast fetch.wasm\n" +
 			"    wasmatrix run --capability kv=kv:read,kv:write --constraint zone=north counter.wasm",
-		Flags: clientFlags(
+		Flags: client.Flags(
 			append(specFlags(),
 				&cli.BoolFlag{
 					Name: "attach", EnvVars: flags.Env("attach"),
@@ -61,7 +62,7 @@ func runCommand() *cli.Command {
 					Usage: "`UUID` of the instance; repeating a command with the same one doesn't start a second instance",
 				})...,
 		),
-		Action: asClient(func(ctx context.Context, c *client) error {
+		Action: client.Action(func(ctx context.Context, c *client.Client) error {
 			req, err := runRequest(c.Context)
 			if err != nil {
 				return err
@@ -273,7 +274,7 @@ func instanceIDs(c *cli.Context) ([]string, error) {
 }
 
 // runDetached starts the instances and prints those that started, even if others failed.
-func runDetached(ctx context.Context, c *client, req *startRequest) error {
+func runDetached(ctx context.Context, c *client.Client, req *startRequest) error {
 	started, failures, err := uploadAndStart(ctx, c, req)
 	if len(started) > 0 {
 		if err := view.Instances(c.IO.Out, c.IO.JSON, api.FromInstances(started)); err != nil {
@@ -297,11 +298,11 @@ func runDetached(ctx context.Context, c *client, req *startRequest) error {
 }
 
 // noteOthers says if there were instances with the name before: a repeated run adds more.
-func noteOthers(ctx context.Context, c *client, name string, started int) {
+func noteOthers(ctx context.Context, c *client.Client, name string, started int) {
 	if c.IO.JSON {
 		return
 	}
-	list, err := c.fetch(ctx, &pb.ListInstancesRequest{Name: name})
+	list, err := c.FetchInstances(ctx, &pb.ListInstancesRequest{Name: name})
 	if err == nil && len(list.Instances) > started { // without an answer, the instances run anyway
 		c.IO.Note("%d instances of %s run now; to change their number, use `wasmatrix update --count N %s`",
 			len(list.Instances), name, name)
@@ -310,7 +311,7 @@ func noteOthers(ctx context.Context, c *client, name string, started int) {
 
 // noteAsked says how to stop the instances that the cluster may start although the command was
 // interrupted.
-func noteAsked(c *client, req *startRequest) {
+func noteAsked(c *client.Client, req *startRequest) {
 	switch ids := strings.Join(req.ids, " "); {
 	case !req.asked:
 	case len(req.ids) == 1:
@@ -324,10 +325,10 @@ func noteAsked(c *client, req *startRequest) {
 
 // uploadAndStart starts the instances, and waits until each runs or has failed.
 func uploadAndStart(
-	ctx context.Context, c *client, req *startRequest,
+	ctx context.Context, c *client.Client, req *startRequest,
 ) (started []*pb.Instance, failures []*pb.StartFailure, err error) {
 	if len(req.spec.GetSecrets()) > 0 { // an old leader would start the guests without them
-		if _, err := c.fetchSecrets(ctx, ""); err != nil {
+		if _, err := c.FetchSecrets(ctx, ""); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -356,7 +357,7 @@ func uploadAndStart(
 // uploadRequest makes sure that a node has the module and files of a request, and completes its
 // spec. holders are the nodes known to have them. The caller must close the files.
 func uploadRequest(
-	ctx context.Context, c *client, req *startRequest,
+	ctx context.Context, c *client.Client, req *startRequest,
 ) (uploads []*moduleFile, holders []string, closeFiles func(), err error) {
 	if isHashBeginning(req.module) {
 		if req.module, err = wholeHash(ctx, c, req.module); err != nil {
@@ -393,7 +394,7 @@ func uploadRequest(
 
 // startInstances starts the instances in batches and waits for them.
 func startInstances(
-	ctx context.Context, c *client, req *startRequest, holders []string,
+	ctx context.Context, c *client.Client, req *startRequest, holders []string,
 ) (started []*pb.Instance, failures []*pb.StartFailure, err error) {
 	progress := watchStarts(ctx, c, req.ids)
 	defer progress.close()
@@ -419,9 +420,9 @@ func startInstances(
 
 // runInstances starts the instances of a request and prints them. With --attach, it shows their
 // output until they end instead.
-func runInstances(ctx context.Context, c *client, req *startRequest) error {
+func runInstances(ctx context.Context, c *client.Client, req *startRequest) error {
 	if c.Bool("attach") {
-		return c.withFailover(ctx, func(ctx context.Context, c *client) error { return runAttached(ctx, c, req) })
+		return c.WithFailover(ctx, func(ctx context.Context, c *client.Client) error { return runAttached(ctx, c, req) })
 	}
 	ctx, release := exit.UntilEnded(ctx)
 	defer release()

@@ -16,8 +16,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
@@ -51,15 +53,15 @@ func secretCommand() *cli.Command {
 					"    wasmatrix secret set api-key\n" +
 					"    wasmatrix secret set tls-key @key.pem\n" +
 					"    wasmatrix run --secret API_KEY=api-key fetch.wasm",
-				Flags: clientFlags(), Action: asClient(setSecret),
+				Flags: client.Flags(), Action: client.Action(setSecret),
 			},
 			{
 				Name: "ls", Usage: "list secrets and who uses them, without their values", ArgsUsage: " ",
-				Flags: clientFlags(), Action: asClient(listSecrets),
+				Flags: client.Flags(), Action: client.Action(listSecrets),
 			},
 			{
 				Name: "rm", Usage: "delete a secret that no instance uses", ArgsUsage: "NAME",
-				Flags: clientFlags(), Action: asClient(removeSecret),
+				Flags: client.Flags(), Action: client.Action(removeSecret),
 			},
 		},
 	}
@@ -79,7 +81,7 @@ func readSecrets(c *cli.Context, spec *pb.InstanceSpec) (err error) {
 	return err
 }
 
-func setSecret(ctx context.Context, c *client) error {
+func setSecret(ctx context.Context, c *client.Client) error {
 	name := c.Args().First()
 	switch { // these errors quote nothing, because it may be the value
 	case name == "":
@@ -96,10 +98,10 @@ func setSecret(ctx context.Context, c *client) error {
 	if value = value[:min(len(value), longestSecret)]; !utf8.ValidString(value) {
 		return rpc.Errorf(rpc.InvalidRequest, "the value of secret %s is not text in UTF-8: encode it with base64", name)
 	}
-	resp, err := ask(ctx, c, c.secrets.SetSecret,
+	resp, err := client.Ask(ctx, c, c.Secrets.SetSecret,
 		&pb.SetSecretRequest{Name: name, Value: value, Version: uuid.NewString()})
 	if err != nil {
-		return explainNoSecrets(err)
+		return client.ExplainNoSecrets(err)
 	}
 	if !resp.GetChanged() {
 		c.IO.Note("secret %s has this value already", name)
@@ -123,8 +125,8 @@ func setSecret(ctx context.Context, c *client) error {
 }
 
 // secretValue returns the value for `secret set`.
-func secretValue(ctx context.Context, c *client, name string) (string, error) {
-	if given := c.Args().Get(1); c.Args().Len() == 2 && given != fromStdin {
+func secretValue(ctx context.Context, c *client.Client, name string) (string, error) {
+	if given := c.Args().Get(1); c.Args().Len() == 2 && given != localfile.Stdio {
 		value, err := flags.ReadValue(given)
 		if cause, ok := errors.AsType[*os.PathError](err); ok {
 			return "", usage.Errorf(c.Context, "can't read the file after @: %s; if the value itself begins with @, write @@", cause.Err)
@@ -142,7 +144,7 @@ func secretValue(ctx context.Context, c *client, name string) (string, error) {
 }
 
 // askHidden reads a line that the terminal doesn't show. Ctrl-C leaves the terminal as it was.
-func askHidden(ctx context.Context, c *client, in *os.File, prompt string) (string, error) {
+func askHidden(ctx context.Context, c *client.Client, in *os.File, prompt string) (string, error) {
 	before, err := term.GetState(in.Fd())
 	if err != nil {
 		return "", fmt.Errorf("read from the terminal: %w", err)
@@ -166,7 +168,7 @@ func askHidden(ctx context.Context, c *client, in *os.File, prompt string) (stri
 }
 
 // awaitRenewal waits until no further instance is going to get the value of a secret.
-func awaitRenewal(ctx context.Context, c *client, name string) (*pb.SecretStatus, error) {
+func awaitRenewal(ctx context.Context, c *client.Client, name string) (*pb.SecretStatus, error) {
 	progress := c.IO.Progress()
 	defer progress.End()
 	for last, pending := time.Now(), uint32(0); ; {
@@ -176,7 +178,7 @@ func awaitRenewal(ctx context.Context, c *client, name string) (*pb.SecretStatus
 			return status, err
 		case status.GetPending() != pending:
 			last, pending = time.Now(), status.GetPending()
-		case time.Since(last) > c.timeout:
+		case time.Since(last) > c.Timeout:
 			return nil, rpc.Errorf(rpc.Timeout, "secret %s is stored, but %d of %d instances don't have it yet; "+
 				"the cluster goes on with that, see `wasmatrix secret ls`", name, pending, status.GetInstances())
 		}
@@ -189,11 +191,11 @@ func awaitRenewal(ctx context.Context, c *client, name string) (*pb.SecretStatus
 	}
 }
 
-func listSecrets(ctx context.Context, c *client) error {
+func listSecrets(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
-	statuses, err := c.fetchSecrets(ctx, "")
+	statuses, err := c.FetchSecrets(ctx, "")
 	if err != nil {
 		return err
 	}
@@ -207,7 +209,7 @@ func listSecrets(ctx context.Context, c *client) error {
 	return view.SecretTable(c.IO.Out, all)
 }
 
-func removeSecret(ctx context.Context, c *client) error {
+func removeSecret(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
@@ -216,7 +218,7 @@ func removeSecret(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	if _, err := ask(ctx, c, c.secrets.RemoveSecret, &pb.RemoveSecretRequest{Name: args[0]}); err != nil {
+	if _, err := client.Ask(ctx, c, c.Secrets.RemoveSecret, &pb.RemoveSecretRequest{Name: args[0]}); err != nil {
 		return err
 	}
 	if c.IO.JSON {
@@ -227,8 +229,8 @@ func removeSecret(ctx context.Context, c *client) error {
 }
 
 // secretStatus returns the status of a secret that must exist.
-func secretStatus(ctx context.Context, c *client, name string) (*pb.SecretStatus, error) {
-	found, err := c.fetchSecrets(ctx, name)
+func secretStatus(ctx context.Context, c *client.Client, name string) (*pb.SecretStatus, error) {
+	found, err := c.FetchSecrets(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -236,18 +238,4 @@ func secretStatus(ctx context.Context, c *client, name string) (*pb.SecretStatus
 		return nil, rpc.Errorf(rpc.InvalidRequest, "there is no secret %q; `wasmatrix secret ls` lists all", name)
 	}
 	return found[0], nil
-}
-
-// fetchSecrets returns the secret with a name, or all.
-func (c *client) fetchSecrets(ctx context.Context, name string) ([]*pb.SecretStatus, error) {
-	resp, err := ask(ctx, c, c.secrets.ListSecrets, &pb.ListSecretsRequest{Name: name})
-	return resp.GetSecrets(), explainNoSecrets(err)
-}
-
-// explainNoSecrets replaces the error of a node that has no SecretService.
-func explainNoSecrets(err error) error {
-	if rpc.UnknownMethod(err) {
-		return rpc.Errorf(rpc.InvalidRequest, "this node or the leader is too old for secrets: upgrade all nodes first")
-	}
-	return err
 }

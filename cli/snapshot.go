@@ -10,7 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
@@ -31,8 +33,8 @@ func snapshotCommand() *cli.Command {
 				Description: "Saves nodes, providers, settings, secrets and tokens, and the replicated keys and databases, but no\n" +
 					"instances, modules or output. FILE is replaced atomically; - is standard output. Only you can read it: it\n" +
 					"contains the key of the cluster's authority, and passwords of providers.",
-				Flags:  clientFlags(metadataOnlyFlag()),
-				Action: asClient(saveSnapshot),
+				Flags:  client.Flags(metadataOnlyFlag()),
+				Action: client.Action(saveSnapshot),
 			},
 			{
 				Name:        "inspect",
@@ -52,12 +54,12 @@ func snapshotCommand() *cli.Command {
 					"Databases and buckets of keys are restored if the cluster lacks them. The others keep their current data,\n" +
 					"unless you confirm or add --overwrite. If the command is interrupted, run it again.\n\n" +
 					"To keep your tokens on new hosts, start the first node with `wasmatrix agent --bootstrap-from FILE`.",
-				Flags: clientFlags(
+				Flags: client.Flags(
 					&cli.BoolFlag{Name: "force", Usage: "restore even if the snapshot is from another cluster"},
 					&cli.BoolFlag{Name: "overwrite", Usage: "also replace databases and buckets that have data; later changes are lost"},
 					metadataOnlyFlag(),
 				),
-				Action: asClient(restoreSnapshot),
+				Action: client.Action(restoreSnapshot),
 			},
 		},
 	}
@@ -125,21 +127,21 @@ func dataWords(buckets []savedBucket, databases []savedDatabase) string {
 	return output.Count(keys, "key") + " and " + output.Count(len(databases), "database")
 }
 
-func saveSnapshot(ctx context.Context, c *client) error {
+func saveSnapshot(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "FILE")
 	if err != nil {
 		return err
 	}
 	var info snapshotInfo
-	file, err := c.writeFile(ctx, args[0], func(ctx context.Context, file *outputFile) error {
-		resp, err := ask(ctx, c, c.operator.SaveSnapshot, &pb.SaveSnapshotRequest{})
+	file, err := c.WriteFile(ctx, args[0], func(ctx context.Context, file *localfile.Output) error {
+		resp, err := client.Ask(ctx, c, c.Operator.SaveSnapshot, &pb.SaveSnapshotRequest{})
 		if err != nil {
 			return err
 		}
 		info = describeSnapshot(args[0], resp.GetSnapshot())
 		if !c.Bool("metadata-only") {
 			err := saveData(ctx, c, file, resp.GetSnapshot(), &info)
-			if !rpc.UnknownMethod(err) || file.size > 0 {
+			if !rpc.UnknownMethod(err) || file.Size > 0 {
 				return err
 			}
 			c.IO.Note("the snapshot has only metadata: keys and databases are saved once all nodes are upgraded")
@@ -150,22 +152,22 @@ func saveSnapshot(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	if info.SizeBytes = file.size; c.IO.JSON {
-		return output.JSON(file.report, info)
+	if info.SizeBytes = file.Size; c.IO.JSON {
+		return output.JSON(file.Report, info)
 	}
 	data := ""
 	if !info.MetadataOnly {
 		data = ", with " + dataWords(info.Buckets, info.Databases)
 	}
-	_, err = fmt.Fprintf(file.report, "%s  %s: %d nodes and %d providers of cluster %s, up to index %d in term %d%s\n",
-		output.Clean(args[0]), output.Size(file.size), info.Nodes, info.Providers, output.Clean(info.ClusterID), info.Index,
+	_, err = fmt.Fprintf(file.Report, "%s  %s: %d nodes and %d providers of cluster %s, up to index %d in term %d%s\n",
+		output.Clean(args[0]), output.Size(file.Size), info.Nodes, info.Providers, output.Clean(info.ClusterID), info.Index,
 		info.Term, data)
 	return err
 }
 
 // saveData writes a snapshot with keys and databases. If a node is too old for that, it writes
 // nothing.
-func saveData(ctx context.Context, c *client, file io.Writer, s *pb.Snapshot, info *snapshotInfo) error {
+func saveData(ctx context.Context, c *client.Client, file io.Writer, s *pb.Snapshot, info *snapshotInfo) error {
 	databases, err := fetchDatabases(ctx, c)
 	if err != nil {
 		return fmt.Errorf("save the databases: %w", err)
@@ -174,8 +176,8 @@ func saveData(ctx context.Context, c *client, file io.Writer, s *pb.Snapshot, in
 		keys  pb.DataService_ExportKeysClient
 		first *pb.ExportKeysResponse
 	)
-	err = c.persist(ctx, func(ctx context.Context) (err error) {
-		if keys, err = c.data.ExportKeys(ctx, &pb.ExportKeysRequest{}); err == nil {
+	err = c.Persist(ctx, func(ctx context.Context) (err error) {
+		if keys, err = c.Data.ExportKeys(ctx, &pb.ExportKeysRequest{}); err == nil {
 			first, err = keys.Recv()
 		}
 		return err
@@ -207,7 +209,7 @@ func saveData(ctx context.Context, c *client, file io.Writer, s *pb.Snapshot, in
 }
 
 // wasDeleted reports whether a database is gone.
-func wasDeleted(ctx context.Context, c *client, d *pb.Database) bool {
+func wasDeleted(ctx context.Context, c *client.Client, d *pb.Database) bool {
 	now, err := fetchDatabases(ctx, c)
 	return err == nil && findDatabase(now, d.GetProviderId(), d.GetName()) == nil
 }
@@ -292,7 +294,7 @@ func printSnapshot(w io.Writer, info snapshotInfo) error {
 
 // withSnapshot checks a whole file, and then calls do.
 func withSnapshot(path string, do func(f *snapshotfile.File, size int64) error) error {
-	in, size, err := openInput(path)
+	in, size, err := localfile.Open(path)
 	if err != nil {
 		return rpc.Errorf(rpc.InvalidRequest, "read the snapshot: %w", err)
 	}
@@ -306,7 +308,7 @@ func withSnapshot(path string, do func(f *snapshotfile.File, size int64) error) 
 
 // readSnapshot returns the metadata in a file, which must be from a cluster with authentication.
 func readSnapshot(path string) (*pb.Metadata, error) {
-	in, size, err := openInput(path)
+	in, size, err := localfile.Open(path)
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "read the snapshot: %w", err)
 	}

@@ -14,7 +14,9 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -34,7 +36,7 @@ func sqlCommand() *cli.Command {
 			"    wasmatrix sql --dump shop shop.db\n" +
 			"    wasmatrix sql --load shop shop.db\n" +
 			"    wasmatrix sql --list",
-		Flags: clientFlags(
+		Flags: client.Flags(
 			&cli.StringFlag{
 				Name: "provider", Value: capability.TypeSQL, EnvVars: flags.Env("provider"),
 				Usage: "`ID` of the provider that has the database",
@@ -47,11 +49,11 @@ func sqlCommand() *cli.Command {
 			&cli.BoolFlag{Name: "delete", Usage: "delete the database"},
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "replace or delete data without asking"},
 		),
-		Action: asClient(sql),
+		Action: client.Action(sql),
 	}
 }
 
-func sql(ctx context.Context, c *client) error {
+func sql(ctx context.Context, c *client.Client) error {
 	chosen := slices.DeleteFunc([]string{"list", "dump", "load", "delete"}, func(flag string) bool { return !c.Bool(flag) })
 	name := c.Args().First()
 	switch {
@@ -78,7 +80,7 @@ func sql(ctx context.Context, c *client) error {
 	return runSQL(ctx, c)
 }
 
-func listDatabases(ctx context.Context, c *client) error {
+func listDatabases(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
@@ -103,9 +105,9 @@ func listDatabases(ctx context.Context, c *client) error {
 }
 
 // checkReplicated returns an error unless --provider stores its databases in the cluster.
-func checkReplicated(ctx context.Context, c *client) error {
+func checkReplicated(ctx context.Context, c *client.Client) error {
 	id := c.String("provider")
-	resp, err := ask(ctx, c, c.providers.ListProviders, &pb.ListProvidersRequest{ProviderId: id})
+	resp, err := client.Ask(ctx, c, c.Providers.ListProviders, &pb.ListProvidersRequest{ProviderId: id})
 	for _, status := range resp.GetProviders() {
 		switch p := status.GetProvider(); {
 		case p.GetProviderId() != id:
@@ -121,7 +123,7 @@ func checkReplicated(ctx context.Context, c *client) error {
 
 // lookUpDatabase returns the replicated database of the command line. If there is none, it says so
 // in missing.
-func lookUpDatabase(ctx context.Context, c *client) (d *pb.Database, missing string, err error) {
+func lookUpDatabase(ctx context.Context, c *client.Client) (d *pb.Database, missing string, err error) {
 	providerID, name := c.String("provider"), c.Args().First()
 	all, err := fetchDatabases(ctx, c)
 	if d = findDatabase(all, providerID, name); d != nil || err != nil {
@@ -141,7 +143,7 @@ func lookUpDatabase(ctx context.Context, c *client) (d *pb.Database, missing str
 }
 
 // existingDatabase returns the replicated database of the command line, or an error.
-func existingDatabase(ctx context.Context, c *client) (*pb.Database, error) {
+func existingDatabase(ctx context.Context, c *client.Client) (*pb.Database, error) {
 	d, missing, err := lookUpDatabase(ctx, c)
 	if d == nil && err == nil {
 		err = rpc.Errorf(rpc.InvalidRequest, "%s; `wasmatrix sql --list` shows all", missing)
@@ -150,7 +152,7 @@ func existingDatabase(ctx context.Context, c *client) (*pb.Database, error) {
 }
 
 // mayDestroy returns an error unless the user confirms that a database is lost.
-func mayDestroy(c *client, verb string, d *pb.Database) error {
+func mayDestroy(c *client.Client, verb string, d *pb.Database) error {
 	what := fmt.Sprintf("database %q with %s", d.GetName(), output.Size(d.GetSizeBytes()))
 	switch {
 	case c.Bool("yes"):
@@ -164,7 +166,7 @@ func mayDestroy(c *client, verb string, d *pb.Database) error {
 }
 
 // reportDatabase prints what has happened to the database of the command line.
-func reportDatabase(c *client, w io.Writer, size uint64, format string, args ...any) error {
+func reportDatabase(c *client.Client, w io.Writer, size uint64, format string, args ...any) error {
 	if c.IO.JSON {
 		return output.JSON(w, savedDatabase{c.String("provider"), c.Args().First(), size})
 	}
@@ -172,7 +174,7 @@ func reportDatabase(c *client, w io.Writer, size uint64, format string, args ...
 	return err
 }
 
-func deleteDatabase(ctx context.Context, c *client) error {
+func deleteDatabase(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context, "DATABASE"); err != nil {
 		return err
 	}
@@ -181,7 +183,9 @@ func deleteDatabase(ctx context.Context, c *client) error {
 		err = mayDestroy(c, "delete", d)
 	}
 	if err == nil {
-		_, err = ask(ctx, c, c.data.DeleteDatabase, &pb.DeleteDatabaseRequest{ProviderId: d.GetProviderId(), Database: d.GetName()})
+		_, err = client.Ask(ctx, c, c.Data.DeleteDatabase, &pb.DeleteDatabaseRequest{
+			ProviderId: d.GetProviderId(), Database: d.GetName(),
+		})
 	}
 	if err != nil {
 		return err
@@ -189,7 +193,7 @@ func deleteDatabase(ctx context.Context, c *client) error {
 	return reportDatabase(c, c.IO.Out, d.GetSizeBytes(), "deleted database %s", d.GetName())
 }
 
-func dumpDatabase(ctx context.Context, c *client) error {
+func dumpDatabase(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "DATABASE", "FILE")
 	if err != nil {
 		return err
@@ -203,13 +207,13 @@ func dumpDatabase(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	file, err := c.writeFile(ctx, args[1], func(ctx context.Context, file *outputFile) error {
+	file, err := c.WriteFile(ctx, args[1], func(ctx context.Context, file *localfile.Output) error {
 		return downloadDatabase(ctx, c, d.GetProviderId(), d.GetName(), func(uint64) (io.Writer, error) { return file, nil })
 	})
 	if err != nil {
 		return err
 	}
-	return reportDatabase(c, file.report, file.size, "copied database %s to %s", args[0], args[1])
+	return reportDatabase(c, file.Report, file.Size, "copied database %s to %s", args[0], args[1])
 }
 
 // journalOf returns the file with changes that belong to an SQLite file, or "". A journal that is
@@ -230,13 +234,13 @@ func journalOf(path string) string {
 // sqliteMagic starts every SQLite file.
 const sqliteMagic = "SQLite format 3\x00"
 
-func loadDatabase(ctx context.Context, c *client) error {
+func loadDatabase(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "DATABASE", "FILE")
 	if err != nil {
 		return err
 	}
 	name, path := args[0], args[1]
-	file, size, err := openInput(path)
+	file, size, err := localfile.Open(path)
 	if err != nil {
 		return err
 	}

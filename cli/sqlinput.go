@@ -18,6 +18,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -148,7 +149,7 @@ func (s *sqlShell) promptOnce(ctx context.Context, editor *liner.State) error {
 
 // historyPath returns the file with the lines of earlier prompts, or "" for none.
 func historyPath() string {
-	login, err := sessionPath()
+	login, err := destination.SessionPath()
 	if err != nil {
 		return ""
 	}

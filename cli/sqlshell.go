@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -28,7 +29,7 @@ const (
 
 // sqlShell runs what a user types, or a script, in one connection to a database.
 type sqlShell struct {
-	client *client
+	client *client.Client
 
 	database string
 	lines    sqltext.Splitter
@@ -48,7 +49,7 @@ type sqlShell struct {
 // errQuit ends a shell without an error.
 var errQuit = errors.New("quit")
 
-func runSQL(ctx context.Context, c *client) (err error) {
+func runSQL(ctx context.Context, c *client.Client) (err error) {
 	s := &sqlShell{client: c, database: c.Args().First()}
 	if err := s.connect(ctx); err != nil {
 		return err
@@ -82,9 +83,9 @@ func runSQL(ctx context.Context, c *client) (err error) {
 }
 
 func (s *sqlShell) connect(ctx context.Context) error {
-	return s.client.persist(ctx, func(ctx context.Context) (err error) {
+	return s.client.Persist(ctx, func(ctx context.Context) (err error) {
 		ctx, s.hangUp = context.WithCancel(ctx)
-		stream, err := s.client.data.UseDatabase(ctx)
+		stream, err := s.client.Data.UseDatabase(ctx)
 		var resp *pb.UseDatabaseResponse
 		if err == nil {
 			first := &pb.UseDatabaseRequest{ProviderId: s.client.String("provider"), Database: s.database}

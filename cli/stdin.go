@@ -7,16 +7,15 @@ import (
 
 	"github.com/charmbracelet/x/term"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// fromStdin is the MODULE that stands for standard input.
-const fromStdin = "-"
-
 // openModuleOrStdin opens the module in a file or on standard input.
-func openModuleOrStdin(c *client, module string) (*moduleFile, error) {
-	if module == fromStdin {
+func openModuleOrStdin(c *client.Client, module string) (*moduleFile, error) {
+	if module == localfile.Stdio {
 		return openStdin(c.App.Reader)
 	}
 	return openModule(module)

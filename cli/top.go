@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -29,8 +30,8 @@ func topCommand() *cli.Command {
 			"After an outage it reconnects by itself.\n\n" +
 			"In scripts, use `wasmatrix ps`, `wasmatrix members` or `wasmatrix events -f`\n" +
 			"instead.",
-		Flags: clientFlags(),
-		Action: asClient(func(ctx context.Context, c *client) error {
+		Flags: client.Flags(),
+		Action: client.Action(func(ctx context.Context, c *client.Client) error {
 			if _, err := usage.Exactly(c.Context); err != nil {
 				return err
 			}
@@ -45,10 +46,10 @@ func topCommand() *cli.Command {
 }
 
 // showTop shows the live view until the user quits.
-func showTop(ctx context.Context, c *client, out *os.File) error {
+func showTop(ctx context.Context, c *client.Client, out *os.File) error {
 	ctx, cancel := context.WithCancel(ctx)
 	feed := &topFeed{client: c, ctx: ctx}
-	model := newTopModel(feed, c.to.addr, output.ScreenOf(out).Color)
+	model := newTopModel(feed, c.To.Addr, output.ScreenOf(out).Color)
 	program := tea.NewProgram(model, tea.WithContext(ctx), tea.WithOutput(out))
 	feed.send = program.Send
 	feed.spawn(feed.events)
@@ -63,7 +64,7 @@ func showTop(ctx context.Context, c *client, out *os.File) error {
 
 // topFeed requests the data that the live view shows.
 type topFeed struct {
-	client *client
+	client *client.Client
 
 	ctx     context.Context // ends when the user quits; all streams use it
 	send    func(tea.Msg)   // sends to the model; a no-op after the program has ended
@@ -115,16 +116,16 @@ func (f *topFeed) snapshot(q topQuery) tea.Cmd {
 		ctx, cancel := context.WithTimeout(f.ctx, topPatience)
 		defer cancel()
 		s := topSnapshot{query: q}
-		status, err := f.client.control.GetClusterStatus(ctx, &pb.GetClusterStatusRequest{})
+		status, err := f.client.Control.GetClusterStatus(ctx, &pb.GetClusterStatusRequest{})
 		if err == nil {
 			shape := api.FromStatus(status)
 			s.status = &shape
 		}
-		members, errMembers := f.client.control.ListMembers(ctx, &pb.ListMembersRequest{})
+		members, errMembers := f.client.Control.ListMembers(ctx, &pb.ListMembersRequest{})
 		if errMembers == nil {
 			s.members = api.FromMembers(members.GetMembers())
 		}
-		if history, err := f.client.control.GetHistory(ctx, &pb.GetHistoryRequest{}); err == nil && len(history.GetSamples()) > 0 {
+		if history, err := f.client.Control.GetHistory(ctx, &pb.GetHistoryRequest{}); err == nil && len(history.GetSamples()) > 0 {
 			samples := api.FromHistory(history).Samples
 			s.rates = &samples[len(samples)-1]
 		}
@@ -147,7 +148,7 @@ func (f *topFeed) instances(ctx context.Context, q topQuery) (*api.List, error) 
 		All: q.all, Filter: q.filter, Sort: q.sort, Descending: q.descending,
 		Offset: uint32(q.offset), Limit: uint32(q.limit),
 	}
-	stream, err := f.client.control.ListInstances(ctx, req)
+	stream, err := f.client.Control.ListInstances(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +160,7 @@ func (f *topFeed) look(id string) tea.Cmd {
 	return func() tea.Msg {
 		ctx, cancel := context.WithTimeout(f.ctx, topPatience)
 		defer cancel()
-		resp, err := f.client.control.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: id})
+		resp, err := f.client.Control.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: id})
 		if err != nil {
 			return topInstance{id: id, err: err}
 		}
@@ -223,7 +224,7 @@ func (f *topFeed) keepOpen(ctx context.Context, stream func(context.Context) err
 		_ = stream(ctx) // the snapshots report outages
 		select {
 		case <-ctx.Done():
-		case <-time.After(followWaitMost):
+		case <-time.After(client.FollowWaitMost):
 		}
 	}
 }

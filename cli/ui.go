@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -32,18 +33,18 @@ func uiCommand() *cli.Command {
 		ArgsUsage: " ",
 		Description: "Serves the page on a free port of 127.0.0.1 until you press Ctrl-C, and forwards to the cluster over\n" +
 			"the connection of the command line. So the browser shows no certificate warning.",
-		Flags: clientFlags(&cli.BoolFlag{
+		Flags: client.Flags(&cli.BoolFlag{
 			Name: "no-open", EnvVars: flags.Env("no-open"), Usage: "print the address instead of opening a browser",
 		}),
-		Action: asClient(ui),
+		Action: client.Action(ui),
 	}
 }
 
-func ui(ctx context.Context, c *client) error {
+func ui(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
-	members, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
+	members, err := client.Ask(ctx, c, c.Control.ListMembers, &pb.ListMembersRequest{})
 	if err != nil {
 		return err
 	}
@@ -54,7 +55,7 @@ func ui(ctx context.Context, c *client) error {
 			break
 		}
 	}
-	token := c.to.token
+	token := c.To.Token
 	if token == nil { // through the node's socket
 		name := "ui-" + rand.Text()[:8]
 		token, err = createViewer(ctx, c, name)
@@ -65,9 +66,9 @@ func ui(ctx context.Context, c *client) error {
 			return err
 		}
 		defer func() {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.timeout)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Timeout)
 			defer cancel()
-			_, _ = c.access.RevokeToken(ctx, &pb.RevokeTokenRequest{Name: name}) // it expires anyway
+			_, _ = c.Access.RevokeToken(ctx, &pb.RevokeTokenRequest{Name: name}) // it expires anyway
 		}()
 	}
 	ctx, stop := exit.UntilSignal(ctx, func(int) {})
@@ -81,8 +82,8 @@ func ui(ctx context.Context, c *client) error {
 }
 
 // createViewer creates a token that can only read.
-func createViewer(ctx context.Context, c *client, name string) (*identity.UserToken, error) {
-	resp, err := c.access.CreateToken(ctx, &pb.CreateTokenRequest{
+func createViewer(ctx context.Context, c *client.Client, name string) (*identity.UserToken, error) {
+	resp, err := c.Access.CreateToken(ctx, &pb.CreateTokenRequest{
 		Name: name, Role: "viewer", ExpiresAt: timestamppb.New(time.Now().Add(uiTokenLife)),
 	})
 	if err != nil {
@@ -93,7 +94,7 @@ func createViewer(ctx context.Context, c *client, name string) (*identity.UserTo
 }
 
 // openPage prints the address of the status page and opens it.
-func openPage(c *client, page string) error {
+func openPage(c *client.Client, page string) error {
 	if !c.Bool("no-open") && hasDisplay() {
 		if err := openBrowser(page); err != nil {
 			c.IO.Note("could not open a browser: %s", err)
@@ -105,7 +106,7 @@ func openPage(c *client, page string) error {
 
 // offerPage listens on a port of 127.0.0.1 for the status page, and opens it. The returned function
 // serves it until ctx ends.
-func offerPage(ctx context.Context, c *client, addr string, token *identity.UserToken) (serve func() error, err error) {
+func offerPage(ctx context.Context, c *client.Client, addr string, token *identity.UserToken) (serve func() error, err error) {
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -73,8 +74,8 @@ func updateCommand() *cli.Command {
 			"    wasmatrix update --memory 128MiB --env MODE=fast web\n" +
 			"    wasmatrix update --static ./public site\n" +
 			"    wasmatrix update --count 5 web",
-		Flags: clientFlags(own...),
-		Action: asClient(func(ctx context.Context, c *client) error {
+		Flags: client.Flags(own...),
+		Action: client.Action(func(ctx context.Context, c *client.Client) error {
 			words := c.Args().Slice()
 			if len(words) == 0 {
 				return usage.Errorf(c.Context, "NAME is missing")
@@ -95,8 +96,8 @@ func rollbackCommand() *cli.Command {
 		Description: "Replaces all updated instances with this name. A second rollback undoes the first. Permissions that were\n" +
 			"revoked since the update stay revoked.\n\n" +
 			howUpdatesWork,
-		Flags: clientFlags(),
-		Action: asClient(func(ctx context.Context, c *client) error {
+		Flags: client.Flags(),
+		Action: client.Action(func(ctx context.Context, c *client.Client) error {
 			args, err := usage.Exactly(c.Context, "NAME")
 			if err != nil {
 				return err
@@ -108,7 +109,7 @@ func rollbackCommand() *cli.Command {
 
 // updateInstances replaces the instances with a name. words are the module, which may be missing,
 // and the arguments of the guest.
-func updateInstances(ctx context.Context, c *client, name string, words []string) error {
+func updateInstances(ctx context.Context, c *client.Client, name string, words []string) error {
 	withModule := len(words) > 0 && words[0] != "--"
 	if !withModule && c.String("static") == "" {
 		words = append([]string{"-"}, words...) // it isn't read
@@ -174,7 +175,7 @@ func ignoreVariablesOfRun(app *cli.App) {
 
 // carryOutUpdate has the cluster carry out an update, and prints the new instances. --timeout
 // limits only the time without progress: a large module may take longer to fetch and compile.
-func carryOutUpdate(ctx context.Context, c *client, u *pb.Update) error {
+func carryOutUpdate(ctx context.Context, c *client.Client, u *pb.Update) error {
 	id, err := uuid.NewV7()
 	if err != nil {
 		return fmt.Errorf("create an update id: %w", err)
@@ -184,7 +185,7 @@ func carryOutUpdate(ctx context.Context, c *client, u *pb.Update) error {
 	var resp *pb.UpdateInstancesResponse
 	for {
 		asked := time.Now()
-		resp, err = ask(ctx, c, c.control.UpdateInstances, &pb.UpdateInstancesRequest{Update: u})
+		resp, err = client.Ask(ctx, c, c.Control.UpdateInstances, &pb.UpdateInstancesRequest{Update: u})
 		if rpc.CodeOf(err) != rpc.Timeout || !watch.lastProgress().After(asked) {
 			break
 		}
@@ -197,7 +198,7 @@ func carryOutUpdate(ctx context.Context, c *client, u *pb.Update) error {
 }
 
 // reportUpdate prints the result of an update, or returns why it has failed.
-func reportUpdate(ctx context.Context, c *client, u *pb.Update, resp *pb.UpdateInstancesResponse) error {
+func reportUpdate(ctx context.Context, c *client.Client, u *pb.Update, resp *pb.UpdateInstancesResponse) error {
 	result := resp.GetUpdate()
 	if result.GetState() == pb.UpdateState_UPDATE_STATE_FAILED {
 		showLastLines(ctx, c, result.GetFailedInstanceId())
@@ -223,7 +224,7 @@ func reportUpdate(ctx context.Context, c *client, u *pb.Update, resp *pb.UpdateI
 const lastLines = 10
 
 // showLastLines prints the last output of an instance that made an update fail, if there is any.
-func showLastLines(ctx context.Context, c *client, id string) {
+func showLastLines(ctx context.Context, c *client.Client, id string) {
 	if id == "" || c.IO.JSON {
 		return
 	}

@@ -6,11 +6,12 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // noteURLs prints where the routes of new instances can be reached.
-func noteURLs(ctx context.Context, c *client, started []*pb.Instance) {
+func noteURLs(ctx context.Context, c *client.Client, started []*pb.Instance) {
 	if c.IO.JSON || len(started) == 0 {
 		return
 	}
@@ -21,11 +22,11 @@ func noteURLs(ctx context.Context, c *client, started []*pb.Instance) {
 
 // urlsOf returns the URLs of routes. Any node takes requests; the one that the user talks to comes
 // first, and then the given one.
-func urlsOf(ctx context.Context, c *client, routes []*pb.HTTPRoute, nodeID string) []string {
+func urlsOf(ctx context.Context, c *client.Client, routes []*pb.HTTPRoute, nodeID string) []string {
 	if len(routes) == 0 {
 		return nil
 	}
-	resp, err := ask(ctx, c, c.control.ListMembers, &pb.ListMembersRequest{})
+	resp, err := client.Ask(ctx, c, c.Control.ListMembers, &pb.ListMembersRequest{})
 	if err != nil {
 		c.IO.Note("can't tell the URL, because the nodes can't be listed: %s", err)
 		return nil
@@ -38,7 +39,7 @@ func urlsOf(ctx context.Context, c *client, routes []*pb.HTTPRoute, nodeID strin
 	}
 	near := func(m *pb.Member) int {
 		switch {
-		case m.GetRpcAddr() == c.to.addr:
+		case m.GetRpcAddr() == c.To.Addr:
 			return 0
 		case m.GetNodeId() == nodeID:
 			return 1
@@ -50,13 +51,13 @@ func urlsOf(ctx context.Context, c *client, routes []*pb.HTTPRoute, nodeID strin
 }
 
 // noteRoutes prints the URLs of routes on a node that receives requests at a URL.
-func noteRoutes(c *client, ingress string, routes []*pb.HTTPRoute) {
+func noteRoutes(c *client.Client, ingress string, routes []*pb.HTTPRoute) {
 	for _, u := range urlsAt(c, ingress, routes) {
 		c.IO.Note("serving %s", u)
 	}
 }
 
-func urlsAt(c *client, ingress string, routes []*pb.HTTPRoute) (urls []string) {
+func urlsAt(c *client.Client, ingress string, routes []*pb.HTTPRoute) (urls []string) {
 	at, err := url.Parse(ingress)
 	if err != nil {
 		c.IO.Note("the node has an invalid URL for HTTP requests: %s", err)

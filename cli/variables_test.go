@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 )
@@ -23,7 +24,7 @@ func TestEmptyVariablesOfListsAreIgnored(t *testing.T) {
 		_, err := runRequest(c)
 		return err
 	}
-	args, err := flags.Tidy(app, clientFlags(), strings.Fields("wasmatrix run m.wasm"))
+	args, err := flags.Tidy(app, client.Flags(), strings.Fields("wasmatrix run m.wasm"))
 	if err != nil {
 		t.Fatal(err)
 	}

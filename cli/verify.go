@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -22,8 +23,8 @@ func verifyCommand() *cli.Command {
 			"automatically; run the command again to see that it was.\n\n" +
 			"The exit code is 1 if a copy was damaged or could not be checked. Without --timeout, the command waits for up\n" +
 			"to an hour.",
-		Flags:  clientFlags(),
-		Action: asClient(verifyCopies),
+		Flags:  client.Flags(),
+		Action: client.Action(verifyCopies),
 	}
 }
 
@@ -36,18 +37,18 @@ type verified struct {
 	Reason string `json:"reason"`
 }
 
-func verifyCopies(ctx context.Context, c *client) error {
+func verifyCopies(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
 	// Don't wait an hour for the node.
-	if _, err := ask(ctx, c, c.operator.ListRaft, &pb.ListRaftRequest{Local: true}); err != nil {
+	if _, err := client.Ask(ctx, c, c.Operator.ListRaft, &pb.ListRaftRequest{Local: true}); err != nil {
 		return err
 	}
-	c.allowForData()
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	c.AllowForData()
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	resp, err := c.operator.VerifyCopies(ctx, &pb.VerifyCopiesRequest{})
+	resp, err := c.Operator.VerifyCopies(ctx, &pb.VerifyCopiesRequest{})
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package cli
+package localfile
 
 import (
 	"errors"
@@ -13,15 +13,15 @@ import (
 )
 
 func writeFile(name, content string) error {
-	f, err := createFile(name)
+	f, err := Create(name)
 	if err != nil {
 		return err
 	}
-	defer f.discard()
+	defer f.Discard()
 	if _, err := f.Write([]byte(content)); err != nil {
 		return err
 	}
-	return f.keep()
+	return f.Keep()
 }
 
 func TestNewFilesReplaceOldOnesAndArePrivate(t *testing.T) {
@@ -41,11 +41,11 @@ func TestNewFilesReplaceOldOnesAndArePrivate(t *testing.T) {
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info.Mode(), err)
 	}
-	unfinished, err := createFile(path)
+	unfinished, err := Create(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	unfinished.discard()
+	unfinished.Discard()
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
 		t.Errorf("%v is left, %v", left, err)
 	}
@@ -86,13 +86,13 @@ func TestErrorsOfLocalFilesDontBlameTheCluster(t *testing.T) {
 		if name == "" {
 			continue
 		}
-		err := localError(writeFile(name, "x"))
+		err := Explain(writeFile(name, "x"))
 		if code := rpc.CodeOf(err); err == nil || !strings.Contains(err.Error(), want) ||
 			code != rpc.InvalidRequest && code != rpc.ResourceExhausted {
 			t.Errorf("%v (%s)\nwant %s", err, code, want)
 		}
 	}
-	if err := errors.New("something else"); localError(err) != err { //nolint:errorlint // it must be the same
+	if err := errors.New("something else"); Explain(err) != err { //nolint:errorlint // it must be the same
 		t.Error("other errors must stay as they are")
 	}
 }

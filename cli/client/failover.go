@@ -1,4 +1,4 @@
-package cli
+package client
 
 import (
 	"context"
@@ -35,7 +35,7 @@ const (
 // failover connects a command to the cluster. When its node stops answering or loses contact with
 // the leader, it changes to another node. Open calls then fail, and can be repeated at once.
 type failover struct {
-	client *client // that of the user's node
+	client *Client // that of the user's node
 
 	mu   sync.Mutex // guards what follows
 	addr string
@@ -46,15 +46,15 @@ type failover struct {
 
 var _ grpc.ClientConnInterface = (*failover)(nil)
 
-// withFailover calls do with a client whose control plane any node may serve.
-func (c *client) withFailover(ctx context.Context, do func(context.Context, *client) error) error {
+// WithFailover calls do with a client whose control plane any node may serve.
+func (c *Client) WithFailover(ctx context.Context, do func(context.Context, *Client) error) error {
 	first, err := c.conn.get(ctx)
 	if err != nil {
 		return err
 	}
-	f := &failover{client: c, addr: c.to.addr, conn: first, nodes: []string{c.to.addr}}
+	f := &failover{client: c, addr: c.To.Addr, conn: first, nodes: []string{c.To.Addr}}
 	moving := *c
-	moving.control, moving.apps = pb.NewControlPlaneServiceClient(f), pb.NewAppServiceClient(f)
+	moving.Control, moving.Apps = pb.NewControlPlaneServiceClient(f), pb.NewAppServiceClient(f)
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {
@@ -104,7 +104,7 @@ func (f *failover) run(ctx context.Context) {
 		silent := rpc.CodeOf(err) == rpc.CommunicationFailure || rpc.CodeOf(err) == rpc.Timeout
 		if silent || time.Since(served) > leaderAwaited {
 			f.change(ctx)
-			pause(ctx, followWaitMost)
+			Pause(ctx, FollowWaitMost)
 			continue
 		}
 		if time.Since(listed) > nodesListed && f.list(ctx, conn) {
@@ -190,19 +190,9 @@ func (f *failover) change(ctx context.Context) {
 // dial connects to another node with the user's token. Who uses a socket has none, but may have
 // signed in to the cluster.
 func (f *failover) dial(ctx context.Context, addr string) (*grpc.ClientConn, error) {
-	to := f.client.to.otherNode(addr)
-	if err := to.findToken(ctx); err != nil {
+	to := f.client.To.OtherNode(addr)
+	if err := to.FindToken(ctx); err != nil {
 		return nil, err
 	}
-	return rpc.Dial(to.addr, to.token)
-}
-
-// pause waits for a time, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
+	return rpc.Dial(to.Addr, to.Token)
 }

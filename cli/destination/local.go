@@ -1,4 +1,4 @@
-package cli
+package destination
 
 import (
 	"cmp"
@@ -8,25 +8,59 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // systemDir is the data directory of a node that runs as root, or as a service.
 const systemDir = "/var/lib/wasmatrix"
 
+// DataDir returns the default data directory.
+func DataDir() (string, error) {
+	if os.Geteuid() == 0 {
+		return systemDir, nil
+	}
+	if dir := os.Getenv("XDG_DATA_HOME"); filepath.IsAbs(dir) { // the XDG specification says to ignore relative paths
+		return filepath.Join(dir, "wasmatrix"), nil
+	}
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return "", err
+	}
+	return filepath.Join(home, ".local", "share", "wasmatrix"), nil
+}
+
+// LocalDir returns the data directory in which commands look for a node.
+func LocalDir() (string, error) {
+	if dir := os.Getenv(flags.EnvName("data-dir")); dir != "" {
+		return dir, nil
+	}
+	return DataDir()
+}
+
+// LocalNode returns the address of the socket of a node on this host, if it can be opened.
+func LocalNode() (addr string, ok bool) {
+	dir, err := LocalDir()
+	if err != nil {
+		return "", false
+	}
+	addr = rpc.SocketScheme + rpc.SocketPath(dir)
+	return addr, rpc.Listens(addr)
+}
+
 // someone stands for a user whose name is unknown.
 const someone = "another user"
 
 // closedNode returns an error if there is a node on this host that this user may not use.
 func closedNode() error {
-	own, _ := localDir() // without a home directory, there is only the other one
+	own, _ := LocalDir() // without a home directory, there is only the other one
 	return cmp.Or(closedSocket(rpc.SocketPath(own)), closedSocket(rpc.SocketPath(systemDir)))
 }
 
 // closedSocket returns an error that names the owner of a node's socket, if this user may not open
 // it.
 func closedSocket(path string) error {
-	conn, err := net.Dial("unix", path) //nolint:gosec // the user chose the path
+	conn, err := net.Dial("unix", path)
 	if err == nil {
 		return conn.Close()
 	}
@@ -45,7 +79,7 @@ func closedSocket(path string) error {
 // owner of the directory that hides it.
 func ownerOf(path string) string {
 	for {
-		info, err := os.Lstat(path) //nolint:gosec // the user chose the path
+		info, err := os.Lstat(path)
 		if err == nil {
 			return ownerIn(info)
 		}

@@ -1,4 +1,4 @@
-package cli
+package client
 
 import (
 	"context"
@@ -10,17 +10,17 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// query marks an action that changes nothing. While there is no leader, a voter may answer its
+// Query marks an action that changes nothing. While there is no leader, a voter may answer its
 // calls from a copy of the records.
-func query(do func(ctx context.Context, c *client) error) func(ctx context.Context, c *client) error {
-	return func(ctx context.Context, c *client) error { return do(rpc.AcceptCopy(ctx), c) }
+func Query(do func(ctx context.Context, c *Client) error) func(ctx context.Context, c *Client) error {
+	return func(ctx context.Context, c *Client) error { return do(rpc.AcceptCopy(ctx), c) }
 }
 
 // mostSilent limits how many silent nodes a note names.
 const mostSilent = 5
 
-// noteCopy says how old an answer is if there is no leader.
-func (c *client) noteCopy(from *pb.Copy) {
+// NoteCopy says how old an answer is if there is no leader.
+func (c *Client) NoteCopy(from *pb.Copy) {
 	if from == nil {
 		return
 	}

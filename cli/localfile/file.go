@@ -1,4 +1,4 @@
-package cli
+package localfile
 
 import (
 	"errors"
@@ -12,26 +12,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// localError explains an error of a file on the user's machine. Without a code of its own, it would
-// look like an error of the cluster.
-func localError(err error) error {
-	if _, coded := errors.AsType[*rpc.Error](err); coded || err == nil {
-		return err
-	}
-	_, path := errors.AsType[*fs.PathError](err)
-	_, link := errors.AsType[*os.LinkError](err)
-	switch {
-	case !path && !link:
-		return err
-	case errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT):
-		return rpc.Errorf(rpc.ResourceExhausted, "%w; the disk of this machine is full, not one of the cluster", err)
-	}
-	return rpc.Errorf(rpc.InvalidRequest, "%w", err)
-}
-
-// newFile is a file that a command writes. It appears under its name once it is complete, and only
+// File is a file that a command writes. It appears under its name once it is complete, and only
 // its owner can read it. Devices and pipes, such as /dev/stdout, are written directly.
-type newFile struct {
+type File struct {
 	*os.File
 
 	given  string // its name for the user
@@ -39,10 +22,10 @@ type newFile struct {
 	closed bool
 }
 
-// createFile begins a file. The caller must call keep or discard.
-func createFile(name string) (*newFile, error) {
+// Create begins a file. The caller must call Keep or Discard.
+func Create(name string) (*File, error) {
 	info, err := os.Stat(name)
-	f := &newFile{given: name, path: name}
+	f := &File{given: name, path: name}
 	switch {
 	case err == nil && info.IsDir():
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is a directory; add the name of a file", name)
@@ -64,21 +47,21 @@ func createFile(name string) (*newFile, error) {
 }
 
 // Write replaces the temporary name in errors.
-func (f *newFile) Write(content []byte) (int, error) {
+func (f *File) Write(content []byte) (int, error) {
 	n, err := f.File.Write(content)
 	return n, f.explain(err)
 }
 
 // explain names the file in an error as the user does.
-func (f *newFile) explain(err error) error {
+func (f *File) explain(err error) error {
 	if inner, ok := errors.AsType[*fs.PathError](err); ok {
 		return &fs.PathError{Op: "write", Path: f.given, Err: inner.Err}
 	}
 	return err
 }
 
-// keep completes the file.
-func (f *newFile) keep() error {
+// Keep completes the file.
+func (f *File) Keep() error {
 	f.closed = true
 	if f.path == "" {
 		return f.Close()
@@ -93,8 +76,8 @@ func (f *newFile) keep() error {
 	return atomicfile.SyncDir(filepath.Dir(f.path))
 }
 
-// discard removes the file unless keep was called.
-func (f *newFile) discard() {
+// Discard removes the file unless Keep was called.
+func (f *File) Discard() {
 	if f.closed {
 		return
 	}
@@ -102,4 +85,21 @@ func (f *newFile) discard() {
 	if f.path != "" {
 		_ = os.Remove(f.Name())
 	}
+}
+
+// Explain explains an error of a file on the user's machine. Without a code of its own, it would
+// look like an error of the cluster.
+func Explain(err error) error {
+	if _, coded := errors.AsType[*rpc.Error](err); coded || err == nil {
+		return err
+	}
+	_, path := errors.AsType[*fs.PathError](err)
+	_, link := errors.AsType[*os.LinkError](err)
+	switch {
+	case !path && !link:
+		return err
+	case errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT):
+		return rpc.Errorf(rpc.ResourceExhausted, "%w; the disk of this machine is full, not one of the cluster", err)
+	}
+	return rpc.Errorf(rpc.InvalidRequest, "%w", err)
 }

@@ -1,4 +1,4 @@
-package cli
+package destination
 
 import (
 	"os"
@@ -19,9 +19,9 @@ func atHome(t *testing.T) string {
 	return home
 }
 
-func writeLogin(t *testing.T, s session) {
+func writeLogin(t *testing.T, s Session) {
 	t.Helper()
-	if err := s.write(); err != nil {
+	if err := s.Write(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -31,25 +31,25 @@ func TestCommandsUseTheLastLogin(t *testing.T) {
 	given, stored := identity.NewUserToken(identity.Fingerprint{1}).Reveal(), identity.NewUserToken(identity.Fingerprint{2}).Reveal()
 	check := func(addr, token, wantAddr, wantToken string) {
 		t.Helper()
-		to, err := destinationOf(addr, token)
+		to, err := Of(addr, token)
 		gotToken := ""
-		if to.token != nil {
-			gotToken = to.token.Reveal()
+		if to.Token != nil {
+			gotToken = to.Token.Reveal()
 		}
-		if err != nil || to.addr != wantAddr || gotToken != wantToken {
-			t.Errorf("--addr %q: %s with token %q, %v; want %s with %q", addr, to.addr, gotToken, err, wantAddr, wantToken)
+		if err != nil || to.Addr != wantAddr || gotToken != wantToken {
+			t.Errorf("--addr %q: %s with token %q, %v; want %s with %q", addr, to.Addr, gotToken, err, wantAddr, wantToken)
 		}
 	}
-	check("", "", defaultAddr, "")
-	check("", given, defaultAddr, given)
-	writeLogin(t, session{Addr: "10.0.0.5:7401", Token: stored})
+	check("", "", DefaultAddr, "")
+	check("", given, DefaultAddr, given)
+	writeLogin(t, Session{Addr: "10.0.0.5:7401", Token: stored})
 	check("", "", "10.0.0.5:7401", stored)
 	check("10.0.0.5:7401", "", "10.0.0.5:7401", stored)
 	check("10.0.0.5", "", "10.0.0.5:7401", stored)
 	check("", given, "10.0.0.5:7401", given)
 	check("127.0.0.1", given, "127.0.0.1:7401", given)
 	check("unix:/run/node.sock", "", "unix:/run/node.sock", "")
-	path, err := sessionPath()
+	path, err := SessionPath()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestCommandsUseTheLastLogin(t *testing.T) {
 	}
 	check("127.0.0.1", given, "127.0.0.1:7401", given)
 	check("unix:/run/node.sock", "", "unix:/run/node.sock", "")
-	if _, err := destinationOf("", ""); err == nil || !strings.Contains(err.Error(), path) {
+	if _, err := Of("", ""); err == nil || !strings.Contains(err.Error(), path) {
 		t.Errorf("a damaged file: %v", err)
 	}
 }

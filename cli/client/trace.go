@@ -1,4 +1,4 @@
-package cli
+package client
 
 import (
 	"context"
@@ -19,7 +19,7 @@ const tracesTimeout = time.Second
 
 // traced runs a command in its own span if the environment enables tracing. As OpenTelemetry
 // specifies, TRACEPARENT and TRACESTATE name the caller's trace.
-func (c *client) traced(ctx context.Context, do func(context.Context) error) error {
+func (c *Client) traced(ctx context.Context, do func(context.Context) error) error {
 	ctx = propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{
 		"traceparent": os.Getenv("TRACEPARENT"), "tracestate": os.Getenv("TRACESTATE"),
 	})

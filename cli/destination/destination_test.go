@@ -1,4 +1,4 @@
-package cli
+package destination
 
 import (
 	"strings"
@@ -22,7 +22,7 @@ func TestNodeAddressesMayLackThePort(t *testing.T) {
 		"unix:/run/node.sock": "unix:/run/node.sock",
 		"http://10.0.0.5/":    "http://10.0.0.5/", // is rejected
 	} {
-		if got := nodeAddr(typed); got != want {
+		if got := NodeAddr(typed); got != want {
 			t.Errorf("%q: %q, want %q", typed, got, want)
 		}
 	}
@@ -66,12 +66,12 @@ func TestLoginWorksForAllNodesOfItsCluster(t *testing.T) {
 	token := identity.NewUserToken(own.Current().Fingerprint())
 	check := func(addr string, signedIn bool, says string) {
 		t.Helper()
-		to, err := destinationOf(addr, "")
+		to, err := Of(addr, "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = to.findToken(t.Context())
-		if says == "" && (err != nil || to.signedIn != signedIn || signedIn != (to.token != nil && *to.token == token)) {
+		err = to.FindToken(t.Context())
+		if says == "" && (err != nil || to.signedIn != signedIn || signedIn != (to.Token != nil && *to.Token == token)) {
 			t.Errorf("%s: %+v, %v", addr, to, err)
 		}
 		if says != "" && (rpc.CodeOf(err) != rpc.Unauthenticated || !strings.Contains(err.Error(), says)) {
@@ -80,7 +80,7 @@ func TestLoginWorksForAllNodesOfItsCluster(t *testing.T) {
 	}
 	check(plainAddr, false, "")
 	check(ownAddr, false, "needs a token: sign in with `wasmatrix login "+ownAddr)
-	writeLogin(t, session{Addr: "10.0.0.5:7401", Token: token.Reveal()})
+	writeLogin(t, Session{Addr: "10.0.0.5:7401", Token: token.Reveal()})
 	check(plainAddr, false, "")
 	check(ownAddr, true, "")
 	check(otherAddr, false, "belongs to another cluster than your login at 10.0.0.5:7401")

@@ -1,4 +1,4 @@
-package cli
+package destination
 
 import (
 	"encoding/json"
@@ -11,8 +11,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
-// session is what login stores. Other versions of the program read the file, too.
-type session struct {
+// Session is what login stores. Other versions of the program read the file, too.
+type Session struct {
 	Addr  string `json:"addr"`
 	Token string `json:"token"`
 	// Cluster is the name of the cluster. Older versions didn't store it.
@@ -24,14 +24,15 @@ type session struct {
 	Local bool `json:"local,omitempty"`
 }
 
-func sessionPath() (string, error) {
+// SessionPath returns the name of the file with the last login.
+func SessionPath() (string, error) {
 	dir, err := os.UserConfigDir()
 	return filepath.Join(dir, "wasmatrix", "login.json"), err
 }
 
-// readSession returns the last login, or nil.
-func readSession() (*session, error) {
-	path, err := sessionPath()
+// ReadSession returns the last login, or nil.
+func ReadSession() (*Session, error) {
+	path, err := SessionPath()
 	if err != nil {
 		return nil, nil //nolint:nilerr // a user without a home directory has never signed in
 	}
@@ -39,7 +40,7 @@ func readSession() (*session, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	s := &session{}
+	s := &Session{}
 	if err == nil {
 		err = json.Unmarshal(raw, s)
 	}
@@ -49,9 +50,9 @@ func readSession() (*session, error) {
 	return s, nil
 }
 
-// write stores the login for other commands.
-func (s *session) write() error {
-	path, err := sessionPath()
+// Write stores the login for other commands.
+func (s *Session) Write() error {
+	path, err := SessionPath()
 	if err == nil {
 		err = os.MkdirAll(filepath.Dir(path), 0o700)
 	}
@@ -68,17 +69,17 @@ func (s *session) write() error {
 	return nil
 }
 
-// setLocal changes Local and stores it.
-func (s *session) setLocal(local bool) error {
+// SetLocal changes Local and stores it.
+func (s *Session) SetLocal(local bool) error {
 	if s.Local == local {
 		return nil
 	}
 	s.Local = local
-	return s.write()
+	return s.Write()
 }
 
 // String names the cluster for the user.
-func (s *session) String() string { return clusterAt(s.Cluster, "at "+s.Addr) }
+func (s *Session) String() string { return clusterAt(s.Cluster, "at "+s.Addr) }
 
 // clusterAt names a cluster by its name, which may be unknown, and its place. Many clusters have
 // the same name.

@@ -1,0 +1,191 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/urfave/cli/v2"
+	"google.golang.org/grpc"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/wasmatrix/wasmatrix/cli/destination"
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/localfile"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/tracing"
+)
+
+// defaultTimeout is long enough for an election and for the new leader to collect the state of all
+// nodes.
+const defaultTimeout = 10 * time.Second
+
+// Client is what a command needs to call a cluster. It is not safe to change its fields while calls
+// are in flight.
+type Client struct {
+	*cli.Context // the command's flags and arguments
+
+	IO      output.IO
+	To      destination.Destination
+	Timeout time.Duration // how long the cluster may not answer
+
+	// The services of the node. They share conn.
+	Access       pb.AccessServiceClient
+	Apps         pb.AppServiceClient
+	Catalog      pb.CatalogServiceClient
+	Certificates pb.CertificateServiceClient
+	Control      pb.ControlPlaneServiceClient
+	Data         pb.DataServiceClient
+	Health       healthpb.HealthClient
+	Modules      pb.ModuleServiceClient
+	Operator     pb.OperatorServiceClient
+	Providers    pb.ProviderServiceClient
+	Secrets      pb.SecretServiceClient
+
+	conn      *lazyConn
+	confirmed func() error // calls confirm once
+}
+
+// New returns a client with the default timeout. It can't make calls before it has dialed.
+func New(cc *cli.Context) *Client {
+	return &Client{Context: cc, IO: output.IO{Out: cc.App.Writer, Err: cc.App.ErrWriter}, Timeout: defaultTimeout}
+}
+
+// Flags returns the command's own flags, followed by those that all client commands have.
+func Flags(own ...cli.Flag) []cli.Flag {
+	return append(own,
+		&cli.StringFlag{
+			Name: "addr", DefaultText: "the node on this host, else " + destination.DefaultAddr, EnvVars: flags.Env("addr"),
+			Usage: "RPC `ADDRESS` of any node of the cluster; the port may be missing if it is 7401",
+		},
+		&cli.StringFlag{
+			Name: "token", DefaultText: "from the last login", EnvVars: flags.Env("token"),
+			Usage: "`TOKEN` of a user; @FILE reads it from a file",
+		},
+		flags.Output(),
+		&cli.StringFlag{
+			Name: "correlation-id", DefaultText: "random", EnvVars: flags.Env("correlation-id"),
+			Usage: "`ID` of the request in logs, errors and events",
+		},
+		&cli.GenericFlag{
+			Name: "timeout", Value: flags.Duration(defaultTimeout), EnvVars: flags.Env("timeout"),
+			Usage: "give up after this `TIME`; until then, requests are retried while there is no leader",
+		},
+	)
+}
+
+// Action returns an action that connects to a node and calls do.
+func Action(do func(ctx context.Context, c *Client) error) cli.ActionFunc {
+	return func(cc *cli.Context) (err error) {
+		c := New(cc)
+		c.Timeout = cc.Duration("timeout")
+		if c.IO.JSON, err = flags.JSONAsked(cc); err != nil {
+			return err
+		}
+		if c.Timeout <= 0 {
+			return usage.Errorf(cc, "--timeout %s: must be positive", c.Timeout)
+		}
+		to, err := destination.Of(cc.String("addr"), cc.String("token"))
+		if err != nil {
+			return err
+		}
+		if err := rpc.CheckAddr(to.Addr); err != nil {
+			return usage.Errorf(cc, "--addr: %s", err)
+		}
+		c.Dial(to)
+		defer c.Close()
+		ctx, err := c.correlated(cc.Context)
+		if err != nil {
+			return err
+		}
+		return rpc.Correlated(ctx, c.traced(ctx, func(ctx context.Context) error { return c.hinted(localfile.Explain(do(ctx, c))) }))
+	}
+}
+
+// Interruptible lets an action clean up before a signal ends the command.
+func Interruptible(do func(ctx context.Context, c *Client) error) func(ctx context.Context, c *Client) error {
+	return func(ctx context.Context, c *Client) error {
+		ctx, release := exit.UntilEnded(ctx)
+		defer release()
+		err := do(ctx, c)
+		if ended := exit.Of(ctx); ended != nil && err != nil {
+			return ended
+		}
+		return err
+	}
+}
+
+// Dial connects the client to a node at the first call.
+func (c *Client) Dial(to destination.Destination) {
+	c.To = to
+	c.confirmed = sync.OnceValue(func() error { return c.confirm(c.Context.Context) })
+	c.conn = &lazyConn{open: func(ctx context.Context) (*grpc.ClientConn, error) {
+		if err := c.confirmed(); err != nil {
+			return nil, err
+		}
+		if err := c.To.FindToken(ctx); err != nil {
+			return nil, err
+		}
+		return rpc.Dial(c.To.Addr, c.To.Token, c.To.More...)
+	}}
+	c.Access = pb.NewAccessServiceClient(c.conn)
+	c.Apps = pb.NewAppServiceClient(c.conn)
+	c.Catalog = pb.NewCatalogServiceClient(c.conn)
+	c.Certificates = pb.NewCertificateServiceClient(c.conn)
+	c.Control = pb.NewControlPlaneServiceClient(c.conn)
+	c.Data = pb.NewDataServiceClient(c.conn)
+	c.Health = healthpb.NewHealthClient(c.conn)
+	c.Modules = pb.NewModuleServiceClient(c.conn)
+	c.Operator = pb.NewOperatorServiceClient(c.conn)
+	c.Providers = pb.NewProviderServiceClient(c.conn)
+	c.Secrets = pb.NewSecretServiceClient(c.conn)
+}
+
+// Close closes the connection.
+func (c *Client) Close() error { return c.conn.Close() }
+
+// correlated returns a context with the correlation id under which logs and events record the
+// request.
+func (c *Client) correlated(ctx context.Context) (context.Context, error) {
+	id := c.String("correlation-id")
+	switch {
+	case id == "":
+		id = tracing.NewCorrelationID()
+	case !tracing.FitCorrelationID(id):
+		return nil, usage.Errorf(c.Context, "--correlation-id %q: must be 1 to 128 printable ASCII characters without spaces", id)
+	}
+	return tracing.WithCorrelationID(ctx, id), nil
+}
+
+// hinted adds advice to an error if the user should go to another node, or sign in again.
+func (c *Client) hinted(err error) error {
+	if rpc.CodeOf(err) == rpc.CommunicationFailure && c.conn.reached() {
+		return err
+	}
+	return c.To.Advise(err)
+}
+
+// OnlyIDs reports whether the user wants nothing but ids. JSON contains them anyway.
+func (c *Client) OnlyIDs() bool { return c.Bool("quiet") && !c.IO.JSON }
+
+// AllowForData gives a call the time to copy or read all data, unless the user has set a limit.
+func (c *Client) AllowForData() {
+	if !c.IsSet("timeout") {
+		c.Timeout = time.Hour
+	}
+}
+
+// WriteFile is like [localfile.Save]. It asks its questions first, while Ctrl-C still ends the
+// command.
+func (c *Client) WriteFile(
+	ctx context.Context, name string, write func(context.Context, *localfile.Output) error,
+) (*localfile.Output, error) {
+	if err := c.confirmed(); err != nil {
+		return nil, err
+	}
+	return localfile.Save(ctx, c.IO, name, write)
+}

@@ -1,0 +1,90 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// Ask makes a call and retries it for up to --timeout if that may help. The call must be
+// idempotent.
+func Ask[Request, Response any](
+	ctx context.Context, c *Client, call func(context.Context, Request, ...grpc.CallOption) (Response, error), req Request,
+) (resp Response, err error) {
+	if err := c.confirmed(); err != nil { // without a time limit
+		return resp, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	err = rpc.Retry(ctx, func(ctx context.Context) error {
+		resp, err = call(ctx, req)
+		return err
+	})
+	return resp, err
+}
+
+// longAttempts is how often Persist begins again after an attempt that took longer than --timeout.
+const longAttempts = 3
+
+// Persist is like [Ask], for calls that take as long as their data needs. It gives up after an
+// outage of --timeout.
+func (c *Client) Persist(ctx context.Context, attempt func(context.Context) error) error {
+	for long, well := 0, time.Now(); ; Pause(ctx, followWaitFirst) {
+		began := time.Now()
+		err := attempt(ctx)
+		if time.Since(began) > c.Timeout {
+			long, well = long+1, time.Now()
+		}
+		if !rpc.Retryable(err) || ctx.Err() != nil || long == longAttempts || time.Since(well) > c.Timeout {
+			return err
+		}
+	}
+}
+
+// Limits of the wait between two attempts of [Client.Follow].
+const (
+	followWaitFirst = 50 * time.Millisecond
+	FollowWaitMost  = 500 * time.Millisecond
+)
+
+// Follow keeps a stream open. It calls once, which opens the stream, reads it to its end and
+// reports whether anything came. once returns nil when nothing more will come. If the stream
+// breaks, Follow opens it again and gives up after an outage of --timeout.
+func (c *Client) Follow(ctx context.Context, once func(context.Context) (came bool, err error)) error {
+	wait, well := followWaitFirst, time.Now()
+	for {
+		began := time.Now()
+		came, err := once(ctx)
+		if err == nil || !rpc.Retryable(err) {
+			return err
+		}
+		// A stream that was open for a long time was working, even if nothing came.
+		if came || time.Since(began) > c.Timeout {
+			wait, well = followWaitFirst, time.Now()
+		}
+		if time.Since(well) > c.Timeout {
+			return err
+		}
+		timer := time.NewTimer(wait)
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			timer.Stop()
+			return err
+		}
+		wait = min(2*wait, FollowWaitMost)
+	}
+}
+
+// Pause waits for a time, or until ctx ends.
+func Pause(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}

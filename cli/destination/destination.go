@@ -1,0 +1,200 @@
+package destination
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/rpc/identity"
+)
+
+const (
+	// defaultPort is the RPC port of nodes with default settings.
+	defaultPort = "7401"
+	// DefaultAddr is the RPC address of an agent on this host with default settings.
+	DefaultAddr = "127.0.0.1:" + defaultPort
+)
+
+// Origin is the rule that chose the cluster for a command.
+type Origin string
+
+// The rules.
+const (
+	ByAddr    Origin = "address" // --addr or its environment variable
+	ByHost    Origin = "host"    // a node on this host, whose socket this user can open
+	ByLogin   Origin = "login"
+	ByDefault Origin = "default"
+)
+
+// Destination is the cluster that a command talks to.
+type Destination struct {
+	Addr  string   // of a node
+	More  []string // addresses of other nodes, which are used if that one doesn't answer
+	By    Origin
+	Login *Session            // the last one; nil if there is none
+	Token *identity.UserToken // nil through a node's socket, and for clusters without authentication
+
+	// tokenless means that the user gave no token for this node. See FindToken.
+	tokenless bool
+	// signedIn means that the token is from the last login.
+	signedIn bool
+}
+
+// Of returns the destination of a command with these values of --addr and --token.
+// Without them, that is the node on this host, then the last login, and then DefaultAddr.
+func Of(addr, token string) (Destination, error) {
+	last, err := ReadSession()
+	to := Destination{Addr: NodeAddr(addr), By: ByAddr, Login: last}
+	if addr == "" && token == "" {
+		if local, ok := LocalNode(); ok {
+			to.Addr, to.By = local, ByHost
+			return to, nil
+		}
+	}
+	if socket := strings.HasPrefix(to.Addr, rpc.SocketScheme); err != nil && !socket && (to.Addr == "" || token == "") {
+		return to, err // otherwise the login isn't needed
+	}
+	if to.Addr == "" {
+		to.Addr, to.By = DefaultAddr, ByDefault
+		if last != nil {
+			to.Addr, to.More, to.By = last.Addr, last.Nodes, ByLogin
+		}
+	}
+	if token == "" && last != nil && to.Addr == last.Addr {
+		token, to.signedIn = last.Token, true
+	}
+	if to.tokenless = token == ""; to.tokenless {
+		return to, nil
+	}
+	to.Token, err = userToken(token)
+	return to, err
+}
+
+// FindToken finds out whether the node needs a token, unless the user gave one. It uses that of the
+// last login for all nodes of the same cluster.
+func (to *Destination) FindToken(ctx context.Context) error {
+	if !to.tokenless {
+		return nil
+	}
+	if path, local := strings.CutPrefix(to.Addr, rpc.SocketScheme); local {
+		return closedSocket(path)
+	}
+	stored := &identity.UserToken{}
+	if to.Login != nil {
+		var err error
+		if stored, err = userToken(to.Login.Token); err != nil {
+			return err
+		}
+	}
+	err := Greet(ctx, to.Addr, stored.Authority)
+	if to.By == ByDefault && !errors.Is(err, ErrPlain) {
+		if closed := closedNode(); closed != nil {
+			return closed
+		}
+	}
+	switch {
+	case err == nil:
+		to.Token, to.signedIn = stored, true
+	case errors.Is(err, ErrPlain):
+	case !errors.Is(err, identity.ErrOtherCluster):
+		return err
+	case to.Login == nil:
+		return rpc.Errorf(rpc.Unauthenticated, "the cluster at %s needs a token: sign in with `wasmatrix login %s --token TOKEN`",
+			to.Addr, to.Addr)
+	default:
+		return rpc.Errorf(rpc.Unauthenticated, "the node at %s belongs to another cluster than your login at %s: "+
+			"use --token with a token of that cluster, or `wasmatrix login %s --token TOKEN`", to.Addr, to.Login.Addr, to.Addr)
+	}
+	to.tokenless = false
+	return nil
+}
+
+// OtherNode returns the destination for another node of the same cluster. Without a token,
+// FindToken looks for one again.
+func (to Destination) OtherNode(addr string) Destination {
+	to.Addr, to.tokenless = addr, to.Token == nil
+	return to
+}
+
+// userToken parses the value of --token.
+func userToken(given string) (*identity.UserToken, error) {
+	text, err := flags.ReadValue(given)
+	if err != nil {
+		return nil, fmt.Errorf("--token: %w", err)
+	}
+	token, err := identity.ParseUserToken(text)
+	if err != nil {
+		return nil, rpc.Errorf(rpc.Unauthenticated, "--token: %w", err)
+	}
+	return &token, nil
+}
+
+// NodeAddr returns the RPC address that a user means. The text may lack the port, and the brackets
+// of an IPv6 address.
+func NodeAddr(text string) string {
+	text = strings.TrimFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
+	host := strings.TrimSuffix(strings.TrimPrefix(text, "["), "]")
+	if _, err := netip.ParseAddr(host); err == nil || text != "" && !strings.Contains(text, ":") {
+		return net.JoinHostPort(host, defaultPort)
+	}
+	return text
+}
+
+// Advise adds what the user can do to the error of an attempt to use the node.
+func (to Destination) Advise(err error) error {
+	if err == nil {
+		return nil
+	}
+	// gRPC has no codes for these.
+	said := func(words string) bool { return strings.Contains(err.Error(), words) }
+	switch code := rpc.CodeOf(err); {
+	case said("looked like an HTTP/1.1 header"), said("HTTP status code received from server"):
+		return rpc.Errorf(rpc.CommunicationFailure, "no node answers at %s; this looks like an HTTP port: --addr needs the node's "+
+			"RPC port, %s by default", to.Addr, defaultPort)
+	case said(identity.ErrOtherCluster.Error()):
+		return rpc.Errorf(rpc.CommunicationFailure, "%s: %w", to.Addr, identity.ErrOtherCluster)
+	case code == rpc.PermissionDenied && rpc.UnknownMethod(err):
+		return rpc.Errorf(rpc.InvalidRequest, "this node or the leader is too old for this command: upgrade all nodes first")
+	case code == rpc.Unauthenticated && to.signedIn:
+		return fmt.Errorf("%w; then sign in again with `wasmatrix login %s --token TOKEN`", err, to.Addr)
+	case code != rpc.CommunicationFailure:
+		return err
+	case to.By == ByLogin:
+		return fmt.Errorf("%w; no node of the last login answers (%s): check the network, or sign in at another node with "+
+			"`wasmatrix login`", err, strings.Join(append([]string{to.Addr}, to.More...), ", "))
+	}
+	return fmt.Errorf("%w; is an agent running there? start one with `wasmatrix agent`, or choose another node with --addr", err)
+}
+
+// Here names the cluster of the node on this host, or returns "" if it is that of the last login.
+func (to Destination) Here(ctx context.Context) string {
+	const place = "on this host"
+	ctx, cancel := context.WithTimeout(ctx, hereTimeout)
+	defer cancel()
+	conn, err := rpc.Dial(to.Addr, nil)
+	if err != nil {
+		return clusterAt("", place)
+	}
+	defer conn.Close()
+	token, err := userToken(to.Login.Token)
+	if err == nil {
+		resp, err := pb.NewAccessServiceClient(conn).GetAuthority(ctx, &pb.GetAuthorityRequest{})
+		if err == nil && sha256.Sum256(resp.GetCertificate()) == token.Authority {
+			return ""
+		}
+	}
+	status, _ := pb.NewControlPlaneServiceClient(conn).GetClusterStatus(ctx, &pb.GetClusterStatusRequest{}) // fails without a leader
+	return clusterAt(status.GetClusterName(), place)
+}
+
+// hereTimeout is how long the node on this host may take to describe its cluster.
+const hereTimeout = 2 * time.Second
