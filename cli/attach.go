@@ -12,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -21,8 +22,8 @@ import (
 // runAttached starts the instances, shows their output, and returns when all have ended. A signal
 // stops them, and so does a reader that closes the pipe of stdout.
 func runAttached(ctx context.Context, c *client.Client, req *startRequest) error {
-	if len(req.ids) > maxOutputs {
-		return usage.Errorf(c.Context, "--attach shows at most %d instances, not %d", maxOutputs, len(req.ids))
+	if len(req.ids) > logs.MaxOutputs {
+		return usage.Errorf(c.Context, "--attach shows at most %d instances, not %d", logs.MaxOutputs, len(req.ids))
 	}
 	signaled, release := exit.UntilEnded(ctx, syscall.SIGPIPE)
 	defer release()
@@ -95,19 +96,19 @@ func stopAll(ctx context.Context, c *client.Client, ids []string) bool {
 // showToEnd prints what the instances write until all have ended. It returns nil if all guests
 // succeeded, and otherwise the reason of the first one that didn't.
 func showToEnd(ctx context.Context, c *client.Client, started []*pb.Instance) error {
-	printer := newLogPrinter(c)
+	printer := logs.NewPrinter(c)
 	for _, i := range started {
-		printer.add(i.GetInstanceId())
+		printer.Add(i.GetInstanceId())
 	}
 	outcomes := make([]error, len(started))
 	var outputs sync.WaitGroup
 	for n, i := range started {
 		outputs.Go(func() {
-			f := &follower{
-				client: c, ref: i.GetInstanceId(), whole: true, remark: c.IO.Note, show: printer.of(i),
+			f := &logs.Follower{
+				Client: c, Ref: i.GetInstanceId(), Whole: true, Remark: c.IO.Note, Show: printer.Of(i),
 			}
-			if outcomes[n] = f.run(ctx); outcomes[n] == nil {
-				outcomes[n] = outcomeOf(i.GetInstanceId(), f.last)
+			if outcomes[n] = f.Run(ctx); outcomes[n] == nil {
+				outcomes[n] = outcomeOf(i.GetInstanceId(), f.Last)
 			}
 		})
 	}

@@ -1,29 +1,11 @@
 package cli
 
 import (
-	"fmt"
 	"testing"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-func TestMemoryForgetsTheOldestOnly(t *testing.T) {
-	m := newMemory(3)
-	for n := range 10 {
-		if !m.add(fmt.Sprint(n)) {
-			t.Errorf("%d is known before it was added", n)
-		}
-		for known := max(0, n-2); known <= n; known++ {
-			if m.add(fmt.Sprint(known)) {
-				t.Fatalf("after adding %d, %d is unknown", n, known)
-			}
-		}
-	}
-	if len(m.known) != 3 {
-		t.Errorf("it remembers %d words, want 3", len(m.known))
-	}
-}
 
 func TestFailuresBecomeOneError(t *testing.T) {
 	one := []*pb.StartFailure{{InstanceId: "a", ErrorCode: "INVALID_REQUEST", Message: "no _start"}}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/events"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -164,12 +165,12 @@ func clusterFiles(ctx context.Context, c *client.Client, out *bundle) {
 		return all, err
 	})
 	put("events.json", func(ctx context.Context) (any, error) {
-		events := []api.Event{}
-		_, err := watchEvents(ctx, c, &pb.WatchEventsRequest{}, func(e *pb.Event) error {
-			events = append(events, api.FromEvent(e))
+		past := []api.Event{}
+		_, err := events.Watch(ctx, c, &pb.WatchEventsRequest{}, func(e *pb.Event) error {
+			past = append(past, api.FromEvent(e))
 			return nil
 		})
-		return events, err
+		return past, err
 	})
 }
 

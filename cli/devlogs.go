@@ -6,14 +6,15 @@ import (
 	"sync"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/logs"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // showComponents prints the output of all instances until ctx ends. Each line begins with the name
 // of its component. names are those that are known in advance.
 func showComponents(ctx context.Context, c *client.Client, names []string) error {
-	printer := newLogPrinter(c)
-	printer.addComponents(names)
+	printer := logs.NewPrinter(c)
+	printer.AddComponents(names)
 	var outputs sync.WaitGroup
 	defer outputs.Wait()
 	for followed := map[string]bool{}; ; client.Pause(ctx, devSettle) {
@@ -31,10 +32,10 @@ func showComponents(ctx context.Context, c *client.Client, names []string) error
 				continue
 			}
 			followed[i.GetInstanceId()] = true
-			printer.addOf(app, i)
+			printer.AddOf(app, i)
 			outputs.Go(func() {
-				f := &follower{client: c, ref: i.GetInstanceId(), show: printer.of(i), remark: c.IO.Note}
-				if err := f.run(ctx); err != nil && ctx.Err() == nil {
+				f := &logs.Follower{Client: c, Ref: i.GetInstanceId(), Show: printer.Of(i), Remark: c.IO.Note}
+				if err := f.Run(ctx); err != nil && ctx.Err() == nil {
 					c.IO.Note("can't follow the output of %s: %s", name, err)
 				}
 			})

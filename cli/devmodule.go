@@ -20,6 +20,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
+	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/runtime"
@@ -233,9 +234,9 @@ func (d *devModule) replace(ctx context.Context) error {
 func (d *devModule) showAll(ctx context.Context, started []*pb.Instance) {
 	following, stop := context.WithCancel(ctx)
 	d.stop = stop
-	printer := newLogPrinter(d.client)
+	printer := logs.NewPrinter(d.client)
 	for _, i := range started {
-		printer.add(i.GetInstanceId())
+		printer.Add(i.GetInstanceId())
 	}
 	for _, i := range started {
 		d.outputs.Go(func() { d.show(following, i, printer) })
@@ -276,8 +277,8 @@ func (d *devModule) end(ctx context.Context, ids []string) error {
 }
 
 // show prints what an instance writes, until it ends.
-func (d *devModule) show(ctx context.Context, i *pb.Instance, printer *logPrinter) {
-	err := (&follower{client: d.client, ref: i.GetInstanceId(), show: printer.of(i), remark: d.client.IO.Note}).run(ctx)
+func (d *devModule) show(ctx context.Context, i *pb.Instance, printer *logs.Printer) {
+	err := (&logs.Follower{Client: d.client, Ref: i.GetInstanceId(), Show: printer.Of(i), Remark: d.client.IO.Note}).Run(ctx)
 	switch {
 	case ctx.Err() != nil, d.ending.Load():
 	case err != nil:

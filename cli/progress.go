@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/events"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -50,7 +51,7 @@ func watchStarts(ctx context.Context, c *client.Client, ids []string) *startProg
 		defer close(p.ended)
 		// Without events there is no progress to show. The start request itself reports errors.
 		req := &pb.WatchEventsRequest{Follow: true, Since: timestamppb.New(time.Now().Add(-clockSkew))}
-		_, _ = watchEvents(ctx, c, req, func(e *pb.Event) error {
+		_, _ = events.Watch(ctx, c, req, func(e *pb.Event) error {
 			p.heard(e)
 			return nil
 		})

@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -93,7 +94,7 @@ func carryOutRelease(
 		return nil, false, unknownResult(ctx, c, req.GetApp(), err)
 	}
 	if r.GetState() == pb.UpdateState_UPDATE_STATE_FAILED {
-		showLastLines(ctx, c, r.GetFailure().GetInstanceId())
+		logs.ShowLastLines(ctx, c, r.GetFailure().GetInstanceId())
 		return r, false, releaseFailure(r)
 	}
 	return r, true, nil

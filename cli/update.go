@@ -15,7 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
-	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -201,7 +201,7 @@ func carryOutUpdate(ctx context.Context, c *client.Client, u *pb.Update) error {
 func reportUpdate(ctx context.Context, c *client.Client, u *pb.Update, resp *pb.UpdateInstancesResponse) error {
 	result := resp.GetUpdate()
 	if result.GetState() == pb.UpdateState_UPDATE_STATE_FAILED {
-		showLastLines(ctx, c, result.GetFailedInstanceId())
+		logs.ShowLastLines(ctx, c, result.GetFailedInstanceId())
 		c.IO.Note("the update was undone")
 		return rpc.Errorf(rpc.Code(result.GetErrorCode()), "%s", result.GetError()).With("instance_id", result.GetFailedInstanceId())
 	}
@@ -218,23 +218,4 @@ func reportUpdate(ctx context.Context, c *client.Client, u *pb.Update, resp *pb.
 		started = resp.GetInstances()
 	}
 	return view.Instances(c.IO.Out, c.IO.JSON, api.FromInstances(started))
-}
-
-// lastLines is how much of the output of a failed instance is shown.
-const lastLines = 10
-
-// showLastLines prints the last output of an instance that made an update fail, if there is any.
-func showLastLines(ctx context.Context, c *client.Client, id string) {
-	if id == "" || c.IO.JSON {
-		return
-	}
-	i := &pb.Instance{InstanceId: id}
-	lines, err := keptLines(ctx, c, i, excerpt{tail: lastLines})
-	if err != nil || len(lines) == 0 { // it may never have run
-		return
-	}
-	c.IO.Note("the last output of the new instance %s:", id)
-	for _, l := range lines {
-		fmt.Fprintln(c.IO.Err, "  "+output.Clean(string(l.entry.GetLine())))
-	}
 }

@@ -1,4 +1,4 @@
-package cli
+package top
 
 import (
 	"slices"
@@ -10,10 +10,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 )
 
-// topModel holds the data of the live view and the user's selection. Update changes it, and View in
-// top_view.go renders it. Neither does any I/O: Update returns commands of the feed for that.
-type topModel struct {
-	feed  *topFeed
+// model holds the data of the live view and the user's selection. Update changes it, and View in
+// view.go renders it. Neither does any I/O: Update returns commands of the feed for that.
+type model struct {
+	feed  *feed
 	addr  string
 	color bool
 
@@ -46,11 +46,11 @@ type topModel struct {
 	chosen      string // id of the selected instance; empty until the next snapshot has it
 	openPending bool   // open the selected instance as soon as its id is known
 	help        bool
-	detail      *topDetail
+	detail      *detail
 }
 
-// topDetail is the state of the details view, which shows one instance.
-type topDetail struct {
+// detail is the state of the details view, which shows one instance.
+type detail struct {
 	id       string
 	instance *api.Instance
 	err      error
@@ -65,8 +65,8 @@ const (
 	topNews   = 15 * time.Second // how long to show a change of leader
 )
 
-func newTopModel(feed *topFeed, addr string, color bool) *topModel {
-	return &topModel{
+func newModel(feed *feed, addr string, color bool) *model {
+	return &model{
 		feed: feed, addr: addr, color: color, width: 80, height: 24,
 		sort: slices.Index(api.Sorts(), "created"),
 	}
@@ -84,10 +84,10 @@ type topFollowing struct {
 func tick() tea.Cmd { return tea.Tick(topEvery, func(t time.Time) tea.Msg { return topTick(t) }) }
 
 // Init requests the first snapshot.
-func (m *topModel) Init() tea.Cmd { return tea.Batch(tick(), m.ask()) }
+func (m *model) Init() tea.Cmd { return tea.Batch(tick(), m.ask()) }
 
 // Update handles input from the user and data from the feed.
-func (m *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case tea.WindowSizeMsg:
 		m.width, m.height = msg.Width, msg.Height
@@ -99,7 +99,7 @@ func (m *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 			cmds = append(cmds, m.feed.look(m.detail.id))
 		}
 		return m, tea.Batch(cmds...)
-	case topSnapshot:
+	case snapshot:
 		return m, m.take(msg)
 	case topEvent:
 		m.events = lastOf(append(m.events, msg.event), topEvents)
@@ -126,13 +126,13 @@ func (m *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	return m, nil
 }
 
-func (m *topModel) looksAt(id string) bool { return m.detail != nil && m.detail.id == id }
+func (m *model) looksAt(id string) bool { return m.detail != nil && m.detail.id == id }
 
 func lastOf[T any](all []T, most int) []T { return all[max(len(all)-most, 0):] }
 
 // ask requests a snapshot, unless a request is in flight. If the selection changes in the meantime,
 // take asks again.
-func (m *topModel) ask() tea.Cmd {
+func (m *model) ask() tea.Cmd {
 	if m.asked {
 		return nil
 	}
@@ -140,13 +140,13 @@ func (m *topModel) ask() tea.Cmd {
 	return m.feed.snapshot(m.query())
 }
 
-func (m *topModel) query() topQuery {
+func (m *model) query() query {
 	sort, _ := api.SortNamed(api.Sorts()[m.sort])
-	return topQuery{filter: m.filter, sort: sort, descending: m.descending, all: m.all, offset: m.offset, limit: max(m.height, 1)}
+	return query{filter: m.filter, sort: sort, descending: m.descending, all: m.all, offset: m.offset, limit: max(m.height, 1)}
 }
 
 // take applies a snapshot. Missing parts keep their old values.
-func (m *topModel) take(s topSnapshot) tea.Cmd {
+func (m *model) take(s snapshot) tea.Cmd {
 	m.asked = false
 	m.now, m.err = s.at, s.err
 	if s.err == nil {
@@ -177,7 +177,7 @@ func (m *topModel) take(s topSnapshot) tea.Cmd {
 	return moved
 }
 
-func (m *topModel) takeStatus(s *api.Status) {
+func (m *model) takeStatus(s *api.Status) {
 	m.status = s
 	if now := s.Leader.Name; now != "" && now != m.leader {
 		if m.leader != "" {
@@ -188,7 +188,7 @@ func (m *topModel) takeStatus(s *api.Status) {
 }
 
 // indexOf returns the row of an instance, or -1.
-func (m *topModel) indexOf(id string) int {
+func (m *model) indexOf(id string) int {
 	for n, i := range m.list.Instances {
 		if i.GetInstanceId() == id {
 			return n
@@ -198,7 +198,7 @@ func (m *topModel) indexOf(id string) int {
 }
 
 // move moves the cursor, and scrolls if necessary.
-func (m *topModel) move(by int) tea.Cmd {
+func (m *model) move(by int) tea.Cmd {
 	rows := m.rows().instances
 	target := max(min(m.offset+m.cursor+by, m.list.Total-1), 0)
 	offset := m.offset
@@ -222,7 +222,7 @@ func (m *topModel) move(by int) tea.Cmd {
 }
 
 // key handles a key press.
-func (m *topModel) key(k tea.KeyPressMsg) tea.Cmd {
+func (m *model) key(k tea.KeyPressMsg) tea.Cmd {
 	word := k.String()
 	switch {
 	case word == "ctrl+c":
@@ -279,12 +279,12 @@ func (m *topModel) key(k tea.KeyPressMsg) tea.Cmd {
 	return nil
 }
 
-func (m *topModel) fromTheTop() tea.Cmd {
+func (m *model) fromTheTop() tea.Cmd {
 	m.offset, m.cursor, m.chosen = 0, 0, ""
 	return m.ask()
 }
 
-func (m *topModel) typeFilter(k tea.KeyPressMsg) tea.Cmd {
+func (m *model) typeFilter(k tea.KeyPressMsg) tea.Cmd {
 	switch word := k.String(); {
 	case word == "enter":
 		m.typing = false
@@ -309,11 +309,11 @@ func (m *topModel) typeFilter(k tea.KeyPressMsg) tea.Cmd {
 }
 
 // lookAt opens the details view for an instance.
-func (m *topModel) lookAt(id string) tea.Cmd {
+func (m *model) lookAt(id string) tea.Cmd {
 	if id == "" {
 		return nil
 	}
-	m.detail = &topDetail{id: id}
+	m.detail = &detail{id: id}
 	if n := m.indexOf(id); n >= 0 {
 		shape := api.FromInstance(m.list.Instances[n])
 		m.detail.instance = &shape
@@ -322,14 +322,14 @@ func (m *topModel) lookAt(id string) tea.Cmd {
 	return tea.Batch(feed.look(id), func() tea.Msg { return topFollowing{id, feed.logs(id)} })
 }
 
-func (m *topModel) leave() {
+func (m *model) leave() {
 	if m.detail != nil && m.detail.stop != nil {
 		m.detail.stop()
 	}
 	m.detail = nil
 }
 
-func (m *topModel) quit() tea.Cmd {
+func (m *model) quit() tea.Cmd {
 	m.leave()
 	return tea.Quit
 }

@@ -1,4 +1,4 @@
-package cli
+package top
 
 import (
 	"bytes"
@@ -32,14 +32,14 @@ type topRows struct{ nodes, instances, events int }
 const topFixed = 2 + 1 + 2 + 1 + 1
 
 // rows divides the screen. Nodes and events get at most a quarter each, and instances get the rest.
-func (m *topModel) rows() topRows {
+func (m *model) rows() topRows {
 	quarter := max((m.height-topFixed)/4, 1)
 	nodes := min(max(len(m.members), 1), quarter)
 	return topRows{nodes: nodes, events: quarter, instances: max(m.height-topFixed-nodes-quarter, 1)}
 }
 
 // View renders the screen.
-func (m *topModel) View() tea.View {
+func (m *model) View() tea.View {
 	lines := m.clusterLines()
 	switch {
 	case m.help:
@@ -65,16 +65,16 @@ func (m *topModel) View() tea.View {
 	return view
 }
 
-func (m *topModel) screen(to *bytes.Buffer) output.Screen {
+func (m *model) screen(to *bytes.Buffer) output.Screen {
 	return output.Screen{Writer: to, Width: m.width, Color: m.color}
 }
 
-func (m *topModel) paint(color, text string) string { return m.screen(nil).Paint(color, text) }
+func (m *model) paint(color, text string) string { return m.screen(nil).Paint(color, text) }
 
 // title formats the heading of a section.
-func (m *topModel) title(text string) string { return m.paint(bold, text) }
+func (m *model) title(text string) string { return m.paint(bold, text) }
 
-func (m *topModel) clusterLines() []string {
+func (m *model) clusterLines() []string {
 	line := "wasmatrix"
 	if s := m.status; s != nil {
 		line = fmt.Sprintf("cluster %.8s  leader %s  term %d  voters %s",
@@ -91,7 +91,7 @@ func (m *topModel) clusterLines() []string {
 }
 
 // headline returns the most important problem, or a summary of the cluster if there is none.
-func (m *topModel) headline() string {
+func (m *model) headline() string {
 	s := m.status
 	switch {
 	case rpc.CodeOf(m.err) == rpc.NoLeader:
@@ -117,14 +117,14 @@ func (m *topModel) headline() string {
 const noLeaderHint = ": instances keep running, but commands must wait"
 
 // since describes for how long there has been no complete snapshot.
-func (m *topModel) since() string {
+func (m *model) since() string {
 	if m.completeAt.IsZero() {
 		return "since the start"
 	}
 	return "for " + output.Age(&m.completeAt, m.now)
 }
 
-func (m *topModel) summary() string {
+func (m *model) summary() string {
 	var words []string
 	for _, state := range api.Statuses() {
 		if n := m.status.Instances[state]; n > 0 {
@@ -142,7 +142,7 @@ func (m *topModel) summary() string {
 }
 
 // renderTable renders a table and highlights a row; -1 highlights none.
-func (m *topModel) renderTable(chosen int, draw func(io.Writer) error) []string {
+func (m *model) renderTable(chosen int, draw func(io.Writer) error) []string {
 	var out bytes.Buffer
 	if err := draw(m.screen(&out)); err != nil { // writing to a buffer can't fail
 		return []string{err.Error()}
@@ -155,7 +155,7 @@ func (m *topModel) renderTable(chosen int, draw func(io.Writer) error) []string 
 	return lines
 }
 
-func (m *topModel) nodeLines() []string {
+func (m *model) nodeLines() []string {
 	members := slices.Clone(m.members)
 	// Unhealthy nodes come first, so that they are visible in large clusters.
 	slices.SortStableFunc(members, func(a, b api.Member) int { return urgency(b) - urgency(a) })
@@ -183,7 +183,7 @@ func urgency(m api.Member) int {
 	}
 }
 
-func (m *topModel) instanceLines() []string {
+func (m *model) instanceLines() []string {
 	rows := m.rows().instances
 	what := "INSTANCES"
 	if m.all {
@@ -208,7 +208,7 @@ func (m *topModel) instanceLines() []string {
 	return fill(append(lines, m.renderTable(m.cursor, draw)...), rows+2)
 }
 
-func (m *topModel) emptyMessage() string {
+func (m *model) emptyMessage() string {
 	switch {
 	case m.completeAt.IsZero():
 		return ""
@@ -221,7 +221,7 @@ func (m *topModel) emptyMessage() string {
 	}
 }
 
-func (m *topModel) eventLines() []string {
+func (m *model) eventLines() []string {
 	rows := m.rows().events
 	what := "EVENTS"
 	if r := m.rates; r != nil {
@@ -261,7 +261,7 @@ func fill(lines []string, height int) []string {
 }
 
 // detailLines returns the details view: the state of one instance, and the end of its output.
-func (m *topModel) detailLines(height int) []string {
+func (m *model) detailLines(height int) []string {
 	d := m.detail
 	lines := []string{m.title("INSTANCE " + d.id)}
 	if d.instance != nil {
@@ -300,7 +300,7 @@ func (m *topModel) detailLines(height int) []string {
 	return lines
 }
 
-func (m *topModel) keys() string {
+func (m *model) keys() string {
 	switch {
 	case m.help:
 		return "press any key to go back"

@@ -1,4 +1,4 @@
-package cli
+package logs
 
 import (
 	"fmt"
@@ -82,34 +82,5 @@ func TestOverwrittenLinesAreReportedOnce(t *testing.T) {
 	}
 	if _, lost := l.next(lineAt(20, 2)); lost != "" { // the agent reports these itself
 		t.Errorf("lines missing within a stream are reported twice: %s", lost)
-	}
-}
-
-func TestEventsAreShownOnceThroughReconnects(t *testing.T) {
-	now := time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
-	event := func(id string, at time.Time) *pb.Event { return &pb.Event{EventId: id, Time: timestamppb.New(at)} }
-	shown := newShownEvents()
-	if since := shown.since(); since != nil {
-		t.Errorf("the first stream begins at %s", since.AsTime())
-	}
-	for _, e := range []*pb.Event{event("a", now.Add(-time.Hour)), event("b", now), event("c", now.Add(-time.Minute))} {
-		if !shown.add(e, now) {
-			t.Errorf("%s is known before it was added", e.GetEventId())
-		}
-	}
-	if since := shown.since().AsTime(); !since.Equal(now.Add(-eventsOverlap)) {
-		t.Errorf("the next stream begins at %s", since)
-	}
-	if shown.add(event("c", now.Add(-time.Minute)), now) {
-		t.Error("c is shown twice")
-	}
-}
-
-func TestEventFromAFastClockDoesNotHideLaterEvents(t *testing.T) {
-	now := time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
-	shown := newShownEvents()
-	shown.add(&pb.Event{EventId: "tomorrow", Time: timestamppb.New(now.Add(24 * time.Hour))}, now)
-	if since := shown.since().AsTime(); since.After(now.Add(-eventsOverlap)) {
-		t.Errorf("the next stream begins at %s, and events until then are lost", since)
 	}
 }

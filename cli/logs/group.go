@@ -1,4 +1,4 @@
-package cli
+package logs
 
 import (
 	"context"
@@ -22,7 +22,7 @@ type groupFollower struct {
 
 	name    string // empty if an app or only one instance was asked for
 	want    excerpt
-	printer *logPrinter
+	printer *Printer
 
 	members map[string]*member // by instance id
 	active  int                // how many members are being followed
@@ -31,7 +31,7 @@ type groupFollower struct {
 
 // member is an instance that the group has seen.
 type member struct {
-	follower *follower // nil if the instance had ended before the command started
+	follower *Follower // nil if the instance had ended before the command started
 	active   bool
 }
 
@@ -43,7 +43,7 @@ type ending struct {
 
 func newGroupFollower(c *client.Client, name string, want excerpt) *groupFollower {
 	return &groupFollower{
-		client: c, name: name, want: want, printer: newLogPrinter(c), members: map[string]*member{}, ended: make(chan ending),
+		client: c, name: name, want: want, printer: NewPrinter(c), members: map[string]*member{}, ended: make(chan ending),
 	}
 }
 
@@ -99,13 +99,13 @@ func (g *groupFollower) joinNew(ctx context.Context, tasks *errgroup.Group) erro
 	}
 	list, err := g.client.FetchInstances(ctx, &pb.ListInstancesRequest{
 		Name: g.name, App: g.want.app, All: true,
-		Sort: pb.InstanceSort_INSTANCE_SORT_CREATED, Descending: true, Limit: maxOutputs,
+		Sort: pb.InstanceSort_INSTANCE_SORT_CREATED, Descending: true, Limit: MaxOutputs,
 	})
 	if err != nil {
 		return err
 	}
 	for _, i := range slices.Backward(list.Instances) {
-		if g.active == maxOutputs {
+		if g.active == MaxOutputs {
 			break // the others join when there is room
 		}
 		m := g.members[i.GetInstanceId()]
@@ -122,16 +122,16 @@ func (g *groupFollower) joinNew(ctx context.Context, tasks *errgroup.Group) erro
 // join follows an instance for the first time.
 func (g *groupFollower) join(ctx context.Context, tasks *errgroup.Group, i *pb.Instance, tail uint32) {
 	id := i.GetInstanceId()
-	g.printer.addOf(g.want.app, i)
-	m := &member{follower: &follower{
-		client: g.client, ref: id, tail: tail, search: g.want.search,
-		show: func(e *pb.LogEntry) error {
+	g.printer.AddOf(g.want.app, i)
+	m := &member{follower: &Follower{
+		Client: g.client, Ref: id, Tail: tail, search: g.want.search,
+		Show: func(e *pb.LogEntry) error {
 			if !g.want.has(e) {
 				return nil
 			}
 			return g.printer.print(logLine{i, e})
 		},
-		remark: func(format string, args ...any) {
+		Remark: func(format string, args ...any) {
 			g.client.IO.Note("instance %s: "+format, append([]any{id}, args...)...)
 		},
 	}}
@@ -143,7 +143,7 @@ func (g *groupFollower) start(ctx context.Context, tasks *errgroup.Group, m *mem
 	m.active = true
 	g.active++
 	tasks.Go(func() error {
-		err := m.follower.run(ctx)
+		err := m.follower.Run(ctx)
 		switch {
 		case rpc.CodeOf(err) == rpc.InstanceNotFound && !g.single(): // it ended, and its record was deleted
 			err = nil

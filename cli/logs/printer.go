@@ -1,4 +1,4 @@
-package cli
+package logs
 
 import (
 	"bytes"
@@ -15,9 +15,9 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// logPrinter prints the output of one or several instances. If there are several, each line starts
+// Printer prints the output of one or several instances. If there are several, each line starts
 // with the instance's id.
-type logPrinter struct {
+type Printer struct {
 	json, times    bool
 	stdout, stderr output.Screen
 
@@ -28,24 +28,25 @@ type logPrinter struct {
 	components []string // of an app; their names begin the lines instead of ids
 }
 
-func newLogPrinter(c *client.Client) *logPrinter {
-	return &logPrinter{
+// NewPrinter returns a printer that follows the command's --output and --timestamps.
+func NewPrinter(c *client.Client) *Printer {
+	return &Printer{
 		json: c.IO.JSON, times: c.Bool("timestamps"), stdout: output.ScreenOf(c.IO.Out), stderr: output.ScreenOf(c.IO.Err),
 	}
 }
 
-// add prepares for the output of one more instance.
-func (p *logPrinter) add(id string) {
+// Add prepares for the output of one more instance.
+func (p *Printer) Add(id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ids = append(p.ids, id)
 	p.width = output.PrefixWidth(p.ids, output.ShortestID)
 }
 
-// addOf is like add for an instance of an app. app is empty for other instances.
-func (p *logPrinter) addOf(app string, i *pb.Instance) {
+// AddOf is like Add for an instance of an app. app is empty for other instances.
+func (p *Printer) AddOf(app string, i *pb.Instance) {
 	if app == "" {
-		p.add(i.GetInstanceId())
+		p.Add(i.GetInstanceId())
 		return
 	}
 	p.mu.Lock()
@@ -55,9 +56,9 @@ func (p *logPrinter) addOf(app string, i *pb.Instance) {
 	}
 }
 
-// addComponents prepares for the output of an app's components, so that their lines are aligned
+// AddComponents prepares for the output of an app's components, so that their lines are aligned
 // from the start.
-func (p *logPrinter) addComponents(names []string) {
+func (p *Printer) AddComponents(names []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, name := range names {
@@ -65,8 +66,8 @@ func (p *logPrinter) addComponents(names []string) {
 	}
 }
 
-// of returns a function that prints the lines of an instance.
-func (p *logPrinter) of(i *pb.Instance) func(*pb.LogEntry) error {
+// Of returns a function that prints the lines of an instance.
+func (p *Printer) Of(i *pb.Instance) func(*pb.LogEntry) error {
 	return func(e *pb.LogEntry) error { return p.print(logLine{i, e}) }
 }
 
@@ -76,7 +77,7 @@ func componentOf(i *pb.Instance) string {
 }
 
 // print prints a line to the stream that the guest wrote it to, or as JSON to stdout.
-func (p *logPrinter) print(l logLine) error {
+func (p *Printer) print(l logLine) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.json {
@@ -111,7 +112,7 @@ var prefixColors = []string{
 
 // prefix returns what a line of an instance starts with. As in tables, only a terminal gets short
 // ids.
-func (p *logPrinter) prefix(out output.Screen, id string) string {
+func (p *Printer) prefix(out output.Screen, id string) string {
 	if len(p.ids) < 2 {
 		return ""
 	}

@@ -1,4 +1,4 @@
-package cli
+package logs
 
 import (
 	"context"
@@ -10,18 +10,18 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// follower follows the output of one instance, through reconnects and to other nodes. It shows each
+// Follower follows the output of one instance, through reconnects and to other nodes. It shows each
 // line once.
-type follower struct {
-	client *client.Client
-	ref    string                           // the instance's id or name
-	tail   uint32                           // how many earlier lines to show; 0 for all
-	whole  bool                             // also tell about missing lines before the first one
-	show   func(*pb.LogEntry) error         // is called for each line
-	remark func(format string, args ...any) // tells the user about lines that are missing
+type Follower struct {
+	Client *client.Client
+	Ref    string                           // the instance's id or name
+	Tail   uint32                           // how many earlier lines to show; 0 for all
+	Whole  bool                             // also tell about missing lines before the first one
+	Show   func(*pb.LogEntry) error         // is called for each line
+	Remark func(format string, args ...any) // tells the user about lines that are missing
 
-	// last is the record of the ended instance, once run has returned; nil if it was deleted.
-	last *pb.Instance
+	// Last is the record of the ended instance, once Run has returned; nil if it was deleted.
+	Last *pb.Instance
 
 	search string // the text that lines must contain; their numbers have gaps then
 	begun  bool
@@ -74,28 +74,28 @@ func (l *lines) next(e *pb.LogEntry) (fresh bool, lost string) {
 	return true, lost
 }
 
-// run returns nil when the instance has ended and all its output was shown.
-func (f *follower) run(ctx context.Context) error {
-	return f.client.Follow(ctx, f.once)
+// Run returns nil when the instance has ended and all its output was shown.
+func (f *Follower) Run(ctx context.Context) error {
+	return f.Client.Follow(ctx, f.once)
 }
 
 // once follows the instance on its current node. It returns nil when the instance has ended and all
 // its output was shown.
-func (f *follower) once(ctx context.Context) (came bool, err error) {
+func (f *Follower) once(ctx context.Context) (came bool, err error) {
 	i, err := f.lookUp(ctx)
 	if err != nil {
 		return false, err
 	}
-	f.ref = i.GetInstanceId() // a name may stand for another instance later
+	f.Ref = i.GetInstanceId() // a name may stand for another instance later
 	f.lines.open(placeOf(i))
 	confirmed := !f.lines.reopened
-	req := &pb.FollowLogsRequest{Ref: f.ref, Follow: true, Search: f.search}
+	req := &pb.FollowLogsRequest{Ref: f.Ref, Follow: true, Search: f.search}
 	if !f.begun {
-		req.Tail = f.tail
+		req.Tail = f.Tail
 	}
-	came, err = readLogs(ctx, f.client, req, func(e *pb.LogEntry) error {
-		if f.whole && !f.begun && e.GetSeq() > 1 {
-			f.remark("the first %d lines were overwritten by newer ones before they could be shown", e.GetSeq()-1)
+	came, err = readLogs(ctx, f.Client, req, func(e *pb.LogEntry) error {
+		if f.Whole && !f.begun && e.GetSeq() > 1 {
+			f.Remark("the first %d lines were overwritten by newer ones before they could be shown", e.GetSeq()-1)
 		}
 		f.begun = true
 		if !confirmed {
@@ -106,12 +106,12 @@ func (f *follower) once(ctx context.Context) (came bool, err error) {
 		}
 		fresh, lost := f.lines.next(e)
 		if lost != "" && f.search == "" {
-			f.remark("%s", lost)
+			f.Remark("%s", lost)
 		}
 		if !fresh {
 			return nil
 		}
-		return f.show(e)
+		return f.Show(e)
 	})
 	if err != nil {
 		return came, err
@@ -121,7 +121,7 @@ func (f *follower) once(ctx context.Context) (came bool, err error) {
 
 // stillThere returns an error if the instance has moved since the stream was opened. The numbers of
 // its lines would then be compared with those from the old node.
-func (f *follower) stillThere(ctx context.Context) error {
+func (f *Follower) stillThere(ctx context.Context) error {
 	i, err := f.lookUp(ctx)
 	if err == nil && placeOf(i) != f.lines.place {
 		err = rpc.Errorf(rpc.CommunicationFailure, "instance %s has just moved to node %s", i.GetInstanceId(), i.GetNodeName())
@@ -130,7 +130,7 @@ func (f *follower) stillThere(ctx context.Context) error {
 }
 
 // ended returns nil if the instance will write nothing more, and otherwise a retryable error.
-func (f *follower) ended(ctx context.Context) error {
+func (f *Follower) ended(ctx context.Context) error {
 	i, err := f.lookUp(ctx)
 	if rpc.CodeOf(err) == rpc.InstanceNotFound {
 		return nil // it has ended, and its record was deleted
@@ -138,17 +138,17 @@ func (f *follower) ended(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if f.last = i; live(i) {
+	if f.Last = i; live(i) {
 		return rpc.Errorf(rpc.CommunicationFailure, "lost the output of instance %s, which is still running", i.GetInstanceId())
 	}
 	return nil
 }
 
 // lookUp returns the current record of the instance. Several attempts fit into --timeout.
-func (f *follower) lookUp(ctx context.Context) (*pb.Instance, error) {
-	ctx, cancel := context.WithTimeout(ctx, f.client.Timeout/4)
+func (f *Follower) lookUp(ctx context.Context) (*pb.Instance, error) {
+	ctx, cancel := context.WithTimeout(ctx, f.Client.Timeout/4)
 	defer cancel()
-	resp, err := f.client.Control.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: f.ref})
+	resp, err := f.Client.Control.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: f.Ref})
 	if rpc.CodeOf(err) == rpc.Timeout {
 		err = rpc.Errorf(rpc.CommunicationFailure, "%w", err) // another attempt may help
 	}

@@ -1,0 +1,287 @@
+package logs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+const (
+	// MaxOutputs is how many instances `logs` shows at once. Each may have a megabyte of output.
+	MaxOutputs = 100
+	// readAtOnce is how many of them are read at the same time.
+	readAtOnce = 10
+)
+
+// Show prints the output of the app or the instances that ref stands for, as the flags of
+// `wasmatrix logs` select it.
+func Show(ctx context.Context, c *client.Client, ref string) (err error) {
+	if c.Uint64("tail") > 1<<31 {
+		return usage.Errorf(c.Context, "--tail %d is too large; 0 shows all lines", c.Uint64("tail"))
+	}
+	want := excerpt{tail: uint32(c.Uint64("tail")), search: c.String("search")}
+	if text := c.String("since"); text != "" {
+		if want.since, err = parseSince(text, time.Now()); err != nil {
+			return usage.Errorf(c.Context, "--since %q: %s", text, err)
+		}
+	}
+	if c.String("run") != "" {
+		return printRun(ctx, c, ref, want)
+	}
+	return showLogs(ctx, c, ref, want)
+}
+
+// showLogs prints the output of the app or the instances that ref stands for.
+func showLogs(ctx context.Context, c *client.Client, ref string, want excerpt) error {
+	ofApp, err := ofApp(ctx, c, ref)
+	if err != nil {
+		return err
+	}
+	if len(ofApp) > 0 {
+		want.app = ref
+		return appLogs(ctx, c, ofApp, want)
+	}
+	found, name, err := outputsOf(ctx, c, ref)
+	if err != nil {
+		return err
+	}
+	if c.Bool("follow") {
+		return c.WithFailover(ctx, func(ctx context.Context, c *client.Client) error {
+			return newGroupFollower(c, name, want).run(ctx, found)
+		})
+	}
+	return printLogs(ctx, c, shown(found), want)
+}
+
+// excerpt selects lines of an output.
+type excerpt struct {
+	tail   uint32    // only the last ones of each instance; 0 for all
+	since  time.Time // only later ones; zero for all
+	search string    // only those with this text
+	app    string    // whose components write them; empty if instances were asked for
+}
+
+// has reports whether a line is wanted. Remarks about the output always are. Nodes of earlier
+// versions don't search.
+func (x excerpt) has(e *pb.LogEntry) bool {
+	return e.GetSeq() == 0 || !e.GetTime().AsTime().Before(x.since) && fact.Search(x.search)(e.GetLine())
+}
+
+// outputsOf returns the instances that ref stands for. If ref is a name, it returns that too, with
+// all instances of the name, the oldest first.
+func outputsOf(ctx context.Context, c *client.Client, ref string) (found []*pb.Instance, name string, err error) {
+	resp, err := client.Ask(ctx, c, c.Control.QueryInstance, &pb.QueryInstanceRequest{Ref: ref})
+	one := resp.GetInstance()
+	switch {
+	case err != nil && rpc.CodeOf(err) != rpc.InvalidRequest: // which it is if ref stands for several
+		return nil, "", err
+	case err == nil && (one.GetInstanceId() == ref || one.GetSpec().GetName() != ref):
+		c.NoteCopy(resp.GetCopy())
+		return []*pb.Instance{one}, "", nil
+	}
+	list, listErr := c.ListInstances(ctx, &pb.ListInstancesRequest{Name: ref, All: true})
+	if listErr != nil {
+		return nil, "", listErr
+	}
+	if len(list.Instances) > 0 {
+		return list.Instances, ref, nil
+	}
+	if err != nil { // ref is the beginning of several ids
+		return nil, "", err
+	}
+	return []*pb.Instance{one}, "", nil // its record was deleted a moment ago
+}
+
+// shown returns the instances to show: the live ones, or all if none is live.
+func shown(found []*pb.Instance) []*pb.Instance {
+	if slices.ContainsFunc(found, live) {
+		return slices.DeleteFunc(slices.Clone(found), func(i *pb.Instance) bool { return !live(i) })
+	}
+	return found
+}
+
+// newestInstances leaves out the oldest instances if there are more than can be shown at once, and
+// says so.
+func newestInstances(c *client.Client, found []*pb.Instance) []*pb.Instance {
+	extra := len(found) - MaxOutputs
+	if extra <= 0 {
+		return found
+	}
+	c.IO.Note("showing the newest %d of %d instances; for another one, give its id", MaxOutputs, len(found))
+	return found[extra:]
+}
+
+// printLogs prints what the instances have written so far, ordered by time. If some outputs can't
+// be read, it prints the others and returns an error.
+func printLogs(ctx context.Context, c *client.Client, found []*pb.Instance, want excerpt) error {
+	found = newestInstances(c, found)
+	outputs, failures := make([][]logLine, len(found)), make([]error, len(found))
+	var g errgroup.Group
+	g.SetLimit(readAtOnce)
+	for n, i := range found {
+		g.Go(func() error {
+			outputs[n], failures[n] = keptLines(ctx, c, i, want)
+			return nil
+		})
+	}
+	_ = g.Wait() // the errors are in failures
+	failures = slices.DeleteFunc(failures, func(err error) bool {
+		return err == nil || len(found) > 1 && rpc.CodeOf(err) == rpc.InstanceNotFound // deleted a moment ago
+	})
+	if len(failures) == len(found) {
+		return failures[0]
+	}
+	if err := printLines(c, found, byTime(outputs), want.app); err != nil {
+		return err
+	}
+	if len(failures) > 0 {
+		return rpc.Errorf(rpc.CodeOf(failures[0]), "the output of %d of %d instances is missing: %w",
+			len(failures), len(found), failures[0])
+	}
+	return nil
+}
+
+func printLines(c *client.Client, found []*pb.Instance, lines []logLine, app string) error {
+	if c.IO.JSON {
+		shapes := make([]logShape, 0, len(lines))
+		for _, l := range lines {
+			shapes = append(shapes, l.shape())
+		}
+		return output.JSON(c.IO.Out, shapes)
+	}
+	printer := NewPrinter(c)
+	for _, i := range found {
+		printer.AddOf(app, i)
+	}
+	for _, l := range lines {
+		if err := printer.print(l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keptLines returns the wanted output of an instance, as far as its node still keeps it.
+func keptLines(ctx context.Context, c *client.Client, i *pb.Instance, want excerpt) (lines []logLine, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	req := &pb.FollowLogsRequest{Ref: i.GetInstanceId(), Tail: want.tail, Search: want.search}
+	read := func(ctx context.Context) error {
+		lines = nil
+		_, err := readLogs(ctx, c, req, func(e *pb.LogEntry) error {
+			if want.has(e) {
+				lines = append(lines, logLine{i, e})
+			}
+			return nil
+		})
+		return err
+	}
+	if i.GetSilentFor() == nil {
+		err = rpc.Retry(ctx, read)
+		return lines, err
+	}
+	// Its node can't be reached, which will hardly change in seconds.
+	if err := read(ctx); err != nil {
+		return nil, rpc.FromError(err)
+	}
+	return lines, nil
+}
+
+// readLogs passes each entry of one stream to a function, and reports whether any came.
+func readLogs(
+	ctx context.Context, c *client.Client, req *pb.FollowLogsRequest, each func(*pb.LogEntry) error,
+) (came bool, err error) {
+	stream, err := c.Control.FollowLogs(ctx, req)
+	if err != nil {
+		return false, err
+	}
+	for {
+		some, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return came, nil
+		}
+		if err != nil {
+			return came, err
+		}
+		came = true
+		for _, e := range some.GetEntries() {
+			if err := each(e); err != nil {
+				return came, err
+			}
+		}
+	}
+}
+
+// logLine is a line of output and the instance that wrote it.
+type logLine struct {
+	instance *pb.Instance
+	entry    *pb.LogEntry
+}
+
+// logShape is the JSON shape of a line.
+type logShape struct {
+	InstanceID string `json:"instance_id"`
+	Name       string `json:"name"`
+	api.LogEntry
+}
+
+func (l logLine) shape() logShape {
+	return logShape{l.instance.GetInstanceId(), l.instance.GetSpec().GetName(), api.FromLogEntry(l.entry)}
+}
+
+// byTime merges several outputs by time. The lines of one output keep their order, even if its
+// node's clock was set back.
+func byTime(outputs [][]logLine) []logLine {
+	type timed struct {
+		logLine
+		at time.Time
+	}
+	var all []timed
+	for _, lines := range outputs {
+		var at time.Time
+		for _, l := range lines {
+			if t := l.entry.GetTime().AsTime(); t.After(at) {
+				at = t
+			}
+			all = append(all, timed{l, at})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b timed) int { return a.at.Compare(b.at) })
+	merged := make([]logLine, 0, len(all))
+	for _, l := range all {
+		merged = append(merged, l.logLine)
+	}
+	return merged
+}
+
+// lastLines is how much of the output of a failed instance is shown.
+const lastLines = 10
+
+// ShowLastLines prints the last output of an instance that made an update fail, if there is any.
+func ShowLastLines(ctx context.Context, c *client.Client, id string) {
+	if id == "" || c.IO.JSON {
+		return
+	}
+	i := &pb.Instance{InstanceId: id}
+	lines, err := keptLines(ctx, c, i, excerpt{tail: lastLines})
+	if err != nil || len(lines) == 0 { // it may never have run
+		return
+	}
+	c.IO.Note("the last output of the new instance %s:", id)
+	for _, l := range lines {
+		fmt.Fprintln(c.IO.Err, "  "+output.Clean(string(l.entry.GetLine())))
+	}
+}
