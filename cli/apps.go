@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -140,7 +141,9 @@ func inspectApp(ctx context.Context, c *client.Client) error {
 		})
 	}
 	if r := app.Releases[0]; r.Number != app.Release {
-		all = append(all, output.Field{Name: fmt.Sprint("release ", r.Number), Value: releaseState(r) + ": " + releaseSummary(r)})
+		all = append(all, output.Field{
+			Name: fmt.Sprint("release ", r.Number), Value: releaseState(r) + ": " + deploy.ReleaseSummary(r),
+		})
 	}
 	if err := output.Fields(c.IO.Out, all); err != nil {
 		return err
@@ -170,31 +173,13 @@ func listReleases(ctx context.Context, c *client.Client) error {
 	var rows [][]string
 	for _, r := range app.Releases {
 		rows = append(rows, []string{
-			fmt.Sprint(r.Number), releaseState(r), output.Moment(r.StartedAt), r.DeployedBy, releaseSummary(r),
+			fmt.Sprint(r.Number), releaseState(r), output.Moment(r.StartedAt), r.DeployedBy, deploy.ReleaseSummary(r),
 		})
 	}
 	return output.Table(c.IO.Out, []output.Column{
 		{Heading: "RELEASE"}, {Heading: "STATE", States: true}, {Heading: "STARTED", Spare: 1}, {Heading: "BY", Least: 8},
 		{Heading: "CHANGES", Least: 16},
 	}, rows)
-}
-
-// releaseSummary says in one line what a release has changed, or why it has failed.
-func releaseSummary(r api.Release) string {
-	var words []string
-	if r.RollbackTo > 0 {
-		words = append(words, fmt.Sprintf("rollback to %d:", r.RollbackTo))
-	}
-	if len(r.NotUndone) > 0 {
-		words = append(words, "not undone for "+strings.Join(r.NotUndone, ", ")+";")
-	}
-	if r.Error != "" {
-		return strings.Join(append(words, r.FailedComponent+":", r.Error), " ")
-	}
-	for _, c := range r.Changes {
-		words = append(words, changeMarks[c.Kind].sign+c.Component)
-	}
-	return strings.Join(words, " ")
 }
 
 func rollBackApp(ctx context.Context, c *client.Client) error {
@@ -210,7 +195,7 @@ func rollBackApp(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	return runRelease(ctx, c, &pb.StartReleaseRequest{App: app.Name, RollbackTo: new(uint32(number))})
+	return deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app.Name, RollbackTo: new(uint32(number))})
 }
 
 func removeApp(ctx context.Context, c *client.Client) error {
@@ -218,7 +203,7 @@ func removeApp(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	return runRelease(ctx, c, &pb.StartReleaseRequest{App: app.Name, Removal: true})
+	return deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app.Name, Removal: true})
 }
 
 // apps suggests the names of apps.

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/api"
-	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -69,7 +69,7 @@ func grantCapability(ctx context.Context, c *client.Client) error {
 	if len(args) < 2 {
 		return usage.Errorf(c.Context, "%s is missing", []string{"REF", "ID=PERM"}[len(args)])
 	}
-	grants, err := parseGrants(c.Context, args[1:])
+	grants, err := spec.ParseGrants(c.Context, args[1:])
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func revokeCapability(ctx context.Context, c *client.Client) error {
 	for _, word := range args[1:] {
 		req := &pb.RevokeCapabilityRequest{Ref: args[0], CapabilityId: word}
 		if strings.ContainsAny(word, "=:") { // a permission contains a colon, an id doesn't
-			grants, err := parseGrants(c.Context, []string{word})
+			grants, err := spec.ParseGrants(c.Context, []string{word})
 			if err != nil {
 				return err
 			}
@@ -139,17 +139,4 @@ func printGrants(c *client.Client, i *pb.Instance) error {
 	return output.Table(c.IO.Out, []output.Column{
 		{Heading: "CAPABILITY"}, {Heading: "TYPE", Spare: 1}, {Heading: "PERMISSIONS"},
 	}, rows)
-}
-
-// parseGrants parses arguments of the form ID=PERM[,PERM...].
-func parseGrants(c *cli.Context, words []string) ([]*pb.Grant, error) {
-	grants := make([]*pb.Grant, 0, len(words))
-	for _, word := range words {
-		g, err := capability.ParseGrant(word)
-		if err != nil {
-			return nil, usage.Errorf(c, "%s", err)
-		}
-		grants = append(grants, g)
-	}
-	return grants, nil
 }

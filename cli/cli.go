@@ -15,10 +15,12 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/tracing"
@@ -37,7 +39,7 @@ func Main(args []string, stdout, stderr io.Writer, build Build) int {
 	args, err := flags.Tidy(app, client.Flags(), args)
 	if err == nil {
 		flags.KeepTyped(app, args)
-		ignoreVariablesOfRun(app)
+		spec.IgnoreVariablesOfRun(app)
 		err = app.Run(args)
 	}
 	if err == nil {
@@ -86,7 +88,7 @@ func exitCodeOf(e *rpc.Error, mistake bool) int {
 	switch {
 	case mistake:
 		return exit.Usage
-	case e.Details[unsettled] != "":
+	case e.Details[deploy.Unsettled] != "":
 		return exit.Unsettled
 	}
 	return exit.Failed

@@ -10,6 +10,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
@@ -138,7 +139,7 @@ func TestEmptyVariableRemovesTheConstraintsInAnUpdate(t *testing.T) {
 	var changing []string
 	app := tree()
 	app.Command("update").Action = func(c *cli.Context) error {
-		changing = changingFlags(c)
+		changing = spec.ChangingFlags(c)
 		return nil
 	}
 	args, err := flags.Tidy(app, client.Flags(), strings.Fields("wasmatrix update web m.wasm"))

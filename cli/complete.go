@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/upload"
 )
 
 // completer suggests completions for a command line. It derives them from the command tree, so that
@@ -211,7 +212,7 @@ func (c *completer) argument(l *line, current string) proposals {
 		return ask.modules()
 	case word == "MODULE" || word == "[MODULE|FILE]" || word == "[MODULE]":
 		// Suggest hashes only if one was started: nobody picks a hash from a list.
-		if current != "" && (strings.HasPrefix(hashPrefix, current) || strings.HasPrefix(current, hashPrefix)) {
+		if current != "" && (strings.HasPrefix(upload.HashPrefix, current) || strings.HasPrefix(current, upload.HashPrefix)) {
 			return ask.modules()
 		}
 		return proposals{files: "wasm"}

@@ -2,19 +2,15 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
-	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 func deployCommand() *cli.Command {
@@ -43,7 +39,7 @@ func deployCommand() *cli.Command {
 				Usage: "with --plan, exit with 3 if there are differences",
 			},
 			&cli.BoolFlag{Name: "build", EnvVars: flags.Env("build"), Usage: "run the build commands first"},
-		}, variableFlags()...)...),
+		}, deploy.VariableFlags()...)...),
 		Action: client.Action(client.Interruptible(deployApp)),
 	}
 }
@@ -55,65 +51,30 @@ func deployApp(ctx context.Context, c *client.Client) error {
 	case c.Bool("exit-code") && !c.Bool("plan"):
 		return usage.Errorf(c.Context, "--exit-code needs --plan")
 	}
-	a, err := readApp(c.Context, findAppFile(c.Args().First()))
+	a, err := deploy.Read(c.Context, deploy.Find(c.Args().First()))
 	if err != nil {
 		return err
 	}
 	if c.Bool("build") {
-		for _, component := range a.builders() {
-			if err := a.build(ctx, component, c.IO.Err); err != nil {
+		for _, component := range a.Builders() {
+			if err := a.Build(ctx, component, c.IO.Err); err != nil {
 				return err
 			}
 		}
-	} else if len(a.unused) > 0 {
-		c.IO.Remark("--set %s: the app file has no such variable", strings.Join(a.unused, ", "))
+	} else if len(a.Unused) > 0 {
+		c.IO.Remark("--set %s: the app file has no such variable", strings.Join(a.Unused, ", "))
 	}
-	resolved, err := resolveApp(ctx, c, a)
+	resolved, err := deploy.Resolve(ctx, c, a)
 	if err != nil {
 		return err
 	}
-	defer resolved.close()
+	defer resolved.Close()
 	if c.Bool("plan") {
-		return planRelease(ctx, c, &pb.PlanReleaseRequest{App: a.App, Components: resolved.components})
+		return deploy.Plan(ctx, c, &pb.PlanReleaseRequest{App: a.App, Components: resolved.Components})
 	}
-	holders, err := resolved.upload(ctx, c)
+	holders, err := resolved.Upload(ctx, c)
 	if err != nil {
 		return err
 	}
-	return runRelease(ctx, c, &pb.StartReleaseRequest{App: a.App, Components: resolved.components, ModuleNodeIds: holders})
-}
-
-// planned is the JSON output of deploy --plan.
-type planned struct {
-	App     string       `json:"app"`
-	Changed bool         `json:"changed"`
-	Changes []api.Change `json:"changes"`
-	Fits    bool         `json:"fits"`
-}
-
-// planRelease prints what a deploy would change. It returns an error if that doesn't fit.
-func planRelease(ctx context.Context, c *client.Client, req *pb.PlanReleaseRequest) error {
-	resp, err := client.Ask(ctx, c, c.Apps.PlanRelease, req)
-	if err != nil {
-		return err
-	}
-	r, fits := resp.GetRelease(), resp.GetMisfit() == ""
-	switch {
-	case c.IO.JSON:
-		err = output.JSON(c.IO.Out, planned{req.GetApp(), r != nil, api.FromRelease(r).Changes, fits})
-	case r == nil:
-		_, err = fmt.Fprintf(c.IO.Out, "%s runs like this already.\n", req.GetApp())
-	case fits:
-		_, err = fmt.Fprintf(c.IO.Out, "%sThis would be release %d of %s. Everything fits.\n",
-			changeLines(output.ScreenOf(c.IO.Out), r), r.GetNumber(), r.GetApp())
-	default:
-		_, err = fmt.Fprint(c.IO.Out, changeLines(output.ScreenOf(c.IO.Out), r))
-	}
-	switch {
-	case !fits:
-		return rpc.Errorf(rpc.ResourceExhausted, "%s", resp.GetMisfit())
-	case err == nil && r != nil && c.Bool("exit-code"):
-		return &exit.Error{Code: exit.Different}
-	}
-	return err
+	return deploy.Release(ctx, c, &pb.StartReleaseRequest{App: a.App, Components: resolved.Components, ModuleNodeIds: holders})
 }

@@ -21,10 +21,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/node"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -70,7 +72,7 @@ func devCommand(build Build) *cli.Command {
 				Name: "log-level", Value: "error", EnvVars: flags.Env("log-level"),
 				Usage: "minimum log `LEVEL` of the nodes: debug, info, warn or error",
 			},
-		}, variableFlags(), specFlags()),
+		}, deploy.VariableFlags(), spec.Flags()),
 		Action: func(c *cli.Context) error { return runDev(c, build) },
 	}
 }

@@ -17,8 +17,11 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/launch"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -36,7 +39,7 @@ type devApp struct {
 	ingress string // where the cluster receives HTTP requests
 	page    *failurePage
 
-	app       *appSource // the last valid content of the file
+	app       *deploy.Source // the last valid content of the file
 	files     scanner
 	built     map[string]contents // by build command: its sources when it last succeeded
 	routes    []*pb.HTTPRoute     // those whose URLs were printed
@@ -48,7 +51,7 @@ type devApp struct {
 // returns nil if there is none.
 func newDevApp(c *client.Client) (*devApp, error) {
 	given := c.Args().First()
-	path := findAppFile(given)
+	path := deploy.Find(given)
 	if ext := filepath.Ext(path); ext != ".yaml" && ext != ".yml" || c.String("static") != "" {
 		return nil, nil
 	}
@@ -58,12 +61,12 @@ func newDevApp(c *client.Client) (*devApp, error) {
 	if c.Args().Len() > 1 {
 		return nil, usage.Errorf(c.Context, "unexpected argument %q; flags come before the app file", c.Args().Get(1))
 	}
-	for _, f := range specFlags() {
+	for _, f := range spec.Flags() {
 		if name := f.Names()[0]; flags.IsTyped(c.App, name) {
 			return nil, usage.Errorf(c.Context, "--%s needs a MODULE; the settings of an app are in %s", name, path)
 		}
 	}
-	app, err := readApp(c.Context, path)
+	app, err := deploy.Read(c.Context, path)
 	return &devApp{client: c, path: path, app: app, files: scanner{}, built: map[string]contents{}}, err
 }
 
@@ -107,7 +110,7 @@ func (d *devApp) run(ctx context.Context) error {
 // were before that. So no change is lost while it works.
 func (d *devApp) reload(ctx context.Context, seen contents) error {
 	err := d.readFile(ctx)
-	for _, c := range d.app.builders() {
+	for _, c := range d.app.Builders() {
 		sources := d.scanSources(c)
 		if err == nil {
 			sources, err = d.build(ctx, c, sources)
@@ -130,16 +133,16 @@ func addNew(seen, more contents) {
 }
 
 func (d *devApp) readFile(ctx context.Context) error {
-	app, err := readApp(d.client.Context, d.path)
+	app, err := deploy.Read(d.client.Context, d.path)
 	if err != nil {
 		return err
 	}
 	if app.App != d.app.App { // the old name holds the routes
-		if _, _, err := carryOutRelease(ctx, d.client, &pb.StartReleaseRequest{App: d.app.App, Removal: true}); err != nil {
+		if _, _, err := deploy.CarryOutRelease(ctx, d.client, &pb.StartReleaseRequest{App: d.app.App, Removal: true}); err != nil {
 			return err
 		}
 	}
-	if !maps.Equal(app.variables, d.app.variables) {
+	if !maps.Equal(app.Variables, d.app.Variables) {
 		clear(d.built)
 	}
 	d.app = app
@@ -154,7 +157,7 @@ func (d *devApp) build(ctx context.Context, c appfile.Component, sources content
 		return sources, nil
 	}
 	for _, path := range c.Get("watch").Words {
-		if _, err := os.Stat(d.app.local(path)); err != nil {
+		if _, err := os.Stat(d.app.Local(path)); err != nil {
 			d.client.IO.Note("%s: watch takes files and directories: %s", c.Get("watch").Place, err)
 		}
 	}
@@ -166,7 +169,7 @@ func (d *devApp) build(ctx context.Context, c appfile.Component, sources content
 			break
 		}
 		failure := &buildError{}
-		if err = d.app.build(ctx, c, io.MultiWriter(d.client.IO.Err, failure)); err != nil {
+		if err = d.app.Build(ctx, c, io.MultiWriter(d.client.IO.Err, failure)); err != nil {
 			failure.error, err = err, failure
 		}
 		now := d.scanSources(c)
@@ -179,29 +182,29 @@ func (d *devApp) build(ctx context.Context, c appfile.Component, sources content
 }
 
 func (d *devApp) deploy(ctx context.Context) error {
-	resolved, err := resolveApp(ctx, d.client, d.app)
+	resolved, err := deploy.Resolve(ctx, d.client, d.app)
 	if err != nil {
 		return err
 	}
-	defer resolved.close()
-	if err := d.setSecrets(ctx, resolved.components); err != nil {
+	defer resolved.Close()
+	if err := d.setSecrets(ctx, resolved.Components); err != nil {
 		return err
 	}
-	holders, err := resolved.upload(ctx, d.client)
+	holders, err := resolved.Upload(ctx, d.client)
 	if err != nil {
 		return err
 	}
-	r, changed, err := carryOutRelease(ctx, d.client,
-		&pb.StartReleaseRequest{App: d.app.App, Components: resolved.components, ModuleNodeIds: holders})
+	r, changed, err := deploy.CarryOutRelease(ctx, d.client,
+		&pb.StartReleaseRequest{App: d.app.App, Components: resolved.Components, ModuleNodeIds: holders})
 	if err != nil {
 		return err
 	}
 	if changed || d.page.shown() {
 		fmt.Fprintf(d.client.IO.Out, "Release %d of %s is running.\n", r.GetNumber(), r.GetApp())
 	}
-	if routes := routesOf(r); fmt.Sprint(routes) != fmt.Sprint(d.routes) {
+	if routes := deploy.RoutesOf(r); fmt.Sprint(routes) != fmt.Sprint(d.routes) {
 		d.routes = routes
-		noteRoutes(d.client, "http://"+d.ingress, routes)
+		launch.NoteRoutes(d.client, "http://"+d.ingress, routes)
 	}
 	return nil
 }
@@ -211,13 +214,13 @@ func (d *devApp) setSecrets(ctx context.Context, components []*pb.Component) err
 	variables := map[string]string{} // by secret
 	for _, c := range components {
 		for variable, name := range c.GetSpec().GetSecrets() {
-			if value, _ := d.app.variable(variable); value != "" || variables[name] == "" {
+			if value, _ := d.app.Variable(variable); value != "" || variables[name] == "" {
 				variables[name] = variable
 			}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
-		value, _ := d.app.variable(variables[name])
+		value, _ := d.app.Variable(variables[name])
 		if value != "" {
 			req := &pb.SetSecretRequest{Name: name, Value: value, Version: uuid.NewString()}
 			if _, err := client.Ask(ctx, d.client, d.client.Secrets.SetSecret, req); err != nil {
@@ -242,7 +245,7 @@ func (d *devApp) hasSecret(ctx context.Context, name string) bool {
 func (d *devApp) awaitChange(ctx context.Context, seen contents) {
 	for last := seen; ctx.Err() == nil; {
 		began, now := time.Now(), d.scanSettings()
-		for _, c := range d.app.builders() {
+		for _, c := range d.app.Builders() {
 			addNew(now, d.scanSources(c))
 		}
 		addNew(now, d.scanArtifacts())
@@ -261,12 +264,12 @@ func (d *devApp) scanSettings() contents {
 }
 
 func (d *devApp) scanSources(c appfile.Component) contents {
-	others := slices.Concat(d.app.artifacts(), d.generated, d.app.absolute([]string{filepath.Base(d.path)}))
-	return d.files.scan(d.app.sources(c.Text("build")), func(path string, entry fs.DirEntry) bool {
+	others := slices.Concat(d.app.Artifacts(), d.generated, d.app.Absolute([]string{filepath.Base(d.path)}))
+	return d.files.scan(d.app.Sources(c.Text("build")), func(path string, entry fs.DirEntry) bool {
 		return noSource(entry) || slices.Contains(others, path)
 	})
 }
 
 func (d *devApp) scanArtifacts() contents {
-	return d.files.scan(d.app.artifacts(), func(_ string, entry fs.DirEntry) bool { return entry.Name() == ".git" })
+	return d.files.scan(d.app.Artifacts(), func(_ string, entry fs.DirEntry) bool { return entry.Name() == ".git" })
 }

@@ -19,8 +19,11 @@ import (
 	"github.com/fsnotify/fsnotify"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/launch"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
+	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/runtime"
@@ -54,21 +57,21 @@ type devModule struct {
 
 // newDevModule returns the module that the command line names.
 func newDevModule(c *client.Client) (*devModule, error) {
-	req, err := runRequest(c.Context)
+	req, err := spec.ForRun(c.Context)
 	if err != nil {
 		return nil, err
 	}
-	if isHash(req.module) || isHashBeginning(req.module) {
-		return nil, usage.Errorf(c.Context, "%s: must be a file; a new cluster has no modules to refer to by hash", req.module)
+	if upload.IsHash(req.Module) || upload.IsHashBeginning(req.Module) {
+		return nil, usage.Errorf(c.Context, "%s: must be a file; a new cluster has no modules to refer to by hash", req.Module)
 	}
-	if req.module == localfile.Stdio {
+	if req.Module == localfile.Stdio {
 		return nil, usage.Errorf(c.Context, "-: must be a file, because dev watches it; `wasmatrix run` also reads standard input")
 	}
-	path, err := filepath.Abs(cmp.Or(req.static, req.module))
+	path, err := filepath.Abs(cmp.Or(req.Static, req.Module))
 	if err != nil {
 		return nil, err
 	}
-	return &devModule{client: c, path: path, static: req.static != "", stop: func() {}}, nil
+	return &devModule{client: c, path: path, static: req.Static != "", stop: func() {}}, nil
 }
 
 // run runs the module until ctx ends. Without --watch it returns an error if the module fails to
@@ -126,12 +129,12 @@ func (d *devModule) run(ctx context.Context) error {
 
 // watchFiles watches the directories of --files, including new ones below them.
 func (d *devModule) watchFiles(w *fsnotify.Watcher) error {
-	directories, err := parseFiles(d.client.Context)
+	directories, err := spec.ParseFiles(d.client.Context)
 	if d.static {
-		directories = append(directories, directory{dir: d.path})
+		directories = append(directories, spec.Directory{Dir: d.path})
 	}
 	for _, in := range directories {
-		err = errors.Join(err, filepath.WalkDir(in.dir, func(path string, entry fs.DirEntry, err error) error {
+		err = errors.Join(err, filepath.WalkDir(in.Dir, func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || !entry.IsDir() {
 				return err
 			}
@@ -148,7 +151,7 @@ func (d *devModule) isInFiles(path string) bool {
 		return filepath.IsLocal(below)
 	}
 	return slices.ContainsFunc(d.client.StringSlice("files"), func(given string) bool {
-		dir, err := filepath.Abs(parseDirectory(given).dir)
+		dir, err := filepath.Abs(spec.ParseDirectory(given).Dir)
 		below, outside := filepath.Rel(dir, path)
 		return err == nil && outside == nil && filepath.IsLocal(below)
 	})
@@ -163,48 +166,48 @@ func (d *devModule) fallback() string {
 
 // replace starts the current content of the file, and then stops the previous module.
 func (d *devModule) replace(ctx context.Context) error {
-	req, err := runRequest(d.client.Context) // generates new instance ids
+	req, err := spec.ForRun(d.client.Context) // generates new instance ids
 	if err != nil {
 		return err
 	}
-	var module []*moduleFile // empty for static files
+	var module []*upload.File // empty for static files
 	if !d.static {
-		file, err := openModule(d.path)
+		file, err := upload.OpenModule(d.path)
 		if err != nil {
 			return err
 		}
 		defer file.Close()
-		module, req.spec.ModuleHash = append(module, file), file.hash
+		module, req.Spec.ModuleHash = append(module, file), file.Hash
 	}
-	if err := d.prepareHTTP(req.spec, module); err != nil {
+	if err := d.prepareHTTP(req.Spec, module); err != nil {
 		return err
 	}
-	if req.spec.Name == "" {
-		req.spec.Name = nameFor(d.path)
+	if req.Spec.Name == "" {
+		req.Spec.Name = upload.NameFor(d.path)
 	}
-	packed, err := packFiles(d.client, req)
+	packed, err := upload.Pack(d.client, req)
 	if err != nil {
 		return err
 	}
-	defer closeAll(packed)
-	content := req.spec.GetModuleHash()
+	defer upload.CloseAll(packed)
+	content := req.Spec.GetModuleHash()
 	for _, p := range packed {
-		content += p.hash
+		content += p.Hash
 	}
 	if content == d.content {
 		return nil
 	}
-	holders, err := ensureAll(ctx, d.client, append(packed, module...))
+	holders, err := upload.EnsureAll(ctx, d.client, append(packed, module...))
 	if err != nil {
 		return err
 	}
 	d.ending.Store(len(d.running) > 0) // the cluster may stop them as soon as others replace them
-	started, failures, err := startInstances(ctx, d.client, req, holders)
+	started, failures, err := launch.Start(ctx, d.client, req, holders)
 	if err == nil {
-		err = failureOf(failures, len(started)+len(failures))
+		err = launch.FailureOf(failures, len(started)+len(failures))
 	}
 	if err == nil {
-		err = crashOf(started)
+		err = launch.CrashOf(started)
 	}
 	if err != nil {
 		d.ending.Store(false)
@@ -216,14 +219,14 @@ func (d *devModule) replace(ctx context.Context) error {
 		}
 		d.finish()
 		d.ending.Store(false)
-		if d.static || strings.HasPrefix(d.content, req.spec.GetModuleHash()) {
+		if d.static || strings.HasPrefix(d.content, req.Spec.GetModuleHash()) {
 			d.client.IO.Note("the files of %s changed; it has the new ones", filepath.Base(d.path))
 		} else {
 			d.client.IO.Note("%s changed; the new module is running", filepath.Base(d.path))
 		}
 	}
 	if d.content == "" {
-		noteRoutes(d.client, "http://"+d.ingress, req.spec.GetHttp())
+		launch.NoteRoutes(d.client, "http://"+d.ingress, req.Spec.GetHttp())
 	}
 	d.content, d.running = content, idsOfInstances(started)
 	d.showAll(ctx, started)
@@ -245,10 +248,10 @@ func (d *devModule) showAll(ctx context.Context, started []*pb.Instance) {
 
 // prepareHTTP lets new instances that serve HTTP requests take over from the running ones. A module
 // that can only handle requests gets all of them if there is no --http, and so do static files.
-func (d *devModule) prepareHTTP(spec *pb.InstanceSpec, module []*moduleFile) error {
+func (d *devModule) prepareHTTP(spec *pb.InstanceSpec, module []*upload.File) error {
 	if len(spec.GetHttp()) == 0 {
 		for _, file := range module {
-			what, err := runtime.Describe(file, file.size)
+			what, err := runtime.Describe(file, file.Size)
 			if err != nil || !what.OnlyHandlesHTTP() {
 				return err
 			}

@@ -83,41 +83,6 @@ func (s scanner) read(path string) bool {
 	return true
 }
 
-// artifacts returns the absolute paths of the modules and directories that an app deploys.
-func (a *appSource) artifacts() (paths []string) {
-	for _, c := range a.Components {
-		paths = slices.Concat(paths, c.Get("module").Words, c.Get("static").Words)
-		for _, given := range c.Get("files").Words {
-			paths = append(paths, parseDirectory(given).dir)
-		}
-	}
-	return a.absolute(paths)
-}
-
-// sources returns the absolute paths whose changes need a build command to run again.
-func (a *appSource) sources(build string) (paths []string) {
-	for _, c := range a.Components {
-		switch watch := c.Get("watch").Words; {
-		case c.Text("build") != build:
-		case watch == nil:
-			paths = append(paths, ".")
-		default:
-			paths = append(paths, watch...)
-		}
-	}
-	return a.absolute(paths)
-}
-
-func (a *appSource) absolute(paths []string) (all []string) {
-	for _, path := range paths {
-		if path, err := filepath.Abs(a.local(path)); err == nil {
-			all = append(all, path)
-		}
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
 // noSource reports whether a file or directory is written by tools or editors, not by people.
 func noSource(entry fs.DirEntry) bool {
 	name := entry.Name()

@@ -3,14 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"errors"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,29 +14,12 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-const (
-	hashPrefix = "sha256:"
-	// maxModule is the maximum size of a module.
-	maxModule = 256 << 20
-	// leastDigits is the minimum length of an abbreviated hash, so that a typo doesn't run another
-	// module.
-	leastDigits = 4
-	// pushChunk is the number of module bytes in one message.
-	pushChunk = 256 << 10
-	// pushRate is the slowest network speed that a push allows for, in bytes per second. --timeout
-	// is extended by the time that the module takes at this speed.
-	pushRate = 1 << 20
-)
-
-var hashPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
-
-func isHash(s string) bool { return hashPattern.MatchString(s) }
 
 func moduleCommand() *cli.Command {
 	return &cli.Command{
@@ -95,12 +71,12 @@ func pushModule(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	file, err := openModule(args[0])
+	file, err := upload.OpenModule(args[0])
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	holders, err := pushFile(ctx, c, file)
+	holders, err := upload.Push(ctx, c, file)
 	if err != nil {
 		return err
 	}
@@ -109,144 +85,10 @@ func pushModule(ctx context.Context, c *client.Client) error {
 			ModuleHash string   `json:"module_hash"`
 			SizeBytes  int64    `json:"size_bytes"`
 			NodeIDs    []string `json:"node_ids"`
-		}{file.hash, file.size, append([]string{}, holders...)})
+		}{file.Hash, file.Size, append([]string{}, holders...)})
 	}
-	_, err = fmt.Fprintf(c.IO.Out, "%s  %s, on %d nodes\n", file.hash, output.Size(uint64(file.size)), len(holders))
+	_, err = fmt.Fprintf(c.IO.Out, "%s  %s, on %d nodes\n", file.Hash, output.Size(uint64(file.Size)), len(holders))
 	return err
-}
-
-// moduleFile is a module on the local disk, or a packed directory.
-type moduleFile struct {
-	*os.File
-
-	hash  string
-	size  int64
-	shown string // its name for the user
-}
-
-// isHashBeginning reports whether s is an abbreviated hash and not the name of an existing file.
-func isHashBeginning(s string) bool {
-	digits, ok := strings.CutPrefix(s, hashPrefix)
-	if !ok || len(digits) < leastDigits || len(digits) >= 64 || strings.Trim(digits, "0123456789abcdef") != "" {
-		return false
-	}
-	_, err := os.Stat(s)
-	return err != nil
-}
-
-// wholeHash returns the hash of the only module in the cluster that starts with beginning.
-func wholeHash(ctx context.Context, c *client.Client, beginning string) (string, error) {
-	resp, err := client.Ask(ctx, c, c.Catalog.ListCatalog, &pb.ListCatalogRequest{})
-	if err != nil {
-		return "", err
-	}
-	var found []string
-	for _, m := range resp.GetModules() {
-		if strings.HasPrefix(m.GetModule().GetModuleHash(), beginning) {
-			found = append(found, m.GetModule().GetModuleHash())
-		}
-	}
-	switch silent := resp.GetSilentNodes(); {
-	case len(found) == 1:
-		return found[0], nil
-	case len(found) > 1:
-		return "", rpc.Errorf(rpc.InvalidRequest, "%q matches %d modules (%s …); give more digits",
-			beginning, len(found), strings.Join(found[:2], ", "))
-	case len(silent) > 0:
-		return "", rpc.Errorf(rpc.ModuleNotFound, "no module starts with %s, but %s did not answer; run `wasmatrix module ls`",
-			beginning, strings.Join(silent, ", "))
-	default:
-		return "", rpc.Errorf(rpc.ModuleNotFound, "no module starts with %s; run `wasmatrix module ls`", beginning)
-	}
-}
-
-// openModule opens a module's file and hashes it.
-func openModule(path string) (_ *moduleFile, err error) {
-	if strings.HasPrefix(path, hashPrefix) {
-		if _, err := os.Stat(path); err != nil {
-			return nil, rpc.Errorf(rpc.InvalidRequest, "%q is not a hash: use sha256: and up to 64 lower-case hex digits", path)
-		}
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "read the module: %w", err)
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, f.Close())
-		}
-	}()
-	if info, err := f.Stat(); err != nil || info.IsDir() {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is a directory, not a WebAssembly module", path)
-	}
-	sum := sha256.New()
-	size, err := io.Copy(sum, io.LimitReader(f, maxModule+1))
-	switch {
-	case err != nil:
-		return nil, rpc.Errorf(rpc.InvalidRequest, "read the module: %w", err)
-	case size == 0:
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is empty, not a WebAssembly module", path)
-	case size > maxModule:
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is larger than %s, the maximum size of a module", path, output.Size(maxModule))
-	}
-	return &moduleFile{File: f, hash: hashPrefix + hex.EncodeToString(sum.Sum(nil)), size: size, shown: filepath.Base(path)}, nil
-}
-
-// ensureFile makes sure that the node at --addr stores a module, and returns the nodes known to
-// have it. If the module was already there, it returns none: then the voters have it too.
-func ensureFile(ctx context.Context, c *client.Client, m *moduleFile) ([]string, error) {
-	stat, err := client.Ask(ctx, c, c.Modules.StatModule, &pb.StatModuleRequest{ModuleHash: m.hash})
-	if err != nil {
-		return nil, err
-	}
-	if stat.GetPresent() {
-		return nil, nil
-	}
-	return pushFile(ctx, c, m)
-}
-
-// pushFile uploads a module and returns the nodes that store it. After an interruption, the node
-// resumes from what it has.
-func pushFile(ctx context.Context, c *client.Client, m *moduleFile) (holders []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout+time.Duration(m.size)*time.Second/pushRate)
-	defer cancel()
-	progress := c.IO.Progress()
-	defer progress.End()
-	err = rpc.Retry(ctx, func(ctx context.Context) error {
-		holders, err = pushOnce(ctx, c, m, progress)
-		return err
-	})
-	return holders, err
-}
-
-func pushOnce(ctx context.Context, c *client.Client, m *moduleFile, progress *output.Progress) ([]string, error) {
-	if _, err := m.Seek(0, io.SeekStart); err != nil {
-		return nil, fmt.Errorf("read the module: %w", err)
-	}
-	stream, err := c.Modules.PushModule(ctx)
-	if err != nil {
-		return nil, err
-	}
-	message := &pb.PushModuleRequest{ModuleHash: m.hash, SizeBytes: uint64(m.size)}
-	for left := m.size; left > 0; {
-		chunk := make([]byte, min(left, pushChunk)) // gRPC may keep a reference
-		if _, err := io.ReadFull(m, chunk); err != nil {
-			return nil, rpc.Errorf(rpc.InvalidRequest, "read the module, which changed during the upload: %w", err)
-		}
-		left -= int64(len(chunk))
-		message.Chunk = chunk
-		if err := stream.Send(message); errors.Is(err, io.EOF) {
-			break // the node has already answered: it has all it needs, or failed
-		} else if err != nil {
-			return nil, err
-		}
-		message = &pb.PushModuleRequest{}
-		sent := m.size - left
-		progress.Show("pushing %s: %s of %s (%d%%)",
-			m.shown, output.Size(uint64(sent)), output.Size(uint64(m.size)), 100*sent/m.size)
-	}
-	resp, err := stream.CloseAndRecv()
-	return resp.GetNodeIds(), err
 }
 
 func listModules(ctx context.Context, c *client.Client) error {
@@ -279,7 +121,7 @@ func inspectModule(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	hash, err := wholeHash(ctx, c, hashPrefix+strings.TrimPrefix(args[0], hashPrefix))
+	hash, err := upload.WholeHash(ctx, c, upload.HashPrefix+strings.TrimPrefix(args[0], upload.HashPrefix))
 	if err != nil {
 		return err
 	}

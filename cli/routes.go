@@ -16,46 +16,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// httpFlags returns the flags for instances that serve HTTP requests.
-func httpFlags() []cli.Flag {
-	return []cli.Flag{
-		&cli.StringSliceFlag{
-			Name: "http", EnvVars: flags.Env("http"),
-			Usage: "serve HTTP requests for this `[HOST]/PATH` and all paths below it, on the --ingress-port of every node; repeatable",
-		},
-		&cli.BoolFlag{
-			Name: "http-reuse", EnvVars: flags.Env("http-reuse"),
-			Usage: "let a guest answer one HTTP request after another, instead of a fresh one for each",
-		},
-		&cli.StringFlag{
-			Name: "http-check", EnvVars: flags.Env("http-check"),
-			Usage: "send a new instance requests once this `PATH` answers with a status of 2xx or 3xx; fail after a minute",
-		},
-	}
-}
-
-// readRoutes copies the routes of --http into a spec.
-func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
-	spec.HttpReuse, spec.HttpCheck = c.Bool("http-reuse"), c.String("http-check")
-	for _, text := range c.StringSlice("http") {
-		host, path, found := strings.Cut(text, "/")
-		if !found {
-			return usage.Errorf(c, "--http %q: must be [HOST]/PATH, for example /api or example.com/api", text)
-		}
-		spec.Http = append(spec.Http, &pb.HTTPRoute{Host: host, Path: "/" + path})
-	}
-	if len(spec.GetHttp()) == 0 {
-		return nil
-	}
-	for _, flag := range []string{"restart", "max-retries", "backoff", "on-partition"} {
-		if c.IsSet(flag) {
-			return usage.Errorf(c, "--%s can't be used with --http, because the cluster starts guests for requests", flag)
-		}
-	}
-	spec.RestartPolicy = nil // the cluster chooses it
-	return nil
-}
-
 func routesCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "routes",

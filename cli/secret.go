@@ -67,20 +67,6 @@ func secretCommand() *cli.Command {
 	}
 }
 
-func secretFlag() cli.Flag {
-	return &cli.StringSliceFlag{
-		Name: "secret", EnvVars: flags.Env("secret"),
-		Usage: "give the guest a secret as an environment variable, as `VARIABLE=NAME`; repeatable; see wasmatrix secret set --help",
-	}
-}
-
-// readSecrets copies --secret into a spec. An empty value stands for none, so that an update can
-// remove the last one.
-func readSecrets(c *cli.Context, spec *pb.InstanceSpec) (err error) {
-	spec.Secrets, err = flags.Pairs(c, "secret", flags.SplitCommas(c.StringSlice("secret")))
-	return err
-}
-
 func setSecret(ctx context.Context, c *client.Client) error {
 	name := c.Args().First()
 	switch { // these errors quote nothing, because it may be the value

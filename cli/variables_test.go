@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
 )
 
 // Templates of services and CI jobs leave variables empty. The library reads that as one empty
@@ -21,7 +22,7 @@ func TestEmptyVariablesOfListsAreIgnored(t *testing.T) {
 	}
 	app := tree()
 	app.Command("run").Action = func(c *cli.Context) error {
-		_, err := runRequest(c)
+		_, err := spec.ForRun(c)
 		return err
 	}
 	args, err := flags.Tidy(app, client.Flags(), strings.Fields("wasmatrix run m.wasm"))

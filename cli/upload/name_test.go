@@ -1,4 +1,4 @@
-package cli
+package upload
 
 import (
 	"strings"
@@ -9,10 +9,10 @@ func TestDefaultNameComesFromTheFile(t *testing.T) {
 	for module, want := range map[string]string{
 		"ticker.wasm": "ticker", "/a/b/my app.v2.wasm": "my-app.v2", "x": "x", ".wasm": "module", "…": "module",
 		strings.Repeat("n", 70) + ".wasm":        strings.Repeat("n", 64),
-		hashPrefix + strings.Repeat("0a", 32):    "module-0a0a0a0a0a0a",
+		HashPrefix + strings.Repeat("0a", 32):    "module-0a0a0a0a0a0a",
 		"01930000-0000-7000-8000-000000000001.w": "01930000-0000-7000-8000-000000000001",
 	} {
-		if got := nameFor(module); got != want {
+		if got := NameFor(module); got != want {
 			t.Errorf("%q is called %q, want %q", module, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package cli
+package deploy
 
 import (
 	"errors"
@@ -14,25 +14,27 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
+	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// A component of an app file is read like a command line of run. So a new flag in specFlags is also
-// a setting of app files, and part of their schema.
+// A component of an app file is read like a command line of run. So a new flag in spec.Flags is
+// also a setting of app files, and part of their schema.
 
 // flagMention matches the name of a flag in a text.
 var flagMention = regexp.MustCompile(`(^|[\s(])--([a-z][a-z-]*)`)
 
-// appSettings returns the keys that a component may have.
-func appSettings() []appfile.Setting {
+// Settings returns the keys that a component may have.
+func Settings() []appfile.Setting {
 	all := []appfile.Setting{
 		{Name: "module", Help: "a .wasm file, or the hash of a module in the cluster"},
 		{Name: "args", Kind: appfile.Arguments, Help: "arguments for the guest"},
 		{Name: "build", Kind: appfile.Script, Help: "a shell command that builds the component, for deploy --build and dev"},
 		{Name: "watch", Kind: appfile.List, Help: "files and directories whose changes make dev run build; by default, all"},
 	}
-	for _, f := range specFlags() {
+	for _, f := range spec.Flags() {
 		if f.Names()[0] != "name" {
 			all = append(all, settingOf(f))
 		}
@@ -65,7 +67,7 @@ func settingOf(f cli.Flag) appfile.Setting {
 func asSettings(text string) string {
 	text = strings.ReplaceAll(text, "such as --http /", "such as http: /")
 	return flagMention.ReplaceAllStringFunc(text, func(mention string) string {
-		if before, name, _ := strings.Cut(mention, "--"); flags.Find(specFlags(), name) != nil {
+		if before, name, _ := strings.Cut(mention, "--"); flags.Find(spec.Flags(), name) != nil {
 			return before + name
 		}
 		return mention
@@ -76,16 +78,16 @@ func asSettings(text string) string {
 type appComponent struct {
 	appfile.Component
 
-	request *startRequest
+	request *spec.Request
 	count   uint32
 }
 
 func (c appComponent) message() *pb.Component {
-	return &pb.Component{Name: c.Name, Spec: c.request.spec, Count: c.count}
+	return &pb.Component{Name: c.Name, Spec: c.request.Spec, Count: c.count}
 }
 
 // component converts and checks the settings of a component. Remarks about them go to notes.
-func (a *appSource) component(from appfile.Component, notes io.Writer) (c appComponent, err error) {
+func (a *Source) component(from appfile.Component, notes io.Writer) (c appComponent, err error) {
 	flags, err := a.flagsOf(from, notes)
 	if err != nil {
 		return c, err
@@ -98,8 +100,8 @@ func (a *appSource) component(from appfile.Component, notes io.Writer) (c appCom
 	case len(words) == 0:
 		return c, errors.New("add `module: FILE`, or `static: DIR` to serve files")
 	default:
-		if !strings.HasPrefix(words[0], hashPrefix) {
-			words[0] = a.local(words[0])
+		if !strings.HasPrefix(words[0], upload.HashPrefix) {
+			words[0] = a.Local(words[0])
 		}
 		words = slices.Concat(words, []string{"--"}, args)
 	}
@@ -107,26 +109,26 @@ func (a *appSource) component(from appfile.Component, notes io.Writer) (c appCom
 	if count < 0 || count > fact.MaxCount {
 		return c, fmt.Errorf("--count %d: must be between 0 and %d", count, fact.MaxCount)
 	}
-	req, err := specRequest(flags, "deploy", words)
+	req, err := spec.Read(flags, "deploy", words)
 	if err != nil {
 		return c, err
 	}
-	req.timeless = true // another checkout of the same files changes nothing
-	req.spec.Name = fact.ComponentName(a.App, from.Name)
-	req.spec.ModuleHash = hashPrefix + strings.Repeat("0", 64) // until the module is read
-	return appComponent{from, req, uint32(count)}, fact.ValidateSpec(fact.WithDefaults(req.spec))
+	req.Timeless = true // another checkout of the same files changes nothing
+	req.Spec.Name = fact.ComponentName(a.App, from.Name)
+	req.Spec.ModuleHash = upload.HashPrefix + strings.Repeat("0", 64) // until the module is read
+	return appComponent{from, req, uint32(count)}, fact.ValidateSpec(fact.WithDefaults(req.Spec))
 }
 
 // flagsOf returns the settings of a component as flags. Unlike a command line, they don't depend on
 // the working directory or on variables such as WASMATRIX_MEMORY.
-func (a *appSource) flagsOf(c appfile.Component, notes io.Writer) (*cli.Context, error) {
+func (a *Source) flagsOf(c appfile.Component, notes io.Writer) (*cli.Context, error) {
 	set := flag.NewFlagSet(c.Name, flag.ContinueOnError)
-	for _, f := range specFlags() {
+	for _, f := range spec.Flags() {
 		name := f.Names()[0]
 		words := slices.Clone(c.Get(name).Words)
 		for n, word := range words {
 			if strings.HasPrefix(flags.ValueName(f), "DIR") {
-				words[n] = a.local(word)
+				words[n] = a.Local(word)
 			}
 			if key, value, _ := strings.Cut(word, "="); name == "env" && strings.HasPrefix(value, "@") {
 				words[n] = key + "=@" + value // it is text, not the name of a file
@@ -154,8 +156,8 @@ func (a *appSource) flagsOf(c appfile.Component, notes io.Writer) (*cli.Context,
 	return cli.NewContext(&cli.App{ErrWriter: notes}, set, nil), nil
 }
 
-// local returns where a path of the app file is.
-func (a *appSource) local(path string) string {
+// Local returns where a path of the app file is.
+func (a *Source) Local(path string) string {
 	if a.dir == "." || filepath.IsAbs(path) {
 		return path
 	}
@@ -164,7 +166,7 @@ func (a *appSource) local(path string) string {
 
 // blame returns the error of a component with the place of the setting that causes it. That is the
 // first one that the error names, or else one without which the error is another.
-func (a *appSource) blame(c appfile.Component, err error) appfile.Problem {
+func (a *Source) blame(c appfile.Component, err error) appfile.Problem {
 	problem := appfile.Problem{Place: c.Place, Message: fmt.Sprintf("component %s: %s", c.Name, asSettings(err.Error()))}
 	for _, mention := range flagMention.FindAllStringSubmatch(err.Error(), -1) {
 		if v := c.Get(mention[2]); v.Words != nil {

@@ -1,4 +1,4 @@
-package cli
+package deploy
 
 import (
 	"context"
@@ -18,8 +18,8 @@ import (
 // has left in the background may keep its output open.
 const buildRest = 2 * time.Second
 
-// builders returns the first component with each build command, in the order of the file.
-func (a *appSource) builders() (all []appfile.Component) {
+// Builders returns the first component with each build command, in the order of the file.
+func (a *Source) Builders() (all []appfile.Component) {
 	for _, c := range a.Components {
 		same := func(other appfile.Component) bool { return other.Text("build") == c.Text("build") }
 		if c.Text("build") != "" && !slices.ContainsFunc(all, same) {
@@ -29,13 +29,13 @@ func (a *appSource) builders() (all []appfile.Component) {
 	return all
 }
 
-// build runs the build command of a component in the directory of the app file.
-func (a *appSource) build(ctx context.Context, c appfile.Component, out io.Writer) error {
+// Build runs the build command of a component in the directory of the app file.
+func (a *Source) Build(ctx context.Context, c appfile.Component, out io.Writer) error {
 	fmt.Fprintf(out, "building %s: %s\n", c.Name, output.Clean(c.Text("build")))
 	cmd := shellCommand(ctx, c.Text("build"))
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = a.dir, out, out, buildRest
 	cmd.Env = cmd.Environ()
-	for name, value := range a.variables {
+	for name, value := range a.Variables {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {

@@ -1,4 +1,4 @@
-package cli
+package deploy
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -46,7 +47,7 @@ func changeLines(out output.Screen, r *pb.Release) string {
 // difference describes how a field of a spec changes. before is nil if the release has ended.
 func difference(path string, before, after *pb.InstanceSpec) string {
 	name := path
-	for flag, field := range fieldsOf {
+	for flag, field := range spec.FieldsOf {
 		if key, ok := strings.CutPrefix(path, field+"."); ok {
 			name = flag + " " + key
 		} else if path == field {
@@ -109,4 +110,22 @@ func fieldText(m protoreflect.Message, path string) string {
 		return output.Size(m.Get(f).Uint())
 	}
 	return m.Get(f).String()
+}
+
+// ReleaseSummary says in one line what a release has changed, or why it has failed.
+func ReleaseSummary(r api.Release) string {
+	var words []string
+	if r.RollbackTo > 0 {
+		words = append(words, fmt.Sprintf("rollback to %d:", r.RollbackTo))
+	}
+	if len(r.NotUndone) > 0 {
+		words = append(words, "not undone for "+strings.Join(r.NotUndone, ", ")+";")
+	}
+	if r.Error != "" {
+		return strings.Join(append(words, r.FailedComponent+":", r.Error), " ")
+	}
+	for _, c := range r.Changes {
+		words = append(words, changeMarks[c.Kind].sign+c.Component)
+	}
+	return strings.Join(words, " ")
 }

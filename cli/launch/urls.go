@@ -1,4 +1,4 @@
-package cli
+package launch
 
 import (
 	"context"
@@ -15,14 +15,14 @@ func noteURLs(ctx context.Context, c *client.Client, started []*pb.Instance) {
 	if c.IO.JSON || len(started) == 0 {
 		return
 	}
-	for _, u := range urlsOf(ctx, c, started[0].GetSpec().GetHttp(), started[0].GetNodeId()) {
+	for _, u := range URLsOf(ctx, c, started[0].GetSpec().GetHttp(), started[0].GetNodeId()) {
 		c.IO.Note("serving %s", u)
 	}
 }
 
-// urlsOf returns the URLs of routes. Any node takes requests; the one that the user talks to comes
+// URLsOf returns the URLs of routes. Any node takes requests; the one that the user talks to comes
 // first, and then the given one.
-func urlsOf(ctx context.Context, c *client.Client, routes []*pb.HTTPRoute, nodeID string) []string {
+func URLsOf(ctx context.Context, c *client.Client, routes []*pb.HTTPRoute, nodeID string) []string {
 	if len(routes) == 0 {
 		return nil
 	}
@@ -50,8 +50,8 @@ func urlsOf(ctx context.Context, c *client.Client, routes []*pb.HTTPRoute, nodeI
 	return urlsAt(c, node.GetIngressUrl(), routes)
 }
 
-// noteRoutes prints the URLs of routes on a node that receives requests at a URL.
-func noteRoutes(c *client.Client, ingress string, routes []*pb.HTTPRoute) {
+// NoteRoutes prints the URLs of routes on a node that receives requests at a URL.
+func NoteRoutes(c *client.Client, ingress string, routes []*pb.HTTPRoute) {
 	for _, u := range urlsAt(c, ingress, routes) {
 		c.IO.Note("serving %s", u)
 	}

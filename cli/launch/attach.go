@@ -1,4 +1,4 @@
-package cli
+package launch
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -21,22 +22,22 @@ import (
 
 // runAttached starts the instances, shows their output, and returns when all have ended. A signal
 // stops them, and so does a reader that closes the pipe of stdout.
-func runAttached(ctx context.Context, c *client.Client, req *startRequest) error {
-	if len(req.ids) > logs.MaxOutputs {
-		return usage.Errorf(c.Context, "--attach shows at most %d instances, not %d", logs.MaxOutputs, len(req.ids))
+func runAttached(ctx context.Context, c *client.Client, req *spec.Request) error {
+	if len(req.IDs) > logs.MaxOutputs {
+		return usage.Errorf(c.Context, "--attach shows at most %d instances, not %d", logs.MaxOutputs, len(req.IDs))
 	}
 	signaled, release := exit.UntilEnded(ctx, syscall.SIGPIPE)
 	defer release()
-	ids := slices.Clone(req.ids)
+	ids := slices.Clone(req.IDs)
 	started, failures, err := uploadAndStart(signaled, c, req)
 	if ended := exit.Of(signaled); ended != nil {
-		if req.asked {
+		if req.Asked {
 			stopAll(ctx, c, ids)
 		}
 		return ended
 	}
 	if err == nil && len(started) == 0 {
-		err = failureOf(failures, len(ids))
+		err = FailureOf(failures, len(ids))
 	}
 	if err != nil {
 		return err
@@ -70,7 +71,7 @@ func runAttached(ctx context.Context, c *client.Client, req *startRequest) error
 	case err != nil:
 		return err
 	}
-	return failureOf(failures, len(ids))
+	return FailureOf(failures, len(ids))
 }
 
 // stopAtOnce is how many instances are stopped at the same time.

@@ -1,4 +1,4 @@
-package cli
+package launch
 
 import (
 	"fmt"
@@ -35,8 +35,8 @@ func withIDs(err error, ids []string) error {
 	return e
 }
 
-// failureOf combines the errors of several starts. The most frequent one becomes the message.
-func failureOf(failures []*pb.StartFailure, asked int) error {
+// FailureOf combines the errors of several starts. The most frequent one becomes the message.
+func FailureOf(failures []*pb.StartFailure, asked int) error {
 	if len(failures) == 0 {
 		return nil
 	}
@@ -63,8 +63,8 @@ func failureOf(failures []*pb.StartFailure, asked int) error {
 	return e
 }
 
-// crashOf returns an error if an instance has already crashed.
-func crashOf(started []*pb.Instance) error {
+// CrashOf returns an error if an instance has already crashed.
+func CrashOf(started []*pb.Instance) error {
 	var crashed []*pb.Instance
 	for _, i := range started {
 		if i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_CRASHED {

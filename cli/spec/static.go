@@ -1,4 +1,4 @@
-package cli
+package spec
 
 import (
 	"os"
@@ -13,8 +13,8 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// guestFields are the paths of a spec that an update to static files clears.
-var guestFields = []string{"args", "env", "secrets", "grants", "files", "http_reuse"}
+// GuestFields are the paths of a spec that an update to static files clears.
+var GuestFields = []string{"args", "env", "secrets", "grants", "files", "http_reuse"}
 
 func staticFlags() []cli.Flag {
 	return []cli.Flag{

@@ -1,4 +1,4 @@
-package cli
+package deploy
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/launch"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -22,9 +23,9 @@ import (
 const (
 	// busyAgain is the pause before a release is requested again while another one is in progress.
 	busyAgain = time.Second
-	// unsettled is the detail of an error after which an app may run neither as before nor as
+	// Unsettled is the detail of an error after which an app may run neither as before nor as
 	// requested.
-	unsettled = "unsettled"
+	Unsettled = "unsettled"
 )
 
 // released is the JSON output of deploy, app rollback and app rm.
@@ -35,18 +36,18 @@ type released struct {
 	URLs    []string `json:"urls"`
 }
 
-// runRelease has the cluster carry out a release, and prints the result. If the node at --addr
+// Release has the cluster carry out a release, and prints the result. If the node at --addr
 // fails meanwhile, it asks the others.
-func runRelease(ctx context.Context, c *client.Client, req *pb.StartReleaseRequest) error {
+func Release(ctx context.Context, c *client.Client, req *pb.StartReleaseRequest) error {
 	return c.WithFailover(ctx, func(ctx context.Context, c *client.Client) error {
-		r, changed, err := carryOutRelease(ctx, c, req)
+		r, changed, err := CarryOutRelease(ctx, c, req)
 		if err != nil {
 			return err
 		}
 		if req.RollbackTo != nil && len(r.GetRevoked()) > 0 {
 			c.IO.Remark("these permissions stay revoked until a deploy grants them: %s", strings.Join(r.GetRevoked(), ", "))
 		}
-		urls := urlsOf(ctx, c, routesOf(r), "")
+		urls := launch.URLsOf(ctx, c, RoutesOf(r), "")
 		if c.IO.JSON {
 			return output.JSON(c.IO.Out, released{api.FromRelease(r), changed, append([]string{}, urls...)})
 		}
@@ -64,7 +65,8 @@ func runRelease(ctx context.Context, c *client.Client, req *pb.StartReleaseReque
 	})
 }
 
-func routesOf(r *pb.Release) (routes []*pb.HTTPRoute) {
+// RoutesOf returns the routes of the components that have instances.
+func RoutesOf(r *pb.Release) (routes []*pb.HTTPRoute) {
 	for _, component := range r.GetComponents() {
 		if component.GetCount() > 0 {
 			routes = append(routes, component.GetSpec().GetHttp()...)
@@ -73,9 +75,9 @@ func routesOf(r *pb.Release) (routes []*pb.HTTPRoute) {
 	return routes
 }
 
-// carryOutRelease starts a release, prints its changes, and waits for its end. If there is nothing
+// CarryOutRelease starts a release, prints its changes, and waits for its end. If there is nothing
 // to change, it returns the current release.
-func carryOutRelease(
+func CarryOutRelease(
 	ctx context.Context, c *client.Client, req *pb.StartReleaseRequest,
 ) (r *pb.Release, changed bool, err error) {
 	id, err := uuid.NewV7()
@@ -172,7 +174,7 @@ func unknownResult(ctx context.Context, c *client.Client, app string, err error)
 		c.IO.Remark("%s", advice)
 	}
 	e := rpc.FromError(err)
-	return rpc.Errorf(e.Code, "%s; %s", e.Message, advice).With(unsettled, "true")
+	return rpc.Errorf(e.Code, "%s; %s", e.Message, advice).With(Unsettled, "true")
 }
 
 // releaseFailure returns why a release has failed.
@@ -180,7 +182,7 @@ func releaseFailure(r *pb.Release) error {
 	f, outcome := r.GetFailure(), "was undone"
 	if r.GetRemoval() {
 		return rpc.Errorf(rpc.Code(f.GetErrorCode()), "%s is only partly stopped: component %s: %s; try again",
-			r.GetApp(), r.GetFailedComponent(), f.GetMessage()).With(unsettled, "true")
+			r.GetApp(), r.GetFailedComponent(), f.GetMessage()).With(Unsettled, "true")
 	}
 	if len(r.GetNotUndone()) > 0 {
 		outcome = "could not be undone for " + strings.Join(r.GetNotUndone(), ", ")
@@ -189,7 +191,7 @@ func releaseFailure(r *pb.Release) error {
 		r.GetNumber(), r.GetApp(), outcome, r.GetFailedComponent(), asSettings(f.GetMessage())).
 		With("release", fmt.Sprint(r.GetNumber())).With("component", r.GetFailedComponent()).With("instance_id", f.GetInstanceId())
 	if len(r.GetNotUndone()) > 0 {
-		return e.With(unsettled, "true")
+		return e.With(Unsettled, "true")
 	}
 	return e
 }

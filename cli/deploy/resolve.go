@@ -1,0 +1,112 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+
+	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/upload"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// Resolved is an app with hashes in place of file names.
+type Resolved struct {
+	Components []*pb.Component
+	modules    map[string]*upload.File // by path
+	packed     []*upload.File
+}
+
+// Resolve checks the components of an app, and reads their modules and files. The caller must
+// close the result.
+func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err error) {
+	r := &Resolved{modules: map[string]*upload.File{}}
+	defer func() {
+		if err != nil {
+			r.Close()
+		}
+	}()
+	var problems appfile.Problems
+	for _, from := range a.Components {
+		one, err := a.component(from, c.IO.Err)
+		if err != nil {
+			problems = append(problems, a.blame(from, err))
+			continue
+		}
+		switch err := r.add(ctx, c, one); {
+		case err == nil:
+		case rpc.CodeOf(err) == rpc.InvalidRequest, rpc.CodeOf(err) == rpc.ModuleNotFound:
+			if errors.Is(err, fs.ErrNotExist) && from.Text("build") != "" && c.Command.Name == "deploy" && !c.Bool("build") {
+				err = fmt.Errorf("%w; to build it, add --build", err)
+			}
+			problems = append(problems, appfile.Problem{
+				Place: from.Get("module").Place, Message: fmt.Sprintf("component %s: %s", from.Name, err),
+			})
+		default:
+			return nil, err
+		}
+	}
+	if len(problems) > 0 {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", problems)
+	}
+	if err := fact.ValidateApp(a.App, r.Components); err != nil {
+		at := a.Components[0].Place
+		if wrong, ok := errors.AsType[*fact.ComponentError](err); ok {
+			at = a.Components[slices.IndexFunc(a.Components, func(c appfile.Component) bool { return c.Name == wrong.Component })].Place
+		}
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", appfile.Problems{{Place: at, Message: err.Error()}})
+	}
+	return r, nil
+}
+
+// add reads the module and files of a component.
+func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) (err error) {
+	switch req := one.request; {
+	case req.Module == "":
+	case upload.IsHash(req.Module), upload.IsHashBeginning(req.Module):
+		if req.Spec.ModuleHash, err = upload.WholeHash(ctx, c, req.Module); err != nil {
+			return err
+		}
+	default:
+		if r.modules[req.Module] == nil {
+			file, err := upload.OpenModule(req.Module)
+			if err != nil {
+				return err
+			}
+			r.modules[req.Module] = file
+		}
+		req.Spec.ModuleHash = r.modules[req.Module].Hash
+	}
+	packed, err := upload.Pack(c, one.request)
+	if err == nil {
+		r.Components, r.packed = append(r.Components, one.message()), append(r.packed, packed...)
+	}
+	return err
+}
+
+// Upload makes sure that the cluster stores the modules and files. It returns nodes that have them.
+func (r *Resolved) Upload(ctx context.Context, c *client.Client) (holders []string, err error) {
+	for _, file := range slices.AppendSeq(slices.Clone(r.packed), maps.Values(r.modules)) {
+		more, err := upload.Ensure(ctx, c, file)
+		if err != nil {
+			e := rpc.FromError(err)
+			return nil, rpc.Errorf(e.Code, "upload %s: %w", file.Shown, e)
+		}
+		holders = append(holders, more...)
+	}
+	return holders, nil
+}
+
+// Close closes the modules, and removes the packed directories.
+func (r *Resolved) Close() {
+	for _, file := range r.modules {
+		_ = file.Close() // it was only read
+	}
+	upload.CloseAll(r.packed)
+}

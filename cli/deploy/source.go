@@ -1,0 +1,154 @@
+package deploy
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/internal/textfile"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// Source is an app file on this machine.
+type Source struct {
+	*appfile.File
+
+	dir       string            // what its paths are relative to
+	Variables map[string]string // those of flags that are added to the environment
+	Unused    []string          // names from --set that the file doesn't contain
+}
+
+// VariableFlags returns the flags that set the variables of an app file.
+func VariableFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringSliceFlag{
+			Name: "set", EnvVars: flags.Env("set"), KeepSpace: true,
+			Usage: "set a variable of the app file, as `KEY=VALUE`; overrides the environment; repeatable",
+		},
+		&cli.StringSliceFlag{
+			Name: "env-file", EnvVars: flags.Env("env-file"),
+			Usage: "read variables of the app file from a `FILE` with lines KEY=VALUE; the environment overrides them; repeatable",
+		},
+	}
+}
+
+// Find returns the app file that an argument stands for: a file, a directory, or nothing.
+func Find(given string) string {
+	if info, err := os.Stat(cmp.Or(given, ".")); err != nil || !info.IsDir() {
+		return given
+	}
+	usual, short := filepath.Join(given, "wasmatrix.yaml"), filepath.Join(given, "wasmatrix.yml")
+	if _, err := os.Stat(usual); errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(short); err == nil {
+			return short
+		}
+	}
+	return usual
+}
+
+// Read reads an app file with the variables of a command.
+func Read(c *cli.Context, path string) (*Source, error) {
+	if filepath.Ext(path) == ".wasm" {
+		return nil, usage.Errorf(c, "%s is a module, not an app file; start it with `wasmatrix run %[1]s`", path)
+	}
+	text, err := textfile.Read(path)
+	if err != nil {
+		return nil, usage.Errorf(c, "read the app file: %s", err)
+	}
+	set, err := flags.Pairs(c, "set", c.StringSlice("set"))
+	if err != nil {
+		return nil, err
+	}
+	a := &Source{dir: filepath.Dir(path)}
+	if a.Variables, err = readEnvFiles(c); err != nil {
+		return nil, err
+	}
+	maps.Copy(a.Variables, set)
+	a.File, err = appfile.Parse(path, text, appfile.Options{
+		Settings: Settings(), Similar: usage.Similar,
+		Lookup: func(name string) (string, bool) {
+			delete(set, name)
+			return a.Variable(name)
+		},
+	})
+	if err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	a.Unused = slices.Sorted(maps.Keys(set))
+	return a, nil
+}
+
+// readEnvFiles returns the variables of --env-file that the environment lacks.
+func readEnvFiles(c *cli.Context) (map[string]string, error) {
+	all := map[string]string{}
+	for _, path := range c.StringSlice("env-file") {
+		text, err := textfile.Read(path)
+		if err != nil {
+			return nil, usage.Errorf(c, "--env-file: %s", err)
+		}
+		some, err := appfile.ParseEnv(path, text)
+		if err != nil {
+			return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+		}
+		maps.Copy(all, some)
+	}
+	maps.DeleteFunc(all, func(name, _ string) bool {
+		_, set := os.LookupEnv(name)
+		return set
+	})
+	return all, nil
+}
+
+// Variable returns the value of a variable of the app file, and reports whether it is set.
+func (a *Source) Variable(name string) (string, bool) {
+	if value, ok := a.Variables[name]; ok {
+		return value, true
+	}
+	return os.LookupEnv(name)
+}
+
+// Artifacts returns the absolute paths of the modules and directories that an app deploys.
+func (a *Source) Artifacts() (paths []string) {
+	for _, c := range a.Components {
+		paths = slices.Concat(paths, c.Get("module").Words, c.Get("static").Words)
+		for _, given := range c.Get("files").Words {
+			paths = append(paths, spec.ParseDirectory(given).Dir)
+		}
+	}
+	return a.Absolute(paths)
+}
+
+// Sources returns the absolute paths whose changes need a build command to run again.
+func (a *Source) Sources(build string) (paths []string) {
+	for _, c := range a.Components {
+		switch watch := c.Get("watch").Words; {
+		case c.Text("build") != build:
+		case watch == nil:
+			paths = append(paths, ".")
+		default:
+			paths = append(paths, watch...)
+		}
+	}
+	return a.Absolute(paths)
+}
+
+// Absolute returns paths of the app file as sorted absolute paths, without duplicates.
+func (a *Source) Absolute(paths []string) (all []string) {
+	for _, path := range paths {
+		if path, err := filepath.Abs(a.Local(path)); err == nil {
+			all = append(all, path)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}

@@ -1,0 +1,137 @@
+package upload
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/spec"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// Request makes sure that a node has the module and files of a request, and completes its
+// spec. holders are the nodes known to have them. The caller must close the files.
+func Request(
+	ctx context.Context, c *client.Client, req *spec.Request,
+) (uploads []*File, holders []string, closeFiles func(), err error) {
+	if IsHashBeginning(req.Module) {
+		if req.Module, err = WholeHash(ctx, c, req.Module); err != nil {
+			return nil, nil, nil, err
+		}
+	}
+	req.Spec.Name = cmp.Or(req.Spec.Name, NameFor(cmp.Or(req.Static, req.Module)))
+	req.Spec.ModuleHash = req.Module
+	var module []*File // empty if only its hash is known, or if an update keeps the module
+	if !IsHash(req.Module) && req.Module != "" {
+		file, err := openModuleOrStdin(c, req.Module)
+		if err != nil {
+			return nil, nil, nil, err
+		}
+		req.Spec.ModuleHash = file.Hash
+		module = append(module, file)
+	}
+	packed, err := Pack(c, req)
+	closeFiles = func() {
+		for _, file := range module {
+			_ = file.Close() // it was only read
+		}
+		CloseAll(packed)
+	}
+	uploads = slices.Concat(module, packed)
+	if err == nil {
+		holders, err = EnsureAll(ctx, c, uploads)
+	}
+	if err != nil {
+		closeFiles()
+	}
+	return uploads, holders, closeFiles, err
+}
+
+// EnsureAll makes sure that the node at --addr stores all of these, and returns the nodes known to
+// have them.
+func EnsureAll(ctx context.Context, c *client.Client, all []*File) (holders []string, err error) {
+	for _, file := range all {
+		more, err := Ensure(ctx, c, file)
+		if err != nil {
+			return nil, err
+		}
+		holders = append(holders, more...)
+	}
+	return holders, nil
+}
+
+// Ensure makes sure that the node at --addr stores a module, and returns the nodes known to
+// have it. If the module was already there, it returns none: then the voters have it too.
+func Ensure(ctx context.Context, c *client.Client, m *File) ([]string, error) {
+	stat, err := client.Ask(ctx, c, c.Modules.StatModule, &pb.StatModuleRequest{ModuleHash: m.Hash})
+	if err != nil {
+		return nil, err
+	}
+	if stat.GetPresent() {
+		return nil, nil
+	}
+	return Push(ctx, c, m)
+}
+
+// PushAll uploads all of these, even if the node at --addr has them.
+func PushAll(ctx context.Context, c *client.Client, all []*File) (holders []string, err error) {
+	for _, file := range all {
+		more, err := Push(ctx, c, file)
+		if err != nil {
+			return nil, err
+		}
+		holders = append(holders, more...)
+	}
+	return holders, nil
+}
+
+// Push uploads a module and returns the nodes that store it. After an interruption, the node
+// resumes from what it has.
+func Push(ctx context.Context, c *client.Client, m *File) (holders []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout+time.Duration(m.Size)*time.Second/pushRate)
+	defer cancel()
+	progress := c.IO.Progress()
+	defer progress.End()
+	err = rpc.Retry(ctx, func(ctx context.Context) error {
+		holders, err = pushOnce(ctx, c, m, progress)
+		return err
+	})
+	return holders, err
+}
+
+func pushOnce(ctx context.Context, c *client.Client, m *File, progress *output.Progress) ([]string, error) {
+	if _, err := m.Seek(0, io.SeekStart); err != nil {
+		return nil, fmt.Errorf("read the module: %w", err)
+	}
+	stream, err := c.Modules.PushModule(ctx)
+	if err != nil {
+		return nil, err
+	}
+	message := &pb.PushModuleRequest{ModuleHash: m.Hash, SizeBytes: uint64(m.Size)}
+	for left := m.Size; left > 0; {
+		chunk := make([]byte, min(left, pushChunk)) // gRPC may keep a reference
+		if _, err := io.ReadFull(m, chunk); err != nil {
+			return nil, rpc.Errorf(rpc.InvalidRequest, "read the module, which changed during the upload: %w", err)
+		}
+		left -= int64(len(chunk))
+		message.Chunk = chunk
+		if err := stream.Send(message); errors.Is(err, io.EOF) {
+			break // the node has already answered: it has all it needs, or failed
+		} else if err != nil {
+			return nil, err
+		}
+		message = &pb.PushModuleRequest{}
+		sent := m.Size - left
+		progress.Show("pushing %s: %s of %s (%d%%)",
+			m.Shown, output.Size(uint64(sent)), output.Size(uint64(m.Size)), 100*sent/m.Size)
+	}
+	resp, err := stream.CloseAndRecv()
+	return resp.GetNodeIds(), err
+}
