@@ -12,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -182,7 +183,7 @@ func recoverQuorum(ctx context.Context, c *client.Client) error {
 	}
 	req := &pb.RecoverQuorumRequest{DryRun: !c.Bool("yes"), Force: c.Bool("force")}
 	if path := c.String("snapshot"); path != "" {
-		saved, err := readSnapshot(path)
+		saved, err := snapshot.ReadMetadata(path)
 		if err != nil {
 			return err
 		}

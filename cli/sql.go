@@ -1,13 +1,10 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"iter"
-	"os"
 	"slices"
 
 	"github.com/urfave/cli/v2"
@@ -15,9 +12,11 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/sqlshell"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -77,16 +76,16 @@ func sql(ctx context.Context, c *client.Client) error {
 	case c.NArg() > 2:
 		return usage.Errorf(c.Context, "unexpected argument %q; put the statement in quotes", c.Args().Get(2))
 	}
-	return runSQL(ctx, c)
+	return sqlshell.Run(ctx, c)
 }
 
 func listDatabases(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context); err != nil {
 		return err
 	}
-	all, err := fetchDatabases(ctx, c)
+	all, err := database.List(ctx, c)
 	if err == nil && c.IsSet("provider") {
-		err = checkReplicated(ctx, c)
+		err = database.CheckReplicated(ctx, c)
 		all = slices.DeleteFunc(all, func(d *pb.Database) bool { return d.GetProviderId() != c.String("provider") })
 	}
 	if err != nil {
@@ -102,53 +101,6 @@ func listDatabases(ctx context.Context, c *client.Client) error {
 	return output.Table(c.IO.Out, []output.Column{
 		{Heading: "NAME"}, {Heading: "PROVIDER"}, {Heading: "SIZE"}, {Heading: "TRANSACTIONS"},
 	}, rows)
-}
-
-// checkReplicated returns an error unless --provider stores its databases in the cluster.
-func checkReplicated(ctx context.Context, c *client.Client) error {
-	id := c.String("provider")
-	resp, err := client.Ask(ctx, c, c.Providers.ListProviders, &pb.ListProvidersRequest{ProviderId: id})
-	for _, status := range resp.GetProviders() {
-		switch p := status.GetProvider(); {
-		case p.GetProviderId() != id:
-		case p.GetProviderType() != capability.TypeSQL:
-			return rpc.Errorf(rpc.InvalidRequest, "provider %q has type %s, so it has no databases", id, p.GetProviderType())
-		case p.GetConfig()[capability.ConfigBackend] != capability.BackendRaft:
-			return rpc.Errorf(rpc.InvalidRequest,
-				"provider %q keeps its databases on a server outside of the cluster; use the tools of that server", id)
-		}
-	}
-	return err
-}
-
-// lookUpDatabase returns the replicated database of the command line. If there is none, it says so
-// in missing.
-func lookUpDatabase(ctx context.Context, c *client.Client) (d *pb.Database, missing string, err error) {
-	providerID, name := c.String("provider"), c.Args().First()
-	all, err := fetchDatabases(ctx, c)
-	if d = findDatabase(all, providerID, name); d != nil || err != nil {
-		return d, "", err
-	}
-	var names []string
-	for _, other := range all {
-		if other.GetProviderId() == providerID {
-			names = append(names, other.GetName())
-		}
-	}
-	missing = fmt.Sprintf("there is no database %q", name)
-	if best := usage.Similar(name, names); best != "" {
-		missing += fmt.Sprintf(" (did you mean %q?)", best)
-	}
-	return nil, missing, checkReplicated(ctx, c)
-}
-
-// existingDatabase returns the replicated database of the command line, or an error.
-func existingDatabase(ctx context.Context, c *client.Client) (*pb.Database, error) {
-	d, missing, err := lookUpDatabase(ctx, c)
-	if d == nil && err == nil {
-		err = rpc.Errorf(rpc.InvalidRequest, "%s; `wasmatrix sql --list` shows all", missing)
-	}
-	return d, err
 }
 
 // mayDestroy returns an error unless the user confirms that a database is lost.
@@ -168,7 +120,7 @@ func mayDestroy(c *client.Client, verb string, d *pb.Database) error {
 // reportDatabase prints what has happened to the database of the command line.
 func reportDatabase(c *client.Client, w io.Writer, size uint64, format string, args ...any) error {
 	if c.IO.JSON {
-		return output.JSON(w, savedDatabase{c.String("provider"), c.Args().First(), size})
+		return output.JSON(w, database.Info{ProviderID: c.String("provider"), Name: c.Args().First(), SizeBytes: size})
 	}
 	_, err := fmt.Fprintf(w, "%s (%s)\n", output.Clean(fmt.Sprintf(format, args...)), output.Size(size))
 	return err
@@ -178,7 +130,7 @@ func deleteDatabase(ctx context.Context, c *client.Client) error {
 	if _, err := usage.Exactly(c.Context, "DATABASE"); err != nil {
 		return err
 	}
-	d, err := existingDatabase(ctx, c)
+	d, err := database.Existing(ctx, c)
 	if err == nil {
 		err = mayDestroy(c, "delete", d)
 	}
@@ -198,41 +150,23 @@ func dumpDatabase(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	if journal := journalOf(args[1]); journal != "" {
+	if journal := database.JournalOf(args[1]); journal != "" {
 		return rpc.Errorf(rpc.InvalidRequest,
 			"SQLite would apply %s to the new file and damage it; close the programs that use %s, or choose another name",
 			journal, args[1])
 	}
-	d, err := existingDatabase(ctx, c)
+	d, err := database.Existing(ctx, c)
 	if err != nil {
 		return err
 	}
 	file, err := c.WriteFile(ctx, args[1], func(ctx context.Context, file *localfile.Output) error {
-		return downloadDatabase(ctx, c, d.GetProviderId(), d.GetName(), func(uint64) (io.Writer, error) { return file, nil })
+		return database.Download(ctx, c, d.GetProviderId(), d.GetName(), func(uint64) (io.Writer, error) { return file, nil })
 	})
 	if err != nil {
 		return err
 	}
 	return reportDatabase(c, file.Report, file.Size, "copied database %s to %s", args[0], args[1])
 }
-
-// journalOf returns the file with changes that belong to an SQLite file, or "". A journal that is
-// kept after its transaction starts with zeros.
-func journalOf(path string) string {
-	for _, name := range []string{path + "-wal", path + "-journal"} {
-		if f, err := os.Open(name); err == nil {
-			var first [1]byte
-			_, _ = f.Read(first[:]) // an empty file has no changes
-			if _ = f.Close(); first[0] != 0 {
-				return name
-			}
-		}
-	}
-	return ""
-}
-
-// sqliteMagic starts every SQLite file.
-const sqliteMagic = "SQLite format 3\x00"
 
 func loadDatabase(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "DATABASE", "FILE")
@@ -245,19 +179,19 @@ func loadDatabase(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	defer file.Close()
-	if err := checkSQLite(name, path, file); err != nil {
+	if err := database.CheckSQLite(name, path, file); err != nil {
 		return err
 	}
-	old, _, err := lookUpDatabase(ctx, c)
+	old, _, err := database.LookUp(ctx, c)
 	if old != nil {
 		err = mayDestroy(c, "replace", old)
 	}
 	if err != nil {
 		return err
 	}
-	kept, err := uploadDatabase(ctx, c, &pb.LoadDatabaseRequest{
+	kept, err := database.Upload(ctx, c, &pb.LoadDatabaseRequest{
 		ProviderId: c.String("provider"), Database: name, SizeBytes: uint64(size), Replace: old != nil || c.Bool("yes"),
-	}, func() iter.Seq2[[]byte, error] { return pieces(file, size) })
+	}, func() iter.Seq2[[]byte, error] { return database.Pieces(file, size) })
 	switch {
 	case err != nil:
 		return fmt.Errorf("load %s: %w", path, err)
@@ -267,37 +201,4 @@ func loadDatabase(ctx context.Context, c *client.Client) error {
 		return reportDatabase(c, c.IO.Out, uint64(size), "created database %s from %s", name, path)
 	}
 	return reportDatabase(c, c.IO.Out, uint64(size), "replaced database %s by %s", name, path)
-}
-
-// checkSQLite returns an error for a file that is something else, or only a part of a database.
-func checkSQLite(database, path string, file io.ReaderAt) error {
-	start := make([]byte, len(sqliteMagic))
-	n, err := file.ReadAt(start, 0)
-	switch journal := journalOf(path); {
-	case err != nil && !errors.Is(err, io.EOF):
-		return err
-	case n == 0:
-		return rpc.Errorf(rpc.InvalidRequest, "%s is empty, not an SQLite file", path)
-	case !bytes.Equal(start, []byte(sqliteMagic)):
-		return rpc.Errorf(rpc.InvalidRequest,
-			"%s is not an SQLite file; to run a script, use `wasmatrix sql %s < %s`", path, database, path)
-	case journal != "":
-		return rpc.Errorf(rpc.InvalidRequest,
-			"%s lacks the changes in %s; load a copy from `sqlite3 %s '.backup copy.db'`", path, journal, path)
-	}
-	return nil
-}
-
-// pieces returns a file in pieces that fit into a request.
-func pieces(file io.ReaderAt, size int64) iter.Seq2[[]byte, error] {
-	const most = 256 << 10
-	return func(yield func([]byte, error) bool) {
-		for at := int64(0); at < size; at += most {
-			piece := make([]byte, min(most, size-at))
-			_, err := io.ReadFull(io.NewSectionReader(file, at, most), piece)
-			if !yield(piece, err) || err != nil {
-				return
-			}
-		}
-	}
 }

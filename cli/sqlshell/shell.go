@@ -1,4 +1,4 @@
-package cli
+package sqlshell
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -27,8 +28,8 @@ const (
 	longestReason = 1000
 )
 
-// sqlShell runs what a user types, or a script, in one connection to a database.
-type sqlShell struct {
+// shell runs what a user types, or a script, in one connection to a database.
+type shell struct {
 	client *client.Client
 
 	database string
@@ -49,15 +50,16 @@ type sqlShell struct {
 // errQuit ends a shell without an error.
 var errQuit = errors.New("quit")
 
-func runSQL(ctx context.Context, c *client.Client) (err error) {
-	s := &sqlShell{client: c, database: c.Args().First()}
+// Run runs the statement of the command line, a script on standard input, or a prompt.
+func Run(ctx context.Context, c *client.Client) (err error) {
+	s := &shell{client: c, database: c.Args().First()}
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
 	defer s.disconnect()
 	missing := ""
 	if s.replicated {
-		if _, missing, err = lookUpDatabase(ctx, c); err != nil {
+		if _, missing, err = database.LookUp(ctx, c); err != nil {
 			return err
 		}
 	}
@@ -82,7 +84,7 @@ func runSQL(ctx context.Context, c *client.Client) (err error) {
 	return err
 }
 
-func (s *sqlShell) connect(ctx context.Context) error {
+func (s *shell) connect(ctx context.Context) error {
 	return s.client.Persist(ctx, func(ctx context.Context) (err error) {
 		ctx, s.hangUp = context.WithCancel(ctx)
 		stream, err := s.client.Data.UseDatabase(ctx)
@@ -103,20 +105,20 @@ func (s *sqlShell) connect(ctx context.Context) error {
 
 // disconnect waits until the node has closed the connection, so that the next command finds no
 // locks.
-func (s *sqlShell) disconnect() {
+func (s *shell) disconnect() {
 	if s.stream != nil && s.stream.CloseSend() == nil {
 		_, _ = s.stream.Recv() // all statements have been answered
 	}
 	s.drop()
 }
 
-func (s *sqlShell) drop() {
+func (s *shell) drop() {
 	s.hangUp()
 	s.stream = nil
 }
 
 // take handles a line of input. Its statements may wait until flush is called.
-func (s *sqlShell) take(ctx context.Context, line string) error {
+func (s *shell) take(ctx context.Context, line string) error {
 	if command := strings.TrimSpace(line); strings.HasPrefix(command, ".") && !s.lines.Pending() {
 		s.lines.Skip()
 		if err := s.flush(ctx); err != nil {
@@ -138,7 +140,7 @@ func statementTooLarge() error {
 		output.Size(capability.MaxStatement))
 }
 
-func (s *sqlShell) queue(ctx context.Context, statements []sqltext.Statement) error {
+func (s *shell) queue(ctx context.Context, statements []sqltext.Statement) error {
 	for _, one := range statements {
 		var invalid error
 		switch {
@@ -161,14 +163,14 @@ func (s *sqlShell) queue(ctx context.Context, statements []sqltext.Statement) er
 }
 
 // flush runs the waiting statements, and prints their results.
-func (s *sqlShell) flush(ctx context.Context) error {
+func (s *shell) flush(ctx context.Context) error {
 	batch := s.waiting
 	s.waiting, s.waitingBytes = nil, 0
 	return s.run(ctx, batch, s.print)
 }
 
 // run runs statements until one fails, and calls show with the result of each.
-func (s *sqlShell) run(ctx context.Context, batch []sqltext.Statement, show func(*pb.UseDatabaseResponse) error) error {
+func (s *shell) run(ctx context.Context, batch []sqltext.Statement, show func(*pb.UseDatabaseResponse) error) error {
 	if len(batch) == 0 {
 		return nil
 	}
@@ -222,7 +224,7 @@ func dumpHint(text string) string {
 }
 
 // at adds the line of a script to an error.
-func (s *sqlShell) at(line int, err error) error {
+func (s *shell) at(line int, err error) error {
 	if !s.numbered {
 		return err
 	}
@@ -231,7 +233,7 @@ func (s *sqlShell) at(line int, err error) error {
 
 // passInterrupts lets Ctrl-C end the running statement, until stop is called. If the node doesn't
 // answer, a second one ends the connection.
-func (s *sqlShell) passInterrupts() (stop func()) {
+func (s *shell) passInterrupts() (stop func()) {
 	stream, hangUp := s.stream, s.hangUp
 	answered, ended := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -267,7 +269,7 @@ var tablesIn = map[capability.Dialect]string{
 	capability.MySQL: `SELECT table_name AS name FROM information_schema.tables WHERE table_schema = DATABASE() ORDER BY 1`,
 }
 
-func (s *sqlShell) dotCommand(ctx context.Context, words []string) error {
+func (s *shell) dotCommand(ctx context.Context, words []string) error {
 	dialect, line := capability.Dialect(s.lines.Dialect), s.lines.Lines()
 	wrong := func(format string, args ...any) error {
 		return s.at(line, rpc.Errorf(rpc.InvalidRequest, format, args...))

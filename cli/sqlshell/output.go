@@ -1,4 +1,4 @@
-package cli
+package sqlshell
 
 import (
 	"bufio"
@@ -18,15 +18,15 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// sqlResult is the JSON output of a statement.
-type sqlResult struct {
+// result is the JSON output of a statement.
+type result struct {
 	Columns []string `json:"columns"`
 	Rows    [][]any  `json:"rows"`
 	Changes int64    `json:"changes"`
 }
 
 // print prints the result of a statement.
-func (s *sqlShell) print(r *pb.UseDatabaseResponse) (err error) {
+func (s *shell) print(r *pb.UseDatabaseResponse) (err error) {
 	switch {
 	case s.client.IO.JSON:
 		return output.JSONLine(s.client.IO.Out, resultOf(r))
@@ -39,7 +39,7 @@ func (s *sqlShell) print(r *pb.UseDatabaseResponse) (err error) {
 }
 
 // printLines prints the values of a result as they are, one after the other.
-func (s *sqlShell) printLines(r *pb.UseDatabaseResponse) error {
+func (s *shell) printLines(r *pb.UseDatabaseResponse) error {
 	if s.client.IO.JSON {
 		return s.print(r)
 	}
@@ -51,13 +51,13 @@ func (s *sqlShell) printLines(r *pb.UseDatabaseResponse) error {
 	return err
 }
 
-func resultOf(r *pb.UseDatabaseResponse) sqlResult {
+func resultOf(r *pb.UseDatabaseResponse) result {
 	var all []any
 	for v := range capability.Values(r.GetRows()).All() {
 		all = append(all, jsonValue(v))
 	}
 	rows := slices.AppendSeq([][]any{}, slices.Chunk(all, max(len(r.GetColumns()), 1)))
-	return sqlResult{append([]string{}, r.GetColumns()...), rows, r.GetChanges()}
+	return result{append([]string{}, r.GetColumns()...), rows, r.GetChanges()}
 }
 
 func jsonValue(v capability.Value) any {

@@ -1,4 +1,4 @@
-package cli
+package sqlshell
 
 import (
 	"bufio"
@@ -18,6 +18,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
@@ -28,7 +29,7 @@ import (
 const maxScriptLine = 64 << 20
 
 // script runs statements until the first error.
-func (s *sqlShell) script(ctx context.Context, from io.Reader) error {
+func (s *shell) script(ctx context.Context, from io.Reader) error {
 	// Statements wait for more of them only while those are at hand: a program may wait for the
 	// answer.
 	var failed error
@@ -40,7 +41,7 @@ func (s *sqlShell) script(ctx context.Context, from io.Reader) error {
 	}), unicode.BOMOverride(transform.Nop)))
 	lines.Buffer(nil, maxScriptLine)
 	for failed == nil && lines.Scan() && failed == nil && lines.Err() == nil { // after an error, the line may be incomplete
-		if s.lines.Lines() == 0 && strings.HasPrefix(lines.Text(), sqliteMagic) {
+		if s.lines.Lines() == 0 && strings.HasPrefix(lines.Text(), database.SQLiteMagic) {
 			return rpc.Errorf(rpc.InvalidRequest, "this is an SQLite file, not a script; use `wasmatrix sql --load %s FILE`", s.database)
 		}
 		failed = s.take(ctx, lines.Text())
@@ -69,7 +70,7 @@ type readerFunc func([]byte) (int, error)
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 // prompt runs what the user types.
-func (s *sqlShell) prompt(ctx context.Context) error {
+func (s *shell) prompt(ctx context.Context) error {
 	s.interrupts = make(chan os.Signal, 1)
 	signal.Notify(s.interrupts, os.Interrupt)
 	defer signal.Stop(s.interrupts)
@@ -104,7 +105,7 @@ func (s *sqlShell) prompt(ctx context.Context) error {
 }
 
 // promptOnce handles one line. It returns an error only if the prompt must end.
-func (s *sqlShell) promptOnce(ctx context.Context, editor *liner.State) error {
+func (s *shell) promptOnce(ctx context.Context, editor *liner.State) error {
 	text := s.database + "> "
 	if s.inTransaction {
 		text = s.database + "*> "

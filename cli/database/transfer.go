@@ -1,4 +1,4 @@
-package cli
+package database
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// downloadDatabase copies a database to the writer that begin returns.
-func downloadDatabase(
+// Download copies a database to the writer that begin returns.
+func Download(
 	ctx context.Context, c *client.Client, providerID, name string, begin func(size uint64) (io.Writer, error),
 ) error {
 	var (
@@ -46,9 +46,9 @@ func downloadDatabase(
 	return nil
 }
 
-// uploadDatabase loads a database from the pieces that content returns for each attempt. It reports
+// Upload loads a database from the pieces that content returns for each attempt. It reports
 // whether the cluster has kept its own database instead.
-func uploadDatabase(
+func Upload(
 	ctx context.Context, c *client.Client, first *pb.LoadDatabaseRequest, content func() iter.Seq2[[]byte, error],
 ) (kept bool, _ error) {
 	progress := c.IO.Progress()
@@ -77,20 +77,4 @@ func uploadDatabase(
 		return err
 	})
 	return kept, err
-}
-
-// fetchDatabases returns the replicated databases.
-func fetchDatabases(ctx context.Context, c *client.Client) ([]*pb.Database, error) {
-	resp, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{})
-	return resp.GetDatabases(), err
-}
-
-// findDatabase returns the database with this name, or nil.
-func findDatabase(all []*pb.Database, providerID, name string) *pb.Database {
-	for _, d := range all {
-		if d.GetProviderId() == providerID && d.GetName() == name {
-			return d
-		}
-	}
-	return nil
 }

@@ -1,0 +1,82 @@
+package database
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// Info describes a database in a file.
+type Info struct {
+	ProviderID string `json:"provider_id"`
+	Name       string `json:"name"`
+	SizeBytes  uint64 `json:"size_bytes"`
+}
+
+// List returns the replicated databases.
+func List(ctx context.Context, c *client.Client) ([]*pb.Database, error) {
+	resp, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{})
+	return resp.GetDatabases(), err
+}
+
+// Find returns the database with this name, or nil.
+func Find(all []*pb.Database, providerID, name string) *pb.Database {
+	for _, d := range all {
+		if d.GetProviderId() == providerID && d.GetName() == name {
+			return d
+		}
+	}
+	return nil
+}
+
+// LookUp returns the replicated database of the command line. If there is none, it says so
+// in missing.
+func LookUp(ctx context.Context, c *client.Client) (d *pb.Database, missing string, err error) {
+	providerID, name := c.String("provider"), c.Args().First()
+	all, err := List(ctx, c)
+	if d = Find(all, providerID, name); d != nil || err != nil {
+		return d, "", err
+	}
+	var names []string
+	for _, other := range all {
+		if other.GetProviderId() == providerID {
+			names = append(names, other.GetName())
+		}
+	}
+	missing = fmt.Sprintf("there is no database %q", name)
+	if best := usage.Similar(name, names); best != "" {
+		missing += fmt.Sprintf(" (did you mean %q?)", best)
+	}
+	return nil, missing, CheckReplicated(ctx, c)
+}
+
+// Existing returns the replicated database of the command line, or an error.
+func Existing(ctx context.Context, c *client.Client) (*pb.Database, error) {
+	d, missing, err := LookUp(ctx, c)
+	if d == nil && err == nil {
+		err = rpc.Errorf(rpc.InvalidRequest, "%s; `wasmatrix sql --list` shows all", missing)
+	}
+	return d, err
+}
+
+// CheckReplicated returns an error unless --provider stores its databases in the cluster.
+func CheckReplicated(ctx context.Context, c *client.Client) error {
+	id := c.String("provider")
+	resp, err := client.Ask(ctx, c, c.Providers.ListProviders, &pb.ListProvidersRequest{ProviderId: id})
+	for _, status := range resp.GetProviders() {
+		switch p := status.GetProvider(); {
+		case p.GetProviderId() != id:
+		case p.GetProviderType() != capability.TypeSQL:
+			return rpc.Errorf(rpc.InvalidRequest, "provider %q has type %s, so it has no databases", id, p.GetProviderType())
+		case p.GetConfig()[capability.ConfigBackend] != capability.BackendRaft:
+			return rpc.Errorf(rpc.InvalidRequest,
+				"provider %q keeps its databases on a server outside of the cluster; use the tools of that server", id)
+		}
+	}
+	return err
+}

@@ -1,0 +1,61 @@
+package snapshot
+
+import (
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// snapshotInfo is the JSON output of operator snapshot save and inspect.
+type snapshotInfo struct {
+	File         string          `json:"file"`
+	SizeBytes    uint64          `json:"size_bytes"`
+	ClusterID    string          `json:"cluster_id"`
+	Index        uint64          `json:"index"`
+	Term         uint64          `json:"term"`
+	TakenAt      time.Time       `json:"taken_at"`
+	TakenBy      string          `json:"taken_by"`
+	Version      string          `json:"version"`
+	Nodes        int             `json:"nodes"`
+	Providers    int             `json:"providers"`
+	Tokens       int             `json:"tokens"`
+	MetadataOnly bool            `json:"metadata_only"`
+	Buckets      []savedBucket   `json:"buckets"`
+	Databases    []database.Info `json:"databases"`
+}
+
+// savedBucket describes a bucket of keys in a file.
+type savedBucket struct {
+	database.Info
+
+	Keys uint64 `json:"keys"`
+}
+
+func describeSnapshot(file string, s *pb.Snapshot) snapshotInfo {
+	m := s.GetMetadata()
+	return snapshotInfo{
+		File: file, ClusterID: s.GetClusterId(), Index: s.GetIndex(), Term: s.GetTerm(), TakenAt: s.GetTakenAt().AsTime(),
+		TakenBy: s.GetTakenBy(), Version: s.GetBinaryVersion(), Nodes: len(m.GetNodes()), Providers: len(m.GetProviders()),
+		Tokens: len(m.GetSecurity().GetUsers()), Buckets: []savedBucket{}, Databases: []database.Info{},
+	}
+}
+
+func describeBucket(b snapshotfile.Bucket) savedBucket {
+	return savedBucket{database.Info{ProviderID: b.GetProviderId(), Name: b.GetName(), SizeBytes: b.Bytes}, b.Keys}
+}
+
+func describeDatabase(d snapshotfile.Database) database.Info {
+	return database.Info{ProviderID: d.GetProviderId(), Name: d.GetName(), SizeBytes: d.GetSizeBytes()}
+}
+
+// dataWords counts keys and databases.
+func dataWords(buckets []savedBucket, databases []database.Info) string {
+	keys := 0
+	for _, b := range buckets {
+		keys += int(b.Keys)
+	}
+	return output.Count(keys, "key") + " and " + output.Count(len(databases), "database")
+}

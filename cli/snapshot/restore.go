@@ -1,0 +1,229 @@
+package snapshot
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// restored is the JSON output of operator snapshot restore.
+type restored struct {
+	Added     []string        `json:"added"`
+	Raised    []string        `json:"raised"`
+	Providers uint32          `json:"providers"`
+	Settings  uint32          `json:"settings"`
+	TakenAt   time.Time       `json:"taken_at"`
+	Buckets   []savedBucket   `json:"buckets"`
+	Databases []database.Info `json:"databases"`
+	// What was not restored, because the cluster has data there.
+	KeptBuckets   []savedBucket   `json:"kept_buckets"`
+	KeptDatabases []database.Info `json:"kept_databases"`
+}
+
+// restoration is a restore in progress.
+type restoration struct {
+	client *client.Client
+	restored
+
+	file      *snapshotfile.File
+	inUse     map[dataset]bool // what the file and the cluster both have
+	overwrite bool
+}
+
+// dataset is a bucket or a database.
+type dataset struct{ kind, providerID, name string }
+
+func (p dataset) String() string { return p.kind + " " + p.providerID + "/" + p.name }
+
+func datasetOfBucket(b *pb.Bucket) dataset { return dataset{"bucket", b.GetProviderId(), b.GetName()} }
+
+func datasetOfDatabase(d *pb.Database) dataset {
+	return dataset{"database", d.GetProviderId(), d.GetName()}
+}
+
+// Restore restores the FILE of the command line in the cluster.
+func Restore(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "FILE")
+	if err != nil {
+		return err
+	}
+	if c.Bool("overwrite") && c.Bool("metadata-only") {
+		return usage.Errorf(c.Context, "--overwrite replaces keys and databases, so it can't be combined with --metadata-only")
+	}
+	return withSnapshot(args[0], func(f *snapshotfile.File, _ int64) error {
+		if c.Bool("metadata-only") {
+			f.Buckets, f.Databases = nil, nil
+		} else if f.MetadataOnly && c.Bool("overwrite") {
+			return rpc.Errorf(rpc.InvalidRequest, "%s has only metadata, so it has no data for --overwrite", args[0])
+		}
+		r := &restoration{client: c, file: f, inUse: map[dataset]bool{}, overwrite: c.Bool("overwrite"), restored: restored{
+			TakenAt: f.Snapshot.GetTakenAt().AsTime(), Buckets: []savedBucket{}, Databases: []database.Info{},
+			KeptBuckets: []savedBucket{}, KeptDatabases: []database.Info{},
+		}}
+		return r.run(ctx)
+	})
+}
+
+func (r *restoration) run(ctx context.Context) error {
+	if err := r.compare(ctx); rpc.UnknownMethod(err) {
+		return rpc.Errorf(rpc.InvalidRequest, "keys and databases can't be restored while nodes run an earlier version; "+
+			"upgrade all nodes first, or add --metadata-only")
+	} else if err != nil {
+		return err
+	}
+	if len(r.inUse) > 0 && !r.overwrite && r.client.IO.Interactive() {
+		r.client.IO.Note("the cluster has data in %s", listDatasets(r.inUse))
+		question := fmt.Sprintf("Replace it by that of %s, and lose all later changes?", r.TakenAt.Format(time.RFC3339))
+		r.overwrite = r.client.IO.Agrees(question)
+	}
+	req := &pb.RestoreSnapshotRequest{Snapshot: r.file.Snapshot, Force: r.client.Bool("force")}
+	resp, err := client.Ask(ctx, r.client, r.client.Operator.RestoreSnapshot, req)
+	if err != nil {
+		return err
+	}
+	r.Added, r.Raised = append([]string{}, resp.GetAdded()...), append([]string{}, resp.GetRaised()...)
+	r.Providers, r.Settings = resp.GetProviders(), resp.GetSettings()
+	if err := r.restoreData(ctx); err != nil {
+		return fmt.Errorf("%w; the restore is incomplete, so run the same command again", err)
+	}
+	for _, note := range resp.GetNotes() {
+		r.client.IO.Note("%s", note)
+	}
+	return r.report()
+}
+
+// bucketsAtOnce is how many buckets one request asks about.
+const bucketsAtOnce = 500
+
+// compare finds the buckets and databases of the file in which the cluster has data.
+func (r *restoration) compare(ctx context.Context) error {
+	for some := range slices.Chunk(r.file.Buckets, bucketsAtOnce) {
+		req := &pb.CheckBucketsRequest{BackupId: r.file.ID}
+		for _, b := range some {
+			req.Buckets = append(req.Buckets, b.Bucket)
+		}
+		resp, err := client.Ask(ctx, r.client, r.client.Data.CheckBuckets, req)
+		if err != nil {
+			return err
+		}
+		for _, b := range resp.GetInUse() {
+			r.inUse[datasetOfBucket(b)] = true
+		}
+	}
+	if len(r.file.Databases) == 0 {
+		return nil
+	}
+	now, err := database.List(ctx, r.client)
+	for _, d := range r.file.Databases {
+		if database.Find(now, d.GetProviderId(), d.GetName()) != nil {
+			r.inUse[datasetOfDatabase(d.Database)] = true
+		}
+	}
+	return err
+}
+
+func (r *restoration) restoreData(ctx context.Context) error {
+	for _, b := range r.file.Buckets {
+		if r.inUse[datasetOfBucket(b.Bucket)] && !r.overwrite {
+			r.KeptBuckets = append(r.KeptBuckets, describeBucket(b))
+		} else if err := r.restoreBucket(ctx, b); err != nil {
+			return fmt.Errorf("restore %s: %w", datasetOfBucket(b.Bucket), err)
+		}
+	}
+	for _, d := range r.file.Databases {
+		if err := r.restoreDatabase(ctx, d); err != nil {
+			return fmt.Errorf("restore %s: %w", datasetOfDatabase(d.Database), err)
+		}
+	}
+	return nil
+}
+
+func (r *restoration) restoreBucket(ctx context.Context, b snapshotfile.Bucket) error {
+	progress := r.client.IO.Progress()
+	defer progress.End()
+	done, sent := describeBucket(b), 0
+	for keys, err := range b.Ranges() {
+		if err != nil {
+			return rpc.Errorf(rpc.InvalidRequest, "read the file: %w", err)
+		}
+		req := &pb.RestoreKeysRequest{Range: keys, BackupId: r.file.ID, Overwrite: r.inUse[datasetOfBucket(b.Bucket)]}
+		err = r.client.Persist(ctx, func(ctx context.Context) error {
+			resp, err := r.client.Data.RestoreKeys(ctx, req)
+			done.Keys -= uint64(resp.GetExpired())
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		sent += len(keys.GetKeys())
+		progress.Show("restoring bucket %s: %d of %d keys", b.GetName(), sent, b.Keys)
+	}
+	r.Buckets = append(r.Buckets, done)
+	return nil
+}
+
+func (r *restoration) restoreDatabase(ctx context.Context, d snapshotfile.Database) (err error) {
+	at := datasetOfDatabase(d.Database)
+	kept := r.inUse[at] && !r.overwrite
+	if !kept {
+		kept, err = database.Upload(ctx, r.client, &pb.LoadDatabaseRequest{
+			ProviderId: d.GetProviderId(), Database: d.GetName(), SizeBytes: d.GetSizeBytes(), Restore: true,
+			Replace: r.inUse[at] || r.client.Bool("overwrite"),
+		}, d.Content)
+	}
+	if kept {
+		r.inUse[at], r.KeptDatabases = true, append(r.KeptDatabases, describeDatabase(d))
+	} else {
+		r.Databases = append(r.Databases, describeDatabase(d))
+	}
+	return err
+}
+
+func (r *restoration) report() error {
+	kept := map[dataset]bool{}
+	for _, b := range r.KeptBuckets {
+		kept[dataset{"bucket", b.ProviderID, b.Name}] = true
+	}
+	for _, d := range r.KeptDatabases {
+		kept[dataset{"database", d.ProviderID, d.Name}] = true
+	}
+	if len(kept) > 0 {
+		r.client.IO.Note("not restored, because the cluster has data there: %s; --overwrite replaces it", listDatasets(kept))
+	}
+	if r.client.IO.JSON {
+		return output.JSON(r.client.IO.Out, r.restored)
+	}
+	data := ""
+	if !r.file.MetadataOnly && !r.client.Bool("metadata-only") {
+		data = ", " + dataWords(r.Buckets, r.Databases)
+	}
+	_, err := fmt.Fprintf(r.client.IO.Out,
+		"restored the snapshot of node %s from %s: %d nodes added, %d epochs raised, %d providers, %d settings%s\n",
+		output.Clean(r.file.Snapshot.GetTakenBy()), r.TakenAt.Format(time.RFC3339), len(r.Added), len(r.Raised), r.Providers,
+		r.Settings, data)
+	return err
+}
+
+// listDatasets names the first ten.
+func listDatasets(all map[dataset]bool) string {
+	const most = 10
+	var names []string
+	for p := range all {
+		names = append(names, p.String())
+	}
+	slices.Sort(names)
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
+}
