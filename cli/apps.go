@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
-	"google.golang.org/grpc"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
@@ -204,18 +203,4 @@ func removeApp(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	return deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app.Name, Removal: true})
-}
-
-// apps suggests the names of apps.
-func (a asker) apps() proposals {
-	return a.from(func(ctx context.Context, conn *grpc.ClientConn) (p proposals) {
-		resp, err := pb.NewAppServiceClient(conn).ListApps(ctx, &pb.ListAppsRequest{})
-		if err != nil {
-			return p
-		}
-		for _, app := range resp.GetApps() {
-			p.words = append(p.words, proposal{app.GetName(), fmt.Sprint("release ", app.GetCurrent())})
-		}
-		return p
-	})
 }

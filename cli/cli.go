@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/cli/agent"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
@@ -27,10 +28,7 @@ import (
 )
 
 // Build identifies the build of the binary.
-type Build struct {
-	Version string
-	Commit  string
-}
+type Build = agent.Build
 
 // Main runs one command line and returns the exit code. args starts with the program name.
 func Main(args []string, stdout, stderr io.Writer, build Build) int {
@@ -56,7 +54,7 @@ func Main(args []string, stdout, stderr io.Writer, build Build) int {
 	if wrong {
 		err = rpc.Errorf(rpc.InvalidRequest, "%w", mistake)
 	}
-	if _, node := errors.AsType[*agentError](err); !node {
+	if _, node := errors.AsType[*agent.Failure](err); !node {
 		err = localfile.Explain(err)
 	}
 	e := rpc.FromError(err)
@@ -218,8 +216,8 @@ func wantsJSON(args []string) bool { return valueOf(args, "output", "o") == "jso
 
 // logsJSON reports whether an error ended a node that logs JSON.
 func logsJSON(args []string, err error) bool {
-	if ended, ok := errors.AsType[*agentError](err); ok {
-		return ended.logFormat == "json"
+	if ended, ok := errors.AsType[*agent.Failure](err); ok {
+		return ended.LogFormat == "json"
 	}
 	return len(args) > 1 && args[1] == "agent" && valueOf(args, "log-format") == "json"
 }

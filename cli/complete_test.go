@@ -13,8 +13,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 )
 
-// Placeholders in help texts: complete.go suggests values for the proposed ones; the free ones can
-// have any value.
+// Placeholders in help texts: package completion suggests values for the proposed ones; the free
+// ones can have any value.
 var (
 	proposed = strings.Fields("ADDRESS COMMAND [COMMAND] DIR DIR[:/PATH] FILE FORMAT HASH ID KEY ID=PERM[,PERM...] ID[=PERM,...] " +
 		"LEVEL [LEVEL] APP [FILE] MODULE [MODULE] [MODULE|FILE] NAME NODE POLICY PROFILE REF [ROUTE] SHELL STATUS TYPE WHAT [-- " +
@@ -38,13 +38,13 @@ func TestCompletionKnowsEveryPlaceholder(t *testing.T) {
 			}
 			few := strings.Fields("FORMAT KEY LEVEL POLICY PROFILE WHAT")
 			if fixed == nil && slices.Contains(few, flags.ValueName(f)) {
-				t.Errorf("%s --%s accepts a fixed set of values; add them to values in complete.go", name, f.Names()[0])
+				t.Errorf("%s --%s accepts a fixed set of values; add them to flags.Choices", name, f.Names()[0])
 			}
 		}
 		for _, word := range words {
 			word = strings.TrimSuffix(word, "...")
 			if !slices.Contains(proposed, word) && !slices.Contains(free, word) && !slices.Contains(free, word+"...") {
-				t.Errorf("%s: unknown placeholder %s; complete it in complete.go, or add it to free", name, word)
+				t.Errorf("%s: unknown placeholder %s; complete it in completion/propose.go, or add it to free", name, word)
 			}
 		}
 	}

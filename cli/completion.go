@@ -1,23 +1,12 @@
 package cli
 
 import (
-	_ "embed"
 	"io"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/wasmatrix/wasmatrix/cli/completion"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
-)
-
-// The scripts call `wasmatrix __complete` for suggestions, so they don't depend on the set of
-// commands.
-var (
-	//go:embed completion/wasmatrix.bash
-	bashCompletion string
-	//go:embed completion/wasmatrix.zsh
-	zshCompletion string
-	//go:embed completion/wasmatrix.fish
-	fishCompletion string
 )
 
 func completionCommand() *cli.Command {
@@ -41,17 +30,17 @@ func completionCommand() *cli.Command {
 		Usage:     "print a shell completion script",
 		ArgsUsage: "SHELL",
 		Subcommands: []*cli.Command{
-			script("bash", bashCompletion, "To load completions in the current shell:\n\n"+
+			script("bash", completion.Bash, "To load completions in the current shell:\n\n"+
 				"    source <(wasmatrix completion bash)\n\n"+
 				"To load them in every new shell, add that line to ~/.bashrc.\n\n"+
 				"To install them for all users:\n\n"+
 				"    wasmatrix completion bash >/usr/share/bash-completion/completions/wasmatrix\n\n"+completionHelp),
-			script("zsh", zshCompletion, "To load completions in the current shell:\n\n"+
+			script("zsh", completion.Zsh, "To load completions in the current shell:\n\n"+
 				"    source <(wasmatrix completion zsh)\n\n"+
 				"To load them in every new shell, add that line to ~/.zshrc, below compinit.\n\n"+
 				"To install them for all users:\n\n"+
 				"    wasmatrix completion zsh >/usr/share/zsh/vendor-completions/_wasmatrix\n\n"+completionHelp),
-			script("fish", fishCompletion, "To load completions in the current shell:\n\n"+
+			script("fish", completion.Fish, "To load completions in the current shell:\n\n"+
 				"    wasmatrix completion fish | source\n\n"+
 				"To load them in every new shell:\n\n"+
 				"    wasmatrix completion fish >~/.config/fish/completions/wasmatrix.fish\n\n"+
@@ -71,16 +60,6 @@ func completeCommand() *cli.Command {
 		Name:            "__complete",
 		Hidden:          true,
 		SkipFlagParsing: true, // the flags belong to the command line that is being completed
-		Action:          printProposals,
+		Action:          completion.Propose,
 	}
-}
-
-// printProposals prints the completions of the last argument. The arguments are the words of a
-// command line up to the cursor.
-func printProposals(c *cli.Context) error {
-	words := c.Args().Slice()
-	if len(words) == 0 {
-		words = []string{""}
-	}
-	return (&completer{app: c.App}).propose(append([]string{c.App.Name}, words...)).print(c.App.Writer)
 }

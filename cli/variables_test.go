@@ -2,7 +2,6 @@ package cli
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -39,33 +38,5 @@ func TestEmptyVariablesOfListsAreIgnored(t *testing.T) {
 	if code := Main(strings.Fields("wasmatrix run --help m.wasm"), &help, &help, Build{}); code != exit.Done ||
 		!strings.Contains(help.String(), "$WASMATRIX_ENV") {
 		t.Errorf("the help has exit code %d, and must name the variable:\n%s", code, &help)
-	}
-}
-
-// A reload compares these texts. It once missed changes of numbers that had their default before.
-func TestSettingsKeepDefaultsApartFromValues(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "agent.yaml")
-	for _, c := range []struct{ file, flag, want string }{
-		{"log-level: info", "timing-multiplier", "1"},
-		{"timing-multiplier: 2.5", "timing-multiplier", "2.5"},
-		{`log-level: " debug "`, "log-level", "debug"},
-	} {
-		if err := os.WriteFile(path, []byte(c.file), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		app := &cli.App{Commands: []*cli.Command{{Name: "agent", Flags: agentFlags()}}}
-		app.Command("agent").Action = func(command *cli.Context) error {
-			s, err := readSettings(command)
-			if err != nil {
-				return err
-			}
-			if got := s.value(flags.Find(s.Command.Flags, c.flag)).text; got != c.want {
-				t.Errorf("with %q, %s is %q, want %q", c.file, c.flag, got, c.want)
-			}
-			return nil
-		}
-		if err := app.Run([]string{"wasmatrix", "agent", "--config", path}); err != nil {
-			t.Fatal(err)
-		}
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package completion
 
 import (
 	"cmp"
@@ -17,6 +17,16 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 )
+
+// Propose prints the completions of the last argument. The arguments are the words of a
+// command line up to the cursor.
+func Propose(c *cli.Context) error {
+	words := c.Args().Slice()
+	if len(words) == 0 {
+		words = []string{""}
+	}
+	return (&completer{app: c.App}).propose(append([]string{c.App.Name}, words...)).print(c.App.Writer)
+}
 
 // completer suggests completions for a command line. It derives them from the command tree, so that
 // new commands and flags need no extra code: the placeholder of a value, such as FILE or NODE,
@@ -212,7 +222,7 @@ func (c *completer) argument(l *line, current string) proposals {
 		return ask.modules()
 	case word == "MODULE" || word == "[MODULE|FILE]" || word == "[MODULE]":
 		// Suggest hashes only if one was started: nobody picks a hash from a list.
-		if current != "" && (strings.HasPrefix(upload.HashPrefix, current) || strings.HasPrefix(current, upload.HashPrefix)) {
+		if n := min(len(current), len(upload.HashPrefix)); n > 0 && current[:n] == upload.HashPrefix[:n] {
 			return ask.modules()
 		}
 		return proposals{files: "wasm"}
@@ -244,7 +254,7 @@ func list(words ...string) proposals {
 	return p
 }
 
-// print writes proposals in the format that the scripts in completion/ read: one line per word,
+// print writes proposals in the format that the scripts in this directory read: one line per word,
 // with a tab before its help. Lines that begin with a colon are instructions.
 func (p proposals) print(w io.Writer) error {
 	var b strings.Builder

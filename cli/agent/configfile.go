@@ -1,4 +1,4 @@
-package cli
+package agent
 
 import (
 	"bytes"
@@ -164,7 +164,7 @@ func (r *configReader) flag(key *yaml.Node) cli.Flag {
 		names = append(names, f.Names()[0])
 	}
 	switch best := usage.Similar(key.Value, names); {
-	case slices.Contains(commandLineOnly, key.Value):
+	case slices.Contains(CommandLineOnly, key.Value):
 		r.reject(key, "%s can only be set on the command line or in the environment", key.Value)
 	case best != "":
 		r.reject(key, "unknown setting %q; did you mean %q?", key.Value, best)

@@ -1,4 +1,4 @@
-package cli
+package agent
 
 import (
 	"cmp"
@@ -36,8 +36,8 @@ func reloadable() []reloadableSetting {
 	}
 }
 
-// isReloadable reports whether a running node can change the setting of a flag.
-func isReloadable(flag string) bool {
+// Reloadable reports whether a running node can change the setting of a flag.
+func Reloadable(flag string) bool {
 	return slices.ContainsFunc(reloadable(), func(s reloadableSetting) bool { return s.flag == flag })
 }
 
@@ -103,7 +103,7 @@ func (r *reloader) reload() bool {
 	next, err := checkedSettings(r.command, r.build)
 	var cfg node.Config
 	if err == nil {
-		cfg, err = agentConfig(next, r.build)
+		cfg, err = nodeConfig(next, r.build)
 	}
 	level := r.log.Level.Level()
 	if err == nil {
@@ -152,7 +152,7 @@ func (r *reloader) now(f cli.Flag) value {
 func (r *reloader) describe(w io.Writer) error {
 	var rows [][]string
 	for _, f := range r.start.Command.Flags {
-		if name := f.Names()[0]; !slices.Contains(commandLineOnly, name) || r.start.given(name) {
+		if name := f.Names()[0]; !slices.Contains(CommandLineOnly, name) || r.start.given(name) {
 			v := r.now(f)
 			rows = append(rows, []string{name, v.shown, cmp.Or(v.from, "default")})
 		}

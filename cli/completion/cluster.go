@@ -1,4 +1,4 @@
-package cli
+package completion
 
 import (
 	"cmp"
@@ -233,4 +233,18 @@ func (a asker) grants(typed string) proposals {
 	})
 	p.glued = true // another permission may follow
 	return p
+}
+
+// apps suggests the names of apps.
+func (a asker) apps() proposals {
+	return a.from(func(ctx context.Context, conn *grpc.ClientConn) (p proposals) {
+		resp, err := pb.NewAppServiceClient(conn).ListApps(ctx, &pb.ListAppsRequest{})
+		if err != nil {
+			return p
+		}
+		for _, app := range resp.GetApps() {
+			p.words = append(p.words, proposal{app.GetName(), fmt.Sprint("release ", app.GetCurrent())})
+		}
+		return p
+	})
 }

@@ -1,4 +1,4 @@
-package cli
+package agent
 
 import (
 	"errors"
@@ -28,7 +28,7 @@ func checkConfig(c *cli.Context, build Build) error {
 	fmt.Fprintln(c.App.Writer, "ok")
 	var rows [][]string
 	for _, f := range s.Command.Flags {
-		if name := f.Names()[0]; s.given(name) && !slices.Contains(commandLineOnly, name) {
+		if name := f.Names()[0]; s.given(name) && !slices.Contains(CommandLineOnly, name) {
 			rows = append(rows, []string{name, s.value(f).shown, s.origins[name]})
 		}
 	}
@@ -49,7 +49,7 @@ func checkedSettings(c *cli.Context, build Build) (*settings, error) {
 	if log != nil {
 		log.Level.Close()
 	}
-	cfg, wrongValues := agentConfig(s, build)
+	cfg, wrongValues := nodeConfig(s, build)
 	wrong := &settingsError{}
 	for _, err := range []error{wrongFile, s.invalid(errors.Join(wrongLog, wrongValues, node.Check(cfg)))} {
 		if one, ok := errors.AsType[*settingsError](err); ok {

@@ -1,4 +1,4 @@
-package cli
+package agent
 
 import (
 	"fmt"
@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hostMemory returns the memory that the node may use in bytes: that of the host, or the limit of
+// HostMemory returns the memory that the node may use in bytes: that of the host, or the limit of
 // the node's container.
-func hostMemory() (uint64, error) {
+func HostMemory() (uint64, error) {
 	var info unix.Sysinfo_t
 	if err := unix.Sysinfo(&info); err != nil {
 		return 0, fmt.Errorf("sysinfo: %w", err)

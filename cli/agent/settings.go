@@ -1,4 +1,4 @@
-package cli
+package agent
 
 import (
 	"errors"
@@ -17,8 +17,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/logging"
 )
 
-// commandLineOnly lists the agent flags that a configuration file can't set.
-var commandLineOnly = []string{"config", "check-config"}
+// CommandLineOnly lists the agent flags that a configuration file can't set.
+var CommandLineOnly = []string{"config", "check-config"}
 
 // settings holds the merged values of the agent's flags. The command line overrides the
 // environment, which overrides the configuration file, which overrides the defaults.
@@ -36,7 +36,7 @@ const fromCommandLine = "command line"
 // again to pick up changes to the file. The error lists all problems in the file. If it is YAML,
 // the valid settings are returned, too.
 func readSettings(c *cli.Context) (*settings, error) {
-	declared := agentFlags()
+	declared := Flags()
 	set := flag.NewFlagSet(c.Command.Name, flag.ContinueOnError)
 	for _, f := range declared {
 		if os.Getenv(flags.EnvName(f.Names()[0])) == "" {
@@ -69,7 +69,7 @@ func readSettings(c *cli.Context) (*settings, error) {
 		return s, nil
 	}
 	inFile := slices.DeleteFunc(slices.Clone(declared), func(f cli.Flag) bool {
-		return slices.Contains(commandLineOnly, f.Names()[0])
+		return slices.Contains(CommandLineOnly, f.Names()[0])
 	})
 	file, err := readConfigFile(s.String("config"), inFile)
 	if file == nil {

@@ -1,0 +1,189 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net/netip"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cli/destination"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/snapshot"
+	"github.com/wasmatrix/wasmatrix/node"
+	"github.com/wasmatrix/wasmatrix/rpc/identity"
+)
+
+// MemoryShare is the default share of the host's memory that instances may use. The rest is for the
+// node itself and the host.
+const MemoryShare = 0.8
+
+// DefaultIngressPort is the port for HTTP requests to guests. If it is taken, nodes start without.
+const DefaultIngressPort = 8080
+
+// lossGrace returns how long a dead node may take to return before its instances start elsewhere.
+// Waiting for a quick restart is cheaper than moving them, but the local profile asks for speed.
+func lossGrace(s *settings) time.Duration {
+	switch {
+	case s.given("node-loss-grace"):
+		return s.Duration("node-loss-grace")
+	case s.String("gossip-profile") == node.GossipLocal:
+		return 250 * time.Millisecond
+	}
+	return 2 * time.Second
+}
+
+// nodeConfig converts settings into the configuration of a node. The error joins all problems.
+func nodeConfig(s *settings, build Build) (node.Config, error) {
+	cfg := node.Config{
+		NodeName:         s.String("name"),
+		DataDir:          s.String("data-dir"),
+		Bind:             s.ip("bind"),
+		Advertise:        s.ip("advertise"),
+		GossipPort:       s.Int("gossip-port"),
+		RPCPort:          s.Int("rpc-port"),
+		HTTPPort:         s.Int("http-port"),
+		NATSPort:         s.Int("nats-port"),
+		NATSRoutePort:    s.Int("nats-route-port"),
+		IngressPort:      s.Int("ingress-port"),
+		IngressOptional:  !s.given("ingress-port"),
+		IngressBind:      s.ip("ingress-bind"),
+		IngressTLS:       s.String("ingress-tls"),
+		IngressLog:       s.String("ingress-log"),
+		AccessLog:        s.App.Writer,
+		Join:             flags.SplitCommas(s.StringSlice("join")),
+		BootstrapExpect:  s.Int("bootstrap-expect"),
+		ClusterName:      s.String("cluster-name"),
+		Insecure:         s.Bool("insecure"),
+		Voters:           s.Int("voters"),
+		MinVoters:        s.Int("min-voters"),
+		TimingMultiplier: s.Float64("timing-multiplier"),
+		GossipProfile:    s.String("gossip-profile"),
+		Version:          build.Version,
+		Commit:           build.Commit,
+	}
+	cfg.MaxCPU = int(min(s.Uint64("max-cpu"), math.MaxInt))
+	cfg.MaxInstances = s.Int("max-instances")
+	cfg.NodeLossGrace, cfg.DrainTimeout = lossGrace(s), s.Duration("drain-timeout")
+	cfg.RaiseProcessors = os.Getenv("GOMAXPROCS") == "" // otherwise respect the operator's choice
+	cfg.Etcd.Endpoints = flags.SplitCommas(s.StringSlice("etcd-endpoints"))
+	cfg.Etcd.User, cfg.Etcd.PasswordFile = s.String("etcd-user"), s.String("etcd-password-file")
+	cfg.Etcd.CAFile = s.String("etcd-ca-file")
+	cfg.Etcd.CertFile, cfg.Etcd.KeyFile = s.String("etcd-cert-file"), s.String("etcd-key-file")
+	cfg.EventWebhooks.URLs = flags.SplitCommas(s.StringSlice("event-webhook"))
+	cfg.EventWebhooks.SecretFile = s.String("event-webhook-secret-file")
+	readHTTPS(s, &cfg)
+	var errs []error
+	var err error
+	if cfg.Labels, err = flags.ParsePairs(flags.SplitCommas(s.StringSlice("label"))); err != nil {
+		errs = append(errs, fmt.Errorf("--label: %w", err))
+	}
+	if cfg.IngressTrustedProxies, err = parsePrefixes(flags.SplitCommas(s.StringSlice("ingress-trusted-proxy"))); err != nil {
+		errs = append(errs, fmt.Errorf("--ingress-trusted-proxy: %w", err))
+	}
+	if cfg.NodeName == "" {
+		if cfg.NodeName, err = os.Hostname(); err != nil {
+			errs = append(errs, fmt.Errorf("can't determine the host name (%w): set --name", err))
+		}
+	}
+	if cfg.DataDir == "" {
+		if cfg.DataDir, err = destination.DataDir(); err != nil {
+			errs = append(errs, fmt.Errorf("can't determine a data directory (%w): set --data-dir", err))
+		}
+	}
+	if !node.HasIdentity(cfg.DataDir) { // otherwise it needs neither, and the token's file may be gone
+		errs = append(errs, cfg.CheckJoin())
+		if cfg.JoinToken, err = joinTokenOf(s.String("join-token")); err != nil {
+			errs = append(errs, fmt.Errorf("--join-token: %w", err))
+		}
+		errs = append(errs, bootstrapFrom(s, &cfg))
+	}
+	if s.given("max-cpu") && cfg.MaxCPU == 0 { // which would mean the default
+		errs = append(errs, errors.New("--max-cpu 0: want at least 1 millicore"))
+	}
+	if cfg.MaxMemory, err = maxMemory(s); err != nil {
+		errs = append(errs, err)
+		cfg.MaxMemory = 1 << 30 // any valid value, so that Validate doesn't report it again
+	}
+	return cfg, errors.Join(append(errs, cfg.Validate())...)
+}
+
+// readHTTPS copies the settings for certificates and redirects. ACME changes the default ports to
+// those at which an authority asks.
+func readHTTPS(s *settings, cfg *node.Config) {
+	cfg.ACME.Email, cfg.ACME.Authority = strings.TrimSpace(s.String("ingress-acme")), strings.TrimSpace(s.String("ingress-acme-ca"))
+	cfg.ACME.Allow, cfg.ACME.Ask = flags.SplitCommas(s.StringSlice("ingress-acme-allow")), s.String("ingress-acme-ask")
+	cfg.RedirectPort = s.Int("ingress-redirect-port")
+	if cfg.ACME.Email == "" {
+		return
+	}
+	if !s.given("ingress-port") {
+		cfg.IngressPort, cfg.IngressOptional = 443, false
+	}
+	if !s.given("ingress-redirect-port") && cfg.IngressPort != 0 {
+		cfg.RedirectPort, cfg.RedirectOptional = 80, true
+	}
+}
+
+// parsePrefixes parses address ranges, such as 10.0.0.0/8, and single addresses.
+func parsePrefixes(texts []string) (all []netip.Prefix, err error) {
+	for _, text := range texts {
+		prefix, err := netip.ParsePrefix(text)
+		if addr, single := netip.ParseAddr(text); single == nil {
+			prefix, err = addr.Prefix(addr.BitLen())
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%q: want addresses like 10.0.0.0/8 or 10.0.0.5", text)
+		}
+		all = append(all, prefix)
+	}
+	return all, nil
+}
+
+// joinTokenOf returns the token from a flag, or nil if it is empty.
+func joinTokenOf(given string) (*identity.JoinToken, error) {
+	if given == "" {
+		return nil, nil
+	}
+	text, err := flags.ReadValue(given)
+	if err != nil || strings.TrimSpace(text) == "" { // the systemd unit reads an empty file if there is no token
+		return nil, err
+	}
+	token, err := identity.ParseJoinToken(text)
+	return &token, err
+}
+
+func maxMemory(s *settings) (uint64, error) {
+	if asked := s.String("max-memory"); asked != "" {
+		n, err := flags.ParseSize(asked)
+		if err != nil {
+			return 0, fmt.Errorf("--max-memory: %w", err)
+		}
+		return n, nil
+	}
+	total, err := HostMemory()
+	if err != nil {
+		return 0, fmt.Errorf("can't determine the host's memory (%w): set --max-memory", err)
+	}
+	return uint64(float64(total) * MemoryShare), nil
+}
+
+// bootstrapFrom lets a node create its cluster with the authority of a snapshot. A user's token
+// contains the hash of the authority, so it works with no other one.
+func bootstrapFrom(s *settings, cfg *node.Config) error {
+	path := s.String("bootstrap-from")
+	switch {
+	case path == "" || len(cfg.Join) > 0 && cfg.BootstrapExpect == 0:
+		return nil
+	case cfg.Insecure:
+		return errors.New("--insecure and --bootstrap-from exclude each other")
+	}
+	saved, err := snapshot.ReadMetadata(path)
+	if err != nil {
+		return fmt.Errorf("--bootstrap-from: %w", err)
+	}
+	cfg.SavedSecurity = saved.GetSecurity()
+	return nil
+}

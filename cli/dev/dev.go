@@ -1,0 +1,117 @@
+package dev
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/urfave/cli/v2"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/wasmatrix/wasmatrix/cli/agent"
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/destination"
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/statuspage"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/rpc/identity"
+)
+
+const (
+	// maxDevNodes is the maximum number of nodes. One machine handles that many easily.
+	maxDevNodes = 9
+	// devReady is how long a node may take to join. Usually it takes a second.
+	devReady = time.Minute
+	// devLeave is the drain timeout. It is short because the whole cluster is discarded.
+	devLeave = time.Second
+)
+
+// Run runs a cluster with the app or module of the command line, until a signal stops it.
+func Run(c *cli.Context, build agent.Build) (err error) {
+	nodes := c.Int("nodes")
+	if nodes < 1 || nodes > maxDevNodes {
+		return usage.Errorf(c, "--nodes %d: must be between 1 and %d", nodes, maxDevNodes)
+	}
+	level := new(slog.LevelVar)
+	if err := level.UnmarshalText([]byte(c.String("log-level"))); err != nil {
+		return usage.Errorf(c, "--log-level %q: must be debug, info, warn or error", c.String("log-level"))
+	}
+	// Guests and nodes write concurrently.
+	c.App.Writer, c.App.ErrWriter = output.LockWriter(c.App.Writer), output.LockWriter(c.App.ErrWriter)
+	client := client.New(c)
+	app, err := newDevApp(client)
+	if err != nil {
+		return err
+	}
+	var module *devModule
+	if app == nil && (c.Args().Present() || c.String("static") != "") {
+		if module, err = newDevModule(client); err != nil {
+			return err
+		}
+	}
+	dir, err := os.MkdirTemp("", "wasmatrix-dev-")
+	if err != nil {
+		return fmt.Errorf("create a directory for the nodes' data: %w", err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	ctx, stop := exit.UntilSignal(c.Context, func(code int) {
+		_ = os.RemoveAll(dir) // os.Exit skips the deferred call
+		os.Exit(code)
+	})
+	defer stop()
+	ctx, hungUp := signal.NotifyContext(ctx, syscall.SIGHUP) // the terminal was closed
+	defer hungUp()
+
+	log := slog.New(slog.NewTextHandler(c.App.ErrWriter, &slog.HandlerOptions{Level: level}))
+	cluster := &devCluster{dir: dir, token: identity.NewJoinToken(identity.Voter), build: build, log: log}
+	defer func() {
+		level.Set(slog.LevelError + 1) // nodes that stop simultaneously log errors about each other
+		cluster.stop()
+	}()
+	for range nodes {
+		if err := cluster.add(ctx); err != nil {
+			if ctx.Err() != nil {
+				return nil
+			}
+			return err
+		}
+	}
+	client.Dial(destination.Destination{Addr: cluster.socket()})
+	defer client.Close()
+	withdraw, found := cluster.offerSocket()
+	defer withdraw()
+	if found {
+		client.PrecedeLogin()
+	}
+	cluster.printAddresses(c.App.Writer)
+	cluster.noteIngress(client)
+	viewer, err := statuspage.CreateViewer(ctx, client, "dev")
+	if err != nil {
+		return err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	page, err := statuspage.Offer(ctx, client, cluster.nodes[0].info.HTTPAddr, viewer)
+	if err != nil {
+		return err
+	}
+	if !found {
+		fmt.Fprintf(c.App.Writer, "To use other commands with this cluster: export WASMATRIX_ADDR=%s\n", cluster.socket())
+	}
+	fmt.Fprintln(c.App.Writer, "Press Ctrl-C to stop the cluster and delete its data.")
+	g.Go(page)
+	g.Go(func() error { return cluster.wait(ctx) })
+	if app != nil {
+		app.ingress, app.page = cluster.nodes[0].info.Ingress, &cluster.page
+		app.start(ctx, g)
+	}
+	if module != nil {
+		module.ingress = cluster.nodes[0].info.Ingress
+		g.Go(func() error { return module.run(ctx) })
+	}
+	return g.Wait()
+}

@@ -1,0 +1,104 @@
+package statuspage
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/rpc/identity"
+)
+
+// uiTokenLife is how long the token lasts that `ui` creates for itself on a host of the cluster.
+const uiTokenLife = 12 * time.Hour
+
+// CreateViewer creates a token that can only read.
+func CreateViewer(ctx context.Context, c *client.Client, name string) (*identity.UserToken, error) {
+	resp, err := c.Access.CreateToken(ctx, &pb.CreateTokenRequest{
+		Name: name, Role: "viewer", ExpiresAt: timestamppb.New(time.Now().Add(uiTokenLife)),
+	})
+	if err != nil {
+		return nil, err
+	}
+	token, err := identity.ParseUserToken(resp.GetToken())
+	return &token, err
+}
+
+// Open prints the address of the status page and opens it.
+func Open(c *client.Client, page string) error {
+	if !c.Bool("no-open") && hasDisplay() {
+		if err := openBrowser(page); err != nil {
+			c.IO.Note("could not open a browser: %s", err)
+		}
+	}
+	_, err := fmt.Fprintf(c.IO.Out, "The status page is at %s\n", page)
+	return err
+}
+
+// Offer listens on a port of 127.0.0.1 for the status page, and opens it. The returned function
+// serves it until ctx ends.
+func Offer(ctx context.Context, c *client.Client, addr string, token *identity.UserToken) (serve func() error, err error) {
+	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	code := rand.Text()
+	server := &http.Server{Handler: uiHandler(addr, token, code), ReadHeaderTimeout: 10 * time.Second}
+	if err := Open(c, fmt.Sprintf("http://%s/?code=%s", ln.Addr(), code)); err != nil {
+		return nil, errors.Join(err, ln.Close())
+	}
+	return func() error {
+		defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+		if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+			return err
+		}
+		return nil
+	}, nil
+}
+
+// uiCookie is set once the browser has shown the code from its address. Other users of this host
+// don't know it.
+const uiCookie = "wasmatrix-ui"
+
+func uiHandler(addr string, token *identity.UserToken, code string) http.Handler {
+	proxy := &httputil.ReverseProxy{
+		Transport: &http.Transport{TLSClientConfig: identity.ToCluster(token.Authority)},
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(&url.URL{Scheme: "https", Host: addr})
+			r.Out.Header.Set("Authorization", "Bearer "+token.Reveal())
+			r.Out.Header.Del("Cookie")
+			r.Out.Header.Del("Origin")
+		},
+		FlushInterval: -1, // for live updates
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			http.Error(w, fmt.Sprintf("the node at %s can't be reached: %s", addr, rpc.FromError(err).Message), http.StatusBadGateway)
+		},
+	}
+	session := rand.Text()
+	unused := true
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		cookie, err := r.Cookie(uiCookie)
+		switch {
+		case err == nil && cookie.Value == session:
+			proxy.ServeHTTP(w, r)
+		case unused && r.URL.Query().Get("code") == code:
+			unused = false
+			http.SetCookie(w, &http.Cookie{ //nolint:gosec // not Secure, because 127.0.0.1 has no certificate
+				Name: uiCookie, Value: session, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode,
+			})
+			http.Redirect(w, r, "/", http.StatusSeeOther)
+		default:
+			http.Error(w, "open the address that `wasmatrix ui` printed; it works once", http.StatusForbidden)
+		}
+	})
+}
