@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/signal"
 	"syscall"
@@ -196,41 +195,4 @@ func showDestination(ctx context.Context, c *client.Client) error {
 		{Name: "chosen by", Value: reasons[c.To.By]},
 		{Name: "last login", Value: other},
 	})
-}
-
-func logoutCommand() *cli.Command {
-	return &cli.Command{
-		Name:        "logout",
-		Usage:       "forget the last login",
-		ArgsUsage:   " ",
-		Description: "The token remains valid. To end that, use `wasmatrix token revoke`.",
-		Flags:       []cli.Flag{flags.Output()},
-		Action:      logout,
-	}
-}
-
-func logout(cc *cli.Context) error {
-	asked, err := flags.JSONAsked(cc)
-	if err != nil {
-		return err
-	}
-	if _, err := usage.Exactly(cc); err != nil {
-		return err
-	}
-	path, err := destination.SessionPath()
-	if err == nil {
-		err = os.Remove(path)
-	}
-	said := "signed out"
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		said = "you were not signed in"
-	case err != nil:
-		return fmt.Errorf("forget the last login: %w", err)
-	}
-	if asked {
-		return output.JSON(cc.App.Writer, map[string]string{"state": "signed_out"})
-	}
-	_, err = fmt.Fprintln(cc.App.Writer, said)
-	return err
 }

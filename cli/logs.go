@@ -58,3 +58,10 @@ func logsCommand() *cli.Command {
 		})),
 	}
 }
+
+func runLogFlag() cli.Flag {
+	return &cli.StringFlag{
+		Name: "run", EnvVars: flags.Env("run"),
+		Usage: "show only this `RUN` of a schedule: last, 2 for the one before it, and so on, or the time at which it was due",
+	}
+}

@@ -116,6 +116,12 @@ func listModules(ctx context.Context, c *client.Client) error {
 	return view.ModuleTable(c.IO.Out, modules, time.Now())
 }
 
+// compareAges sorts older modules first. Modules without a time come before all others.
+func compareAges(a, b *time.Time) int {
+	var zero time.Time
+	return cmp.Or(a, &zero).Compare(*cmp.Or(b, &zero))
+}
+
 func inspectModule(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "HASH")
 	if err != nil {
@@ -152,12 +158,6 @@ func inspectModule(ctx context.Context, c *client.Client) error {
 		return output.Fields(c.IO.Out, all)
 	}
 	return rpc.Errorf(rpc.ModuleNotFound, "module %s has just been removed", hash)
-}
-
-// compareAges sorts older modules first. Modules without a time come before all others.
-func compareAges(a, b *time.Time) int {
-	var zero time.Time
-	return cmp.Or(a, &zero).Compare(*cmp.Or(b, &zero))
 }
 
 // removed is the JSON output of module rm.

@@ -12,7 +12,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/launch"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
-	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const howUpdatesWork = "For each instance, a new one starts. Once it runs, it gets the HTTP requests, and the old one\n" +
@@ -51,25 +50,6 @@ func updateCommand() *cli.Command {
 				return usage.Errorf(c.Context, "flag %q must come before NAME", words[1])
 			}
 			return launch.Update(ctx, c, words[0], words[1:])
-		}),
-	}
-}
-
-func rollbackCommand() *cli.Command {
-	return &cli.Command{
-		Name:      "rollback",
-		Usage:     "return to the module and settings before the last update",
-		ArgsUsage: "NAME",
-		Description: "Replaces all updated instances with this name. A second rollback undoes the first. Permissions that were\n" +
-			"revoked since the update stay revoked.\n\n" +
-			howUpdatesWork,
-		Flags: client.Flags(),
-		Action: client.Action(func(ctx context.Context, c *client.Client) error {
-			args, err := usage.Exactly(c.Context, "NAME")
-			if err != nil {
-				return err
-			}
-			return launch.CarryOutUpdate(ctx, c, &pb.Update{Name: args[0], Rollback: true})
 		}),
 	}
 }

@@ -36,7 +36,7 @@ var rules = map[string]rule{
 		"cli/dev", "cli/events", "cli/exit", "cli/flags", "cli/launch", "cli/localfile", "cli/logs", "cli/man", "cli/output",
 		"cli/snapshot", "cli/spec", "cli/sqlshell", "cli/statuspage", "cli/top", "cli/upload", "cli/usage", "cli/view", "api",
 		"appfile", "capability", "logging", "rpc", "rpc/identity", "tracing", "internal/textfile", "proto"},
-		"every command is an RPC client, except agent, which runs a node"},
+		"it declares the commands, and no package below it knows the list"},
 	"cli/agent": {[]string{"cli/destination", "cli/exit", "cli/flags", "cli/output", "cli/snapshot", "cli/usage", "logging",
 		"node", "rpc", "rpc/identity"}, "it configures and runs a node"},
 	"cli/client": {[]string{"cli/destination", "cli/exit", "cli/flags", "cli/localfile", "cli/output", "cli/usage", "api", "rpc",

@@ -3,9 +3,9 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/urfave/cli/v2"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
@@ -16,103 +16,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-func membersCommand() *cli.Command {
-	return &cli.Command{
-		Name:        "members",
-		Usage:       "list the nodes of the cluster",
-		ArgsUsage:   " ",
-		Description: "Shows the leader's view. Without a leader, it shows the view of the node at --addr.",
-		Flags: client.Flags(
-			&cli.BoolFlag{
-				Name: "load", EnvVars: flags.Env("load"),
-				Usage: "show reserved and maximum resources, and what the node processes use",
-			},
-		),
-		Action: client.Action(func(ctx context.Context, c *client.Client) error {
-			if _, err := usage.Exactly(c.Context); err != nil {
-				return err
-			}
-			resp, err := client.Ask(ctx, c, c.Control.ListMembers, &pb.ListMembersRequest{})
-			if err != nil {
-				return err
-			}
-			members := api.FromMembers(resp.GetMembers())
-			if c.IO.JSON {
-				return output.JSON(c.IO.Out, members)
-			}
-			for _, m := range members {
-				if m.Vitals != nil && m.Vitals.DiskProblem != "" {
-					defer c.IO.Note("the disk of %s needs attention: %s", m.Name, m.Vitals.DiskProblem) // below the table
-				}
-			}
-			for _, text := range resp.GetWarnings() {
-				defer c.IO.Note("%s", text)
-			}
-			if c.Bool("load") {
-				return view.LoadTable(c.IO.Out, members)
-			}
-			return view.MemberTable(c.IO.Out, members)
-		}),
-	}
-}
-
-func statusCommand() *cli.Command {
-	return &cli.Command{
-		Name:      "status",
-		Usage:     "show an overview of the cluster",
-		ArgsUsage: " ",
-		Description: "Without a leader, a voter answers from its copy of the records. The command then ends with the error\n" +
-			"NO_LEADER, and a warning says what to do.",
-		Flags: client.Flags(&cli.BoolFlag{
-			Name: "alive", EnvVars: flags.Env("alive"),
-			Usage: "only check that the node responds, for container health checks; it may lack a leader",
-		}),
-		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
-			if _, err := usage.Exactly(c.Context); err != nil {
-				return err
-			}
-			if c.Bool("alive") {
-				return checkAlive(ctx, c)
-			}
-			resp, err := client.Ask(ctx, c, c.Control.GetClusterStatus, &pb.GetClusterStatusRequest{})
-			if err != nil {
-				return err
-			}
-			if err := printStatus(c, api.FromStatus(resp)); err != nil {
-				return err
-			}
-			c.NoteCopy(resp.GetCopy())
-			if resp.GetCopy() != nil { // scripts rely on the exit code
-				return rpc.Errorf(rpc.NoLeader, "the cluster has no leader; its warnings say what to do")
-			}
-			return nil
-		})),
-	}
-}
-
-func printStatus(c *client.Client, status api.Status) error {
-	if c.IO.JSON {
-		return output.JSON(c.IO.Out, status)
-	}
-	return view.StatusFields(c.IO.Out, status)
-}
-
-// checkAlive returns an error if the node doesn't respond. Restarting a node because the cluster
-// has no leader would only make things worse.
-func checkAlive(ctx context.Context, c *client.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	_, err := c.Health.Check(ctx, &healthpb.HealthCheckRequest{})
-	if err != nil && rpc.CodeOf(err) != rpc.NoLeader { // it is waiting to be admitted to a cluster
-		return err
-	}
-	if c.IO.JSON {
-		return output.JSON(c.IO.Out, map[string]bool{"alive": true})
-	}
-	_, err = fmt.Fprintln(c.IO.Out, "the node is alive")
-	return err
-}
 
 func nodeCommand() *cli.Command {
 	return &cli.Command{
@@ -220,5 +123,64 @@ func resume(ctx context.Context, c *client.Client) error {
 		return output.JSON(c.IO.Out, drained{Node: args[0], State: "alive", Moved: []api.Instance{}, Unmoved: []unmoved{}})
 	}
 	_, err = fmt.Fprintf(c.IO.Out, "node %s accepts new instances again\n", output.Clean(args[0]))
+	return err
+}
+
+func removeNodeCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "remove",
+		Usage:     "take a host out of the cluster for good",
+		ArgsUsage: "NAME",
+		Description: "Returns when other nodes have its instances, its vote and its data. If no other node can take the vote, the\n" +
+			"cluster goes on with fewer voters: two hosts have one voter, and the other one keeps a copy. A node that\n" +
+			"still runs exits. To add its host again, empty the data directory.\n\n" +
+			"The command needs a leader, so remove one host of three before you stop a second one. Without --timeout, it\n" +
+			"waits for up to an hour. If it is interrupted, run it again.",
+		Flags:  client.Flags(),
+		Action: client.Action(removeNode),
+	}
+}
+
+func removeNode(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "NAME")
+	if err != nil {
+		return err
+	}
+	// A missing leader is reported after the usual time.
+	if _, err := client.Ask(ctx, c, c.Control.GetClusterStatus, &pb.GetClusterStatusRequest{}); err != nil {
+		return err
+	}
+	c.AllowForData()
+	resp, err := client.Ask(ctx, c, c.Operator.RemoveNode, &pb.RemoveNodeRequest{Node: args[0]})
+	if rpc.CodeOf(err) == rpc.Timeout {
+		return rpc.Errorf(rpc.Timeout,
+			"node %s is not fully removed yet; see wasmatrix status, and run the command again: %w", args[0], err)
+	}
+	if err != nil {
+		return err
+	}
+	if c.IO.JSON {
+		return output.JSON(c.IO.Out, map[string]any{
+			"node": resp.GetName(), "node_id": resp.GetNodeId(), "state": "removed", "voters": resp.GetVoters(),
+		})
+	}
+	_, err = fmt.Fprintf(c.IO.Out, "removed node %s; the voters are %s\n",
+		output.Clean(resp.GetName()), output.Clean(strings.Join(resp.GetVoters(), ", ")))
+	return err
+}
+
+func revokeNode(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "NAME")
+	if err != nil {
+		return err
+	}
+	resp, err := client.Ask(ctx, c, c.Access.RevokeNode, &pb.RevokeNodeRequest{Node: args[0]})
+	if err != nil {
+		return explainInsecure(err)
+	}
+	if c.IO.JSON {
+		return output.JSON(c.IO.Out, map[string]string{"node": args[0], "node_id": resp.GetNodeId(), "state": "revoked"})
+	}
+	_, err = fmt.Fprintf(c.IO.Out, "node %s can no longer connect to the cluster\n", output.Clean(args[0]))
 	return err
 }

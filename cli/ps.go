@@ -16,8 +16,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-const refHelp = "REF is an instance's name, its id, or the first characters of its id."
-
 func psCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "ps",
@@ -100,58 +98,4 @@ func listRequest(c *cli.Context) (*pb.ListInstancesRequest, error) {
 		req.Limit = uint32(limit)
 	}
 	return req, nil
-}
-
-func inspectCommand() *cli.Command {
-	return &cli.Command{
-		Name:        "inspect",
-		Usage:       "show details of an instance",
-		ArgsUsage:   "REF",
-		Description: refHelp + " The name must belong to only one instance.",
-		Flags:       client.Flags(),
-		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
-			args, err := usage.Exactly(c.Context, "REF")
-			if err != nil {
-				return err
-			}
-			resp, err := client.Ask(ctx, c, c.Control.QueryInstance, &pb.QueryInstanceRequest{Ref: args[0]})
-			if err != nil {
-				return err
-			}
-			c.NoteCopy(resp.GetCopy())
-			instance := api.FromInstance(resp.GetInstance())
-			if silentFor := resp.GetInstance().GetSilentFor(); silentFor != nil {
-				c.IO.Note("node %s can't be reached: %s ago, the instance was %s",
-					instance.NodeName, output.Lasted(silentFor.AsDuration()), instance.ReportedStatus)
-			}
-			if c.IO.JSON {
-				return output.JSON(c.IO.Out, instance)
-			}
-			return view.InstanceFields(c.IO.Out, instance)
-		})),
-	}
-}
-
-func stopCommand() *cli.Command {
-	return &cli.Command{
-		Name:        "stop",
-		Usage:       "stop one or more instances",
-		ArgsUsage:   "REF...",
-		Description: refHelp + " A name stops all instances with that name.",
-		Flags:       client.Flags(),
-		Action: client.Action(func(ctx context.Context, c *client.Client) error {
-			refs := c.Args().Slice()
-			if len(refs) == 0 {
-				return usage.Errorf(c.Context, "REF is missing")
-			}
-			resp, err := client.Ask(ctx, c, c.Control.StopInstance, &pb.StopInstanceRequest{Refs: refs})
-			if err != nil {
-				return err
-			}
-			for _, note := range resp.GetNotes() {
-				c.IO.Note("%s", note)
-			}
-			return view.Instances(c.IO.Out, c.IO.JSON, api.FromInstances(resp.GetInstances()))
-		}),
-	}
 }

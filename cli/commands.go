@@ -1,0 +1,133 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/charmbracelet/x/ansi"
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+)
+
+func newApp(stdout, stderr io.Writer, build Build) *cli.App {
+	app := &cli.App{
+		Name:      "wasmatrix",
+		HelpName:  "wasmatrix",
+		Usage:     "run WebAssembly across hosts",
+		UsageText: "wasmatrix COMMAND [flags] [arguments]",
+		Description: "Start the first node with `wasmatrix agent` and add others with `wasmatrix agent --join ADDRESS`.\n" +
+			"Then run apps with `wasmatrix deploy`, or modules with `wasmatrix run`. Commands can ask any node.",
+		Version:     build.Version,
+		HideVersion: true,
+		Writer:      stdout,
+		ErrWriter:   stderr,
+		Commands: []*cli.Command{
+			agentCommand(build), devCommand(build), deployCommand(), appCommand(),
+			runCommand(), updateCommand(), rollbackCommand(), psCommand(), routesCommand(), inspectCommand(), stopCommand(), logsCommand(),
+			eventsCommand(),
+			membersCommand(), statusCommand(), topCommand(), uiCommand(), nodeCommand(),
+			joinTokenCommand(), tokenCommand(), loginCommand(), logoutCommand(),
+			capabilityCommand(), providerCommand(), secretCommand(), sqlCommand(),
+			moduleCommand(),
+			operatorCommand(),
+			completionCommand(), completeCommand(), manCommand(build),
+			versionCommand(build),
+		},
+		Flags:  []cli.Flag{&cli.BoolFlag{Name: "version", Usage: "print the version", DisableDefaultText: true}},
+		Action: atRoot(build),
+		// List values may contain commas. Flags that accept comma-separated lists are split where
+		// they are read.
+		DisableSliceFlagSeparator: true,
+		// Main prints all errors.
+		ExitErrHandler: func(*cli.Context, error) {},
+		OnUsageError:   wrongFlags,
+	}
+	for _, c := range app.Commands {
+		complete(c, app.Name)
+	}
+	return app
+}
+
+// complete fills in the fields that all commands share, for a command and its subcommands.
+func complete(c *cli.Command, above string) {
+	words := []string{above, c.Name}
+	if len(c.Flags) > 0 {
+		words = append(words, "[flags]")
+	}
+	c.UsageText = strings.TrimSpace(strings.Join(append(words, c.ArgsUsage), " "))
+	c.OnUsageError = wrongFlags
+	c.HideHelpCommand = true
+	for _, f := range c.Flags {
+		if f, ok := f.(*cli.BoolFlag); ok {
+			f.DisableDefaultText = !f.Value // "default: false" goes without saying
+		}
+	}
+	if len(c.Subcommands) > 0 {
+		c.Action = atGroup
+	}
+	for _, sub := range c.Subcommands {
+		complete(sub, above+" "+c.Name)
+	}
+}
+
+func wrongFlags(c *cli.Context, err error, _ bool) error { return usage.Errorf(c, "%s", err) }
+
+// atRoot handles a command line without a known command.
+func atRoot(build Build) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		switch {
+		case c.Args().Present():
+			message := fmt.Sprintf("unknown command %q", c.Args().First())
+			if best := usage.Similar(c.Args().First(), commandNames(c.App.Commands)); best != "" {
+				message += fmt.Sprintf("; did you mean %q?", best)
+			}
+			return &usage.Error{Command: c.App.Name, Message: message}
+		case c.Bool("version"):
+			return printVersion(c.App.Writer, build, false)
+		default:
+			return cli.ShowAppHelp(c)
+		}
+	}
+}
+
+// atGroup handles a command group, such as `node`, without a known subcommand.
+func atGroup(c *cli.Context) error {
+	names := commandNames(c.Command.Subcommands)
+	given := c.Args().First()
+	best := usage.Similar(given, names)
+	switch {
+	case given == "":
+		return usage.Errorf(c, "%s needs a command: %s", c.Command.Name, strings.Join(names, ", "))
+	case best != "":
+		return usage.Errorf(c, "%s has no command %q; did you mean %q?", c.Command.Name, given, best)
+	}
+	return usage.Errorf(c, "%s has no command %q; choose one of %s", c.Command.Name, given, strings.Join(names, ", "))
+}
+
+// commandNames returns the names of the commands that users should know.
+func commandNames(commands []*cli.Command) []string {
+	var names []string
+	for _, c := range commands {
+		if usage.Documented(c) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+const refHelp = "REF is an instance's name, its id, or the first characters of its id."
+
+// helpWidth is the width of descriptions in the help of a command.
+const helpWidth = 74
+
+var flagOnOneLine = cli.FlagStringer
+
+// flagHelp returns the help for one flag, with the description below its name, so that it fits a
+// narrow terminal.
+func flagHelp(f cli.Flag) string {
+	name, usage, _ := strings.Cut(flagOnOneLine(f), "\t")
+	name, _, _ = strings.Cut(name, " [ ") // the library repeats the name of a repeatable flag
+	return name + "\n" + ansi.Wrap(usage, helpWidth, "")
+}

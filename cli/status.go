@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/urfave/cli/v2"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/view"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+func statusCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "status",
+		Usage:     "show an overview of the cluster",
+		ArgsUsage: " ",
+		Description: "Without a leader, a voter answers from its copy of the records. The command then ends with the error\n" +
+			"NO_LEADER, and a warning says what to do.",
+		Flags: client.Flags(&cli.BoolFlag{
+			Name: "alive", EnvVars: flags.Env("alive"),
+			Usage: "only check that the node responds, for container health checks; it may lack a leader",
+		}),
+		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
+			if _, err := usage.Exactly(c.Context); err != nil {
+				return err
+			}
+			if c.Bool("alive") {
+				return checkAlive(ctx, c)
+			}
+			resp, err := client.Ask(ctx, c, c.Control.GetClusterStatus, &pb.GetClusterStatusRequest{})
+			if err != nil {
+				return err
+			}
+			if err := printStatus(c, api.FromStatus(resp)); err != nil {
+				return err
+			}
+			c.NoteCopy(resp.GetCopy())
+			if resp.GetCopy() != nil { // scripts rely on the exit code
+				return rpc.Errorf(rpc.NoLeader, "the cluster has no leader; its warnings say what to do")
+			}
+			return nil
+		})),
+	}
+}
+
+func printStatus(c *client.Client, status api.Status) error {
+	if c.IO.JSON {
+		return output.JSON(c.IO.Out, status)
+	}
+	return view.StatusFields(c.IO.Out, status)
+}
+
+// checkAlive returns an error if the node doesn't respond. Restarting a node because the cluster
+// has no leader would only make things worse.
+func checkAlive(ctx context.Context, c *client.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	_, err := c.Health.Check(ctx, &healthpb.HealthCheckRequest{})
+	if err != nil && rpc.CodeOf(err) != rpc.NoLeader { // it is waiting to be admitted to a cluster
+		return err
+	}
+	if c.IO.JSON {
+		return output.JSON(c.IO.Out, map[string]bool{"alive": true})
+	}
+	_, err = fmt.Fprintln(c.IO.Out, "the node is alive")
+	return err
+}
