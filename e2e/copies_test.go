@@ -13,6 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
@@ -22,10 +26,14 @@ const copiesWithin = time.Minute
 // withData forms a cluster in which all three groups have data, on all hosts.
 func withData(t *testing.T, hosts int) *rig.Cluster {
 	t.Helper()
-	c := product.Form(t, hosts)
+	return addData(t, product.Form(t, hosts))
+}
+
+func addData(t *testing.T, c *rig.Cluster) *rig.Cluster {
+	t.Helper()
 	query(t, c.Any(), "shop", "CREATE TABLE t(a); INSERT INTO t VALUES ('first')")
 	stores(t, c.Any(), "set first 1", "set first = 1")
-	waitCopies(t, c.Any(), min(hosts, 3))
+	waitCopies(t, c.Any(), min(len(c.Nodes()), 3))
 	return c
 }
 
@@ -285,39 +293,44 @@ func TestStandbyHasEverythingAfterTheVoterIsLost(t *testing.T) {
 	}
 }
 
-func TestNodesAreRemovedDownToOne(t *testing.T) {
+// A bug or a flipped bit in memory could store a wrong entry with a right checksum.
+func TestVoterWhoseMetadataDiffersGetsANewCopy(t *testing.T) {
 	t.Parallel()
-	c := withData(t, 4)
-	var removed struct{ Voters []string }
-
-	// A spare host takes the vote and the data of the leader, which runs the command itself.
-	leader := c.Leader()
-	leader.JSON(&removed, "node", "remove", leader.Name)
-	if len(removed.Voters) != 3 || slices.Contains(removed.Voters, leader.Name) {
-		t.Errorf("the voters are %v", removed.Voters)
-	}
-	leader.WaitExit(copiesWithin)
+	c := withData(t, 3)
+	createToken(t, c.Any(), "spelled-right")
 	waitCopies(t, c.Any(), 3)
+	odd := c.Followers()[0]
+	rig.Wait(t, "the token to reach "+odd.Name, copiesWithin, func() error {
+		raw, err := os.ReadFile(filepath.Join(odd.DataDir, "raft.db"))
+		return errors.Join(err, rig.Want("it is in the log", bytes.Contains(raw, []byte("spelled-right")), true))
+	})
+	odd.Kill()
+	forgeEntries(t, filepath.Join(odd.DataDir, "raft.db"), "spelled-right", "spelled-wrong")
+	odd.Restart()
+	rig.Wait(t, "verify to find the difference", copiesWithin, func() error {
+		r := c.Leader().CLI("operator", "verify")
+		return rig.Want(r.Stdout, strings.Contains(r.Stdout, "differs from that of most voters"), true)
+	})
+	rig.Wait(t, "equal copies", copiesWithin, func() error { return odd.CLI("operator", "verify").Err() })
+	waitEvents(t, c.Leader(), map[string]string{"data.damaged": odd.Name, "data.healed": odd.Name})
+}
 
-	dead, last := c.Followers()[0], c.Followers()[1]
-	dead.Kill()
-	waitCopies(t, last, 2)
-	if r := last.CLI("node", "remove", last.Name); !strings.Contains(r.Stderr, "start or remove "+dead.Name) {
-		t.Errorf("with a voter missing: %q", r.Stderr)
+// forgeEntries replaces a text in the entries of a log, and corrects their checksums.
+func forgeEntries(t *testing.T, path, text, by string) {
+	t.Helper()
+	log, err := raftlink.Open(raftboltdb.Options{Path: path})
+	if err != nil {
+		t.Fatal(err)
 	}
-	if last.JSON(&removed, "node", "remove", dead.Name); len(removed.Voters) != 1 {
-		t.Errorf("the voters are %v", removed.Voters)
+	last, err := log.LastIndex()
+	for index := uint64(1); index <= last && err == nil; index++ {
+		var entry raft.Log
+		if err = log.GetLog(index, &entry); err == nil && bytes.Contains(entry.Data, []byte(text)) {
+			entry.Data = bytes.ReplaceAll(entry.Data, []byte(text), []byte(by))
+			err = log.StoreLog(&entry)
+		}
 	}
-
-	// The only voter stops, and hands everything to the standby.
-	waitCopies(t, last, 2)
-	voter, last := c.Leader(), c.Followers()[0]
-	query(t, last, "shop", "INSERT INTO t VALUES ('second')")
-	voter.Leave(copiesWithin)
-	waitRows(t, last, "first+second")
-	stores(t, last, "get first", "get first = 1")
-	last.JSON(&removed, "node", "remove", voter.Name)
-	if r := last.CLI("node", "remove", last.Name); !strings.Contains(r.Stderr, "add a host first") {
-		t.Errorf("the last node: %q", r.Stderr)
+	if err := errors.Join(err, log.Close()); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -306,3 +306,44 @@ func TestOnlyTheSameFoundingIsAnswered(t *testing.T) {
 		t.Error("the leader has stepped down")
 	}
 }
+
+// While the log was short, a replica that had none of it counted as up to date, and got a vote.
+func TestReplicaGetsItsVoteOnlyWithTheData(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 1)
+	leader := c.leader()
+	put(t, anywhere{c, "kv", capability.DefaultQuota}, "key", "the only value")
+	c.censored.Store(new("the only value"))
+	n1, n2 := c.start("n1", t.TempDir()), c.start("n2", t.TempDir())
+	c.follow(c.group(1, "n0", leader, n1, n2))
+	r, began := leader.Current().Raft, c.looks.Load()
+	waitFor(t, "the leader to look at its new members often", func() string {
+		if voters := votersOf(r); len(voters) > 1 {
+			t.Fatalf("the voters are %v", voters)
+		}
+		if members := r.GetConfiguration().Configuration().Servers; len(members) < 3 || c.looks.Load() < began+20 {
+			return fmt.Sprintf("its members are %v", members)
+		}
+		return ""
+	})
+	c.censored.Store(nil)
+	c.settled(leader, n1, n2)
+}
+
+func TestLeaderWithANearlyFullDiskHandsOverToOneWithSpace(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 3)
+	roomy := c.follower()
+	for _, n := range c.all() {
+		if n != roomy {
+			c.cramped.Store(n.id, true)
+		}
+	}
+	waitFor(t, roomy.id+" to lead", func() string {
+		if c.leads() != roomy {
+			return "it doesn't"
+		}
+		return ""
+	})
+	put(t, anywhere{c, "kv", capability.DefaultQuota}, "key", "value")
+}

@@ -1,12 +1,14 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -57,6 +59,12 @@ type node struct {
 type cluster struct {
 	t     testing.TB
 	where *directory
+	// cramped has the ids of the nodes whose disks are nearly full.
+	cramped sync.Map
+	// censored is a text that no node can send, or nil.
+	censored atomic.Pointer[string]
+	// looks counts how often leaders have looked at their groups.
+	looks atomic.Int64
 
 	mu    sync.Mutex // guards nodes
 	nodes []*node
@@ -113,7 +121,12 @@ func (c *cluster) start(id, dir string) *node {
 		},
 		OpenStream: func() StreamLayer {
 			n.stream.Store(port.ReplicaStream(addr))
-			return n.stream.Load()
+			return censor{n.stream.Load(), &c.censored}
+		},
+		Cramped: func(nodeID string) bool {
+			c.looks.Add(1)
+			_, yes := c.cramped.Load(nodeID)
+			return yes
 		},
 	})
 	if err != nil {
@@ -145,6 +158,34 @@ func (c *cluster) start(id, dir string) *node {
 	c.mu.Unlock()
 	c.t.Cleanup(n.end)
 	return n
+}
+
+// censor is a stream layer whose calls break when they contain a text.
+type censor struct {
+	StreamLayer
+
+	text *atomic.Pointer[string]
+}
+
+func (c censor) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	conn, err := c.StreamLayer.Dial(to, timeout)
+	if err != nil || c.text.Load() == nil {
+		return conn, err
+	}
+	return censoredConn{conn, c.text}, nil
+}
+
+type censoredConn struct {
+	net.Conn
+
+	text *atomic.Pointer[string]
+}
+
+func (c censoredConn) Write(data []byte) (int, error) {
+	if text := c.text.Load(); text != nil && bytes.Contains(data, []byte(*text)) {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(data)
 }
 
 // kill ends a node like a power failure. It returns a copy of the node's directory from that
