@@ -3,6 +3,6 @@
 // [Of] uses --addr and --token. Without them, it chooses the node on this host, then the last
 // login, and then the default address. A [Session] is the stored login.
 //
-// The package contacts a node only to find out which cluster it belongs to. Package client makes
-// the calls of commands.
+// The package contacts a node only to find out whether it answers, and which cluster it belongs to.
+// Package client makes the calls of commands.
 package destination

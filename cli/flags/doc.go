@@ -6,5 +6,5 @@
 // the variable of a flag.
 //
 // Each command declares its own flags. Only --output and --quiet, which many commands have, are
-// here.
+// here. Tidy knows by name which commands pass words on to a guest.
 package flags
