@@ -57,7 +57,7 @@ func TestVoterStoresItsCopyBeforeItConfirmsALoss(t *testing.T) {
 		c.members[3].State = "dead"
 		s.cfg.CopiesPath = filepath.Join(t.TempDir(), "copies")
 		s.peers = rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return nil, context.Canceled })
-		go s.keepCopies(t.Context())
+		go s.copies.keepCopies(t.Context())
 		synctest.Wait()
 		hearOfN3(s, 7)
 		seen, err := s.CheckNode(t.Context(), &pb.CheckNodeRequest{NodeId: "n3"})
@@ -65,7 +65,7 @@ func TestVoterStoresItsCopyBeforeItConfirmsALoss(t *testing.T) {
 			t.Fatalf("the voter answers %v, %v", seen, err)
 		}
 		restarted := beside(s, "me", c, s.cfg.CopiesPath)
-		restarted.readCopies()
+		restarted.copies.readCopies()
 		if restarted.ledger.Get("i") == nil {
 			t.Error("after a crash, the voter has forgotten the instance")
 		}
@@ -95,23 +95,23 @@ func TestOrphansOfAVoterThatWasAwayForLongDoNotReturn(t *testing.T) {
 	} {
 		for _, asks := range []bool{false, true} {
 			s, _, c := leads(t)
-			s.orphansAge.lower(tc.othersAway)
+			s.copies.orphansAge.lower(tc.othersAway)
 			path := filepath.Join(t.TempDir(), "copies")
 			before := beside(s, "n1", threeVoters{c, ""}, path)
 			before.ledger.VoterListed([]*pb.Instance{instance("stopped since", "", 2, 0, running)})
-			before.orphansAge.lower(tc.away)
-			copies, _ := before.silentCopies()
-			if err := before.writeCopies(copies); err != nil {
+			before.copies.orphansAge.lower(tc.away)
+			copies, _ := before.copies.silentCopies()
+			if err := before.copies.writeCopies(copies); err != nil {
 				t.Fatal(err)
 			}
 			returned := beside(s, "n1", threeVoters{c, ""}, path)
-			returned.readCopies()
+			returned.copies.readCopies()
 			leader, other := s, returned
 			if asks {
 				leader, other = returned, s
 			}
 			connect(t, leader, other)
-			if _, err := leader.pullCopies(t.Context(), cluster.Member{NodeID: other.cfg.NodeID}, nil); err != nil {
+			if _, err := leader.copies.pullCopies(t.Context(), cluster.Member{NodeID: other.cfg.NodeID}, nil); err != nil {
 				t.Fatal(err)
 			}
 			if waiting, _ := leader.ledger.Waiting(); len(waiting) > 0 != tc.returns {
@@ -131,7 +131,7 @@ func TestReturnedVoterLearnsWhatEndedOnANodeThatHasLeft(t *testing.T) {
 	write(t, s.fsm, &pb.Command{Op: &pb.Command_SetNodeState{SetNodeState: &pb.SetNodeState{
 		NodeId: "n3", State: pb.NodeState_NODE_STATE_LEFT,
 	}}})
-	if _, err := returned.leadersOrphans(t.Context()); err != nil || returned.ledger.Get("i") != nil {
+	if _, err := returned.copies.leadersOrphans(t.Context()); err != nil || returned.ledger.Get("i") != nil {
 		t.Errorf("the voter knows %v, %v", returned.ledger.Get("i"), err)
 	}
 }
@@ -146,7 +146,7 @@ func TestCopyOfAnOutdatedJournalDoesNotReplaceANewerOne(t *testing.T) {
 	restarted.ledger.NodeListed("n3", ledger.Position{BootID: "next boot", Seq: 1}, nil)
 	restarted.reporters.copied("n3", -time.Minute) // it stays the most recent one
 	connect(t, s, restarted)
-	if _, err := s.pullCopies(t.Context(), cluster.Member{NodeID: "n1"}, []string{"n3"}); err != nil || s.ledger.Get("i") == nil {
+	if _, err := s.copies.pullCopies(t.Context(), cluster.Member{NodeID: "n1"}, []string{"n3"}); err != nil || s.ledger.Get("i") == nil {
 		t.Errorf("the leader has forgotten the instance: %v", err)
 	}
 }
@@ -157,8 +157,8 @@ func TestFileOfCopiesStaysRecentWhileInstancesWait(t *testing.T) {
 		s, _, _ := leads(t)
 		s.cfg.CopiesPath = filepath.Join(t.TempDir(), "copies")
 		s.ledger.VoterListed([]*pb.Instance{instance("waits", "", 2, 0, running)})
-		go s.keepCopies(t.Context())
-		go s.keepOrphans(t.Context())
+		go s.copies.keepCopies(t.Context())
+		go s.copies.keepOrphans(t.Context(), s.settled)
 		time.Sleep(2 * outdatedAfter) // simulated
 		kept := &pb.KeptCopies{}
 		err := keptfile.Read(s.cfg.CopiesPath, kept)
@@ -175,15 +175,15 @@ func TestAbsentVoterDelaysUpdatesOnlyAfterTheStart(t *testing.T) {
 		s, l, c := leads(t)
 		c.members = []cluster.Member{c.members[0], c.members[1], c.members[3]}
 		s.cluster = threeVoters{c, "me"}
-		delete(l.answered, "n2")
-		l.noteCopiesOf("n1")
-		if s.knowsEnough(l) {
+		delete(l.recovery.answered, "n2")
+		l.recovery.noteCopiesOf("n1")
+		if l.recovery.knowsEnough() {
 			t.Error("the third host may be about to start, but the leader doesn't wait for it")
 		}
 		time.Sleep(time.Hour) // simulated
 		l.began = time.Now()
 		(&releaser{server: s, lead: l}).awaitNodes()
-		if !s.knowsEnough(l) || time.Since(l.began) > 0 {
+		if !l.recovery.knowsEnough() || time.Since(l.began) > 0 {
 			t.Errorf("an hour later, a new leader waits for it, and a release for %s", time.Since(l.began))
 		}
 	})

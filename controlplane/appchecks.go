@@ -32,7 +32,7 @@ func (a *appService) complete(h release.History, next *pb.Release) error {
 	var all []*pb.Component
 	for _, c := range next.GetComponents() {
 		spec := fact.WithDefaults(c.GetSpec())
-		grants, err := a.server.typed(spec.GetGrants())
+		grants, err := a.server.registry.typed(spec.GetGrants())
 		if err := cmp.Or(err, checkClaims(others, spec), a.server.checkSecrets(spec)); err != nil {
 			return rpc.Errorf(rpc.CodeOf(err), "component %s: %w", c.GetName(), err)
 		}
@@ -46,7 +46,7 @@ func (a *appService) complete(h release.History, next *pb.Release) error {
 
 // checkStored returns an error if the cluster has deleted a module or files of an old release.
 func (a *appService) checkStored(ctx context.Context, h release.History, old *pb.Release) error {
-	kept, held := h.Stored(), sync.OnceValue(func() holdings { return a.server.askHoldings(ctx, listModules) })
+	kept, held := h.Stored(), sync.OnceValue(func() holdings { return a.server.inventory.askHoldings(ctx, listModules) })
 	for _, c := range old.GetComponents() {
 		for _, hash := range fact.Stored(c.GetSpec()) {
 			if kept[hash] == 0 && held().modules[hash] == nil {
@@ -61,8 +61,8 @@ func (a *appService) checkStored(ctx context.Context, h release.History, old *pb
 // fit returns an error if the nodes can't take the instances of a release.
 func (a *appService) fit(l *lead, r *pb.Release) error {
 	var nodes []candidate
-	a.server.ledger.Look(func(now ledger.Now) { nodes = a.server.candidates(l, now, &pb.InstanceSpec{}) })
-	return fitGoals(nodes, release.Goals(r), a.records)
+	a.server.ledger.Look(func(now ledger.Now) { nodes = l.placer.candidates(now, &pb.InstanceSpec{}) })
+	return fitGoals(nodes, release.Goals(r), a.server.apps.records)
 }
 
 // fitGoals places the instances of goals on the nodes, which it changes. Like the releaser, it
@@ -115,12 +115,12 @@ func vacate(nodes []candidate, i *pb.Instance) {
 
 // checkRoutes is like checkClaims, but lets a release pass a route from one component to another.
 // The old one serves it until it is stopped or replaced.
-func (a *appService) checkRoutes(routed []*pb.Instance, spec *pb.InstanceSpec) error {
+func (x *appIndex) checkRoutes(routed []*pb.Instance, spec *pb.InstanceSpec) error {
 	err := checkClaims(routed, spec)
 	if err == nil {
 		return nil
 	}
-	goals := release.Goals(a.releasing(spec.GetName()))
+	goals := release.Goals(x.releasing(spec.GetName()))
 	return checkClaims(slices.DeleteFunc(slices.Clone(routed), func(i *pb.Instance) bool {
 		return slices.ContainsFunc(goals, func(g rollout.Goal) bool {
 			return g.ID == spec.GetUpdateId() && g.Name == i.GetSpec().GetName()

@@ -32,15 +32,18 @@ type appService struct {
 	server *Server
 }
 
-func (s *Server) apps() *appService { return &appService{server: s} }
+// appIndex answers questions about apps from the metadata.
+type appIndex struct {
+	*base
+}
 
-func (a *appService) history(app string) release.History { return a.server.fsm.Releases(app) }
+func (x *appIndex) history(app string) release.History { return x.fsm.Releases(app) }
 
-func (a *appService) records(name string) []*pb.Instance { return a.server.ledger.List(name, "") }
+func (x *appIndex) records(name string) []*pb.Instance { return x.ledger.List(name, "") }
 
 // owner returns the app that has a component with this name of instances, or "".
-func (a *appService) owner(name string) string {
-	if app, component, ok := strings.Cut(name, "."); ok && a.history(app).Has(component) {
+func (x *appIndex) owner(name string) string {
+	if app, component, ok := strings.Cut(name, "."); ok && x.history(app).Has(component) {
 		return app
 	}
 	return ""
@@ -52,12 +55,12 @@ func (a *appService) PlanRelease(ctx context.Context, req *pb.PlanReleaseRequest
 	if err != nil {
 		return nil, err
 	}
-	next, h := &pb.Release{App: req.GetApp(), Components: req.GetComponents()}, a.history(req.GetApp())
+	next, h := &pb.Release{App: req.GetApp(), Components: req.GetComponents()}, a.server.apps.history(req.GetApp())
 	if err := a.complete(h, next); err != nil {
 		return nil, err
 	}
 	resp := &pb.PlanReleaseResponse{}
-	if h.Plan(next, a.records) {
+	if h.Plan(next, a.server.apps.records) {
 		resp.Release = release.Shown(next)
 		if err := a.fit(l, next); err != nil {
 			resp.Misfit = err.Error()
@@ -79,7 +82,7 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	h := a.history(req.GetApp())
+	h := a.server.apps.history(req.GetApp())
 	if known := h.Find(req.GetReleaseId()); known != nil || req.GetRemoval() && len(h) == 0 {
 		return &pb.StartReleaseResponse{Release: release.Shown(known)}, nil
 	}
@@ -95,11 +98,11 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 			return &pb.StartReleaseResponse{Busy: u.GetName() + " is being updated"}, nil
 		}
 	}
-	if !h.Plan(next, a.records) {
+	if !h.Plan(next, a.server.apps.records) {
 		return &pb.StartReleaseResponse{Release: release.Shown(h.Current()), Unchanged: true}, nil
 	}
 	if err := a.fit(l, next); err != nil {
-		return nil, s.unplaced(l, err)
+		return nil, l.placer.unplaced(err)
 	}
 	cmd, err := raftfsm.PutRelease(next)
 	if err != nil {
@@ -115,13 +118,13 @@ func (a *appService) informed(ctx context.Context) (*lead, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := l.waitRecovered(ctx); err != nil {
+	if err := l.recovery.waitRecovered(ctx); err != nil {
 		return nil, err
 	}
-	if !a.server.knowsEnough(l) {
+	if !l.recovery.knowsEnough() {
 		return nil, rpc.Errorf(rpc.NoLeader, "the new leader is still asking the nodes for their instances; try again")
 	}
-	return l, a.server.leadsStill(ctx, l)
+	return l, l.leadsStill(ctx)
 }
 
 // requested returns the release that a request asks for, without its number and changes.
@@ -166,9 +169,9 @@ func activity(r *pb.Release) string {
 }
 
 // releasing returns the release in progress that changes the instances with a name, or nil.
-func (a *appService) releasing(name string) *pb.Release {
+func (x *appIndex) releasing(name string) *pb.Release {
 	app, component, _ := strings.Cut(name, ".")
-	r := a.history(app).Active()
+	r := x.history(app).Active()
 	if slices.ContainsFunc(r.GetChanges(), func(c *pb.Change) bool { return c.GetComponent() == component }) {
 		return r
 	}
@@ -184,17 +187,17 @@ func (a *appService) WaitRelease(ctx context.Context, req *pb.WaitReleaseRequest
 	}
 	for over := time.After(releaseWait); ; {
 		changed := s.fsm.Changed()
-		r := a.history(req.GetApp()).Find(req.GetReleaseId())
+		r := a.server.apps.history(req.GetApp()).Find(req.GetReleaseId())
 		resp := &pb.WaitReleaseResponse{Release: release.Shown(r)}
 		if !release.InProgress(r) {
-			return resp, s.leadsStill(ctx, l)
+			return resp, l.leadsStill(ctx)
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-over:
-			if i, preparation := a.preparing(ctx, r); i != nil {
+			if i, preparation := s.apps.preparing(ctx, r); i != nil {
 				spec := &pb.InstanceSpec{Name: i.GetSpec().GetName(), HttpCheck: i.GetSpec().GetHttpCheck()}
 				resp.Starting = &pb.Instance{InstanceId: i.GetInstanceId(), NodeName: i.GetNodeName(), Spec: spec}
 				resp.Preparation = preparation
@@ -205,12 +208,12 @@ func (a *appService) WaitRelease(ctx context.Context, req *pb.WaitReleaseRequest
 }
 
 // preparing returns a new instance of a release that its node is fetching, compiling or checking.
-func (a *appService) preparing(ctx context.Context, r *pb.Release) (*pb.Instance, *pb.Preparation) {
+func (x *appIndex) preparing(ctx context.Context, r *pb.Release) (*pb.Instance, *pb.Preparation) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	for _, g := range release.Goals(r) {
-		for _, i := range rollout.Reach(g, a.records(g.Name)).Starting {
-			if _, preparation := a.server.now(ctx, i); preparation != nil {
+		for _, i := range rollout.Reach(g, x.records(g.Name)).Starting {
+			if _, preparation := x.now(ctx, i); preparation != nil {
 				return i, preparation
 			}
 		}
@@ -233,7 +236,7 @@ func (a *appService) ListApps(ctx context.Context, req *pb.ListAppsRequest) (*pb
 		if req.GetName() != "" && req.GetName() != newest.GetApp() {
 			continue
 		}
-		h := a.history(newest.GetApp())
+		h := a.server.apps.history(newest.GetApp())
 		app := &pb.App{
 			Name: newest.GetApp(), Current: h.Current().GetNumber(),
 			Components: release.Shown(cmp.Or(h.Current(), newest)).GetComponents(),
@@ -261,10 +264,10 @@ func countRunning(from *source, name string) (running uint32) {
 
 // stored returns the hashes of the modules and files that are kept for releases, each with one of
 // these releases, such as "release 3 of shop".
-func (a *appService) stored() map[string]string {
+func (x *appIndex) stored() map[string]string {
 	all := map[string]string{}
-	for _, newest := range a.server.fsm.NewestReleases() {
-		for hash, number := range a.history(newest.GetApp()).Stored() {
+	for _, newest := range x.fsm.NewestReleases() {
+		for hash, number := range x.history(newest.GetApp()).Stored() {
 			all[hash] = fmt.Sprintf("release %d of %s", number, newest.GetApp())
 		}
 	}

@@ -16,20 +16,20 @@ func hasAutoTLS(n *pb.Node) bool {
 
 // foundReplicasForAutoTLS creates the Raft group of the replicated keys as soon as a node wants
 // certificates, which are stored there.
-func (s *Server) foundReplicasForAutoTLS(l *lead) {
-	for l.ctx.Err() == nil && s.replicas() == nil {
-		changed := s.fsm.Changed()
-		if slices.ContainsFunc(s.fsm.Nodes(), hasAutoTLS) {
-			if err := s.putGroup(l.ctx, raftfsm.SettingReplicas); err != nil {
-				s.cfg.Log.Debug("could not create the Raft group of the replicated keys yet; retrying", "err", err)
+func (k *providerKeeper) foundReplicasForAutoTLS() {
+	for k.ctx.Err() == nil && k.registry.replicas() == nil {
+		changed := k.fsm.Changed()
+		if slices.ContainsFunc(k.fsm.Nodes(), hasAutoTLS) {
+			if err := k.registry.putGroup(k.ctx, raftfsm.SettingReplicas); err != nil {
+				k.cfg.Log.Debug("could not create the Raft group of the replicated keys yet; retrying", "err", err)
 			}
-			pause(l.ctx, providerAgain)
+			pause(k.ctx, providerAgain)
 			continue
 		}
 		select {
 		case <-changed:
-			pause(l.ctx, burst)
-		case <-l.ctx.Done():
+			pause(k.ctx, burst)
+		case <-k.ctx.Done():
 		}
 	}
 }

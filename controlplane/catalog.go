@@ -35,13 +35,13 @@ func (c *catalogService) ListCatalog(ctx context.Context, _ *pb.ListCatalogReque
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := whileLeading(ctx, l)
+	ctx, cancel := l.whileLeading(ctx)
 	defer cancel()
-	if err := l.waitRecovered(ctx); err != nil {
+	if err := l.recovery.waitRecovered(ctx); err != nil {
 		return nil, err
 	}
-	held := s.askHoldings(ctx, listModules)
-	uses := s.moduleUses()
+	held := s.inventory.askHoldings(ctx, listModules)
+	uses := s.inventory.moduleUses()
 	resp := &pb.ListCatalogResponse{SilentNodes: held.silentNames()}
 	for _, hash := range knownModules(held, uses) {
 		m := &pb.CatalogModule{Module: held.modules[hash], NodeNames: namesOf(held.holders[hash])}
@@ -85,29 +85,29 @@ func (c *catalogService) RemoveModule(ctx context.Context, req *pb.RemoveModuleR
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := whileLeading(ctx, l)
+	ctx, cancel := l.whileLeading(ctx)
 	defer cancel()
-	if err := l.waitRecovered(ctx); err != nil {
+	if err := l.recovery.waitRecovered(ctx); err != nil {
 		return nil, err
 	}
-	held := s.askHoldings(ctx, listModules)
-	uses := s.moduleUses()
+	held := s.inventory.askHoldings(ctx, listModules)
+	uses := s.inventory.moduleUses()
 	hash, err := resolveModule(req.GetRef(), knownModules(held, uses), held.silentNames())
 	if err != nil {
 		return nil, err
 	}
 	if uses[hash] != nil {
-		return nil, s.referenced(hash)
+		return nil, s.inventory.referenced(hash)
 	}
-	return s.dropEverywhere(ctx, l, hash), nil
+	return l.modules.dropEverywhere(ctx, hash), nil
 }
 
 // dropEverywhere makes every node delete a module.
-func (s *Server) dropEverywhere(ctx context.Context, l *lead, hash string) *pb.RemoveModuleResponse {
+func (k *moduleKeeper) dropEverywhere(ctx context.Context, hash string) *pb.RemoveModuleResponse {
 	var mu sync.Mutex // guards resp
 	resp := &pb.RemoveModuleResponse{ModuleHash: hash}
-	failed := s.askModules(ctx, func(ctx context.Context, m cluster.Member, c pb.ModuleServiceClient) error {
-		dropped, err := c.DropModule(ctx, &pb.DropModuleRequest{Fence: l.fence, ModuleHash: hash})
+	failed := k.inventory.askModules(ctx, func(ctx context.Context, m cluster.Member, c pb.ModuleServiceClient) error {
+		dropped, err := c.DropModule(ctx, &pb.DropModuleRequest{Fence: k.fence, ModuleHash: hash})
 		if err == nil && dropped.GetDropped() {
 			mu.Lock()
 			defer mu.Unlock()
@@ -121,17 +121,17 @@ func (s *Server) dropEverywhere(ctx context.Context, l *lead, hash string) *pb.R
 		resp.Failures = append(resp.Failures,
 			&pb.RemoveFailure{NodeName: f.node.Name, ErrorCode: string(e.Code), Message: e.Message})
 	}
-	s.cfg.Log.InfoContext(ctx, "removed a module on request", "module", hash, "peers", resp.NodeNames, "failed", len(failed))
+	k.cfg.Log.InfoContext(ctx, "removed a module on request", "module", hash, "peers", resp.NodeNames, "failed", len(failed))
 	return resp
 }
 
 // referenced returns the error for a module that instances reference. It names all of them, so that
 // nobody stops one instance only to learn about the next.
-func (s *Server) referenced(hash string) error {
+func (iv *inventory) referenced(hash string) error {
 	runs := func(i *pb.Instance) bool { return slices.Contains(fact.Stored(i.GetSpec()), hash) }
 	live := func(i *pb.Instance) bool { return fact.Live(i.GetStatus()) }
 	var reasons []string
-	if release := s.apps().stored()[hash]; release != "" {
+	if release := iv.apps.stored()[hash]; release != "" {
 		reasons = append(reasons, "it is kept for "+release)
 	}
 	for _, kind := range []struct {
@@ -145,7 +145,7 @@ func (s *Server) referenced(hash string) error {
 		},
 		{func(i *pb.Instance) bool { return !live(i) }, "it is recorded with %d ended instances: %s"},
 	} {
-		if count, names := s.whoReferences(hash, kind.holds); count > 0 {
+		if count, names := iv.whoReferences(hash, kind.holds); count > 0 {
 			reasons = append(reasons, fmt.Sprintf(kind.reason, count, names))
 		}
 	}

@@ -28,20 +28,44 @@ const (
 	collectAgain = 100 * time.Millisecond
 )
 
+// recovery rebuilds a new leader's view from the agents and the other voters, and tells how
+// complete that view is.
+type recovery struct {
+	*term
+
+	copies *copyKeeper
+
+	recovered chan struct{} // closed when recovery is over
+	allCopied chan struct{} // closed when all voters have sent their copies of silent nodes
+
+	mu       sync.Mutex          // guards the fields below
+	answered map[string]struct{} // ids of nodes that follow this leader and have sent it their records
+	copied   map[string]struct{} // ids of voters that have sent their copies of silent nodes
+	gone     map[string]struct{} // ids of nodes that refused the connection, so nothing runs there
+	asking   map[string]struct{} // ids of nodes that are being asked now
+}
+
+func newRecovery(t *term, copies *copyKeeper) *recovery {
+	return &recovery{
+		term: t, copies: copies, recovered: make(chan struct{}), allCopied: make(chan struct{}),
+		answered: map[string]struct{}{}, copied: map[string]struct{}{}, gone: map[string]struct{}{}, asking: map[string]struct{}{},
+	}
+}
+
 // collect raises the term at every agent and asks for its instances, until the leadership ends. It
 // starts with all reachable members, then asks those that join, return or failed to answer.
 //
 // Recovery ends once all live nodes have answered or refused the connection, or the recovery window
 // has passed. Before it closes l.recovered, collect asks the other voters for their copies of the
 // nodes that have not answered.
-func (s *Server) collect(l *lead) {
-	window := time.NewTimer(s.cfg.RecoveryWindow)
+func (r *recovery) collect() {
+	window := time.NewTimer(r.cfg.RecoveryWindow)
 	defer window.Stop()
 	var g errgroup.Group
 	g.SetLimit(collectAtOnce)
 	defer func() { _ = g.Wait() }() // they return no errors: failures are retried
 
-	recovered := sync.OnceFunc(func() { close(l.recovered) })
+	recovered := sync.OnceFunc(func() { close(r.recovered) })
 	var copied <-chan struct{} // closed when the other voters have sent their copies of silent nodes
 	asked := false             // whether the other voters were asked; they are asked once
 	defer func() {
@@ -59,16 +83,16 @@ func (s *Server) collect(l *lead) {
 	for look := true; ; {
 		if look || len(todo) == 0 {
 			// not after each answer: with a thousand members, a scan is expensive
-			changed, look = s.cluster.Changed(), false
-			todo = s.toAsk(l)
+			changed, look = r.cluster.Changed(), false
+			todo = r.toAsk()
 			pending = len(todo)
 		}
-		todo = s.askSome(l, &g, todo, answered)
+		todo = r.askSome(&g, todo, answered)
 		var again <-chan time.Time
 		if pending > 0 {
 			again = time.After(collectAgain)
 		} else if !asked {
-			copied, asked = s.collectCopies(l), true
+			copied, asked = r.collectCopies(), true
 		}
 		select {
 		case <-copied:
@@ -81,9 +105,9 @@ func (s *Server) collect(l *lead) {
 			look = true
 		case <-window.C:
 			if !asked {
-				copied, asked = s.collectCopies(l), true
+				copied, asked = r.collectCopies(), true
 			}
-		case <-l.ctx.Done():
+		case <-r.ctx.Done():
 			return
 		}
 	}
@@ -91,13 +115,13 @@ func (s *Server) collect(l *lead) {
 
 // askSome asks as many members in parallel as the limit allows, and returns the rest. Each call
 // puts a token into answered when it is done.
-func (s *Server) askSome(l *lead, g *errgroup.Group, todo []cluster.Member, answered chan<- struct{}) (left []cluster.Member) {
+func (r *recovery) askSome(g *errgroup.Group, todo []cluster.Member, answered chan<- struct{}) (left []cluster.Member) {
 	for n, m := range todo {
-		if !l.beginAsking(m.NodeID) {
+		if !r.beginAsking(m.NodeID) {
 			continue
 		}
 		ask := func() error {
-			s.ask(l, m)
+			r.ask(m)
 			select {
 			case answered <- struct{}{}:
 			default:
@@ -105,7 +129,7 @@ func (s *Server) askSome(l *lead, g *errgroup.Group, todo []cluster.Member, answ
 			return nil
 		}
 		if !g.TryGo(ask) {
-			l.endAsking(m.NodeID)
+			r.endAsking(m.NodeID)
 			return todo[n:]
 		}
 	}
@@ -114,21 +138,21 @@ func (s *Server) askSome(l *lead, g *errgroup.Group, todo []cluster.Member, answ
 
 // toAsk returns the reachable members that have not answered yet. During recovery it skips nodes
 // that refuse connections; they are asked again later, in case they come back.
-func (s *Server) toAsk(l *lead) []cluster.Member {
-	recovering := l.recovering()
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (r *recovery) toAsk() []cluster.Member {
+	recovering := r.recovering()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	var ask []cluster.Member
-	for _, m := range s.cluster.Members() {
+	for _, m := range r.cluster.Members() {
 		if !reachable(m) {
 			// A member that comes back must answer again: it may have followed another leader
 			// meanwhile.
-			delete(l.answered, m.NodeID)
-			delete(l.gone, m.NodeID)
+			delete(r.answered, m.NodeID)
+			delete(r.gone, m.NodeID)
 			continue
 		}
-		_, answered := l.answered[m.NodeID]
-		_, gone := l.gone[m.NodeID]
+		_, answered := r.answered[m.NodeID]
+		_, gone := r.gone[m.NodeID]
 		if !answered && (!gone || !recovering) {
 			ask = append(ask, m)
 		}
@@ -136,64 +160,64 @@ func (s *Server) toAsk(l *lead) []cluster.Member {
 	return ask
 }
 
-func (l *lead) beginAsking(nodeID string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if _, already := l.asking[nodeID]; already {
+func (r *recovery) beginAsking(nodeID string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, already := r.asking[nodeID]; already {
 		return false
 	}
-	l.asking[nodeID] = struct{}{}
+	r.asking[nodeID] = struct{}{}
 	return true
 }
 
-func (l *lead) endAsking(nodeID string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.asking, nodeID)
+func (r *recovery) endAsking(nodeID string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.asking, nodeID)
 }
 
 // ask updates the ledger with one agent's list. After a failure it returns with a delay, so that
 // the agent is not asked again immediately.
-func (s *Server) ask(l *lead, m cluster.Member) {
-	defer l.endAsking(m.NodeID)
-	ctx, cancel := context.WithTimeout(l.ctx, collectTimeout)
+func (r *recovery) ask(m cluster.Member) {
+	defer r.endAsking(m.NodeID)
+	ctx, cancel := context.WithTimeout(r.ctx, collectTimeout)
 	defer cancel()
-	err := s.pullFrom(ctx, s.fenceFor(l, m.NodeID), m)
-	if l.ctx.Err() != nil {
+	err := r.copies.pullFrom(ctx, r.fenceFor(m.NodeID), m)
+	if r.ctx.Err() != nil {
 		return
 	}
-	l.noteAnswer(m.NodeID, err)
+	r.noteAnswer(m.NodeID, err)
 	if err == nil {
 		return
 	}
-	s.cfg.Log.Debug("an agent did not list its instances; retrying", "peer", m.Name, "addr", m.RPCAddr, "err", err)
+	r.cfg.Log.Debug("an agent did not list its instances; retrying", "peer", m.Name, "addr", m.RPCAddr, "err", err)
 	pause := time.NewTimer(collectAgain)
 	defer pause.Stop()
 	select {
 	case <-pause.C:
-	case <-l.ctx.Done():
+	case <-r.ctx.Done():
 	}
 }
 
-func (l *lead) noteAnswer(nodeID string, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (r *recovery) noteAnswer(nodeID string, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	switch {
 	case err == nil:
-		l.answered[nodeID] = struct{}{}
-		delete(l.gone, nodeID)
+		r.answered[nodeID] = struct{}{}
+		delete(r.gone, nodeID)
 	case refusedConnection(err):
-		l.gone[nodeID] = struct{}{}
+		r.gone[nodeID] = struct{}{}
 	}
 }
 
 // pullFrom fetches one agent's list, unless the ledger is up to date.
-func (s *Server) pullFrom(ctx context.Context, fence *pb.Fence, m cluster.Member) error {
-	agent, err := s.agent(m)
+func (k *copyKeeper) pullFrom(ctx context.Context, fence *pb.Fence, m cluster.Member) error {
+	agent, err := k.agent(m)
 	if err != nil {
 		return err
 	}
-	known := s.ledger.Position(m.NodeID)
+	known := k.ledger.Position(m.NodeID)
 	stream, err := agent.ListInstances(ctx, &pb.NodeAgentServiceListInstancesRequest{
 		Fence: fence, HaveBootId: known.BootID, HaveSeq: known.Seq,
 	})
@@ -211,21 +235,21 @@ func (s *Server) pullFrom(ctx context.Context, fence *pb.Fence, m cluster.Member
 			return err
 		}
 		if page.GetUnchanged() {
-			s.reporters.copied(m.NodeID, 0)
+			k.reporters.copied(m.NodeID, 0)
 			return nil
 		}
-		if at.BootID == "" && s.ledger.JournalHeard(m.NodeID, page.GetJournal()) {
+		if at.BootID == "" && k.ledger.JournalHeard(m.NodeID, page.GetJournal()) {
 			return nil // the known records are newer
 		}
-		s.usages.hear(page.GetUsages(), time.Now())
+		k.usages.hear(page.GetUsages(), time.Now())
 		at = ledger.Position{BootID: page.GetBootId(), Seq: page.GetSeq()}
 		all = append(all, page.GetInstances()...)
 	}
 	if at.BootID == "" {
 		return errors.New("the agent's list has no boot id")
 	}
-	s.ledger.NodeListed(m.NodeID, at, all)
-	s.reporters.copied(m.NodeID, 0)
+	k.ledger.NodeListed(m.NodeID, at, all)
+	k.reporters.copied(m.NodeID, 0)
 	return nil
 }
 

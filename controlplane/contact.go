@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -39,9 +40,9 @@ func (s *Server) RenewContact(ctx context.Context, req *pb.RenewContactRequest) 
 		return nil, rpc.Errorf(rpc.NodeNotFound, "node %s is not registered", req.GetNodeId())
 	}
 	if node.GetEpoch() > req.GetNodeEpoch() { // it was declared lost, and learns that from the fence
-		return &pb.RenewContactResponse{Fence: s.fenceFor(l, req.GetNodeId())}, nil
+		return &pb.RenewContactResponse{Fence: l.fenceFor(req.GetNodeId())}, nil
 	}
-	if !l.grant(grant{req.GetNodeId(), req.GetNodeEpoch()}, func() bool {
+	if !l.leases.grant(grant{req.GetNodeId(), req.GetNodeEpoch()}, func() bool {
 		now, _ := s.fsm.Node(req.GetNodeId())
 		return now.GetEpoch() == req.GetNodeEpoch()
 	}) {
@@ -50,28 +51,38 @@ func (s *Server) RenewContact(ctx context.Context, req *pb.RenewContactRequest) 
 	}
 	// Check this after the lease was recorded and before answering. Any later leader is then
 	// elected after this point, and waits for leases from then on.
-	if err := s.leadsStill(ctx, l); err != nil {
+	if err := l.leadsStill(ctx); err != nil {
 		return nil, err
 	}
-	resp := &pb.RenewContactResponse{Fence: s.fenceFor(l, req.GetNodeId()), ValidFor: durationpb.New(contactFor)}
-	if !l.recovering() && s.allHeard(l) {
-		resp.Cleared, resp.Superseded = s.judgeWaiting(l, req)
+	resp := &pb.RenewContactResponse{Fence: l.fenceFor(req.GetNodeId()), ValidFor: durationpb.New(contactFor)}
+	if !l.recovery.recovering() && l.leases.allHeard() {
+		resp.Cleared, resp.Superseded = l.leases.judgeWaiting(req)
 	}
 	return resp, nil
 }
 
+// leases holds the leases that this leader has granted, and tells when they are over.
+type leases struct {
+	*term
+
+	recovery *recovery
+
+	mu      sync.Mutex          // guards granted
+	granted map[grant]time.Time // when this leader last granted each lease
+}
+
 // judgeWaiting decides about the instances that wait on a node for permission to run.
-func (s *Server) judgeWaiting(l *lead, req *pb.RenewContactRequest) (cleared, superseded []string) {
-	return l.term.Judge(ledger.Waits{NodeID: req.GetNodeId(), Generations: req.GetWaiting(),
+func (ls *leases) judgeWaiting(req *pb.RenewContactRequest) (cleared, superseded []string) {
+	return ls.plans.Judge(ledger.Waits{NodeID: req.GetNodeId(), Generations: req.GetWaiting(),
 		Ended: func(nodeID string, epoch uint64) bool {
-			return s.hasLeft(nodeID) || s.over(grant{nodeID, epoch}) && !time.Now().Before(l.endsBy(s.over))
+			return ls.hasLeft(nodeID) || ls.over(grant{nodeID, epoch}) && !time.Now().Before(ls.endsBy(ls.over))
 		}}, time.Now())
 }
 
 // hasLeft reports whether a node left gracefully, which it does only after its instances have
 // ended.
-func (s *Server) hasLeft(nodeID string) bool {
-	m, known := s.member(nodeID)
+func (b *base) hasLeft(nodeID string) bool {
+	m, known := b.member(nodeID)
 	return known && m.State == "left"
 }
 
@@ -83,31 +94,31 @@ type grant struct {
 
 // grant records a new lease, if the node has answered this leader and may reports true. The lease
 // counts from here, before the node learns of it.
-func (l *lead) grant(to grant, may func() bool) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if _, answered := l.answered[to.nodeID]; !answered {
+func (ls *leases) grant(to grant, may func() bool) bool {
+	if !ls.recovery.hasAnswered(to.nodeID) {
 		return false
 	}
-	l.granted[to] = time.Now()
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	ls.granted[to] = time.Now()
 	return may()
 }
 
 // endsBy returns when the last lease has expired that an earlier leader granted, or that this
 // leader granted to a node since declared lost.
-func (l *lead) endsBy(over func(grant) bool) time.Time {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	last := l.began
-	if at := l.lastGrantLocked(over); at.After(last) {
+func (ls *leases) endsBy(over func(grant) bool) time.Time {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	last := ls.began
+	if at := ls.lastGrantLocked(over); at.After(last) {
 		last = at
 	}
 	return last.Add(contactFor + contactMargin)
 }
 
 // lastGrantLocked returns when this leader last granted a lease for an epoch that is over.
-func (l *lead) lastGrantLocked(over func(grant) bool) (last time.Time) {
-	for to, at := range l.granted {
+func (ls *leases) lastGrantLocked(over func(grant) bool) (last time.Time) {
+	for to, at := range ls.granted {
 		if at.After(last) && over(to) {
 			last = at
 		}
@@ -116,26 +127,26 @@ func (l *lead) lastGrantLocked(over func(grant) bool) (last time.Time) {
 }
 
 // over reports whether a lease can't be renewed, because its node was declared lost.
-func (s *Server) over(to grant) bool {
-	n, known := s.fsm.Node(to.nodeID)
+func (ls *leases) over(to grant) bool {
+	n, known := ls.fsm.Node(to.nodeID)
 	return !known || n.GetEpoch() > to.epoch
 }
 
 // allHeard reports whether this leader knows of every instance that runs under a lease: either each
 // node has reported, or the leases of earlier leaders have expired.
-func (s *Server) allHeard(l *lead) bool {
-	return time.Since(l.began) > contactFor+contactMargin || len(s.silentNodes(l)) == 0
+func (ls *leases) allHeard() bool {
+	return time.Since(ls.began) > contactFor+contactMargin || len(ls.recovery.silentNodes()) == 0
 }
 
 // waitEnded delays the first start or move of an instance that must not run twice. An earlier
 // leader may have started it on a node that has not reported yet, or this leader on a node that was
 // declared lost before it answered.
-func (s *Server) waitEnded(ctx context.Context, l *lead, spec *pb.InstanceSpec) error {
+func (ls *leases) waitEnded(ctx context.Context, spec *pb.InstanceSpec) error {
 	if !fact.StopsOnPartition(spec) {
 		return nil
 	}
 	for {
-		wait := s.firstStartIn(l)
+		wait := ls.firstStartIn()
 		if wait <= 0 {
 			return nil
 		}
@@ -152,17 +163,17 @@ func (s *Server) waitEnded(ctx context.Context, l *lead, spec *pb.InstanceSpec) 
 }
 
 // firstStartIn returns how long the first start of an instance that must not run twice has to wait.
-func (s *Server) firstStartIn(l *lead) time.Duration {
-	if s.allHeard(l) {
-		return s.lostRunFor(l)
+func (ls *leases) firstStartIn() time.Duration {
+	if ls.allHeard() {
+		return ls.lostRunFor()
 	}
-	return time.Until(l.endsBy(s.over))
+	return time.Until(ls.endsBy(ls.over))
 }
 
 // lostRunFor returns how long the nodes that this leader declared lost may still run
 // instances under a lease.
-func (s *Server) lostRunFor(l *lead) time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return time.Until(l.lastGrantLocked(s.over).Add(contactFor + contactMargin))
+func (ls *leases) lostRunFor() time.Duration {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	return time.Until(ls.lastGrantLocked(ls.over).Add(contactFor + contactMargin))
 }

@@ -18,8 +18,9 @@ func TestNothingRunsTwiceWhateverHappensToTheLeader(t *testing.T) {
 			pass := func(what string) {
 				time.Sleep(time.Duration(rapid.IntRange(0, 6000).Draw(r, what)) * time.Millisecond)
 			}
-			elect := func() *lead {
-				return &lead{began: time.Now(), answered: map[string]struct{}{node: {}}, granted: map[grant]time.Time{}}
+			elect := func() *leases {
+				heard := &recovery{answered: map[string]struct{}{node: {}}}
+				return &leases{term: &term{began: time.Now()}, recovery: heard, granted: map[grant]time.Time{}}
 			}
 			leader, lost := elect(), false
 			var until time.Time // until when the node believes that its lease is valid

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,11 +29,11 @@ const copiesTimeout = time.Second
 
 // collectCopies asks all other reachable voters for their copies of the nodes that have not
 // answered. It closes the channel when they have answered or run out of time.
-func (s *Server) collectCopies(l *lead) <-chan struct{} {
+func (r *recovery) collectCopies() <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		s.askVoters(l)
+		r.askVoters()
 	}()
 	return done
 }
@@ -40,21 +41,21 @@ func (s *Server) collectCopies(l *lead) <-chan struct{} {
 // collectLateCopies asks the voters that did not answer during recovery. Gossip may need longer
 // than an election to see a voter again, and it may be the only one that knows what ran on a lost
 // node.
-func (s *Server) collectLateCopies(l *lead) {
-	if l.waitRecovered(l.ctx) != nil {
+func (r *recovery) collectLateCopies() {
+	if r.waitRecovered(r.ctx) != nil {
 		return
 	}
 	// Later, the copies could contain instances that were stopped and forgotten meanwhile.
-	for time.Since(l.began) < ledger.KeepLost {
-		changed := s.cluster.Changed()
-		if s.askVoters(l) {
-			close(l.allCopied)
+	for time.Since(r.began) < ledger.KeepLost {
+		changed := r.cluster.Changed()
+		if r.askVoters() {
+			close(r.allCopied)
 			return
 		}
 		select {
 		case <-changed:
 		case <-time.After(copiesTimeout):
-		case <-l.ctx.Done():
+		case <-r.ctx.Done():
 			return
 		}
 	}
@@ -62,30 +63,30 @@ func (s *Server) collectLateCopies(l *lead) {
 
 // askVoters asks the reachable voters that have not sent their copies to this leader yet. It
 // reports whether all voters have.
-func (s *Server) askVoters(l *lead) bool {
-	ctx, cancel := context.WithTimeout(l.ctx, copiesTimeout)
+func (r *recovery) askVoters() bool {
+	ctx, cancel := context.WithTimeout(r.ctx, copiesTimeout)
 	defer cancel()
-	silent := append(s.silentNodes(l), s.leftWithInstances()...)
+	silent := append(r.silentNodes(), r.copies.leftWithInstances()...)
 	var (
 		g       errgroup.Group
 		missing atomic.Bool
 	)
-	for _, id := range s.cluster.Voters() {
-		if id == s.cfg.NodeID || l.hasCopiesOf(id) {
+	for _, id := range r.cluster.Voters() {
+		if id == r.cfg.NodeID || r.hasCopiesOf(id) {
 			continue
 		}
-		m, ok := s.member(id)
+		m, ok := r.member(id)
 		if !ok || !reachable(m) {
 			missing.Store(true)
 			continue
 		}
 		g.Go(func() error {
-			if _, err := s.pullCopies(ctx, m, silent); err != nil { // until it answers, other copies are used
-				s.cfg.Log.Debug("a voter did not send its copies of silent nodes; retrying", "peer", m.Name, "err", err)
+			if _, err := r.copies.pullCopies(ctx, m, silent); err != nil { // until it answers, other copies are used
+				r.cfg.Log.Debug("a voter did not send its copies of silent nodes; retrying", "peer", m.Name, "err", err)
 				missing.Store(true)
 				return nil
 			}
-			l.noteCopiesOf(id)
+			r.noteCopiesOf(id)
 			return nil
 		})
 	}
@@ -93,37 +94,48 @@ func (s *Server) askVoters(l *lead) bool {
 	return !missing.Load()
 }
 
-func (l *lead) hasCopiesOf(voterID string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, ok := l.copied[voterID]
+func (r *recovery) hasCopiesOf(voterID string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, ok := r.copied[voterID]
 	return ok
 }
 
-func (l *lead) noteCopiesOf(voterID string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.copied[voterID] = struct{}{}
+func (r *recovery) noteCopiesOf(voterID string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.copied[voterID] = struct{}{}
 }
 
 // silentNodes returns the ids of registered nodes that have not answered this leader. They include
 // lost nodes that were replaced.
-func (s *Server) silentNodes(l *lead) []string {
+func (r *recovery) silentNodes() []string {
 	var silent []string
-	for _, n := range s.fsm.Nodes() {
+	for _, n := range r.fsm.Nodes() {
 		left := n.GetState() == pb.NodeState_NODE_STATE_LEFT && n.GetLostBootId() == ""
-		if !left && !l.hasAnswered(n.GetNodeId()) {
+		if !left && !r.hasAnswered(n.GetNodeId()) {
 			silent = append(silent, n.GetNodeId())
 		}
 	}
 	return silent
 }
 
+// copyKeeper looks after this voter's copies of other nodes' records: it exchanges them with other
+// voters, and stores those of silent nodes.
+type copyKeeper struct {
+	*base
+
+	// held while a voter's copy is compared with this node's and taken over; lock it before the ledger
+	copying    sync.Mutex
+	copiesFile *copiesFile
+	orphansAge orphansAge
+}
+
 // leftWithInstances returns the ids of nodes that have left, although this node's copy has live
 // instances there. This node may have been away while they ended.
-func (s *Server) leftWithInstances() (ids []string) {
-	for _, n := range s.fsm.Nodes() {
-		if n.GetState() == pb.NodeState_NODE_STATE_LEFT && s.ledger.Usage(n.GetNodeId()).Instances > 0 {
+func (k *copyKeeper) leftWithInstances() (ids []string) {
+	for _, n := range k.fsm.Nodes() {
+		if n.GetState() == pb.NodeState_NODE_STATE_LEFT && k.ledger.Usage(n.GetNodeId()).Instances > 0 {
 			ids = append(ids, n.GetNodeId())
 		}
 	}
@@ -132,19 +144,19 @@ func (s *Server) leftWithInstances() (ids []string) {
 
 // pullCopies fetches a voter's copies of some nodes, and keeps those that are newer than this
 // node's. It also adopts and returns the voter's list of instances that no node has.
-func (s *Server) pullCopies(ctx context.Context, voter cluster.Member, of []string) (orphanList, error) {
-	return s.pullCopiesWith(ctx, voter, of, func(head *pb.ListCopiesResponse, silentFor time.Duration, all []*pb.Instance) {
+func (k *copyKeeper) pullCopies(ctx context.Context, voter cluster.Member, of []string) (orphanList, error) {
+	return k.pullCopiesWith(ctx, voter, of, func(head *pb.ListCopiesResponse, silentFor time.Duration, all []*pb.Instance) {
 		// A voter that has restarted accepts any journal, also one that this node knows to be outdated.
-		if from := head.GetRecovered(); from == nil || from.GetVersion() >= s.ledger.JournalVersion(head.GetNodeId()) {
-			s.takeCopy(head, silentFor, all)
+		if from := head.GetRecovered(); from == nil || from.GetVersion() >= k.ledger.JournalVersion(head.GetNodeId()) {
+			k.takeCopy(head, silentFor, all)
 		}
 	})
 }
 
 // pullCopiesWith is like pullCopies, but passes the copies to take.
-func (s *Server) pullCopiesWith(ctx context.Context, voter cluster.Member, of []string,
+func (k *copyKeeper) pullCopiesWith(ctx context.Context, voter cluster.Member, of []string,
 	take func(head *pb.ListCopiesResponse, silentFor time.Duration, all []*pb.Instance)) (orphans orphanList, err error) {
-	conn, err := s.peers.Conn(voter.NodeID, voter.RPCAddr)
+	conn, err := k.peers.Conn(voter.NodeID, voter.RPCAddr)
 	if err != nil {
 		return orphans, err
 	}
@@ -162,12 +174,12 @@ func (s *Server) pullCopiesWith(ctx context.Context, voter cluster.Member, of []
 			return orphans, err
 		}
 		all = append(all, piece.GetInstances()...)
-		s.usages.hear(piece.GetUsages(), time.Now())
+		k.usages.hear(piece.GetUsages(), time.Now())
 		if piece.GetMore() {
 			continue
 		}
 		if id := piece.GetNodeId(); id == "" {
-			s.takeOrphans(all, piece.GetSilentFor())
+			k.takeOrphans(all, piece.GetSilentFor())
 			orphans = orphanList{all, piece.GetSettled()}
 		} else if slices.Contains(of, id) {
 			take(piece, piece.GetSilentFor().AsDuration(), all)
@@ -183,24 +195,24 @@ type orphanList struct {
 }
 
 // takeCopy replaces this node's copy of a node by a voter's, if that is newer.
-func (s *Server) takeCopy(head *pb.ListCopiesResponse, silentFor time.Duration, all []*pb.Instance) {
+func (k *copyKeeper) takeCopy(head *pb.ListCopiesResponse, silentFor time.Duration, all []*pb.Instance) {
 	nodeID, at := head.GetNodeId(), positionOf(head)
-	s.copying.Lock()
-	defer s.copying.Unlock()
-	if s.isNews(nodeID, at, silentFor) {
-		s.ledger.NodeListed(nodeID, at, s.ledger.Trusted(nodeID, at, all))
-		s.reporters.copied(nodeID, silentFor)
+	k.copying.Lock()
+	defer k.copying.Unlock()
+	if k.isNews(nodeID, at, silentFor) {
+		k.ledger.NodeListed(nodeID, at, k.ledger.Trusted(nodeID, at, all))
+		k.reporters.copied(nodeID, silentFor)
 	}
 }
 
 // isNews reports whether a voter's copy of a node is newer than this node's. If the copies come
 // from different runs of the agent, the one that was updated last is newer.
-func (s *Server) isNews(nodeID string, copied ledger.Position, silentFor time.Duration) bool {
-	ours := s.ledger.Position(nodeID)
+func (k *copyKeeper) isNews(nodeID string, copied ledger.Position, silentFor time.Duration) bool {
+	ours := k.ledger.Position(nodeID)
 	if copied.BootID == "" || ours.BootID == copied.BootID {
 		return copied.BootID != "" && copied.Seq > ours.Seq
 	}
-	silent, ever := s.reporters.silence(nodeID)
+	silent, ever := k.reporters.silence(nodeID)
 	return !ever || silentFor < silent
 }
 
@@ -214,21 +226,21 @@ func positionOf(m interface {
 
 // catchUp fetches the leader's copy of a node that it suspects, if that is newer than this node's.
 // It returns an error unless this node then has that copy: it may still follow an earlier leader.
-func (s *Server) catchUp(ctx context.Context, req *pb.CheckNodeRequest) error {
+func (k *copyKeeper) catchUp(ctx context.Context, req *pb.CheckNodeRequest) error {
 	id := req.GetNodeId()
-	if s.reporters.reporting(id) || !s.isNews(id, positionOf(req), req.GetSilentFor().AsDuration()) {
+	if k.reporters.reporting(id) || !k.isNews(id, positionOf(req), req.GetSilentFor().AsDuration()) {
 		return nil
 	}
-	leader, ok := s.lastKnown(s.cluster.Leadership().NodeID)
+	leader, ok := k.lastKnown(k.cluster.Leadership().NodeID)
 	if !ok {
-		return rpc.Errorf(rpc.NoLeader, "node %s knows no leader to ask for its copy of node %s", s.cfg.NodeName, id)
+		return rpc.Errorf(rpc.NoLeader, "node %s knows no leader to ask for its copy of node %s", k.cfg.NodeName, id)
 	}
-	if _, err := s.pullCopiesWith(ctx, leader, []string{id}, s.takeCopy); err != nil {
+	if _, err := k.pullCopiesWith(ctx, leader, []string{id}, k.takeCopy); err != nil {
 		return fmt.Errorf("ask node %s for its copy of node %s: %w", leader.Name, id, err)
 	}
-	if s.isNews(id, positionOf(req), req.GetSilentFor().AsDuration()) {
+	if k.isNews(id, positionOf(req), req.GetSilentFor().AsDuration()) {
 		return rpc.Errorf(rpc.NoLeader, "node %s follows node %s, which lacks the newest copy of node %s",
-			s.cfg.NodeName, leader.Name, id)
+			k.cfg.NodeName, leader.Name, id)
 	}
 	return nil
 }
@@ -236,37 +248,35 @@ func (s *Server) catchUp(ctx context.Context, req *pb.CheckNodeRequest) error {
 // ListCopies sends this node's copies of nodes that can't be asked themselves.
 func (s *Server) ListCopies(req *pb.ListCopiesRequest, stream pb.ControlPlaneService_ListCopiesServer) error {
 	for _, id := range req.GetNodeIds() {
-		head, all := s.copyOf(id)
+		head, all := s.copies.copyOf(id)
 		if head == nil {
 			continue
 		}
-		if err := s.sendCopies(stream, head, all); err != nil {
+		if err := s.copies.sendCopies(stream, head, all); err != nil {
 			return err
 		}
 	}
-	l, err := s.leading()
-	settled := err == nil && !l.recovering()
-	return s.sendCopies(stream, &pb.ListCopiesResponse{Settled: settled, SilentFor: s.orphansAge.get()}, s.ledger.Orphans())
+	return s.copies.sendCopies(stream, &pb.ListCopiesResponse{Settled: s.settled(), SilentFor: s.copies.orphansAge.get()}, s.ledger.Orphans())
 }
 
 // copyOf returns this node's copy of another one, or nil if it has none.
-func (s *Server) copyOf(nodeID string) (head *pb.ListCopiesResponse, all []*pb.Instance) {
-	at, all := s.ledger.CopyOf(nodeID)
-	silent, ever := s.reporters.silence(nodeID)
+func (k *copyKeeper) copyOf(nodeID string) (head *pb.ListCopiesResponse, all []*pb.Instance) {
+	at, all := k.ledger.CopyOf(nodeID)
+	silent, ever := k.reporters.silence(nodeID)
 	if at.BootID == "" || !ever {
 		return nil, nil
 	}
 	return &pb.ListCopiesResponse{NodeId: nodeID, BootId: at.BootID, Seq: at.Seq, SilentFor: durationpb.New(silent),
-		Recovered: s.ledger.Recovered(nodeID)}, all
+		Recovered: k.ledger.Recovered(nodeID)}, all
 }
 
-func (s *Server) sendCopies(stream pb.ControlPlaneService_ListCopiesServer, head *pb.ListCopiesResponse,
+func (k *copyKeeper) sendCopies(stream pb.ControlPlaneService_ListCopiesServer, head *pb.ListCopiesResponse,
 	all []*pb.Instance) error {
 	parts := rpc.Parts(all)
 	for n, part := range parts {
 		piece := proto.CloneOf(head)
 		piece.Instances, piece.More = part, n < len(parts)-1
-		piece.Usages = s.usages.all(part)
+		piece.Usages = k.usages.all(part)
 		if err := stream.Send(piece); err != nil {
 			return err
 		}

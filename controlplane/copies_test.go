@@ -48,12 +48,12 @@ func TestLeaderAsksVotersThatGossipSeesLate(t *testing.T) {
 	conn := dialServed(t, server)
 	s.cluster, s.peers = late, rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return conn, nil })
 
-	delete(l.answered, "n3")
-	if s.askVoters(l) || s.ledger.Get("i") != nil {
+	delete(l.recovery.answered, "n3")
+	if l.recovery.askVoters() || s.ledger.Get("i") != nil {
 		t.Fatal("n1 can't be reached yet, but counts as asked")
 	}
 	asked := make(chan struct{})
-	go func() { defer close(asked); s.collectLateCopies(l) }()
+	go func() { defer close(asked); l.recovery.collectLateCopies() }()
 	late.seen.Store(true)
 	close(late.changed)
 	select {
@@ -95,7 +95,7 @@ func TestNodeIsMissedOnlyWhenMostVotersHaveItsNewestCopy(t *testing.T) {
 	}
 	expect := func(when string, want bool, ours, theirs uint64) {
 		t.Helper()
-		missed, err := s.missed(l, "n3")
+		missed, err := l.losses.missed("n3")
 		a, b := s.ledger.Position("n3").Seq, voter.ledger.Position("n3").Seq
 		if err != nil || missed != want || a != ours || b != theirs {
 			t.Errorf("%s: missed is %t, %v; the leader has change %d and the voter %d", when, missed, err, a, b)

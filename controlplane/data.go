@@ -11,7 +11,7 @@ import (
 // error unless this node leads.
 func (s *Server) HasReplicas(providerType string) (bool, error) {
 	_, err := s.leading()
-	return s.group(groupSettings[providerType]) != nil, err
+	return s.registry.group(groupSettings[providerType]) != nil, err
 }
 
 // FoundReplicas founds the Raft group for a type of provider, unless it exists. It returns an error
@@ -21,7 +21,7 @@ func (s *Server) FoundReplicas(ctx context.Context, providerType string) error {
 	if err != nil {
 		return err
 	}
-	return s.foundGroup(ctx, l, groupSettings[providerType])
+	return l.providers.foundGroup(ctx, groupSettings[providerType])
 }
 
 // ProviderSettings returns the settings of a provider, which must have this type. It returns an
@@ -30,7 +30,7 @@ func (s *Server) ProviderSettings(id, providerType string) (none capability.Sett
 	if _, err := s.leading(); err != nil {
 		return none, err
 	}
-	p, err := s.provider(id)
+	p, err := s.registry.provider(id)
 	if err != nil && s.fsm.Setting(settingSeeded) == "" {
 		return none, rpc.Errorf(rpc.NoLeader, "the new cluster is still creating its providers; try again")
 	}

@@ -53,36 +53,36 @@ func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.D
 	if req.GetResume() {
 		return &pb.DrainNodeResponse{}, nil
 	}
-	ctx, cancel := whileLeading(ctx, l)
+	ctx, cancel := l.whileLeading(ctx)
 	defer cancel()
-	if err := l.waitRecovered(ctx); err != nil {
+	if err := l.recovery.waitRecovered(ctx); err != nil {
 		return nil, err
 	}
-	return s.moveAll(ctx, l, nodeID), nil
+	return l.mover.moveAll(ctx, nodeID), nil
 }
 
 // isDraining reports whether a node is drained. Its state doesn't always say so: a node that had
 // left or was lost becomes active when it returns, even if it was drained until it is resumed.
-func (s *Server) isDraining(n *pb.Node) bool {
-	return n.GetState() == pb.NodeState_NODE_STATE_DRAINING || s.fsm.Setting(raftfsm.SettingDrained(n.GetNodeId())) != "" ||
-		s.fsm.Setting(raftfsm.SettingRemoved(n.GetNodeId())) != ""
+func (b *base) isDraining(n *pb.Node) bool {
+	return n.GetState() == pb.NodeState_NODE_STATE_DRAINING || b.fsm.Setting(raftfsm.SettingDrained(n.GetNodeId())) != "" ||
+		b.fsm.Setting(raftfsm.SettingRemoved(n.GetNodeId())) != ""
 }
 
-func (s *Server) moveAll(ctx context.Context, l *lead, nodeID string) *pb.DrainNodeResponse {
+func (mv *mover) moveAll(ctx context.Context, nodeID string) *pb.DrainNodeResponse {
 	var (
 		mu   sync.Mutex // guards resp
 		resp = &pb.DrainNodeResponse{}
 		g    errgroup.Group
 	)
 	g.SetLimit(moveAtOnce)
-	for _, i := range s.ledger.OnNode(nodeID) {
+	for _, i := range mv.ledger.OnNode(nodeID) {
 		if !fact.Live(i.GetStatus()) {
 			continue
 		}
 		g.Go(func() error {
 			ctx, span := tracing.Start(ctx, "move instance", tracing.InstanceID.String(i.GetInstanceId()),
 				tracing.InstanceName.String(i.GetSpec().GetName()))
-			moved, err := s.move(ctx, l, i)
+			moved, err := mv.move(ctx, i)
 			rpc.EndSpan(span, err)
 			mu.Lock()
 			defer mu.Unlock()
@@ -105,65 +105,65 @@ func (s *Server) moveAll(ctx context.Context, l *lead, nodeID string) *pb.DrainN
 // move starts an instance on another node with the next generation, then stops it on its present
 // one. It returns nil if there is nothing left to move. If the leader dies in between, the next
 // leader finds the instance twice and stops the lower generation.
-func (s *Server) move(ctx context.Context, l *lead, i *pb.Instance) (*pb.Instance, error) {
-	if err := s.waitStarted(ctx, l, i.GetInstanceId()); err != nil {
+func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error) {
+	if err := mv.waitStarted(ctx, i.GetInstanceId()); err != nil {
 		return nil, err
 	}
 	if i.GetSpec().GetRestartPolicy().GetPolicyType() == pb.PolicyType_POLICY_TYPE_NEVER {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "its restart policy is never, so it is not moved to another node")
 	}
 	from := i.GetNodeId()
-	if !l.hasAnswered(from) {
+	if !mv.recovery.hasAnswered(from) {
 		// the leader's records may be outdated: some instances may have been stopped since
 		return nil, rpc.Errorf(rpc.CommunicationFailure,
 			"node %s has not reported its instances to the new leader yet; drain it again when it is back. "+
 				"If it is declared lost, its instances start elsewhere automatically", i.GetNodeName())
 	}
-	if err := s.waitEnded(ctx, l, i.GetSpec()); err != nil { // an earlier leader may have moved it already
+	if err := mv.leases.waitEnded(ctx, i.GetSpec()); err != nil { // an earlier leader may have moved it already
 		return nil, err
 	}
-	call, err := l.term.Move(i.GetInstanceId(), from, s.choose(l, i.GetSpec()))
+	call, err := mv.plans.Move(i.GetInstanceId(), from, mv.placer.choose(i.GetSpec()))
 	switch {
 	case errors.Is(err, ledger.ErrOver):
-		return nil, s.notLeading()
+		return nil, mv.notLeading()
 	case errors.Is(err, ledger.ErrUnsure):
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "%w; drain the node again", err)
 	case err != nil:
-		return nil, s.unplaced(l, err)
+		return nil, mv.placer.unplaced(err)
 	case call == nil:
 		return nil, nil
 	}
 	i, reserved := call.From, call.Reserved()
 	if fact.StopsOnPartition(i.GetSpec()) { // start there, then stop here would run it twice
-		if err := s.orderHold(ctx, l, i); err != nil {
-			l.term.Refused(call, &pb.StartFailure{InstanceId: i.GetInstanceId(), ErrorCode: string(rpc.CodeOf(err)),
+		if err := mv.orders.orderHold(ctx, i); err != nil {
+			mv.plans.Refused(call, &pb.StartFailure{InstanceId: i.GetInstanceId(), ErrorCode: string(rpc.CodeOf(err)),
 				Message: "it could not be stopped on its present node first: " + rpc.FromError(err).Message})
 			return nil, err
 		}
 	}
-	now, _ := s.now(ctx, i)
+	now, _ := mv.now(ctx, i)
 	order := &pb.StartOrder{InstanceId: i.GetInstanceId(), Generation: reserved.GetGeneration(), MovedFrom: now}
-	out := s.orderStart(ctx, l, reserved.GetNodeId(), i.GetSpec(), []*pb.StartOrder{order},
-		s.moduleSources(l, i.GetSpec(), []string{from}))
-	s.settle(l, call, out)
+	out := mv.orders.orderStart(ctx, reserved.GetNodeId(), i.GetSpec(), []*pb.StartOrder{order},
+		mv.modules.moduleSources(i.GetSpec(), []string{from}))
+	mv.orders.settle(call, out)
 	if call.Failure != nil {
-		s.metrics.relocationsFailed.Inc()
+		mv.metrics.relocationsFailed.Inc()
 		return nil, rpc.Errorf(rpc.Code(call.Failure.GetErrorCode()), "%s", call.Failure.GetMessage())
 	}
-	if m, ok := s.member(from); ok && s.ledger.Holds(call.Instance) {
+	if m, ok := mv.member(from); ok && mv.ledger.Holds(call.Instance) {
 		// otherwise it has ended, or its new node is lost: see duplicates.go
 		if fact.ServesHTTP(i.GetSpec()) {
-			s.announceRoutes(ctx, l)
+			mv.router.announceRoutes(ctx)
 		}
-		if _, err := s.orderStop(ctx, l, m, []*pb.Instance{i}, stopOrder{moved: true, finishWithin: requestsWithin}); err != nil {
-			s.cfg.Log.WarnContext(ctx, "could not stop a moved instance on its previous node yet; retrying",
+		if _, err := mv.orders.orderStop(ctx, m, []*pb.Instance{i}, stopOrder{moved: true, finishWithin: requestsWithin}); err != nil {
+			mv.cfg.Log.WarnContext(ctx, "could not stop a moved instance on its previous node yet; retrying",
 				"instance_id", i.GetInstanceId(), "peer", m.Name, "err", err)
 		} else {
-			s.ledger.DuplicateStopped(i)
+			mv.ledger.DuplicateStopped(i)
 		}
 	}
-	s.metrics.relocations.Inc()
-	s.local.RecordEvent(&pb.Event{
+	mv.metrics.relocations.Inc()
+	mv.local.RecordEvent(&pb.Event{
 		Type: "instance.relocated", NodeId: reserved.GetNodeId(), InstanceId: i.GetInstanceId(), Name: i.GetSpec().GetName(),
 		Details: tracing.Details(ctx, map[string]string{"from": i.GetNodeName(), "to": reserved.GetNodeName(),
 			"reason": "drain"}),

@@ -54,7 +54,7 @@ func TestDuplicateIsKeptWhileTheNewerCopyMayBeGivenUp(t *testing.T) {
 	if len(ripe) != 1 || ripe[0].Copy != old {
 		t.Fatalf("got duplicates %v, want the lower generation", ripe)
 	}
-	if sure := s.sureDuplicates(l, ripe); len(sure) > 0 {
+	if sure := l.mover.sureDuplicates(ripe); len(sure) > 0 {
 		t.Fatalf("n2 does not run the instance, but %v would be stopped", sure)
 	}
 	if !s.ledger.NodeChanged("n2", 1, ledger.Position{BootID: n2.BootID(), Seq: 2}, nil, []string{id}) {
@@ -73,11 +73,11 @@ func TestDuplicateIsStoppedOnceTheNewerCopyIsConfirmed(t *testing.T) {
 	id, module := uuid.Must(uuid.NewV7()).String(), actor(t)
 	s.ledger.Heard(n1.runs(l, id, n1.put(module), 1), n2.runs(l, id, n2.put(module), 2))
 	ripe, _, _ := s.ledger.Duplicates()
-	sure := s.sureDuplicates(l, ripe)
+	sure := l.mover.sureDuplicates(ripe)
 	if len(sure) != 1 || sure[0].GetNodeId() != "n1" {
 		t.Fatalf("n2 runs a higher generation, but %v would be stopped", sure)
 	}
-	s.stopDuplicatesOn(l, "n1", sure)
+	l.mover.stopDuplicatesOn("n1", sure)
 	if _, err := n1.client.QueryInstance(t.Context(), &pb.NodeAgentServiceQueryInstanceRequest{InstanceId: id}); err == nil {
 		t.Fatal("n1 knows it still")
 	}

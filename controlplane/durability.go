@@ -26,31 +26,31 @@ const confirmTimeout = 3 * time.Second
 // confirm waits until a majority of the voters has records that this leader already knew, before
 // they are acknowledged: an earlier leader may have failed before that was so. If a node can't be
 // asked, this leader's own copy is used.
-func (s *Server) confirm(ctx context.Context, l *lead, known []*pb.Instance) error {
+func (od *orders) confirm(ctx context.Context, known []*pb.Instance) error {
 	ofNode := map[string][]*pb.Instance{}
 	for _, i := range known {
 		ofNode[i.GetNodeId()] = append(ofNode[i.GetNodeId()], i)
 	}
 	var g errgroup.Group
 	for nodeID, some := range ofNode {
-		if m, ok := s.member(nodeID); ok && reachable(m) {
-			g.Go(func() error { return s.confirmOn(ctx, l, m, some) })
+		if m, ok := od.member(nodeID); ok && reachable(m) {
+			g.Go(func() error { return od.confirmOn(ctx, m, some) })
 		}
 	}
 	err := g.Wait()
-	if err != nil && l.ctx.Err() != nil { // the leadership ended during the call
-		return s.notLeading()
+	if err != nil && od.ctx.Err() != nil { // the leadership ended during the call
+		return od.notLeading()
 	}
 	return err
 }
 
-func (s *Server) confirmOn(ctx context.Context, l *lead, m cluster.Member, known []*pb.Instance) error {
-	sure, err := s.vouchedFor(ctx, l, m, known)
+func (od *orders) confirmOn(ctx context.Context, m cluster.Member, known []*pb.Instance) error {
+	sure, err := od.vouchedFor(ctx, m, known)
 	if err != nil {
 		return err
 	}
 	for _, i := range known {
-		if !slices.Contains(sure, i) && s.ledger.Holds(i) {
+		if !slices.Contains(sure, i) && od.ledger.Holds(i) {
 			return rpc.Errorf(rpc.CommunicationFailure, "%s was just given up on node %s; try again",
 				describe([]*pb.Instance{i}), m.Name)
 		}
@@ -60,9 +60,9 @@ func (s *Server) confirmOn(ctx context.Context, l *lead, m cluster.Member, known
 
 // vouchedFor returns the records that their agent confirms: it has them, or later ones of the same
 // instances, on its disk, and a majority of the voters has them too.
-func (s *Server) vouchedFor(ctx context.Context, l *lead, m cluster.Member,
+func (od *orders) vouchedFor(ctx context.Context, m cluster.Member,
 	known []*pb.Instance) (sure []*pb.Instance, err error) {
-	agent, err := s.agent(m)
+	agent, err := od.agent(m)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (s *Server) vouchedFor(ctx context.Context, l *lead, m cluster.Member,
 		for _, i := range part {
 			req.InstanceIds = append(req.InstanceIds, i.GetInstanceId())
 		}
-		resp, err := witnessed(ctx, s, l, m.NodeID,
+		resp, err := witnessed(ctx, od.term, m.NodeID,
 			func(ctx context.Context, fence *pb.Fence) (*pb.NodeAgentServiceQueryInstanceResponse, error) {
 				req.Fence = fence
 				return agent.QueryInstance(ctx, req)
@@ -102,20 +102,20 @@ func (s *Server) vouchedFor(ctx context.Context, l *lead, m cluster.Member,
 // is acknowledged. A leader that was frozen or cut off may have been replaced, and the next leader
 // may have started elsewhere what this one just stopped, since voters accept reports no matter who
 // leads. Any leader elected after this check has a vote from a voter that knows the records.
-func (s *Server) leadsStill(ctx context.Context, l *lead) error {
-	if !s.inItsTerm(ctx, l) {
+func (t *term) leadsStill(ctx context.Context) error {
+	if !t.inItsTerm(ctx) {
 		return rpc.Errorf(rpc.NoLeader,
 			"node %s may no longer be the leader: "+
-				"a majority of the voters does not answer it or follows a newer leader; try again", s.cfg.NodeName)
+				"a majority of the voters does not answer it or follows a newer leader; try again", t.cfg.NodeName)
 	}
 	return nil
 }
 
 // answeredInTerm reports whether the answers to the start orders already prove what leadsStill
 // would check.
-func (s *Server) answeredInTerm(l *lead, calls map[string]*ledger.Call) bool {
-	term := l.fence.GetTerm()
-	return mostAnsweredIn(term, s.cfg.NodeID, s.cluster.Voters(), calls) && s.cluster.Term() == term
+func (t *term) answeredInTerm(calls map[string]*ledger.Call) bool {
+	term := t.fence.GetTerm()
+	return mostAnsweredIn(term, t.cfg.NodeID, t.cluster.Voters(), calls) && t.cluster.Term() == term
 }
 
 // mostAnsweredIn reports whether, for each instance, this node and the node that started it form a
@@ -136,9 +136,9 @@ func mostAnsweredIn(term uint64, self string, voters []string, calls map[string]
 }
 
 // durable marks the records of this node's own instances that another voter has.
-func (s *Server) durable(all []*pb.Instance) []*pb.Instance {
+func (b *base) durable(all []*pb.Instance) []*pb.Instance {
 	for n, i := range all {
-		if i.GetNodeId() == s.cfg.NodeID && i.GetRevision() > 0 && s.local.Witnessed(i.GetInstanceId()) {
+		if i.GetNodeId() == b.cfg.NodeID && i.GetRevision() > 0 && b.local.Witnessed(i.GetInstanceId()) {
 			all[n] = proto.CloneOf(i)
 			all[n].Durability = pb.Durability_DURABILITY_WITNESSED
 		}

@@ -9,11 +9,11 @@ import (
 )
 
 // fenceFor returns the fence that an order to a node carries.
-func (s *Server) fenceFor(l *lead, nodeID string) *pb.Fence {
-	node, _ := s.fsm.Node(nodeID)
+func (t *term) fenceFor(nodeID string) *pb.Fence {
+	node, _ := t.fsm.Node(nodeID)
 	return &pb.Fence{
-		Term: l.fence.GetTerm(), LeaderId: l.fence.GetLeaderId(), LeaderAddr: l.fence.GetLeaderAddr(),
-		NodeEpoch: node.GetEpoch(), VoterIds: s.cluster.Voters(),
+		Term: t.fence.GetTerm(), LeaderId: t.fence.GetLeaderId(), LeaderAddr: t.fence.GetLeaderAddr(),
+		NodeEpoch: node.GetEpoch(), VoterIds: t.cluster.Voters(),
 	}
 }
 
@@ -22,13 +22,13 @@ var errVotersChanged = errors.New("the voters changed during the order")
 // witnessed sends an order that the agent answers once most voters know the result. If the voters
 // change before that, it repeats the order with the new ones, because a former voter may never
 // answer. Agents treat a repeated order like the first one.
-func witnessed[R any](ctx context.Context, s *Server, l *lead, nodeID string,
+func witnessed[R any](ctx context.Context, t *term, nodeID string,
 	send func(context.Context, *pb.Fence) (R, error)) (R, error) {
 	for {
-		fence := s.fenceFor(l, nodeID)
+		fence := t.fenceFor(nodeID)
 		sending, cancel := context.WithCancelCause(ctx)
 		go func() {
-			if s.awaitOtherVoters(sending, fence.GetVoterIds()) {
+			if t.awaitOtherVoters(sending, fence.GetVoterIds()) {
 				cancel(errVotersChanged)
 			}
 		}()
@@ -43,10 +43,10 @@ func witnessed[R any](ctx context.Context, s *Server, l *lead, nodeID string,
 
 // awaitOtherVoters waits until the voters are not the given ones. It returns false if ctx ends
 // first.
-func (s *Server) awaitOtherVoters(ctx context.Context, known []string) bool {
+func (t *term) awaitOtherVoters(ctx context.Context, known []string) bool {
 	for {
-		changed := s.cluster.Changed()
-		if !slices.Equal(s.cluster.Voters(), known) {
+		changed := t.cluster.Changed()
+		if !slices.Equal(t.cluster.Voters(), known) {
 			return true
 		}
 		select {

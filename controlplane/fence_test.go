@@ -44,7 +44,7 @@ func TestOrderIsConfirmedByTheVotersOfNow(t *testing.T) {
 	c := &changingCluster{simulatedCluster: members, voters: []string{"me", "n1", "n2"}, changed: make(chan struct{})}
 	s.cluster = c
 	var asked [][]string
-	answer, err := witnessed(t.Context(), s, l, "n1", func(ctx context.Context, fence *pb.Fence) (string, error) {
+	answer, err := witnessed(t.Context(), l.term, "n1", func(ctx context.Context, fence *pb.Fence) (string, error) {
 		asked = append(asked, fence.GetVoterIds())
 		if len(fence.GetVoterIds()) > 1 {
 			c.change("me")

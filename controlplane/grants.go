@@ -19,11 +19,11 @@ func (s *Server) AssignCapability(ctx context.Context, req *pb.AssignCapabilityR
 	if len(req.GetGrants()) == 0 {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "no grants given: give at least one ID=PERMISSION")
 	}
-	grants, err := s.typed(req.GetGrants())
+	grants, err := s.registry.typed(req.GetGrants())
 	if err != nil {
 		return nil, err
 	}
-	if err := s.foundReplicasFor(ctx, l, grants); err != nil {
+	if err := l.providers.foundReplicasFor(ctx, grants); err != nil {
 		return nil, err
 	}
 	i, err := s.changeGrants(ctx, l, req.GetRef(), &pb.ChangeGrantsRequest{Assign: grants})
@@ -45,10 +45,10 @@ func (s *Server) RevokeCapability(ctx context.Context, req *pb.RevokeCapabilityR
 }
 
 // typed returns the grants with the types of their providers, or an error if one is invalid.
-func (s *Server) typed(grants []*pb.Grant) ([]*pb.Grant, error) {
+func (pr *providerRegistry) typed(grants []*pb.Grant) ([]*pb.Grant, error) {
 	typed := make([]*pb.Grant, 0, len(grants))
 	for _, g := range grants {
-		providerType, err := s.providerType(g.GetCapabilityId())
+		providerType, err := pr.providerType(g.GetCapabilityId())
 		if err != nil {
 			return nil, err
 		}
@@ -61,8 +61,8 @@ func (s *Server) typed(grants []*pb.Grant) ([]*pb.Grant, error) {
 	return typed, nil
 }
 
-func (s *Server) providerType(id string) (string, error) {
-	p, ok := s.fsm.Provider(id)
+func (pr *providerRegistry) providerType(id string) (string, error) {
+	p, ok := pr.fsm.Provider(id)
 	if !ok {
 		return "", rpc.Errorf(rpc.CapabilityNotFound, "no provider has the id %q; list providers with wasmatrix provider ls", id)
 	}
@@ -72,7 +72,7 @@ func (s *Server) providerType(id string) (string, error) {
 // checkRevoked returns an error if take names what no instance can have: a typo must not look like
 // success. Permissions that only this instance lacks are fine, since people and scripts repeat
 // calls.
-func (s *Server) checkRevoked(have, take []*pb.Grant) error {
+func (pr *providerRegistry) checkRevoked(have, take []*pb.Grant) error {
 	for _, t := range take {
 		n := slices.IndexFunc(have, func(h *pb.Grant) bool { return h.GetCapabilityId() == t.GetCapabilityId() })
 		var providerType string
@@ -80,7 +80,7 @@ func (s *Server) checkRevoked(have, take []*pb.Grant) error {
 			providerType = have[n].GetProviderType()
 		} else {
 			var err error
-			if providerType, err = s.providerType(t.GetCapabilityId()); err != nil {
+			if providerType, err = pr.providerType(t.GetCapabilityId()); err != nil {
 				return err
 			}
 		}
@@ -95,11 +95,11 @@ func (s *Server) checkRevoked(have, take []*pb.Grant) error {
 
 // readyGrants completes the grants of a spec that is about to start. For a first start it also
 // checks that their providers are running somewhere.
-func (s *Server) readyGrants(ctx context.Context, l *lead, spec *pb.InstanceSpec, first bool) error {
+func (k *providerKeeper) readyGrants(ctx context.Context, spec *pb.InstanceSpec, first bool) error {
 	if len(spec.GetGrants()) == 0 {
 		return nil
 	}
-	grants, err := s.typed(spec.GetGrants())
+	grants, err := k.registry.typed(spec.GetGrants())
 	if err != nil {
 		return err
 	}
@@ -108,25 +108,25 @@ func (s *Server) readyGrants(ctx context.Context, l *lead, spec *pb.InstanceSpec
 		return nil
 	}
 	for _, g := range grants {
-		p, ok := s.fsm.Provider(g.GetCapabilityId())
+		p, ok := k.fsm.Provider(g.GetCapabilityId())
 		switch {
 		case !ok || p.GetState() == pb.ProviderState_PROVIDER_STATE_STOPPED:
 			return rpc.Errorf(rpc.ProviderUnavailable,
 				"provider %q is stopped; start it with wasmatrix provider start %s --id %s", g.GetCapabilityId(),
 				p.GetProviderType(), g.GetCapabilityId())
-		case len(s.placesOf(p)) == 0:
+		case len(k.registry.placesOf(p)) == 0:
 			return rpc.Errorf(rpc.ProviderUnavailable,
 				"provider %q runs on no live node; see wasmatrix provider inspect %s", g.GetCapabilityId(), g.GetCapabilityId())
 		}
 	}
-	return s.foundReplicasFor(ctx, l, grants)
+	return k.foundReplicasFor(ctx, grants)
 }
 
 // changeGrants tells the agent of an instance to change its grants. Meanwhile the instance is not
 // moved. If a move has already begun, changeGrants waits for it, since the move copies the present
 // grants.
 func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *pb.ChangeGrantsRequest) (*pb.Instance, error) {
-	ctx, cancel := whileLeading(ctx, l)
+	ctx, cancel := l.whileLeading(ctx)
 	defer cancel()
 	found, err := s.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: ref})
 	if err != nil {
@@ -134,14 +134,14 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 	}
 	one := []*pb.Instance{found.GetInstance()}
 	id := one[0].GetInstanceId()
-	l.term.StopsBegan(one)
-	defer l.term.StopsEnded(one)
-	if err := s.waitStarted(ctx, l, id); err != nil {
+	l.plans.StopsBegan(one)
+	defer l.plans.StopsEnded(one)
+	if err := l.waitStarted(ctx, id); err != nil {
 		return nil, err
 	}
 	i := s.ledger.Get(id)
 	m, known := s.member(i.GetNodeId())
-	_, underWay := l.term.OrderedLater(i)
+	_, underWay := l.plans.OrderedLater(i)
 	switch {
 	case i == nil || !fact.Live(i.GetStatus()):
 		return nil, rpc.Errorf(rpc.InvalidRequest, "instance %s has ended, so its grants can't be changed", id)
@@ -157,7 +157,7 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 			"instance %s may still be moved with its previous grants, because the new node did not answer; "+
 				"stop the instance, or transfer the leadership (wasmatrix operator raft transfer) and try again", id)
 	}
-	if err := s.checkRevoked(i.GetGrants(), order.GetRevoke()); err != nil {
+	if err := s.registry.checkRevoked(i.GetGrants(), order.GetRevoke()); err != nil {
 		return nil, err
 	}
 	agent, err := s.agent(m)
@@ -165,7 +165,7 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 		return nil, err
 	}
 	order.InstanceId, order.Generation = id, i.GetGeneration()
-	resp, err := witnessed(ctx, s, l, m.NodeID, func(ctx context.Context, fence *pb.Fence) (*pb.ChangeGrantsResponse, error) {
+	resp, err := witnessed(ctx, l.term, m.NodeID, func(ctx context.Context, fence *pb.Fence) (*pb.ChangeGrantsResponse, error) {
 		order.Fence = fence
 		return agent.ChangeGrants(ctx, order)
 	})
@@ -176,7 +176,7 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 		return nil, err
 	}
 	s.ledger.Heard(resp.GetInstance())
-	if err := s.leadsStill(ctx, l); err != nil {
+	if err := l.leadsStill(ctx); err != nil {
 		return nil, err
 	}
 	return s.durable([]*pb.Instance{resp.GetInstance()})[0], nil

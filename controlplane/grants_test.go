@@ -41,7 +41,7 @@ func aGrant(id string, permissions ...string) *pb.Grant {
 func TestGrantsGetTheTypesOfTheirProviders(t *testing.T) {
 	s, _, _ := leads(t)
 	withProviders(t, s, nil, aProvider("cache", "kv", "memory:"))
-	typed, err := s.typed([]*pb.Grant{{CapabilityId: "cache", ProviderType: "http",
+	typed, err := s.registry.typed([]*pb.Grant{{CapabilityId: "cache", ProviderType: "http",
 		Permissions: []string{"kv:write", "kv:read", "kv:read"}}})
 	if err != nil || len(typed) != 1 || typed[0].GetProviderType() != "kv" ||
 		!slices.Equal(typed[0].GetPermissions(), []string{"kv:read", "kv:write"}) {
@@ -55,7 +55,7 @@ func TestGrantsGetTheTypesOfTheirProviders(t *testing.T) {
 		{aGrant("cache", "http:request"), rpc.InvalidRequest},
 		{aGrant("cache"), rpc.InvalidRequest},
 	} {
-		if _, err := s.typed([]*pb.Grant{one.grant}); rpc.CodeOf(err) != one.want {
+		if _, err := s.registry.typed([]*pb.Grant{one.grant}); rpc.CodeOf(err) != one.want {
 			t.Errorf("%v: got %v, want %s", one.grant, err, one.want)
 		}
 	}
@@ -73,12 +73,12 @@ func TestInstancesAreOnlyPlacedWhereTheirCapabilitiesWork(t *testing.T) {
 	spec := once("", 1, 0).GetSpec()
 	spec.OnPartition = pb.OnPartition_ON_PARTITION_KEEP
 	spec.Grants = []*pb.Grant{aGrant("cache", "kv:read")}
-	if err := s.readyGrants(t.Context(), l, spec, true); err != nil {
+	if err := l.providers.readyGrants(t.Context(), spec, true); err != nil {
 		t.Fatal(err)
 	}
 	var chosen []ledger.Node
 	var err error
-	s.ledger.Look(func(now ledger.Now) { chosen, err = s.choose(l, spec)(now, 8) })
+	s.ledger.Look(func(now ledger.Now) { chosen, err = l.placer.choose(spec)(now, 8) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,14 +88,14 @@ func TestInstancesAreOnlyPlacedWhereTheirCapabilitiesWork(t *testing.T) {
 		}
 	}
 	c.members[1].State = "dead" // the provider's node
-	if err := s.readyGrants(t.Context(), l, spec, true); rpc.CodeOf(err) != rpc.ProviderUnavailable {
+	if err := l.providers.readyGrants(t.Context(), spec, true); rpc.CodeOf(err) != rpc.ProviderUnavailable {
 		t.Errorf("no node runs the provider, but a start returned %v", err)
 	}
-	if err := s.readyGrants(t.Context(), l, spec, false); err != nil {
+	if err := l.providers.readyGrants(t.Context(), spec, false); err != nil {
 		t.Errorf("a retried start returned %v", err)
 	}
 	spec.Grants = []*pb.Grant{aGrant("stopped", "kv:read")}
-	if err := s.readyGrants(t.Context(), l, spec, true); rpc.CodeOf(err) != rpc.ProviderUnavailable {
+	if err := l.providers.readyGrants(t.Context(), spec, true); rpc.CodeOf(err) != rpc.ProviderUnavailable {
 		t.Errorf("the provider is stopped, but a start returned %v", err)
 	}
 }
@@ -116,28 +116,28 @@ func TestProvidersRunOnSuitableNodesOnly(t *testing.T) {
 		{bound, []string{"n1"}},
 		{aProvider("kv", "kv", "raft:"), []string{"me"}}, // the only voter
 	} {
-		if got := namesOf(s.placesOf(one.p)); !slices.Equal(got, one.want) {
+		if got := namesOf(s.registry.placesOf(one.p)); !slices.Equal(got, one.want) {
 			t.Errorf("%s runs on %v, want %v", one.p.GetProviderId(), got, one.want)
 		}
 	}
 	c.members[2].State = "dead"
-	if got := s.placesOf(labeled); len(got) != 0 {
+	if got := s.registry.placesOf(labeled); len(got) != 0 {
 		t.Errorf("its node is dead, but it runs on %v", namesOf(got))
 	}
-	if _, err := s.oneNodeFor(labeled, ""); rpc.CodeOf(err) != rpc.ProviderUnavailable {
+	if _, err := s.registry.oneNodeFor(labeled, ""); rpc.CodeOf(err) != rpc.ProviderUnavailable {
 		t.Errorf("no node has its labels, but: %v", err)
 	}
-	if id, err := s.oneNodeFor(bound, "n1"); err != nil || id != "n1" {
+	if id, err := s.registry.oneNodeFor(bound, "n1"); err != nil || id != "n1" {
 		t.Errorf("it was bound to n1, but is now bound to %s, %v", id, err)
 	}
 }
 
 func TestProviderStatusHidesSecretsAndShowsFailures(t *testing.T) {
 	s, l, _ := leads(t)
-	l.failures = map[string]map[string]string{"n1": {"cache": "connection refused"}}
+	l.providers.failures = map[string]map[string]string{"n1": {"cache": "connection refused"}}
 	cache := aProvider("cache", "kv", "redis://user:hunter2@10.0.0.9:6379")
 	withProviders(t, s, []string{"n1", "n2"}, cache)
-	shown := s.providerStatus(l, cache)
+	shown := l.providers.providerStatus(cache)
 	if backend := shown.GetProvider().GetConfig()["backend"]; backend != "redis://user:xxxxx@10.0.0.9:6379" {
 		t.Errorf("the backend is shown as %q", backend)
 	}
@@ -153,19 +153,19 @@ func TestProviderStatusHidesSecretsAndShowsFailures(t *testing.T) {
 
 func TestReplicaGroupComesFromTheSettingAndTheVoters(t *testing.T) {
 	s, _, _ := leads(t)
-	if g := s.replicas(); g != nil {
+	if g := s.registry.replicas(); g != nil {
 		t.Fatalf("no group was created, but there is %v", g)
 	}
 	for setting, want := range map[string]uint64{"2/n1": 2, "x/n1": 0, "7": 0} {
 		write(t, s.fsm,
 			&pb.Command{Op: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: raftfsm.SettingReplicas, Value: setting}}})
-		if g := s.replicas(); g.GetGeneration() != want {
+		if g := s.registry.replicas(); g.GetGeneration() != want {
 			t.Errorf("setting %q gives %v", setting, g)
 		}
 	}
 	write(t, s.fsm, &pb.Command{Op: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: raftfsm.SettingReplicas,
 		Value: "2/n1"}}})
-	if g := s.replicas(); g.GetFounderId() != "n1" || len(g.GetVoters()) != 1 || g.GetVoters()[0].GetNodeId() != "me" {
+	if g := s.registry.replicas(); g.GetFounderId() != "n1" || len(g.GetVoters()) != 1 || g.GetVoters()[0].GetNodeId() != "me" {
 		t.Errorf("the group is %v", g)
 	}
 }
@@ -190,12 +190,12 @@ func TestGrantsOfUnreachableInstancesAreNotChanged(t *testing.T) {
 	if err := revoke(); rpc.CodeOf(err) != rpc.CommunicationFailure {
 		t.Errorf("a move of it was not answered, but: %v", err)
 	}
-	l.term = s.ledger.Lead()
+	l.plans = s.ledger.Lead()
 	lose(t, s, "n1")
 	if err := revoke(); rpc.CodeOf(err) != rpc.CommunicationFailure {
 		t.Errorf("it is on no node, but: %v", err)
 	}
-	if l.term.Stopping(onceID) {
+	if l.plans.Stopping(onceID) {
 		t.Error("it can't be moved anymore")
 	}
 }
@@ -210,7 +210,7 @@ func TestOrphansKeepTheirGrants(t *testing.T) {
 	s.ledger.Heard(i)
 	lose(t, s, "n1")
 	o := s.ledger.Get(onceID)
-	call := s.reserveRelocation(l, o)
+	call := l.mover.reserveRelocation(o)
 	if call == nil || call.Reserved().GetNodeId() != "n2" {
 		t.Fatalf("%v becomes %v", o, call)
 	}
@@ -225,7 +225,7 @@ func TestPermissionsAreRevokedAfterTheirProviderIsGone(t *testing.T) {
 	s, _, _ := leads(t)
 	have := []*pb.Grant{{CapabilityId: "gone", ProviderType: "kv", Permissions: []string{"kv:read", "kv:write"}}}
 	for permission, valid := range map[string]bool{"kv:write": true, "kv:wirte": false} {
-		err := s.checkRevoked(have, []*pb.Grant{{CapabilityId: "gone", Permissions: []string{permission}}})
+		err := s.registry.checkRevoked(have, []*pb.Grant{{CapabilityId: "gone", Permissions: []string{permission}}})
 		if (err == nil) != valid {
 			t.Errorf("revoke %s: %v", permission, err)
 		}

@@ -67,15 +67,15 @@ func (f *copiesFile) position(nodeID string) (_ ledger.Position, written <-chan 
 
 // awaitStored waits until the file has this voter's copy of a silent node, or the write has failed
 // or taken too long.
-func (s *Server) awaitStored(ctx context.Context, nodeID string) {
+func (k *copyKeeper) awaitStored(ctx context.Context, nodeID string) {
 	ctx, cancel := context.WithTimeout(ctx, storePatience)
 	defer cancel()
-	for s.cfg.CopiesPath != "" {
-		stored, written := s.copiesFile.position(nodeID)
-		if stored == s.ledger.Position(nodeID) {
+	for k.cfg.CopiesPath != "" {
+		stored, written := k.copiesFile.position(nodeID)
+		if stored == k.ledger.Position(nodeID) {
 			return
 		}
-		s.copiesFile.wake()
+		k.copiesFile.wake()
 		select {
 		case <-written:
 		case <-ctx.Done():
@@ -85,8 +85,8 @@ func (s *Server) awaitStored(ctx context.Context, nodeID string) {
 }
 
 // keepCopies keeps the file up to date while this node is a voter, and deletes it otherwise.
-func (s *Server) keepCopies(ctx context.Context) {
-	if s.cfg.CopiesPath == "" {
+func (k *copyKeeper) keepCopies(ctx context.Context) {
+	if k.cfg.CopiesPath == "" {
 		return
 	}
 	var (
@@ -95,22 +95,22 @@ func (s *Server) keepCopies(ctx context.Context) {
 		wroteAt time.Time
 		warned  bool
 	)
-	defer s.keepLastCopies(ctx)
+	defer k.keepLastCopies(ctx)
 	for ctx.Err() == nil {
-		began, changed := time.Now(), s.cluster.Changed()
-		_, more := s.ledger.Waiting()
-		copies, positions := s.silentCopies()
+		began, changed := time.Now(), k.cluster.Changed()
+		_, more := k.ledger.Waiting()
+		copies, positions := k.silentCopies()
 		if due || !slices.EqualFunc(copies, written, equalCopies) || len(copies) > 0 && time.Since(wroteAt) > outdatedAfter/3 {
-			err := s.writeCopies(copies)
+			err := k.writeCopies(copies)
 			if err != nil && !warned {
-				s.cfg.Log.WarnContext(ctx, "can't store which instances of lost nodes wait for another node; "+
-					"a restart may forget them; retrying", "path", s.cfg.CopiesPath, "err", err)
+				k.cfg.Log.WarnContext(ctx, "can't store which instances of lost nodes wait for another node; "+
+					"a restart may forget them; retrying", "path", k.cfg.CopiesPath, "err", err)
 			}
 			written, wroteAt, due, warned = copies, began, err != nil, err != nil
 		}
-		s.copiesFile.wrote(positions)
+		k.copiesFile.wrote(positions)
 		select {
-		case <-s.copiesFile.wanted:
+		case <-k.copiesFile.wanted:
 		case <-changed:
 		case <-more:
 		case <-time.After(copiesEvery):
@@ -124,31 +124,31 @@ func (s *Server) keepCopies(ctx context.Context) {
 // keepLastCopies stores the copies of all nodes if this voter's departure ends the quorum. The
 // nodes that stop later can't move their instances, and may not be among those that are started
 // again.
-func (s *Server) keepLastCopies(ctx context.Context) {
-	voters, staying := s.cluster.Voters(), 0
+func (k *copyKeeper) keepLastCopies(ctx context.Context) {
+	voters, staying := k.cluster.Voters(), 0
 	for _, id := range voters {
-		if m, _ := s.member(id); id != s.cfg.NodeID && reachable(m) {
+		if m, _ := k.member(id); id != k.cfg.NodeID && reachable(m) {
 			staying++
 		}
 	}
-	if self, _ := s.member(s.cfg.NodeID); self.State != "left" || len(voters) < 3 || staying > len(voters)/2 {
+	if self, _ := k.member(k.cfg.NodeID); self.State != "left" || len(voters) < 3 || staying > len(voters)/2 {
 		return
 	}
-	copies, _ := s.copiesOf(func(string) bool { return true })
-	if err := s.writeCopies(copies); err != nil {
-		s.cfg.Log.WarnContext(ctx, "can't store which instances the other nodes run", "path", s.cfg.CopiesPath, "err", err)
+	copies, _ := k.copiesOf(func(string) bool { return true })
+	if err := k.writeCopies(copies); err != nil {
+		k.cfg.Log.WarnContext(ctx, "can't store which instances the other nodes run", "path", k.cfg.CopiesPath, "err", err)
 	}
 }
 
 // silentCopies returns this voter's copies of the nodes that don't report to it.
-func (s *Server) silentCopies() ([]*pb.ListCopiesResponse, map[string]ledger.Position) {
-	return s.copiesOf(func(id string) bool { return !s.reporters.reporting(id) })
+func (k *copyKeeper) silentCopies() ([]*pb.ListCopiesResponse, map[string]ledger.Position) {
+	return k.copiesOf(func(id string) bool { return !k.reporters.reporting(id) })
 }
 
 // copiesOf returns this voter's copies of some other nodes, and the instances that no node has. The
 // positions include nodes without instances.
-func (s *Server) copiesOf(wanted func(id string) bool) (copies []*pb.ListCopiesResponse, positions map[string]ledger.Position) {
-	if !slices.Contains(s.cluster.Voters(), s.cfg.NodeID) {
+func (k *copyKeeper) copiesOf(wanted func(id string) bool) (copies []*pb.ListCopiesResponse, positions map[string]ledger.Position) {
+	if !slices.Contains(k.cluster.Voters(), k.cfg.NodeID) {
 		return nil, nil
 	}
 	positions = map[string]ledger.Position{}
@@ -159,24 +159,24 @@ func (s *Server) copiesOf(wanted func(id string) bool) (copies []*pb.ListCopiesR
 		head.Instances = slices.SortedFunc(slices.Values(all), func(a, b *pb.Instance) int {
 			return cmp.Compare(a.GetInstanceId(), b.GetInstanceId())
 		})
-		head.Usages, head.SilentFor = s.usages.all(head.GetInstances()), nil // that changes all the time
+		head.Usages, head.SilentFor = k.usages.all(head.GetInstances()), nil // that changes all the time
 		copies = append(copies, head)
 	}
-	for _, n := range s.fsm.Nodes() {
-		if id := n.GetNodeId(); id != s.cfg.NodeID && wanted(id) {
-			positions[id] = s.ledger.Position(id)
-			keep(s.copyOf(id))
+	for _, n := range k.fsm.Nodes() {
+		if id := n.GetNodeId(); id != k.cfg.NodeID && wanted(id) {
+			positions[id] = k.ledger.Position(id)
+			keep(k.copyOf(id))
 		}
 	}
-	keep(&pb.ListCopiesResponse{}, s.ledger.Orphans())
+	keep(&pb.ListCopiesResponse{}, k.ledger.Orphans())
 	return copies, positions
 }
 
 func equalCopies(a, b *pb.ListCopiesResponse) bool { return proto.Equal(a, b) }
 
-func (s *Server) writeCopies(copies []*pb.ListCopiesResponse) error {
+func (k *copyKeeper) writeCopies(copies []*pb.ListCopiesResponse) error {
 	if len(copies) == 0 {
-		err := os.Remove(s.cfg.CopiesPath)
+		err := os.Remove(k.cfg.CopiesPath)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
@@ -184,42 +184,42 @@ func (s *Server) writeCopies(copies []*pb.ListCopiesResponse) error {
 	}
 	kept := &pb.KeptCopies{WrittenAt: timestamppb.Now(), Copies: copies, SilentFor: map[string]*durationpb.Duration{}}
 	for _, c := range copies {
-		if silent, ever := s.reporters.silence(c.GetNodeId()); ever {
+		if silent, ever := k.reporters.silence(c.GetNodeId()); ever {
 			kept.SilentFor[c.GetNodeId()] = durationpb.New(silent)
 		}
 	}
-	if age := s.orphansAge.get(); age != nil {
+	if age := k.orphansAge.get(); age != nil {
 		kept.SilentFor[""] = age
 	}
-	return keptfile.Write(s.cfg.CopiesPath, kept)
+	return keptfile.Write(k.cfg.CopiesPath, kept)
 }
 
 // readCopies continues with the copies in the file. A damaged file is ignored, since the other
 // voters may have the same copies.
-func (s *Server) readCopies() {
-	if s.cfg.CopiesPath == "" {
+func (k *copyKeeper) readCopies() {
+	if k.cfg.CopiesPath == "" {
 		return
 	}
 	kept := &pb.KeptCopies{}
-	err := keptfile.Read(s.cfg.CopiesPath, kept)
+	err := keptfile.Read(k.cfg.CopiesPath, kept)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
 	if err != nil {
-		s.cfg.Log.Warn("can't read which instances of lost nodes wait for another node; relying on the other voters",
+		k.cfg.Log.Warn("can't read which instances of lost nodes wait for another node; relying on the other voters",
 			"err", err)
 		return
 	}
 	age := max(0, time.Since(kept.GetWrittenAt().AsTime()))
 	if compared := kept.GetSilentFor()[""]; compared != nil {
-		s.orphansAge.lower(compared.AsDuration() + age)
+		k.orphansAge.lower(compared.AsDuration() + age)
 	}
 	for _, c := range kept.GetCopies() {
-		s.usages.hear(c.GetUsages(), time.Now())
+		k.usages.hear(c.GetUsages(), time.Now())
 		if c.GetNodeId() == "" {
-			s.ledger.VoterListed(c.GetInstances())
+			k.ledger.VoterListed(c.GetInstances())
 		} else {
-			s.takeCopy(c, kept.GetSilentFor()[c.GetNodeId()].AsDuration()+age, c.GetInstances())
+			k.takeCopy(c, kept.GetSilentFor()[c.GetNodeId()].AsDuration()+age, c.GetInstances())
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestOnlyVoterRemembersLostInstancesAfterARestart(t *testing.T) {
 		kept := func(s *Server) {
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan struct{})
-			go func() { defer close(done); s.keepCopies(ctx) }()
+			go func() { defer close(done); s.copies.keepCopies(ctx) }()
 			synctest.Wait()
 			cancel()
 			<-done
@@ -36,7 +36,7 @@ func TestOnlyVoterRemembersLostInstancesAfterARestart(t *testing.T) {
 
 		restarted := New(Config{NodeID: "me", NodeName: "me", CopiesPath: path, Log: slog.New(slog.DiscardHandler)},
 			c, s.fsm, s.peers, discardEvents{})
-		restarted.readCopies()
+		restarted.copies.readCopies()
 		if waiting, _ := restarted.ledger.Waiting(); len(waiting) != 1 || waiting[0].GetInstanceId() != "waits" {
 			t.Errorf("wait for another node: %v", waiting)
 		}
@@ -62,7 +62,7 @@ func TestDamagedCopiesAreIgnored(t *testing.T) {
 	if err := os.WriteFile(s.cfg.CopiesPath, []byte("no message"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.readCopies()
+	s.copies.readCopies()
 	if all := s.ledger.Orphans(); len(all) > 0 {
 		t.Errorf("read %v", all)
 	}

@@ -26,7 +26,8 @@ const (
 )
 
 // keepOrphans synchronizes this node's orphans with the leader's, while this node is a voter.
-func (s *Server) keepOrphans(ctx context.Context) {
+// settled reports whether this node leads and has recovered.
+func (k *copyKeeper) keepOrphans(ctx context.Context, settled func() bool) {
 	tick := time.NewTicker(orphansEvery)
 	defer tick.Stop()
 	doubted := map[string]struct{}{} // ids that were missing from the leader's last list
@@ -36,51 +37,51 @@ func (s *Server) keepOrphans(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		s.ledger.ForgetLost(time.Now())
-		if l, err := s.leading(); err == nil && !l.recovering() {
-			s.orphansAge.lower(0)
+		k.ledger.ForgetLost(time.Now())
+		if settled() {
+			k.orphansAge.lower(0)
 		}
-		theirs, err := s.leadersOrphans(ctx)
+		theirs, err := k.leadersOrphans(ctx)
 		if err != nil {
-			s.cfg.Log.DebugContext(ctx, "the leader did not list the instances that no node has; retrying", "err", err)
+			k.cfg.Log.DebugContext(ctx, "the leader did not list the instances that no node has; retrying", "err", err)
 		}
 		if err != nil || !theirs.settled {
 			clear(doubted)
 			continue
 		}
-		doubted = s.ledger.LeaderListed(theirs.instances, doubted)
-		s.orphansAge.lower(0)
+		doubted = k.ledger.LeaderListed(theirs.instances, doubted)
+		k.orphansAge.lower(0)
 	}
 }
 
 // leadersOrphans fetches the leader's orphans, and its newer copies of nodes that have left. The
 // result is not settled if this node leads or is not a voter.
-func (s *Server) leadersOrphans(ctx context.Context) (orphanList, error) {
-	leader := s.cluster.Leadership()
-	m, known := s.member(leader.NodeID)
-	if leader.Self || !known || !slices.Contains(s.cluster.Voters(), s.cfg.NodeID) {
+func (k *copyKeeper) leadersOrphans(ctx context.Context) (orphanList, error) {
+	leader := k.cluster.Leadership()
+	m, known := k.member(leader.NodeID)
+	if leader.Self || !known || !slices.Contains(k.cluster.Voters(), k.cfg.NodeID) {
 		return orphanList{}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, copiesTimeout)
 	defer cancel()
-	return s.pullCopies(ctx, m, s.leftWithInstances())
+	return k.pullCopies(ctx, m, k.leftWithInstances())
 }
 
 // takeOrphans adds another voter's orphans to this node's. If one of the two voters was away for
 // long, only the list of the other one counts. age is nil if the other voter doesn't know it.
-func (s *Server) takeOrphans(theirs []*pb.Instance, age *durationpb.Duration) {
-	s.copying.Lock()
-	defer s.copying.Unlock()
-	if ours := s.orphansAge.get(); ours != nil && age != nil {
+func (k *copyKeeper) takeOrphans(theirs []*pb.Instance, age *durationpb.Duration) {
+	k.copying.Lock()
+	defer k.copying.Unlock()
+	if ours := k.orphansAge.get(); ours != nil && age != nil {
 		switch older := ours.AsDuration() - age.AsDuration(); {
 		case older < -outdatedAfter:
 			return
 		case older > outdatedAfter:
-			s.ledger.LeaderListed(theirs, s.ledger.LeaderListed(theirs, nil))
-			s.orphansAge.lower(age.AsDuration())
+			k.ledger.LeaderListed(theirs, k.ledger.LeaderListed(theirs, nil))
+			k.orphansAge.lower(age.AsDuration())
 		}
 	}
-	s.ledger.VoterListed(theirs)
+	k.ledger.VoterListed(theirs)
 }
 
 // orphansAge holds when this node last led, or compared its orphans with the leader's.

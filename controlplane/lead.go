@@ -3,60 +3,79 @@ package controlplane
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// lead is the state of one term of leadership.
-type lead struct {
+// term is what the parts of one leadership share.
+type term struct {
+	*base
+
 	ctx   context.Context // ends with the leadership
 	fence *pb.Fence
-	term  *ledger.Term // what this leader starts, moves and stops
+	plans *ledger.Term // what this leader starts, moves and stops
 	began time.Time
-	// Closed when recovery is over.
-	recovered chan struct{}
-	// Closed when all voters have sent their copies of silent nodes.
-	allCopied chan struct{}
-	// Has a token when all nodes should be sent the provider table immediately.
-	moreProviders chan struct{}
+}
 
-	routing routing
+// lead is one term of leadership, with its parts.
+type lead struct {
+	*term
 
-	tabling sync.Mutex // guards tables; held while a provider table is built
-	tables  uint64
+	recovery  *recovery
+	leases    *leases
+	placer    *placer
+	orders    *orders
+	modules   *moduleKeeper
+	router    *router
+	providers *providerKeeper
+	starter   *starter
+	stopper   *stopper
+	losses    *lossWatch
+	mover     *mover
+	replacer  *replacer
+	updater   *updater
+	registrar *registrar
+	members   *memberWatch
+}
 
-	mu sync.Mutex // guards all below
-
-	answered map[string]struct{} // ids of nodes that follow this leader and have sent it their records
-	copied   map[string]struct{} // ids of voters that have sent their copies of silent nodes
-	gone     map[string]struct{} // ids of nodes that refused the connection, so nothing runs there
-	asking   map[string]struct{} // ids of nodes that are being asked now
-	granted  map[grant]time.Time // when this leader last granted each lease
-	// Node id → provider id → the error that the node reported for the provider.
-	failures map[string]map[string]string
-	seen     map[string]string // node id → last seen state, to detect changes
-	// By module hash: the nodes that had the module in the last round. Replaced, never modified.
-	holders map[string][]cluster.Member
-	// By module hash: the nodes that had compiled it then. Replaced, never modified.
-	ready map[string][]cluster.Member
-	// How many needed modules no node had in the last round.
-	lostModules int
+// newLead creates the parts of a leadership. Each uses only those before it.
+func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *lead {
+	t := &term{
+		base: s.base, ctx: ctx, began: began, plans: s.ledger.Lead(),
+		fence: &pb.Fence{Term: number, LeaderId: s.cfg.NodeID, LeaderAddr: s.cfg.RPCAddr},
+	}
+	l := &lead{term: t, recovery: newRecovery(t, s.copies), orders: &orders{term: t}}
+	l.members = &memberWatch{term: t, seen: map[string]string{}}
+	l.leases = &leases{term: t, recovery: l.recovery, granted: map[grant]time.Time{}}
+	l.placer = &placer{term: t, recovery: l.recovery}
+	l.modules = &moduleKeeper{term: t, inventory: s.inventory, placer: l.placer, recovery: l.recovery}
+	l.router = &router{term: t, recovery: l.recovery, more: make(chan struct{}, 1), sent: map[string]*pb.SetRoutesRequest{}}
+	l.providers = &providerKeeper{term: t, registry: s.registry, moreProviders: make(chan struct{}, 1),
+		failures: map[string]map[string]string{}}
+	l.starter = &starter{term: t, apps: s.apps, leases: l.leases, modules: l.modules, orders: l.orders, placer: l.placer,
+		providers: l.providers, recovery: l.recovery, router: l.router}
+	l.stopper = &stopper{term: t, orders: l.orders, recovery: l.recovery}
+	l.losses = &lossWatch{term: t, copies: s.copies, modules: l.modules, recovery: l.recovery}
+	l.mover = &mover{term: t, leases: l.leases, modules: l.modules, orders: l.orders, placer: l.placer, recovery: l.recovery,
+		router: l.router}
+	l.replacer = &replacer{term: t, orders: l.orders, recovery: l.recovery, router: l.router, stopper: l.stopper}
+	l.updater = &updater{term: t, apps: s.apps, providers: l.providers, recovery: l.recovery, starter: l.starter, stopper: l.stopper}
+	l.registrar = &registrar{term: t, copies: s.copies, losses: l.losses, recovery: l.recovery}
+	return l
 }
 
 // keepsModule returns the ids of some nodes that held the module in the last round.
-func (l *lead) keepsModule(hash string) []string {
+func (k *moduleKeeper) keepsModule(hash string) []string {
 	const most = 3
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	var ids []string
-	for _, m := range l.holders[hash][:min(most, len(l.holders[hash]))] {
+	for _, m := range k.holders[hash][:min(most, len(k.holders[hash]))] {
 		ids = append(ids, m.NodeID)
 	}
 	return ids
@@ -67,17 +86,17 @@ func (s *Server) Run(ctx context.Context) error {
 	if err := s.registerMetrics(); err != nil {
 		return err
 	}
-	s.readCopies()
+	s.copies.readCopies()
 	var term uint64
 	stop := func() {}
 	defer func() { stop() }()
 	var g errgroup.Group
 	defer func() { _ = g.Wait() }() // they return no errors
-	g.Go(func() error { s.followEpochs(ctx); return nil })
-	g.Go(func() error { s.keepOrphans(ctx); return nil })
-	g.Go(func() error { s.keepCopies(ctx); return nil })
+	g.Go(func() error { s.copies.followEpochs(ctx); return nil })
+	g.Go(func() error { s.copies.keepOrphans(ctx, s.settled); return nil })
+	g.Go(func() error { s.copies.keepCopies(ctx); return nil })
 	g.Go(func() error { s.keepBoard(ctx); return nil })
-	g.Go(func() error { s.watchLeader(ctx); return nil })
+	g.Go(func() error { s.vacancy.watchLeader(ctx); return nil })
 	for {
 		changed := s.cluster.Changed()
 		now := s.cluster.Leadership()
@@ -126,47 +145,31 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	}
 	// followEpochs may lag a little behind the log
 	s.ledger.EpochsRaised(s.fsm.Nodes(), s.reporters.reporting, time.Now())
-	l := &lead{
-		ctx:           ctx,
-		began:         began,
-		fence:         &pb.Fence{Term: term, LeaderId: s.cfg.NodeID, LeaderAddr: s.cfg.RPCAddr},
-		term:          s.ledger.Lead(),
-		recovered:     make(chan struct{}),
-		allCopied:     make(chan struct{}),
-		answered:      map[string]struct{}{},
-		gone:          map[string]struct{}{},
-		copied:        map[string]struct{}{},
-		asking:        map[string]struct{}{},
-		granted:       map[grant]time.Time{},
-		failures:      map[string]map[string]string{},
-		moreProviders: make(chan struct{}, 1),
-		seen:          map[string]string{},
-		routing:       routing{more: make(chan struct{}, 1), sent: map[string]*pb.SetRoutesRequest{}},
-	}
-	defer l.term.End()
+	l := s.newLead(ctx, term, began)
+	defer l.plans.End()
 	s.setLead(l)
 	defer s.setLead(nil)
 	s.clusterEvent(l.ctx, "leader.elected", s.cfg.NodeID, s.cfg.NodeName, nil)
 
 	var g errgroup.Group
-	g.Go(func() error { s.collect(l); return nil })
-	g.Go(func() error { s.collectLateCopies(l); return nil })
-	g.Go(func() error { s.stopDuplicates(l); return nil })
-	g.Go(func() error { s.watchMembers(l); return nil })
-	g.Go(func() error { s.watchLosses(l); return nil })
-	g.Go(func() error { s.relocate(l); return nil })
-	g.Go(func() error { s.maintainModules(l); return nil })
-	g.Go(func() error { s.giveUpUnanswered(l); return nil })
+	g.Go(func() error { l.recovery.collect(); return nil })
+	g.Go(func() error { l.recovery.collectLateCopies(); return nil })
+	g.Go(func() error { l.mover.stopDuplicates(); return nil })
+	g.Go(func() error { l.members.watchMembers(); return nil })
+	g.Go(func() error { l.losses.watchLosses(); return nil })
+	g.Go(func() error { l.mover.relocate(); return nil })
+	g.Go(func() error { l.modules.maintainModules(); return nil })
+	g.Go(func() error { l.starter.giveUpUnanswered(); return nil })
 	g.Go(func() error { renewer{s, l}.run(); return nil })
-	g.Go(func() error { s.keepProviders(l); return nil })
-	g.Go(func() error { s.apps().carryOut(l); return nil })
-	g.Go(func() error { s.keepRoutes(l); return nil })
-	g.Go(func() error { s.foundReplicasForAutoTLS(l); return nil })
-	g.Go(func() error { s.carryOutUpdates(l); return nil })
+	g.Go(func() error { l.providers.keepProviders(); return nil })
+	g.Go(func() error { carryOutReleases(s, l); return nil })
+	g.Go(func() error { l.router.keepRoutes(l.replacer.finishUpdates); return nil })
+	g.Go(func() error { l.providers.foundReplicasForAutoTLS(); return nil })
+	g.Go(func() error { l.updater.carryOutUpdates(); return nil })
 	select {
-	case <-l.recovered:
+	case <-l.recovery.recovered:
 		s.metrics.recovery.Observe(time.Since(began).Seconds())
-		log.InfoContext(ctx, "leading", "duration", time.Since(began), "missing", s.missing(l))
+		log.InfoContext(ctx, "leading", "duration", time.Since(began), "missing", l.recovery.missing())
 	case <-ctx.Done():
 	}
 	_ = g.Wait() // they return no errors, and end with ctx
@@ -195,9 +198,9 @@ func (s *Server) setLead(l *lead) {
 }
 
 // recovering reports whether the ledger is still being rebuilt.
-func (l *lead) recovering() bool {
+func (r *recovery) recovering() bool {
 	select {
-	case <-l.recovered:
+	case <-r.recovered:
 		return false
 	default:
 		return true
@@ -205,31 +208,31 @@ func (l *lead) recovering() bool {
 }
 
 // waitRecovered waits until recovery is over.
-func (l *lead) waitRecovered(ctx context.Context) error {
+func (r *recovery) waitRecovered(ctx context.Context) error {
 	select {
-	case <-l.recovered:
+	case <-r.recovered:
 		return nil
 	case <-ctx.Done():
 		return rpc.Errorf(rpc.Timeout, "the new leader is still asking the nodes for their instances; try again: %w", ctx.Err())
-	case <-l.ctx.Done():
+	case <-r.ctx.Done():
 		return rpc.Errorf(rpc.NoLeader, "the leader changed; try again")
 	}
 }
 
-func (l *lead) hasAnswered(nodeID string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, ok := l.answered[nodeID]
+func (r *recovery) hasAnswered(nodeID string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, ok := r.answered[nodeID]
 	return ok
 }
 
 // missing returns the names of nodes whose instances are not known for certain: reachable nodes
 // that have not answered this leader, and dead nodes that had instances.
-func (s *Server) missing(l *lead) []string {
+func (r *recovery) missing() []string {
 	var names []string
-	for _, m := range s.cluster.Members() {
-		silent := reachable(m) && !l.hasAnswered(m.NodeID)
-		died := m.State == "dead" && s.ledger.Usage(m.NodeID).Instances > 0
+	for _, m := range r.cluster.Members() {
+		silent := reachable(m) && !r.hasAnswered(m.NodeID)
+		died := m.State == "dead" && r.ledger.Usage(m.NodeID).Instances > 0
 		if silent || died {
 			names = append(names, m.Name)
 		}

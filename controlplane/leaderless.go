@@ -25,6 +25,8 @@ const tellAfter = reportsEvery + time.Second
 
 // vacancy is the time without a leader, as this node sees it.
 type vacancy struct {
+	*base
+
 	mu    sync.Mutex // guards the fields below
 	since time.Time
 	over  chan struct{} // nil while there is a leader
@@ -50,39 +52,39 @@ func (v *vacancy) look(led bool) (time.Duration, <-chan struct{}) {
 
 // leaderless returns for how long this node has known no leader, or 0. The channel is closed when
 // there is one again.
-func (s *Server) leaderless() (time.Duration, <-chan struct{}) { return s.vacancy.look(s.led()) }
+func (v *vacancy) leaderless() (time.Duration, <-chan struct{}) { return v.look(v.led()) }
 
 // led reports whether there is a leader. A voter that has lost contact with the leader asks gossip,
 // which notices a death late, but the leader's agent then stops reporting at once.
-func (s *Server) led() bool {
-	leader := s.cluster.Leadership()
-	if leader.Hinted && s.votes() {
-		return s.reporters.reporting(leader.NodeID)
+func (v *vacancy) led() bool {
+	leader := v.cluster.Leadership()
+	if leader.Hinted && v.votes() {
+		return v.reporters.reporting(leader.NodeID)
 	}
 	return leader.NodeID != ""
 }
 
-func (s *Server) votes() bool { return slices.Contains(s.cluster.Voters(), s.cfg.NodeID) }
+func (b *base) votes() bool { return slices.Contains(b.cluster.Voters(), b.cfg.NodeID) }
 
 // hears returns a function that reports whether this node is in contact with another one. A voter
 // without a leader goes by the agents' reports, because gossip notices a death late.
-func (s *Server) hears() func(cluster.Member) bool {
-	_, over := s.leaderless()
-	byReports := over != nil && s.votes()
+func (v *vacancy) hears() func(cluster.Member) bool {
+	_, over := v.leaderless()
+	byReports := over != nil && v.votes()
 	return func(m cluster.Member) bool {
-		return m.NodeID == s.cfg.NodeID || s.reporters.reporting(m.NodeID) || !byReports && reachable(m)
+		return m.NodeID == v.cfg.NodeID || v.reporters.reporting(m.NodeID) || !byReports && reachable(m)
 	}
 }
 
 // watchLeader records an event when the cluster has had no leader for too long, until ctx ends.
-func (s *Server) watchLeader(ctx context.Context) {
+func (v *vacancy) watchLeader(ctx context.Context) {
 	told := false
 	for {
-		changed := s.cluster.Changed()
-		without, over := s.leaderless()
+		changed := v.cluster.Changed()
+		without, over := v.leaderless()
 		if told = told && over != nil; !told && without >= tellAfter {
 			told = true
-			s.leaderLost()
+			v.leaderLost()
 		}
 		var due <-chan time.Time
 		if over != nil && !told {
@@ -99,24 +101,24 @@ func (s *Server) watchLeader(ctx context.Context) {
 
 // leaderLost records that the cluster has no leader. Of the nodes that are in contact, only one
 // does that.
-func (s *Server) leaderLost() {
-	holders := s.copyHolders()
-	if len(holders) > 0 && holders[0].NodeID != s.cfg.NodeID || s.cluster.ClusterID() == "" {
+func (v *vacancy) leaderLost() {
+	holders := v.copyHolders()
+	if len(holders) > 0 && holders[0].NodeID != v.cfg.NodeID || v.cluster.ClusterID() == "" {
 		return
 	}
-	reason, _ := s.whyLeaderless()
+	reason, _ := v.whyLeaderless()
 	e := &pb.Event{
-		Type: "leader.lost", NodeId: s.cfg.NodeID, Name: s.cfg.NodeName, Details: map[string]string{"reason": reason},
+		Type: "leader.lost", NodeId: v.cfg.NodeID, Name: v.cfg.NodeName, Details: map[string]string{"reason": reason},
 	}
-	s.local.RecordEvent(e)
-	s.events.Add([]*pb.Event{e}) // without a vote, this node gets no reports
+	v.local.RecordEvent(e)
+	v.events.Add([]*pb.Event{e}) // without a vote, this node gets no reports
 }
 
 // copyHolders returns the voters that this node is in contact with, sorted by id. They have copies
 // of all records.
-func (s *Server) copyHolders() []cluster.Member {
-	voters, hears := s.cluster.Voters(), s.hears()
-	holders := slices.DeleteFunc(slices.Clone(s.cluster.Members()), func(m cluster.Member) bool {
+func (v *vacancy) copyHolders() []cluster.Member {
+	voters, hears := v.cluster.Voters(), v.hears()
+	holders := slices.DeleteFunc(slices.Clone(v.cluster.Members()), func(m cluster.Member) bool {
 		return !slices.Contains(voters, m.NodeID) || !hears(m)
 	})
 	slices.SortFunc(holders, func(a, b cluster.Member) int { return cmp.Compare(a.NodeID, b.NodeID) })
@@ -127,11 +129,11 @@ func (s *Server) copyHolders() []cluster.Member {
 // otherwise any voter. If no voter can be reached, this node asks the agents. ok is false while an
 // election may be in progress, and before this node has joined a cluster.
 func (s *Server) CopyHolder() (nodeID, addr string, self, ok bool) {
-	without, over := s.leaderless()
+	without, over := s.vacancy.leaderless()
 	if over == nil || s.cluster.ClusterID() == "" {
 		return "", "", false, false
 	}
-	if holders := s.copyHolders(); len(holders) > 0 && !s.votes() {
+	if holders := s.vacancy.copyHolders(); len(holders) > 0 && !s.votes() {
 		m := holders[rand.IntN(len(holders))] //nolint:gosec // so that a retry may reach another one
 		return m.NodeID, m.RPCAddr, false, true
 	}
@@ -139,23 +141,23 @@ func (s *Server) CopyHolder() (nodeID, addr string, self, ok bool) {
 }
 
 // whyLeaderless says why there is no leader, and what an operator can do about it.
-func (s *Server) whyLeaderless() (reason, advice string) {
-	voters, hears := s.allVoters(), s.hears()
+func (v *vacancy) whyLeaderless() (reason, advice string) {
+	voters, hears := v.allVoters(), v.hears()
 	var silent []string
 	for _, m := range voters {
 		if !hears(m) {
 			silent = append(silent, m.Name)
 		}
 	}
-	return explainVacancy(len(voters), silent, s.cfg.NodeName)
+	return explainVacancy(len(voters), silent, v.cfg.NodeName)
 }
 
 // NoLeader returns the error for a call that needs the leader while there is none.
 func (s *Server) NoLeader() error {
-	if without, _ := s.leaderless(); without < electionMost || s.cluster.ClusterID() == "" {
+	if without, _ := s.vacancy.leaderless(); without < electionMost || s.cluster.ClusterID() == "" {
 		return rpc.Errorf(rpc.NoLeader, "no leader is known; if that lasts, run wasmatrix operator raft ls")
 	}
-	reason, advice := s.whyLeaderless()
+	reason, advice := s.vacancy.whyLeaderless()
 	return rpc.Errorf(rpc.NoLeader, "no leader is known, because %s; %s", reason, advice)
 }
 
@@ -182,9 +184,9 @@ func (s *Server) Missing(voters []string) string {
 }
 
 // allVoters returns the voters sorted by name, including those that can't be reached.
-func (s *Server) allVoters() (voters []cluster.Member) {
-	ids := s.cluster.Voters()
-	for id, m := range s.everyone() {
+func (v *vacancy) allVoters() (voters []cluster.Member) {
+	ids := v.cluster.Voters()
+	for id, m := range v.everyone() {
 		if m.Voter || slices.Contains(ids, id) { // without a vote, this node has only the ids of live voters
 			voters = append(voters, m)
 		}
@@ -194,12 +196,12 @@ func (s *Server) allVoters() (voters []cluster.Member) {
 }
 
 // everyone returns the nodes that gossip or the metadata know, by id.
-func (s *Server) everyone() map[string]cluster.Member {
+func (v *vacancy) everyone() map[string]cluster.Member {
 	all := map[string]cluster.Member{}
-	for _, n := range s.registered() {
+	for _, n := range v.registered() {
 		all[n.GetNodeId()] = unseen(n)
 	}
-	for _, m := range s.cluster.Members() {
+	for _, m := range v.cluster.Members() {
 		all[m.NodeID] = m
 	}
 	return all
@@ -207,18 +209,18 @@ func (s *Server) everyone() map[string]cluster.Member {
 
 // registered returns the nodes in the metadata, which is outdated on nodes without a vote. After a
 // power cut, a voter doesn't know its own log until there is a leader, so it reads its disk.
-func (s *Server) registered() []*pb.Node {
-	nodes := s.fsm.Nodes()
-	unknown := func(id string) bool { _, known := s.fsm.Node(id); return !known }
-	switch _, over := s.leaderless(); {
-	case over != nil && !s.votes():
+func (v *vacancy) registered() []*pb.Node {
+	nodes := v.fsm.Nodes()
+	unknown := func(id string) bool { _, known := v.fsm.Node(id); return !known }
+	switch _, over := v.leaderless(); {
+	case over != nil && !v.votes():
 		return nil
-	case over == nil || !slices.ContainsFunc(s.cluster.Voters(), unknown):
+	case over == nil || !slices.ContainsFunc(v.cluster.Voters(), unknown):
 		return nodes
 	}
-	all, err := s.cluster.LastKnown()
+	all, err := v.cluster.LastKnown()
 	if err != nil {
-		s.cfg.Log.Warn("could not read the names of nodes from the raft log; some may be missing or outdated", "err", err)
+		v.cfg.Log.Warn("could not read the names of nodes from the raft log; some may be missing or outdated", "err", err)
 		return nodes
 	}
 	return all

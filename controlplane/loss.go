@@ -32,11 +32,20 @@ const (
 	vanishWindow = 10 * time.Second
 )
 
+// lossWatch decides which nodes are lost.
+type lossWatch struct {
+	*term
+
+	copies   *copyKeeper
+	modules  *moduleKeeper
+	recovery *recovery
+}
+
 // watchLosses declares nodes lost, while this node leads. A node is lost if gossip considers it
 // dead, a majority of the voters including this one has no report stream from it and can't reach
 // it, and that is still so after the grace period.
-func (s *Server) watchLosses(l *lead) {
-	if l.waitRecovered(l.ctx) != nil {
+func (w *lossWatch) watchLosses() {
+	if w.recovery.waitRecovered(w.ctx) != nil {
 		return
 	}
 	var (
@@ -46,10 +55,10 @@ func (s *Server) watchLosses(l *lead) {
 	)
 	defer loading.Wait()
 	for {
-		changed := s.cluster.Changed()
-		s.follow(suspects, time.Now())
-		verdicts := s.judgeAll(l, suspects)
-		s.follow(suspects, time.Now()) // that may have taken seconds, and some may be back
+		changed := w.cluster.Changed()
+		w.follow(suspects, time.Now())
+		verdicts := w.judgeAll(suspects)
+		w.follow(suspects, time.Now()) // that may have taken seconds, and some may be back
 		for id, verdict := range verdicts {
 			sus, still := suspects[id]
 			if !still {
@@ -57,21 +66,21 @@ func (s *Server) watchLosses(l *lead) {
 			}
 			switch verdict {
 			case lost:
-				if s.declareLost(l, sus.member) {
+				if w.declareLost(sus.member) {
 					delete(suspects, id)
 				}
 			case tooMany:
 				if _, told := warned[id]; !told {
 					warned[id] = struct{}{}
-					s.cfg.Log.Warn("this node and most others lost contact with each other at the same time, so "+
+					w.cfg.Log.Warn("this node and most others lost contact with each other at the same time, so "+
 						"this side may be the one that is cut off; nothing is started elsewhere until some nodes are back",
 						"peer", sus.member.Name)
-					s.clusterEvent(l.ctx, "node.unreachable", id, sus.member.Name, map[string]string{"reason": cutOff})
+					w.clusterEvent(w.ctx, "node.unreachable", id, sus.member.Name, map[string]string{"reason": cutOff})
 				}
 			case unsure:
 				if !sus.confirmed.IsZero() && !sus.expected {
 					sus.expected = true
-					loading.Go(func() { s.expectLoss(l, id) })
+					loading.Go(func() { w.modules.expectLoss(id) })
 				}
 			}
 		}
@@ -84,7 +93,7 @@ func (s *Server) watchLosses(l *lead) {
 		select {
 		case <-changed:
 		case <-again:
-		case <-l.ctx.Done():
+		case <-w.ctx.Done():
 			return
 		}
 	}
@@ -100,18 +109,18 @@ type suspect struct {
 
 // follow updates suspects to the nodes that gossip considers dead now. They include those that died
 // before this process started, if it has records of what ran there.
-func (s *Server) follow(suspects map[string]*suspect, now time.Time) {
+func (w *lossWatch) follow(suspects map[string]*suspect, now time.Time) {
 	seen, dead := map[string]cluster.Member{}, map[string]struct{}{}
-	for _, m := range s.cluster.Members() {
+	for _, m := range w.cluster.Members() {
 		seen[m.NodeID] = m
 	}
-	for _, n := range s.fsm.Nodes() {
+	for _, n := range w.fsm.Nodes() {
 		id := n.GetNodeId()
 		m, ok := seen[id]
-		if !ok && s.ledger.Position(id).BootID != "" {
+		if !ok && w.ledger.Position(id).BootID != "" {
 			m = unseen(n)
 		}
-		if m.State != "dead" || id == s.cfg.NodeID || gone(n) {
+		if m.State != "dead" || id == w.cfg.NodeID || gone(n) {
 			continue
 		}
 		dead[id] = struct{}{}
@@ -138,11 +147,11 @@ func unseen(n *pb.Node) cluster.Member {
 }
 
 // lastKnown returns what gossip or the metadata know of a node.
-func (s *Server) lastKnown(nodeID string) (m cluster.Member, ok bool) {
-	if m, ok = s.member(nodeID); ok {
+func (b *base) lastKnown(nodeID string) (m cluster.Member, ok bool) {
+	if m, ok = b.member(nodeID); ok {
 		return m, true
 	}
-	n, ok := s.fsm.Node(nodeID)
+	n, ok := b.fsm.Node(nodeID)
 	return unseen(n), ok
 }
 
@@ -156,7 +165,7 @@ const (
 
 // judgeAll judges all suspects, several in parallel: each call to a host without power takes a
 // second, and a whole rack may have lost it.
-func (s *Server) judgeAll(l *lead, suspects map[string]*suspect) map[string]verdict {
+func (w *lossWatch) judgeAll(suspects map[string]*suspect) map[string]verdict {
 	var (
 		g        errgroup.Group
 		mu       sync.Mutex // guards verdicts
@@ -165,7 +174,7 @@ func (s *Server) judgeAll(l *lead, suspects map[string]*suspect) map[string]verd
 	g.SetLimit(judgeAtOnce)
 	for id, sus := range suspects {
 		g.Go(func() error {
-			v := s.judge(l, sus, suspects)
+			v := w.judge(sus, suspects)
 			mu.Lock()
 			defer mu.Unlock()
 			verdicts[id] = v
@@ -177,10 +186,10 @@ func (s *Server) judgeAll(l *lead, suspects map[string]*suspect) map[string]verd
 }
 
 // judge decides whether a suspect is lost.
-func (s *Server) judge(l *lead, sus *suspect, all map[string]*suspect) verdict {
-	missed, err := s.missed(l, sus.member.NodeID)
+func (w *lossWatch) judge(sus *suspect, all map[string]*suspect) verdict {
+	missed, err := w.missed(sus.member.NodeID)
 	if err != nil {
-		s.cfg.Log.Warn("a node is dead, but a voter with newer records of it did not send them; retrying",
+		w.cfg.Log.Warn("a node is dead, but a voter with newer records of it did not send them; retrying",
 			"peer", sus.member.Name, "err", err)
 	}
 	if !missed || err != nil {
@@ -192,9 +201,9 @@ func (s *Server) judge(l *lead, sus *suspect, all map[string]*suspect) verdict {
 		sus.confirmed = now
 	}
 	switch {
-	case now.Sub(sus.confirmed) < time.Duration(s.lossGrace.Load()):
+	case now.Sub(sus.confirmed) < time.Duration(w.lossGrace.Load()):
 		return unsure
-	case s.tooManyVanished(sus, all):
+	case w.tooManyVanished(sus, all):
 		return tooMany
 	}
 	return lost
@@ -203,22 +212,22 @@ func (s *Server) judge(l *lead, sus *suspect, all map[string]*suspect) verdict {
 // tooManyVanished reports whether more than half of the other nodes vanished together. Then this
 // side of the cluster was more likely cut off than that they all died. Nodes that the operator
 // revoked or gave up don't count.
-func (s *Server) tooManyVanished(sus *suspect, all map[string]*suspect) bool {
-	revoked := s.fsm.Security().GetRevokedNodeIds()
+func (w *lossWatch) tooManyVanished(sus *suspect, all map[string]*suspect) bool {
+	revoked := w.fsm.Security().GetRevokedNodeIds()
 	givenUp := func(n *pb.Node) bool { return n.GetGivenUp() || slices.Contains(revoked, n.GetNodeId()) }
-	if n, ok := s.fsm.Node(sus.member.NodeID); ok && givenUp(n) {
+	if n, ok := w.fsm.Node(sus.member.NodeID); ok && givenUp(n) {
 		return false
 	}
 	nodes := map[string]bool{}
 	for id := range all {
 		nodes[id] = true
 	}
-	for _, m := range s.cluster.Members() {
-		nodes[m.NodeID] = m.State != "left" && m.NodeID != s.cfg.NodeID
+	for _, m := range w.cluster.Members() {
+		nodes[m.NodeID] = m.State != "left" && m.NodeID != w.cfg.NodeID
 	}
 	others, vanished := 0, 0
 	for id, counts := range nodes {
-		if n, ok := s.fsm.Node(id); !counts || ok && (gone(n) || givenUp(n)) {
+		if n, ok := w.fsm.Node(id); !counts || ok && (gone(n) || givenUp(n)) {
 			continue
 		}
 		others++
@@ -235,42 +244,42 @@ func (s *Server) tooManyVanished(sus *suspect, all map[string]*suspect) bool {
 // Acknowledged records are known to a majority of the voters (agent/witness.go), so at least one of
 // those asked has them, and this node fetches them. In turn, they fetch this node's copy: once the
 // node is declared lost, older ones don't count, and this leader may fail in the next moment.
-func (s *Server) missed(l *lead, nodeID string) (bool, error) {
-	ours := s.checkNode(l.ctx, nodeID)
+func (w *lossWatch) missed(nodeID string) (bool, error) {
+	ours := w.copies.checkNode(w.ctx, nodeID)
 	if !missing(ours) {
 		return false, nil
 	}
 	req := &pb.CheckNodeRequest{NodeId: nodeID, BootId: ours.GetBootId(), Seq: ours.GetSeq(), SilentFor: ours.GetSilentFor()}
-	voters := s.cluster.Voters()
+	voters := w.cluster.Voters()
 	votes := 0
 	var (
 		g  errgroup.Group
 		mu sync.Mutex // guards votes
 	)
 	for _, id := range voters {
-		if id == s.cfg.NodeID {
+		if id == w.cfg.NodeID {
 			mu.Lock()
 			votes++
 			mu.Unlock()
 			continue
 		}
-		m, ok := s.member(id)
+		m, ok := w.member(id)
 		if !ok || !reachable(m) {
 			continue
 		}
 		g.Go(func() error {
-			ctx, cancel := context.WithTimeout(l.ctx, 2*callTimeout) // the voter makes a call of its own
+			ctx, cancel := context.WithTimeout(w.ctx, 2*callTimeout) // the voter makes a call of its own
 			defer cancel()
-			seen, err := s.askAbout(ctx, m, req)
+			seen, err := w.askAbout(ctx, m, req)
 			if err != nil {
-				s.cfg.Log.Debug("a voter did not report whether it can reach a node", "peer", m.Name, "about", nodeID, "err", err)
+				w.cfg.Log.Debug("a voter did not report whether it can reach a node", "peer", m.Name, "about", nodeID, "err", err)
 				return nil // so it has no vote
 			}
 			if !missing(seen) {
 				return nil
 			}
-			if s.isNews(nodeID, positionOf(seen), seen.GetSilentFor().AsDuration()) {
-				if _, err := s.pullCopies(ctx, m, []string{nodeID}); err != nil {
+			if w.copies.isNews(nodeID, positionOf(seen), seen.GetSilentFor().AsDuration()) {
+				if _, err := w.copies.pullCopies(ctx, m, []string{nodeID}); err != nil {
 					return fmt.Errorf("ask node %s: %w", m.Name, err)
 				}
 			}
@@ -282,11 +291,11 @@ func (s *Server) missed(l *lead, nodeID string) (bool, error) {
 	}
 	err := g.Wait()
 	// If one voter had a newer copy, the others get it the next time.
-	return votes >= len(voters)/2+1 && s.ledger.Position(nodeID) == positionOf(ours), err
+	return votes >= len(voters)/2+1 && w.ledger.Position(nodeID) == positionOf(ours), err
 }
 
-func (s *Server) askAbout(ctx context.Context, voter cluster.Member, req *pb.CheckNodeRequest) (*pb.CheckNodeResponse, error) {
-	conn, err := s.peers.Conn(voter.NodeID, voter.RPCAddr)
+func (b *base) askAbout(ctx context.Context, voter cluster.Member, req *pb.CheckNodeRequest) (*pb.CheckNodeResponse, error) {
+	conn, err := b.peers.Conn(voter.NodeID, voter.RPCAddr)
 	if err != nil {
 		return nil, err
 	}
@@ -302,25 +311,25 @@ func (s *Server) CheckNode(ctx context.Context, req *pb.CheckNodeRequest) (*pb.C
 	if _, ok := s.lastKnown(req.GetNodeId()); !ok {
 		return nil, rpc.Errorf(rpc.NodeNotFound, "node %s does not know node %q", s.cfg.NodeName, req.GetNodeId())
 	}
-	if err := s.catchUp(ctx, req); err != nil {
+	if err := s.copies.catchUp(ctx, req); err != nil {
 		return nil, err
 	}
-	return s.checkNode(ctx, req.GetNodeId()), nil
+	return s.copies.checkNode(ctx, req.GetNodeId()), nil
 }
 
-func (s *Server) checkNode(ctx context.Context, nodeID string) *pb.CheckNodeResponse {
-	m, _ := s.lastKnown(nodeID)
-	at := s.ledger.Position(nodeID)
-	seen := &pb.CheckNodeResponse{Alive: reachable(m), Reporting: s.reporters.reporting(nodeID), BootId: at.BootID, Seq: at.Seq}
-	seen.JournalVersion = s.ledger.JournalVersion(nodeID)
-	if silent, ever := s.reporters.silence(nodeID); ever {
+func (k *copyKeeper) checkNode(ctx context.Context, nodeID string) *pb.CheckNodeResponse {
+	m, _ := k.lastKnown(nodeID)
+	at := k.ledger.Position(nodeID)
+	seen := &pb.CheckNodeResponse{Alive: reachable(m), Reporting: k.reporters.reporting(nodeID), BootId: at.BootID, Seq: at.Seq}
+	seen.JournalVersion = k.ledger.JournalVersion(nodeID)
+	if silent, ever := k.reporters.silence(nodeID); ever {
 		seen.SilentFor = durationpb.New(silent)
 	}
 	if seen.GetAlive() || seen.GetReporting() {
 		return seen // no need to call the node
 	}
-	if seen.Answered = s.answers(ctx, m); !seen.GetAnswered() {
-		s.awaitStored(ctx, nodeID)
+	if seen.Answered = k.answers(ctx, m); !seen.GetAnswered() {
+		k.awaitStored(ctx, nodeID)
 	}
 	return seen
 }
@@ -328,14 +337,14 @@ func (s *Server) checkNode(ctx context.Context, nodeID string) *pb.CheckNodeResp
 // answers reports whether a node's agent answers a call. An error from the agent itself counts as
 // an answer. So does a timeout that this process noticed late: then it lacked CPU itself, and the
 // agent may have answered in time.
-func (s *Server) answers(ctx context.Context, m cluster.Member) bool {
-	if s.replaced(m) {
+func (k *copyKeeper) answers(ctx context.Context, m cluster.Member) bool {
+	if k.replaced(m) {
 		return false
 	}
 	deadline := time.Now().Add(callTimeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	agent, err := s.agent(m)
+	agent, err := k.agent(m)
 	if err != nil {
 		return false
 	}
@@ -346,40 +355,40 @@ func (s *Server) answers(ctx context.Context, m cluster.Member) bool {
 
 // replaced reports whether another node lives at a node's address: its host has returned without
 // data. Without authentication, a call to the old node would reach the new one.
-func (s *Server) replaced(m cluster.Member) bool {
-	return slices.ContainsFunc(s.cluster.Members(), func(other cluster.Member) bool {
+func (b *base) replaced(m cluster.Member) bool {
+	return slices.ContainsFunc(b.cluster.Members(), func(other cluster.Member) bool {
 		return m.RPCAddr != "" && other.RPCAddr == m.RPCAddr && other.NodeID != m.NodeID && reachable(other)
 	})
 }
 
 // declareLost records in the Raft log that a node is lost, which takes its instances from it. It
 // reports whether that is done.
-func (s *Server) declareLost(l *lead, m cluster.Member) bool {
-	n, ok := s.fsm.Node(m.NodeID)
+func (w *lossWatch) declareLost(m cluster.Member) bool {
+	n, ok := w.fsm.Node(m.NodeID)
 	if !ok || gone(n) {
 		return true
 	}
-	if err := s.cluster.VerifyLeader(l.ctx); err != nil {
-		s.cfg.Log.Warn("a node is lost, but this node may no longer be the leader; checking again", "peer", m.Name, "err", err)
+	if err := w.cluster.VerifyLeader(w.ctx); err != nil {
+		w.cfg.Log.Warn("a node is lost, but this node may no longer be the leader; checking again", "peer", m.Name, "err", err)
 		return false
 	}
-	ran := slices.DeleteFunc(s.ledger.OnNode(m.NodeID), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
-	known := s.ledger.Position(m.NodeID)
+	ran := slices.DeleteFunc(w.ledger.OnNode(m.NodeID), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
+	known := w.ledger.Position(m.NodeID)
 	cmd := &pb.Command{Op: &pb.Command_RaiseNodeEpoch{RaiseNodeEpoch: &pb.RaiseNodeEpoch{
 		NodeId: m.NodeID, FromEpoch: n.GetEpoch(), BootId: known.BootID, Seq: known.Seq, At: timestamppb.Now(),
 	}}}
-	if err := s.cluster.Apply(l.ctx, cmd); err != nil {
-		s.cfg.Log.Warn("a node is lost, but that could not be written to the Raft log; retrying", "peer", m.Name, "err", err)
+	if err := w.cluster.Apply(w.ctx, cmd); err != nil {
+		w.cfg.Log.Warn("a node is lost, but that could not be written to the Raft log; retrying", "peer", m.Name, "err", err)
 		return false
 	}
-	s.ledger.EpochsRaised(s.fsm.Nodes(), s.reporters.reporting, time.Now()) // followEpochs may have done it already
-	s.cfg.Log.Warn("a node was lost; its instances are started elsewhere", "peer", m.Name, "peer_id", m.NodeID,
+	w.ledger.EpochsRaised(w.fsm.Nodes(), w.reporters.reporting, time.Now()) // followEpochs may have done it already
+	w.cfg.Log.Warn("a node was lost; its instances are started elsewhere", "peer", m.Name, "peer_id", m.NodeID,
 		"instances", len(ran))
-	s.metrics.losses.Inc()
-	s.clusterEvent(l.ctx, "node.lost", m.NodeID, m.Name, nil)
+	w.metrics.losses.Inc()
+	w.clusterEvent(w.ctx, "node.lost", m.NodeID, m.Name, nil)
 	for _, i := range ran {
 		if i.GetSpec().GetRestartPolicy().GetPolicyType() == pb.PolicyType_POLICY_TYPE_NEVER {
-			s.local.RecordEvent(&pb.Event{
+			w.local.RecordEvent(&pb.Event{
 				Type: "instance.lost", NodeId: m.NodeID, InstanceId: i.GetInstanceId(), Name: i.GetSpec().GetName(),
 				Details: map[string]string{"reason": "its node " + m.Name + " was lost, and its restart policy is never"},
 			})
@@ -389,10 +398,10 @@ func (s *Server) declareLost(l *lead, m cluster.Member) bool {
 }
 
 // followEpochs turns the instances of lost nodes into orphans, on every node that has copies.
-func (s *Server) followEpochs(ctx context.Context) {
+func (k *copyKeeper) followEpochs(ctx context.Context) {
 	for {
-		began, changed := time.Now(), s.fsm.Changed()
-		s.ledger.EpochsRaised(s.fsm.Nodes(), s.reporters.reporting, time.Now())
+		began, changed := time.Now(), k.fsm.Changed()
+		k.ledger.EpochsRaised(k.fsm.Nodes(), k.reporters.reporting, time.Now())
 		select {
 		case <-changed:
 		case <-ctx.Done():

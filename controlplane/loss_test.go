@@ -38,7 +38,7 @@ func TestNodeThatLacksCPUDoesNotMissOthers(t *testing.T) {
 			c.members[1].State = "dead"
 			peers := rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return silentConn{late: late}, nil })
 			s := New(Config{NodeID: "me", NodeName: "me"}, c, raftfsm.New(), peers, discardEvents{})
-			if got := missing(s.checkNode(t.Context(), "n1")); got != want {
+			if got := missing(s.copies.checkNode(t.Context(), "n1")); got != want {
 				t.Errorf("a timeout was noticed %s late: the node counts as missing: %t", late, got)
 			}
 		})
@@ -48,7 +48,7 @@ func TestNodeThatLacksCPUDoesNotMissOthers(t *testing.T) {
 func TestManyLostNodesAreJudgedTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const lostNodes = 30
-		_, l, c := leads(t)
+		_, _, c := leads(t)
 		suspects := map[string]*suspect{}
 		for n := range 100 {
 			m := cluster.Member{NodeID: fmt.Sprint("host-", n), State: "alive"}
@@ -61,9 +61,10 @@ func TestManyLostNodesAreJudgedTogether(t *testing.T) {
 		peers := rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return silentConn{}, nil })
 		s := New(Config{NodeID: "me", NodeName: "me"}, c, raftfsm.New(), peers, discardEvents{})
 		began, found := time.Now(), 0
+		l := s.newLead(t.Context(), 1, began)
 		for found < lostNodes && time.Since(began) < time.Minute {
 			found = 0
-			for _, v := range s.judgeAll(l, suspects) {
+			for _, v := range l.losses.judgeAll(suspects) {
 				if v == lost {
 					found++
 				}
@@ -77,16 +78,16 @@ func TestManyLostNodesAreJudgedTogether(t *testing.T) {
 
 // A node died, then the leader, and then a voter started and became the leader.
 func TestNodeThatDiedBeforeTheLeaderStartedIsSuspected(t *testing.T) {
-	s, _, c := leads(t)
+	s, l, c := leads(t)
 	write(t, s.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: &pb.Node{NodeId: "n4", Name: "n4"}}}})
 	suspects := map[string]*suspect{}
-	s.follow(suspects, time.Now())
+	l.losses.follow(suspects, time.Now())
 	if len(suspects) > 0 { // it may return with its instances, and nobody else could start them
 		t.Fatalf("a node without known records is suspected: %v", suspects)
 	}
 	s.ledger.NodeListed("n4", ledger.Position{BootID: "boot", Seq: 1}, nil) // from another voter
-	s.follow(suspects, time.Now())
-	if len(suspects) != 1 || !missing(s.checkNode(t.Context(), "n4")) {
+	l.losses.follow(suspects, time.Now())
+	if len(suspects) != 1 || !missing(s.copies.checkNode(t.Context(), "n4")) {
 		t.Fatalf("the suspects are %v", suspects)
 	}
 	all := map[string]*suspect{}
@@ -94,14 +95,14 @@ func TestNodeThatDiedBeforeTheLeaderStartedIsSuspected(t *testing.T) {
 		all[m.NodeID] = &suspect{member: m, since: time.Now()}
 	}
 	all["n4"] = suspects["n4"]
-	if !s.tooManyVanished(suspects["n4"], all) {
+	if !l.losses.tooManyVanished(suspects["n4"], all) {
 		t.Error("the leader is cut off, but declares others lost")
 	}
 }
 
 // Otherwise the instances of a revoked node would never run again in a cluster of two.
 func TestRevokedNodeIsLostAlthoughTheOthersVanishedToo(t *testing.T) {
-	s, _, c := leads(t)
+	s, l, c := leads(t)
 	all := map[string]*suspect{}
 	for _, m := range c.members[1:] {
 		all[m.NodeID] = &suspect{member: m, since: time.Now()}
@@ -109,7 +110,7 @@ func TestRevokedNodeIsLostAlthoughTheOthersVanishedToo(t *testing.T) {
 	write(t, s.fsm, &pb.Command{Op: &pb.Command_PutSecurity{PutSecurity: &pb.PutSecurity{
 		Security: &pb.Security{Version: 1, RevokedNodeIds: []string{"n1"}},
 	}}})
-	if s.tooManyVanished(all["n1"], all) || !s.tooManyVanished(all["n2"], all) {
+	if l.losses.tooManyVanished(all["n1"], all) || !l.losses.tooManyVanished(all["n2"], all) {
 		t.Error("only the revoked node is lost for certain")
 	}
 }

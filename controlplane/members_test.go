@@ -36,9 +36,9 @@ func TestNodeThatRegistersBeforeGossipAnnouncesItIsActive(t *testing.T) {
 	s.cluster = localLog{c, s.fsm}
 	m := c.members[1]
 	m.State = "left" // gossip is late: the node has registered again
-	s.memberChanged(l, m, true, false)
+	l.members.memberChanged(m, true, false)
 	m.State = "alive"
-	s.memberChanged(l, m, false, false)
+	l.members.memberChanged(m, false, false)
 	if n, _ := s.fsm.Node(m.NodeID); n.GetState() != pb.NodeState_NODE_STATE_ACTIVE {
 		t.Errorf("the node is %s", n.GetState())
 	}
@@ -55,7 +55,7 @@ func TestHostThatLostItsDataReplacesItsOldNode(t *testing.T) {
 	}}})
 	ran := withPolicy(instance("i", old.NodeID, 1, 2, running), pb.PolicyType_POLICY_TYPE_ALWAYS)
 	s.ledger.NodeListed(old.NodeID, ledger.Position{BootID: "boot", Seq: 2}, []*pb.Instance{ran})
-	if !s.answers(t.Context(), *old) {
+	if !s.copies.answers(t.Context(), *old) {
 		t.Fatal("nobody answers at the address of the old node")
 	}
 	id := uuid.NewString()
@@ -76,14 +76,14 @@ func TestHostThatLostItsDataReplacesItsOldNode(t *testing.T) {
 	back.NodeID, back.State = id, "alive"
 	c.members = append(c.members, back)
 	s.cluster = localLog{c, s.fsm}
-	l.answered[id] = struct{}{}
+	l.recovery.answered[id] = struct{}{}
 	if err := register(old.RPCAddr); err != nil {
 		t.Fatalf("the old node is dead: %v", err)
 	}
 	if waiting, _ := s.ledger.Waiting(); len(waiting) != 1 || waiting[0].GetGeneration() != 2 {
 		t.Errorf("these instances are started elsewhere: %v", waiting)
 	}
-	if missing := s.missing(l); len(missing) > 0 {
+	if missing := l.recovery.missing(); len(missing) > 0 {
 		t.Errorf("the instances of %v are unknown", missing)
 	}
 	if found, err := s.nodeID("b3"); found != id || err != nil {

@@ -118,11 +118,11 @@ func (c *leaderCollector) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 	recovering := 0.0
-	if l.recovering() {
+	if l.recovery.recovering() {
 		recovering = 1
 	}
 	send(c.recovering, recovering)
-	send(c.missing, float64(len(s.missing(l))))
+	send(c.missing, float64(len(l.recovery.missing())))
 	states := map[string]int{"alive": 0, "suspect": 0, "draining": 0, "dead": 0, "left": 0}
 	for _, m := range s.members() {
 		states[m.GetState()]++
@@ -138,8 +138,5 @@ func (c *leaderCollector) Collect(to chan<- prometheus.Metric) {
 	}
 	waiting, _ := s.ledger.Waiting()
 	send(c.waiting, float64(len(waiting)))
-	l.mu.Lock()
-	lost := l.lostModules
-	l.mu.Unlock()
-	send(c.modules, float64(lost))
+	send(c.modules, float64(l.modules.countLost()))
 }

@@ -58,14 +58,21 @@ func (u *moduleUse) add(i *pb.Instance) {
 	}
 }
 
+// inventory finds out which modules are used, and which nodes hold them.
+type inventory struct {
+	*base
+
+	apps *appIndex
+}
+
 // moduleUses returns the use of each module, and of all packed files, that an instance or a
 // release references.
-func (s *Server) moduleUses() map[string]*moduleUse {
+func (iv *inventory) moduleUses() map[string]*moduleUse {
 	uses := map[string]*moduleUse{}
-	for hash := range s.apps().stored() {
+	for hash := range iv.apps.stored() {
 		uses[hash] = &moduleUse{needed: true, nodes: map[string]struct{}{}}
 	}
-	for _, i := range s.ledger.All() {
+	for _, i := range iv.ledger.All() {
 		for _, hash := range fact.Referenced(i.GetSpec()) {
 			if hash == "" {
 				continue
@@ -87,9 +94,9 @@ func (s *Server) moduleUses() map[string]*moduleUse {
 
 // whoReferences counts the instances that reference a module and for which holds returns true, and
 // names a few of them.
-func (s *Server) whoReferences(hash string, holds func(*pb.Instance) bool) (count int, names string) {
+func (iv *inventory) whoReferences(hash string, holds func(*pb.Instance) bool) (count int, names string) {
 	const most = 3
-	found, _ := fact.Select(s.ledger.List("", ""), &pb.ListInstancesRequest{All: true})
+	found, _ := fact.Select(iv.ledger.List("", ""), &pb.ListInstancesRequest{All: true})
 	found = slices.DeleteFunc(found, func(i *pb.Instance) bool {
 		return !slices.Contains(fact.Referenced(i.GetSpec()), hash) || !holds(i)
 	})
@@ -105,13 +112,13 @@ func (s *Server) whoReferences(hash string, holds func(*pb.Instance) bool) (coun
 
 // knowsAll reports whether every reachable node has sent this leader its instances. Records of dead
 // nodes are in the ledger. If a dead node returns with other instances, it also has their modules.
-func (s *Server) knowsAll(l *lead) bool {
-	for _, m := range s.cluster.Members() {
-		if reachable(m) && !l.hasAnswered(m.NodeID) {
+func (r *recovery) knowsAll() bool {
+	for _, m := range r.cluster.Members() {
+		if reachable(m) && !r.hasAnswered(m.NodeID) {
 			return false
 		}
 	}
-	return !l.recovering()
+	return !r.recovering()
 }
 
 // holdings describes which nodes hold which modules.
@@ -147,13 +154,13 @@ type stock struct {
 }
 
 // askHoldings asks all nodes which modules they hold.
-func (s *Server) askHoldings(ctx context.Context,
+func (iv *inventory) askHoldings(ctx context.Context,
 	ask func(context.Context, cluster.Member, pb.ModuleServiceClient) (stock, error)) holdings {
 	var mu sync.Mutex // guards h
 	h := holdings{
 		modules: map[string]*pb.Module{}, holders: map[string][]cluster.Member{}, ready: map[string][]cluster.Member{},
 	}
-	h.silent = s.askModules(ctx, func(ctx context.Context, m cluster.Member, c pb.ModuleServiceClient) error {
+	h.silent = iv.askModules(ctx, func(ctx context.Context, m cluster.Member, c pb.ModuleServiceClient) error {
 		stock, err := ask(ctx, m, c)
 		if err != nil {
 			return err
@@ -177,7 +184,7 @@ func (s *Server) askHoldings(ctx context.Context,
 
 // askModules calls the module service of each node that has not left, several in parallel. It
 // returns the nodes that failed, including dead ones, sorted by name.
-func (s *Server) askModules(ctx context.Context,
+func (iv *inventory) askModules(ctx context.Context,
 	call func(context.Context, cluster.Member, pb.ModuleServiceClient) error) []nodeFailure {
 	var (
 		mu     sync.Mutex // guards failed
@@ -185,12 +192,12 @@ func (s *Server) askModules(ctx context.Context,
 		g      errgroup.Group
 	)
 	g.SetLimit(askModulesAtOnce)
-	for _, m := range s.cluster.Members() {
+	for _, m := range iv.cluster.Members() {
 		if m.State == "left" {
 			continue
 		}
 		g.Go(func() error {
-			if err := s.askModuleService(ctx, m, call); err != nil {
+			if err := iv.askModuleService(ctx, m, call); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
 				failed = append(failed, nodeFailure{m, err})
@@ -203,12 +210,12 @@ func (s *Server) askModules(ctx context.Context,
 	return failed
 }
 
-func (s *Server) askModuleService(ctx context.Context, m cluster.Member,
+func (iv *inventory) askModuleService(ctx context.Context, m cluster.Member,
 	call func(context.Context, cluster.Member, pb.ModuleServiceClient) error) error {
 	if !reachable(m) {
 		return rpc.Errorf(rpc.CommunicationFailure, "the node is %s", m.State)
 	}
-	conn, err := s.peers.Conn(m.NodeID, m.RPCAddr)
+	conn, err := iv.peers.Conn(m.NodeID, m.RPCAddr)
 	if err != nil {
 		return err
 	}
@@ -230,11 +237,28 @@ type moduleRepairs struct {
 	repairs sync.WaitGroup
 }
 
+// moduleKeeper makes sure that nodes hold and compile the modules that they may need.
+type moduleKeeper struct {
+	*term
+
+	inventory *inventory
+	placer    *placer
+	recovery  *recovery
+
+	mu sync.Mutex // guards the fields below
+	// By module hash: the nodes that had the module in the last round. Replaced, never modified.
+	holders map[string][]cluster.Member
+	// By module hash: the nodes that had compiled it then. Replaced, never modified.
+	ready map[string][]cluster.Member
+	// How many needed modules no node had in the last round.
+	lostModules int
+}
+
 // maintainModules makes sure that voters, and nodes with live instances, have the modules that they
 // need, while this node leads. It also tells all nodes which modules are referenced, so that they
 // can delete the others.
-func (s *Server) maintainModules(l *lead) {
-	if l.waitRecovered(l.ctx) != nil {
+func (k *moduleKeeper) maintainModules() {
+	if k.recovery.waitRecovered(k.ctx) != nil {
 		return
 	}
 	care := &moduleRepairs{
@@ -243,10 +267,10 @@ func (s *Server) maintainModules(l *lead) {
 	}
 	defer care.repairs.Wait()
 	for {
-		changed := s.cluster.Changed()
-		voters := s.reachableVoters()
-		s.moduleRound(l, care, voters)
-		if !s.waitForRound(l, changed, care.fetched, voters) {
+		changed := k.cluster.Changed()
+		voters := k.reachableVoters()
+		k.moduleRound(care, voters)
+		if !k.waitForRound(changed, care.fetched, voters) {
 			return
 		}
 	}
@@ -254,15 +278,15 @@ func (s *Server) maintainModules(l *lead) {
 
 // waitForRound waits for the next round, which comes early if the voters change or nodes have
 // fetched modules. It returns false when the leadership ends.
-func (s *Server) waitForRound(l *lead, changed, fetched <-chan struct{}, voters []string) bool {
-	again := time.NewTimer(s.cfg.ModuleRound)
+func (k *moduleKeeper) waitForRound(changed, fetched <-chan struct{}, voters []string) bool {
+	again := time.NewTimer(k.cfg.ModuleRound)
 	defer again.Stop()
 	var settled <-chan time.Time
 	for {
 		select {
 		case <-changed:
-			changed = s.cluster.Changed()
-			if settled == nil && !slices.Equal(voters, s.reachableVoters()) {
+			changed = k.cluster.Changed()
+			if settled == nil && !slices.Equal(voters, k.reachableVoters()) {
 				settled = time.After(earlyRound)
 			}
 		case <-fetched:
@@ -273,40 +297,40 @@ func (s *Server) waitForRound(l *lead, changed, fetched <-chan struct{}, voters 
 			return true
 		case <-again.C:
 			return true
-		case <-l.ctx.Done():
+		case <-k.ctx.Done():
 			return false
 		}
 	}
 }
 
-func (s *Server) reachableVoters() []string {
-	voters := slices.DeleteFunc(slices.Clone(s.cluster.Voters()), func(id string) bool { return !s.orderable(id) })
+func (k *moduleKeeper) reachableVoters() []string {
+	voters := slices.DeleteFunc(slices.Clone(k.cluster.Voters()), func(id string) bool { return !k.orderable(id) })
 	slices.Sort(voters)
 	return voters
 }
 
 // moduleRound is one round. It tells all nodes which modules are referenced, learns which ones
 // they hold, and makes nodes fetch the modules that they lack.
-func (s *Server) moduleRound(l *lead, care *moduleRepairs, voters []string) {
-	complete := s.knowsAll(l) // check this first: then the ledger already has everything it covers
-	uses := s.moduleUses()
-	referenced, prepare := slices.Sorted(maps.Keys(uses)), s.prepare(l, voters, uses)
-	held := s.askHoldings(l.ctx, func(ctx context.Context, m cluster.Member, c pb.ModuleServiceClient) (stock, error) {
+func (k *moduleKeeper) moduleRound(care *moduleRepairs, voters []string) {
+	complete := k.recovery.knowsAll() // check this first: then the ledger already has everything it covers
+	uses := k.inventory.moduleUses()
+	referenced, prepare := slices.Sorted(maps.Keys(uses)), k.prepare(voters, uses)
+	held := k.inventory.askHoldings(k.ctx, func(ctx context.Context, m cluster.Member, c pb.ModuleServiceClient) (stock, error) {
 		resp, err := c.KeepModules(ctx, &pb.KeepModulesRequest{
-			Fence: l.fence, ModuleHashes: referenced, Complete: complete, PrepareHashes: prepare[m.NodeID],
+			Fence: k.fence, ModuleHashes: referenced, Complete: complete, PrepareHashes: prepare[m.NodeID],
 		})
 		return stock{resp.GetModules(), resp.GetPreparedHashes()}, err
 	})
-	if l.ctx.Err() != nil {
+	if k.ctx.Err() != nil {
 		return
 	}
-	l.mu.Lock()
-	l.holders, l.ready = held.holders, held.ready
-	l.mu.Unlock()
-	s.warnOfLost(care, uses, held)
-	l.mu.Lock()
-	l.lostModules = len(care.lost)
-	l.mu.Unlock()
+	k.mu.Lock()
+	k.holders, k.ready = held.holders, held.ready
+	k.mu.Unlock()
+	k.warnOfLost(care, uses, held)
+	k.mu.Lock()
+	k.lostModules = len(care.lost)
+	k.mu.Unlock()
 	for hash, use := range uses {
 		holders := held.holders[hash]
 		if !use.needed || len(holders) == 0 {
@@ -317,10 +341,10 @@ func (s *Server) moduleRound(l *lead, care *moduleRepairs, voters []string) {
 			wanted[id] = struct{}{}
 		}
 		for id := range wanted {
-			m, ok := s.member(id)
+			m, ok := k.member(id)
 			holds := slices.ContainsFunc(holders, func(h cluster.Member) bool { return h.NodeID == id })
 			if ok && reachable(m) && !held.isSilent(id) && !holds {
-				s.repair(l, care, m, hash, holders)
+				k.repair(care, m, hash, holders)
 			}
 		}
 	}
@@ -328,7 +352,7 @@ func (s *Server) moduleRound(l *lead, care *moduleRepairs, voters []string) {
 
 // warnOfLost logs a warning, once, for each module that instances need but no node has. It logs
 // nothing while a reachable node has not answered, since that node may have the module.
-func (s *Server) warnOfLost(care *moduleRepairs, uses map[string]*moduleUse, held holdings) {
+func (k *moduleKeeper) warnOfLost(care *moduleRepairs, uses map[string]*moduleUse, held holdings) {
 	maps.DeleteFunc(care.lost, func(hash string, _ struct{}) bool {
 		return uses[hash] == nil || len(held.holders[hash]) > 0
 	})
@@ -340,14 +364,14 @@ func (s *Server) warnOfLost(care *moduleRepairs, uses map[string]*moduleUse, hel
 			continue
 		}
 		care.lost[hash] = struct{}{}
-		_, who := s.whoReferences(hash, func(i *pb.Instance) bool { return use.live == 0 || fact.Live(i.GetStatus()) })
-		s.cfg.Log.Warn("no reachable node has a module that instances need; push it again with wasmatrix module push",
+		_, who := k.inventory.whoReferences(hash, func(i *pb.Instance) bool { return use.live == 0 || fact.Live(i.GetStatus()) })
+		k.cfg.Log.Warn("no reachable node has a module that instances need; push it again with wasmatrix module push",
 			"module", hash, "instances", use.live, "referenced_by", who)
 	}
 }
 
 // repair makes a node fetch a missing module in the background, unless that is already in progress.
-func (s *Server) repair(l *lead, care *moduleRepairs, m cluster.Member, hash string, holders []cluster.Member) {
+func (k *moduleKeeper) repair(care *moduleRepairs, m cluster.Member, hash string, holders []cluster.Member) {
 	key := m.NodeID + "/" + hash
 	care.mu.Lock()
 	defer care.mu.Unlock()
@@ -359,9 +383,9 @@ func (s *Server) repair(l *lead, care *moduleRepairs, m cluster.Member, hash str
 		var err error
 		select {
 		case care.turns <- struct{}{}:
-			err = s.ensureModule(l, m, hash, holders)
+			err = k.ensureModule(m, hash, holders)
 			<-care.turns
-		case <-l.ctx.Done():
+		case <-k.ctx.Done():
 		}
 		care.mu.Lock()
 		_, failedBefore := care.failing[key]
@@ -373,23 +397,23 @@ func (s *Server) repair(l *lead, care *moduleRepairs, m cluster.Member, hash str
 			care.fetched <- struct{}{}
 		}
 		care.mu.Unlock()
-		if err != nil && l.ctx.Err() == nil {
-			s.metrics.repairsFailed.Inc()
+		if err != nil && k.ctx.Err() == nil {
+			k.metrics.repairsFailed.Inc()
 		}
 		switch {
-		case l.ctx.Err() != nil:
+		case k.ctx.Err() != nil:
 		case err == nil:
-			s.metrics.repairs.Inc()
-			s.cfg.Log.Info("a node fetched a module that it was missing", "module", hash, "peer", m.Name)
+			k.metrics.repairs.Inc()
+			k.cfg.Log.Info("a node fetched a module that it was missing", "module", hash, "peer", m.Name)
 		case !failedBefore:
-			s.cfg.Log.Warn("a node could not fetch a module that it is missing; retrying", "module", hash,
+			k.cfg.Log.Warn("a node could not fetch a module that it is missing; retrying", "module", hash,
 				"peer", m.Name, "err", err)
 		}
 	})
 }
 
-func (s *Server) ensureModule(l *lead, m cluster.Member, hash string, holders []cluster.Member) error {
-	conn, err := s.peers.Conn(m.NodeID, m.RPCAddr)
+func (k *moduleKeeper) ensureModule(m cluster.Member, hash string, holders []cluster.Member) error {
+	conn, err := k.peers.Conn(m.NodeID, m.RPCAddr)
 	if err != nil {
 		return err
 	}
@@ -397,9 +421,16 @@ func (s *Server) ensureModule(l *lead, m cluster.Member, hash string, holders []
 	for _, n := range rand.Perm(len(holders)) { //nolint:gosec // only so that not all fetch from the same
 		sources = append(sources, &pb.ModuleSource{NodeId: holders[n].NodeID, RpcAddr: holders[n].RPCAddr})
 	}
-	ctx, cancel := context.WithTimeoutCause(l.ctx, repairTimeout, errors.New("the node took too long to fetch the module"))
+	ctx, cancel := context.WithTimeoutCause(k.ctx, repairTimeout, errors.New("the node took too long to fetch the module"))
 	defer cancel()
 	_, err = pb.NewModuleServiceClient(conn).EnsureModule(ctx,
-		&pb.EnsureModuleRequest{Fence: l.fence, ModuleHash: hash, Sources: sources})
+		&pb.EnsureModuleRequest{Fence: k.fence, ModuleHash: hash, Sources: sources})
 	return err
+}
+
+// countLost returns how many needed modules no node had in the last round.
+func (k *moduleKeeper) countLost() int {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.lostModules
 }

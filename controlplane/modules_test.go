@@ -340,7 +340,7 @@ func TestModuleIsFetchedFromANodeThatIsNoVoter(t *testing.T) {
 	s := c.lead()
 	eventually(t, "the leader to know which nodes have the module", func() bool {
 		l, err := s.leading()
-		return err == nil && slices.ContainsFunc(s.moduleSources(l, &pb.InstanceSpec{ModuleHash: hash}, nil),
+		return err == nil && slices.ContainsFunc(l.modules.moduleSources(&pb.InstanceSpec{ModuleHash: hash}, nil),
 			func(from *pb.ModuleSource) bool {
 				return from.GetNodeId() == "n2"
 			})

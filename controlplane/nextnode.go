@@ -15,7 +15,7 @@ import (
 // whose generation was given up, or whose module doesn't fit on the disk. nextAfterRefusal returns
 // nil if there is no other attempt. The new reservation has a later generation, since the last
 // agent may still be stopping what it started.
-func (s *Server) nextAfterRefusal(ctx context.Context, l *lead, call *ledger.Call, out startOutcome,
+func (st *starter) nextAfterRefusal(ctx context.Context, call *ledger.Call, out startOutcome,
 	refused *refusals) *pb.Instance {
 	i := call.Reserved()
 	generation, reason := i.GetGeneration()+1, out.err
@@ -34,11 +34,11 @@ func (s *Server) nextAfterRefusal(ctx context.Context, l *lead, call *ledger.Cal
 	default:
 		return nil
 	}
-	next, err := l.term.TryNext(call, generation, s.choose(l, i.GetSpec(), refused.by...))
+	next, err := st.plans.TryNext(call, generation, st.placer.choose(i.GetSpec(), refused.by...))
 	if err != nil {
 		return nil // the agent's error is more helpful
 	}
-	s.cfg.Log.WarnContext(ctx, "an agent rejected a start or can't be reached; retrying", "instance_id", i.GetInstanceId(),
+	st.cfg.Log.WarnContext(ctx, "an agent rejected a start or can't be reached; retrying", "instance_id", i.GetInstanceId(),
 		"peer", i.GetNodeName(), "next", next.GetNodeName(), "err", reason)
 	call.Repeated = !neverReceived(call, out.err)
 	return next

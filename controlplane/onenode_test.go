@@ -27,22 +27,19 @@ import (
 func leads(t *testing.T) (*Server, *lead, simulatedCluster) {
 	t.Helper()
 	fsm, c := raftfsm.New(), simulatedCluster{}
-	l := &lead{
-		ctx: t.Context(), fence: &pb.Fence{Term: 1, LeaderId: "me"}, began: time.Now(),
-		recovered: make(chan struct{}), allCopied: make(chan struct{}),
-		answered: map[string]struct{}{}, copied: map[string]struct{}{}, granted: map[grant]time.Time{},
-	}
-	close(l.recovered)
 	for _, id := range []string{"me", "n1", "n2", "n3"} {
 		write(t, fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: &pb.Node{
 			NodeId: id, Name: id, State: pb.NodeState_NODE_STATE_ACTIVE,
 			Limits: &pb.NodeLimits{MaxInstances: 10, MaxMemoryBytes: 1 << 30},
 		}}}})
 		c.members = append(c.members, cluster.Member{NodeID: id, Name: id, State: "alive"})
-		l.answered[id] = struct{}{}
 	}
 	s := New(Config{NodeID: "me", NodeName: "me", Log: slog.New(slog.DiscardHandler)}, c, fsm, rpc.NewPeers(nil), discardEvents{})
-	l.term = s.ledger.Lead()
+	l := s.newLead(t.Context(), 1, time.Now())
+	close(l.recovery.recovered)
+	for _, m := range c.members {
+		l.recovery.answered[m.NodeID] = struct{}{}
+	}
 	s.setLead(l)
 	return s, l, c
 }
@@ -54,22 +51,22 @@ func onNode(id string) ledger.Choose {
 // startWithoutAnswer orders a node to start an instance. The node doesn't answer.
 func startWithoutAnswer(t *testing.T, l *lead, spec *pb.InstanceSpec, node string) {
 	t.Helper()
-	_, mine, err := l.term.Start(ledger.Start{IDs: []string{onceID}, Spec: spec, Choose: onNode(node)}, time.Now())
+	_, mine, err := l.plans.Start(ledger.Start{IDs: []string{onceID}, Spec: spec, Choose: onNode(node)}, time.Now())
 	if err != nil || len(mine) != 1 {
 		t.Fatalf("the start is %v, %v", mine, err)
 	}
-	l.term.Unanswered(mine[0], &pb.StartFailure{}, time.Now())
+	l.plans.Unanswered(mine[0], &pb.StartFailure{}, time.Now())
 }
 
 // failMove orders another node to start an instance, in the next generation. That node doesn't
 // answer.
 func failMove(t *testing.T, l *lead, id, from string) {
 	t.Helper()
-	call, err := l.term.Move(id, from, onNode("another"))
+	call, err := l.plans.Move(id, from, onNode("another"))
 	if err != nil || call == nil {
 		t.Fatalf("the move is %v, %v", call, err)
 	}
-	l.term.Failed(call, &pb.StartFailure{})
+	l.plans.Failed(call, &pb.StartFailure{})
 }
 
 func silent(string) bool { return false }
@@ -110,7 +107,7 @@ func once(node string, generation uint64, placed int64) *pb.Instance {
 const onceID = "0190a000-0000-7000-8000-000000000001"
 
 func cleared(s *Server, l *lead, node string, generation uint64) bool {
-	ids, _ := s.judgeWaiting(l, &pb.RenewContactRequest{NodeId: node, Waiting: map[string]uint64{onceID: generation}})
+	ids, _ := l.leases.judgeWaiting(&pb.RenewContactRequest{NodeId: node, Waiting: map[string]uint64{onceID: generation}})
 	return slices.Contains(ids, onceID)
 }
 
@@ -136,7 +133,7 @@ func TestCopyOnALostNodeIsNotWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l, _ := leads(t)
 		s.ledger.Heard(once("n3", 2, 20), once("n2", 2, 10))
-		l.grant(grant{nodeID: "n3"}, func() bool { return true })
+		l.leases.grant(grant{nodeID: "n3"}, func() bool { return true })
 		lose(t, s, "n3")
 		time.Sleep(contactFor + contactMargin - time.Millisecond)
 		if cleared(s, l, "n2", 2) {
@@ -153,7 +150,7 @@ func TestCopyWaitsWhileAnotherIsBeingStarted(t *testing.T) {
 	s, l, _ := leads(t)
 	s.ledger.Heard(once("n1", 1, 5))
 	lose(t, s, "n1")
-	call, err := l.term.Relocate(s.ledger.Get(onceID), s.orderable, onNode("n3"))
+	call, err := l.plans.Relocate(s.ledger.Get(onceID), s.orderable, onNode("n3"))
 	if err != nil || call == nil {
 		t.Fatalf("no start: %v", err)
 	}
@@ -164,7 +161,7 @@ func TestCopyWaitsWhileAnotherIsBeingStarted(t *testing.T) {
 	if cleared(s, l, "n2", 2) {
 		t.Fatal("it may run, but n3 is just starting it")
 	}
-	s.settle(l, call, startOutcome{err: rpc.Errorf(rpc.Timeout, "no answer")})
+	l.orders.settle(call, startOutcome{err: rpc.Errorf(rpc.Timeout, "no answer")})
 	if cleared(s, l, "n2", 2) {
 		t.Fatal("it may run, but n3 may have started it")
 	}
@@ -180,10 +177,10 @@ func TestRetriedStartWaitsForTheNodeThatMayRunIt(t *testing.T) {
 		spec := once("", 1, 0).GetSpec()
 		req := &pb.StartInstanceRequest{InstanceIds: []string{onceID}, Spec: spec}
 		startWithoutAnswer(t, l, spec, "n1")
-		l.grant(grant{nodeID: "n1"}, func() bool { return true })
+		l.leases.grant(grant{nodeID: "n1"}, func() bool { return true })
 		c.members[1].State = "dead"
 
-		calls, mine, err := s.reserveStarts(l, req)
+		calls, mine, err := l.starter.reserveStarts(req)
 		if err != nil || len(mine) > 0 || calls[onceID].Failure.GetErrorCode() != string(rpc.CommunicationFailure) {
 			t.Fatalf("a retry orders %v and returns %v, %v", mine, calls[onceID], err)
 		}
@@ -191,22 +188,22 @@ func TestRetriedStartWaitsForTheNodeThatMayRunIt(t *testing.T) {
 			t.Fatal("the reservation is gone, but its node may run the instance")
 		}
 
-		delete(l.answered, "n1")
+		delete(l.recovery.answered, "n1")
 		lose(t, s, "n1")
 		if i := s.ledger.Get(onceID); i != nil {
 			t.Fatalf("an unanswered start should leave nothing behind, but there is %v", i)
 		}
-		if _, mine, err := s.reserveStarts(l, req); rpc.CodeOf(err) != rpc.CommunicationFailure {
+		if _, mine, err := l.starter.reserveStarts(req); rpc.CodeOf(err) != rpc.CommunicationFailure {
 			t.Fatalf("right after the loss, a retry orders %v, %v", mine, err)
 		}
 		began := time.Now()
-		if err := s.waitEnded(t.Context(), l, spec); err != nil {
+		if err := l.leases.waitEnded(t.Context(), spec); err != nil {
 			t.Fatal(err)
 		}
 		if waited := time.Since(began); waited < contactFor+contactMargin {
 			t.Fatalf("it waited %s", waited)
 		}
-		if _, mine, err := s.reserveStarts(l, req); err != nil || len(mine) != 1 || mine[0].Reserved().GetNodeId() == "n1" {
+		if _, mine, err := l.starter.reserveStarts(req); err != nil || len(mine) != 1 || mine[0].Reserved().GetNodeId() == "n1" {
 			t.Fatalf("after the lease has expired, a retry orders %v, %v", mine, err)
 		}
 	})
@@ -215,16 +212,16 @@ func TestRetriedStartWaitsForTheNodeThatMayRunIt(t *testing.T) {
 // An instance that may run twice is started elsewhere immediately.
 func TestOtherInstancesDoNotWaitForALostNode(t *testing.T) {
 	s, l, _ := leads(t)
-	l.grant(grant{nodeID: "n1"}, func() bool { return true })
+	l.leases.grant(grant{nodeID: "n1"}, func() bool { return true })
 	lose(t, s, "n1")
 	spec := once("", 1, 0).GetSpec()
 	spec.OnPartition = pb.OnPartition_ON_PARTITION_KEEP
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := s.waitEnded(ctx, l, spec); err != nil {
+	if err := l.leases.waitEnded(ctx, spec); err != nil {
 		t.Fatal(err)
 	}
-	if _, mine, err := s.reserveStarts(l,
+	if _, mine, err := l.starter.reserveStarts(
 		&pb.StartInstanceRequest{InstanceIds: []string{onceID}, Spec: spec}); err != nil || len(mine) != 1 {
 		t.Fatalf("a start orders %v, %v", mine, err)
 	}
@@ -235,18 +232,18 @@ func TestOrphanWaitsForTheLeaseWhoeverReportedIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l, _ := leads(t)
 		time.Sleep(time.Minute)
-		l.grant(grant{nodeID: "n1"}, func() bool { return true })
+		l.leases.grant(grant{nodeID: "n1"}, func() bool { return true })
 		lose(t, s, "n1")
 		voter := ledger.New("n2")
 		voter.Heard(once("n1", 1, 10))
 		voter.EpochsRaised(s.fsm.Nodes(), silent, time.Now())
 		s.ledger.VoterListed(voter.Orphans())
 		o := s.ledger.Get(onceID)
-		if call := s.reserveRelocation(l, o); call != nil {
+		if call := l.mover.reserveRelocation(o); call != nil {
 			t.Fatalf("it is started on %s, but may still run on n1", call.Reserved().GetNodeName())
 		}
 		time.Sleep(contactFor + contactMargin)
-		if call := s.reserveRelocation(l, o); call == nil {
+		if call := l.mover.reserveRelocation(o); call == nil {
 			t.Fatal("the lease has expired, but it is not started elsewhere")
 		}
 	})
@@ -259,10 +256,10 @@ func TestMoveWaitsForNodesThatHaveNotReported(t *testing.T) {
 		s, l, _ := leads(t)
 		i := once("n1", 1, 10)
 		s.ledger.Heard(i)
-		delete(l.answered, "n3")
+		delete(l.recovery.answered, "n3")
 		ctx, cancel := context.WithTimeout(t.Context(), contactFor)
 		defer cancel()
-		if moved, err := s.move(ctx, l, i); rpc.CodeOf(err) != rpc.Timeout {
+		if moved, err := l.mover.move(ctx, i); rpc.CodeOf(err) != rpc.Timeout {
 			t.Errorf("n3 may run it, but a move returned %v, %v", moved, err)
 		}
 	})

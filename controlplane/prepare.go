@@ -69,10 +69,10 @@ func turn(module, nodeID string) uint32 {
 
 // prepare returns which modules each node should have compiled, by node id. It adds these nodes to
 // those that need the modules and their files.
-func (s *Server) prepare(l *lead, voters []string, uses map[string]*moduleUse) map[string][]string {
-	live := slices.DeleteFunc(s.ledger.All(), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
+func (k *moduleKeeper) prepare(voters []string, uses map[string]*moduleUse) map[string][]string {
+	live := slices.DeleteFunc(k.ledger.All(), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
 	var nodes []candidate
-	s.ledger.Look(func(now ledger.Now) { nodes = s.candidates(l, now, nil) })
+	k.ledger.Look(func(now ledger.Now) { nodes = k.placer.candidates(now, nil) })
 	on := preparations(live, nodes, voters)
 	for _, i := range live {
 		for _, hash := range fact.Stored(i.GetSpec()) {
@@ -99,31 +99,31 @@ func byNode(on map[string][]string) map[string][]string {
 
 // expectLoss makes the prepared nodes load the modules of a node that may be lost soon. For a
 // component in JavaScript, that takes half a second, which fits into the grace period.
-func (s *Server) expectLoss(l *lead, nodeID string) {
-	live := slices.DeleteFunc(s.ledger.OnNode(nodeID), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
+func (k *moduleKeeper) expectLoss(nodeID string) {
+	live := slices.DeleteFunc(k.ledger.OnNode(nodeID), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
 	var nodes []candidate
-	s.ledger.Look(func(now ledger.Now) { nodes = s.candidates(l, now, nil) })
-	ctx, cancel := context.WithTimeout(l.ctx, time.Duration(s.lossGrace.Load()))
+	k.ledger.Look(func(now ledger.Now) { nodes = k.placer.candidates(now, nil) })
+	ctx, cancel := context.WithTimeout(k.ctx, time.Duration(k.lossGrace.Load()))
 	defer cancel()
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	for id, modules := range byNode(preparations(live, nodes, s.cluster.Voters())) {
-		m, _ := s.member(id)
+	for id, modules := range byNode(preparations(live, nodes, k.cluster.Voters())) {
+		m, _ := k.member(id)
 		calls.Go(func() {
-			if err := s.loadModules(ctx, l, m, modules[:min(mostLoaded, len(modules))]); err != nil {
-				s.cfg.Log.Debug("a node did not load modules in advance", "peer", m.Name, "err", err)
+			if err := k.loadModules(ctx, m, modules[:min(mostLoaded, len(modules))]); err != nil {
+				k.cfg.Log.Debug("a node did not load modules in advance", "peer", m.Name, "err", err)
 			}
 		})
 	}
 }
 
-func (s *Server) loadModules(ctx context.Context, l *lead, m cluster.Member, modules []string) error {
-	conn, err := s.peers.Conn(m.NodeID, m.RPCAddr)
+func (k *moduleKeeper) loadModules(ctx context.Context, m cluster.Member, modules []string) error {
+	conn, err := k.peers.Conn(m.NodeID, m.RPCAddr)
 	if err != nil {
 		return err
 	}
 	for _, hash := range modules {
-		req := &pb.EnsureModuleRequest{Fence: l.fence, ModuleHash: hash, Load: true}
+		req := &pb.EnsureModuleRequest{Fence: k.fence, ModuleHash: hash, Load: true}
 		if _, err := pb.NewModuleServiceClient(conn).EnsureModule(ctx, req); err != nil {
 			return err
 		}
@@ -132,10 +132,10 @@ func (s *Server) loadModules(ctx context.Context, l *lead, m cluster.Member, mod
 }
 
 // markReady marks the nodes that have compiled the module of a spec.
-func (l *lead) markReady(nodes []candidate, spec *pb.InstanceSpec) []candidate {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, m := range l.ready[spec.GetModuleHash()] {
+func (k *moduleKeeper) markReady(nodes []candidate, spec *pb.InstanceSpec) []candidate {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, m := range k.ready[spec.GetModuleHash()] {
 		n := slices.IndexFunc(nodes, func(c candidate) bool { return c.NodeID == m.NodeID })
 		if n >= 0 {
 			nodes[n].Ready = true
@@ -145,13 +145,13 @@ func (l *lead) markReady(nodes []candidate, spec *pb.InstanceSpec) []candidate {
 }
 
 // readyFor returns the names of the nodes besides its own that could start an instance at once.
-func (l *lead) readyFor(i *pb.Instance) (names []string) {
-	if l == nil || !fact.Live(i.GetStatus()) {
+func (k *moduleKeeper) readyFor(i *pb.Instance) (names []string) {
+	if !fact.Live(i.GetStatus()) {
 		return nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, m := range l.ready[i.GetSpec().GetModuleHash()] {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, m := range k.ready[i.GetSpec().GetModuleHash()] {
 		if m.NodeID != i.GetNodeId() {
 			names = append(names, m.Name)
 		}

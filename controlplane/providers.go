@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -68,7 +69,7 @@ func (p *providerService) StartProvider(ctx context.Context, req *pb.StartProvid
 		}
 		if known.GetState() == pb.ProviderState_PROVIDER_STATE_RUNNING {
 			if maps.Equal(now.GetConfig(), known.GetConfig()) && maps.Equal(now.GetConstraints(), known.GetConstraints()) {
-				return &pb.StartProviderResponse{Provider: s.providerStatus(l, known)}, nil // a retry
+				return &pb.StartProviderResponse{Provider: l.providers.providerStatus(known)}, nil // a retry
 			}
 			return nil, rpc.Errorf(rpc.InvalidRequest,
 				"provider %q is already running with another configuration; change it with wasmatrix provider update %s",
@@ -76,7 +77,7 @@ func (p *providerService) StartProvider(ctx context.Context, req *pb.StartProvid
 		}
 	}
 	now.State = pb.ProviderState_PROVIDER_STATE_RUNNING
-	status, err := s.putProvider(ctx, l, now)
+	status, err := l.providers.putProvider(ctx, now)
 	if err != nil {
 		return nil, err
 	}
@@ -92,16 +93,16 @@ func (p *providerService) StopProvider(ctx context.Context, req *pb.StopProvider
 	if err != nil {
 		return nil, err
 	}
-	known, err := s.provider(req.GetProviderId())
+	known, err := s.registry.provider(req.GetProviderId())
 	if err != nil {
 		return nil, err
 	}
 	if known.GetState() == pb.ProviderState_PROVIDER_STATE_STOPPED {
-		return &pb.StopProviderResponse{Provider: s.providerStatus(l, known)}, nil
+		return &pb.StopProviderResponse{Provider: l.providers.providerStatus(known)}, nil
 	}
 	now := proto.CloneOf(known)
 	now.State = pb.ProviderState_PROVIDER_STATE_STOPPED
-	status, err := s.putProvider(ctx, l, now)
+	status, err := l.providers.putProvider(ctx, now)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +118,7 @@ func (p *providerService) UpdateProvider(ctx context.Context, req *pb.UpdateProv
 	if err != nil {
 		return nil, err
 	}
-	known, err := s.provider(req.GetProviderId())
+	known, err := s.registry.provider(req.GetProviderId())
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +139,7 @@ func (p *providerService) UpdateProvider(ctx context.Context, req *pb.UpdateProv
 	if req.GetOn() != nil {
 		now.Constraints = req.GetOn().GetConstraints()
 	}
-	status, err := s.putProvider(ctx, l, now)
+	status, err := l.providers.putProvider(ctx, now)
 	if err != nil {
 		return nil, err
 	}
@@ -154,30 +155,51 @@ func (p *providerService) ListProviders(_ context.Context, req *pb.ListProviders
 	}
 	resp := &pb.ListProvidersResponse{}
 	if id := req.GetProviderId(); id != "" {
-		one, err := s.provider(id)
+		one, err := s.registry.provider(id)
 		if err != nil {
 			return nil, err
 		}
-		resp.Providers = append(resp.Providers, s.providerStatus(l, one))
+		resp.Providers = append(resp.Providers, l.providers.providerStatus(one))
 		return resp, nil
 	}
 	for _, one := range s.fsm.Providers() {
-		resp.Providers = append(resp.Providers, s.providerStatus(l, one))
+		resp.Providers = append(resp.Providers, l.providers.providerStatus(one))
 	}
 	return resp, nil
 }
 
-func (s *Server) provider(id string) (*pb.Provider, error) {
-	p, ok := s.fsm.Provider(id)
+// providerRegistry answers questions about providers and their Raft groups from the metadata.
+type providerRegistry struct {
+	*base
+}
+
+func (pr *providerRegistry) provider(id string) (*pb.Provider, error) {
+	p, ok := pr.fsm.Provider(id)
 	if !ok {
 		return nil, rpc.Errorf(rpc.CapabilityNotFound, "no provider has the id %q; list providers with wasmatrix provider ls", id)
 	}
 	return p, nil
 }
 
+// providerKeeper changes providers, and keeps the provider table of all nodes up to date.
+type providerKeeper struct {
+	*term
+
+	registry *providerRegistry
+
+	moreProviders chan struct{} // has a token when all nodes should be sent the table immediately
+
+	tabling sync.Mutex // guards tables; held while a provider table is built
+	tables  uint64
+
+	mu sync.Mutex // guards failures
+	// Node id → provider id → the error that the node reported for the provider.
+	failures map[string]map[string]string
+}
+
 // putProvider validates a provider, writes it into the metadata and sends it to the nodes. It
 // returns after the reachable nodes have answered.
-func (s *Server) putProvider(ctx context.Context, l *lead, p *pb.Provider) (*pb.ProviderStatus, error) {
+func (k *providerKeeper) putProvider(ctx context.Context, p *pb.Provider) (*pb.ProviderStatus, error) {
 	settings, err := capability.ReadSettings(p.GetProviderType(), p.GetConfig())
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
@@ -194,28 +216,28 @@ func (s *Server) putProvider(ctx context.Context, l *lead, p *pb.Provider) (*pb.
 				"backend raft: always runs on the voters, so it can't be combined with --on")
 		}
 	case capability.BackendMemory: // each node's memory would hold different data
-		known, _ := s.fsm.Provider(p.GetProviderId())
-		if p.NodeId, err = s.oneNodeFor(p, known.GetNodeId()); err != nil {
+		known, _ := k.fsm.Provider(p.GetProviderId())
+		if p.NodeId, err = k.registry.oneNodeFor(p, known.GetNodeId()); err != nil {
 			return nil, err
 		}
 	}
 	p.Revision++
-	p.Version = s.cfg.Version
-	ctx, cancel := whileLeading(ctx, l)
+	p.Version = k.cfg.Version
+	ctx, cancel := k.whileLeading(ctx)
 	defer cancel()
-	if err := s.cluster.Apply(ctx,
+	if err := k.cluster.Apply(ctx,
 		&pb.Command{Op: &pb.Command_PutProvider{PutProvider: &pb.PutProvider{Provider: p}}}); err != nil {
 		return nil, fmt.Errorf("write provider %q: %w", p.GetProviderId(), err)
 	}
-	s.sendTable(ctx, l, nil)
-	l.triggerTable()
-	return s.providerStatus(l, p), nil
+	k.sendTable(ctx, nil)
+	k.triggerTable()
+	return k.providerStatus(p), nil
 }
 
 // oneNodeFor returns the node that a provider is bound to: the previous one if it is still
 // suitable, otherwise the first suitable one.
-func (s *Server) oneNodeFor(p *pb.Provider, before string) (string, error) {
-	fit := s.placesOf(p)
+func (pr *providerRegistry) oneNodeFor(p *pb.Provider, before string) (string, error) {
+	fit := pr.placesOf(p)
 	if len(fit) == 0 {
 		return "", rpc.Errorf(rpc.ProviderUnavailable,
 			"no live node has the labels of --on %s; list the labels with wasmatrix members", labelsText(p.GetConstraints()))
@@ -237,12 +259,12 @@ func labelsText(labels map[string]string) string {
 // placesOf returns the reachable nodes that run a provider, or would if it were running. Their
 // version must support its type and they must have its labels. The backend raft: runs on the voters
 // only.
-func (s *Server) placesOf(p *pb.Provider) []cluster.Member {
-	voters := s.cluster.Voters()
+func (pr *providerRegistry) placesOf(p *pb.Provider) []cluster.Member {
+	voters := pr.cluster.Voters()
 	replicated := replicates(p)
 	var places []cluster.Member
-	for _, m := range s.cluster.Members() {
-		n, ok := s.fsm.Node(m.NodeID)
+	for _, m := range pr.cluster.Members() {
+		n, ok := pr.fsm.Node(m.NodeID)
 		switch {
 		case !ok || !reachable(m) || !slices.Contains(n.GetCapabilities(), p.GetProviderType()):
 		case p.GetNodeId() != "" && p.GetNodeId() != m.NodeID:
@@ -271,26 +293,26 @@ func replicates(p *pb.Provider) bool {
 }
 
 // providerStatus returns a provider as users see it.
-func (s *Server) providerStatus(l *lead, p *pb.Provider) *pb.ProviderStatus {
+func (k *providerKeeper) providerStatus(p *pb.Provider) *pb.ProviderStatus {
 	shown := proto.CloneOf(p)
 	settings, err := capability.ReadSettings(p.GetProviderType(), p.GetConfig())
 	if shown.Config == nil {
 		shown.Config = map[string]string{}
 	}
 	shown.Config[capability.ConfigBackend] = settings.Backend.String()
-	status := &pb.ProviderStatus{Provider: shown, Failures: map[string]string{}, Calls: s.board.provider(p.GetProviderId())}
+	status := &pb.ProviderStatus{Provider: shown, Failures: map[string]string{}, Calls: k.board.provider(p.GetProviderId())}
 	if p.GetState() == pb.ProviderState_PROVIDER_STATE_STOPPED {
 		return status
 	}
 	if err != nil { // written by a newer version
-		status.Failures[s.cfg.NodeName] = err.Error()
+		status.Failures[k.cfg.NodeName] = err.Error()
 	}
-	places := s.placesOf(p)
+	places := k.registry.placesOf(p)
 	status.Nodes = namesOf(places)
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	for _, m := range places {
-		if failure := l.failures[m.NodeID][p.GetProviderId()]; failure != "" {
+		if failure := k.failures[m.NodeID][p.GetProviderId()]; failure != "" {
 			status.Failures[m.Name] = failure
 		}
 	}
@@ -302,61 +324,61 @@ func (s *Server) providerStatus(l *lead, p *pb.Provider) *pb.ProviderStatus {
 
 // keepProviders creates the default providers and keeps the provider table of all nodes up to date,
 // while this node leads.
-func (s *Server) keepProviders(l *lead) {
-	for !s.seedProviders(l) || !s.keepReplicas(l) {
+func (k *providerKeeper) keepProviders() {
+	for !k.seedProviders() || !k.keepReplicas() {
 		select {
 		case <-time.After(providerAgain):
-		case <-l.ctx.Done():
+		case <-k.ctx.Done():
 			return
 		}
 	}
 	sent := map[string]*pb.SetProvidersRequest{} // by node id, the last table that it accepted
 	for {
-		began, changed, members := time.Now(), s.fsm.Changed(), s.cluster.Changed()
+		began, changed, members := time.Now(), k.fsm.Changed(), k.cluster.Changed()
 		round := time.NewTimer(providerRound)
-		seeded := s.seedProviders(l)
-		if failed := s.sendTable(l.ctx, l, sent); failed > 0 || !seeded {
+		seeded := k.seedProviders()
+		if failed := k.sendTable(k.ctx, sent); failed > 0 || !seeded {
 			round.Reset(providerAgain)
 		}
 		select {
 		case <-changed:
 		case <-members:
-		case <-l.moreProviders:
+		case <-k.moreProviders:
 		case <-round.C:
 			clear(sent) // ask all nodes for errors again
-		case <-l.ctx.Done():
+		case <-k.ctx.Done():
 			round.Stop()
 			return
 		}
 		round.Stop()
-		pause(l.ctx, burst-time.Since(began))
+		pause(k.ctx, burst-time.Since(began))
 	}
 }
 
 // seedProviders creates the default providers. It reports whether that is done. An older cluster
 // gets one of a new type once all its nodes support that: an older leader would report it as
 // failing.
-func (s *Server) seedProviders(l *lead) bool {
-	older := s.fsm.Setting(settingSeeded) != ""
+func (k *providerKeeper) seedProviders() bool {
+	older := k.fsm.Setting(settingSeeded) != ""
 	for _, kind := range capability.Types() {
 		lacks := func(n *pb.Node) bool { return !gone(n) && !slices.Contains(n.GetCapabilities(), kind) }
-		if _, ok := s.fsm.Provider(kind); ok || older && slices.ContainsFunc(s.fsm.Nodes(), lacks) {
+		if _, ok := k.fsm.Provider(kind); ok || older && slices.ContainsFunc(k.fsm.Nodes(), lacks) {
 			continue
 		}
 		p := &pb.Provider{
 			ProviderId: kind, ProviderType: kind, State: pb.ProviderState_PROVIDER_STATE_RUNNING,
-			Version: s.cfg.Version, Revision: 1,
+			Version: k.cfg.Version, Revision: 1,
 			Config: map[string]string{capability.ConfigBackend: capability.DefaultBackend(kind)},
 		}
-		if err := s.cluster.Apply(l.ctx,
+		if err := k.cluster.Apply(k.ctx,
 			&pb.Command{Op: &pb.Command_PutProvider{PutProvider: &pb.PutProvider{Provider: p}}}); err != nil {
-			s.cfg.Log.Debug("could not write the default providers yet; retrying", "err", err)
+			k.cfg.Log.Debug("could not write the default providers yet; retrying", "err", err)
 			return false
 		}
 	}
-	return older || s.putSetting(l.ctx, settingSeeded, "1") == nil
+	return older || k.putSetting(k.ctx, settingSeeded, "1") == nil
 }
 
-func (s *Server) putSetting(ctx context.Context, key, value string) error {
-	return s.cluster.Apply(ctx, &pb.Command{Op: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: key, Value: value}}})
+func (b *base) putSetting(ctx context.Context, key, value string) error {
+	return b.cluster.Apply(ctx, &pb.Command{Op: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: key, Value: value}}})
 }

@@ -22,9 +22,9 @@ const mostPlaces = 5
 var placesSeed = maphash.MakeSeed()
 
 // triggerTable triggers an update of the provider table on all nodes.
-func (l *lead) triggerTable() {
+func (k *providerKeeper) triggerTable() {
 	select {
-	case l.moreProviders <- struct{}{}:
+	case k.moreProviders <- struct{}{}:
 	default: // an update is pending already
 	}
 }
@@ -38,16 +38,16 @@ type table struct {
 	version   uint64            // grows, so that nodes can ignore a table that arrives late
 }
 
-func (s *Server) table(l *lead) table {
-	l.tabling.Lock()
-	defer l.tabling.Unlock()
-	l.tables++
+func (k *providerKeeper) table() table {
+	k.tabling.Lock()
+	defer k.tabling.Unlock()
+	k.tables++
 	t := table{
-		providers: s.fsm.Providers(), replicas: s.replicas(), databases: s.group(raftfsm.SettingDatabases),
-		places: map[string]places{}, version: l.tables,
+		providers: k.fsm.Providers(), replicas: k.registry.replicas(), databases: k.registry.group(raftfsm.SettingDatabases),
+		places: map[string]places{}, version: k.tables,
 	}
 	for _, p := range t.providers {
-		t.places[p.GetProviderId()] = placesAt(s.placesOf(p))
+		t.places[p.GetProviderId()] = placesAt(k.registry.placesOf(p))
 	}
 	return t
 }
@@ -102,15 +102,15 @@ func (p places) of(nodeID string) []*pb.ProviderPlace {
 
 // sendTable sends all reachable nodes their parts of the provider table, except those that have the
 // same part already. It returns how many did not answer.
-func (s *Server) sendTable(ctx context.Context, l *lead, sent map[string]*pb.SetProvidersRequest) (failed int) {
-	table := s.table(l)
+func (k *providerKeeper) sendTable(ctx context.Context, sent map[string]*pb.SetProvidersRequest) (failed int) {
+	table := k.table()
 	var (
 		g  errgroup.Group
 		mu sync.Mutex // guards sent and failed
 	)
 	g.SetLimit(sendAtOnce)
-	for _, m := range s.cluster.Members() {
-		n, registered := s.fsm.Node(m.NodeID)
+	for _, m := range k.cluster.Members() {
+		n, registered := k.fsm.Node(m.NodeID)
 		if !reachable(m) || !registered || len(n.GetCapabilities()) == 0 {
 			// not reachable, or its version has no providers
 			continue
@@ -123,11 +123,11 @@ func (s *Server) sendTable(ctx context.Context, l *lead, sent map[string]*pb.Set
 			continue
 		}
 		g.Go(func() error {
-			err := s.sendTableTo(ctx, l, m, part, table.version)
+			err := k.sendTableTo(ctx, m, part, table.version)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				s.cfg.Log.DebugContext(ctx, "could not send the provider table to a node; retrying", "peer", m.Name, "err", err)
+				k.cfg.Log.DebugContext(ctx, "could not send the provider table to a node; retrying", "peer", m.Name, "err", err)
 				failed++
 			} else if sent != nil {
 				sent[m.NodeID] = part
@@ -139,23 +139,23 @@ func (s *Server) sendTable(ctx context.Context, l *lead, sent map[string]*pb.Set
 	return failed
 }
 
-func (s *Server) sendTableTo(ctx context.Context, l *lead, m cluster.Member, table *pb.SetProvidersRequest,
+func (k *providerKeeper) sendTableTo(ctx context.Context, m cluster.Member, table *pb.SetProvidersRequest,
 	version uint64) error {
-	agent, err := s.agent(m)
+	agent, err := k.agent(m)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	resp, err := agent.SetProviders(ctx, &pb.SetProvidersRequest{
-		Fence: s.fenceFor(l, m.NodeID), Providers: table.GetProviders(), Places: table.GetPlaces(),
+		Fence: k.fenceFor(m.NodeID), Providers: table.GetProviders(), Places: table.GetPlaces(),
 		Replicas: table.GetReplicas(), Databases: table.GetDatabases(), Version: version,
 	})
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	l.failures[m.NodeID] = resp.GetFailures()
+	k.failures[m.NodeID] = resp.GetFailures()
 	return nil
 }

@@ -26,7 +26,7 @@ func (s *Server) QueryInstance(ctx context.Context, req *pb.QueryInstanceRequest
 	}
 	i, err := from.ledger.Resolve(req.GetRef())
 	if err != nil && from.recovering() {
-		if err := from.lead.waitRecovered(ctx); err != nil {
+		if err := from.lead.recovery.waitRecovered(ctx); err != nil {
 			return nil, err
 		}
 		i, err = from.ledger.Resolve(req.GetRef())
@@ -36,7 +36,9 @@ func (s *Server) QueryInstance(ctx context.Context, req *pb.QueryInstanceRequest
 	}
 	now, preparation := s.now(ctx, s.durable([]*pb.Instance{i})[0])
 	now = proto.CloneOf(from.shown(now))
-	now.ReadyNodes = from.lead.readyFor(now)
+	if from.lead != nil {
+		now.ReadyNodes = from.lead.modules.readyFor(now)
+	}
 	return &pb.QueryInstanceResponse{Instance: now, Preparation: preparation, Copy: from.copy}, nil
 }
 
@@ -103,7 +105,7 @@ func (s *Server) GetClusterStatus(ctx context.Context, _ *pb.GetClusterStatusReq
 	for _, m := range members {
 		resp.Members[m.GetState()]++
 	}
-	for _, m := range s.allVoters() {
+	for _, m := range s.vacancy.allVoters() {
 		resp.Voters = append(resp.Voters, m.Name)
 	}
 	resp.Copies, _ = s.cfg.DataCopies()
@@ -133,10 +135,10 @@ func (s *Server) ListMembers(ctx context.Context, req *pb.ListMembersRequest) (*
 // omits dead nodes that another one has replaced: a host that lost its data returns with a new id.
 func (s *Server) members() []*pb.Member {
 	leader := ""
-	if s.led() {
+	if s.vacancy.led() {
 		leader = s.cluster.Leadership().NodeID
 	}
-	hears := s.hears()
+	hears := s.vacancy.hears()
 	// on other nodes, the metadata may be outdated
 	follows := slices.Contains(s.cluster.Voters(), s.cfg.NodeID)
 	known := s.cluster.Members()

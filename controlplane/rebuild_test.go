@@ -164,7 +164,7 @@ func rebuild(tb testing.TB, c simulatedCluster, peers *rpc.Peers) (*Server, time
 	}()
 	for {
 		if l, err := s.leading(); err == nil {
-			if err := l.waitRecovered(ctx); err != nil {
+			if err := l.recovery.waitRecovered(ctx); err != nil {
 				tb.Fatal(err)
 			}
 			return s, time.Since(began)

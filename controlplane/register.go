@@ -52,19 +52,19 @@ func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) 
 	if at := known.GetGossipAddr(); at != node.GetGossipAddr() && s.cluster.NameAt(ctx, node.GetNodeId(), at) != "" {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", &cluster.CopiedError{NodeID: node.GetNodeId(), Addr: at})
 	}
-	if err := s.replaceOutdated(ctx, l, node.GetNodeId(), req.GetJournal()); err != nil {
+	if err := l.registrar.replaceOutdated(ctx, node.GetNodeId(), req.GetJournal()); err != nil {
 		return nil, err
 	}
 	known, ok := s.fsm.Node(node.GetNodeId())
 	if !ok || !sameRegistration(known, node) {
-		done, busy := s.admission.enter()
+		done, busy := l.registrar.admission.enter()
 		if busy > 0 {
 			err := rpc.Errorf(rpc.ResourceExhausted, "many nodes are registering; node %q has to wait %s",
 				node.GetName(), busy.Round(time.Millisecond))
 			err.RetryAfter = busy
 			return nil, err
 		}
-		err := s.putNode(ctx, l, node)
+		err := l.registrar.putNode(ctx, node)
 		done()
 		if err != nil {
 			return nil, err
@@ -79,17 +79,17 @@ func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) 
 			return nil, fmt.Errorf("drain node %q again: %w", node.GetName(), err)
 		}
 	}
-	l.routing.forget(node.GetNodeId()) // it may have restarted
-	superseded, err := s.superseded(ctx, l, node.GetNodeId(), req.GetResuming())
+	l.router.forget(node.GetNodeId()) // it may have restarted
+	superseded, err := l.registrar.superseded(ctx, node.GetNodeId(), req.GetResuming())
 	if err != nil {
 		return nil, err
 	}
-	if err := s.learnUnknown(ctx, l, known, req.GetResuming()); err != nil {
+	if err := l.registrar.learnUnknown(ctx, known, req.GetResuming()); err != nil {
 		return nil, err
 	}
 	return &pb.RegisterNodeResponse{ClusterId: ours, Epoch: known.GetEpoch(), Term: l.fence.GetTerm(),
 		Superseded: superseded, JournalVersion: s.ledger.JournalVersion(node.GetNodeId()),
-		Ended: s.endedSince(node.GetNodeId(), req.GetJournal())}, nil
+		Ended: s.copies.endedSince(node.GetNodeId(), req.GetJournal())}, nil
 }
 
 const (
@@ -141,19 +141,31 @@ func (a *admission) enter() (done func(), wait time.Duration) {
 	}, 0
 }
 
+// registrar writes nodes into the metadata, and decides what a returning node keeps.
+type registrar struct {
+	*term
+
+	copies   *copyKeeper
+	losses   *lossWatch
+	recovery *recovery
+
+	admission admission
+	naming    sync.RWMutex // held for writing while a node loses its name, for reading by other registrations
+}
+
 // superseded returns which of the instances that a returning node is about to resume were stopped
 // or started elsewhere while it was away. It excludes those that are only being started elsewhere:
 // that may fail, and then the node has the only copy.
-func (s *Server) superseded(ctx context.Context, l *lead, nodeID string, resuming map[string]uint64) ([]string, error) {
+func (rg *registrar) superseded(ctx context.Context, nodeID string, resuming map[string]uint64) ([]string, error) {
 	if len(resuming) == 0 {
 		return nil, nil
 	}
-	if err := l.waitRecovered(ctx); err != nil {
+	if err := rg.recovery.waitRecovered(ctx); err != nil {
 		return nil, err
 	}
 	var gone []string
 	for id, generation := range resuming {
-		if known := s.ledger.Shown(id); known.GetGeneration() > generation || ledger.StoppedElsewhere(known, nodeID) {
+		if known := rg.ledger.Shown(id); known.GetGeneration() > generation || ledger.StoppedElsewhere(known, nodeID) {
 			gone = append(gone, id)
 		}
 	}
@@ -163,29 +175,29 @@ func (s *Server) superseded(ctx context.Context, l *lead, nodeID string, resumin
 // learnUnknown fetches the records of a node that is about to drop instances which this leader has
 // never heard of. That happens if all voters restart, and declare the node lost with an older copy
 // of its records. The instances then start again like the others of a lost node.
-func (s *Server) learnUnknown(ctx context.Context, l *lead, n *pb.Node, resuming map[string]uint64) error {
-	if n.GetEpoch() == 0 || !s.anyUnknown(slices.Collect(maps.Keys(resuming))) {
+func (rg *registrar) learnUnknown(ctx context.Context, n *pb.Node, resuming map[string]uint64) error {
+	if n.GetEpoch() == 0 || !rg.anyUnknown(slices.Collect(maps.Keys(resuming))) {
 		return nil
 	}
-	if err := s.pullFrom(ctx, s.fenceFor(l, n.GetNodeId()), unseen(n)); err != nil {
+	if err := rg.copies.pullFrom(ctx, rg.fenceFor(n.GetNodeId()), unseen(n)); err != nil {
 		return rpc.Errorf(rpc.CommunicationFailure, "ask node %s which instances it has recovered: %w", n.GetName(), err)
 	}
 	return nil
 }
 
 // putNode writes a node into the metadata, and takes its name from another one that has lost it.
-func (s *Server) putNode(ctx context.Context, l *lead, node *pb.Node) error {
+func (rg *registrar) putNode(ctx context.Context, node *pb.Node) error {
 	put := func() error {
-		s.naming.RLock()
-		defer s.naming.RUnlock()
-		return s.cluster.Apply(ctx, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: node}}})
+		rg.naming.RLock()
+		defer rg.naming.RUnlock()
+		return rg.cluster.Apply(ctx, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: node}}})
 	}
 	err := put()
 	if taken, ok := errors.AsType[*raftfsm.NameTakenError](err); ok {
-		if err := s.freeName(ctx, l, taken, node); err != nil {
+		if err := rg.freeName(ctx, taken, node); err != nil {
 			return err
 		}
-		s.cfg.Log.InfoContext(ctx, "a node takes the name of another one, which is gone or has a new name",
+		rg.cfg.Log.InfoContext(ctx, "a node takes the name of another one, which is gone or has a new name",
 			"peer", node.GetName(), "peer_id", node.GetNodeId(), "replaced_id", taken.NodeID)
 		err = put()
 	}
@@ -197,33 +209,33 @@ func (s *Server) putNode(ctx context.Context, l *lead, node *pb.Node) error {
 
 // freeName takes a name from the node that has it in the metadata. It returns an error while that
 // node lives under this name, or may do so. Gossip needs seconds to notice that it is gone.
-func (s *Server) freeName(ctx context.Context, l *lead, taken *raftfsm.NameTakenError, node *pb.Node) error {
-	old, _ := s.lastKnown(taken.NodeID)
+func (rg *registrar) freeName(ctx context.Context, taken *raftfsm.NameTakenError, node *pb.Node) error {
+	old, _ := rg.lastKnown(taken.NodeID)
 	if reachable(old) && old.Name != taken.Name { // it is about to register its new name
-		return s.dropName(ctx, taken)
+		return rg.dropName(ctx, taken)
 	}
 	if reachable(old) && old.RPCAddr != node.GetRpcAddr() {
-		switch s.cluster.NameAt(ctx, old.NodeID, old.GossipAddr) {
+		switch rg.cluster.NameAt(ctx, old.NodeID, old.GossipAddr) {
 		case "":
 		case taken.Name:
 			return rpc.Errorf(rpc.InvalidRequest, "%w", taken)
 		default: // it has restarted with a new name, and gossip hasn't told this node yet
-			return s.dropName(ctx, taken)
+			return rg.dropName(ctx, taken)
 		}
 	}
-	if err := l.waitRecovered(ctx); err != nil {
+	if err := rg.recovery.waitRecovered(ctx); err != nil {
 		return err
 	}
-	if missed, err := s.missed(l, taken.NodeID); err == nil && missed {
-		owner, _ := s.fsm.Node(taken.NodeID)
-		if _, renamed := s.fsm.Node(node.GetNodeId()); renamed && !owner.GetGivenUp() {
+	if missed, err := rg.losses.missed(taken.NodeID); err == nil && missed {
+		owner, _ := rg.fsm.Node(taken.NodeID)
+		if _, renamed := rg.fsm.Node(node.GetNodeId()); renamed && !owner.GetGivenUp() {
 			// After a power failure, hosts return one by one. The other node may still come back with
 			// its instances, under a new name, too.
-			return s.dropName(ctx, taken)
+			return rg.dropName(ctx, taken)
 		}
 		// A host that lost its disk returns with another id. So the old node is lost, and its instances
 		// start elsewhere.
-		if s.declareLost(l, old) {
+		if rg.losses.declareLost(old) {
 			return nil
 		}
 	}
@@ -233,16 +245,16 @@ func (s *Server) freeName(ctx context.Context, l *lead, taken *raftfsm.NameTaken
 }
 
 // dropName replaces the name of a node by its id until it registers again.
-func (s *Server) dropName(ctx context.Context, taken *raftfsm.NameTakenError) error {
-	s.naming.Lock()
-	defer s.naming.Unlock()
-	owner, _ := s.fsm.Node(taken.NodeID)
+func (rg *registrar) dropName(ctx context.Context, taken *raftfsm.NameTakenError) error {
+	rg.naming.Lock()
+	defer rg.naming.Unlock()
+	owner, _ := rg.fsm.Node(taken.NodeID)
 	if owner.GetName() != taken.Name { // it has just registered its new one
 		return nil
 	}
 	nameless := proto.CloneOf(owner)
 	nameless.Name = owner.GetNodeId()
-	return s.cluster.Apply(ctx, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: nameless}}})
+	return rg.cluster.Apply(ctx, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: nameless}}})
 }
 
 // sameRegistration reports whether the metadata already has what a node registers.

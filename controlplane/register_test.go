@@ -135,7 +135,7 @@ func TestNameIsTakenOnlyWhileItsNodeAnswersWithIt(t *testing.T) {
 		c.members[1].Name = "web"
 		write(t, s.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: &pb.Node{NodeId: "n1", Name: "web"}}}})
 		s.cluster = lateGossip{simulatedCluster: c, t: t, s: s, names: map[string]string{"n1": answer}}
-		err := s.putNode(t.Context(), l, &pb.Node{NodeId: "n2", Name: "web", RpcAddr: "10.0.0.2:7401"})
+		err := l.registrar.putNode(t.Context(), &pb.Node{NodeId: "n2", Name: "web", RpcAddr: "10.0.0.2:7401"})
 		renamed, _ := s.fsm.Node("n2")
 		if free && (err != nil || renamed.GetName() != "web") || !free && rpc.CodeOf(err) != rpc.InvalidRequest {
 			t.Errorf("the old web answers as %s: the other node has the name %s, and got %v", answer, renamed.GetName(), err)

@@ -44,10 +44,10 @@ func (w *releaser) reachGoals() map[string]*pb.StartFailure {
 		})
 	}
 	failures, progress := map[string]*pb.StartFailure{}, &release.Progress{Trial: ledger.ProvenAfter}
-	for look := firstLook; s.mayDecide(l); look = min(look+firstLook, releaseLook) {
+	for look := firstLook; l.recovery.mayDecide(); look = min(look+firstLook, releaseLook) {
 		var states []*release.Part
 		for _, p := range parts {
-			if failure := p.look(s.apps().records); failure != nil {
+			if failure := p.look(s.apps.records); failure != nil {
 				failures[p.component] = failure
 			} else {
 				states = append(states, &p.Part)
@@ -59,7 +59,7 @@ func (w *releaser) reachGoals() map[string]*pb.StartFailure {
 		parts = slices.DeleteFunc(parts, func(p *releasePart) bool { return failures[p.component] != nil })
 		orders, done := progress.Next(states, time.Now())
 		if done {
-			s.announceRoutes(ctx, l)
+			l.router.announceRoutes(ctx)
 			break
 		}
 		if w.stalled(progress) {
@@ -108,7 +108,7 @@ func (w *releaser) stalled(progress *release.Progress) bool {
 	if progress.Stalled(time.Now()) < updatePatience {
 		return false
 	}
-	i, _ := w.server.apps().preparing(w.lead.ctx, w.release)
+	i, _ := w.server.apps.preparing(w.lead.ctx, w.release)
 	if i != nil {
 		progress.Advanced(time.Now())
 	}
@@ -143,13 +143,13 @@ func (w *releaser) send(ctx context.Context, g rollout.Goal, o release.Orders) (
 	if err := w.stop(o.Stops); err != nil {
 		failure = &pb.StartFailure{ErrorCode: string(rpc.CommunicationFailure), Message: rpc.FromError(err).Message}
 	} else {
-		answers := sync.OnceValue(func() bool { return s.canAnswer(l, s.apps().records(g.Name)) })
+		answers := sync.OnceValue(func() bool { return l.updater.canAnswer(s.apps.records(g.Name)) })
 		for _, start := range o.Starts {
 			if !g.Undo && fact.ServesHTTP(g.Spec) && len(start.Spec.GetReplaces()) > 0 {
 				start.Spec.TryFirst = answers()
 			}
 		}
-		failure, _ = s.startAll(ctx, o.Starts, w.release.GetModuleNodeIds())
+		failure, _ = l.updater.startAll(ctx, o.Starts, w.release.GetModuleNodeIds())
 	}
 	if failure != nil {
 		pause(ctx, updateLook)
@@ -166,19 +166,19 @@ func (w *releaser) stop(instances []*pb.Instance) error {
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, updatePatience)
 	defer cancel()
-	l.term.StopsBegan(instances)
-	defer l.term.StopsEnded(instances)
+	l.plans.StopsBegan(instances)
+	defer l.plans.StopsEnded(instances)
 	for _, i := range instances {
 		if fact.StopsOnPartition(i.GetSpec()) && i.GetNodeId() != "" && !s.orderable(i.GetNodeId()) {
 			return fmt.Errorf("node %s can't be reached, and may still run an instance that must not run twice", i.GetNodeName())
 		}
-		if err := s.waitStarted(ctx, l, i.GetInstanceId()); err != nil {
+		if err := l.waitStarted(ctx, i.GetInstanceId()); err != nil {
 			return err
 		}
 	}
 	if slices.ContainsFunc(instances, func(i *pb.Instance) bool { return fact.ServesHTTP(i.GetSpec()) }) {
-		defer l.routing.withhold(instances)()
-		s.sendRoutes(ctx, l) // nodes that miss it try another instance
+		defer l.router.withhold(instances)()
+		l.router.sendRoutes(ctx) // nodes that miss it try another instance
 	}
-	return s.stopNow(ctx, l, instances, requestsWithin)
+	return l.stopper.stopNow(ctx, instances, requestsWithin)
 }

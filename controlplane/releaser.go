@@ -25,10 +25,9 @@ type releaser struct {
 	log     *slog.Logger
 }
 
-// carryOut carries out the releases in the metadata while this node leads.
-func (a *appService) carryOut(l *lead) {
-	s := a.server
-	if l.waitRecovered(l.ctx) != nil {
+// carryOutReleases carries out the releases in the metadata while this node leads.
+func carryOutReleases(s *Server, l *lead) {
+	if l.recovery.waitRecovered(l.ctx) != nil {
 		return
 	}
 	var work sync.WaitGroup
@@ -70,7 +69,7 @@ func (w *releaser) run() {
 			return
 		}
 		first := slices.Min(slices.Collect(maps.Keys(failures)))
-		release.Fail(r, first, failures[first], w.server.apps().records)
+		release.Fail(r, first, failures[first], w.server.apps.records)
 		if r.GetRemoval() { // what it has stopped stays stopped
 			w.end(pb.UpdateState_UPDATE_STATE_FAILED, "app.failed")
 			return
@@ -92,7 +91,9 @@ func (w *releaser) run() {
 // leader may have started instances on a node that failed before it could report them.
 func (w *releaser) awaitNodes() {
 	l := w.lead
-	silent := func(n *pb.Node) bool { return !gone(n) && !l.hasAnswered(n.GetNodeId()) && !w.server.longAbsent(n) }
+	silent := func(n *pb.Node) bool {
+		return !gone(n) && !l.recovery.hasAnswered(n.GetNodeId()) && !w.lead.recovery.longAbsent(n)
+	}
 	for l.ctx.Err() == nil && time.Since(l.began) < unseenWithin && slices.ContainsFunc(w.server.fsm.Nodes(), silent) {
 		pause(l.ctx, releaseLook)
 	}
@@ -101,7 +102,7 @@ func (w *releaser) awaitNodes() {
 // end deletes expired releases, and then stores the result, which lets the next release begin.
 func (w *releaser) end(state pb.UpdateState, event string) {
 	r := w.release
-	for _, old := range w.server.apps().history(r.GetApp()).Expired() {
+	for _, old := range w.server.apps.history(r.GetApp()).Expired() {
 		w.apply(raftfsm.DropRelease(old))
 	}
 	r.State, r.EndedAt, r.ModuleNodeIds = state, timestamppb.Now(), nil
@@ -115,7 +116,7 @@ func (w *releaser) end(state pb.UpdateState, event string) {
 
 // remove deletes all releases of the app. The removal itself is the last one.
 func (w *releaser) remove() {
-	for _, r := range slices.Backward(w.server.apps().history(w.release.GetApp())) {
+	for _, r := range slices.Backward(w.server.apps.history(w.release.GetApp())) {
 		if !w.apply(raftfsm.DropRelease(r)) {
 			return
 		}

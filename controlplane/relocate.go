@@ -34,7 +34,7 @@ func (s *Server) Moving() bool {
 		return true
 	}
 	select {
-	case <-l.allCopied:
+	case <-l.recovery.allCopied:
 	default:
 		return true
 	}
@@ -49,10 +49,22 @@ func (s *Server) Moving() bool {
 	})
 }
 
+// mover moves instances off lost and drained nodes, and stops the copies that are left over.
+type mover struct {
+	*term
+
+	leases   *leases
+	modules  *moduleKeeper
+	orders   *orders
+	placer   *placer
+	recovery *recovery
+	router   *router
+}
+
 // relocate starts the instances of lost nodes on other nodes, while this node leads. Instances that
 // no node can take wait, with the reason in their record.
-func (s *Server) relocate(l *lead) {
-	if l.waitRecovered(l.ctx) != nil {
+func (mv *mover) relocate() {
+	if mv.recovery.waitRecovered(mv.ctx) != nil {
 		// before that, an instance may already run on a node that has not been asked
 		return
 	}
@@ -60,12 +72,12 @@ func (s *Server) relocate(l *lead) {
 	g.SetLimit(relocateAtOnce)
 	defer func() { _ = g.Wait() }() // they return no errors: failures are retried
 	for {
-		waiting, changed := s.ledger.Waiting()
+		waiting, changed := mv.ledger.Waiting()
 		for _, i := range waiting {
-			if l.ctx.Err() != nil {
+			if mv.ctx.Err() != nil {
 				return
 			}
-			g.Go(func() error { s.relocateOne(l, i); return nil })
+			g.Go(func() error { mv.relocateOne(i); return nil })
 		}
 		var again <-chan time.Time
 		if len(waiting) > 0 {
@@ -74,34 +86,34 @@ func (s *Server) relocate(l *lead) {
 		select {
 		case <-changed:
 		case <-again:
-		case <-l.ctx.Done():
+		case <-mv.ctx.Done():
 			return
 		}
 	}
 }
 
-func (s *Server) relocateOne(l *lead, i *pb.Instance) {
-	call := s.reserveRelocation(l, i)
+func (mv *mover) relocateOne(i *pb.Instance) {
+	call := mv.reserveRelocation(i)
 	if call == nil {
 		return
 	}
 	// it belongs to no request, but is traced like one
-	ctx := tracing.WithCorrelationID(l.ctx, tracing.NewCorrelationID())
-	ctx, span := tracing.Begin(ctx, s.cfg.Tracer, "relocate instance", trace.SpanKindInternal,
+	ctx := tracing.WithCorrelationID(mv.ctx, tracing.NewCorrelationID())
+	ctx, span := tracing.Begin(ctx, mv.cfg.Tracer, "relocate instance", trace.SpanKindInternal,
 		tracing.InstanceID.String(i.GetInstanceId()), tracing.InstanceName.String(i.GetSpec().GetName()))
 	defer span.End()
 	id, reserved := i.GetInstanceId(), call.Reserved()
-	order := &pb.StartOrder{InstanceId: id, Generation: reserved.GetGeneration(), MovedFrom: s.usages.join(call.From)}
-	s.settle(l, call, s.orderRelocation(ctx, l, reserved, order))
+	order := &pb.StartOrder{InstanceId: id, Generation: reserved.GetGeneration(), MovedFrom: mv.usages.join(call.From)}
+	mv.orders.settle(call, mv.orderRelocation(ctx, reserved, order))
 	if call.Failure != nil {
 		tracing.Fail(ctx, call.Failure.GetErrorCode(), call.Failure.GetMessage())
-		s.metrics.relocationsFailed.Inc()
-		s.cfg.Log.WarnContext(ctx, "could not start an instance of a lost node on another node; retrying",
+		mv.metrics.relocationsFailed.Inc()
+		mv.cfg.Log.WarnContext(ctx, "could not start an instance of a lost node on another node; retrying",
 			"instance_id", id, "name", i.GetSpec().GetName(), "peer", reserved.GetNodeName(), "err", call.Failure.GetMessage())
 		return
 	}
-	s.metrics.relocations.Inc()
-	s.local.RecordEvent(&pb.Event{
+	mv.metrics.relocations.Inc()
+	mv.local.RecordEvent(&pb.Event{
 		Type: "instance.relocated", NodeId: reserved.GetNodeId(), InstanceId: id, Name: i.GetSpec().GetName(),
 		Details: tracing.Details(ctx, map[string]string{"to": reserved.GetNodeName(), "reason": call.From.GetLastError()}),
 	})
@@ -109,15 +121,15 @@ func (s *Server) relocateOne(l *lead, i *pb.Instance) {
 
 // orderRelocation orders the chosen node to start the instance. It repeats the order while the node
 // is alive and still preparing, unless a stop waits for the result.
-func (s *Server) orderRelocation(ctx context.Context, l *lead, reserved *pb.Instance, order *pb.StartOrder) startOutcome {
+func (mv *mover) orderRelocation(ctx context.Context, reserved *pb.Instance, order *pb.StartOrder) startOutcome {
 	for {
-		s.holdOtherCopy(ctx, l, reserved)
-		sources := s.moduleSources(l, reserved.GetSpec(), nil)
+		mv.holdOtherCopy(ctx, reserved)
+		sources := mv.modules.moduleSources(reserved.GetSpec(), nil)
 		timed, cancel := context.WithTimeout(ctx, relocateTimeout)
-		out := s.orderStart(timed, l, reserved.GetNodeId(), reserved.GetSpec(), []*pb.StartOrder{order}, sources)
-		preparing := out.err != nil && timed.Err() != nil && ctx.Err() == nil && s.orderable(reserved.GetNodeId())
+		out := mv.orders.orderStart(timed, reserved.GetNodeId(), reserved.GetSpec(), []*pb.StartOrder{order}, sources)
+		preparing := out.err != nil && timed.Err() != nil && ctx.Err() == nil && mv.orderable(reserved.GetNodeId())
 		cancel()
-		if !preparing || l.term.Stopping(reserved.GetInstanceId()) {
+		if !preparing || mv.plans.Stopping(reserved.GetInstanceId()) {
 			return out
 		}
 	}
@@ -125,30 +137,30 @@ func (s *Server) orderRelocation(ctx context.Context, l *lead, reserved *pb.Inst
 
 // holdOtherCopy interrupts a copy that a retry has started on a third node, if the instance must
 // not run twice. The new copy waits for that one, which is only stopped once the new one runs.
-func (s *Server) holdOtherCopy(ctx context.Context, l *lead, reserved *pb.Instance) {
-	other := s.ledger.Shown(reserved.GetInstanceId())
+func (mv *mover) holdOtherCopy(ctx context.Context, reserved *pb.Instance) {
+	other := mv.ledger.Shown(reserved.GetInstanceId())
 	if !fact.StopsOnPartition(other.GetSpec()) || other.GetNodeId() == "" || other.GetNodeId() == reserved.GetNodeId() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if err := s.orderHold(ctx, l, other); err != nil {
-		s.cfg.Log.WarnContext(ctx, "could not interrupt an earlier copy of an instance; retrying",
+	if err := mv.orders.orderHold(ctx, other); err != nil {
+		mv.cfg.Log.WarnContext(ctx, "could not interrupt an earlier copy of an instance; retrying",
 			"instance_id", other.GetInstanceId(), "peer", other.GetNodeName(), "err", err)
 	}
 }
 
 // reserveRelocation chooses a node for an instance without one, and reserves capacity there. It
 // prefers nodes that have compiled the module. It returns nil if there is nothing to do now.
-func (s *Server) reserveRelocation(l *lead, i *pb.Instance) *ledger.Call {
-	if fact.StopsOnPartition(i.GetSpec()) && i.GetNodeId() == "" && time.Now().Before(l.endsBy(s.over)) {
+func (mv *mover) reserveRelocation(i *pb.Instance) *ledger.Call {
+	if fact.StopsOnPartition(i.GetSpec()) && i.GetNodeId() == "" && time.Now().Before(mv.leases.endsBy(mv.leases.over)) {
 		return nil // the lost node may still run it
 	}
-	call, err := l.term.Relocate(i, s.orderable, func(now ledger.Now, count int) ([]ledger.Node, error) {
-		return place(l.markReady(s.candidates(l, now, i.GetSpec()), i.GetSpec()), i.GetSpec(), count)
+	call, err := mv.plans.Relocate(i, mv.orderable, func(now ledger.Now, count int) ([]ledger.Node, error) {
+		return place(mv.modules.markReady(mv.placer.candidates(now, i.GetSpec()), i.GetSpec()), i.GetSpec(), count)
 	})
 	if err != nil && !errors.Is(err, ledger.ErrOver) { // the instance's record has the reason
-		s.countRefusal(err)
+		mv.placer.countRefusal(err)
 	}
 	return call
 }

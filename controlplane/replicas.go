@@ -17,10 +17,10 @@ var groupSettings = map[string]string{capability.TypeKV: raftfsm.SettingReplicas
 // keepReplicas recreates the Raft groups of the replicated keys and databases after operator
 // recover founded a new quorum, unless it has chosen a copy for them. Like that quorum, the new
 // groups drop the previous voters. It reports whether that is done.
-func (s *Server) keepReplicas(l *lead) bool {
+func (k *providerKeeper) keepReplicas() bool {
 	for _, setting := range groupSettings {
-		group := s.group(setting)
-		if group != nil && group.GetGeneration() <= s.cluster.Quorum().Generation && s.putGroup(l.ctx, setting) != nil {
+		group := k.registry.group(setting)
+		if group != nil && group.GetGeneration() <= k.cluster.Quorum().Generation && k.registry.putGroup(k.ctx, setting) != nil {
 			return false
 		}
 	}
@@ -29,10 +29,10 @@ func (s *Server) keepReplicas(l *lead) bool {
 
 // foundReplicasFor creates the Raft groups that grants need. Clusters that don't use one need not
 // run it.
-func (s *Server) foundReplicasFor(ctx context.Context, l *lead, grants []*pb.Grant) error {
+func (k *providerKeeper) foundReplicasFor(ctx context.Context, grants []*pb.Grant) error {
 	for _, g := range grants {
-		if p, ok := s.fsm.Provider(g.GetCapabilityId()); ok && replicates(p) {
-			if err := s.foundGroup(ctx, l, groupSettings[p.GetProviderType()]); err != nil {
+		if p, ok := k.fsm.Provider(g.GetCapabilityId()); ok && replicates(p) {
+			if err := k.foundGroup(ctx, groupSettings[p.GetProviderType()]); err != nil {
 				return fmt.Errorf("create the Raft group of provider %s: %w", p.GetProviderId(), err)
 			}
 		}
@@ -41,38 +41,38 @@ func (s *Server) foundReplicasFor(ctx context.Context, l *lead, grants []*pb.Gra
 }
 
 // foundGroup creates a Raft group unless it exists.
-func (s *Server) foundGroup(ctx context.Context, l *lead, setting string) error {
-	if s.group(setting) != nil {
+func (k *providerKeeper) foundGroup(ctx context.Context, setting string) error {
+	if k.registry.group(setting) != nil {
 		return nil
 	}
-	if err := s.putGroup(ctx, setting); err != nil {
+	if err := k.registry.putGroup(ctx, setting); err != nil {
 		return err
 	}
-	s.sendTable(ctx, l, nil)
+	k.sendTable(ctx, nil)
 	return nil
 }
 
-func (s *Server) putGroup(ctx context.Context, setting string) error {
-	return s.putSetting(ctx, setting, raftfsm.FoundingValue(s.cluster.Quorum().Generation+1, s.cfg.NodeID))
+func (pr *providerRegistry) putGroup(ctx context.Context, setting string) error {
+	return pr.putSetting(ctx, setting, raftfsm.FoundingValue(pr.cluster.Quorum().Generation+1, pr.cfg.NodeID))
 }
 
 // replicas returns the Raft group of the replicated keys, or nil if there is none yet.
-func (s *Server) replicas() *pb.ReplicaGroup { return s.group(raftfsm.SettingReplicas) }
+func (pr *providerRegistry) replicas() *pb.ReplicaGroup { return pr.group(raftfsm.SettingReplicas) }
 
 // group returns the Raft group of a setting, or nil if there is none yet.
-func (s *Server) group(setting string) *pb.ReplicaGroup {
-	generation, founder, ok := s.fsm.Founding(setting)
+func (pr *providerRegistry) group(setting string) *pb.ReplicaGroup {
+	generation, founder, ok := pr.fsm.Founding(setting)
 	if !ok {
 		return nil
 	}
 	places := func(ids []string) (all []*pb.ProviderPlace) {
 		for _, id := range slices.Sorted(slices.Values(ids)) {
-			m, _ := s.member(id)
+			m, _ := pr.member(id)
 			all = append(all, &pb.ProviderPlace{NodeId: id, RpcAddr: m.RPCAddr})
 		}
 		return all
 	}
 	return &pb.ReplicaGroup{
-		Generation: generation, FounderId: founder, Voters: places(s.cluster.Voters()), Standbys: places(s.cfg.Standbys()),
+		Generation: generation, FounderId: founder, Voters: places(pr.cluster.Voters()), Standbys: places(pr.cfg.Standbys()),
 	}
 }

@@ -32,7 +32,7 @@ func (s *Server) ReportStatus(stream pb.ControlPlaneService_ReportStatusServer) 
 		return rpc.Errorf(rpc.CommunicationFailure, "node %s has older data than before, and must register first", nodeID)
 	}
 	life := s.reporters.begin(nodeID)
-	defer s.copiesFile.wake()
+	defer s.copies.copiesFile.wake()
 	defer s.reporters.end(nodeID)
 	s.board.hear(nodeID, bootID, hello.GetLoad())
 	known := s.ledger.Position(nodeID)

@@ -19,28 +19,28 @@ import (
 
 // replaceOutdated declares the earlier life of a node lost if it has returned with an older
 // journal.
-func (s *Server) replaceOutdated(ctx context.Context, l *lead, nodeID string, journal *pb.JournalState) error {
+func (rg *registrar) replaceOutdated(ctx context.Context, nodeID string, journal *pb.JournalState) error {
 	if !journal.GetRecovered() {
 		return nil
 	}
-	if err := s.askForLaterLife(ctx, nodeID, journal.GetVersion()); err != nil {
+	if err := rg.copies.askForLaterLife(ctx, nodeID, journal.GetVersion()); err != nil {
 		return rpc.Errorf(rpc.CommunicationFailure, "a voter has newer records than the node, but did not send them: %w", err)
 	}
-	if !s.ledger.JournalHeard(nodeID, journal) {
-		s.ledger.JournalAccepted(nodeID)
+	if !rg.ledger.JournalHeard(nodeID, journal) {
+		rg.ledger.JournalAccepted(nodeID)
 		return nil
 	}
-	if err := l.waitRecovered(ctx); err != nil {
+	if err := rg.recovery.waitRecovered(ctx); err != nil {
 		return err
 	}
-	m, _ := s.lastKnown(nodeID)
-	n, registered := s.fsm.Node(nodeID)
-	if known := s.ledger.Position(nodeID); !registered || n.GetLostBootId() == known.BootID && n.GetLostSeq() == known.Seq {
+	m, _ := rg.lastKnown(nodeID)
+	n, registered := rg.fsm.Node(nodeID)
+	if known := rg.ledger.Position(nodeID); !registered || n.GetLostBootId() == known.BootID && n.GetLostSeq() == known.Seq {
 		return nil // the node repeats its registration
 	}
-	s.cfg.Log.WarnContext(ctx, "a node returned with older data than before, probably from a backup or a snapshot; "+
+	rg.cfg.Log.WarnContext(ctx, "a node returned with older data than before, probably from a backup or a snapshot; "+
 		"the cluster's newer records replace it", "peer", m.Name)
-	if !s.declareLost(l, m) {
+	if !rg.losses.declareLost(m) {
 		return rpc.Errorf(rpc.CommunicationFailure, "node %s has older data than the cluster knows of; try again", m.Name)
 	}
 	return nil
@@ -48,55 +48,55 @@ func (s *Server) replaceOutdated(ctx context.Context, l *lead, nodeID string, jo
 
 // endedSince returns the records that a node with an outdated journal must keep again: those of its
 // instances that have ended. If they don't fit into one message, the oldest are left out.
-func (s *Server) endedSince(nodeID string, journal *pb.JournalState) []*pb.Instance {
-	if !journal.GetRecovered() || journal.GetVersion() >= s.ledger.JournalVersion(nodeID) {
+func (k *copyKeeper) endedSince(nodeID string, journal *pb.JournalState) []*pb.Instance {
+	if !journal.GetRecovered() || journal.GetVersion() >= k.ledger.JournalVersion(nodeID) {
 		return nil
 	}
-	ended := slices.DeleteFunc(s.ledger.OnNode(nodeID), live)
+	ended := slices.DeleteFunc(k.ledger.OnNode(nodeID), live)
 	slices.SortFunc(ended, func(a, b *pb.Instance) int { return b.GetFinishedAt().AsTime().Compare(a.GetFinishedAt().AsTime()) })
-	s.usages.joinAll(ended)
+	k.usages.joinAll(ended)
 	return rpc.Parts(ended)[0]
 }
 
 // askForLaterLife fetches the copy of a node from a voter that knows a later version of its journal
 // than the node itself. The leader may know less: it may have restarted too, or be that node.
-func (s *Server) askForLaterLife(ctx context.Context, nodeID string, version uint64) error {
+func (k *copyKeeper) askForLaterLife(ctx context.Context, nodeID string, version uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
-	voter, heard := s.latestJournal(ctx, nodeID)
-	if heard <= version || heard < s.ledger.JournalVersion(nodeID) {
+	voter, heard := k.latestJournal(ctx, nodeID)
+	if heard <= version || heard < k.ledger.JournalVersion(nodeID) {
 		return nil
 	}
-	_, err := s.pullCopiesWith(ctx, voter, []string{nodeID}, func(head *pb.ListCopiesResponse, silentFor time.Duration,
+	_, err := k.pullCopiesWith(ctx, voter, []string{nodeID}, func(head *pb.ListCopiesResponse, silentFor time.Duration,
 		all []*pb.Instance) {
-		s.copying.Lock()
-		defer s.copying.Unlock()
-		s.ledger.JournalHeard(nodeID, &pb.JournalState{Version: heard}) // rejects new report streams
-		s.reporters.begin(nodeID)                                       // ends the open one
-		s.reporters.end(nodeID)
-		s.ledger.NodeListed(nodeID, positionOf(head), s.ledger.Trusted(nodeID, positionOf(head), all))
-		s.reporters.copied(nodeID, silentFor)
+		k.copying.Lock()
+		defer k.copying.Unlock()
+		k.ledger.JournalHeard(nodeID, &pb.JournalState{Version: heard}) // rejects new report streams
+		k.reporters.begin(nodeID)                                       // ends the open one
+		k.reporters.end(nodeID)
+		k.ledger.NodeListed(nodeID, positionOf(head), k.ledger.Trusted(nodeID, positionOf(head), all))
+		k.reporters.copied(nodeID, silentFor)
 	})
 	return err
 }
 
 // latestJournal returns the highest version of a node's journal that another voter knows, and that
 // voter. It doesn't ask voters that are known to be away.
-func (s *Server) latestJournal(ctx context.Context, nodeID string) (voter cluster.Member, version uint64) {
+func (k *copyKeeper) latestJournal(ctx context.Context, nodeID string) (voter cluster.Member, version uint64) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var (
 		asking sync.WaitGroup
 		mu     sync.Mutex // guards the results
 	)
-	for _, id := range s.cluster.Voters() {
-		m, _ := s.lastKnown(id)
+	for _, id := range k.cluster.Voters() {
+		m, _ := k.lastKnown(id)
 		// Gossip may need longer than an election to see a voter.
-		if id == s.cfg.NodeID || id == nodeID || !reachable(m) && time.Since(s.started) > unseenWithin {
+		if id == k.cfg.NodeID || id == nodeID || !reachable(m) && time.Since(k.started) > unseenWithin {
 			continue
 		}
 		asking.Go(func() {
-			seen, err := s.askAbout(ctx, m, &pb.CheckNodeRequest{NodeId: nodeID})
+			seen, err := k.askAbout(ctx, m, &pb.CheckNodeRequest{NodeId: nodeID})
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil && seen.GetJournalVersion() > version {

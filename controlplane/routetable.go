@@ -29,8 +29,12 @@ const (
 	announceTimeout = 200 * time.Millisecond
 )
 
-// routing is what a leader has told the nodes about HTTP routes.
-type routing struct {
+// router tells the nodes about HTTP routes.
+type router struct {
+	*term
+
+	recovery *recovery
+
 	more chan struct{} // has a token when the routes should be sent again
 
 	mu       sync.Mutex // guards the fields below
@@ -40,106 +44,106 @@ type routing struct {
 }
 
 // withhold leaves instances out of the routes until the returned function is called.
-func (r *routing) withhold(instances []*pb.Instance) (end func()) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.withheld == nil {
-		r.withheld = map[string]bool{}
+func (rt *router) withhold(instances []*pb.Instance) (end func()) {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	if rt.withheld == nil {
+		rt.withheld = map[string]bool{}
 	}
 	for _, i := range instances {
-		r.withheld[i.GetInstanceId()] = true
+		rt.withheld[i.GetInstanceId()] = true
 	}
 	return func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
+		rt.mu.Lock()
+		defer rt.mu.Unlock()
 		for _, i := range instances {
-			delete(r.withheld, i.GetInstanceId())
+			delete(rt.withheld, i.GetInstanceId())
 		}
-		r.again()
+		rt.again()
 	}
 }
 
 // forget makes the leader send a node the routes again, or all nodes if the id is empty.
-func (r *routing) forget(nodeID string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (rt *router) forget(nodeID string) {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
 	if nodeID == "" {
-		clear(r.sent)
+		clear(rt.sent)
 		return
 	}
-	delete(r.sent, nodeID)
-	r.again()
+	delete(rt.sent, nodeID)
+	rt.again()
 }
 
 // again makes the leader look at the routes again.
-func (r *routing) again() {
+func (rt *router) again() {
 	select {
-	case r.more <- struct{}{}:
+	case rt.more <- struct{}{}:
 	default: // the routes are about to be sent
 	}
 }
 
-// keepRoutes keeps the HTTP routes of all nodes up to date, and finishes updates, while this node
-// leads.
-func (s *Server) keepRoutes(l *lead) {
-	if l.waitRecovered(l.ctx) != nil { // before that, routes may be missing
+// keepRoutes keeps the HTTP routes of all nodes up to date, while this node leads. After each round
+// it calls then, which may add work that ends with the leadership.
+func (rt *router) keepRoutes(then func(*sync.WaitGroup)) {
+	if rt.recovery.waitRecovered(rt.ctx) != nil { // before that, routes may be missing
 		return
 	}
 	var work sync.WaitGroup
 	defer work.Wait()
 	for {
-		began, members := time.Now(), s.cluster.Changed()
+		began, members := time.Now(), rt.cluster.Changed()
 		round := time.NewTimer(routeRound)
-		if failed := s.sendRoutes(l.ctx, l); failed > 0 {
+		if failed := rt.sendRoutes(rt.ctx); failed > 0 {
 			round.Reset(routeAgain)
 		}
-		s.finishUpdates(l, &work)
+		then(&work)
 		select {
-		case <-s.ledger.RoutesChanged():
+		case <-rt.ledger.RoutesChanged():
 		case <-members:
-		case <-l.routing.more:
+		case <-rt.more:
 		case <-round.C:
-			l.routing.forget("")
-		case <-l.ctx.Done():
+			rt.forget("")
+		case <-rt.ctx.Done():
 			round.Stop()
 			return
 		}
 		round.Stop()
-		pause(l.ctx, burst-time.Since(began))
+		pause(rt.ctx, burst-time.Since(began))
 	}
 }
 
 // announceRoutes sends the HTTP routes to all nodes, but doesn't wait for those that are slow to
 // answer. keepRoutes tries those again.
-func (s *Server) announceRoutes(ctx context.Context, l *lead) {
+func (rt *router) announceRoutes(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	s.sendRoutes(ctx, l)
+	rt.sendRoutes(ctx)
 }
 
 // sendRoutes sends the HTTP routes to all reachable nodes that don't have them. It returns how many
 // did not answer. Before the recovery it sends nothing: the leader doesn't know all instances yet.
-func (s *Server) sendRoutes(ctx context.Context, l *lead) (failed int) {
+func (rt *router) sendRoutes(ctx context.Context) (failed int) {
 	select {
-	case <-l.recovered:
+	case <-rt.recovery.recovered:
 	default:
 		return 0
 	}
-	l.routing.mu.Lock()
-	l.routing.version++
-	routed := slices.DeleteFunc(s.ledger.Routed(), func(i *pb.Instance) bool { return l.routing.withheld[i.GetInstanceId()] })
-	table := &pb.SetRoutesRequest{Routes: s.routes(routed), Version: l.routing.version}
-	l.routing.mu.Unlock()
+	rt.mu.Lock()
+	rt.version++
+	routed := slices.DeleteFunc(rt.ledger.Routed(), func(i *pb.Instance) bool { return rt.withheld[i.GetInstanceId()] })
+	table := &pb.SetRoutesRequest{Routes: rt.routes(routed), Version: rt.version}
+	rt.mu.Unlock()
 	var g errgroup.Group
 	g.SetLimit(sendAtOnce)
 	var mu sync.Mutex // guards failed
-	for _, m := range s.cluster.Members() {
-		if !reachable(m) || l.routing.has(m.NodeID, table) {
+	for _, m := range rt.cluster.Members() {
+		if !reachable(m) || rt.has(m.NodeID, table) {
 			continue
 		}
 		g.Go(func() error {
-			if err := s.sendRoutesTo(ctx, l, m, table); err != nil {
-				s.cfg.Log.DebugContext(ctx, "could not send the HTTP routes to a node; retrying", "peer", m.Name, "err", err)
+			if err := rt.sendRoutesTo(ctx, m, table); err != nil {
+				rt.cfg.Log.DebugContext(ctx, "could not send the HTTP routes to a node; retrying", "peer", m.Name, "err", err)
 				mu.Lock()
 				defer mu.Unlock()
 				failed++
@@ -151,39 +155,39 @@ func (s *Server) sendRoutes(ctx context.Context, l *lead) (failed int) {
 	return failed
 }
 
-func (r *routing) has(nodeID string, table *pb.SetRoutesRequest) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	sent := r.sent[nodeID]
+func (rt *router) has(nodeID string, table *pb.SetRoutesRequest) bool {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	sent := rt.sent[nodeID]
 	same := func(a, b *pb.Route) bool { return proto.Equal(a, b) }
 	return sent != nil && slices.EqualFunc(sent.GetRoutes(), table.GetRoutes(), same)
 }
 
-func (s *Server) sendRoutesTo(ctx context.Context, l *lead, m cluster.Member, table *pb.SetRoutesRequest) error {
-	conn, err := s.peers.Conn(m.NodeID, m.RPCAddr)
+func (rt *router) sendRoutesTo(ctx context.Context, m cluster.Member, table *pb.SetRoutesRequest) error {
+	conn, err := rt.peers.Conn(m.NodeID, m.RPCAddr)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	_, err = pb.NewIngressServiceClient(conn).SetRoutes(ctx, &pb.SetRoutesRequest{
-		Fence: s.fenceFor(l, m.NodeID), Routes: table.GetRoutes(), Version: table.GetVersion(),
+		Fence: rt.fenceFor(m.NodeID), Routes: table.GetRoutes(), Version: table.GetVersion(),
 	})
 	if err != nil && status.Code(err) != codes.Unimplemented { // then its version has no ingress
 		return err
 	}
-	l.routing.mu.Lock()
-	defer l.routing.mu.Unlock()
-	if l.routing.sent[m.NodeID].GetVersion() < table.GetVersion() {
-		l.routing.sent[m.NodeID] = table
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	if rt.sent[m.NodeID].GetVersion() < table.GetVersion() {
+		rt.sent[m.NodeID] = table
 	}
 	return nil
 }
 
 // routes returns the HTTP routes of those instances that run or have run.
-func (s *Server) routes(routed []*pb.Instance) []*pb.Route {
+func (b *base) routes(routed []*pb.Instance) []*pb.Route {
 	return routesOf(routed, func(nodeID string) cluster.Member {
-		m, _ := s.member(nodeID)
+		m, _ := b.member(nodeID)
 		return m
 	})
 }

@@ -175,10 +175,10 @@ func (c *secretService) current(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := l.waitRecovered(ctx); err != nil {
+	if err := l.recovery.waitRecovered(ctx); err != nil {
 		return err
 	}
-	return c.server.leadsStill(ctx, l)
+	return l.leadsStill(ctx)
 }
 
 func (c *secretService) statuses(ctx context.Context) (map[string]*pb.SecretStatus, error) {
@@ -189,16 +189,16 @@ func (c *secretService) statuses(ctx context.Context) (map[string]*pb.SecretStat
 }
 
 // checkSecrets returns an error for the user if a spec names a secret that doesn't exist.
-func (s *Server) checkSecrets(spec *pb.InstanceSpec) error {
-	_, err := s.secretsOf(spec)
+func (b *base) checkSecrets(spec *pb.InstanceSpec) error {
+	_, err := b.secretsOf(spec)
 	return err
 }
 
 // secretsOf returns the secrets that a spec names, by name.
-func (s *Server) secretsOf(spec *pb.InstanceSpec) (map[string]*pb.Secret, error) {
+func (b *base) secretsOf(spec *pb.InstanceSpec) (map[string]*pb.Secret, error) {
 	all := map[string]*pb.Secret{}
 	for _, name := range slices.Sorted(maps.Values(spec.GetSecrets())) {
-		if all[name] = s.fsm.Secret(name); all[name] == nil {
+		if all[name] = b.fsm.Secret(name); all[name] == nil {
 			return nil, rpc.Errorf(rpc.InvalidRequest, "%s needs the secret %s, which doesn't exist: run `wasmatrix secret set %s`",
 				spec.GetName(), name, name)
 		}
@@ -215,7 +215,7 @@ type renewer struct {
 // run returns when the leadership has ended.
 func (r renewer) run() {
 	s, ctx := r.server, r.lead.ctx
-	if r.lead.waitRecovered(ctx) != nil {
+	if r.lead.recovery.waitRecovered(ctx) != nil {
 		return
 	}
 	var work sync.WaitGroup

@@ -120,31 +120,13 @@ type LocalAgent interface {
 // and acts on them while it leads.
 type Server struct {
 	pb.UnimplementedControlPlaneServiceServer
+	*base
 
-	cfg     Config
-	cluster Cluster
-	fsm     *raftfsm.FSM
-	peers   *rpc.Peers
-	local   LocalAgent
-
-	started   time.Time
-	lossGrace atomic.Int64 // a time.Duration; starts with Config.NodeLossGrace
-	ledger    *ledger.Ledger
-	events    *EventLog
-	reporters reporters
-	board     *board
-	usages    *usages
-	metrics   *metrics
-	vacancy   vacancy
-	admission admission
-	naming    sync.RWMutex // held for writing while a node loses its name, for reading by other registrations
-
-	// held while a voter's copy is compared with this node's and taken over; lock it before the ledger
-	copying    sync.Mutex
-	copiesFile *copiesFile
-	orphansAge orphansAge
-
-	updating chan struct{} // has a token while an update or a release begins
+	apps      *appIndex
+	registry  *providerRegistry
+	inventory *inventory
+	copies    *copyKeeper
+	vacancy   *vacancy
 
 	mu   sync.Mutex // guards lead
 	lead *lead      // nil while this node does not lead
@@ -152,7 +134,7 @@ type Server struct {
 
 // New returns a control plane. It does nothing before Run.
 func New(cfg Config, c Cluster, fsm *raftfsm.FSM, peers *rpc.Peers, local LocalAgent) *Server {
-	s := &Server{
+	b := &base{
 		cfg:     cfg.withDefaults(),
 		cluster: c,
 		fsm:     fsm,
@@ -165,9 +147,11 @@ func New(cfg Config, c Cluster, fsm *raftfsm.FSM, peers *rpc.Peers, local LocalA
 		usages:  newUsages(),
 		metrics: newMetrics(),
 
-		copiesFile: newCopiesFile(),
-		updating:   make(chan struct{}, 1),
+		updating: make(chan struct{}, 1),
 	}
+	s := &Server{base: b, apps: &appIndex{b}, registry: &providerRegistry{b}, vacancy: &vacancy{base: b}}
+	s.inventory = &inventory{base: b, apps: s.apps}
+	s.copies = &copyKeeper{base: b, copiesFile: newCopiesFile()}
 	s.SetNodeLossGrace(s.cfg.NodeLossGrace)
 	return s
 }
@@ -178,7 +162,7 @@ func (s *Server) SetNodeLossGrace(d time.Duration) { s.lossGrace.Store(int64(d))
 // Register adds the control plane's services to a gRPC server.
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	pb.RegisterControlPlaneServiceServer(g, s)
-	pb.RegisterAppServiceServer(g, s.apps())
+	pb.RegisterAppServiceServer(g, &appService{server: s})
 	pb.RegisterSecretServiceServer(g, &secretService{server: s, changing: make(chan struct{}, 1)})
 	pb.RegisterScheduleServiceServer(g, newScheduleService(s))
 	pb.RegisterCatalogServiceServer(g, &catalogService{server: s})
@@ -196,13 +180,40 @@ func (s *Server) leading() (*lead, error) {
 	return s.lead, nil
 }
 
-func (s *Server) notLeading() error {
-	return rpc.Errorf(rpc.NoLeader, "node %s is not the leader; try again, the new leader will answer", s.cfg.NodeName)
+// settled reports whether this node leads and has recovered.
+func (s *Server) settled() bool {
+	l, err := s.leading()
+	return err == nil && !l.recovery.recovering()
+}
+
+// base is what all parts of the control plane share, for as long as the node runs. Its methods look
+// things up, and keep no state of their own.
+type base struct {
+	cfg     Config
+	cluster Cluster
+	fsm     *raftfsm.FSM
+	peers   *rpc.Peers
+	local   LocalAgent
+
+	started   time.Time
+	lossGrace atomic.Int64 // a time.Duration; starts with Config.NodeLossGrace
+	ledger    *ledger.Ledger
+	events    *EventLog
+	reporters reporters
+	board     *board
+	usages    *usages
+	metrics   *metrics
+
+	updating chan struct{} // has a token while an update or a release begins
+}
+
+func (b *base) notLeading() error {
+	return rpc.Errorf(rpc.NoLeader, "node %s is not the leader; try again, the new leader will answer", b.cfg.NodeName)
 }
 
 // agent returns a client of a node's agent.
-func (s *Server) agent(m cluster.Member) (pb.NodeAgentServiceClient, error) {
-	conn, err := s.peers.Conn(m.NodeID, m.RPCAddr)
+func (b *base) agent(m cluster.Member) (pb.NodeAgentServiceClient, error) {
+	conn, err := b.peers.Conn(m.NodeID, m.RPCAddr)
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", m.Name, err)
 	}
@@ -210,11 +221,11 @@ func (s *Server) agent(m cluster.Member) (pb.NodeAgentServiceClient, error) {
 }
 
 // member returns what gossip knows of a node.
-func (s *Server) member(nodeID string) (cluster.Member, bool) { return s.cluster.Member(nodeID) }
+func (b *base) member(nodeID string) (cluster.Member, bool) { return b.cluster.Member(nodeID) }
 
 // nodeID returns the id of the node with this name or id.
-func (s *Server) nodeID(ref string) (string, error) {
-	if n, ok := s.fsm.Find(ref); ok {
+func (b *base) nodeID(ref string) (string, error) {
+	if n, ok := b.fsm.Find(ref); ok {
 		return n.GetNodeId(), nil
 	}
 	return "", rpc.Errorf(rpc.NodeNotFound, "no node has the name or id %q; list nodes with wasmatrix members", ref)
@@ -236,14 +247,14 @@ func refError(err error) error {
 
 // clusterEvent records an event of the cluster, with the trace of the request that caused it, if
 // any.
-func (s *Server) clusterEvent(ctx context.Context, kind, nodeID, name string, details map[string]string) {
-	s.local.RecordEvent(&pb.Event{Type: kind, NodeId: nodeID, Name: name, Details: tracing.Details(ctx, details)})
+func (b *base) clusterEvent(ctx context.Context, kind, nodeID, name string, details map[string]string) {
+	b.local.RecordEvent(&pb.Event{Type: kind, NodeId: nodeID, Name: name, Details: tracing.Details(ctx, details)})
 }
 
 // whileLeading returns a context that ends with the call or with the leadership, whichever is
 // first.
-func whileLeading(ctx context.Context, l *lead) (context.Context, context.CancelFunc) {
+func (t *term) whileLeading(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(l.ctx, cancel)
+	stop := context.AfterFunc(t.ctx, cancel)
 	return ctx, func() { stop(); cancel() }
 }

@@ -32,13 +32,13 @@ type source struct {
 func (s *Server) source(ctx context.Context) (*source, error) {
 	l, err := s.leading()
 	if err == nil {
-		return &source{lead: l, ledger: s.ledger, silent: s.unheard(), over: l.ctx.Done()}, nil
+		return &source{lead: l, ledger: s.ledger, silent: s.vacancy.unheard(), over: l.ctx.Done()}, nil
 	}
-	without, over := s.leaderless()
+	without, over := s.vacancy.leaderless()
 	if !rpc.CopyAccepted(ctx) || without < electionMost {
 		return nil, err
 	}
-	from := &source{ledger: s.ledger, silent: s.unheard(), over: over}
+	from := &source{ledger: s.ledger, silent: s.vacancy.unheard(), over: over}
 	if !s.votes() {
 		from.ledger = s.survey(ctx, from.silent)
 	}
@@ -51,19 +51,19 @@ func (s *Server) source(ctx context.Context) (*source, error) {
 }
 
 // unheard returns the nodes that can't be reached, and have neither left nor been declared lost.
-func (s *Server) unheard() map[string]*pb.SilentNode {
-	silent, hears := map[string]*pb.SilentNode{}, s.hears()
-	for id, m := range s.everyone() {
-		if n, _ := s.fsm.Node(id); m.State != "left" && !gone(n) && !hears(m) {
-			silent[id] = s.silence(m)
+func (v *vacancy) unheard() map[string]*pb.SilentNode {
+	silent, hears := map[string]*pb.SilentNode{}, v.hears()
+	for id, m := range v.everyone() {
+		if n, _ := v.fsm.Node(id); m.State != "left" && !gone(n) && !hears(m) {
+			silent[id] = v.silence(m)
 		}
 	}
 	return silent
 }
 
-func (s *Server) silence(m cluster.Member) *pb.SilentNode {
+func (v *vacancy) silence(m cluster.Member) *pb.SilentNode {
 	n := &pb.SilentNode{Name: m.Name}
-	if silentFor, ever := s.reporters.silence(m.NodeID); ever {
+	if silentFor, ever := v.reporters.silence(m.NodeID); ever {
 		n.SilentFor = durationpb.New(silentFor)
 	}
 	return n
@@ -85,12 +85,12 @@ func (s *Server) nodeIDFrom(f *source, ref string) (string, error) {
 }
 
 // recovering reports whether a new leader still lacks records.
-func (f *source) recovering() bool { return f.lead != nil && f.lead.recovering() }
+func (f *source) recovering() bool { return f.lead != nil && f.lead.recovery.recovering() }
 
 // missingFrom returns the names of nodes whose instances are not known for certain.
 func (s *Server) missingFrom(f *source) (names []string) {
 	if f.lead != nil {
-		return s.missing(f.lead)
+		return f.lead.recovery.missing()
 	}
 	for _, n := range f.copy.GetSilentNodes() {
 		names = append(names, n.GetName())

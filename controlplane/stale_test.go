@@ -3,6 +3,7 @@ package controlplane
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -43,8 +44,8 @@ func TestNothingIsMovedOffANodeThatHasNotAnsweredTheLeader(t *testing.T) {
 		newPeers(t), discardEvents{})
 	i := instance("i", "n", 1, 2, running)
 	s.ledger.Heard(i)
-	l := &lead{ctx: t.Context(), term: s.ledger.Lead(), answered: map[string]struct{}{}}
-	moved, err := s.move(t.Context(), l, i)
+	l := s.newLead(t.Context(), 1, time.Now())
+	moved, err := l.mover.move(t.Context(), i)
 	if moved != nil || rpc.CodeOf(err) != rpc.CommunicationFailure {
 		t.Errorf("the answer is %v, %v", moved, err)
 	}
@@ -82,13 +83,13 @@ func TestReturnedNodeKeepsInstancesThatAreOnlyStartingElsewhere(t *testing.T) {
 	resuming := map[string]uint64{"i": 3}
 	gone := func() []string {
 		t.Helper()
-		ids, err := s.superseded(t.Context(), l, "n1", resuming)
+		ids, err := l.registrar.superseded(t.Context(), "n1", resuming)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return ids
 	}
-	if call, err := l.term.Move("i", "n1", onNode("n2")); err != nil || call.Reserved().GetGeneration() != 4 {
+	if call, err := l.plans.Move("i", "n1", onNode("n2")); err != nil || call.Reserved().GetGeneration() != 4 {
 		t.Fatalf("the move is %v, %v", call, err)
 	}
 	if ids := gone(); len(ids) > 0 {

@@ -22,30 +22,48 @@ func (s *Server) StartInstance(ctx context.Context, req *pb.StartInstanceRequest
 	if err != nil {
 		return nil, err
 	}
+	return l.starter.start(ctx, req)
+}
+
+// starter starts instances for the first time.
+type starter struct {
+	*term
+
+	apps      *appIndex
+	leases    *leases
+	modules   *moduleKeeper
+	orders    *orders
+	placer    *placer
+	providers *providerKeeper
+	recovery  *recovery
+	router    *router
+}
+
+func (st *starter) start(ctx context.Context, req *pb.StartInstanceRequest) (*pb.StartInstanceResponse, error) {
 	most := rpc.PartLength(req.GetSpec()) // the response has the spec of each instance
 	req = &pb.StartInstanceRequest{Spec: fact.WithDefaults(req.GetSpec()), InstanceIds: req.GetInstanceIds(),
 		ModuleNodeIds: req.GetModuleNodeIds()}
 	if err := validateStart(req, most); err != nil {
 		return nil, err
 	}
-	req.Spec.App = s.apps().owner(req.GetSpec().GetName())
-	ctx, cancel := whileLeading(ctx, l)
+	req.Spec.App = st.apps.owner(req.GetSpec().GetName())
+	ctx, cancel := st.whileLeading(ctx)
 	defer cancel()
-	unknown := s.anyUnknown(req.GetInstanceIds())
-	if err := s.readyGrants(ctx, l, req.GetSpec(), unknown); err != nil {
+	unknown := st.anyUnknown(req.GetInstanceIds())
+	if err := st.providers.readyGrants(ctx, req.GetSpec(), unknown); err != nil {
 		return nil, err
 	}
 	if unknown {
-		if err := l.waitRecovered(ctx); err != nil {
+		if err := st.recovery.waitRecovered(ctx); err != nil {
 			return nil, err
 		}
-		if err := s.waitEnded(ctx, l, req.GetSpec()); err != nil {
+		if err := st.leases.waitEnded(ctx, req.GetSpec()); err != nil {
 			return nil, err
 		}
 	}
 	_, placing := tracing.Start(ctx, "place", tracing.InstanceName.String(req.GetSpec().GetName()),
 		tracing.ModuleHash.String(req.GetSpec().GetModuleHash()))
-	calls, mine, err := s.reserveStarts(l, req)
+	calls, mine, err := st.reserveStarts(req)
 	if placing.IsRecording() {
 		placing.SetAttributes(tracing.PlacedOn.StringSlice(nodesOf(mine)))
 	}
@@ -53,7 +71,7 @@ func (s *Server) StartInstance(ctx context.Context, req *pb.StartInstanceRequest
 	if err != nil {
 		return nil, err
 	}
-	s.carryOut(ctx, l, req, mine)
+	st.carryOut(ctx, req, mine)
 
 	resp := &pb.StartInstanceResponse{}
 	var known []*pb.Instance
@@ -62,7 +80,7 @@ func (s *Server) StartInstance(ctx context.Context, req *pb.StartInstanceRequest
 		select {
 		case <-call.Done():
 		case <-ctx.Done():
-			return nil, s.stillStarting(l, id, ctx.Err())
+			return nil, st.stillStarting(id, ctx.Err())
 		}
 		switch {
 		case call.Failure != nil && rpc.Retryable(rpc.Errorf(rpc.Code(call.Failure.GetErrorCode()), "")):
@@ -77,17 +95,17 @@ func (s *Server) StartInstance(ctx context.Context, req *pb.StartInstanceRequest
 			}
 		}
 	}
-	if err := s.confirm(ctx, l, known); err != nil {
+	if err := st.orders.confirm(ctx, known); err != nil {
 		return nil, err
 	}
-	if !s.answeredInTerm(l, calls) {
-		if err := s.leadsStill(ctx, l); err != nil {
+	if !st.answeredInTerm(calls) {
+		if err := st.leadsStill(ctx); err != nil {
 			return nil, err
 		}
 	}
-	s.durable(resp.GetInstances())
+	st.durable(resp.GetInstances())
 	if fact.ServesHTTP(req.GetSpec()) && len(resp.GetInstances()) > 0 {
-		s.announceRoutes(ctx, l) // so that the next request finds the instances on any node
+		st.router.announceRoutes(ctx) // so that the next request finds the instances on any node
 	}
 	return resp, nil
 }
@@ -102,9 +120,9 @@ func nodesOf(calls []*ledger.Call) []string {
 
 // stillStarting returns the error for a caller who stops waiting for an instance that is starting,
 // or whose leader was replaced.
-func (s *Server) stillStarting(l *lead, id string, err error) error {
-	if l.ctx.Err() != nil {
-		return s.notLeading() // with the same ids, the next leader finds the instance
+func (t *term) stillStarting(id string, err error) error {
+	if t.ctx.Err() != nil {
+		return t.notLeading() // with the same ids, the next leader finds the instance
 	}
 	return rpc.Errorf(rpc.Timeout, "instance %s is still starting: %w", id, err)
 }
@@ -130,17 +148,16 @@ func validateStart(req *pb.StartInstanceRequest, most int) error {
 	return nil
 }
 
-func (s *Server) anyUnknown(ids []string) bool {
-	return slices.ContainsFunc(ids, func(id string) bool { return s.ledger.Get(id) == nil })
+func (b *base) anyUnknown(ids []string) bool {
+	return slices.ContainsFunc(ids, func(id string) bool { return b.ledger.Get(id) == nil })
 }
 
 // reserveStarts returns a call for each id. It chooses nodes for the ids that are new, and reserves
 // capacity there. mine are the calls for which the caller must send orders.
-func (s *Server) reserveStarts(l *lead,
-	req *pb.StartInstanceRequest) (calls map[string]*ledger.Call, mine []*ledger.Call, err error) {
+func (st *starter) reserveStarts(req *pb.StartInstanceRequest) (calls map[string]*ledger.Call, mine []*ledger.Call, err error) {
 	spec := req.GetSpec()
 	choose := func(now ledger.Now, count int) ([]ledger.Node, error) {
-		if err := s.checkSecrets(spec); err != nil {
+		if err := st.checkSecrets(spec); err != nil {
 			return nil, err
 		}
 		if len(spec.GetReplaces()) > 0 {
@@ -152,26 +169,26 @@ func (s *Server) reserveStarts(l *lead,
 			}
 		}
 		if fact.ServesHTTP(spec) {
-			if err := s.apps().checkRoutes(now.Routed(), spec); err != nil {
+			if err := st.apps.checkRoutes(now.Routed(), spec); err != nil {
 				return nil, err
 			}
 		}
-		if fact.StopsOnPartition(spec) && s.lostRunFor(l) > 0 {
+		if fact.StopsOnPartition(spec) && st.leases.lostRunFor() > 0 {
 			// declared lost after the wait had ended
 			return nil, rpc.Errorf(rpc.CommunicationFailure,
 				"a node that was just declared lost may still run the instance, which must not run twice "+
 					"(on_partition stop); try again")
 		}
-		nodes, err := s.choose(l, spec)(now, count)
+		nodes, err := st.placer.choose(spec)(now, count)
 		if err != nil {
-			return nil, s.unplaced(l, err)
+			return nil, st.placer.unplaced(err)
 		}
 		return nodes, nil
 	}
-	calls, mine, err = l.term.Start(ledger.Start{IDs: req.GetInstanceIds(), Spec: spec, Choose: choose,
-		Reachable: s.orderable, Left: s.hasLeft, MayRun: mayRunUnreachably}, time.Now())
+	calls, mine, err = st.plans.Start(ledger.Start{IDs: req.GetInstanceIds(), Spec: spec, Choose: choose,
+		Reachable: st.orderable, Left: st.hasLeft, MayRun: mayRunUnreachably}, time.Now())
 	if errors.Is(err, ledger.ErrOver) {
-		return nil, nil, s.notLeading()
+		return nil, nil, st.notLeading()
 	}
 	return calls, mine, err
 }
@@ -182,46 +199,51 @@ func mayRunUnreachably(reserved *pb.Instance) *pb.StartFailure {
 			"(on_partition stop); if the node is declared lost, the instance starts elsewhere", reserved.GetNodeName())}
 }
 
+// placer describes the nodes to [place], and explains its refusals.
+type placer struct {
+	*term
+
+	recovery *recovery
+}
+
 // choose returns a function that places instances of a spec on any nodes except the given ones.
-func (s *Server) choose(l *lead, spec *pb.InstanceSpec, except ...string) ledger.Choose {
+func (p *placer) choose(spec *pb.InstanceSpec, except ...string) ledger.Choose {
 	return func(now ledger.Now, count int) ([]ledger.Node, error) {
 		now.Except = append(now.Except, except...)
-		return place(s.candidates(l, now, spec), spec, count)
+		return place(p.candidates(now, spec), spec, count)
 	}
 }
 
 // unplaced adds an error code to the error of a placement. If a live node has not registered or not
 // answered yet, for example right after the cluster was founded, the caller should retry.
-func (s *Server) unplaced(l *lead, err error) error {
-	for _, m := range s.cluster.Members() {
-		_, registered := s.fsm.Node(m.NodeID)
-		if m.State == "alive" && (!registered || !l.hasAnswered(m.NodeID)) {
+func (p *placer) unplaced(err error) error {
+	for _, m := range p.cluster.Members() {
+		_, registered := p.fsm.Node(m.NodeID)
+		if m.State == "alive" && (!registered || !p.recovery.hasAnswered(m.NodeID)) {
 			return rpc.Errorf(rpc.NoLeader, "%w (node %s is still joining; try again)", err, m.Name)
 		}
 	}
-	s.countRefusal(err)
+	p.countRefusal(err)
 	return rpc.Errorf(rpc.ResourceExhausted, "%w", err)
 }
 
-func (s *Server) countRefusal(err error) {
+func (p *placer) countRefusal(err error) {
 	if none, ok := errors.AsType[*Unplaceable](err); ok && none.Full {
-		s.metrics.refusedFull.Inc()
+		p.metrics.refusedFull.Inc()
 	} else {
-		s.metrics.refusedUnfit.Inc()
+		p.metrics.refusedUnfit.Inc()
 	}
 }
 
 // candidates describes the registered nodes that may be chosen for instances of a spec.
-func (s *Server) candidates(l *lead, now ledger.Now, spec *pb.InstanceSpec) []candidate {
+func (p *placer) candidates(now ledger.Now, spec *pb.InstanceSpec) []candidate {
 	members := map[string]cluster.Member{}
-	for _, m := range s.cluster.Members() {
+	for _, m := range p.cluster.Members() {
 		members[m.NodeID] = m
 	}
 	spread := spreadOf(now, spec)
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	var all []candidate
-	for _, n := range s.fsm.Nodes() {
+	for _, n := range p.fsm.Nodes() {
 		if n.GetState() == pb.NodeState_NODE_STATE_LEFT || slices.Contains(now.Except, n.GetNodeId()) {
 			continue
 		}
@@ -234,16 +256,15 @@ func (s *Server) candidates(l *lead, now ledger.Now, spec *pb.InstanceSpec) []ca
 			MaxMemory:    n.GetLimits().GetMaxMemoryBytes(),
 			MaxCPU:       uint64(n.GetLimits().GetMaxCpuMillicores()),
 			SameName:     spread[n.GetNodeId()],
-			BadDisk:      s.Vitals(n.GetNodeId()).GetDiskProblem() != "",
+			BadDisk:      p.Vitals(n.GetNodeId()).GetDiskProblem() != "",
 		}
 		m, known := members[n.GetNodeId()]
-		_, answered := l.answered[n.GetNodeId()]
 		switch {
-		case s.isDraining(n):
+		case p.isDraining(n):
 			c.Refusal = "it is draining"
 		case !known || m.State != "alive":
 			c.Refusal = "it is not alive"
-		case !answered: // its load is unknown, so it may have no capacity left
+		case !p.recovery.hasAnswered(n.GetNodeId()): // its load is unknown, so it may have no capacity left
 			c.Refusal = "it has not reported its instances to the new leader yet"
 		}
 		all = append(all, c)
@@ -251,31 +272,31 @@ func (s *Server) candidates(l *lead, now ledger.Now, spec *pb.InstanceSpec) []ca
 	return all
 }
 
-func (s *Server) orderable(nodeID string) bool {
-	m, ok := s.member(nodeID)
+func (b *base) orderable(nodeID string) bool {
+	m, ok := b.member(nodeID)
 	return ok && reachable(m)
 }
 
 // carryOut sends the reservations to their agents, to all nodes in parallel, and completes their
 // calls.
-func (s *Server) carryOut(ctx context.Context, l *lead, req *pb.StartInstanceRequest, mine []*ledger.Call) {
+func (st *starter) carryOut(ctx context.Context, req *pb.StartInstanceRequest, mine []*ledger.Call) {
 	byNode := map[string][]*ledger.Call{}
 	for _, call := range mine {
 		on := call.Reserved().GetNodeId()
 		byNode[on] = append(byNode[on], call)
 	}
-	sources := s.moduleSources(l, req.GetSpec(), req.GetModuleNodeIds())
+	sources := st.modules.moduleSources(req.GetSpec(), req.GetModuleNodeIds())
 	var wg sync.WaitGroup
 	for nodeID, calls := range byNode {
 		wg.Go(func() {
-			outcome := s.orderStart(ctx, l, nodeID, req.GetSpec(), startOrders(calls...), sources)
+			outcome := st.orders.orderStart(ctx, nodeID, req.GetSpec(), startOrders(calls...), sources)
 			for _, call := range calls {
 				out, refused := outcome, &refusals{}
-				for next := s.nextAfterRefusal(ctx, l, call, out, refused); next != nil; {
-					out = s.orderStart(ctx, l, next.GetNodeId(), req.GetSpec(), startOrders(call), sources)
-					next = s.nextAfterRefusal(ctx, l, call, out, refused)
+				for next := st.nextAfterRefusal(ctx, call, out, refused); next != nil; {
+					out = st.orders.orderStart(ctx, next.GetNodeId(), req.GetSpec(), startOrders(call), sources)
+					next = st.nextAfterRefusal(ctx, call, out, refused)
 				}
-				s.settle(l, call, out)
+				st.orders.settle(call, out)
 			}
 		})
 	}
@@ -311,21 +332,26 @@ func (o startOutcome) failure(id string) *rpc.Error {
 	return rpc.Errorf(rpc.Internal, "the node did not report the result")
 }
 
+// orders sends orders about instances to agents, and enters their answers into the ledger.
+type orders struct {
+	*term
+}
+
 // orderStart orders an agent to start instances.
-func (s *Server) orderStart(ctx context.Context, l *lead, nodeID string, spec *pb.InstanceSpec,
+func (od *orders) orderStart(ctx context.Context, nodeID string, spec *pb.InstanceSpec,
 	orders []*pb.StartOrder, sources []*pb.ModuleSource) startOutcome {
-	m, ok := s.member(nodeID)
+	m, ok := od.member(nodeID)
 	if !ok {
 		return startOutcome{err: rpc.Errorf(rpc.CommunicationFailure, "node %s is no longer a member", nodeID)}
 	}
-	agent, err := s.agent(m)
+	agent, err := od.agent(m)
 	if err != nil {
 		return startOutcome{err: err}
 	}
 	for _, o := range orders {
-		o.InheritedRuns = fact.InheritedRuns(spec, s.ledger.Get)
+		o.InheritedRuns = fact.InheritedRuns(spec, od.ledger.Get)
 	}
-	resp, err := witnessed(ctx, s, l, nodeID,
+	resp, err := witnessed(ctx, od.term, nodeID,
 		func(ctx context.Context, fence *pb.Fence) (*pb.NodeAgentServiceStartInstanceResponse, error) {
 			return agent.StartInstance(ctx, &pb.NodeAgentServiceStartInstanceRequest{
 				Fence: fence, Spec: spec, Orders: orders, ModuleSources: sources,
@@ -346,31 +372,31 @@ func (s *Server) orderStart(ctx context.Context, l *lead, nodeID string, spec *p
 }
 
 // settle records the result of a call, and wakes those who wait for it.
-func (s *Server) settle(l *lead, call *ledger.Call, out startOutcome) {
+func (od *orders) settle(call *ledger.Call, out startOutcome) {
 	reserved := call.Reserved()
 	id, name := reserved.GetInstanceId(), reserved.GetNodeName()
 	fail := func(code rpc.Code, message string) *pb.StartFailure {
 		return &pb.StartFailure{InstanceId: id, ErrorCode: string(code), Message: message}
 	}
 	switch i, refusal := out.instances[id], out.failures[id]; {
-	case i != nil && s.ledger.NodeAnswered(out.at, i):
-		l.term.Started(call, i, out.term)
+	case i != nil && od.ledger.NodeAnswered(out.at, i):
+		od.plans.Started(call, i, out.term)
 	case i != nil:
-		l.term.Failed(call, fail(rpc.CommunicationFailure, "node "+name+" was declared lost before it answered"))
+		od.plans.Failed(call, fail(rpc.CommunicationFailure, "node "+name+" was declared lost before it answered"))
 	case refusal != nil:
-		l.term.Refused(call, refusal)
+		od.plans.Refused(call, refusal)
 	case out.err == nil:
-		l.term.Unanswered(call, fail(rpc.Internal, "node "+name+" did not report the result"), time.Now())
+		od.plans.Unanswered(call, fail(rpc.Internal, "node "+name+" did not report the result"), time.Now())
 	default:
 		e := rpc.FromError(out.err)
-		if l.ctx.Err() != nil { // the leadership ended during the call
-			e = rpc.FromError(s.notLeading())
+		if od.ctx.Err() != nil { // the leadership ended during the call
+			e = rpc.FromError(od.notLeading())
 		}
 		failure := fail(e.Code, "node "+name+": "+e.Message)
 		if outcomeUnknown(e.Code) && !neverReceived(call, out.err) || fact.StopsOnPartition(reserved.GetSpec()) {
-			l.term.Unanswered(call, failure, time.Now()) // the node may also still be stopping it
+			od.plans.Unanswered(call, failure, time.Now()) // the node may also still be stopping it
 		} else {
-			l.term.Failed(call, failure)
+			od.plans.Failed(call, failure)
 		}
 	}
 }
@@ -384,14 +410,14 @@ func outcomeUnknown(c rpc.Code) bool {
 
 // moduleSources lists the nodes that may have an instance's module or files: first the named ones,
 // then the voters, then others that had them in the last round.
-func (s *Server) moduleSources(l *lead, spec *pb.InstanceSpec, named []string) []*pb.ModuleSource {
+func (k *moduleKeeper) moduleSources(spec *pb.InstanceSpec, named []string) []*pb.ModuleSource {
 	var sources []*pb.ModuleSource
-	holders := slices.Concat(named, s.cluster.Voters())
+	holders := slices.Concat(named, k.cluster.Voters())
 	for _, hash := range fact.Stored(spec) {
-		holders = append(holders, l.keepsModule(hash)...)
+		holders = append(holders, k.keepsModule(hash)...)
 	}
 	for _, id := range uniqueStrings(holders) {
-		if m, ok := s.member(id); ok && reachable(m) {
+		if m, ok := k.member(id); ok && reachable(m) {
 			sources = append(sources, &pb.ModuleSource{NodeId: id, RpcAddr: m.RPCAddr})
 		}
 	}

@@ -26,8 +26,8 @@ func leadsAfterDeath(t *testing.T) (*Server, *pb.StartInstanceRequest) {
 	}
 	a := newModuleAgent(t, "n2", s.peers)
 	c.members[1].RPCAddr, c.members[2].RPCAddr = ln.Addr().String(), a.addr
-	delete(l.answered, "me")
-	delete(l.answered, "n3")
+	delete(l.recovery.answered, "me")
+	delete(l.recovery.answered, "n3")
 	return s, &pb.StartInstanceRequest{InstanceIds: []string{onceID}, Spec: &pb.InstanceSpec{
 		Name: "web", ModuleHash: a.put(actor(t)), Args: []string{"forever"}, MemoryLimitBytes: 4 << 20,
 	}}
@@ -48,7 +48,7 @@ func TestStartMovesOnFromANodeThatJustDied(t *testing.T) {
 func TestStartMovesOnFromNodesWithBadDisks(t *testing.T) {
 	s, l, c := leads(t)
 	s.peers = newPeers(t)
-	delete(l.answered, "me")
+	delete(l.recovery.answered, "me")
 	agents := map[string]*moduleAgent{}
 	for n, m := range c.members[1:] {
 		agents[m.NodeID] = newModuleAgent(t, m.NodeID, s.peers)
@@ -70,7 +70,7 @@ func TestStartMovesOnFromNodesWithBadDisks(t *testing.T) {
 		t.Errorf("want it to run on n3, got %v", i)
 	}
 	req.InstanceIds = []string{"0190a000-0000-7000-8000-000000000002"}
-	delete(l.answered, "n3")
+	delete(l.recovery.answered, "n3")
 	resp, err = s.StartInstance(t.Context(), req)
 	if err != nil || len(resp.GetFailures()) != 1 ||
 		!strings.Contains(resp.GetFailures()[0].GetMessage(), "node n2 can't use its disk") {

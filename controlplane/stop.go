@@ -23,25 +23,37 @@ func (s *Server) StopInstance(ctx context.Context, req *pb.StopInstanceRequest) 
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := whileLeading(ctx, l)
+	return l.stopper.stop(ctx, req)
+}
+
+// stopper stops instances, wherever they are.
+type stopper struct {
+	*term
+
+	orders   *orders
+	recovery *recovery
+}
+
+func (sp *stopper) stop(ctx context.Context, req *pb.StopInstanceRequest) (*pb.StopInstanceResponse, error) {
+	ctx, cancel := sp.whileLeading(ctx)
 	defer cancel()
-	wanted, err := s.resolveRefs(ctx, l, req.GetRefs())
+	wanted, err := sp.resolveRefs(ctx, req.GetRefs())
 	if err != nil {
 		return nil, err
 	}
-	if err := s.stopReplaced(ctx, l, wanted); err != nil {
+	if err := sp.stopReplaced(ctx, wanted); err != nil {
 		return nil, err
 	}
-	l.term.StopsBegan(wanted)
-	defer l.term.StopsEnded(wanted)
+	sp.plans.StopsBegan(wanted)
+	defer sp.plans.StopsEnded(wanted)
 	resp := &pb.StopInstanceResponse{}
 	byNode := map[string][]*pb.Instance{}
 	var ended []*pb.Instance
 	for _, i := range wanted {
-		if err := s.waitStarted(ctx, l, i.GetInstanceId()); err != nil {
+		if err := sp.waitStarted(ctx, i.GetInstanceId()); err != nil {
 			return nil, err
 		}
-		if now := s.ledger.Get(i.GetInstanceId()); now != nil { // it may have moved or ended meanwhile
+		if now := sp.ledger.Get(i.GetInstanceId()); now != nil { // it may have moved or ended meanwhile
 			i = now
 		}
 		if fact.Live(i.GetStatus()) {
@@ -50,37 +62,37 @@ func (s *Server) StopInstance(ctx context.Context, req *pb.StopInstanceRequest) 
 			ended = append(ended, i)
 		}
 	}
-	stopped, notes, err := s.stopOnNodes(ctx, l, byNode, 0)
+	stopped, notes, err := sp.stopOnNodes(ctx, byNode, 0)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.confirm(ctx, l, ended); err != nil {
+	if err := sp.orders.confirm(ctx, ended); err != nil {
 		return nil, err
 	}
-	if err := s.leadsStill(ctx, l); err != nil {
+	if err := sp.leadsStill(ctx); err != nil {
 		return nil, err
 	}
 	resp.Instances, resp.Notes = slices.Concat(ended, stopped), notes
-	s.durable(resp.GetInstances())
+	sp.durable(resp.GetInstances())
 	return resp, nil
 }
 
 // resolveRefs returns the instances that the references stand for, without duplicates. If a
 // reference matches nothing while the leader is recovering, resolveRefs waits for the end of the
 // recovery and tries again.
-func (s *Server) resolveRefs(ctx context.Context, l *lead, refs []string) ([]*pb.Instance, error) {
+func (sp *stopper) resolveRefs(ctx context.Context, refs []string) ([]*pb.Instance, error) {
 	if len(refs) == 0 {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "nothing to stop: give at least one instance id or name")
 	}
 	var found []*pb.Instance
 	seen := map[string]struct{}{}
 	for _, ref := range refs {
-		some, err := s.ledger.ResolveAll(ref)
-		if err != nil && l.recovering() {
-			if err := l.waitRecovered(ctx); err != nil {
+		some, err := sp.ledger.ResolveAll(ref)
+		if err != nil && sp.recovery.recovering() {
+			if err := sp.recovery.waitRecovered(ctx); err != nil {
 				return nil, err
 			}
-			some, err = s.ledger.ResolveAll(ref)
+			some, err = sp.ledger.ResolveAll(ref)
 		}
 		if err != nil {
 			return nil, refError(err)
@@ -102,8 +114,8 @@ func live(i *pb.Instance) bool { return fact.Live(i.GetStatus()) }
 
 // waitStarted waits until a start of the instance that is in progress has ended, so that the stop
 // can't overtake it.
-func (s *Server) waitStarted(ctx context.Context, l *lead, id string) error {
-	call := l.term.Starting(id)
+func (t *term) waitStarted(ctx context.Context, id string) error {
+	call := t.plans.Starting(id)
 	if call == nil {
 		return nil
 	}
@@ -111,14 +123,14 @@ func (s *Server) waitStarted(ctx context.Context, l *lead, id string) error {
 	case <-call.Done():
 		return nil
 	case <-ctx.Done():
-		return s.stillStarting(l, id, ctx.Err())
+		return t.stillStarting(id, ctx.Err())
 	}
 }
 
 // stopOnNodes stops live instances on all nodes in parallel. It returns their new records, and a
 // note for each node that can't be reached. HTTP requests may take this long to finish; 0 means the
 // agents' default.
-func (s *Server) stopOnNodes(ctx context.Context, l *lead, byNode map[string][]*pb.Instance,
+func (sp *stopper) stopOnNodes(ctx context.Context, byNode map[string][]*pb.Instance,
 	finishWithin time.Duration) (stopped []*pb.Instance, notes []string, err error) {
 	var (
 		wg     sync.WaitGroup
@@ -127,7 +139,7 @@ func (s *Server) stopOnNodes(ctx context.Context, l *lead, byNode map[string][]*
 	)
 	for nodeID, live := range byNode {
 		wg.Go(func() {
-			ended, note, err := s.stopOnNode(ctx, l, nodeID, live, finishWithin)
+			ended, note, err := sp.stopOnNode(ctx, nodeID, live, finishWithin)
 			mu.Lock()
 			defer mu.Unlock()
 			stopped = append(stopped, ended...)
@@ -146,41 +158,41 @@ func (s *Server) stopOnNodes(ctx context.Context, l *lead, byNode map[string][]*
 	return stopped, notes, nil
 }
 
-func (s *Server) stopOnNode(ctx context.Context, l *lead, nodeID string, live []*pb.Instance,
+func (sp *stopper) stopOnNode(ctx context.Context, nodeID string, live []*pb.Instance,
 	finishWithin time.Duration) (_ []*pb.Instance, note string, _ *rpc.Error) {
 	name := live[0].GetNodeName()
-	m, ok := s.member(nodeID)
+	m, ok := sp.member(nodeID)
 	if !ok || !reachable(m) {
-		taken, err := s.takeStopped(ctx, l, live)
+		taken, err := sp.takeStopped(ctx, live)
 		if err == nil && name != "" {
 			note = fmt.Sprintf("node %s can't be reached; it will stop %s when it is back", name, describe(live))
 		}
 		return taken, note, err
 	}
-	unknown, err := s.orderStop(ctx, l, m, live, stopOrder{finishWithin: finishWithin})
+	unknown, err := sp.orders.orderStop(ctx, m, live, stopOrder{finishWithin: finishWithin})
 	if err != nil {
-		if l.ctx.Err() != nil { // the leadership ended during the call
-			err = s.notLeading()
+		if sp.ctx.Err() != nil { // the leadership ended during the call
+			err = sp.notLeading()
 		}
 		e := rpc.FromError(err)
 		return nil, "", rpc.Errorf(e.Code, "could not stop %s on node %s: %s", describe(live), name, e.Message)
 	}
 	for _, i := range live {
-		_, later := l.term.OrderedLater(i) // it may still start elsewhere
+		_, later := sp.plans.OrderedLater(i) // it may still start elsewhere
 		// The node may have only an older record, of a run that ended before the node was lost.
-		older := fact.Live(s.ledger.Get(i.GetInstanceId()).GetStatus())
+		older := fact.Live(sp.ledger.Get(i.GetInstanceId()).GetStatus())
 		if (later || older) && !slices.Contains(unknown, i) {
 			unknown = append(unknown, i)
 		}
 	}
 	// The agent rejects later start orders for instances that it doesn't know. The stop still needs
 	// a record.
-	ended, failed := s.takeStopped(ctx, l, unknown)
+	ended, failed := sp.takeStopped(ctx, unknown)
 	for _, i := range live {
 		if slices.Contains(unknown, i) {
 			continue
 		}
-		if now := s.ledger.Get(i.GetInstanceId()); now != nil {
+		if now := sp.ledger.Get(i.GetInstanceId()); now != nil {
 			i = now
 		}
 		ended = append(ended, i)
@@ -192,24 +204,24 @@ func (s *Server) stopOnNode(ctx context.Context, l *lead, nodeID string, live []
 // records them as stopped in the next generation, and reports that to the voters like any other
 // change. If an older generation still runs somewhere, it is a duplicate, and is stopped when its
 // node reports it.
-func (s *Server) takeStopped(ctx context.Context, l *lead, live []*pb.Instance) ([]*pb.Instance, *rpc.Error) {
+func (sp *stopper) takeStopped(ctx context.Context, live []*pb.Instance) ([]*pb.Instance, *rpc.Error) {
 	taken := make([]*pb.Instance, 0, len(live))
 	for _, i := range live {
 		// This also applies to orphans: an earlier leader's order to start that generation may
 		// still arrive.
-		later, _ := l.term.OrderedLater(i)
+		later, _ := sp.plans.OrderedLater(i)
 		order := &pb.StartOrder{InstanceId: i.GetInstanceId(), Generation: max(i.GetGeneration(), later) + 1,
-			MovedFrom: s.usages.join(i), Stopped: true}
-		out := s.orderStart(ctx, l, s.cfg.NodeID, i.GetSpec(), []*pb.StartOrder{order}, nil)
+			MovedFrom: sp.usages.join(i), Stopped: true}
+		out := sp.orders.orderStart(ctx, sp.cfg.NodeID, i.GetSpec(), []*pb.StartOrder{order}, nil)
 		rec := out.instances[i.GetInstanceId()]
 		if rec == nil {
 			e := out.failure(i.GetInstanceId())
-			if l.ctx.Err() != nil {
-				e = rpc.FromError(s.notLeading())
+			if sp.ctx.Err() != nil {
+				e = rpc.FromError(sp.notLeading())
 			}
 			return taken, rpc.Errorf(e.Code, "could not stop %s: %s", describe([]*pb.Instance{i}), e.Message)
 		}
-		s.ledger.NodeAnswered(out.at, rec)
+		sp.ledger.NodeAnswered(out.at, rec)
 		taken = append(taken, rec)
 	}
 	return taken, nil
@@ -224,9 +236,9 @@ type stopOrder struct {
 // orderStop tells an agent to stop instances, and updates the ledger with its records. If moved is
 // set, the agent deletes the records instead. If the agent doesn't know an instance, it rejects
 // later orders to start it; without moved, these instances are returned.
-func (s *Server) orderStop(ctx context.Context, l *lead, m cluster.Member, instances []*pb.Instance,
+func (od *orders) orderStop(ctx context.Context, m cluster.Member, instances []*pb.Instance,
 	how stopOrder) (unknown []*pb.Instance, err error) {
-	agent, err := s.agent(m)
+	agent, err := od.agent(m)
 	if err != nil {
 		return nil, err
 	}
@@ -240,7 +252,7 @@ func (s *Server) orderStop(ctx context.Context, l *lead, m cluster.Member, insta
 			order.InstanceIds = append(order.InstanceIds, i.GetInstanceId())
 			order.Generations = append(order.Generations, i.GetGeneration())
 		}
-		resp, err := witnessed(ctx, s, l, m.NodeID,
+		resp, err := witnessed(ctx, od.term, m.NodeID,
 			func(ctx context.Context, fence *pb.Fence) (*pb.NodeAgentServiceStopInstanceResponse, error) {
 				order.Fence = fence
 				return agent.StopInstance(ctx, order)
@@ -253,7 +265,7 @@ func (s *Server) orderStop(ctx context.Context, l *lead, m cluster.Member, insta
 		}
 		for _, i := range resp.GetInstances() {
 			known[i.GetInstanceId()] = struct{}{}
-			s.ledger.Heard(i)
+			od.ledger.Heard(i)
 		}
 		for _, i := range part {
 			if _, ok := known[i.GetInstanceId()]; !ok {
@@ -267,17 +279,17 @@ func (s *Server) orderStop(ctx context.Context, l *lead, m cluster.Member, insta
 // orderHold tells an agent to stop running an instance that must not run twice and is about to
 // start elsewhere. The agent keeps it on hold, and resumes it if this leader says that the other
 // start failed.
-func (s *Server) orderHold(ctx context.Context, l *lead, i *pb.Instance) error {
-	m, ok := s.member(i.GetNodeId())
+func (od *orders) orderHold(ctx context.Context, i *pb.Instance) error {
+	m, ok := od.member(i.GetNodeId())
 	if !ok || !reachable(m) {
 		return rpc.Errorf(rpc.CommunicationFailure, "node %s can't be reached", i.GetNodeName())
 	}
-	agent, err := s.agent(m)
+	agent, err := od.agent(m)
 	if err != nil {
 		return err
 	}
 	_, err = agent.StopInstance(ctx, &pb.NodeAgentServiceStopInstanceRequest{
-		Fence: s.fenceFor(l, m.NodeID), InstanceIds: []string{i.GetInstanceId()}, Hold: true,
+		Fence: od.fenceFor(m.NodeID), InstanceIds: []string{i.GetInstanceId()}, Hold: true,
 	})
 	return err
 }

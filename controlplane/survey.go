@@ -35,7 +35,7 @@ func (s *Server) survey(ctx context.Context, silent map[string]*pb.SilentNode) *
 				s.cfg.Log.DebugContext(ctx, "an agent did not list its instances; answering without them", "peer", m.Name, "err", err)
 				mu.Lock()
 				defer mu.Unlock()
-				silent[m.NodeID] = s.silence(m)
+				silent[m.NodeID] = s.vacancy.silence(m)
 				return nil
 			}
 			seen.Heard(all...)

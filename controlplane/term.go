@@ -18,10 +18,10 @@ import (
 // Raft's own check (VerifyLeader) does not prove that. It also counts a heartbeat that was answered
 // before the call and read only now, which may be long ago if the process was frozen. It is the
 // fallback during an upgrade, when too few voters support CheckTerm.
-func (s *Server) inItsTerm(ctx context.Context, l *lead) bool {
+func (t *term) inItsTerm(ctx context.Context) bool {
 	asking, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	voters := s.cluster.Voters()
+	voters := t.cluster.Voters()
 	var (
 		g            errgroup.Group
 		mu           sync.Mutex // guards votes and older
@@ -29,16 +29,16 @@ func (s *Server) inItsTerm(ctx context.Context, l *lead) bool {
 	)
 	for _, id := range voters {
 		g.Go(func() error {
-			term, err := s.termOf(asking, id)
+			term, err := t.termOf(asking, id)
 			if err != nil && asking.Err() == nil {
-				s.cfg.Log.DebugContext(ctx, "a voter did not report its term", "peer_id", id, "err", err)
+				t.cfg.Log.DebugContext(ctx, "a voter did not report its term", "peer_id", id, "err", err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
 			case status.Code(err) == codes.Unimplemented: // its version does not have this call
 				older++
-			case err == nil && term == l.fence.GetTerm():
+			case err == nil && term == t.fence.GetTerm():
 				votes++
 			}
 			if 2*votes > len(voters) {
@@ -51,19 +51,19 @@ func (s *Server) inItsTerm(ctx context.Context, l *lead) bool {
 	if 2*votes > len(voters) {
 		return true
 	}
-	return 2*(votes+older) > len(voters) && s.cluster.VerifyLeader(ctx) == nil
+	return 2*(votes+older) > len(voters) && t.cluster.VerifyLeader(ctx) == nil
 }
 
 // termOf asks a voter for its term.
-func (s *Server) termOf(ctx context.Context, voterID string) (uint64, error) {
-	if voterID == s.cfg.NodeID {
-		return s.cluster.Term(), nil
+func (t *term) termOf(ctx context.Context, voterID string) (uint64, error) {
+	if voterID == t.cfg.NodeID {
+		return t.cluster.Term(), nil
 	}
-	m, ok := s.member(voterID)
-	if !ok || !reachable(m) && s.replaced(m) {
-		return 0, rpc.Errorf(rpc.NodeNotFound, "node %s does not know node %q", s.cfg.NodeName, voterID)
+	m, ok := t.member(voterID)
+	if !ok || !reachable(m) && t.replaced(m) {
+		return 0, rpc.Errorf(rpc.NodeNotFound, "node %s does not know node %q", t.cfg.NodeName, voterID)
 	}
-	conn, err := s.peers.Conn(m.NodeID, m.RPCAddr)
+	conn, err := t.peers.Conn(m.NodeID, m.RPCAddr)
 	if err != nil {
 		return 0, err
 	}

@@ -19,47 +19,47 @@ const (
 // giveUpUnanswered ends first starts that no agent answered and that the caller no longer retries,
 // while this node leads. It tells the agent first, so that an order that is still on its way starts
 // nothing.
-func (s *Server) giveUpUnanswered(l *lead) {
+func (st *starter) giveUpUnanswered() {
 	for {
 		var due <-chan time.Time
-		if _, oldest := l.term.UnansweredSince(time.Time{}); !oldest.IsZero() {
+		if _, oldest := st.plans.UnansweredSince(time.Time{}); !oldest.IsZero() {
 			due = time.After(time.Until(oldest.Add(unansweredFor)))
 		}
 		select {
 		case <-due:
-			ids, _ := l.term.UnansweredSince(time.Now().Add(-unansweredFor))
+			ids, _ := st.plans.UnansweredSince(time.Now().Add(-unansweredFor))
 			for _, id := range ids {
-				s.giveUp(l, id)
+				st.giveUp(id)
 			}
-		case <-l.term.MoreUnanswered():
-		case <-l.ctx.Done():
+		case <-st.plans.MoreUnanswered():
+		case <-st.ctx.Done():
 			return
 		}
 	}
 }
 
 // giveUp ends one such start, unless the agent has answered since.
-func (s *Server) giveUp(l *lead, id string) {
-	call := l.term.GiveUp(id)
+func (st *starter) giveUp(id string) {
+	call := st.plans.GiveUp(id)
 	if call == nil {
 		return
 	}
 	i := call.Reserved()
-	ctx, cancel := context.WithTimeout(l.ctx, giveUpTimeout)
+	ctx, cancel := context.WithTimeout(st.ctx, giveUpTimeout)
 	defer cancel()
 	var err error = rpc.Errorf(rpc.CommunicationFailure, "node %s can't be reached", i.GetNodeName())
-	if m, ok := s.member(i.GetNodeId()); ok && reachable(m) {
-		_, err = s.orderStop(ctx, l, m, []*pb.Instance{i}, stopOrder{moved: true})
+	if m, ok := st.member(i.GetNodeId()); ok && reachable(m) {
+		_, err = st.orders.orderStop(ctx, m, []*pb.Instance{i}, stopOrder{moved: true})
 	}
 	failure := &pb.StartFailure{InstanceId: id, ErrorCode: string(rpc.CommunicationFailure),
 		Message: "the node did not answer the first start, which has just been given up; try again"}
 	if err != nil {
-		s.cfg.Log.Warn("could not give up a start that the node did not answer; retrying", "instance_id", id,
+		st.cfg.Log.Warn("could not give up a start that the node did not answer; retrying", "instance_id", id,
 			"peer", i.GetNodeName(), "err", err)
-		l.term.Unanswered(call, failure, time.Now())
+		st.plans.Unanswered(call, failure, time.Now())
 		return
 	}
-	s.cfg.Log.Info("gave up a start that the node did not answer", "instance_id", id,
+	st.cfg.Log.Info("gave up a start that the node did not answer", "instance_id", id,
 		"name", i.GetSpec().GetName(), "peer", i.GetNodeName())
-	l.term.GivenUp(call, failure)
+	st.plans.GivenUp(call, failure)
 }

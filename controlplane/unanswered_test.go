@@ -122,7 +122,7 @@ func leadLateAgent(t *testing.T) (*Server, *lateNetwork, *moduleAgent) {
 	})
 	eventually(t, "the leader to know the agent's instances", func() bool {
 		l, err := s.leading()
-		return err == nil && !l.recovering()
+		return err == nil && !l.recovery.recovering()
 	})
 	return s, network, a
 }
@@ -148,7 +148,7 @@ func startUnanswered(t *testing.T, s *Server, network *lateNetwork, module strin
 		if err != nil {
 			return false
 		}
-		_, noted := l.term.UnansweredSince(time.Time{})
+		_, noted := l.plans.UnansweredSince(time.Time{})
 		return !noted.IsZero()
 	})
 	return req
@@ -167,7 +167,7 @@ func TestUnansweredStartIsGivenUpAndItsOrderRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.giveUp(l, id)
+	l.starter.giveUp(id)
 	if i := s.ledger.Get(id); i != nil {
 		t.Fatalf("it is still listed: %v", i)
 	}
@@ -199,7 +199,7 @@ func TestStartIsNotGivenUpAfterARetry(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := req.GetInstanceIds()[0]
-	s.giveUp(l, id)
+	l.starter.giveUp(id)
 	if i := s.ledger.Get(id); i.GetStatus() != running || i.GetGeneration() != 1 {
 		t.Fatalf("it was acknowledged, but is now %v", i)
 	}

@@ -26,10 +26,20 @@ const (
 	requestsWithin = 30 * time.Second
 )
 
+// replacer stops the instances that others have replaced.
+type replacer struct {
+	*term
+
+	orders   *orders
+	recovery *recovery
+	router   *router
+	stopper  *stopper
+}
+
 // finishUpdates stops the instances that others have replaced, and those that failed to replace
 // others, in the background.
-func (s *Server) finishUpdates(l *lead, work *sync.WaitGroup) {
-	replaced, stops := l.term.DecideUpdates(s.anyUnseen(l), time.Now())
+func (rp *replacer) finishUpdates(work *sync.WaitGroup) {
+	replaced, stops := rp.plans.DecideUpdates(rp.recovery.anyUnseen(), time.Now())
 	// Commands that wait for their restart are stopped before that: they must not run in both
 	// versions. The same goes for schedules, whose new version proves nothing by waiting.
 	rests := func(r ledger.Replacement) bool {
@@ -38,13 +48,13 @@ func (s *Server) finishUpdates(l *lead, work *sync.WaitGroup) {
 	}
 	others := slices.DeleteFunc(slices.Clone(replaced), rests)
 	resting := slices.DeleteFunc(replaced, func(r ledger.Replacement) bool { return !rests(r) })
-	s.beginFinish(l, work, resting, nil, 0)
-	s.beginFinish(l, work, others, stops, ledger.ProvenAfter)
+	rp.beginFinish(work, resting, nil, 0)
+	rp.beginFinish(work, others, stops, ledger.ProvenAfter)
 }
 
 // beginFinish finishes replacements in the background. Those of commands must have run for as long
 // as proven.
-func (s *Server) beginFinish(l *lead, work *sync.WaitGroup, replaced []ledger.Replacement, stops []*pb.Instance,
+func (rp *replacer) beginFinish(work *sync.WaitGroup, replaced []ledger.Replacement, stops []*pb.Instance,
 	proven time.Duration) {
 	for _, r := range replaced {
 		stops = append(stops, r.Old)
@@ -53,79 +63,79 @@ func (s *Server) beginFinish(l *lead, work *sync.WaitGroup, replaced []ledger.Re
 		return
 	}
 	work.Go(func() {
-		err := s.finishUpdate(l, replaced, stops, proven)
-		if err != nil && l.ctx.Err() == nil {
-			s.cfg.Log.Warn("could not finish an update; retrying", "instances", len(stops), "err", err)
-			pause(l.ctx, routeAgain)
+		err := rp.finishUpdate(replaced, stops, proven)
+		if err != nil && rp.ctx.Err() == nil {
+			rp.cfg.Log.Warn("could not finish an update; retrying", "instances", len(stops), "err", err)
+			pause(rp.ctx, routeAgain)
 		}
-		l.term.StopsEnded(stops)
+		rp.plans.StopsEnded(stops)
 		if err != nil {
-			l.routing.again()
+			rp.router.again()
 		}
 	})
 }
 
 // anyUnseen reports whether a node may have instances that this leader has never heard of. Nodes
 // that were declared lost drop theirs when they return.
-func (s *Server) anyUnseen(l *lead) bool {
-	return slices.ContainsFunc(s.fsm.Nodes(), func(n *pb.Node) bool { return s.isUnseen(l, n) })
+func (r *recovery) anyUnseen() bool {
+	return slices.ContainsFunc(r.fsm.Nodes(), func(n *pb.Node) bool { return r.isUnseen(n) })
 }
 
-func (s *Server) isUnseen(l *lead, n *pb.Node) bool {
-	return !gone(n) && !l.hasAnswered(n.GetNodeId()) && s.ledger.Position(n.GetNodeId()) == ledger.Position{}
+func (r *recovery) isUnseen(n *pb.Node) bool {
+	return !gone(n) && !r.hasAnswered(n.GetNodeId()) && r.ledger.Position(n.GetNodeId()) == ledger.Position{}
 }
 
 // stopReplaced stops what some instances replace, before they are stopped themselves. Otherwise,
 // the old instances would take over again.
-func (s *Server) stopReplaced(ctx context.Context, l *lead, wanted []*pb.Instance) error {
+func (sp *stopper) stopReplaced(ctx context.Context, wanted []*pb.Instance) error {
 	var old []*pb.Instance
 	// A copy of a silent node may be outdated, too, if the voter with a newer one has restarted.
-	unseen := slices.ContainsFunc(s.fsm.Nodes(), func(n *pb.Node) bool { return !gone(n) && !l.hasAnswered(n.GetNodeId()) })
+	unseen := slices.ContainsFunc(sp.fsm.Nodes(), func(n *pb.Node) bool { return !gone(n) && !sp.recovery.hasAnswered(n.GetNodeId()) })
 	for _, i := range wanted {
-		now := s.ledger.Shown(i.GetInstanceId())
+		now := sp.ledger.Shown(i.GetInstanceId())
 		if fact.Live(now.GetStatus()) && now.GetStartedAt() != nil && !ledger.FailsAtOnce(now) { // otherwise, the old ones go on
-			old = append(old, s.ledger.ReplacedBy(now, unseen, time.Now())...)
+			old = append(old, sp.ledger.ReplacedBy(now, unseen, time.Now())...)
 		}
 	}
-	l.term.StopsBegan(old)
-	defer l.term.StopsEnded(old)
+	sp.plans.StopsBegan(old)
+	defer sp.plans.StopsEnded(old)
 	for _, i := range old {
-		if err := s.waitStarted(ctx, l, i.GetInstanceId()); err != nil {
+		if err := sp.waitStarted(ctx, i.GetInstanceId()); err != nil {
 			return err
 		}
 	}
-	return s.stopNow(ctx, l, old, 0)
+	return sp.stopNow(ctx, old, 0)
 }
 
 // stopNow stops instances on the nodes where they are now.
-func (s *Server) stopNow(ctx context.Context, l *lead, stops []*pb.Instance, finishWithin time.Duration) error {
+func (sp *stopper) stopNow(ctx context.Context, stops []*pb.Instance, finishWithin time.Duration) error {
 	byNode := map[string][]*pb.Instance{}
 	for _, i := range stops {
-		if now := cmp.Or(s.ledger.Get(i.GetInstanceId()), i); fact.Live(now.GetStatus()) {
+		if now := cmp.Or(sp.ledger.Get(i.GetInstanceId()), i); fact.Live(now.GetStatus()) {
 			byNode[now.GetNodeId()] = append(byNode[now.GetNodeId()], now)
 		}
 	}
-	_, _, err := s.stopOnNodes(ctx, l, byNode, finishWithin)
+	_, _, err := sp.stopOnNodes(ctx, byNode, finishWithin)
 	return err
 }
 
 // finishUpdate stops instances. Those that were replaced keep running until no node sends them
 // requests, and only stop if the new ones still run.
-func (s *Server) finishUpdate(l *lead, replaced []ledger.Replacement, stops []*pb.Instance, proven time.Duration) error {
+func (rp *replacer) finishUpdate(replaced []ledger.Replacement, stops []*pb.Instance, proven time.Duration) error {
 	if slices.ContainsFunc(replaced, func(r ledger.Replacement) bool { return !fact.ServesHTTP(r.Next.GetSpec()) }) {
-		pause(l.ctx, proven)
+		pause(rp.ctx, proven)
 	}
-	for until := time.Now().Add(routedWithin); s.sendRoutes(l.ctx, l) > 0 && l.ctx.Err() == nil && time.Now().Before(until); {
-		pause(l.ctx, routeAgain)
+	for until := time.Now().Add(routedWithin); rp.router.sendRoutes(rp.ctx) > 0 && rp.ctx.Err() == nil && time.Now().Before(until); {
+		pause(rp.ctx, routeAgain)
 	}
 	var unsure error
 	keep := map[string]bool{}
 	for _, r := range replaced {
-		if err := s.confirmRunning(l, r.Next); err != nil {
+		if err := rp.confirmRunning(r.Next); err != nil {
 			unsure, keep[r.Old.GetInstanceId()] = err, true
 		}
 	}
-	err := s.stopNow(l.ctx, l, slices.DeleteFunc(slices.Clone(stops), func(i *pb.Instance) bool {
+	err := rp.stopper.stopNow(rp.ctx, slices.DeleteFunc(slices.Clone(stops), func(i *pb.Instance) bool {
 		return keep[i.GetInstanceId()]
 	}), requestsWithin)
 	return cmp.Or(err, unsure)
@@ -133,13 +143,13 @@ func (s *Server) finishUpdate(l *lead, replaced []ledger.Replacement, stops []*p
 
 // confirmRunning returns an error unless the instance's node answers that it still has the
 // instance, and it runs.
-func (s *Server) confirmRunning(l *lead, i *pb.Instance) error {
-	now := s.ledger.Get(i.GetInstanceId())
-	m, known := s.member(now.GetNodeId())
+func (rp *replacer) confirmRunning(i *pb.Instance) error {
+	now := rp.ledger.Get(i.GetInstanceId())
+	m, known := rp.member(now.GetNodeId())
 	if now.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING || !known || !reachable(m) {
 		return rpc.Errorf(rpc.CommunicationFailure, "%s no longer runs", describe([]*pb.Instance{i}))
 	}
-	sure, err := s.vouchedFor(l.ctx, l, m, []*pb.Instance{now})
+	sure, err := rp.orders.vouchedFor(rp.ctx, m, []*pb.Instance{now})
 	if err == nil && len(sure) == 0 {
 		return rpc.Errorf(rpc.CommunicationFailure, "%s was just given up on node %s", describe([]*pb.Instance{i}), m.Name)
 	}

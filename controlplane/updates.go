@@ -46,17 +46,17 @@ func (s *Server) UpdateInstances(ctx context.Context, req *pb.UpdateInstancesReq
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := whileLeading(ctx, l)
+	ctx, cancel := l.whileLeading(ctx)
 	defer cancel()
-	if err := l.waitRecovered(ctx); err != nil {
+	if err := l.recovery.waitRecovered(ctx); err != nil {
 		return nil, err
 	}
-	u, err := s.beginUpdate(ctx, l, req.GetUpdate())
+	u, err := l.updater.beginUpdate(ctx, req.GetUpdate())
 	if err != nil {
 		return nil, err
 	}
 	if u != nil {
-		if u, err = s.awaitUpdate(ctx, l, u); err != nil {
+		if u, err = l.updater.awaitUpdate(ctx, u); err != nil {
 			return nil, err
 		}
 	}
@@ -69,16 +69,27 @@ func (s *Server) UpdateInstances(ctx context.Context, req *pb.UpdateInstancesReq
 			break
 		}
 		if pause(ctx, look); ctx.Err() != nil {
-			return nil, s.stillUpdating(l, name)
+			return nil, l.stillUpdating(name)
 		}
 	}
 	s.durable(resp.GetInstances())
-	return resp, s.leadsStill(ctx, l)
+	return resp, l.leadsStill(ctx)
+}
+
+// updater carries out the updates in the metadata.
+type updater struct {
+	*term
+
+	apps      *appIndex
+	providers *providerKeeper
+	recovery  *recovery
+	starter   *starter
+	stopper   *stopper
 }
 
 // beginUpdate stores an update, unless it is known already. It returns nil if there is nothing to
 // change.
-func (s *Server) beginUpdate(ctx context.Context, l *lead, asked *pb.Update) (*pb.Update, error) {
+func (up *updater) beginUpdate(ctx context.Context, asked *pb.Update) (*pb.Update, error) {
 	u := proto.CloneOf(asked)
 	fields := u.GetFields().GetPaths()
 	if err := rollout.CheckFields(fields); err != nil {
@@ -90,27 +101,27 @@ func (s *Server) beginUpdate(ctx context.Context, l *lead, asked *pb.Update) (*p
 	case u.GetRollback() && (len(fields) > 0 || u.GetCount() > 0):
 		return nil, rpc.Errorf(rpc.InvalidRequest, "a rollback can't change other settings")
 	case slices.Contains(fields, "grants"):
-		if err := s.readyGrants(ctx, l, u.GetSpec(), true); err != nil {
+		if err := up.providers.readyGrants(ctx, u.GetSpec(), true); err != nil {
 			return nil, err
 		}
 	}
 	select {
-	case s.updating <- struct{}{}:
-		defer func() { <-s.updating }()
+	case up.updating <- struct{}{}:
+		defer func() { <-up.updating }()
 	case <-ctx.Done():
-		return nil, s.stillUpdating(l, u.GetName())
+		return nil, up.stillUpdating(u.GetName())
 	}
-	switch known := s.fsm.Update(u.GetName()); {
+	switch known := up.fsm.Update(u.GetName()); {
 	case known.GetUpdateId() == u.GetUpdateId():
 		return known, nil
 	case known != nil && !updateEnded(known):
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%q has been updated by somebody else since %s; try again when that has finished",
 			u.GetName(), known.GetStartedAt().AsTime().Format(time.TimeOnly))
 	}
-	if r := s.apps().releasing(u.GetName()); r != nil {
+	if r := up.apps.releasing(u.GetName()); r != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%s; try again when that has finished", activity(r))
 	}
-	named := s.ledger.List(u.GetName(), "")
+	named := up.ledger.List(u.GetName(), "")
 	if newest, _ := rollout.Newest(named); len(newest) == 0 {
 		return nil, rpc.Errorf(rpc.InstanceNotFound, "no instance with the name %q runs; start one with `wasmatrix run --name %s`",
 			u.GetName(), u.GetName())
@@ -131,26 +142,26 @@ func (s *Server) beginUpdate(ctx context.Context, l *lead, asked *pb.Update) (*p
 		return nil, nil
 	}
 	u.StartedAt, u.State = timestamppb.Now(), pb.UpdateState_UPDATE_STATE_RUNNING
-	return u, s.storeUpdate(ctx, u)
+	return u, up.storeUpdate(ctx, u)
 }
 
 func updateEnded(u *pb.Update) bool {
 	return u.GetState() == pb.UpdateState_UPDATE_STATE_SUCCEEDED || u.GetState() == pb.UpdateState_UPDATE_STATE_FAILED
 }
 
-func (s *Server) storeUpdate(ctx context.Context, u *pb.Update) error {
+func (up *updater) storeUpdate(ctx context.Context, u *pb.Update) error {
 	cmd, err := raftfsm.PutUpdate(u)
 	if err != nil {
 		return err
 	}
-	return s.cluster.Apply(ctx, cmd)
+	return up.cluster.Apply(ctx, cmd)
 }
 
 // awaitUpdate waits until an update has ended.
-func (s *Server) awaitUpdate(ctx context.Context, l *lead, u *pb.Update) (*pb.Update, error) {
+func (up *updater) awaitUpdate(ctx context.Context, u *pb.Update) (*pb.Update, error) {
 	for {
-		changed := s.fsm.Changed()
-		now := s.fsm.Update(u.GetName())
+		changed := up.fsm.Changed()
+		now := up.fsm.Update(u.GetName())
 		if now.GetUpdateId() != u.GetUpdateId() {
 			return nil, rpc.Errorf(rpc.InvalidRequest, "%q was updated again by somebody else; see `wasmatrix ps --name %s`",
 				u.GetName(), u.GetName())
@@ -161,43 +172,43 @@ func (s *Server) awaitUpdate(ctx context.Context, l *lead, u *pb.Update) (*pb.Up
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, s.stillUpdating(l, u.GetName())
+			return nil, up.stillUpdating(u.GetName())
 		}
 	}
 }
 
 // stillUpdating returns the error for a caller who stops waiting, or whose leader was replaced.
-func (s *Server) stillUpdating(l *lead, name string) error {
-	if l.ctx.Err() != nil {
-		return s.notLeading() // with the same id, the next leader finds the update
+func (t *term) stillUpdating(name string) error {
+	if t.ctx.Err() != nil {
+		return t.notLeading() // with the same id, the next leader finds the update
 	}
 	return rpc.Errorf(rpc.Timeout, "%q is still being updated; the cluster goes on with that", name)
 }
 
 // carryOutUpdates carries out the updates in the metadata while this node leads.
-func (s *Server) carryOutUpdates(l *lead) {
-	if l.waitRecovered(l.ctx) != nil { // before that, instances may be missing
+func (up *updater) carryOutUpdates() {
+	if up.recovery.waitRecovered(up.ctx) != nil { // before that, instances may be missing
 		return
 	}
 	var work sync.WaitGroup
 	defer work.Wait()
 	begun := map[string]bool{} // ids of updates
 	for {
-		changed := s.fsm.Changed()
-		for _, u := range s.fsm.Updates() {
+		changed := up.fsm.Changed()
+		for _, u := range up.fsm.Updates() {
 			switch {
 			case updateEnded(u):
 				if time.Since(u.GetEndedAt().AsTime()) > keepUpdates {
-					_ = s.cluster.Apply(l.ctx, raftfsm.DropUpdate(u.GetName())) // tried again with the next change
+					_ = up.cluster.Apply(up.ctx, raftfsm.DropUpdate(u.GetName())) // tried again with the next change
 				}
 			case !begun[u.GetUpdateId()]:
 				begun[u.GetUpdateId()] = true
-				work.Go(func() { s.carryOutUpdate(l, u) })
+				work.Go(func() { up.carryOutUpdate(u) })
 			}
 		}
 		select {
 		case <-changed:
-		case <-l.ctx.Done():
+		case <-up.ctx.Done():
 			return
 		}
 	}
@@ -205,60 +216,60 @@ func (s *Server) carryOutUpdates(l *lead) {
 
 // carryOutUpdate finishes an update, or undoes it if a new instance fails. If the leadership ends
 // before that, the next leader continues.
-func (s *Server) carryOutUpdate(l *lead, u *pb.Update) {
-	log := s.cfg.Log.With("name", u.GetName(), "update_id", u.GetUpdateId())
+func (up *updater) carryOutUpdate(u *pb.Update) {
+	log := up.cfg.Log.With("name", u.GetName(), "update_id", u.GetUpdateId())
 	log.Info("updating instances")
 	if u.GetState() == pb.UpdateState_UPDATE_STATE_RUNNING {
-		failure := s.replaceAll(l, u)
-		if l.ctx.Err() != nil {
+		failure := up.replaceAll(u)
+		if up.ctx.Err() != nil {
 			return
 		}
 		if failure == nil {
 			u.State = pb.UpdateState_UPDATE_STATE_SUCCEEDED
-			s.endUpdate(l, u)
+			up.endUpdate(u)
 			log.Info("updated instances")
 			return
 		}
 		u.State = pb.UpdateState_UPDATE_STATE_UNDOING
 		u.ErrorCode, u.Error, u.FailedInstanceId = failure.GetErrorCode(), failure.GetMessage(), failure.GetInstanceId()
 		log.Warn("an update failed; undoing it", "instance_id", u.GetFailedInstanceId(), "err", u.GetError())
-		s.keepStoring(l, u)
+		up.keepStoring(u)
 	}
-	if left := s.undo(l, u); left > 0 {
+	if left := up.undo(u); left > 0 {
 		u.Error += fmt.Sprintf("; %d instances could not return to what ran before, and keep running as they are", left)
 	}
-	if l.ctx.Err() != nil {
+	if up.ctx.Err() != nil {
 		return
 	}
 	u.State = pb.UpdateState_UPDATE_STATE_FAILED
-	s.endUpdate(l, u)
+	up.endUpdate(u)
 }
 
 // endUpdate stores the result of an update, without the settings, which may contain secrets.
-func (s *Server) endUpdate(l *lead, u *pb.Update) {
+func (up *updater) endUpdate(u *pb.Update) {
 	u.EndedAt, u.Spec = timestamppb.Now(), nil
-	s.keepStoring(l, u)
+	up.keepStoring(u)
 }
 
 // keepStoring stores an update, and tries again until that works or the leadership ends.
-func (s *Server) keepStoring(l *lead, u *pb.Update) {
-	for l.ctx.Err() == nil {
-		err := s.storeUpdate(l.ctx, u)
+func (up *updater) keepStoring(u *pb.Update) {
+	for up.ctx.Err() == nil {
+		err := up.storeUpdate(up.ctx, u)
 		if err == nil {
 			return
 		}
-		s.cfg.Log.Warn("could not store the state of an update; retrying", "name", u.GetName(), "err", err)
-		pause(l.ctx, time.Second)
+		up.cfg.Log.Warn("could not store the state of an update; retrying", "name", u.GetName(), "err", err)
+		pause(up.ctx, time.Second)
 	}
 }
 
 // replaceAll replaces the instances of an update. It returns a failure if a new one doesn't start,
 // or ends too early. All new instances start at the same time. If the cluster lacks capacity for
 // that, the rest starts when the first old ones have ended.
-func (s *Server) replaceAll(l *lead, u *pb.Update) *pb.StartFailure {
+func (up *updater) replaceAll(u *pb.Update) *pb.StartFailure {
 	progress, before, answered := time.Now(), 0, false
-	for look := firstLook; s.mayDecide(l); look = min(look+firstLook, updateLook) {
-		named := s.ledger.List(u.GetName(), "")
+	for look := firstLook; up.recovery.mayDecide(); look = min(look+firstLook, updateLook) {
+		named := up.ledger.List(u.GetName(), "")
 		plan := rollout.Next(u, named)
 		if i := plan.Failed; i != nil {
 			return &pb.StartFailure{InstanceId: i.GetInstanceId(), ErrorCode: string(rpc.InvalidRequest),
@@ -266,18 +277,18 @@ func (s *Server) replaceAll(l *lead, u *pb.Update) *pb.StartFailure {
 		}
 		unproven, finishing := rollout.Unproven(u, named)
 		if len(plan.Starts) == 0 && unproven == 0 {
-			return s.stopSurplus(l, plan.Surplus)
+			return up.stopSurplus(plan.Surplus)
 		}
 		if left := 2*len(plan.Starts) + unproven; left != before {
 			progress, before, look = time.Now(), left, firstLook
 		}
 		if len(plan.Starts) > 0 && unproven == 0 { // nothing has been replaced yet
-			answered = s.canAnswer(l, named)
+			answered = up.canAnswer(named)
 		}
 		for _, start := range plan.Starts {
 			start.Spec.TryFirst = answered && fact.ServesHTTP(start.Spec) && len(start.Spec.GetReplaces()) > 0
 		}
-		failure, failed := s.startAll(l.ctx, plan.Starts, u.GetModuleNodeIds())
+		failure, failed := up.startAll(up.ctx, plan.Starts, u.GetModuleNodeIds())
 		someWillEnd := failed < len(plan.Starts) || unproven+finishing > 0
 		full := failure.GetErrorCode() == string(rpc.ResourceExhausted) && someWillEnd
 		switch {
@@ -289,26 +300,26 @@ func (s *Server) replaceAll(l *lead, u *pb.Update) *pb.StartFailure {
 			return &pb.StartFailure{ErrorCode: string(rpc.Timeout),
 				Message: fmt.Sprintf("%d new instances did not run within %s", unproven, updatePatience)}
 		}
-		pause(l.ctx, look)
+		pause(up.ctx, look)
 	}
 	return nil
 }
 
 // canAnswer reports whether an instance can answer a GET request for its route. If the old version
 // can't, the new one needn't, either: it may only expect other requests.
-func (s *Server) canAnswer(l *lead, named []*pb.Instance) bool {
+func (up *updater) canAnswer(named []*pb.Instance) bool {
 	n := slices.IndexFunc(named, func(i *pb.Instance) bool {
 		return fact.ServesHTTP(i.GetSpec()) && i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_RUNNING
 	})
 	if n < 0 {
 		return false
 	}
-	m, _ := s.member(named[n].GetNodeId())
-	agent, err := s.agent(m)
+	m, _ := up.member(named[n].GetNodeId())
+	agent, err := up.agent(m)
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(up.ctx, callTimeout)
 	defer cancel()
 	resp, err := agent.TryInstance(ctx, &pb.TryInstanceRequest{InstanceId: named[n].GetInstanceId()})
 	return err == nil && resp.GetAnswers() // otherwise its version may be too old
@@ -318,40 +329,40 @@ func (s *Server) canAnswer(l *lead, named []*pb.Instance) bool {
 // it leads. It returns false if the leadership ends. A leader that was cut off for some time learns
 // of new updates first, and of its successor later. With its outdated records, it would start other
 // instances than the successor.
-func (s *Server) mayDecide(l *lead) bool {
-	for l.ctx.Err() == nil {
-		if s.knowsEnough(l) && s.leadsStill(l.ctx, l) == nil {
+func (r *recovery) mayDecide() bool {
+	for r.ctx.Err() == nil {
+		if r.knowsEnough() && r.leadsStill(r.ctx) == nil {
 			return true
 		}
-		pause(l.ctx, firstLook)
+		pause(r.ctx, firstLook)
 	}
 	return false
 }
 
 // knowsEnough reports whether this leader knows all instances, or has waited long enough for that.
-func (s *Server) knowsEnough(l *lead) bool {
-	return time.Since(l.began) > unseenWithin || s.knowsAll(l) && s.hasMostCopies(l) &&
-		!slices.ContainsFunc(s.fsm.Nodes(), func(n *pb.Node) bool { return s.isUnseen(l, n) && !s.longAbsent(n) })
+func (r *recovery) knowsEnough() bool {
+	return time.Since(r.began) > unseenWithin || r.knowsAll() && r.hasMostCopies() &&
+		!slices.ContainsFunc(r.fsm.Nodes(), func(n *pb.Node) bool { return r.isUnseen(n) && !r.longAbsent(n) })
 }
 
 // longAbsent reports whether gossip has not seen a node for as long as a leader waits for one.
 // A voter may be absent for days, and must not delay updates after each election.
-func (s *Server) longAbsent(n *pb.Node) bool {
-	_, seen := s.member(n.GetNodeId())
-	return !seen && time.Since(s.started) > unseenWithin
+func (r *recovery) longAbsent(n *pb.Node) bool {
+	_, seen := r.member(n.GetNodeId())
+	return !seen && time.Since(r.started) > unseenWithin
 }
 
 // hasMostCopies reports whether a majority of the voters, including this one, has sent its copies
 // of silent nodes. At least one of them has each record that was acknowledged.
-func (s *Server) hasMostCopies(l *lead) bool {
+func (r *recovery) hasMostCopies() bool {
 	select {
-	case <-l.allCopied: // voters that joined later have nothing older
+	case <-r.allCopied: // voters that joined later have nothing older
 		return true
 	default:
 	}
-	voters, have := s.cluster.Voters(), 0
+	voters, have := r.cluster.Voters(), 0
 	for _, id := range voters {
-		if id == s.cfg.NodeID || l.hasCopiesOf(id) {
+		if id == r.cfg.NodeID || r.hasCopiesOf(id) {
 			have++
 		}
 	}
@@ -360,7 +371,7 @@ func (s *Server) hasMostCopies(l *lead) bool {
 
 // startAll starts instances, and waits for them. It returns the failure that says most, if any, and
 // how many instances failed. holders are nodes that are known to have their modules.
-func (s *Server) startAll(ctx context.Context, starts []rollout.Start, holders []string) (worst *pb.StartFailure, failed int) {
+func (up *updater) startAll(ctx context.Context, starts []rollout.Start, holders []string) (worst *pb.StartFailure, failed int) {
 	var (
 		g        errgroup.Group
 		mu       sync.Mutex // guards failures
@@ -369,7 +380,7 @@ func (s *Server) startAll(ctx context.Context, starts []rollout.Start, holders [
 	g.SetLimit(updateAtOnce)
 	for _, start := range starts {
 		g.Go(func() error {
-			if failure := s.startOne(ctx, start, holders); failure != nil {
+			if failure := up.startOne(ctx, start, holders); failure != nil {
 				mu.Lock()
 				defer mu.Unlock()
 				failures = append(failures, failure)
@@ -397,10 +408,10 @@ func helpful(f *pb.StartFailure) int {
 }
 
 // startOne starts an instance. It waits for as long as a node fetches and compiles its module.
-func (s *Server) startOne(ctx context.Context, start rollout.Start, holders []string) *pb.StartFailure {
+func (up *updater) startOne(ctx context.Context, start rollout.Start, holders []string) *pb.StartFailure {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, relocateTimeout)
-		resp, err := s.StartInstance(attempt,
+		resp, err := up.starter.start(attempt,
 			&pb.StartInstanceRequest{Spec: start.Spec, InstanceIds: []string{start.ID}, ModuleNodeIds: holders})
 		cancel()
 		switch {
@@ -410,8 +421,8 @@ func (s *Server) startOne(ctx context.Context, start rollout.Start, holders []st
 			return nil
 		}
 		e := rpc.FromError(err)
-		if i := s.ledger.Get(start.ID); e.Code == rpc.Timeout && i != nil && ctx.Err() == nil {
-			if _, preparation := s.now(ctx, i); preparation != nil {
+		if i := up.ledger.Get(start.ID); e.Code == rpc.Timeout && i != nil && ctx.Err() == nil {
+			if _, preparation := up.now(ctx, i); preparation != nil {
 				continue // the same id finds what this call has begun
 			}
 		}
@@ -420,7 +431,7 @@ func (s *Server) startOne(ctx context.Context, start rollout.Start, holders []st
 }
 
 // stopSurplus stops instances, because fewer are wanted.
-func (s *Server) stopSurplus(l *lead, surplus []*pb.Instance) *pb.StartFailure {
+func (up *updater) stopSurplus(surplus []*pb.Instance) *pb.StartFailure {
 	if len(surplus) == 0 {
 		return nil
 	}
@@ -428,7 +439,7 @@ func (s *Server) stopSurplus(l *lead, surplus []*pb.Instance) *pb.StartFailure {
 	for _, i := range surplus {
 		refs = append(refs, i.GetInstanceId())
 	}
-	if _, err := s.StopInstance(l.ctx, &pb.StopInstanceRequest{Refs: refs}); err != nil {
+	if _, err := up.stopper.stop(up.ctx, &pb.StopInstanceRequest{Refs: refs}); err != nil {
 		e := rpc.FromError(err)
 		return &pb.StartFailure{ErrorCode: string(e.Code), Message: e.Message}
 	}
@@ -437,38 +448,38 @@ func (s *Server) stopSurplus(l *lead, surplus []*pb.Instance) *pb.StartFailure {
 
 // undo returns to what ran before an update. It returns how many instances that was not possible
 // for.
-func (s *Server) undo(l *lead, u *pb.Update) (left int) {
-	for began := time.Now(); s.mayDecide(l); pause(l.ctx, updateLook) {
-		starts, stops := rollout.Undo(u, s.ledger.List(u.GetName(), ""))
+func (up *updater) undo(u *pb.Update) (left int) {
+	for began := time.Now(); up.recovery.mayDecide(); pause(up.ctx, updateLook) {
+		starts, stops := rollout.Undo(u, up.ledger.List(u.GetName(), ""))
 		if left = len(starts) + len(stops); left == 0 || time.Since(began) > updatePatience {
 			break
 		}
-		if failure, _ := s.startAll(l.ctx, starts, nil); failure != nil {
-			s.cfg.Log.Warn("could not start what ran before an update; retrying", "name", u.GetName(),
+		if failure, _ := up.startAll(up.ctx, starts, nil); failure != nil {
+			up.cfg.Log.Warn("could not start what ran before an update; retrying", "name", u.GetName(),
 				"instance_id", failure.GetInstanceId(), "err", failure.GetMessage())
 		}
-		s.withdraw(l, stops)
+		up.withdraw(stops)
 	}
 	return left
 }
 
 // withdraw stops new instances whose predecessors still run, and take over again. Those whose
 // predecessors are just being stopped wait for the next round.
-func (s *Server) withdraw(l *lead, stops []*pb.Instance) {
-	l.term.StopsBegan(stops)
-	defer l.term.StopsEnded(stops)
+func (up *updater) withdraw(stops []*pb.Instance) {
+	up.plans.StopsBegan(stops)
+	defer up.plans.StopsEnded(stops)
 	for _, i := range stops {
-		if s.waitStarted(l.ctx, l, i.GetInstanceId()) != nil { // the leadership has ended
+		if up.waitStarted(up.ctx, i.GetInstanceId()) != nil { // the leadership has ended
 			return
 		}
 	}
 	stops = slices.DeleteFunc(slices.Clone(stops), func(i *pb.Instance) bool {
-		return slices.ContainsFunc(i.GetSpec().GetReplaces(), l.term.Stopping)
+		return slices.ContainsFunc(i.GetSpec().GetReplaces(), up.plans.Stopping)
 	})
 	if len(stops) == 0 {
 		return
 	}
-	if err := s.stopNow(l.ctx, l, stops, requestsWithin); err != nil {
-		s.cfg.Log.Warn("could not stop the new instances of an update; retrying", "instances", len(stops), "err", err)
+	if err := up.stopper.stopNow(up.ctx, stops, requestsWithin); err != nil {
+		up.cfg.Log.Warn("could not stop the new instances of an update; retrying", "instances", len(stops), "err", err)
 	}
 }

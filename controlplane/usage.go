@@ -139,26 +139,26 @@ func (u *usages) keep(known func(id string) bool) {
 
 // now asks the agent of an instance that is running or starting for its current usage and
 // preparation. If the agent doesn't answer at once, it returns the usage that was reported last.
-func (s *Server) now(ctx context.Context, i *pb.Instance) (*pb.Instance, *pb.Preparation) {
-	i = s.usages.join(i)
+func (b *base) now(ctx context.Context, i *pb.Instance) (*pb.Instance, *pb.Preparation) {
+	i = b.usages.join(i)
 	asks := i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_RUNNING ||
 		i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_STARTING
-	if !asks || !s.reporters.reporting(i.GetNodeId()) {
+	if !asks || !b.reporters.reporting(i.GetNodeId()) {
 		return i, nil
 	}
-	m, ok := s.member(i.GetNodeId())
+	m, ok := b.member(i.GetNodeId())
 	if !ok || !reachable(m) {
 		return i, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askUsageTimeout)
 	defer cancel()
-	agent, err := s.agent(m)
+	agent, err := b.agent(m)
 	if err != nil {
 		return i, nil
 	}
 	resp, err := agent.QueryInstance(ctx, &pb.NodeAgentServiceQueryInstanceRequest{InstanceId: i.GetInstanceId()})
 	if err != nil {
-		s.cfg.Log.DebugContext(ctx, "agent didn't report an instance's usage in time; using its last report",
+		b.cfg.Log.DebugContext(ctx, "agent didn't report an instance's usage in time; using its last report",
 			"instance_id", i.GetInstanceId(), "peer", m.Name, "err", err)
 		return i, nil
 	}

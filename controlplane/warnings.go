@@ -25,8 +25,8 @@ func (s *Server) warnings(members []*pb.Member) (all []string) {
 	if s.cfg.Warnings != nil {
 		all = s.cfg.Warnings()
 	}
-	if without, _ := s.leaderless(); without >= electionMost {
-		reason, advice := s.whyLeaderless()
+	if without, _ := s.vacancy.leaderless(); without >= electionMost {
+		reason, advice := s.vacancy.whyLeaderless()
 		all = append(all, fmt.Sprintf("there is no leader, so nothing starts, stops or moves: %s; %s", reason, advice))
 	} else if stuck := s.stuck(members); len(stuck) > 0 {
 		all = append(all, fmt.Sprintf("%s can't be reached, but the instances there have not moved: `wasmatrix events` says why",
