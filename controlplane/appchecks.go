@@ -112,18 +112,3 @@ func vacate(nodes []candidate, i *pb.Instance) {
 		n.CPU -= min(n.CPU, uint64(i.GetSpec().GetCpuMillicores()))
 	}
 }
-
-// checkRoutes is like checkClaims, but lets a release pass a route from one component to another.
-// The old one serves it until it is stopped or replaced.
-func (x *appIndex) checkRoutes(routed []*pb.Instance, spec *pb.InstanceSpec) error {
-	err := checkClaims(routed, spec)
-	if err == nil {
-		return nil
-	}
-	goals := release.Goals(x.releasing(spec.GetName()))
-	return checkClaims(slices.DeleteFunc(slices.Clone(routed), func(i *pb.Instance) bool {
-		return slices.ContainsFunc(goals, func(g rollout.Goal) bool {
-			return g.ID == spec.GetUpdateId() && g.Name == i.GetSpec().GetName()
-		})
-	}), spec)
-}

@@ -5,13 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
-	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -30,23 +28,6 @@ type appService struct {
 	pb.UnimplementedAppServiceServer
 
 	server *Server
-}
-
-// appIndex answers questions about apps from the metadata.
-type appIndex struct {
-	*base
-}
-
-func (x *appIndex) history(app string) release.History { return x.fsm.Releases(app) }
-
-func (x *appIndex) records(name string) []*pb.Instance { return x.ledger.List(name, "") }
-
-// owner returns the app that has a component with this name of instances, or "".
-func (x *appIndex) owner(name string) string {
-	if app, component, ok := strings.Cut(name, "."); ok && x.history(app).Has(component) {
-		return app
-	}
-	return ""
 }
 
 // PlanRelease implements the RPC of that name.
@@ -168,16 +149,6 @@ func activity(r *pb.Release) string {
 	return fmt.Sprintf("%s is deploying release %d of %s", r.GetDeployedBy(), r.GetNumber(), r.GetApp())
 }
 
-// releasing returns the release in progress that changes the instances with a name, or nil.
-func (x *appIndex) releasing(name string) *pb.Release {
-	app, component, _ := strings.Cut(name, ".")
-	r := x.history(app).Active()
-	if slices.ContainsFunc(r.GetChanges(), func(c *pb.Change) bool { return c.GetComponent() == component }) {
-		return r
-	}
-	return nil
-}
-
 // WaitRelease implements the RPC of that name.
 func (a *appService) WaitRelease(ctx context.Context, req *pb.WaitReleaseRequest) (*pb.WaitReleaseResponse, error) {
 	s := a.server
@@ -205,20 +176,6 @@ func (a *appService) WaitRelease(ctx context.Context, req *pb.WaitReleaseRequest
 			return resp, nil
 		}
 	}
-}
-
-// preparing returns a new instance of a release that its node is fetching, compiling or checking.
-func (x *appIndex) preparing(ctx context.Context, r *pb.Release) (*pb.Instance, *pb.Preparation) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	for _, g := range release.Goals(r) {
-		for _, i := range rollout.Reach(g, x.records(g.Name)).Starting {
-			if _, preparation := x.now(ctx, i); preparation != nil {
-				return i, preparation
-			}
-		}
-	}
-	return nil, nil
 }
 
 // ListApps implements the RPC of that name.
@@ -260,16 +217,4 @@ func countRunning(from *source, name string) (running uint32) {
 		}
 	}
 	return running
-}
-
-// stored returns the hashes of the modules and files that are kept for releases, each with one of
-// these releases, such as "release 3 of shop".
-func (x *appIndex) stored() map[string]string {
-	all := map[string]string{}
-	for _, newest := range x.fsm.NewestReleases() {
-		for hash, number := range x.history(newest.GetApp()).Stored() {
-			all[hash] = fmt.Sprintf("release %d of %s", number, newest.GetApp())
-		}
-	}
-	return all
 }

@@ -79,13 +79,6 @@ func (ls *leases) judgeWaiting(req *pb.RenewContactRequest) (cleared, superseded
 		}}, time.Now())
 }
 
-// hasLeft reports whether a node left gracefully, which it does only after its instances have
-// ended.
-func (b *base) hasLeft(nodeID string) bool {
-	m, known := b.member(nodeID)
-	return known && m.State == "left"
-}
-
 // grant identifies the holder of a lease: a node during one of its epochs.
 type grant struct {
 	nodeID string

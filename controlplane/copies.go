@@ -7,10 +7,8 @@ import (
 	"io"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -19,106 +17,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-// When a node is dead, its agent can't be asked. A new leader may not have its latest records: it
-// may have been down at the time, or become a voter only recently. So it also asks the other voters
-// for their copies.
-
-// copiesTimeout limits how long a voter may take to send its copies, since recovery waits for it.
-const copiesTimeout = time.Second
-
-// collectCopies asks all other reachable voters for their copies of the nodes that have not
-// answered. It closes the channel when they have answered or run out of time.
-func (r *recovery) collectCopies() <-chan struct{} {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		r.askVoters()
-	}()
-	return done
-}
-
-// collectLateCopies asks the voters that did not answer during recovery. Gossip may need longer
-// than an election to see a voter again, and it may be the only one that knows what ran on a lost
-// node.
-func (r *recovery) collectLateCopies() {
-	if r.waitRecovered(r.ctx) != nil {
-		return
-	}
-	// Later, the copies could contain instances that were stopped and forgotten meanwhile.
-	for time.Since(r.began) < ledger.KeepLost {
-		changed := r.cluster.Changed()
-		if r.askVoters() {
-			close(r.allCopied)
-			return
-		}
-		select {
-		case <-changed:
-		case <-time.After(copiesTimeout):
-		case <-r.ctx.Done():
-			return
-		}
-	}
-}
-
-// askVoters asks the reachable voters that have not sent their copies to this leader yet. It
-// reports whether all voters have.
-func (r *recovery) askVoters() bool {
-	ctx, cancel := context.WithTimeout(r.ctx, copiesTimeout)
-	defer cancel()
-	silent := append(r.silentNodes(), r.copies.leftWithInstances()...)
-	var (
-		g       errgroup.Group
-		missing atomic.Bool
-	)
-	for _, id := range r.cluster.Voters() {
-		if id == r.cfg.NodeID || r.hasCopiesOf(id) {
-			continue
-		}
-		m, ok := r.member(id)
-		if !ok || !reachable(m) {
-			missing.Store(true)
-			continue
-		}
-		g.Go(func() error {
-			if _, err := r.copies.pullCopies(ctx, m, silent); err != nil { // until it answers, other copies are used
-				r.cfg.Log.Debug("a voter did not send its copies of silent nodes; retrying", "peer", m.Name, "err", err)
-				missing.Store(true)
-				return nil
-			}
-			r.noteCopiesOf(id)
-			return nil
-		})
-	}
-	_ = g.Wait() // they return no errors
-	return !missing.Load()
-}
-
-func (r *recovery) hasCopiesOf(voterID string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	_, ok := r.copied[voterID]
-	return ok
-}
-
-func (r *recovery) noteCopiesOf(voterID string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.copied[voterID] = struct{}{}
-}
-
-// silentNodes returns the ids of registered nodes that have not answered this leader. They include
-// lost nodes that were replaced.
-func (r *recovery) silentNodes() []string {
-	var silent []string
-	for _, n := range r.fsm.Nodes() {
-		left := n.GetState() == pb.NodeState_NODE_STATE_LEFT && n.GetLostBootId() == ""
-		if !left && !r.hasAnswered(n.GetNodeId()) {
-			silent = append(silent, n.GetNodeId())
-		}
-	}
-	return silent
-}
 
 // copyKeeper looks after this voter's copies of other nodes' records: it exchanges them with other
 // voters, and stores those of silent nodes.
@@ -281,5 +179,61 @@ func (k *copyKeeper) sendCopies(stream pb.ControlPlaneService_ListCopiesServer, 
 			return err
 		}
 	}
+	return nil
+}
+
+// followEpochs turns the instances of lost nodes into orphans, on every node that has copies.
+func (k *copyKeeper) followEpochs(ctx context.Context) {
+	for {
+		began, changed := time.Now(), k.fsm.Changed()
+		k.ledger.EpochsRaised(k.fsm.Nodes(), k.reporters.reporting, time.Now())
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+		pause(ctx, burst-time.Since(began))
+	}
+}
+
+// pullFrom fetches one agent's list, unless the ledger is up to date.
+func (k *copyKeeper) pullFrom(ctx context.Context, fence *pb.Fence, m cluster.Member) error {
+	agent, err := k.agent(m)
+	if err != nil {
+		return err
+	}
+	known := k.ledger.Position(m.NodeID)
+	stream, err := agent.ListInstances(ctx, &pb.NodeAgentServiceListInstancesRequest{
+		Fence: fence, HaveBootId: known.BootID, HaveSeq: known.Seq,
+	})
+	if err != nil {
+		return err
+	}
+	var at ledger.Position
+	var all []*pb.Instance
+	for {
+		page, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		if page.GetUnchanged() {
+			k.reporters.copied(m.NodeID, 0)
+			return nil
+		}
+		if at.BootID == "" && k.ledger.JournalHeard(m.NodeID, page.GetJournal()) {
+			return nil // the known records are newer
+		}
+		k.usages.hear(page.GetUsages(), time.Now())
+		at = ledger.Position{BootID: page.GetBootId(), Seq: page.GetSeq()}
+		all = append(all, page.GetInstances()...)
+	}
+	if at.BootID == "" {
+		return errors.New("the agent's list has no boot id")
+	}
+	k.ledger.NodeListed(m.NodeID, at, all)
+	k.reporters.copied(m.NodeID, 0)
 	return nil
 }

@@ -7,6 +7,8 @@
 // instances. Until all have answered, or two seconds have passed, the leader is recovering: reads
 // and orders for known instances work, and orders for unknown instances wait.
 //
-// Nothing here is stored. The ledger is a cache of what agents reported. The metadata, such as
-// which nodes exist, is in the Raft log; instances never are.
+// The ledger is a cache of what agents reported, and voters store only their copies of silent
+// nodes. The metadata, such as which nodes exist, is in the Raft log; instances never are.
+//
+// Server passes its work on to parts, which DESIGN.md lists. lead.go creates those of a leader.
 package controlplane

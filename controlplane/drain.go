@@ -61,13 +61,6 @@ func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.D
 	return l.mover.moveAll(ctx, nodeID), nil
 }
 
-// isDraining reports whether a node is drained. Its state doesn't always say so: a node that had
-// left or was lost becomes active when it returns, even if it was drained until it is resumed.
-func (b *base) isDraining(n *pb.Node) bool {
-	return n.GetState() == pb.NodeState_NODE_STATE_DRAINING || b.fsm.Setting(raftfsm.SettingDrained(n.GetNodeId())) != "" ||
-		b.fsm.Setting(raftfsm.SettingRemoved(n.GetNodeId())) != ""
-}
-
 func (mv *mover) moveAll(ctx context.Context, nodeID string) *pb.DrainNodeResponse {
 	var (
 		mu   sync.Mutex // guards resp

@@ -2,9 +2,7 @@ package controlplane
 
 import (
 	"context"
-	"slices"
 
-	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -42,55 +40,6 @@ func (s *Server) RevokeCapability(ctx context.Context, req *pb.RevokeCapabilityR
 	take := &pb.Grant{CapabilityId: req.GetCapabilityId(), Permissions: req.GetPermissions()}
 	i, err := s.changeGrants(ctx, l, req.GetRef(), &pb.ChangeGrantsRequest{Revoke: []*pb.Grant{take}})
 	return &pb.RevokeCapabilityResponse{Instance: i}, err
-}
-
-// typed returns the grants with the types of their providers, or an error if one is invalid.
-func (pr *providerRegistry) typed(grants []*pb.Grant) ([]*pb.Grant, error) {
-	typed := make([]*pb.Grant, 0, len(grants))
-	for _, g := range grants {
-		providerType, err := pr.providerType(g.GetCapabilityId())
-		if err != nil {
-			return nil, err
-		}
-		typed = append(typed, &pb.Grant{CapabilityId: g.GetCapabilityId(), ProviderType: providerType, Permissions: g.GetPermissions()})
-	}
-	typed, err := capability.Normalize(typed)
-	if err != nil {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
-	}
-	return typed, nil
-}
-
-func (pr *providerRegistry) providerType(id string) (string, error) {
-	p, ok := pr.fsm.Provider(id)
-	if !ok {
-		return "", rpc.Errorf(rpc.CapabilityNotFound, "no provider has the id %q; list providers with wasmatrix provider ls", id)
-	}
-	return p.GetProviderType(), nil
-}
-
-// checkRevoked returns an error if take names what no instance can have: a typo must not look like
-// success. Permissions that only this instance lacks are fine, since people and scripts repeat
-// calls.
-func (pr *providerRegistry) checkRevoked(have, take []*pb.Grant) error {
-	for _, t := range take {
-		n := slices.IndexFunc(have, func(h *pb.Grant) bool { return h.GetCapabilityId() == t.GetCapabilityId() })
-		var providerType string
-		if n >= 0 { // its provider may be gone
-			providerType = have[n].GetProviderType()
-		} else {
-			var err error
-			if providerType, err = pr.providerType(t.GetCapabilityId()); err != nil {
-				return err
-			}
-		}
-		for _, p := range t.GetPermissions() {
-			if err := capability.ValidatePermission(providerType, p); err != nil {
-				return rpc.Errorf(rpc.InvalidRequest, "capability %q: %w", t.GetCapabilityId(), err)
-			}
-		}
-	}
-	return nil
 }
 
 // readyGrants completes the grants of a spec that is about to start. For a first start it also

@@ -2,25 +2,12 @@ package controlplane
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-// term is what the parts of one leadership share.
-type term struct {
-	*base
-
-	ctx   context.Context // ends with the leadership
-	fence *pb.Fence
-	plans *ledger.Term // what this leader starts, moves and stops
-	began time.Time
-}
 
 // lead is one term of leadership, with its parts.
 type lead struct {
@@ -67,18 +54,6 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 	l.updater = &updater{term: t, apps: s.apps, providers: l.providers, recovery: l.recovery, starter: l.starter, stopper: l.stopper}
 	l.registrar = &registrar{term: t, copies: s.copies, losses: l.losses, recovery: l.recovery}
 	return l
-}
-
-// keepsModule returns the ids of some nodes that held the module in the last round.
-func (k *moduleKeeper) keepsModule(hash string) []string {
-	const most = 3
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	var ids []string
-	for _, m := range k.holders[hash][:min(most, len(k.holders[hash]))] {
-		ids = append(ids, m.NodeID)
-	}
-	return ids
 }
 
 // Run leads the cluster whenever this node is elected, until ctx ends.
@@ -195,48 +170,4 @@ func (s *Server) setLead(l *lead) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lead = l
-}
-
-// recovering reports whether the ledger is still being rebuilt.
-func (r *recovery) recovering() bool {
-	select {
-	case <-r.recovered:
-		return false
-	default:
-		return true
-	}
-}
-
-// waitRecovered waits until recovery is over.
-func (r *recovery) waitRecovered(ctx context.Context) error {
-	select {
-	case <-r.recovered:
-		return nil
-	case <-ctx.Done():
-		return rpc.Errorf(rpc.Timeout, "the new leader is still asking the nodes for their instances; try again: %w", ctx.Err())
-	case <-r.ctx.Done():
-		return rpc.Errorf(rpc.NoLeader, "the leader changed; try again")
-	}
-}
-
-func (r *recovery) hasAnswered(nodeID string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	_, ok := r.answered[nodeID]
-	return ok
-}
-
-// missing returns the names of nodes whose instances are not known for certain: reachable nodes
-// that have not answered this leader, and dead nodes that had instances.
-func (r *recovery) missing() []string {
-	var names []string
-	for _, m := range r.cluster.Members() {
-		silent := reachable(m) && !r.hasAnswered(m.NodeID)
-		died := m.State == "dead" && r.ledger.Usage(m.NodeID).Instances > 0
-		if silent || died {
-			names = append(names, m.Name)
-		}
-	}
-	slices.Sort(names)
-	return names
 }

@@ -64,8 +64,6 @@ func (v *vacancy) led() bool {
 	return leader.NodeID != ""
 }
 
-func (b *base) votes() bool { return slices.Contains(b.cluster.Voters(), b.cfg.NodeID) }
-
 // hears returns a function that reports whether this node is in contact with another one. A voter
 // without a leader goes by the agents' reports, because gossip notices a death late.
 func (v *vacancy) hears() func(cluster.Member) bool {

@@ -135,26 +135,6 @@ func (w *lossWatch) follow(suspects map[string]*suspect, now time.Time) {
 	}
 }
 
-// gone reports whether a node has left or was declared lost.
-func gone(n *pb.Node) bool {
-	return n.GetState() == pb.NodeState_NODE_STATE_LEFT || n.GetState() == pb.NodeState_NODE_STATE_LOST
-}
-
-// unseen returns what the metadata knows of a node that gossip has not seen since this process
-// started.
-func unseen(n *pb.Node) cluster.Member {
-	return cluster.Member{NodeID: n.GetNodeId(), Name: n.GetName(), RPCAddr: n.GetRpcAddr(), State: "dead"}
-}
-
-// lastKnown returns what gossip or the metadata know of a node.
-func (b *base) lastKnown(nodeID string) (m cluster.Member, ok bool) {
-	if m, ok = b.member(nodeID); ok {
-		return m, true
-	}
-	n, ok := b.fsm.Node(nodeID)
-	return unseen(n), ok
-}
-
 type verdict int
 
 const (
@@ -294,14 +274,6 @@ func (w *lossWatch) missed(nodeID string) (bool, error) {
 	return votes >= len(voters)/2+1 && w.ledger.Position(nodeID) == positionOf(ours), err
 }
 
-func (b *base) askAbout(ctx context.Context, voter cluster.Member, req *pb.CheckNodeRequest) (*pb.CheckNodeResponse, error) {
-	conn, err := b.peers.Conn(voter.NodeID, voter.RPCAddr)
-	if err != nil {
-		return nil, err
-	}
-	return pb.NewControlPlaneServiceClient(conn).CheckNode(ctx, req)
-}
-
 func missing(seen *pb.CheckNodeResponse) bool {
 	return !seen.GetAlive() && !seen.GetReporting() && !seen.GetAnswered()
 }
@@ -353,14 +325,6 @@ func (k *copyKeeper) answers(ctx context.Context, m cluster.Member) bool {
 	return err == nil || code == rpc.InstanceNotFound || code == rpc.InvalidRequest || time.Since(deadline) > lateBy
 }
 
-// replaced reports whether another node lives at a node's address: its host has returned without
-// data. Without authentication, a call to the old node would reach the new one.
-func (b *base) replaced(m cluster.Member) bool {
-	return slices.ContainsFunc(b.cluster.Members(), func(other cluster.Member) bool {
-		return m.RPCAddr != "" && other.RPCAddr == m.RPCAddr && other.NodeID != m.NodeID && reachable(other)
-	})
-}
-
 // declareLost records in the Raft log that a node is lost, which takes its instances from it. It
 // reports whether that is done.
 func (w *lossWatch) declareLost(m cluster.Member) bool {
@@ -395,18 +359,4 @@ func (w *lossWatch) declareLost(m cluster.Member) bool {
 		}
 	}
 	return true
-}
-
-// followEpochs turns the instances of lost nodes into orphans, on every node that has copies.
-func (k *copyKeeper) followEpochs(ctx context.Context) {
-	for {
-		began, changed := time.Now(), k.fsm.Changed()
-		k.ledger.EpochsRaised(k.fsm.Nodes(), k.reporters.reporting, time.Now())
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-		pause(ctx, burst-time.Since(began))
-	}
 }

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -168,19 +167,6 @@ func (p *providerService) ListProviders(_ context.Context, req *pb.ListProviders
 	return resp, nil
 }
 
-// providerRegistry answers questions about providers and their Raft groups from the metadata.
-type providerRegistry struct {
-	*base
-}
-
-func (pr *providerRegistry) provider(id string) (*pb.Provider, error) {
-	p, ok := pr.fsm.Provider(id)
-	if !ok {
-		return nil, rpc.Errorf(rpc.CapabilityNotFound, "no provider has the id %q; list providers with wasmatrix provider ls", id)
-	}
-	return p, nil
-}
-
 // providerKeeper changes providers, and keeps the provider table of all nodes up to date.
 type providerKeeper struct {
 	*term
@@ -234,62 +220,12 @@ func (k *providerKeeper) putProvider(ctx context.Context, p *pb.Provider) (*pb.P
 	return k.providerStatus(p), nil
 }
 
-// oneNodeFor returns the node that a provider is bound to: the previous one if it is still
-// suitable, otherwise the first suitable one.
-func (pr *providerRegistry) oneNodeFor(p *pb.Provider, before string) (string, error) {
-	fit := pr.placesOf(p)
-	if len(fit) == 0 {
-		return "", rpc.Errorf(rpc.ProviderUnavailable,
-			"no live node has the labels of --on %s; list the labels with wasmatrix members", labelsText(p.GetConstraints()))
-	}
-	if slices.ContainsFunc(fit, func(m cluster.Member) bool { return m.NodeID == before }) {
-		return before, nil
-	}
-	return fit[0].NodeID, nil
-}
-
 func labelsText(labels map[string]string) string {
 	var all []string
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		all = append(all, key+"="+labels[key])
 	}
 	return strings.Join(all, ",")
-}
-
-// placesOf returns the reachable nodes that run a provider, or would if it were running. Their
-// version must support its type and they must have its labels. The backend raft: runs on the voters
-// only.
-func (pr *providerRegistry) placesOf(p *pb.Provider) []cluster.Member {
-	voters := pr.cluster.Voters()
-	replicated := replicates(p)
-	var places []cluster.Member
-	for _, m := range pr.cluster.Members() {
-		n, ok := pr.fsm.Node(m.NodeID)
-		switch {
-		case !ok || !reachable(m) || !slices.Contains(n.GetCapabilities(), p.GetProviderType()):
-		case p.GetNodeId() != "" && p.GetNodeId() != m.NodeID:
-		case replicated && !slices.Contains(voters, m.NodeID):
-		case !hasLabels(n.GetLabels(), p.GetConstraints()):
-		default:
-			places = append(places, m)
-		}
-	}
-	return places
-}
-
-func hasLabels(has, wanted map[string]string) bool {
-	for key, value := range wanted {
-		if have, ok := has[key]; !ok || have != value {
-			return false
-		}
-	}
-	return true
-}
-
-// replicates reports whether a provider keeps its data on the voters.
-func replicates(p *pb.Provider) bool {
-	backend := p.GetConfig()[capability.ConfigBackend]
-	return groupSettings[p.GetProviderType()] != "" && (backend == "" || backend == capability.BackendRaft)
 }
 
 // providerStatus returns a provider as users see it.
@@ -377,8 +313,4 @@ func (k *providerKeeper) seedProviders() bool {
 		}
 	}
 	return older || k.putSetting(k.ctx, settingSeeded, "1") == nil
-}
-
-func (b *base) putSetting(ctx context.Context, key, value string) error {
-	return b.cluster.Apply(ctx, &pb.Command{Op: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: key, Value: value}}})
 }

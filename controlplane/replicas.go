@@ -3,7 +3,6 @@ package controlplane
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -50,29 +49,4 @@ func (k *providerKeeper) foundGroup(ctx context.Context, setting string) error {
 	}
 	k.sendTable(ctx, nil)
 	return nil
-}
-
-func (pr *providerRegistry) putGroup(ctx context.Context, setting string) error {
-	return pr.putSetting(ctx, setting, raftfsm.FoundingValue(pr.cluster.Quorum().Generation+1, pr.cfg.NodeID))
-}
-
-// replicas returns the Raft group of the replicated keys, or nil if there is none yet.
-func (pr *providerRegistry) replicas() *pb.ReplicaGroup { return pr.group(raftfsm.SettingReplicas) }
-
-// group returns the Raft group of a setting, or nil if there is none yet.
-func (pr *providerRegistry) group(setting string) *pb.ReplicaGroup {
-	generation, founder, ok := pr.fsm.Founding(setting)
-	if !ok {
-		return nil
-	}
-	places := func(ids []string) (all []*pb.ProviderPlace) {
-		for _, id := range slices.Sorted(slices.Values(ids)) {
-			m, _ := pr.member(id)
-			all = append(all, &pb.ProviderPlace{NodeId: id, RpcAddr: m.RPCAddr})
-		}
-		return all
-	}
-	return &pb.ReplicaGroup{
-		Generation: generation, FounderId: founder, Voters: places(pr.cluster.Voters()), Standbys: places(pr.cfg.Standbys()),
-	}
 }

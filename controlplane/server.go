@@ -3,10 +3,8 @@ package controlplane
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,7 +17,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
-	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
 // burst is the shortest time between two rounds that look at all nodes, so that several nodes that
@@ -186,54 +183,6 @@ func (s *Server) settled() bool {
 	return err == nil && !l.recovery.recovering()
 }
 
-// base is what all parts of the control plane share, for as long as the node runs. Its methods look
-// things up, and keep no state of their own.
-type base struct {
-	cfg     Config
-	cluster Cluster
-	fsm     *raftfsm.FSM
-	peers   *rpc.Peers
-	local   LocalAgent
-
-	started   time.Time
-	lossGrace atomic.Int64 // a time.Duration; starts with Config.NodeLossGrace
-	ledger    *ledger.Ledger
-	events    *EventLog
-	reporters reporters
-	board     *board
-	usages    *usages
-	metrics   *metrics
-
-	updating chan struct{} // has a token while an update or a release begins
-}
-
-func (b *base) notLeading() error {
-	return rpc.Errorf(rpc.NoLeader, "node %s is not the leader; try again, the new leader will answer", b.cfg.NodeName)
-}
-
-// agent returns a client of a node's agent.
-func (b *base) agent(m cluster.Member) (pb.NodeAgentServiceClient, error) {
-	conn, err := b.peers.Conn(m.NodeID, m.RPCAddr)
-	if err != nil {
-		return nil, fmt.Errorf("node %s: %w", m.Name, err)
-	}
-	return pb.NewNodeAgentServiceClient(conn), nil
-}
-
-// member returns what gossip knows of a node.
-func (b *base) member(nodeID string) (cluster.Member, bool) { return b.cluster.Member(nodeID) }
-
-// nodeID returns the id of the node with this name or id.
-func (b *base) nodeID(ref string) (string, error) {
-	if n, ok := b.fsm.Find(ref); ok {
-		return n.GetNodeId(), nil
-	}
-	return "", rpc.Errorf(rpc.NodeNotFound, "no node has the name or id %q; list nodes with wasmatrix members", ref)
-}
-
-// reachable reports whether gossip considers a node alive or only suspects it.
-func reachable(m cluster.Member) bool { return m.State == "alive" || m.State == "suspect" }
-
 // refError maps the errors of an instance reference to the error codes of the API.
 func refError(err error) error {
 	if missing, ok := errors.AsType[*fact.NotFoundError](err); ok {
@@ -243,18 +192,4 @@ func refError(err error) error {
 		return rpc.Errorf(rpc.InvalidRequest, "%w", ambiguous)
 	}
 	return err
-}
-
-// clusterEvent records an event of the cluster, with the trace of the request that caused it, if
-// any.
-func (b *base) clusterEvent(ctx context.Context, kind, nodeID, name string, details map[string]string) {
-	b.local.RecordEvent(&pb.Event{Type: kind, NodeId: nodeID, Name: name, Details: tracing.Details(ctx, details)})
-}
-
-// whileLeading returns a context that ends with the call or with the leadership, whichever is
-// first.
-func (t *term) whileLeading(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(t.ctx, cancel)
-	return ctx, func() { stop(); cancel() }
 }

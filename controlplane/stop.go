@@ -1,15 +1,14 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/types/known/durationpb"
-
-	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -112,21 +111,6 @@ func (sp *stopper) resolveRefs(ctx context.Context, refs []string) ([]*pb.Instan
 
 func live(i *pb.Instance) bool { return fact.Live(i.GetStatus()) }
 
-// waitStarted waits until a start of the instance that is in progress has ended, so that the stop
-// can't overtake it.
-func (t *term) waitStarted(ctx context.Context, id string) error {
-	call := t.plans.Starting(id)
-	if call == nil {
-		return nil
-	}
-	select {
-	case <-call.Done():
-		return nil
-	case <-ctx.Done():
-		return t.stillStarting(id, ctx.Err())
-	}
-}
-
 // stopOnNodes stops live instances on all nodes in parallel. It returns their new records, and a
 // note for each node that can't be reached. HTTP requests may take this long to finish; 0 means the
 // agents' default.
@@ -227,69 +211,36 @@ func (sp *stopper) takeStopped(ctx context.Context, live []*pb.Instance) ([]*pb.
 	return taken, nil
 }
 
-// stopOrder describes how an agent stops instances.
-type stopOrder struct {
-	moved        bool          // they run elsewhere, so the agent deletes their records
-	finishWithin time.Duration // how long HTTP requests may take to finish; 0 for the agent's default
+// stopReplaced stops what some instances replace, before they are stopped themselves. Otherwise,
+// the old instances would take over again.
+func (sp *stopper) stopReplaced(ctx context.Context, wanted []*pb.Instance) error {
+	var old []*pb.Instance
+	// A copy of a silent node may be outdated, too, if the voter with a newer one has restarted.
+	unseen := slices.ContainsFunc(sp.fsm.Nodes(), func(n *pb.Node) bool { return !gone(n) && !sp.recovery.hasAnswered(n.GetNodeId()) })
+	for _, i := range wanted {
+		now := sp.ledger.Shown(i.GetInstanceId())
+		if fact.Live(now.GetStatus()) && now.GetStartedAt() != nil && !ledger.FailsAtOnce(now) { // otherwise, the old ones go on
+			old = append(old, sp.ledger.ReplacedBy(now, unseen, time.Now())...)
+		}
+	}
+	sp.plans.StopsBegan(old)
+	defer sp.plans.StopsEnded(old)
+	for _, i := range old {
+		if err := sp.waitStarted(ctx, i.GetInstanceId()); err != nil {
+			return err
+		}
+	}
+	return sp.stopNow(ctx, old, 0)
 }
 
-// orderStop tells an agent to stop instances, and updates the ledger with its records. If moved is
-// set, the agent deletes the records instead. If the agent doesn't know an instance, it rejects
-// later orders to start it; without moved, these instances are returned.
-func (od *orders) orderStop(ctx context.Context, m cluster.Member, instances []*pb.Instance,
-	how stopOrder) (unknown []*pb.Instance, err error) {
-	agent, err := od.agent(m)
-	if err != nil {
-		return nil, err
-	}
-	known := map[string]struct{}{}
-	for _, part := range rpc.Parts(instances) { // the agent returns their records
-		order := &pb.NodeAgentServiceStopInstanceRequest{Moved: how.moved}
-		if how.finishWithin > 0 {
-			order.FinishWithin = durationpb.New(how.finishWithin)
-		}
-		for _, i := range part {
-			order.InstanceIds = append(order.InstanceIds, i.GetInstanceId())
-			order.Generations = append(order.Generations, i.GetGeneration())
-		}
-		resp, err := witnessed(ctx, od.term, m.NodeID,
-			func(ctx context.Context, fence *pb.Fence) (*pb.NodeAgentServiceStopInstanceResponse, error) {
-				order.Fence = fence
-				return agent.StopInstance(ctx, order)
-			})
-		if err != nil {
-			return nil, err
-		}
-		if how.moved {
-			continue
-		}
-		for _, i := range resp.GetInstances() {
-			known[i.GetInstanceId()] = struct{}{}
-			od.ledger.Heard(i)
-		}
-		for _, i := range part {
-			if _, ok := known[i.GetInstanceId()]; !ok {
-				unknown = append(unknown, i)
-			}
+// stopNow stops instances on the nodes where they are now.
+func (sp *stopper) stopNow(ctx context.Context, stops []*pb.Instance, finishWithin time.Duration) error {
+	byNode := map[string][]*pb.Instance{}
+	for _, i := range stops {
+		if now := cmp.Or(sp.ledger.Get(i.GetInstanceId()), i); fact.Live(now.GetStatus()) {
+			byNode[now.GetNodeId()] = append(byNode[now.GetNodeId()], now)
 		}
 	}
-	return unknown, nil
-}
-
-// orderHold tells an agent to stop running an instance that must not run twice and is about to
-// start elsewhere. The agent keeps it on hold, and resumes it if this leader says that the other
-// start failed.
-func (od *orders) orderHold(ctx context.Context, i *pb.Instance) error {
-	m, ok := od.member(i.GetNodeId())
-	if !ok || !reachable(m) {
-		return rpc.Errorf(rpc.CommunicationFailure, "node %s can't be reached", i.GetNodeName())
-	}
-	agent, err := od.agent(m)
-	if err != nil {
-		return err
-	}
-	_, err = agent.StopInstance(ctx, &pb.NodeAgentServiceStopInstanceRequest{
-		Fence: od.fenceFor(m.NodeID), InstanceIds: []string{i.GetInstanceId()}, Hold: true,
-	})
+	_, _, err := sp.stopOnNodes(ctx, byNode, finishWithin)
 	return err
 }

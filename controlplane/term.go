@@ -3,14 +3,58 @@ package controlplane
 import (
 	"context"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
+
+// term is what the parts of one leadership share.
+type term struct {
+	*base
+
+	ctx   context.Context // ends with the leadership
+	fence *pb.Fence
+	plans *ledger.Term // what this leader starts, moves and stops
+	began time.Time
+}
+
+// whileLeading returns a context that ends with the call or with the leadership, whichever is
+// first.
+func (t *term) whileLeading(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(t.ctx, cancel)
+	return ctx, func() { stop(); cancel() }
+}
+
+// stillStarting returns the error for a caller who stops waiting for an instance that is starting,
+// or whose leader was replaced.
+func (t *term) stillStarting(id string, err error) error {
+	if t.ctx.Err() != nil {
+		return t.notLeading() // with the same ids, the next leader finds the instance
+	}
+	return rpc.Errorf(rpc.Timeout, "instance %s is still starting: %w", id, err)
+}
+
+// waitStarted waits until a start of the instance that is in progress has ended, so that the stop
+// can't overtake it.
+func (t *term) waitStarted(ctx context.Context, id string) error {
+	call := t.plans.Starting(id)
+	if call == nil {
+		return nil
+	}
+	select {
+	case <-call.Done():
+		return nil
+	case <-ctx.Done():
+		return t.stillStarting(id, ctx.Err())
+	}
+}
 
 // inItsTerm reports whether a majority of the voters was in this leader's term at some time during
 // the call. Any later leader is then elected after the call began.

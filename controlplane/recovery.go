@@ -2,8 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"errors"
-	"io"
 	"strings"
 	"sync"
 	"time"
@@ -13,8 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
-	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 const (
@@ -211,52 +208,39 @@ func (r *recovery) noteAnswer(nodeID string, err error) {
 	}
 }
 
-// pullFrom fetches one agent's list, unless the ledger is up to date.
-func (k *copyKeeper) pullFrom(ctx context.Context, fence *pb.Fence, m cluster.Member) error {
-	agent, err := k.agent(m)
-	if err != nil {
-		return err
-	}
-	known := k.ledger.Position(m.NodeID)
-	stream, err := agent.ListInstances(ctx, &pb.NodeAgentServiceListInstancesRequest{
-		Fence: fence, HaveBootId: known.BootID, HaveSeq: known.Seq,
-	})
-	if err != nil {
-		return err
-	}
-	var at ledger.Position
-	var all []*pb.Instance
-	for {
-		page, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return err
-		}
-		if page.GetUnchanged() {
-			k.reporters.copied(m.NodeID, 0)
-			return nil
-		}
-		if at.BootID == "" && k.ledger.JournalHeard(m.NodeID, page.GetJournal()) {
-			return nil // the known records are newer
-		}
-		k.usages.hear(page.GetUsages(), time.Now())
-		at = ledger.Position{BootID: page.GetBootId(), Seq: page.GetSeq()}
-		all = append(all, page.GetInstances()...)
-	}
-	if at.BootID == "" {
-		return errors.New("the agent's list has no boot id")
-	}
-	k.ledger.NodeListed(m.NodeID, at, all)
-	k.reporters.copied(m.NodeID, 0)
-	return nil
-}
-
 // refusedConnection reports whether a call failed because nothing listens at the address, so that
 // the process can't be running. gRPC passes on the cause only as text. Errors of agents have
 // details; they may be about a connection to a third node.
 func refusedConnection(err error) bool {
 	s := status.Convert(err)
 	return s.Code() == codes.Unavailable && len(s.Details()) == 0 && strings.Contains(s.Message(), "connection refused")
+}
+
+// recovering reports whether the ledger is still being rebuilt.
+func (r *recovery) recovering() bool {
+	select {
+	case <-r.recovered:
+		return false
+	default:
+		return true
+	}
+}
+
+// waitRecovered waits until recovery is over.
+func (r *recovery) waitRecovered(ctx context.Context) error {
+	select {
+	case <-r.recovered:
+		return nil
+	case <-ctx.Done():
+		return rpc.Errorf(rpc.Timeout, "the new leader is still asking the nodes for their instances; try again: %w", ctx.Err())
+	case <-r.ctx.Done():
+		return rpc.Errorf(rpc.NoLeader, "the leader changed; try again")
+	}
+}
+
+func (r *recovery) hasAnswered(nodeID string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, ok := r.answered[nodeID]
+	return ok
 }

@@ -1,0 +1,80 @@
+package controlplane
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// appIndex answers questions about apps from the metadata.
+type appIndex struct {
+	*base
+}
+
+// checkRoutes is like checkClaims, but lets a release pass a route from one component to another.
+// The old one serves it until it is stopped or replaced.
+func (x *appIndex) checkRoutes(routed []*pb.Instance, spec *pb.InstanceSpec) error {
+	err := checkClaims(routed, spec)
+	if err == nil {
+		return nil
+	}
+	goals := release.Goals(x.releasing(spec.GetName()))
+	return checkClaims(slices.DeleteFunc(slices.Clone(routed), func(i *pb.Instance) bool {
+		return slices.ContainsFunc(goals, func(g rollout.Goal) bool {
+			return g.ID == spec.GetUpdateId() && g.Name == i.GetSpec().GetName()
+		})
+	}), spec)
+}
+
+func (x *appIndex) history(app string) release.History { return x.fsm.Releases(app) }
+
+func (x *appIndex) records(name string) []*pb.Instance { return x.ledger.List(name, "") }
+
+// owner returns the app that has a component with this name of instances, or "".
+func (x *appIndex) owner(name string) string {
+	if app, component, ok := strings.Cut(name, "."); ok && x.history(app).Has(component) {
+		return app
+	}
+	return ""
+}
+
+// releasing returns the release in progress that changes the instances with a name, or nil.
+func (x *appIndex) releasing(name string) *pb.Release {
+	app, component, _ := strings.Cut(name, ".")
+	r := x.history(app).Active()
+	if slices.ContainsFunc(r.GetChanges(), func(c *pb.Change) bool { return c.GetComponent() == component }) {
+		return r
+	}
+	return nil
+}
+
+// preparing returns a new instance of a release that its node is fetching, compiling or checking.
+func (x *appIndex) preparing(ctx context.Context, r *pb.Release) (*pb.Instance, *pb.Preparation) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	for _, g := range release.Goals(r) {
+		for _, i := range rollout.Reach(g, x.records(g.Name)).Starting {
+			if _, preparation := x.now(ctx, i); preparation != nil {
+				return i, preparation
+			}
+		}
+	}
+	return nil, nil
+}
+
+// stored returns the hashes of the modules and files that are kept for releases, each with one of
+// these releases, such as "release 3 of shop".
+func (x *appIndex) stored() map[string]string {
+	all := map[string]string{}
+	for _, newest := range x.fsm.NewestReleases() {
+		for hash, number := range x.history(newest.GetApp()).Stored() {
+			all[hash] = fmt.Sprintf("release %d of %s", number, newest.GetApp())
+		}
+	}
+	return all
+}

@@ -1,0 +1,84 @@
+package controlplane
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// placer describes the nodes to [place], and explains its refusals.
+type placer struct {
+	*term
+
+	recovery *recovery
+}
+
+// choose returns a function that places instances of a spec on any nodes except the given ones.
+func (p *placer) choose(spec *pb.InstanceSpec, except ...string) ledger.Choose {
+	return func(now ledger.Now, count int) ([]ledger.Node, error) {
+		now.Except = append(now.Except, except...)
+		return place(p.candidates(now, spec), spec, count)
+	}
+}
+
+// unplaced adds an error code to the error of a placement. If a live node has not registered or not
+// answered yet, for example right after the cluster was founded, the caller should retry.
+func (p *placer) unplaced(err error) error {
+	for _, m := range p.cluster.Members() {
+		_, registered := p.fsm.Node(m.NodeID)
+		if m.State == "alive" && (!registered || !p.recovery.hasAnswered(m.NodeID)) {
+			return rpc.Errorf(rpc.NoLeader, "%w (node %s is still joining; try again)", err, m.Name)
+		}
+	}
+	p.countRefusal(err)
+	return rpc.Errorf(rpc.ResourceExhausted, "%w", err)
+}
+
+func (p *placer) countRefusal(err error) {
+	if none, ok := errors.AsType[*Unplaceable](err); ok && none.Full {
+		p.metrics.refusedFull.Inc()
+	} else {
+		p.metrics.refusedUnfit.Inc()
+	}
+}
+
+// candidates describes the registered nodes that may be chosen for instances of a spec.
+func (p *placer) candidates(now ledger.Now, spec *pb.InstanceSpec) []candidate {
+	members := map[string]cluster.Member{}
+	for _, m := range p.cluster.Members() {
+		members[m.NodeID] = m
+	}
+	spread := spreadOf(now, spec)
+	var all []candidate
+	for _, n := range p.fsm.Nodes() {
+		if n.GetState() == pb.NodeState_NODE_STATE_LEFT || slices.Contains(now.Except, n.GetNodeId()) {
+			continue
+		}
+		usage := now.Usage(n.GetNodeId())
+		c := candidate{
+			NodeID: n.GetNodeId(), Name: n.GetName(), Epoch: n.GetEpoch(),
+			Labels: n.GetLabels(), Capabilities: n.GetCapabilities(),
+			Instances: usage.Instances, Memory: usage.Memory, CPU: usage.CPU,
+			MaxInstances: int(n.GetLimits().GetMaxInstances()),
+			MaxMemory:    n.GetLimits().GetMaxMemoryBytes(),
+			MaxCPU:       uint64(n.GetLimits().GetMaxCpuMillicores()),
+			SameName:     spread[n.GetNodeId()],
+			BadDisk:      p.Vitals(n.GetNodeId()).GetDiskProblem() != "",
+		}
+		m, known := members[n.GetNodeId()]
+		switch {
+		case p.isDraining(n):
+			c.Refusal = "it is draining"
+		case !known || m.State != "alive":
+			c.Refusal = "it is not alive"
+		case !p.recovery.hasAnswered(n.GetNodeId()): // its load is unknown, so it may have no capacity left
+			c.Refusal = "it has not reported its instances to the new leader yet"
+		}
+		all = append(all, c)
+	}
+	return all
+}

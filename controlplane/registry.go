@@ -1,0 +1,149 @@
+package controlplane
+
+import (
+	"context"
+	"slices"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cluster"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// providerRegistry answers questions about providers and their Raft groups from the metadata.
+type providerRegistry struct {
+	*base
+}
+
+// typed returns the grants with the types of their providers, or an error if one is invalid.
+func (pr *providerRegistry) typed(grants []*pb.Grant) ([]*pb.Grant, error) {
+	typed := make([]*pb.Grant, 0, len(grants))
+	for _, g := range grants {
+		providerType, err := pr.providerType(g.GetCapabilityId())
+		if err != nil {
+			return nil, err
+		}
+		typed = append(typed, &pb.Grant{CapabilityId: g.GetCapabilityId(), ProviderType: providerType, Permissions: g.GetPermissions()})
+	}
+	typed, err := capability.Normalize(typed)
+	if err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	return typed, nil
+}
+
+func (pr *providerRegistry) providerType(id string) (string, error) {
+	p, ok := pr.fsm.Provider(id)
+	if !ok {
+		return "", rpc.Errorf(rpc.CapabilityNotFound, "no provider has the id %q; list providers with wasmatrix provider ls", id)
+	}
+	return p.GetProviderType(), nil
+}
+
+// checkRevoked returns an error if take names what no instance can have: a typo must not look like
+// success. Permissions that only this instance lacks are fine, since people and scripts repeat
+// calls.
+func (pr *providerRegistry) checkRevoked(have, take []*pb.Grant) error {
+	for _, t := range take {
+		n := slices.IndexFunc(have, func(h *pb.Grant) bool { return h.GetCapabilityId() == t.GetCapabilityId() })
+		var providerType string
+		if n >= 0 { // its provider may be gone
+			providerType = have[n].GetProviderType()
+		} else {
+			var err error
+			if providerType, err = pr.providerType(t.GetCapabilityId()); err != nil {
+				return err
+			}
+		}
+		for _, p := range t.GetPermissions() {
+			if err := capability.ValidatePermission(providerType, p); err != nil {
+				return rpc.Errorf(rpc.InvalidRequest, "capability %q: %w", t.GetCapabilityId(), err)
+			}
+		}
+	}
+	return nil
+}
+
+func (pr *providerRegistry) provider(id string) (*pb.Provider, error) {
+	p, ok := pr.fsm.Provider(id)
+	if !ok {
+		return nil, rpc.Errorf(rpc.CapabilityNotFound, "no provider has the id %q; list providers with wasmatrix provider ls", id)
+	}
+	return p, nil
+}
+
+// oneNodeFor returns the node that a provider is bound to: the previous one if it is still
+// suitable, otherwise the first suitable one.
+func (pr *providerRegistry) oneNodeFor(p *pb.Provider, before string) (string, error) {
+	fit := pr.placesOf(p)
+	if len(fit) == 0 {
+		return "", rpc.Errorf(rpc.ProviderUnavailable,
+			"no live node has the labels of --on %s; list the labels with wasmatrix members", labelsText(p.GetConstraints()))
+	}
+	if slices.ContainsFunc(fit, func(m cluster.Member) bool { return m.NodeID == before }) {
+		return before, nil
+	}
+	return fit[0].NodeID, nil
+}
+
+// placesOf returns the reachable nodes that run a provider, or would if it were running. Their
+// version must support its type and they must have its labels. The backend raft: runs on the voters
+// only.
+func (pr *providerRegistry) placesOf(p *pb.Provider) []cluster.Member {
+	voters := pr.cluster.Voters()
+	replicated := replicates(p)
+	var places []cluster.Member
+	for _, m := range pr.cluster.Members() {
+		n, ok := pr.fsm.Node(m.NodeID)
+		switch {
+		case !ok || !reachable(m) || !slices.Contains(n.GetCapabilities(), p.GetProviderType()):
+		case p.GetNodeId() != "" && p.GetNodeId() != m.NodeID:
+		case replicated && !slices.Contains(voters, m.NodeID):
+		case !hasLabels(n.GetLabels(), p.GetConstraints()):
+		default:
+			places = append(places, m)
+		}
+	}
+	return places
+}
+
+func (pr *providerRegistry) putGroup(ctx context.Context, setting string) error {
+	return pr.putSetting(ctx, setting, raftfsm.FoundingValue(pr.cluster.Quorum().Generation+1, pr.cfg.NodeID))
+}
+
+// replicas returns the Raft group of the replicated keys, or nil if there is none yet.
+func (pr *providerRegistry) replicas() *pb.ReplicaGroup { return pr.group(raftfsm.SettingReplicas) }
+
+// group returns the Raft group of a setting, or nil if there is none yet.
+func (pr *providerRegistry) group(setting string) *pb.ReplicaGroup {
+	generation, founder, ok := pr.fsm.Founding(setting)
+	if !ok {
+		return nil
+	}
+	places := func(ids []string) (all []*pb.ProviderPlace) {
+		for _, id := range slices.Sorted(slices.Values(ids)) {
+			m, _ := pr.member(id)
+			all = append(all, &pb.ProviderPlace{NodeId: id, RpcAddr: m.RPCAddr})
+		}
+		return all
+	}
+	return &pb.ReplicaGroup{
+		Generation: generation, FounderId: founder, Voters: places(pr.cluster.Voters()), Standbys: places(pr.cfg.Standbys()),
+	}
+}
+
+func hasLabels(has, wanted map[string]string) bool {
+	for key, value := range wanted {
+		if have, ok := has[key]; !ok || have != value {
+			return false
+		}
+	}
+	return true
+}
+
+// replicates reports whether a provider keeps its data on the voters.
+func replicates(p *pb.Provider) bool {
+	backend := p.GetConfig()[capability.ConfigBackend]
+	return groupSettings[p.GetProviderType()] != "" && (backend == "" || backend == capability.BackendRaft)
+}

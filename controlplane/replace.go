@@ -1,0 +1,139 @@
+package controlplane
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// An update starts a new instance for each old one, and the record of the new one names the old
+// one. Any leader can finish an update from these records, whoever began it: once the new instance
+// runs, all nodes send their requests to it, and the leader stops the old one, wherever that is. If
+// the new instance doesn't start, the old one keeps running.
+
+const (
+	// routedWithin is how long a replaced instance keeps running for nodes that don't take the new
+	// routes. A node that can't be reached is declared dead sooner.
+	routedWithin = 10 * time.Second
+	// requestsWithin is how long the requests of replaced and moved instances may take to finish.
+	requestsWithin = 30 * time.Second
+)
+
+// replacer stops the instances that others have replaced.
+type replacer struct {
+	*term
+
+	orders   *orders
+	recovery *recovery
+	router   *router
+	stopper  *stopper
+}
+
+// finishUpdates stops the instances that others have replaced, and those that failed to replace
+// others, in the background.
+func (rp *replacer) finishUpdates(work *sync.WaitGroup) {
+	replaced, stops := rp.plans.DecideUpdates(rp.recovery.anyUnseen(), time.Now())
+	// Commands that wait for their restart are stopped before that: they must not run in both
+	// versions. The same goes for schedules, whose new version proves nothing by waiting.
+	rests := func(r ledger.Replacement) bool {
+		return fact.HasSchedule(r.Next.GetSpec()) ||
+			!fact.ServesHTTP(r.Next.GetSpec()) && r.Old.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING
+	}
+	others := slices.DeleteFunc(slices.Clone(replaced), rests)
+	resting := slices.DeleteFunc(replaced, func(r ledger.Replacement) bool { return !rests(r) })
+	rp.beginFinish(work, resting, nil, 0)
+	rp.beginFinish(work, others, stops, ledger.ProvenAfter)
+}
+
+// beginFinish finishes replacements in the background. Those of commands must have run for as long
+// as proven.
+func (rp *replacer) beginFinish(work *sync.WaitGroup, replaced []ledger.Replacement, stops []*pb.Instance,
+	proven time.Duration) {
+	for _, r := range replaced {
+		stops = append(stops, r.Old)
+	}
+	if len(stops) == 0 {
+		return
+	}
+	work.Go(func() {
+		err := rp.finishUpdate(replaced, stops, proven)
+		if err != nil && rp.ctx.Err() == nil {
+			rp.cfg.Log.Warn("could not finish an update; retrying", "instances", len(stops), "err", err)
+			pause(rp.ctx, routeAgain)
+		}
+		rp.plans.StopsEnded(stops)
+		if err != nil {
+			rp.router.again()
+		}
+	})
+}
+
+// finishUpdate stops instances. Those that were replaced keep running until no node sends them
+// requests, and only stop if the new ones still run.
+func (rp *replacer) finishUpdate(replaced []ledger.Replacement, stops []*pb.Instance, proven time.Duration) error {
+	if slices.ContainsFunc(replaced, func(r ledger.Replacement) bool { return !fact.ServesHTTP(r.Next.GetSpec()) }) {
+		pause(rp.ctx, proven)
+	}
+	for until := time.Now().Add(routedWithin); rp.router.sendRoutes(rp.ctx) > 0 && rp.ctx.Err() == nil && time.Now().Before(until); {
+		pause(rp.ctx, routeAgain)
+	}
+	var unsure error
+	keep := map[string]bool{}
+	for _, r := range replaced {
+		if err := rp.confirmRunning(r.Next); err != nil {
+			unsure, keep[r.Old.GetInstanceId()] = err, true
+		}
+	}
+	err := rp.stopper.stopNow(rp.ctx, slices.DeleteFunc(slices.Clone(stops), func(i *pb.Instance) bool {
+		return keep[i.GetInstanceId()]
+	}), requestsWithin)
+	return cmp.Or(err, unsure)
+}
+
+// confirmRunning returns an error unless the instance's node answers that it still has the
+// instance, and it runs.
+func (rp *replacer) confirmRunning(i *pb.Instance) error {
+	now := rp.ledger.Get(i.GetInstanceId())
+	m, known := rp.member(now.GetNodeId())
+	if now.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING || !known || !reachable(m) {
+		return rpc.Errorf(rpc.CommunicationFailure, "%s no longer runs", describe([]*pb.Instance{i}))
+	}
+	sure, err := rp.orders.vouchedFor(rp.ctx, m, []*pb.Instance{now})
+	if err == nil && len(sure) == 0 {
+		return rpc.Errorf(rpc.CommunicationFailure, "%s was just given up on node %s", describe([]*pb.Instance{i}), m.Name)
+	}
+	return err
+}
+
+// checkUpdate returns an error if another update, which this one doesn't continue, has replaced the
+// same instances. named are the records with the spec's name.
+func checkUpdate(named []*pb.Instance, spec *pb.InstanceSpec) error {
+	live := map[string]bool{}
+	for _, i := range named {
+		live[i.GetInstanceId()] = fact.Live(i.GetStatus())
+	}
+	// This start may have waited seconds for leases to end. The update then decides again.
+	if fact.StopsOnPartition(spec) && !slices.ContainsFunc(spec.GetReplaces(), func(id string) bool { return live[id] }) {
+		return rpc.Errorf(rpc.CommunicationFailure, "%q was stopped during its update", spec.GetName())
+	}
+	for _, i := range named {
+		if slices.Contains(spec.GetReplaces(), i.GetInstanceId()) {
+			continue
+		}
+		for _, id := range spec.GetReplaces() {
+			// A new instance that has ended, while the old one still runs, has failed to replace it.
+			if slices.Contains(i.GetSpec().GetReplaces(), id) && (live[i.GetInstanceId()] || !live[id]) {
+				return rpc.Errorf(rpc.InvalidRequest,
+					"%q is being updated by somebody else: instance %s already replaces %s; see `wasmatrix ps --name %s`, and try again",
+					spec.GetName(), i.GetInstanceId(), id, spec.GetName())
+			}
+		}
+	}
+	return nil
+}
