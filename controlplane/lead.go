@@ -52,7 +52,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 		router: l.router}
 	l.replacer = &replacer{term: t, orders: l.orders, recovery: l.recovery, router: l.router, stopper: l.stopper}
 	l.updater = &updater{term: t, apps: s.apps, providers: l.providers, recovery: l.recovery, starter: l.starter, stopper: l.stopper}
-	l.registrar = &registrar{term: t, copies: s.copies, losses: l.losses, recovery: l.recovery}
+	l.registrar = &registrar{term: t, copies: s.copies, losses: l.losses, recovery: l.recovery, doubted: map[string]time.Time{}}
 	return l
 }
 

@@ -17,14 +17,21 @@ import (
 // what was live elsewhere. The agent drops what it has recovered, and gets back the records of what
 // had ended. A damaged journal counts as an older one.
 
+// doubtFor is how long a node's journal is not accepted while a voter doesn't say what it knows.
+const doubtFor = 10 * time.Second
+
 // replaceOutdated declares the earlier life of a node lost if it has returned with an older
 // journal.
 func (rg *registrar) replaceOutdated(ctx context.Context, nodeID string, journal *pb.JournalState) error {
 	if !journal.GetRecovered() {
 		return nil
 	}
-	if err := rg.copies.askForLaterLife(ctx, nodeID, journal.GetVersion()); err != nil {
+	sure, err := rg.copies.askForLaterLife(ctx, nodeID, journal.GetVersion())
+	if err != nil {
 		return rpc.Errorf(rpc.CommunicationFailure, "a voter has newer records than the node, but did not send them: %w", err)
+	}
+	if rg.hesitates(nodeID, sure) {
+		return rpc.Errorf(rpc.CommunicationFailure, "a voter did not say whether it has newer records than the node; try again")
 	}
 	if !rg.ledger.JournalHeard(nodeID, journal) {
 		rg.ledger.JournalAccepted(nodeID)
@@ -46,6 +53,23 @@ func (rg *registrar) replaceOutdated(ctx context.Context, nodeID string, journal
 	return nil
 }
 
+// hesitates reports whether a returning node should wait for a voter that may know more. It waits
+// for doubtFor at most, since gossip may reach a voter that calls don't.
+func (rg *registrar) hesitates(nodeID string, sure bool) bool {
+	rg.mu.Lock()
+	defer rg.mu.Unlock()
+	if _, registered := rg.fsm.Node(nodeID); registered && !sure {
+		if rg.doubted[nodeID].IsZero() {
+			rg.doubted[nodeID] = time.Now()
+		}
+		if time.Since(rg.doubted[nodeID]) < doubtFor {
+			return true
+		}
+	}
+	delete(rg.doubted, nodeID)
+	return false
+}
+
 // endedSince returns the records that a node with an outdated journal must keep again: those of its
 // instances that have ended. If they don't fit into one message, the oldest are left out.
 func (k *copyKeeper) endedSince(nodeID string, journal *pb.JournalState) []*pb.Instance {
@@ -60,12 +84,13 @@ func (k *copyKeeper) endedSince(nodeID string, journal *pb.JournalState) []*pb.I
 
 // askForLaterLife fetches the copy of a node from a voter that knows a later version of its journal
 // than the node itself. The leader may know less: it may have restarted too, or be that node.
-func (k *copyKeeper) askForLaterLife(ctx context.Context, nodeID string, version uint64) error {
+// sure is false if nobody knows the journal, but a live voter has not answered.
+func (k *copyKeeper) askForLaterLife(ctx context.Context, nodeID string, version uint64) (sure bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
-	voter, heard := k.latestJournal(ctx, nodeID)
-	if heard <= version || heard < k.ledger.JournalVersion(nodeID) {
-		return nil
+	voter, heard, all := k.latestJournal(ctx, nodeID)
+	if ours := k.ledger.JournalVersion(nodeID); heard <= version || heard < ours {
+		return all || heard > 0 || ours > 0, nil
 	}
 	_, err := k.pullCopiesWith(ctx, voter, []string{nodeID}, func(head *pb.ListCopiesResponse, silentFor time.Duration,
 		all []*pb.Instance) {
@@ -77,12 +102,14 @@ func (k *copyKeeper) askForLaterLife(ctx context.Context, nodeID string, version
 		k.ledger.NodeListed(nodeID, positionOf(head), k.ledger.Trusted(nodeID, positionOf(head), all))
 		k.reporters.copied(nodeID, silentFor)
 	})
-	return err
+	return true, err
 }
 
 // latestJournal returns the highest version of a node's journal that another voter knows, and that
-// voter. It doesn't ask voters that are known to be away.
-func (k *copyKeeper) latestJournal(ctx context.Context, nodeID string) (voter cluster.Member, version uint64) {
+// voter. It doesn't ask voters that are known to be away. all reports whether the live ones
+// have answered.
+func (k *copyKeeper) latestJournal(ctx context.Context, nodeID string) (voter cluster.Member, version uint64, all bool) {
+	all = true
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var (
@@ -99,11 +126,12 @@ func (k *copyKeeper) latestJournal(ctx context.Context, nodeID string) (voter cl
 			seen, err := k.askAbout(ctx, m, &pb.CheckNodeRequest{NodeId: nodeID})
 			mu.Lock()
 			defer mu.Unlock()
+			all = all && (err == nil || !reachable(m))
 			if err == nil && seen.GetJournalVersion() > version {
 				voter, version = m, seen.GetJournalVersion()
 			}
 		})
 	}
 	asking.Wait()
-	return voter, version
+	return voter, version, all
 }

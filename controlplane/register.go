@@ -151,6 +151,9 @@ type registrar struct {
 
 	admission admission
 	naming    sync.RWMutex // held for writing while a node loses its name, for reading by other registrations
+
+	mu      sync.Mutex           // guards doubted
+	doubted map[string]time.Time // by node id, since when its journal waits for a voter's answer
 }
 
 // superseded returns which of the instances that a returning node is about to resume were stopped

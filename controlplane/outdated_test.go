@@ -1,0 +1,35 @@
+package controlplane
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// In seed 1002594 of the simulation, a leader returned with half of its journal. The answer of the
+// only voter that knew more was lost, so the leader accepted its journal, and forgot an instance.
+func TestJournalWaitsForALiveVoterThatHasNotAnswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, l, c := leads(t)
+		s.cluster = threeVoters{c, "me"}
+		s.peers = rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return nil, context.Canceled })
+		waits := func(nodeID string) bool {
+			return l.registrar.replaceOutdated(t.Context(), nodeID, &pb.JournalState{Version: 3, Recovered: true}) != nil
+		}
+		s.ledger.JournalHeard("n3", &pb.JournalState{Version: 3})
+		if waits("n3") || waits("new") {
+			t.Error("a node waits although the leader knows its journal, or it is new")
+		}
+		if !waits("me") {
+			t.Error("a journal that nobody knows is accepted at once")
+		}
+		time.Sleep(doubtFor)
+		if waits("me") {
+			t.Errorf("the node still waits after %s", doubtFor)
+		}
+	})
+}
