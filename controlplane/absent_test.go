@@ -146,7 +146,8 @@ func TestCopyOfAnOutdatedJournalDoesNotReplaceANewerOne(t *testing.T) {
 	restarted.ledger.NodeListed("n3", ledger.Position{BootID: "next boot", Seq: 1}, nil)
 	restarted.reporters.copied("n3", -time.Minute) // it stays the most recent one
 	connect(t, s, restarted)
-	if _, err := s.copies.pullCopies(t.Context(), cluster.Member{NodeID: "n1"}, []string{"n3"}); err != nil || s.ledger.Get("i") == nil {
+	_, err := s.copies.pullCopies(t.Context(), cluster.Member{NodeID: "n1"}, []string{"n3"})
+	if err != nil || s.ledger.Get("i") == nil {
 		t.Errorf("the leader has forgotten the instance: %v", err)
 	}
 }

@@ -154,7 +154,8 @@ func (s *Server) ListCopies(req *pb.ListCopiesRequest, stream pb.ControlPlaneSer
 			return err
 		}
 	}
-	return s.copies.sendCopies(stream, &pb.ListCopiesResponse{Settled: s.settled(), SilentFor: s.copies.orphansAge.get()}, s.ledger.Orphans())
+	head := &pb.ListCopiesResponse{Settled: s.settled(), SilentFor: s.copies.orphansAge.get()}
+	return s.copies.sendCopies(stream, head, s.ledger.Orphans())
 }
 
 // copyOf returns this node's copy of another one, or nil if it has none.

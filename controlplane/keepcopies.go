@@ -147,7 +147,8 @@ func (k *copyKeeper) silentCopies() ([]*pb.ListCopiesResponse, map[string]ledger
 
 // copiesOf returns this voter's copies of some other nodes, and the instances that no node has. The
 // positions include nodes without instances.
-func (k *copyKeeper) copiesOf(wanted func(id string) bool) (copies []*pb.ListCopiesResponse, positions map[string]ledger.Position) {
+func (k *copyKeeper) copiesOf(wanted func(id string) bool) (copies []*pb.ListCopiesResponse,
+	positions map[string]ledger.Position) {
 	if !slices.Contains(k.cluster.Voters(), k.cfg.NodeID) {
 		return nil, nil
 	}

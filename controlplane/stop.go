@@ -216,7 +216,9 @@ func (sp *stopper) takeStopped(ctx context.Context, live []*pb.Instance) ([]*pb.
 func (sp *stopper) stopReplaced(ctx context.Context, wanted []*pb.Instance) error {
 	var old []*pb.Instance
 	// A copy of a silent node may be outdated, too, if the voter with a newer one has restarted.
-	unseen := slices.ContainsFunc(sp.fsm.Nodes(), func(n *pb.Node) bool { return !gone(n) && !sp.recovery.hasAnswered(n.GetNodeId()) })
+	unseen := slices.ContainsFunc(sp.fsm.Nodes(), func(n *pb.Node) bool {
+		return !gone(n) && !sp.recovery.hasAnswered(n.GetNodeId())
+	})
 	for _, i := range wanted {
 		now := sp.ledger.Shown(i.GetInstanceId())
 		if fact.Live(now.GetStatus()) && now.GetStartedAt() != nil && !ledger.FailsAtOnce(now) { // otherwise, the old ones go on

@@ -23,7 +23,7 @@
 //   - query.go: what users and the leader ask
 //
 // For most of these files, the control plane has one of the same purpose that sends the orders:
-// relocate.go for loss.go, drain.go for move.go, replace.go for update.go, and start.go and stop.go.
+// relocate.go for loss.go, drain.go for move.go, replace.go for update.go, start.go and stop.go.
 //
 // The package does no I/O and starts no goroutines. It doesn't choose nodes: callers pass a
 // [Choose] function, which runs under the lock, so that no two starts use the same capacity.
