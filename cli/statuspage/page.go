@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -85,14 +86,13 @@ func uiHandler(addr string, token *identity.UserToken, code string) http.Handler
 		},
 	}
 	session := rand.Text()
-	unused := true
+	var used atomic.Bool
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		cookie, err := r.Cookie(uiCookie)
 		switch {
 		case err == nil && cookie.Value == session:
 			proxy.ServeHTTP(w, r)
-		case unused && r.URL.Query().Get("code") == code:
-			unused = false
+		case r.URL.Query().Get("code") == code && !used.Swap(true):
 			http.SetCookie(w, &http.Cookie{ //nolint:gosec // not Secure, because 127.0.0.1 has no certificate
 				Name: uiCookie, Value: session, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode,
 			})
