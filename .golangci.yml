@@ -14,6 +14,7 @@ linters:
     - durationcheck
     - errcheck
     - errorlint # wrap errors with %w, and check them with errors.Is and errors.As
+    - exhaustive
     - gocheckcompilerdirectives
     - gosec
     - govet
@@ -47,6 +48,9 @@ linters:
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
+    exhaustive:
+      # Only switches over fact.Kind must name every case. The pattern matches all other types.
+      ignore-enum-types: '([^d]|[^n]d|[^i]nd|[^K]ind|[^.]Kind|[^t]\.Kind|[^c]t\.Kind|[^a]ct\.Kind)$'
     forbidigo:
       analyze-types: true
       forbid:

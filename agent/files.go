@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -81,7 +82,7 @@ func (s *images) release(all []*image) {
 func (a *Agent) openFiles(ctx context.Context, i *instance) error {
 	spec := i.rec.Load().GetSpec()
 	mounts := spec.GetFiles()
-	if spec.GetStatic() {
+	if fact.TraitsOf(spec).Files {
 		mounts = []*pb.FileMount{{FilesHash: spec.GetModuleHash()}}
 	}
 	for _, mount := range mounts[len(i.images):] {

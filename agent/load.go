@@ -23,7 +23,7 @@ func (a *Agent) prepare(i *instance) (*wasm.Module, error) {
 		return nil, refused
 	}
 	load := func() (module *wasm.Module, err error) {
-		if err := a.openFiles(ctx, i); err != nil || i.rec.Load().GetSpec().GetStatic() {
+		if err := a.openFiles(ctx, i); err != nil || fact.TraitsOf(i.rec.Load().GetSpec()).Files {
 			return nil, err
 		}
 		return a.load(ctx, i.order)

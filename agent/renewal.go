@@ -43,7 +43,7 @@ func (i *instance) offer(t *trial) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.now.Store(t.next)
-	if alike || fact.HasSchedule(spec) { // a run that has begun is never repeated
+	if alike || !fact.TraitsOf(spec).Resident { // a run that has begun is never repeated
 		t.failure <- ""
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/static"
+	"github.com/wasmatrix/wasmatrix/fact"
 
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
@@ -181,7 +182,7 @@ func (a *Agent) openRequests(i *instance, module *wasm.Module, env map[string]st
 		module: module, env: env, out: i.out, limit: spec.GetRunTimeout().AsDuration(),
 		after: afterResponse, open: true, active: map[*exchange]struct{}{},
 	}
-	if spec.GetStatic() {
+	if fact.KindOf(spec) == fact.Static {
 		r.site, err = i.openSite()
 		return r, err
 	}

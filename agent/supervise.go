@@ -192,13 +192,16 @@ func (a *Agent) supervise(i *instance) {
 
 // attempt lets the instance do what its spec says, until that ends.
 func (a *Agent) attempt(i *instance, module *wasm.Module, restarts uint32) end {
-	switch spec := i.rec.Load().GetSpec(); {
-	case fact.ServesHTTP(spec):
-		return a.answerRequests(i, module, restarts)
-	case fact.HasSchedule(spec):
-		return a.followSchedule(i, module, restarts)
+	var do func(*instance, *wasm.Module, uint32) end
+	switch fact.KindOf(i.rec.Load().GetSpec()) {
+	case fact.Command:
+		do = a.runOnce
+	case fact.Handler, fact.Static:
+		do = a.answerRequests
+	case fact.Scheduled:
+		do = a.followSchedule
 	}
-	return a.runOnce(i, module, restarts)
+	return do(i, module, restarts)
 }
 
 // announce publishes the record of an instance that now runs.

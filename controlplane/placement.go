@@ -185,11 +185,9 @@ func refuses(c candidate, spec *pb.InstanceSpec) (reason string, full bool) {
 
 // lacks returns a feature that a spec needs and that a node is too old for, or "".
 func lacks(c candidate, spec *pb.InstanceSpec) string {
-	switch {
-	case fact.HasSchedule(spec) && !slices.Contains(c.Capabilities, fact.Schedules):
-		return "schedules"
-	case spec.GetStatic() && !slices.Contains(c.Capabilities, fact.StaticFiles):
-		return "static files"
+	switch kind := fact.TraitsOf(spec); {
+	case kind.Feature != "" && !slices.Contains(c.Capabilities, kind.Feature):
+		return kind.Plural
 	case len(spec.GetSecrets()) > 0 && !slices.Contains(c.Capabilities, fact.Secrets):
 		return "secrets"
 	}

@@ -39,16 +39,22 @@ type replacer struct {
 // others, in the background.
 func (rp *replacer) finishUpdates(work *sync.WaitGroup) {
 	replaced, stops := rp.plans.DecideUpdates(rp.recovery.anyUnseen(), time.Now())
-	// Commands that wait for their restart are stopped before that: they must not run in both
-	// versions. The same goes for schedules, whose new version proves nothing by waiting.
-	rests := func(r ledger.Replacement) bool {
-		return fact.HasSchedule(r.Next.GetSpec()) ||
-			!fact.ServesHTTP(r.Next.GetSpec()) && r.Old.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING
-	}
 	others := slices.DeleteFunc(slices.Clone(replaced), rests)
 	resting := slices.DeleteFunc(replaced, func(r ledger.Replacement) bool { return !rests(r) })
 	rp.beginFinish(work, resting, nil, 0)
 	rp.beginFinish(work, others, stops, ledger.ProvenAfter)
+}
+
+// rests reports whether the old instance is stopped without a trial of the new one.
+func rests(r ledger.Replacement) bool {
+	switch fact.KindOf(r.Next.GetSpec()) {
+	case fact.Command: // one that waits for its restart must not run in both versions
+		return r.Old.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING
+	case fact.Scheduled: // its new version proves nothing by waiting
+		return true
+	case fact.Handler, fact.Static:
+	}
+	return false
 }
 
 // beginFinish finishes replacements in the background. Those of commands must have run for as long

@@ -257,7 +257,7 @@ func checkClaims(records []*pb.Instance, spec *pb.InstanceSpec) error {
 				return rpc.Errorf(rpc.InvalidRequest, "route %s belongs to %q: choose another route, or run `wasmatrix stop %s` first",
 					fact.RouteText(r), name, name)
 			case i.GetSpec().GetModuleHash() != spec.GetModuleHash() && len(spec.GetReplaces()) == 0 && spec.GetUpdateId() == "":
-				if spec.GetStatic() {
+				if fact.TraitsOf(spec).Files {
 					return rpc.Errorf(rpc.InvalidRequest, "%q already serves route %s: to replace its files, run "+
 						"`wasmatrix update --static DIR %s`", name, fact.RouteText(r), name)
 				}

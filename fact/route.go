@@ -27,7 +27,7 @@ var hostNamePattern = regexp.MustCompile(`^(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(
 
 // ServesHTTP reports whether the instances of a spec serve HTTP requests. Then no guest runs while
 // there are no requests.
-func ServesHTTP(s *pb.InstanceSpec) bool { return len(s.GetHttp()) > 0 }
+func ServesHTTP(s *pb.InstanceSpec) bool { return TraitsOf(s).Routed }
 
 // ReservedMemory returns how much memory a live instance reserves on its node, in bytes. Guests
 // that serve requests share what the others leave.

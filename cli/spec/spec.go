@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -72,7 +73,7 @@ func ForRun(c *cli.Context) (*Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	clusterDecides := len(req.Spec.GetHttp()) > 0 || req.Spec.GetSchedule() != ""
+	clusterDecides := fact.KindOf(req.Spec) != fact.Command
 	if c.Bool("attach") && !c.IsSet("restart") && !clusterDecides {
 		req.Spec.RestartPolicy.PolicyType = pb.PolicyType_POLICY_TYPE_NEVER
 	}

@@ -136,7 +136,7 @@ func (s *Step) keep(all []line, count int) []line {
 // watch adds what is left to do for a line that has the right settings.
 func (s *Step) watch(g Goal, l line) {
 	i := l[0]
-	command := !fact.ServesHTTP(g.Spec) && !fact.HasSchedule(g.Spec)
+	command := fact.TraitsOf(g.Spec).Resident
 	if command { // a short one never runs long enough for the leader to stop its predecessors
 		s.Surplus = append(s.Surplus, l[1:]...)
 	} else {

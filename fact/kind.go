@@ -1,0 +1,61 @@
+package fact
+
+import pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+
+// Kind is what the instances of a spec do.
+type Kind int
+
+const (
+	// Command is one guest that runs until it ends, and again as its restart policy says.
+	Command Kind = iota
+	// Handler runs guests for HTTP requests.
+	Handler
+	// Scheduled runs a guest at the times of a schedule.
+	Scheduled
+	// Static answers HTTP requests with files.
+	Static
+)
+
+// KindOf returns the kind of a valid spec.
+func KindOf(s *pb.InstanceSpec) Kind {
+	switch routed := len(s.GetHttp()) > 0; {
+	case routed && s.GetStatic():
+		return Static
+	case routed:
+		return Handler
+	case HasSchedule(s):
+		return Scheduled
+	}
+	return Command
+}
+
+// Traits describes a kind.
+type Traits struct {
+	// Routed instances get HTTP requests. They are proven once they run, and reserve no memory.
+	Routed bool
+	// Resident instances have one guest for as long as they run. A new version is on trial until that
+	// guest has run for a moment.
+	Resident bool
+	// Files instances have packed files in place of a module.
+	Files bool
+	// Feature is what a node must support, or "" if all versions do. Plural names it for users.
+	Feature, Plural string
+}
+
+// Traits returns the properties of a kind.
+func (k Kind) Traits() Traits {
+	switch k {
+	case Command:
+		return Traits{Resident: true}
+	case Handler:
+		return Traits{Routed: true}
+	case Scheduled:
+		return Traits{Feature: Schedules, Plural: "schedules"}
+	case Static:
+		return Traits{Routed: true, Files: true, Feature: StaticFiles, Plural: "static files"}
+	}
+	return Traits{}
+}
+
+// TraitsOf returns the properties of a valid spec's kind.
+func TraitsOf(s *pb.InstanceSpec) Traits { return KindOf(s).Traits() }
