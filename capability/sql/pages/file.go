@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -174,7 +175,7 @@ func (f *File) Apply(c Commit, each func(WriteFunc) error) error {
 		f.checksums = append(f.checksums, emptyChecksum)
 		f.now.Sum += weight(n, emptyChecksum)
 	}
-	length, lastWritten := f.now.Size, false
+	length, lastWritten, blocks := f.now.Size, false, newRun(f.disk)
 	err := each(func(n, checksum uint32, block []byte) error {
 		if n >= Blocks(c.Size) {
 			return nil
@@ -183,8 +184,15 @@ func (f *File) Apply(c Commit, each func(WriteFunc) error) error {
 		if block != nil {
 			length = max(length, int64(n+1)*BlockSize)
 		}
-		return f.writeLocked(n, checksum, block, lengthOf(n, c.Size))
+		if err := blocks.moveTo(n); err != nil {
+			return err
+		}
+		if block = f.changeLocked(n, checksum, block, lengthOf(n, c.Size)); block != nil {
+			blocks.add(block)
+		}
+		return nil
 	})
+	err = cmp.Or(err, blocks.close())
 	if err == nil && c.Size < f.now.Size {
 		err = f.shrinkLocked(c.Size, lastWritten)
 	}
@@ -205,7 +213,15 @@ func (f *File) Apply(c Commit, each func(WriteFunc) error) error {
 }
 
 // writeLocked writes a block of which only the first bytes may be part of the file.
-func (f *File) writeLocked(n, checksum uint32, block []byte, length int64) error {
+func (f *File) writeLocked(n, checksum uint32, block []byte, length int64) (err error) {
+	if block = f.changeLocked(n, checksum, block, length); block != nil {
+		_, err = f.disk.WriteAt(block, int64(n)*BlockSize)
+	}
+	return err
+}
+
+// changeLocked prepares the write of a block. It returns what to write, or nil for a damaged block.
+func (f *File) changeLocked(n, checksum uint32, block []byte, length int64) []byte {
 	f.saveLocked(n)
 	if length < BlockSize {
 		if checksum = Unknown; block != nil {
@@ -225,10 +241,8 @@ func (f *File) writeLocked(n, checksum uint32, block []byte, length int64) error
 	}
 	if block == nil {
 		_ = f.faults.add(n, f.damagef("block %d was damaged before its transaction was committed", n)) // readers get the error
-		return nil
 	}
-	_, err := f.disk.WriteAt(block, int64(n)*BlockSize)
-	return err
+	return block
 }
 
 func (f *File) setChecksumLocked(n, checksum uint32) {
