@@ -48,7 +48,14 @@ func (g *Guard) NewSeat(p Parts) *Seat {
 
 // Member returns what the seat's transport needs to know.
 func (s *Seat) Member() raftlink.Member {
-	return raftlink.Member{Abstains: s.guard.Abstains, Done: s.Done}
+	return raftlink.Member{NodeID: s.guard.cfg.NodeID, Abstains: s.guard.Abstains, Raft: s.started, Done: s.Done}
+}
+
+func (s *Seat) started() *raft.Raft {
+	if !s.running.Load() {
+		return nil
+	}
+	return s.Raft
 }
 
 // Start looks after the copy until Done is closed.

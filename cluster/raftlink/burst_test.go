@@ -3,6 +3,7 @@ package raftlink
 import (
 	"io"
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,10 +22,19 @@ func (tcpStream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, e
 type heldLog struct {
 	*raft.InmemStore
 
-	token chan struct{}
+	token   chan struct{}
+	writing *atomic.Bool
+}
+
+func newHeldLog() heldLog {
+	l := heldLog{raft.NewInmemStore(), make(chan struct{}, 1), &atomic.Bool{}}
+	l.token <- struct{}{}
+	return l
 }
 
 func (l heldLog) StoreLogs(entries []*raft.Log) error {
+	l.writing.Store(true)
+	defer l.writing.Store(false)
 	l.token <- <-l.token
 	return l.InmemStore.StoreLogs(entries)
 }
@@ -40,8 +50,7 @@ func (stateless) Restore(io.ReadCloser) error         { return nil }
 // writes, each further batch waited for the commit timeout, and a million keys took many minutes.
 func TestBurstOfWritesDoesNotWaitForTheCommitTimeout(t *testing.T) {
 	t.Parallel()
-	follower := heldLog{raft.NewInmemStore(), make(chan struct{}, 1)}
-	follower.token <- struct{}{}
+	follower := newHeldLog()
 	leader, _ := startRaft(t, "leader", raft.NewInmemStore())
 	_, addr := startRaft(t, "follower", follower)
 	self := raft.Configuration{Servers: []raft.Server{{ID: "leader", Address: "127.0.0.1:1"}}}
@@ -84,13 +93,15 @@ func startRaft(t *testing.T, id raft.ServerID, log raft.LogStore) (*raft.Raft, r
 	cfg := raft.DefaultConfig()
 	cfg.LocalID, cfg.Logger, cfg.CommitTimeout = id, hclog.NewNullLogger(), time.Hour
 	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = 3*time.Second, 3*time.Second, 3*time.Second
+	var running atomic.Pointer[raft.Raft]
 	done := make(chan struct{})
 	transport := NewTransport(&raft.NetworkTransportConfig{Stream: tcpStream{ln}, Timeout: time.Minute, Logger: cfg.Logger},
-		Member{Done: done})
+		Member{NodeID: string(id), Done: done, Raft: running.Load})
 	r, err := raft.NewRaft(cfg, stateless{}, log, raft.NewInmemStore(), raft.NewInmemSnapshotStore(), transport)
 	if err != nil {
 		t.Fatal(err)
 	}
+	running.Store(r)
 	t.Cleanup(func() {
 		close(done)
 		if err := r.Shutdown().Error(); err != nil {

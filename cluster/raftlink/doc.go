@@ -8,6 +8,9 @@
 // together. They report damage, but don't heal it. A [Watchdog] wraps the log. While a write hangs
 // or fails, it cuts the node's connections, so that the others elect a new leader.
 //
-// The package knows nothing about what the group replicates. The cluster's metadata and the
-// replicated keys both use it.
+// A [Transport] keeps requests from Raft that would make it panic, lose entries or apply the wrong
+// ones.
+//
+// The package knows nothing about what the group replicates. The cluster's metadata, the keys and
+// the databases all use it.
 package raftlink

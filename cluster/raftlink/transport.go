@@ -12,7 +12,8 @@ import (
 // Transport is Raft's network transport without the requests on which Raft panics. Raft stores log
 // entries before it decodes them, so a single bad one would also end every later start.
 //
-// It also keeps a node out of elections (abstain.go), and waits for absent followers (absent.go).
+// It also keeps a node out of elections (abstain.go), waits for absent followers (absent.go), skips
+// snapshots that would take a node back (known.go), and passes heartbeats on in order (heartbeat.go).
 type Transport struct {
 	*raft.NetworkTransport
 
@@ -26,10 +27,20 @@ type Transport struct {
 
 // Member describes the node that uses a transport.
 type Member struct {
+	NodeID string
 	// Abstains reports whether the node must neither vote nor stand for election. nil for never.
 	Abstains func() bool
+	// Raft returns the node's Raft, or nil before it runs. nil for never.
+	Raft func() *raft.Raft
 	// Done is closed before Raft is shut down.
 	Done <-chan struct{}
+}
+
+func (m Member) running() *raft.Raft {
+	if m.Raft == nil {
+		return nil
+	}
+	return m.Raft()
 }
 
 // NewTransport returns a transport that serves until it is closed.
@@ -65,6 +76,10 @@ func (t *Transport) check() {
 				rpc.Respond(nil, fmt.Errorf("rejected %T: %w", rpc.Command, err))
 				continue
 			}
+			if t.skipKnown(rpc) {
+				continue
+			}
+			limitCommit(rpc.Command)
 			select {
 			case t.checked <- rpc:
 			case <-t.done:
@@ -73,6 +88,15 @@ func (t *Transport) check() {
 		case <-t.done:
 			return
 		}
+	}
+}
+
+// limitCommit lets a request commit only the entries that it proves to be the leader's. Raft commits
+// up to the end of the follower's log. A former leader may have entries there that were never
+// committed, and that the next request would replace.
+func limitCommit(request any) {
+	if r, ok := request.(*raft.AppendEntriesRequest); ok {
+		r.LeaderCommitIndex = min(r.LeaderCommitIndex, r.PrevLogEntry+uint64(len(r.Entries)))
 	}
 }
 
