@@ -50,7 +50,7 @@ linters:
         - fmt.Fprintln
     exhaustive:
       # Only switches over fact.Kind must name every case. The pattern matches all other types.
-      ignore-enum-types: '([^d]|[^n]d|[^i]nd|[^K]ind|[^.]Kind|[^t]\.Kind|[^c]t\.Kind|[^a]ct\.Kind)$'
+      ignore-types: '([^d]|[^n]d|[^i]nd|[^K]ind|[^.]Kind|[^t]\.Kind|[^c]t\.Kind|[^a]ct\.Kind)$'
     forbidigo:
       analyze-types: true
       forbid:
