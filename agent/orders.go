@@ -315,13 +315,11 @@ func (a *Agent) cameBackLocked(id string, generation uint64) bool {
 // stopLocked stops an instance. If moved is set, its record is removed once it has ended.
 func (a *Agent) stopLocked(id string, moved bool, cause error) admission {
 	if i := a.live[id]; i != nil {
-		// An instance that a user has stopped keeps its record, even if it has been started
-		// elsewhere since.
-		if !errors.Is(context.Cause(i.ctx), errStopped) {
-			i.mu.Lock()
-			i.moved = i.moved || moved
-			i.mu.Unlock()
-		}
+		// An instance that a user stops keeps its record, whether it was started elsewhere before or
+		// after that.
+		i.mu.Lock()
+		i.moved = moved && (i.moved || !errors.Is(context.Cause(i.ctx), errStopped))
+		i.mu.Unlock()
 		i.stop(cause)
 		return admission{instance: i}
 	}

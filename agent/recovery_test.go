@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -47,5 +49,22 @@ func TestLostJournalGetsBackWhatHadEnded(t *testing.T) {
 	h := newHost(t, "n1", nil, func(c *Config) { c.JournalDir = dir })
 	if got := h.query(id).GetStatus(); got != isStopped {
 		t.Errorf("after another restart, the instance is %s", got)
+	}
+}
+
+// The leader declared a node lost while it stopped one of its instances. The node confirmed the
+// stop, but dropped the record with the others, so a copy on another node ran on.
+func TestStopKeepsItsRecordOnANodeThatLearnsOfItsLoss(t *testing.T) {
+	h := newHost(t, "n1", nil, nil)
+	id := newID()
+	h.mustStart(spec(h.push(actor(t)), "sleep", "100000"), id)
+	lost := proto.CloneOf(fence)
+	lost.NodeEpoch = 1
+	resp, err := h.client.StopInstance(h.ctx, &pb.NodeAgentServiceStopInstanceRequest{Fence: lost, InstanceIds: []string{id}})
+	if err != nil || len(resp.GetInstances()) != 1 {
+		t.Fatalf("the stop returned %v, %v", resp, err)
+	}
+	if got := h.query(id); got.GetStatus() != isStopped {
+		t.Errorf("after the stop, the record is %v", got)
 	}
 }
