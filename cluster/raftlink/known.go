@@ -20,7 +20,7 @@ func (t *Transport) skipKnown(rpc raft.RPC) bool {
 	// Raft answers this after all earlier requests, and succeeds if its log has that entry.
 	answered := make(chan raft.RPCResponse, 1)
 	probe := raft.RPC{RespChan: answered, Command: &raft.AppendEntriesRequest{
-		RPCHeader: req.RPCHeader, Term: req.Term, Leader: req.Leader, PrevLogEntry: req.LastLogIndex, PrevLogTerm: req.LastLogTerm,
+		RPCHeader: req.RPCHeader, Term: req.Term, PrevLogEntry: req.LastLogIndex, PrevLogTerm: req.LastLogTerm,
 	}}
 	select {
 	case t.checked <- probe:
