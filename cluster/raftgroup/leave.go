@@ -42,8 +42,12 @@ func (g *Group[S]) stepBack(ctx context.Context, s *Seat[S]) error {
 	if !leaving && !g.cfg.Cramped(g.cfg.NodeID) {
 		return nil
 	}
-	s.handing.Lock()
-	defer s.handing.Unlock()
+	select {
+	case s.handing <- struct{}{}:
+		defer func() { <-s.handing }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	return s.copy.HandOver(ctx, func(id string) bool { return leaving || !g.cfg.Cramped(id) && g.cfg.Full() == nil })
 }
 

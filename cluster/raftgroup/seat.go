@@ -39,7 +39,7 @@ type Seat[S State] struct {
 	gone      chan struct{} // closed when Raft has stopped
 	founded   time.Time     // when this node founded the group, if this seat did
 	confirmer confirmer
-	handing   sync.Mutex // held while the leadership is handed over
+	handing   chan struct{} // has a token while the leadership is handed over
 
 	// Only keepMembers uses these fields.
 	answered     map[string]time.Time // when each peer last did
@@ -60,7 +60,7 @@ func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error
 	}
 	s = &Seat[S]{
 		place: p, asked: map[string]*raftlink.Asker{}, answered: map[string]time.Time{},
-		done: make(chan struct{}), gone: make(chan struct{}),
+		done: make(chan struct{}), gone: make(chan struct{}), handing: make(chan struct{}, 1),
 	}
 	defer func() {
 		if err != nil {

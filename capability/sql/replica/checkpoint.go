@@ -39,7 +39,7 @@ func openFSM(o raftgroup.Opening, log *slog.Logger) (*fsm, error) {
 	}
 	f := &fsm{
 		dir: dir, log: log, snapshots: snapshots, recovering: o.Recovering, due: make(chan uint64, 1), broke: make(chan struct{}),
-		damage: cmp.Or(o.Damage, &damage.List{}), heal: newSignal(), compare: newSignal(),
+		damage: cmp.Or(o.Damage, &damage.List{}), heal: newSignal(), compare: newSignal(), comparing: make(chan struct{}, 1),
 	}
 	snapshots.state = f
 	if err := f.load(false); err != nil {

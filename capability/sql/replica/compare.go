@@ -51,8 +51,12 @@ func (g *Group) keepComparing(ctx context.Context, s *seat) {
 // the blocks of those that differ. It reports whether all replicas took part.
 func (g *Group) compare(ctx context.Context, s *seat) (complete bool, err error) {
 	f := s.State
-	f.comparing.Lock()
-	defer f.comparing.Unlock()
+	select {
+	case f.comparing <- struct{}{}:
+		defer func() { <-f.comparing }()
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
 	own := f.sums()
 	peers := g.peers(s)
 	if removed := len(peers) == len(s.Raft.GetConfiguration().Configuration().Servers); removed || own.GetFailure() != "" {

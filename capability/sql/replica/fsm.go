@@ -31,8 +31,8 @@ type fsm struct {
 	breaking   sync.Once
 
 	damage        *damage.List
-	heal, compare signal     // wake keepHealing and keepComparing
-	comparing     sync.Mutex // held during a comparison with the other replicas
+	heal, compare signal        // wake keepHealing and keepComparing
+	comparing     chan struct{} // has a token during a comparison with the other replicas
 
 	applying sync.Mutex    // held while an entry is applied, around mu
 	applied  atomic.Uint64 // the last command, or a later entry if the manifest doesn't know

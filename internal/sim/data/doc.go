@@ -12,11 +12,11 @@
 // return a damaged or outdated value. No host may report damage in a copy that no fault has struck.
 // After each round, all hosts must become ready, and Verify must find nothing.
 //
-// The time is real, with a tenth of Raft's timeouts. In a testing/synctest bubble, time stands
-// still while a goroutine waits for a mutex. Two mutexes are held while their holder waits for the
-// network: Seat.handing in package raftgroup, and fsm.comparing in the replica of the databases. So
-// the seed determines the faults, but not what they interrupt, and may need several runs to
-// reproduce a violation.
+// A schedule runs in a testing/synctest bubble, with a tenth of Raft's timeouts. Time stands still
+// there while a goroutine waits for a mutex, so none may be held during a call to another host.
+// With -sim.realtime, schedules compete for the processors instead. That finds races within Raft,
+// but on a machine that is too busy, no group keeps a leader. The seed determines the faults, but
+// not what they interrupt, and may need several runs to reproduce a violation.
 //
 // The simulation doesn't cover the metadata's own group, how its leader chooses voters, gossip, or
 // package provider. A killed host closes its files, so there are no torn writes, and a missing

@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime/debug"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,7 +18,7 @@ import (
 var (
 	seed   = flag.Uint64("sim.seed", 0, "seed of the first schedule (0: random)")
 	runs   = flag.Int("sim.runs", 0, "number of schedules with consecutive seeds (default: 1 with -sim.seed, otherwise 0)")
-	atOnce = flag.Int("sim.parallel", 12, "number of schedules that run at the same time; each one mostly waits")
+	atOnce = flag.Int("sim.realtime", 0, "run so many schedules at once in real time, where a lack of CPU reorders goroutines")
 	logs   = flag.Bool("sim.log", false, "print the logs of all nodes if a schedule fails")
 )
 
@@ -25,12 +26,19 @@ var (
 func check(t *testing.T, seeds ...uint64) {
 	t.Helper()
 	var all errgroup.Group
-	all.SetLimit(*atOnce)
+	all.SetLimit(max(*atOnce, 1))
 	for _, seed := range seeds {
 		all.Go(func() error {
-			t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			run := func(t *testing.T) {
 				if err := Run(t.Context(), seed, tempDir(t), logOf(t)); err != nil {
 					t.Errorf("repeat this with `make sim-data SIM_SEED=%d SIM_RUNS=1 SIM_DATA_FLAGS=-sim.log`: %v", seed, err)
+				}
+			}
+			t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+				if *atOnce > 0 {
+					run(t)
+				} else {
+					synctest.Test(t, run)
 				}
 			})
 			return nil
