@@ -30,6 +30,7 @@ func check(t *testing.T, seeds ...uint64) {
 	for _, seed := range seeds {
 		all.Go(func() error {
 			run := func(t *testing.T) {
+				t.Helper()
 				if err := Run(t.Context(), seed, tempDir(t), logOf(t)); err != nil {
 					t.Errorf("repeat this with `make sim-data SIM_SEED=%d SIM_RUNS=1 SIM_DATA_FLAGS=-sim.log`: %v", seed, err)
 				}
