@@ -2,8 +2,8 @@ package raftlink
 
 import "github.com/hashicorp/raft"
 
-// Raft handles heartbeats beside its main loop, so that a slow disk doesn't delay them. But one from
-// a new leader then raises the term while the former leader is still in its loop. That one may
+// Raft handles heartbeats beside its main loop, so that a slow disk doesn't delay them. But one
+// from a new leader then raises the term while the former leader is still in its loop. That one may
 // append an entry with the new term, which can't be told from the new leader's, and the copies
 // differ for good. So only the main loop may change Raft's state.
 

@@ -43,7 +43,9 @@ func newScripted(t *testing.T, log raft.LogStore) *scripted {
 // send appends count entries of a term after an entry of term 1.
 func (s *scripted) send(term, after uint64, count int, commit uint64) {
 	s.t.Helper()
-	req := &raft.AppendEntriesRequest{RPCHeader: fromLeader, Term: term, PrevLogEntry: after, PrevLogTerm: 1, LeaderCommitIndex: commit}
+	req := &raft.AppendEntriesRequest{
+		RPCHeader: fromLeader, Term: term, PrevLogEntry: after, PrevLogTerm: 1, LeaderCommitIndex: commit,
+	}
 	for n := range uint64(count) {
 		req.Entries = append(req.Entries, &raft.Log{Index: after + n + 1, Term: term})
 	}
@@ -85,8 +87,8 @@ func TestLateSnapshotTakesNothingAway(t *testing.T) {
 	}
 }
 
-// A new leader's first request may have no entries yet, but already the commit of its own first one.
-// The former leader applied its entry with that index, which nobody else ever did.
+// A new leader's first request may have no entries yet, but already the commit of its own first
+// one. The former leader applied its entry with that index, which nobody else ever did.
 func TestEntriesOfAFormerLeaderAreNotCommittedByTheNextOne(t *testing.T) {
 	t.Parallel()
 	s := newScripted(t, gapless{raft.NewInmemStore()})

@@ -13,7 +13,8 @@ import (
 // entries before it decodes them, so a single bad one would also end every later start.
 //
 // It also keeps a node out of elections (abstain.go), waits for absent followers (absent.go), skips
-// snapshots that would take a node back (known.go), and passes heartbeats on in order (heartbeat.go).
+// snapshots that would take a node back (known.go), and passes heartbeats on in order
+// (heartbeat.go).
 type Transport struct {
 	*raft.NetworkTransport
 
@@ -91,9 +92,9 @@ func (t *Transport) check() {
 	}
 }
 
-// limitCommit lets a request commit only the entries that it proves to be the leader's. Raft commits
-// up to the end of the follower's log. A former leader may have entries there that were never
-// committed, and that the next request would replace.
+// limitCommit lets a request commit only the entries that it proves to be the leader's. Raft
+// commits up to the end of the follower's log. A former leader may have entries there that were
+// never committed, and that the next request would replace.
 func limitCommit(request any) {
 	if r, ok := request.(*raft.AppendEntriesRequest); ok {
 		r.LeaderCommitIndex = min(r.LeaderCommitIndex, r.PrevLogEntry+uint64(len(r.Entries)))
