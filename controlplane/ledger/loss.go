@@ -46,8 +46,10 @@ func (g *Ledger) EpochsRaised(nodes []*pb.Node, reports func(nodeID string) bool
 			known.lost = n.GetLostAt().AsTime()
 		}
 		known.lostLongAgo = now.Sub(known.lost) > KeepLost
-		// A node that is lost while it reports its recovered journal has returned with older data.
-		known.rejected = known.recovered != nil && reports(id) && !known.isCurrent(known.at) && now.Sub(known.lost) < justLost
+		// A node that is lost while it reports its recovered journal has returned with older data,
+		// unless this node knew as much as the leader when it accepted that journal.
+		known.rejected = known.recovered != nil && reports(id) && now.Sub(known.lost) < justLost &&
+			!known.isCurrent(known.at) && !known.isCurrent(known.before)
 		current := known.isCurrent(known.at) || reports(id) && !known.rejected
 		for _, e := range g.on(id) {
 			g.nodeLost(e, id, current)

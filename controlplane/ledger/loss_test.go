@@ -427,3 +427,18 @@ func TestRecordsOfAnAcceptedJournalBecomeOrphans(t *testing.T) {
 		t.Errorf("%v wait for a node, want the instance", waiting)
 	}
 }
+
+// A node returned right after its loss, and reported to a voter that had not seen that commit yet.
+// The voter dropped the instances, and the next leader didn't know them.
+func TestVoterKeepsAJournalThatItCouldCheck(t *testing.T) {
+	g := New("me")
+	ran := withPolicy(instance("i", "n1", 1, 2, running), pb.PolicyType_POLICY_TYPE_ALWAYS)
+	g.JournalHeard("n1", &pb.JournalState{Version: 7})
+	g.NodeListed("n1", Position{"boot", 90}, []*pb.Instance{ran})
+	g.JournalHeard("n1", &pb.JournalState{Version: 7, Recovered: true})
+	g.NodeListed("n1", Position{"next boot", 1}, []*pb.Instance{ran})
+	g.EpochsRaised([]*pb.Node{{NodeId: "n1", Epoch: 1, LostBootId: "boot", LostSeq: 90}}, func(string) bool { return true }, now)
+	if waiting, _ := g.Waiting(); len(waiting) != 1 {
+		t.Errorf("%v wait for a node, want the instance", waiting)
+	}
+}

@@ -22,6 +22,7 @@ func (p Position) includes(other Position) bool {
 // node is what is known of a node's records.
 type node struct {
 	at      Position // up to which change they are known
+	before  Position // the same for the previous boot, if its journal was known
 	journal uint64   // the last version of the agent's journal
 	// Set while the records are from a journal that no leader has accepted yet.
 	recovered *pb.JournalState
@@ -61,6 +62,9 @@ func (g *Ledger) NodeListed(nodeID string, at Position, all []*pb.Instance) {
 	n := g.node(nodeID)
 	if n.at.BootID == at.BootID && n.at.Seq > at.Seq {
 		return
+	}
+	if n.at.BootID != at.BootID && n.journal > 0 {
+		n.before = n.at
 	}
 	var gone []*pb.Instance
 	for _, e := range g.on(nodeID) {
