@@ -104,6 +104,8 @@ func overwrite(t *testing.T, path, text string) {
 // damageLogs changes an entry in each of the three logs of a node.
 func damageLogs(t *testing.T, n *rig.Node) {
 	t.Helper()
+	n.Pause() // a write would move the entry to another page
+	defer n.Continue()
 	for pattern, text := range map[string]string{
 		"raft.db": "kv.replicas", "keys/group-*/raft.db": "first", "databases/group-*/log/*.log": n.IP,
 	} {
@@ -208,9 +210,19 @@ func TestVerifyFindsAndHealsDamageInAllLogs(t *testing.T) {
 		t.Fatal(r.Err(), r.Stdout)
 	}
 	damageLogs(t, n)
-	if r := c.Followers()[0].CLI("operator", "verify"); r.Code != 1 || !strings.Contains(r.Stderr, "3 of 9 copies") {
+	if r := c.Followers()[0].CLI("operator", "verify"); r.Code != 1 || !strings.Contains(r.Stderr, " of 9 copies") {
 		t.Errorf("exit code %d: %s%s", r.Code, r.Stdout, r.Stderr)
 	}
+	// The node may have come across the damage in one log, and healed it before the command.
+	rig.Wait(t, "three healed copies", copiesWithin, func() error {
+		healed := map[string]bool{}
+		for _, e := range n.Events() {
+			if e.Type == "data.healed" {
+				healed[e.Details["group"]] = true
+			}
+		}
+		return rig.Want(fmt.Sprint(healed), len(healed), 3)
+	})
 	waitReadyz(t, n)
 	if r := n.CLI("operator", "verify"); r.Code != 0 {
 		t.Error(r.Err(), r.Stdout)

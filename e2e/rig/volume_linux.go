@@ -86,7 +86,8 @@ func (v *Volume) end() {
 	if err := os.Remove(filepath.Join(v.path, "node.sock")); err != nil && !errors.Is(err, fs.ErrNotExist) { // CopyFS rejects it
 		v.t.Errorf("remove the socket: %v", err)
 	}
-	if err := errors.Join(os.CopyFS(kept, os.DirFS(v.path)), unix.Unmount(v.path, 0), os.Remove(v.path),
+	// A process that another test has just forked may still have a file of the volume open.
+	if err := errors.Join(os.CopyFS(kept, os.DirFS(v.path)), unix.Unmount(v.path, unix.MNT_DETACH), os.Remove(v.path),
 		os.Rename(kept, v.path)); err != nil {
 		v.t.Errorf("replace a volume: %v", err)
 	}
