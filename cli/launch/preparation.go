@@ -33,6 +33,8 @@ func startBatch(
 		switch starting := firstStarting(resp.GetInstances()); {
 		case timedOut(resp, err) && watch.lastProgress().After(asked):
 			continue // the same ids find what this request has begun
+		case timedOut(resp, err) && time.Since(watch.lastProgress()) < c.Timeout:
+			// The request has joined the previous one just as that timed out.
 		case err != nil || starting == nil:
 			return resp, err
 		case time.Since(began) > c.Timeout && time.Since(watch.lastProgress()) > c.Timeout:
