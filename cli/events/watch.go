@@ -17,7 +17,7 @@ import (
 // exceeds the number that a node keeps and might send again.
 const Remembered = 20_000
 
-// Each calls each once for every event, through reconnects and changes of leader.
+// Each passes every event to a function once, also after a reconnect or a change of leader.
 func Each(ctx context.Context, c *client.Client, req *pb.WatchEventsRequest, each func(*pb.Event) error) error {
 	return eachNewEvent(ctx, c, req, newShownEvents(), each)
 }
