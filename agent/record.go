@@ -56,7 +56,7 @@ func (a *Agent) acceptLocked(spec *pb.InstanceSpec, order *pb.StartOrder) *pb.In
 	if from := order.GetMovedFrom(); from != nil {
 		rec.Grants, rec.Usage = from.GetGrants(), fact.AtRest(from.GetUsage())
 		rec.Restarts, rec.ScheduledRuns = from.GetRestarts(), cmp.Or(earlierRuns(spec, from), rec.GetScheduledRuns())
-		rec.LastError = clip(from.GetLastError())
+		rec.LastError, rec.StartedAt = clip(from.GetLastError()), from.GetStartedAt()
 		if from.GetCreatedAt() != nil {
 			rec.CreatedAt = from.GetCreatedAt()
 		}

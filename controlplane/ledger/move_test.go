@@ -4,6 +4,9 @@ import (
 	"errors"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -49,6 +52,22 @@ func TestMovesAndStopsExcludeEachOther(t *testing.T) {
 	term = g.Lead()
 	if _, later := term.OrderedLater(i); later || len(g.entries) > 0 {
 		t.Error("nodes reject the order of an earlier leader, but a new one remembers it")
+	}
+}
+
+// A stop asks whether an instance has run, to decide about the instances that it replaces.
+func TestMovingInstanceKeepsItsLastStart(t *testing.T) {
+	g := New("me")
+	term := g.Lead()
+	i := instance("i", "n1", 1, 2, running)
+	i.StartedAt = timestamppb.New(now)
+	g.Heard(i)
+	call, err := term.Move("i", "n1", onNode("n2"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := call.reserved.GetStartedAt(); !proto.Equal(got, i.GetStartedAt()) {
+		t.Errorf("while it moves, it was last started at %v, want %v", got, now)
 	}
 }
 

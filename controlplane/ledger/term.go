@@ -151,6 +151,7 @@ func reservation(id string, spec *pb.InstanceSpec, on Node, generation uint64, f
 	if from != nil {
 		i.CreatedAt, i.Restarts, i.LastError = from.GetCreatedAt(), from.GetRestarts(), from.GetLastError()
 		i.Grants, i.Usage, i.ScheduledRuns = from.GetGrants(), from.GetUsage(), from.GetScheduledRuns()
+		i.StartedAt = from.GetStartedAt()
 	}
 	return i
 }

@@ -168,8 +168,9 @@ func TestOverlappingFaultsLoseNothing(t *testing.T) {
 		check(t, seed, mode{disks: true})
 	}
 	// In 1001861, a node with a damaged journal dropped an instance that it had just started. In
-	// 1000166 and 1002042, the record of a stop was lost with the journal.
-	for _, seed := range []uint64{1001861, 1000166, 1002042} {
+	// 1000166 and 1002042, the record of a stop was lost with the journal. In 1009317, an instance
+	// was stopped during its relocation, and the one that it had replaced ran on.
+	for _, seed := range []uint64{1001861, 1000166, 1002042, 1009317} {
 		does := modeOf(seed)
 		does.disks = true
 		check(t, seed, does)
