@@ -33,11 +33,11 @@ CHAOS_ROUNDS ?= 20
 CHAOS_SEED   ?= 0
 CHAOS_FLAGS  ?=
 
-# `make sim SIM_SEED=4711 SIM_RUNS=1` repeats a schedule. See internal/sim/sim_test.go for SIM_FLAGS.
+# `make sim SIM_SEED=4711 SIM_RUNS=1` repeats a schedule. See e2e/sim/sim_test.go for SIM_FLAGS.
 SIM_RUNS  ?= 500
 SIM_SEED  ?= 0
 SIM_FLAGS ?=
-# The same for the keys and databases: see internal/sim/data/sim_test.go.
+# The same for the keys and databases: see e2e/sim/data/sim_test.go.
 SIM_DATA_FLAGS ?=
 
 # `make bench BENCH_FLAGS='-only hosts'` measures only these figures. See bench/main.go for all flags.
@@ -111,7 +111,7 @@ TESTS_RACE := GORACE=atexit_sleep_ms=0 $(TESTS) -race -gcflags=all=-dwarf=false 
 	-gcflags='github.com/ncruces/go-sqlite3-wasm/...=-race=false -dwarf=false'
 
 # These tests take several times as long with the race detector. They have hardly any concurrency, or short timeouts.
-WITHOUT_RACE := ./internal/conventions ./internal/sim ./internal/sim/data ./runtime/meter
+WITHOUT_RACE := ./internal/conventions ./e2e/sim ./e2e/sim/data ./runtime/meter
 
 # These take the longest, so they run first.
 SLOWEST := ./runtime ./cluster ./web ./internal/guest
@@ -122,13 +122,17 @@ TESTS_MOST := $(if $(RACE),$(TESTS_RACE),$(TESTS_PLAIN))
 
 test: test-unit test-e2e ## run all tests; RACE=1 adds the race detector
 
+# The simulations need no real clusters, so they run with the unit tests.
+UNITS = $$(go list ./... | grep -v -e '/e2e$$' -e '/e2e/')
+SIMS := ./e2e/sim/...
+
 # Many tests mostly wait, so more run in parallel than there are cores.
 test-unit: $(if $(RACE),setup,setup-and-compile) ## run all tests except end-to-end tests
 ifdef RACE
 	$(TESTS_PLAIN) $(WITHOUT_RACE)
-	$(TESTS_RACE) -p 3 $(SLOWEST) $$(go list ./... | grep -v -e '/e2e$$' -e '/e2e/' | grep -vxF "$$(go list $(WITHOUT_RACE))")
+	$(TESTS_RACE) -p 3 $(SLOWEST) $$(echo "$(UNITS)" | grep -vxF "$$(go list $(WITHOUT_RACE))")
 else
-	$(TESTS_PLAIN) -p 4 $(SLOWEST) $$(go list ./... | grep -v -e '/e2e$$' -e '/e2e/')
+	$(TESTS_PLAIN) -p 4 $(SLOWEST) $(SIMS) $(UNITS)
 endif
 
 NICE := nice -n 10 env
@@ -140,7 +144,7 @@ NICE := nice -n 10 env
 # other's compilers. The storms would use up the CPU time of any other test.
 test-e2e: setup ## run end-to-end tests with real clusters on loopback
 	$(NICE) $(TESTS_PLAIN) -count=1 -parallel 9 ./e2e
-	$(NICE) $(TESTS_PLAIN) -count=1 -p 3 -parallel 4 $$(go list ./e2e/... | grep -v -e '/e2e$$' -e '/chaos$$')
+	$(NICE) $(TESTS_PLAIN) -count=1 -p 3 -parallel 4 $$(go list ./e2e/... | grep -v -e '/e2e$$' -e '/chaos$$' -e '/e2e/sim')
 	$(NICE) $(TESTS_MOST) -count=1 ./e2e/chaos
 
 large: setup ## test large guests, and examples in JavaScript, Python and Rust as components; needs rustup
@@ -160,11 +164,11 @@ chaos: setup ## inject random faults into a real cluster and check for lost or d
 	$(TESTS_PLAIN) -timeout 0 -count=1 -parallel 1 -v -run 'Storm' ./e2e/chaos -chaos.rounds $(CHAOS_ROUNDS) -chaos.seed $(CHAOS_SEED) $(CHAOS_FLAGS)
 
 sim: ## run SIM_RUNS random schedules of simulated clusters with the same checks
-	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run 'ManySchedules' ./internal/sim -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_FLAGS)
+	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run 'ManySchedules' ./e2e/sim -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_FLAGS)
 	$(MAKE) sim-data
 
 sim-data: ## run only the schedules of `make sim` that check keys and databases
-	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run 'ManySchedules' ./internal/sim/data -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_DATA_FLAGS)
+	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run 'ManySchedules' ./e2e/sim/data -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_DATA_FLAGS)
 
 man: build ## generate the manual pages in bin/man
 	rm -rf bin/man && bin/wasmatrix man --dir bin/man

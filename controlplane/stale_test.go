@@ -14,7 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// Cases of outdated information that the simulation found (internal/sim).
+// Cases of outdated information that the simulation found (e2e/sim).
 
 // A leader that had been frozen for 15 seconds once confirmed the stop of an instance that its
 // successor had moved.

@@ -198,10 +198,9 @@ var rules = map[string]rule{
 	"internal/relay":       {nil, "it breaks connections for the tests of several packages"},
 	"internal/sqlserver":   {[]string{"internal/freeport"}, "it starts PostgreSQL and MariaDB for the tests of several packages"},
 	"internal/guest":       {nil, "it builds guests for the tests of several packages"},
-	"internal/sim":         {[]string{"*"}, "it runs whole clusters in one process"},
 	"internal/conventions": {nil, "it reads source code and imports none of it"},
 
-	"e2e":      {[]string{"*"}, "end-to-end tests may use anything"},
+	"e2e":      {[]string{"*"}, "end-to-end tests and simulations may use anything"},
 	"bench":    {[]string{"*"}, "benchmarks may use anything"},
 	"deploy":   {nil, "its tests read the files that users read"},
 	"examples": {nil, "guests are programs of their own"},
@@ -225,6 +224,17 @@ func TestImportsRunOneWay(t *testing.T) {
 				continue
 			}
 			t.Errorf("%s imports %s, but %s may import only %v: %s", p.ImportPath, path, from, r.imports, r.why)
+		}
+	}
+}
+
+// Any package may use these helpers. Machinery that needs the product belongs in e2e/.
+func TestInternalPackagesImportNoOtherPart(t *testing.T) {
+	for from, r := range rules {
+		for _, to := range r.imports {
+			if strings.HasPrefix(from, "internal/") && !strings.HasPrefix(to, "internal/") {
+				t.Errorf("%s may import %s: move it out of internal/", from, to)
+			}
 		}
 	}
 }

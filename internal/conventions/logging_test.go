@@ -22,7 +22,7 @@ func TestLogKeysAreDocumented(t *testing.T) {
 	}
 	for _, p := range packages(t) {
 		switch ruleOf(p.ImportPath) {
-		case "e2e", "bench", "examples", "sdk", "internal/sim", "internal/guest":
+		case "e2e", "bench", "examples", "sdk", "internal/guest":
 			continue // not part of a node
 		}
 		for _, name := range p.GoFiles {

@@ -22,5 +22,5 @@
 // half-open connections. It also has no failing guests and no nodes that leave. Since Raft is
 // simulated, it says nothing about Raft's files, about healing them, or about how package cluster
 // chooses voters. It has no keys, databases or tokens, and all nodes share one store of modules.
-// Package [github.com/wasmatrix/wasmatrix/internal/sim/data] simulates the keys and databases.
+// Package [github.com/wasmatrix/wasmatrix/e2e/sim/data] simulates the keys and databases.
 package sim
