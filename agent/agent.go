@@ -4,17 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"runtime"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/wasmatrix/wasmatrix/agent/journal"
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -39,35 +36,27 @@ type VoterFinder interface {
 }
 
 // Agent runs instances on one node. It accepts orders as soon as New returns, and reports to the
-// voters while Run runs.
+// voters while Run runs. It checks orders and knows which instances are live; its parts do the rest.
 type Agent struct {
 	cfg     Config
+	self    identity
+	bootID  string
 	log     *slog.Logger
 	engine  *wasm.Engine
-	store   *modulestore.Store
 	peers   *rpc.Peers
 	voters  VoterFinder
 	metrics *metrics
-	calls   *calls
 
-	descriptions descriptions
-	counts       counts
+	// DESIGN.md describes these parts.
+	facts    *facts
+	recorder *recorder
+	reports  *reports
+	modules  *modules
+	contact  *contact
+	guests   *guests
+	handlers *handlers
 
-	bootID    string
-	facts     *facts
-	fetcher   *fetcher
-	journal   *journal.Journal // nil without a journal directory
-	version   version          // of the journal
-	keeper    *keeper
-	images    *images
-	preparer  *preparer
-	contact   *contact
-	reports   *reports
 	logLimits outputLimits
-	turns     chan struct{} // semaphore: one slot per instantiation
-	pushes    chan struct{} // semaphore: one slot per module being received
-	seats     *seats        // of guests that serve HTTP requests
-	lanes     lanes         // for the same guests
 	healthy   atomic.Bool
 
 	life context.Context // ends with Run
@@ -92,9 +81,6 @@ type Leader struct {
 	Term   uint64
 }
 
-// maxPushes is the number of modules received at the same time. Each may take 256 MiB of disk.
-const maxPushes = 8
-
 // New returns an agent that runs guests with engine, keeps modules in store and connects to other
 // nodes through peers. The caller must keep these open until Run has returned.
 func New(cfg Config, engine *wasm.Engine, store *modulestore.Store, peers *rpc.Peers, voters VoterFinder) (*Agent, error) {
@@ -108,36 +94,30 @@ func New(cfg Config, engine *wasm.Engine, store *modulestore.Store, peers *rpc.P
 	}
 	a := &Agent{
 		cfg:       cfg,
+		self:      identity{id: cfg.NodeID, name: cfg.NodeName},
+		bootID:    boot.String(),
 		log:       cfg.Log,
 		engine:    engine,
-		store:     store,
 		peers:     peers,
 		voters:    voters,
-		bootID:    boot.String(),
+		metrics:   newMetrics(),
 		facts:     newFacts(cfg.NodeID + "/" + boot.String() + "/"),
+		contact:   newContact(),
 		logLimits: outputLimits{bytes: cfg.LogBytes, rate: cfg.LogRate, burst: cfg.LogBurst},
-		turns:     make(chan struct{}, runtime.NumCPU()),
-		pushes:    make(chan struct{}, maxPushes),
-		seats:     newSeats(),
 		live:      map[string]*instance{},
 		outputs:   map[string]*output{},
 		resumed:   make(chan struct{}),
-		version:   version{compared: make(chan struct{}), news: make(chan struct{})},
-		counts:    counts{began: time.Now(), cores: runtime.GOMAXPROCS(0)},
 		retention: retention{maxAge: cfg.KeepEnded, maxRecords: cfg.KeepRecords, maxLogs: cfg.KeepLogs},
 	}
 	a.life, a.end = context.WithCancelCause(context.Background())
-	a.fetcher = newFetcher(a)
-	a.keeper = newKeeper(store, cfg.KeepModules)
-	a.images = &images{store: store, open: map[modulestore.Hash]*image{}}
-	a.preparer = newPreparer(a)
-	a.contact = newContact()
+	a.recorder = newRecorder(a.self, a.facts)
 	a.reports = newReports(a)
-	a.calls = newCalls(a)
-	if a.metrics, err = newMetrics(cfg.Registerer, a); err != nil {
+	a.modules = newModules(a, store)
+	a.guests = newGuests(a)
+	a.handlers = newHandlers(a)
+	if err := a.metrics.register(cfg.Registerer, a); err != nil {
 		return nil, err
 	}
-	a.keeper.onDelete = a.metrics.deletedModules.Inc
 	return a, a.openJournal()
 }
 
@@ -147,16 +127,16 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.healthy.Store(true)
 	defer a.healthy.Store(false)
 
-	stopJournal := a.runJournal()
+	stopJournal := a.recorder.runJournal()
 	a.startResumed()
 	g, gctx := errgroup.WithContext(ctx)
-	if a.journal != nil {
+	if a.recorder.journal != nil {
 		g.Go(func() error { return a.noteFuel(gctx) })
-		g.Go(func() error { return a.numberJournal(gctx) })
+		g.Go(func() error { return a.recorder.numberJournal(gctx) })
 	}
 	g.Go(func() error { return a.reports.run(gctx) })
 	g.Go(func() error { return a.sweep(gctx) })
-	g.Go(func() error { return a.preparer.run(gctx) })
+	g.Go(func() error { return a.modules.preparer.run(gctx) })
 	err := g.Wait()
 
 	a.mu.Lock()
@@ -164,7 +144,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.mu.Unlock()
 	a.end(errLeaving)
 	a.work.Wait()
-	a.lanes.close()
+	a.handlers.lanes.close()
 	a.contact.expiry.Stop()
 	if errors.Is(err, context.Canceled) {
 		err = nil
@@ -214,6 +194,13 @@ func (a *Agent) Leader() Leader {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.leader
+}
+
+// find returns a live instance, or nil.
+func (a *Agent) find(id string) *instance {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.live[id]
 }
 
 // BootID returns the random ID that the agent chose when it started.

@@ -24,8 +24,9 @@ const denialsEvery = 10 * time.Second
 
 // calls observes the capability calls of all guests.
 type calls struct {
-	agent    *Agent
-	tracer   trace.Tracer // nil if calls are not traced
+	record   func(*pb.Event)
+	find     func(id string) *instance // returns a live instance, or nil
+	tracer   trace.Tracer              // nil if calls are not traced
 	latency  *prometheus.HistogramVec
 	denials  *prometheus.CounterVec
 	dropped  prometheus.Counter
@@ -51,7 +52,8 @@ var _ capability.Observer = (*calls)(nil)
 
 func newCalls(a *Agent) *calls {
 	c := &calls{
-		agent:  a,
+		record: a.RecordEvent,
+		find:   a.find,
 		tracer: a.cfg.Tracer,
 		denied: map[string]map[string]*denial{},
 		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -188,16 +190,16 @@ func (c *calls) Denied(who capability.Caller, capabilityID, operation string, er
 	}
 	d.told, d.since = time.Now(), 0
 	c.mu.Unlock()
-	if i := c.instanceOf(who); i != nil {
+	if i := c.find(who.InstanceID); i != nil {
 		details["error"] = i.shown(err.Message)
 	}
-	c.agent.RecordEvent(&pb.Event{Type: eventDenied, InstanceId: who.InstanceID, Name: who.Name, Details: details})
+	c.record(&pb.Event{Type: eventDenied, InstanceId: who.InstanceID, Name: who.Name, Details: details})
 }
 
 // Failed implements [capability.Observer]. Most guests only get to know that a request failed, so
 // the reason is in their log.
 func (c *calls) Failed(who capability.Caller, capabilityID string, r *capability.HTTPRequest, err *capability.Error) {
-	i := c.instanceOf(who)
+	i := c.find(who.InstanceID)
 	if i == nil {
 		return
 	}
@@ -212,13 +214,6 @@ func (c *calls) Failed(who capability.Caller, capabilityID string, r *capability
 		what = r.Method + " " + masked
 	}
 	i.out.remark("outgoing request failed: %s: %s%s", what, i.shown(err.Message), hint)
-}
-
-// instanceOf returns the live instance that makes a call, or nil.
-func (c *calls) instanceOf(who capability.Caller) *instance {
-	c.agent.mu.Lock()
-	defer c.agent.mu.Unlock()
-	return c.agent.live[who.InstanceID]
 }
 
 // forget drops the denials of an instance whose run has ended.

@@ -63,7 +63,7 @@ func TestUnsampledCallIsNotRecorded(t *testing.T) {
 	h := newHost(t, "a", nil, func(c *Config) { c.Tracer = traces })
 	id := newID()
 	h.mustStart(granted(spec(h.push(actor(t)), "sleep", "600000"), grant("kv:read")), id)
-	observer := h.calls.of(h.live[id])
+	observer := h.guests.calls.of(h.live[id])
 	ctx := observer.Calling(t.Context(), capability.TypeKV, "get")
 	if s := trace.SpanFromContext(ctx); s.IsRecording() || !s.SpanContext().IsValid() {
 		t.Errorf("it is %v", s.SpanContext())

@@ -29,13 +29,13 @@ const (
 
 // check waits until the instance answers its check path. Without one, an instance that replaces
 // another may have to show that it can answer a request: otherwise all would fail from then on.
-func (a *Agent) check(i *instance, r *requests, tryFirst bool, within time.Duration) error {
+func (hs *handlers) check(i *instance, r *requests, tryFirst bool, within time.Duration) error {
 	spec := i.rec.Load().GetSpec()
 	if spec.GetHttpCheck() == "" {
 		if !tryFirst {
 			return nil
 		}
-		if err := a.tryRoute(i, r); err != nil {
+		if err := hs.tryRoute(i, r); err != nil {
 			return rpc.Errorf(rpc.InvalidRequest, "the new version can't answer GET %s, but the old one could: %w",
 				spec.GetHttp()[0].GetPath(), err)
 		}
@@ -44,7 +44,7 @@ func (a *Agent) check(i *instance, r *requests, tryFirst bool, within time.Durat
 	i.checking.Store(true)
 	defer i.checking.Store(false)
 	for began := time.Now(); ; {
-		status, err := a.try(i, r, spec.GetHttpCheck())
+		status, err := hs.try(i, r, spec.GetHttpCheck())
 		switch {
 		case err == nil && status >= 200 && status < 400:
 			return nil
@@ -63,8 +63,8 @@ func (a *Agent) check(i *instance, r *requests, tryFirst bool, within time.Durat
 
 // tryRoute returns an error if the guest fails to answer a request for the instance's route.
 // Frameworks turn a failure into status 500. Other ones, such as 503, may be intended.
-func (a *Agent) tryRoute(i *instance, r *requests) error {
-	switch status, err := a.try(i, r, i.rec.Load().GetSpec().GetHttp()[0].GetPath()); {
+func (hs *handlers) tryRoute(i *instance, r *requests) error {
+	switch status, err := hs.try(i, r, i.rec.Load().GetSpec().GetHttp()[0].GetPath()); {
 	case rpc.CodeOf(err) == rpc.Internal:
 		return err
 	case status == http.StatusInternalServerError:
@@ -76,18 +76,16 @@ func (a *Agent) tryRoute(i *instance, r *requests) error {
 // TryInstance implements the RPC of that name.
 func (s *agentService) TryInstance(_ context.Context, req *pb.TryInstanceRequest) (*pb.TryInstanceResponse, error) {
 	a := s.agent
-	a.mu.Lock()
-	i := a.live[req.GetInstanceId()]
-	a.mu.Unlock()
+	i := a.find(req.GetInstanceId())
 	if i == nil {
-		return nil, a.notFound(req.GetInstanceId())
+		return nil, a.self.notFound(req.GetInstanceId())
 	}
 	r := i.requests.Load()
-	return &pb.TryInstanceResponse{Answers: r != nil && a.tryRoute(i, r) == nil}, nil
+	return &pb.TryInstanceResponse{Answers: r != nil && a.handlers.tryRoute(i, r) == nil}, nil
 }
 
 // try sends the instance a request, and returns the status of its response.
-func (a *Agent) try(i *instance, r *requests, path string) (status int, err error) {
+func (hs *handlers) try(i *instance, r *requests, path string) (status int, err error) {
 	ctx, cancel := context.WithTimeout(i.ctx, tryWithin)
 	defer cancel()
 	withoutQuery, _, _ := strings.Cut(path, "?")
@@ -103,7 +101,7 @@ func (a *Agent) try(i *instance, r *requests, path string) (status int, err erro
 	request.Pattern, request.RequestURI, request.RemoteAddr = route.GetPath(), path, "127.0.0.1:0"
 	request.Header.Set("User-Agent", "wasmatrix-check")
 	answer := &statusOnly{header: http.Header{}}
-	err = a.serve(i, r, answer, request)
+	err = hs.serve(i, r, answer, request)
 	if answer.status == 0 && err == nil {
 		err = errors.New("no response")
 	}

@@ -12,37 +12,37 @@ import (
 
 // runOnce runs one guest until it ends. If the instance must not run twice, it first waits for
 // contact with the leader.
-func (a *Agent) runOnce(i *instance, module *wasm.Module, restarts uint32) end {
-	if !a.contact.await(i) {
+func (s *supervisor) runOnce(module *wasm.Module, restarts uint32) end {
+	if !s.agent.contact.await(s.instance) {
 		return end{}
 	}
-	fuel, some := i.fuelLeft()
+	fuel, some := s.fuelLeft()
 	if !some {
-		return i.notBegun(wasm.ErrOutOfFuel)
+		return s.notBegun(wasm.ErrOutOfFuel)
 	}
-	return a.runCommand(i, module, fuel, func() { a.announce(i, running(i.rec.Load(), restarts)) })
+	return s.agent.guests.runCommand(s.instance, module, fuel, func() { s.announce(running(s.rec.Load(), restarts)) })
 }
 
 // runCommand runs a guest until it ends. If the instance must not run twice, the guest also ends
 // when contact with the leader is lost. begun is called when the guest is about to run.
-func (a *Agent) runCommand(i *instance, module *wasm.Module, fuel uint64, begun func()) end {
-	ctx, over := a.contact.during(i)
+func (g *guests) runCommand(i *instance, module *wasm.Module, fuel uint64, begun func()) end {
+	ctx, over := g.contact.during(i)
 	defer over()
 	ctx, trying, tried := i.secrets.during(ctx)
 	timed, clock := withTimeLimit(ctx, i.rec.Load().GetSpec())
 	defer clock.stop()
-	session := a.openSession(i)
-	defer a.calls.forget(i.id)
-	defer a.closeSession(i, session)
-	guest, err := a.launchCommand(timed, clock, i, module, session, fuel)
+	session := g.openSession(i)
+	defer g.calls.forget(i.id)
+	defer g.closeSession(i, session)
+	guest, err := g.launchCommand(timed, clock, i, module, session, fuel)
 	if err != nil {
 		return tried(i.holds(ctx, i.notBegun(err)))
 	}
-	a.begin(i, guest)
+	g.begin(i, guest)
 	begun()
 	trying()
 	began := time.Now()
-	e := a.run(timed, i, guest)
+	e := g.run(timed, i, guest)
 	i.out.flush()
 	e.ran = time.Since(began)
 	return tried(i.holds(ctx, e))
@@ -50,14 +50,14 @@ func (a *Agent) runCommand(i *instance, module *wasm.Module, fuel uint64, begun 
 
 // launchCommand instantiates the guest. It is a separate function to keep the stack of the waiting
 // goroutine small.
-func (a *Agent) launchCommand(
+func (g *guests) launchCommand(
 	ctx context.Context, clock *clock, i *instance, module *wasm.Module, session *capability.Session, fuel uint64,
 ) (guest *wasm.Instance, err error) {
 	s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: session})
 	s.Fuel, s.Env = fuel, withDueTime(s.Env, i.rec.Load())
-	err = a.launch(ctx, i, func(ctx context.Context) (err error) {
+	err = g.launch(ctx, i, func(ctx context.Context) (err error) {
 		clock.start()
-		guest, err = a.engine.Instantiate(ctx, module, s)
+		guest, err = g.engine.Instantiate(ctx, module, s)
 		return err
 	})
 	return guest, err

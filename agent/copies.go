@@ -33,16 +33,16 @@ type copies struct {
 
 // copyToVoters starts to copy a module to the voters. The caller must finish or abandon the copies,
 // which closes the module.
-func (a *Agent) copyToVoters(ctx context.Context, hash modulestore.Hash, size int64, module *os.File) *copies {
+func (ms *modules) copyToVoters(ctx context.Context, hash modulestore.Hash, size int64, module *os.File) *copies {
 	c := &copies{module: module}
 	ctx, c.cancel = context.WithTimeout(ctx, copyPatience+time.Duration(size/copyRate)*time.Second)
-	for _, v := range a.voters.Voters() {
-		if v.NodeID == a.cfg.NodeID || v.Addr == "" {
+	for _, v := range ms.voters.Voters() {
+		if v.NodeID == ms.self.id || v.Addr == "" {
 			continue
 		}
 		c.going.Go(func() {
-			if err := a.copyTo(ctx, v, hash, io.NewSectionReader(module, 0, size)); err != nil {
-				a.log.WarnContext(ctx, "could not copy a module to a voter", "module", string(hash),
+			if err := ms.copyTo(ctx, v, hash, io.NewSectionReader(module, 0, size)); err != nil {
+				ms.log.WarnContext(ctx, "could not copy a module to a voter", "module", string(hash),
 					"peer_id", v.NodeID, "addr", v.Addr, "err", err)
 				return
 			}
@@ -74,8 +74,8 @@ func (c *copies) abandon() {
 	}
 }
 
-func (a *Agent) copyTo(ctx context.Context, v Voter, hash modulestore.Hash, module *io.SectionReader) error {
-	conn, err := a.peers.Conn(v.NodeID, v.Addr)
+func (ms *modules) copyTo(ctx context.Context, v Voter, hash modulestore.Hash, module *io.SectionReader) error {
+	conn, err := ms.peers.Conn(v.NodeID, v.Addr)
 	if err != nil {
 		return err
 	}

@@ -16,8 +16,8 @@ type descriptions struct {
 }
 
 // describe adds what the modules are. It leaves that out for modules that can't be read.
-func (a *Agent) describe(ctx context.Context, modules []*pb.Module) {
-	d := &a.descriptions
+func (ms *modules) describe(ctx context.Context, modules []*pb.Module) {
+	d := &ms.descriptions
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	known := make(map[modulestore.Hash]wasm.Description, len(modules)) // without deleted modules
@@ -26,8 +26,8 @@ func (a *Agent) describe(ctx context.Context, modules []*pb.Module) {
 		what, ok := d.known[hash]
 		if !ok {
 			var err error
-			if what, err = a.describeOne(hash); err != nil {
-				a.log.WarnContext(ctx, "failed to read what a module is", "module", hash, "err", err)
+			if what, err = ms.describeOne(hash); err != nil {
+				ms.log.WarnContext(ctx, "failed to read what a module is", "module", hash, "err", err)
 				continue
 			}
 		}
@@ -37,8 +37,8 @@ func (a *Agent) describe(ctx context.Context, modules []*pb.Module) {
 	d.known = known
 }
 
-func (a *Agent) describeOne(hash modulestore.Hash) (wasm.Description, error) {
-	file, size, err := a.store.Open(hash)
+func (ms *modules) describeOne(hash modulestore.Hash) (wasm.Description, error) {
+	file, size, err := ms.store.Open(hash)
 	if err != nil {
 		return wasm.Description{}, err
 	}

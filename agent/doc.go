@@ -6,7 +6,7 @@
 //   - One goroutine takes each live instance through its whole life, so nothing about an instance
 //     happens in two places at once (supervise.go).
 //   - All guests start, run and end in the same way (guest.go). An instance runs one as a command
-//     (command.go), one for each HTTP request (requests.go), or one at each time of a schedule
+//     (command.go), one for each HTTP request (handlers.go), or one at each time of a schedule
 //     (schedule.go).
 //   - Orders are fenced: the agent rejects an order whose term is lower than the highest it has
 //     seen, so a deposed leader can't change anything (orders.go).

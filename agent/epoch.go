@@ -8,7 +8,7 @@ func (a *Agent) raiseEpochLocked(epoch uint64) {
 		return
 	}
 	a.epoch = epoch
-	a.noteNumber(metaEpoch, epoch)
+	a.recorder.noteNumber(metaEpoch, epoch)
 	select {
 	case <-a.resumed:
 		a.dropTakenLocked(true)

@@ -96,7 +96,7 @@ func (a *Agent) fenceLocked(f *pb.Fence) (newer *Leader, err error) {
 		return nil, nil
 	}
 	a.term = f.GetTerm()
-	a.noteNumber(metaTerm, a.term)
+	a.recorder.noteNumber(metaTerm, a.term)
 	a.leader = Leader{NodeID: f.GetLeaderId(), Addr: f.GetLeaderAddr(), Term: f.GetTerm()}
 	newest := a.leader
 	return &newest, nil

@@ -29,7 +29,7 @@ const (
 
 // fetcher fetches modules from other nodes. It fetches each module only once at a time.
 type fetcher struct {
-	agent *Agent
+	modules *modules
 
 	mu      sync.Mutex // guards the field below and the fields of flights
 	flights map[modulestore.Hash]*flight
@@ -50,13 +50,13 @@ type flight struct {
 	err  error // set before done is closed
 }
 
-func newFetcher(a *Agent) *fetcher {
-	return &fetcher{agent: a, flights: map[modulestore.Hash]*flight{}}
+func newFetcher(ms *modules) *fetcher {
+	return &fetcher{modules: ms, flights: map[modulestore.Hash]*flight{}}
 }
 
 // fetch returns once the module is in the store.
 func (f *fetcher) fetch(ctx context.Context, hash modulestore.Hash, sources []*pb.ModuleSource) error {
-	if _, ok := f.agent.store.Has(hash); ok {
+	if _, ok := f.modules.store.Has(hash); ok {
 		return nil
 	}
 	return spanned(ctx, "fetch module", func(ctx context.Context) error { return f.await(ctx, hash, sources) })
@@ -64,7 +64,7 @@ func (f *fetcher) fetch(ctx context.Context, hash modulestore.Hash, sources []*p
 
 func (f *fetcher) await(ctx context.Context, hash modulestore.Hash, sources []*pb.ModuleSource) error {
 	for {
-		if _, ok := f.agent.store.Has(hash); ok {
+		if _, ok := f.modules.store.Has(hash); ok {
 			return nil
 		}
 		fl, joined := f.join(ctx, hash, sources)
@@ -104,10 +104,10 @@ func (f *fetcher) join(request context.Context, hash modulestore.Hash, sources [
 	defer f.mu.Unlock()
 	fl = f.flights[hash]
 	if fl == nil {
-		ctx, cancel := context.WithCancel(tracing.Follow(f.agent.life, request))
+		ctx, cancel := context.WithCancel(tracing.Follow(f.modules.life, request))
 		fl = &flight{hash: hash, cancel: cancel, done: make(chan struct{})}
 		f.flights[hash] = fl
-		f.agent.work.Add(1) // safe: the caller is already counted in work
+		f.modules.work.Add(1) // safe: the caller is already counted in work
 		go f.fly(ctx, fl)
 	} else if fl.waiters == 0 {
 		return fl, false
@@ -115,7 +115,7 @@ func (f *fetcher) join(request context.Context, hash modulestore.Hash, sources [
 	fl.waiters++
 	for _, s := range sources {
 		known := slices.ContainsFunc(fl.sources, func(k *pb.ModuleSource) bool { return k.GetRpcAddr() == s.GetRpcAddr() })
-		if !known && s.GetRpcAddr() != "" && s.GetNodeId() != f.agent.cfg.NodeID {
+		if !known && s.GetRpcAddr() != "" && s.GetNodeId() != f.modules.self.id {
 			fl.sources = append(fl.sources, s)
 		}
 	}
@@ -132,13 +132,13 @@ func (f *fetcher) leave(fl *flight) {
 
 // fly runs a fetch.
 func (f *fetcher) fly(ctx context.Context, fl *flight) {
-	defer f.agent.work.Done()
+	defer f.modules.work.Done()
 	defer fl.cancel()
 	err := f.fetchFromAny(ctx, fl)
 	if err == nil {
-		f.agent.metrics.fetched.Inc()
+		f.modules.metrics.fetched.Inc()
 	} else {
-		f.agent.metrics.fetchFailed.Inc()
+		f.modules.metrics.fetchFailed.Inc()
 	}
 	f.mu.Lock()
 	delete(f.flights, fl.hash)
@@ -155,8 +155,8 @@ func (f *fetcher) sourcesOf(fl *flight) []Voter {
 		all = append(all, Voter{s.GetNodeId(), s.GetRpcAddr()})
 	}
 	f.mu.Unlock()
-	for _, v := range f.agent.voters.Voters() {
-		if v.NodeID != f.agent.cfg.NodeID && v.Addr != "" && !slices.ContainsFunc(all, func(k Voter) bool { return k.Addr == v.Addr }) {
+	for _, v := range f.modules.voters.Voters() {
+		if v.NodeID != f.modules.self.id && v.Addr != "" && !slices.ContainsFunc(all, func(k Voter) bool { return k.Addr == v.Addr }) {
 			all = append(all, v)
 		}
 	}
@@ -225,7 +225,7 @@ func (f *fetcher) fetchFrom(ctx context.Context, fl *flight, s Voter) (got int64
 	silence := time.AfterFunc(chunkTimeout, func() { cancel(errSilentSource) })
 	defer silence.Stop()
 
-	conn, err := f.agent.peers.Conn(s.NodeID, s.Addr)
+	conn, err := f.modules.peers.Conn(s.NodeID, s.Addr)
 	if err != nil {
 		return 0, err
 	}
@@ -237,7 +237,7 @@ func (f *fetcher) fetchFrom(ctx context.Context, fl *flight, s Voter) (got int64
 	if !stat.GetPresent() {
 		return 0, rpc.Errorf(rpc.ModuleNotFound, "does not have the module")
 	}
-	in, err := f.agent.store.Receive(hash, int64(stat.GetSizeBytes()))
+	in, err := f.modules.store.Receive(hash, int64(stat.GetSizeBytes()))
 	if err != nil {
 		return 0, err
 	}
@@ -263,7 +263,7 @@ func (f *fetcher) fetchFrom(ctx context.Context, fl *flight, s Voter) (got int64
 		n, err := in.Write(m.GetChunk())
 		got += int64(n)
 		fl.got.Add(int64(n))
-		f.agent.metrics.fetchedBytes.Add(float64(n))
+		f.modules.metrics.fetchedBytes.Add(float64(n))
 		if err != nil {
 			return got, err
 		}

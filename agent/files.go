@@ -79,7 +79,7 @@ func (s *images) release(all []*image) {
 }
 
 // openFiles fetches and opens the instance's files, unless it has them already.
-func (a *Agent) openFiles(ctx context.Context, i *instance) error {
+func (ms *modules) openFiles(ctx context.Context, i *instance) error {
 	spec := i.rec.Load().GetSpec()
 	mounts := spec.GetFiles()
 	if fact.TraitsOf(spec).Files {
@@ -87,11 +87,11 @@ func (a *Agent) openFiles(ctx context.Context, i *instance) error {
 	}
 	for _, mount := range mounts[len(i.images):] {
 		hash := modulestore.Hash(mount.GetFilesHash())
-		release := a.keeper.use(hash)
-		err := a.fetcher.fetch(ctx, hash, i.order.sources)
+		release := ms.keeper.use(hash)
+		err := ms.fetcher.fetch(ctx, hash, i.order.sources)
 		var opened *image
 		if err == nil {
-			opened, err = a.images.acquire(hash)
+			opened, err = ms.images.acquire(hash)
 		}
 		release() // an open file can be deleted
 		if errors.Is(err, modulestore.ErrNotFound) {

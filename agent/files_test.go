@@ -46,14 +46,14 @@ func TestInstancesShareFetchedFiles(t *testing.T) {
 		}
 	}
 	used := func(wantUsers, wantArchives int) error {
-		h.images.mu.Lock()
-		defer h.images.mu.Unlock()
+		h.Agent.modules.images.mu.Lock()
+		defer h.Agent.modules.images.mu.Unlock()
 		users := 0
-		for _, i := range h.images.open {
+		for _, i := range h.Agent.modules.images.open {
 			users += i.users
 		}
-		if users != wantUsers || len(h.images.open) != wantArchives {
-			return fmt.Errorf("%d users of %d open archives", users, len(h.images.open))
+		if users != wantUsers || len(h.Agent.modules.images.open) != wantArchives {
+			return fmt.Errorf("%d users of %d open archives", users, len(h.Agent.modules.images.open))
 		}
 		return nil
 	}

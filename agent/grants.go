@@ -34,17 +34,17 @@ type access struct {
 }
 
 // openSession opens the session of a run that is about to begin.
-func (a *Agent) openSession(i *instance) *capability.Session {
+func (g *guests) openSession(i *instance) *capability.Session {
 	i.access.mu.Lock()
 	defer i.access.mu.Unlock()
 	rec := i.rec.Load()
 	caller := capability.Caller{InstanceID: i.id, Name: rec.GetSpec().GetName(), App: rec.GetSpec().GetApp()}
-	session := capability.NewSession(caller, rec.GetGrants(), a.cfg.Providers, a.calls.of(i))
+	session := capability.NewSession(caller, rec.GetGrants(), g.providers, g.calls.of(i))
 	i.access.sessions = append(i.access.sessions, session)
 	return session
 }
 
-func (a *Agent) closeSession(i *instance, session *capability.Session) {
+func (g *guests) closeSession(i *instance, session *capability.Session) {
 	i.access.mu.Lock()
 	i.access.sessions = slices.DeleteFunc(i.access.sessions, func(s *capability.Session) bool { return s == session })
 	i.access.mu.Unlock()
@@ -80,10 +80,10 @@ func (a *Agent) changeGrants(ctx context.Context, req *pb.ChangeGrantsRequest) (
 		return nil, err
 	}
 	i.applyGrants()
-	if err := spanned(ctx, "journal", a.durable); err != nil {
+	if err := spanned(ctx, "journal", a.recorder.durable); err != nil {
 		return nil, err
 	}
-	return rec, spanned(ctx, "witness", func(ctx context.Context) error { return a.witnessed(ctx, req.GetFence()) })
+	return rec, a.witnessed(ctx, req.GetFence())
 }
 
 // regrant publishes the instance's next record, with the grants changed as requested.
@@ -101,12 +101,12 @@ func (a *Agent) regrant(ctx context.Context, i *instance, req *pb.ChangeGrantsRe
 	rec := revise(before)
 	rec.Grants = grants
 	i.rec.Store(rec)
-	a.put(rec, nil)
+	a.recorder.put(rec, nil)
 	for _, g := range req.GetAssign() {
-		a.facts.record(a.event(eventGranted, rec, tracing.Details(ctx, grantDetails(g))))
+		a.facts.record(a.self.event(eventGranted, rec, tracing.Details(ctx, grantDetails(g))))
 	}
 	for _, g := range req.GetRevoke() {
-		a.facts.record(a.event(eventRevoked, rec, tracing.Details(ctx, grantDetails(g))))
+		a.facts.record(a.self.event(eventRevoked, rec, tracing.Details(ctx, grantDetails(g))))
 	}
 	return rec, nil
 }

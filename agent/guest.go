@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"strconv"
 	"time"
 
@@ -14,7 +15,7 @@ import (
 )
 
 // This file starts and runs the guests of all instances, and tells how they ended. What they are
-// for is in command.go, schedule.go and requests.go.
+// for is in command.go, schedule.go and handlers.go.
 
 // instantiateTimeout limits one instantiation. It usually takes milliseconds, but a module's start
 // section may never end, and other instances wait for the slot.
@@ -22,6 +23,27 @@ const instantiateTimeout = 5 * time.Second
 
 // errSlowInstantiation ends an instantiation that takes too long.
 var errSlowInstantiation = rpc.Errorf(rpc.Timeout, "the start section of the module runs longer than %s", instantiateTimeout)
+
+// guests starts and runs the guests of all instances.
+type guests struct {
+	engine    *wasm.Engine
+	providers Providers
+	metrics   *metrics
+	contact   *contact
+
+	calls  *calls
+	counts counts
+	turns  chan struct{} // semaphore: one slot per instantiation
+}
+
+func newGuests(a *Agent) *guests {
+	return &guests{
+		engine: a.engine, providers: a.cfg.Providers, metrics: a.metrics, contact: a.contact,
+		calls:  newCalls(a),
+		counts: counts{began: time.Now(), cores: runtime.GOMAXPROCS(0)},
+		turns:  make(chan struct{}, runtime.NumCPU()),
+	}
+}
 
 // end describes how a guest ended, or why it could not start. Each idle instance has several on its
 // stack, so it must be small.
@@ -81,13 +103,13 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 
 // instantiate calls create, which instantiates a guest. It waits for a turn first, so that only a
 // few instantiations run at the same time.
-func (a *Agent) instantiate(ctx context.Context, i *instance, create func(context.Context) error) error {
+func (g *guests) instantiate(ctx context.Context, i *instance, create func(context.Context) error) error {
 	select {
-	case a.turns <- struct{}{}:
+	case g.turns <- struct{}{}:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	defer func() { <-a.turns }()
+	defer func() { <-g.turns }()
 	ctx, cancel := context.WithTimeoutCause(ctx, instantiateTimeout, errSlowInstantiation)
 	defer cancel()
 	err := create(ctx)
@@ -100,10 +122,10 @@ func (a *Agent) instantiate(ctx context.Context, i *instance, create func(contex
 	return causeOr(ctx, err)
 }
 
-// launch instantiates a guest like [Agent.instantiate], as the last step of starting an instance.
+// launch instantiates a guest like [guests.instantiate], as the last step of starting an instance.
 // If the module can't run with this spec, the other instances of the order fail at once.
-func (a *Agent) launch(ctx context.Context, i *instance, create func(context.Context) error) error {
-	err := a.instantiate(ctx, i, func(ctx context.Context) (err error) {
+func (g *guests) launch(ctx context.Context, i *instance, create func(context.Context) error) error {
+	err := g.instantiate(ctx, i, func(ctx context.Context) (err error) {
 		if refused := i.order.refused.Load(); refused != nil {
 			return refused
 		}
@@ -111,7 +133,7 @@ func (a *Agent) launch(ctx context.Context, i *instance, create func(context.Con
 		ctx, span := tracing.Start(tracing.Follow(ctx, i.starting), "instantiate")
 		defer func() { rpc.EndSpan(span, causeOr(ctx, err)) }()
 		if err = create(ctx); err == nil {
-			a.metrics.instantiate.Observe(time.Since(began).Seconds())
+			g.metrics.instantiate.Observe(time.Since(began).Seconds())
 		}
 		return err
 	})
@@ -122,13 +144,13 @@ func (a *Agent) launch(ctx context.Context, i *instance, create func(context.Con
 }
 
 // begin counts a guest that is about to run.
-func (a *Agent) begin(i *instance, guest *wasm.Instance) {
+func (g *guests) begin(i *instance, guest *wasm.Instance) {
 	i.spent.begin(guest)
-	a.counts.starts.Add(1)
+	g.counts.starts.Add(1)
 }
 
 // run runs a guest until it ends.
-func (a *Agent) run(ctx context.Context, i *instance, guest *wasm.Instance) end {
+func (g *guests) run(ctx context.Context, i *instance, guest *wasm.Instance) end {
 	exit := guest.Run(ctx)
 	i.spent.end(guest, guest.Usage())
 	e := end{began: true, noAnswer: i.out.mask.Load().hideQuote(exit.NoAnswer)}

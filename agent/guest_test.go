@@ -59,12 +59,13 @@ func TestRefusedModulesAreNotTriedAgain(t *testing.T) {
 	for kind, s := range map[string]*pb.InstanceSpec{"command": spec(hash), "server": answering(spec(hash))} {
 		rec := &pb.Instance{InstanceId: newID(), Spec: s}
 		i := newInstance(h.life, rec, &order{hash: modulestore.Hash(hash)}, newOutput(&h.logLimits))
-		module, err := h.prepare(i)
+		module, err := h.supervisorOf(i).prepare()
 		if err != nil {
 			t.Fatal(err)
 		}
 		i.order.refused.Store(rpc.Errorf(rpc.InvalidRequest, "refused before"))
-		if e := h.attempt(i, module, 0); rpc.CodeOf(e.err) != rpc.InvalidRequest || !strings.Contains(e.why, "refused before") {
+		e := h.supervisorOf(i).attempt(module, 0)
+		if rpc.CodeOf(e.err) != rpc.InvalidRequest || !strings.Contains(e.why, "refused before") {
 			t.Errorf("%s: %+v", kind, e)
 		}
 		module.Release()
@@ -95,13 +96,13 @@ func TestGuestsThatReachTheirLimitsCountAsCrashes(t *testing.T) {
 	command, server := newID(), newID()
 	h.mustStart(limited(), command)
 	h.waitFor(command, crashed)
-	if got := h.counts.crashes.Load(); got != 1 {
+	if got := h.guests.counts.crashes.Load(); got != 1 {
 		t.Errorf("after a command: %d crashes", got)
 	}
 	h.mustStart(answering(limited()), server)
 	_, err := h.get(server)
 	wantCode(t, err, rpc.Timeout)
-	if got := h.counts.crashes.Load(); got != 2 {
+	if got := h.guests.counts.crashes.Load(); got != 2 {
 		t.Errorf("after a request: %d crashes", got)
 	}
 }
@@ -138,12 +139,12 @@ func TestErrorsOfRequestsSayWhoFailed(t *testing.T) {
 		if c.over != nil {
 			x.cancel(c.over)
 		}
-		before := h.counts.crashes.Load()
-		err := h.unanswered(x, c.e)
+		before := h.guests.counts.crashes.Load()
+		err := h.handlers.unanswered(x, c.e)
 		if rpc.CodeOf(err) != c.code || err != nil && rpc.FromError(err).Message != c.says {
 			t.Errorf("%s: %v (%s), want %q (%s)", name, err, rpc.CodeOf(err), c.says, c.code)
 		}
-		if got := h.counts.crashes.Load() - before; got != c.crashes {
+		if got := h.guests.counts.crashes.Load() - before; got != c.crashes {
 			t.Errorf("%s counts as %d crashes", name, got)
 		}
 	}

@@ -79,7 +79,7 @@ func (a *Agent) noteFuel(ctx context.Context) error {
 			return ctx.Err()
 		case <-ticker.C:
 			for _, i := range a.budgeted() {
-				a.noteUsage(i)
+				a.recorder.noteUsage(i)
 			}
 		}
 	}
@@ -96,19 +96,4 @@ func (a *Agent) budgeted() []*instance {
 		}
 	}
 	return all
-}
-
-// noteUsage writes the usage of a running instance to the journal if it has changed enough. It
-// doesn't publish a new record.
-func (a *Agent) noteUsage(i *instance) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	rec, used := i.rec.Load(), i.usage()
-	if rec.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING || used.GetFuel() < i.noted+max(1, rec.GetSpec().GetFuel()/100) {
-		return
-	}
-	i.noted = used.GetFuel()
-	rec = revise(rec)
-	rec.Usage, rec.Revision = used, rec.GetRevision()-1
-	a.journal.Put(rec)
 }

@@ -153,12 +153,12 @@ func TestFuelBudgetIncludesInterruptedInstantiations(t *testing.T) {
 	s.Fuel, s.RunTimeout = 1<<62, durationpb.New(20*time.Millisecond)
 	rec := &pb.Instance{InstanceId: id, Generation: 1, Spec: s, Usage: &pb.Usage{Fuel: 5}}
 	i := newInstance(h.life, rec, &order{hash: modulestore.Hash(hash)}, newOutput(&h.logLimits))
-	module, err := h.prepare(i)
+	module, err := h.supervisorOf(i).prepare()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer module.Release()
-	e := h.attempt(i, module, 1)
+	e := h.supervisorOf(i).attempt(module, 1)
 	if e.began || !strings.Contains(e.why, "it ran longer than 20ms (--run-timeout)") || i.usage().GetFuel() <= 5 ||
 		i.usage().GetMemoryBytes() != 0 {
 		t.Fatalf("it ended with %+v, having used %v", e, i.usage())
@@ -197,8 +197,8 @@ func TestFuelBudgetSurvivesACrashOfTheNode(t *testing.T) {
 	before.mu.Lock()
 	i := before.live[id]
 	before.mu.Unlock()
-	before.noteUsage(i)
-	if err := before.durable(t.Context()); err != nil {
+	before.recorder.noteUsage(i)
+	if err := before.recorder.durable(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()

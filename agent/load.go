@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -16,62 +15,38 @@ import (
 // prepare returns the instance's compiled module.
 //
 // The module is nil for an instance with static files.
-func (a *Agent) prepare(i *instance) (*wasm.Module, error) {
-	ctx, cancel := context.WithTimeoutCause(tracing.Follow(i.ctx, i.starting), a.cfg.StartTimeout, errSlowStart)
+func (s *supervisor) prepare() (*wasm.Module, error) {
+	ctx, cancel := context.WithTimeoutCause(tracing.Follow(s.ctx, s.starting), s.agent.cfg.StartTimeout, errSlowStart)
 	defer cancel()
-	if refused := i.order.refused.Load(); refused != nil {
+	if refused := s.order.refused.Load(); refused != nil {
 		return nil, refused
 	}
 	load := func() (module *wasm.Module, err error) {
-		if err := a.openFiles(ctx, i); err != nil || fact.TraitsOf(i.rec.Load().GetSpec()).Files {
+		if err := s.agent.modules.openFiles(ctx, s.instance); err != nil || fact.TraitsOf(s.rec.Load().GetSpec()).Files {
 			return nil, err
 		}
-		return a.load(ctx, i.order)
+		return s.agent.modules.load(ctx, s.order)
 	}
 	module, err := load()
 	if damaged, _ := errors.AsType[*modulestore.DamagedError](err); damaged != nil {
-		a.metrics.damagedModules.Inc()
+		s.agent.metrics.damagedModules.Inc()
 		module, err = load() // the store has removed it, so it is fetched again
 	}
 	if err != nil {
-		i.order.refuse(err)
+		s.order.refuse(err)
 		return nil, causeOr(ctx, err)
 	}
-	if err := a.awaitSecrets(i); err != nil {
+	if err := s.awaitSecrets(); err != nil {
 		module.Release()
 		return nil, err
 	}
 	return module, nil
 }
 
-// load fetches the order's module unless it is stored here, and compiles it unless it is compiled
-// already.
-func (a *Agent) load(ctx context.Context, o *order) (*wasm.Module, error) {
-	began := time.Now()
-	if err := a.fetcher.fetch(ctx, o.hash, o.sources); err != nil {
-		return nil, err
-	}
-	o.compiling.Store(true)
-	fetched := time.Now()
-	ctx, span := tracing.Start(ctx, "compile")
-	module, err := a.engine.Compile(ctx, string(o.hash), func(context.Context) ([]byte, error) {
-		return a.store.Read(o.hash)
-	})
-	rpc.EndSpan(span, err)
-	if err != nil {
-		return nil, err
-	}
-	a.metrics.fetch.Observe(fetched.Sub(began).Seconds())
-	a.metrics.compile.Observe(time.Since(fetched).Seconds())
-	return module, nil
-}
-
 // preparation returns what the agent is doing before the instance can run, or nil if the instance
 // is ready.
 func (a *Agent) preparation(id string) *pb.Preparation {
-	a.mu.Lock()
-	i := a.live[id]
-	a.mu.Unlock()
+	i := a.find(id)
 	switch {
 	case i == nil || i.resumes:
 		return nil
@@ -86,7 +61,7 @@ func (a *Agent) preparation(id string) *pb.Preparation {
 	}
 	var got, size int64
 	for _, hash := range fact.Stored(i.rec.Load().GetSpec()) {
-		part, whole := a.fetcher.progress(modulestore.Hash(hash))
+		part, whole := a.modules.fetcher.progress(modulestore.Hash(hash))
 		got, size = got+part, size+whole
 	}
 	return &pb.Preparation{Phase: pb.Preparation_PHASE_FETCHING, FetchedBytes: uint64(got), TotalBytes: uint64(size)}

@@ -26,9 +26,11 @@ type metrics struct {
 	broken, reports, reportBytes, fullReports prometheus.Counter
 	witness                                   prometheus.Observer
 	unwitnessed                               prometheus.Counter
+
+	all []prometheus.Collector // of the fields above
 }
 
-func newMetrics(reg prometheus.Registerer, a *Agent) (*metrics, error) {
+func newMetrics() *metrics {
 	var all []prometheus.Collector
 	counter := func(name, help string) prometheus.Counter {
 		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
@@ -63,7 +65,7 @@ func newMetrics(reg prometheus.Registerer, a *Agent) (*metrics, error) {
 		// From voters that already know to one behind a slow network.
 		Buckets: prometheus.ExponentialBucketsRange(0.0001, 10, 14),
 	})
-	all = append(all, start, failures, runs, fetches, witness, a.calls.latency, a.calls.denials, a.calls.dropped)
+	all = append(all, start, failures, runs, fetches, witness)
 	m := &metrics{
 		restarts: counter("wasmatrix_instance_restart_total",
 			"Restarts of instances on this node, by their restart policy or after a restart of the node."),
@@ -91,14 +93,22 @@ func newMetrics(reg prometheus.Registerer, a *Agent) (*metrics, error) {
 		unwitnessed: counter("wasmatrix_witness_failures_total",
 			"Requests that were carried out but not acknowledged, because too few voters confirmed them in time."),
 	}
+	m.all = all
+	return m
+}
+
+// register registers the metrics, and the gauges that read the agent's state. reg may be nil.
+func (m *metrics) register(reg prometheus.Registerer, a *Agent) error {
 	if reg == nil {
-		return m, nil
+		return nil
 	}
+	calls := a.guests.calls
+	all := append([]prometheus.Collector{calls.latency, calls.denials, calls.dropped}, m.all...)
 	gauge := func(name, help string, read func() float64) {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, read))
 	}
 	gauge("wasmatrix_node_agent_health", "1 if the agent works and its journal is writable, otherwise 0.", func() float64 {
-		if a.healthy.Load() && (a.journal == nil || a.journal.Trouble() == nil && a.journal.Writing() < diskPatience) {
+		if a.healthy.Load() && a.recorder.writable() {
 			return 1
 		}
 		return 0
@@ -117,13 +127,14 @@ func newMetrics(reg prometheus.Registerer, a *Agent) (*metrics, error) {
 	gauge("wasmatrix_cpu_limit_cores",
 		"Maximum number of CPU cores that instances can reserve on this node, or 0 for no limit.",
 		func() float64 { return float64(a.limits().CPU) / 1000 })
-	gauge("wasmatrix_module_store_modules", "Modules on disk.", func() float64 { return float64(a.store.Usage().Modules) })
-	gauge("wasmatrix_module_store_bytes", "Size of the modules on disk.", func() float64 { return float64(a.store.Usage().Bytes) })
-	all = append(all, newStatusCollector(a.facts), reportCollector{a.reports}, callCollector{&a.calls.counts},
+	store := a.modules.store
+	gauge("wasmatrix_module_store_modules", "Modules on disk.", func() float64 { return float64(store.Usage().Modules) })
+	gauge("wasmatrix_module_store_bytes", "Size of the modules on disk.", func() float64 { return float64(store.Usage().Bytes) })
+	all = append(all, newStatusCollector(a.facts), reportCollector{a.reports}, callCollector{&calls.counts},
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "wasmatrix_instance_crash_total",
 			Help: "Guests on this node that ended with a trap or a non-zero exit code, or reached a limit.",
-		}, func() float64 { return float64(a.counts.crashes.Load()) }),
+		}, func() float64 { return float64(a.guests.counts.crashes.Load()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "wasmatrix_events_total", Help: "Events that occurred on this node.",
 		}, func() float64 { recorded, _ := a.facts.eventCounts(); return float64(recorded) }),
@@ -132,10 +143,10 @@ func newMetrics(reg prometheus.Registerer, a *Agent) (*metrics, error) {
 		}, func() float64 { _, gaps := a.facts.eventCounts(); return float64(gaps) }))
 	for _, c := range all {
 		if err := reg.Register(c); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return m, nil
+	return nil
 }
 
 // statusCollector reports the number of instances with each status.
@@ -196,7 +207,7 @@ func (c reportCollector) Collect(out chan<- prometheus.Metric) {
 		silence      time.Duration
 	)
 	streams, _ := c.reports.all()
-	seq := c.reports.agent.facts.position()
+	seq := c.reports.facts.position()
 	for _, s := range streams {
 		s.mu.Lock()
 		isOpen, seen, heard := s.open, s.seen, s.heard

@@ -159,7 +159,7 @@ func TestHammerStartsDuringDeletion(t *testing.T) {
 					t.Errorf("start: %v", err)
 					return
 				}
-				if _, held := h.store.Has(modulestore.Hash(hash)); !held || rec.GetStatus() != isRunning {
+				if _, held := h.Agent.modules.store.Has(modulestore.Hash(hash)); !held || rec.GetStatus() != isRunning {
 					t.Errorf("it is %v, and its module is held: %v", rec.GetStatus(), held)
 				}
 				h.stopOne(id, true) // removes its record, too

@@ -2,200 +2,136 @@ package agent
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
+	"log/slog"
+	"sync"
+	"time"
 
-	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
-	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
-// moduleChunk is the number of bytes in one message.
-const moduleChunk = 256 << 10
+// maxPushes is the number of modules received at the same time. Each may take 256 MiB of disk.
+const maxPushes = 8
 
-// moduleService is the gRPC service for modules.
-type moduleService struct {
-	pb.UnimplementedModuleServiceServer
+// modules looks after the modules and packed files on this node: it receives, fetches, compiles and
+// deletes them.
+type modules struct {
+	self    identity
+	log     *slog.Logger
+	engine  *wasm.Engine
+	peers   *rpc.Peers
+	voters  VoterFinder
+	metrics *metrics
+	facts   *facts        // say which modules this node's instances need
+	keepFor time.Duration // how long an unused module stays
 
-	agent *Agent
+	life context.Context // ends with the agent
+	work *sync.WaitGroup // the agent waits for it
+
+	store        *modulestore.Store
+	fetcher      *fetcher
+	keeper       *keeper
+	preparer     *preparer
+	images       *images
+	descriptions descriptions
+	pushes       chan struct{} // semaphore: one slot per module being received
 }
 
-// StatModule implements the RPC of that name.
-func (s *moduleService) StatModule(_ context.Context, req *pb.StatModuleRequest) (*pb.StatModuleResponse, error) {
-	hash, err := parseHash(req.GetModuleHash())
-	if err != nil {
+func newModules(a *Agent, store *modulestore.Store) *modules {
+	ms := &modules{
+		self: a.self, log: a.log, engine: a.engine, peers: a.peers, voters: a.voters, metrics: a.metrics,
+		facts: a.facts, keepFor: a.cfg.KeepModules, life: a.life, work: &a.work,
+		store:  store,
+		keeper: newKeeper(store, a.cfg.KeepModules),
+		images: &images{store: store, open: map[modulestore.Hash]*image{}},
+		pushes: make(chan struct{}, maxPushes),
+	}
+	ms.fetcher, ms.preparer = newFetcher(ms), newPreparer(ms)
+	ms.keeper.onDelete = a.metrics.deletedModules.Inc
+	return ms
+}
+
+// load fetches the order's module unless it is stored here, and compiles it unless it is compiled
+// already.
+func (ms *modules) load(ctx context.Context, o *order) (*wasm.Module, error) {
+	began := time.Now()
+	if err := ms.fetcher.fetch(ctx, o.hash, o.sources); err != nil {
 		return nil, err
 	}
-	size, ok := s.agent.keeper.has(hash)
-	return &pb.StatModuleResponse{Present: ok, SizeBytes: uint64(size)}, nil
-}
-
-// ListModules implements the RPC of that name.
-func (s *moduleService) ListModules(ctx context.Context, _ *pb.ListModulesRequest) (*pb.ListModulesResponse, error) {
-	held, err := s.agent.heldModules()
-	if err != nil {
-		return nil, err
-	}
-	s.agent.describe(ctx, held)
-	return &pb.ListModulesResponse{Modules: held}, nil
-}
-
-// FetchModule implements the RPC of that name.
-func (s *moduleService) FetchModule(req *pb.FetchModuleRequest, stream grpc.ServerStreamingServer[pb.FetchModuleResponse]) error {
-	hash, err := parseHash(req.GetModuleHash())
-	if err != nil {
-		return err
-	}
-	r, size, err := s.agent.store.Open(hash)
-	if errors.Is(err, modulestore.ErrNotFound) {
-		return rpc.Errorf(rpc.ModuleNotFound, "node %s does not have module %s", s.agent.cfg.NodeName, hash)
-	}
-	if err != nil {
-		return err
-	}
-	defer func() { _ = r.Close() }() // it was only read
-	if req.GetOffset() > uint64(size) {
-		return rpc.Errorf(rpc.InvalidRequest, "module %s has only %d bytes: invalid offset %d", hash.Short(), size, req.GetOffset())
-	}
-	if _, err := r.Seek(int64(req.GetOffset()), io.SeekStart); err != nil {
-		return fmt.Errorf("module %s: %w", hash.Short(), err)
-	}
-	first := true
-	return inChunks(r, func(chunk []byte) error {
-		m := &pb.FetchModuleResponse{Chunk: chunk}
-		if first {
-			m.SizeBytes, first = uint64(size), false
-		}
-		return stream.Send(m)
+	o.compiling.Store(true)
+	fetched := time.Now()
+	ctx, span := tracing.Start(ctx, "compile")
+	module, err := ms.engine.Compile(ctx, string(o.hash), func(context.Context) ([]byte, error) {
+		return ms.store.Read(o.hash)
 	})
-}
-
-// PushModule implements the RPC of that name.
-func (s *moduleService) PushModule(stream grpc.ClientStreamingServer[pb.PushModuleRequest, pb.PushModuleResponse]) error {
-	a, ctx := s.agent, stream.Context()
-	first, err := stream.Recv()
-	if err != nil {
-		return fmt.Errorf("receive a module: %w", err)
-	}
-	hash, err := parseHash(first.GetModuleHash())
-	if err != nil {
-		return err
-	}
-	if size := first.GetSizeBytes(); size > modulestore.MaxSize {
-		return rpc.Errorf(rpc.InvalidRequest, "module %s has %d bytes: the maximum is %d", hash.Short(), size, modulestore.MaxSize)
-	}
-	defer a.keeper.use(hash)()
-	var copies *copies
-	if _, ok := a.store.Has(hash); !ok {
-		select {
-		case a.pushes <- struct{}{}:
-			copies, err = a.receive(hash, first, stream)
-			err = a.diskError(err)
-			<-a.pushes
-		case <-ctx.Done():
-			err = context.Cause(ctx)
-		}
-	} else if !first.GetReplica() {
-		module, size, err := a.store.Open(hash)
-		if err != nil {
-			return err
-		}
-		copies = a.copyToVoters(ctx, hash, size, module)
-	}
-	if err != nil {
-		copies.abandon()
-		return err
-	}
-	return stream.SendAndClose(&pb.PushModuleResponse{
-		ModuleHash: string(hash), NodeIds: append([]string{a.cfg.NodeID}, copies.finish()...),
-	})
-}
-
-// receive stores a pushed module or packed files, starting with the first message. It rejects
-// anything else at its first bytes, and truncated modules at their end. Unless this is a copy
-// itself, it copies the module to the voters, which it doesn't wait for.
-func (a *Agent) receive(
-	hash modulestore.Hash, m *pb.PushModuleRequest, stream grpc.ClientStreamingServer[pb.PushModuleRequest, pb.PushModuleResponse],
-) (copies *copies, err error) {
-	packed := files.IsImage(m.GetChunk()) // completely checked when they are mounted
-	if err := wasm.Check(m.GetChunk()); err != nil && !packed {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "module %s: %w", hash.Short(), err)
-	}
-	in, err := a.store.Receive(hash, int64(m.GetSizeBytes()))
+	rpc.EndSpan(span, err)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, in.Close()) }()
-	if err := in.Restart(); err != nil { // an earlier transfer may have left a part, but this one sends everything
-		return nil, err
-	}
-	size, replica := m.GetSizeBytes(), m.GetReplica()
-	outline := &wasm.Outline{}
-	for {
-		chunk := m.GetChunk()
-		if _, err := outline.Write(chunk); err != nil {
-			return nil, err
-		}
-		if uint64(in.Offset())+uint64(len(chunk)) > size {
-			return nil, rpc.Errorf(rpc.InvalidRequest, "module %s: received more than the announced %d bytes", hash.Short(), size)
-		}
-		if _, err := in.Write(chunk); err != nil {
-			return nil, err
-		}
-		if m, err = stream.Recv(); errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			return nil, fmt.Errorf("receive module %s: %w", hash.Short(), err)
-		}
-	}
-	if got := uint64(in.Offset()); got < size {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "module %s: received only %d of the announced %d bytes", hash.Short(), got, size)
-	}
-	if err := outline.Close(); err != nil && !packed {
-		return nil, errors.Join(rpc.Errorf(rpc.InvalidRequest, "module %s: %w", hash.Short(), err), in.Discard())
-	}
-	if err := in.Verify(); err != nil {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
-	}
-	if !replica {
-		module, err := in.Open()
-		if err != nil {
-			return nil, err
-		}
-		copies = a.copyToVoters(stream.Context(), hash, int64(size), module) // while it is written to this disk
-	}
-	return copies, in.Commit()
+	ms.metrics.fetch.Observe(fetched.Sub(began).Seconds())
+	ms.metrics.compile.Observe(time.Since(fetched).Seconds())
+	return module, nil
 }
 
-// inChunks sends the content of r in chunks of at most moduleChunk bytes. If r is empty, it sends
-// one empty chunk. It doesn't reuse the memory of a chunk, since gRPC may still refer to it.
-func inChunks(r io.Reader, send func([]byte) error) error {
-	for sent := 0; ; sent++ {
-		chunk := make([]byte, moduleChunk)
-		n, err := io.ReadFull(r, chunk)
-		if n > 0 || sent == 0 {
-			if err := send(chunk[:n]); err != nil {
-				return err
-			}
+// deleteIdleModules deletes modules that have been unreferenced for long enough.
+func (ms *modules) deleteIdleModules(now time.Time) {
+	held, err := ms.store.List()
+	if err != nil {
+		ms.log.Warn("could not list modules", "err", err)
+		return
+	}
+	idle := ms.keeper.idle(held, now)
+	if len(idle) == 0 {
+		return
+	}
+	here := ms.referencedHere()
+	for _, hash := range idle {
+		if _, referenced := here[hash]; referenced { // the leader doesn't know the instance yet
+			continue
 		}
+		deleted, err := ms.keeper.deleteIdle(hash, now)
 		switch {
-		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-			return nil
 		case err != nil:
-			return err
+			ms.log.Warn("could not delete an unused module", "module", string(hash), "err", err)
+		case deleted:
+			ms.log.Info("deleted an unused module", "module", string(hash), "duration", ms.keepFor)
 		}
 	}
 }
 
-func parseHash(s string) (modulestore.Hash, error) {
-	hash, err := modulestore.ParseHash(s)
-	if err != nil {
-		return "", rpc.Errorf(rpc.InvalidRequest, "%w", err)
+// referencedHere returns the modules and files in this node's records, including those of ended
+// instances.
+func (ms *modules) referencedHere() map[modulestore.Hash]struct{} {
+	_, records := ms.facts.snapshot()
+	hashes := map[modulestore.Hash]struct{}{}
+	for _, rec := range records {
+		for _, hash := range fact.Referenced(rec.GetSpec()) {
+			hashes[modulestore.Hash(hash)] = struct{}{}
+		}
 	}
-	return hash, nil
+	return hashes
+}
+
+func (ms *modules) heldModules() ([]*pb.Module, error) {
+	held, err := ms.store.List()
+	if err != nil {
+		return nil, err
+	}
+	modules := make([]*pb.Module, 0, len(held))
+	for _, m := range held {
+		modules = append(modules, &pb.Module{
+			ModuleHash: string(m.Hash), SizeBytes: uint64(m.Size), StoredAt: timestamppb.New(m.StoredAt),
+		})
+	}
+	return modules, nil
+}
+
+func (ms *modules) inUse(hash modulestore.Hash) error {
+	return rpc.Errorf(rpc.InvalidRequest, "module %s is in use on node %s", hash.Short(), ms.self.name)
 }

@@ -32,7 +32,7 @@ func TestMovedInstanceDoesNotRunBeforeTheJournalHasIt(t *testing.T) {
 		t := h.t
 		synctest.Wait()
 		var err error
-		if h.journal, _, err = journal.Open(journal.Config{Dir: t.TempDir()}); err != nil { // it writes nothing before Run
+		if h.recorder.journal, _, err = journal.Open(journal.Config{Dir: t.TempDir()}); err != nil { // it writes nothing before Run
 			t.Fatal(err)
 		}
 		id := newID()
@@ -43,7 +43,7 @@ func TestMovedInstanceDoesNotRunBeforeTheJournalHasIt(t *testing.T) {
 		if f := resp.GetFailures(); len(f) != 1 || f[0].GetErrorCode() != string(rpc.ResourceExhausted) || len(h.events(id)) > 0 {
 			t.Errorf("the answer is %v, %v, with the events %v", resp, err, h.events(id))
 		}
-		if err := h.runJournal()(); err != nil {
+		if err := h.recorder.runJournal()(); err != nil {
 			t.Error(err)
 		}
 	})

@@ -38,7 +38,7 @@ func (a *Agent) startInstances(
 	}
 	// Only acceptance must be durable: after a crash, the agent runs accepted instances again. So
 	// the disk write overlaps with the preparation.
-	accepted := a.published()
+	accepted := a.recorder.published()
 
 	resp := &pb.NodeAgentServiceStartInstanceResponse{}
 	for n, ad := range admitted {
@@ -66,7 +66,7 @@ func (a *Agent) startInstances(
 	if len(resp.Instances) == 0 && req.GetOrders()[0].GetMovedFrom() != nil {
 		return resp, nil // there is nothing to store, and the leader can choose another node
 	}
-	if err := spanned(ctx, "journal", func(ctx context.Context) error { return a.kept(ctx, accepted) }); err != nil {
+	if err := spanned(ctx, "journal", func(ctx context.Context) error { return a.recorder.kept(ctx, accepted) }); err != nil {
 		if ctx.Err() == nil { // otherwise the leader repeats the order or gives it up
 			a.giveUp(admitted)
 		}
@@ -79,7 +79,7 @@ func (a *Agent) startInstances(
 		}
 	}
 	if len(resp.Instances) > 0 {
-		if err := spanned(ctx, "witness", func(ctx context.Context) error { return a.witnessed(ctx, req.GetFence()) }); err != nil {
+		if err := a.witnessed(ctx, req.GetFence()); err != nil {
 			return nil, err
 		}
 		resp.Term = a.voters.Term() // read after the wait: a later leader has asked this voter after it
@@ -89,6 +89,11 @@ func (a *Agent) startInstances(
 			"failed", len(resp.Failures), "total", len(admitted), "err", resp.Failures[0].GetMessage())
 	}
 	return resp, nil
+}
+
+// witnessed waits for the voters, in a trace span of its own.
+func (a *Agent) witnessed(ctx context.Context, order *pb.Fence) error {
+	return spanned(ctx, "witness", func(ctx context.Context) error { return a.reports.witnessed(ctx, order) })
 }
 
 // spanned runs a part of a request in its own trace span.
@@ -214,7 +219,7 @@ func (a *Agent) admitLocked(spec *pb.InstanceSpec, so *pb.StartOrder, o *order) 
 	}
 	a.live[id] = i
 	a.outputs[id] = i.out
-	a.put(i.rec.Load(), nil)
+	a.recorder.put(i.rec.Load(), nil)
 	a.work.Add(1)
 	return admission{instance: i, fresh: true}
 }
@@ -232,7 +237,7 @@ func admitKnown(rec *pb.Instance) admission {
 // unreachable.
 func (a *Agent) takeStoppedLocked(spec *pb.InstanceSpec, so *pb.StartOrder, o *order) *pb.Instance {
 	rec := stopped(a.acceptLocked(spec, so))
-	a.put(rec, a.event(eventStopped, rec, tracing.Details(o.cause, map[string]string{"reason": "request"})))
+	a.recorder.put(rec, a.self.event(eventStopped, rec, tracing.Details(o.cause, map[string]string{"reason": "request"})))
 	a.retainLocked(endedInstance{id: rec.GetInstanceId(), generation: rec.GetGeneration(), at: time.Now()})
 	return rec
 }
@@ -262,11 +267,11 @@ func (a *Agent) stopInstances(
 		}
 		resp.Instances = append(resp.Instances, rec)
 	}
-	if err := spanned(ctx, "journal", a.durable); err != nil {
+	if err := spanned(ctx, "journal", a.recorder.durable); err != nil {
 		return nil, err
 	}
 	if !req.GetMoved() { // otherwise nobody needs to know
-		if err := spanned(ctx, "witness", func(ctx context.Context) error { return a.witnessed(ctx, req.GetFence()) }); err != nil {
+		if err := a.witnessed(ctx, req.GetFence()); err != nil {
 			return nil, err
 		}
 	}
@@ -330,14 +335,14 @@ func (a *Agent) stopLocked(id string, moved bool, cause error) admission {
 	// The record of a stopped instance stays: a leader that has started another copy may not know
 	// of the stop yet.
 	if moved && rec.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_STOPPED {
-		a.forget(id, rec.GetGeneration(), true, nil)
+		a.recorder.forget(id, rec.GetGeneration(), true, nil)
 	}
 	return admission{rec: rec}
 }
 
 // startError returns the error that is reported for an instance that failed to start.
 func (a *Agent) startError(err error, took time.Duration) *rpc.Error {
-	err = a.diskError(err)
+	err = a.self.diskError(err)
 	if invalid := asInvalidModule(err); invalid != nil {
 		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}

@@ -15,10 +15,10 @@ import (
 // end because the node lost contact or because the instance is about to move. Then the instance
 // waits for the leader's clearance and runs again. restarts counts the restarts before the first
 // run; the result includes those in between.
-func (a *Agent) runThroughHolds(i *instance, module *wasm.Module, restarts uint32) (end, uint32) {
+func (s *supervisor) runThroughHolds(module *wasm.Module, restarts uint32) (end, uint32) {
 	for {
-		e := a.attempt(i, module, restarts)
-		if !e.held || !a.putOnHold(i, e) {
+		e := s.attempt(module, restarts)
+		if !e.held || !s.putOnHold(e) {
 			return e, restarts
 		}
 		if e.began {
@@ -29,8 +29,8 @@ func (a *Agent) runThroughHolds(i *instance, module *wasm.Module, restarts uint3
 
 // putOnHold records that the run has ended and that the instance waits for clearance. It reports
 // false if the restart policy is never: then the instance has ended for good.
-func (a *Agent) putOnHold(i *instance, e end) bool {
-	rec := i.rec.Load()
+func (s *supervisor) putOnHold(e end) bool {
+	rec := s.rec.Load()
 	if !e.began {
 		return true
 	}
@@ -39,7 +39,7 @@ func (a *Agent) putOnHold(i *instance, e end) bool {
 	}
 	rec = ended(rec, rec.GetRestarts(), e, verdict{restart: true})
 	rec.RestartAt = nil
-	a.publish(i, rec, a.event(eventStopped, rec, map[string]string{"reason": e.why}))
+	s.publish(rec, s.agent.self.event(eventStopped, rec, map[string]string{"reason": e.why}))
 	return true
 }
 

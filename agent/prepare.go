@@ -23,8 +23,8 @@ const (
 // preparer compiles modules whose instances run on other nodes, so that this node can take them
 // over at once. It compiles one at a time, and only while no start waits for a compilation.
 type preparer struct {
-	agent *Agent
-	more  chan struct{} // has a token when wanted has changed
+	modules *modules
+	more    chan struct{} // has a token when wanted has changed
 
 	mu     sync.Mutex // guards the fields below
 	wanted []modulestore.Hash
@@ -32,9 +32,9 @@ type preparer struct {
 	failed map[modulestore.Hash]time.Time
 }
 
-func newPreparer(a *Agent) *preparer {
+func newPreparer(ms *modules) *preparer {
 	return &preparer{
-		agent: a, more: make(chan struct{}, 1),
+		modules: ms, more: make(chan struct{}, 1),
 		ready: map[modulestore.Hash]time.Time{}, failed: map[modulestore.Hash]time.Time{},
 	}
 }
@@ -78,7 +78,7 @@ func (p *preparer) due(now time.Time) []modulestore.Hash {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	due := slices.DeleteFunc(slices.Clone(p.wanted), func(h modulestore.Hash) bool {
-		_, here := p.agent.store.Has(h)
+		_, here := p.modules.store.Has(h)
 		return !here || now.Sub(p.ready[h]) < checkPrepared || now.Sub(p.failed[h]) < prepareAgain
 	})
 	unwanted := func(h modulestore.Hash, _ time.Time) bool { return !slices.Contains(p.wanted, h) }
@@ -89,10 +89,10 @@ func (p *preparer) due(now time.Time) []modulestore.Hash {
 
 // prepare compiles a module. It only returns an error if ctx has ended.
 func (p *preparer) prepare(ctx context.Context, h modulestore.Hash) error {
-	defer p.agent.keeper.use(h)()
+	defer p.modules.keeper.use(h)()
 	var err error
-	if !p.agent.isPacked(h) { // static files are ready once they are here
-		err = p.agent.engine.Prepare(ctx, string(h), func(context.Context) ([]byte, error) { return p.agent.store.Read(h) })
+	if !p.modules.isPacked(h) { // static files are ready once they are here
+		err = p.modules.engine.Prepare(ctx, string(h), func(context.Context) ([]byte, error) { return p.modules.store.Read(h) })
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -108,7 +108,7 @@ func (p *preparer) prepare(ctx context.Context, h modulestore.Hash) error {
 		return nil
 	}
 	p.failed[h] = time.Now()
-	p.agent.log.WarnContext(ctx, "could not prepare for the instances of another node; retrying later",
+	p.modules.log.WarnContext(ctx, "could not prepare for the instances of another node; retrying later",
 		"module", string(h), "err", err)
 	return nil
 }
@@ -121,7 +121,7 @@ func (p *preparer) load(ctx context.Context, h modulestore.Hash) error {
 	if !ready {
 		return nil
 	}
-	m, err := p.agent.engine.Compile(ctx, string(h), func(context.Context) ([]byte, error) { return p.agent.store.Read(h) })
+	m, err := p.modules.engine.Compile(ctx, string(h), func(context.Context) ([]byte, error) { return p.modules.store.Read(h) })
 	if err != nil {
 		return fmt.Errorf("load module %s: %w", h.Short(), err)
 	}

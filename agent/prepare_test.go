@@ -11,7 +11,7 @@ import (
 func TestModulesArePreparedWhenTheyAreDue(t *testing.T) {
 	h := newHost(t, "a", nil, nil)
 	here, missing := modulestore.Hash(h.push(actor(t))), modulestore.Sum([]byte("elsewhere"))
-	p, now := newPreparer(h.Agent), time.Now()
+	p, now := newPreparer(h.Agent.modules), time.Now()
 	due := func(after time.Duration) bool { return slices.Contains(p.due(now.Add(after)), here) }
 	if ready := p.want([]modulestore.Hash{here, missing}); len(ready) > 0 || !due(0) || len(p.due(now)) != 1 {
 		t.Errorf("at first, %v are ready and %v are due", ready, p.due(now))

@@ -181,18 +181,6 @@ func (e end) details(rec *pb.Instance, v verdict) map[string]string {
 	return d
 }
 
-// event returns an event about an instance.
-func (a *Agent) event(kind string, rec *pb.Instance, details map[string]string) *pb.Event {
-	return &pb.Event{
-		Time:       timestamppb.Now(),
-		Type:       kind,
-		NodeId:     a.cfg.NodeID,
-		InstanceId: rec.GetInstanceId(),
-		Name:       rec.GetSpec().GetName(),
-		Details:    details,
-	}
-}
-
 // latest holds the newest record of one instance.
 type latest = atomic.Pointer[pb.Instance]
 

@@ -2,12 +2,8 @@ package agent
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
-	"fmt"
-	"io/fs"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -17,18 +13,6 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
-
-// Keys of the journal's meta entries.
-const (
-	metaEpoch = "epoch" // the node's epoch
-	metaTerm  = "term"  // the highest term of any order
-
-	metaVersion = "version" // see version
-)
-
-// diskPatience is how long a start or stop waits for the journal. A slower disk counts as failed,
-// so that the instance can start on another node.
-const diskPatience = 3 * time.Second
 
 // acceptPatience is how long a start waits for the registration of a node that has just started.
 const acceptPatience = 3 * time.Second
@@ -42,18 +26,11 @@ func (a *Agent) openJournal() error {
 	if a.cfg.JournalDir == "" {
 		return nil
 	}
-	j, found, err := journal.Open(journal.Config{Dir: a.cfg.JournalDir, Log: a.log, Registerer: a.cfg.Registerer})
+	found, err := a.recorder.open(journal.Config{Dir: a.cfg.JournalDir, Log: a.log, Registerer: a.cfg.Registerer})
 	if err != nil {
 		return err
 	}
-	a.journal = j
 	a.epoch, a.term = number(found.Meta[metaEpoch]), number(found.Meta[metaTerm])
-	a.version.recovered = number(found.Meta[metaVersion])
-	if slices.ContainsFunc(found.Damage, func(d journal.Damage) bool { return !d.Torn }) {
-		a.version.recovered = 0 // like an older copy of the disk: the voters' records replace these
-	}
-	a.version.newest.Store(a.version.recovered)
-	a.version.saved.Store(a.version.recovered)
 	slices.SortFunc(found.Records, func(a, b *pb.Instance) int { // retention expects the oldest end first
 		return a.GetFinishedAt().AsTime().Compare(b.GetFinishedAt().AsTime())
 	})
@@ -132,7 +109,7 @@ func (a *Agent) Resume(answer *pb.RegisterNodeResponse) {
 	a.raiseEpochLocked(answer.GetEpoch())
 	select {
 	case <-a.resumed: // the node has registered again
-		a.version.exceed(answer.GetJournalVersion())
+		a.recorder.version.exceed(answer.GetJournalVersion())
 		return
 	default:
 	}
@@ -154,8 +131,8 @@ func (a *Agent) Resume(answer *pb.RegisterNodeResponse) {
 			<-i.done
 		}
 		a.takeBack(answer.GetEnded())
-		a.version.exceed(answer.GetJournalVersion())
-		close(a.version.compared)
+		a.recorder.version.exceed(answer.GetJournalVersion())
+		close(a.recorder.version.compared)
 	}()
 }
 
@@ -168,12 +145,12 @@ func (a *Agent) takeBack(ended []*pb.Instance) {
 	a.mu.Lock()
 	for _, rec := range ended {
 		id := rec.GetInstanceId()
-		if own := a.facts.get(id); a.live[id] == nil && (own == nil || fact.Merge(own, rec) == rec) && a.put(rec, nil) {
+		if own := a.facts.get(id); a.live[id] == nil && (own == nil || fact.Merge(own, rec) == rec) && a.recorder.put(rec, nil) {
 			a.retainLocked(endedInstance{id: id, generation: rec.GetGeneration(), at: time.Now()})
 		}
 	}
 	a.mu.Unlock()
-	if err := a.durable(a.life); err != nil {
+	if err := a.recorder.durable(a.life); err != nil {
 		a.log.Warn("could not store which instances had ended before the journal was lost", "err", err)
 	}
 }
@@ -187,7 +164,7 @@ func (a *Agent) awaitAccepted(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, acceptPatience)
 	defer cancel()
 	select {
-	case <-a.version.compared:
+	case <-a.recorder.version.compared:
 		return nil
 	case <-ctx.Done():
 		return rpc.Errorf(rpc.CommunicationFailure, "node %s has just started, and has not registered with the leader yet; try again",
@@ -197,121 +174,33 @@ func (a *Agent) awaitAccepted(ctx context.Context) error {
 
 // awaitResume waits until a recovered instance may run again, and for the backoff of its policy. It
 // reports false if the instance has ended.
-func (a *Agent) awaitResume(i *instance, rules policy) (retries uint32, goesOn bool) {
+func (s *supervisor) awaitResume(rules policy) (retries uint32, goesOn bool) {
 	select {
-	case <-a.resumed:
-	case <-i.ctx.Done():
+	case <-s.agent.resumed:
+	case <-s.ctx.Done():
 	}
-	if i.ctx.Err() != nil { // checked last, since both may have happened
-		a.finishStopped(i, end{})
+	if s.ctx.Err() != nil { // checked last, since both may have happened
+		s.finishStopped(end{})
 		return 0, false
 	}
-	return a.fail(i, rules, 0, end{why: fact.NodeDown})
+	return s.fail(rules, 0, end{why: fact.NodeDown})
 }
 
 // fail records that a recovered instance does not run, and waits for the backoff of its policy. It
 // reports false if the policy doesn't restart the instance.
-func (a *Agent) fail(i *instance, rules policy, retries uint32, e end) (uint32, bool) {
-	rec := i.rec.Load()
+func (s *supervisor) fail(rules policy, retries uint32, e end) (uint32, bool) {
+	rec := s.rec.Load()
 	v := rules.next(true, 0, retries, rand.Float64()) //nolint:gosec // jitter is no secret
 	rec = ended(rec, rec.GetRestarts(), e, v)
-	a.counts.crashes.Add(1)
+	s.agent.guests.counts.crashes.Add(1)
 	if !v.restart {
-		a.finish(i, rec, a.event(eventCrashed, rec, e.details(rec, v)))
+		s.finish(rec, s.agent.self.event(eventCrashed, rec, e.details(rec, v)))
 		return 0, false
 	}
-	a.publish(i, rec, a.event(eventCrashed, rec, e.details(rec, v)))
-	if !pause(i.ctx, v.after) {
-		a.finishStopped(i, end{})
+	s.publish(rec, s.agent.self.event(eventCrashed, rec, e.details(rec, v)))
+	if !pause(s.ctx, v.after) {
+		s.finishStopped(end{})
 		return 0, false
 	}
 	return v.retries, true
-}
-
-// put publishes a record and adds it to the journal. It reports false if a higher generation is
-// known.
-func (a *Agent) put(rec *pb.Instance, event *pb.Event) bool {
-	if !a.facts.put(rec, event) {
-		return false
-	}
-	if a.journal != nil {
-		a.journal.Put(rec) // callers that acknowledge it wait with durable
-	}
-	return true
-}
-
-// forget removes a record, also from the journal.
-func (a *Agent) forget(id string, generation uint64, final bool, event *pb.Event) {
-	a.facts.remove(id, generation, final, event)
-	if a.journal != nil {
-		a.journal.Remove(id, generation)
-	}
-}
-
-func (a *Agent) noteNumber(key string, n uint64) journal.Ticket {
-	if a.journal == nil {
-		return journal.Ticket{}
-	}
-	return a.journal.SetMeta(key, binary.BigEndian.AppendUint64(nil, n))
-}
-
-func number(b []byte) uint64 {
-	if len(b) != 8 { // missing
-		return 0
-	}
-	return binary.BigEndian.Uint64(b)
-}
-
-// published returns a ticket for everything published so far.
-func (a *Agent) published() journal.Ticket {
-	if a.journal == nil {
-		return journal.Ticket{}
-	}
-	return a.journal.All()
-}
-
-// durable waits until everything published so far is on disk.
-func (a *Agent) durable(ctx context.Context) error { return a.kept(ctx, a.published()) }
-
-// kept waits until the ticket's entries are on disk.
-func (a *Agent) kept(ctx context.Context, claim journal.Ticket) error {
-	patient, cancel := context.WithTimeout(ctx, diskPatience)
-	defer cancel()
-	err := claim.Wait(patient)
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		return rpc.Errorf(rpc.Timeout, "the disk of node %s did not respond: %w", a.cfg.NodeName, err)
-	}
-	return rpc.Errorf(rpc.ResourceExhausted, "node %s can't write its journal: %w", a.cfg.NodeName, err)
-}
-
-// diskError returns an error that names this node and says what to do, if this node's disk is the
-// cause of err. Otherwise it returns err.
-func (a *Agent) diskError(err error) error {
-	file, ok := errors.AsType[*fs.PathError](err)
-	if !ok || file.Op == "fork/exec" { // the compiler could not start
-		return err
-	}
-	return rpc.Errorf(rpc.ResourceExhausted, "node %s can't use its disk: %w; %s", a.cfg.NodeName, err,
-		journal.Advice(filepath.Dir(file.Path), file.Err))
-}
-
-// runJournal starts the goroutine that writes the journal. The returned function writes the rest
-// and stops it.
-func (a *Agent) runJournal() (stop func() error) {
-	if a.journal == nil {
-		return func() error { return nil }
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ran := make(chan error, 1)
-	go func() { ran <- a.journal.Run(ctx) }()
-	return func() error {
-		cancel()
-		if err := <-ran; err != nil {
-			return fmt.Errorf("close the journal: %w", err)
-		}
-		return nil
-	}
 }

@@ -44,7 +44,7 @@ func TestLostJournalGetsBackWhatHadEnded(t *testing.T) {
 	t.Run("without its journal", func(t *testing.T) {
 		h := newHost(t, "n1", nil, func(c *Config) { c.JournalDir = dir })
 		h.Resume(&pb.RegisterNodeResponse{Epoch: 1, JournalVersion: 7, Ended: []*pb.Instance{stop}})
-		<-h.version.compared
+		<-h.recorder.version.compared
 	})
 	h := newHost(t, "n1", nil, func(c *Config) { c.JournalDir = dir })
 	if got := h.query(id).GetStatus(); got != isStopped {

@@ -122,7 +122,7 @@ func (i *instance) backOff(d time.Duration) bool {
 
 // renewUntilStopped replaces the guests that serve HTTP requests whenever their secrets change. It
 // returns when the instance was stopped, and all requests have finished.
-func (a *Agent) renewUntilStopped(i *instance) {
+func (hs *handlers) renewUntilStopped(i *instance) {
 	var offered chan *trial
 	if i.secrets != nil {
 		offered = i.secrets.offered
@@ -133,17 +133,17 @@ func (a *Agent) renewUntilStopped(i *instance) {
 		old := i.requests.Load()
 		select {
 		case <-i.ctx.Done():
-			a.finishRequests(old, finishWithin(i))
+			hs.finishRequests(old, finishWithin(i))
 			return
 		case t := <-offered:
-			if err := a.replaceGuests(i, old, t.next); err != nil {
+			if err := hs.replaceGuests(i, old, t.next); err != nil {
 				t.failure <- i.shown(err.Error())
 				continue
 			}
 			t.failure <- ""
 			finishing.Go(func() {
 				defer context.AfterFunc(i.ctx, func() { time.AfterFunc(finishWithin(i), func() { old.interruptAll(errClosed) }) })()
-				a.finishRequests(old, renewedRequests)
+				hs.finishRequests(old, renewedRequests)
 			})
 		}
 	}
@@ -152,14 +152,14 @@ func (a *Agent) renewUntilStopped(i *instance) {
 // replaceGuests sends further requests to guests with another environment, if those pass the checks
 // of an update. They get a pool of their own: the memory of the old ones may contain the old
 // values.
-func (a *Agent) replaceGuests(i *instance, old *requests, env *environment) error {
-	r, err := a.openRequests(i, old.module, env.variables)
+func (hs *handlers) replaceGuests(i *instance, old *requests, env *environment) error {
+	r, err := hs.openRequests(i, old.module, env.variables)
 	if err != nil {
 		return err
 	}
-	tryFirst := i.rec.Load().GetSpec().GetHttpCheck() == "" && a.tryRoute(i, old) == nil
-	if err := a.check(i, r, tryFirst, recheckWithin); err != nil {
-		a.finishRequests(r, 0)
+	tryFirst := i.rec.Load().GetSpec().GetHttpCheck() == "" && hs.tryRoute(i, old) == nil
+	if err := hs.check(i, r, tryFirst, recheckWithin); err != nil {
+		hs.finishRequests(r, 0)
 		return err
 	}
 	i.secrets.now.Store(env)

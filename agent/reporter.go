@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/fact/vitals"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 const (
@@ -35,7 +37,16 @@ const (
 
 // reports keeps a report stream to each voter.
 type reports struct {
-	agent *Agent
+	self     identity
+	bootID   string
+	log      *slog.Logger
+	peers    *rpc.Peers
+	voters   VoterFinder
+	metrics  *metrics
+	facts    *facts
+	recorder *recorder
+	vitals   func() *pb.NodeLoad
+	running  func() []*instance
 
 	mu      sync.Mutex // guards the fields below
 	streams map[Voter]*reportStream
@@ -45,10 +56,10 @@ type reports struct {
 // reportStream reports to one voter and reconnects when the connection breaks. It has one
 // goroutine.
 type reportStream struct {
-	agent  *Agent
-	voter  Voter
-	cancel context.CancelFunc
-	done   chan struct{}
+	reports *reports
+	voter   Voter
+	cancel  context.CancelFunc
+	done    chan struct{}
 
 	mu    sync.Mutex    // guards the fields below
 	open  bool          // the voter has answered a hello
@@ -58,15 +69,19 @@ type reportStream struct {
 }
 
 func newReports(a *Agent) *reports {
-	return &reports{agent: a, streams: map[Voter]*reportStream{}, changed: make(chan struct{})}
+	return &reports{
+		self: a.self, bootID: a.bootID, log: a.log, peers: a.peers, voters: a.voters, metrics: a.metrics,
+		facts: a.facts, recorder: a.recorder, vitals: a.vitals, running: a.running,
+		streams: map[Voter]*reportStream{}, changed: make(chan struct{}),
+	}
 }
 
 // run keeps the streams in line with the current voters until ctx ends.
 func (r *reports) run(ctx context.Context) error {
 	defer r.follow(ctx, nil)
 	for {
-		changed := r.agent.voters.Changed()
-		r.follow(ctx, r.agent.voters.Voters())
+		changed := r.voters.Changed()
+		r.follow(ctx, r.voters.Voters())
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -95,7 +110,7 @@ func (r *reports) follow(ctx context.Context, voters []Voter) {
 	}
 	for v := range wanted {
 		if r.streams[v] == nil {
-			r.streams[v] = r.agent.startReportStream(ctx, v)
+			r.streams[v] = r.startReportStream(ctx, v)
 		}
 	}
 	close(r.changed)
@@ -116,15 +131,15 @@ func (r *reports) flush(ctx context.Context) {
 		streams = append(streams, s)
 	}
 	r.mu.Unlock()
-	seq := r.agent.facts.position()
+	seq := r.facts.position()
 	for _, s := range streams {
 		s.waitSeen(ctx, seq)
 	}
 }
 
-func (a *Agent) startReportStream(ctx context.Context, v Voter) *reportStream {
+func (r *reports) startReportStream(ctx context.Context, v Voter) *reportStream {
 	ctx, cancel := context.WithCancel(ctx)
-	s := &reportStream{agent: a, voter: v, cancel: cancel, done: make(chan struct{}), more: make(chan struct{}), heard: time.Now()}
+	s := &reportStream{reports: r, voter: v, cancel: cancel, done: make(chan struct{}), more: make(chan struct{}), heard: time.Now()}
 	go func() {
 		defer close(s.done)
 		s.run(ctx)
@@ -141,15 +156,15 @@ func (s *reportStream) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		s.agent.metrics.broken.Inc()
+		s.reports.metrics.broken.Inc()
 		if greeted {
 			redial, failures = firstRedial, 0
 		}
 		if failures++; failures == 3 { // warn once, and not for a restart or a change of voters
-			s.agent.log.WarnContext(ctx, "voter is not accepting reports; retrying",
+			s.reports.log.WarnContext(ctx, "voter is not accepting reports; retrying",
 				"peer_id", s.voter.NodeID, "addr", s.voter.Addr, "err", err)
 		} else {
-			s.agent.log.DebugContext(ctx, "report stream broke", "peer_id", s.voter.NodeID, "addr", s.voter.Addr, "err", err)
+			s.reports.log.DebugContext(ctx, "report stream broke", "peer_id", s.voter.NodeID, "addr", s.voter.Addr, "err", err)
 		}
 		if !pause(ctx, redial/2+rand.N(redial/2)) { //nolint:gosec // jitter is no secret
 			return
@@ -163,7 +178,7 @@ func (s *reportStream) run(ctx context.Context) {
 func (s *reportStream) report(ctx context.Context) (greeted bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	conn, err := s.agent.peers.Conn(s.voter.NodeID, s.voter.Addr)
+	conn, err := s.reports.peers.Conn(s.voter.NodeID, s.voter.Addr)
 	if err != nil {
 		return false, err
 	}
@@ -173,9 +188,9 @@ func (s *reportStream) report(ctx context.Context) (greeted bool, err error) {
 	if err != nil {
 		return false, causeOr(ctx, err)
 	}
-	facts := s.agent.facts
-	sess := &session{nodeID: s.agent.cfg.NodeID, bootID: s.agent.bootID, most: maxReportRecords}
-	if err := s.send(stream, sess.hello(facts.position(), s.agent.vitals())); err != nil && !errors.Is(err, io.EOF) {
+	facts := s.reports.facts
+	sess := &session{nodeID: s.reports.self.id, bootID: s.reports.bootID, most: maxReportRecords}
+	if err := s.send(stream, sess.hello(facts.position(), s.reports.vitals())); err != nil && !errors.Is(err, io.EOF) {
 		return false, causeOr(ctx, err)
 	}
 	ack, err := stream.Recv() // returns the reason if Send failed with EOF
@@ -199,10 +214,10 @@ func (s *reportStream) report(ctx context.Context) (greeted bool, err error) {
 func (s *reportStream) converse(
 	ctx context.Context, stream reportClient, sess *session, in incoming, patience *time.Timer,
 ) error {
-	facts, usages := s.agent.facts, sentUsages{}
+	facts, usages := s.reports.facts, sentUsages{}
 	heartbeat := time.NewTicker(heartbeatEvery)
 	defer heartbeat.Stop()
-	saved := s.agent.version.changed()
+	saved := s.reports.recorder.version.changed()
 	for {
 		for _, m := range sess.next(facts) {
 			patience.Reset(ackTimeout)
@@ -219,7 +234,7 @@ func (s *reportStream) converse(
 		select {
 		case <-changed:
 		case <-saved:
-			saved = s.agent.version.changed()
+			saved = s.reports.recorder.version.changed()
 			if err := s.send(stream, sess.heartbeat(nil, nil)[0]); err != nil {
 				return in.reason(ctx, err)
 			}
@@ -232,7 +247,7 @@ func (s *reportStream) converse(
 			}
 			s.note(true, sess.seen)
 		case <-heartbeat.C:
-			for _, m := range sess.heartbeat(s.agent.vitals(), usages.news(s.agent.running())) {
+			for _, m := range sess.heartbeat(s.reports.vitals(), usages.news(s.reports.running())) {
 				if !sess.waits { // otherwise the timer is running
 					patience.Reset(ackTimeout)
 				}
@@ -253,11 +268,11 @@ func (s *reportStream) converse(
 
 // send sends one message and counts it.
 func (s *reportStream) send(stream reportClient, m *pb.ReportStatusRequest) error {
-	m.Journal = s.agent.JournalState()
-	s.agent.metrics.reports.Inc()
-	s.agent.metrics.reportBytes.Add(float64(proto.Size(m)))
+	m.Journal = s.reports.recorder.state()
+	s.reports.metrics.reports.Inc()
+	s.reports.metrics.reportBytes.Add(float64(proto.Size(m)))
 	if m.GetFull() {
-		s.agent.metrics.fullReports.Inc()
+		s.reports.metrics.fullReports.Inc()
 	}
 	return stream.Send(m)
 }

@@ -64,7 +64,7 @@ func TestRedialsOfAFailingVoterBecomeRare(t *testing.T) {
 		})
 		broken := prometheus.NewCounter(prometheus.CounterOpts{Name: "broken"})
 		a := &Agent{peers: peers, metrics: &metrics{broken: broken}, log: slog.New(slog.DiscardHandler)}
-		s := a.startReportStream(t.Context(), Voter{NodeID: "voter", Addr: "10.0.0.7:7401"})
+		s := a.reports.startReportStream(t.Context(), Voter{NodeID: "voter", Addr: "10.0.0.7:7401"})
 		time.Sleep(time.Minute)
 		s.cancel()
 		<-s.done

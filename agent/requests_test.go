@@ -58,7 +58,7 @@ func TestStoppedInstanceAnswersWaitingRequests(t *testing.T) {
 	id := newID()
 	h.mustStart(s, id)
 	h.waitFor(id, isRunning)
-	if err := h.seats.take(t.Context(), "other", guest, all); err != nil {
+	if err := h.handlers.seats.take(t.Context(), "other", guest, all); err != nil {
 		t.Fatal(err)
 	}
 	w, served := httptest.NewRecorder(), make(chan error, 1)
@@ -76,13 +76,13 @@ func TestStoppedInstanceAnswersWaitingRequests(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	until(&h.seats.mu, func() bool { return len(h.seats.waiting) > 0 })
+	until(&h.handlers.seats.mu, func() bool { return len(h.handlers.seats.waiting) > 0 })
 	h.mu.Lock()
 	r := h.live[id].requests.Load()
 	h.mu.Unlock()
 	go func() {
 		until(&r.mu, func() bool { return !r.open })
-		h.seats.leave("other", guest, all)
+		h.handlers.seats.leave("other", guest, all)
 	}()
 	h.stopOne(id, false)
 	if err := <-served; err != nil || w.Body.String() != "hello\n" {

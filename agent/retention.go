@@ -3,6 +3,9 @@ package agent
 import (
 	"context"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const (
@@ -67,6 +70,35 @@ func (r *retention) expired(now time.Time) []endedInstance {
 	return gone
 }
 
+// withdraw removes an instance that could not be started, without a trace.
+func (a *Agent) withdraw(i *instance) {
+	a.mu.Lock()
+	if a.live[i.id] == i {
+		delete(a.live, i.id)
+		delete(a.outputs, i.id)
+	}
+	a.recorder.forget(i.id, i.generation, false, nil)
+	a.mu.Unlock()
+}
+
+// retire removes an instance that has ended, and publishes its last record in the same step.
+func (a *Agent) retire(i *instance, rec *pb.Instance, event *pb.Event) {
+	a.mu.Lock()
+	i.mu.Lock()
+	i.followLocked(rec)
+	if a.live[i.id] == i { // otherwise a higher generation has replaced it
+		delete(a.live, i.id)
+	}
+	if i.moved {
+		a.recorder.forget(i.id, i.generation, true, event)
+		a.retainMovedLocked(endedInstance{id: i.id, generation: i.generation, at: time.Now(), out: i.out})
+	} else if a.recorder.put(rec, event) && fact.Ended(rec.GetStatus()) {
+		a.retainLocked(endedInstance{id: i.id, generation: i.generation, at: time.Now(), out: i.out})
+	}
+	i.mu.Unlock()
+	a.mu.Unlock()
+}
+
 // sweep removes expired records until ctx ends.
 func (a *Agent) sweep(ctx context.Context) error {
 	ticker := time.NewTicker(sweepEvery)
@@ -93,7 +125,7 @@ func (a *Agent) forgetLocked(now time.Time) {
 	for _, t := range a.retention.expired(now) {
 		a.dropOutputLocked(t)
 		if a.live[t.id] == nil { // otherwise a higher generation runs here
-			a.forget(t.id, t.generation, false, nil)
+			a.recorder.forget(t.id, t.generation, false, nil)
 		}
 	}
 }

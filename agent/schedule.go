@@ -31,35 +31,34 @@ const (
 // time after it. So no run is repeated after a crash, and all that were missed are made up for by
 // one. Runs that must not happen twice also need a claim: see scheduleclaim.go.
 type schedule struct {
-	*instance
+	*supervisor
 
-	agent  *Agent
 	module *wasm.Module
 	times  fact.Schedule
 	holder string // of its claims
 }
 
 // followSchedule runs the guests of an instance with a schedule until it is stopped.
-func (a *Agent) followSchedule(i *instance, module *wasm.Module, restarts uint32) end {
-	times, err := fact.ParseSchedule(i.rec.Load().GetSpec().GetSchedule())
+func (s *supervisor) followSchedule(module *wasm.Module, restarts uint32) end {
+	times, err := fact.ParseSchedule(s.rec.Load().GetSpec().GetSchedule())
 	if err == nil {
-		err = a.tryOutCommand(i, module)
+		err = s.agent.guests.tryOutCommand(s.instance, module)
 	}
 	if err != nil {
-		return i.notBegun(err)
+		return s.notBegun(err)
 	}
-	s := &schedule{instance: i, agent: a, module: module, times: times, holder: uuid.NewString()}
-	s.begin(restarts)
-	for s.awaitDue() {
-		s.run()
+	runs := &schedule{supervisor: s, module: module, times: times, holder: uuid.NewString()}
+	runs.begin(restarts)
+	for runs.awaitDue() {
+		runs.run()
 	}
 	return end{began: true}
 }
 
 // tryOutCommand returns an error if the module can't run, long before its first run is due.
-func (a *Agent) tryOutCommand(i *instance, module *wasm.Module) error {
-	return a.launch(i.ctx, i, func(ctx context.Context) error {
-		guest, err := a.engine.Instantiate(ctx, module, i.guestSpec(wasm.Spec{}))
+func (g *guests) tryOutCommand(i *instance, module *wasm.Module) error {
+	return g.launch(i.ctx, i, func(ctx context.Context) error {
+		guest, err := g.engine.Instantiate(ctx, module, i.guestSpec(wasm.Spec{}))
 		if err != nil {
 			return err
 		}
@@ -77,7 +76,7 @@ func (s *schedule) begin(restarts uint32) {
 	}
 	rec.ScheduledRuns = runs
 	interrupted := runs.LastResult == pb.RunResult_RUN_RESULT_RUNNING
-	s.agent.announce(s.instance, rec)
+	s.announce(rec)
 	if interrupted {
 		s.finish(end{began: true, why: "its node went down or the instance moved during the run"})
 	}
@@ -133,7 +132,7 @@ func (s *schedule) run() {
 	}
 	ended := make(chan end, 1)
 	go func() {
-		ended <- s.agent.runCommand(s.instance, s.module, s.rec.Load().GetSpec().GetFuel(), func() {})
+		ended <- s.agent.guests.runCommand(s.instance, s.module, s.rec.Load().GetSpec().GetFuel(), func() {})
 	}()
 	for {
 		var due <-chan time.Time
@@ -160,8 +159,8 @@ func (s *schedule) start(at time.Time) error {
 	runs.LastResult, runs.LastError = pb.RunResult_RUN_RESULT_RUNNING, ""
 	rec := revise(s.rec.Load())
 	rec.ScheduledRuns, rec.StartedAt = runs, runs.GetLastStartedAt()
-	s.agent.publish(s.instance, rec, nil)
-	return s.agent.durable(s.ctx)
+	s.supervisor.publish(rec, nil)
+	return s.agent.recorder.durable(s.ctx)
 }
 
 // skip records that the runs which were due up to the given time don't take place here.
@@ -200,7 +199,7 @@ func (s *schedule) finish(e end) {
 		s.publish(runs, "", nil)
 		return
 	}
-	s.agent.counts.crashes.Add(1)
+	s.agent.guests.counts.crashes.Add(1)
 	s.out.remark("the run failed: %s", e.why)
 	details := map[string]string{"due_at": runs.GetLastDueAt().AsTime().Format(time.RFC3339), "error": e.why}
 	if e.exited {
@@ -214,10 +213,10 @@ func (s *schedule) publish(runs *pb.ScheduledRuns, event string, details map[str
 	rec := revise(s.rec.Load())
 	rec.ScheduledRuns = runs
 	if event == "" {
-		s.agent.publish(s.instance, rec, nil)
+		s.supervisor.publish(rec, nil)
 		return
 	}
-	s.agent.publish(s.instance, rec, s.agent.event(event, rec, details))
+	s.supervisor.publish(rec, s.agent.self.event(event, rec, details))
 }
 
 // withDueTime adds to the environment of a scheduled run when it was due.

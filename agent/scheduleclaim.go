@@ -73,7 +73,7 @@ func (s *schedule) witness() error {
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, witnessPatience)
 	defer cancel()
-	if know, err := s.agent.awaitWitnesses(ctx, order); err != nil {
+	if know, err := s.agent.reports.awaitWitnesses(ctx, order); err != nil {
 		return fmt.Errorf("only %d of %d voters know about the run, which must not happen twice: %w", know, len(order.VoterIds), err)
 	}
 	return nil

@@ -61,20 +61,20 @@ func (i *instance) env() map[string]string {
 
 // awaitSecrets fetches the secrets of an instance that is about to run. It waits for a leader who
 // has the instance's record, without a time limit: a missing quorum must not use up its retries.
-func (a *Agent) awaitSecrets(i *instance) error {
-	if i.secrets == nil {
+func (s *supervisor) awaitSecrets() error {
+	if s.secrets == nil {
 		return nil
 	}
 	for {
-		env, err := a.fetchSecrets(i.ctx, i)
+		env, err := s.agent.fetchSecrets(s.ctx, s.instance)
 		if err == nil {
-			i.secrets.now.Store(env)
-			i.secrets.state.Store(&pb.SecretState{Versions: env.versions})
+			s.secrets.now.Store(env)
+			s.secrets.state.Store(&pb.SecretState{Versions: env.versions})
 			return nil
 		}
 		code := rpc.CodeOf(err)
 		temporary := rpc.Retryable(err) || code == rpc.Timeout || code == rpc.InstanceNotFound
-		if !temporary || !pause(i.ctx, fetchSecretsAgain) {
+		if !temporary || !pause(s.ctx, fetchSecretsAgain) {
 			return fmt.Errorf("fetch secrets: %w", err)
 		}
 	}
@@ -162,10 +162,10 @@ func (a *Agent) renew(ctx context.Context, i *instance) error {
 }
 
 func (a *Agent) recordTrial(i *instance, t *trial, failure string) {
-	state, event := &pb.SecretState{Versions: t.next.versions}, a.event(eventRenewed, i.rec.Load(), nil)
+	state, event := &pb.SecretState{Versions: t.next.versions}, a.self.event(eventRenewed, i.rec.Load(), nil)
 	if failure != "" {
 		state = &pb.SecretState{Versions: t.before.versions, FailedVersions: t.next.versions, Error: failure}
-		event = a.event(eventRenewalFailed, i.rec.Load(), map[string]string{"error": failure})
+		event = a.self.event(eventRenewalFailed, i.rec.Load(), map[string]string{"error": failure})
 		i.out.remark("the guest failed with a changed secret, so it keeps the earlier value: %s", failure)
 	}
 	i.mu.Lock()
@@ -173,6 +173,6 @@ func (a *Agent) recordTrial(i *instance, t *trial, failure string) {
 	i.secrets.state.Store(state)
 	if rec := revise(i.rec.Load()); fact.Live(rec.GetStatus()) && i.ctx.Err() == nil {
 		i.followLocked(rec)
-		a.put(rec, event)
+		a.recorder.put(rec, event)
 	}
 }

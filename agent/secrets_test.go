@@ -99,8 +99,8 @@ func TestFailedCallsRevealNoSecret(t *testing.T) {
 	l.value.Store(new(hook))
 	who := capability.Caller{InstanceID: h.mustStart(withSecret(spec(h.push(actor(t)))), newID()).GetInstanceId()}
 	refusal := &capability.Error{Status: capability.PermissionDenied, Message: "no " + hook}
-	h.calls.Failed(who, "http", &capability.HTTPRequest{Method: http.MethodGet, URL: hook}, refusal)
-	h.calls.Denied(who, "http", "request", refusal)
+	h.guests.calls.Failed(who, "http", &capability.HTTPRequest{Method: http.MethodGet, URL: hook}, refusal)
+	h.guests.calls.Denied(who, "http", "request", refusal)
 	all := h.logs(&pb.StreamLogsRequest{InstanceId: who.InstanceID})
 	for _, e := range h.facts.since(0).events {
 		all = append(all, e.event.GetDetails()["error"])

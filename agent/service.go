@@ -46,7 +46,7 @@ func (s *agentService) QueryInstance(
 	}
 	rec := s.agent.facts.get(req.GetInstanceId())
 	if rec == nil {
-		return nil, s.agent.notFound(req.GetInstanceId())
+		return nil, s.agent.self.notFound(req.GetInstanceId())
 	}
 	for _, now := range s.agent.usagesOf([]*pb.Instance{rec}) {
 		if now.GetGeneration() == rec.GetGeneration() {
@@ -94,7 +94,7 @@ func (s *agentService) StreamLogs(req *pb.StreamLogsRequest, stream grpc.ServerS
 	a.mu.Unlock()
 	if out == nil {
 		if a.facts.get(req.GetInstanceId()) == nil {
-			return a.notFound(req.GetInstanceId())
+			return a.self.notFound(req.GetInstanceId())
 		}
 		return stream.Send(&pb.StreamLogsResponse{Entries: []*pb.LogEntry{
 			remark("the output of this instance is no longer kept; only that of the last %d to end is", a.cfg.KeepLogs),
@@ -172,10 +172,6 @@ func (s *agentService) RunSQL(stream grpc.BidiStreamingServer[pb.RunSQLRequest, 
 // ExchangeHTTP implements the RPC of that name.
 func (s *agentService) ExchangeHTTP(stream grpc.BidiStreamingServer[pb.ExchangeHTTPRequest, pb.ExchangeHTTPResponse]) error {
 	return s.agent.cfg.Providers.ExchangeHTTP(stream)
-}
-
-func (a *Agent) notFound(id string) error {
-	return rpc.Errorf(rpc.InstanceNotFound, "node %s has no instance %q", a.cfg.NodeName, id)
 }
 
 func (l logLine) message() *pb.LogEntry {

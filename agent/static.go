@@ -22,10 +22,10 @@ func (i *instance) openSite() (*static.Site, error) {
 }
 
 // serveFile answers a request with a static file.
-func (a *Agent) serveFile(i *instance, r *requests, w http.ResponseWriter, request *http.Request) error {
+func (hs *handlers) serveFile(i *instance, r *requests, w http.ResponseWriter, request *http.Request) error {
 	x := r.begin(w, request)
 	if x == nil {
-		return a.noRequests(i)
+		return hs.noRequests(i)
 	}
 	defer r.end(x)
 	if err := r.site.Serve(w, request); err != nil {
@@ -36,7 +36,7 @@ func (a *Agent) serveFile(i *instance, r *requests, w http.ResponseWriter, reque
 }
 
 // isPacked reports whether the store has a packed directory with this hash.
-func (a *Agent) isPacked(hash modulestore.Hash) bool {
-	what, err := a.describeOne(hash)
+func (ms *modules) isPacked(hash modulestore.Hash) bool {
+	what, err := ms.describeOne(hash)
 	return err == nil && what.Kind == wasm.KindFiles
 }

@@ -42,17 +42,17 @@ func (v *version) changed() <-chan struct{} {
 }
 
 // numberJournal gives the journal a new version at the start and after changes.
-func (a *Agent) numberJournal(ctx context.Context) error {
+func (rc *recorder) numberJournal(ctx context.Context) error {
 	for {
-		seq, n := a.facts.position(), a.version.newest.Add(1)
-		written := a.noteNumber(metaVersion, n)
+		seq, n := rc.facts.position(), rc.version.newest.Add(1)
+		written := rc.noteNumber(metaVersion, n)
 		for written.Wait(ctx) != nil { // the journal logs the error
 			if !pause(ctx, versionEvery) {
 				return nil
 			}
 		}
-		a.version.save(n)
-		if changed := a.facts.changed(seq); changed != nil {
+		rc.version.save(n)
+		if changed := rc.facts.changed(seq); changed != nil {
 			select {
 			case <-changed:
 			case <-ctx.Done():
@@ -66,15 +66,17 @@ func (a *Agent) numberJournal(ctx context.Context) error {
 }
 
 // JournalState returns how old the journal is, or nil if there is none.
-func (a *Agent) JournalState() *pb.JournalState {
-	if a.journal == nil {
+func (a *Agent) JournalState() *pb.JournalState { return a.recorder.state() }
+
+func (rc *recorder) state() *pb.JournalState {
+	if rc.journal == nil {
 		return nil
 	}
 	select {
-	case <-a.version.compared:
-		return &pb.JournalState{Version: a.version.saved.Load()}
+	case <-rc.version.compared:
+		return &pb.JournalState{Version: rc.version.saved.Load()}
 	default:
-		return &pb.JournalState{Version: a.version.recovered, Recovered: true}
+		return &pb.JournalState{Version: rc.version.recovered, Recovered: true}
 	}
 }
 

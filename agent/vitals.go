@@ -31,21 +31,21 @@ type counts struct {
 // too slow for the report of each change.
 func (a *Agent) vitals() *pb.NodeLoad {
 	m := a.facts.load().message()
-	m.UpFor = durationpb.New(time.Since(a.counts.began))
-	m.CpuCores = uint32(a.counts.cores)
+	m.UpFor = durationpb.New(time.Since(a.guests.counts.began))
+	m.CpuCores = uint32(a.guests.counts.cores)
 	if a.cfg.Process != nil {
 		p := a.cfg.Process()
 		m.CpuTime, m.ResidentBytes = durationpb.New(p.CPU), p.Resident
 		m.DiskNearlyFull, m.DiskProblem = p.DiskNearlyFull != "", p.DiskNearlyFull
 		m.UdpSilentIds = p.UDPSilent
 	}
-	if a.journal != nil {
-		if trouble := a.journal.Trouble(); trouble != nil {
+	if a.recorder.journal != nil {
+		if trouble := a.recorder.journal.Trouble(); trouble != nil {
 			m.DiskProblem = clip(trouble.Error())
 		}
 	}
-	m.Crashes, m.Starts = a.counts.crashes.Load(), a.counts.starts.Load()
-	m.Calls = a.calls.counts.Message()
+	m.Crashes, m.Starts = a.guests.counts.crashes.Load(), a.guests.counts.starts.Load()
+	m.Calls = a.guests.calls.counts.Message()
 	if a.cfg.Requests != nil {
 		m.Requests = a.cfg.Requests()
 	}

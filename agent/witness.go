@@ -17,28 +17,28 @@ import (
 // A later leader always hears from one of these voters before it moves this node's instances
 // elsewhere. So an acknowledged change survives the loss of this node, and a partition that cuts
 // off this node together with the leader.
-func (a *Agent) witnessed(ctx context.Context, order *pb.Fence) error {
-	know, err := a.awaitWitnesses(ctx, order)
+func (r *reports) witnessed(ctx context.Context, order *pb.Fence) error {
+	know, err := r.awaitWitnesses(ctx, order)
 	if err != nil {
 		return rpc.Errorf(rpc.Timeout, "node %s carried out the order, but only %d of %d voters know about it yet; try again: %w",
-			a.cfg.NodeName, know, len(order.GetVoterIds()), err)
+			r.self.name, know, len(order.GetVoterIds()), err)
 	}
 	return nil
 }
 
 // awaitWitnesses waits until a majority of the voters in the order know everything that has
 // happened here so far. It returns an error if ctx ends first. know is how many do.
-func (a *Agent) awaitWitnesses(ctx context.Context, order *pb.Fence) (know int, err error) {
-	seq, began := a.facts.position(), time.Now()
+func (r *reports) awaitWitnesses(ctx context.Context, order *pb.Fence) (know int, err error) {
+	seq, began := r.facts.position(), time.Now()
 	for {
-		changed := a.voters.Changed()
-		know, heard := a.reports.whoKnows(seq, order)
+		changed := r.voters.Changed()
+		know, heard := r.whoKnows(seq, order)
 		if 2*know > len(order.GetVoterIds()) || len(order.GetVoterIds()) == 0 {
-			a.metrics.witness.Observe(time.Since(began).Seconds())
+			r.metrics.witness.Observe(time.Since(began).Seconds())
 			return know, nil
 		}
 		if err := waitAny(ctx, changed, heard...); err != nil {
-			a.metrics.unwitnessed.Inc()
+			r.metrics.unwitnessed.Inc()
 			return know, err
 		}
 	}
@@ -49,10 +49,10 @@ func (a *Agent) awaitWitnesses(ctx context.Context, order *pb.Fence) (know int, 
 // before the disk has them. If the journal can't store an instance, its order gives it up, but not
 // after vouchFor has returned it as live.
 func (a *Agent) vouchFor(ctx context.Context, order *pb.Fence, ids []string) ([]*pb.Instance, error) {
-	if err := a.durable(ctx); err != nil {
+	if err := a.recorder.durable(ctx); err != nil {
 		return nil, err
 	}
-	if err := a.witnessed(ctx, order); err != nil {
+	if err := a.reports.witnessed(ctx, order); err != nil {
 		return nil, err
 	}
 	a.mu.Lock()
@@ -91,7 +91,7 @@ func (i *instance) giveUp() bool {
 // whoKnows counts the voters that know everything up to seq: the sender of the order, this node,
 // and those that have acknowledged it. The channels are closed when the count may have changed.
 func (r *reports) whoKnows(seq uint64, order *pb.Fence) (know int, heard []<-chan struct{}) {
-	knowing := map[string]bool{order.GetLeaderId(): true, r.agent.cfg.NodeID: true}
+	knowing := map[string]bool{order.GetLeaderId(): true, r.self.id: true}
 	streams, changed := r.all()
 	heard = append(heard, changed)
 	for _, s := range streams {

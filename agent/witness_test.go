@@ -26,14 +26,14 @@ func TestOrdersWaitForAMajorityOfTheVoters(t *testing.T) {
 	a.facts.put(&pb.Instance{InstanceId: uuid.NewString(), Revision: 1, Generation: 1}, nil)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	err := a.witnessed(ctx, order)
+	err := a.reports.witnessed(ctx, order)
 	wantCode(t, err, rpc.Timeout)
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("two of five know it, and the answer is %v", err)
 	}
 
 	answered := make(chan error, 1)
-	go func() { answered <- a.witnessed(t.Context(), order) }()
+	go func() { answered <- a.reports.witnessed(t.Context(), order) }()
 	select {
 	case err := <-answered:
 		t.Fatalf("answered although two of five know it: %v", err)
@@ -51,13 +51,13 @@ func TestOrdersWaitForAMajorityOfTheVoters(t *testing.T) {
 func TestLeaderAndAgentCountAsInformedVoters(t *testing.T) {
 	a := newReporter(t, newElectorate())
 	a.facts.put(&pb.Instance{InstanceId: uuid.NewString(), Revision: 1, Generation: 1}, nil)
-	if err := a.witnessed(t.Context(), &pb.Fence{Term: 1, LeaderId: "leader",
+	if err := a.reports.witnessed(t.Context(), &pb.Fence{Term: 1, LeaderId: "leader",
 		VoterIds: []string{"leader", a.cfg.NodeID, "v2"}}); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	err := a.witnessed(ctx, &pb.Fence{Term: 1, LeaderId: a.cfg.NodeID, VoterIds: []string{"v1", a.cfg.NodeID, "v2"}})
+	err := a.reports.witnessed(ctx, &pb.Fence{Term: 1, LeaderId: a.cfg.NodeID, VoterIds: []string{"v1", a.cfg.NodeID, "v2"}})
 	wantCode(t, err, rpc.Timeout)
 }
 

@@ -1,0 +1,276 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	wasm "github.com/wasmatrix/wasmatrix/runtime"
+)
+
+// handlers answers the HTTP requests of all instances. Their guests share the node's memory.
+type handlers struct {
+	self   identity
+	engine *wasm.Engine
+	guests *guests
+	life   context.Context // ends with the agent
+
+	memoryForRequests func() uint64
+	seats             *seats
+	lanes             lanes
+}
+
+func newHandlers(a *Agent) *handlers {
+	return &handlers{
+		self: a.self, engine: a.engine, guests: a.guests, life: a.life, memoryForRequests: a.memoryForRequests, seats: newSeats(),
+	}
+}
+
+// answerRequests makes an instance available for HTTP requests until it is stopped. No guest runs
+// while there are none.
+func (s *supervisor) answerRequests(module *wasm.Module, restarts uint32) end {
+	r, err := s.agent.handlers.openRequests(s.instance, module, s.env())
+	if err != nil {
+		return s.notBegun(err)
+	}
+	if s.isStarting() {
+		if err := s.agent.handlers.check(s.instance, r, s.rec.Load().GetSpec().GetTryFirst() && !s.relocated, checkWithin); err != nil {
+			s.agent.handlers.finishRequests(r, 0) // a guest may go on after its response
+			return end{err: err, why: clip(err.Error())}
+		}
+	}
+	s.requests.Store(r)
+	rec := running(s.rec.Load(), restarts)
+	if r.pool != nil {
+		rec.NotRestored = clip(r.pool.WhyNew())
+	}
+	s.announce(rec)
+	s.agent.handlers.renewUntilStopped(s.instance)
+	s.agent.guests.calls.forget(s.id)
+	s.out.flush()
+	return end{began: true}
+}
+
+// openRequests prepares an instance for requests. The caller must finish them.
+func (hs *handlers) openRequests(i *instance, module *wasm.Module, env map[string]string) (r *requests, err error) {
+	spec := i.rec.Load().GetSpec()
+	r = &requests{
+		module: module, env: env, out: i.out, limit: spec.GetRunTimeout().AsDuration(),
+		after: afterResponse, open: true, active: map[*exchange]struct{}{},
+	}
+	if fact.KindOf(spec) == fact.Static {
+		r.site, err = i.openSite()
+		return r, err
+	}
+	r.goesOn = module.MayGoOn()
+	r.pool, err = hs.guests.tryOut(i, module, env)
+	return r, err
+}
+
+// finishRequests refuses further requests, and waits for the others. It interrupts those that take
+// too long.
+func (hs *handlers) finishRequests(r *requests, within time.Duration) {
+	r.close()
+	late := time.AfterFunc(within, func() { r.interruptAll(errClosed) })
+	defer late.Stop()
+	defer context.AfterFunc(hs.life, func() { late.Reset(lastRequests) })() // the node is shutting down
+	r.ended.Wait()
+	if r.pool != nil {
+		r.pool.Close()
+	}
+}
+
+// finishWithin returns how long the requests of a stopped instance may take to finish.
+func finishWithin(i *instance) time.Duration {
+	if order, ok := errors.AsType[*stopRequest](context.Cause(i.ctx)); ok && order.finishWithin > 0 {
+		return order.finishWithin
+	}
+	return lastRequests
+}
+
+// tryOut returns the source of the instance's guests, or an error if its module can't answer
+// requests.
+func (g *guests) tryOut(i *instance, module *wasm.Module, env map[string]string) (pool *wasm.Pool, err error) {
+	request, err := http.NewRequestWithContext(i.ctx, http.MethodGet, "/", http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	err = g.launch(i.ctx, i, func(ctx context.Context) error {
+		pool, err = g.engine.NewPool(ctx, module, i.guestSpec(wasm.Spec{Request: request, Env: env}))
+		return err
+	})
+	if errors.Is(err, wasm.ErrOutOfFuel) {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s before a guest can answer a request", i.fuelUsedUp())
+	}
+	return pool, err
+}
+
+// Serve lets an instance of this node answer an HTTP request. The request's Pattern is the path of
+// its route, and its context must end when the client is gone.
+//
+// If the code of the error is INSTANCE_NOT_FOUND, RESOURCE_EXHAUSTED or INVALID_REQUEST, no guest
+// has seen the request. Otherwise w may have a part of the response.
+func (a *Agent) Serve(instanceID string, w http.ResponseWriter, request *http.Request) error {
+	i := a.find(instanceID)
+	if i == nil {
+		return a.self.notFound(instanceID)
+	}
+	r := i.requests.Load()
+	if r == nil {
+		return a.handlers.noRequests(i)
+	}
+	return a.handlers.serve(i, r, w, request)
+}
+
+func (hs *handlers) serve(i *instance, r *requests, w http.ResponseWriter, request *http.Request) error {
+	if r.site != nil {
+		return hs.serveFile(i, r, w, request)
+	}
+	if request.ContentLength < 0 && r.module.SpeaksCGI() {
+		return rpc.Errorf(rpc.InvalidRequest, "a request with a long body needs the header Content-Length")
+	}
+	x := r.begin(w, request)
+	if now := i.requests.Load(); x == nil && now != nil && now != r { // its secrets have just changed
+		return hs.serve(i, now, w, request)
+	}
+	if x == nil {
+		return hs.noRequests(i)
+	}
+	need, total := i.rec.Load().GetSpec().GetMemoryLimitBytes(), hs.memoryForRequests()
+	if err := hs.seats.take(x.ctx, i.id, need, total); err != nil {
+		r.end(x)
+		return err
+	}
+	r.start(x)
+	if total > 0 {
+		hs.engine.LimitIdle(hs.seats.free(total) + need) // this request may use an idle guest
+	}
+	end := func() {
+		if x.lane != nil {
+			hs.lanes.put(x.lane)
+		}
+		hs.seats.leave(i.id, need, hs.memoryForRequests())
+		r.end(x)
+	}
+	answer := func() { x.err = hs.answer(i, r, x) }
+	if r.goesOn {
+		x.lane = hs.lanes.take()
+		x.lane.run = answer
+		x.lane.resume()
+	} else {
+		answer()
+	}
+	var err error
+	if x.send == nil { // the guest has ended
+		defer end()
+		err = x.err
+	} else {
+		r.ended.Add(1)
+		defer r.ended.Done()
+		go func() {
+			defer end()
+			x.lane.resume()
+		}()
+		err = r.respond(x)
+	}
+	if err != nil && request.Context().Err() == nil {
+		i.out.remark("%s: %s", x, err)
+	}
+	return err
+}
+
+func (hs *handlers) noRequests(i *instance) error {
+	return rpc.Errorf(rpc.InstanceNotFound, "instance %s on node %s takes no requests now", i.id, hs.self.name)
+}
+
+// answer runs a guest for a request. It returns an error if the client can't have got the whole
+// response.
+func (hs *handlers) answer(i *instance, r *requests, x *exchange) error {
+	session := hs.guests.openSession(i)
+	defer hs.guests.closeSession(i, session)
+	defer x.stdout.close()
+	defer x.stderr.close()
+	ctx, pool := x.ctx, r.pool
+	s := i.guestSpec(wasm.Spec{
+		Session: session, Request: x.request, Response: x, Detach: x.detach, Stdout: &x.stdout, Stderr: &x.stderr, Env: r.env,
+	})
+	guest := pool.Reuse(ctx, s)
+	if guest == nil {
+		err := hs.guests.instantiate(ctx, i, func(ctx context.Context) (err error) {
+			if guest = pool.Reuse(ctx, s); guest == nil { // another request may have ended meanwhile
+				guest, err = pool.Instantiate(ctx, s)
+			}
+			return err
+		})
+		if err != nil {
+			return hs.unanswered(x, i.notBegun(err))
+		}
+	}
+	x.guest.Store(guest)
+	hs.guests.begin(i, guest)
+	e := hs.guests.run(ctx, i, guest)
+	if guest.Answered() {
+		return hs.answered(i, x, e)
+	}
+	return hs.unanswered(x, e)
+}
+
+// answered handles the end of a guest that has finished its response. The client doesn't notice
+// what happened afterwards, so the log says it. It returns an error if the client is still there,
+// but has not got the response.
+func (hs *handlers) answered(i *instance, x *exchange, e end) error {
+	failed, unsent := e.failed() && !e.interrupted(), e.noAnswer != "" && x.request.Context().Err() == nil
+	if failed || unsent {
+		hs.guests.counts.crashes.Add(1)
+	}
+	if failed {
+		i.out.remark("%s: the guest failed after its response: %s", x, e.why)
+	} else if e.interrupted() {
+		i.out.remark("%s: the guest was stopped after its response: %s", x, e.why)
+	}
+	if unsent {
+		return rpc.Errorf(rpc.Internal, "the guest failed: %s", clip(e.noAnswer))
+	}
+	return nil
+}
+
+// unanswered returns why a request whose guest has ended has no complete response, or nil if it has
+// one.
+func (hs *handlers) unanswered(x *exchange, e end) error {
+	switch over := x.over(); {
+	case e.trapped(): // that says more than the client's leaving
+	case over != nil:
+		code := failureCode(over)
+		if e.began && code == rpc.Timeout {
+			hs.guests.counts.crashes.Add(1)
+		}
+		return rpc.Errorf(code, "%w", over)
+	case e.noAnswer != "":
+		e.why = clip(e.noAnswer)
+	case !e.failed():
+		return nil
+	}
+	hs.guests.counts.crashes.Add(1)
+	return rpc.Errorf(failureCode(e.err), "the guest failed: %s", e.why)
+}
+
+// failureCode returns the code for a request that failed because of err.
+func failureCode(err error) rpc.Code {
+	if e, ok := errors.AsType[*rpc.Error](err); ok {
+		return e.Code
+	}
+	return rpc.Internal
+}
+
+// memoryForRequests returns how much memory the guests that serve requests may use together, in
+// bytes. It returns 0 if there is no limit.
+func (a *Agent) memoryForRequests() uint64 {
+	most := a.limits().Memory
+	if most == 0 {
+		return 0
+	}
+	return max(most-min(a.facts.load().memory, most), 1)
+}

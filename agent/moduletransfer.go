@@ -1,0 +1,201 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"google.golang.org/grpc"
+
+	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	wasm "github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+)
+
+// moduleChunk is the number of bytes in one message.
+const moduleChunk = 256 << 10
+
+// moduleService is the gRPC service for modules.
+type moduleService struct {
+	pb.UnimplementedModuleServiceServer
+
+	agent *Agent
+}
+
+// StatModule implements the RPC of that name.
+func (s *moduleService) StatModule(_ context.Context, req *pb.StatModuleRequest) (*pb.StatModuleResponse, error) {
+	hash, err := parseHash(req.GetModuleHash())
+	if err != nil {
+		return nil, err
+	}
+	size, ok := s.agent.modules.keeper.has(hash)
+	return &pb.StatModuleResponse{Present: ok, SizeBytes: uint64(size)}, nil
+}
+
+// ListModules implements the RPC of that name.
+func (s *moduleService) ListModules(ctx context.Context, _ *pb.ListModulesRequest) (*pb.ListModulesResponse, error) {
+	held, err := s.agent.modules.heldModules()
+	if err != nil {
+		return nil, err
+	}
+	s.agent.modules.describe(ctx, held)
+	return &pb.ListModulesResponse{Modules: held}, nil
+}
+
+// FetchModule implements the RPC of that name.
+func (s *moduleService) FetchModule(req *pb.FetchModuleRequest, stream grpc.ServerStreamingServer[pb.FetchModuleResponse]) error {
+	hash, err := parseHash(req.GetModuleHash())
+	if err != nil {
+		return err
+	}
+	r, size, err := s.agent.modules.store.Open(hash)
+	if errors.Is(err, modulestore.ErrNotFound) {
+		return rpc.Errorf(rpc.ModuleNotFound, "node %s does not have module %s", s.agent.cfg.NodeName, hash)
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { _ = r.Close() }() // it was only read
+	if req.GetOffset() > uint64(size) {
+		return rpc.Errorf(rpc.InvalidRequest, "module %s has only %d bytes: invalid offset %d", hash.Short(), size, req.GetOffset())
+	}
+	if _, err := r.Seek(int64(req.GetOffset()), io.SeekStart); err != nil {
+		return fmt.Errorf("module %s: %w", hash.Short(), err)
+	}
+	first := true
+	return inChunks(r, func(chunk []byte) error {
+		m := &pb.FetchModuleResponse{Chunk: chunk}
+		if first {
+			m.SizeBytes, first = uint64(size), false
+		}
+		return stream.Send(m)
+	})
+}
+
+// PushModule implements the RPC of that name.
+func (s *moduleService) PushModule(stream grpc.ClientStreamingServer[pb.PushModuleRequest, pb.PushModuleResponse]) error {
+	a, ctx := s.agent, stream.Context()
+	first, err := stream.Recv()
+	if err != nil {
+		return fmt.Errorf("receive a module: %w", err)
+	}
+	hash, err := parseHash(first.GetModuleHash())
+	if err != nil {
+		return err
+	}
+	if size := first.GetSizeBytes(); size > modulestore.MaxSize {
+		return rpc.Errorf(rpc.InvalidRequest, "module %s has %d bytes: the maximum is %d", hash.Short(), size, modulestore.MaxSize)
+	}
+	defer a.modules.keeper.use(hash)()
+	var copies *copies
+	if _, ok := a.modules.store.Has(hash); !ok {
+		select {
+		case a.modules.pushes <- struct{}{}:
+			copies, err = a.modules.receive(hash, first, stream)
+			err = a.self.diskError(err)
+			<-a.modules.pushes
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		}
+	} else if !first.GetReplica() {
+		module, size, err := a.modules.store.Open(hash)
+		if err != nil {
+			return err
+		}
+		copies = a.modules.copyToVoters(ctx, hash, size, module)
+	}
+	if err != nil {
+		copies.abandon()
+		return err
+	}
+	return stream.SendAndClose(&pb.PushModuleResponse{
+		ModuleHash: string(hash), NodeIds: append([]string{a.cfg.NodeID}, copies.finish()...),
+	})
+}
+
+// receive stores a pushed module or packed files, starting with the first message. It rejects
+// anything else at its first bytes, and truncated modules at their end. Unless this is a copy
+// itself, it copies the module to the voters, which it doesn't wait for.
+func (ms *modules) receive(
+	hash modulestore.Hash, m *pb.PushModuleRequest, stream grpc.ClientStreamingServer[pb.PushModuleRequest, pb.PushModuleResponse],
+) (copies *copies, err error) {
+	packed := files.IsImage(m.GetChunk()) // completely checked when they are mounted
+	if err := wasm.Check(m.GetChunk()); err != nil && !packed {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "module %s: %w", hash.Short(), err)
+	}
+	in, err := ms.store.Receive(hash, int64(m.GetSizeBytes()))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, in.Close()) }()
+	if err := in.Restart(); err != nil { // an earlier transfer may have left a part, but this one sends everything
+		return nil, err
+	}
+	size, replica := m.GetSizeBytes(), m.GetReplica()
+	outline := &wasm.Outline{}
+	for {
+		chunk := m.GetChunk()
+		if _, err := outline.Write(chunk); err != nil {
+			return nil, err
+		}
+		if uint64(in.Offset())+uint64(len(chunk)) > size {
+			return nil, rpc.Errorf(rpc.InvalidRequest, "module %s: received more than the announced %d bytes", hash.Short(), size)
+		}
+		if _, err := in.Write(chunk); err != nil {
+			return nil, err
+		}
+		if m, err = stream.Recv(); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, fmt.Errorf("receive module %s: %w", hash.Short(), err)
+		}
+	}
+	if got := uint64(in.Offset()); got < size {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "module %s: received only %d of the announced %d bytes", hash.Short(), got, size)
+	}
+	if err := outline.Close(); err != nil && !packed {
+		return nil, errors.Join(rpc.Errorf(rpc.InvalidRequest, "module %s: %w", hash.Short(), err), in.Discard())
+	}
+	if err := in.Verify(); err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	if !replica {
+		module, err := in.Open()
+		if err != nil {
+			return nil, err
+		}
+		copies = ms.copyToVoters(stream.Context(), hash, int64(size), module) // while it is written to this disk
+	}
+	return copies, in.Commit()
+}
+
+// inChunks sends the content of r in chunks of at most moduleChunk bytes. If r is empty, it sends
+// one empty chunk. It doesn't reuse the memory of a chunk, since gRPC may still refer to it.
+func inChunks(r io.Reader, send func([]byte) error) error {
+	for sent := 0; ; sent++ {
+		chunk := make([]byte, moduleChunk)
+		n, err := io.ReadFull(r, chunk)
+		if n > 0 || sent == 0 {
+			if err := send(chunk[:n]); err != nil {
+				return err
+			}
+		}
+		switch {
+		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+			return nil
+		case err != nil:
+			return err
+		}
+	}
+}
+
+func parseHash(s string) (modulestore.Hash, error) {
+	hash, err := modulestore.ParseHash(s)
+	if err != nil {
+		return "", rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	return hash, nil
+}
