@@ -71,9 +71,10 @@ func TestInstancesShareFetchedFiles(t *testing.T) {
 
 func TestDamagedFilesAreFetchedAgain(t *testing.T) {
 	source := newHost(t, "source", nil, nil)
-	module, archive := source.push(actor(t)), source.push(packed(t))
+	image := packed(t) // only once: it contains the time
+	module, archive := source.push(actor(t)), source.push(image)
 	h := newHost(t, "host", nil, nil)
-	h.push(packed(t))
+	h.push(image)
 	h.damage(archive)
 	from := &pb.ModuleSource{NodeId: "source", RpcAddr: source.addr}
 	if _, err := h.start(withFiles(spec(module, "sleep", "1000000"), archive), newID(), 1, from); err != nil {
