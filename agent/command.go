@@ -12,7 +12,7 @@ import (
 
 // runOnce runs one guest until it ends. If the instance must not run twice, it first waits for
 // contact with the leader.
-func (s *supervisor) runOnce(module *wasm.Module, restarts uint32) end {
+func (s *supervisor) runOnce() end {
 	if !s.agent.contact.await(s.instance) {
 		return end{}
 	}
@@ -20,7 +20,7 @@ func (s *supervisor) runOnce(module *wasm.Module, restarts uint32) end {
 	if !some {
 		return s.notBegun(wasm.ErrOutOfFuel)
 	}
-	return s.agent.guests.runCommand(s.instance, module, fuel, func() { s.announce(running(s.rec.Load(), restarts)) })
+	return s.agent.guests.runCommand(s.instance, s.module, fuel, func() { s.announce(running(s.rec.Load(), s.restarts)) })
 }
 
 // runCommand runs a guest until it ends. If the instance must not run twice, the guest also ends

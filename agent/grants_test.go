@@ -168,7 +168,7 @@ func TestRecordDerivedBeforeAGrantKeepsTheGrant(t *testing.T) {
 	if _, err := h.changeGrants(id, 1, []*pb.Grant{grant("kv:write")}, nil); err != nil {
 		t.Fatal(err)
 	}
-	h.supervisorOf(i).publish(made, nil)
+	newSupervisor(h.Agent, i).publish(made, nil)
 	if got := permissionsOf(h.query(id)); !slices.Equal(got, []string{"kv:read", "kv:write"}) {
 		t.Fatalf("it has %v", got)
 	}

@@ -59,16 +59,16 @@ func TestRefusedModulesAreNotTriedAgain(t *testing.T) {
 	for kind, s := range map[string]*pb.InstanceSpec{"command": spec(hash), "server": answering(spec(hash))} {
 		rec := &pb.Instance{InstanceId: newID(), Spec: s}
 		i := newInstance(h.life, rec, &order{hash: modulestore.Hash(hash)}, newOutput(&h.logLimits))
-		module, err := h.supervisorOf(i).prepare()
-		if err != nil {
+		sup := newSupervisor(h.Agent, i)
+		if err := sup.prepare(); err != nil {
 			t.Fatal(err)
 		}
 		i.order.refused.Store(rpc.Errorf(rpc.InvalidRequest, "refused before"))
-		e := h.supervisorOf(i).attempt(module, 0)
+		e := sup.attempt()
 		if rpc.CodeOf(e.err) != rpc.InvalidRequest || !strings.Contains(e.why, "refused before") {
 			t.Errorf("%s: %+v", kind, e)
 		}
-		module.Release()
+		sup.module.Release()
 	}
 }
 

@@ -188,7 +188,7 @@ func TestRunLeavesNoGoroutines(t *testing.T) {
 	eventually(t, "end of all goroutines of this package", func() error {
 		stacks := make([]byte, 1<<20)
 		stacks = stacks[:runtime.Stack(stacks, true)]
-		for _, what := range []string{"agent.(*Agent).supervise", "agent.(*fetcher)", "agent.(*reportStream)"} {
+		for _, what := range []string{"agent.(*supervisor).supervise", "agent.(*fetcher)", "agent.(*reportStream)"} {
 			if n := bytes.Count(stacks, []byte(what)); n > 0 {
 				return fmt.Errorf("%d times %s", n, what)
 			}

@@ -31,8 +31,8 @@ func newHandlers(a *Agent) *handlers {
 
 // answerRequests makes an instance available for HTTP requests until it is stopped. No guest runs
 // while there are none.
-func (s *supervisor) answerRequests(module *wasm.Module, restarts uint32) end {
-	r, err := s.agent.handlers.openRequests(s.instance, module, s.env())
+func (s *supervisor) answerRequests() end {
+	r, err := s.agent.handlers.openRequests(s.instance, s.module, s.env())
 	if err != nil {
 		return s.notBegun(err)
 	}
@@ -43,7 +43,7 @@ func (s *supervisor) answerRequests(module *wasm.Module, restarts uint32) end {
 		}
 	}
 	s.requests.Store(r)
-	rec := running(s.rec.Load(), restarts)
+	rec := running(s.rec.Load(), s.restarts)
 	if r.pool != nil {
 		rec.NotRestored = clip(r.pool.WhyNew())
 	}

@@ -55,8 +55,6 @@ type host struct {
 	modules pb.ModuleServiceClient
 }
 
-func (h *host) supervisorOf(i *instance) *supervisor { return &supervisor{instance: i, agent: h.Agent} }
-
 // newHost starts an agent. Without voters it reports to nobody.
 func newHost(t testing.TB, name string, voters VoterFinder, change func(*Config)) *host {
 	t.Helper()

@@ -153,12 +153,13 @@ func TestFuelBudgetIncludesInterruptedInstantiations(t *testing.T) {
 	s.Fuel, s.RunTimeout = 1<<62, durationpb.New(20*time.Millisecond)
 	rec := &pb.Instance{InstanceId: id, Generation: 1, Spec: s, Usage: &pb.Usage{Fuel: 5}}
 	i := newInstance(h.life, rec, &order{hash: modulestore.Hash(hash)}, newOutput(&h.logLimits))
-	module, err := h.supervisorOf(i).prepare()
-	if err != nil {
+	sup := newSupervisor(h.Agent, i)
+	if err := sup.prepare(); err != nil {
 		t.Fatal(err)
 	}
-	defer module.Release()
-	e := h.supervisorOf(i).attempt(module, 1)
+	defer sup.module.Release()
+	sup.restarts = 1
+	e := sup.attempt()
 	if e.began || !strings.Contains(e.why, "it ran longer than 20ms (--run-timeout)") || i.usage().GetFuel() <= 5 ||
 		i.usage().GetMemoryBytes() != 0 {
 		t.Fatalf("it ended with %+v, having used %v", e, i.usage())

@@ -12,14 +12,12 @@ import (
 	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
-// prepare returns the instance's compiled module.
-//
-// The module is nil for an instance with static files.
-func (s *supervisor) prepare() (*wasm.Module, error) {
+// prepare gets the instance's files, compiled module and secrets.
+func (s *supervisor) prepare() error {
 	ctx, cancel := context.WithTimeoutCause(tracing.Follow(s.ctx, s.starting), s.agent.cfg.StartTimeout, errSlowStart)
 	defer cancel()
 	if refused := s.order.refused.Load(); refused != nil {
-		return nil, refused
+		return refused
 	}
 	load := func() (module *wasm.Module, err error) {
 		if err := s.agent.modules.openFiles(ctx, s.instance); err != nil || fact.TraitsOf(s.rec.Load().GetSpec()).Files {
@@ -34,13 +32,14 @@ func (s *supervisor) prepare() (*wasm.Module, error) {
 	}
 	if err != nil {
 		s.order.refuse(err)
-		return nil, causeOr(ctx, err)
+		return causeOr(ctx, err)
 	}
 	if err := s.awaitSecrets(); err != nil {
 		module.Release()
-		return nil, err
+		return err
 	}
-	return module, nil
+	s.module = module
+	return nil
 }
 
 // preparation returns what the agent is doing before the instance can run, or nil if the instance

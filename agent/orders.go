@@ -168,7 +168,7 @@ func (a *Agent) admitAll(
 	goruntime.Gosched() // lets the journal's writer go first, since the disk takes longest
 	for _, ad := range admitted {
 		if ad.fresh {
-			go a.supervise(ad.instance)
+			go newSupervisor(a, ad.instance).supervise()
 		}
 	}
 	return admitted, err

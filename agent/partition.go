@@ -5,7 +5,6 @@ import (
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
-	wasm "github.com/wasmatrix/wasmatrix/runtime"
 )
 
 // This file handles instances that must never run twice (on_partition stop) when a partition or a
@@ -13,16 +12,15 @@ import (
 
 // runThroughHolds runs the guest until it ends for good, and returns how it ended. A run may also
 // end because the node lost contact or because the instance is about to move. Then the instance
-// waits for the leader's clearance and runs again. restarts counts the restarts before the first
-// run; the result includes those in between.
-func (s *supervisor) runThroughHolds(module *wasm.Module, restarts uint32) (end, uint32) {
+// waits for the leader's clearance and runs again.
+func (s *supervisor) runThroughHolds() end {
 	for {
-		e := s.attempt(module, restarts)
+		e := s.attempt()
 		if !e.held || !s.putOnHold(e) {
-			return e, restarts
+			return e
 		}
 		if e.began {
-			restarts++
+			s.restarts++
 		}
 	}
 }
@@ -39,7 +37,7 @@ func (s *supervisor) putOnHold(e end) bool {
 	}
 	rec = ended(rec, rec.GetRestarts(), e, verdict{restart: true})
 	rec.RestartAt = nil
-	s.publish(rec, s.agent.self.event(eventStopped, rec, map[string]string{"reason": e.why}))
+	s.publish(rec, s.event(eventStopped, rec, map[string]string{"reason": e.why}))
 	return true
 }
 

@@ -76,7 +76,7 @@ func (a *Agent) startResumed() {
 	for _, i := range a.live {
 		if i.resumes {
 			a.work.Add(1)
-			go a.supervise(i)
+			go newSupervisor(a, i).supervise()
 		}
 	}
 }
@@ -174,33 +174,34 @@ func (a *Agent) awaitAccepted(ctx context.Context) error {
 
 // awaitResume waits until a recovered instance may run again, and for the backoff of its policy. It
 // reports false if the instance has ended.
-func (s *supervisor) awaitResume(rules policy) (retries uint32, goesOn bool) {
+func (s *supervisor) awaitResume() bool {
 	select {
 	case <-s.agent.resumed:
 	case <-s.ctx.Done():
 	}
 	if s.ctx.Err() != nil { // checked last, since both may have happened
 		s.finishStopped(end{})
-		return 0, false
+		return false
 	}
-	return s.fail(rules, 0, end{why: fact.NodeDown})
+	return s.fail(end{why: fact.NodeDown})
 }
 
 // fail records that a recovered instance does not run, and waits for the backoff of its policy. It
 // reports false if the policy doesn't restart the instance.
-func (s *supervisor) fail(rules policy, retries uint32, e end) (uint32, bool) {
+func (s *supervisor) fail(e end) bool {
 	rec := s.rec.Load()
-	v := rules.next(true, 0, retries, rand.Float64()) //nolint:gosec // jitter is no secret
+	v := s.rules.next(true, 0, s.retries, rand.Float64()) //nolint:gosec // jitter is no secret
 	rec = ended(rec, rec.GetRestarts(), e, v)
 	s.agent.guests.counts.crashes.Add(1)
 	if !v.restart {
-		s.finish(rec, s.agent.self.event(eventCrashed, rec, e.details(rec, v)))
-		return 0, false
+		s.finish(rec, s.event(eventCrashed, rec, e.details(rec, v)))
+		return false
 	}
-	s.publish(rec, s.agent.self.event(eventCrashed, rec, e.details(rec, v)))
+	s.publish(rec, s.event(eventCrashed, rec, e.details(rec, v)))
 	if !pause(s.ctx, v.after) {
 		s.finishStopped(end{})
-		return 0, false
+		return false
 	}
-	return v.retries, true
+	s.retries = v.retries
+	return true
 }

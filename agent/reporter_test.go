@@ -63,8 +63,8 @@ func TestRedialsOfAFailingVoterBecomeRare(t *testing.T) {
 			return nil, errors.New("connection refused")
 		})
 		broken := prometheus.NewCounter(prometheus.CounterOpts{Name: "broken"})
-		a := &Agent{peers: peers, metrics: &metrics{broken: broken}, log: slog.New(slog.DiscardHandler)}
-		s := a.reports.startReportStream(t.Context(), Voter{NodeID: "voter", Addr: "10.0.0.7:7401"})
+		r := &reports{peers: peers, metrics: &metrics{broken: broken}, log: slog.New(slog.DiscardHandler)}
+		s := r.startReportStream(t.Context(), Voter{NodeID: "voter", Addr: "10.0.0.7:7401"})
 		time.Sleep(time.Minute)
 		s.cancel()
 		<-s.done

@@ -33,22 +33,21 @@ const (
 type schedule struct {
 	*supervisor
 
-	module *wasm.Module
 	times  fact.Schedule
 	holder string // of its claims
 }
 
 // followSchedule runs the guests of an instance with a schedule until it is stopped.
-func (s *supervisor) followSchedule(module *wasm.Module, restarts uint32) end {
+func (s *supervisor) followSchedule() end {
 	times, err := fact.ParseSchedule(s.rec.Load().GetSpec().GetSchedule())
 	if err == nil {
-		err = s.agent.guests.tryOutCommand(s.instance, module)
+		err = s.agent.guests.tryOutCommand(s.instance, s.module)
 	}
 	if err != nil {
 		return s.notBegun(err)
 	}
-	runs := &schedule{supervisor: s, module: module, times: times, holder: uuid.NewString()}
-	runs.begin(restarts)
+	runs := &schedule{supervisor: s, times: times, holder: uuid.NewString()}
+	runs.begin()
 	for runs.awaitDue() {
 		runs.run()
 	}
@@ -68,8 +67,8 @@ func (g *guests) tryOutCommand(i *instance, module *wasm.Module) error {
 
 // begin publishes that the instance follows its schedule from now on. If an earlier agent could not
 // finish a run, that run has failed.
-func (s *schedule) begin(restarts uint32) {
-	rec := running(s.rec.Load(), restarts)
+func (s *schedule) begin() {
+	rec := running(s.rec.Load(), s.restarts)
 	runs := runsOf(rec)
 	if runs.NextAt == nil {
 		runs.NextAt = timestamp(s.times.Next(time.Now()))
@@ -216,7 +215,7 @@ func (s *schedule) publish(runs *pb.ScheduledRuns, event string, details map[str
 		s.supervisor.publish(rec, nil)
 		return
 	}
-	s.supervisor.publish(rec, s.agent.self.event(event, rec, details))
+	s.supervisor.publish(rec, s.event(event, rec, details))
 }
 
 // withDueTime adds to the environment of a scheduled run when it was due.

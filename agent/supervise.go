@@ -15,17 +15,24 @@ import (
 	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
-// supervisor takes one instance through its life. It has a goroutine of its own.
+// supervisor takes one instance through its life. Only its own goroutine uses it.
 type supervisor struct {
 	*instance
 
-	agent *Agent
+	agent  *Agent
+	rules  policy
+	module *wasm.Module // nil until it is prepared, and for static files
+
+	restarts uint32 // before the current run
+	retries  uint32 // failures in a row
 }
 
-// supervise is the goroutine of an instance's supervisor.
-func (a *Agent) supervise(i *instance) { (&supervisor{instance: i, agent: a}).supervise() }
+func newSupervisor(a *Agent, i *instance) *supervisor {
+	rec := i.rec.Load()
+	return &supervisor{instance: i, agent: a, rules: policyOf(rec.GetSpec().GetRestartPolicy()), restarts: rec.GetRestarts()}
+}
 
-// supervise runs an instance until it ends for good.
+// supervise runs the instance until it ends for good.
 func (s *supervisor) supervise() {
 	defer s.agent.work.Done()
 	defer s.stop(nil) // releases the context
@@ -35,29 +42,25 @@ func (s *supervisor) supervise() {
 		<-s.before.done
 		s.before = nil
 	}
-	rules := policyOf(s.rec.Load().GetSpec().GetRestartPolicy())
-	retries, restarts := uint32(0), s.rec.Load().GetRestarts()
 	if s.resumes {
-		var goesOn bool
-		if retries, goesOn = s.awaitResume(rules); !goesOn {
+		if !s.awaitResume() {
 			return
 		}
-		restarts++
+		s.restarts++
 	}
-	module, err := s.prepare()
+	err := s.prepare()
 	for s.resumes && err != nil { // it was acknowledged earlier, so a failure is retried
-		var goesOn bool
-		if retries, goesOn = s.fail(rules, retries, end{why: clip(err.Error())}); !goesOn {
+		if !s.fail(end{why: clip(err.Error())}) {
 			return
 		}
-		module, err = s.prepare()
+		err = s.prepare()
 	}
 	if err != nil {
 		s.abandon(err)
 		return
 	}
-	if module != nil {
-		defer module.Release()
+	if s.module != nil {
+		defer s.module.Release()
 	}
 	s.prepared.Store(true)
 	if s.relocated { // once it runs, voters forget its earlier record, so it must not be given up then
@@ -68,8 +71,7 @@ func (s *supervisor) supervise() {
 	}
 
 	for {
-		var e end
-		e, restarts = s.runThroughHolds(module, restarts)
+		e := s.runThroughHolds()
 		if s.ctx.Err() != nil {
 			s.finishStopped(e)
 			return
@@ -80,14 +82,14 @@ func (s *supervisor) supervise() {
 		}
 		v := verdict{}
 		if !e.spent {
-			v = rules.next(e.failed(), e.ran, retries, rand.Float64()) //nolint:gosec // jitter is no secret
+			v = s.rules.next(e.failed(), e.ran, s.retries, rand.Float64()) //nolint:gosec // jitter is no secret
 		}
-		rec := ended(s.rec.Load(), restarts, e, v)
+		rec := ended(s.rec.Load(), s.restarts, e, v)
 		if e.failed() {
 			s.agent.guests.counts.crashes.Add(1)
 		}
 		if !v.restart {
-			s.finish(rec, s.agent.self.event(endEvent(e), rec, e.details(rec, v)))
+			s.finish(rec, s.event(endEvent(e), rec, e.details(rec, v)))
 			return
 		}
 		s.publish(rec, s.crashEvent(e, rec, v))
@@ -95,13 +97,13 @@ func (s *supervisor) supervise() {
 			s.finishStopped(end{})
 			return
 		}
-		retries, restarts = v.retries, restarts+1
+		s.retries, s.restarts = v.retries, s.restarts+1
 	}
 }
 
 // attempt lets the instance do what its spec says, until that ends.
-func (s *supervisor) attempt(module *wasm.Module, restarts uint32) end {
-	var do func(*wasm.Module, uint32) end
+func (s *supervisor) attempt() end {
+	var do func() end
 	switch fact.KindOf(s.rec.Load().GetSpec()) {
 	case fact.Command:
 		do = s.runOnce
@@ -110,7 +112,7 @@ func (s *supervisor) attempt(module *wasm.Module, restarts uint32) end {
 	case fact.Scheduled:
 		do = s.followSchedule
 	}
-	return do(module, restarts)
+	return do()
 }
 
 // announce publishes the record of an instance that now runs.
@@ -118,11 +120,11 @@ func (s *supervisor) announce(rec *pb.Instance) {
 	if !s.isStarting() {
 		s.agent.metrics.restarts.Inc()
 		restarts := strconv.FormatUint(uint64(rec.GetRestarts()), 10)
-		s.publish(rec, s.agent.self.event(eventRestarted, rec, map[string]string{"restarts": restarts}))
+		s.publish(rec, s.event(eventRestarted, rec, map[string]string{"restarts": restarts}))
 		return
 	}
 	s.agent.metrics.total.Observe(time.Since(rec.GetPlacedAt().AsTime()).Seconds())
-	s.publish(rec, s.agent.self.event(eventStarted, rec, tracing.Details(s.order.cause, nil)))
+	s.publish(rec, s.event(eventStarted, rec, tracing.Details(s.order.cause, nil)))
 	s.leaveStarting()
 }
 
@@ -160,7 +162,7 @@ func (s *supervisor) abandon(err error) {
 	elsewhere := s.failure.Code == rpc.ModuleNotFound || s.failure.Code == rpc.ResourceExhausted
 	if triedAgain := leaving || s.relocated || elsewhere || rpc.Retryable(s.failure); !triedAgain {
 		rec := notStarted(s.rec.Load(), s.failure)
-		s.finish(rec, s.agent.self.event(eventCrashed, rec, map[string]string{"error": rec.GetLastError()}))
+		s.finish(rec, s.event(eventCrashed, rec, map[string]string{"error": rec.GetLastError()}))
 		return
 	}
 	s.agent.withdraw(s.instance)
@@ -180,7 +182,7 @@ func (s *supervisor) finishStopped(e end) {
 	if asked, ok := errors.AsType[*stopRequest](context.Cause(s.ctx)); ok {
 		details = tracing.Details(asked.cause, details)
 	}
-	s.finish(rec, s.agent.self.event(eventStopped, rec, details))
+	s.finish(rec, s.event(eventStopped, rec, details))
 }
 
 // finish ends an instance and publishes its last record.
@@ -189,6 +191,11 @@ func (s *supervisor) finish(rec *pb.Instance, event *pb.Event) {
 	s.agent.retire(s.instance, rec, event)
 	s.logStatus(rec)
 	s.closeAll()
+}
+
+// event returns an event about the instance.
+func (s *supervisor) event(kind string, rec *pb.Instance, details map[string]string) *pb.Event {
+	return s.agent.self.event(kind, rec, details)
 }
 
 // endEvent returns the event type for an instance that ended by itself.
@@ -205,7 +212,7 @@ func (s *supervisor) crashEvent(e end, rec *pb.Instance, v verdict) *pb.Event {
 	if !e.failed() {
 		return nil
 	}
-	return s.agent.self.event(eventCrashed, rec, e.details(rec, v))
+	return s.event(eventCrashed, rec, e.details(rec, v))
 }
 
 // causeOr returns the cause with which ctx ended, or err if ctx has not ended.
