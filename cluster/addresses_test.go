@@ -21,13 +21,13 @@ func TestTooManyAddressesDoNotHideTheNode(t *testing.T) {
 		binary.BigEndian.PutUint16(ip[14:], uint16(i))
 		many = append(many, netip.AddrFrom16(ip))
 	}
-	n.mu.Lock()
-	n.addrs = many
-	n.mu.Unlock()
-	n.telling.Lock() // as gossip does
-	defer n.telling.Unlock()
+	n.gossip.mu.Lock()
+	n.gossip.addrs = many
+	n.gossip.mu.Unlock()
+	n.gossip.telling.Lock() // as gossip does
+	defer n.gossip.telling.Unlock()
 	var meta pb.GossipMeta
-	err := proto.Unmarshal((*gossipDelegate)(n.Cluster).NodeMeta(memberlist.MetaMaxSize), &meta)
+	err := proto.Unmarshal(n.gossip.NodeMeta(memberlist.MetaMaxSize), &meta)
 	if err != nil || meta.GetName() != n.cfg.NodeName || len(meta.GetHostAddrs()) == 0 {
 		t.Errorf("the node announces %v, %v", &meta, err)
 	}

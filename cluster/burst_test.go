@@ -20,34 +20,32 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-func silentCluster() *Cluster {
-	return &Cluster{
-		cfg: Config{NodeID: "us", NodeName: "us"}.withDefaults(), members: map[string]*member{},
-		moved: map[string]string{}, changed: make(chan struct{}), news: make(chan struct{}, 1),
-	}
+// silentRoster returns the roster of a node that doesn't run.
+func silentRoster() *roster {
+	return newRoster(Config{NodeID: "us", NodeName: "us"}.withDefaults(), newChanges(), &idKeeper{news: newSignal()})
 }
 
 func idOf(name string) string { return uuid.NewSHA1(uuid.NameSpaceOID, []byte(name)).String() }
 
-// hear passes gossip about a node to c.
-func hear(t testing.TB, c *Cluster, state string, meta *pb.GossipMeta) {
+// hear passes gossip about a node to r.
+func hear(t testing.TB, r *roster, state string, meta *pb.GossipMeta) {
 	t.Helper()
 	raw, err := proto.Marshal(meta)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.saw(&memberlist.Node{Name: idOf(meta.GetName()), Addr: net.IPv4(10, 0, 0, 7), Port: 7400, Meta: raw}, state)
+	r.saw(&memberlist.Node{Name: idOf(meta.GetName()), Addr: net.IPv4(10, 0, 0, 7), Port: 7400, Meta: raw}, state)
 }
 
 func TestBurstOfMembersWakesLoopsAFewTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := silentCluster()
+		r := silentRoster()
 		wakes, stop, stopped := 0, make(chan struct{}), make(chan struct{})
 		go func() {
 			defer close(stopped)
 			for {
 				select {
-				case <-c.Changed():
+				case <-r.changes.next():
 					wakes++
 				case <-stop:
 					return
@@ -55,7 +53,7 @@ func TestBurstOfMembersWakesLoopsAFewTimes(t *testing.T) {
 			}
 		}()
 		for n := range 1000 { // within a second
-			hear(t, c, stateAlive, &pb.GossipMeta{Name: fmt.Sprint(n)})
+			hear(t, r, stateAlive, &pb.GossipMeta{Name: fmt.Sprint(n)})
 			time.Sleep(time.Millisecond)
 		}
 		time.Sleep(burst)
@@ -78,11 +76,11 @@ func TestChangesOfLeaderAndVotersAreAnnouncedAtOnce(t *testing.T) {
 		{"a dead voter", stateDead, voter},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			c := silentCluster()
-			hear(t, c, stateAlive, voter)
-			hear(t, c, stateAlive, &pb.GossipMeta{Name: "other"})
-			changed := c.Changed()
-			hear(t, c, one.state, one.meta)
+			r := silentRoster()
+			hear(t, r, stateAlive, voter)
+			hear(t, r, stateAlive, &pb.GossipMeta{Name: "other"})
+			changed := r.changes.next()
+			hear(t, r, one.state, one.meta)
 			select {
 			case <-changed:
 			default:
@@ -95,10 +93,10 @@ func TestChangesOfLeaderAndVotersAreAnnouncedAtOnce(t *testing.T) {
 
 func TestFewNodesDialAMissingOne(t *testing.T) {
 	const nodes, rounds = 300, 30
-	c := silentCluster()
+	r := silentRoster()
 	dials := func() (n int) {
 		for range nodes * rounds {
-			n += len(c.turns([]string{"10.0.0.7:7400"}))
+			n += len((&joiner{roster: r}).turns([]string{"10.0.0.7:7400"}))
 		}
 		return n / rounds
 	}
@@ -106,7 +104,7 @@ func TestFewNodesDialAMissingOne(t *testing.T) {
 		t.Errorf("%d of %d lone nodes dial a missing one", got, nodes)
 	}
 	for n := range nodes {
-		c.members[fmt.Sprint(n)] = &member{Member: Member{State: stateAlive}}
+		r.members[fmt.Sprint(n)] = &member{Member: Member{State: stateAlive}}
 	}
 	if got := dials(); got < 1 || got > 2*dialers {
 		t.Errorf("%d of %d nodes dial a missing one in each round, want about %d", got, nodes, dialers)
@@ -118,10 +116,10 @@ func TestFewNodesDialAMissingOne(t *testing.T) {
 func TestReturningNodeAsksOnlyOneOfTheNodesThatItKnows(t *testing.T) {
 	t.Parallel()
 	nodes := founded(t, 5)
-	voters := leaderOf(t, nodes).configuredVoters()
+	voters := leaderOf(t, nodes).seats.configuredVoters()
 	gone := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return !slices.Contains(voters, n.cfg.NodeID) })]
 	waitFor(t, "a node without a vote to remember the others", func() string {
-		if known := gone.peers.addresses(); len(known) < 4 {
+		if known := gone.joiner.peers.addresses(); len(known) < 4 {
 			return fmt.Sprint(known)
 		}
 		return ""
@@ -204,7 +202,7 @@ func TestOnlyVotersAnnounceTheLeader(t *testing.T) {
 	nodes := founded(t, 5)
 	leader := leaderOf(t, nodes)
 	for _, n := range nodes {
-		votes, told := contains(leader.configuredVoters(), n.cfg.NodeID), n.meta().GetLeaderId()
+		votes, told := contains(leader.seats.configuredVoters(), n.cfg.NodeID), n.gossip.meta().GetLeaderId()
 		if votes != (told == leader.cfg.NodeID) || !votes && told != "" {
 			t.Errorf("%s (voter: %t) announces the leader %q", n.cfg.NodeName, votes, told)
 		}

@@ -29,21 +29,29 @@ type claim struct {
 	term   uint64
 }
 
-// checkClaims checks what gossip says about leaders and quorums until ctx ends.
-func (c *Cluster) checkClaims(ctx context.Context) error {
+// claimChecker asks other nodes whether what gossip says about them is true, and tells the roster.
+type claimChecker struct {
+	cfg     Config
+	changes *changes
+	roster  *roster
+	seats   *seatKeeper
+}
+
+// run checks what gossip says about leaders and quorums until ctx ends.
+func (c *claimChecker) run(ctx context.Context) error {
 	asking := map[claim]struct{}{}
 	done := make(chan claim)
 	var work sync.WaitGroup
 	defer work.Wait()
 	for {
-		changed := c.Changed()
-		for said := range c.claims() {
+		changed := c.changes.next()
+		for said := range c.roster.claims() {
 			if _, ok := asking[said]; ok || len(asking) == maxAsking {
 				continue
 			}
 			asking[said] = struct{}{}
 			work.Go(func() {
-				if from := c.seat.Load(); !c.confirm(said) {
+				if from := c.seats.current(); !c.confirm(said) {
 					c.rest(ctx, from)
 				}
 				select {
@@ -64,12 +72,12 @@ func (c *Cluster) checkClaims(ctx context.Context) error {
 
 // rest waits for askAgain, or until this node has switched from the given seat, which may have been
 // why a question failed.
-func (c *Cluster) rest(ctx context.Context, from *seat) {
+func (c *claimChecker) rest(ctx context.Context, from *seat) {
 	enough := time.NewTimer(askAgain)
 	defer enough.Stop()
 	for {
-		changed := c.Changed()
-		if c.seat.Load() != from {
+		changed := c.changes.next()
+		if c.seats.current() != from {
 			return
 		}
 		select {
@@ -83,18 +91,18 @@ func (c *Cluster) rest(ctx context.Context, from *seat) {
 }
 
 // claims returns what live nodes say about a newer quorum, or about a newer leader of this one.
-func (c *Cluster) claims() map[claim]struct{} {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (r *roster) claims() map[claim]struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	all := map[claim]struct{}{}
-	for _, m := range c.members {
+	for _, m := range r.members {
 		if m.Self || m.State != stateAlive {
 			continue
 		}
 		q := quorumOf(m.meta)
 		leads := claim{q, m.meta.GetLeaderId(), m.meta.GetLeaderTerm()}
-		newer := q.newerThan(c.newest)
-		if newer || q == c.newest && (hint{NodeID: leads.nodeID, Term: leads.term}).replaces(c.hint) {
+		newer := q.newerThan(r.newest)
+		if newer || q == r.newest && (hint{NodeID: leads.nodeID, Term: leads.term}).replaces(r.hint) {
 			all[leads] = struct{}{}
 		}
 		if newer {
@@ -102,7 +110,7 @@ func (c *Cluster) claims() map[claim]struct{} {
 		}
 	}
 	for said := range all { // only known nodes can be asked
-		if m := c.members[said.nodeID]; m == nil || m.Self || m.State != stateAlive {
+		if m := r.members[said.nodeID]; m == nil || m.Self || m.State != stateAlive {
 			delete(all, said)
 		}
 	}
@@ -110,25 +118,30 @@ func (c *Cluster) claims() map[claim]struct{} {
 }
 
 // confirm asks the node that a claim is about. It reports whether this node has learned something.
-func (c *Cluster) confirm(said claim) (news bool) {
-	addr := raftlink.Address(said.nodeID, c.addrOf(said.nodeID))
-	is, err := c.seat.Load().gate.Ask(raftlink.Founding(said.quorum), string(addr), answerTimeout)
+func (c *claimChecker) confirm(said claim) (news bool) {
+	addr := raftlink.Address(said.nodeID, c.roster.addrOf(said.nodeID))
+	is, err := c.seats.current().gate.Ask(raftlink.Founding(said.quorum), string(addr), answerTimeout)
 	if err != nil {
 		c.cfg.Log.Debug("could not confirm what gossip says about a node", "peer_id", said.nodeID,
 			"generation", said.quorum.Generation, "founder", said.quorum.Founder, "term", said.term, "err", err)
 		return false
 	}
-	c.mu.Lock()
-	if said.quorum.newerThan(c.newest) {
-		c.newest, news = said.quorum, true
+	return c.roster.confirmed(said, is)
+}
+
+// confirmed records what a node has answered about a claim, and reports whether that is news.
+func (r *roster) confirmed(said claim, is raftlink.Standing) (news bool) {
+	r.mu.Lock()
+	if said.quorum.newerThan(r.newest) {
+		r.newest, news = said.quorum, true
 	}
 	leads := hint{NodeID: said.nodeID, Term: is.Term}
-	if is.Leads && said.quorum == c.newest && leads.replaces(c.hint) {
-		c.hint, news = leads, true
+	if is.Leads && said.quorum == r.newest && leads.replaces(r.hint) {
+		r.hint, news = leads, true
 	}
-	c.mu.Unlock()
+	r.mu.Unlock()
 	if news {
-		c.wake()
+		r.changes.wake()
 	}
 	return news
 }

@@ -51,9 +51,7 @@ func undisturbed(t *testing.T, nodes []*testNode, ghost string) {
 			if now.NodeID == ghost || n.Quorum() != quorum {
 				t.Fatalf("%s follows %+v in quorum %+v, which only gossip reported", n.cfg.NodeName, now, n.Quorum())
 			}
-			n.mu.Lock()
-			m := n.members[ghost]
-			n.mu.Unlock()
+			m := n.roster.get(ghost)
 			if m == nil || m.State != stateDead || now.NodeID != leader.NodeID || now.Term != leader.Term {
 				return fmt.Sprintf("%s sees ghost %+v and leader %+v", n.cfg.NodeName, m, now)
 			}
@@ -109,7 +107,7 @@ func TestGossipAloneMovesNobodyToAnotherQuorum(t *testing.T) {
 			undisturbed(t, nodes, ghost)
 		})
 	}
-	if next := nodes[0].nextGeneration(); next > 10 {
+	if next := nodes[0].roster.nextGeneration(); next > 10 {
 		t.Errorf("the next quorum would have generation %d", next)
 	}
 }

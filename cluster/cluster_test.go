@@ -21,7 +21,7 @@ func TestFiveNodesHaveThreeVotersAndAllKnowTheLeader(t *testing.T) {
 	id := leader.ClusterID()
 	for _, n := range nodes {
 		waitFor(t, "all nodes to agree", func() string {
-			if l := n.Leadership(); l.NodeID != leader.cfg.NodeID || l.Addr != leader.ownAddr() {
+			if l := n.Leadership(); l.NodeID != leader.cfg.NodeID || l.Addr != leader.cfg.rpcAddr() {
 				return fmt.Sprintf("%s sees the leader %+v", n.cfg.NodeName, l)
 			}
 			if n.ClusterID() != id || id == "" {
@@ -45,7 +45,7 @@ func TestKilledLeaderIsReplacedAndAnotherNodeGetsItsVote(t *testing.T) {
 		t.Fatalf("term %d", now.Leadership().Term)
 	}
 	waitFor(t, "the fourth node to replace the dead voter", func() string {
-		ids := now.configuredVoters()
+		ids := now.seats.configuredVoters()
 		if len(ids) != 3 || contains(ids, old.cfg.NodeID) {
 			return fmt.Sprint(ids)
 		}
@@ -71,19 +71,19 @@ func returnWithoutVote(t *testing.T, ahead uint64) {
 	var gone *testNode
 	leader := leaderOf(t, nodes)
 	for _, n := range nodes {
-		if n != leader && contains(leader.configuredVoters(), n.cfg.NodeID) {
+		if n != leader && contains(leader.seats.configuredVoters(), n.cfg.NodeID) {
 			gone = n
 		}
 	}
 	gone.kill()
 	waitFor(t, "the dead voter to lose its vote", func() string {
-		if ids := leader.configuredVoters(); contains(ids, gone.cfg.NodeID) || len(ids) != 3 {
+		if ids := leader.seats.configuredVoters(); contains(ids, gone.cfg.NodeID) || len(ids) != 3 {
 			return fmt.Sprint(ids)
 		}
 		return ""
 	})
 	term := leader.Leadership().Term
-	s, err := gone.openStores(gone.cfg.DataDir)
+	s, err := gone.seats.openStores(gone.cfg.DataDir)
 	if err == nil {
 		err = errors.Join(s.bolt.SetUint64([]byte("CurrentTerm"), term+ahead), s.bolt.Close())
 	}
@@ -159,7 +159,7 @@ func TestNodeWithoutClusterIDFileIsRejectedByAnotherCluster(t *testing.T) {
 	t.Parallel()
 	a, b := founded(t, 1)[0], founded(t, 1)[0]
 	b.kill()
-	if err := os.Remove(b.clusterIDPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(b.id.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		t.Fatal(err)
 	}
 	cfg := b.cfg
@@ -258,14 +258,14 @@ func TestFounderWithoutItsLogAndClusterIDJoinsTheOthers(t *testing.T) {
 	}
 	founder := nodes[0]
 	waitFor(t, "the founder to know others", func() string {
-		if len(founder.peers.addresses()) == 0 {
+		if len(founder.joiner.peers.addresses()) == 0 {
 			return "not yet"
 		}
 		return ""
 	})
 	founder.kill()
 	waitFor(t, "the founder to be replaced as a voter", func() string {
-		if contains(leaderOf(t, nodes[1:]).configuredVoters(), founder.cfg.NodeID) {
+		if contains(leaderOf(t, nodes[1:]).seats.configuredVoters(), founder.cfg.NodeID) {
 			return "it is still one"
 		}
 		return ""
@@ -295,7 +295,7 @@ func TestNewNodesThatFindEachOtherFirstJoinTheCluster(t *testing.T) {
 	}
 	waitFor(t, "the new nodes to find each other", func() string {
 		for _, n := range nodes {
-			if n.isAlone() {
+			if n.roster.isAlone() {
 				return n.cfg.NodeName + " is alone"
 			}
 		}
@@ -323,7 +323,7 @@ func TestOrderlyLeaveHandsLeadershipAndVoteOverAtOnce(t *testing.T) {
 				return m.State
 			}
 		}
-		if contains(now.configuredVoters(), old.cfg.NodeID) {
+		if contains(now.seats.configuredVoters(), old.cfg.NodeID) {
 			return "it is still a voter"
 		}
 		return ""
@@ -337,11 +337,11 @@ func TestLeaderStepsDownWhenItHearsOfALaterTerm(t *testing.T) {
 	leader := leaderOf(t, nodes)
 	other := without(nodes, leader)[0]
 	before := leader.Leadership()
-	leader.SetLeaderHint(other.cfg.NodeID, other.ownAddr(), before.Term)
+	leader.SetLeaderHint(other.cfg.NodeID, other.cfg.rpcAddr(), before.Term)
 	if l := leader.Leadership(); !l.Self {
 		t.Fatalf("a hint of the same term changed %+v into %+v", before, l)
 	}
-	leader.SetLeaderHint(other.cfg.NodeID, other.ownAddr(), before.Term+1)
+	leader.SetLeaderHint(other.cfg.NodeID, other.cfg.rpcAddr(), before.Term+1)
 	if l := leader.Leadership(); l.Self {
 		t.Fatalf("still %+v", l)
 	}
@@ -360,7 +360,7 @@ func TestOnlyVoterPromotesAnotherBeforeItLeaves(t *testing.T) {
 	old.kill()
 	now := leaderOf(t, without(nodes, old))
 	waitFor(t, "the remaining node to be the only voter", func() string {
-		if ids := now.configuredVoters(); len(ids) != 1 || ids[0] != now.cfg.NodeID {
+		if ids := now.seats.configuredVoters(); len(ids) != 1 || ids[0] != now.cfg.NodeID {
 			return fmt.Sprint(ids)
 		}
 		return ""

@@ -37,12 +37,19 @@ func (e *CopiedError) Error() string {
 		e.NodeID, host)
 }
 
+// finder asks the nodes at gossip addresses who runs where, without joining them.
+type finder struct {
+	cfg      Config
+	peers    *peerFile
+	security *security
+}
+
 // checkCopied returns a [CopiedError] if other nodes know that this one runs elsewhere. Call it
 // before this process listens. If nobody answers, it returns nil. Then the leader checks the same
 // when the node registers.
-func (c *Cluster) checkCopied(ctx context.Context) error {
-	asked := slices.Clone(c.cfg.Join)
-	for _, addr := range c.peers.addresses() {
+func (f *finder) checkCopied(ctx context.Context) error {
+	asked := slices.Clone(f.cfg.Join)
+	for _, addr := range f.peers.addresses() {
 		asked = append(asked, addr)
 	}
 	rand.Shuffle(len(asked), func(i, j int) { asked[i], asked[j] = asked[j], asked[i] }) //nolint:gosec // not secret
@@ -55,16 +62,16 @@ func (c *Cluster) checkCopied(ctx context.Context) error {
 	answers := make(chan []listed, len(asked))
 	for _, addr := range asked {
 		work.Go(func() {
-			nodes, err := c.listAt(asking, addr, "")
+			nodes, err := f.listAt(asking, addr, "")
 			if err != nil {
-				c.cfg.Log.DebugContext(ctx, "could not ask a node whether this one runs elsewhere", "addr", addr, "err", err)
+				f.cfg.Log.DebugContext(ctx, "could not ask a node whether this one runs elsewhere", "addr", addr, "err", err)
 			}
 			answers <- nodes
 		})
 	}
 	for range asked {
 		nodes := <-answers
-		i := slices.IndexFunc(nodes, func(n listed) bool { return n.Name == c.cfg.NodeID })
+		i := slices.IndexFunc(nodes, func(n listed) bool { return n.Name == f.cfg.NodeID })
 		if i < 0 {
 			continue // that node may have just started, too
 		}
@@ -72,8 +79,8 @@ func (c *Cluster) checkCopied(ctx context.Context) error {
 			return nil
 		}
 		at := nodes[i].addr().String()
-		if _, runs := c.findAt(ctx, c.cfg.NodeID, at); runs {
-			return &CopiedError{NodeID: c.cfg.NodeID, Addr: at}
+		if _, runs := f.findAt(ctx, f.cfg.NodeID, at); runs {
+			return &CopiedError{NodeID: f.cfg.NodeID, Addr: at}
 		}
 		return nil
 	}
@@ -83,7 +90,12 @@ func (c *Cluster) checkCopied(ctx context.Context) error {
 // NameAt asks the node at a gossip address for its name, which may be newer than what gossip says.
 // It returns "" if another node answers, or none.
 func (c *Cluster) NameAt(ctx context.Context, nodeID, addr string) string {
-	found, runs := c.findAt(ctx, nodeID, addr)
+	return c.finder.nameAt(ctx, nodeID, addr)
+}
+
+// nameAt implements [Cluster.NameAt].
+func (f *finder) nameAt(ctx context.Context, nodeID, addr string) string {
+	found, runs := f.findAt(ctx, nodeID, addr)
 	var meta pb.GossipMeta
 	if !runs || proto.Unmarshal(found.Meta, &meta) != nil {
 		return ""
@@ -93,19 +105,19 @@ func (c *Cluster) NameAt(ctx context.Context, nodeID, addr string) string {
 
 // findAt asks the node at a gossip address for its own entry in the list of members. It returns
 // false if another node answers, or none.
-func (c *Cluster) findAt(ctx context.Context, nodeID, addr string) (_ listed, runs bool) {
+func (f *finder) findAt(ctx context.Context, nodeID, addr string) (_ listed, runs bool) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	at, err := netip.ParseAddrPort(addr)
 	if err != nil {
 		return listed{}, false
 	}
-	nodes, err := c.listAt(ctx, addr, nodeID)
+	nodes, err := f.listAt(ctx, addr, nodeID)
 	if err != nil {
 		return listed{}, false
 	}
 	here := slices.DeleteFunc(nodes, func(n listed) bool { return !n.runs() || n.addr() != at })
-	if c.cfg.Identity == nil && len(here) > 1 { // another node answers, which replaced this one a moment ago
+	if f.cfg.Identity == nil && len(here) > 1 { // another node answers, which replaced this one a moment ago
 		return listed{}, false
 	}
 	i := slices.IndexFunc(here, func(n listed) bool { return n.Name == nodeID })
@@ -135,14 +147,14 @@ func (n listed) addr() netip.AddrPort {
 
 // listAt asks the node at a gossip address which nodes it knows. It doesn't join that node. nodeID
 // is the one that must answer, or "" for any.
-func (c *Cluster) listAt(ctx context.Context, addr, nodeID string) ([]listed, error) {
+func (f *finder) listAt(ctx context.Context, addr, nodeID string) ([]listed, error) {
 	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
 	defer tcp.Close()
 	defer context.AfterFunc(ctx, func() { _ = tcp.Close() })()
-	conn := c.security().client(tcp, nodeID)
+	conn := f.security.client(tcp, nodeID)
 	request := bytes.NewBuffer([]byte{pushPullType})
 	if err := codec.NewEncoder(request, &codec.MsgpackHandle{}).Encode(listHeader{}); err != nil {
 		return nil, err

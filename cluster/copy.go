@@ -15,22 +15,22 @@ import (
 )
 
 // Copy is this node's copy of the metadata.
-type Copy struct{ cluster *Cluster }
+type Copy struct{ seats *seatKeeper }
 
 // Metadata returns this node's copy of the metadata.
-func (c *Cluster) Metadata() Copy { return Copy{c} }
+func (c *Cluster) Metadata() Copy { return Copy{c.seats} }
 
-func (c Copy) seat() *raftcopy.Seat { return c.cluster.seat.Load().copy }
+func (c Copy) seat() *raftcopy.Seat { return c.seats.current().copy }
 
 // Copy describes the copy.
-func (c Copy) Copy() *pb.DataCopy { return c.cluster.guard.Describe(c.seat()) }
+func (c Copy) Copy() *pb.DataCopy { return c.seats.guard.Describe(c.seat()) }
 
 // Ready returns an error unless this node votes, and its copy is good and current.
 func (c Copy) Ready(ctx context.Context) error { return c.seat().Ready(ctx) }
 
 // Verify reads the copy, and returns the parts that are damaged or were healed meanwhile.
 func (c Copy) Verify(ctx context.Context, pace damage.Pace) ([]damage.Finding, error) {
-	since := c.cluster.guard.Damage.Watch()
+	since := c.seats.guard.Damage.Watch()
 	err := c.seat().Verify(ctx, pace)
 	return since(), err
 }
@@ -38,9 +38,9 @@ func (c Copy) Verify(ctx context.Context, pace damage.Pace) ([]damage.Finding, e
 // Differs records that the copy differs from that of most voters. The node gets a new one.
 // It returns the finding.
 func (c Copy) Differs(index uint64) []damage.Finding {
-	since := c.cluster.guard.Damage.Watch()
-	s := c.cluster.seat.Load()
-	s.copy.Wrong(damage.Errorf(s.quorum.dir(c.cluster.cfg.DataDir),
+	since := c.seats.guard.Damage.Watch()
+	s := c.seats.current()
+	s.copy.Wrong(damage.Errorf(s.quorum.dir(c.seats.cfg.DataDir),
 		"at entry %d, the metadata differs from that of most voters", index))
 	return since()
 }
@@ -61,28 +61,28 @@ func (s *seat) rewrite(ctx context.Context) error {
 }
 
 // replaceable reports whether other nodes may have what this node's copy has.
-func (c *Cluster) replaceable() bool { return len(c.peers.addresses()) > 0 }
+func (k *seatKeeper) replaceable() bool { return len(k.peers.addresses()) > 0 }
 
 // setAside moves the files of a quorum away. Its seat must be closed.
-func (c *Cluster) setAside(q Quorum, cause error) error {
-	c.fsm.Reset()
-	dir := q.dir(c.cfg.DataDir)
-	return c.guard.SetAside(raftlink.Founding(q), cause, filepath.Join(dir, logFile), filepath.Join(dir, "snapshots"))
+func (k *seatKeeper) setAside(q Quorum, cause error) error {
+	k.fsm.Reset()
+	dir := q.dir(k.cfg.DataDir)
+	return k.guard.SetAside(raftlink.Founding(q), cause, filepath.Join(dir, logFile), filepath.Join(dir, "snapshots"))
 }
 
 // replaceUnfit gives the node an empty seat whenever its copy is unfit. It returns an error if
 // there is no other node.
-func (c *Cluster) replaceUnfit(ctx context.Context) error {
+func (k *seatKeeper) replaceUnfit(ctx context.Context) error {
 	for {
-		changed, s := c.Changed(), c.seat.Load()
+		changed, s := k.changes.next(), k.current()
 		select {
 		case cause := <-s.copy.Unfit():
-			if !c.replaceable() {
+			if !k.replaceable() {
 				return cause
 			}
-			if err := c.replace(s, cause); err != nil { // followQuorum opens the seat again
-				c.cfg.Log.ErrorContext(ctx, "could not replace the damaged copy of the metadata; retrying", "err", err)
-				c.wake()
+			if err := k.replace(s, cause); err != nil { // followQuorum opens the seat again
+				k.cfg.Log.ErrorContext(ctx, "could not replace the damaged copy of the metadata; retrying", "err", err)
+				k.changes.wake()
 			}
 		case <-changed:
 		case <-ctx.Done():
@@ -91,17 +91,17 @@ func (c *Cluster) replaceUnfit(ctx context.Context) error {
 	}
 }
 
-func (c *Cluster) replace(old *seat, cause error) error {
-	c.switching.Lock()
-	defer c.switching.Unlock()
-	if c.closed || c.seat.Load() != old {
+func (k *seatKeeper) replace(old *seat, cause error) error {
+	k.switching.Lock()
+	defer k.switching.Unlock()
+	if k.closed || k.current() != old {
 		return nil
 	}
 	if err := old.close(); err != nil {
-		c.cfg.Log.Warn("the damaged log was not closed cleanly", "err", err)
+		k.cfg.Log.Warn("the damaged log was not closed cleanly", "err", err)
 	}
-	if err := c.setAside(old.quorum, cause); err != nil {
+	if err := k.setAside(old.quorum, cause); err != nil {
 		return fmt.Errorf("%w; its cause: %w", err, cause)
 	}
-	return c.sit(old.quorum)
+	return k.sit(old.quorum)
 }

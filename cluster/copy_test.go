@@ -112,7 +112,7 @@ func TestVoterThatLostItsLogDoesNotElectAStaleLeader(t *testing.T) {
 		if stale.Leadership().Self {
 			t.Fatal("the stale node leads")
 		}
-		if since := time.Since(stale.opened); since < 6*stale.cfg.withDefaults().timing().election {
+		if since := time.Since(stale.voters.opened); since < 6*stale.cfg.withDefaults().timing().election {
 			return "it has had " + since.String()
 		}
 		return ""
@@ -143,7 +143,7 @@ func TestHostWithANewDiskDoesNotVoteForItsFormerNode(t *testing.T) {
 		if stale.Leadership().Self {
 			t.Fatal("the stale node leads")
 		}
-		if since := time.Since(stale.opened); since < 6*stale.cfg.withDefaults().timing().election {
+		if since := time.Since(stale.voters.opened); since < 6*stale.cfg.withDefaults().timing().election {
 			return "it has had " + since.String()
 		}
 		return ""
@@ -190,7 +190,7 @@ func TestSingleNodeRewritesItsDamagedLog(t *testing.T) {
 		t.Fatalf("found %v, %v", found, err)
 	}
 	waitFor(t, "the damage to go", func() string {
-		if open := n.guard.Damage.Open(); len(open) > 0 {
+		if open := n.seats.guard.Damage.Open(); len(open) > 0 {
 			return fmt.Sprint(open)
 		}
 		return ""
@@ -209,7 +209,7 @@ func TestRemovedVoterLeavesOneVoterAndAStandby(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitFor(t, "one voter and a standby", func() string {
-		voters, standbys := leader.configuredVoters(), leader.Standbys()
+		voters, standbys := leader.seats.configuredVoters(), leader.Standbys()
 		if len(voters) != 1 || len(standbys) != 1 || slices.Contains(standbys, gone.cfg.NodeID) {
 			return fmt.Sprint(voters, standbys)
 		}

@@ -24,8 +24,9 @@ type foreignCalls struct {
 }
 
 // NoteForeignCall records that a node of another cluster has called from an address.
-func (c *Cluster) NoteForeignCall(addr string) {
-	f := &c.foreign
+func (c *Cluster) NoteForeignCall(addr string) { c.admission.foreign.note(addr) }
+
+func (f *foreignCalls) note(addr string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.last) > foreignCallsLast {
@@ -36,8 +37,10 @@ func (c *Cluster) NoteForeignCall(addr string) {
 
 // ForeignCaller returns the IP address of a node of another cluster while such nodes keep calling,
 // and otherwise "". They call if this host was one of theirs.
-func (c *Cluster) ForeignCaller() string {
-	f := &c.foreign
+func (c *Cluster) ForeignCaller() string { return c.admission.foreign.caller() }
+
+// caller returns the host of the first call while calls keep coming, and otherwise "".
+func (f *foreignCalls) caller() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.last) > foreignCallsLast {
@@ -47,41 +50,45 @@ func (c *Cluster) ForeignCaller() string {
 }
 
 // Solitary reports whether this node founds a cluster alone, and knows of no other node.
-func (c *Cluster) Solitary() bool {
-	if len(c.cfg.Join) > 0 || c.cfg.BootstrapExpect > 1 || len(c.peers.addresses()) > 0 {
+func (c *Cluster) Solitary() bool { return c.admission.solitary() }
+
+// solitary implements [Cluster.Solitary].
+func (a *admission) solitary() bool {
+	if len(a.cfg.Join) > 0 || a.cfg.BootstrapExpect > 1 || len(a.peers.addresses()) > 0 {
 		return false
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.members) <= 1
+	return a.roster.size() <= 1
 }
 
 // Screen returns a stream for a Raft group that accepts nobody while this node is solitary. Without
 // TLS, the leader of another cluster would take it for the voter that this host used to be, and
 // overwrite its log.
-func (c *Cluster) Screen(stream StreamLayer) StreamLayer {
-	if c.cfg.Identity != nil {
+func (c *Cluster) Screen(stream StreamLayer) StreamLayer { return c.admission.screen(stream) }
+
+// screen implements [Cluster.Screen].
+func (a *admission) screen(stream StreamLayer) StreamLayer {
+	if a.cfg.Identity != nil {
 		return stream
 	}
-	return screened{stream, c}
+	return screened{stream, a}
 }
 
 type screened struct {
 	StreamLayer
 
-	cluster *Cluster
+	admission *admission
 }
 
 // Accept waits for the next connection that may be from a node of this cluster.
 func (s screened) Accept() (net.Conn, error) {
 	for {
 		conn, err := s.StreamLayer.Accept()
-		if err != nil || !s.cluster.Solitary() {
+		if err != nil || !s.admission.solitary() {
 			return conn, err
 		}
 		// A node that has just joined may be known by now.
-		if conn.SetReadDeadline(time.Now().Add(foreignHelloLimit)) == nil && raftlink.SendsHello(conn) && s.cluster.Solitary() {
-			s.cluster.NoteForeignCall(conn.RemoteAddr().String())
+		if conn.SetReadDeadline(time.Now().Add(foreignHelloLimit)) == nil && raftlink.SendsHello(conn) && s.admission.solitary() {
+			s.admission.foreign.note(conn.RemoteAddr().String())
 		}
 		_ = conn.Close() // nothing was written
 	}

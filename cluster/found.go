@@ -12,24 +12,35 @@ import (
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
-// found creates the cluster if that is this node's task, and gives it an id.
+// founder founds the cluster, on the one node that has this task.
+type founder struct {
+	cfg      Config
+	fsm      *raftfsm.FSM
+	changes  *changes
+	id       *idKeeper
+	roster   *roster
+	seats    *seatKeeper
+	overview *overview
+}
+
+// run creates the cluster if that is this node's task, and gives it an id.
 //
 // With identities, the node that created the cluster's authority founds it. Otherwise, a node
 // without --join, --bootstrap-expect and state founds alone. With --bootstrap-expect N, the lowest
 // id of the first N unfounded nodes that see each other founds alone and adds the others. If they
 // founded it together, two nodes that see different peers could create two clusters.
-func (c *Cluster) found(ctx context.Context) error {
+func (f *founder) run(ctx context.Context) error {
 	for {
-		changed := c.Changed()
+		changed := f.changes.next()
 		switch {
-		case c.isFounded(), c.cfg.Identity != nil && !c.cfg.Founder:
-		case c.cfg.Founder, c.cfg.BootstrapExpect == 0 && len(c.cfg.Join) == 0, c.isFirstOf(c.cfg.BootstrapExpect):
-			if err := c.bootstrap(); err != nil {
+		case f.id.isFounded(), f.cfg.Identity != nil && !f.cfg.Founder:
+		case f.cfg.Founder, f.cfg.BootstrapExpect == 0 && len(f.cfg.Join) == 0, f.isFirstOf(f.cfg.BootstrapExpect):
+			if err := f.bootstrap(); err != nil {
 				return err
 			}
 		}
-		if err := c.nameCluster(ctx); err != nil {
-			c.cfg.Log.WarnContext(ctx, "could not give the cluster an id yet; retrying", "err", err)
+		if err := f.nameCluster(ctx); err != nil {
+			f.cfg.Log.WarnContext(ctx, "could not give the cluster an id yet; retrying", "err", err)
 		}
 		select {
 		case <-changed:
@@ -39,21 +50,27 @@ func (c *Cluster) found(ctx context.Context) error {
 	}
 }
 
-func (c *Cluster) isFounded() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.founded || c.clusterID != ""
+// isFounded reports whether this node belongs to a cluster, and so must not found one.
+func (k *idKeeper) isFounded() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.founded || k.id != ""
+}
+
+// markFounded records that this node belongs to a cluster, although it may not know the id yet.
+func (k *idKeeper) markFounded() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.founded = true
 }
 
 // isFirstOf reports whether this node founds the cluster for n nodes that see each other.
-func (c *Cluster) isFirstOf(n int) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (f *founder) isFirstOf(n int) bool {
 	if n == 0 {
 		return false
 	}
 	var ids []string
-	for id, m := range c.members {
+	for id, m := range f.roster.all() {
 		switch {
 		case m.State != stateAlive:
 		case !m.meta.GetUnfounded(): // the cluster already exists and will add this node
@@ -62,40 +79,38 @@ func (c *Cluster) isFirstOf(n int) bool {
 			ids = append(ids, id)
 		}
 	}
-	return len(ids) >= n && slices.Min(ids) == c.cfg.NodeID
+	return len(ids) >= n && slices.Min(ids) == f.cfg.NodeID
 }
 
-func (c *Cluster) bootstrap() error {
-	err := c.raft().BootstrapCluster(raft.Configuration{Servers: []raft.Server{{
-		ID: raft.ServerID(c.cfg.NodeID), Address: raft.ServerAddress(c.ownAddr()), Suffrage: raft.Voter,
+func (f *founder) bootstrap() error {
+	err := f.seats.raft().BootstrapCluster(raft.Configuration{Servers: []raft.Server{{
+		ID: raft.ServerID(f.cfg.NodeID), Address: raft.ServerAddress(f.cfg.rpcAddr()), Suffrage: raft.Voter,
 	}}}).Error()
 	if err != nil {
 		return fmt.Errorf("found the cluster: %w", err)
 	}
-	c.mu.Lock()
-	c.founded = true
-	c.mu.Unlock()
-	c.cfg.Log.Info("founded a cluster")
+	f.id.markFounded()
+	f.cfg.Log.Info("founded a cluster")
 	return nil
 }
 
 // nameCluster writes the cluster's id if this node leads and the log has none. The name is written
 // first, because the id marks the founding as complete.
-func (c *Cluster) nameCluster(ctx context.Context) error {
-	if c.fsm.ClusterID() != "" || !c.Leadership().Self {
+func (f *founder) nameCluster(ctx context.Context) error {
+	if f.fsm.ClusterID() != "" || !f.overview.leadership().Self {
 		return nil
 	}
-	if err := c.Barrier(ctx); err != nil || c.fsm.ClusterID() != "" {
+	if err := f.seats.barrier(ctx); err != nil || f.fsm.ClusterID() != "" {
 		return err
 	}
-	id := c.ClusterID() // known from before if the log was lost
+	id := f.id.get() // known from before if the log was lost
 	if id == "" {
 		id = uuid.NewString()
 	}
-	if name := c.cfg.ClusterName; name != "" && name != raftfsm.DefaultClusterName {
-		if err := c.Apply(ctx, raftfsm.PutSetting(raftfsm.SettingClusterName, name)); err != nil {
+	if name := f.cfg.ClusterName; name != "" && name != raftfsm.DefaultClusterName {
+		if err := f.seats.apply(ctx, raftfsm.PutSetting(raftfsm.SettingClusterName, name)); err != nil {
 			return err
 		}
 	}
-	return c.Apply(ctx, &pb.Command{Op: &pb.Command_FoundCluster{FoundCluster: &pb.FoundCluster{ClusterId: id}}})
+	return f.seats.apply(ctx, &pb.Command{Op: &pb.Command_FoundCluster{FoundCluster: &pb.FoundCluster{ClusterId: id}}})
 }

@@ -8,25 +8,53 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// startGossip starts listening. joinForever decides whom to join.
-func (c *Cluster) startGossip() (*memberlist.Memberlist, error) {
-	c.readAddrs()
-	t := c.cfg.timing()
+// gossip runs memberlist, and announces this node's metadata through it. memberlist reports what it
+// hears to the roster, the admission and the UDP watch.
+type gossip struct {
+	cfg       Config
+	security  *security
+	metrics   *metrics
+	id        *idKeeper
+	roster    *roster
+	seats     *seatKeeper
+	overview  *overview
+	admission *admission
+	udp       *udpWatch
+
+	list    *memberlist.Memberlist // set by start
+	started time.Time              // when list started ticking; set by start
+
+	telling   sync.Mutex     // held during list.UpdateNode, which is not safe for concurrent use
+	told      *pb.GossipMeta // the metadata that list has announced; guarded by telling
+	published *pb.GossipMeta // the metadata that list last read; guarded by telling
+
+	mu      sync.Mutex   // guards the fields below
+	addrs   []netip.Addr // this host's
+	leaving bool
+}
+
+// start starts listening. The joiner decides whom to join.
+func (g *gossip) start() error {
+	g.readAddrs()
+	t := g.cfg.timing()
 	m := memberlist.DefaultLANConfig()
-	m.Name = c.cfg.NodeID // names can move to another machine, ids can't
-	m.BindAddr, m.BindPort = c.cfg.Bind, c.cfg.GossipPort
-	m.AdvertiseAddr, m.AdvertisePort = c.cfg.Advertise, c.cfg.GossipPort
+	m.Name = g.cfg.NodeID // names can move to another machine, ids can't
+	m.BindAddr, m.BindPort = g.cfg.Bind, g.cfg.GossipPort
+	m.AdvertiseAddr, m.AdvertisePort = g.cfg.Advertise, g.cfg.GossipPort
 	m.ProbeInterval, m.ProbeTimeout, m.SuspicionMult = t.probeInterval, t.probeTimeout, 3
 	m.GossipInterval = t.gossipInterval
 	m.PushPullInterval = 10 * time.Second
@@ -34,26 +62,43 @@ func (c *Cluster) startGossip() (*memberlist.Memberlist, error) {
 	// compressed ones.
 	m.EnableCompression = false
 	m.DeadNodeReclaimTime = time.Millisecond // a crashed node may return with a new address at once
-	d := (*gossipDelegate)(c)
-	m.Delegate, m.Events, m.Merge, m.Alive, m.Conflict, m.Ping = d, d, d, d, d, d
-	m.Logger = log.New(lineLog{c.cfg.Log, "gossip", c.heard}, "", 0)
-	ports, err := listenGossip(m, t, c.security(), c.cfg.Hold)
+	m.Delegate, m.Ping = g, g.udp
+	m.Events, m.Conflict = g.roster, g.roster
+	m.Merge, m.Alive = g.admission, g.admission
+	m.Logger = log.New(lineLog{g.cfg.Log, "gossip", g.heard}, "", 0)
+	ports, err := listenGossip(m, t, g.security, g.cfg.Hold)
 	if err != nil {
-		return nil, fmt.Errorf("gossip on %s: %w", net.JoinHostPort(c.cfg.Bind, strconv.Itoa(c.cfg.GossipPort)), err)
+		return fmt.Errorf("gossip on %s: %w", net.JoinHostPort(g.cfg.Bind, strconv.Itoa(g.cfg.GossipPort)), err)
 	}
 	m.Transport = ports
 	list, err := memberlist.Create(m)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("start gossip: %w", err), ports.Shutdown())
+		return errors.Join(fmt.Errorf("start gossip: %w", err), ports.Shutdown())
 	}
-	return list, nil
+	g.list, g.told, g.started = list, g.published, time.Now()
+	return nil
 }
 
-func (c *Cluster) security() *security {
-	if c.cfg.Identity == nil {
+// heard evaluates a line of memberlist's log.
+func (g *gossip) heard(line string) {
+	g.metrics.heard(line)
+	g.udp.heard(line)
+}
+
+// close stops gossip, if it was started.
+func (g *gossip) close() error {
+	if g.list == nil {
 		return nil
 	}
-	return &security{identity: c.cfg.Identity, strangers: c.cfg.Strangers, foreign: c.NoteForeignCall}
+	return g.list.Shutdown()
+}
+
+// newSecurity returns nil if gossip isn't encrypted.
+func newSecurity(cfg Config, foreign func(addr string)) *security {
+	if cfg.Identity == nil {
+		return nil
+	}
+	return &security{identity: cfg.Identity, strangers: cfg.Strangers, foreign: foreign}
 }
 
 // mostPings limits the pings that spread one announcement. Gossip's regular ticks do the rest.
@@ -61,11 +106,11 @@ const mostPings = 64
 
 // hurry sends pings to other nodes until the returned function is called. Announcements travel with
 // pings, so they don't wait for the next gossip tick.
-func (c *Cluster) hurry() (enough func()) {
+func (g *gossip) hurry() (enough func()) {
 	told, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		others := c.livingOthers()
+		others := g.livingOthers()
 		for n := 0; len(others) > 0 && n < mostPings; n++ {
 			select {
 			case <-told:
@@ -74,7 +119,7 @@ func (c *Cluster) hurry() (enough func()) {
 			}
 			to := others[n%len(others)]
 			if addr, err := net.ResolveUDPAddr("udp", to.GossipAddr); err == nil {
-				_, _ = c.gossip.Ping(to.NodeID, addr) // a node that doesn't answer hears it from others
+				_, _ = g.list.Ping(to.NodeID, addr) // a node that doesn't answer hears it from others
 			}
 		}
 	}()
@@ -82,26 +127,24 @@ func (c *Cluster) hurry() (enough func()) {
 }
 
 // livingOthers returns the other nodes that are alive, in random order.
-func (c *Cluster) livingOthers() []Member {
-	all := slices.DeleteFunc(c.Members(), func(m Member) bool { return m.NodeID == c.cfg.NodeID || m.State != stateAlive })
+func (g *gossip) livingOthers() []Member {
+	all := slices.DeleteFunc(g.overview.members(), func(m Member) bool {
+		return m.NodeID == g.cfg.NodeID || m.State != stateAlive
+	})
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] }) //nolint:gosec // not used for security
 	return all
 }
 
-// gossipDelegate implements memberlist's delegates on a Cluster.
-type gossipDelegate Cluster
-
 // NodeMeta returns the metadata that this node publishes about itself. Gossip calls it when it
 // starts, and for tellIf.
-func (d *gossipDelegate) NodeMeta(limit int) []byte {
-	c := (*Cluster)(d)
-	c.published = c.meta()
-	for len(c.published.GetHostAddrs()) > 0 && proto.Size(c.published) > limit {
-		c.published.HostAddrs = c.published.GetHostAddrs()[:len(c.published.GetHostAddrs())-1]
+func (g *gossip) NodeMeta(limit int) []byte {
+	g.published = g.meta()
+	for len(g.published.GetHostAddrs()) > 0 && proto.Size(g.published) > limit {
+		g.published.HostAddrs = g.published.GetHostAddrs()[:len(g.published.GetHostAddrs())-1]
 	}
-	raw, err := proto.Marshal(c.published)
+	raw, err := proto.Marshal(g.published)
 	if err != nil || len(raw) > limit { // Validate has checked the parts of variable length
-		c.cfg.Log.Error("this node's metadata does not fit into a gossip message", "bytes", len(raw), "err", err)
+		g.cfg.Log.Error("this node's metadata does not fit into a gossip message", "bytes", len(raw), "err", err)
 		return nil
 	}
 	return raw
@@ -109,18 +152,18 @@ func (d *gossipDelegate) NodeMeta(limit int) []byte {
 
 // NotifyMsg, GetBroadcasts, LocalState and MergeRemoteState are unused: everything is in the
 // metadata.
-func (d *gossipDelegate) NotifyMsg([]byte)                {}
-func (d *gossipDelegate) GetBroadcasts(int, int) [][]byte { return nil }
-func (d *gossipDelegate) LocalState(bool) []byte          { return nil }
-func (d *gossipDelegate) MergeRemoteState([]byte, bool)   {}
+func (g *gossip) NotifyMsg([]byte)                {}
+func (g *gossip) GetBroadcasts(int, int) [][]byte { return nil }
+func (g *gossip) LocalState(bool) []byte          { return nil }
+func (g *gossip) MergeRemoteState([]byte, bool)   {}
 
 // NotifyMerge prevents two clusters from merging, on both sides.
-func (d *gossipDelegate) NotifyMerge(peers []*memberlist.Node) error {
+func (a *admission) NotifyMerge(peers []*memberlist.Node) error {
 	for _, p := range peers {
 		if p.State == memberlist.StateDead || p.State == memberlist.StateLeft {
 			continue
 		}
-		if err := d.NotifyAlive(p); err != nil {
+		if err := a.NotifyAlive(p); err != nil {
 			return err
 		}
 	}
@@ -128,37 +171,35 @@ func (d *gossipDelegate) NotifyMerge(peers []*memberlist.Node) error {
 }
 
 // NotifyAlive rejects a node that is not compatible with this one.
-func (d *gossipDelegate) NotifyAlive(peer *memberlist.Node) error {
-	c := (*Cluster)(d)
-	if peer.Name == c.cfg.NodeID {
+func (a *admission) NotifyAlive(peer *memberlist.Node) error {
+	if peer.Name == a.cfg.NodeID {
 		return nil
 	}
 	meta, err := metaOf(peer)
 	if err != nil {
 		return err
 	}
-	if err = c.compatible(peer, meta); err != nil {
-		c.refused(err)
+	if err = a.compatible(peer, meta); err != nil {
+		a.refused(err)
 	}
 	return err
 }
 
-// memberlist holds its lock while it calls these methods, so they must not call memberlist.
-
-func (d *gossipDelegate) NotifyJoin(n *memberlist.Node)   { (*Cluster)(d).saw(n, stateAlive) }
-func (d *gossipDelegate) NotifyUpdate(n *memberlist.Node) { (*Cluster)(d).saw(n, stateAlive) }
-func (d *gossipDelegate) NotifyLeave(n *memberlist.Node)  { (*Cluster)(d).saw(n, stateDead) }
+// NotifyJoin, NotifyUpdate and NotifyLeave record what gossip reports. memberlist holds its lock
+// while it calls them, so they must not call memberlist.
+func (r *roster) NotifyJoin(n *memberlist.Node)   { r.saw(n, stateAlive) }
+func (r *roster) NotifyUpdate(n *memberlist.Node) { r.saw(n, stateAlive) }
+func (r *roster) NotifyLeave(n *memberlist.Node)  { r.saw(n, stateDead) }
 
 // NotifyConflict records the new address of a node that returned before its death was noticed.
 // Until then, memberlist ignores the node, and later the node no longer announces itself.
-func (d *gossipDelegate) NotifyConflict(known, returned *memberlist.Node) {
-	c := (*Cluster)(d)
-	if known.Name == c.cfg.NodeID {
+func (r *roster) NotifyConflict(known, returned *memberlist.Node) {
+	if known.Name == r.cfg.NodeID {
 		return
 	}
-	c.mu.Lock()
-	c.moved[known.Name] = returned.Address()
-	c.mu.Unlock()
+	r.mu.Lock()
+	r.moved[known.Name] = returned.Address()
+	r.mu.Unlock()
 }
 
 // lineLog forwards the log lines of a library to a structured log, most of them at debug level.

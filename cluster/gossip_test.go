@@ -10,7 +10,7 @@ func TestAnnouncementsDoNotWaitForGossipTicks(t *testing.T) {
 	t.Parallel()
 	nodes := founded(t, 2)
 	before := time.Now()
-	if err := nodes[0].tell(); err != nil {
+	if err := nodes[0].gossip.tell(); err != nil {
 		t.Fatal(err)
 	}
 	if took := time.Since(before); took > 3*nodes[0].cfg.timing().gossipInterval {
@@ -31,7 +31,7 @@ func TestNodeReturnsWithANewAddressBeforeItsDeathIsNoticed(t *testing.T) {
 	killed := time.Now()
 	for _, n := range nodes[:2] {
 		waitFor(t, n.cfg.NodeName+" to know the new address", func() string {
-			if at := n.addrOf(cfg.NodeID); at != back.ownAddr() {
+			if at := n.roster.addrOf(cfg.NodeID); at != back.cfg.rpcAddr() {
 				return at
 			}
 			return ""

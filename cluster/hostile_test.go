@@ -85,7 +85,7 @@ func TestSmallGossipMessagesDoNotAllocateMuchMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 		waitFor(t, "an answer", func() string {
-			if _, err := nodes[1].gossip.Ping(nodes[0].cfg.NodeID, udp); err != nil {
+			if _, err := nodes[1].gossip.list.Ping(nodes[0].cfg.NodeID, udp); err != nil {
 				return err.Error()
 			}
 			return ""
@@ -134,10 +134,10 @@ func TestGossipSurvivesGarbageFromStrangers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := nodes[1].gossip.Ping(nodes[0].cfg.NodeID, udp); err != nil {
+	if _, err := nodes[1].gossip.list.Ping(nodes[0].cfg.NodeID, udp); err != nil {
 		t.Errorf("the node doesn't answer over UDP any more: %v", err)
 	}
-	if _, err := nodes[1].gossip.Join([]string{addr}); err != nil {
+	if _, err := nodes[1].gossip.list.Join([]string{addr}); err != nil {
 		t.Errorf("the node doesn't answer over TCP any more: %v", err)
 	}
 }

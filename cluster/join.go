@@ -19,46 +19,59 @@ const (
 	dialers = 5
 )
 
-// joinForever dials the seeds until this node has joined others, and from then on every known node
-// that is missing. memberlist forgets dead nodes after a while, so without this a cluster would
-// stay split after a long partition.
+// joiner dials the nodes that gossip misses, and remembers the known ones.
+type joiner struct {
+	cfg       Config
+	peers     *peerFile
+	changes   *changes
+	id        *idKeeper
+	roster    *roster
+	seats     *seatKeeper
+	admission *admission
+	finder    *finder
+	gossip    *gossip
+}
+
+// run dials the seeds until this node has joined others, and from then on every known node that is
+// missing. memberlist forgets dead nodes after a while, so without this a cluster would stay split
+// after a long partition.
 //
 // It returns early only if a seed rejects this node for a reason that retrying won't fix.
-func (c *Cluster) joinForever(ctx context.Context) error {
+func (j *joiner) run(ctx context.Context) error {
 	wait := &backoff.ExponentialBackOff{
 		InitialInterval: joinAgainSoon, MaxInterval: joinAgainLate, Multiplier: 1.6, RandomizationFactor: 0.3,
 	}
 	wait.Reset()
 	alone := true
-	if !c.waitNamed(ctx) {
+	if !j.waitNamed(ctx) {
 		return nil
 	}
 	for {
 		// This comes first: any cluster would accept a node that announces no cluster id.
-		if err := c.tellChanges(); err != nil {
-			c.cfg.Log.DebugContext(ctx, "gossip has not announced this node's cluster id and addresses yet", "err", err)
-		} else if err := c.dial(ctx, c.turns(c.Missing())); err != nil {
+		if err := j.gossip.tellChanges(); err != nil {
+			j.cfg.Log.DebugContext(ctx, "gossip has not announced this node's cluster id and addresses yet", "err", err)
+		} else if err := j.dial(ctx, j.turns(j.missing())); err != nil {
 			return err
 		}
-		c.rememberPeers()
-		if was := alone; was != c.isAlone() {
+		j.rememberPeers()
+		if was := alone; was != j.roster.isAlone() {
 			alone = !was
 			wait.Reset()
 		}
-		if !c.pause(ctx, wait) {
+		if !j.pause(ctx, wait) {
 			return nil
 		}
 	}
 }
 
 // pause waits until it is time to dial again. It returns false if ctx ends first.
-func (c *Cluster) pause(ctx context.Context, wait *backoff.ExponentialBackOff) bool {
+func (j *joiner) pause(ctx context.Context, wait *backoff.ExponentialBackOff) bool {
 	for {
 		timer := time.NewTimer(wait.NextBackOff())
 		select {
 		case <-timer.C:
 			return true
-		case <-c.redial:
+		case <-j.roster.redial:
 			// All nodes notice the death together, but one that dials the returned node is enough.
 			// The random delay lets most of them hear of it first.
 			wait.Reset()
@@ -73,10 +86,10 @@ func (c *Cluster) pause(ctx context.Context, wait *backoff.ExponentialBackOff) b
 // waitNamed waits until the cluster that this node founded alone has an id, or ctx ends. After a
 // crash before the id was written, the founder elects itself and writes it. If it joined another
 // cluster first, it would take that one's id and lead a second cluster under it.
-func (c *Cluster) waitNamed(ctx context.Context) bool {
+func (j *joiner) waitNamed(ctx context.Context) bool {
 	for {
-		changed := c.Changed()
-		if voters := c.configuredVoters(); c.ClusterID() != "" || len(voters) != 1 || voters[0] != c.cfg.NodeID {
+		changed := j.changes.next()
+		if voters := j.seats.configuredVoters(); j.id.get() != "" || len(voters) != 1 || voters[0] != j.cfg.NodeID {
 			return true
 		}
 		look := time.NewTimer(100 * time.Millisecond) // some changes of the log don't wake this loop
@@ -93,19 +106,25 @@ func (c *Cluster) waitNamed(ctx context.Context) bool {
 
 // Missing returns the gossip addresses to dial: known nodes that are absent but didn't leave, and
 // the seeds while this node is alone, a node is missing, or only new nodes have found each other.
-func (c *Cluster) Missing() []string {
-	known := c.peers.addresses()
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (c *Cluster) Missing() []string { return c.joiner.missing() }
+
+// missing implements [Cluster.Missing].
+func (j *joiner) missing() []string { return j.roster.absent(j.peers.addresses()) }
+
+// absent returns the gossip addresses to dial. known has the stored addresses by node id, and
+// absent deletes from it.
+func (r *roster) absent(known map[string]string) []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	var targets []string
 	there := map[string]bool{}
-	for id, m := range c.members {
+	for id, m := range r.members {
 		if m.State == stateAlive {
 			there[m.GossipAddr] = true
 		}
 		if m.State == stateDead {
 			targets = append(targets, m.GossipAddr)
-			if addr := c.moved[id]; addr != "" {
+			if addr := r.moved[id]; addr != "" {
 				targets = append(targets, addr)
 			}
 		}
@@ -116,8 +135,8 @@ func (c *Cluster) Missing() []string {
 	for _, addr := range known {
 		targets = append(targets, addr)
 	}
-	if c.aliveLocked() < 2 || len(targets) > 0 || c.clusterID == "" {
-		targets = append(targets, c.cfg.Join...)
+	if r.aliveLocked() < 2 || len(targets) > 0 || r.id.get() == "" {
+		targets = append(targets, r.cfg.Join...)
 	}
 	slices.Sort(targets)
 	return slices.DeleteFunc(slices.Compact(targets), func(addr string) bool { return there[addr] })
@@ -125,10 +144,8 @@ func (c *Cluster) Missing() []string {
 
 // turns returns the targets that this node dials in this round, in random order. All nodes miss a
 // dead one, but it is enough if a few find it when it returns.
-func (c *Cluster) turns(targets []string) []string {
-	c.mu.Lock()
-	alive := max(1, c.aliveLocked())
-	c.mu.Unlock()
+func (j *joiner) turns(targets []string) []string {
+	alive := max(1, j.roster.alive())
 	targets = slices.DeleteFunc(targets, func(string) bool { return rand.N(alive) >= dialers })    //nolint:gosec // not secret
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] }) //nolint:gosec // not secret
 	return targets
@@ -136,35 +153,36 @@ func (c *Cluster) turns(targets []string) []string {
 
 // dial joins the targets that are still missing when it is their turn. The first that answers
 // usually knows where the others are.
-func (c *Cluster) dial(ctx context.Context, targets []string) error {
+func (j *joiner) dial(ctx context.Context, targets []string) error {
 	var failed string
 	var why error
 	for len(targets) > 0 {
 		addr := targets[0]
 		targets = targets[1:]
-		alone := c.isAlone()
-		c.refused(nil)
-		_, err := c.gossip.Join([]string{addr})
+		alone := j.roster.isAlone()
+		j.admission.refused(nil)
+		_, err := j.gossip.list.Join([]string{addr})
 		if err == nil {
-			missing := c.Missing()
+			missing := j.missing()
 			targets = slices.DeleteFunc(targets, func(addr string) bool { return !slices.Contains(missing, addr) })
 		}
 		if err == nil && alone { // from now on, the others dial them too
-			targets = c.turns(targets)
+			targets = j.turns(targets)
 		}
 		switch {
 		case err == nil && alone:
-			c.cfg.Log.InfoContext(ctx, "joined", "addr", addr)
+			j.cfg.Log.InfoContext(ctx, "joined", "addr", addr)
 		case err == nil:
-		case alone && slices.Contains(c.cfg.Join, addr) && c.wasRefused(err) && c.willLast(ctx, c.lastRefusal()):
-			return c.lastRefusal()
+		case alone && slices.Contains(j.cfg.Join, addr) &&
+			j.admission.wasRefused(err) && j.willLast(ctx, j.admission.lastRefusal()):
+			return j.admission.lastRefusal()
 		default:
-			c.cfg.Log.DebugContext(ctx, "a missing node is still unreachable", "addr", addr, "err", err)
+			j.cfg.Log.DebugContext(ctx, "a missing node is still unreachable", "addr", addr, "err", err)
 			failed, why = addr, err
 		}
 	}
-	if why != nil && c.isAlone() { // one line is enough, however many nodes are missing
-		c.cfg.Log.WarnContext(ctx, "could not join; retrying", "addr", failed, "err", c.cfg.ports().Explain(failed, oneLine(why)))
+	if why != nil && j.roster.isAlone() { // one line is enough, however many nodes are missing
+		j.cfg.Log.WarnContext(ctx, "could not join; retrying", "addr", failed, "err", j.cfg.ports().Explain(failed, oneLine(why)))
 	}
 	return nil
 }
@@ -187,36 +205,38 @@ func oneLine(err error) error {
 
 // wasRefused reports whether a join failed because one side rejected the other. memberlist returns
 // the reason only as text.
-func (c *Cluster) wasRefused(err error) bool {
-	refusal := c.lastRefusal()
+func (a *admission) wasRefused(err error) bool {
+	refusal := a.lastRefusal()
 	return refusal != nil && strings.Contains(err.Error(), refusal.Error())
 }
 
 // willLast reports whether retrying won't fix a refusal. The other node with this node's name may
 // be gone or have a new name, and gossip notices that only after seconds.
-func (c *Cluster) willLast(ctx context.Context, refusal error) bool {
+func (j *joiner) willLast(ctx context.Context, refusal error) bool {
 	taken, ok := errors.AsType[*NameTakenError](refusal)
-	return !ok || c.NameAt(ctx, taken.NodeID, taken.Addr) == taken.Name
+	return !ok || j.finder.nameAt(ctx, taken.NodeID, taken.Addr) == taken.Name
 }
 
-func (c *Cluster) lastRefusal() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.refusal
+func (a *admission) lastRefusal() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.refusal
 }
 
-func (c *Cluster) isAlone() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.aliveLocked() < 2
+// alive returns the number of live nodes, including this one.
+func (r *roster) alive() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.aliveLocked()
 }
+
+func (r *roster) isAlone() bool { return r.alive() < 2 }
 
 // rememberPeers writes the known nodes to disk, except for those that left.
-func (c *Cluster) rememberPeers() {
-	c.mu.Lock()
+func (j *joiner) rememberPeers() {
 	now := map[string]string{}
 	var left []string
-	for id, m := range c.members {
+	for id, m := range j.roster.all() {
 		switch {
 		case m.Self:
 		case m.State == stateLeft:
@@ -225,8 +245,7 @@ func (c *Cluster) rememberPeers() {
 			now[id] = m.GossipAddr
 		}
 	}
-	c.mu.Unlock()
-	if err := c.peers.update(now, left); err != nil {
-		c.cfg.Log.Warn("could not write the known nodes to disk", "err", err)
+	if err := j.peers.update(now, left); err != nil {
+		j.cfg.Log.Warn("could not write the known nodes to disk", "err", err)
 	}
 }

@@ -28,7 +28,7 @@ func BenchmarkMember(b *testing.B) {
 		b.Run(fmt.Sprint(nodes, " nodes"), func(b *testing.B) {
 			c := founded(b, 1)[0]
 			for n := range nodes {
-				hear(b, c.Cluster, stateAlive, &pb.GossipMeta{Name: fmt.Sprint("host-", n)})
+				hear(b, c.roster, stateAlive, &pb.GossipMeta{Name: fmt.Sprint("host-", n)})
 			}
 			b.ReportAllocs()
 			for b.Loop() {

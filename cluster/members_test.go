@@ -15,11 +15,17 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+// silentAdmission returns the admission of a node that doesn't run.
+func silentAdmission() *admission {
+	r := silentRoster()
+	return &admission{cfg: r.cfg, peers: &peerFile{}, id: r.id, roster: r}
+}
+
 func TestNodeWithAnotherProtocolIsRejected(t *testing.T) {
-	c := &Cluster{cfg: Config{NodeID: "us", NodeName: "us"}, members: map[string]*member{}, peers: &peerFile{}}
+	a := silentAdmission()
 	peer := &memberlist.Node{Name: "them", Addr: net.IPv4(10, 0, 0, 7), Port: 7400}
 	meta := &pb.GossipMeta{Name: "b3", Protocol: Protocol + 1, Version: "9.9.9"}
-	err := c.compatible(peer, meta)
+	err := a.compatible(peer, meta)
 	var other *VersionError
 	if !errors.As(err, &other) {
 		t.Fatalf("got %v", err)
@@ -30,7 +36,7 @@ func TestNodeWithAnotherProtocolIsRejected(t *testing.T) {
 		}
 	}
 	meta.Protocol = Protocol
-	if err := c.compatible(peer, meta); err != nil {
+	if err := a.compatible(peer, meta); err != nil {
 		t.Fatalf("the same protocol: %v", err)
 	}
 }
@@ -50,14 +56,11 @@ func FuzzGossipMeta(f *testing.F) {
 	}
 	f.Add([]byte{0x0a, 0xff})
 	f.Fuzz(func(t *testing.T, meta []byte) {
-		c := &Cluster{
-			cfg: Config{NodeID: "us", NodeName: "us"}.withDefaults(), members: map[string]*member{},
-			peers: &peerFile{}, changed: make(chan struct{}), fatal: make(chan error, 1),
-		}
+		a := silentAdmission()
 		peer := &memberlist.Node{Name: them, Addr: net.IPv4(10, 0, 0, 7), Port: 7400, Meta: meta}
-		refused := (*gossipDelegate)(c).NotifyAlive(peer)
-		c.saw(peer, stateAlive)
-		m := c.members[them]
+		refused := a.NotifyAlive(peer)
+		a.roster.saw(peer, stateAlive)
+		m := a.roster.get(them)
 		if m == nil && refused == nil {
 			t.Fatal("a peer was neither rejected nor added")
 		}

@@ -146,28 +146,29 @@ func (s datedSink) Close() error {
 	return err
 }
 
-func (c *Cluster) registerMetrics() error {
-	if c.cfg.Registerer == nil {
+// register registers the counted metrics, and those that are read from the parts at each scrape.
+func (m *metrics) register(cfg Config, seats *seatKeeper, overview *overview, gossip *gossip) error {
+	if cfg.Registerer == nil {
 		return nil
 	}
-	m := c.metrics
 	gauge := func(name, help string, read func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, read)
 	}
 	for _, one := range []prometheus.Collector{
 		m.elections, m.leaders, m.hangs, m.failedProbes, m.refutes, m.mutedUDP, m.apply, m.logWrite,
 		gauge("wasmatrix_raft_is_leader",
-			"1 if this node is the leader, otherwise 0.", func() float64 { return oneIf(c.Leadership().Self) }),
+			"1 if this node is the leader, otherwise 0.", func() float64 { return oneIf(overview.leadership().Self) }),
 		gauge("wasmatrix_raft_is_voter",
-			"1 if this node is a Raft voter, otherwise 0.", func() float64 { return oneIf(contains(c.configuredVoters(), c.cfg.NodeID)) }),
-		gauge("wasmatrix_raft_term", "Current Raft term.", func() float64 { return float64(c.raft().CurrentTerm()) }),
+			"1 if this node is a Raft voter, otherwise 0.",
+			func() float64 { return oneIf(contains(seats.configuredVoters(), cfg.NodeID)) }),
+		gauge("wasmatrix_raft_term", "Current Raft term.", func() float64 { return float64(seats.raft().CurrentTerm()) }),
 		gauge("wasmatrix_raft_commit_index",
 			"Latest entry of the Raft log that is committed, as far as this node knows.",
-			func() float64 { return float64(c.raft().CommitIndex()) }),
+			func() float64 { return float64(seats.raft().CommitIndex()) }),
 		gauge("wasmatrix_raft_applied_index",
-			"Latest entry of the Raft log that this node has applied.", func() float64 { return float64(c.raft().AppliedIndex()) }),
+			"Latest entry of the Raft log that this node has applied.", func() float64 { return float64(seats.raft().AppliedIndex()) }),
 		gauge("wasmatrix_raft_last_index",
-			"Latest entry in the Raft log of this node.", func() float64 { return float64(c.raft().LastIndex()) }),
+			"Latest entry in the Raft log of this node.", func() float64 { return float64(seats.raft().LastIndex()) }),
 		gauge("wasmatrix_raft_log_bytes",
 			"Size of the Raft log file after the last write.", func() float64 { return float64(m.logBytes.Load()) }),
 		gauge("wasmatrix_raft_snapshot_timestamp_seconds",
@@ -175,10 +176,10 @@ func (c *Cluster) registerMetrics() error {
 			func() float64 { return float64(m.snapshotAt.Load()) / 1000 }),
 		gauge("wasmatrix_gossip_health_score",
 			"Health of gossip on this node. 0 is healthy; higher values mean that it lacks CPU or network capacity.",
-			func() float64 { return float64(c.gossip.GetHealthScore()) }),
-		newStates(c),
+			func() float64 { return float64(gossip.list.GetHealthScore()) }),
+		newStates(cfg.NodeID, seats, overview),
 	} {
-		if err := c.cfg.Registerer.Register(one); err != nil {
+		if err := cfg.Registerer.Register(one); err != nil {
 			return fmt.Errorf("register the metrics of the cluster: %w", err)
 		}
 	}
@@ -187,16 +188,19 @@ func (c *Cluster) registerMetrics() error {
 
 // states collects the metrics that have a label for the state.
 type states struct {
-	cluster                         *Cluster
+	nodeID   string
+	seats    *seatKeeper
+	overview *overview
+
 	raft, contact, snapshot, voters *prometheus.Desc
 	members                         *prometheus.Desc
 }
 
 var _ prometheus.Collector = (*states)(nil)
 
-func newStates(c *Cluster) *states {
+func newStates(nodeID string, seats *seatKeeper, overview *overview) *states {
 	return &states{
-		cluster: c,
+		nodeID: nodeID, seats: seats, overview: overview,
 		raft: prometheus.NewDesc("wasmatrix_raft_state",
 			"1 for the current Raft state of this node, 0 for the others. Non-voters are followers.", []string{"state"}, nil),
 		contact: prometheus.NewDesc("wasmatrix_raft_last_contact_seconds",
@@ -220,7 +224,7 @@ func (s *states) Describe(to chan<- *prometheus.Desc) {
 
 // Collect implements [prometheus.Collector].
 func (s *states) Collect(to chan<- prometheus.Metric) {
-	c, r := s.cluster, s.cluster.raft()
+	r := s.seats.raft()
 	tell := func(d *prometheus.Desc, v float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
@@ -232,9 +236,9 @@ func (s *states) Collect(to chan<- prometheus.Metric) {
 		tell(s.snapshot, float64(index))
 	}
 	members, votes := map[string]int{}, map[string]int{}
-	configured := c.configuredVoters()
-	isVoter := contains(configured, c.cfg.NodeID)
-	for _, m := range c.Members() {
+	configured := s.seats.configuredVoters()
+	isVoter := contains(configured, s.nodeID)
+	for _, m := range s.overview.members() {
 		members[m.State]++
 		if contains(configured, m.NodeID) {
 			votes[m.State]++

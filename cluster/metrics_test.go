@@ -116,7 +116,7 @@ func TestSnapshotTimestampSurvivesARestart(t *testing.T) {
 		t.Fatalf("a new node has a snapshot of %v", at)
 	}
 	putNode(t, n, cfg.NodeID)
-	if err := n.raft().Snapshot().Error(); err != nil {
+	if err := n.seats.raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	taken := read()

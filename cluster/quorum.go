@@ -81,18 +81,21 @@ func writeQuorum(dataDir string, q Quorum) error {
 }
 
 // Quorum returns the quorum that this node belongs to.
-func (c *Cluster) Quorum() Quorum { return c.seat.Load().quorum }
+func (c *Cluster) Quorum() Quorum { return c.seats.quorum() }
+
+// quorum implements [Cluster.Quorum].
+func (k *seatKeeper) quorum() Quorum { return k.current().quorum }
 
 // nextGeneration returns the generation of a quorum that this node founds. A quorum whose founder
 // is down counts too, although nobody can confirm it, unless it is so far ahead that it must be
 // made up.
-func (c *Cluster) nextGeneration() uint64 {
+func (r *roster) nextGeneration() uint64 {
 	const plausible = 100
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	highest := c.newest.Generation
-	for _, m := range c.members {
-		if said := m.meta.GetQuorumGeneration(); said <= c.newest.Generation+plausible {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	highest := r.newest.Generation
+	for _, m := range r.members {
+		if said := m.meta.GetQuorumGeneration(); said <= r.newest.Generation+plausible {
 			highest = max(highest, said)
 		}
 	}
@@ -100,22 +103,38 @@ func (c *Cluster) nextGeneration() uint64 {
 }
 
 // newestQuorum returns the newest quorum that exists for certain.
-func (c *Cluster) newestQuorum() Quorum {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.newest
+func (r *roster) newestQuorum() Quorum {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.newest
+}
+
+// advance records that a quorum exists, unless a newer one is known.
+func (r *roster) advance(q Quorum) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if q.newerThan(r.newest) {
+		r.newest = q
+	}
+}
+
+// setNewest records the quorum that this node has just founded.
+func (r *roster) setNewest(q Quorum) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.newest = q
 }
 
 // followAgain is the delay before another attempt to switch quorums, if the first one failed.
 const followAgain = time.Second
 
 // followQuorum switches to a newer quorum as soon as one is confirmed.
-func (c *Cluster) followQuorum(ctx context.Context) error {
+func (k *seatKeeper) followQuorum(ctx context.Context) error {
 	for {
-		changed := c.Changed()
+		changed := k.changes.next()
 		var again <-chan time.Time
-		if err := c.follow(c.newestQuorum()); err != nil {
-			c.cfg.Log.ErrorContext(ctx, "could not switch to the new quorum; retrying", "err", err)
+		if err := k.follow(k.roster.newestQuorum()); err != nil {
+			k.cfg.Log.ErrorContext(ctx, "could not switch to the new quorum; retrying", "err", err)
 			again = time.After(followAgain)
 		}
 		select {
@@ -129,50 +148,43 @@ func (c *Cluster) followQuorum(ctx context.Context) error {
 
 // follow switches this node to a newer quorum, without a vote or metadata. The new leader provides
 // both. Once the file is written, a restart completes the switch.
-func (c *Cluster) follow(q Quorum) error {
-	c.switching.Lock()
-	defer c.switching.Unlock()
-	old := c.seat.Load()
-	if c.closed || !q.newerThan(old.quorum) && !old.shut() {
+func (k *seatKeeper) follow(q Quorum) error {
+	k.switching.Lock()
+	defer k.switching.Unlock()
+	old := k.current()
+	if k.closed || !q.newerThan(old.quorum) && !old.shut() {
 		return nil
 	}
 	if q.newerThan(old.quorum) {
-		if err := writeQuorum(c.cfg.DataDir, q); err != nil {
+		if err := writeQuorum(k.cfg.DataDir, q); err != nil {
 			return fmt.Errorf("write the new quorum to disk: %w", err)
 		}
-		c.cfg.Log.Warn("a new quorum was founded; this node's log of the old one is set aside",
-			"generation", q.Generation, "founder", q.Founder, "path", old.quorum.dir(c.cfg.DataDir))
+		k.cfg.Log.Warn("a new quorum was founded; this node's log of the old one is set aside",
+			"generation", q.Generation, "founder", q.Founder, "path", old.quorum.dir(k.cfg.DataDir))
 	} else {
 		q = old.quorum // Raft is stopped because an earlier attempt failed
 	}
 	if err := old.close(); err != nil {
-		c.cfg.Log.Warn("the old quorum's log was not closed cleanly", "err", err)
+		k.cfg.Log.Warn("the old quorum's log was not closed cleanly", "err", err)
 	}
-	c.fsm.Reset()
-	return c.sit(q)
+	k.fsm.Reset()
+	return k.sit(q)
 }
 
 // sit opens this node's seat in a quorum. The previous seat must be closed.
-func (c *Cluster) sit(q Quorum) error {
-	s, err := c.openSeat(q)
-	if damage.Is(err) && c.replaceable() {
-		if err = c.setAside(q, err); err == nil {
-			s, err = c.openSeat(q)
+func (k *seatKeeper) sit(q Quorum) error {
+	s, err := k.openSeat(q)
+	if damage.Is(err) && k.replaceable() {
+		if err = k.setAside(q, err); err == nil {
+			s, err = k.openSeat(q)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	c.seat.Store(s)
-	c.mu.Lock()
-	if q.newerThan(c.newest) {
-		c.newest = q
-	}
-	select {
-	case c.news <- struct{}{}:
-	default: // there is already a token
-	}
-	c.mu.Unlock()
-	c.wake()
+	k.seat.Store(s)
+	k.roster.advance(q)
+	k.news.raise()
+	k.changes.wake()
 	return nil
 }

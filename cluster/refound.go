@@ -27,7 +27,7 @@ type RaftState struct {
 
 // RaftState returns the state of this node's Raft.
 func (c *Cluster) RaftState() RaftState {
-	s := c.seat.Load()
+	s := c.seats.current()
 	stats := s.raft.Stats()
 	number := func(key string) uint64 {
 		n, err := strconv.ParseUint(stats[key], 10, 64)
@@ -37,16 +37,16 @@ func (c *Cluster) RaftState() RaftState {
 		return n
 	}
 	return RaftState{
-		Quorum: s.quorum, Leads: c.Leadership().Self, Term: s.raft.CurrentTerm(),
+		Quorum: s.quorum, Leads: c.overview.leadership().Self, Term: s.raft.CurrentTerm(),
 		LastIndex: s.raft.LastIndex(), LastTerm: max(number("last_log_term"), number("last_snapshot_term")),
-		CommitIndex: s.raft.CommitIndex(), AppliedIndex: s.raft.AppliedIndex(), VoterIDs: c.configuredVoters(),
+		CommitIndex: s.raft.CommitIndex(), AppliedIndex: s.raft.AppliedIndex(), VoterIDs: c.seats.configuredVoters(),
 	}
 }
 
 // LastKnown returns the nodes in the metadata up to the last entry on this node's disk, committed
 // or not. After a restart without a leader, Raft itself knows only the latest snapshot.
 func (c *Cluster) LastKnown() ([]*pb.Node, error) {
-	fsm, _, _, err := replay(c.seat.Load().stores)
+	fsm, _, _, err := replay(c.seats.current().stores)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (c *Cluster) LastKnown() ([]*pb.Node, error) {
 }
 
 // RaftStats returns Raft's own statistics, for display.
-func (c *Cluster) RaftStats() map[string]string { return c.raft().Stats() }
+func (c *Cluster) RaftStats() map[string]string { return c.seats.raft().Stats() }
 
 // FoundQuorum makes this node the only voter of a new quorum. As its leader, it then adds further
 // voters. The new quorum starts from everything in this node's log, committed or not, because that
@@ -65,31 +65,34 @@ func (c *Cluster) RaftStats() map[string]string { return c.raft().Stats() }
 // The new quorum is prepared in its own directory and takes effect when one small file is written.
 // If the node dies before that, it still belongs to the old quorum, and the call can be repeated.
 func (c *Cluster) FoundQuorum(givenUp []string, settings func(Quorum) map[string]string) error {
-	c.switching.Lock()
-	defer c.switching.Unlock()
-	old := c.seat.Load()
-	if _, leader := old.raft.LeaderWithID(); c.closed || old.shut() || leader != "" {
+	return c.seats.foundQuorum(givenUp, settings)
+}
+
+// foundQuorum implements [Cluster.FoundQuorum].
+func (k *seatKeeper) foundQuorum(givenUp []string, settings func(Quorum) map[string]string) error {
+	k.switching.Lock()
+	defer k.switching.Unlock()
+	old := k.current()
+	if _, leader := old.raft.LeaderWithID(); k.closed || old.shut() || leader != "" {
 		return fmt.Errorf("the quorum still has a leader (%q), or this node is shutting down", leader)
 	}
-	q := Quorum{Generation: c.nextGeneration(), Founder: c.cfg.NodeID}
-	c.cfg.Log.Warn("founding a new quorum on request", "generation", q.Generation, "given_up", givenUp)
+	q := Quorum{Generation: k.roster.nextGeneration(), Founder: k.cfg.NodeID}
+	k.cfg.Log.Warn("founding a new quorum on request", "generation", q.Generation, "given_up", givenUp)
 	err := old.stop()
 	if err == nil {
-		err = c.prepare(q, old, givenUp, settings(q))
+		err = k.prepare(q, old, givenUp, settings(q))
 	}
 	if err == nil {
-		err = writeQuorum(c.cfg.DataDir, q)
+		err = writeQuorum(k.cfg.DataDir, q)
 	}
 	err = errors.Join(err, old.bolt.Close())
 	if err != nil {
-		c.fsm.Reset() // the log is replayed from the start
-		return errors.Join(fmt.Errorf("found a new quorum: %w; nothing was changed", err), c.sit(old.quorum))
+		k.fsm.Reset() // the log is replayed from the start
+		return errors.Join(fmt.Errorf("found a new quorum: %w; nothing was changed", err), k.sit(old.quorum))
 	}
-	c.mu.Lock()
-	c.newest = q // no way back from here: if sit fails, followQuorum retries
-	c.mu.Unlock()
-	defer c.wake()
-	if err := c.sit(q); err != nil {
+	k.roster.setNewest(q) // no way back from here: if sit fails, followQuorum retries
+	defer k.changes.wake()
+	if err := k.sit(q); err != nil {
 		return fmt.Errorf("the new quorum was founded, but its log could not be opened yet: %w; the node keeps retrying", err)
 	}
 	return nil
@@ -97,13 +100,13 @@ func (c *Cluster) FoundQuorum(givenUp []string, settings func(Quorum) map[string
 
 // prepare writes the initial state of a new quorum: a snapshot with this node as the only voter,
 // and a term higher than any known one.
-func (c *Cluster) prepare(q Quorum, old *seat, givenUp []string, settings map[string]string) error {
+func (k *seatKeeper) prepare(q Quorum, old *seat, givenUp []string, settings map[string]string) error {
 	fsm, index, term, err := replay(old.stores)
 	if err != nil {
 		return err
 	}
 	if fsm.ClusterID() == "" { // this node never had the metadata
-		found := &pb.FoundCluster{ClusterId: c.ClusterID()}
+		found := &pb.FoundCluster{ClusterId: k.id.get()}
 		if err := command(fsm, &pb.Command{Op: &pb.Command_FoundCluster{FoundCluster: found}}); err != nil {
 			return err
 		}
@@ -123,29 +126,28 @@ func (c *Cluster) prepare(q Quorum, old *seat, givenUp []string, settings map[st
 			return err
 		}
 	}
-	c.mu.Lock()
-	known := max(term, old.raft.CurrentTerm(), c.hint.Term)
-	c.mu.Unlock()
-	dir := q.dir(c.cfg.DataDir)
+	told, _ := k.roster.hinted()
+	known := max(term, old.raft.CurrentTerm(), told.Term)
+	dir := q.dir(k.cfg.DataDir)
 	if err := os.RemoveAll(dir); err != nil { // left over from an interrupted attempt
 		return err
 	}
-	s, err := c.openStores(dir)
+	s, err := k.openStores(dir)
 	if err != nil {
 		return err
 	}
-	err = c.writeFirst(s, fsm, max(index, 1), max(term, 1))
+	err = k.writeFirst(s, fsm, max(index, 1), max(term, 1))
 	if err == nil {
 		err = s.bolt.SetUint64([]byte("CurrentTerm"), q.firstTerm(known)) // Raft's own key
 	}
-	return errors.Join(err, s.bolt.Close(), atomicfile.SyncDir(c.cfg.DataDir))
+	return errors.Join(err, s.bolt.Close(), atomicfile.SyncDir(k.cfg.DataDir))
 }
 
-func (c *Cluster) writeFirst(s stores, fsm *raftfsm.FSM, index, term uint64) error {
+func (k *seatKeeper) writeFirst(s stores, fsm *raftfsm.FSM, index, term uint64) error {
 	alone := raft.Configuration{Servers: []raft.Server{{
-		ID: raft.ServerID(c.cfg.NodeID), Address: raft.ServerAddress(c.ownAddr()), Suffrage: raft.Voter,
+		ID: raft.ServerID(k.cfg.NodeID), Address: raft.ServerAddress(k.cfg.rpcAddr()), Suffrage: raft.Voter,
 	}}}
-	_, addresses := raft.NewInmemTransport(raft.ServerAddress(c.ownAddr())) // only encodes addresses here
+	_, addresses := raft.NewInmemTransport(raft.ServerAddress(k.cfg.rpcAddr())) // only encodes addresses here
 	sink, err := s.snapshots.Create(raft.SnapshotVersionMax, index, term, alone, 1, addresses)
 	if err != nil {
 		return err
@@ -210,10 +212,10 @@ func command(fsm *raftfsm.FSM, cmd *pb.Command) error {
 
 // RemoveVoter removes a voter. Only the leader can do that.
 func (c *Cluster) RemoveVoter(ctx context.Context, nodeID string) error {
-	return wait(ctx, c.raft().RemoveServer(raft.ServerID(nodeID), 0, enqueueTimeout))
+	return wait(ctx, c.seats.raft().RemoveServer(raft.ServerID(nodeID), 0, enqueueTimeout))
 }
 
 // TransferLeadershipTo hands leadership to the given voter.
 func (c *Cluster) TransferLeadershipTo(ctx context.Context, nodeID string) error {
-	return c.seat.Load().copy.HandOver(ctx, func(id string) bool { return id == nodeID })
+	return c.seats.current().copy.HandOver(ctx, func(id string) bool { return id == nodeID })
 }

@@ -14,7 +14,7 @@ import (
 func survivor(t *testing.T, nodes []*testNode) (*testNode, []*testNode) {
 	t.Helper()
 	var dead []*testNode
-	voters := leaderOf(t, nodes).configuredVoters()
+	voters := leaderOf(t, nodes).seats.configuredVoters()
 	for _, n := range nodes {
 		if contains(voters, n.cfg.NodeID) && len(dead) < 2 {
 			n.kill()
@@ -57,7 +57,7 @@ func TestSurvivorFoundsANewQuorumWithItsMetadataAndAHigherTerm(t *testing.T) {
 	id, before := nodes[0].ClusterID(), leaderOf(t, nodes).Leadership().Term
 	waitFor(t, "all voters to have the node", func() string {
 		for _, n := range nodes {
-			if _, ok := n.fsm.Node("some"); !ok && contains(leaderOf(t, nodes).configuredVoters(), n.cfg.NodeID) {
+			if _, ok := n.fsm.Node("some"); !ok && contains(leaderOf(t, nodes).seats.configuredVoters(), n.cfg.NodeID) {
 				return n.cfg.NodeName + " has not"
 			}
 		}
@@ -137,7 +137,7 @@ func TestOldQuorumWithALeaderYieldsToTheNewOne(t *testing.T) {
 	back := []*testNode{start(t, first), start(t, second)}
 	old := leaderOf(t, back)
 	putNode(t, old, "of the old quorum")
-	if _, err := left.gossip.Join([]string{gossipAddr(first)}); err != nil {
+	if _, err := left.gossip.list.Join([]string{gossipAddr(first)}); err != nil {
 		t.Fatal(err)
 	}
 	waitSettled(t, append(back, left))
@@ -167,7 +167,7 @@ func forget(t *testing.T, nodes []*testNode) {
 func TestNodeWithoutMetadataKeepsTheClusterIDInANewQuorum(t *testing.T) {
 	t.Parallel()
 	nodes := founded(t, 4)
-	voters := leaderOf(t, nodes).configuredVoters()
+	voters := leaderOf(t, nodes).seats.configuredVoters()
 	id := nodes[0].ClusterID()
 	var agent *testNode
 	for _, n := range nodes {
@@ -235,8 +235,8 @@ func TestFailedFoundingChangesNothing(t *testing.T) {
 	if err := left.FoundQuorum(nil, noSettings); err == nil {
 		t.Fatal("FoundQuorum succeeded")
 	}
-	if len(left.configuredVoters()) != 3 || left.Quorum() != (Quorum{}) || left.seat.Load().shut() {
-		t.Fatalf("it has voters %v of quorum %+v", left.configuredVoters(), left.Quorum())
+	if len(left.seats.configuredVoters()) != 3 || left.Quorum() != (Quorum{}) || left.seats.current().shut() {
+		t.Fatalf("it has voters %v of quorum %+v", left.seats.configuredVoters(), left.Quorum())
 	}
 	if err := os.RemoveAll(filepath.Join(left.cfg.DataDir, "quorum.json")); err != nil {
 		t.Fatal(err)
@@ -289,9 +289,7 @@ func TestQuorumFoundedAfterADeadFounderReplacesItsQuorum(t *testing.T) {
 	}
 	second := without(without(without(nodes, dead[0]), dead[1]), first)[0]
 	waitFor(t, "the other survivor to hear of the quorum", func() string {
-		second.mu.Lock()
-		defer second.mu.Unlock()
-		if q := quorumOf(second.members[first.cfg.NodeID].meta); q != first.Quorum() {
+		if q := quorumOf(second.roster.get(first.cfg.NodeID).meta); q != first.Quorum() {
 			return fmt.Sprintf("it knows %+v", q)
 		}
 		return ""

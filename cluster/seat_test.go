@@ -36,7 +36,7 @@ func TestVoterSurvivesRaftRequestsThatDoNotDecode(t *testing.T) {
 	t.Parallel()
 	n := founded(t, 1)[0]
 	from := rogue(t)
-	id, addr := raft.ServerID(n.cfg.NodeID), raft.ServerAddress(n.ownAddr())
+	id, addr := raft.ServerID(n.cfg.NodeID), raft.ServerAddress(n.cfg.rpcAddr())
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(uuid.NewString()), Addr: []byte("127.0.0.1:1")}
 	for _, entry := range []raft.Log{
 		{Type: raft.LogConfiguration, Data: []byte("?")},

@@ -59,12 +59,12 @@ func TestNodesWithIdentitiesFormACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitFor(t, "the lost voter to be removed", func() string {
-		if voters := leaderOf(t, without(nodes, lost)).configuredVoters(); len(voters) != 1 {
+		if voters := leaderOf(t, without(nodes, lost)).seats.configuredVoters(); len(voters) != 1 {
 			return "still there"
 		}
 		return ""
 	})
-	if contains(leaderOf(t, without(nodes, lost)).configuredVoters(), agent.cfg.NodeID) {
+	if contains(leaderOf(t, without(nodes, lost)).seats.configuredVoters(), agent.cfg.NodeID) {
 		t.Error("the agent votes")
 	}
 }
@@ -94,7 +94,7 @@ func TestRevokedVoterIsReplacedAtOnce(t *testing.T) {
 		n.Recheck()
 	}
 	waitFor(t, "another voter", func() string {
-		if ids := leader.configuredVoters(); len(ids) != 3 || contains(ids, revoked.cfg.NodeID) {
+		if ids := leader.seats.configuredVoters(); len(ids) != 3 || contains(ids, revoked.cfg.NodeID) {
 			return fmt.Sprint(ids)
 		}
 		return ""
@@ -106,7 +106,7 @@ func TestRevokedVoterIsReplacedAtOnce(t *testing.T) {
 		}
 		return ""
 	})
-	if !contains(revoked.configuredVoters(), revoked.cfg.NodeID) {
+	if !contains(revoked.seats.configuredVoters(), revoked.cfg.NodeID) {
 		t.Error("it learned that from its log, so this test proves nothing")
 	}
 }

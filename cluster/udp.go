@@ -3,6 +3,7 @@ package cluster
 import (
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -25,9 +26,17 @@ type unanswered struct {
 	last  time.Time
 }
 
+// udpWatch finds the nodes that don't answer over UDP.
+type udpWatch struct {
+	cfg    Config
+	roster *roster
+
+	mu    sync.Mutex            // guards nodes
+	nodes map[string]unanswered // by node id
+}
+
 // heard evaluates a line of memberlist's log.
-func (c *Cluster) heard(line string) {
-	c.metrics.heard(line)
+func (u *udpWatch) heard(line string) {
 	_, rest, found := strings.Cut(line, "Failed UDP ping: ")
 	if !found { // this comes alone if this host doesn't let the ping out
 		_, rest, found = strings.Cut(line, "Was able to connect to ")
@@ -36,24 +45,27 @@ func (c *Cluster) heard(line string) {
 	if !found || !isID(id) {
 		return
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	u.mu.Lock()
+	defer u.mu.Unlock()
 	// One probe may log both lines, and an announcement sends many pings at once.
-	if was := c.udp[id]; time.Since(was.last) >= 2*c.cfg.timing().probeInterval {
-		c.udp[id] = unanswered{pings: was.pings + 1, last: time.Now()}
+	if was := u.nodes[id]; time.Since(was.last) >= 2*u.cfg.timing().probeInterval {
+		u.nodes[id] = unanswered{pings: was.pings + 1, last: time.Now()}
 	}
 }
 
 // UDPSilent returns the ids of live nodes that don't answer this one over UDP, although they answer
 // over TCP. If there are many, it returns some of them.
-func (c *Cluster) UDPSilent() []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (c *Cluster) UDPSilent() []string { return c.udp.silent() }
+
+// silent implements [Cluster.UDPSilent].
+func (u *udpWatch) silent() []string {
+	u.mu.Lock()
+	defer u.mu.Unlock()
 	var ids []string
-	for id, p := range c.udp {
-		switch m := c.members[id]; {
+	for id, p := range u.nodes {
+		switch m := u.roster.get(id); {
 		case m == nil || m.State != stateAlive:
-			delete(c.udp, id)
+			delete(u.nodes, id)
 		case p.pings >= udpPings:
 			ids = append(ids, id)
 		}
@@ -63,12 +75,11 @@ func (c *Cluster) UDPSilent() []string {
 }
 
 // AckPayload is empty: nodes only need to know that an answer came.
-func (d *gossipDelegate) AckPayload() []byte { return nil }
+func (u *udpWatch) AckPayload() []byte { return nil }
 
 // NotifyPingComplete records that a node has answered over UDP.
-func (d *gossipDelegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
-	c := (*Cluster)(d)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.udp, n.Name)
+func (u *udpWatch) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	delete(u.nodes, n.Name)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 // unseenFactor is how many settle times a voter may take to appear after this node has started.
@@ -29,9 +30,25 @@ const answerTimeout = time.Second
 // maxRest is how many settle times a node that didn't answer is left alone, at most.
 const maxRest = 10
 
-// keepVoters adds and removes voters as planVoters decides, while this node leads.
-func (c *Cluster) keepVoters(ctx context.Context) error {
-	look := newMetronome(c.ticking, c.cfg.timing().settle/2)
+// voterKeeper changes the voters: as planVoters decides, and when a node leaves or is removed.
+type voterKeeper struct {
+	cfg       Config
+	fsm       *raftfsm.FSM
+	changes   *changes
+	roster    *roster
+	seats     *seatKeeper
+	overview  *overview
+	isLeaving func() bool // reports whether this node has resigned
+	opened    time.Time   // when this node opened its log; set by [Cluster.Start]
+
+	changing sync.Mutex         // held while the voters or their least number change; guards silent
+	silent   map[string]silence // by node id: nodes that can't become voters
+}
+
+// run adds and removes voters as planVoters decides, while this node leads. ticking is when
+// gossip started.
+func (k *voterKeeper) run(ctx context.Context, ticking time.Time) error {
+	look := newMetronome(ticking, k.cfg.timing().settle/2)
 	defer look.stop()
 	var (
 		term    uint64
@@ -39,16 +56,16 @@ func (c *Cluster) keepVoters(ctx context.Context) error {
 		elected time.Time // when this node became the leader of that term
 	)
 	for {
-		changed := c.Changed()
-		if now := c.Leadership(); now.Self && !c.isLeaving() {
+		changed := k.changes.next()
+		if now := k.overview.leadership(); now.Self && !k.isLeaving() {
 			if now.Term != term {
 				term, elected = now.Term, time.Now()
 			}
 			// The setting with the least voters may be in entries that this node hasn't applied yet.
-			if applied != term && c.Barrier(ctx) == nil {
+			if applied != term && k.seats.barrier(ctx) == nil {
 				applied = term
 			}
-			if applied == term && c.changeVoters(ctx, elected) {
+			if applied == term && k.changeVoters(ctx, elected) {
 				continue // at once: the next step may restore the cluster's tolerance for failures
 			}
 		}
@@ -63,23 +80,23 @@ func (c *Cluster) keepVoters(ctx context.Context) error {
 }
 
 // changeVoters takes one step, and reports whether there may be another one.
-func (c *Cluster) changeVoters(ctx context.Context, elected time.Time) (more bool) {
-	c.changing.Lock()
-	defer c.changing.Unlock()
-	view := c.votersView(elected)
+func (k *voterKeeper) changeVoters(ctx context.Context, elected time.Time) (more bool) {
+	k.changing.Lock()
+	defer k.changing.Unlock()
+	view := k.votersView(elected)
 	step := planVoters(view)
-	if step.Promote != "" && !c.allAnswer(promotions(view)) || step.Standby != "" && !c.allAnswer([]string{step.Standby}) {
+	if step.Promote != "" && !k.allAnswer(promotions(view)) || step.Standby != "" && !k.allAnswer([]string{step.Standby}) {
 		return true // with other nodes, or fewer voters
 	}
-	err := c.recordLeast(ctx, view.Least)
+	err := k.recordLeast(ctx, view.Least)
 	if err == nil && step.Demote != "" {
-		err = c.checkQuorumWithout(step.Demote)
+		err = k.checkQuorumWithout(step.Demote)
 	}
 	if err == nil {
-		err = c.takeStep(step)
+		err = k.takeStep(step)
 	}
 	if err != nil && !errors.Is(err, raft.ErrNotLeader) && ctx.Err() == nil {
-		c.cfg.Log.WarnContext(ctx, "could not change the voters; retrying",
+		k.cfg.Log.WarnContext(ctx, "could not change the voters; retrying",
 			"promote", cmp.Or(step.Promote, step.Standby), "demote", step.Demote, "err", err)
 	}
 	return err == nil && step != (voterChange{})
@@ -87,15 +104,15 @@ func (c *Cluster) changeVoters(ctx context.Context, elected time.Time) (more boo
 
 // checkQuorumWithout returns an error unless the voters that answer now are a majority without a
 // node. Gossip takes seconds to notice a death, and a wrong step could cost the quorum for good.
-func (c *Cluster) checkQuorumWithout(nodeID string) error {
-	rest := slices.DeleteFunc(c.configuredVoters(), func(id string) bool { return id == nodeID })
+func (k *voterKeeper) checkQuorumWithout(nodeID string) error {
+	rest := slices.DeleteFunc(k.seats.configuredVoters(), func(id string) bool { return id == nodeID })
 	var (
 		silent atomic.Int32
 		asked  sync.WaitGroup
 	)
 	for _, id := range rest {
 		asked.Go(func() {
-			if id != c.cfg.NodeID && c.answers(id) != nil {
+			if id != k.cfg.NodeID && k.answers(id) != nil {
 				silent.Add(1)
 			}
 		})
@@ -106,30 +123,37 @@ func (c *Cluster) checkQuorumWithout(nodeID string) error {
 	return nil
 }
 
-func (c *Cluster) isLeaving() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.leaving
+// markLeaving makes the next announcement say that this node leaves.
+func (g *gossip) markLeaving() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.leaving = true
+}
+
+func (g *gossip) isLeaving() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.leaving
 }
 
 // takeStep returns once the change is committed.
-func (c *Cluster) takeStep(step voterChange) error {
-	r := c.raft()
+func (k *voterKeeper) takeStep(step voterChange) error {
+	r := k.seats.raft()
 	addr := func(id string) raft.ServerAddress {
-		return raftlink.RecordedAddr(r.GetConfiguration().Configuration().Servers, id, c.addrOf(id))
+		return raftlink.RecordedAddr(r.GetConfiguration().Configuration().Servers, id, k.roster.addrOf(id))
 	}
 	if step != (voterChange{}) {
-		defer c.wake() // Raft announces only members that come and go
+		defer k.changes.wake() // Raft announces only members that come and go
 	}
 	switch {
 	case step.Promote != "":
-		c.cfg.Log.Info("adding a voter", "peer_id", step.Promote)
+		k.cfg.Log.Info("adding a voter", "peer_id", step.Promote)
 		return r.AddVoter(raft.ServerID(step.Promote), addr(step.Promote), 0, enqueueTimeout).Error()
 	case step.Standby != "":
-		c.cfg.Log.Info("adding a standby, which keeps a copy while there is only one voter", "peer_id", step.Standby)
+		k.cfg.Log.Info("adding a standby, which keeps a copy while there is only one voter", "peer_id", step.Standby)
 		return r.AddNonvoter(raft.ServerID(step.Standby), addr(step.Standby), 0, enqueueTimeout).Error()
 	case step.Demote != "":
-		c.cfg.Log.Info("removing a voter or standby", "peer_id", step.Demote)
+		k.cfg.Log.Info("removing a voter or standby", "peer_id", step.Demote)
 		return r.RemoveServer(raft.ServerID(step.Demote), 0, enqueueTimeout).Error()
 	}
 	return nil
@@ -143,30 +167,28 @@ type silence struct {
 }
 
 // allAnswer reports whether the Raft of all these nodes answers. It records those that don't, so
-// that votersView leaves them out for a while.
-func (c *Cluster) allAnswer(ids []string) bool {
+// that votersView leaves them out for a while. The caller holds k.changing.
+func (k *voterKeeper) allAnswer(ids []string) bool {
 	errs := make([]error, len(ids))
 	var asked sync.WaitGroup
 	for i, id := range ids {
-		asked.Go(func() { errs[i] = c.answers(id) })
+		asked.Go(func() { errs[i] = k.answers(id) })
 	}
 	asked.Wait()
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	all := true
 	for i, id := range ids {
 		if errs[i] == nil {
-			delete(c.silent, id)
+			delete(k.silent, id)
 			continue
 		}
 		all = false
-		attempts := c.silent[id].attempts + 1
+		attempts := k.silent[id].attempts + 1
 		if attempts == 1 {
-			c.cfg.Log.Warn("a node can't become a voter, because this node can't reach it; asking again regularly",
+			k.cfg.Log.Warn("a node can't become a voter, because this node can't reach it; asking again regularly",
 				"peer_id", id, "err", errs[i])
 		}
-		rest := time.Duration(min(attempts, maxRest)) * c.cfg.timing().settle
-		c.silent[id] = silence{err: errs[i], attempts: attempts, again: time.Now().Add(rest)}
+		rest := time.Duration(min(attempts, maxRest)) * k.cfg.timing().settle
+		k.silent[id] = silence{err: errs[i], attempts: attempts, again: time.Now().Add(rest)}
 	}
 	return all
 }
@@ -177,43 +199,44 @@ func (c *Cluster) allAnswer(ids []string) bool {
 // When a network splits, gossip notices the unreachable nodes one after the other, within seconds.
 // To promote one that only seems alive, while another voter is dead, could cost the quorum for
 // good.
-func (c *Cluster) answers(nodeID string) error {
-	addr := c.addrOf(nodeID)
-	s := c.seat.Load()
+func (k *voterKeeper) answers(nodeID string) error {
+	addr := k.roster.addrOf(nodeID)
+	s := k.seats.current()
 	if _, err := s.gate.Ask(raftlink.Founding(s.quorum), addr, answerTimeout); err != nil {
 		return fmt.Errorf("reach raft at %s (TCP): %w", addr, err)
 	}
 	return nil
 }
 
-// votersView returns what this node sees, which has led since its election.
-func (c *Cluster) votersView(elected time.Time) votersView {
-	voters, standbys := c.configuredVoters(), c.Standbys()
-	settle := c.cfg.timing().settle
-	quorum := c.Quorum()
-	moving := c.cfg.Moving != nil && c.cfg.Moving()
+// votersView returns what this node sees, which has led since its election. The caller holds
+// k.changing.
+func (k *voterKeeper) votersView(elected time.Time) votersView {
+	voters, standbys := k.seats.configuredVoters(), k.seats.standbys()
+	settle := k.cfg.timing().settle
+	quorum := k.seats.quorum()
+	moving := k.cfg.Moving != nil && k.cfg.Moving()
 	v := votersView{
-		Self: c.cfg.NodeID, Target: c.cfg.Voters, Least: c.leastVoters(), Moving: moving && time.Since(elected) < movesWithin*settle,
+		Self: k.cfg.NodeID, Target: k.cfg.Voters, Least: k.leastVoters(), Moving: moving && time.Since(elected) < movesWithin*settle,
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	members := k.roster.all()
 	for _, id := range slices.Concat(voters, standbys) {
-		if c.members[id] == nil { // gossip hasn't seen it since this node started
+		if members[id] == nil { // gossip hasn't seen it since this node started
+			removed := k.overview.isRemoved(id)
 			v.Nodes = append(v.Nodes, nodeView{
-				ID: id, Voter: contains(voters, id), Standby: contains(standbys, id), Left: c.isRemoved(id), Removed: c.isRemoved(id),
-				Settled: time.Since(c.opened) >= unseenFactor*settle,
+				ID: id, Voter: contains(voters, id), Standby: contains(standbys, id), Left: removed, Removed: removed,
+				Settled: time.Since(k.opened) >= unseenFactor*settle,
 			})
 		}
 	}
 	// A node that still belongs to an earlier quorum would reject this one's Raft traffic.
 	mayRise := func(id string, m *member) bool {
-		return quorumOf(m.meta) == quorum && !time.Now().Before(c.silent[id].again)
+		return quorumOf(m.meta) == quorum && !time.Now().Before(k.silent[id].again)
 	}
-	for id, m := range c.members {
+	for id, m := range members {
 		if m.AgentOnly {
 			continue
 		}
-		removed := c.isRemoved(id)
+		removed := k.overview.isRemoved(id)
 		left := m.State == stateLeft || m.meta.GetLeaving() || removed
 		departed := m.State == stateAlive && left || m.State != stateAlive && time.Since(m.since) < movesWithin*settle
 		v.Moving = v.Moving || moving && departed
@@ -226,9 +249,9 @@ func (c *Cluster) votersView(elected time.Time) votersView {
 	return v
 }
 
-func (c *Cluster) othersVote() bool {
-	ids := c.configuredVoters()
-	return len(ids) > 1 && contains(ids, c.cfg.NodeID)
+func (k *seatKeeper) othersVote() bool {
+	ids := k.configuredVoters()
+	return len(ids) > 1 && contains(ids, k.cfg.NodeID)
 }
 
 func contains(ids []string, id string) bool { return slices.Contains(ids, id) }

@@ -12,7 +12,7 @@ import (
 // votersInLog returns how many voters each configuration in a node's log has.
 func votersInLog(t *testing.T, n *testNode) (counts []int) {
 	t.Helper()
-	log := n.seat.Load().bolt
+	log := n.seats.current().bolt
 	first, err := log.FirstIndex()
 	last, err2 := log.LastIndex()
 	if err := errors.Join(err, err2); err != nil {
@@ -43,9 +43,9 @@ func TestUnreachableNodeDoesNotLeaveTwoVoters(t *testing.T) {
 	start(t, second)
 	start(t, third)
 	waitFor(t, "the leader to ask twice", func() string {
-		first.mu.Lock()
-		defer first.mu.Unlock()
-		if asked := first.silent[third.NodeID]; asked.attempts < 2 {
+		first.voters.changing.Lock()
+		defer first.voters.changing.Unlock()
+		if asked := first.voters.silent[third.NodeID]; asked.attempts < 2 {
 			return fmt.Sprintf("asked %d times, last error: %v", asked.attempts, asked.err)
 		}
 		return ""
