@@ -67,38 +67,6 @@ func addrTowards(other netip.Addr) (own netip.Addr) {
 	return netip.Addr{}
 }
 
-// HasAddr reports whether an IP address belongs to the host of a node that gossip has seen since
-// this process started. Nodes that left count too, since they may return at any time.
-func (c *Cluster) HasAddr(addr netip.Addr) bool { return c.roster.hasAddr(addr) }
-
-// hasAddr implements [Cluster.HasAddr].
-func (r *roster) hasAddr(addr netip.Addr) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, m := range r.members {
-		if slices.Contains(m.addrs, addr) {
-			return true
-		}
-	}
-	return false
-}
-
-// readAddrs reads the addresses of this host, for gossip to announce, and reports whether they have
-// changed.
-func (g *gossip) readAddrs() (changed bool) {
-	public, private, err := hostAddrs()
-	if err != nil {
-		g.cfg.Log.Warn("could not list the addresses of this host; announcing the previous ones", "err", err)
-		return false
-	}
-	now := slices.Concat(public, private) // if there are too many, the last ones are omitted
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	changed = !slices.Equal(now, g.addrs)
-	g.addrs = now
-	return changed
-}
-
 // hostAddrs returns the addresses of this host, without those for loopback and single links.
 func hostAddrs() (public, private []netip.Addr, err error) {
 	all, err := net.InterfaceAddrs()

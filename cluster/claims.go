@@ -5,8 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
@@ -90,33 +88,6 @@ func (c *claimChecker) rest(ctx context.Context, from *seat) {
 	}
 }
 
-// claims returns what live nodes say about a newer quorum, or about a newer leader of this one.
-func (r *roster) claims() map[claim]struct{} {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	all := map[claim]struct{}{}
-	for _, m := range r.members {
-		if m.Self || m.State != stateAlive {
-			continue
-		}
-		q := quorumOf(m.meta)
-		leads := claim{q, m.meta.GetLeaderId(), m.meta.GetLeaderTerm()}
-		newer := q.newerThan(r.newest)
-		if newer || q == r.newest && (hint{NodeID: leads.nodeID, Term: leads.term}).replaces(r.hint) {
-			all[leads] = struct{}{}
-		}
-		if newer {
-			all[claim{q, q.Founder, 0}] = struct{}{}
-		}
-	}
-	for said := range all { // only known nodes can be asked
-		if m := r.members[said.nodeID]; m == nil || m.Self || m.State != stateAlive {
-			delete(all, said)
-		}
-	}
-	return all
-}
-
 // confirm asks the node that a claim is about. It reports whether this node has learned something.
 func (c *claimChecker) confirm(said claim) (news bool) {
 	addr := raftlink.Address(said.nodeID, c.roster.addrOf(said.nodeID))
@@ -127,27 +98,4 @@ func (c *claimChecker) confirm(said claim) (news bool) {
 		return false
 	}
 	return c.roster.confirmed(said, is)
-}
-
-// confirmed records what a node has answered about a claim, and reports whether that is news.
-func (r *roster) confirmed(said claim, is raftlink.Standing) (news bool) {
-	r.mu.Lock()
-	if said.quorum.newerThan(r.newest) {
-		r.newest, news = said.quorum, true
-	}
-	leads := hint{NodeID: said.nodeID, Term: is.Term}
-	if is.Leads && said.quorum == r.newest && leads.replaces(r.hint) {
-		r.hint, news = leads, true
-	}
-	r.mu.Unlock()
-	if news {
-		r.changes.wake()
-	}
-	return news
-}
-
-// isID reports whether s is an id as nodes, clusters and quorums have it.
-func isID(s string) bool {
-	id, err := uuid.Parse(s)
-	return err == nil && id.String() == s
 }

@@ -4,18 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"os"
 	"path/filepath"
-	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
-	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
-	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
@@ -36,17 +30,6 @@ type Cluster struct {
 	claims    *claimChecker
 	raftWatch *raftWatch
 	voters    *voterKeeper
-}
-
-// hint is a leader as this node knows it without Raft. Addr is set only if it sent an order.
-type hint struct {
-	NodeID, Addr string
-	Term         uint64
-}
-
-// replaces reports whether h is news to a node that has the known hint.
-func (h hint) replaces(known hint) bool {
-	return h.Term > known.Term || h.Term == known.Term && h.NodeID != known.NodeID
 }
 
 // New returns a cluster that has opened only its own small files. openStream returns a new stream
@@ -157,145 +140,3 @@ func (c *Cluster) ClusterID() string { return c.id.get() }
 // Changed returns a channel that is closed when members, leadership or voters change. Changes of
 // several members within [burst] are announced together.
 func (c *Cluster) Changed() <-chan struct{} { return c.changes.next() }
-
-// burst is the shortest time between two announcements of changed members. Each one makes about ten
-// loops list all members. When a hundred nodes join, each of them hears of hundreds of changes.
-const burst = 250 * time.Millisecond
-
-// changes wakes the loops that wait for a change of members, leadership or voters. A loop calls
-// next before it reads the state, and a part wakes it after it has changed the state.
-type changes struct {
-	mu      sync.Mutex // guards the fields below
-	changed chan struct{}
-	woke    time.Time // when changed was last closed
-	waking  bool      // changed will be closed soon
-}
-
-func newChanges() *changes { return &changes{changed: make(chan struct{})} }
-
-// next returns a channel that is closed at the next change.
-func (c *changes) next() <-chan struct{} {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.changed
-}
-
-// wake wakes those who wait on Changed.
-func (c *changes) wake() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.wakeLocked()
-}
-
-func (c *changes) wakeLocked() {
-	close(c.changed)
-	c.changed, c.woke, c.waking = make(chan struct{}), time.Now(), false
-}
-
-// wakeSoon is like wake, but waits until burst has passed since the last time.
-func (c *changes) wakeSoon() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.waking {
-		return
-	}
-	c.waking = true
-	time.AfterFunc(burst-time.Since(c.woke), func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if c.waking { // otherwise an urgent change came first
-			c.wakeLocked()
-		}
-	})
-}
-
-// signal holds a token while one loop has work to do.
-type signal chan struct{}
-
-func newSignal() signal { return make(signal, 1) }
-
-// raise leaves a token. It never waits.
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default: // there is already a token
-	}
-}
-
-// refused records why this node and another one rejected each other.
-func (a *admission) refused(err error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.refusal = err
-}
-
-func (r *roster) aliveLocked() int {
-	n := 0
-	for _, m := range r.members {
-		if m.State == stateAlive {
-			n++
-		}
-	}
-	return n
-}
-
-// idKeeper holds the cluster's id, and knows whether this node may still found a cluster.
-type idKeeper struct {
-	path string
-	news signal // raised when the id becomes known
-	log  *slog.Logger
-	kept string // the id on disk; only keep uses it
-
-	mu      sync.Mutex // guards the fields below
-	id      string
-	founded bool // this node has or had Raft state, a cluster id or, as a founder, peers
-}
-
-func openIDKeeper(path string, founded bool, news signal, log *slog.Logger) (*idKeeper, error) {
-	raw, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("read the cluster's id: %w", err)
-	}
-	id := strings.TrimSpace(string(raw))
-	if id != "" && !isID(id) {
-		return nil, fmt.Errorf("%s is damaged (%q): remove it, and the node reads the cluster's id from its log or the other nodes",
-			path, id)
-	}
-	return &idKeeper{path: path, news: news, log: log, kept: id, id: id, founded: founded}, nil
-}
-
-// get returns the cluster's id, or "" until this node knows it.
-func (k *idKeeper) get() string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.id
-}
-
-// learn sets the cluster's id if it isn't known yet. The id never changes.
-func (k *idKeeper) learn(id string) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.id != "" {
-		return
-	}
-	k.id = id
-	k.news.raise()
-}
-
-// keep writes the cluster's id to disk. After a restart, this node can then reject other clusters
-// before its log is replayed. Only [raftWatch.follow] calls it.
-func (k *idKeeper) keep() {
-	id := k.get()
-	if id == "" || id == k.kept {
-		return
-	}
-	if err := atomicfile.Write(k.path, []byte(id+"\n")); err != nil {
-		k.log.Error("could not write the cluster's id to disk", "err", err)
-		return
-	}
-	k.kept = id
-}
-
-// Apply commits a command to the log and applies it to this node's state. Only the leader can do
-// that. An error from the state machine is returned unchanged.
-func (c *Cluster) Apply(ctx context.Context, cmd *pb.Command) error { return c.seats.apply(ctx, cmd) }

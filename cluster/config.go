@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -100,6 +101,12 @@ func (c Config) withDefaults() Config {
 }
 
 func (c Config) ports() Ports { return Ports{Gossip: c.GossipPort, RPC: c.RPCPort, HTTP: c.HTTPPort} }
+
+// gossipAddr returns the address at which others reach this node's gossip.
+func (c Config) gossipAddr() string { return net.JoinHostPort(c.Advertise, strconv.Itoa(c.GossipPort)) }
+
+// rpcAddr returns the address at which others reach this node's Raft and gRPC.
+func (c Config) rpcAddr() string { return net.JoinHostPort(c.Advertise, strconv.Itoa(c.RPCPort)) }
 
 // Validate returns an error if the configuration can't work.
 func (c Config) Validate() error {

@@ -49,17 +49,6 @@ func (f *foreignCalls) caller() string {
 	return f.host
 }
 
-// Solitary reports whether this node founds a cluster alone, and knows of no other node.
-func (c *Cluster) Solitary() bool { return c.admission.solitary() }
-
-// solitary implements [Cluster.Solitary].
-func (a *admission) solitary() bool {
-	if len(a.cfg.Join) > 0 || a.cfg.BootstrapExpect > 1 || len(a.peers.addresses()) > 0 {
-		return false
-	}
-	return a.roster.size() <= 1
-}
-
 // Screen returns a stream for a Raft group that accepts nobody while this node is solitary. Without
 // TLS, the leader of another cluster would take it for the voter that this host used to be, and
 // overwrite its log.

@@ -50,20 +50,6 @@ func (f *founder) run(ctx context.Context) error {
 	}
 }
 
-// isFounded reports whether this node belongs to a cluster, and so must not found one.
-func (k *idKeeper) isFounded() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.founded || k.id != ""
-}
-
-// markFounded records that this node belongs to a cluster, although it may not know the id yet.
-func (k *idKeeper) markFounded() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.founded = true
-}
-
 // isFirstOf reports whether this node founds the cluster for n nodes that see each other.
 func (f *founder) isFirstOf(n int) bool {
 	if n == 0 {

@@ -111,37 +111,6 @@ func (c *Cluster) Missing() []string { return c.joiner.missing() }
 // missing implements [Cluster.Missing].
 func (j *joiner) missing() []string { return j.roster.absent(j.peers.addresses()) }
 
-// absent returns the gossip addresses to dial. known has the stored addresses by node id, and
-// absent deletes from it.
-func (r *roster) absent(known map[string]string) []string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var targets []string
-	there := map[string]bool{}
-	for id, m := range r.members {
-		if m.State == stateAlive {
-			there[m.GossipAddr] = true
-		}
-		if m.State == stateDead {
-			targets = append(targets, m.GossipAddr)
-			if addr := r.moved[id]; addr != "" {
-				targets = append(targets, addr)
-			}
-		}
-		if m.State != stateDead {
-			delete(known, id)
-		}
-	}
-	for _, addr := range known {
-		targets = append(targets, addr)
-	}
-	if r.aliveLocked() < 2 || len(targets) > 0 || r.id.get() == "" {
-		targets = append(targets, r.cfg.Join...)
-	}
-	slices.Sort(targets)
-	return slices.DeleteFunc(slices.Compact(targets), func(addr string) bool { return there[addr] })
-}
-
 // turns returns the targets that this node dials in this round, in random order. All nodes miss a
 // dead one, but it is enough if a few find it when it returns.
 func (j *joiner) turns(targets []string) []string {
@@ -203,34 +172,12 @@ func oneLine(err error) error {
 	return errors.New(strings.Join(texts, "; "))
 }
 
-// wasRefused reports whether a join failed because one side rejected the other. memberlist returns
-// the reason only as text.
-func (a *admission) wasRefused(err error) bool {
-	refusal := a.lastRefusal()
-	return refusal != nil && strings.Contains(err.Error(), refusal.Error())
-}
-
 // willLast reports whether retrying won't fix a refusal. The other node with this node's name may
 // be gone or have a new name, and gossip notices that only after seconds.
 func (j *joiner) willLast(ctx context.Context, refusal error) bool {
 	taken, ok := errors.AsType[*NameTakenError](refusal)
 	return !ok || j.finder.nameAt(ctx, taken.NodeID, taken.Addr) == taken.Name
 }
-
-func (a *admission) lastRefusal() error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.refusal
-}
-
-// alive returns the number of live nodes, including this one.
-func (r *roster) alive() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.aliveLocked()
-}
-
-func (r *roster) isAlone() bool { return r.alive() < 2 }
 
 // rememberPeers writes the known nodes to disk, except for those that left.
 func (j *joiner) rememberPeers() {

@@ -33,11 +33,6 @@ func (k *voterKeeper) recordLeast(ctx context.Context, least int) error {
 	return k.seats.apply(ctx, raftfsm.PutSetting(raftfsm.SettingLeastVoters, strconv.Itoa(least)))
 }
 
-// isRemoved reports whether an operator has taken a node out of the cluster.
-func (o *overview) isRemoved(nodeID string) bool {
-	return o.cfg.Identity.IsRevoked(nodeID) || o.fsm.Setting(raftfsm.SettingRemoved(nodeID)) != ""
-}
-
 // Remove records that a node is taken out of the cluster for good, and lets the cluster do with
 // fewer voters if no other node can replace it. The node then loses its vote or its copy like one
 // that has left. Only the leader can do that, and not for itself.

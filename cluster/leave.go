@@ -8,12 +8,8 @@ import (
 	"time"
 )
 
-const (
-	// How long gossip may take to announce that this node has left.
-	leaveTimeout = 2 * time.Second
-	// How long a leaving voter waits until the leader has removed it.
-	voteTimeout = 3 * time.Second
-)
+// voteTimeout is how long a leaving voter waits until the leader has removed it.
+const voteTimeout = 3 * time.Second
 
 // Resign hands over leadership, which takes milliseconds, and then the vote if the cluster can do
 // without it. It reports whether this node keeps its vote.
@@ -29,19 +25,6 @@ func (c *Cluster) Resign(ctx context.Context) (keepsVote bool, _ error) {
 		errs = append(errs, fmt.Errorf("announce that this node leaves: %w", err))
 	}
 	return !c.voters.handVoteOver(ctx), errors.Join(errs...)
-}
-
-// Leave leaves gossip. Call it after Resign. Without it, the other nodes detect that this one is
-// gone.
-func (c *Cluster) Leave() error { return c.gossip.leave() }
-
-// leave implements [Cluster.Leave].
-func (g *gossip) leave() error {
-	defer g.hurry()()
-	if err := g.list.Leave(leaveTimeout); err != nil {
-		return fmt.Errorf("leave gossip: %w", err)
-	}
-	return nil
 }
 
 // HandOver makes another voter the leader. If this node is the only voter, it first promotes
@@ -86,16 +69,15 @@ func (k *voterKeeper) heir(ctx context.Context) (id string, err error) {
 	return "", err
 }
 
-// heirs returns the other live nodes that may vote.
-func (o *overview) heirs() []string {
-	var ids []string
-	for id, m := range o.roster.all() {
-		if !m.Self && !m.AgentOnly && m.State == stateAlive && !m.meta.GetLeaving() && !o.isRemoved(id) {
-			ids = append(ids, id)
-		}
-	}
-	slices.Sort(ids)
-	return ids
+// TransferLeadership hands leadership to another voter.
+func (c *Cluster) TransferLeadership(ctx context.Context) error {
+	return c.voters.transferLeadership(ctx)
+}
+
+// transferLeadership implements [Cluster.TransferLeadership].
+func (k *voterKeeper) transferLeadership(ctx context.Context) error {
+	heirs := k.overview.heirs()
+	return k.seats.current().copy.HandOver(ctx, func(id string) bool { return contains(heirs, id) })
 }
 
 // handVoteOver waits until the leader has removed this node from the voters, and reports whether it

@@ -86,45 +86,6 @@ func (c *Cluster) Quorum() Quorum { return c.seats.quorum() }
 // quorum implements [Cluster.Quorum].
 func (k *seatKeeper) quorum() Quorum { return k.current().quorum }
 
-// nextGeneration returns the generation of a quorum that this node founds. A quorum whose founder
-// is down counts too, although nobody can confirm it, unless it is so far ahead that it must be
-// made up.
-func (r *roster) nextGeneration() uint64 {
-	const plausible = 100
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	highest := r.newest.Generation
-	for _, m := range r.members {
-		if said := m.meta.GetQuorumGeneration(); said <= r.newest.Generation+plausible {
-			highest = max(highest, said)
-		}
-	}
-	return highest + 1
-}
-
-// newestQuorum returns the newest quorum that exists for certain.
-func (r *roster) newestQuorum() Quorum {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.newest
-}
-
-// advance records that a quorum exists, unless a newer one is known.
-func (r *roster) advance(q Quorum) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if q.newerThan(r.newest) {
-		r.newest = q
-	}
-}
-
-// setNewest records the quorum that this node has just founded.
-func (r *roster) setNewest(q Quorum) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.newest = q
-}
-
 // followAgain is the delay before another attempt to switch quorums, if the first one failed.
 const followAgain = time.Second
 

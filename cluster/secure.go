@@ -27,6 +27,14 @@ type security struct {
 	foreign func(addr string)
 }
 
+// newSecurity returns nil if gossip isn't encrypted.
+func newSecurity(cfg Config, foreign func(addr string)) *security {
+	if cfg.Identity == nil {
+		return nil
+	}
+	return &security{identity: cfg.Identity, strangers: cfg.Strangers, foreign: foreign}
+}
+
 // seal encrypts a packet.
 func (s *security) seal(packet []byte) ([]byte, error) {
 	if s == nil {

@@ -123,19 +123,6 @@ func (k *voterKeeper) checkQuorumWithout(nodeID string) error {
 	return nil
 }
 
-// markLeaving makes the next announcement say that this node leaves.
-func (g *gossip) markLeaving() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.leaving = true
-}
-
-func (g *gossip) isLeaving() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.leaving
-}
-
 // takeStep returns once the change is committed.
 func (k *voterKeeper) takeStep(step voterChange) error {
 	r := k.seats.raft()
@@ -247,11 +234,6 @@ func (k *voterKeeper) votersView(elected time.Time) votersView {
 		})
 	}
 	return v
-}
-
-func (k *seatKeeper) othersVote() bool {
-	ids := k.configuredVoters()
-	return len(ids) > 1 && contains(ids, k.cfg.NodeID)
 }
 
 func contains(ids []string, id string) bool { return slices.Contains(ids, id) }
