@@ -36,15 +36,15 @@ const (
 )
 
 // startFirstApp measures the first compilation of the engine that components in JavaScript contain.
-func (b *bench) startFirstApp() {
-	app := b.javaScriptApp("first")
+func startFirstApp(b *bench) {
+	app := javaScriptApp(b, "first")
 	var took, alone []time.Duration
 	for range appRounds {
-		alone = append(alone, b.compileInWazero(app))
+		alone = append(alone, compileInWazero(b, app))
 		c := b.formed(1)
 		began := time.Now()
-		b.serve(c, "app", app)
-		b.answers(c, "app", "first")
+		serveApp(b, c, "app", app)
+		awaitAnswers(b, c, "app", "first")
 		took = append(took, time.Since(began))
 		c.Any().Kill()
 	}
@@ -55,7 +55,7 @@ func (b *bench) startFirstApp() {
 
 // compileInWazero returns how long wazero takes for the core modules of a component, with as many
 // workers as a node.
-func (b *bench) compileInWazero(file string) time.Duration {
+func compileInWazero(b *bench, file string) time.Duration {
 	wasm, err := os.ReadFile(file)
 	if err != nil {
 		b.Fatal(err)
@@ -79,26 +79,26 @@ func (b *bench) compileInWazero(file string) time.Duration {
 	return time.Since(began)
 }
 
-func (b *bench) updateApps() {
+func updateApps(b *bench) {
 	c := b.formed(3)
-	b.updates(c, "JavaScript", 500*time.Millisecond, b.javaScriptApp)
-	b.updates(c, "Python", time.Second, b.pythonApp)
+	timeUpdates(b, c, "JavaScript", 500*time.Millisecond, javaScriptApp)
+	timeUpdates(b, c, "Python", time.Second, pythonApp)
 }
 
-func (b *bench) serve(c *rig.Cluster, name, wasm string, flags ...string) {
+func serveApp(b *bench, c *rig.Cluster, name, wasm string, flags ...string) {
 	flags = append(flags, "--name", name, "--http", "/"+name, "--timeout", startPatience.String(), wasm)
 	c.Any().Run(flags...)
 }
 
-// answers waits until an app answers with a version on all nodes that run.
-func (b *bench) answers(c *rig.Cluster, name, version string) {
+// awaitAnswers waits until an app answers with a version on all nodes that run.
+func awaitAnswers(b *bench, c *rig.Cluster, name, version string) {
 	for _, n := range c.Running() {
-		b.awaitAnswer("http://"+n.IP+":8080/"+name, version)
+		awaitAnswer(b, "http://"+n.IP+":8080/"+name, version)
 	}
 }
 
 // awaitAnswer asks more often than [rig.Wait], whose pauses would be part of the figures.
-func (b *bench) awaitAnswer(url, version string) {
+func awaitAnswer(b *bench, url, version string) {
 	for began := time.Now(); ; settle(10 * time.Millisecond) {
 		err := answer(url, version)
 		if err == nil {
@@ -123,28 +123,28 @@ func answer(url, version string) error {
 	return rig.Want("the answer", resp.Status+" "+string(body), "200 OK "+version+"\n")
 }
 
-// updates measures updates to edited programs.
-func (b *bench) updates(c *rig.Cluster, language string, most time.Duration, build func(version string) string) {
+// timeUpdates measures updates to edited programs.
+func timeUpdates(b *bench, c *rig.Cluster, language string, most time.Duration, build func(b *bench, version string) string) {
 	name := strings.ToLower(language)
-	b.serve(c, name, build("0"), "--count", "3")
+	serveApp(b, c, name, build(b, "0"), "--count", "3")
 	var took []time.Duration
 	for n := range edits {
 		version := fmt.Sprint(n + 1)
-		app := build(version)
+		app := build(b, version)
 		began := time.Now()
 		var replaced any
 		c.Any().JSON(&replaced, "update", name, app)
-		b.answers(c, name, version)
+		awaitAnswers(b, c, name, version)
 		took = append(took, time.Since(began))
 	}
 	report(b, "update to an edited "+language+" component until it answers on three nodes", quantile(took, 0.5), most, "")
 }
 
 // editInDev measures what `wasmatrix dev` takes to reload a component.
-func (b *bench) editInDev() {
+func editInDev(b *bench) {
 	dir := b.TempDir()
 	file := filepath.Join(dir, "app.wasm")
-	b.copyFile(b.javaScriptApp("0"), file)
+	copyFile(b, javaScriptApp(b, "0"), file)
 	cmd := exec.Command(b.product.Node, "dev", "--no-open", "--name", "app", "--http", "/app", file)
 	cmd.Env = append(os.Environ(), "TMPDIR="+dir, "XDG_CACHE_HOME="+dir, "WASMATRIX_DATA_DIR="+filepath.Join(dir, "data"))
 	out, err := cmd.StdoutPipe()
@@ -178,9 +178,9 @@ func (b *bench) editInDev() {
 	var took []time.Duration
 	for n := range edits {
 		version := fmt.Sprint(n)
-		b.copyFile(b.javaScriptApp(version), file)
+		copyFile(b, javaScriptApp(b, version), file)
 		began := time.Now()
-		b.awaitAnswer(url, version)
+		awaitAnswer(b, url, version)
 		if n > 0 { // the first version runs already
 			took = append(took, time.Since(began))
 		}
@@ -189,19 +189,19 @@ func (b *bench) editInDev() {
 }
 
 // loseAppsHost measures how long an app is away if its host is lost.
-func (b *bench) loseAppsHost() {
+func loseAppsHost(b *bench) {
 	var took []time.Duration
 	for range appRounds {
 		c := b.formed(3)
-		b.serve(c, "app", b.javaScriptApp("first"))
-		b.answers(c, "app", "first")
+		serveApp(b, c, "app", javaScriptApp(b, "first"))
+		awaitAnswers(b, c, "app", "first")
 		rig.Wait(b, "the other nodes to compile the app", startPatience, func() error {
 			return rig.Want("ready nodes", len(c.Any().Inspect("app").ReadyNodes), 2)
 		})
 		host := c.Get(c.Any().PS()[0].NodeName)
 		began := time.Now()
 		host.Kill()
-		b.answers(c, "app", "first")
+		awaitAnswers(b, c, "app", "first")
 		took = append(took, time.Since(began))
 		for _, n := range c.Running() {
 			n.Kill()
@@ -212,17 +212,17 @@ func (b *bench) loseAppsHost() {
 }
 
 // runMoreApps measures what another app costs while it is idle.
-func (b *bench) runMoreApps() {
+func runMoreApps(b *bench) {
 	c := b.formed(1)
 	n := c.Any()
 	usage := func() (rss, disk float64) {
 		settle(130 * time.Second) // an idle node collects its garbage every two minutes
-		return float64(b.rss(n)) / mib, float64(b.sizeOf(n.DataDir)) / mib
+		return float64(b.rss(n)) / mib, float64(sizeOf(b, n.DataDir)) / mib
 	}
 	start := func(version string) {
 		name := "app-" + version
-		b.serve(c, name, b.javaScriptApp(version))
-		b.answers(c, name, version)
+		serveApp(b, c, name, javaScriptApp(b, version))
+		awaitAnswers(b, c, name, version)
 	}
 	start("0")
 	rss, disk := usage()
@@ -230,7 +230,7 @@ func (b *bench) runMoreApps() {
 	for i := range moreApps {
 		version := fmt.Sprint(i + 1)
 		start(version)
-		info, err := os.Stat(b.javaScriptApp(version))
+		info, err := os.Stat(javaScriptApp(b, version))
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -243,25 +243,25 @@ func (b *bench) runMoreApps() {
 
 // compileMeanwhile measures what requests notice of modules that are compiled in advance. In each
 // round, a new node answers requests while it compiles the app of another node, and after that.
-func (b *bench) compileMeanwhile() {
+func compileMeanwhile(b *bench) {
 	source := filepath.Join(b.root, "bench", "testdata", "hello.c")
 	hello := b.built(guest.BuildC(context.Background(), source, "-mexec-model=reactor"))
 	c := b.formed(1)
-	b.serve(c, "app", b.javaScriptApp("0"))
+	serveApp(b, c, "app", javaScriptApp(b, "0"))
 	var alone, meanwhile []latency
 	for round := range httpRounds {
 		n := c.Node(fmt.Sprint("new", round))
 		n.Start("--join", c.Nodes()[0].IP, "--label", "host="+n.Name)
 		c.WaitFormed(2)
-		b.serve(c, n.Name, hello, "--constraint", "host="+n.Name)
-		b.answers(c, n.Name, "hello")
+		serveApp(b, c, n.Name, hello, "--constraint", "host="+n.Name)
+		awaitAnswers(b, c, n.Name, "hello")
 		url := "http://" + n.IP + ":8080/" + n.Name
 		compiles := func() bool { return exec.Command("pgrep", "-P", fmt.Sprint(n.PID())).Run() == nil }
 		measure := func(compiling bool) (turns []latency) {
 			rig.Wait(b, "the compiler", startPatience, func() error { return rig.Want("running", compiles(), compiling) })
-			b.ask(url, httpConns) // to warm up
+			ask(b, url, httpConns) // to warm up
 			for range 3 {
-				turns = append(turns, b.ask(url, httpConns))
+				turns = append(turns, ask(b, url, httpConns))
 			}
 			if compiles() != compiling {
 				b.Fatal("the compiler began or ended during a measurement")
@@ -279,7 +279,7 @@ func (b *bench) compileMeanwhile() {
 	b.reportLeast("the same while a module is compiled in advance", now, 0.95*before)
 }
 
-func (b *bench) sizeOf(dir string) (bytes int64) {
+func sizeOf(b *bench, dir string) (bytes int64) {
 	err := filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return err
@@ -296,7 +296,7 @@ func (b *bench) sizeOf(dir string) (bytes int64) {
 	return bytes
 }
 
-func (b *bench) copyFile(from, to string) {
+func copyFile(b *bench, from, to string) {
 	content, err := os.ReadFile(from)
 	if err == nil {
 		err = os.WriteFile(to, content, 0o600)
@@ -307,7 +307,7 @@ func (b *bench) copyFile(from, to string) {
 }
 
 // edited writes a version of a program to a file, and returns its path.
-func (b *bench) edited(program, version string) string {
+func edited(b *bench, program, version string) string {
 	dir := filepath.Join(b.root, "bench", "testdata", "apps")
 	text, err := os.ReadFile(filepath.Join(dir, program))
 	if err != nil {
@@ -320,10 +320,10 @@ func (b *bench) edited(program, version string) string {
 	return path
 }
 
-func (b *bench) javaScriptApp(version string) string {
-	return b.built(guest.BuildJavaScript(context.Background(), b.edited("app.js", version)))
+func javaScriptApp(b *bench, version string) string {
+	return b.built(guest.BuildJavaScript(context.Background(), edited(b, "app.js", version)))
 }
 
-func (b *bench) pythonApp(version string) string {
-	return b.built(guest.BuildPython(context.Background(), guest.PythonCompiler, b.edited("app.py", version)))
+func pythonApp(b *bench, version string) string {
+	return b.built(guest.BuildPython(context.Background(), guest.PythonCompiler, edited(b, "app.py", version)))
 }

@@ -11,6 +11,9 @@ import (
 )
 
 // bench runs measurements one after another. Its scope removes their clusters after each.
+//
+// Its methods are what many figures need: reports, clusters, guests and Go's benchmarks. A figure
+// is a function that takes a bench, and keeps its own steps as functions in its file.
 type bench struct {
 	rig.Scope
 

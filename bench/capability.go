@@ -21,19 +21,19 @@ type loaded struct {
 // loadSeconds is how long each guest makes calls.
 const loadSeconds = 5
 
-// load runs guests that make calls, and returns the result of each.
-func (b *bench) load(c *rig.Cluster, guests int, flags []string, kind, capability string) []loaded {
+// runLoaders runs guests that make calls, and returns the result of each.
+func runLoaders(b *bench, c *rig.Cluster, guests int, flags []string, kind, capability string) []loaded {
 	name := fmt.Sprintf("load-%s-%s-%d", kind, capability, guests)
 	permissions := "=kv:read,kv:write"
 	if kind == "request" {
 		permissions = "=msg:publish"
 	}
 	flags = append([]string{"--name", name, "--count", fmt.Sprint(guests), "--capability", capability + permissions}, flags...)
-	return b.timeCalls(c, "loader.c", flags, kind, fmt.Sprint(loadSeconds), capability)
+	return timeCalls(b, c, "loader.c", flags, kind, fmt.Sprint(loadSeconds), capability)
 }
 
 // timeCalls runs instances of a guest in testdata to their end, and returns the result of each.
-func (b *bench) timeCalls(c *rig.Cluster, source string, flags []string, args ...string) (results []loaded) {
+func timeCalls(b *bench, c *rig.Cluster, source string, flags []string, args ...string) (results []loaded) {
 	wasm := b.built(guest.BuildC(context.Background(), filepath.Join(b.root, "bench", "testdata", source)))
 	args = slices.Concat([]string{"--restart", "never", "--memory", "16MiB"}, flags, []string{wasm, "--"}, args)
 	for _, i := range c.Any().Run(args...) {
@@ -57,7 +57,7 @@ func (b *bench) timeCalls(c *rig.Cluster, source string, flags []string, args ..
 }
 
 // labeled returns a cluster of three nodes, of which [on] can choose one.
-func (b *bench) labeled() *rig.Cluster {
+func labeled(b *bench) *rig.Cluster {
 	c := b.product.New(b)
 	first := c.Node("n1")
 	first.Start("--label", "node=n1")
@@ -83,18 +83,18 @@ func callsPerSecond(results []loaded) float64 {
 
 // capabilityCalls measures calls from guests in a cluster.
 func capabilityCalls(b *bench) {
-	c := b.labeled()
+	c := labeled(b)
 	var made any
 	c.Any().JSON(&made, "provider", "start", "kv", "--id", "near", "--backend", "memory:", "--on", "node="+c.Nodes()[0].Name)
-	near := b.load(c, 1, on(c.Nodes()[0]), "get", "near")[0]
+	near := runLoaders(b, c, 1, on(c.Nodes()[0]), "get", "near")[0]
 	report(b, "`kv get` from `memory:` on the guest's node, p50", near.p50, 0, "")
-	far := b.load(c, 1, on(c.Nodes()[1]), "get", "near")[0]
+	far := runLoaders(b, c, 1, on(c.Nodes()[1]), "get", "near")[0]
 	report(b, "`kv get` from `memory:` on another node, p50", far.p50, 300*time.Microsecond, "")
 	report(b, "`kv get` from `memory:` on another node, p99", far.p99, 0, "")
-	one := b.load(c, 1, nil, "set", "kv")[0]
+	one := runLoaders(b, c, 1, nil, "set", "kv")[0]
 	report(b, "`kv set` in `raft:` on 3 nodes, one guest, p50", one.p50, 0, "")
 	report(b, "`kv set` in `raft:` on 3 nodes, one guest, p99", one.p99, 0, "")
-	many := b.load(c, 64, nil, "set", "kv")
+	many := runLoaders(b, c, 64, nil, "set", "kv")
 	b.reportLeast("`kv set` in `raft:` on 3 nodes, 64 guests, calls per second", callsPerSecond(many), 5000)
 }
 

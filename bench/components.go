@@ -15,7 +15,7 @@ import (
 func components(b *bench) {
 	calls := b.goBench("runtime/component", "^BenchmarkCalls$", "2000000x")
 	took := func(name string) time.Duration { return time.Duration(b.metric(calls, "Calls/"+name+" ns/op")) }
-	theirs := b.wasmtime()
+	theirs := inWasmtime(b)
 	report(b, "call from the host to a core module with two numbers", took("core_module_alone"), 0, "")
 	for _, c := range []struct {
 		what, metric string
@@ -44,8 +44,8 @@ func components(b *bench) {
 	}
 }
 
-// wasmtime returns how many nanoseconds wasmtime takes, or nil if it isn't installed.
-func (b *bench) wasmtime() map[string]float64 {
+// inWasmtime returns how many nanoseconds wasmtime takes, or nil if it isn't installed.
+func inWasmtime(b *bench) map[string]float64 {
 	if err := exec.Command("python3", "-c", "import wasmtime").Run(); err != nil {
 		b.Logf("  without wasmtime: %v; `pip install wasmtime` installs it", err)
 		return nil

@@ -10,7 +10,7 @@ import (
 
 // hostLost measures how long the instances of a killed node are unavailable.
 func hostLost(b *bench) {
-	took := b.loseHosts(b.formed(5))
+	took := loseHosts(b, b.formed(5))
 	const what = "node killed until its 20 instances run on the other 4"
 	report(b, what+", median", quantile(took, 0.5), 5*time.Second, "")
 	report(b, fmt.Sprintf("%s, worst of %d", what, b.rounds), quantile(took, 1), 8*time.Second, "")
@@ -18,7 +18,7 @@ func hostLost(b *bench) {
 
 // hostLostLocal is like hostLost with faster failure detection.
 func hostLostLocal(b *bench) {
-	took := b.loseHosts(b.formed(5, "--gossip-profile", "local"))
+	took := loseHosts(b, b.formed(5, "--gossip-profile", "local"))
 	const what = "node killed until its 20 instances run elsewhere, `--gossip-profile local`"
 	report(b, what+", median", quantile(took, 0.5), 2*time.Second, "")
 	report(b, fmt.Sprintf("%s, worst of %d", what, b.rounds), quantile(took, 1), 0, "")
@@ -26,7 +26,7 @@ func hostLostLocal(b *bench) {
 
 // loseHosts kills a follower or the leader in turn, and measures how long it takes until all
 // instances run elsewhere.
-func (b *bench) loseHosts(c *rig.Cluster) []time.Duration {
+func loseHosts(b *bench, c *rig.Cluster) []time.Duration {
 	small := b.small()
 	b.warm(c, small)
 	var took []time.Duration
@@ -56,7 +56,7 @@ func (b *bench) loseHosts(c *rig.Cluster) []time.Duration {
 		lost.Restart()
 		c.WaitFormed(5)
 		b.threeVoters(c)
-		b.stopAll(c, name)
+		stopAll(b, c, name)
 	}
 	return took
 }
@@ -134,7 +134,7 @@ func powerCycle(b *bench) {
 	report(b, "restart of 3 killed nodes until all 1,000 instances run, median of 3", quantile(took, 0.5), 10*time.Second, "")
 }
 
-func (b *bench) stopAll(c *rig.Cluster, name string) {
+func stopAll(b *bench, c *rig.Cluster, name string) {
 	if r := c.Any().CLI("stop", "--timeout", "60s", name); r.Code != 0 {
 		b.Fatal(r.Err())
 	}

@@ -155,7 +155,7 @@ func tenThousandIdle(b *bench) {
 	took = took[:0]
 	for range 50 {
 		began := time.Now()
-		b.scrape(n)
+		scrape(b, n)
 		took = append(took, time.Since(began))
 	}
 	report(b, "`GET /metrics` with 10,000 instances, p50", quantile(took, 0.5), 20*time.Millisecond, "")
@@ -163,7 +163,7 @@ func tenThousandIdle(b *bench) {
 }
 
 // scrape reads a node's metrics.
-func (b *bench) scrape(n *rig.Node) {
+func scrape(b *bench, n *rig.Node) {
 	resp, err := http.Get(n.PlainHTTP() + "/metrics")
 	if err != nil {
 		b.Fatal(err)

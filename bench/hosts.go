@@ -36,7 +36,7 @@ const (
 // manyHosts measures a growing cluster of real nodes, which share this machine, and what the loss
 // of many of them does to it.
 func manyHosts(b *bench) {
-	h := b.newHosts()
+	h := newHosts(b)
 	for len(h.Nodes()) < b.hosts {
 		if !h.grow(min(len(h.Nodes())+hostsStep, b.hosts), joinPause) {
 			return
@@ -50,7 +50,7 @@ func manyHosts(b *bench) {
 	h.kill(append(lost, leader)...)
 	accused := map[string]bool{}
 	what := fmt.Sprintf("leader and 10 other nodes killed until all of %d instances run elsewhere", tinyInstances)
-	b.within(what, 15*time.Second, func() error {
+	within(b, what, 15*time.Second, func() error {
 		if err := h.accuse(accused); err != nil {
 			return err
 		}
@@ -61,7 +61,7 @@ func manyHosts(b *bench) {
 
 // crowdedHosts measures a cluster that nodes join twice as fast.
 func crowdedHosts(b *bench) {
-	h := b.newHosts()
+	h := newHosts(b)
 	if h.grow(b.hosts, joinPause/2) {
 		h.measureIdle()
 	}
@@ -69,7 +69,7 @@ func crowdedHosts(b *bench) {
 
 // restartedHosts measures how a cluster recovers when all nodes lose power and get it back at once.
 func restartedHosts(b *bench) {
-	h := b.newHosts()
+	h := newHosts(b)
 	if !h.grow(b.hosts, joinPause) {
 		return
 	}
@@ -79,15 +79,15 @@ func restartedHosts(b *bench) {
 		n.Restart()
 	}
 	what := fmt.Sprintf("%d killed nodes started at once until all are healthy", b.hosts)
-	if b.within(what, time.Minute, h.healthy) {
-		b.within(fmt.Sprintf("and until all of %d instances run once", tinyInstances), time.Minute, h.placed)
+	if within(b, what, time.Minute, h.healthy) {
+		within(b, fmt.Sprintf("and until all of %d instances run once", tinyInstances), time.Minute, h.placed)
 		h.measureIdle()
 	}
 }
 
 // starvedHosts measures how a cluster recovers after it had too little CPU time for a minute.
 func starvedHosts(b *bench) {
-	h := b.newHosts()
+	h := newHosts(b)
 	if !h.grow(min(b.hosts, starvedNodes), joinPause) {
 		return
 	}
@@ -97,7 +97,7 @@ func starvedHosts(b *bench) {
 	h.starve(time.Minute)
 	report(b, "CPU that the nodes got for a minute, compared to what they need", h.share(before, began)/needed, 0.1, "times")
 	what := fmt.Sprintf("end of the load until all nodes are healthy and all of %d instances run once", tinyInstances)
-	b.within(what, 30*time.Second, func() error {
+	within(b, what, 30*time.Second, func() error {
 		if err := h.healthy(); err != nil {
 			return err
 		}
@@ -112,7 +112,7 @@ type hosts struct {
 	b *bench
 }
 
-func (b *bench) newHosts() *hosts { return &hosts{Cluster: b.product.New(b), b: b} }
+func newHosts(b *bench) *hosts { return &hosts{Cluster: b.product.New(b), b: b} }
 
 // grow starts nodes at regular intervals until the cluster has the given size, and reports whether
 // it is healthy then.
@@ -131,7 +131,7 @@ func (h *hosts) grow(size int, pause time.Duration) bool {
 		<-tick.C
 	}
 	report(h.b, fmt.Sprintf("CPU of all nodes while nodes %d to %d join", first, size), h.share(before, began), 0, "% of a core")
-	return h.b.within(fmt.Sprintf("last join until all %d nodes are healthy", size), joinedMost, h.healthy)
+	return within(h.b, fmt.Sprintf("last join until all %d nodes are healthy", size), joinedMost, h.healthy)
 }
 
 // measureIdle reports and returns the CPU time that all nodes use together, in percent of a core.
@@ -166,7 +166,7 @@ func (h *hosts) startTiny() {
 	for range len(h.Running()) { // one after another, because all nodes share the cores that compile
 		h.Any().Run("--name", "warm", "--memory", "8MiB", "--timeout", "60s", small, "--", "forever")
 	}
-	h.b.stopAll(h.Cluster, "warm")
+	stopAll(h.b, h.Cluster, "warm")
 	began := time.Now()
 	h.Any().Run("--name", "tiny", "--count", fmt.Sprint(tinyInstances), "--restart", "always", "--memory", "1MiB",
 		"--timeout", "60s", small, "--", "forever")
@@ -328,7 +328,7 @@ func call(n *rig.Node, do func(context.Context, pb.ControlPlaneServiceClient) er
 
 // within reports how long it takes until a condition is met, and whether that happens at all. It
 // stops waiting at twice the limit.
-func (b *bench) within(what string, most time.Duration, condition func() error) bool {
+func within(b *bench, what string, most time.Duration, condition func() error) bool {
 	began := time.Now()
 	if err := rig.Poll(2*most, condition); err != nil {
 		b.add(row{what: what, result: fmt.Sprintf("not after %s: %v", 2*most, err), target: "≤ " + show(most, ""), missed: true})

@@ -21,12 +21,12 @@ func httpRequests(b *bench) {
 	ctx := context.Background()
 	c := b.formed(2)
 	path := filepath.Join(b.root, "bench", "testdata", "hello")
-	inC, other := b.handler(c, "c", b.built(guest.BuildC(ctx, path+".c", "-mexec-model=reactor")))
-	inGo, _ := b.handler(c, "go", b.built(guest.BuildGo(ctx, path, "-buildmode=c-shared")))
-	inQuickJS, _ := b.handler(c, "js", b.inQuickJS())
-	native := b.netHTTP()
+	inC, other := startHandler(b, c, "c", b.built(guest.BuildC(ctx, path+".c", "-mexec-model=reactor")))
+	inGo, _ := startHandler(b, c, "go", b.built(guest.BuildGo(ctx, path, "-buildmode=c-shared")))
+	inQuickJS, _ := startHandler(b, c, "js", inQuickJS(b))
+	native := netHTTP(b)
 
-	rates := b.rates(native, inC, inGo, inQuickJS, b.workerd())
+	rates := rates(b, native, inC, inGo, inQuickJS, startWorkerd(b))
 	report(b, "requests per second to Go's net/http", rates[0], 0, "")
 	report(b, "requests per second to a guest in C", rates[1], 0, "")
 	report(b, "net/http, compared to a guest in C", rates[0]/rates[1], 2, "times")
@@ -34,12 +34,12 @@ func httpRequests(b *bench) {
 	report(b, "requests per second to workerd", rates[4], 0, "")
 	b.reportLeast("requests per second to a guest in JavaScript on QuickJS", rates[3], rates[4]/2)
 
-	tails := b.tails(load{native, rates[0] / 2}, load{inC, rates[1] / 2}, load{native, rates[1] / 2})
+	tails := tails(b, load{native, rates[0] / 2}, load{inC, rates[1] / 2}, load{native, rates[1] / 2})
 	report(b, fmt.Sprintf("Go's net/http at half of its rate, %.0f requests per second, p99", rates[0]/2), tails[0], 0, "")
 	report(b, fmt.Sprintf("guest in C at half of its rate, %.0f requests per second, p99", rates[1]/2), tails[1], tails[0]*3/2, "")
 	report(b, "Go's net/http at the same rate as that guest, p99", tails[2], 0, "")
 
-	direct, forwarded := b.latencies(inC, other)
+	direct, forwarded := latencies(b, inC, other)
 	report(b, "request to a guest in C, one connection, p50", direct, 0, "")
 	report(b, "additional time through another node, p50", forwarded-direct, 300*time.Microsecond, "")
 }
@@ -55,7 +55,7 @@ func httpUpdate(b *bench) {
 	old, next := build("-g0"), build("-g")
 	c.Any().Run("--name", "ten", "--count", "10", "--http", "/ten", old)
 	url := "http://" + c.Any().IP + ":8080/ten"
-	rig.Wait(b, "the route of ten", time.Minute, func() error { return b.get(http.DefaultClient, url) })
+	rig.Wait(b, "the route of ten", time.Minute, func() error { return getHello(http.DefaultClient, url) })
 	done := make(chan rig.Result, 1)
 	go func() { done <- c.Any().CLI("update", "ten", next) }()
 	r := row{what: fmt.Sprintf("update of 10 instances at %d requests per second, failed requests", rate), target: "0"}
@@ -104,7 +104,7 @@ func idleRoutes(b *bench) {
 		if err := os.WriteFile(module, append(bytes.Clone(wasm), section...), 0o600); err != nil {
 			b.Fatal(err)
 		}
-		url, _ := b.handler(c, "c"+strconv.Itoa(n), module)
+		url, _ := startHandler(b, c, "c"+strconv.Itoa(n), module)
 		urlsC = append(urlsC, url)
 	}
 	start(routes)
@@ -118,14 +118,14 @@ func idleRoutes(b *bench) {
 	for i := range others {
 		o := &others[i]
 		for n := range 5 {
-			url, _ := b.handler(c, strings.ToLower(o.language)+strconv.Itoa(n), o.module)
+			url, _ := startHandler(b, c, strings.ToLower(o.language)+strconv.Itoa(n), o.module)
 			o.urls = append(o.urls, url)
 		}
 	}
 	settle(idleGuests)
-	report(b, "first request to an idle route in C, worst of 101", b.slowest(urlsC), 5*time.Millisecond, "")
+	report(b, "first request to an idle route in C, worst of 101", slowest(b, urlsC), 5*time.Millisecond, "")
 	for _, o := range others {
-		report(b, "first request to an idle route in "+o.language+", worst of 5", b.slowest(o.urls), o.most, "")
+		report(b, "first request to an idle route in "+o.language+", worst of 5", slowest(b, o.urls), o.most, "")
 	}
 }
 
@@ -133,10 +133,10 @@ func idleRoutes(b *bench) {
 const idleGuests = 22 * time.Second
 
 // slowest sends a request to each server, and returns the longest time.
-func (b *bench) slowest(urls []string) (most time.Duration) {
+func slowest(b *bench, urls []string) (most time.Duration) {
 	for _, url := range urls {
 		began := time.Now()
-		if err := b.get(http.DefaultClient, url); err != nil {
+		if err := getHello(http.DefaultClient, url); err != nil {
 			b.Fatal(err)
 		}
 		most = max(most, time.Since(began))
@@ -144,13 +144,13 @@ func (b *bench) slowest(urls []string) (most time.Duration) {
 	return most
 }
 
-// handler starts a guest that answers requests. It returns its URL on the guest's node and on
+// startHandler starts a guest that answers requests. It returns its URL on the guest's node and on
 // another one.
-func (b *bench) handler(c *rig.Cluster, name, wasm string) (here, there string) {
+func startHandler(b *bench, c *rig.Cluster, name, wasm string) (here, there string) {
 	started := c.Any().Run("--name", name, "--http", "/"+name, wasm)[0]
 	for _, n := range c.Nodes() {
 		url := "http://" + n.IP + ":8080/" + name
-		rig.Wait(b, "the route of "+name, time.Minute, func() error { return b.get(http.DefaultClient, url) })
+		rig.Wait(b, "the route of "+name, time.Minute, func() error { return getHello(http.DefaultClient, url) })
 		if n.Name == started.NodeName {
 			here = url
 		} else {
@@ -160,8 +160,8 @@ func (b *bench) handler(c *rig.Cluster, name, wasm string) (here, there string) 
 	return here, there
 }
 
-// get sends a request to a server that must answer with "hello".
-func (b *bench) get(client *http.Client, url string) error {
+// getHello sends a request to a server that must answer with "hello".
+func getHello(client *http.Client, url string) error {
 	resp, err := client.Get(url)
 	if err != nil {
 		return err

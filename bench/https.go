@@ -45,7 +45,7 @@ func httpsCost(b *bench) {
 		c.WaitFormed(1)
 		authority.Name(n.IP, httpsHost)
 		n.Run("--name", "site", "--http", httpsHost+"/", hello)
-		return n, rig.Wait(b, "HTTPS", time.Minute, func() error { return b.get(client(n, false), "https://"+httpsHost) })
+		return n, rig.Wait(b, "HTTPS", time.Minute, func() error { return getHello(client(n, false), "https://"+httpsHost) })
 	}
 	automatic, took := start(append(authority.Flags(), "--ingress-redirect-port", strconv.Itoa(pebble.HTTPPort))...)
 	report(b, "from the first route to the first response, with a local authority", took, time.Minute, "")
@@ -64,14 +64,14 @@ func httpsCost(b *bench) {
 		if !reuse {
 			what = "handshakes per second"
 		}
-		rates := b.clientRates(client(withFile, reuse), client(automatic, reuse))
+		rates := clientRates(b, client(withFile, reuse), client(automatic, reuse))
 		report(b, what+", --ingress-tls", rates[0], 0, "")
 		b.reportLeast(what+", --ingress-acme", rates[1], rates[0]*0.9)
 	}
 }
 
 // clientRates returns how many requests per second each client gets answered. They take turns.
-func (b *bench) clientRates(clients ...*http.Client) (medians []float64) {
+func clientRates(b *bench, clients ...*http.Client) (medians []float64) {
 	measured := make([][]float64, len(clients))
 	for range httpRounds {
 		for n, client := range clients {

@@ -13,8 +13,10 @@ import (
 func starlingMonkey(b *bench) {
 	source := filepath.Join(b.root, "bench", "testdata", "javascript", "handler.js")
 	component := b.built(guest.BuildJavaScript(context.Background(), source))
-	ours, _ := b.handler(b.formed(1), "js", component)
-	servers := []struct{ name, url string }{{"StarlingMonkey", ours}, {"the same component in wasmtime", b.wasmtimeServe(component)}}
+	ours, _ := startHandler(b, b.formed(1), "js", component)
+	servers := []struct{ name, url string }{
+		{"StarlingMonkey", ours}, {"the same component in wasmtime", wasmtimeServe(b, component)},
+	}
 	connections := []int{16, httpConns}
 	measured := map[string][]latency{}
 	key := func(url string, conns int) string { return fmt.Sprint(url, conns) }
@@ -22,7 +24,7 @@ func starlingMonkey(b *bench) {
 		for _, s := range servers {
 			for _, conns := range connections {
 				if s.url != "" {
-					measured[key(s.url, conns)] = append(measured[key(s.url, conns)], b.ask(s.url, conns))
+					measured[key(s.url, conns)] = append(measured[key(s.url, conns)], ask(b, s.url, conns))
 				}
 			}
 		}

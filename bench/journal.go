@@ -17,26 +17,26 @@ func journalCost(b *bench) {
 	without, with := b.metric(start, "Start/NoJournal p50-ns"), b.metric(start, "Start/Journal p50-ns")
 	report(b, "start on an agent without a journal, p50", time.Duration(without), 0, "")
 	report(b, "additional time with a journal, p50", time.Duration(with-without), 0, "")
-	report(b, "write and sync on this machine's disk, p50", b.syncTime(b.TempDir()), 0, "")
+	report(b, "write and sync on this machine's disk, p50", syncTime(b, b.TempDir()), 0, "")
 }
 
 // slowJournal compares starts with journals in memory and on a simulated disk that needs 1 ms for a
 // sync.
 func slowJournal(b *bench) {
-	memory, slow := b.inMemory(), b.slowDiskOf(time.Millisecond)
+	memory, slow := inMemory(b), slowDiskOf(b, time.Millisecond)
 	var none, some []time.Duration
 	for n := range 3 { // alternate, because the machine's speed varies
 		turn := fmt.Sprint(n)
-		none = append(none, b.startsOn(filepath.Join(memory, turn))...)
-		some = append(some, b.startsOn(filepath.Join(slow, turn))...)
+		none = append(none, startsOn(b, filepath.Join(memory, turn))...)
+		some = append(some, startsOn(b, filepath.Join(slow, turn))...)
 	}
-	report(b, "write and sync on a simulated disk, p50", b.syncTime(slow), 0, "")
+	report(b, "write and sync on a simulated disk, p50", syncTime(b, slow), 0, "")
 	report(b, "start a cached module with data in memory, p50", quantile(none, 0.5), 0, "")
 	report(b, "additional time with data on simulated disks, p50", quantile(some, 0.5)-quantile(none, 0.5), time.Millisecond, "")
 }
 
 // startsOn measures starts through a follower, in a cluster that stores its data in dir.
-func (b *bench) startsOn(dir string) []time.Duration {
+func startsOn(b *bench, dir string) []time.Duration {
 	hosts := make([]rig.Host, 3)
 	for i := range hosts {
 		hosts[i].DataDir = filepath.Join(dir, fmt.Sprint(i))
@@ -62,7 +62,7 @@ func (b *bench) startsOn(dir string) []time.Duration {
 }
 
 // syncTime returns how long it takes to append a small record to a file in dir and sync it.
-func (b *bench) syncTime(dir string) time.Duration {
+func syncTime(b *bench, dir string) time.Duration {
 	file, err := os.Create(filepath.Join(dir, "sync"))
 	if err != nil {
 		b.Fatal(err)
@@ -84,7 +84,7 @@ func (b *bench) syncTime(dir string) time.Duration {
 }
 
 // inMemory returns a directory in memory that is deleted after the measurement.
-func (b *bench) inMemory() string {
+func inMemory(b *bench) string {
 	dir, err := os.MkdirTemp("/dev/shm", "wasmatrix-bench-")
 	if err != nil {
 		b.Fatal(err)

@@ -30,7 +30,7 @@ func manyKeys(b *bench) {
 	// The distance between two snapshots is the length of a full-grown log.
 	var keys, logged, fullGrown int
 	for snapshot := ""; keys < b.keys || fullGrown == 0 || logged < fullGrown-2*keysAtOnce; {
-		b.addKeys(data)
+		addKeys(b, data)
 		keys, logged = keys+keysAtOnce, logged+keysAtOnce
 		if newest := newestSnapshotOfKeys(c.Nodes()[0]); newest != snapshot {
 			if snapshot != "" {
@@ -75,7 +75,7 @@ func manyKeys(b *bench) {
 }
 
 // addKeys writes random keys with values of 100 bytes.
-func (b *bench) addKeys(data pb.DataServiceClient) {
+func addKeys(b *bench, data pb.DataServiceClient) {
 	r := &pb.KeyRange{Bucket: keysBucket, Last: true}
 	for range keysAtOnce {
 		r.Keys = append(r.Keys, &pb.StoredKey{Key: fmt.Sprintf("%016x", rand.Uint64()), Value: make([]byte, 100)})

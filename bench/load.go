@@ -37,7 +37,7 @@ type latency struct {
 }
 
 // ask sends requests to a server for one turn, each connection one after another.
-func (b *bench) ask(url string, conns int) (l latency) {
+func ask(b *bench, url string, conns int) (l latency) {
 	out, err := exec.Command("wrk", "-t1", "-c"+strconv.Itoa(conns), "-d"+httpTurn.String(), "--latency", url).CombinedOutput()
 	if err != nil || failedRequests.Match(out) {
 		b.Fatalf("wrk %s: %v\n%s", url, err, bytes.TrimSpace(out))
@@ -74,11 +74,11 @@ func median(turns []latency) latency {
 
 // rates returns how many requests per second each server answers. They take turns, so that other
 // work of the machine affects all of them.
-func (b *bench) rates(urls ...string) []float64 {
+func rates(b *bench, urls ...string) []float64 {
 	measured := make([][]float64, len(urls))
 	for range httpRounds {
 		for n, url := range urls {
-			measured[n] = append(measured[n], b.ask(url, httpConns).rate)
+			measured[n] = append(measured[n], ask(b, url, httpConns).rate)
 		}
 	}
 	var medians []float64
@@ -89,7 +89,7 @@ func (b *bench) rates(urls ...string) []float64 {
 }
 
 // latencies returns the median times of requests to two servers, with one connection each.
-func (b *bench) latencies(one, other string) (time.Duration, time.Duration) {
+func latencies(b *bench, one, other string) (time.Duration, time.Duration) {
 	took := map[string][]time.Duration{}
 	client := &http.Client{Transport: &http.Transport{}}
 	defer client.CloseIdleConnections()
@@ -97,7 +97,7 @@ func (b *bench) latencies(one, other string) (time.Duration, time.Duration) {
 		for _, url := range []string{one, other} {
 			for range 1000 {
 				began := time.Now()
-				if err := b.get(client, url); err != nil {
+				if err := getHello(client, url); err != nil {
 					b.Fatal(err)
 				}
 				took[url] = append(took[url], time.Since(began))
@@ -115,7 +115,7 @@ type load struct {
 
 // tails returns the 99th percentile of the time that requests take. It is the median of several
 // turns of each load.
-func (b *bench) tails(loads ...load) []time.Duration {
+func tails(b *bench, loads ...load) []time.Duration {
 	measured := make([][]time.Duration, len(loads))
 	for range rateRounds {
 		for n, l := range loads {

@@ -67,38 +67,38 @@ var programs = []program{
 // interruptible, with wazero's own checks, and without either.
 func metering(b *bench) {
 	meteredPrograms(b)
-	b.rewriting("a Go module", b.large(), meteringRounds)
-	b.rewriting("CPython, in C", filepath.Join(b.root, "runtime", "meter", "testdata", "large", "node_modules",
+	rewriting(b, "a Go module", b.large(), meteringRounds)
+	rewriting(b, "CPython, in C", filepath.Join(b.root, "runtime", "meter", "testdata", "large", "node_modules",
 		"@antonz", "python-wasi", "dist", "python.wasm"), 3)
 	touch := b.goBench("runtime", "^BenchmarkTouch$", "200x")
 	report(b, "Go guest that touches 5 MB of memory, compared to wazero alone", b.metric(touch, "Touch times"), 1.3, "times")
 }
 
 func meteredPrograms(b *bench) {
-	ways := b.ways()
+	ways := allWays(b)
 	var all, allChecked []float64
 	for _, p := range programs {
 		wasm, err := p.build(context.Background(), filepath.Join(append([]string{b.root}, p.source...)...))
 		if err != nil {
-			b.reportAbsent(p.name, "no compiler", err)
+			reportAbsent(b, p.name, "no compiler", err)
 			continue
 		}
-		took := b.byTurns(ways, wasm, p.args)
+		took := byTurns(b, ways, wasm, p.args)
 		native := float64(quantile(took[0], 0.5))
 		metered, checked := float64(quantile(took[1], 0.5))/native, float64(quantile(took[2], 0.5))/native
 		all, allChecked = append(all, metered), append(allChecked, checked)
 		b.Logf("  %s: %s without metering", p.name, show(time.Duration(native), ""))
-		b.reportTimes(p.name, metered, checked, p.most)
+		reportTimes(b, p.name, metered, checked, p.most)
 	}
 	if len(all) == 0 {
 		b.Fatal("no compiler for any of the programs is installed")
 	}
-	b.reportTimes(fmt.Sprintf("median of %d programs", len(all)), middle(all), middle(allChecked), 1.3)
+	reportTimes(b, fmt.Sprintf("median of %d programs", len(all)), middle(all), middle(allChecked), 1.3)
 }
 
 // reportTimes adds the running time of a program relative to the same program without metering. The
 // ratio with wazero's own checks is in parentheses.
-func (b *bench) reportTimes(what string, metered, checked, most float64) {
+func reportTimes(b *bench, what string, metered, checked, most float64) {
 	r := row{what: "running time with metering: " + what, missed: most != 0 && metered > most}
 	r.result = fmt.Sprintf("%.2f times (%.1f)", metered, checked)
 	if most != 0 {
@@ -108,7 +108,7 @@ func (b *bench) reportTimes(what string, metered, checked, most float64) {
 }
 
 // reportAbsent adds a row for a measurement that is not possible on this machine.
-func (b *bench) reportAbsent(what, why string, err error) {
+func reportAbsent(b *bench, what, why string, err error) {
 	b.add(row{what: what, result: "not measured: " + why})
 	b.Logf("  %v", err)
 }
@@ -121,15 +121,15 @@ func middle(sample []float64) float64 {
 // way is a method of running a module. It compiles the module and returns a function that runs it.
 type way func(wasm []byte, args []string) (once func() (time.Duration, string))
 
-// ways returns the methods: without metering, with metering like on nodes, and with wazero's own
+// allWays returns the methods: without metering, with metering like on nodes, and with wazero's own
 // checks.
-func (b *bench) ways() []way {
-	return []way{b.inWazero(wazero.NewRuntimeConfig()), b.inEngine(),
-		b.inWazero(wazero.NewRuntimeConfig().WithCloseOnContextDone(true))}
+func allWays(b *bench) []way {
+	return []way{inWazero(b, wazero.NewRuntimeConfig()), inEngine(b),
+		inWazero(b, wazero.NewRuntimeConfig().WithCloseOnContextDone(true))}
 }
 
 // byTurns runs a program with all methods in turn, and returns the running times of each.
-func (b *bench) byTurns(ways []way, path string, args []string) [][]time.Duration {
+func byTurns(b *bench, ways []way, path string, args []string) [][]time.Duration {
 	wasm, err := os.ReadFile(path)
 	if err != nil {
 		b.Fatal(err)
@@ -153,7 +153,7 @@ func (b *bench) byTurns(ways []way, path string, args []string) [][]time.Duratio
 }
 
 // inWazero runs modules directly in wazero.
-func (b *bench) inWazero(config wazero.RuntimeConfig) way {
+func inWazero(b *bench, config wazero.RuntimeConfig) way {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := wazero.NewRuntimeWithConfig(ctx, config)
 	b.Cleanup(func() {
@@ -178,14 +178,14 @@ func (b *bench) inWazero(config wazero.RuntimeConfig) way {
 			_, err = m.ExportedFunction("_start").Call(ctx) // in some languages, this returns an ExitError
 			took := time.Since(began)
 			_ = m.Close(ctx)
-			b.endedWell(err)
+			endedWell(b, err)
 			return took, out.String()
 		}
 	}
 }
 
 // inEngine runs modules like a node does.
-func (b *bench) inEngine() way {
+func inEngine(b *bench) way {
 	ctx := context.Background()
 	e, err := runtime.New(ctx, runtime.Config{})
 	if err != nil {
@@ -217,11 +217,11 @@ func (b *bench) inEngine() way {
 
 // rewriting measures how long it takes to add metering to a module, relative to compiling the
 // result.
-func (b *bench) rewriting(what, path string, rounds int) {
+func rewriting(b *bench, what, path string, rounds int) {
 	what = "adding metering to " + what
 	wasm, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		b.reportAbsent(what, "run make setup to install the module", err)
+		reportAbsent(b, what, "run make setup to install the module", err)
 		return
 	}
 	if err != nil {
@@ -251,7 +251,7 @@ func (b *bench) rewriting(what, path string, rounds int) {
 }
 
 // endedWell aborts the measurement unless the program exited successfully.
-func (b *bench) endedWell(err error) {
+func endedWell(b *bench, err error) {
 	var exited *sys.ExitError
 	if err != nil && (!errors.As(err, &exited) || exited.ExitCode() != 0) {
 		b.Fatal(err)

@@ -25,8 +25,8 @@ type postgres struct {
 // item is as long as the values of testdata/querier.c.
 var item = [][]byte{[]byte(strings.Repeat("x", 255))}
 
-// postgres starts PostgreSQL with its defaults and an empty table.
-func (b *bench) postgres() postgres {
+// connectPostgres starts PostgreSQL with its defaults and an empty table.
+func connectPostgres(b *bench) postgres {
 	server := sqlserver.Postgres(b)
 	server.CreateDatabase(database)
 	p := postgres{b, server.URL(database) + "?sslmode=disable"}

@@ -17,7 +17,7 @@ const securityRounds = 5
 
 // securityCost compares a cluster with one that has neither TLS nor authentication.
 func securityCost(b *bench) {
-	clusters := []*compared{b.compare("with TLS", b.product), b.compare("without TLS", b.product.Insecure())}
+	clusters := []*compared{compare(b, "with TLS", b.product), compare(b, "without TLS", b.product.Insecure())}
 	for range securityRounds {
 		for _, c := range clusters {
 			for range 200 {
@@ -25,7 +25,7 @@ func securityCost(b *bench) {
 				b.start(c.client, c.hash, 1)
 				c.starts = append(c.starts, time.Since(began))
 			}
-			c.messages = append(c.messages, b.load(c.Cluster, 1, []string{"--constraint", "on=n3"}, "request", "messaging")[0].p50)
+			c.messages = append(c.messages, runLoaders(b, c.Cluster, 1, []string{"--constraint", "on=n3"}, "request", "messaging")[0].p50)
 		}
 	}
 	with, without := clusters[0], clusters[1]
@@ -50,7 +50,7 @@ type compared struct {
 	starts, messages []time.Duration
 }
 
-func (b *bench) compare(what string, p rig.Product) *compared {
+func compare(b *bench, what string, p rig.Product) *compared {
 	c := &compared{Cluster: p.New(b), what: what}
 	for i := range 3 {
 		name := fmt.Sprintf("n%d", i+1)

@@ -18,8 +18,8 @@ import (
 // serverSocket is the file descriptor on which servers of other processes take connections.
 const serverSocket = 3
 
-// child starts a server that takes connections from serverSocket. It returns the server's URL.
-func (b *bench) child(cmd *exec.Cmd) string {
+// startServer starts a server that takes connections from serverSocket, and returns its URL.
+func startServer(b *bench, cmd *exec.Cmd) string {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
@@ -43,12 +43,12 @@ func (b *bench) child(cmd *exec.Cmd) string {
 
 // netHTTP starts Go's net/http. It is another process, like a node, so that the clients here don't
 // share its scheduler.
-func (b *bench) netHTTP(flags ...string) string {
+func netHTTP(b *bench, flags ...string) string {
 	self, err := os.Executable()
 	if err != nil {
 		b.Fatal(err)
 	}
-	return b.child(exec.Command(self, append(flags, "-serve-hello")...))
+	return startServer(b, exec.Command(self, append(flags, "-serve-hello")...))
 }
 
 // serveHello answers requests with "hello", or with the files of a directory, until the process is
@@ -68,31 +68,31 @@ func serveHello(dir string) error {
 	return server.Serve(ln)
 }
 
-// javaScript returns the directory with the programs in JavaScript. Only this benchmark needs their
-// tools, so it installs them itself.
-func (b *bench) javaScript() string {
+// javaScriptDir returns the directory with the programs in JavaScript. Only this benchmark needs
+// their tools, so it installs them itself.
+func javaScriptDir(b *bench) string {
 	dir := filepath.Join(b.root, "bench", "testdata", "javascript")
 	if _, err := os.Stat(filepath.Join(dir, "node_modules")); err != nil {
-		b.runIn(dir, "npm", "ci", "--no-audit", "--no-fund", "--loglevel", "error")
+		runIn(b, dir, "npm", "ci", "--no-audit", "--no-fund", "--loglevel", "error")
 	}
 	return dir
 }
 
 // inQuickJS builds a component that contains QuickJS, and returns its path.
-func (b *bench) inQuickJS() string {
+func inQuickJS(b *bench) string {
 	return b.built(guest.BuildQuickJS(context.Background(), filepath.Join(b.root, "bench", "testdata", "quickjs")))
 }
 
-// workerd starts the server of Cloudflare Workers. It answers all requests in one isolate.
-func (b *bench) workerd() string {
+// startWorkerd starts the server of Cloudflare Workers. It answers all requests in one isolate.
+func startWorkerd(b *bench) string {
 	cmd := exec.Command("node_modules/.bin/workerd", "serve", "--socket-fd=http="+strconv.Itoa(serverSocket), "workerd.capnp")
-	cmd.Dir = b.javaScript()
-	return b.child(cmd)
+	cmd.Dir = javaScriptDir(b)
+	return startServer(b, cmd)
 }
 
 // wasmtimeServe starts wasmtime's server for components and returns its URL, or "" if wasmtime
 // isn't installed.
-func (b *bench) wasmtimeServe(component string) string {
+func wasmtimeServe(b *bench, component string) string {
 	if _, err := exec.LookPath("wasmtime"); err != nil {
 		b.Logf("  without wasmtime: %v; `cargo install wasmtime-cli` installs it", err)
 		return ""
@@ -113,11 +113,11 @@ func (b *bench) wasmtimeServe(component string) string {
 		_ = cmd.Wait()
 	})
 	url := "http://" + addr
-	rig.Wait(b, "wasmtime serve", time.Minute, func() error { return b.get(http.DefaultClient, url) })
+	rig.Wait(b, "wasmtime serve", time.Minute, func() error { return getHello(http.DefaultClient, url) })
 	return url
 }
 
-func (b *bench) runIn(dir, name string, args ...string) {
+func runIn(b *bench, dir, name string, args ...string) {
 	cmd := exec.Command(name, args...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -111,8 +111,8 @@ func beforeOthers() error {
 }
 
 // slowDiskOf mounts a disk on which it takes the given time to append a small record and sync it.
-func (b *bench) slowDiskOf(sync time.Duration) string {
-	memory, mounted := b.inMemory(), b.TempDir()
+func slowDiskOf(b *bench, sync time.Duration) string {
+	memory, mounted := inMemory(b), b.TempDir()
 	self, err := os.Executable()
 	if err != nil {
 		b.Fatal(err)
@@ -147,7 +147,7 @@ func (b *bench) slowDiskOf(sync time.Duration) string {
 	held := sync / 2
 	hold(held)
 	for range 5 { // subtract the overhead of the call
-		held += sync - b.syncTime(mounted)
+		held += sync - syncTime(b, mounted)
 		hold(held)
 	}
 	return mounted

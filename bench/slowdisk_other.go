@@ -13,7 +13,7 @@ var errNoSlowDisk = errors.New("simulated disks are only supported on Linux")
 func serveSlowDisk(string, io.Reader, io.Writer) error { return errNoSlowDisk }
 
 // slowDiskOf aborts the measurement.
-func (b *bench) slowDiskOf(time.Duration) string {
+func slowDiskOf(b *bench, _ time.Duration) string {
 	b.Fatal(errNoSlowDisk)
 	return ""
 }

@@ -46,7 +46,7 @@ func collectionBeside(b *bench) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	m, err := e.Compile(ctx, "spinner", func(context.Context) ([]byte, error) { return os.ReadFile(b.spinner()) })
+	m, err := e.Compile(ctx, "spinner", func(context.Context) ([]byte, error) { return os.ReadFile(buildSpinner(b)) })
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -90,11 +90,11 @@ func nodeBeside(b *bench) {
 	settle(3 * time.Second) // the node is busy at first
 	hash := b.warm(c, b.small())
 	client := b.dial(n)
-	idle := b.askAndStart(client, hash)
-	spinners := n.Run("--name", "spinner", "--count", fmt.Sprint(spinning), "--memory", "1MiB", "--timeout", "60s", b.spinner())
+	idle := askAndStart(b, client, hash)
+	spinners := n.Run("--name", "spinner", "--count", fmt.Sprint(spinning), "--memory", "1MiB", "--timeout", "60s", buildSpinner(b))
 	settle(2 * time.Second)
 	collected := len(collections(n))
-	busy := b.askAndStart(client, hash)
+	busy := askAndStart(b, client, hash)
 	for i, call := range []string{"`inspect`", "start of an idle guest"} {
 		report(b, fmt.Sprintf("%s on an idle node, p99", call), quantile(idle[i], 0.99), 0, "")
 		report(b, fmt.Sprintf("%s beside %d busy guests, p50", call, spinning), quantile(busy[i], 0.5), 0, "")
@@ -106,8 +106,8 @@ func nodeBeside(b *bench) {
 		report(b, "garbage collection on this node, median", quantile(all, 0.5), 0, "")
 		report(b, fmt.Sprintf("garbage collection on this node, worst of %d", len(all)), quantile(all, 1), 0, "")
 	}
-	report(b, "largest deviation of a busy guest from an equal CPU share", b.unevenness(n, spinners), 10, "%")
-	stops, ends := b.stopsAndTimeouts(client, hash, spinners)
+	report(b, "largest deviation of a busy guest from an equal CPU share", unevenness(b, n, spinners), 10, "%")
+	stops, ends := stopsAndTimeouts(b, client, hash, spinners)
 	report(b, "stop of a busy guest beside 15 others, median", quantile(stops, 0.5), 100*time.Millisecond, "")
 	report(b, fmt.Sprintf("stop of a busy guest beside 15 others, worst of %d", len(stops)), quantile(stops, 1),
 		100*time.Millisecond, "")
@@ -118,10 +118,10 @@ func nodeBeside(b *bench) {
 }
 
 // askAndStart returns the durations of QueryInstance and StartInstance calls.
-func (b *bench) askAndStart(client pb.ControlPlaneServiceClient, hash string) [2][]time.Duration {
+func askAndStart(b *bench, client pb.ControlPlaneServiceClient, hash string) [2][]time.Duration {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	one := b.started(client, hash, nil, "forever")
+	one := startedGuest(b, client, hash, nil, "forever")
 	var took [2][]time.Duration
 	for n := range apiCalls {
 		began := time.Now()
@@ -142,7 +142,7 @@ func (b *bench) askAndStart(client pb.ControlPlaneServiceClient, hash string) [2
 
 // unevenness counts the work of each busy guest, and returns the largest deviation from the average
 // in percent.
-func (b *bench) unevenness(n *rig.Node, spinners []rig.Instance) float64 {
+func unevenness(b *bench, n *rig.Node, spinners []rig.Instance) float64 {
 	from := time.Now()
 	settle(sharedOver)
 	until := time.Now()
@@ -165,22 +165,22 @@ func (b *bench) unevenness(n *rig.Node, spinners []rig.Instance) float64 {
 
 // stopsAndTimeouts stops and replaces busy guests one by one, and returns how long each stop took.
 // It also returns the running times of guests that are limited to 100 ms.
-func (b *bench) stopsAndTimeouts(client pb.ControlPlaneServiceClient, hash string, spinners []rig.Instance) (stops,
+func stopsAndTimeouts(b *bench, client pb.ControlPlaneServiceClient, hash string, spinners []rig.Instance) (stops,
 	ends []time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	for round := range 20 {
 		id := spinners[round%len(spinners)].InstanceID
 		if round >= len(spinners) {
-			id = b.started(client, hash, nil, "spin")
+			id = startedGuest(b, client, hash, nil, "spin")
 		}
-		b.started(client, hash, nil, "spin")
+		startedGuest(b, client, hash, nil, "spin")
 		began := time.Now()
 		if _, err := client.StopInstance(ctx, &pb.StopInstanceRequest{Refs: []string{id}}); err != nil {
 			b.Fatal(err)
 		}
 		stops = append(stops, time.Since(began))
-		id = b.started(client, hash, durationpb.New(100*time.Millisecond), "spin")
+		id = startedGuest(b, client, hash, durationpb.New(100*time.Millisecond), "spin")
 		rig.Wait(b, "the timeout of a guest", patience, func() error {
 			resp, err := client.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: id})
 			if err != nil {
@@ -197,8 +197,8 @@ func (b *bench) stopsAndTimeouts(client pb.ControlPlaneServiceClient, hash strin
 	return stops, ends
 }
 
-// started starts an instance and returns its id.
-func (b *bench) started(client pb.ControlPlaneServiceClient, hash string, timeout *durationpb.Duration, verb string) string {
+// startedGuest starts an instance and returns its id.
+func startedGuest(b *bench, client pb.ControlPlaneServiceClient, hash string, timeout *durationpb.Duration, verb string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	id := uuid.Must(uuid.NewV7()).String()
@@ -245,11 +245,11 @@ func clusterBeside(b *bench) {
 	for _, n := range c.Nodes() {
 		client[n] = b.dial(n)
 	}
-	c.Any().Run("--name", "spinner", "--count", fmt.Sprint(spinning), "--memory", "1MiB", "--timeout", "60s", b.spinner())
+	c.Any().Run("--name", "spinner", "--count", fmt.Sprint(spinning), "--memory", "1MiB", "--timeout", "60s", buildSpinner(b))
 	ctx, cancel := context.WithTimeout(context.Background(), b.steady+patience)
 	defer cancel()
 	before := c.Any().Status()
-	suspected := b.suspicions(c)
+	suspected := suspicions(b, c)
 	unsteady := 0
 	var took []time.Duration
 	for began := time.Now(); time.Since(began) < b.steady; settle(200 * time.Millisecond) {
@@ -266,12 +266,12 @@ func clusterBeside(b *bench) {
 	}
 	during := fmt.Sprintf("on 3 nodes with %d busy guests in %s", spinning, b.steady)
 	b.reportNone("changes of leader or members "+during, float64(unsteady))
-	b.reportNone("failed gossip probes "+during, b.suspicions(c)-suspected)
+	b.reportNone("failed gossip probes "+during, suspicions(b, c)-suspected)
 	report(b, "`status` of one of these nodes, p99", quantile(took, 0.99), 0, "")
 }
 
 // suspicions returns the number of failed gossip probes and refuted suspicions.
-func (b *bench) suspicions(c *rig.Cluster) (sum float64) {
+func suspicions(b *bench, c *rig.Cluster) (sum float64) {
 	for _, n := range c.Nodes() {
 		for _, series := range []string{"wasmatrix_gossip_failed_probes_total", "wasmatrix_gossip_refutes_total"} {
 			value, err := n.Metric(series)
@@ -284,6 +284,6 @@ func (b *bench) suspicions(c *rig.Cluster) (sum float64) {
 	return sum
 }
 
-func (b *bench) spinner() string {
+func buildSpinner(b *bench) string {
 	return b.built(guest.BuildC(context.Background(), filepath.Join(b.root, "bench", "testdata", "spinner.c")))
 }

@@ -22,65 +22,65 @@ const (
 )
 
 // sqlCalls measures single statements, beside those of PostgreSQL and beside kv set.
-func (b *bench) sqlCalls() {
-	c, peer := b.withTable(), b.postgres()
+func sqlCalls(b *bench) {
+	c, peer := withTable(b), connectPostgres(b)
 	var made any
 	c.Any().JSON(&made, "provider", "start", "sql", "--id", "postgres", "--backend", peer.url)
 	seconds, keys := fmt.Sprint(loadSeconds), fmt.Sprint(itemRows)
 	for _, provider := range []string{"sql", "postgres"} {
-		b.query(c, provider, nil, "bulk", keys, "500")
+		query(b, c, provider, nil, "bulk", keys, "500")
 	}
-	leader, other := b.databaseLeader(c)
+	leader, other := databaseLeader(b, c)
 
-	near, inPeer := b.query(c, "sql", on(leader), "select", seconds, keys)[0], peer.selects()
+	near, inPeer := query(b, c, "sql", on(leader), "select", seconds, keys)[0], peer.selects()
 	report(b, "select by key, guest on the leader's node, p50", near.p50, 30*time.Microsecond, "")
 	report(b, "the same, p99", near.p99, 0, "")
 	report(b, "select by key in PostgreSQL over loopback, p50", inPeer, 0, "")
 	report(b, "select by key on the leader's node, compared to PostgreSQL", float64(near.p50)/float64(inPeer), 1, "times")
-	far := b.query(c, "sql", on(other), "select", seconds, keys)[0]
+	far := query(b, c, "sql", on(other), "select", seconds, keys)[0]
 	report(b, "select by key, guest on another node, p50", far.p50, 300*time.Microsecond, "")
-	report(b, "select by key, guest with `postgres://`, p50", b.query(c, "postgres", nil, "select", seconds, keys)[0].p50, 0, "")
+	report(b, "select by key, guest with `postgres://`, p50", query(b, c, "postgres", nil, "select", seconds, keys)[0].p50, 0, "")
 
-	b.load(c, 1, nil, "get", "kv") // the first write starts the group
-	keysLeader, keysOther := b.leaderBy(c, "wasmatrix_kv_replica_is_leader")
+	runLoaders(b, c, 1, nil, "get", "kv") // the first write starts the group
+	keysLeader, keysOther := leaderBy(b, c, "wasmatrix_kv_replica_is_leader")
 	for _, place := range []struct {
 		name    string
 		sql, kv *rig.Node
 	}{{"the leader's node", leader, keysLeader}, {"another node", other, keysOther}} {
-		insert, set := b.query(c, "sql", on(place.sql), "insert", seconds)[0], b.load(c, 1, on(place.kv), "set", "kv")[0]
+		insert, set := query(b, c, "sql", on(place.sql), "insert", seconds)[0], runLoaders(b, c, 1, on(place.kv), "set", "kv")[0]
 		report(b, "insert, committed, guest on "+place.name+", p50", insert.p50, 0, "")
 		report(b, "`kv set`, guest on "+place.name+", p50", set.p50, 0, "")
 		report(b, "insert on "+place.name+", compared to `kv set`", float64(insert.p50)/float64(set.p50), 1.5, "times")
 	}
 	report(b, "insert, committed, in PostgreSQL, p50", quantile(peer.inserts(1), 0.5), 0, "")
 
-	many := b.query(c, "sql", []string{"--count", fmt.Sprint(manyWriters)}, "insert", seconds)
+	many := query(b, c, "sql", []string{"--count", fmt.Sprint(manyWriters)}, "insert", seconds)
 	b.reportLeast("64 guests inserting, transactions per second", callsPerSecond(many), 5000)
 	report(b, "64 clients inserting in PostgreSQL, transactions per second", len(peer.inserts(manyWriters))/loadSeconds, 0, "")
-	b.stillLeads(c, leader)
+	stillLeads(b, c, leader)
 }
 
 // sqlBulk measures a large transaction.
-func (b *bench) sqlBulk() {
-	c := b.withTable()
-	leader, other := b.databaseLeader(c)
+func sqlBulk(b *bench) {
+	c := withTable(b)
+	leader, other := databaseLeader(b, c)
 	took := func(n *rig.Node, atOnce string) time.Duration {
-		return b.query(c, "sql", on(n), "bulk", fmt.Sprint(itemRows), atOnce)[0].p50
+		return query(b, c, "sql", on(n), "bulk", fmt.Sprint(itemRows), atOnce)[0].p50
 	}
 	const what = "100,000 rows in one transaction, "
 	report(b, what+"one per statement, guest on the leader's node", took(leader, "1"), 3*time.Second, "")
 	report(b, what+"one per statement, guest on another node", took(other, "1"), 0, "") // 100,000 round trips
 	report(b, what+"500 per statement, guest on another node", took(other, "500"), 3*time.Second, "")
-	report(b, what+"one per statement, in PostgreSQL", b.postgres().bulk(), 0, "")
-	b.stillLeads(c, leader)
+	report(b, what+"one per statement, in PostgreSQL", connectPostgres(b).bulk(), 0, "")
+	stillLeads(b, c, leader)
 }
 
 // sqlSlow measures quick statements beside many that never end.
-func (b *bench) sqlSlow() {
-	c := b.withTable()
+func sqlSlow(b *bench) {
+	c := withTable(b)
 	seconds, keys := fmt.Sprint(loadSeconds), fmt.Sprint(itemRows)
-	b.query(c, "sql", nil, "bulk", keys, "500")
-	leader, other := b.databaseLeader(c)
+	query(b, c, "sql", nil, "bulk", keys, "500")
+	leader, other := databaseLeader(b, c)
 	wasm := b.built(guest.BuildC(context.Background(), filepath.Join(b.root, "bench", "testdata", "querier.c")))
 	for _, slow := range []struct{ name, database, text string }{
 		{"loop", database, "WITH RECURSIVE up(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM up) SELECT count(*) FROM up"},
@@ -91,17 +91,17 @@ func (b *bench) sqlSlow() {
 		c.Any().Run("--name", slow.name, "--count", fmt.Sprint(manySlow), "--restart", "never", "--memory", "16MiB",
 			"--capability", "sql=sql:read,sql:database:"+slow.database, wasm, "--", "sql", "once", slow.database, slow.text)
 		beside := fmt.Sprintf(" beside %d statements in a %s in the database %s, p50", manySlow, slow.name, slow.database)
-		report(b, "select from another node"+beside, b.query(c, "sql", on(other), "select", seconds, keys)[0].p50, 0, "")
-		report(b, "insert from another node"+beside, b.query(c, "sql", on(other), "insert", seconds)[0].p50, 0, "")
-		b.stillLeads(c, leader)
+		report(b, "select from another node"+beside, query(b, c, "sql", on(other), "select", seconds, keys)[0].p50, 0, "")
+		report(b, "insert from another node"+beside, query(b, c, "sql", on(other), "insert", seconds)[0].p50, 0, "")
+		stillLeads(b, c, leader)
 		var stopped any
 		c.Any().JSON(&stopped, "stop", slow.name)
 	}
 }
 
 // withTable returns a cluster whose database has an empty table.
-func (b *bench) withTable() *rig.Cluster {
-	c := b.labeled()
+func withTable(b *bench) *rig.Cluster {
+	c := labeled(b)
 	rig.Wait(b, "the table", time.Minute, func() error {
 		return sql(c.Any(), database, "CREATE TABLE IF NOT EXISTS items (id INTEGER PRIMARY KEY, v TEXT)")
 	})
@@ -119,18 +119,18 @@ func sql(via *rig.Node, args ...string) error {
 }
 
 // query runs testdata/querier.c.
-func (b *bench) query(c *rig.Cluster, provider string, flags []string, args ...string) []loaded {
+func query(b *bench, c *rig.Cluster, provider string, flags []string, args ...string) []loaded {
 	grant := provider + "=sql:read,sql:write,sql:database:" + database
 	flags = append([]string{"--name", "querier", "--capability", grant}, flags...)
-	return b.timeCalls(c, "querier.c", flags, append([]string{provider}, args...)...)
+	return timeCalls(b, c, "querier.c", flags, append([]string{provider}, args...)...)
 }
 
-func (b *bench) databaseLeader(c *rig.Cluster) (leader, other *rig.Node) {
-	return b.leaderBy(c, "wasmatrix_sql_replica_is_leader")
+func databaseLeader(b *bench, c *rig.Cluster) (leader, other *rig.Node) {
+	return leaderBy(b, c, "wasmatrix_sql_replica_is_leader")
 }
 
 // leaderBy returns the running node on which a metric is 1, and another one.
-func (b *bench) leaderBy(c *rig.Cluster, metric string) (leader, other *rig.Node) {
+func leaderBy(b *bench, c *rig.Cluster, metric string) (leader, other *rig.Node) {
 	rig.Wait(b, metric, time.Minute, func() error {
 		leaders := 0
 		for _, n := range c.Running() {
@@ -147,8 +147,8 @@ func (b *bench) leaderBy(c *rig.Cluster, metric string) (leader, other *rig.Node
 	return leader, other
 }
 
-func (b *bench) stillLeads(c *rig.Cluster, leader *rig.Node) {
-	if now, _ := b.databaseLeader(c); now != leader {
+func stillLeads(b *bench, c *rig.Cluster, leader *rig.Node) {
+	if now, _ := databaseLeader(b, c); now != leader {
 		b.Fatalf("%s has replaced %s as the leader of the databases, so guests ran on the wrong nodes", now.Name, leader.Name)
 	}
 }

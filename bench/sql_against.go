@@ -13,20 +13,20 @@ import (
 const turns = 9
 
 // sqlAgainst compares the time of statements with that of another version of wasmatrix.
-func (b *bench) sqlAgainst() {
+func sqlAgainst(b *bench) {
 	if b.against == "" {
 		b.Logf("  skipped: name the binary of another version with -against")
 		return
 	}
-	ours, own := b.withTable(), b.product
+	ours, own := withTable(b), b.product
 	b.product = rig.NewProduct(b.against)
 	defer func() { b.product = own }()
-	theirs := b.withTable()
+	theirs := withTable(b)
 	keys := fmt.Sprint(itemRows)
-	near := func(c *rig.Cluster) []string { leader, _ := b.databaseLeader(c); return on(leader) }
-	far := func(c *rig.Cluster) []string { _, other := b.databaseLeader(c); return on(other) }
+	near := func(c *rig.Cluster) []string { leader, _ := databaseLeader(b, c); return on(leader) }
+	far := func(c *rig.Cluster) []string { _, other := databaseLeader(b, c); return on(other) }
 	p50 := func(where func(*rig.Cluster) []string, args ...string) func(*rig.Cluster) time.Duration {
-		return func(c *rig.Cluster) time.Duration { return b.query(c, "sql", where(c), args...)[0].p50 }
+		return func(c *rig.Cluster) time.Duration { return query(b, c, "sql", where(c), args...)[0].p50 }
 	}
 	for _, load := range []struct {
 		what string
@@ -39,7 +39,7 @@ func (b *bench) sqlAgainst() {
 		{"insert, guest on another node", p50(far, "insert", "1")},
 		{"insert, 64 guests", func(c *rig.Cluster) time.Duration {
 			calls := 0
-			for _, one := range b.query(c, "sql", []string{"--count", fmt.Sprint(manyWriters)}, "insert", "2") {
+			for _, one := range query(b, c, "sql", []string{"--count", fmt.Sprint(manyWriters)}, "insert", "2") {
 				calls += one.calls
 			}
 			return 2 * time.Second / time.Duration(calls)

@@ -17,30 +17,30 @@ import (
 )
 
 // sqlLarge measures what a large database costs a voter.
-func (b *bench) sqlLarge() {
-	file := b.largeDatabase()
-	c := b.withTable()
+func sqlLarge(b *bench) {
+	file := largeDatabase(b)
+	c := withTable(b)
 	var made any
 	c.Any().JSON(&made, "provider", "update", "sql", "--set", fmt.Sprintf("quota=%dMiB", 2*b.databaseMiB))
 	what := fmt.Sprintf("database of %d MiB: ", b.databaseMiB)
 
-	memory := b.watchMemory(c)
+	memory := watchMemory(b, c)
 	began := time.Now()
-	b.sql(c.Any(), "--load", "--yes", database, file)
+	mustSQL(b, c.Any(), "--load", "--yes", database, file)
 	report(b, what+"`sql --load`", time.Since(began), 0, "")
-	b.sql(c.Any(), database, "SELECT sum(length(hex(v))) FROM items")
-	b.mark(c.Any(), 1)
+	mustSQL(b, c.Any(), database, "SELECT sum(length(hex(v))) FROM items")
+	markDatabase(b, c.Any(), 1)
 	for _, n := range c.Nodes() {
-		b.awaitCopy(n, n, 1)
+		awaitCopy(b, n, n, 1)
 	}
 	report(b, what+"more memory (RSS) of a voter while it is loaded and read, at most", memory(), 200, "MiB")
 
-	leader, follower := b.databaseLeader(c)
+	leader, follower := databaseLeader(b, c)
 	follower.Kill()
-	b.mark(leader, 2)
+	markDatabase(b, leader, 2)
 	began = time.Now()
 	follower.Restart()
-	b.awaitCopy(leader, follower, 2)
+	awaitCopy(b, leader, follower, 2)
 	report(b, what+"restart of a killed voter until its copy is current", time.Since(began), 3*time.Second, "")
 
 	for _, n := range c.Nodes() {
@@ -54,26 +54,26 @@ func (b *bench) sqlLarge() {
 	report(b, what+"restart of 3 killed voters until a select succeeds", time.Since(began), 3*time.Second, "")
 
 	c.WaitFormed(3)
-	leader, follower = b.databaseLeader(c)
+	leader, follower = databaseLeader(b, c)
 	fresh := c.Node("n4")
 	fresh.Start("--join", leader.IP)
 	c.WaitFormed(4)
-	memory = b.watchMemory(c)
+	memory = watchMemory(b, c)
 	began = time.Now()
 	follower.Leave(time.Minute)
 	for _, version := range []int{3, 4} { // the first mark may arrive with the beginning of the file
-		b.mark(leader, version)
-		b.awaitCopy(leader, fresh, uint32(version))
+		markDatabase(b, leader, version)
+		awaitCopy(b, leader, fresh, uint32(version))
 	}
 	report(b, what+"a voter leaves until a new one has a copy", time.Since(began), time.Minute, "")
 	report(b, what+"more memory (RSS) of a voter meanwhile, at most", memory(), 200, "MiB")
-	if b.hashOfCopy(fresh) != b.hashOfCopy(leader) {
+	if hashOfCopy(b, fresh) != hashOfCopy(b, leader) {
 		b.Fatalf("the copy of %s differs from that of %s", fresh.Name, leader.Name)
 	}
 }
 
 // largeDatabase returns the path of a database with random content.
-func (b *bench) largeDatabase() string {
+func largeDatabase(b *bench) string {
 	path := filepath.Join(b.TempDir(), "large.db")
 	db, err := sqlite3.Open(path)
 	if err != nil {
@@ -89,20 +89,20 @@ func (b *bench) largeDatabase() string {
 	return path
 }
 
-func (b *bench) sql(via *rig.Node, args ...string) {
+func mustSQL(b *bench, via *rig.Node, args ...string) {
 	if err := sql(via, args...); err != nil {
 		b.Fatal(err)
 	}
 }
 
-// mark writes a number into the header of the database.
-func (b *bench) mark(via *rig.Node, version int) {
+// markDatabase writes a number into the header of the database.
+func markDatabase(b *bench, via *rig.Node, version int) {
 	rig.Wait(b, "a write", patience, func() error { return sql(via, database, fmt.Sprint("PRAGMA user_version = ", version)) })
 }
 
 // awaitCopy waits until a node's copy of the database has a mark. It keeps writing to another
 // database, because an idle leader tells its followers of commits only every ten seconds.
-func (b *bench) awaitCopy(via, n *rig.Node, version uint32) {
+func awaitCopy(b *bench, via, n *rig.Node, version uint32) {
 	rig.Wait(b, "the copy of "+n.Name, 5*patience, func() error {
 		if err := sql(via, "other", fmt.Sprint("PRAGMA user_version = ", rand.Int32())); err != nil {
 			return err
@@ -121,7 +121,7 @@ func (b *bench) awaitCopy(via, n *rig.Node, version uint32) {
 	})
 }
 
-func (b *bench) hashOfCopy(n *rig.Node) string {
+func hashOfCopy(b *bench, n *rig.Node) string {
 	file, err := openCopy(n)
 	if err != nil {
 		b.Fatal(err)
@@ -144,7 +144,7 @@ func openCopy(n *rig.Node) (*os.File, error) {
 
 // watchMemory returns a function that returns the most that a node's memory has grown until then,
 // in MiB.
-func (b *bench) watchMemory(c *rig.Cluster) func() float64 {
+func watchMemory(b *bench, c *rig.Cluster) func() float64 {
 	before := map[*rig.Node]uint64{}
 	for _, n := range c.Running() {
 		before[n] = b.rss(n)

@@ -20,9 +20,9 @@ func staticFiles(b *bench) {
 	}
 	n := b.formed(1).Any()
 	n.Run("--name", "site", "--static", dir, "--http", "/")
-	native := b.netHTTP("-serve-files", dir)
+	native := netHTTP(b, "-serve-files", dir)
 	for _, size := range sizes {
-		rates := b.rates(native+"/"+name(size), "http://"+n.IP+":8080/"+name(size))
+		rates := rates(b, native+"/"+name(size), "http://"+n.IP+":8080/"+name(size))
 		what := "requests per second for a file of " + humanize.IBytes(uint64(size))
 		report(b, what+", net/http's file server", rates[0], 0, "")
 		b.reportLeast(what+", --static", rates[1], rates[0]/2)

@@ -44,7 +44,7 @@ func manyAgents(b *bench) {
 	hash := b.warm(c, b.small())
 	began := time.Now()
 	const agents, instances = 1000, 100 // instances of each agent
-	s := b.newSwarm(c, hash, agents, instances)
+	s := newSwarm(b, c, hash, agents, instances)
 	const wanted = agents * instances
 	const nearly = wanted * 95 / 100 // at any time, some simulated agents are late
 	rig.Wait(b, "the leader to list all instances", 5*time.Minute, func() error { return knows(c, wanted) })
@@ -66,7 +66,7 @@ func manyAgents(b *bench) {
 		client := b.dial(c.Followers()[0])
 		began := time.Now()
 		leader.Kill()
-		b.startOnReal(client, hash)
+		startOnReal(b, client, hash)
 		took = append(took, time.Since(began))
 		rig.Wait(b, "the new leader to list nearly all instances", patience, func() error { return knows(c, nearly) })
 		rebuilt = append(rebuilt, time.Since(began))
@@ -88,7 +88,7 @@ func growth(b *bench) {
 		const instances = 10
 		with := fmt.Sprintf(" with %d simulated agents", agents)
 		began := time.Now()
-		s := b.newSwarm(c, hash, agents, instances)
+		s := newSwarm(b, c, hash, agents, instances)
 		rig.Wait(b, "the leader to list all instances", 10*time.Minute, func() error { return knows(c, agents*instances) })
 		report(b, "time until all have joined"+with, time.Since(began), 0, "")
 
@@ -123,7 +123,7 @@ func knows(c *rig.Cluster, wanted int) error {
 }
 
 // startOnReal starts an instance on a real node.
-func (b *bench) startOnReal(client pb.ControlPlaneServiceClient, hash string) {
+func startOnReal(b *bench, client pb.ControlPlaneServiceClient, hash string) {
 	req := &pb.StartInstanceRequest{
 		InstanceIds: []string{uuid.Must(uuid.NewV7()).String()},
 		Spec: &pb.InstanceSpec{
@@ -173,7 +173,7 @@ type simulated struct {
 	all    []*pb.Instance
 }
 
-func (b *bench) newSwarm(c *rig.Cluster, hash string, agents, instances int) *swarm {
+func newSwarm(b *bench, c *rig.Cluster, hash string, agents, instances int) *swarm {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &swarm{
 		b: b, instances: instances, cancel: cancel, peers: rpc.NewPeers(nil), nodes: c.Nodes(),
