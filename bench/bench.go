@@ -53,6 +53,16 @@ func report[V int | float64 | time.Duration](b *bench, what string, result, most
 	b.add(r)
 }
 
+// reportLeast adds a rate with its minimum.
+func (b *bench) reportLeast(what string, result, least float64) {
+	b.add(row{what: what, result: fmt.Sprintf("%.0f", result), target: fmt.Sprintf("≥ %.0f", least), missed: result < least})
+}
+
+// reportNone adds a count that should be 0.
+func (b *bench) reportNone(what string, result float64) {
+	b.add(row{what: what, result: fmt.Sprintf("%.0f", result), target: "0", missed: result > 0})
+}
+
 func (b *bench) add(r row) {
 	r.figure = b.figure
 	b.rows = append(b.rows, r)

@@ -97,13 +97,3 @@ func capabilityCalls(b *bench) {
 	many := runLoaders(b, c, 64, nil, "set", "kv")
 	b.reportLeast("`kv set` in `raft:` on 3 nodes, 64 guests, calls per second", callsPerSecond(many), 5000)
 }
-
-// reportLeast adds a rate with its minimum.
-func (b *bench) reportLeast(what string, result, least float64) {
-	b.add(row{what: what, result: fmt.Sprintf("%.0f", result), target: fmt.Sprintf("≥ %.0f", least), missed: result < least})
-}
-
-// reportNone adds a count that should be 0.
-func (b *bench) reportNone(what string, result float64) {
-	b.add(row{what: what, result: fmt.Sprintf("%.0f", result), target: "0", missed: result > 0})
-}
