@@ -43,7 +43,7 @@ func startFirstApp(b *bench) {
 		alone = append(alone, compileInWazero(b, app))
 		c := b.formed(1)
 		began := time.Now()
-		serveApp(b, c, "app", app)
+		serveApp(c, "app", app)
 		awaitAnswers(b, c, "app", "first")
 		took = append(took, time.Since(began))
 		c.Any().Kill()
@@ -85,7 +85,7 @@ func updateApps(b *bench) {
 	timeUpdates(b, c, "Python", time.Second, pythonApp)
 }
 
-func serveApp(b *bench, c *rig.Cluster, name, wasm string, flags ...string) {
+func serveApp(c *rig.Cluster, name, wasm string, flags ...string) {
 	flags = append(flags, "--name", name, "--http", "/"+name, "--timeout", startPatience.String(), wasm)
 	c.Any().Run(flags...)
 }
@@ -126,7 +126,7 @@ func answer(url, version string) error {
 // timeUpdates measures updates to edited programs.
 func timeUpdates(b *bench, c *rig.Cluster, language string, most time.Duration, build func(b *bench, version string) string) {
 	name := strings.ToLower(language)
-	serveApp(b, c, name, build(b, "0"), "--count", "3")
+	serveApp(c, name, build(b, "0"), "--count", "3")
 	var took []time.Duration
 	for n := range edits {
 		version := fmt.Sprint(n + 1)
@@ -193,7 +193,7 @@ func loseAppsHost(b *bench) {
 	var took []time.Duration
 	for range appRounds {
 		c := b.formed(3)
-		serveApp(b, c, "app", javaScriptApp(b, "first"))
+		serveApp(c, "app", javaScriptApp(b, "first"))
 		awaitAnswers(b, c, "app", "first")
 		rig.Wait(b, "the other nodes to compile the app", startPatience, func() error {
 			return rig.Want("ready nodes", len(c.Any().Inspect("app").ReadyNodes), 2)
@@ -221,7 +221,7 @@ func runMoreApps(b *bench) {
 	}
 	start := func(version string) {
 		name := "app-" + version
-		serveApp(b, c, name, javaScriptApp(b, version))
+		serveApp(c, name, javaScriptApp(b, version))
 		awaitAnswers(b, c, name, version)
 	}
 	start("0")
@@ -247,13 +247,13 @@ func compileMeanwhile(b *bench) {
 	source := filepath.Join(b.root, "bench", "testdata", "hello.c")
 	hello := b.built(guest.BuildC(context.Background(), source, "-mexec-model=reactor"))
 	c := b.formed(1)
-	serveApp(b, c, "app", javaScriptApp(b, "0"))
+	serveApp(c, "app", javaScriptApp(b, "0"))
 	var alone, meanwhile []latency
 	for round := range httpRounds {
 		n := c.Node(fmt.Sprint("new", round))
 		n.Start("--join", c.Nodes()[0].IP, "--label", "host="+n.Name)
 		c.WaitFormed(2)
-		serveApp(b, c, n.Name, hello, "--constraint", "host="+n.Name)
+		serveApp(c, n.Name, hello, "--constraint", "host="+n.Name)
 		awaitAnswers(b, c, n.Name, "hello")
 		url := "http://" + n.IP + ":8080/" + n.Name
 		compiles := func() bool { return exec.Command("pgrep", "-P", fmt.Sprint(n.PID())).Run() == nil }

@@ -55,7 +55,7 @@ func statusPage(b *bench) {
 			report(b, what+", p90", quantile(took, 0.9), 0, "")
 			p.Close()
 		}
-		took := crashesSeen(b, c, chromium, at, wasm)
+		took := crashesSeen(c, chromium, at, wasm)
 		what := fmt.Sprintf("crash until it shows on an open page, with %d instances", step.instances)
 		report(b, what+", median", quantile(took, 0.5), 300*time.Millisecond, "")
 		report(b, fmt.Sprintf("%s, worst of %d", what, pageChanges), quantile(took, 1), 300*time.Millisecond, "")
@@ -64,7 +64,7 @@ func statusPage(b *bench) {
 
 // crashesSeen makes instances crash one after another, and returns how long the page took to show
 // each crash, measured from the event's timestamp.
-func crashesSeen(b *bench, c *rig.Cluster, chromium *browser.Browser, at *rig.Node, wasm string) []time.Duration {
+func crashesSeen(c *rig.Cluster, chromium *browser.Browser, at *rig.Node, wasm string) []time.Duration {
 	p := chromium.Open(at.HTTP()+"/events?type=instance.crashed", 1280, 900)
 	defer p.Close()
 	p.Shows("live")
