@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // Status is the outcome of a call as the guest gets it. The numbers are part of the guest ABI
@@ -93,4 +94,14 @@ func FromError(err error) *Error {
 		return &Error{Status: Interrupted, Message: "canceled: " + err.Error(), cause: err}
 	}
 	return &Error{Status: Internal, Message: err.Error(), cause: err}
+}
+
+// clip shortens text of a guest for use in an error message.
+func clip(s string) string { return clipTo(s, 64) }
+
+func clipTo(s string, most int) string {
+	if len(s) > most {
+		return strings.ToValidUTF8(s[:most], "") + "…"
+	}
+	return s
 }

@@ -7,15 +7,6 @@ import (
 	"unicode"
 )
 
-// The types of providers.
-const (
-	TypeKV        = "kv"
-	TypeHTTP      = "http"
-	TypeMessaging = "messaging"
-	TypeSQL       = "sql"
-	TypeTCP       = "tcp"
-)
-
 // The backends that need no server.
 const (
 	BackendRaft     = "raft:"     // kv and sql: data replicated over the voters

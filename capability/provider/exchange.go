@@ -248,3 +248,19 @@ func sendResponse(stream grpc.ServerStreamingServer[pb.ExchangeHTTPResponse], re
 	}
 	return nil
 }
+
+func fieldsOf(all []*pb.HTTPField) []capability.HTTPField {
+	fields := make([]capability.HTTPField, 0, len(all))
+	for _, f := range all {
+		fields = append(fields, capability.HTTPField{Name: f.GetName(), Value: f.GetValue()})
+	}
+	return fields
+}
+
+func toFields(all []capability.HTTPField) []*pb.HTTPField {
+	fields := make([]*pb.HTTPField, 0, len(all))
+	for _, f := range all {
+		fields = append(fields, &pb.HTTPField{Name: f.Name, Value: f.Value})
+	}
+	return fields
+}

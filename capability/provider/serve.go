@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
-	"google.golang.org/grpc"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -163,43 +162,6 @@ func (h *Host) invoke(
 	)
 }
 
-func (h *Host) get(ctx context.Context, s *capability.Session, id string, op *pb.KVGet, resp *pb.InvokeCapabilityResponse) error {
-	if op.GetWithoutValue() {
-		revision, ok, err := s.Exists(ctx, id, op.GetBucket(), string(op.GetKey()))
-		if err == nil && !ok {
-			err = capability.Errorf(capability.NotFound, "the key doesn't exist")
-		}
-		resp.Result = &pb.InvokeCapabilityResponse_KvEntry{KvEntry: &pb.KVEntry{Revision: revision}}
-		return err
-	}
-	e, err := s.Get(ctx, id, op.GetBucket(), string(op.GetKey()))
-	resp.Result = &pb.InvokeCapabilityResponse_KvEntry{KvEntry: &pb.KVEntry{Value: e.Value, Revision: e.Revision}}
-	return err
-}
-
-// reply answers a message. Only the guest's node knows which message, so this node just checks that
-// the guest may subscribe to something.
-func (h *Host) reply(ctx context.Context, c capability.Call, op *pb.MessagingPublish) error {
-	right, err := capability.Compile([]*capability.Grant{c.Grant}).Of(c.Grant.GetCapabilityId(), capability.TypeMessaging)
-	if err != nil {
-		return err
-	}
-	if err := right.SubscribesToAny(); err != nil {
-		return err
-	}
-	if len(op.GetData()) > capability.MaxMessage {
-		return capability.Errorf(
-			capability.Exhausted, "the message has %d bytes; the limit is %d", len(op.GetData()),
-			capability.MaxMessage,
-		)
-	}
-	m, err := here{h}.Messaging(c)
-	if err != nil {
-		return err
-	}
-	return m.Reply(ctx, op.GetSubject(), op.GetData())
-}
-
 // refusal converts an error for the other node. If the keys are replicated and another node leads
 // them, it adds that node's id.
 func (h *Host) refusal(err error, c capability.Call) *rpc.Error {
@@ -213,62 +175,3 @@ func (h *Host) refusal(err error, c capability.Call) *rpc.Error {
 	}
 	return wire
 }
-
-// Subscribe serves a subscription of a guest on another node until the stream ends.
-func (h *Host) Subscribe(
-	req *pb.SubscribeCapabilityRequest, stream grpc.ServerStreamingServer[pb.SubscribeCapabilityResponse],
-) error {
-	c, err := h.callOf(stream.Context(), req.GetCaller())
-	if err != nil {
-		return toWire(err)
-	}
-	right, err := capability.Compile([]*capability.Grant{c.Grant}).Of(c.Grant.GetCapabilityId(), capability.TypeMessaging)
-	if err == nil {
-		err = right.SubscribeTo(req.GetSubject())
-	}
-	if err == nil {
-		if bad := capability.ValidatePattern(req.GetSubject()); bad != nil {
-			err = capability.Errorf(capability.InvalidRequest, "%w", bad)
-		}
-	}
-	var m capability.Messaging
-	if err == nil {
-		m, err = here{h}.Messaging(c)
-	}
-	if err != nil {
-		return toWire(err)
-	}
-	local, _ := m.(localMessaging) // always, since the provider is here
-	// If the other node receives too slowly, messages are dropped here, as they would be in the
-	// guest's inbox.
-	waiting := make(chan capability.Message, relayBuffer)
-	sub, err := m.Subscribe(stream.Context(), req.GetSubject(), req.GetQueue(), func(m capability.Message) {
-		select {
-		case waiting <- m:
-		default:
-			h.dropped.Inc()
-		}
-	})
-	if err != nil {
-		return toWire(err)
-	}
-	defer func() { _ = sub.Close() }() // fails only if the connection is gone
-	if err := stream.Send(&pb.SubscribeCapabilityResponse{}); err != nil {
-		return err
-	}
-	for {
-		select {
-		case m := <-waiting:
-			if err := stream.Send(&pb.SubscribeCapabilityResponse{Message: toMessage(m)}); err != nil {
-				return err
-			}
-		case <-stream.Context().Done():
-			return context.Cause(stream.Context())
-		case <-local.life.Done(): // the other node subscribes again
-			return toWire(capability.Errorf(capability.Unavailable, "the provider was changed or stopped on node %s", h.cfg.NodeName))
-		}
-	}
-}
-
-// relayBuffer is how many messages of one subscription can wait for another node.
-const relayBuffer = 1024

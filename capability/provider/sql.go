@@ -9,8 +9,17 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/external"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
 )
+
+func (e Engines) sqlServer(d Definition) (Engine, error) {
+	server, err := external.New(d.Settings)
+	if err != nil {
+		return Engine{}, err
+	}
+	return Engine{SQL: server, Check: server.Check, Close: func() error { server.Close(); return nil }}, nil
+}
 
 // SQL implements [capability.Directory].
 func (h *Host) SQL(c capability.Call) (capability.SQL, error) {

@@ -77,27 +77,3 @@ func callOf(c *pb.CapabilityCaller) (capability.Call, error) {
 	caller := &capability.Caller{InstanceID: c.GetInstanceId(), Name: c.GetName(), App: c.GetApp()}
 	return capability.Call{Caller: caller, Grant: c.GetGrant()}, nil
 }
-
-func messageOf(m *pb.CapabilityMessage) capability.Message {
-	return capability.Message{Subject: m.GetSubject(), Data: m.GetData(), Reply: m.GetReply()}
-}
-
-func toMessage(m capability.Message) *pb.CapabilityMessage {
-	return &pb.CapabilityMessage{Subject: m.Subject, Data: m.Data, Reply: m.Reply}
-}
-
-func fieldsOf(all []*pb.HTTPField) []capability.HTTPField {
-	fields := make([]capability.HTTPField, 0, len(all))
-	for _, f := range all {
-		fields = append(fields, capability.HTTPField{Name: f.GetName(), Value: f.GetValue()})
-	}
-	return fields
-}
-
-func toFields(all []capability.HTTPField) []*pb.HTTPField {
-	fields := make([]*pb.HTTPField, 0, len(all))
-	for _, f := range all {
-		fields = append(fields, &pb.HTTPField{Name: f.Name, Value: f.Value})
-	}
-	return fields
-}
