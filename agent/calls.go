@@ -133,7 +133,7 @@ func (c *calls) Calling(ctx context.Context, _, _ string) context.Context { retu
 func (c *calls) Called(
 	_ context.Context, providerType, capabilityID, operation string, status capability.Status, took time.Duration,
 ) {
-	if reached(operation, status) {
+	if reached(providerType, operation, status) {
 		c.counts.Add(capabilityID, took, failed(status))
 	}
 	key := callKey{providerType, operation, status}
@@ -146,12 +146,12 @@ func (c *calls) Called(
 
 // reached reports whether a call was passed on to a provider. Denied and invalid calls are not, nor
 // are those that only wait for a message.
-func reached(operation string, status capability.Status) bool {
+func reached(providerType, operation string, status capability.Status) bool {
 	switch status {
 	case capability.InvalidRequest, capability.UnknownGrant, capability.PermissionDenied:
 		return false
 	}
-	return operation != "receive" && operation != "unsubscribe"
+	return capability.CallsProvider(providerType, operation)
 }
 
 // failed reports whether the provider did not serve the call.

@@ -44,7 +44,7 @@ func TestOnlyCallsThatReachAProviderAreCounted(t *testing.T) {
 		{"made-up", "subscribe", capability.InvalidRequest},
 		{"messaging", "receive", capability.Timeout}, // none came
 	} {
-		a.guests.calls.Called(t.Context(), capability.TypeKV, call.id, call.operation, call.status, time.Microsecond)
+		a.guests.calls.Called(t.Context(), call.id, call.id, call.operation, call.status, time.Microsecond) // named after their types
 	}
 	all := a.vitals().GetCalls()
 	if len(all) != 1 || all[0].GetProviderId() != "kv" || all[0].GetErrors() != 2 || len(all[0].GetLatency()) != 2 ||

@@ -8,7 +8,84 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
+
+// The backends that need no server.
+const (
+	BackendRaft     = "raft:"     // data replicated over the voters
+	BackendMemory   = "memory:"   // data in the memory of one node
+	BackendEmbedded = "embedded:" // servers built into the nodes
+	BackendDirect   = "direct:"   // connections from the node that runs the provider
+)
+
+// backend declares a backend of a type.
+type backend struct {
+	name      string // SCHEME:// for a server, otherwise a word and a colon
+	placement Placement
+
+	// Only for a server:
+	port  string                                     // if the URL has none
+	parse func(b *Backend, path, query string) error // what follows the hosts, such as [parseNothing]
+}
+
+// Placement describes the nodes that run a provider.
+type Placement uint8
+
+// The placements.
+const (
+	OnNodes   Placement = iota // all nodes with the provider's labels, which serve the guests of the others
+	OnOneNode                  // one of those nodes, because each would have different data
+	OnVoters                   // the voters, in the [Group] of its type; it can't have labels
+	WithGuest                  // all nodes, each for its own guests; it can't have labels
+)
+
+// PlacementOf returns which nodes run a provider.
+func PlacementOf(p *pb.Provider) Placement {
+	b, _ := typeNamed(p.GetProviderType()).backendOf(p.GetConfig()[ConfigBackend])
+	return b.placement
+}
+
+// Backends returns the beginnings of all backend URLs.
+func Backends() []string {
+	var all []string
+	for _, t := range types {
+		all = append(all, t.backendNames()...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// DefaultBackend returns the backend of a provider whose configuration has none.
+func DefaultBackend(providerType string) string {
+	b, _ := typeNamed(providerType).backendOf("")
+	return b.name
+}
+
+// backendOf returns the backend of a URL, if the type has it. An empty URL is the default.
+func (t *providerType) backendOf(raw string) (backend, bool) {
+	if scheme, _, isURL := strings.Cut(raw, "://"); isURL {
+		raw = strings.ToLower(scheme) + "://"
+	}
+	for _, b := range t.backends {
+		if raw == "" || raw == b.name {
+			return b, true
+		}
+	}
+	return backend{}, false
+}
+
+func (t *providerType) backendNames() []string {
+	names := make([]string, 0, len(t.backends))
+	for _, b := range t.backends {
+		names = append(names, b.name)
+	}
+	return names
+}
+
+// isServer reports whether the backend is a server outside of the cluster.
+func (b backend) isServer() bool { return strings.HasSuffix(b.name, "://") }
 
 // Backend is a parsed backend URL. Its String has no secrets.
 type Backend struct {
@@ -23,15 +100,6 @@ type Backend struct {
 	Options      map[string]string // of an SQL server, by PostgreSQL's names; nil for none
 }
 
-// defaultPorts has the port of each kind of server.
-var defaultPorts = map[string]string{
-	"redis": "6379", "rediss": "6379", "nats": "4222", "tls": "4222", "etcd": "2379",
-	"postgres": "5432", "postgresql": "5432", "mysql": "3306",
-}
-
-// maxReplicas is the most that JetStream allows.
-const maxReplicas = 5
-
 // ParseBackend parses the backend URL of a provider: a name such as raft:, or
 // SCHEME://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]...]. An empty one is the type's default. Errors
 // don't quote parts of the URL that may be secret.
@@ -40,31 +108,26 @@ func ParseBackend(providerType, raw string) (Backend, error) {
 	if err != nil {
 		return Backend{}, err
 	}
-	if raw == "" {
-		raw = t.backends[0]
-	}
 	scheme, rest, isURL := strings.Cut(raw, "://")
 	scheme = strings.ToLower(scheme)
-	switch {
-	case isURL && slices.Contains(t.backends, scheme+"://"):
-	case !isURL && slices.Contains(t.backends, raw):
-		return Backend{Scheme: strings.TrimSuffix(raw, ":")}, nil
-	default:
+	declared, ok := t.backendOf(raw)
+	if !ok {
 		given := "" // without "://", all of it may be a password
 		if isURL {
 			given = " " + scheme + "://"
 		}
 		return Backend{}, fmt.Errorf("unknown backend%s for a provider of type %s; use one of %s",
-			given, t.name, strings.Join(t.backends, ", "))
+			given, t.name, strings.Join(t.backendNames(), ", "))
+	}
+	if !declared.isServer() {
+		return Backend{Scheme: strings.TrimSuffix(declared.name, ":")}, nil
 	}
 	b := Backend{Scheme: scheme}
 	rest, query, _ := strings.Cut(rest, "?")
 	rest = strings.ReplaceAll(rest, ","+scheme+"://", ",") // each server may be given as a URL of its own
 	servers, path, _ := strings.Cut(rest, "/")
-	if err = b.parseServers(servers); err == nil && t.name == TypeSQL {
-		err = b.parseSQL(strings.Trim(path, "/"), query)
-	} else if err == nil {
-		err = b.parseOptions(t.name, strings.Trim(path, "/"), query)
+	if err = b.parseServers(servers, declared.port); err == nil {
+		err = declared.parse(&b, strings.Trim(path, "/"), query)
 	}
 	if err != nil {
 		return Backend{}, fmt.Errorf("backend %s://: %w", scheme, err)
@@ -74,7 +137,7 @@ func ParseBackend(providerType, raw string) (Backend, error) {
 
 var errServer = errors.New("want [USER:PASSWORD@]HOST[:PORT], with / ? and @ in a password written as %2F %3F and %40")
 
-func (b *Backend) parseServers(servers string) error {
+func (b *Backend) parseServers(servers, defaultPort string) error {
 	if login, hosts, ok := strings.Cut(servers, "@"); ok {
 		user, password, _ := strings.Cut(login, ":")
 		var userErr, passwordErr error
@@ -88,7 +151,7 @@ func (b *Backend) parseServers(servers string) error {
 	for server := range strings.SplitSeq(servers, ",") {
 		host, port, err := net.SplitHostPort(server)
 		if err != nil {
-			host, port, err = net.SplitHostPort(server + ":" + defaultPorts[b.Scheme])
+			host, port, err = net.SplitHostPort(server + ":" + defaultPort)
 		}
 		if err != nil || host == "" || strings.ContainsFunc(host, notInHost) || !validPort(port) {
 			return errServer
@@ -100,31 +163,29 @@ func (b *Backend) parseServers(servers string) error {
 
 func notInHost(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune("@#%[]", r) }
 
-func (b *Backend) parseOptions(providerType, path, query string) (err error) {
+// parseNothing is for a server whose URL has no path and no options.
+func parseNothing(_ *Backend, path, query string) error {
+	options, err := parseQuery(query)
+	if err != nil {
+		return err
+	}
+	return rejectRest(path, options)
+}
+
+func parseQuery(query string) (url.Values, error) {
 	options, err := url.ParseQuery(query)
 	if err != nil {
-		return errors.New("want NAME=VALUE after the ?")
+		return nil, errors.New("want NAME=VALUE after the ?")
 	}
-	if isRedis := b.Scheme == "redis" || b.Scheme == "rediss"; isRedis {
-		if len(b.Hosts) > 1 {
-			return errors.New("want one server")
-		}
-		if path != "" {
-			if b.Database, err = strconv.Atoi(path); err != nil || b.Database < 0 {
-				return errors.New("want the number of a database after the /")
-			}
-		}
-	} else if path != "" {
+	return options, nil
+}
+
+// rejectRest returns an error if a URL has a path or options that its backend hasn't taken.
+func rejectRest(path string, options url.Values) error {
+	switch {
+	case path != "":
 		return errors.New("want nothing after the port")
-	}
-	if b.Scheme == "nats" && providerType == TypeKV && options.Has("replicas") {
-		b.Replicas, err = strconv.Atoi(options.Get("replicas"))
-		if err != nil || b.Replicas < 1 || b.Replicas > maxReplicas {
-			return fmt.Errorf("replicas: want a number from 1 to %d", maxReplicas)
-		}
-		options.Del("replicas")
-	}
-	if len(options) > 0 {
+	case len(options) > 0:
 		return errors.New("unknown option after the ?")
 	}
 	return nil

@@ -61,9 +61,9 @@ func (b *Backend) parseSQL(path, query string) (err error) {
 	if b.Dialect() == MySQL && len(b.Hosts) > 1 {
 		return errors.New("want one server")
 	}
-	options, err := url.ParseQuery(query)
+	options, err := parseQuery(query)
 	if err != nil {
-		return errors.New("want NAME=VALUE after the ?")
+		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		for _, value := range options[name] {

@@ -183,7 +183,7 @@ func (s *busSub) Close() error {
 	return nil
 }
 
-// engines is a directory with one engine of each type.
+// engines is a directory with engines of the types kv, http and messaging.
 type engines struct {
 	kv  *memory
 	bus *bus
@@ -191,11 +191,9 @@ type engines struct {
 
 func newEngines() *engines { return &engines{kv: &memory{entries: map[[2]string]Entry{}}, bus: &bus{}} }
 
-func (h *engines) KV(Call) (KV, error)               { return h.kv, nil }
-func (h *engines) HTTP(Call) (HTTP, error)           { return web{}, nil }
-func (h *engines) SQL(Call) (SQL, error)             { return nil, Errorf(Unavailable, "see package sql") }
-func (h *engines) TCP(Call) (TCP, error)             { return nil, Errorf(Unavailable, "see package tcp") }
-func (h *engines) Messaging(Call) (Messaging, error) { return h.bus, nil }
+func (h *engines) Find(c Call) (any, error) {
+	return map[string]any{TypeKV: h.kv, TypeHTTP: web{}, TypeMessaging: h.bus}[c.Grant.GetProviderType()], nil
+}
 
 // counter is an observer that counts notifications.
 type counter struct{ called, denied, failed, dropped atomic.Int64 }

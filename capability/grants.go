@@ -61,8 +61,8 @@ func Assign(have, add []*Grant) []*Grant {
 }
 
 // Revoke returns the grants in have without the permissions in take. A grant in take without
-// permissions removes the whole grant. Revoking never widens a grant: removing the last http:domain
-// permission also removes http:request.
+// permissions removes the whole grant. Revoking never widens a grant: if the last permission that
+// restricts another one is removed, such as http:domain, then so is the other one.
 func Revoke(have, take []*Grant) []*Grant {
 	var left []*Grant
 	for _, h := range have {
@@ -86,8 +86,10 @@ func without(g *Grant, permissions []string) *Grant {
 	left := slices.DeleteFunc(slices.Clone(g.GetPermissions()), func(p string) bool {
 		return slices.ContainsFunc(permissions, func(taken string) bool { return samePermission(p, taken) })
 	})
-	if namesHost(g.GetPermissions()) && !namesHost(left) {
-		left = slices.DeleteFunc(left, func(p string) bool { return p == HTTPAsk })
+	for _, before := range g.GetPermissions() {
+		if p := declarationOf(before); p != nil && p.restricts != "" && !slices.ContainsFunc(left, p.declares) {
+			left = slices.DeleteFunc(left, func(other string) bool { return other == p.restricts })
+		}
 	}
 	if len(left) == 0 {
 		return nil
@@ -95,23 +97,19 @@ func without(g *Grant, permissions []string) *Grant {
 	return grantOf(g, left)
 }
 
-// samePermission reports whether two permissions are equal. Hosts may be spelled differently.
+// samePermission reports whether two permissions are equal. Their arguments, such as hosts, may be
+// spelled differently.
 func samePermission(a, b string) bool {
 	if a == b {
 		return true
 	}
-	for prefix, parse := range map[string]func(string) (hostPattern, error){httpHost: parseHost, tcpConnect: parseServer} {
-		if strings.HasPrefix(a, prefix) && strings.HasPrefix(b, prefix) {
-			one, err := parse(a[len(prefix):])
-			other, otherErr := parse(b[len(prefix):])
-			return err == nil && otherErr == nil && one == other
-		}
+	p := declarationOf(a)
+	if p == nil || !p.declares(b) {
+		return false
 	}
-	return false
-}
-
-func namesHost(permissions []string) bool {
-	return slices.ContainsFunc(permissions, func(p string) bool { return strings.HasPrefix(p, httpHost) })
+	one, err := p.valueIn(a)
+	other, otherErr := p.valueIn(b)
+	return err == nil && otherErr == nil && one == other
 }
 
 func grantOf(g *Grant, permissions []string) *Grant {

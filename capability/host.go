@@ -111,10 +111,10 @@ const (
 	ReachNodes                // addresses of nodes, because a permission names this host and port
 )
 
-// reach returns the widest reach of the permissions that name a host and port, if any does.
-func (r *Right) reach(host, port string) (reach Reach, named bool) {
-	for _, p := range r.hosts {
-		if p.matches(host, port) {
+// reach returns the widest reach of a permission's hosts that match a host and port, if any does.
+func (r *Right) reach(permission, host, port string) (reach Reach, named bool) {
+	for _, a := range r.arguments(permission) {
+		if p := a.(hostPattern); p.matches(host, port) {
 			named, reach = true, max(reach, p.reach())
 		}
 	}

@@ -2,9 +2,20 @@ package capability
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
+
+// permission declares a permission of a type. No two types have one with the same name.
+type permission struct {
+	name string // such as kv:read; it ends in a colon if an argument follows
+	// argument stands for what the user writes after the name, such as HOST. It is empty for none.
+	argument string
+	// parse returns the meaning of an argument, for [Right.arguments]. Two spellings of the same
+	// argument must give equal values. The error is complete: it quotes the permission.
+	parse func(name, argument string) (any, error)
+	// restricts is a permission that allows more without this one. Both are revoked together.
+	restricts string
+}
 
 const maxPermission = 256 // bytes
 
@@ -17,54 +28,69 @@ func ValidatePermission(providerType, permission string) error {
 	if err != nil {
 		return err
 	}
-	switch providerType {
-	case TypeKV, TypeSQL:
-		prefix := namePrefix(providerType)
-		if name, ok := strings.CutPrefix(permission, prefix); ok {
-			if name != "*" && !bucketPattern.MatchString(name) {
-				return fmt.Errorf("invalid permission %q; want %sNAME or %s*", permission, prefix, prefix)
-			}
-			return nil
+	var known []string
+	for _, p := range t.permissions {
+		if p.declares(permission) {
+			_, err := p.valueIn(permission)
+			return err
 		}
-	case TypeHTTP:
-		if host, ok := strings.CutPrefix(permission, httpHost); ok {
-			if _, err := parseHost(host); err != nil {
-				return fmt.Errorf("permission %q: %w", permission, err)
-			}
-			return nil
-		}
-	case TypeTCP:
-		if server, ok := strings.CutPrefix(permission, tcpConnect); ok {
-			if _, err := parseServer(server); err != nil {
-				return fmt.Errorf("permission %q: %w", permission, err)
-			}
-			return nil
-		}
-	case TypeMessaging:
-		for _, prefix := range []string{publishTo, subscribeTo} {
-			if subject, ok := strings.CutPrefix(permission, prefix); ok {
-				if err := ValidatePattern(subject); err != nil {
-					return fmt.Errorf("permission %q: %w", permission, err)
-				}
-				if prefix == publishTo && ofCluster(subject) {
-					return fmt.Errorf("permission %q: only nodes can publish to %s subjects; use msg:subscribe:%s to subscribe",
-						permission, ClusterSubject, subject)
-				}
-				return nil
-			}
-		}
+		known = append(known, p.name+p.argument)
 	}
-	if !slices.Contains(t.permissions, permission) {
-		return fmt.Errorf("unknown permission %q for a provider of type %s; use one of %s",
-			permission, providerType, strings.Join(t.permissions, ", "))
+	return fmt.Errorf("unknown permission %q for a provider of type %s; use one of %s",
+		permission, providerType, strings.Join(known, ", "))
+}
+
+// Permissions returns the permissions of a provider type. One that ends in a colon must be followed
+// by a name.
+func Permissions(providerType string) []string {
+	var names []string
+	for _, p := range typeNamed(providerType).permissions {
+		names = append(names, p.name)
+	}
+	return names
+}
+
+// declares reports whether a text is this permission, with any argument, valid or not.
+func (p *permission) declares(text string) bool {
+	return text == p.name || p.argument != "" && strings.HasPrefix(text, p.name)
+}
+
+// valueIn parses the argument in a text that p declares. It returns nil if p takes none.
+func (p *permission) valueIn(text string) (value any, err error) {
+	if p.argument != "" {
+		value, err = p.parse(p.name, text[len(p.name):])
+	}
+	return value, err
+}
+
+// declarationOf returns the declaration of a permission of any type, or nil.
+func declarationOf(text string) *permission {
+	for _, t := range types {
+		for n := range t.permissions {
+			if p := &t.permissions[n]; p.declares(text) {
+				return p
+			}
+		}
 	}
 	return nil
 }
 
-// namePrefix returns the beginning of the permissions that name a bucket or a database.
-func namePrefix(providerType string) string {
-	if providerType == TypeSQL {
-		return sqlDatabase
+// parseName parses an argument that names something like a bucket, or is * for all. [Right.named]
+// checks such permissions.
+func parseName(permission, name string) (any, error) {
+	if name != "*" && !bucketPattern.MatchString(name) {
+		return nil, fmt.Errorf("invalid permission %q; want %sNAME or %s*", permission+name, permission, permission)
 	}
-	return kvBucket
+	return name, nil
+}
+
+// parsedBy returns a parser of arguments that adds the permission to the errors of parse.
+func parsedBy[T comparable](parse func(argument string) (T, error)) func(name, argument string) (any, error) {
+	return func(name, argument string) (any, error) {
+		value, err := parse(argument)
+		if err != nil {
+			return nil, fmt.Errorf("permission %q: %w", name+argument, err)
+		}
+		return value, nil
+	}
 }

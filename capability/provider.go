@@ -1,5 +1,7 @@
 package capability
 
+import "reflect"
+
 // Caller is the instance that makes a call.
 type Caller struct {
 	InstanceID string
@@ -13,13 +15,23 @@ type Call struct {
 	Grant  *Grant
 }
 
-// Directory finds the provider of a capability, on this node or another. It returns an [*Error]:
-// Unavailable if the provider is stopped or no node runs it, UnknownGrant if there is no such
-// provider.
+// Directory finds the provider of a capability, on this node or another.
 type Directory interface {
-	KV(c Call) (KV, error)
-	HTTP(c Call) (HTTP, error)
-	Messaging(c Call) (Messaging, error)
-	SQL(c Call) (SQL, error)
-	TCP(c Call) (TCP, error)
+	// Find returns the provider of a call's grant. It implements the interface of the grant's type,
+	// such as [KV]. The error is an [*Error]: Unavailable if the provider is stopped or no node runs
+	// it, UnknownGrant if there is no such provider.
+	Find(c Call) (any, error)
+}
+
+// Find returns the provider of a call as T, which is the interface of the grant's type.
+func Find[T any](d Directory, c Call) (none T, _ error) {
+	found, err := d.Find(c)
+	if err != nil {
+		return none, err
+	}
+	p, ok := found.(T)
+	if !ok {
+		return none, Errorf(Internal, "provider %q doesn't implement %s", c.Grant.GetCapabilityId(), reflect.TypeFor[T]())
+	}
+	return p, nil
 }

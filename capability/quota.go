@@ -1,6 +1,45 @@
 package capability
 
-import "github.com/dustin/go-humanize"
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+)
+
+// Keys of quotas in the configuration of a provider.
+const (
+	ConfigQuota       = "quota"        // kv: of all buckets together; sql: of each database
+	ConfigBucketQuota = "bucket_quota" // of each bucket
+)
+
+const maxQuota = 1 << 40 // more than any engine can store
+
+// quota declares a setting that limits how many bytes a provider stores. It applies to the backends
+// without a server, whose engines enforce it. Its default is in the type's defaults.
+type quota struct {
+	key   string
+	field func(*Settings) *int64
+}
+
+func (t *providerType) readQuota(s *Settings, q quota, value string) (err error) {
+	if len(s.Backend.Hosts) == 0 {
+		*q.field(s), err = readSize(q.key, value, maxQuota)
+		return err
+	}
+	var names []string
+	for _, b := range t.backends {
+		if !b.isServer() {
+			names = append(names, b.name)
+		}
+	}
+	noun := "backend"
+	if len(names) > 1 {
+		noun = "backends"
+	}
+	return fmt.Errorf("%s applies only to the %s %s; remove it with --set %s= and limit the size of %s on its server",
+		q.key, noun, strings.Join(names, " and "), q.key, s.Backend)
+}
 
 // Quota limits what a kv provider stores, in bytes as counted by [KeySize].
 type Quota struct {

@@ -1,8 +1,6 @@
 package capability
 
-import (
-	"strings"
-)
+import "slices"
 
 // Rights is the compiled form of an instance's grants, for fast checks. It is immutable. nil allows
 // nothing.
@@ -10,19 +8,17 @@ type Rights struct {
 	byID map[string]*Right
 }
 
-// Right is what one grant allows.
+// Right is what one grant allows. Each type has its checks in its file type_NAME.go.
 type Right struct {
 	Grant *Grant
 
-	read, write, remove bool
-	names               map[string]struct{} // of buckets or databases
-	allNames            bool
+	held []held // a type has few permissions, so a list is faster than a map
+}
 
-	ask      bool
-	narrowed bool // there are http:domain permissions, perhaps only ones that this version can't parse
-	hosts    []hostPattern
-
-	publish, subscribe []string // patterns
+// held is a permission that a grant has, with the values of its valid arguments.
+type held struct {
+	name      string
+	arguments []any
 }
 
 // Compile returns the rights of grants. Unknown permissions, such as those of a newer version,
@@ -40,45 +36,19 @@ func Compile(grants []*Grant) *Rights {
 
 func compileOne(g *Grant) *Right {
 	r := &Right{Grant: g}
-	for _, p := range g.GetPermissions() {
-		r.narrowed = r.narrowed || strings.HasPrefix(p, httpHost)
-		if ValidatePermission(g.GetProviderType(), p) != nil {
-			continue
-		}
-		switch p {
-		case KVRead, SQLRead:
-			r.read = true
-		case KVWrite, SQLWrite:
-			r.write = true
-		case KVDelete:
-			r.remove = true
-		case HTTPAsk:
-			r.ask = true
-		case Publish:
-			r.publish = append(r.publish, ">")
-		case Subscribe:
-			r.subscribe = append(r.subscribe, ">")
-		}
-		if name, ok := strings.CutPrefix(p, namePrefix(g.GetProviderType())); ok {
-			if name == "*" {
-				r.allNames = true
-			} else {
-				if r.names == nil {
-					r.names = map[string]struct{}{}
-				}
-				r.names[name] = struct{}{}
+	for _, p := range typeNamed(g.GetProviderType()).permissions {
+		h, granted := held{name: p.name}, false
+		for _, text := range g.GetPermissions() {
+			if !p.declares(text) {
+				continue
 			}
-		} else if host, ok := strings.CutPrefix(p, httpHost); ok {
-			if pattern, err := parseHost(host); err == nil { // always, after ValidatePermission
-				r.hosts = append(r.hosts, pattern)
+			granted = true
+			if value, err := p.valueIn(text); err == nil && value != nil && len(text) <= maxPermission {
+				h.arguments = append(h.arguments, value)
 			}
-		} else if server, ok := strings.CutPrefix(p, tcpConnect); ok {
-			pattern, _ := parseServer(server) // ValidatePermission has checked it
-			r.hosts = append(r.hosts, pattern)
-		} else if topic, ok := strings.CutPrefix(p, publishTo); ok {
-			r.publish = append(r.publish, topic)
-		} else if topic, ok := strings.CutPrefix(p, subscribeTo); ok {
-			r.subscribe = append(r.subscribe, topic)
+		}
+		if granted {
+			r.held = append(r.held, h)
 		}
 	}
 	return r
@@ -99,11 +69,42 @@ func (r *Rights) Of(capabilityID, providerType string) (*Right, error) {
 	return one, nil
 }
 
-func (r *Right) named(prefix, own, name string) error {
-	if _, ok := r.names[name]; ok || name == own || r.allNames {
+// has reports whether the grant has a permission. One with an argument counts even if this version
+// can't parse the argument, so that it still restricts another permission.
+func (r *Right) has(permission string) bool {
+	for n := range r.held {
+		if r.held[n].name == permission {
+			return true
+		}
+	}
+	return false
+}
+
+// need returns an error unless the grant has a permission that takes no argument.
+func (r *Right) need(permission string) error {
+	if !r.has(permission) {
+		return r.lacks(permission)
+	}
+	return nil
+}
+
+// arguments returns the parsed arguments with which the grant has a permission.
+func (r *Right) arguments(permission string) []any {
+	for n := range r.held {
+		if r.held[n].name == permission {
+			return r.held[n].arguments
+		}
+	}
+	return nil
+}
+
+// named returns an error unless a name is the instance's own, or the permission allows it. The
+// permission's arguments are those of [parseName].
+func (r *Right) named(permission, own, name string) error {
+	if name == own || slices.ContainsFunc(r.arguments(permission), func(a any) bool { return a == name || a == "*" }) {
 		return nil
 	}
-	return r.lacks(prefix + clip(name))
+	return r.lacks(permission + clip(name))
 }
 
 func (r *Right) lacks(permission string) error {

@@ -53,24 +53,30 @@ func (s *Session) SetGrants(grants []*Grant) {
 	s.grants = grants
 	rights := Compile(grants)
 	s.rights.Store(rights)
-	s.inbox.cut(func(sub *subscription) error { return s.maySubscribe(rights, sub.capabilityID, sub.subject) })
-	s.links.cut(rights)
-	s.cutConnectionsLocked(rights)
+	for _, t := range types {
+		if t.revoke != nil {
+			t.revoke(s, rights)
+		}
+	}
 }
 
 // Follow makes the session continue the numbers of an earlier one of the same guest. So the guest
 // can't take a new subscription for an old one. It keeps the connections that its grants allow.
 func (s *Session) Follow(earlier *Session) {
-	s.adoptLinks(earlier)
-	earlier.inbox.mu.Lock()
-	defer earlier.inbox.mu.Unlock()
-	s.inbox.last = earlier.inbox.last
+	for _, t := range types {
+		if t.follow != nil {
+			t.follow(s, earlier)
+		}
+	}
 }
 
 // Close ends all subscriptions and connections to databases. The session can't be used afterwards.
 func (s *Session) Close() {
-	s.inbox.close()
-	s.closeConnections()
+	for _, t := range types {
+		if t.close != nil {
+			t.close(s)
+		}
+	}
 }
 
 // begin notifies the observer that a call begins.

@@ -25,10 +25,10 @@ func (s *Session) request(ctx context.Context, capabilityID string, r *HTTPReque
 	if err != nil {
 		return nil, err
 	}
-	if !right.ask {
-		return nil, right.lacks(HTTPAsk)
+	if err := right.need(HTTPAsk); err != nil {
+		return nil, err
 	}
-	h, err := s.directory.HTTP(Call{Caller: &s.caller, Grant: right.Grant})
+	h, err := Find[HTTP](s.directory, Call{Caller: &s.caller, Grant: right.Grant})
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ func (s *Session) keys(capabilityID string, does Key, bucket *string) (KV, error
 	if err := right.Bucket(does, s.caller.Name, *bucket); err != nil {
 		return nil, err
 	}
-	return s.directory.KV(Call{Caller: &s.caller, Grant: right.Grant})
+	return Find[KV](s.directory, Call{Caller: &s.caller, Grant: right.Grant})
 }
 
 // Get returns the value of a key. For all operations, an empty bucket is the instance's own, which

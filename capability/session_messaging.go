@@ -14,7 +14,7 @@ func (s *Session) messaging(capabilityID string, allow func(*Right) error) (Mess
 	if err := allow(right); err != nil {
 		return nil, err
 	}
-	return s.directory.Messaging(Call{Caller: &s.caller, Grant: right.Grant})
+	return Find[Messaging](s.directory, Call{Caller: &s.caller, Grant: right.Grant})
 }
 
 func validateMessage(subject string, data []byte) error {
@@ -135,3 +135,15 @@ func (s *Session) Receive(ctx context.Context, id uint32, wait time.Duration) (f
 
 // Dropped returns how many messages were dropped because the inbox was full.
 func (s *Session) Dropped() uint64 { return s.inbox.droppedSoFar() }
+
+// cutSubscriptions ends the subscriptions that the rights don't allow.
+func (s *Session) cutSubscriptions(rights *Rights) {
+	s.inbox.cut(func(sub *subscription) error { return s.maySubscribe(rights, sub.capabilityID, sub.subject) })
+}
+
+// followSubscriptions continues the numbers of an earlier session's subscriptions.
+func (s *Session) followSubscriptions(earlier *Session) {
+	earlier.inbox.mu.Lock()
+	defer earlier.inbox.mu.Unlock()
+	s.inbox.last = earlier.inbox.last
+}

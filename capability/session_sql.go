@@ -90,7 +90,7 @@ func (s *Session) database(capabilityID, name string) (*Right, SQL, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	engine, err := s.directory.SQL(Call{Caller: &s.caller, Grant: right.Grant})
+	engine, err := Find[SQL](s.directory, Call{Caller: &s.caller, Grant: right.Grant})
 	return right, engine, err
 }
 
@@ -116,7 +116,7 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 	if err != nil {
 		return nil, err
 	}
-	st.ReadOnly, st.Grant = st.ReadOnly || !right.write, right.Grant
+	st.ReadOnly, st.Grant = st.ReadOnly || !right.has(SQLWrite), right.Grant
 	c := s.connections[id.Number]
 	switch {
 	case c == nil && len(s.connections) >= MaxConnections:
@@ -124,14 +124,14 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 	case c != nil && c.Connection != id:
 		return nil, Errorf(InvalidRequest, "connection %d belongs to another database; close it first", id.Number)
 	case c != nil && c.why() == nil:
-		c.mayWrite = right.write
+		c.mayWrite = right.has(SQLWrite)
 		return c, nil
 	}
 	name, own := id.Database, s.caller.Database()
 	if name == "" {
 		name = own
 	}
-	fresh := &connection{Connection: id, mayWrite: right.write, conn: engine.Connect(name, name == own)}
+	fresh := &connection{Connection: id, mayWrite: right.has(SQLWrite), conn: engine.Connect(name, name == own)}
 	if c != nil { // a revocation has ended it
 		c.mu.Lock()
 		fresh.inTransaction, fresh.lost = c.inTransaction, c.lost
@@ -148,7 +148,7 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 func (s *Session) cutConnectionsLocked(rights *Rights) {
 	for _, c := range s.connections {
 		right, err := mayQuery(&s.caller, rights, c.CapabilityID, c.Database)
-		if err != nil || c.mayWrite && !right.write {
+		if err != nil || c.mayWrite && !right.has(SQLWrite) {
 			c.end(Errorf(PermissionDenied, "a permission of capability %q was revoked", c.CapabilityID))
 		}
 	}

@@ -123,7 +123,7 @@ func (s *Session) tcp(capabilityID string) (*Right, TCP, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	engine, err := s.directory.TCP(Call{Caller: &s.caller, Grant: right.Grant})
+	engine, err := Find[TCP](s.directory, Call{Caller: &s.caller, Grant: right.Grant})
 	return right, engine, err
 }
 

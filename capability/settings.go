@@ -4,42 +4,48 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
 )
 
-// Keys of a provider's configuration.
+// Keys in the configuration of providers of all types.
 const (
 	ConfigBackend = "backend"
-	ConfigTimeout = "timeout"  // of one call; for http, of each wait for the server
-	ConfigMaxBody = "max_body" // http: of a request or response
-
-	ConfigQuota       = "quota"        // kv: of all buckets together; sql: of each database
-	ConfigBucketQuota = "bucket_quota" // kv: of each bucket
-
-	ConfigMaxConnections = "max_connections" // sql: of each node to the server
-	ConfigCA             = "ca"              // sql: certificates that the server's must be signed by
-)
-
-const (
-	maxQuota = 1 << 40 // more than any engine can store
-	maxBody  = 1 << 40
-
-	// Four nodes stay below the 100 connections that PostgreSQL accepts by default.
-	defaultConnections = 20
-	maxConnections     = 10_000
+	ConfigTimeout = "timeout" // of one call; for http, of each wait for the server
 )
 
 const (
 	// DefaultTimeout is the timeout of a call to a provider whose configuration sets none.
 	DefaultTimeout = 5 * time.Second
 
-	maxTimeout     = time.Minute
-	maxHTTPTimeout = 24 * time.Hour // language models may be silent for many minutes
+	maxTimeout = time.Minute // for most types
 )
 
-// Settings is the parsed configuration of a provider.
+// setting declares a key in the configuration of a type's providers.
+type setting struct {
+	key string
+	// read checks a value and stores it. It can rely on s.Backend. Its error contains no secrets.
+	read func(s *Settings, key, value string) error
+	// fromFile is true if the command line reads the value from a file, given as @FILE.
+	fromFile bool
+}
+
+// FileSettings returns the keys of all types whose values the command line reads from a file.
+func FileSettings() []string {
+	var keys []string
+	for _, t := range types {
+		for _, s := range t.settings {
+			if s.fromFile && !slices.Contains(keys, s.key) {
+				keys = append(keys, s.key)
+			}
+		}
+	}
+	return keys
+}
+
+// Settings is the parsed configuration of a provider. A type sets only the fields that it uses.
 type Settings struct {
 	Backend Backend
 	Timeout time.Duration // 0 for the defaults of HTTP requests
@@ -55,63 +61,51 @@ type Settings struct {
 
 // ReadSettings parses the configuration of a provider and fills in defaults. Its errors contain no
 // secrets.
-func ReadSettings(providerType string, config map[string]string) (Settings, error) {
-	s := Settings{Timeout: DefaultTimeout, Quota: DefaultQuota}
-	s.DatabaseQuota, s.MaxConnections = DefaultDatabaseQuota, defaultConnections
-	longest, text := maxTimeout, "1m"
-	if providerType == TypeHTTP {
-		s.Timeout, longest, text = 0, maxHTTPTimeout, "24h"
-	}
-	var err error
+func ReadSettings(providerType string, config map[string]string) (s Settings, err error) {
+	t := typeNamed(providerType)
+	s = t.defaults
 	if s.Backend, err = ParseBackend(providerType, config[ConfigBackend]); err != nil {
 		return s, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(config)) {
-		value := config[key]
-		switch {
-		case key == ConfigBackend:
-		case key == ConfigTimeout:
-			d, err := time.ParseDuration(value)
-			if err != nil || d < time.Millisecond || d > longest {
-				return s, fmt.Errorf("invalid timeout %q; want a duration from 1ms to %s", value, text)
-			}
-			s.Timeout = d
-		case key == ConfigMaxBody && providerType == TypeHTTP:
-			if s.MaxBody, err = readSize(key, value, maxBody); err != nil {
-				return s, err
-			}
-		case key == ConfigQuota && providerType == TypeSQL:
-			if len(s.Backend.Hosts) > 0 {
-				return s, fmt.Errorf("%s applies only to the backend raft:; remove it with --set %s= "+
-					"and limit the size of %s on its server", key, key, s.Backend)
-			}
-			if s.DatabaseQuota, err = readSize(key, value, maxQuota); err != nil {
-				return s, err
-			}
-		case (key == ConfigMaxConnections || key == ConfigCA) && providerType == TypeSQL:
-			if err := s.readSQLServer(key, value); err != nil {
-				return s, err
-			}
-		case (key == ConfigQuota || key == ConfigBucketQuota) && providerType == TypeKV:
-			if len(s.Backend.Hosts) > 0 {
-				return s, fmt.Errorf("%s applies only to the backends raft: and memory:; remove it with --set %s= "+
-					"and limit the size of %s on its server", key, key, s.Backend)
-			}
-			limit := &s.Quota.Provider
-			if key == ConfigBucketQuota {
-				limit = &s.Quota.Bucket
-			}
-			if *limit, err = readSize(key, value, maxQuota); err != nil {
-				return s, err
-			}
-		default:
-			return s, fmt.Errorf("providers of type %s have no setting %q", providerType, key)
+		if err := t.readSetting(&s, key, config[key]); err != nil {
+			return s, err
 		}
 	}
-	if s.CA == "" && s.SSLMode() == SSLVerifyCA {
-		return s, fmt.Errorf("sslmode=verify-ca needs the certificate of the server's authority; add --set %s=@FILE", ConfigCA)
+	if t.check != nil {
+		err = t.check(&s)
 	}
-	return s, nil
+	return s, err
+}
+
+func (t *providerType) readSetting(s *Settings, key, value string) error {
+	switch key {
+	case ConfigBackend:
+		return nil
+	case ConfigTimeout:
+		d, err := time.ParseDuration(value)
+		if err != nil || d < time.Millisecond || d > t.longestTimeout {
+			return fmt.Errorf("invalid timeout %q; want a duration from 1ms to %s", value, shortDuration(t.longestTimeout))
+		}
+		s.Timeout = d
+		return nil
+	}
+	for _, q := range t.quotas {
+		if q.key == key {
+			return t.readQuota(s, q, value)
+		}
+	}
+	for _, declared := range t.settings {
+		if declared.key == key {
+			return declared.read(s, key, value)
+		}
+	}
+	return fmt.Errorf("providers of type %s have no setting %q", t.name, key)
+}
+
+// shortDuration returns 1m instead of 1m0s, and 24h instead of 24h0m0s.
+func shortDuration(d time.Duration) string {
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
 }
 
 func readSize(key, value string, most uint64) (int64, error) {

@@ -130,7 +130,7 @@ func CheckStatement(c Call, rights *Rights, database string, s *Statement) error
 	if err != nil {
 		return err
 	}
-	s.ReadOnly = s.ReadOnly || !right.write
+	s.ReadOnly = s.ReadOnly || !right.has(SQLWrite)
 	return s.validate()
 }
 

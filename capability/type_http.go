@@ -1,5 +1,7 @@
 package capability
 
+import "time"
+
 // TypeHTTP is the type of the providers that implement [HTTP].
 const TypeHTTP = "http"
 
@@ -9,15 +11,44 @@ const (
 	httpHost = "http:domain:" // restricts http:request to this host
 )
 
+// ConfigMaxBody is the key of the limit of a request's or response's body.
+const ConfigMaxBody = "max_body"
+
+const maxBody = 1 << 40
+
+var _ = register(providerType{
+	name: TypeHTTP,
+	help: Help{
+		Provides:    "HTTP",
+		Permissions: "http:request for all hosts; add http:domain:HOST to allow only some",
+		Backends:    "direct:",
+		Settings:    "max_body (such as 10MiB)",
+	},
+	permissions: []permission{
+		{name: HTTPAsk},
+		{name: httpHost, argument: "HOST", parse: parsedBy(parseHost), restricts: HTTPAsk},
+	},
+	backends:       []backend{{name: BackendDirect, placement: OnNodes}},
+	defaults:       Settings{},     // without a timeout, requests have [UsualHTTPLimits]
+	longestTimeout: 24 * time.Hour, // language models may be silent for many minutes
+	settings:       []setting{{key: ConfigMaxBody, read: (*Settings).readMaxBody}},
+	operations:     []string{"request"},
+})
+
 // Host returns an error unless requests may go to a host and port.
 func (r *Right) Host(host, port string) (Reach, error) {
-	if !r.ask {
-		return 0, r.lacks(HTTPAsk)
+	if err := r.need(HTTPAsk); err != nil {
+		return 0, err
 	}
 	host = canonical(host)
-	reach, named := r.reach(host, port)
-	if r.narrowed && !named {
+	reach, named := r.reach(httpHost, host, port)
+	if r.has(httpHost) && !named {
 		return 0, r.lacks(httpHost + clip(host) + " (port " + clip(port) + ")")
 	}
 	return reach, nil
+}
+
+func (s *Settings) readMaxBody(key, value string) (err error) {
+	s.MaxBody, err = readSize(key, value, maxBody)
+	return err
 }

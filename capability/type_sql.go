@@ -18,11 +18,57 @@ const (
 	sqlDatabase = "sql:database:" // a database other than the instance's own; * for all
 )
 
+// Keys in the configuration of a provider whose backend is an SQL server.
+const (
+	ConfigMaxConnections = "max_connections" // of each node to the server
+	ConfigCA             = "ca"              // certificates that the server's must be signed by
+)
+
+const (
+	// Four nodes stay below the 100 connections that PostgreSQL accepts by default.
+	defaultConnections = 20
+	maxConnections     = 10_000
+)
+
+var _ = register(providerType{
+	name: TypeSQL,
+	help: Help{
+		Provides:    "databases",
+		Permissions: "sql:read, and also sql:write for changes, in the instance's own database; sql:database:NAME for others",
+		Backends: "raft: (default, SQLite replicated across the voters), mysql://USER:PASSWORD@HOST:PORT/DATABASE,\n" +
+			"postgres://USER:PASSWORD@HOST:PORT/DATABASE (also written postgresql://)",
+		Settings: "quota, or with a server max_connections (per node) and ca (@FILE with certificates)",
+	},
+	permissions: []permission{
+		{name: SQLRead},
+		{name: SQLWrite},
+		{name: sqlDatabase, argument: "NAME", parse: parseName},
+	},
+	backends: []backend{
+		{name: BackendRaft, placement: OnVoters},
+		{name: "postgres://", port: "5432", parse: (*Backend).parseSQL},
+		{name: "postgresql://", port: "5432", parse: (*Backend).parseSQL},
+		{name: "mysql://", port: "3306", parse: (*Backend).parseSQL},
+	},
+	group:          DatabasesGroup,
+	defaults:       Settings{Timeout: DefaultTimeout, DatabaseQuota: DefaultDatabaseQuota, MaxConnections: defaultConnections},
+	longestTimeout: maxTimeout,
+	quotas:         []quota{{ConfigQuota, func(s *Settings) *int64 { return &s.DatabaseQuota }}},
+	settings: []setting{
+		{key: ConfigMaxConnections, read: (*Settings).readSQLServer},
+		{key: ConfigCA, read: (*Settings).readSQLServer, fromFile: true},
+	},
+	check:      (*Settings).checkSSLMode,
+	operations: []string{"statement"},
+	revoke:     (*Session).cutConnectionsLocked,
+	close:      (*Session).closeConnections,
+})
+
 // Database returns an error unless a database may be read. Every statement needs that, because one
 // that writes can return rows, too.
 func (r *Right) Database(own, database string) error {
-	if !r.read {
-		return r.lacks(SQLRead)
+	if err := r.need(SQLRead); err != nil {
+		return err
 	}
 	return r.named(sqlDatabase, own, database)
 }
@@ -44,6 +90,13 @@ func (s *Settings) readSQLServer(key, value string) (err error) {
 		if mode := s.SSLMode(); mode != SSLVerifyCA && mode != SSLVerifyFull {
 			return fmt.Errorf("sslmode=%s checks no certificate; use verify-full, or remove %s with --set %s=", mode, key, key)
 		}
+	}
+	return nil
+}
+
+func (s *Settings) checkSSLMode() error {
+	if s.CA == "" && s.SSLMode() == SSLVerifyCA {
+		return fmt.Errorf("sslmode=verify-ca needs the certificate of the server's authority; add --set %s=@FILE", ConfigCA)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package capability
 
 import (
 	"net"
-	"slices"
 )
 
 // TypeTCP is the type of the providers that implement [TCP].
@@ -13,9 +12,25 @@ const (
 	tcpConnect = "tcp:connect:"
 )
 
+var _ = register(providerType{
+	name: TypeTCP,
+	help: Help{
+		Provides:    "TCP",
+		Permissions: "tcp:connect:HOST:PORT for connections to one host; PORT is a number or *",
+		Backends:    "direct:",
+	},
+	permissions:    []permission{{name: tcpConnect, argument: "HOST:PORT", parse: parsedBy(parseServer)}},
+	backends:       []backend{{name: BackendDirect, placement: WithGuest}},
+	defaults:       Settings{Timeout: DefaultTimeout},
+	longestTimeout: maxTimeout,
+	operations:     []string{"lookup", "connect"},
+	revoke:         func(s *Session, now *Rights) { s.links.cut(now) },
+	follow:         (*Session).adoptLinks,
+})
+
 // Server returns an error unless TCP connections may go to a host and port.
 func (r *Right) Server(host, port string) (Reach, error) {
-	reach, named := r.reach(canonical(host), port)
+	reach, named := r.reach(tcpConnect, canonical(host), port)
 	if !named {
 		return 0, r.lacks(tcpConnect + net.JoinHostPort(clip(host), port))
 	}
@@ -25,8 +40,10 @@ func (r *Right) Server(host, port string) (Reach, error) {
 // Lookup returns an error unless TCP connections may go to some port of a host. Otherwise, a guest
 // could send data to anybody in the names that it looks up.
 func (r *Right) Lookup(host string) error {
-	if !slices.ContainsFunc(r.hosts, func(p hostPattern) bool { return p.matches(canonical(host), p.port) }) {
-		return r.lacks(tcpConnect + clip(host) + ":PORT")
+	for _, a := range r.arguments(tcpConnect) {
+		if p := a.(hostPattern); p.matches(canonical(host), p.port) {
+			return nil
+		}
 	}
-	return nil
+	return r.lacks(tcpConnect + clip(host) + ":PORT")
 }

@@ -11,7 +11,7 @@ import (
 // error unless this node leads.
 func (s *Server) HasReplicas(providerType string) (bool, error) {
 	_, err := s.leading()
-	return s.registry.group(groupSettings[providerType]) != nil, err
+	return s.registry.group(groupSettings[capability.GroupOf(providerType)]) != nil, err
 }
 
 // FoundReplicas founds the Raft group for a type of provider, unless it exists. It returns an error
@@ -21,7 +21,7 @@ func (s *Server) FoundReplicas(ctx context.Context, providerType string) error {
 	if err != nil {
 		return err
 	}
-	return l.providers.foundGroup(ctx, groupSettings[providerType])
+	return l.providers.foundGroup(ctx, groupSettings[capability.GroupOf(providerType)])
 }
 
 // ProviderSettings returns the settings of a provider, which must have this type. It returns an

@@ -186,22 +186,23 @@ type providerKeeper struct {
 // putProvider validates a provider, writes it into the metadata and sends it to the nodes. It
 // returns after the reachable nodes have answered.
 func (k *providerKeeper) putProvider(ctx context.Context, p *pb.Provider) (*pb.ProviderStatus, error) {
-	settings, err := capability.ReadSettings(p.GetProviderType(), p.GetConfig())
+	_, err := capability.ReadSettings(p.GetProviderType(), p.GetConfig())
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
-	if p.GetProviderType() == capability.TypeTCP && len(p.GetConstraints()) > 0 {
+	if capability.PlacementOf(p) == capability.WithGuest && len(p.GetConstraints()) > 0 {
 		return nil, rpc.Errorf(rpc.InvalidRequest,
-			"connections begin on the guest's node, so type tcp can't be combined with --on; run the guest with --constraint")
+			"connections begin on the guest's node, so type %s can't be combined with --on; run the guest with --constraint",
+			p.GetProviderType())
 	}
 	p.NodeId = ""
-	switch settings.Backend.String() {
-	case capability.BackendRaft:
+	switch capability.PlacementOf(p) {
+	case capability.OnVoters:
 		if len(p.GetConstraints()) > 0 {
 			return nil, rpc.Errorf(rpc.InvalidRequest,
 				"backend raft: always runs on the voters, so it can't be combined with --on")
 		}
-	case capability.BackendMemory: // each node's memory would hold different data
+	case capability.OnOneNode: // each node's memory would hold different data
 		known, _ := k.fsm.Provider(p.GetProviderId())
 		if p.NodeId, err = k.registry.oneNodeFor(p, known.GetNodeId()); err != nil {
 			return nil, err

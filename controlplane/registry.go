@@ -143,7 +143,4 @@ func hasLabels(has, wanted map[string]string) bool {
 }
 
 // replicates reports whether a provider keeps its data on the voters.
-func replicates(p *pb.Provider) bool {
-	backend := p.GetConfig()[capability.ConfigBackend]
-	return groupSettings[p.GetProviderType()] != "" && (backend == "" || backend == capability.BackendRaft)
-}
+func replicates(p *pb.Provider) bool { return capability.PlacementOf(p) == capability.OnVoters }

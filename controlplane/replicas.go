@@ -9,9 +9,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
-// groupSettings has the settings that record the founding of a Raft group, by the type of the
-// providers whose data it replicates.
-var groupSettings = map[string]string{capability.TypeKV: raftfsm.SettingReplicas, capability.TypeSQL: raftfsm.SettingDatabases}
+// groupSettings has the setting that records the founding of each Raft group.
+var groupSettings = map[capability.Group]string{
+	capability.KeysGroup: raftfsm.SettingReplicas, capability.DatabasesGroup: raftfsm.SettingDatabases,
+}
 
 // keepReplicas recreates the Raft groups of the replicated keys and databases after operator
 // recover founded a new quorum, unless it has chosen a copy for them. Like that quorum, the new
@@ -31,7 +32,7 @@ func (k *providerKeeper) keepReplicas() bool {
 func (k *providerKeeper) foundReplicasFor(ctx context.Context, grants []*pb.Grant) error {
 	for _, g := range grants {
 		if p, ok := k.fsm.Provider(g.GetCapabilityId()); ok && replicates(p) {
-			if err := k.foundGroup(ctx, groupSettings[p.GetProviderType()]); err != nil {
+			if err := k.foundGroup(ctx, groupSettings[capability.GroupOf(p.GetProviderType())]); err != nil {
 				return fmt.Errorf("create the Raft group of provider %s: %w", p.GetProviderId(), err)
 			}
 		}

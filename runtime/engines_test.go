@@ -68,16 +68,20 @@ func parseGrants(tb testing.TB, grants ...string) []*capability.Grant {
 	return all
 }
 
-func (e *engines) KV(capability.Call) (capability.KV, error)     { return e, nil }
-func (e *engines) HTTP(capability.Call) (capability.HTTP, error) { return e, nil }
-func (e *engines) SQL(c capability.Call) (capability.SQL, error) {
-	if databases := e.databases[c.Grant.GetCapabilityId()]; databases != nil {
-		return databases, nil
+func (e *engines) Find(c capability.Call) (any, error) {
+	switch c.Grant.GetProviderType() {
+	case capability.TypeSQL:
+		if databases := e.databases[c.Grant.GetCapabilityId()]; databases != nil {
+			return databases, nil
+		}
+		return nil, capability.Errorf(capability.Unavailable, "no databases")
+	case capability.TypeTCP:
+		return e.dialer, nil
+	case capability.TypeMessaging:
+		return (*bus)(e), nil
 	}
-	return nil, capability.Errorf(capability.Unavailable, "no databases")
+	return e, nil
 }
-func (e *engines) TCP(capability.Call) (capability.TCP, error)             { return e.dialer, nil }
-func (e *engines) Messaging(capability.Call) (capability.Messaging, error) { return (*bus)(e), nil }
 
 func (e *engines) Calling(ctx context.Context, _, _ string) context.Context { return ctx }
 

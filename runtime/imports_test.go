@@ -381,8 +381,7 @@ func TestSessionDecides(t *testing.T) {
 // broken is a provider with a bug.
 type broken struct{ *engines }
 
-func (broken) KV(capability.Call) (capability.KV, error)     { panic("a bug") }
-func (broken) HTTP(capability.Call) (capability.HTTP, error) { panic("a bug") }
+func (broken) Find(capability.Call) (any, error) { panic("a bug") }
 
 func TestPanicsOfProvidersBecomeErrors(t *testing.T) {
 	d := broken{newEngines()}

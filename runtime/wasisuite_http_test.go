@@ -47,7 +47,12 @@ type suiteEngines struct {
 	client *httpclient.Client
 }
 
-func (e suiteEngines) HTTP(capability.Call) (capability.HTTP, error) { return e.client, nil }
+func (e suiteEngines) Find(c capability.Call) (any, error) {
+	if c.Grant.GetProviderType() == capability.TypeHTTP {
+		return e.client, nil
+	}
+	return e.engines.Find(c)
+}
 
 // serve runs a component that answers requests. It and its servers only use the loopback interface.
 func (c *suiteTest) serve(t *testing.T, e *Engine, path string) {

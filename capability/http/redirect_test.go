@@ -3,7 +3,6 @@ package httpclient
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -183,16 +182,7 @@ func TestCredentialsAreNotSentToOtherHosts(t *testing.T) {
 // directory has a single provider.
 type directory struct{ http capability.HTTP }
 
-func (d directory) KV(capability.Call) (capability.KV, error)     { return nil, unavailable() }
-func (d directory) HTTP(capability.Call) (capability.HTTP, error) { return d.http, nil }
-func (d directory) SQL(capability.Call) (capability.SQL, error)   { return nil, errors.ErrUnsupported }
-func (d directory) TCP(capability.Call) (capability.TCP, error)   { return nil, errors.ErrUnsupported }
-
-func (d directory) Messaging(capability.Call) (capability.Messaging, error) {
-	return nil, unavailable()
-}
-
-func unavailable() error { return capability.Errorf(capability.Unavailable, "not in this test") }
+func (d directory) Find(capability.Call) (any, error) { return d.http, nil }
 
 // observer counts denials.
 type observer struct{ denied atomic.Int64 }

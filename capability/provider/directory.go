@@ -10,6 +10,36 @@ import (
 
 var _ capability.Directory = (*Host)(nil)
 
+// Find implements [capability.Directory].
+func (h *Host) Find(c capability.Call) (any, error) {
+	e, err := h.find(c, c.Grant.GetProviderType())
+	if err != nil {
+		return nil, err
+	}
+	switch d := drivers[e.def.Type]; {
+	case e.here != nil:
+		return d.local(h, e, c)
+	case d.remote != nil:
+		return d.remote(h.remote(e, c)), nil
+	}
+	return nil, h.elsewhere(e)
+}
+
+func (h *Host) elsewhere(e *entry) error {
+	return capability.Errorf(capability.Unavailable, "node %s doesn't run provider %q", h.cfg.NodeName, e.def.ID)
+}
+
+// leads reports whether this node leads the Raft group that stores the data of a provider.
+func (h *Host) leads(e *entry) (self bool) {
+	switch {
+	case e.keys && h.cfg.Keys != nil:
+		_, self = h.cfg.Keys.Leader()
+	case e.databases && h.cfg.Databases != nil:
+		_, self = h.cfg.Databases.Leader()
+	}
+	return self
+}
+
 // find returns the provider for a call if it exists, has the right type and is not stopped.
 func (h *Host) find(c capability.Call, providerType string) (*entry, error) {
 	id := c.Grant.GetCapabilityId()
@@ -36,10 +66,16 @@ func (h *Host) find(c capability.Call, providerType string) (*entry, error) {
 // itself shows whether it works again.
 func (e *entry) serving() (Engine, error) {
 	engine, err := e.here.engine()
-	if engine.KV == nil && engine.SQL == nil && engine.HTTP == nil && engine.Messaging == nil && engine.TCP == nil {
+	if engine.Calls == nil {
 		return engine, capability.Errorf(capability.Unavailable, "provider %q is not available: %w", e.def.ID, err)
 	}
 	return engine, nil
+}
+
+// asItIs is the [driver.local] of a type whose engine ends its calls in time by itself.
+func asItIs(_ *Host, e *entry, _ capability.Call) (any, error) {
+	engine, err := e.serving()
+	return engine.Calls, err
 }
 
 // bounded ends a call to a local provider after a timeout, and when the provider is stopped.

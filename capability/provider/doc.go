@@ -10,5 +10,8 @@
 // forward a call. If a node fails, the call is retried on another one, unless it may have been
 // carried out and repeating it could do harm. The guest then gets an error that says so.
 //
+// Each type of provider has a driver in its file NAME.go, which opens its engines, and sends and
+// serves its calls between nodes.
+//
 // Grants are checked by package capability, and data is stored by its engines.
 package provider

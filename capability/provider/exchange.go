@@ -16,9 +16,14 @@ import (
 // httpChunk is the most bytes of a body in one message.
 const httpChunk = 64 << 10
 
+// remoteHTTP calls a provider of type http on other nodes.
+type remoteHTTP struct{ remote }
+
+var _ capability.HTTP = (*remoteHTTP)(nil)
+
 // Do implements [capability.HTTP]. The node that makes the request checks its hosts, against the
 // grant as it was when the request began.
-func (r *remote) Do(ctx context.Context, q *capability.HTTPRequest) (*capability.HTTPResponse, error) {
+func (r *remoteHTTP) Do(ctx context.Context, q *capability.HTTPRequest) (*capability.HTTPResponse, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var last error = capability.Errorf(capability.Unavailable, "no reachable node runs provider %q", r.def.ID)
 	for _, peer := range r.peers("") {
@@ -36,7 +41,7 @@ func (r *remote) Do(ctx context.Context, q *capability.HTTPRequest) (*capability
 	return nil, last
 }
 
-func (r *remote) exchange(
+func (r *remoteHTTP) exchange(
 	ctx context.Context, cancel context.CancelCauseFunc, agent pb.NodeAgentServiceClient, q *capability.HTTPRequest,
 ) (*capability.HTTPResponse, error) {
 	stream, err := agent.ExchangeHTTP(ctx)

@@ -47,13 +47,10 @@ type Definition struct {
 	Settings capability.Settings
 }
 
-// Engine is an open provider. Exactly one of KV, SQL, HTTP, Messaging and TCP is set.
+// Engine is an open provider.
 type Engine struct {
-	KV        capability.KV
-	SQL       capability.SQL
-	HTTP      capability.HTTP
-	Messaging capability.Messaging
-	TCP       capability.TCP
+	// Calls implements the interface of the provider's type, such as [capability.KV].
+	Calls any
 	// Check returns an error while the engine doesn't work; nil if it always does.
 	Check func(ctx context.Context) error
 	// Close releases the engine's resources while calls may be in progress; nil if there are none.
@@ -106,7 +103,7 @@ type entry struct {
 	places   []*pb.ProviderPlace
 	bad      error   // in its configuration
 	here     *runner // nil if this node doesn't run it
-	// It has the backend raft:, and the type kv or sql.
+	// Which Raft group stores its data, if it is placed on the voters.
 	keys, databases bool
 }
 
@@ -221,8 +218,8 @@ func (h *Host) entryOf(p *pb.Provider, table *pb.SetProvidersRequest, before *en
 	if e.def.Settings, e.bad = capability.ReadSettings(p.GetProviderType(), p.GetConfig()); e.bad != nil {
 		return e
 	}
-	replicated := e.def.Settings.Backend.String() == capability.BackendRaft
-	e.keys, e.databases = replicated && e.def.Type == capability.TypeKV, replicated && e.def.Type == capability.TypeSQL
+	replicated, group := capability.PlacementOf(p) == capability.OnVoters, capability.GroupOf(e.def.Type)
+	e.keys, e.databases = replicated && group == capability.KeysGroup, replicated && group == capability.DatabasesGroup
 	runs := p.GetState() == pb.ProviderState_PROVIDER_STATE_RUNNING && !replicated && h.isAmong(e.places)
 	switch {
 	case !runs:

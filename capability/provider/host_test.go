@@ -193,7 +193,7 @@ func TestProviderStoppedDuringCall(t *testing.T) {
 	a.cfg.Open = func(ctx context.Context, d Definition) (Engine, error) {
 		e, err := open(ctx, d)
 		if d.ID == "slow" {
-			slow.KV, e.KV, e.Prompt = e.KV, slow, false
+			slow.KV, e.Calls, e.Prompt = e.Calls.(capability.KV), slow, false
 		}
 		return e, err
 	}

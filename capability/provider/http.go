@@ -1,27 +1,20 @@
 package provider
 
 import (
+	"context"
+
 	"github.com/wasmatrix/wasmatrix/capability"
 	httpclient "github.com/wasmatrix/wasmatrix/capability/http"
 )
 
-func (e Engines) requests(d Definition) (Engine, error) {
+var _ = register(capability.TypeHTTP, driver{
+	open: Engines.requests, local: asItIs, remote: func(r remote) any { return &remoteHTTP{r} },
+})
+
+func (e Engines) requests(_ context.Context, d Definition) (Engine, error) {
 	client, err := httpclient.New(httpclient.Config{Timeout: d.Settings.Timeout, MaxBody: d.Settings.MaxBody, IsNode: e.IsNode})
 	if err != nil {
 		return Engine{}, err
 	}
-	return Engine{HTTP: client, Close: func() error { client.Close(); return nil }}, nil
-}
-
-// HTTP implements [capability.Directory].
-func (h *Host) HTTP(c capability.Call) (capability.HTTP, error) {
-	e, err := h.find(c, capability.TypeHTTP)
-	if err != nil {
-		return nil, err
-	}
-	if e.here != nil {
-		engine, err := e.serving()
-		return engine.HTTP, err
-	}
-	return h.remote(e, c), nil
+	return Engine{Calls: client, Close: func() error { client.Close(); return nil }}, nil
 }

@@ -10,6 +10,8 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+var _ = register(capability.TypeKV, driver{open: Engines.keys, local: localKV, remote: remoteKeys, serve: serveKV})
+
 func (e Engines) keys(ctx context.Context, d Definition) (Engine, error) {
 	store, err := kv.Open(ctx, kv.Config{
 		Backend: d.Settings.Backend, ProviderID: d.ID, Quota: d.Settings.Quota, Log: e.Log.With("provider", d.ID),
@@ -18,48 +20,20 @@ func (e Engines) keys(ctx context.Context, d Definition) (Engine, error) {
 		return Engine{}, err
 	}
 	return Engine{
-		KV: store, Check: store.Check, Close: store.Close,
+		Calls: store, Check: store.Check, Close: store.Close,
 		Prompt: d.Settings.Backend.String() == capability.BackendMemory,
 	}, nil
 }
 
-// KV implements [capability.Directory].
-func (h *Host) KV(c capability.Call) (capability.KV, error) {
-	e, err := h.find(c, capability.TypeKV)
-	if err != nil {
-		return nil, err
-	}
+func localKV(h *Host, e *entry, _ capability.Call) (any, error) {
 	if e.keys {
-		return &replicated{remote{host: h, entry: e, call: c}}, nil
-	}
-	if kv, err := h.localKV(e); kv != nil || err != nil {
-		return kv, err
-	}
-	return h.remote(e, c), nil
-}
-
-// localKV returns the store of a provider that this node serves, or nil.
-func (h *Host) localKV(e *entry) (capability.KV, error) {
-	if e.keys {
-		if h.cfg.Keys == nil {
-			return nil, nil
-		}
-		if _, self := h.cfg.Keys.Leader(); self {
-			return boundedKV{bounded{e.def.Settings.Timeout, h.life}, h.cfg.Keys.Store(e.def.ID, e.def.Settings.Quota)}, nil
-		}
-		return nil, nil
-	}
-	if e.here == nil {
-		return nil, nil
+		return boundedKV{bounded{e.def.Settings.Timeout, h.life}, h.cfg.Keys.Store(e.def.ID, e.def.Settings.Quota)}, nil
 	}
 	engine, err := e.serving()
-	if err != nil {
-		return nil, err
+	if err != nil || engine.Prompt {
+		return engine.Calls, err
 	}
-	if engine.Prompt {
-		return engine.KV, nil
-	}
-	return boundedKV{bounded{e.def.Settings.Timeout, e.here.ctx}, engine.KV}, nil
+	return boundedKV{bounded{e.def.Settings.Timeout, e.here.ctx}, engine.Calls.(capability.KV)}, nil
 }
 
 // boundedKV applies the timeout to each call.
@@ -107,8 +81,20 @@ func (b boundedKV) List(ctx context.Context, bucket, prefix, after string, limit
 	return b.kv.List(ctx, bucket, prefix, after, limit)
 }
 
+func remoteKeys(r remote) any {
+	if r.keys {
+		return &replicated{remoteKV{r}}
+	}
+	return &remoteKV{r}
+}
+
+// remoteKV calls a provider of type kv on other nodes.
+type remoteKV struct{ remote }
+
+var _ capability.KV = (*remoteKV)(nil)
+
 // Get implements [capability.KV].
-func (r *remote) Get(ctx context.Context, bucket, key string) (capability.Entry, error) {
+func (r *remoteKV) Get(ctx context.Context, bucket, key string) (capability.Entry, error) {
 	resp, err := r.invoke(ctx, &pb.InvokeCapabilityRequest{Operation: &pb.InvokeCapabilityRequest_KvGet{
 		KvGet: &pb.KVGet{Bucket: bucket, Key: []byte(key)},
 	}}, true)
@@ -119,7 +105,7 @@ func (r *remote) Get(ctx context.Context, bucket, key string) (capability.Entry,
 }
 
 // Exists implements [capability.KV].
-func (r *remote) Exists(ctx context.Context, bucket, key string) (uint64, bool, error) {
+func (r *remoteKV) Exists(ctx context.Context, bucket, key string) (uint64, bool, error) {
 	resp, err := r.invoke(ctx, &pb.InvokeCapabilityRequest{Operation: &pb.InvokeCapabilityRequest_KvGet{
 		KvGet: &pb.KVGet{Bucket: bucket, Key: []byte(key), WithoutValue: true},
 	}}, true)
@@ -133,7 +119,7 @@ func (r *remote) Exists(ctx context.Context, bucket, key string) (uint64, bool, 
 }
 
 // Set implements [capability.KV].
-func (r *remote) Set(ctx context.Context, bucket, key string, value []byte, o capability.SetOptions) (uint64, error) {
+func (r *remoteKV) Set(ctx context.Context, bucket, key string, value []byte, o capability.SetOptions) (uint64, error) {
 	set := &pb.KVSet{Bucket: bucket, Key: []byte(key), Value: value, IfRevision: o.IfRevision}
 	if o.TTL > 0 {
 		set.Ttl = durationpb.New(o.TTL)
@@ -145,7 +131,7 @@ func (r *remote) Set(ctx context.Context, bucket, key string, value []byte, o ca
 }
 
 // Delete implements [capability.KV].
-func (r *remote) Delete(ctx context.Context, bucket, key string, ifRevision *uint64) (bool, error) {
+func (r *remoteKV) Delete(ctx context.Context, bucket, key string, ifRevision *uint64) (bool, error) {
 	resp, err := r.invoke(ctx, &pb.InvokeCapabilityRequest{Operation: &pb.InvokeCapabilityRequest_KvDelete{
 		KvDelete: &pb.KVDelete{Bucket: bucket, Key: []byte(key), IfRevision: ifRevision},
 	}}, false)
@@ -153,7 +139,7 @@ func (r *remote) Delete(ctx context.Context, bucket, key string, ifRevision *uin
 }
 
 // Increment implements [capability.KV].
-func (r *remote) Increment(ctx context.Context, bucket, key string, by int64) (int64, error) {
+func (r *remoteKV) Increment(ctx context.Context, bucket, key string, by int64) (int64, error) {
 	resp, err := r.invoke(ctx, &pb.InvokeCapabilityRequest{Operation: &pb.InvokeCapabilityRequest_KvIncrement{
 		KvIncrement: &pb.KVIncrement{Bucket: bucket, Key: []byte(key), By: by},
 	}}, false)
@@ -161,7 +147,7 @@ func (r *remote) Increment(ctx context.Context, bucket, key string, by int64) (i
 }
 
 // List implements [capability.KV].
-func (r *remote) List(ctx context.Context, bucket, prefix, after string, limit int) ([]string, bool, error) {
+func (r *remoteKV) List(ctx context.Context, bucket, prefix, after string, limit int) ([]string, bool, error) {
 	resp, err := r.invoke(ctx, &pb.InvokeCapabilityRequest{Operation: &pb.InvokeCapabilityRequest_KvList{KvList: &pb.KVList{
 		Bucket: bucket, Prefix: []byte(prefix), After: []byte(after), Limit: uint32(limit),
 	}}}, true)
@@ -175,7 +161,40 @@ func (r *remote) List(ctx context.Context, bucket, prefix, after string, limit i
 	return keys, resp.GetKvKeys().GetMore(), nil
 }
 
-func (h *Host) get(ctx context.Context, s *capability.Session, id string, op *pb.KVGet, resp *pb.InvokeCapabilityResponse) error {
+func serveKV(ctx context.Context, in *invocation) (known bool, err error) {
+	s, id, resp := in.session, in.id, in.resp
+	switch op := in.req.GetOperation().(type) {
+	case *pb.InvokeCapabilityRequest_KvGet:
+		return true, serveGet(ctx, s, id, op.KvGet, resp)
+	case *pb.InvokeCapabilityRequest_KvSet:
+		o := capability.SetOptions{TTL: op.KvSet.GetTtl().AsDuration(), IfRevision: op.KvSet.IfRevision}
+		revision, err := s.Set(ctx, id, op.KvSet.GetBucket(), string(op.KvSet.GetKey()), op.KvSet.GetValue(), o)
+		resp.Result = &pb.InvokeCapabilityResponse_KvWritten{KvWritten: &pb.KVWritten{Revision: revision}}
+		return true, err
+	case *pb.InvokeCapabilityRequest_KvDelete:
+		existed, err := s.Delete(ctx, id, op.KvDelete.GetBucket(), string(op.KvDelete.GetKey()), op.KvDelete.IfRevision)
+		resp.Result = &pb.InvokeCapabilityResponse_KvDeleted{KvDeleted: &pb.KVDeleted{Existed: existed}}
+		return true, err
+	case *pb.InvokeCapabilityRequest_KvIncrement:
+		sum, err := s.Increment(ctx, id, op.KvIncrement.GetBucket(), string(op.KvIncrement.GetKey()), op.KvIncrement.GetBy())
+		resp.Result = &pb.InvokeCapabilityResponse_KvIncremented{KvIncremented: &pb.KVIncremented{Value: sum}}
+		return true, err
+	case *pb.InvokeCapabilityRequest_KvList:
+		keys, more, err := s.List(
+			ctx, id, op.KvList.GetBucket(), string(op.KvList.GetPrefix()), string(op.KvList.GetAfter()),
+			int(op.KvList.GetLimit()),
+		)
+		page := &pb.KVKeys{More: more}
+		for _, k := range keys {
+			page.Keys = append(page.Keys, []byte(k))
+		}
+		resp.Result = &pb.InvokeCapabilityResponse_KvKeys{KvKeys: page}
+		return true, err
+	}
+	return false, nil
+}
+
+func serveGet(ctx context.Context, s *capability.Session, id string, op *pb.KVGet, resp *pb.InvokeCapabilityResponse) error {
 	if op.GetWithoutValue() {
 		revision, ok, err := s.Exists(ctx, id, op.GetBucket(), string(op.GetKey()))
 		if err == nil && !ok {

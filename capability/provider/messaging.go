@@ -14,6 +14,10 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+var _ = register(capability.TypeMessaging, driver{
+	open: Engines.messaging, local: localMessages, remote: func(r remote) any { return &remoteMessaging{r} }, serve: serveMessaging,
+})
+
 func (e Engines) messaging(ctx context.Context, d Definition) (Engine, error) {
 	cfg := messaging.ConnConfig{
 		Name: "wasmatrix " + e.NodeName + " " + d.ID, Log: e.Log.With("provider", d.ID), Timeout: d.Settings.Timeout,
@@ -34,24 +38,24 @@ func (e Engines) messaging(ctx context.Context, d Definition) (Engine, error) {
 		}
 		return conn.Check(ctx)
 	}
-	return Engine{Messaging: conn, Check: check, Close: func() error { conn.Close(); return nil }}, nil
+	return Engine{Calls: conn, Check: check, Close: func() error { conn.Close(); return nil }}, nil
 }
 
-// Messaging implements [capability.Directory].
-func (h *Host) Messaging(c capability.Call) (capability.Messaging, error) {
-	e, err := h.find(c, capability.TypeMessaging)
+func localMessages(h *Host, e *entry, c capability.Call) (any, error) {
+	m, err := boundedMessagingOf(e)
 	if err != nil {
 		return nil, err
 	}
-	if e.here != nil {
-		engine, err := e.serving()
-		if err != nil {
-			return nil, err
-		}
-		limits := bounded{e.def.Settings.Timeout, e.here.ctx}
-		return localMessaging{boundedMessaging{engine.Messaging, limits}, h, e, c}, nil
+	return localMessaging{m, h, e, c}, nil
+}
+
+// boundedMessagingOf returns the engine of a provider that this node runs.
+func boundedMessagingOf(e *entry) (boundedMessaging, error) {
+	engine, err := e.serving()
+	if err != nil {
+		return boundedMessaging{}, err
 	}
-	return h.remote(e, c), nil
+	return boundedMessaging{engine.Calls.(capability.Messaging), bounded{e.def.Settings.Timeout, e.here.ctx}}, nil
 }
 
 // boundedMessaging applies the timeout to each call except Request, which has its own.
@@ -80,14 +84,19 @@ func (b boundedMessaging) Subscribe(
 	return b.Messaging.Subscribe(ctx, subject, queue, deliver)
 }
 
+// remoteMessaging calls a provider of type messaging on other nodes.
+type remoteMessaging struct{ remote }
+
+var _ capability.Messaging = (*remoteMessaging)(nil)
+
 // Publish implements [capability.Messaging].
-func (r *remote) Publish(ctx context.Context, subject string, data []byte) error {
+func (r *remoteMessaging) Publish(ctx context.Context, subject string, data []byte) error {
 	_, err := r.invoke(ctx, publish(subject, data, false), false)
 	return err
 }
 
 // Reply implements [capability.Messaging].
-func (r *remote) Reply(ctx context.Context, to string, data []byte) error {
+func (r *remoteMessaging) Reply(ctx context.Context, to string, data []byte) error {
 	_, err := r.invoke(ctx, publish(to, data, true), false)
 	return err
 }
@@ -99,7 +108,7 @@ func publish(subject string, data []byte, reply bool) *pb.InvokeCapabilityReques
 }
 
 // Request implements [capability.Messaging].
-func (r *remote) Request(ctx context.Context, subject string, data []byte) (capability.Message, error) {
+func (r *remoteMessaging) Request(ctx context.Context, subject string, data []byte) (capability.Message, error) {
 	ask := &pb.MessagingRequest{Subject: subject, Data: data}
 	if deadline, ok := ctx.Deadline(); ok {
 		ask.Timeout = durationpb.New(time.Until(deadline))
@@ -111,7 +120,7 @@ func (r *remote) Request(ctx context.Context, subject string, data []byte) (capa
 
 // Subscribe implements [capability.Messaging]. If the node with the subscription fails, it
 // subscribes on another one. Messages in between are lost.
-func (r *remote) Subscribe(
+func (r *remoteMessaging) Subscribe(
 	ctx context.Context, subject, queue string, deliver func(capability.Message),
 ) (capability.Subscription, error) {
 	life, end := context.WithCancel(r.host.life)
@@ -119,7 +128,8 @@ func (r *remote) Subscribe(
 	opened := make(chan error, 1)
 	go func() {
 		defer close(s.ended)
-		s.keep(life, r, &pb.SubscribeCapabilityRequest{Caller: callerOf(r.call), Subject: subject, Queue: queue}, deliver, opened)
+		req := &pb.SubscribeCapabilityRequest{Caller: callerOf(r.call), Subject: subject, Queue: queue}
+		s.keep(life, &r.remote, req, deliver, opened)
 	}()
 	ctx, cancel := context.WithTimeout(ctx, r.def.Settings.Timeout)
 	defer cancel()
@@ -198,6 +208,28 @@ func receive(
 	}
 }
 
+func serveMessaging(ctx context.Context, in *invocation) (known bool, err error) {
+	s, id, resp := in.session, in.id, in.resp
+	switch op := in.req.GetOperation().(type) {
+	case *pb.InvokeCapabilityRequest_Publish:
+		resp.Result = &pb.InvokeCapabilityResponse_Published{Published: &pb.Published{}}
+		if op.Publish.GetReply() {
+			return true, in.host.reply(ctx, in.call, op.Publish)
+		}
+		return true, s.Publish(ctx, id, op.Publish.GetSubject(), op.Publish.GetData())
+	case *pb.InvokeCapabilityRequest_Request:
+		if op.Request.GetTimeout() != nil {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, op.Request.GetTimeout().AsDuration())
+			defer cancel()
+		}
+		answer, err := s.Ask(ctx, id, op.Request.GetSubject(), op.Request.GetData())
+		resp.Result = &pb.InvokeCapabilityResponse_Reply{Reply: toMessage(answer)}
+		return true, err
+	}
+	return false, nil
+}
+
 // reply answers a message. Only the guest's node knows which message, so this node just checks that
 // the guest may subscribe to something.
 func (h *Host) reply(ctx context.Context, c capability.Call, op *pb.MessagingPublish) error {
@@ -214,7 +246,7 @@ func (h *Host) reply(ctx context.Context, c capability.Call, op *pb.MessagingPub
 			capability.MaxMessage,
 		)
 	}
-	m, err := here{h}.Messaging(c)
+	m, err := capability.Find[capability.Messaging](here{h}, c)
 	if err != nil {
 		return err
 	}
@@ -240,7 +272,7 @@ func (h *Host) Subscribe(
 	}
 	var m capability.Messaging
 	if err == nil {
-		m, err = here{h}.Messaging(c)
+		m, err = capability.Find[capability.Messaging](here{h}, c)
 	}
 	if err != nil {
 		return toWire(err)

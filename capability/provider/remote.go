@@ -18,7 +18,7 @@ const (
 	callIDBytes = 16
 )
 
-// remote calls a provider on other nodes for one instance.
+// remote calls a provider on other nodes for one instance. Each type adds its operations.
 type remote struct {
 	host *Host
 	*entry
@@ -26,14 +26,8 @@ type remote struct {
 	callID []byte // for replicated keys; retries have the same id
 }
 
-var (
-	_ capability.KV        = (*remote)(nil)
-	_ capability.HTTP      = (*remote)(nil)
-	_ capability.Messaging = (*remote)(nil)
-)
-
-func (h *Host) remote(e *entry, c capability.Call) *remote {
-	return &remote{host: h, entry: e, call: c}
+func (h *Host) remote(e *entry, c capability.Call) remote {
+	return remote{host: h, entry: e, call: c}
 }
 
 // peer is a node that runs the provider.
@@ -161,7 +155,8 @@ func (r *remote) invokeWithin(
 // current returns the provider with the nodes that run it now.
 func (r *remote) current() *remote {
 	if e, err := r.host.find(r.call, r.def.Type); err == nil {
-		return r.host.remote(e, r.call)
+		now := r.host.remote(e, r.call)
+		return &now
 	}
 	return r
 }

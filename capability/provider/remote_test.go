@@ -199,7 +199,7 @@ func TestNodeFailsDuringCall(t *testing.T) {
 			open := b.cfg.Open
 			b.cfg.Open = func(ctx context.Context, d Definition) (Engine, error) {
 				e, err := open(ctx, d)
-				slow.KV, e.KV = e.KV, slow
+				slow.KV, e.Calls = e.Calls.(capability.KV), slow
 				return e, err
 			}
 			setAll(1, []*pb.Provider{running("cache", "kv", "memory:")}, []*site{b, c}, a, b, c)

@@ -11,7 +11,7 @@ import (
 // the group, otherwise on the leader. If this node loses leadership during a call, the call is
 // retried on the new leader. Writes keep their id, so they are carried out once.
 type replicated struct {
-	remote
+	remoteKV
 }
 
 var _ capability.KV = (*replicated)(nil)
@@ -50,7 +50,7 @@ func (r *replicated) Get(ctx context.Context, bucket, key string) (e capability.
 	if done {
 		return e, err
 	}
-	return r.remote.Get(ctx, bucket, key)
+	return r.remoteKV.Get(ctx, bucket, key)
 }
 
 // Exists implements [capability.KV].
@@ -61,7 +61,7 @@ func (r *replicated) Exists(ctx context.Context, bucket, key string) (revision u
 	if done {
 		return revision, ok, err
 	}
-	return r.remote.Exists(ctx, bucket, key)
+	return r.remoteKV.Exists(ctx, bucket, key)
 }
 
 // Set implements [capability.KV].
@@ -74,7 +74,7 @@ func (r *replicated) Set(
 	if done {
 		return revision, err
 	}
-	return r.remote.Set(ctx, bucket, key, value, o)
+	return r.remoteKV.Set(ctx, bucket, key, value, o)
 }
 
 // Delete implements [capability.KV].
@@ -85,7 +85,7 @@ func (r *replicated) Delete(ctx context.Context, bucket, key string, ifRevision 
 	if done {
 		return existed, err
 	}
-	return r.remote.Delete(ctx, bucket, key, ifRevision)
+	return r.remoteKV.Delete(ctx, bucket, key, ifRevision)
 }
 
 // Increment implements [capability.KV].
@@ -96,7 +96,7 @@ func (r *replicated) Increment(ctx context.Context, bucket, key string, by int64
 	if done {
 		return sum, err
 	}
-	return r.remote.Increment(ctx, bucket, key, by)
+	return r.remoteKV.Increment(ctx, bucket, key, by)
 }
 
 // List implements [capability.KV].
@@ -110,5 +110,5 @@ func (r *replicated) List(ctx context.Context, bucket, prefix, after string, lim
 	if done {
 		return keys, more, err
 	}
-	return r.remote.List(ctx, bucket, prefix, after, limit)
+	return r.remoteKV.List(ctx, bucket, prefix, after, limit)
 }

@@ -19,45 +19,16 @@ import (
 // here is a directory of this node's providers only.
 type here struct{ *Host }
 
-// KV implements [capability.Directory].
-func (h here) KV(c capability.Call) (capability.KV, error) {
-	e, err := h.find(c, capability.TypeKV)
+// Find implements [capability.Directory].
+func (h here) Find(c capability.Call) (any, error) {
+	e, err := h.find(c, c.Grant.GetProviderType())
 	if err != nil {
 		return nil, err
 	}
-	kv, err := h.localKV(e)
-	if kv == nil && err == nil {
+	if e.here == nil && !h.leads(e) {
 		return nil, h.elsewhere(e)
 	}
-	return kv, err
-}
-
-// HTTP implements [capability.Directory].
-func (h here) HTTP(c capability.Call) (capability.HTTP, error) {
-	if err := h.isHere(c, capability.TypeHTTP); err != nil {
-		return nil, err
-	}
-	return h.Host.HTTP(c)
-}
-
-// Messaging implements [capability.Directory].
-func (h here) Messaging(c capability.Call) (capability.Messaging, error) {
-	if err := h.isHere(c, capability.TypeMessaging); err != nil {
-		return nil, err
-	}
-	return h.Host.Messaging(c)
-}
-
-func (h here) isHere(c capability.Call, providerType string) error {
-	e, err := h.find(c, providerType)
-	if err == nil && e.here == nil {
-		return h.elsewhere(e)
-	}
-	return err
-}
-
-func (h here) elsewhere(e *entry) error {
-	return capability.Errorf(capability.Unavailable, "node %s doesn't run provider %q", h.cfg.NodeName, e.def.ID)
+	return drivers[e.def.Type].local(h.Host, e, c)
 }
 
 // quiet is an observer that only records traces. The guest's node counts the call.
@@ -106,55 +77,31 @@ func (h *Host) Invoke(ctx context.Context, req *pb.InvokeCapabilityRequest) (*pb
 	return resp, nil
 }
 
+// invocation is an operation of a guest on another node.
+type invocation struct {
+	host    *Host
+	call    capability.Call
+	session *capability.Session // with the grant of the call
+	id      string              // of the capability
+	req     *pb.InvokeCapabilityRequest
+	resp    *pb.InvokeCapabilityResponse
+}
+
+// invoke offers an operation to all drivers. The session rejects one of another type than the
+// grant's.
 func (h *Host) invoke(
 	ctx context.Context, c capability.Call, req *pb.InvokeCapabilityRequest,
 ) (*pb.InvokeCapabilityResponse, error) {
-	id := c.Grant.GetCapabilityId()
 	s := capability.NewSession(*c.Caller, []*capability.Grant{c.Grant}, here{h}, quiet{})
 	defer s.Close()
-	resp := &pb.InvokeCapabilityResponse{}
-	switch op := req.GetOperation().(type) {
-	case *pb.InvokeCapabilityRequest_KvGet:
-		return resp, h.get(ctx, s, id, op.KvGet, resp)
-	case *pb.InvokeCapabilityRequest_KvSet:
-		o := capability.SetOptions{TTL: op.KvSet.GetTtl().AsDuration(), IfRevision: op.KvSet.IfRevision}
-		revision, err := s.Set(ctx, id, op.KvSet.GetBucket(), string(op.KvSet.GetKey()), op.KvSet.GetValue(), o)
-		resp.Result = &pb.InvokeCapabilityResponse_KvWritten{KvWritten: &pb.KVWritten{Revision: revision}}
-		return resp, err
-	case *pb.InvokeCapabilityRequest_KvDelete:
-		existed, err := s.Delete(ctx, id, op.KvDelete.GetBucket(), string(op.KvDelete.GetKey()), op.KvDelete.IfRevision)
-		resp.Result = &pb.InvokeCapabilityResponse_KvDeleted{KvDeleted: &pb.KVDeleted{Existed: existed}}
-		return resp, err
-	case *pb.InvokeCapabilityRequest_KvIncrement:
-		sum, err := s.Increment(ctx, id, op.KvIncrement.GetBucket(), string(op.KvIncrement.GetKey()), op.KvIncrement.GetBy())
-		resp.Result = &pb.InvokeCapabilityResponse_KvIncremented{KvIncremented: &pb.KVIncremented{Value: sum}}
-		return resp, err
-	case *pb.InvokeCapabilityRequest_KvList:
-		keys, more, err := s.List(
-			ctx, id, op.KvList.GetBucket(), string(op.KvList.GetPrefix()), string(op.KvList.GetAfter()),
-			int(op.KvList.GetLimit()),
-		)
-		page := &pb.KVKeys{More: more}
-		for _, k := range keys {
-			page.Keys = append(page.Keys, []byte(k))
+	in := &invocation{host: h, call: c, session: s, id: c.Grant.GetCapabilityId(), req: req, resp: &pb.InvokeCapabilityResponse{}}
+	for _, d := range drivers {
+		if d.serve == nil {
+			continue
 		}
-		resp.Result = &pb.InvokeCapabilityResponse_KvKeys{KvKeys: page}
-		return resp, err
-	case *pb.InvokeCapabilityRequest_Publish:
-		resp.Result = &pb.InvokeCapabilityResponse_Published{Published: &pb.Published{}}
-		if op.Publish.GetReply() {
-			return resp, h.reply(ctx, c, op.Publish)
+		if known, err := d.serve(ctx, in); known {
+			return in.resp, err
 		}
-		return resp, s.Publish(ctx, id, op.Publish.GetSubject(), op.Publish.GetData())
-	case *pb.InvokeCapabilityRequest_Request:
-		if op.Request.GetTimeout() != nil {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, op.Request.GetTimeout().AsDuration())
-			defer cancel()
-		}
-		answer, err := s.Ask(ctx, id, op.Request.GetSubject(), op.Request.GetData())
-		resp.Result = &pb.InvokeCapabilityResponse_Reply{Reply: toMessage(answer)}
-		return resp, err
 	}
 	return nil, capability.Errorf(
 		capability.InvalidRequest, "node %s doesn't know this operation; the calling node may have a newer version",
@@ -166,7 +113,7 @@ func (h *Host) invoke(
 // them, it adds that node's id.
 func (h *Host) refusal(err error, c capability.Call) *rpc.Error {
 	wire := toWire(err)
-	e, _ := h.find(c, capability.TypeKV)
+	e, _ := h.find(c, c.Grant.GetProviderType())
 	if e == nil || !e.keys || h.cfg.Keys == nil || capability.FromError(err).Status != capability.Unavailable {
 		return wire
 	}

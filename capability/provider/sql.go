@@ -13,21 +13,19 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
 )
 
-func (e Engines) sqlServer(d Definition) (Engine, error) {
+// A connection chooses its node for each statement, so local and remote are alike.
+var _ = register(capability.TypeSQL, driver{
+	open:   Engines.sqlServer,
+	local:  func(h *Host, e *entry, c capability.Call) (any, error) { return databases{h, e, c}, nil },
+	remote: func(r remote) any { return databases{r.host, r.entry, r.call} },
+})
+
+func (e Engines) sqlServer(_ context.Context, d Definition) (Engine, error) {
 	server, err := external.New(d.Settings)
 	if err != nil {
 		return Engine{}, err
 	}
-	return Engine{SQL: server, Check: server.Check, Close: func() error { server.Close(); return nil }}, nil
-}
-
-// SQL implements [capability.Directory].
-func (h *Host) SQL(c capability.Call) (capability.SQL, error) {
-	e, err := h.find(c, capability.TypeSQL)
-	if err != nil {
-		return nil, err
-	}
-	return databases{h, e, c}, nil
+	return Engine{Calls: server, Check: server.Check, Close: func() error { server.Close(); return nil }}, nil
 }
 
 // databases is a provider of type sql for one instance.
@@ -207,7 +205,8 @@ func (c *sqlConn) open(e *entry, leader string) (link, error) {
 	if e.databases && leader == "" {
 		leader = c.host.databasesLeader()
 	}
-	peers := slices.DeleteFunc(c.host.remote(e, c.call).peers(leader), func(p peer) bool { return p.id == c.host.cfg.NodeID })
+	others := c.host.remote(e, c.call)
+	peers := slices.DeleteFunc(others.peers(leader), func(p peer) bool { return p.id == c.host.cfg.NodeID })
 	if len(peers) == 0 {
 		return nil, capability.Errorf(capability.Unavailable, "no reachable node serves provider %q", e.def.ID)
 	}
@@ -244,7 +243,7 @@ func (h *Host) localLink(e *entry, name string, own bool) (link, error) {
 		if err != nil {
 			return nil, err
 		}
-		return engineLink{engine.SQL.Connect(name, own), e.here}, nil
+		return engineLink{engine.Calls.(capability.SQL).Connect(name, own), e.here}, nil
 	}
 	return nil, nil
 }

@@ -121,7 +121,7 @@ func (s *served) admit(ctx context.Context, c *pb.SQLCall, st *capability.Statem
 	own := call.Caller.Database()
 	name := cmp.Or(s.database, own)
 	if s.link, err = s.host.localLink(e, name, name == own); s.link == nil && err == nil {
-		err = here{s.host}.elsewhere(e)
+		err = s.host.elsewhere(e)
 		if e.databases {
 			err = capability.Errorf(capability.Unavailable, "%w", replica.ErrAgain)
 		}

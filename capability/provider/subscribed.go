@@ -86,14 +86,13 @@ func (h *Host) again(
 	if err != nil {
 		return nil, nil
 	}
-	var m capability.Messaging = h.remote(e, c)
+	var m capability.Messaging = &remoteMessaging{h.remote(e, c)}
 	var over <-chan struct{}
 	if e.here != nil {
-		engine, err := e.serving()
-		if err != nil {
+		if m, err = boundedMessagingOf(e); err != nil {
 			return nil, nil
 		}
-		m, over = boundedMessaging{engine.Messaging, bounded{e.def.Settings.Timeout, e.here.ctx}}, e.here.ctx.Done()
+		over = e.here.ctx.Done()
 	}
 	sub, err := subscribe(m)
 	if err != nil {

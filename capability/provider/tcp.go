@@ -1,19 +1,21 @@
 package provider
 
 import (
+	"context"
+
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/tcp"
 )
 
-// TCP implements [capability.Directory]. Connections always begin on the guest's node.
-func (h *Host) TCP(c capability.Call) (capability.TCP, error) {
-	e, err := h.find(c, capability.TypeTCP)
-	if err != nil {
-		return nil, err
-	}
-	if e.here == nil {
-		return nil, here{h}.elsewhere(e)
-	}
+// Connections always begin on the guest's node.
+var _ = register(capability.TypeTCP, driver{open: Engines.dialer, local: localTCP})
+
+func (e Engines) dialer(_ context.Context, d Definition) (Engine, error) {
+	dialer := tcp.New(tcp.Config{Timeout: d.Settings.Timeout, IsNode: e.IsNode})
+	return Engine{Calls: dialer, Close: func() error { dialer.Close(); return nil }}, nil
+}
+
+func localTCP(h *Host, e *entry, c capability.Call) (any, error) {
 	<-e.here.tried // it has no backend to wait for
-	engine, err := e.serving()
-	return engine.TCP, err
+	return asItIs(h, e, c)
 }

@@ -14,13 +14,12 @@ import (
 
 // node gives sessions a dialer, and doesn't observe them.
 type node struct {
-	capability.Directory
 	capability.Observer
 
 	dialer *Dialer
 }
 
-func (n node) TCP(capability.Call) (capability.TCP, error)                                    { return n.dialer, nil }
+func (n node) Find(capability.Call) (any, error)                                              { return n.dialer, nil }
 func (node) Calling(ctx context.Context, _, _ string) context.Context                         { return ctx }
 func (node) Called(context.Context, string, string, string, capability.Status, time.Duration) {}
 func (node) Denied(capability.Caller, string, string, *capability.Error)                      {}
