@@ -29,13 +29,33 @@ const (
 )
 
 // hostFunction is a function that guests may import. docs/guest-abi.md describes them; a test
-// compares that page with this table.
+// compares that page with them.
 type hostFunction struct {
 	name   string
 	params []api.ValueType
 	result api.ValueType
 	do     func(ctx context.Context, h *host) (int64, error)
+	effect effect
 }
+
+// effect describes whether a host function keeps the result of the previous call, and whether it
+// may wait.
+type effect struct{ keepsResult, waits bool }
+
+// The effects.
+var (
+	isCall     = effect{waits: true}
+	isClose    = effect{keepsResult: true, waits: true} // guests close something before they read an error
+	isRead     = effect{keepsResult: true}
+	isConstant = effect{}
+)
+
+// The parameters of one argument.
+var (
+	textArg   = []api.ValueType{i32, i32} // a pointer and a length; also used for bytes
+	numberArg = []api.ValueType{i32}
+	longArg   = []api.ValueType{i64}
+)
 
 func params(types ...[]api.ValueType) []api.ValueType {
 	var all []api.ValueType
@@ -45,59 +65,31 @@ func params(types ...[]api.ValueType) []api.ValueType {
 	return all
 }
 
-func hostFunctions() []hostFunction {
-	var (
-		text   = []api.ValueType{i32, i32} // a pointer and a length; also used for bytes
-		number = []api.ValueType{i32}
-		long   = []api.ValueType{i64}
-	)
-	return []hostFunction{
-		{"abi_version", nil, i32, abiVersion},
-		{"result_len", nil, i32, resultLen},
-		{"result_read", params(number, number, number), i32, resultRead},
-		{"result_number", nil, i64, resultNumber},
+// allFunctions has the functions of module wasmatrix. It doesn't change after the package's start.
+var allFunctions []hostFunction
 
-		{"kv_get", params(text, text, text), i32, kvGet},
-		{"kv_exists", params(text, text, text), i32, kvExists},
-		{"kv_set", params(text, text, text, text, long, long), i32, kvSet},
-		{"kv_delete", params(text, text, text, long), i32, kvDelete},
-		{"kv_increment", params(text, text, text, long), i32, kvIncrement},
-		{"kv_list", params(text, text, text, text, number), i32, kvList},
-
-		{"http_open", params(text, text, text, text, long, long), i32, httpOpen},
-		{"http_options", params(number, number, long, long, long), i32, httpOptions},
-		{"http_write", params(number, text), i32, httpWrite},
-		{"http_write_trailers", params(number, text), i32, httpWriteTrailers},
-		{"http_send", number, i32, httpSend},
-		{"http_read", params(number, text), i32, httpRead},
-		{"http_read_trailers", number, i32, httpReadTrailers},
-		{"http_close", number, i32, httpClose},
-
-		{"request_head", nil, i32, requestHead},
-		{"request_read", text, i32, requestRead},
-		{"request_trailers", nil, i32, requestTrailers},
-		{"response_begin", params(number, text), i32, responseBegin},
-		{"response_write", text, i32, responseWrite},
-		{"response_trailers", text, i32, responseTrailers},
-
-		{"msg_publish", params(text, text, text), i32, msgPublish},
-		{"msg_request", params(text, text, text, long), i32, msgRequest},
-		{"msg_reply", text, i32, msgReply},
-		{"msg_subscribe", params(text, text, number), i32, msgSubscribe},
-		{"msg_unsubscribe", number, i32, msgUnsubscribe},
-		{"msg_receive", params(number, long), i32, msgReceive},
-		{"msg_dropped", nil, i32, msgDropped},
-
-		{"tcp_connect", params(text, text), i32, tcpConnect},
-		{"tcp_status", number, i32, tcpStatus},
-
-		{"sql_dialect", params(text, text), i32, sqlDialect},
-		{"sql_run", params(number, text, text, text, text, text, number, long), i32, sqlRun},
-		{"sql_error_code", nil, i32, sqlErrorCode},
-		{"sql_in_transaction", number, i32, sqlInTransaction},
-		{"sql_close", number, i32, sqlClose},
-	}
+// offerFunctions adds functions to module wasmatrix. Each type of capability calls it in its file
+// imports_NAME.go. It has a result so that the declaration of a variable can call it.
+func offerFunctions(functions []hostFunction) struct{} {
+	allFunctions = append(allFunctions, functions...)
+	return struct{}{}
 }
+
+func hostFunctions() []hostFunction { return allFunctions }
+
+// The functions that need no capability.
+var _ = offerFunctions([]hostFunction{
+	{"abi_version", nil, i32, abiVersion, isConstant},
+	{"result_len", nil, i32, resultLen, isRead},
+	{"result_read", params(numberArg, numberArg, numberArg), i32, resultRead, isRead},
+	{"result_number", nil, i64, resultNumber, isRead},
+	{"request_head", nil, i32, requestHead, isCall},
+	{"request_read", textArg, i32, requestRead, isCall},
+	{"request_trailers", nil, i32, requestTrailers, isCall},
+	{"response_begin", params(numberArg, textArg), i32, responseBegin, isCall},
+	{"response_write", textArg, i32, responseWrite, isCall},
+	{"response_trailers", textArg, i32, responseTrailers, isCall},
+})
 
 // offerImports provides module wasmatrix to guests.
 func (e *Engine) offerImports(ctx context.Context, r wazero.Runtime) error {
@@ -148,11 +140,7 @@ type host struct {
 
 // hostCall adapts a host function to wazero.
 func (e *Engine) hostCall(f hostFunction) func(context.Context, api.Module, []uint64) {
-	// These functions don't replace the result of the previous call. Those that close something are
-	// among them, as guests call them before they read the error.
-	reads := strings.HasPrefix(f.name, "result_") || f.name == "sql_in_transaction"
-	keeps := reads || strings.HasSuffix(f.name, "_close")
-	waits := !reads && f.name != "abi_version"
+	keeps, waits := f.effect.keepsResult, f.effect.waits
 	return func(ctx context.Context, m api.Module, stack []uint64) {
 		h, ok := ctx.Value(hostKey{}).(*host)
 		if !ok { // not called by Instance.Run

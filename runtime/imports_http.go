@@ -11,6 +11,17 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 )
 
+var _ = offerFunctions([]hostFunction{
+	{"http_open", params(textArg, textArg, textArg, textArg, longArg, longArg), i32, httpOpen, isCall},
+	{"http_options", params(numberArg, numberArg, longArg, longArg, longArg), i32, httpOptions, isCall},
+	{"http_write", params(numberArg, textArg), i32, httpWrite, isCall},
+	{"http_write_trailers", params(numberArg, textArg), i32, httpWriteTrailers, isCall},
+	{"http_send", numberArg, i32, httpSend, isCall},
+	{"http_read", params(numberArg, textArg), i32, httpRead, isCall},
+	{"http_read_trailers", numberArg, i32, httpReadTrailers, isCall},
+	{"http_close", numberArg, i32, httpClose, isClose},
+})
+
 const (
 	// maxExchanges limits the HTTP requests of an instance that are open at the same time. A request
 	// is open until its response has been read.

@@ -7,6 +7,15 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 )
 
+var _ = offerFunctions([]hostFunction{
+	{"kv_get", params(textArg, textArg, textArg), i32, kvGet, isCall},
+	{"kv_exists", params(textArg, textArg, textArg), i32, kvExists, isCall},
+	{"kv_set", params(textArg, textArg, textArg, textArg, longArg, longArg), i32, kvSet, isCall},
+	{"kv_delete", params(textArg, textArg, textArg, longArg), i32, kvDelete, isCall},
+	{"kv_increment", params(textArg, textArg, textArg, longArg), i32, kvIncrement, isCall},
+	{"kv_list", params(textArg, textArg, textArg, textArg, numberArg), i32, kvList, isCall},
+})
+
 // where takes the first arguments of most kv calls.
 func (h *host) where() (capabilityID, bucket, key string) {
 	return h.takeCapability(), h.takeBucket(), h.text("the key")

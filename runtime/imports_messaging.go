@@ -9,6 +9,16 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 )
 
+var _ = offerFunctions([]hostFunction{
+	{"msg_publish", params(textArg, textArg, textArg), i32, msgPublish, isCall},
+	{"msg_request", params(textArg, textArg, textArg, longArg), i32, msgRequest, isCall},
+	{"msg_reply", textArg, i32, msgReply, isCall},
+	{"msg_subscribe", params(textArg, textArg, numberArg), i32, msgSubscribe, isCall},
+	{"msg_unsubscribe", numberArg, i32, msgUnsubscribe, isCall},
+	{"msg_receive", params(numberArg, longArg), i32, msgReceive, isCall},
+	{"msg_dropped", nil, i32, msgDropped, isCall},
+})
+
 const (
 	// defaultAnswer is the default time to wait for the answer to a request.
 	defaultAnswer = 5 * time.Second

@@ -9,6 +9,14 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 )
 
+var _ = offerFunctions([]hostFunction{
+	{"sql_dialect", params(textArg, textArg), i32, sqlDialect, isCall},
+	{"sql_run", params(numberArg, textArg, textArg, textArg, textArg, textArg, numberArg, longArg), i32, sqlRun, isCall},
+	{"sql_error_code", nil, i32, sqlErrorCode, isCall},
+	{"sql_in_transaction", numberArg, i32, sqlInTransaction, isRead},
+	{"sql_close", numberArg, i32, sqlClose, isClose},
+})
+
 const (
 	// sqlReadOnly is the flag that forbids a statement to write.
 	sqlReadOnly = 1

@@ -2,6 +2,11 @@ package runtime
 
 import "context"
 
+var _ = offerFunctions([]hostFunction{
+	{"tcp_connect", params(textArg, textArg), i32, tcpConnect, isCall},
+	{"tcp_status", numberArg, i32, tcpStatus, isCall},
+})
+
 func tcpConnect(ctx context.Context, h *host) (int64, error) {
 	id, address := h.takeCapability(), h.text("the address")
 	session, err := h.ready()
