@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
@@ -16,12 +17,10 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-const permissionHelp = "ID is the id of a provider; `wasmatrix provider ls` lists them. PERM depends on its type:\n\n" +
-	"    kv         kv:read, kv:write, kv:delete for the bucket named after the instance; kv:bucket:NAME for others\n" +
-	"    sql        sql:read, and also sql:write for changes, in the instance's own database; sql:database:NAME for others\n" +
-	"    http       http:request for all hosts; add http:domain:HOST to allow only some\n" +
-	"    tcp        tcp:connect:HOST:PORT for connections to one host; PORT is a number or *\n" +
-	"    messaging  msg:publish, msg:subscribe for all subjects; msg:publish:SUBJECT, msg:subscribe:SUBJECT for one"
+func permissionHelp() string {
+	return "ID is the id of a provider; `wasmatrix provider ls` lists them. PERM depends on its type:\n\n" +
+		helpByType(func(h capability.Help) string { return h.Permissions })
+}
 
 func capabilityCommand() *cli.Command {
 	return &cli.Command{
@@ -34,7 +33,7 @@ func capabilityCommand() *cli.Command {
 				Usage:     "grant permissions to an instance",
 				ArgsUsage: "REF ID=PERM[,PERM...]...",
 				Description: refHelp + " The name must belong to only one instance.\n" +
-					"Existing permissions stay. " + permissionHelp + "\n\nExample:\n\n" +
+					"Existing permissions stay. " + permissionHelp() + "\n\nExample:\n\n" +
 					"    wasmatrix capability grant web kv=kv:read,kv:write http=http:request,http:domain:api.example.com",
 				Flags:  client.Flags(),
 				Action: client.Action(grantCapability),

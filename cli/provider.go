@@ -2,12 +2,14 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
@@ -16,27 +18,17 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-const backendHelp = "Backends by type:\n\n" +
-	"    kv         raft: (default, replicated across the voters), memory: (on one node, lost when it stops),\n" +
-	"               redis://HOST:PORT, etcd://HOST:PORT, nats://HOST:PORT (JetStream)\n" +
-	"    sql        raft: (default, SQLite replicated across the voters), postgres://USER:PASSWORD@HOST:PORT/DATABASE,\n" +
-	"               mysql://USER:PASSWORD@HOST:PORT/DATABASE\n" +
-	"    messaging  embedded: (default), nats://HOST:PORT\n" +
-	"    http, tcp  direct:\n\n" +
-	"Passwords are part of the URL. To keep them out of process lists and the shell's history, write the\n" +
-	"URL to a file and use --backend @FILE. No command shows them again."
-
 func providerCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "provider",
-		Usage:     "manage the services that guests can use: key-value stores, databases, HTTP, TCP, messaging",
+		Usage:     "manage the services that guests can use: " + servicesHelp(),
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
 				Name:      "ls",
 				Usage:     "list providers",
 				ArgsUsage: " ",
-				Description: "A new cluster has the providers kv, sql, http, messaging and tcp. Calls, errors and latencies cover\n" +
+				Description: "A new cluster has the providers " + listTypes("and") + ". Calls, errors and latencies cover\n" +
 					"the last minute on all nodes.",
 				Flags:  client.Flags(),
 				Action: client.Action(listProviders),
@@ -52,7 +44,7 @@ func providerCommand() *cli.Command {
 				Name:      "start",
 				Usage:     "add a provider, or restart a stopped one",
 				ArgsUsage: "TYPE",
-				Description: "TYPE is kv, sql, http, messaging or tcp. " + backendHelp + "\n\nExamples:\n\n" +
+				Description: "TYPE is " + listTypes("or") + ". " + backendHelp() + "\n\nExamples:\n\n" +
 					"    wasmatrix provider start kv --id cache --backend redis://10.0.0.9:6379 --set timeout=2s\n" +
 					"    wasmatrix provider start sql --id shop --backend @shop.url --set max_connections=50\n" +
 					"    wasmatrix provider start kv --id local --backend memory: --on disk=ssd",
@@ -73,7 +65,7 @@ func providerCommand() *cli.Command {
 				Name:        "update",
 				Usage:       "change a provider's backend, configuration or nodes",
 				ArgsUsage:   "ID",
-				Description: "Guests that use it keep running. Changing the backend doesn't copy any data.\n" + backendHelp,
+				Description: "Guests that use it keep running. Changing the backend doesn't copy any data.\n" + backendHelp(),
 				Flags:       client.Flags(providerFlags()...),
 				Action:      client.Action(updateProvider),
 			},
@@ -93,9 +85,7 @@ func providerFlags() []cli.Flag {
 		},
 		&cli.StringSliceFlag{
 			Name: "set", EnvVars: flags.Env("set"),
-			Usage: "set the option `K=V`: timeout (per call, or for each wait of an HTTP request, such as 5s); " +
-				"for http, max_body (such as 10MiB); for kv, quota and bucket_quota (such as 1GiB); " +
-				"for sql, quota, or with a server max_connections (per node) and ca (@FILE with certificates); repeatable",
+			Usage: "set the option `K=V`: " + settingsHelp() + "; repeatable",
 		},
 	}
 }
@@ -185,12 +175,16 @@ func providerConfig(c *cli.Context) (config, on map[string]string, err error) {
 	if config, err = flags.Pairs(c, "set", c.StringSlice("set")); err != nil {
 		return nil, nil, err
 	}
-	if ca := config["ca"]; ca != "" {
-		if config["ca"], err = flags.ReadValue(ca); err != nil {
-			return nil, nil, usage.Errorf(c, "--set ca: %s", err)
+	for _, key := range capability.FileSettings() {
+		given := config[key]
+		if given == "" {
+			continue
 		}
-		if config["ca"] == "" { // it would remove the setting
-			return nil, nil, usage.Errorf(c, "--set ca: the file %s is empty", ca[1:])
+		if config[key], err = flags.ReadValue(given); err != nil {
+			return nil, nil, usage.Errorf(c, "--set %s: %s", key, err)
+		}
+		if config[key] == "" { // it would remove the setting
+			return nil, nil, usage.Errorf(c, "--set %s: the file %s is empty", key, given[1:])
 		}
 	}
 	backend, err := flags.ReadValue(c.String("backend"))
@@ -210,4 +204,46 @@ func printProvider(c *client.Client, s *pb.ProviderStatus) error {
 		return output.JSON(c.IO.Out, p)
 	}
 	return view.ProviderFields(c.IO.Out, p)
+}
+
+func backendHelp() string {
+	return "Backends by type:\n\n" + helpByType(func(h capability.Help) string { return h.Backends }) + "\n\n" +
+		"Passwords are part of the URL. To keep them out of process lists and the shell's history, write the\n" +
+		"URL to a file and use --backend @FILE. No command shows them again."
+}
+
+func servicesHelp() string {
+	var all []string
+	for _, name := range capability.Types() {
+		all = append(all, capability.HelpOf(name).Provides)
+	}
+	return strings.Join(all, ", ")
+}
+
+func settingsHelp() string {
+	help := "timeout (per call, or for each wait of an HTTP request, such as 5s)"
+	for _, name := range capability.Types() {
+		if settings := capability.HelpOf(name).Settings; settings != "" {
+			help += "; for " + name + ", " + settings
+		}
+	}
+	return help
+}
+
+// helpByType returns a table with one text of each provider type's help.
+func helpByType(text func(capability.Help) string) string {
+	var lines []string
+	for _, name := range capability.Types() {
+		for line := range strings.SplitSeq(text(capability.HelpOf(name)), "\n") {
+			lines = append(lines, fmt.Sprintf("    %-9s  %s", name, line))
+			name = ""
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// listTypes returns the provider types as part of a sentence, with a conjunction before the last.
+func listTypes(conjunction string) string {
+	all := capability.Types()
+	return strings.Join(all[:len(all)-1], ", ") + " " + conjunction + " " + all[len(all)-1]
 }
