@@ -146,6 +146,7 @@ var Host = sync.OnceValues(func() (*component.Host, error) {
 		socketProperties(tcpMethod, ""), socketProperties(tcpMethod3, "get-"),
 		fieldFunctions, requestFunctions, optionFunctions(), responseFunctions, serverFunctions(), incomingFunctions,
 		keyValueFunctions, configFunctions, messagingFunctions, sqliteFunctions, sqlServerFunctions(),
+		stdioFunctions, timeFunctions, fileStreamFunctions, optionConstructor,
 		cliFunctions3, fileFunctions3, socketFunctions3, httpFunctions3,
 		partFunctions(outgoing, ""), partFunctions(httpTypes+"[method]request.", "get-"),
 	} {
@@ -165,3 +166,19 @@ var Host = sync.OnceValues(func() (*component.Host, error) {
 	}
 	return host, nil
 })
+
+// Idle suspends a guest whose functions all wait.
+func (g *Guest) Idle(ctx context.Context, most time.Duration) { g.Sleep(ctx, most, g.wake) }
+
+// errNoGrants is the answer to guests without a session.
+var errNoGrants = capability.Errorf(capability.UnknownGrant, "this instance has no grants")
+
+// ask calls a provider. Others may compute meanwhile.
+func (c call) ask(do func(*capability.Session) error) error {
+	if c.Session == nil {
+		return errNoGrants
+	}
+	var err error
+	c.Block(c.ctx, func() { err = do(c.Session) })
+	return err
+}

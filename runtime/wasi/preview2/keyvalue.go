@@ -61,19 +61,6 @@ func (c call) stored(err error, set func(abi.Slot)) {
 	}
 }
 
-// errNoGrants is the answer to guests without a session.
-var errNoGrants = capability.Errorf(capability.UnknownGrant, "this instance has no grants")
-
-// ask calls a provider. Others may compute meanwhile.
-func (c call) ask(do func(*capability.Session) error) error {
-	if c.Session == nil {
-		return errNoGrants
-	}
-	var err error
-	c.Block(c.ctx, func() { err = do(c.Session) })
-	return err
-}
-
 func (c call) bucket() *bucket { return c.Arg(0).Object().(*bucket) }
 
 func (c call) key(arg int) string { return c.Arg(arg).Text(maxText) }

@@ -27,6 +27,20 @@ var socketFunctions3 = map[string]func(call){
 		c.provide(from, setSocketError)
 	},
 	tcpMethod3 + "send": sendToSocket,
+	"wasi:sockets/ip-name-lookup@0.3#resolve-addresses": func(c call) {
+		if !c.mayUseTCP() {
+			return
+		}
+		l := c.lookUp(c.Arg(0))
+		if c.Wait(remaining(l.Done)); l.Err != nil {
+			c.lookupFailed(l.Err)
+			return
+		}
+		list := c.Result().SetCase(ok).SetLen(len(l.Addrs))
+		for n, addr := range l.Addrs {
+			setIPAddress(list.At(n), addr)
+		}
+	},
 }
 
 // sendToSocket sends a stream, and then closes the connection for writing.

@@ -13,6 +13,10 @@ var randomFunctions = map[string]func(call){
 	"wasi:random/insecure#get-insecure-random-bytes": randomBytes,
 	"wasi:random/insecure#get-insecure-random-u64":   func(c call) { c.Result().SetUint(randomNumber()) },
 	"wasi:random/insecure-seed#insecure-seed":        randomSeed,
+
+	"wasi:random/random@0.3#get-random-bytes":            someRandomBytes,
+	"wasi:random/insecure@0.3#get-insecure-random-bytes": someRandomBytes,
+	"wasi:random/insecure-seed#get-insecure-seed":        randomSeed,
 }
 
 // randomSeed always returns the same numbers to a guest.
