@@ -165,16 +165,12 @@ func (m *Module) checkKind(request bool) error {
 
 // runComponent runs a component.
 func (i *Instance) runComponent(ctx context.Context) (code int32, err error) {
-	switch world := i.guest.World.(*preview2.Guest); {
-	case world.Request == nil:
-	case !i.run.Type.Async:
-		return 0, i.guest.Call(ctx, i.run, world.PassRequest, nil)
+	switch {
+	case i.guest.World.(*preview2.Guest).Request == nil:
+	case i.run.Type.Async:
+		return 0, preview2.Serve3(ctx, i.guest, i.run)
 	default:
-		err = i.guest.Call(ctx, i.run, world.PassRequest3, func(result abi.Value) { world.TakeResponse(ctx, i.guest, result) })
-		if err == nil {
-			err = i.guest.Finish(ctx, world.Sent)
-		}
-		return 0, err
+		return 0, preview2.Serve(ctx, i.guest, i.run)
 	}
 	err = i.guest.Call(ctx, i.run, nil, func(result abi.Value) {
 		which, _ := result.Case() // ok or error

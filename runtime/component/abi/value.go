@@ -6,6 +6,18 @@ import (
 	"unsafe"
 )
 
+// The cases of options.
+const (
+	None = iota
+	Some
+)
+
+// The cases of results.
+const (
+	OK = iota
+	Failed
+)
+
 // Value is a value that a component passes to the host. Its methods read the component's memory, so
 // host functions must read all their arguments before they write the result. They must read each
 // handle exactly once. Methods that don't fit the type return nonsense, so match the interface's

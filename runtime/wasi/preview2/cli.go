@@ -1,7 +1,7 @@
 package preview2
 
-var stdioFunctions = map[string]func(call){
-	"wasi:cli/stdin#get-stdin":   func(c call) { c.Result().SetObject(c.stdin()) },
-	"wasi:cli/stdout#get-stdout": func(c call) { c.Result().SetObject(&output{to: &c.Stdout}) },
-	"wasi:cli/stderr#get-stderr": func(c call) { c.Result().SetObject(&output{to: &c.Stderr}) },
+var stdioFunctions = Functions{
+	"wasi:cli/stdin#get-stdin":   func(c Call) { c.Result().SetObject(c.StandardInput()) },
+	"wasi:cli/stdout#get-stdout": func(c Call) { c.Result().SetObject(OutputTo(&c.Stdout)) },
+	"wasi:cli/stderr#get-stderr": func(c Call) { c.Result().SetObject(OutputTo(&c.Stderr)) },
 }

@@ -6,24 +6,17 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 )
 
-// cliFunctions3 are the functions for programs, clocks and random numbers that differ from those of
-// WASI 0.2.
-var cliFunctions3 = map[string]func(call){
-	"wasi:cli/stdin#read-via-stream":   func(c call) { c.provide(c.stdin(), setIOError) },
-	"wasi:cli/stdout#write-via-stream": func(c call) { c.accept(0, &output{to: &c.Stdout}, setIOError) },
-	"wasi:cli/stderr#write-via-stream": func(c call) { c.accept(0, &output{to: &c.Stderr}, setIOError) },
+// cliFunctions3 are the functions for standard streams and clocks.
+var cliFunctions3 = Functions{
+	"wasi:cli/stdin#read-via-stream":   func(c Call) { provide(c, c.StandardInput(), setIOError) },
+	"wasi:cli/stdout#write-via-stream": func(c Call) { accept(c, 0, OutputTo(&c.Stdout), setIOError) },
+	"wasi:cli/stderr#write-via-stream": func(c Call) { accept(c, 0, OutputTo(&c.Stderr), setIOError) },
 
-	"wasi:clocks/monotonic-clock#get-resolution": func(c call) { c.Result().SetUint(1) },
-	"wasi:clocks/monotonic-clock#wait-until": func(c call) {
-		p := pollable{at: c.Arg(0).Uint()}
-		c.Wait(p.remaining)
-	},
-	"wasi:clocks/monotonic-clock#wait-for": func(c call) {
-		p := pollable{at: after(c.Arg(0).Uint())}
-		c.Wait(p.remaining)
-	},
-	"wasi:clocks/system-clock#now":            func(c call) { setTime(c.Result(), time.Now().UnixNano()) },
-	"wasi:clocks/system-clock#get-resolution": func(c call) { c.Result().SetUint(1) },
+	"wasi:clocks/monotonic-clock#get-resolution": func(c Call) { c.Result().SetUint(1) },
+	"wasi:clocks/monotonic-clock#wait-until":     func(c Call) { c.Wait(Instant(c.Arg(0).Uint()).Remaining) },
+	"wasi:clocks/monotonic-clock#wait-for":       func(c Call) { c.Wait(After(c.Arg(0).Uint()).Remaining) },
+	"wasi:clocks/system-clock#now":               func(c Call) { SetTime(c.Result(), time.Now().UnixNano()) },
+	"wasi:clocks/system-clock#get-resolution":    func(c Call) { c.Result().SetUint(1) },
 }
 
 // setIOError writes wasi:cli's error-code for output that failed.

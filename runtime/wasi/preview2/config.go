@@ -3,6 +3,8 @@ package preview2
 import (
 	"fmt"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 )
 
 // maxLog limits the context and the message of a log entry.
@@ -11,20 +13,20 @@ const maxLog = 64 << 10
 var levels = []string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "CRITICAL"}
 
 // Configuration is the guest's environment, and logs go to stderr.
-var configFunctions = map[string]func(call){
-	"wasi:config/store#get": func(c call) {
+var configFunctions = Functions{
+	"wasi:config/store#get": func(c Call) {
 		name := c.Arg(0).Text(maxLog)
 		for _, variable := range c.Env {
 			if variable[0] == name {
-				c.Result().SetCase(ok).SetCase(some).SetText(variable[1])
+				c.Result().SetCase(abi.OK).SetCase(abi.Some).SetText(variable[1])
 				return
 			}
 		}
-		c.Result().SetCase(ok).SetCase(none)
+		c.Result().SetCase(abi.OK).SetCase(abi.None)
 	},
-	"wasi:config/store#get-all": func(c call) { setPairs(c.Result().SetCase(ok), c.Env) },
+	"wasi:config/store#get-all": func(c Call) { SetPairs(c.Result().SetCase(abi.OK), c.Env) },
 
-	"wasi:logging/logging#log": func(c call) {
+	"wasi:logging/logging#log": func(c Call) {
 		level, _ := c.Arg(0).Case()
 		topic, message := c.Arg(1).Text(maxLog), c.Arg(2).Text(maxLog)
 		if topic != "" {

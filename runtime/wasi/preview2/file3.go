@@ -6,32 +6,28 @@ import (
 )
 
 // fileFunctions3 are the functions for files that differ from WASI 0.2.
-var fileFunctions3 = map[string]func(call){
-	"wasi:filesystem/types@0.3#[method]descriptor.read-via-stream": func(c call) {
-		d, at := c.self(), c.position(1)
-		c.provide(&input{file: d.use(), at: at, err: d.allows(canRead)}, setFileError)
+var fileFunctions3 = Functions{
+	"wasi:filesystem/types@0.3#[method]descriptor.read-via-stream": func(c Call) {
+		provide(c, descriptorOf3(c).Input(c.Arg(1).Uint()), SetFileError)
 	},
-	"wasi:filesystem/types@0.3#[method]descriptor.write-via-stream": func(c call) {
-		d, at := c.self(), c.position(2)
-		c.accept(1, &output{file: d.use(), at: at, err: d.allows(canWrite)}, setFileError)
+	"wasi:filesystem/types@0.3#[method]descriptor.write-via-stream": func(c Call) {
+		accept(c, 1, descriptorOf3(c).Output(c.Arg(2).Uint()), SetFileError)
 	},
-	"wasi:filesystem/types@0.3#[method]descriptor.append-via-stream": func(c call) {
-		d := c.self()
-		c.accept(1, &output{file: d.use(), append: true, err: d.allows(canWrite)}, setFileError)
+	"wasi:filesystem/types@0.3#[method]descriptor.append-via-stream": func(c Call) {
+		accept(c, 1, descriptorOf3(c).Append(), SetFileError)
 	},
 	"wasi:filesystem/types@0.3#[method]descriptor.read-directory": readDirectory,
 }
 
+func descriptorOf3(c Call) *Descriptor { return c.Arg(0).Object().(*Descriptor) }
+
 // readDirectory returns a stream with the entries of a directory.
-func readDirectory(c call) {
-	d := c.self()
-	from := &entries{shared: d.use()}
+func readDirectory(c Call) {
+	from, err := descriptorOf3(c).Entries()
 	data, end := c.Result().Field(0).SetChannel(), c.Result().Field(1).SetChannel()
-	c.Call.Guest.Go(c.ctx, func(*abi.Call) {
-		defer from.release()
-		var err error
-		if d.Info().Kind != files.Directory {
-			err = files.ErrNotDirectory
+	c.Go(func(*abi.Call) {
+		if err == nil {
+			defer from.Drop(c.Context)
 		}
 		for err == nil {
 			room, open := data.Room()
@@ -39,14 +35,13 @@ func readDirectory(c call) {
 				break
 			}
 			var next *files.Entry
-			if next, err = from.read(); next == nil {
+			if next, err = from.Next(); next == nil {
 				break
 			}
-			setKind(room.At(0).Field(0), next.Kind)
-			room.At(0).Field(1).SetText(next.Name)
+			SetEntry(room.At(0), next)
 			data.Wrote(1)
 		}
 		data.Close()
-		end.Send(err, func(to abi.Slot) { setEnd(to, err, setFileError) })
+		end.Send(err, func(to abi.Slot) { SetEnd(to, err, SetFileError) })
 	})
 }

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net/http"
-	"slices"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
@@ -19,19 +17,19 @@ type contents struct {
 	trailers *abi.Channel
 	sent     *abi.Channel // tells the component whether it was sent
 
-	from *exchange // of the host
+	from *Exchange // of the host
 }
 
 // request3 and response3 are resources that a component creates, or gets from the host.
 type (
 	request3 struct {
-		outgoingRequest
+		Request
 		contents
 
-		options *requestOptions // may be nil
+		options *RequestOptions // may be nil
 	}
 	response3 struct {
-		outgoingResponse
+		Response
 		contents
 	}
 )
@@ -42,7 +40,7 @@ var errNotSent = errors.New("it was dropped before it was sent")
 // resolve tells the component whether the contents were sent.
 func (b *contents) resolve(ctx context.Context, err error) {
 	if b.sent != nil {
-		b.sent.SendLater(ctx, err, func(to abi.Slot) { setEnd(to, err, setError) })
+		b.sent.SendLater(ctx, err, func(to abi.Slot) { SetEnd(to, err, SetHTTPError) })
 	}
 }
 
@@ -62,20 +60,20 @@ func (b *contents) drop(ctx context.Context) {
 func (r *request3) Drop(ctx context.Context) {
 	r.drop(ctx)
 	r.resolve(ctx, errNotSent)
-	r.outgoingRequest.Drop(ctx)
+	r.Request.Drop(ctx)
 }
 
 // Drop releases a response that has not been sent.
 func (r *response3) Drop(ctx context.Context) {
 	r.drop(ctx)
 	r.resolve(ctx, errNotSent)
-	r.outgoingResponse.Drop(ctx)
+	r.Response.Drop(ctx)
 }
 
 // newContents reads the arguments of request.new and response.new after the headers. The result is
 // a tuple whose second field is a future.
-func (c call) newContents() (b contents) {
-	if which, stream := c.Arg(1).Case(); which == some {
+func newContents(c Call) (b contents) {
+	if which, stream := c.Arg(1).Case(); which == abi.Some {
 		b.stream = stream.Channel()
 	}
 	b.trailers = c.Arg(2).Channel()
@@ -84,13 +82,13 @@ func (c call) newContents() (b contents) {
 }
 
 // consume implements the functions consume-body. It returns a stream and a future for trailers.
-func (c call) consume(b *contents) {
+func consume(c Call, b *contents) {
 	received := c.Arg(1).Channel()
 	data, end := c.Result().Field(0), c.Result().Field(1)
 	switch {
 	case b.from != nil:
 		received.Close() // the other side doesn't need to know whether the component has read everything
-		c.provideBody(data.SetChannel(), end.SetChannel(), b.from)
+		provideBody(c, data.SetChannel(), end.SetChannel(), b.from)
 		return
 	case b.stream != nil:
 		data.PassChannel(b.stream)
@@ -98,95 +96,90 @@ func (c call) consume(b *contents) {
 		data.SetChannel().Close()
 	}
 	end.PassChannel(b.trailers)
-	c.Call.Guest.Go(c.ctx, func(*abi.Call) {
+	c.Go(func(*abi.Call) {
 		var refused error
 		value := received.Receive(func(v abi.Value) {
-			if which, _ := v.Case(); which != ok {
+			if which, _ := v.Case(); which != abi.OK {
 				refused = errors.New("the component that received it reported an error")
 			}
 		})
-		if err, failed := value.(error); failed {
+		if err, isError := value.(error); isError {
 			refused = err
 		}
-		b.sent.Send(refused, func(to abi.Slot) { setEnd(to, refused, setError) })
+		b.sent.Send(refused, func(to abi.Slot) { SetEnd(to, refused, SetHTTPError) })
 	})
 }
 
 // provideBody passes a body to the component.
-func (c call) provideBody(data, end *abi.Channel, x *exchange) {
-	c.Call.Guest.Go(c.ctx, func(h *abi.Call) {
-		defer x.Drop(c.ctx)
-		err := (&input{body: x.body}).copyTo(h, data)
+func provideBody(c Call, data, end *abi.Channel, x *Exchange) {
+	c.Go(func(h *abi.Call) {
+		defer x.Drop(c.Context)
+		err := copyTo(h, x.Body.Input(), data)
 		data.Close()
-		trailers, failure := x.body.end()
+		trailers, failure := x.Body.End()
 		err = cmp.Or(err, failure)
 		end.Send(err, func(to abi.Slot) {
 			if err != nil {
-				setError(to.SetCase(failed), err)
+				SetHTTPError(to.SetCase(abi.Failed), err)
 				return
 			}
-			c.setTrailers(to.SetCase(ok), trailers)
+			c.SetTrailers(to.SetCase(abi.OK), trailers)
 		})
 	})
 }
 
 // sendBody passes a body to a pipe, which a goroutine sends, and tells the component the result. x
 // is the exchange that a request belongs to, and nil for responses.
-func (g *Guest) sendBody(ctx context.Context, h *abi.Call, b *contents, to *pipe, x *exchange) {
+func sendBody(ctx context.Context, g *Guest, h *abi.Call, b *contents, to *Pipe, x *Exchange) {
 	if b.from != nil {
 		defer b.from.Drop(ctx)
-		if err := g.forward(h, &input{body: b.from.body}, &output{body: to}); !errors.Is(err, io.EOF) {
-			to.close(err)
+		if err := forward(g, h, b.from.Body.Input(), to.Output()); !errors.Is(err, io.EOF) {
+			to.Close(err)
 			return
 		}
-		trailers, _ := b.from.body.end() // it is complete
-		to.finish(trailers)
+		trailers, _ := b.from.Body.End() // it is complete
+		to.Finish(trailers)
 		return
 	}
 	var err error
 	if b.stream != nil {
-		err = g.copyFrom(h, b.stream, &output{body: to})
+		err = copyFrom(g, h, b.stream, to.Output())
 		b.stream.Close()
 	}
 	complete := true // unless the future for the trailers has an error
 	var list []capability.HTTPField
 	value := b.trailers.Receive(func(v abi.Value) {
 		which, trailers := v.Case()
-		if complete = which == ok; !complete {
-			return
-		}
-		if which, trailers = trailers.Case(); which == some {
-			f := trailers.Object().(*fields)
-			list = f.list
-			f.Drop(ctx)
+		if complete = which == abi.OK; complete {
+			list = TakeTrailers(ctx, trailers)
 		}
 	})
 	if _, incomplete := value.(error); incomplete || !complete {
-		to.close(io.ErrUnexpectedEOF)
+		to.Close(io.ErrUnexpectedEOF)
 		err = cmp.Or(err, errors.New("its trailers are an error"))
 	}
-	to.finish(list)
+	to.Finish(list)
 	if x != nil {
-		h.Wait(remaining(x.ready))
-		err = cmp.Or(x.err, err)
+		h.Wait(Until(x.Ready))
+		err = cmp.Or(x.Err, err)
 	}
-	b.sent.Send(err, func(to abi.Slot) { setEnd(to, err, setError) })
+	b.sent.Send(err, func(to abi.Slot) { SetEnd(to, err, SetHTTPError) })
 }
 
 // forward copies a body that the component has not touched.
-func (g *Guest) forward(h *abi.Call, from *input, to *output) error {
-	g.hold(copyBytes)
-	defer g.hold(-copyBytes)
+func forward(g *Guest, h *abi.Call, from *Input, to *Output) error {
+	g.Hold(copyBytes)
+	defer g.Hold(-copyBytes)
 	b := make([]byte, copyBytes)
 	for {
-		h.Wait(remaining(from.ready))
-		n, err := from.read(b)
+		h.Wait(Until(from.Ready))
+		n, err := from.Read(b)
 		if n == 0 && err != nil {
 			return err
 		}
 		for part := b[:n]; len(part) > 0; {
-			h.Wait(remaining(to.ready))
-			written, err := to.writePart(part)
+			h.Wait(Until(to.Ready))
+			written, err := to.WritePart(part)
 			if err != nil {
 				return err
 			}
@@ -195,110 +188,88 @@ func (g *Guest) forward(h *abi.Call, from *input, to *output) error {
 	}
 }
 
-var httpFunctions3 = map[string]func(call){
-	httpTypes + "[static]request.new": func(c call) {
-		r := &request3{outgoingRequest: outgoingRequest{method: "GET", header: c.Arg(0).Object().(*fields)}, contents: c.newContents()}
-		if which, options := c.Arg(3).Case(); which == some {
-			r.options = options.Object().(*requestOptions)
-			r.options.fixed = true
+var httpFunctions3 = Functions{
+	httpTypes + "[static]request.new": func(c Call) {
+		r := &request3{Request: NewRequest(c.Arg(0)), contents: newContents(c)}
+		if which, options := c.Arg(3).Case(); which == abi.Some {
+			r.options = options.Object().(*RequestOptions)
+			r.options.Fix()
 		}
 		c.Result().Field(0).SetObject(r)
 	},
-	httpTypes + "[static]request.consume-body": func(c call) {
+	httpTypes + "[static]request.consume-body": func(c Call) {
 		r := c.Arg(0).Object().(*request3)
-		c.consume(&r.contents)
-		r.outgoingRequest.Drop(c.ctx)
+		consume(c, &r.contents)
+		r.Request.Drop(c.Context)
 	},
-	httpTypes + "[method]request.get-options": func(c call) {
+	httpTypes + "[method]request.get-options": func(c Call) {
 		options := c.Arg(0).Object().(*request3).options
 		if options == nil {
-			c.Result().SetCase(none)
+			c.Result().SetCase(abi.None)
 			return
 		}
-		c.Result().SetCase(some).SetObject(options)
+		c.Result().SetCase(abi.Some).SetObject(options)
 	},
-	httpTypes + "[method]request-options.clone": func(c call) {
-		c.Result().SetObject(&requestOptions{limits: c.Arg(0).Object().(*requestOptions).limits})
+	httpTypes + "[method]request-options.clone": func(c Call) {
+		c.Result().SetObject(c.Arg(0).Object().(*RequestOptions).Clone())
 	},
 	"wasi:http/client#send": send3,
 
-	httpTypes + "[static]response.new": func(c call) {
-		r := &response3{outgoingResponse{status: http.StatusOK, header: c.Arg(0).Object().(*fields)}, c.newContents()}
+	httpTypes + "[static]response.new": func(c Call) {
+		r := &response3{NewResponse(c.Arg(0)), newContents(c)}
 		c.Result().Field(0).SetObject(r)
 	},
-	httpTypes + "[static]response.consume-body": func(c call) {
+	httpTypes + "[static]response.consume-body": func(c Call) {
 		r := c.Arg(0).Object().(*response3)
-		c.consume(&r.contents)
-		r.outgoingResponse.Drop(c.ctx)
-	},
-	httpTypes + "[method]response.get-status-code": func(c call) {
-		c.Result().SetUint(c.Arg(0).Object().(*response3).status)
-	},
-	httpTypes + "[method]response.set-status-code": func(c call) {
-		c.setStatus(&c.Arg(0).Object().(*response3).outgoingResponse)
-	},
-	httpTypes + "[method]response.get-headers": func(c call) {
-		c.Result().SetObject(c.newFields(slices.Clone(c.Arg(0).Object().(*response3).header.list)))
+		consume(c, &r.contents)
+		r.Response.Drop(c.Context)
 	},
 }
 
 // send3 sends a request and waits for the response.
-func send3(c call) {
+func send3(c Call) {
 	r := c.Arg(0).Object().(*request3)
-	body := newPipe(c.notify)
+	body := c.NewPipe()
 	if r.stream != nil || r.from != nil {
-		c.bodies++
-		r.body = body
+		r.SetBody(body)
 	}
-	var limits capability.HTTPLimits
-	if r.options != nil {
-		limits = r.options.read()
-	}
-	x, refused := c.open(&r.outgoingRequest, limits)
+	x, refused := c.Send(&r.Request, r.options)
 	if x == nil {
-		r.drop(c.ctx)
-		r.resolve(c.ctx, errNotSent)
-		c.Result().SetCase(failed).SetCase(refused)
+		r.drop(c.Context)
+		r.resolve(c.Context, errNotSent)
+		c.Result().SetCase(abi.Failed).SetCase(refused)
 		return
 	}
-	c.Call.Guest.Go(c.ctx, func(h *abi.Call) { c.sendBody(c.ctx, h, &r.contents, body, x) })
-	c.Wait(remaining(x.ready))
-	if x.err != nil {
-		setError(c.Result().SetCase(failed), x.err)
-		x.Drop(c.ctx)
+	c.Go(func(h *abi.Call) { sendBody(c.Context, c.Guest, h, &r.contents, body, x) })
+	c.Wait(Until(x.Ready))
+	if x.Err != nil {
+		SetHTTPError(c.Result().SetCase(abi.Failed), x.Err)
+		x.Drop(c.Context)
 		return
 	}
-	c.Result().SetCase(ok).SetObject(&response3{
-		outgoingResponse{status: uint64(x.response.Status), header: c.newFields(x.response.Header)}, contents{from: x},
+	c.Result().SetCase(abi.OK).SetObject(&response3{x.Received(), contents{from: x}})
+}
+
+// Serve3 calls the function handle of wasi:http/handler with the guest's request. The guest then
+// goes on until nothing is left to send of its response.
+func Serve3(ctx context.Context, guest *abi.Guest, handle *abi.Lifted) error {
+	g, sent := guest.World.(*Guest), false
+	err := guest.Call(ctx, handle, func(args abi.Slot) {
+		args.Field(0).SetObject(&request3{Request: g.IncomingRequest(), contents: contents{from: g.ReceiveBody()}})
+	}, func(result abi.Value) {
+		which, value := result.Case()
+		if which != abi.OK {
+			abi.Fail("%s", Refusal(value))
+		}
+		r, body := value.Object().(*response3), g.NewPipe()
+		g.RespondWith(&r.Response, body)
+		guest.Go(ctx, func(h *abi.Call) {
+			sendBody(ctx, g, h, &r.contents, body, nil)
+			sent = true
+		})
 	})
-}
-
-// PassRequest3 writes the argument of wasi:http/handler's function handle.
-func (g *Guest) PassRequest3(args abi.Slot) {
-	c := call{Guest: g}
-	scheme, authority := Origin(g.Request)
-	r := &request3{outgoingRequest: outgoingRequest{
-		method: g.Request.Method, scheme: scheme, hasScheme: true, authority: authority, hasAuthority: authority != "",
-		path: g.Request.URL.RequestURI(), header: c.newFields(fieldsFrom(g.Request.Header)),
-	}}
-	r.from = c.receive(g.Request).exchange
-	args.Field(0).SetObject(r)
-}
-
-// TakeResponse begins to send the response that the component has returned.
-func (g *Guest) TakeResponse(ctx context.Context, from *abi.Guest, result abi.Value) {
-	which, value := result.Case()
-	if which != ok {
-		abi.Fail("%s", refusal(value))
+	if err != nil {
+		return err
 	}
-	r := value.Object().(*response3)
-	r.body = newPipe(g.notify)
-	g.respond(&r.outgoingResponse)
-	from.Go(ctx, func(h *abi.Call) {
-		g.sendBody(ctx, h, &r.contents, r.body, nil)
-		g.sent = true
-	})
+	return guest.Finish(ctx, func() bool { return sent })
 }
-
-// Sent reports whether nothing is left to send of the response that TakeResponse has taken.
-func (g *Guest) Sent() bool { return g.sent }

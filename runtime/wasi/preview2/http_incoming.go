@@ -1,9 +1,8 @@
 package preview2
 
 import (
-	"io"
+	"context"
 	"net/http"
-	"slices"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
@@ -19,86 +18,62 @@ type incomingRequest struct {
 // responseOut is the place for a guest's response.
 type responseOut struct{ guest *Guest }
 
-// PassRequest writes the arguments of wasi:http/incoming-handler's function handle.
-func (g *Guest) PassRequest(args abi.Slot) {
-	args.Field(0).SetObject(&incomingRequest{Request: g.Request})
-	args.Field(1).SetObject(&responseOut{g})
+// Serve calls the function handle of wasi:http/incoming-handler with the guest's request.
+func Serve(ctx context.Context, guest *abi.Guest, handle *abi.Lifted) error {
+	g := guest.World.(*Guest)
+	return guest.Call(ctx, handle, func(args abi.Slot) {
+		args.Field(0).SetObject(&incomingRequest{Request: g.Request})
+		args.Field(1).SetObject(&responseOut{g})
+	}, nil)
 }
 
 const incoming = httpTypes + "[method]incoming-request."
 
-var incomingFunctions = map[string]func(call){
-	incoming + "method": func(c call) { setCase(c.Result(), c.Arg(0).Object().(*incomingRequest).Method, methods) },
-	incoming + "path-with-query": func(c call) {
-		setOptional(c.Result(), c.Arg(0).Object().(*incomingRequest).URL.RequestURI(), true)
+var incomingFunctions = Functions{
+	incoming + "method": func(c Call) { SetMethod(c.Result(), c.Arg(0).Object().(*incomingRequest).Method) },
+	incoming + "path-with-query": func(c Call) {
+		SetOptional(c.Result(), c.Arg(0).Object().(*incomingRequest).URL.RequestURI(), true)
 	},
-	incoming + "scheme": func(c call) {
+	incoming + "scheme": func(c Call) {
 		scheme, _ := Origin(c.Arg(0).Object().(*incomingRequest).Request)
-		setCase(c.Result().SetCase(some), scheme, schemes)
+		SetScheme(c.Result().SetCase(abi.Some), scheme)
 	},
-	incoming + "authority": func(c call) {
+	incoming + "authority": func(c Call) {
 		_, authority := Origin(c.Arg(0).Object().(*incomingRequest).Request)
-		setOptional(c.Result(), authority, authority != "")
+		SetOptional(c.Result(), authority, authority != "")
 	},
-	incoming + "headers": func(c call) {
-		c.Result().SetObject(c.newFields(fieldsFrom(c.Arg(0).Object().(*incomingRequest).Header)))
+	incoming + "headers": func(c Call) {
+		c.SetFields(c.Result(), FieldsFrom(c.Arg(0).Object().(*incomingRequest).Header))
 	},
-	incoming + "consume": func(c call) {
+	incoming + "consume": func(c Call) {
 		r := c.Arg(0).Object().(*incomingRequest)
 		if r.consumed || r.Request != c.Request { // a reused guest may still have an earlier one
-			c.Result().SetCase(failed)
+			c.Result().SetCase(abi.Failed)
 			return
 		}
 		r.consumed = true
-		c.Result().SetCase(ok).SetObject(c.receive(r.Request))
+		c.Result().SetCase(abi.OK).SetObject(&incomingBody{Exchange: c.ReceiveBody()})
 	},
-	httpTypes + "[static]response-outparam.set": func(c call) {
+	httpTypes + "[static]response-outparam.set": func(c Call) {
 		c.Arg(0).Object()
 		which, value := c.Arg(1).Case()
-		if which != ok {
-			c.answer.failed = refusal(value)
-			c.answer.set.Store(true)
+		if which != abi.OK {
+			c.Refuse(Refusal(value))
 			return
 		}
-		r := value.Object().(*outgoingResponse)
-		c.respond(r)
-		if r.body != nil {
-			c.bodies--
-		}
-		r.header.Drop(c.ctx)
+		c.Respond(c.Context, value.Object().(*Response))
 	},
 }
 
-// serverFunctions returns the functions for preparing responses.
-func serverFunctions() map[string]func(call) {
-	const response = httpTypes + "[method]outgoing-response."
-	return map[string]func(call){
-		httpTypes + "[constructor]outgoing-response": func(c call) {
-			c.Result().SetObject(&outgoingResponse{status: 200, header: c.Arg(0).Object().(*fields)})
-		},
-		response + "status-code": func(c call) { c.Result().SetUint(c.Arg(0).Object().(*outgoingResponse).status) },
-		response + "set-status-code": func(c call) {
-			c.setStatus(c.Arg(0).Object().(*outgoingResponse))
-		},
-		response + "headers": func(c call) {
-			c.Result().SetObject(c.newFields(slices.Clone(c.Arg(0).Object().(*outgoingResponse).header.list)))
-		},
-		response + "body": func(c call) {
-			r := c.Arg(0).Object().(*outgoingResponse)
-			body, valid := r.header.newBody(c.notify)
-			if !valid || r.body != nil || c.bodies >= maxExchanges {
-				c.Result().SetCase(failed)
-				return
-			}
-			if c.Request != nil && c.Request.Method == http.MethodHead || r.status == http.StatusNotModified {
-				body.size = option[uint64]{} // the header describes another response
-			}
-			c.bodies++
-			r.body = body
-			if c.Response == nil {
-				r.body.abort(io.ErrClosedPipe) // nobody receives it
-			}
-			c.Result().SetCase(ok).SetObject(&outgoingBody{data: r.body, wrongSize: capability.ResponseBodySize})
-		},
-	}
+// serverFunctions are the functions for preparing responses.
+var serverFunctions = Functions{
+	httpTypes + "[constructor]outgoing-response": func(c Call) { c.Result().SetObject(new(NewResponse(c.Arg(0)))) },
+	httpTypes + "[method]outgoing-response.body": func(c Call) {
+		body, opened := c.Arg(0).Object().(*Response).OpenBody()
+		if !opened {
+			c.Result().SetCase(abi.Failed)
+			return
+		}
+		c.Result().SetCase(abi.OK).SetObject(&outgoingBody{data: body, wrongSize: capability.ResponseBodySize})
+	},
 }

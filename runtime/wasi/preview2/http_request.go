@@ -2,54 +2,43 @@ package preview2
 
 import (
 	"context"
-	"errors"
 	"io"
-	"slices"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 )
 
-var requestFunctions = map[string]func(call){
-	httpTypes + "[constructor]outgoing-request": func(c call) {
-		c.Result().SetObject(&outgoingRequest{method: "GET", header: c.Arg(0).Object().(*fields)})
+const outgoing = httpTypes + "[method]outgoing-request."
+
+var requestFunctions = Functions{
+	httpTypes + "[constructor]outgoing-request": func(c Call) {
+		c.Result().SetObject(new(NewRequest(c.Arg(0))))
 	},
-	outgoing + "body": func(c call) {
-		r := c.Arg(0).Object().(*outgoingRequest)
-		body, valid := r.header.newBody(c.notify)
-		if !valid || r.body != nil || c.bodies >= maxExchanges {
-			c.Result().SetCase(failed)
+	outgoing + "body": func(c Call) {
+		body, opened := c.Arg(0).Object().(*Request).OpenBody()
+		if !opened {
+			c.Result().SetCase(abi.Failed)
 			return
 		}
-		c.bodies++
-		r.body = body
-		c.Result().SetCase(ok).SetObject(&outgoingBody{data: r.body, wrongSize: capability.RequestBodySize})
+		c.Result().SetCase(abi.OK).SetObject(&outgoingBody{data: body, wrongSize: capability.RequestBodySize})
 	},
-	httpTypes + "[method]outgoing-body.write": func(c call) {
+	httpTypes + "[method]outgoing-body.write": func(c Call) {
 		b := c.Arg(0).Object().(*outgoingBody)
 		if b.written {
-			c.Result().SetCase(failed)
+			c.Result().SetCase(abi.Failed)
 			return
 		}
 		b.written = true
-		c.Result().SetCase(ok).SetObject(&output{body: b.data})
+		c.Result().SetCase(abi.OK).SetObject(b.data.Output())
 	},
-	httpTypes + "[static]outgoing-body.finish": func(c call) {
+	httpTypes + "[static]outgoing-body.finish": func(c Call) {
 		b := c.Arg(0).Object().(*outgoingBody)
-		var list []capability.HTTPField
-		if which, trailers := c.Arg(1).Case(); which == some {
-			f := trailers.Object().(*fields)
-			list = f.list
-			f.Drop(c.ctx)
-		}
-		b.data.finish(list)
-		_, err := b.data.end()
-		wrong, _ := errors.AsType[*sizeError](err)
-		if wrong == nil {
-			c.Result().SetCase(ok)
+		b.data.Finish(TakeTrailers(c.Context, c.Arg(1)))
+		if written, wrong := b.data.WrongSize(); wrong {
+			SetSizeError(c.Result().SetCase(abi.Failed), b.wrongSize, written)
 			return
 		}
-		code := slices.Index(httpErrors, b.wrongSize)
-		c.Result().SetCase(failed).SetCase(code).SetCase(some).SetUint(wrong.written)
+		c.Result().SetCase(abi.OK)
 	},
 
 	"wasi:http/outgoing-handler#handle": send,
@@ -57,25 +46,25 @@ var requestFunctions = map[string]func(call){
 
 // outgoingBody is the body of a request or response that a guest writes.
 type outgoingBody struct {
-	data      *pipe
+	data      *Pipe
 	written   bool              // the guest has taken the stream
 	wrongSize capability.Reason // the error if its size differs from the announced one
 }
 
 // Drop ends the body without finishing it, so the receiver learns that it is incomplete.
-func (b *outgoingBody) Drop(context.Context) { b.data.close(io.ErrUnexpectedEOF) }
+func (b *outgoingBody) Drop(context.Context) { b.data.Close(io.ErrUnexpectedEOF) }
 
 // send starts a request. The guest gets a resource that represents the response.
-func send(c call) {
-	r := c.Arg(0).Object().(*outgoingRequest)
-	var limits capability.HTTPLimits
-	if which, options := c.Arg(1).Case(); which == some {
-		limits = options.Object().(*requestOptions).read()
+func send(c Call) {
+	r := c.Arg(0).Object().(*Request)
+	var options *RequestOptions
+	if which, given := c.Arg(1).Case(); which == abi.Some {
+		options = given.Object().(*RequestOptions)
 	}
-	x, refused := c.open(r, limits)
+	x, refused := c.Send(r, options)
 	if x == nil {
-		c.Result().SetCase(failed).SetCase(refused)
+		c.Result().SetCase(abi.Failed).SetCase(refused)
 		return
 	}
-	c.Result().SetCase(ok).SetObject(x)
+	c.Result().SetCase(abi.OK).SetObject(&futureResponse{Exchange: x})
 }

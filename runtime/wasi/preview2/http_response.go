@@ -4,16 +4,21 @@ import (
 	"errors"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 )
 
-// incomingResponse, incomingBody and bodyStream are resources of the guest that keep an exchange.
+// The resources with which a guest receives a message. The first three keep an exchange.
 type (
+	futureResponse struct {
+		*Exchange
+		taken bool
+	}
 	incomingResponse struct {
-		*exchange
+		*Exchange
 		consumed bool
 	}
 	incomingBody struct {
-		*exchange
+		*Exchange
 		streamed bool
 	}
 	futureTrailers struct {
@@ -23,84 +28,82 @@ type (
 	}
 )
 
-var responseFunctions = map[string]func(call){
-	httpTypes + "[method]future-incoming-response.subscribe": func(c call) {
-		c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(*exchange).ready})
+var responseFunctions = Functions{
+	httpTypes + "[method]future-incoming-response.subscribe": func(c Call) {
+		c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(*futureResponse).Ready})
 	},
-	httpTypes + "[method]future-incoming-response.get": func(c call) {
-		x := c.Arg(0).Object().(*exchange)
-		if !x.ready() {
-			c.Result().SetCase(none)
+	httpTypes + "[method]future-incoming-response.get": func(c Call) {
+		x := c.Arg(0).Object().(*futureResponse)
+		if !x.Ready() {
+			c.Result().SetCase(abi.None)
 			return
 		}
-		result := c.Result().SetCase(some)
+		result := c.Result().SetCase(abi.Some)
 		if x.taken {
-			result.SetCase(failed)
+			result.SetCase(abi.Failed)
 			return
 		}
 		x.taken = true
-		if result = result.SetCase(ok); x.err != nil {
-			setError(result.SetCase(failed), x.err)
+		if result = result.SetCase(abi.OK); x.Err != nil {
+			SetHTTPError(result.SetCase(abi.Failed), x.Err)
 			return
 		}
-		x.users++
-		result.SetCase(ok).SetObject(&incomingResponse{exchange: x})
+		result.SetCase(abi.OK).SetObject(&incomingResponse{Exchange: x.Use()})
 	},
-	httpTypes + "[method]incoming-response.status": func(c call) {
-		c.Result().SetUint(uint64(c.Arg(0).Object().(*incomingResponse).response.Status))
+	httpTypes + "[method]incoming-response.status": func(c Call) {
+		c.Result().SetUint(uint64(c.Arg(0).Object().(*incomingResponse).Response.Status))
 	},
-	httpTypes + "[method]incoming-response.headers": func(c call) {
-		c.Result().SetObject(c.newFields(c.Arg(0).Object().(*incomingResponse).response.Header))
+	httpTypes + "[method]incoming-response.headers": func(c Call) {
+		c.SetFields(c.Result(), c.Arg(0).Object().(*incomingResponse).Response.Header)
 	},
-	httpTypes + "[method]incoming-response.consume": func(c call) {
+	httpTypes + "[method]incoming-response.consume": func(c Call) {
 		r := c.Arg(0).Object().(*incomingResponse)
 		if r.consumed {
-			c.Result().SetCase(failed)
+			c.Result().SetCase(abi.Failed)
 			return
 		}
 		r.consumed = true
-		r.users++
-		c.Result().SetCase(ok).SetObject(&incomingBody{exchange: r.exchange})
+		c.Result().SetCase(abi.OK).SetObject(&incomingBody{Exchange: r.Use()})
 	},
-	httpTypes + "[method]incoming-body.stream": func(c call) {
+	httpTypes + "[method]incoming-body.stream": func(c Call) {
 		b := c.Arg(0).Object().(*incomingBody)
 		if b.streamed {
-			c.Result().SetCase(failed)
+			c.Result().SetCase(abi.Failed)
 			return
 		}
 		b.streamed = true
-		c.Result().SetCase(ok).SetObject(&input{body: b.body})
+		c.Result().SetCase(abi.OK).SetObject(b.Body.Input())
 	},
-	httpTypes + "[static]incoming-body.finish": func(c call) {
+	httpTypes + "[static]incoming-body.finish": func(c Call) {
 		b := c.Arg(0).Object().(*incomingBody)
-		list, err := b.body.end()
-		b.Drop(c.ctx)
+		list, err := b.Body.End()
+		b.Drop(c.Context)
 		c.Result().SetObject(&futureTrailers{list: list, err: err})
 	},
-	httpTypes + "[method]future-trailers.subscribe": func(c call) {
+	httpTypes + "[method]future-trailers.subscribe": func(c Call) {
 		c.Arg(0).Object()
 		c.Result().SetObject(&pollable{})
 	},
-	httpTypes + "[method]future-trailers.get": func(c call) {
+	httpTypes + "[method]future-trailers.get": func(c Call) {
 		t := c.Arg(0).Object().(*futureTrailers)
-		result := c.Result().SetCase(some)
+		result := c.Result().SetCase(abi.Some)
 		if t.taken {
-			result.SetCase(failed)
+			result.SetCase(abi.Failed)
 			return
 		}
 		t.taken = true
-		if result = result.SetCase(ok); t.err != nil {
-			setError(result.SetCase(failed), t.err)
+		if result = result.SetCase(abi.OK); t.err != nil {
+			SetHTTPError(result.SetCase(abi.Failed), t.err)
 			return
 		}
-		c.setTrailers(result.SetCase(ok), t.list)
+		c.SetTrailers(result.SetCase(abi.OK), t.list)
 	},
-	httpTypes + "http-error-code": func(c call) {
+	httpTypes + "http-error-code": func(c Call) {
 		err := c.Arg(0).Object().(*streamError).err
 		if _, isHTTP := errors.AsType[*capability.Error](err); !isHTTP {
-			c.Result().SetCase(none)
+			c.Result().SetCase(abi.None)
 			return
 		}
-		setError(c.Result().SetCase(some), err)
+		SetHTTPError(c.Result().SetCase(abi.Some), err)
 	},
 }

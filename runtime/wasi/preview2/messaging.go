@@ -10,7 +10,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 )
 
-// message is a message that a guest sends or has received.
+// messageOf is a message that a guest sends or has received.
 type message struct {
 	guest       *Guest
 	data        []byte
@@ -24,7 +24,7 @@ type message struct {
 func (m *message) Drop(context.Context) { m.charge(-m.size) }
 
 func (m *message) charge(bytes int) {
-	m.guest.hold(bytes)
+	m.guest.Hold(bytes)
 	m.size += bytes
 }
 
@@ -33,7 +33,7 @@ func (m *message) setData(data []byte) {
 	m.data = bytes.Clone(data)
 }
 
-func (c call) message(arg int) *message { return c.Arg(arg).Object().(*message) }
+func messageOf(c Call, arg int) *message { return c.Arg(arg).Object().(*message) }
 
 // client is a connection to the messaging provider.
 type client struct{}
@@ -59,89 +59,81 @@ func setMessagingError(to abi.Slot, err error) {
 	}
 }
 
-func (c call) delivered(err error, set func(abi.Slot)) {
-	if err != nil {
-		setMessagingError(c.Result().SetCase(failed), err)
-		return
-	}
-	if to := c.Result().SetCase(ok); set != nil {
-		set(to)
-	}
-}
+func delivered(c Call, err error, set func(abi.Slot)) { c.Return(err, setMessagingError, set) }
 
 const messaging = "wasi:messaging/"
 
-var messagingFunctions = map[string]func(call){
-	messaging + "types#[static]client.connect": func(c call) {
-		_ = c.Arg(0).Text(maxText) // there is only one provider
-		c.Result().SetCase(ok).SetObject(&client{})
+var messagingFunctions = Functions{
+	messaging + "types#[static]client.connect": func(c Call) {
+		_ = c.Arg(0).Text(MaxText) // there is only one provider
+		c.Result().SetCase(abi.OK).SetObject(&client{})
 	},
-	messaging + "types#[method]client.disconnect": func(c call) {
+	messaging + "types#[method]client.disconnect": func(c Call) {
 		c.Arg(0).Object()
-		c.Result().SetCase(ok)
+		c.Result().SetCase(abi.OK)
 	},
-	messaging + "types#[constructor]message": func(c call) {
+	messaging + "types#[constructor]message": func(c Call) {
 		m := &message{guest: c.Guest}
 		m.setData(c.Arg(0).Bytes())
 		c.Result().SetObject(m)
 	},
-	messaging + "types#[method]message.topic": func(c call) {
-		m := c.message(0)
-		setOptional(c.Result(), m.topic, m.topic != "")
+	messaging + "types#[method]message.topic": func(c Call) {
+		m := messageOf(c, 0)
+		SetOptional(c.Result(), m.topic, m.topic != "")
 	},
-	messaging + "types#[method]message.content-type": func(c call) {
-		m := c.message(0)
-		setOptional(c.Result(), m.contentType, m.contentType != "")
+	messaging + "types#[method]message.content-type": func(c Call) {
+		m := messageOf(c, 0)
+		SetOptional(c.Result(), m.contentType, m.contentType != "")
 	},
-	messaging + "types#[method]message.set-content-type": func(c call) {
-		m, contentType := c.message(0), c.Arg(1).Text(maxText)
+	messaging + "types#[method]message.set-content-type": func(c Call) {
+		m, contentType := messageOf(c, 0), c.Arg(1).Text(MaxText)
 		m.charge(len(contentType) - len(m.contentType))
 		m.contentType = contentType
 	},
-	messaging + "types#[method]message.data":     func(c call) { c.Result().SetBytes(c.message(0).data) },
-	messaging + "types#[method]message.set-data": func(c call) { c.message(0).setData(c.Arg(1).Bytes()) },
-	messaging + "types#[method]message.metadata": func(c call) {
-		m := c.message(0)
+	messaging + "types#[method]message.data":     func(c Call) { c.Result().SetBytes(messageOf(c, 0).data) },
+	messaging + "types#[method]message.set-data": func(c Call) { messageOf(c, 0).setData(c.Arg(1).Bytes()) },
+	messaging + "types#[method]message.metadata": func(c Call) {
+		m := messageOf(c, 0)
 		if m.metadata == nil {
-			c.Result().SetCase(none)
+			c.Result().SetCase(abi.None)
 			return
 		}
-		setPairs(c.Result().SetCase(some), m.metadata)
+		SetPairs(c.Result().SetCase(abi.Some), m.metadata)
 	},
-	messaging + "types#[method]message.add-metadata": func(c call) {
-		m, key, value := c.message(0), c.Arg(1).Text(maxText), c.Arg(2).Text(maxText)
+	messaging + "types#[method]message.add-metadata": func(c Call) {
+		m, key, value := messageOf(c, 0), c.Arg(1).Text(MaxText), c.Arg(2).Text(MaxText)
 		m.removeMetadata(key)
 		m.addMetadata(key, value)
 	},
-	messaging + "types#[method]message.set-metadata": func(c call) {
-		m, pairs := c.message(0), c.Arg(1).Items()
+	messaging + "types#[method]message.set-metadata": func(c Call) {
+		m, pairs := messageOf(c, 0), c.Arg(1).Items()
 		m.clearMetadata(func([2]string) bool { return true })
 		for i := range pairs.Len() {
-			m.addMetadata(pairs.At(i).Field(0).Text(maxText), pairs.At(i).Field(1).Text(maxText))
+			m.addMetadata(pairs.At(i).Field(0).Text(MaxText), pairs.At(i).Field(1).Text(MaxText))
 		}
 	},
-	messaging + "types#[method]message.remove-metadata": func(c call) {
-		c.message(0).removeMetadata(c.Arg(1).Text(maxText))
+	messaging + "types#[method]message.remove-metadata": func(c Call) {
+		messageOf(c, 0).removeMetadata(c.Arg(1).Text(MaxText))
 	},
-	messaging + "producer#send": func(c call) {
+	messaging + "producer#send": func(c Call) {
 		c.Arg(0).Object()
-		topic, m := c.Arg(1).Text(maxText), c.message(2)
-		defer m.Drop(c.ctx)
-		c.delivered(c.ask(func(s *capability.Session) error { return s.Publish(c.ctx, MessagingCapability, topic, m.data) }), nil)
+		topic, m := c.Arg(1).Text(MaxText), messageOf(c, 2)
+		defer m.Drop(c.Context)
+		delivered(c, c.Ask(func(s *capability.Session) error { return s.Publish(c.Context, messagingCapability, topic, m.data) }), nil)
 	},
-	messaging + "request-reply#[constructor]request-options": func(c call) { c.Result().SetObject(&replyOptions{}) },
-	messaging + "request-reply#[method]request-options.set-timeout-ms": func(c call) {
+	messaging + "request-reply#[constructor]request-options": func(c Call) { c.Result().SetObject(&replyOptions{}) },
+	messaging + "request-reply#[method]request-options.set-timeout-ms": func(c Call) {
 		c.Arg(0).Object().(*replyOptions).timeout = time.Duration(c.Arg(1).Uint()) * time.Millisecond
 	},
-	messaging + "request-reply#[method]request-options.set-expected-replies": func(c call) {
+	messaging + "request-reply#[method]request-options.set-expected-replies": func(c Call) {
 		c.Arg(0).Object().(*replyOptions).replies = c.Arg(1).Uint()
 	},
 	messaging + "request-reply#request": request,
-	messaging + "request-reply#reply": func(c call) {
-		c.message(0)
-		m := c.message(1)
-		defer m.Drop(c.ctx)
-		c.delivered(c.ask(func(s *capability.Session) error { return s.Answer(c.ctx, m.data) }), nil)
+	messaging + "request-reply#reply": func(c Call) {
+		messageOf(c, 0)
+		m := messageOf(c, 1)
+		defer m.Drop(c.Context)
+		delivered(c, c.Ask(func(s *capability.Session) error { return s.Answer(c.Context, m.data) }), nil)
 	},
 }
 
@@ -168,14 +160,14 @@ func (m *message) clearMetadata(matches func([2]string) bool) {
 }
 
 // request sends a message and waits for the reply.
-func request(c call) {
+func request(c Call) {
 	c.Arg(0).Object()
-	topic, m := c.Arg(1).Text(maxText), c.message(2)
-	ctx, cancel := c.ctx, context.CancelFunc(func() {})
-	if which, options := c.Arg(3).Case(); which == some {
+	topic, m := c.Arg(1).Text(MaxText), messageOf(c, 2)
+	ctx, cancel := c.Context, context.CancelFunc(func() {})
+	if which, options := c.Arg(3).Case(); which == abi.Some {
 		o := options.Object().(*replyOptions)
 		if o.replies > 1 {
-			c.delivered(capability.Errorf(capability.InvalidRequest, "a request gets one reply, not %d", o.replies), nil)
+			delivered(c, capability.Errorf(capability.InvalidRequest, "a request gets one reply, not %d", o.replies), nil)
 			return
 		}
 		if o.timeout > 0 {
@@ -184,11 +176,11 @@ func request(c call) {
 	}
 	defer cancel()
 	var reply capability.Message
-	err := c.ask(func(s *capability.Session) (err error) {
-		reply, err = s.Ask(ctx, MessagingCapability, topic, m.data)
+	err := c.Ask(func(s *capability.Session) (err error) {
+		reply, err = s.Ask(ctx, messagingCapability, topic, m.data)
 		return err
 	})
-	c.delivered(err, func(to abi.Slot) {
+	delivered(c, err, func(to abi.Slot) {
 		received := &message{guest: c.Guest, topic: reply.Subject}
 		received.setData(reply.Data)
 		to.SetLen(1).At(0).SetObject(received)

@@ -2,28 +2,30 @@ package preview2
 
 import (
 	"github.com/tetratelabs/wazero/sys"
+
+	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 )
 
-var cliFunctions = map[string]func(call){
-	"wasi:cli/environment#get-environment": func(c call) {
-		setPairs(c.Result(), c.Env)
+var cliFunctions = Functions{
+	"wasi:cli/environment#get-environment": func(c Call) {
+		SetPairs(c.Result(), c.Env)
 	},
-	"wasi:cli/environment#get-arguments": func(c call) {
+	"wasi:cli/environment#get-arguments": func(c Call) {
 		all := c.Result().SetLen(len(c.Args))
 		for i, arg := range c.Args {
 			all.At(i).SetText(arg)
 		}
 	},
-	"wasi:cli/environment#initial-cwd":     func(c call) { c.Result().SetCase(none) },
-	"wasi:cli/environment#get-initial-cwd": func(c call) { c.Result().SetCase(none) },
+	"wasi:cli/environment#initial-cwd":     func(c Call) { c.Result().SetCase(abi.None) },
+	"wasi:cli/environment#get-initial-cwd": func(c Call) { c.Result().SetCase(abi.None) },
 
-	"wasi:cli/exit#exit": func(c call) {
+	"wasi:cli/exit#exit": func(c Call) {
 		code, _ := c.Arg(0).Case()
 		panic(sys.NewExitError(uint32(code)))
 	},
-	"wasi:cli/exit#exit-with-code": func(c call) { panic(sys.NewExitError(uint32(c.Arg(0).Uint()))) },
+	"wasi:cli/exit#exit-with-code": func(c Call) { panic(sys.NewExitError(uint32(c.Arg(0).Uint()))) },
 
-	"wasi:cli/terminal-stdin#get-terminal-stdin":   func(c call) { c.Result().SetCase(none) },
-	"wasi:cli/terminal-stdout#get-terminal-stdout": func(c call) { c.Result().SetCase(none) },
-	"wasi:cli/terminal-stderr#get-terminal-stderr": func(c call) { c.Result().SetCase(none) },
+	"wasi:cli/terminal-stdin#get-terminal-stdin":   func(c Call) { c.Result().SetCase(abi.None) },
+	"wasi:cli/terminal-stdout#get-terminal-stdout": func(c Call) { c.Result().SetCase(abi.None) },
+	"wasi:cli/terminal-stderr#get-terminal-stderr": func(c Call) { c.Result().SetCase(abi.None) },
 }

@@ -39,23 +39,72 @@ func (s *shared) release() {
 	}
 }
 
-// descriptor is an open file or directory.
-type descriptor struct {
+// Descriptor is an open file or directory.
+type Descriptor struct {
 	*shared
 	flags uint64
 }
 
-// Drop closes the descriptor.
-func (d *descriptor) Drop(context.Context) { d.release() }
+// Input returns a stream that reads from a position. Its Err is set unless the file is open for
+// reading.
+func (d *Descriptor) Input(at uint64) *Input {
+	if err := d.allows(canRead); err != nil {
+		return &Input{Err: err}
+	}
+	return &Input{file: d.use(), at: int64(at)}
+}
 
-// entries is a stream of the names in a directory.
-type entries struct {
+// Output returns a stream that writes from a position. Its Err is set unless the file is open for
+// writing.
+func (d *Descriptor) Output(at uint64) *Output {
+	if err := d.allows(canWrite); err != nil {
+		return &Output{Err: err}
+	}
+	return &Output{file: d.use(), at: int64(at)}
+}
+
+// Append is like Output, but the stream always writes at the end of the file.
+func (d *Descriptor) Append() *Output {
+	o := d.Output(0)
+	o.append = true
+	return o
+}
+
+// ReadAt reads from a position, if the file is open for that.
+func (d *Descriptor) ReadAt(b []byte, at uint64) (int, error) {
+	if err := d.allows(canRead); err != nil {
+		return 0, err
+	}
+	return d.Read(b, int64(at))
+}
+
+// WriteAt writes at a position, if the file is open for that.
+func (d *Descriptor) WriteAt(b []byte, at uint64) (int, error) {
+	if err := d.allows(canWrite); err != nil {
+		return 0, err
+	}
+	return d.Write(b, int64(at))
+}
+
+// Entries returns the names in a directory.
+func (d *Descriptor) Entries() (*Entries, error) {
+	if d.Info().Kind != files.Directory {
+		return nil, files.ErrNotDirectory
+	}
+	return &Entries{shared: d.use()}, nil
+}
+
+// Drop closes the descriptor.
+func (d *Descriptor) Drop(context.Context) { d.release() }
+
+// Entries is a stream of the names in a directory.
+type Entries struct {
 	*shared
 	next uint64
 }
 
 // Drop closes the stream.
-func (e *entries) Drop(context.Context) { e.release() }
+func (e *Entries) Drop(context.Context) { e.release() }
 
 // errorCodes are the cases of wasi:filesystem's error-code.
 var errorCodes = map[files.Error]int{
@@ -79,9 +128,9 @@ func codeOf(err error) int {
 	return errIO
 }
 
-// setFileError writes an error-code. WASI 0.3 has the same ones, except for the one before all that
-// occur here, and calls them a variant.
-func setFileError(to abi.Slot, err error) { setShifted(to, codeOf(err)) }
+// SetFileError writes an error-code of wasi:filesystem. WASI 0.3 has the same ones, except for the
+// one before all that occur here, and calls them a variant.
+func SetFileError(to abi.Slot, err error) { setShifted(to, codeOf(err)) }
 
 func setShifted(to abi.Slot, which int) {
 	if to.Type().Kind == abi.Variant {
@@ -91,39 +140,31 @@ func setShifted(to abi.Slot, which int) {
 }
 
 // done returns the result of an operation. set writes its value, and may be nil.
-func (c call) done(err error, set func(abi.Slot)) {
-	if err != nil {
-		setFileError(c.Result().SetCase(failed), err)
-		return
-	}
-	if to := c.Result().SetCase(ok); set != nil {
-		set(to)
-	}
-}
+func (c Call) done(err error, set func(abi.Slot)) { c.Return(err, SetFileError, set) }
 
-func (c call) self() *descriptor { return c.Arg(0).Object().(*descriptor) }
+func (c Call) self() *Descriptor { return c.Arg(0).Object().(*Descriptor) }
 
-func (c call) path(arg int) string { return c.Arg(arg).Text(maxText) }
+func (c Call) path(arg int) string { return c.Arg(arg).Text(MaxText) }
 
 // follow returns whether to follow a symbolic link at the end of a path. These flags are always the
 // second argument.
-func (c call) follow() bool { return c.Arg(1).Uint()&followLink != 0 }
+func (c Call) follow() bool { return c.Arg(1).Uint()&followLink != 0 }
 
 // position returns an argument that is a size or position in a file. If it exceeds what files can
 // have, it becomes negative, which is invalid.
-func (c call) position(arg int) int64 { return int64(c.Arg(arg).Uint()) }
+func (c Call) position(arg int) int64 { return int64(c.Arg(arg).Uint()) }
 
-var fileFunctions = map[string]func(call){
-	"wasi:filesystem/preopens#get-directories": func(c call) {
+var fileFunctions = Functions{
+	"wasi:filesystem/preopens#get-directories": func(c Call) {
 		if c.Files == nil {
 			c.Result().SetLen(0)
 			return
 		}
 		root := c.Result().SetLen(1).At(0)
-		root.Field(0).SetObject(&descriptor{share(c.Files.Root()), canRead | canChange})
+		root.Field(0).SetObject(&Descriptor{share(c.Files.Root()), canRead | canChange})
 		root.Field(1).SetText("/")
 	},
-	"wasi:filesystem/types#[method]descriptor.advise": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.advise": func(c Call) {
 		var err error
 		if c.self().Info().Kind == files.Directory {
 			err = errNotOpen
@@ -132,15 +173,15 @@ var fileFunctions = map[string]func(call){
 	},
 	"wasi:filesystem/types#[method]descriptor.sync-data": nothing,
 	"wasi:filesystem/types#[method]descriptor.sync":      nothing,
-	"wasi:filesystem/types#[method]descriptor.get-flags": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.get-flags": func(c Call) {
 		d := c.self()
 		c.done(nil, func(to abi.Slot) { to.SetUint(d.flags) })
 	},
-	"wasi:filesystem/types#[method]descriptor.get-type": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.get-type": func(c Call) {
 		d := c.self()
 		c.done(nil, func(to abi.Slot) { setKind(to, d.Info().Kind) })
 	},
-	"wasi:filesystem/types#[method]descriptor.set-size": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.set-size": func(c Call) {
 		d, size := c.self(), c.position(1)
 		err := d.allows(canWrite)
 		if err == nil {
@@ -148,7 +189,7 @@ var fileFunctions = map[string]func(call){
 		}
 		c.done(err, nil)
 	},
-	"wasi:filesystem/types#[method]descriptor.set-times": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.set-times": func(c Call) {
 		d := c.self()
 		accessed, modified, err := newTimes(c.Arg(1), c.Arg(2))
 		if err == nil {
@@ -156,18 +197,18 @@ var fileFunctions = map[string]func(call){
 		}
 		c.done(err, nil)
 	},
-	"wasi:filesystem/types#[method]descriptor.create-directory-at": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.create-directory-at": func(c Call) {
 		c.done(c.self().Mkdir(c.path(1)), nil)
 	},
-	"wasi:filesystem/types#[method]descriptor.stat": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.stat": func(c Call) {
 		d := c.self()
 		c.done(nil, func(to abi.Slot) { setInfo(to, d.Info()) })
 	},
-	"wasi:filesystem/types#[method]descriptor.stat-at": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.stat-at": func(c Call) {
 		info, err := c.self().Lookup(c.path(2), c.follow())
 		c.done(err, func(to abi.Slot) { setInfo(to, info) })
 	},
-	"wasi:filesystem/types#[method]descriptor.set-times-at": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.set-times-at": func(c Call) {
 		d, path := c.self(), c.path(2)
 		accessed, modified, err := newTimes(c.Arg(3), c.Arg(4))
 		if err == nil {
@@ -175,8 +216,8 @@ var fileFunctions = map[string]func(call){
 		}
 		c.done(err, nil)
 	},
-	"wasi:filesystem/types#[method]descriptor.link-at": func(c call) {
-		from, to := c.self(), c.Arg(3).Object().(*descriptor)
+	"wasi:filesystem/types#[method]descriptor.link-at": func(c Call) {
+		from, to := c.self(), c.Arg(3).Object().(*Descriptor)
 		if c.follow() {
 			c.done(files.ErrInvalid, nil)
 			return
@@ -184,39 +225,39 @@ var fileFunctions = map[string]func(call){
 		c.done(from.Link(c.path(2), to.File, c.path(4)), nil)
 	},
 	"wasi:filesystem/types#[method]descriptor.open-at": openFile,
-	"wasi:filesystem/types#[method]descriptor.readlink-at": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.readlink-at": func(c Call) {
 		target, err := c.self().ReadLink(c.path(1))
 		c.done(err, func(to abi.Slot) { to.SetText(target) })
 	},
-	"wasi:filesystem/types#[method]descriptor.remove-directory-at": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.remove-directory-at": func(c Call) {
 		c.done(c.self().RemoveDirectory(c.path(1)), nil)
 	},
-	"wasi:filesystem/types#[method]descriptor.rename-at": func(c call) {
-		from, to := c.self(), c.Arg(2).Object().(*descriptor)
+	"wasi:filesystem/types#[method]descriptor.rename-at": func(c Call) {
+		from, to := c.self(), c.Arg(2).Object().(*Descriptor)
 		c.done(from.Rename(c.path(1), to.File, c.path(3)), nil)
 	},
-	"wasi:filesystem/types#[method]descriptor.symlink-at": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.symlink-at": func(c Call) {
 		c.done(c.self().Symlink(c.path(1), c.path(2)), nil)
 	},
-	"wasi:filesystem/types#[method]descriptor.unlink-file-at": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.unlink-file-at": func(c Call) {
 		c.done(c.self().Remove(c.path(1)), nil)
 	},
-	"wasi:filesystem/types#[method]descriptor.is-same-object": func(c call) {
-		a, b := c.self(), c.Arg(1).Object().(*descriptor)
+	"wasi:filesystem/types#[method]descriptor.is-same-object": func(c Call) {
+		a, b := c.self(), c.Arg(1).Object().(*Descriptor)
 		c.Result().SetBool(a.Info().Inode == b.Info().Inode)
 	},
-	"wasi:filesystem/types#[method]descriptor.metadata-hash": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.metadata-hash": func(c Call) {
 		d := c.self()
 		c.done(nil, func(to abi.Slot) { setHash(to, d.Info()) })
 	},
-	"wasi:filesystem/types#[method]descriptor.metadata-hash-at": func(c call) {
+	"wasi:filesystem/types#[method]descriptor.metadata-hash-at": func(c Call) {
 		info, err := c.self().Lookup(c.path(2), c.follow())
 		c.done(err, func(to abi.Slot) { setHash(to, info) })
 	},
 }
 
 // allows returns an error if a descriptor is not open for an operation.
-func (d *descriptor) allows(what uint64) error {
+func (d *Descriptor) allows(what uint64) error {
 	if d.flags&what == 0 {
 		return errNotOpen
 	}
@@ -224,12 +265,12 @@ func (d *descriptor) allows(what uint64) error {
 }
 
 // nothing implements functions that make files durable: guests' files are not.
-func nothing(c call) {
+func nothing(c Call) {
 	c.Arg(0).Object()
-	c.Result().SetCase(ok)
+	c.Result().SetCase(abi.OK)
 }
 
-func openFile(c call) {
+func openFile(c Call) {
 	d, open, flags := c.self(), c.Arg(3).Uint(), c.Arg(4).Uint()
 	if d.Info().Kind != files.Directory {
 		c.done(files.ErrNotDirectory, nil)
@@ -252,16 +293,22 @@ func openFile(c call) {
 	if err == nil && f.Info().Kind != files.Directory {
 		flags &^= canChange
 	}
-	c.done(err, func(to abi.Slot) { to.SetObject(&descriptor{share(f), flags}) })
+	c.done(err, func(to abi.Slot) { to.SetObject(&Descriptor{share(f), flags}) })
 }
 
-// read returns the next entry, or nil after the last one.
-func (e *entries) read() (next *files.Entry, err error) {
+// Next returns the next entry, or nil after the last one.
+func (e *Entries) Next() (next *files.Entry, err error) {
 	err = e.List(e.next, func(f files.Entry) bool {
 		next, e.next = &f, f.Next
 		return false
 	})
 	return next, err //nolint:wrapcheck // the guest gets it
+}
+
+// SetEntry writes a directory-entry.
+func SetEntry(to abi.Slot, e *files.Entry) {
+	setKind(to.Field(0), e.Kind)
+	to.Field(1).SetText(e.Name)
 }
 
 // setKind writes a descriptor-type.
@@ -281,7 +328,7 @@ func setInfo(to abi.Slot, info files.Info) {
 	to.Field(1).SetUint(info.Links)
 	to.Field(2).SetUint(uint64(info.Size))
 	for i, at := range []int64{info.Accessed, info.Modified, info.Changed} {
-		setTime(to.Field(3+i).SetCase(some), at)
+		SetTime(to.Field(3+i).SetCase(abi.Some), at)
 	}
 }
 

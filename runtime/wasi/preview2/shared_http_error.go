@@ -36,8 +36,8 @@ var statusReasons = map[capability.Status]capability.Reason{
 	capability.Timeout: capability.ResponseTimeout,
 }
 
-// setError writes an error-code.
-func setError(to abi.Slot, err error) {
+// SetHTTPError writes an error-code of wasi:http.
+func SetHTTPError(to abi.Slot, err error) {
 	e := capability.FromError(err)
 	reason := e.Reason
 	if reason == "" {
@@ -50,27 +50,33 @@ func setError(to abi.Slot, err error) {
 	value := to.SetCase(code)
 	switch reason {
 	case capability.DNSError:
-		value.Field(0).SetCase(some).SetText(e.Message)
-		value.Field(1).SetCase(none)
+		value.Field(0).SetCase(abi.Some).SetText(e.Message)
+		value.Field(1).SetCase(abi.None)
 	case capability.RequestBodySize, capability.RequestHeaderSize, capability.ResponseHeaderSize, capability.ResponseBodySize:
-		value.SetCase(none) // the size
+		value.SetCase(abi.None) // the size
 	default:
 		if code == len(httpErrors)-1 {
-			value.SetCase(some).SetText(e.Message)
+			value.SetCase(abi.Some).SetText(e.Message)
 		}
 	}
 }
 
-// refusal describes the error-code with which a component has answered a request.
-func refusal(v abi.Value) error {
+// SetSizeError writes an error-code for a body with the wrong size. reason is
+// [capability.RequestBodySize] or [capability.ResponseBodySize].
+func SetSizeError(to abi.Slot, reason capability.Reason, size uint64) {
+	to.SetCase(slices.Index(httpErrors, reason)).SetCase(abi.Some).SetUint(size)
+}
+
+// Refusal describes the error-code with which a component has answered a request.
+func Refusal(v abi.Value) error {
 	which, value := v.Case()
 	text := "an unknown error"
 	if which < len(httpErrors) {
 		text = string(httpErrors[which])
 	}
 	if which == len(httpErrors)-1 {
-		if given, details := value.Case(); given == some {
-			text += ": " + details.Text(maxText)
+		if given, details := value.Case(); given == abi.Some {
+			text += ": " + details.Text(MaxText)
 		}
 	}
 	return fmt.Errorf("it answered the request with an error instead of a response: %s", text)

@@ -30,18 +30,41 @@ type fields struct {
 func (f *fields) Drop(context.Context) { f.charge(-f.size) }
 
 func (f *fields) charge(bytes int) {
-	f.guest.hold(bytes)
+	f.guest.Hold(bytes)
 	f.size += bytes
 }
 
 // newFields returns fields that came from outside. Components get all names in lower case.
-func (c call) newFields(list []capability.HTTPField) *fields {
-	f := &fields{guest: c.Guest, immutable: true, list: list}
+func (g *Guest) newFields(list []capability.HTTPField) *fields {
+	f := &fields{guest: g, immutable: true, list: list}
 	for i, field := range list {
 		list[i].Name = strings.ToLower(field.Name)
 		f.charge(fieldCost + len(field.Name) + len(field.Value))
 	}
 	return f
+}
+
+// SetFields gives the guest fields that it can't change.
+func (g *Guest) SetFields(to abi.Slot, list []capability.HTTPField) { to.SetObject(g.newFields(list)) }
+
+// SetTrailers writes an option with fields.
+func (g *Guest) SetTrailers(to abi.Slot, list []capability.HTTPField) {
+	if len(list) == 0 {
+		to.SetCase(abi.None)
+		return
+	}
+	g.SetFields(to.SetCase(abi.Some), list)
+}
+
+// TakeTrailers reads an option with fields, and releases them.
+func TakeTrailers(ctx context.Context, option abi.Value) []capability.HTTPField {
+	which, trailers := option.Case()
+	if which == abi.None {
+		return nil
+	}
+	f := trailers.Object().(*fields)
+	f.Drop(ctx)
+	return f.list
 }
 
 // The cases of header-error.
@@ -59,7 +82,7 @@ var forbiddenFields = []string{
 }
 
 // check returns which case of header-error a field is, if any. Clients of gRPC need "te: trailers".
-func check(name, value string) (failed int, ok bool) {
+func check(name, value string) (which int, valid bool) {
 	if len(name) > maxFieldName || len(value) > maxFieldValue {
 		return sizeExceeded, false
 	}
@@ -74,9 +97,9 @@ func check(name, value string) (failed int, ok bool) {
 }
 
 // add adds a field, or returns which case of header-error it is.
-func (f *fields) add(name, value string) (failed int, ok bool) {
-	if failed, ok := check(name, value); !ok {
-		return failed, false
+func (f *fields) add(name, value string) (which int, valid bool) {
+	if which, valid := check(name, value); !valid {
+		return which, false
 	}
 	f.charge(fieldCost + len(name) + len(value))
 	f.list = append(f.list, capability.HTTPField{Name: strings.ToLower(name), Value: value})
@@ -95,7 +118,7 @@ func (f *fields) remove(name string) {
 
 // change changes fields that a guest may change, and returns the result. Names and values have been
 // read before.
-func (c call) change(f *fields, do func() (failed int, ok bool)) {
+func (c Call) change(f *fields, do func() (which int, valid bool)) {
 	which, changed := immutable, false
 	if !f.immutable {
 		which, changed = do()
@@ -104,12 +127,12 @@ func (c call) change(f *fields, do func() (failed int, ok bool)) {
 		c.refuse(which)
 		return
 	}
-	c.Result().SetCase(ok)
+	c.Result().SetCase(abi.OK)
 }
 
 // refuse returns a header-error.
-func (c call) refuse(which int) {
-	to := c.Result().SetCase(failed)
+func (c Call) refuse(which int) {
+	to := c.Result().SetCase(abi.Failed)
 	if which >= len(to.Type().Fields) {
 		abi.Fail("an HTTP header field is too long: its name may have %d bytes, and its value %d", maxFieldName, maxFieldValue)
 	}
@@ -142,45 +165,45 @@ func fieldValues(v abi.Items) []string {
 
 const httpTypes = "wasi:http/types#"
 
-var fieldFunctions = map[string]func(call){
-	httpTypes + "[constructor]fields": func(c call) { c.Result().SetObject(&fields{guest: c.Guest}) },
-	httpTypes + "[static]fields.from-list": func(c call) {
+var fieldFunctions = Functions{
+	httpTypes + "[constructor]fields": func(c Call) { c.Result().SetObject(&fields{guest: c.Guest}) },
+	httpTypes + "[static]fields.from-list": func(c Call) {
 		f := &fields{guest: c.Guest}
 		entries := c.Arg(0).Items()
 		for i := range entries.Len() {
 			entry := entries.At(i)
-			if which, added := f.add(entry.Field(0).Text(maxText), fieldValue(entry.Field(1))); !added {
+			if which, added := f.add(entry.Field(0).Text(MaxText), fieldValue(entry.Field(1))); !added {
 				f.charge(-f.size)
 				c.refuse(which)
 				return
 			}
 		}
-		c.Result().SetCase(ok).SetObject(f)
+		c.Result().SetCase(abi.OK).SetObject(f)
 	},
-	httpTypes + "[method]fields.get": func(c call) {
-		f, name := c.Arg(0).Object().(*fields), c.Arg(1).Text(maxText)
+	httpTypes + "[method]fields.get": func(c Call) {
+		f, name := c.Arg(0).Object().(*fields), c.Arg(1).Text(MaxText)
 		setValues(c.Result(), f.values(name))
 	},
-	httpTypes + "[method]fields.get-and-delete": func(c call) {
-		f, name := c.Arg(0).Object().(*fields), c.Arg(1).Text(maxText)
+	httpTypes + "[method]fields.get-and-delete": func(c Call) { // since WASI 0.3
+		f, name := c.Arg(0).Object().(*fields), c.Arg(1).Text(MaxText)
 		switch {
 		case f.immutable:
-			c.Result().SetCase(failed).SetCase(immutable)
+			c.Result().SetCase(abi.Failed).SetCase(immutable)
 			return
 		case !httpguts.ValidHeaderFieldName(name):
-			c.Result().SetCase(failed).SetCase(invalidSyntax)
+			c.Result().SetCase(abi.Failed).SetCase(invalidSyntax)
 			return
 		}
-		setValues(c.Result().SetCase(ok), f.values(name))
+		setValues(c.Result().SetCase(abi.OK), f.values(name))
 		f.remove(name)
 	},
-	httpTypes + "[method]fields.has": func(c call) {
-		f, name := c.Arg(0).Object().(*fields), c.Arg(1).Text(maxText)
+	httpTypes + "[method]fields.has": func(c Call) {
+		f, name := c.Arg(0).Object().(*fields), c.Arg(1).Text(MaxText)
 		named := func(field capability.HTTPField) bool { return strings.EqualFold(field.Name, name) }
 		c.Result().SetBool(slices.ContainsFunc(f.list, named))
 	},
-	httpTypes + "[method]fields.set": func(c call) {
-		f, name, values := c.Arg(0).Object().(*fields), c.Arg(1).Text(maxText), fieldValues(c.Arg(2).Items())
+	httpTypes + "[method]fields.set": func(c Call) {
+		f, name, values := c.Arg(0).Object().(*fields), c.Arg(1).Text(MaxText), fieldValues(c.Arg(2).Items())
 		c.change(f, func() (int, bool) {
 			for _, value := range values { // change either all or nothing
 				if which, valid := check(name, value); !valid {
@@ -194,12 +217,12 @@ var fieldFunctions = map[string]func(call){
 			return 0, true
 		})
 	},
-	httpTypes + "[method]fields.append": func(c call) {
-		f, name, value := c.Arg(0).Object().(*fields), c.Arg(1).Text(maxText), fieldValue(c.Arg(2))
+	httpTypes + "[method]fields.append": func(c Call) {
+		f, name, value := c.Arg(0).Object().(*fields), c.Arg(1).Text(MaxText), fieldValue(c.Arg(2))
 		c.change(f, func() (int, bool) { return f.add(name, value) })
 	},
-	httpTypes + "[method]fields.delete": func(c call) {
-		f, name := c.Arg(0).Object().(*fields), c.Arg(1).Text(maxText)
+	httpTypes + "[method]fields.delete": func(c Call) {
+		f, name := c.Arg(0).Object().(*fields), c.Arg(1).Text(MaxText)
 		c.change(f, func() (int, bool) {
 			f.remove(name)
 			return invalidSyntax, httpguts.ValidHeaderFieldName(name)
@@ -207,7 +230,7 @@ var fieldFunctions = map[string]func(call){
 	},
 	httpTypes + "[method]fields.entries":  fieldEntries,
 	httpTypes + "[method]fields.copy-all": fieldEntries, // since WASI 0.3
-	httpTypes + "[method]fields.clone": func(c call) {
+	httpTypes + "[method]fields.clone": func(c Call) {
 		f := c.Arg(0).Object().(*fields)
 		copied := c.newFields(slices.Clone(f.list))
 		copied.immutable = false
@@ -232,7 +255,7 @@ func setValues(to abi.Slot, values []string) {
 	}
 }
 
-func fieldEntries(c call) {
+func fieldEntries(c Call) {
 	f := c.Arg(0).Object().(*fields)
 	out := c.Result().SetLen(len(f.list))
 	for i, field := range f.list {

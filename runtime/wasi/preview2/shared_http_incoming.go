@@ -2,6 +2,7 @@ package preview2
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -22,7 +23,7 @@ type Answer struct {
 
 	set    atomic.Bool // the guest has set the fields below
 	status int
-	body   *pipe // nil for none
+	body   *Pipe // nil for none
 	failed error // why there is no response, or nil
 
 	done chan struct{} // closed when err is set; nil without another goroutine
@@ -62,14 +63,14 @@ func (a *Answer) Finish(_, _ bool) error {
 		return errors.New("it did not set a response")
 	}
 	if a.body != nil {
-		a.body.close(a.ending()) // unless the guest has finished it
+		a.body.Close(a.ending()) // unless the guest has finished it
 	}
 	if a.done != nil {
 		<-a.done
 		return a.err
 	}
 	if a.body != nil {
-		if _, err := a.body.end(); err != nil { // the client can still get an error
+		if _, err := a.body.End(); err != nil { // the client can still get an error
 			return fmt.Errorf("its response is incomplete: %w", err)
 		}
 	}
@@ -86,8 +87,28 @@ func (a *Answer) ending() error {
 	return io.ErrUnexpectedEOF
 }
 
-// respond sets the response.
-func (g *Guest) respond(r *outgoingResponse) {
+// Respond sets the response, with the body that the guest has opened, if any. It releases r.
+func (g *Guest) Respond(ctx context.Context, r *Response) {
+	g.respond(r)
+	if r.body != nil {
+		g.bodies--
+	}
+	r.header.Drop(ctx)
+}
+
+// RespondWith sets the response, with a body that the caller writes.
+func (g *Guest) RespondWith(r *Response, body *Pipe) {
+	r.body = body
+	g.respond(r)
+}
+
+// Refuse sets an error instead of a response.
+func (g *Guest) Refuse(err error) {
+	g.answer.failed = err
+	g.answer.set.Store(true)
+}
+
+func (g *Guest) respond(r *Response) {
 	a := g.answer
 	a.status, a.body = int(r.status), r.body
 	for _, f := range r.header.list {
@@ -106,7 +127,7 @@ func (a *Answer) send() error {
 	}
 	if a.status < http.StatusOK {
 		if a.body != nil {
-			a.body.abort(errClosed)
+			a.body.abort(ErrClosed)
 		}
 		return fmt.Errorf("its response has the status %d, which is not a final one", a.status)
 	}
@@ -115,42 +136,55 @@ func (a *Answer) send() error {
 		return nil
 	}
 	if _, err := io.Copy(a.to, a.body); err != nil {
-		a.body.abort(errClosed)
+		a.body.abort(ErrClosed)
 		return fmt.Errorf("its response is incomplete: %w", err)
 	}
-	trailers, _ := a.body.end() // it is complete
+	trailers, _ := a.body.End() // it is complete
 	for _, f := range trailers {
 		a.to.Header().Add(http.TrailerPrefix+f.Name, f.Value)
 	}
 	return nil
 }
 
-// receive returns the body of a request, which a goroutine reads.
-func (c call) receive(r *http.Request) *incomingBody {
-	x := &exchange{guest: c.Guest, users: 1, done: make(chan struct{}), body: newPipe(c.notify)}
-	close(x.done)
-	x.cancel = func() { x.body.abort(errClosed) }
-	c.exchanges[x] = struct{}{}
-	if r.ContentLength == 0 {
-		x.body.finish(fieldsFrom(r.Trailer))
-		return &incomingBody{exchange: x}
+// IncomingRequest returns the request that the guest answers, in a form that it may pass on.
+func (g *Guest) IncomingRequest() Request {
+	scheme, authority := Origin(g.Request)
+	return Request{
+		method: g.Request.Method, scheme: scheme, hasScheme: true, authority: authority, hasAuthority: authority != "",
+		path: g.Request.URL.RequestURI(), header: g.newFields(FieldsFrom(g.Request.Header)),
 	}
-	size := int64(copyBytes)
+}
+
+// receiveBytes is how much of a request's body the host reads at once.
+const receiveBytes = 16 << 10
+
+// ReceiveBody returns the body of the request that the guest answers. A goroutine reads it.
+func (g *Guest) ReceiveBody() *Exchange {
+	r := g.Request
+	x := &Exchange{guest: g, users: 1, done: make(chan struct{}), Body: g.NewPipe()}
+	close(x.done)
+	x.cancel = func() { x.Body.abort(ErrClosed) }
+	g.exchanges[x] = struct{}{}
+	if r.ContentLength == 0 {
+		x.Body.Finish(FieldsFrom(r.Trailer))
+		return x
+	}
+	size := int64(receiveBytes)
 	if r.ContentLength > 0 {
 		size = min(r.ContentLength, size)
 	}
-	c.running.Go(func() {
-		if _, err := io.CopyBuffer(x.body, r.Body, make([]byte, size)); err != nil {
-			x.body.close(err)
+	g.running.Go(func() {
+		if _, err := io.CopyBuffer(x.Body, r.Body, make([]byte, size)); err != nil {
+			x.Body.Close(err)
 			return
 		}
-		x.body.finish(fieldsFrom(r.Trailer))
+		x.Body.Finish(FieldsFrom(r.Trailer))
 	})
-	return &incomingBody{exchange: x}
+	return x
 }
 
-// fieldsFrom returns fields in a stable order. Their names are in lower case, as in other runtimes.
-func fieldsFrom(h http.Header) []capability.HTTPField {
+// FieldsFrom returns fields in a stable order. Their names are in lower case, as in other runtimes.
+func FieldsFrom(h http.Header) []capability.HTTPField {
 	list := make([]capability.HTTPField, 0, len(h))
 	for name, values := range h {
 		name = strings.ToLower(name)

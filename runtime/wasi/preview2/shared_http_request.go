@@ -12,8 +12,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 )
 
-// HTTPCapability is the capability that outgoing requests use, as WASI has no name for it.
-const HTTPCapability = "http"
+// httpCapability is the capability that outgoing requests use, as WASI has no name for it.
+const httpCapability = "http"
 
 // maxURL limits each part of a URL, and names of methods and schemes.
 const maxURL = 16 << 10
@@ -24,30 +24,52 @@ var methods = []string{"GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIO
 // schemes are the cases of its scheme.
 var schemes = []string{"http", "https", ""}
 
-// outgoingRequest is a request that a guest prepares.
-type outgoingRequest struct {
+// Request is a request that a guest prepares, or passes on.
+type Request struct {
 	method, scheme, authority, path string
 	hasScheme, hasAuthority         bool
 	header                          *fields
-	body                            *pipe // nil until the guest asks for it
+	body                            *Pipe // nil until the guest asks for it
+}
+
+// NewRequest returns a request that owns a resource of the type fields.
+func NewRequest(header abi.Value) Request {
+	return Request{method: "GET", header: header.Object().(*fields)}
+}
+
+// OpenBody gives the request a body with the size that its header announces. It returns false if
+// the request already has one, or can't have one.
+func (r *Request) OpenBody() (*Pipe, bool) {
+	body, valid := r.header.newBody()
+	if !valid || r.body != nil || r.header.guest.bodies >= maxExchanges {
+		return nil, false
+	}
+	r.SetBody(body)
+	return body, true
+}
+
+// SetBody gives the request a body.
+func (r *Request) SetBody(body *Pipe) {
+	r.header.guest.bodies++
+	r.body = body
 }
 
 // set changes one of the request's texts. Their memory is counted with that of the header.
-func (r *outgoingRequest) set(to *string, text string) {
+func (r *Request) set(to *string, text string) {
 	r.header.charge(len(text) - len(*to))
 	*to = text
 }
 
 // Drop releases a request that has not been sent.
-func (r *outgoingRequest) Drop(ctx context.Context) {
+func (r *Request) Drop(ctx context.Context) {
 	r.header.Drop(ctx)
 	if r.body != nil {
 		r.header.guest.bodies--
-		r.body.abort(errClosed)
+		r.body.abort(ErrClosed)
 	}
 }
 
-func (r *outgoingRequest) url() string {
+func (r *Request) url() string {
 	scheme := r.scheme
 	if !r.hasScheme {
 		scheme = "https"
@@ -61,8 +83,8 @@ func (r *outgoingRequest) url() string {
 
 // newBody returns the body of a request or response with this header. It returns false if the
 // header Content-Length is invalid.
-func (f *fields) newBody(notify func()) (*pipe, bool) {
-	p := newPipe(notify)
+func (f *fields) newBody() (*Pipe, bool) {
+	p := f.guest.NewPipe()
 	for _, text := range f.values("content-length") {
 		size, err := strconv.ParseUint(text, 10, 63)
 		if err != nil || p.size.given && p.size.value != size {
@@ -73,11 +95,17 @@ func (f *fields) newBody(notify func()) (*pipe, bool) {
 	return p, true
 }
 
-// requestOptions are the time limits of a request.
-type requestOptions struct {
+// RequestOptions are the time limits of a request.
+type RequestOptions struct {
 	limits [3]option[uint64]
 	fixed  bool // they belong to a request
 }
+
+// Fix prevents further changes, when the options become part of a request.
+func (o *RequestOptions) Fix() { o.fixed = true }
+
+// Clone returns a copy that the guest may change.
+func (o *RequestOptions) Clone() *RequestOptions { return &RequestOptions{limits: o.limits} }
 
 type option[T any] struct {
 	value T
@@ -100,40 +128,44 @@ func setCase(to abi.Slot, name string, names []string) {
 	to.SetCase(len(names) - 1).SetText(name)
 }
 
+// SetMethod writes the method of a request.
+func SetMethod(to abi.Slot, method string) { setCase(to, method, methods) }
+
+// SetScheme writes the scheme of a URL.
+func SetScheme(to abi.Slot, scheme string) { setCase(to, scheme, schemes) }
+
 func optionalText(v abi.Value) (text string, given bool) {
 	which, value := v.Case()
-	if which == none {
+	if which == abi.None {
 		return "", false
 	}
 	return value.Text(maxURL), true
 }
 
-const outgoing = httpTypes + "[method]outgoing-request."
-
-func (r *outgoingRequest) parts() *outgoingRequest { return r }
+func (r *Request) parts() *Request { return r }
 
 // request returns the request whose method is called, in any version of WASI.
-func (c call) request() *outgoingRequest {
-	return c.Arg(0).Object().(interface{ parts() *outgoingRequest }).parts()
+func (c Call) request() *Request {
+	return c.Arg(0).Object().(interface{ parts() *Request }).parts()
 }
 
 // partFunctions returns the functions with which a guest reads and writes the parts of a request.
 // get is a prefix of their names.
-func partFunctions(resource, get string) map[string]func(call) {
-	return map[string]func(call){
-		resource + get + "method": func(c call) { setCase(c.Result(), c.request().method, methods) },
-		resource + "set-method": func(c call) {
+func partFunctions(resource, get string) Functions {
+	return Functions{
+		resource + get + "method": func(c Call) { SetMethod(c.Result(), c.request().method) },
+		resource + "set-method": func(c Call) {
 			r, method := c.request(), readCase(c.Arg(1), methods)
 			if c.isValid(isMethod(method)) {
 				r.set(&r.method, method)
-				c.Result().SetCase(ok)
+				c.Result().SetCase(abi.OK)
 			}
 		},
-		resource + get + "path-with-query": func(c call) {
+		resource + get + "path-with-query": func(c Call) {
 			r := c.request()
-			setOptional(c.Result(), r.path, r.path != "")
+			SetOptional(c.Result(), r.path, r.path != "")
 		},
-		resource + "set-path-with-query": func(c call) {
+		resource + "set-path-with-query": func(c Call) {
 			r := c.request()
 			path, given := optionalText(c.Arg(1))
 			if given && path == "" {
@@ -141,44 +173,44 @@ func partFunctions(resource, get string) map[string]func(call) {
 			}
 			if c.isValid(isPath(path)) {
 				r.set(&r.path, path)
-				c.Result().SetCase(ok)
+				c.Result().SetCase(abi.OK)
 			}
 		},
-		resource + get + "scheme": func(c call) {
+		resource + get + "scheme": func(c Call) {
 			r := c.request()
 			if !r.hasScheme {
-				c.Result().SetCase(none)
+				c.Result().SetCase(abi.None)
 				return
 			}
-			setCase(c.Result().SetCase(some), r.scheme, schemes)
+			SetScheme(c.Result().SetCase(abi.Some), r.scheme)
 		},
-		resource + "set-scheme": func(c call) {
+		resource + "set-scheme": func(c Call) {
 			r := c.request()
 			which, value := c.Arg(1).Case()
 			scheme := ""
-			if which == some {
+			if which == abi.Some {
 				scheme = readCase(value, schemes)
 			}
-			if c.isValid(which == none || isScheme(scheme)) {
+			if c.isValid(which == abi.None || isScheme(scheme)) {
 				r.set(&r.scheme, scheme)
-				r.hasScheme = which == some
-				c.Result().SetCase(ok)
+				r.hasScheme = which == abi.Some
+				c.Result().SetCase(abi.OK)
 			}
 		},
-		resource + get + "authority": func(c call) {
+		resource + get + "authority": func(c Call) {
 			r := c.request()
-			setOptional(c.Result(), r.authority, r.hasAuthority)
+			SetOptional(c.Result(), r.authority, r.hasAuthority)
 		},
-		resource + "set-authority": func(c call) {
+		resource + "set-authority": func(c Call) {
 			r := c.request()
 			authority, given := optionalText(c.Arg(1))
 			if c.isValid(!given || isAuthority(authority)) {
 				r.set(&r.authority, authority)
 				r.hasAuthority = given
-				c.Result().SetCase(ok)
+				c.Result().SetCase(abi.OK)
 			}
 		},
-		resource + get + "headers": func(c call) {
+		resource + get + "headers": func(c Call) {
 			r := c.request()
 			c.Result().SetObject(c.newFields(slices.Clone(r.header.list)))
 		},
@@ -187,30 +219,32 @@ func partFunctions(resource, get string) map[string]func(call) {
 
 // optionFunctions returns the functions for time limits. In WASI 0.3, the name of the first ones
 // begins with get.
-func optionFunctions() map[string]func(call) {
-	all := map[string]func(call){}
+func optionFunctions() Functions {
+	all := Functions{
+		httpTypes + "[constructor]request-options": func(c Call) { c.Result().SetObject(&RequestOptions{}) },
+	}
 	for i, name := range []string{"connect-timeout", "first-byte-timeout", "between-bytes-timeout"} {
-		get := func(c call) {
-			limit := c.Arg(0).Object().(*requestOptions).limits[i]
+		get := func(c Call) {
+			limit := c.Arg(0).Object().(*RequestOptions).limits[i]
 			if !limit.given {
-				c.Result().SetCase(none)
+				c.Result().SetCase(abi.None)
 				return
 			}
-			c.Result().SetCase(some).SetUint(limit.value)
+			c.Result().SetCase(abi.Some).SetUint(limit.value)
 		}
 		all[httpTypes+"[method]request-options."+name], all[httpTypes+"[method]request-options.get-"+name] = get, get
-		all[httpTypes+"[method]request-options.set-"+name] = func(c call) {
-			o := c.Arg(0).Object().(*requestOptions)
+		all[httpTypes+"[method]request-options.set-"+name] = func(c Call) {
+			o := c.Arg(0).Object().(*RequestOptions)
 			which, value := c.Arg(1).Case()
 			if o.fixed {
 				const immutable = 1
-				c.Result().SetCase(failed).SetCase(immutable)
+				c.Result().SetCase(abi.Failed).SetCase(immutable)
 				return
 			}
-			if o.limits[i] = (option[uint64]{}); which == some {
+			if o.limits[i] = (option[uint64]{}); which == abi.Some {
 				o.limits[i] = option[uint64]{value.Uint(), true}
 			}
-			c.Result().SetCase(ok)
+			c.Result().SetCase(abi.OK)
 		}
 	}
 	return all
@@ -227,22 +261,26 @@ const (
 	waitingBody = 4 << 10
 )
 
-// open starts a request, or returns which error-code prevents that.
-func (c call) open(r *outgoingRequest, limits capability.HTTPLimits) (x *exchange, refused int) {
+// Send starts a request and releases it. options may be nil. If x is nil, refused is the case of
+// error-code that says why.
+func (c Call) Send(r *Request, options *RequestOptions) (x *Exchange, refused int) {
 	switch {
 	case c.Session == nil:
-		r.Drop(c.ctx)
+		r.Drop(c.Context)
 		return nil, errDenied
 	case c.busy():
-		r.Drop(c.ctx)
-		c.Session.Refuse(HTTPCapability, &capability.HTTPRequest{Method: r.method, URL: r.url()}, capability.Errorf(
+		r.Drop(c.Context)
+		c.Session.Refuse(httpCapability, &capability.HTTPRequest{Method: r.method, URL: r.url()}, capability.Errorf(
 			capability.Exhausted, "the limit is %d requests that wait, and %d MiB of responses that the guest has not released",
 			maxWaiting, maxHeld>>20,
 		))
 		return nil, errTooMany
 	}
-	r.header.Drop(c.ctx)
-	request := &capability.HTTPRequest{Method: r.method, URL: r.url(), Header: r.header.list, Limits: limits}
+	r.header.Drop(c.Context)
+	request := &capability.HTTPRequest{Method: r.method, URL: r.url(), Header: r.header.list}
+	if options != nil {
+		request.Limits = options.read()
+	}
 	if body := r.body; body != nil {
 		c.bodies--
 		if len(c.exchanges) >= maxExchanges {
@@ -253,7 +291,7 @@ func (c call) open(r *outgoingRequest, limits capability.HTTPLimits) (x *exchang
 			request.Length = int64(body.size.value)
 		}
 		request.Trailers = func() []capability.HTTPField {
-			trailers, _ := body.end() // it is complete
+			trailers, _ := body.End() // it is complete
 			return trailers
 		}
 	}
@@ -265,7 +303,7 @@ func (c call) open(r *outgoingRequest, limits capability.HTTPLimits) (x *exchang
 func (g *Guest) busy() bool {
 	waiting := 0
 	for x := range g.exchanges {
-		if x.received() {
+		if x.complete() {
 			x.kept = x.size()
 			g.received += x.kept
 			delete(g.exchanges, x)
@@ -280,11 +318,7 @@ func (g *Guest) busy() bool {
 }
 
 // read returns the limits in the form that providers know.
-func (o *requestOptions) read() capability.HTTPLimits {
+func (o *RequestOptions) read() capability.HTTPLimits {
 	limit := func(l option[uint64]) time.Duration { return time.Duration(min(l.value, math.MaxInt64)) }
 	return capability.HTTPLimits{Connect: limit(o.limits[0]), FirstByte: limit(o.limits[1]), BetweenBytes: limit(o.limits[2])}
-}
-
-var optionConstructor = map[string]func(call){
-	httpTypes + "[constructor]request-options": func(c call) { c.Result().SetObject(&requestOptions{}) },
 }

@@ -5,28 +5,26 @@ import (
 	"io"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 )
 
-// exchange is a request that has been started, and its response.
-type exchange struct {
+// Exchange is a request that has been started, and its response.
+type Exchange struct {
 	guest  *Guest
 	cancel context.CancelFunc
-	sent   *pipe // the request's body, or nil
+	sent   *Pipe // the request's body, or nil
 	users  int   // resources of the guest that need it
 	kept   int   // bytes counted in guest.received
 
-	done     chan struct{} // closed when the fields below are set
-	response *capability.HTTPResponse
-	err      error
-	body     *pipe // of the response
-	taken    bool  // the guest has taken the response
+	done     chan struct{} // closed when the fields below are set; see Ready
+	Response *capability.HTTPResponse
+	Err      error
+	Body     *Pipe // of the response
 }
 
 // start makes a request in the background.
-func (c call) start(r *capability.HTTPRequest, sent *pipe) *exchange {
-	x := &exchange{guest: c.Guest, sent: sent, users: 1, done: make(chan struct{}), body: newPipe(c.notify)}
-	ctx, cancel := context.WithCancel(c.ctx)
+func (c Call) start(r *capability.HTTPRequest, sent *Pipe) *Exchange {
+	x := &Exchange{guest: c.Guest, sent: sent, users: 1, done: make(chan struct{}), Body: c.NewPipe()}
+	ctx, cancel := context.WithCancel(c.Context)
 	x.cancel = cancel
 	c.exchanges[x] = struct{}{}
 	if c.slots == nil {
@@ -37,7 +35,7 @@ func (c call) start(r *capability.HTTPRequest, sent *pipe) *exchange {
 		defer cancel()
 		// The end of the request also ends goroutines that wait for the guest.
 		stop := context.AfterFunc(ctx, func() {
-			x.body.abort(errClosed)
+			x.Body.abort(ErrClosed)
 			if sent != nil {
 				sent.abort(io.ErrUnexpectedEOF)
 			}
@@ -56,42 +54,42 @@ func (c call) start(r *capability.HTTPRequest, sent *pipe) *exchange {
 	return x
 }
 
-func (x *exchange) run(ctx context.Context, s *capability.Session, r *capability.HTTPRequest) {
-	x.response, x.err = s.Request(ctx, HTTPCapability, r)
+func (x *Exchange) run(ctx context.Context, s *capability.Session, r *capability.HTTPRequest) {
+	x.Response, x.Err = s.Request(ctx, httpCapability, r)
 	close(x.done)
-	x.guest.notify()
+	x.guest.Notify()
 	if x.sent != nil {
-		defer x.sent.abort(errClosed) // nobody reads the rest
+		defer x.sent.abort(ErrClosed) // nobody reads the rest
 	}
-	if x.err != nil {
+	if x.Err != nil {
 		return
 	}
-	if _, err := io.Copy(x.body, x.response.Body); err != nil {
-		x.body.close(err)
+	if _, err := io.Copy(x.Body, x.Response.Body); err != nil {
+		x.Body.Close(err)
 	} else {
 		var trailers []capability.HTTPField
-		if x.response.Trailers != nil {
-			trailers = x.response.Trailers()
+		if x.Response.Trailers != nil {
+			trailers = x.Response.Trailers()
 		}
-		x.body.finish(trailers)
+		x.Body.Finish(trailers)
 	}
-	_ = x.response.Body.Close() // nobody needs this error
+	_ = x.Response.Body.Close() // nobody needs this error
 }
 
-// received reports whether the whole response has arrived, or will not. Then the exchange needs
+// complete reports whether the whole response has arrived, or will not. Then the exchange needs
 // only memory.
-func (x *exchange) received() bool {
-	return x.ready() && (x.err != nil || x.body.ended())
+func (x *Exchange) complete() bool {
+	return x.Ready() && (x.Err != nil || x.Body.ended())
 }
 
 // size returns how much memory a response takes that has been received.
-func (x *exchange) size() int {
-	size := fieldCost + x.body.len()
-	if x.response == nil { // it failed, or the exchange is the request that the guest answers
+func (x *Exchange) size() int {
+	size := fieldCost + x.Body.len()
+	if x.Response == nil { // it failed, or the exchange is the request that the guest answers
 		return size
 	}
-	trailers, _ := x.body.end() // none if it is incomplete
-	for _, list := range [][]capability.HTTPField{x.response.Header, trailers} {
+	trailers, _ := x.Body.End() // none if it is incomplete
+	for _, list := range [][]capability.HTTPField{x.Response.Header, trailers} {
 		for _, f := range list {
 			size += fieldCost + len(f.Name) + len(f.Value)
 		}
@@ -99,8 +97,19 @@ func (x *exchange) size() int {
 	return size
 }
 
+// Received returns the status and the header that have arrived, for a guest that may pass them on.
+func (x *Exchange) Received() Response {
+	return Response{status: uint64(x.Response.Status), header: x.guest.newFields(x.Response.Header)}
+}
+
+// Use keeps the exchange until one more call of Drop.
+func (x *Exchange) Use() *Exchange {
+	x.users++
+	return x
+}
+
 // Drop ends the exchange when the guest no longer uses any part of it.
-func (x *exchange) Drop(context.Context) {
+func (x *Exchange) Drop(context.Context) {
 	if x.users--; x.users == 0 {
 		x.cancel()
 		delete(x.guest.exchanges, x)
@@ -108,20 +117,12 @@ func (x *exchange) Drop(context.Context) {
 	}
 }
 
-func (x *exchange) ready() bool {
+// Ready reports whether the header of the response has arrived, or the request has failed.
+func (x *Exchange) Ready() bool {
 	select {
 	case <-x.done:
 		return true
 	default:
 		return false
 	}
-}
-
-// setTrailers writes an option.
-func (c call) setTrailers(to abi.Slot, list []capability.HTTPField) {
-	if len(list) == 0 {
-		to.SetCase(none)
-		return
-	}
-	to.SetCase(some).SetObject(c.newFields(list))
 }

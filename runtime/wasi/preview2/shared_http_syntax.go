@@ -5,12 +5,14 @@ import (
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 )
 
-// isValid reports whether a part of a request is valid. If not, it is the result of the call.
-func (c call) isValid(valid bool) bool {
+// isValid reports whether a part of a message is valid. If not, it is the result of the call.
+func (c Call) isValid(valid bool) bool {
 	if !valid {
-		c.Result().SetCase(failed)
+		c.Result().SetCase(abi.Failed)
 	}
 	return valid
 }

@@ -13,12 +13,12 @@ import (
 // pipeSize is how much a pipe holds. With maxExchanges, this bounds the memory of the host.
 const pipeSize = 128 << 10
 
-// errClosed means that the other end of a pipe is closed.
-var errClosed = errors.New("the other side has closed the stream")
+// ErrClosed means that the other end of a stream is closed.
+var ErrClosed = errors.New("the other side has closed the stream")
 
-// pipe passes a body between a guest and a goroutine of the host. The guest's end never blocks. The
+// Pipe passes a body between a guest and a goroutine of the host. The guest's end never blocks. The
 // host's end does, as that is how package net/http works.
-type pipe struct {
+type Pipe struct {
 	notify func() // tells the guest that something has changed
 
 	mu     sync.Mutex // guards the fields below, and belongs to change
@@ -32,15 +32,22 @@ type pipe struct {
 	trailers []capability.HTTPField
 }
 
-func newPipe(notify func()) *pipe {
-	p := &pipe{notify: notify}
+// NewPipe returns an empty pipe.
+func (g *Guest) NewPipe() *Pipe {
+	p := &Pipe{notify: g.Notify}
 	p.change.L = &p.mu
 	return p
 }
 
-// close ends the body with an error, which is io.EOF if the body is complete. Only the first error
+// Input returns a stream with which the guest reads the body.
+func (p *Pipe) Input() *Input { return &Input{body: p} }
+
+// Output returns a stream with which the guest writes the body.
+func (p *Pipe) Output() *Output { return &Output{body: p} }
+
+// Close ends the body with an error, which is io.EOF if the body is complete. Only the first error
 // counts. What has been written before remains readable.
-func (p *pipe) close(err error) {
+func (p *Pipe) Close(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err == nil {
@@ -50,8 +57,8 @@ func (p *pipe) close(err error) {
 	p.notify()
 }
 
-// finish ends a complete body, or one that has another size than announced.
-func (p *pipe) finish(trailers []capability.HTTPField) {
+// Finish ends a complete body, or one that has another size than announced.
+func (p *Pipe) Finish(trailers []capability.HTTPField) {
 	p.mu.Lock()
 	end := io.EOF
 	switch {
@@ -61,7 +68,7 @@ func (p *pipe) finish(trailers []capability.HTTPField) {
 		p.trailers = trailers
 	}
 	p.mu.Unlock()
-	p.close(end)
+	p.Close(end)
 }
 
 // sizeError means that a body has another size than its header announces.
@@ -71,54 +78,63 @@ func (e *sizeError) Error() string {
 	return fmt.Sprintf("the body has %d bytes, but its header Content-Length is %d", e.written, e.announced)
 }
 
+// WrongSize reports whether the body has ended with another size than its header announces.
+func (p *Pipe) WrongSize() (written uint64, wrong bool) {
+	_, err := p.End()
+	if e, wrong := errors.AsType[*sizeError](err); wrong {
+		return e.written, true
+	}
+	return 0, false
+}
+
 // ended reports whether nothing more will be written.
-func (p *pipe) ended() bool {
+func (p *Pipe) ended() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.err != nil
 }
 
 // len returns how much has not been read.
-func (p *pipe) len() int {
+func (p *Pipe) len() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.data)
 }
 
-// end returns the trailers, or why the body is incomplete. If it has not ended, nobody needs them.
-func (p *pipe) end() ([]capability.HTTPField, error) {
+// End returns the trailers, or why the body is incomplete. If it has not ended, nobody needs them.
+func (p *Pipe) End() ([]capability.HTTPField, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.err == nil || errors.Is(p.err, io.EOF) || errors.Is(p.err, errClosed) {
+	if p.err == nil || errors.Is(p.err, io.EOF) || errors.Is(p.err, ErrClosed) {
 		return p.trailers, nil
 	}
 	return nil, p.err
 }
 
 // finished reports whether the body is complete.
-func (p *pipe) finished() bool {
+func (p *Pipe) finished() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return errors.Is(p.err, io.EOF)
 }
 
 // untouched reports whether the guest has neither written to the body nor announced its size.
-func (p *pipe) untouched() bool {
+func (p *Pipe) untouched() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.taken == 0 && !p.size.given
 }
 
 // abort ends the body and releases its memory.
-func (p *pipe) abort(err error) {
-	p.close(err)
+func (p *Pipe) abort(err error) {
+	p.Close(err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.data = nil
 }
 
 // Read is the host's end of a request's body.
-func (p *pipe) Read(b []byte) (int, error) {
+func (p *Pipe) Read(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(p.data) == 0 && p.err == nil {
@@ -128,7 +144,7 @@ func (p *pipe) Read(b []byte) (int, error) {
 }
 
 // WriteTo is like Read, but needs no buffer. [io.Copy] calls it.
-func (p *pipe) WriteTo(w io.Writer) (written int64, err error) {
+func (p *Pipe) WriteTo(w io.Writer) (written int64, err error) {
 	for {
 		p.mu.Lock()
 		for len(p.data) == 0 && p.err == nil {
@@ -150,7 +166,7 @@ func (p *pipe) WriteTo(w io.Writer) (written int64, err error) {
 }
 
 // Write is the host's end of a response's body.
-func (p *pipe) Write(b []byte) (written int, err error) {
+func (p *Pipe) Write(b []byte) (written int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(b) > 0 {
@@ -169,19 +185,19 @@ func (p *pipe) Write(b []byte) (written int, err error) {
 }
 
 // tryRead is the guest's end of a response's body. It returns 0 if nothing has arrived.
-func (p *pipe) tryRead(b []byte) (int, error) {
+func (p *Pipe) tryRead(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.takeLocked(b)
 }
 
-func (p *pipe) takeLocked(b []byte) (int, error) {
+func (p *Pipe) takeLocked(b []byte) (int, error) {
 	taken, err := p.nextLocked(len(b))
 	return copy(b, taken), err
 }
 
 // nextLocked removes at most this many bytes from the pipe.
-func (p *pipe) nextLocked(most int) ([]byte, error) {
+func (p *Pipe) nextLocked(most int) ([]byte, error) {
 	if len(p.data) == 0 {
 		return nil, p.err
 	}
@@ -196,11 +212,11 @@ func (p *pipe) nextLocked(most int) ([]byte, error) {
 }
 
 // tryWrite is the guest's end of a request's body. It writes what there is room for.
-func (p *pipe) tryWrite(b []byte) (int, error) {
+func (p *Pipe) tryWrite(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err != nil {
-		return 0, errClosed
+		return 0, ErrClosed
 	}
 	n := min(len(b), p.roomLocked())
 	if p.taken += uint64(n); p.size.given && p.taken > p.size.value {
@@ -212,19 +228,19 @@ func (p *pipe) tryWrite(b []byte) (int, error) {
 }
 
 // room returns how much can be written.
-func (p *pipe) room() (int, error) {
+func (p *Pipe) room() (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err != nil {
-		return 0, errClosed
+		return 0, ErrClosed
 	}
 	return p.roomLocked(), nil
 }
 
-func (p *pipe) roomLocked() int { return max(0, cmp.Or(p.most, pipeSize)-len(p.data)) }
+func (p *Pipe) roomLocked() int { return max(0, cmp.Or(p.most, pipeSize)-len(p.data)) }
 
 // setMost changes how much the guest may write ahead; 0 for pipeSize.
-func (p *pipe) setMost(bytes int) {
+func (p *Pipe) setMost(bytes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.most = bytes
@@ -232,14 +248,14 @@ func (p *pipe) setMost(bytes int) {
 }
 
 // readable reports whether reading would return something.
-func (p *pipe) readable() bool {
+func (p *Pipe) readable() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.data) > 0 || p.err != nil
 }
 
 var (
-	_ io.Reader   = (*pipe)(nil)
-	_ io.Writer   = (*pipe)(nil)
-	_ io.WriterTo = (*pipe)(nil)
+	_ io.Reader   = (*Pipe)(nil)
+	_ io.Writer   = (*Pipe)(nil)
+	_ io.WriterTo = (*Pipe)(nil)
 )

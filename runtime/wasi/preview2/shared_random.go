@@ -7,11 +7,11 @@ import (
 	"slices"
 )
 
-var randomFunctions = map[string]func(call){
+var randomFunctions = Functions{
 	"wasi:random/random#get-random-bytes":            randomBytes,
-	"wasi:random/random#get-random-u64":              func(c call) { c.Result().SetUint(randomNumber()) },
+	"wasi:random/random#get-random-u64":              func(c Call) { c.Result().SetUint(randomNumber()) },
 	"wasi:random/insecure#get-insecure-random-bytes": randomBytes,
-	"wasi:random/insecure#get-insecure-random-u64":   func(c call) { c.Result().SetUint(randomNumber()) },
+	"wasi:random/insecure#get-insecure-random-u64":   func(c Call) { c.Result().SetUint(randomNumber()) },
 	"wasi:random/insecure-seed#insecure-seed":        randomSeed,
 
 	"wasi:random/random@0.3#get-random-bytes":            someRandomBytes,
@@ -20,7 +20,7 @@ var randomFunctions = map[string]func(call){
 }
 
 // randomSeed always returns the same numbers to a guest.
-func randomSeed(c call) {
+func randomSeed(c Call) {
 	if c.seed == nil {
 		c.seed = &[2]uint64{randomNumber(), randomNumber()}
 	}
@@ -34,17 +34,17 @@ func randomNumber() uint64 {
 	return binary.LittleEndian.Uint64(b[:])
 }
 
-func randomBytes(c call) { c.fillRandom(min(c.Arg(0).Uint(), math.MaxUint32)) }
+func randomBytes(c Call) { c.fillRandom(min(c.Arg(0).Uint(), math.MaxUint32)) }
 
 // maxRandom is how many random bytes a guest for WASI 0.3 gets at once. It may ask for more than
 // its memory holds.
 const maxRandom = 1 << 20
 
-func someRandomBytes(c call) { c.fillRandom(min(c.Arg(0).Uint(), maxRandom)) }
+func someRandomBytes(c Call) { c.fillRandom(min(c.Arg(0).Uint(), maxRandom)) }
 
-func (c call) fillRandom(n uint64) {
-	for part := range slices.Chunk(c.Result().Room(int(n)), piece) {
+func (c Call) fillRandom(n uint64) {
+	for part := range slices.Chunk(c.Result().Room(int(n)), Piece) {
 		_, _ = rand.Read(part)
-		c.Yield(c.ctx)
+		c.Yield(c.Context)
 	}
 }

@@ -7,20 +7,24 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
-// TCPCapability is the capability that sockets use, as WASI has no name for it.
-const TCPCapability = "tcp"
+// tcpCapability is the capability that sockets use, as WASI has no name for it.
+const tcpCapability = "tcp"
 
-const tcpMethod = "wasi:sockets/tcp#[method]tcp-socket."
+// The prefixes of a socket's methods in WASI 0.2 and 0.3.
+const (
+	tcpMethod2 = "wasi:sockets/tcp#[method]tcp-socket."
+	tcpMethod3 = "wasi:sockets/types#[method]tcp-socket."
+)
 
-// tcpSocket is a socket of any version of WASI.
-type tcpSocket struct {
+// Socket is a socket of any version of WASI.
+type Socket struct {
 	*sockets.Socket // nil before it connects
 
 	family  int
 	state   socketState
 	options [len(socketOptions)]uint64
 	users   int // the resource and its streams
-	// In WASI 0.3, the guest has taken the streams.
+	// The guest has taken the streams.
 	sends, receives bool
 }
 
@@ -33,30 +37,36 @@ const (
 	unusable // connecting has failed
 )
 
-func (c call) socket() *tcpSocket { return c.Arg(0).Object().(*tcpSocket) }
+var socketCreators = Functions{
+	"wasi:sockets/tcp-create-socket#create-tcp-socket": createSocket,
+	"wasi:sockets/types#[static]tcp-socket.create":     createSocket,
+}
+
+func (c Call) socket() *Socket { return c.Arg(0).Object().(*Socket) }
 
 // mayUseTCP reports whether the guest has a grant. If not, it sets the result.
-func (c call) mayUseTCP() bool {
-	if c.Session == nil || c.Session.CheckTCP(c.ctx, TCPCapability) != nil {
+func (c Call) mayUseTCP() bool {
+	if c.Session == nil || c.Session.CheckTCP(c.Context, tcpCapability) != nil {
 		c.socketFailed(errAccessDenied)
 		return false
 	}
 	return true
 }
 
-func createSocket(c call) {
+func createSocket(c Call) {
 	if !c.mayUseTCP() {
 		return
 	}
-	s := &tcpSocket{users: 1}
+	s := &Socket{users: 1}
 	s.family, _ = c.Arg(0).Case()
 	for n, o := range socketOptions {
 		s.options[n] = o.usual
 	}
-	c.Result().SetCase(ok).SetObject(s)
+	c.Result().SetCase(abi.OK).SetObject(s)
 }
 
-func (s *tcpSocket) startConnect(c call, address abi.Value) (err error) {
+// StartConnect begins to connect to an ip-socket-address.
+func (s *Socket) StartConnect(c Call, address abi.Value) (err error) {
 	family, to := readSocketAddress(address)
 	switch at := to.Addr(); {
 	case s.state != unconnected:
@@ -65,16 +75,17 @@ func (s *tcpSocket) startConnect(c call, address abi.Value) (err error) {
 		return errInvalidArgument
 	}
 	s.state = connecting
-	if s.Socket, err = c.Sockets.Connect(c.ctx, c.Session, TCPCapability, to.String(), c.notify); err != nil {
+	if s.Socket, err = c.Sockets.Connect(c.Context, c.Session, tcpCapability, to.String(), c.Notify); err != nil {
 		s.state = unusable
 	}
 	return err
 }
 
-// ready reports whether finishConnect has a result.
-func (s *tcpSocket) ready() bool { return s.state != connecting || s.Writable() }
+// Ready reports whether FinishConnect has a result.
+func (s *Socket) Ready() bool { return s.state != connecting || s.Writable() }
 
-func (s *tcpSocket) finishConnect() error {
+// FinishConnect returns the result of StartConnect, or [ErrWouldBlock] if there is none yet.
+func (s *Socket) FinishConnect() error {
 	if s.state != connecting {
 		return errNotInProgress
 	}
@@ -83,19 +94,52 @@ func (s *tcpSocket) finishConnect() error {
 		s.state = unusable
 		return err
 	case !done:
-		return errWouldBlock
+		return ErrWouldBlock
 	}
 	s.state = connected
 	return nil
 }
 
+// Input returns the stream that receives. Its Err is set if the socket isn't connected, or if the
+// guest already has the stream.
+func (s *Socket) Input() *Input {
+	if s.state != connected || s.receives {
+		return &Input{Err: errInvalidState}
+	}
+	s.receives = true
+	return &Input{socket: s.use()}
+}
+
+// Output is like Input, but returns the stream that sends.
+func (s *Socket) Output() *Output {
+	if s.state != connected || s.sends {
+		return &Output{Err: errInvalidState}
+	}
+	s.sends = true
+	return &Output{socket: s.use()}
+}
+
+// Shutdown closes one or both directions of the connection.
+func (s *Socket) Shutdown(receiving, sending bool) error {
+	if s.state != connected {
+		return errInvalidState
+	}
+	if receiving {
+		s.CloseRead()
+	}
+	if sending {
+		s.CloseWrite()
+	}
+	return nil
+}
+
 // use keeps the connection open until release is called.
-func (s *tcpSocket) use() *tcpSocket {
+func (s *Socket) use() *Socket {
 	s.users++
 	return s
 }
 
-func (s *tcpSocket) release() {
+func (s *Socket) release() {
 	if s.users--; s.users == 0 && s.Socket != nil {
 		s.Close()
 		s.Socket, s.state = nil, unusable // pollables may remain, but must not hold the buffers
@@ -103,4 +147,4 @@ func (s *tcpSocket) release() {
 }
 
 // Drop closes the socket once its streams are closed.
-func (s *tcpSocket) Drop(context.Context) { s.release() }
+func (s *Socket) Drop(context.Context) { s.release() }

@@ -1,17 +1,17 @@
 package preview2
 
 // closedSocketFunctions returns the functions for listening and for UDP, which all fail.
-func closedSocketFunctions() map[string]func(call) {
-	all := map[string]func(call){}
+func closedSocketFunctions() Functions {
+	all := Functions{}
 	for name, err := range map[string]error{
 		"wasi:sockets/udp-create-socket#create-udp-socket": errAccessDenied,
 		"wasi:sockets/types#[static]udp-socket.create":     errAccessDenied,
 
-		tcpMethod + "start-bind": errAccessDenied, tcpMethod + "finish-bind": errNotInProgress,
-		tcpMethod + "start-listen": errAccessDenied, tcpMethod + "finish-listen": errNotInProgress,
-		tcpMethod + "accept": errInvalidState, tcpMethod3 + "bind": errAccessDenied, tcpMethod3 + "listen": errAccessDenied,
+		tcpMethod2 + "start-bind": errAccessDenied, tcpMethod2 + "finish-bind": errNotInProgress,
+		tcpMethod2 + "start-listen": errAccessDenied, tcpMethod2 + "finish-listen": errNotInProgress,
+		tcpMethod2 + "accept": errInvalidState, tcpMethod3 + "bind": errAccessDenied, tcpMethod3 + "listen": errAccessDenied,
 	} {
-		all[name] = func(c call) { c.socketFailed(err) }
+		all[name] = func(c Call) { c.socketFailed(err) }
 	}
 	for resource, methods := range map[string][]string{
 		"udp#[method]udp-socket": {
@@ -28,7 +28,7 @@ func closedSocketFunctions() map[string]func(call) {
 		},
 	} {
 		for _, method := range methods {
-			all["wasi:sockets/"+resource+"."+method] = func(c call) { c.Arg(0).Object() } // there are none, so this fails
+			all["wasi:sockets/"+resource+"."+method] = func(c Call) { c.Arg(0).Object() } // there are none, so this fails
 		}
 	}
 	return all

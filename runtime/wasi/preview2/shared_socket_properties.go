@@ -25,37 +25,37 @@ var socketOptions = [...]struct {
 
 // socketProperties returns the functions that read and write the properties of a socket. get is a
 // prefix of their names.
-func socketProperties(method, get string) map[string]func(call) {
-	all := map[string]func(call){
-		method + get + "is-listening":      func(c call) { c.socket(); c.Result().SetBool(false) },
-		method + get + "address-family":    func(c call) { c.Result().SetCase(c.socket().family) },
+func socketProperties(method, get string) Functions {
+	all := Functions{
+		method + get + "is-listening":      func(c Call) { c.socket(); c.Result().SetBool(false) },
+		method + get + "address-family":    func(c Call) { c.Result().SetCase(c.socket().family) },
 		method + get + "local-address":     socketAddress(func(local, _ netip.AddrPort) netip.AddrPort { return local }),
 		method + get + "remote-address":    socketAddress(func(_, remote netip.AddrPort) netip.AddrPort { return remote }),
-		method + "set-listen-backlog-size": func(c call) { c.socket(); c.setOption(new(uint64)) },
+		method + "set-listen-backlog-size": func(c Call) { c.socket(); c.setOption(new(uint64)) },
 	}
 	for n, o := range socketOptions {
-		all[method+get+o.name] = func(c call) {
+		all[method+get+o.name] = func(c Call) {
 			value := c.socket().options[n]
-			c.Result().SetCase(ok).SetUint(value)
+			c.Result().SetCase(abi.OK).SetUint(value)
 		}
-		all[method+"set-"+o.name] = func(c call) { c.setOption(&c.socket().options[n]) }
+		all[method+"set-"+o.name] = func(c Call) { c.setOption(&c.socket().options[n]) }
 	}
 	return all
 }
 
-func socketAddress(choose func(local, remote netip.AddrPort) netip.AddrPort) func(call) {
-	return func(c call) {
+func socketAddress(choose func(local, remote netip.AddrPort) netip.AddrPort) func(Call) {
+	return func(c Call) {
 		s := c.socket()
 		if s.state != connected {
 			c.socketFailed(errInvalidState)
 			return
 		}
 		at := choose(s.Addrs())
-		setSocketAddress(c.Result().SetCase(ok), at)
+		setSocketAddress(c.Result().SetCase(abi.OK), at)
 	}
 }
 
-func (c call) setOption(to *uint64) {
+func (c Call) setOption(to *uint64) {
 	value := c.Arg(1)
 	switch {
 	case value.Type().Kind == abi.Bool:
@@ -66,5 +66,5 @@ func (c call) setOption(to *uint64) {
 	default:
 		*to = value.Uint()
 	}
-	c.Result().SetCase(ok)
+	c.Result().SetCase(abi.OK)
 }

@@ -16,16 +16,17 @@ var (
 	errInvalidArgument = errors.New("invalid-argument")
 	errInvalidState    = errors.New("invalid-state")
 	errNotInProgress   = errors.New("not-in-progress")
-	errWouldBlock      = errors.New("would-block")
+	ErrWouldBlock      = errors.New("would-block")
 	errResolver        = errors.New("temporary-resolver-failure")
 )
 
-func (c call) socketFailed(err error) { setSocketError(c.Result().SetCase(failed), err) }
+func (c Call) socketFailed(err error) { SetSocketError(c.Result().SetCase(abi.Failed), err) }
 
-// setSocketError writes any of the three types error-code. They number their cases differently.
-func setSocketError(to abi.Slot, err error) {
+// SetSocketError writes any of the three types error-code of wasi:sockets. They number their cases
+// differently.
+func SetSocketError(to abi.Slot, err error) {
 	name := err.Error()
-	if e, ok := errors.AsType[*sockets.Error](err); ok {
+	if e, known := errors.AsType[*sockets.Error](err); known {
 		name = string(e.Kind)
 	}
 	find := func(name string) int {
@@ -35,7 +36,7 @@ func setSocketError(to abi.Slot, err error) {
 	case which >= 0:
 		to.SetCase(which)
 	case other >= 0:
-		to.SetCase(other).SetCase(some).SetText(err.Error())
+		to.SetCase(other).SetCase(abi.Some).SetText(err.Error())
 	default:
 		to.SetCase(find(string(sockets.Unknown)))
 	}
@@ -74,7 +75,8 @@ func setSocketAddress(to abi.Slot, at netip.AddrPort) {
 	to.Field(3).SetUint(0) // the scope
 }
 
-func setIPAddress(to abi.Slot, addr netip.Addr) { setNumbers(to.SetCase(familyOf(addr)), addr) }
+// SetIPAddress writes an ip-address.
+func SetIPAddress(to abi.Slot, addr netip.Addr) { setNumbers(to.SetCase(familyOf(addr)), addr) }
 
 func familyOf(addr netip.Addr) int {
 	if addr.Is4() {

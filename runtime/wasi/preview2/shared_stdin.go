@@ -2,21 +2,21 @@ package preview2
 
 import "io"
 
-// stdin returns a stream of the guest's input. What one stream has read, others don't get.
-func (g *Guest) stdin() *input {
+// StandardInput returns a stream of the guest's input. What one stream has read, others don't get.
+func (g *Guest) StandardInput() *Input {
 	if g.Stdin == nil {
-		return &input{}
+		return &Input{}
 	}
 	if g.typed == nil {
-		p, from := newPipe(g.notify), g.Stdin
+		p, from := g.NewPipe(), g.Stdin
 		g.typed = p
 		go func() { // nobody waits for it, as a terminal's Read may take forever
 			_, err := io.Copy(p, from)
 			if err == nil {
 				err = io.EOF
 			}
-			p.close(err)
+			p.Close(err)
 		}()
 	}
-	return &input{body: g.typed, common: true}
+	return &Input{body: g.typed, common: true}
 }

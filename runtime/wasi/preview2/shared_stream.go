@@ -8,28 +8,28 @@ import (
 )
 
 const (
-	// piece is how many bytes a call processes before other guests get their turn.
-	piece = 64 << 10
-	// maxWrite is how much a guest may write after it has asked.
-	maxWrite = 1 << 20
+	// Piece is how many bytes a call processes before other guests get their turn.
+	Piece = 64 << 10
+	// MaxWrite is how much a guest may write after it has asked.
+	MaxWrite = 1 << 20
 )
 
-// input is a stream that the guest reads: a file, a body, a socket, or nothing.
-type input struct {
+// Input is a stream that the guest reads: a file, a body, a socket, or nothing.
+type Input struct {
 	file   *shared
 	at     int64 // in the file
-	body   *pipe
-	socket *tcpSocket
+	body   *Pipe
+	socket *Socket
 	common bool  // other streams read the same body, so it stays open
-	err    error // why nothing can be read, or nil
+	Err    error // why nothing can be read, or nil
 }
 
-// read returns io.EOF at the end, and 0 bytes if none have arrived yet. After another error, the
+// Read returns io.EOF at the end, and 0 bytes if none have arrived yet. After another error, the
 // stream is closed.
-func (i *input) read(b []byte) (n int, err error) {
+func (i *Input) Read(b []byte) (n int, err error) {
 	switch {
-	case i.err != nil:
-		err = i.err
+	case i.Err != nil:
+		err = i.Err
 	case i.body != nil:
 		n, err = i.body.tryRead(b)
 	case i.socket != nil:
@@ -44,70 +44,76 @@ func (i *input) read(b []byte) (n int, err error) {
 		}
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
-		i.err = errClosed
+		i.Err = ErrClosed
 	}
 	return n, err
 }
 
-func (i *input) ready() bool {
-	return i.err != nil || (i.body == nil || i.body.readable()) && (i.socket == nil || i.socket.Readable())
+// Ready reports whether Read would return bytes or an error.
+func (i *Input) Ready() bool {
+	return i.Err != nil || (i.body == nil || i.body.readable()) && (i.socket == nil || i.socket.Readable())
 }
 
 // Drop closes the stream.
-func (i *input) Drop(context.Context) {
+func (i *Input) Drop(context.Context) {
 	i.file.release()
 	if i.socket != nil {
 		i.socket.release()
-		i.socket, i.err = nil, errClosed // for pollables that remain
+		i.socket, i.Err = nil, ErrClosed // for pollables that remain
 	}
 	if i.body != nil && !i.common {
-		i.body.close(errClosed)
+		i.body.Close(ErrClosed)
 	}
 }
 
-// output is a stream that the guest writes: a file, a body, a socket, or one of the host's writers.
-type output struct {
+// Output is a stream that the guest writes: a file, a body, a socket, or one of the host's writers.
+type Output struct {
 	to     *io.Writer // a field of Config; nil discards it
 	file   *shared
 	at     int64 // in the file
 	append bool
-	body   *pipe
-	socket *tcpSocket
-	err    error // why nothing can be written, or nil
+	body   *Pipe
+	socket *Socket
+	Err    error // why nothing can be written, or nil
 }
 
+// OutputTo returns a stream that writes to a field of [Config], which changes when the guest is
+// reused.
+func OutputTo(field *io.Writer) *Output { return &Output{to: field} }
+
 // Drop closes the stream. The body it belongs to may still get trailers.
-func (o *output) Drop(context.Context) {
+func (o *Output) Drop(context.Context) {
 	o.file.release()
 	if o.socket != nil {
 		o.socket.release()
-		o.socket, o.err = nil, errClosed // for pollables that remain
+		o.socket, o.Err = nil, ErrClosed // for pollables that remain
 	}
 }
 
-// room returns how much the guest may write now.
-func (o *output) room() (int, error) {
+// Room returns how much the guest may write now.
+func (o *Output) Room() (int, error) {
 	switch {
-	case o.err != nil:
-		return 0, o.err
+	case o.Err != nil:
+		return 0, o.Err
 	case o.body != nil:
 		return o.body.room()
 	case o.socket != nil:
 		return o.socket.Room()
 	}
-	return maxWrite, nil
+	return MaxWrite, nil
 }
 
-func (o *output) ready() bool {
-	n, err := o.room()
+// Ready reports whether WritePart would write something or return an error.
+func (o *Output) Ready() bool {
+	n, err := o.Room()
 	return n > 0 || err != nil
 }
 
-// writePart writes what there is room for. After an error, the stream is closed.
-func (o *output) writePart(b []byte) (n int, err error) {
+// WritePart writes what there is room for. After an error, the stream is closed.
+func (o *Output) WritePart(b []byte) (n int, err error) {
 	switch {
-	case o.err != nil:
-		err = o.err
+	case o.Err != nil:
+		err = o.Err
 	case o.body != nil:
 		n, err = o.body.tryWrite(b)
 	case o.socket != nil:
@@ -124,18 +130,18 @@ func (o *output) writePart(b []byte) (n int, err error) {
 		n = len(b)
 	}
 	if err != nil {
-		o.err = errClosed
+		o.Err = ErrClosed
 	}
 	return n, err
 }
 
 // buffers has buffers for reading. Guests that live for one request would allocate too many.
-var buffers = sync.Pool{New: func() any { return new([piece]byte) }}
+var buffers = sync.Pool{New: func() any { return new([Piece]byte) }}
 
-// some returns a buffer of at most n bytes.
-func (c call) some(n uint64) []byte {
-	if c.buffer == nil {
-		c.buffer = buffers.Get().(*[piece]byte) //nolint:forcetypeassert // it holds nothing else
+// Buffer returns a buffer of at most n bytes, which is valid until the next call.
+func (g *Guest) Buffer(n uint64) []byte {
+	if g.buffer == nil {
+		g.buffer = buffers.Get().(*[Piece]byte) //nolint:forcetypeassert // it holds nothing else
 	}
-	return c.buffer[:min(n, piece)]
+	return g.buffer[:min(n, Piece)]
 }

@@ -13,18 +13,41 @@ var processStart = time.Now()
 // monotonic is the guests' monotonic clock, in nanoseconds.
 func monotonic() uint64 { return uint64(time.Since(processStart)) }
 
-// after returns the time after a duration.
-func after(wait uint64) uint64 {
+// Instant is a time of the monotonic clock.
+type Instant uint64
+
+// After returns the time after some nanoseconds.
+func After(wait uint64) Instant {
 	now := monotonic()
-	return now + min(wait, math.MaxUint64-now)
+	return Instant(now + min(wait, math.MaxUint64-now))
 }
 
-var clockFunctions = map[string]func(call){
-	"wasi:clocks/monotonic-clock#now": func(c call) { c.Result().SetUint(monotonic()) },
+// Remaining returns how long it is until the time.
+func (at Instant) Remaining() time.Duration {
+	now := monotonic()
+	if uint64(at) <= now {
+		return 0
+	}
+	return time.Duration(min(uint64(at)-now, math.MaxInt64))
 }
 
-// setTime writes a time in nanoseconds since 1970. WASI 0.2 has no earlier times.
-func setTime(to abi.Slot, at int64) {
+// Until describes a condition for [abi.Call.Wait]. If another goroutine changes the condition, it
+// must call [Guest.Notify].
+func Until(ready func() bool) func() time.Duration {
+	return func() time.Duration {
+		if ready() {
+			return 0
+		}
+		return abi.Forever
+	}
+}
+
+var clockFunctions = Functions{
+	"wasi:clocks/monotonic-clock#now": func(c Call) { c.Result().SetUint(monotonic()) },
+}
+
+// SetTime writes a time in nanoseconds since 1970. WASI 0.2 has no earlier times.
+func SetTime(to abi.Slot, at int64) {
 	seconds := to.Field(0)
 	if seconds.Type().Kind == abi.U64 {
 		at = max(at, 0)
@@ -59,9 +82,4 @@ func newTime(v abi.Value) (int64, error) {
 	}
 	const most = math.MaxInt64/int64(time.Second) - 1 // file systems replace later times by the last one
 	return min(max(seconds, -most), most)*int64(time.Second) + int64(nanoseconds), nil
-}
-
-// remaining describes a condition that may change at any time.
-func remaining(ready func() bool) func() time.Duration {
-	return (&pollable{ready: ready}).remaining
 }

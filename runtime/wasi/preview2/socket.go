@@ -1,66 +1,59 @@
 package preview2
 
-import "github.com/wasmatrix/wasmatrix/runtime/sockets"
+import (
+	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+	"github.com/wasmatrix/wasmatrix/runtime/sockets"
+)
+
+const tcpMethod = "wasi:sockets/tcp#[method]tcp-socket."
 
 // network is the only network that guests have.
 type network struct{}
 
-var socketFunctions = map[string]func(call){
-	"wasi:sockets/instance-network#instance-network":   func(c call) { c.Result().SetObject(&network{}) },
-	"wasi:sockets/tcp-create-socket#create-tcp-socket": createSocket,
-	tcpMethod + "start-connect": func(c call) {
-		s, _ := c.socket(), c.Arg(1).Object()
-		setEnd(c.Result(), s.startConnect(c, c.Arg(2)), setSocketError)
+var socketFunctions = Functions{
+	"wasi:sockets/instance-network#instance-network": func(c Call) { c.Result().SetObject(&network{}) },
+	tcpMethod + "start-connect": func(c Call) {
+		s, _ := socketOf(c), c.Arg(1).Object()
+		SetEnd(c.Result(), s.StartConnect(c, c.Arg(2)), SetSocketError)
 	},
-	tcpMethod + "finish-connect": func(c call) {
-		s := c.socket()
-		if err := s.finishConnect(); err != nil {
-			c.socketFailed(err)
-			return
-		}
-		streams := c.Result().SetCase(ok)
-		streams.Field(0).SetObject(&input{socket: s.use()})
-		streams.Field(1).SetObject(&output{socket: s.use()})
+	tcpMethod + "finish-connect": func(c Call) {
+		s := socketOf(c)
+		c.Return(s.FinishConnect(), SetSocketError, func(streams abi.Slot) {
+			streams.Field(0).SetObject(s.Input())
+			streams.Field(1).SetObject(s.Output())
+		})
 	},
-	tcpMethod + "subscribe": func(c call) { c.Result().SetObject(&pollable{ready: c.socket().ready}) },
-	tcpMethod + "shutdown": func(c call) {
+	tcpMethod + "subscribe": func(c Call) { c.Result().SetObject(&pollable{ready: socketOf(c).Ready}) },
+	tcpMethod + "shutdown": func(c Call) {
 		const receiving, sending = 0, 1 // or both
-		s := c.socket()
-		if s.state != connected {
-			c.socketFailed(errInvalidState)
-			return
-		}
+		s := socketOf(c)
 		how, _ := c.Arg(1).Case()
-		if how != sending {
-			s.CloseRead()
-		}
-		if how != receiving {
-			s.CloseWrite()
-		}
-		c.Result().SetCase(ok)
+		c.Return(s.Shutdown(how != sending, how != receiving), SetSocketError, nil)
 	},
 }
 
+func socketOf(c Call) *Socket { return c.Arg(0).Object().(*Socket) }
+
 const lookupMethod = "wasi:sockets/ip-name-lookup#[method]resolve-address-stream."
 
-var lookupFunctions = map[string]func(call){
-	"wasi:sockets/ip-name-lookup#resolve-addresses": func(c call) {
-		if c.Arg(0).Object(); c.mayUseTCP() {
-			l := c.lookUp(c.Arg(1))
-			c.Result().SetCase(ok).SetObject(l)
+var lookupFunctions = Functions{
+	"wasi:sockets/ip-name-lookup#resolve-addresses": func(c Call) {
+		c.Arg(0).Object()
+		if l, allowed := c.LookUp(c.Arg(1)); allowed {
+			c.Result().SetCase(abi.OK).SetObject(l)
 		}
 	},
-	lookupMethod + "subscribe": func(c call) { c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(*sockets.Lookup).Done}) },
-	lookupMethod + "resolve-next-address": func(c call) {
+	lookupMethod + "subscribe": func(c Call) { c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(*sockets.Lookup).Done}) },
+	lookupMethod + "resolve-next-address": func(c Call) {
 		switch l := c.Arg(0).Object().(*sockets.Lookup); {
 		case !l.Done():
-			c.socketFailed(errWouldBlock)
+			SetSocketError(c.Result().SetCase(abi.Failed), ErrWouldBlock)
 		case l.Err != nil:
-			c.lookupFailed(l.Err)
+			c.LookupFailed(l.Err)
 		case len(l.Addrs) == 0:
-			c.Result().SetCase(ok).SetCase(none)
+			c.Result().SetCase(abi.OK).SetCase(abi.None)
 		default:
-			setIPAddress(c.Result().SetCase(ok).SetCase(some), l.Addrs[0])
+			SetIPAddress(c.Result().SetCase(abi.OK).SetCase(abi.Some), l.Addrs[0])
 			l.Addrs = l.Addrs[1:]
 		}
 	},

@@ -25,7 +25,7 @@ type statements struct {
 	unread          int    // bytes
 }
 
-// database is a connection of one of Spin's interfaces.
+// databaseOf is a connection of one of Spin's interfaces.
 type database struct {
 	capability.Connection
 
@@ -41,10 +41,10 @@ func (d *database) Drop(ctx context.Context) {
 
 // openDatabase returns a connection, or an error unless the instance may read the database and the
 // provider has this dialect.
-func (c call) openDatabase(capabilityID, name string, want capability.Dialect) (*database, error) {
+func openDatabase(c Call, capabilityID, name string, want capability.Dialect) (*database, error) {
 	var dialect capability.Dialect
-	err := c.ask(func(s *capability.Session) (err error) {
-		dialect, err = s.CheckDatabase(c.ctx, capabilityID, name)
+	err := c.Ask(func(s *capability.Session) (err error) {
+		dialect, err = s.CheckDatabase(c.Context, capabilityID, name)
 		return err
 	})
 	switch {
@@ -54,16 +54,17 @@ func (c call) openDatabase(capabilityID, name string, want capability.Dialect) (
 		return nil, capability.Errorf(capability.Unavailable,
 			"provider %q has a %s database, not %s: use Spin's interface for %[2]s, or another provider", capabilityID, dialect, want)
 	}
-	c.sql.last++
-	id := capability.Connection{Number: c.sql.last, CapabilityID: capabilityID, Database: name}
+	all := State[statements](c.Guest)
+	all.last++
+	id := capability.Connection{Number: all.last, CapabilityID: capabilityID, Database: name}
 	return &database{Connection: id, guest: c.Guest}, nil
 }
 
-func (c call) database() *database { return c.Arg(0).Object().(*database) }
+func databaseOf(c Call) *database { return c.Arg(0).Object().(*database) }
 
 // arguments collects the arguments of a statement, and stops when they are too large.
 type arguments struct {
-	call
+	Call
 
 	values capability.Values
 	items  int
@@ -73,7 +74,7 @@ type arguments struct {
 // fits reports whether the arguments may grow by some bytes. It counts as one step of work.
 func (a *arguments) fits(bytes int) bool {
 	if a.items++; a.items%itemsPerTurn == 0 {
-		a.Yield(a.ctx)
+		a.Yield(a.Context)
 	}
 	if a.err == nil && len(a.values)+bytes > capability.MaxArguments {
 		a.err = capability.Errorf(capability.Exhausted, "the arguments have more than %d bytes", capability.MaxArguments)
@@ -128,26 +129,26 @@ func (a *arguments) addCase(variant abi.Value) {
 	}
 }
 
-// statement reads the statement of a method, and its arguments.
-func (c call) statement() (capability.Statement, error) {
+// statementOf reads the statement of a method, and its arguments.
+func statementOf(c Call) (capability.Statement, error) {
 	if size := c.Arg(1).TextSize(); size > capability.MaxStatement {
 		return capability.Statement{}, capability.Errorf(capability.Exhausted,
 			"the statement has %d bytes; the limit is %d: pass large values as arguments", size, capability.MaxStatement)
 	}
-	a, items := arguments{call: c}, c.Arg(2).Items()
+	a, items := arguments{Call: c}, c.Arg(2).Items()
 	for i := 0; i < items.Len() && a.err == nil; i++ {
 		a.addCase(items.At(i))
 	}
 	return capability.Statement{Text: c.Arg(1).Text(capability.MaxStatement), Args: a.values}, a.err
 }
 
-// runner runs a statement for a method: [call.runNow] or [call.runBeside].
-type runner func(call, *database, capability.Statement) (capability.Result, error)
+// runner runs a statement for a method: runNow or runBeside.
+type runner func(Call, *database, capability.Statement) (capability.Result, error)
 
 // execute runs the statement of a method.
-func (c call) execute(run runner) (capability.Result, error) {
-	d := c.database()
-	st, err := c.statement()
+func execute(c Call, run runner) (capability.Result, error) {
+	d := databaseOf(c)
+	st, err := statementOf(c)
 	if err != nil {
 		return capability.Result{}, err
 	}
@@ -165,37 +166,38 @@ func (c call) execute(run runner) (capability.Result, error) {
 }
 
 // runNow runs a statement while the whole guest waits.
-func (c call) runNow(d *database, st capability.Statement) (r capability.Result, err error) {
-	c.Block(c.ctx, func() { r, err = c.Session.Run(c.ctx, d.Connection, st) })
+func runNow(c Call, d *database, st capability.Statement) (r capability.Result, err error) {
+	c.Block(c.Context, func() { r, err = c.Session.Run(c.Context, d.Connection, st) })
 	d.inTransaction = r.InTransaction
 	return r, err
 }
 
 // runBeside runs a statement while other tasks of the guest go on. If the guest cancels the call or
 // ends, the statement is interrupted.
-func (c call) runBeside(d *database, st capability.Statement) (r capability.Result, err error) {
-	if c.sql.unread > maxUnread {
+func runBeside(c Call, d *database, st capability.Statement) (r capability.Result, err error) {
+	all := State[statements](c.Guest)
+	if all.unread > maxUnread {
 		return r, capability.Errorf(capability.Exhausted,
 			"waiting statements and unread rows have more than %d MiB; read or drop the streams of rows", maxUnread>>20)
 	}
-	defer c.sql.keep(len(st.Text) + len(st.Args))()
+	defer all.keep(len(st.Text) + len(st.Args))()
 	running := func() *int {
 		if d.inTransaction {
-			return &c.sql.inside
+			return &all.inside
 		}
-		return &c.sql.outside
+		return &all.outside
 	}
-	c.Wait(remaining(func() bool { return !d.busy && *running() < maxStatements }))
+	c.Wait(Until(func() bool { return !d.busy && *running() < maxStatements }))
 	count := running()
 	d.busy = true
 	*count++
 
-	ctx, cancel := context.WithCancel(c.ctx)
+	ctx, cancel := context.WithCancel(c.Context)
 	var done atomic.Bool
 	ended, session := make(chan struct{}), c.Session
 	go func() {
 		defer close(ended)
-		defer c.notify()
+		defer c.Notify()
 		defer done.Store(true)
 		defer func() {
 			if p := recover(); p != nil { // it must end only this statement, not the node
@@ -210,7 +212,7 @@ func (c call) runBeside(d *database, st capability.Statement) (r capability.Resu
 		d.busy, d.inTransaction = false, r.InTransaction
 		*count--
 	}()
-	c.Wait(remaining(done.Load))
+	c.Wait(Until(done.Load))
 	return r, err
 }
 
@@ -234,10 +236,10 @@ func setRows(to abi.Slot, r *capability.Result, write rowWriter) {
 
 // streamRows writes a stream with the rows of a result, and a future that tells that it was
 // complete. They are the second and third field of a tuple.
-func (c call) streamRows(to abi.Slot, rows capability.Values, write rowWriter) {
+func streamRows(c Call, to abi.Slot, rows capability.Values, write rowWriter) {
 	data, end := to.Field(1).SetChannel(), to.Field(2).SetChannel()
-	release := c.sql.keep(len(rows))
-	c.Call.Guest.Go(c.ctx, func(*abi.Call) {
+	release := State[statements](c.Guest).keep(len(rows))
+	c.Go(func(*abi.Call) {
 		defer release()
 		for len(rows) > 0 {
 			room, open := data.Room()
@@ -251,7 +253,7 @@ func (c call) streamRows(to abi.Slot, rows capability.Values, write rowWriter) {
 			data.Wrote(n)
 		}
 		data.Close()
-		end.SendLater(c.ctx, nil, func(to abi.Slot) { to.SetCase(ok) })
+		end.SendLater(c.Context, nil, func(to abi.Slot) { to.SetCase(abi.OK) })
 	})
 }
 

@@ -60,7 +60,7 @@ func (a *arguments) clockText(v abi.Value, first int) string {
 
 func (a *arguments) boundText(bound abi.Value) (text string, kind int) {
 	which, pair := bound.Case()
-	if which == none {
+	if which == abi.None {
 		return "", exclusive
 	}
 	kind, _ = pair.Field(1).Case()
@@ -73,7 +73,7 @@ func (a *arguments) arrayText(items abi.Items) string {
 		if i > 0 {
 			text.WriteByte(',')
 		}
-		if which, item := items.At(i).Case(); which == none {
+		if which, item := items.At(i).Case(); which == abi.None {
 			text.WriteString("NULL")
 		} else {
 			text.WriteString(a.itemText(item))
@@ -94,7 +94,7 @@ func (a *arguments) itemText(v abi.Value) string {
 
 // setPostgresValue writes a value, and reports whether Spin's type can hold it. It can't hold
 // infinite times, empty ranges, or arrays with several dimensions.
-func (c call) setPostgresValue(to abi.Slot, kind string, v capability.Value) bool {
+func setPostgresValue(c Call, to abi.Slot, kind string, v capability.Value) bool {
 	text := string(v.Bytes)
 	switch kind {
 	case "date", "datetime":
@@ -115,7 +115,7 @@ func (c call) setPostgresValue(to abi.Slot, kind string, v capability.Value) boo
 		return valid && lower != "" && upper != "" &&
 			setBound(to.Field(0), lower[1:], lower[0] == '[') && setBound(to.Field(1), upper[:len(upper)-1], upper[len(upper)-1] == ']')
 	}
-	return c.setArray(to, text)
+	return setArray(c, to, text)
 }
 
 // setFields writes the first numbers into the fields of a tuple or record.
@@ -127,10 +127,10 @@ func setFields[T int | int64](to abi.Slot, numbers ...T) {
 
 func setBound(to abi.Slot, text string, included bool) bool {
 	if text == "" {
-		to.SetCase(none)
+		to.SetCase(abi.None)
 		return true
 	}
-	pair, kind := to.SetCase(some), exclusive
+	pair, kind := to.SetCase(abi.Some), exclusive
 	if included {
 		kind = inclusive
 	}
@@ -148,19 +148,19 @@ func setItem(to abi.Slot, text string) bool {
 	return err == nil
 }
 
-func (c call) setArray(to abi.Slot, text string) bool {
+func setArray(c Call, to abi.Slot, text string) bool {
 	if !strings.HasPrefix(text, "{") || strings.HasPrefix(text, "{{") || !strings.HasSuffix(text, "}") {
 		return false
 	}
-	items, n := c.arrayItems(text[1:len(text)-1]), 0
+	items, n := arrayItems(c, text[1:len(text)-1]), 0
 	for range items {
 		n++
 	}
 	out, i := to.SetLen(n), 0
 	for item, null := range items {
 		if null {
-			out.At(i).SetCase(none)
-		} else if !setItem(out.At(i).SetCase(some), item) {
+			out.At(i).SetCase(abi.None)
+		} else if !setItem(out.At(i).SetCase(abi.Some), item) {
 			return false
 		}
 		i++
@@ -169,11 +169,11 @@ func (c call) setArray(to abi.Slot, text string) bool {
 }
 
 // arrayItems returns each item between the braces of an array, and whether it is NULL.
-func (c call) arrayItems(text string) iter.Seq2[string, bool] {
+func arrayItems(c Call, text string) iter.Seq2[string, bool] {
 	return func(yield func(string, bool) bool) {
 		for n, rest := 1, text; rest != ""; n++ {
 			if n%itemsPerTurn == 0 {
-				c.Yield(c.ctx)
+				c.Yield(c.Context)
 			}
 			var item string
 			quoted := rest[0] == '"'

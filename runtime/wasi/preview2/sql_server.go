@@ -12,17 +12,17 @@ import (
 )
 
 // sqlServerFunctions returns Spin's functions for PostgreSQL and MySQL.
-func sqlServerFunctions() map[string]func(call) {
+func sqlServerFunctions() Functions {
 	const postgres, builder = "spin:postgres/postgres#", "spin:postgres/postgres#[method]connection-builder."
-	build := func(c call) { c.openServer(*c.Arg(0).Object().(*string), capability.Postgres) }
-	all := map[string]func(call){
-		postgres + "[constructor]connection-builder": func(c call) {
-			address := c.address()
+	build := func(c Call) { openServer(c, *c.Arg(0).Object().(*string), capability.Postgres) }
+	all := Functions{
+		postgres + "[constructor]connection-builder": func(c Call) {
+			address := addressOf(c)
 			c.Result().SetObject(&address)
 		},
-		builder + "set-ca-root": func(c call) {
+		builder + "set-ca-root": func(c Call) {
 			c.Arg(0).Object()
-			setNamed(c.Result().SetCase(failed), "other").SetText(
+			setNamed(c.Result().SetCase(abi.Failed), "other").SetText(
 				"the provider checks the server's certificate; start it with --set ca=@FILE, and don't call set-ca-root")
 		},
 		builder + "build":       build,
@@ -37,27 +37,27 @@ func sqlServerFunctions() map[string]func(call) {
 }
 
 // connectionFunctions returns the functions of a connection in one interface.
-func connectionFunctions(prefix, suffix string, dialect capability.Dialect, async bool) map[string]func(call) {
-	run := call.runNow
+func connectionFunctions(prefix, suffix string, dialect capability.Dialect, async bool) Functions {
+	run := runNow
 	if async {
-		run = call.runBeside
+		run = runBeside
 	}
-	return map[string]func(call){
-		prefix + "[static]connection.open" + suffix: func(c call) { c.openServer(c.address(), dialect) },
-		prefix + "[method]connection.execute" + suffix: func(c call) {
-			r, err := c.execute(run)
-			if to, good := c.outcome(err, setServerError); good && dialect == capability.Postgres {
+	return Functions{
+		prefix + "[static]connection.open" + suffix: func(c Call) { openServer(c, addressOf(c), dialect) },
+		prefix + "[method]connection.execute" + suffix: func(c Call) {
+			r, err := execute(c, run)
+			if to, good := outcome(c, err, setServerError); good && dialect == capability.Postgres {
 				to.SetUint(uint64(r.Changes))
 			}
 		},
-		prefix + "[method]connection.query" + suffix: func(c call) {
-			r, err := c.execute(run)
-			to, good := c.outcome(err, setServerError)
+		prefix + "[method]connection.query" + suffix: func(c Call) {
+			r, err := execute(c, run)
+			to, good := outcome(c, err, setServerError)
 			if !good {
 				return
 			}
-			if write := c.serverRow(setColumns(to.Field(0), r.Columns)); async {
-				c.streamRows(to, r.Rows, write)
+			if write := serverRow(c, setColumns(to.Field(0), r.Columns)); async {
+				streamRows(c, to, r.Rows, write)
 			} else {
 				setRows(to.Field(1), &r, write)
 			}
@@ -68,24 +68,24 @@ func connectionFunctions(prefix, suffix string, dialect capability.Dialect, asyn
 // maxAddress is the length of the longest PROVIDER/DATABASE, and more.
 const maxAddress = 256
 
-// address reads the address of a database. It returns nothing for one that can't name a provider.
+// addressOf reads the address of a database. It returns nothing for one that can't name a provider.
 // Programs for Spin pass a URL with a password, which must not appear in errors and events.
-func (c call) address() string {
-	address := strings.TrimSpace(c.key(0))
+func addressOf(c Call) string {
+	address := strings.TrimSpace(c.Arg(0).Text(MaxText))
 	if len(address) > maxAddress || strings.ContainsAny(address, ":=@? ") {
 		return ""
 	}
 	return strings.Clone(address)
 }
 
-func (c call) openServer(address string, dialect capability.Dialect) {
+func openServer(c Call, address string, dialect capability.Dialect) {
 	var d *database
 	err := error(capability.Errorf(capability.InvalidRequest, "the address must be the id of a provider, or PROVIDER/DATABASE; "+
 		"the provider has the URL and the password: wasmatrix provider start sql --id ID --backend %s://…", dialect))
 	if capabilityID, name := splitAddress(address); capabilityID != "" {
-		d, err = c.openDatabase(capabilityID, name, dialect)
+		d, err = openDatabase(c, capabilityID, name, dialect)
 	}
-	if to, good := c.outcome(err, func(to abi.Slot, e *capability.Error) {
+	if to, good := outcome(c, err, func(to abi.Slot, e *capability.Error) {
 		setNamed(to, "connection-failed").SetText(e.Message)
 	}); good {
 		to.SetObject(d)
@@ -113,7 +113,7 @@ func setServerError(to abi.Slot, e *capability.Error) {
 		for i, text := range []string{e.Message, "ERROR", e.Code, message} {
 			to.Field(i).SetText(text)
 		}
-		to.Field(4).SetCase(none) // the first text contains the detail
+		to.Field(4).SetCase(abi.None) // the first text contains the detail
 		to.Field(5).SetLen(0)
 	}
 }
@@ -159,12 +159,12 @@ func setColumns(to abi.Slot, columns []capability.Column) []column {
 	return all
 }
 
-func (c call) serverRow(columns []column) rowWriter {
+func serverRow(c Call, columns []column) rowWriter {
 	return func(to abi.Slot, rows capability.Values) capability.Values {
 		out := to.SetLen(len(columns))
 		for i, column := range columns {
 			var v capability.Value
-			if v, rows, _ = rows.Next(); c.setServerValue(out.At(i), column, v) {
+			if v, rows, _ = rows.Next(); setServerValue(c, out.At(i), column, v) {
 				continue
 			}
 			if to := setNamed(out.At(i), "unsupported"); to.Type() != nil {
@@ -176,7 +176,7 @@ func (c call) serverRow(columns []column) rowWriter {
 }
 
 // setServerValue writes a value, and reports whether the case of its column can hold it.
-func (c call) setServerValue(to abi.Slot, of column, v capability.Value) bool {
+func setServerValue(c Call, to abi.Slot, of column, v capability.Value) bool {
 	switch {
 	case v.Kind == capability.Null:
 		setNamed(to, "db-null")
@@ -203,7 +203,7 @@ func (c call) setServerValue(to abi.Slot, of column, v capability.Value) bool {
 			to.SetBytes(v.Bytes)
 			return true
 		}
-		return c.setPostgresValue(to, of.kind, v)
+		return setPostgresValue(c, to, of.kind, v)
 	}
 }
 

@@ -7,26 +7,26 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 )
 
-// SQLCapability is the provider that Spin's interface for SQLite uses, unless a label names one.
-const SQLCapability = "sql"
+// sqlCapability is the provider that Spin's interface for SQLite uses, unless a label names one.
+const sqlCapability = "sql"
 
 const (
 	sqlite2 = "fermyon:spin/sqlite#"
 	sqlite3 = "spin:sqlite/sqlite#"
 )
 
-var sqliteFunctions = map[string]func(call){
+var sqliteFunctions = Functions{
 	sqlite2 + "[static]connection.open":    openSQLite,
 	sqlite2 + "[method]connection.execute": executeSQLite,
 
 	sqlite3 + "[static]connection.open":       openSQLite,
 	sqlite3 + "[static]connection.open-async": openSQLite,
 	sqlite3 + "[method]connection.execute":    executeSQLite,
-	sqlite3 + "[method]connection.execute-async": func(c call) {
-		r, err := c.execute(call.runBeside)
-		if to, good := c.outcome(err, setSQLiteError); good {
+	sqlite3 + "[method]connection.execute-async": func(c Call) {
+		r, err := execute(c, runBeside)
+		if to, good := outcome(c, err, setSQLiteError); good {
 			setColumnNames(to.Field(0), r.Columns)
-			c.streamRows(to, r.Rows, sqliteRow(len(r.Columns)))
+			streamRows(c, to, r.Rows, sqliteRow(len(r.Columns)))
 		}
 	},
 	sqlite3 + "[method]connection.last-insert-rowid":       lastInsertID,
@@ -35,27 +35,27 @@ var sqliteFunctions = map[string]func(call){
 	sqlite3 + "[method]connection.changes-async":           changes,
 }
 
-func lastInsertID(c call) { c.Result().SetUint(uint64(c.database().lastInsertID)) }
+func lastInsertID(c Call) { c.Result().SetUint(uint64(databaseOf(c).lastInsertID)) }
 
-func changes(c call) { c.Result().SetUint(uint64(c.database().changes)) }
+func changes(c Call) { c.Result().SetUint(uint64(databaseOf(c).changes)) }
 
 // outcome writes an error, or returns the place for the value and true.
-func (c call) outcome(err error, setError func(abi.Slot, *capability.Error)) (abi.Slot, bool) {
+func outcome(c Call, err error, setError func(abi.Slot, *capability.Error)) (abi.Slot, bool) {
 	if err != nil {
-		setError(c.Result().SetCase(failed), capability.FromError(err))
+		setError(c.Result().SetCase(abi.Failed), capability.FromError(err))
 		return abi.Slot{}, false
 	}
-	return c.Result().SetCase(ok), true
+	return c.Result().SetCase(abi.OK), true
 }
 
-func openSQLite(c call) {
-	label := c.key(0)
+func openSQLite(c Call) {
+	label := c.Arg(0).Text(MaxText)
 	if !strings.Contains(label, "/") {
-		label = SQLCapability + "/" + label
+		label = sqlCapability + "/" + label
 	}
 	capabilityID, name := splitAddress(label)
-	d, err := c.openDatabase(capabilityID, name, capability.SQLite)
-	if to, good := c.outcome(err, func(to abi.Slot, e *capability.Error) {
+	d, err := openDatabase(c, capabilityID, name, capability.SQLite)
+	if to, good := outcome(c, err, func(to abi.Slot, e *capability.Error) {
 		switch e.Status {
 		case capability.InvalidRequest:
 			setNamed(to, "no-such-database")
@@ -69,9 +69,9 @@ func openSQLite(c call) {
 	}
 }
 
-func executeSQLite(c call) {
-	r, err := c.execute(call.runNow)
-	if to, good := c.outcome(err, setSQLiteError); good {
+func executeSQLite(c Call) {
+	r, err := execute(c, runNow)
+	if to, good := outcome(c, err, setSQLiteError); good {
 		setColumnNames(to.Field(0), r.Columns)
 		setRows(to.Field(1), &r, sqliteRow(len(r.Columns)))
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
-var streamFunctions = map[string]func(call){
-	"wasi:io/error#[method]error.to-debug-string": func(c call) {
+var streamFunctions = Functions{
+	"wasi:io/error#[method]error.to-debug-string": func(c Call) {
 		c.Result().SetText(c.Arg(0).Object().(*streamError).err.Error())
 	},
 	"wasi:io/streams#[method]input-stream.read":          read(false),
@@ -18,13 +18,13 @@ var streamFunctions = map[string]func(call){
 	"wasi:io/streams#[method]input-stream.blocking-skip": skip(true),
 	"wasi:io/streams#[method]input-stream.subscribe":     subscribe,
 
-	"wasi:io/streams#[method]output-stream.check-write": func(c call) {
-		n, err := c.Arg(0).Object().(*output).room()
+	"wasi:io/streams#[method]output-stream.check-write": func(c Call) {
+		n, err := c.Arg(0).Object().(*Output).Room()
 		if err != nil {
-			c.streamFailed(err)
+			streamFailed(c, err)
 			return
 		}
-		c.Result().SetCase(ok).SetUint(uint64(n))
+		c.Result().SetCase(abi.OK).SetUint(uint64(n))
 	},
 	"wasi:io/streams#[method]output-stream.write":                           write,
 	"wasi:io/streams#[method]output-stream.blocking-write-and-flush":        write,
@@ -41,9 +41,9 @@ var streamFunctions = map[string]func(call){
 type streamError struct{ err error }
 
 // streamFailed returns an error of a stream to the guest.
-func (c call) streamFailed(err error) {
-	to := c.Result().SetCase(failed)
-	if errors.Is(err, io.EOF) || errors.Is(err, errClosed) || errors.Is(err, sockets.ErrShutDown) {
+func streamFailed(c Call, err error) {
+	to := c.Result().SetCase(abi.Failed)
+	if errors.Is(err, io.EOF) || errors.Is(err, ErrClosed) || errors.Is(err, sockets.ErrShutDown) {
 		to.SetCase(1) // closed
 		return
 	}
@@ -52,111 +52,111 @@ func (c call) streamFailed(err error) {
 
 // next reads from an input stream, whose arguments are the stream and a length. If blocking is set,
 // it waits for the first byte.
-func next(c call, blocking bool) (b []byte, ok bool) {
-	from, b := c.Arg(0).Object().(*input), c.some(c.Arg(1).Uint())
+func next(c Call, blocking bool) (b []byte, read bool) {
+	from, b := c.Arg(0).Object().(*Input), c.Buffer(c.Arg(1).Uint())
 	for {
-		n, err := from.read(b)
+		n, err := from.Read(b)
 		if n == 0 && err != nil {
-			c.streamFailed(err)
+			streamFailed(c, err)
 			return nil, false
 		}
 		if n > 0 || !blocking || len(b) == 0 {
 			return b[:n], true
 		}
-		c.wait(c.ctx, []*pollable{{ready: from.ready}})
+		wait(c, []*pollable{{ready: from.Ready}})
 	}
 }
 
-func read(blocking bool) func(call) {
-	return func(c call) {
+func read(blocking bool) func(Call) {
+	return func(c Call) {
 		if b, read := next(c, blocking); read {
-			c.Result().SetCase(ok).SetBytes(b)
+			c.Result().SetCase(abi.OK).SetBytes(b)
 		}
 	}
 }
 
-func skip(blocking bool) func(call) {
-	return func(c call) {
+func skip(blocking bool) func(Call) {
+	return func(c Call) {
 		if b, read := next(c, blocking); read {
-			c.Result().SetCase(ok).SetUint(uint64(len(b)))
+			c.Result().SetCase(abi.OK).SetUint(uint64(len(b)))
 		}
 	}
 }
 
 // stream is an input or output.
-type stream interface{ ready() bool }
+type stream interface{ Ready() bool }
 
-func subscribe(c call) { c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(stream).ready}) }
+func subscribe(c Call) { c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(stream).Ready}) }
 
-func (c call) wrote(err error) {
+func wrote(c Call, err error) {
 	if err != nil {
-		c.streamFailed(err)
+		streamFailed(c, err)
 		return
 	}
-	c.Result().SetCase(ok)
+	c.Result().SetCase(abi.OK)
 }
 
-func write(c call) {
-	to := c.Arg(0).Object().(*output)
-	c.wrote(to.write(c, c.Arg(1).Bytes()))
+func write(c Call) {
+	to := c.Arg(0).Object().(*Output)
+	wrote(c, writeAll(c, to, c.Arg(1).Bytes()))
 }
 
-// write writes in pieces, as one call may pass many megabytes. If there is no room, it waits.
-func (o *output) write(c call, b []byte) error {
+// writeAll writes in pieces, as one call may pass many megabytes. If there is no room, it waits.
+func writeAll(c Call, o *Output, b []byte) error {
 	for len(b) > 0 {
-		c.Yield(c.ctx)
-		part := b[:min(len(b), piece)]
-		n, err := o.writePart(part)
+		c.Yield(c.Context)
+		part := b[:min(len(b), Piece)]
+		n, err := o.WritePart(part)
 		if err != nil {
 			return err
 		}
 		if b = b[n:]; n == 0 {
-			c.wait(c.ctx, []*pollable{{ready: o.ready}})
+			wait(c, []*pollable{{ready: o.Ready}})
 		}
 	}
 	return nil
 }
 
 // flush only reports errors: the host buffers nothing that others wait for.
-func flush(c call) {
-	_, err := c.Arg(0).Object().(*output).room()
-	c.wrote(err)
+func flush(c Call) {
+	_, err := c.Arg(0).Object().(*Output).Room()
+	wrote(c, err)
 }
 
-var zeroes [piece]byte
+var zeroes [Piece]byte
 
-func writeZeroes(c call) {
-	to, n := c.Arg(0).Object().(*output), c.Arg(1).Uint()
-	if n > maxWrite {
-		abi.Fail("cannot write %d zeroes: at most %d bytes are possible", n, maxWrite)
+func writeZeroes(c Call) {
+	to, n := c.Arg(0).Object().(*Output), c.Arg(1).Uint()
+	if n > MaxWrite {
+		abi.Fail("cannot write %d zeroes: at most %d bytes are possible", n, MaxWrite)
 	}
 	var err error
-	for ; n > 0 && err == nil; n -= min(n, piece) {
-		err = to.write(c, zeroes[:min(n, piece)])
+	for ; n > 0 && err == nil; n -= min(n, Piece) {
+		err = writeAll(c, to, zeroes[:min(n, Piece)])
 	}
-	c.wrote(err)
+	wrote(c, err)
 }
 
 // splice passes bytes from an input to an output. If blocking is set, it waits until both are
 // ready.
-func splice(blocking bool) func(call) {
-	return func(c call) {
-		to, from, most := c.Arg(0).Object().(*output), c.Arg(1).Object().(*input), c.Arg(2).Uint()
+func splice(blocking bool) func(Call) {
+	return func(c Call) {
+		to, from, most := c.Arg(0).Object().(*Output), c.Arg(1).Object().(*Input), c.Arg(2).Uint()
 		if blocking {
-			c.wait(c.ctx, []*pollable{{ready: to.ready}})
-			c.wait(c.ctx, []*pollable{{ready: from.ready}})
+			wait(c, []*pollable{{ready: to.Ready}})
+			wait(c, []*pollable{{ready: from.Ready}})
 		}
-		n, err := to.room()
+		n, err := to.Room()
 		if err == nil {
-			b := c.some(min(most, uint64(n)))
-			if n, err = from.read(b); n > 0 {
-				err = to.write(c, b[:n])
+			b := c.Buffer(min(most, uint64(n)))
+			if n, err = from.Read(b); n > 0 {
+				err = writeAll(c, to, b[:n])
 			}
 		}
 		if err != nil {
-			c.streamFailed(err)
+			streamFailed(c, err)
 			return
 		}
-		c.Result().SetCase(ok).SetUint(uint64(n))
+		c.Result().SetCase(abi.OK).SetUint(uint64(n))
 	}
 }

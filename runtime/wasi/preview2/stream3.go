@@ -7,26 +7,26 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 )
 
-// copyBytes is how much the host takes at once from a stream of WASI 0.3.
+// copyBytes is how much the host takes at once from a stream.
 const copyBytes = 16 << 10
 
 // provide returns a stream with the bytes of an input, and a future that tells why it ended.
-func (c call) provide(from *input, setError func(abi.Slot, error)) {
+func provide(c Call, from *Input, setError func(abi.Slot, error)) {
 	data, end := c.Result().Field(0).SetChannel(), c.Result().Field(1).SetChannel()
-	c.Call.Guest.Go(c.ctx, func(h *abi.Call) {
-		defer from.Drop(c.ctx)
-		err := from.copyTo(h, data)
+	c.Go(func(h *abi.Call) {
+		defer from.Drop(c.Context)
+		err := copyTo(h, from, data)
 		data.Close()
-		end.Send(err, func(to abi.Slot) { setEnd(to, err, setError) })
+		end.Send(err, func(to abi.Slot) { SetEnd(to, err, setError) })
 	})
 }
 
 // copyTo passes on all bytes of an input, until its end or until nobody reads them.
-func (i *input) copyTo(h *abi.Call, to *abi.Channel) error {
-	ready := remaining(func() bool { return i.ready() || to.Closed() })
+func copyTo(h *abi.Call, i *Input, to *abi.Channel) error {
+	ready := Until(func() bool { return i.Ready() || to.Closed() })
 	for {
-		if i.err != nil {
-			return i.err
+		if i.Err != nil {
+			return i.Err
 		}
 		h.Wait(ready)
 		room, open := to.Room()
@@ -34,7 +34,7 @@ func (i *input) copyTo(h *abi.Call, to *abi.Channel) error {
 			return nil
 		}
 		b := room.Bytes()
-		n, err := i.read(b[:min(len(b), piece)])
+		n, err := i.Read(b[:min(len(b), Piece)])
 		if n > 0 {
 			to.Wrote(n)
 			continue
@@ -50,23 +50,23 @@ func (i *input) copyTo(h *abi.Call, to *abi.Channel) error {
 
 // accept writes the bytes of a stream, which is an argument, to an output. It returns a future that
 // tells whether that succeeded.
-func (c call) accept(arg int, to *output, setError func(abi.Slot, error)) {
+func accept(c Call, arg int, to *Output, setError func(abi.Slot, error)) {
 	data, end := c.Arg(arg).Channel(), c.Result().SetChannel()
-	c.Call.Guest.Go(c.ctx, func(h *abi.Call) {
-		defer to.Drop(c.ctx)
-		err := c.copyFrom(h, data, to)
+	c.Go(func(h *abi.Call) {
+		defer to.Drop(c.Context)
+		err := copyFrom(c.Guest, h, data, to)
 		data.Close()
-		end.Send(err, func(to abi.Slot) { setEnd(to, err, setError) })
+		end.Send(err, func(to abi.Slot) { SetEnd(to, err, setError) })
 	})
 }
 
 // copyFrom writes all bytes of a stream to an output.
-func (g *Guest) copyFrom(h *abi.Call, from *abi.Channel, to *output) error {
-	if to.err != nil {
-		return to.err
+func copyFrom(g *Guest, h *abi.Call, from *abi.Channel, to *Output) error {
+	if to.Err != nil {
+		return to.Err
 	}
-	g.hold(copyBytes)
-	defer g.hold(-copyBytes)
+	g.Hold(copyBytes)
+	defer g.Hold(-copyBytes)
 	b := make([]byte, copyBytes)
 	for {
 		n := from.Read(b)
@@ -74,8 +74,8 @@ func (g *Guest) copyFrom(h *abi.Call, from *abi.Channel, to *output) error {
 			return nil
 		}
 		for part := b[:n]; len(part) > 0; {
-			h.Wait(remaining(to.ready))
-			written, err := to.writePart(part)
+			h.Wait(Until(to.Ready))
+			written, err := to.WritePart(part)
 			if err != nil {
 				return err
 			}

@@ -1,56 +1,50 @@
 package preview2
 
 import (
-	"context"
-	"math"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 )
 
-var timeFunctions = map[string]func(call){
-	"wasi:clocks/monotonic-clock#resolution": func(c call) { c.Result().SetUint(1) },
-	"wasi:clocks/monotonic-clock#subscribe-instant": func(c call) {
-		c.Result().SetObject(&pollable{at: c.Arg(0).Uint()})
+var timeFunctions = Functions{
+	"wasi:clocks/monotonic-clock#resolution": func(c Call) { c.Result().SetUint(1) },
+	"wasi:clocks/monotonic-clock#subscribe-instant": func(c Call) {
+		c.Result().SetObject(&pollable{at: Instant(c.Arg(0).Uint())})
 	},
-	"wasi:clocks/monotonic-clock#subscribe-duration": func(c call) {
-		c.Result().SetObject(&pollable{at: after(c.Arg(0).Uint())})
+	"wasi:clocks/monotonic-clock#subscribe-duration": func(c Call) {
+		c.Result().SetObject(&pollable{at: After(c.Arg(0).Uint())})
 	},
-	"wasi:clocks/wall-clock#now":        func(c call) { setTime(c.Result(), time.Now().UnixNano()) },
-	"wasi:clocks/wall-clock#resolution": func(c call) { setTime(c.Result(), 1) },
+	"wasi:clocks/wall-clock#now":        func(c Call) { SetTime(c.Result(), time.Now().UnixNano()) },
+	"wasi:clocks/wall-clock#resolution": func(c Call) { SetTime(c.Result(), 1) },
 }
 
 // pollable is an event that a guest can wait for: a time of the monotonic clock, or a condition.
 type pollable struct {
-	at    uint64
+	at    Instant
 	ready func() bool // may be nil
 }
 
 func (p *pollable) remaining() time.Duration {
-	if p.ready != nil {
-		if p.ready() {
-			return 0
-		}
-		return math.MaxInt64
-	}
-	now := monotonic()
-	if p.at <= now {
+	switch {
+	case p.ready == nil:
+		return p.at.Remaining()
+	case p.ready():
 		return 0
 	}
-	return time.Duration(min(p.at-now, math.MaxInt64))
+	return abi.Forever
 }
 
 // maxPollables limits one call of poll. It is how many handles a guest can have.
 const maxPollables = 20_000
 
-var pollFunctions = map[string]func(call){
-	"wasi:io/poll#[method]pollable.ready": func(c call) {
+var pollFunctions = Functions{
+	"wasi:io/poll#[method]pollable.ready": func(c Call) {
 		c.Result().SetBool(c.Arg(0).Object().(*pollable).remaining() == 0)
 	},
-	"wasi:io/poll#[method]pollable.block": func(c call) {
-		c.wait(c.ctx, []*pollable{c.Arg(0).Object().(*pollable)})
+	"wasi:io/poll#[method]pollable.block": func(c Call) {
+		wait(c, []*pollable{c.Arg(0).Object().(*pollable)})
 	},
-	"wasi:io/poll#poll": func(c call) {
+	"wasi:io/poll#poll": func(c Call) {
 		in := c.Arg(0).Items()
 		if in.Len() == 0 || in.Len() > maxPollables {
 			abi.Fail("poll with %d pollables: at least 1 and at most %d are possible", in.Len(), maxPollables)
@@ -59,7 +53,7 @@ var pollFunctions = map[string]func(call){
 		for i := range all {
 			all[i] = in.At(i).Object().(*pollable)
 		}
-		ready := c.wait(c.ctx, all)
+		ready := wait(c, all)
 		out := c.Result().SetLen(len(ready))
 		for i, n := range ready {
 			out.At(i).SetUint(uint64(n))
@@ -68,17 +62,17 @@ var pollFunctions = map[string]func(call){
 }
 
 // wait returns the indices of the events that have occurred, after at least one has.
-func (g *Guest) wait(ctx context.Context, all []*pollable) (ready []int) {
+func wait(c Call, all []*pollable) (ready []int) {
 	for len(ready) == 0 {
-		wait := time.Duration(math.MaxInt64)
+		most := abi.Forever
 		for i, p := range all {
 			remaining := p.remaining()
 			if remaining == 0 {
 				ready = append(ready, i)
 			}
-			wait = min(wait, remaining)
+			most = min(most, remaining)
 		}
-		g.Sleep(ctx, wait, g.wake) // gives way if an event has occurred
+		c.Idle(c.Context, most) // gives way if an event has occurred
 	}
 	return ready
 }
