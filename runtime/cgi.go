@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview2"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
 // maxCGIHead limits the headers that a guest prints. fieldCost is added to the length of each.
@@ -38,7 +38,7 @@ func (h *host) asCGI(s Spec) (Spec, *cgiResponse) {
 
 // cgiVariables returns the environment variables that describe a request (RFC 3875).
 func cgiVariables(r *http.Request) map[string]string {
-	scheme, host := preview2.Origin(r)
+	scheme, host := world.Origin(r)
 	at := url.URL{Host: host}
 	name, port := strings.TrimSuffix(host, ":"+at.Port()), at.Port()
 	client, _, err := net.SplitHostPort(r.RemoteAddr)

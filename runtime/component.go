@@ -9,12 +9,16 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/component"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview2"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview3"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/spin"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
 // command returns the function that a component exports to run as a command, or nil. Compilers for
@@ -83,9 +87,14 @@ func (e *Engine) compileComponent(ctx context.Context, wasm []byte, anew bool) (
 
 const componentHint = "build a component for WASI 0.2 or 0.3 that is a command or answers HTTP requests"
 
+// componentHost returns what components can import.
+var componentHost = sync.OnceValues(func() (*component.Host, error) {
+	return world.NewHost(preview2.Interfaces(), preview3.Interfaces(), spin.Interfaces())
+})
+
 // link links a component to WASI.
 func (e *Engine) link(wasm []byte) (*component.Plan, error) {
-	host, err := preview2.Host()
+	host, err := componentHost()
 	if err != nil {
 		return nil, err //nolint:wrapcheck // a defect of this program, which its tests find
 	}
@@ -130,18 +139,18 @@ func (i *Instance) instantiateComponent(ctx context.Context, m *Module, c *compo
 
 // connect connects a component to its host functions.
 func (i *Instance) connect(m *Module, s Spec) {
-	var world *preview2.Guest
+	var w *world.Guest
 	if i.reused == nil {
-		world = preview2.New(i.preview2(s))
+		w = world.New(i.worldConfig(s))
 	} else {
-		world = i.guest.World.(*preview2.Guest)
-		world.Reuse(i.preview2(s))
+		w = i.guest.World.(*world.Guest)
+		w.Reuse(i.worldConfig(s))
 	}
-	i.guest.World, i.guest.Yield, i.guest.Sleep = world, i.host.work.yield, world.Idle
+	i.guest.World, i.guest.Yield, i.guest.Sleep = w, i.host.work.yield, w.Idle
 	i.guest.Watch, i.guest.Hold = i.host.work.stack.watch, i.host.work.stack.hold
 	i.run = m.command
 	if s.Request != nil {
-		answer := world.Answer()
+		answer := w.Answer()
 		i.run, i.answer, i.host.work.pausing = m.handler, answer, answer.Detach
 	}
 }
@@ -166,9 +175,9 @@ func (m *Module) checkKind(request bool) error {
 // runComponent runs a component.
 func (i *Instance) runComponent(ctx context.Context) (code int32, err error) {
 	switch {
-	case i.guest.World.(*preview2.Guest).Request == nil:
+	case i.guest.World.(*world.Guest).Request == nil:
 	case i.run.Type.Async:
-		return 0, preview2.Serve3(ctx, i.guest, i.run)
+		return 0, preview3.Serve(ctx, i.guest, i.run)
 	default:
 		return 0, preview2.Serve(ctx, i.guest, i.run)
 	}
@@ -179,13 +188,13 @@ func (i *Instance) runComponent(ctx context.Context) (code int32, err error) {
 	return code, err
 }
 
-// preview2 returns the configuration of a component's WASI functions.
-func (i *Instance) preview2(s Spec) preview2.Config {
+// worldConfig returns the configuration of a component's host functions.
+func (i *Instance) worldConfig(s Spec) world.Config {
 	env := make([][2]string, 0, len(s.Env))
 	for _, key := range slices.Sorted(maps.Keys(s.Env)) {
 		env = append(env, [2]string{key, s.Env[key]})
 	}
-	return preview2.Config{
+	return world.Config{
 		Args: s.Args, Env: env, Files: i.host.openFiles(), Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr, Session: s.Session,
 		Yield: i.host.work.yield, Sleep: i.host.work.wait, Block: i.host.work.block, Sockets: &i.host.sockets,
 		Request: s.Request, Response: s.Response, Detach: s.Detach, Starting: s.starting,

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview2"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
 // A core module exports one of these functions. Our SDKs build modules with handleFunction, which
@@ -88,7 +88,7 @@ func requestHead(_ context.Context, h *host) (int64, error) {
 		return 0, err
 	}
 	r := x.request
-	_, host := preview2.Origin(r)
+	_, host := world.Origin(r)
 	head := append([]string{r.Method, r.URL.RequestURI(), host, r.RemoteAddr}, flat(r.Header)...)
 	h.result, h.number = list(head...), r.ContentLength
 	return 0, nil

@@ -18,7 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/component"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
-	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview2"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
 // ErrOutOfFuel means that a module's start section used up all fuel before the guest could run.
@@ -320,7 +320,7 @@ func (i *Instance) closeHost() {
 	}
 	if i.guest != nil {
 		i.guest.Close()
-		i.guest.World.(*preview2.Guest).Close()
+		i.guest.World.(*world.Guest).Close()
 	}
 }
 

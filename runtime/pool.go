@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview2"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
 // idleTime is how long a guest waits for another request before it is closed.
@@ -157,7 +157,7 @@ func (i *Instance) reusable() bool {
 	if i.unwound || i.failed {
 		return false
 	}
-	return i.guest == nil || !i.guest.HoldsMany() && i.guest.World.(*preview2.Guest).Reusable()
+	return i.guest == nil || !i.guest.HoldsMany() && i.guest.World.(*world.Guest).Reusable()
 }
 
 // Close releases the snapshot and all idle guests. No guest may be running.

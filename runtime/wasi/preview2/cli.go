@@ -1,7 +1,9 @@
 package preview2
 
-var stdioFunctions = Functions{
-	"wasi:cli/stdin#get-stdin":   func(c Call) { c.Result().SetObject(c.StandardInput()) },
-	"wasi:cli/stdout#get-stdout": func(c Call) { c.Result().SetObject(OutputTo(&c.Stdout)) },
-	"wasi:cli/stderr#get-stderr": func(c Call) { c.Result().SetObject(OutputTo(&c.Stderr)) },
+import "github.com/wasmatrix/wasmatrix/runtime/wasi/world"
+
+var stdioFunctions = world.Functions{
+	"wasi:cli/stdin#get-stdin":   func(c world.Call) { c.Result().SetObject(c.StandardInput()) },
+	"wasi:cli/stdout#get-stdout": func(c world.Call) { c.Result().SetObject(world.OutputTo(&c.Stdout)) },
+	"wasi:cli/stderr#get-stderr": func(c world.Call) { c.Result().SetObject(world.OutputTo(&c.Stderr)) },
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
 // maxLog limits the context and the message of a log entry.
@@ -13,8 +14,8 @@ const maxLog = 64 << 10
 var levels = []string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "CRITICAL"}
 
 // Configuration is the guest's environment, and logs go to stderr.
-var configFunctions = Functions{
-	"wasi:config/store#get": func(c Call) {
+var configFunctions = world.Functions{
+	"wasi:config/store#get": func(c world.Call) {
 		name := c.Arg(0).Text(maxLog)
 		for _, variable := range c.Env {
 			if variable[0] == name {
@@ -24,9 +25,9 @@ var configFunctions = Functions{
 		}
 		c.Result().SetCase(abi.OK).SetCase(abi.None)
 	},
-	"wasi:config/store#get-all": func(c Call) { SetPairs(c.Result().SetCase(abi.OK), c.Env) },
+	"wasi:config/store#get-all": func(c world.Call) { world.SetPairs(c.Result().SetCase(abi.OK), c.Env) },
 
-	"wasi:logging/logging#log": func(c Call) {
+	"wasi:logging/logging#log": func(c world.Call) {
 		level, _ := c.Arg(0).Case()
 		topic, message := c.Arg(1).Text(maxLog), c.Arg(2).Text(maxLog)
 		if topic != "" {

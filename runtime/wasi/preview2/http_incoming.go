@@ -6,6 +6,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
 // incomingRequest is the request that a guest answers.
@@ -16,11 +17,11 @@ type incomingRequest struct {
 }
 
 // responseOut is the place for a guest's response.
-type responseOut struct{ guest *Guest }
+type responseOut struct{ guest *world.Guest }
 
 // Serve calls the function handle of wasi:http/incoming-handler with the guest's request.
 func Serve(ctx context.Context, guest *abi.Guest, handle *abi.Lifted) error {
-	g := guest.World.(*Guest)
+	g := guest.World.(*world.Guest)
 	return guest.Call(ctx, handle, func(args abi.Slot) {
 		args.Field(0).SetObject(&incomingRequest{Request: g.Request})
 		args.Field(1).SetObject(&responseOut{g})
@@ -29,23 +30,23 @@ func Serve(ctx context.Context, guest *abi.Guest, handle *abi.Lifted) error {
 
 const incoming = httpTypes + "[method]incoming-request."
 
-var incomingFunctions = Functions{
-	incoming + "method": func(c Call) { SetMethod(c.Result(), c.Arg(0).Object().(*incomingRequest).Method) },
-	incoming + "path-with-query": func(c Call) {
-		SetOptional(c.Result(), c.Arg(0).Object().(*incomingRequest).URL.RequestURI(), true)
+var incomingFunctions = world.Functions{
+	incoming + "method": func(c world.Call) { world.SetMethod(c.Result(), c.Arg(0).Object().(*incomingRequest).Method) },
+	incoming + "path-with-query": func(c world.Call) {
+		world.SetOptional(c.Result(), c.Arg(0).Object().(*incomingRequest).URL.RequestURI(), true)
 	},
-	incoming + "scheme": func(c Call) {
-		scheme, _ := Origin(c.Arg(0).Object().(*incomingRequest).Request)
-		SetScheme(c.Result().SetCase(abi.Some), scheme)
+	incoming + "scheme": func(c world.Call) {
+		scheme, _ := world.Origin(c.Arg(0).Object().(*incomingRequest).Request)
+		world.SetScheme(c.Result().SetCase(abi.Some), scheme)
 	},
-	incoming + "authority": func(c Call) {
-		_, authority := Origin(c.Arg(0).Object().(*incomingRequest).Request)
-		SetOptional(c.Result(), authority, authority != "")
+	incoming + "authority": func(c world.Call) {
+		_, authority := world.Origin(c.Arg(0).Object().(*incomingRequest).Request)
+		world.SetOptional(c.Result(), authority, authority != "")
 	},
-	incoming + "headers": func(c Call) {
-		c.SetFields(c.Result(), FieldsFrom(c.Arg(0).Object().(*incomingRequest).Header))
+	incoming + "headers": func(c world.Call) {
+		c.SetFields(c.Result(), world.FieldsFrom(c.Arg(0).Object().(*incomingRequest).Header))
 	},
-	incoming + "consume": func(c Call) {
+	incoming + "consume": func(c world.Call) {
 		r := c.Arg(0).Object().(*incomingRequest)
 		if r.consumed || r.Request != c.Request { // a reused guest may still have an earlier one
 			c.Result().SetCase(abi.Failed)
@@ -54,22 +55,22 @@ var incomingFunctions = Functions{
 		r.consumed = true
 		c.Result().SetCase(abi.OK).SetObject(&incomingBody{Exchange: c.ReceiveBody()})
 	},
-	httpTypes + "[static]response-outparam.set": func(c Call) {
+	httpTypes + "[static]response-outparam.set": func(c world.Call) {
 		c.Arg(0).Object()
 		which, value := c.Arg(1).Case()
 		if which != abi.OK {
-			c.Refuse(Refusal(value))
+			c.Refuse(world.Refusal(value))
 			return
 		}
-		c.Respond(c.Context, value.Object().(*Response))
+		c.Respond(c.Context, value.Object().(*world.Response))
 	},
 }
 
 // serverFunctions are the functions for preparing responses.
-var serverFunctions = Functions{
-	httpTypes + "[constructor]outgoing-response": func(c Call) { c.Result().SetObject(new(NewResponse(c.Arg(0)))) },
-	httpTypes + "[method]outgoing-response.body": func(c Call) {
-		body, opened := c.Arg(0).Object().(*Response).OpenBody()
+var serverFunctions = world.Functions{
+	httpTypes + "[constructor]outgoing-response": func(c world.Call) { c.Result().SetObject(new(world.NewResponse(c.Arg(0)))) },
+	httpTypes + "[method]outgoing-response.body": func(c world.Call) {
+		body, opened := c.Arg(0).Object().(*world.Response).OpenBody()
 		if !opened {
 			c.Result().SetCase(abi.Failed)
 			return

@@ -6,23 +6,24 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
-const outgoing = httpTypes + "[method]outgoing-request."
+const httpTypes = "wasi:http/types#"
 
-var requestFunctions = Functions{
-	httpTypes + "[constructor]outgoing-request": func(c Call) {
-		c.Result().SetObject(new(NewRequest(c.Arg(0))))
+var requestFunctions = world.Functions{
+	httpTypes + "[constructor]outgoing-request": func(c world.Call) {
+		c.Result().SetObject(new(world.NewRequest(c.Arg(0))))
 	},
-	outgoing + "body": func(c Call) {
-		body, opened := c.Arg(0).Object().(*Request).OpenBody()
+	httpTypes + "[method]outgoing-request.body": func(c world.Call) {
+		body, opened := c.Arg(0).Object().(*world.Request).OpenBody()
 		if !opened {
 			c.Result().SetCase(abi.Failed)
 			return
 		}
 		c.Result().SetCase(abi.OK).SetObject(&outgoingBody{data: body, wrongSize: capability.RequestBodySize})
 	},
-	httpTypes + "[method]outgoing-body.write": func(c Call) {
+	httpTypes + "[method]outgoing-body.write": func(c world.Call) {
 		b := c.Arg(0).Object().(*outgoingBody)
 		if b.written {
 			c.Result().SetCase(abi.Failed)
@@ -31,11 +32,11 @@ var requestFunctions = Functions{
 		b.written = true
 		c.Result().SetCase(abi.OK).SetObject(b.data.Output())
 	},
-	httpTypes + "[static]outgoing-body.finish": func(c Call) {
+	httpTypes + "[static]outgoing-body.finish": func(c world.Call) {
 		b := c.Arg(0).Object().(*outgoingBody)
-		b.data.Finish(TakeTrailers(c.Context, c.Arg(1)))
+		b.data.Finish(world.TakeTrailers(c.Context, c.Arg(1)))
 		if written, wrong := b.data.WrongSize(); wrong {
-			SetSizeError(c.Result().SetCase(abi.Failed), b.wrongSize, written)
+			world.SetSizeError(c.Result().SetCase(abi.Failed), b.wrongSize, written)
 			return
 		}
 		c.Result().SetCase(abi.OK)
@@ -46,7 +47,7 @@ var requestFunctions = Functions{
 
 // outgoingBody is the body of a request or response that a guest writes.
 type outgoingBody struct {
-	data      *Pipe
+	data      *world.Pipe
 	written   bool              // the guest has taken the stream
 	wrongSize capability.Reason // the error if its size differs from the announced one
 }
@@ -55,11 +56,11 @@ type outgoingBody struct {
 func (b *outgoingBody) Drop(context.Context) { b.data.Close(io.ErrUnexpectedEOF) }
 
 // send starts a request. The guest gets a resource that represents the response.
-func send(c Call) {
-	r := c.Arg(0).Object().(*Request)
-	var options *RequestOptions
+func send(c world.Call) {
+	r := c.Arg(0).Object().(*world.Request)
+	var options *world.RequestOptions
 	if which, given := c.Arg(1).Case(); which == abi.Some {
-		options = given.Object().(*RequestOptions)
+		options = given.Object().(*world.RequestOptions)
 	}
 	x, refused := c.Send(r, options)
 	if x == nil {

@@ -5,20 +5,21 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
 // The resources with which a guest receives a message. The first three keep an exchange.
 type (
 	futureResponse struct {
-		*Exchange
+		*world.Exchange
 		taken bool
 	}
 	incomingResponse struct {
-		*Exchange
+		*world.Exchange
 		consumed bool
 	}
 	incomingBody struct {
-		*Exchange
+		*world.Exchange
 		streamed bool
 	}
 	futureTrailers struct {
@@ -28,11 +29,11 @@ type (
 	}
 )
 
-var responseFunctions = Functions{
-	httpTypes + "[method]future-incoming-response.subscribe": func(c Call) {
+var responseFunctions = world.Functions{
+	httpTypes + "[method]future-incoming-response.subscribe": func(c world.Call) {
 		c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(*futureResponse).Ready})
 	},
-	httpTypes + "[method]future-incoming-response.get": func(c Call) {
+	httpTypes + "[method]future-incoming-response.get": func(c world.Call) {
 		x := c.Arg(0).Object().(*futureResponse)
 		if !x.Ready() {
 			c.Result().SetCase(abi.None)
@@ -45,18 +46,18 @@ var responseFunctions = Functions{
 		}
 		x.taken = true
 		if result = result.SetCase(abi.OK); x.Err != nil {
-			SetHTTPError(result.SetCase(abi.Failed), x.Err)
+			world.SetHTTPError(result.SetCase(abi.Failed), x.Err)
 			return
 		}
 		result.SetCase(abi.OK).SetObject(&incomingResponse{Exchange: x.Use()})
 	},
-	httpTypes + "[method]incoming-response.status": func(c Call) {
+	httpTypes + "[method]incoming-response.status": func(c world.Call) {
 		c.Result().SetUint(uint64(c.Arg(0).Object().(*incomingResponse).Response.Status))
 	},
-	httpTypes + "[method]incoming-response.headers": func(c Call) {
+	httpTypes + "[method]incoming-response.headers": func(c world.Call) {
 		c.SetFields(c.Result(), c.Arg(0).Object().(*incomingResponse).Response.Header)
 	},
-	httpTypes + "[method]incoming-response.consume": func(c Call) {
+	httpTypes + "[method]incoming-response.consume": func(c world.Call) {
 		r := c.Arg(0).Object().(*incomingResponse)
 		if r.consumed {
 			c.Result().SetCase(abi.Failed)
@@ -65,7 +66,7 @@ var responseFunctions = Functions{
 		r.consumed = true
 		c.Result().SetCase(abi.OK).SetObject(&incomingBody{Exchange: r.Use()})
 	},
-	httpTypes + "[method]incoming-body.stream": func(c Call) {
+	httpTypes + "[method]incoming-body.stream": func(c world.Call) {
 		b := c.Arg(0).Object().(*incomingBody)
 		if b.streamed {
 			c.Result().SetCase(abi.Failed)
@@ -74,17 +75,17 @@ var responseFunctions = Functions{
 		b.streamed = true
 		c.Result().SetCase(abi.OK).SetObject(b.Body.Input())
 	},
-	httpTypes + "[static]incoming-body.finish": func(c Call) {
+	httpTypes + "[static]incoming-body.finish": func(c world.Call) {
 		b := c.Arg(0).Object().(*incomingBody)
 		list, err := b.Body.End()
 		b.Drop(c.Context)
 		c.Result().SetObject(&futureTrailers{list: list, err: err})
 	},
-	httpTypes + "[method]future-trailers.subscribe": func(c Call) {
+	httpTypes + "[method]future-trailers.subscribe": func(c world.Call) {
 		c.Arg(0).Object()
 		c.Result().SetObject(&pollable{})
 	},
-	httpTypes + "[method]future-trailers.get": func(c Call) {
+	httpTypes + "[method]future-trailers.get": func(c world.Call) {
 		t := c.Arg(0).Object().(*futureTrailers)
 		result := c.Result().SetCase(abi.Some)
 		if t.taken {
@@ -93,17 +94,17 @@ var responseFunctions = Functions{
 		}
 		t.taken = true
 		if result = result.SetCase(abi.OK); t.err != nil {
-			SetHTTPError(result.SetCase(abi.Failed), t.err)
+			world.SetHTTPError(result.SetCase(abi.Failed), t.err)
 			return
 		}
 		c.SetTrailers(result.SetCase(abi.OK), t.list)
 	},
-	httpTypes + "http-error-code": func(c Call) {
+	httpTypes + "http-error-code": func(c world.Call) {
 		err := c.Arg(0).Object().(*streamError).err
 		if _, isHTTP := errors.AsType[*capability.Error](err); !isHTTP {
 			c.Result().SetCase(abi.None)
 			return
 		}
-		SetHTTPError(c.Result().SetCase(abi.Some), err)
+		world.SetHTTPError(c.Result().SetCase(abi.Some), err)
 	},
 }

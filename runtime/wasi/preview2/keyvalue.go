@@ -6,6 +6,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
 // The capabilities that standard interfaces use, as they have no names for them. A new cluster has
@@ -51,14 +52,14 @@ func setStoreError(to abi.Slot, err error) {
 }
 
 // stored returns the result of an operation on the store. set writes its value, and may be nil.
-func stored(c Call, err error, set func(abi.Slot)) { c.Return(err, setStoreError, set) }
+func stored(c world.Call, err error, set func(abi.Slot)) { c.Return(err, setStoreError, set) }
 
-func bucketOf(c Call) *bucket { return c.Arg(0).Object().(*bucket) }
+func bucketOf(c world.Call) *bucket { return c.Arg(0).Object().(*bucket) }
 
-func keyOf(c Call, arg int) string { return c.Arg(arg).Text(MaxText) }
+func keyOf(c world.Call, arg int) string { return c.Arg(arg).Text(world.MaxText) }
 
 // getKey returns the value of a key, or nil if it doesn't exist.
-func getKey(c Call, b *bucket, key string) (e *capability.Entry, err error) {
+func getKey(c world.Call, b *bucket, key string) (e *capability.Entry, err error) {
 	err = c.Ask(func(s *capability.Session) error {
 		found, err := s.Get(c.Context, keyValueCapability, b.name, key)
 		e = &found
@@ -73,7 +74,7 @@ func getKey(c Call, b *bucket, key string) (e *capability.Entry, err error) {
 	return e, err
 }
 
-func setKey(c Call, b *bucket, key string, value []byte, o capability.SetOptions) error {
+func setKey(c world.Call, b *bucket, key string, value []byte, o capability.SetOptions) error {
 	if len(value) <= capability.MaxValue { // otherwise the session only looks at the length
 		value = bytes.Clone(value)
 	}
@@ -83,7 +84,7 @@ func setKey(c Call, b *bucket, key string, value []byte, o capability.SetOptions
 	})
 }
 
-func deleteKey(c Call, b *bucket, key string) error {
+func deleteKey(c world.Call, b *bucket, key string) error {
 	return c.Ask(func(s *capability.Session) error {
 		_, err := s.Delete(c.Context, keyValueCapability, b.name, key, nil)
 		return err
@@ -100,23 +101,23 @@ func setValue(to abi.Slot, e *capability.Entry) {
 
 const keyValue = "wasi:keyvalue/"
 
-var keyValueFunctions = Functions{
-	keyValue + "store#open": func(c Call) {
+var keyValueFunctions = world.Functions{
+	keyValue + "store#open": func(c world.Call) {
 		name := keyOf(c, 0)
 		if name == "default" {
 			name = ""
 		}
 		stored(c, c.Ask(func(*capability.Session) error { return nil }), func(to abi.Slot) { to.SetObject(&bucket{name: name}) })
 	},
-	keyValue + "store#[method]bucket.get": func(c Call) {
+	keyValue + "store#[method]bucket.get": func(c world.Call) {
 		e, err := getKey(c, bucketOf(c), keyOf(c, 1))
 		stored(c, err, func(to abi.Slot) { setValue(to, e) })
 	},
-	keyValue + "store#[method]bucket.set": func(c Call) {
+	keyValue + "store#[method]bucket.set": func(c world.Call) {
 		stored(c, setKey(c, bucketOf(c), keyOf(c, 1), c.Arg(2).Bytes(), capability.SetOptions{}), nil)
 	},
-	keyValue + "store#[method]bucket.delete": func(c Call) { stored(c, deleteKey(c, bucketOf(c), keyOf(c, 1)), nil) },
-	keyValue + "store#[method]bucket.exists": func(c Call) {
+	keyValue + "store#[method]bucket.delete": func(c world.Call) { stored(c, deleteKey(c, bucketOf(c), keyOf(c, 1)), nil) },
+	keyValue + "store#[method]bucket.exists": func(c world.Call) {
 		b, key := bucketOf(c), keyOf(c, 1)
 		var exists bool
 		err := c.Ask(func(s *capability.Session) (err error) {
@@ -126,7 +127,7 @@ var keyValueFunctions = Functions{
 		stored(c, err, func(to abi.Slot) { to.SetBool(exists) })
 	},
 	keyValue + "store#[method]bucket.list-keys": listKeys,
-	keyValue + "atomics#increment": func(c Call) {
+	keyValue + "atomics#increment": func(c world.Call) {
 		b, key, by := bucketOf(c), keyOf(c, 1), int64(c.Arg(2).Uint())
 		var sum int64
 		err := c.Ask(func(s *capability.Session) (err error) {
@@ -135,16 +136,16 @@ var keyValueFunctions = Functions{
 		})
 		stored(c, err, func(to abi.Slot) { to.SetUint(uint64(sum)) })
 	},
-	keyValue + "atomics#[static]cas.new": func(c Call) {
+	keyValue + "atomics#[static]cas.new": func(c world.Call) {
 		swap := &compareAndSwap{bucket: bucketOf(c), key: keyOf(c, 1)}
 		_, err := current(c, swap)
 		stored(c, err, func(to abi.Slot) { to.SetObject(swap) })
 	},
-	keyValue + "atomics#[method]cas.current": func(c Call) {
+	keyValue + "atomics#[method]cas.current": func(c world.Call) {
 		e, err := current(c, c.Arg(0).Object().(*compareAndSwap))
 		stored(c, err, func(to abi.Slot) { setValue(to, e) })
 	},
-	keyValue + "atomics#swap": func(c Call) {
+	keyValue + "atomics#swap": func(c world.Call) {
 		swap := c.Arg(0).Object().(*compareAndSwap)
 		err := setKey(c, swap.bucket, swap.key, c.Arg(1).Bytes(), capability.SetOptions{IfRevision: &swap.revision})
 		switch {
@@ -160,12 +161,12 @@ var keyValueFunctions = Functions{
 			setStoreError(c.Result().SetCase(abi.Failed).SetCase(0), err)
 		}
 	},
-	keyValue + "batch#get-many": func(c Call) {
+	keyValue + "batch#get-many": func(c world.Call) {
 		// Each value moves to the guest before the host reads the next one.
 		b, keys := bucketOf(c), c.Arg(1).Items()
 		out := c.Result().SetCase(abi.OK).SetLen(keys.Len())
 		for i := range keys.Len() {
-			key := keys.At(i).Text(MaxText)
+			key := keys.At(i).Text(world.MaxText)
 			e, err := getKey(c, b, key)
 			switch {
 			case err != nil:
@@ -180,27 +181,27 @@ var keyValueFunctions = Functions{
 			pair.Field(1).SetBytes(e.Value)
 		}
 	},
-	keyValue + "batch#set-many": func(c Call) {
+	keyValue + "batch#set-many": func(c world.Call) {
 		b, pairs := bucketOf(c), c.Arg(1).Items()
 		var err error
 		for i := 0; i < pairs.Len() && err == nil; i++ {
 			pair := pairs.At(i)
-			err = setKey(c, b, pair.Field(0).Text(MaxText), pair.Field(1).Bytes(), capability.SetOptions{})
+			err = setKey(c, b, pair.Field(0).Text(world.MaxText), pair.Field(1).Bytes(), capability.SetOptions{})
 		}
 		stored(c, err, nil)
 	},
-	keyValue + "batch#delete-many": func(c Call) {
+	keyValue + "batch#delete-many": func(c world.Call) {
 		b, keys := bucketOf(c), c.Arg(1).Items()
 		var err error
 		for i := 0; i < keys.Len() && err == nil; i++ {
-			err = deleteKey(c, b, keys.At(i).Text(MaxText))
+			err = deleteKey(c, b, keys.At(i).Text(world.MaxText))
 		}
 		stored(c, err, nil)
 	},
 }
 
 // current returns the current value, and remembers its revision.
-func current(c Call, swap *compareAndSwap) (*capability.Entry, error) {
+func current(c world.Call, swap *compareAndSwap) (*capability.Entry, error) {
 	e, err := getKey(c, swap.bucket, swap.key)
 	if swap.revision = 0; e != nil {
 		swap.revision = e.Revision
@@ -208,7 +209,7 @@ func current(c Call, swap *compareAndSwap) (*capability.Entry, error) {
 	return e, err
 }
 
-func listKeys(c Call) {
+func listKeys(c world.Call) {
 	b := bucketOf(c)
 	which, cursor := c.Arg(1).Case()
 	byNumber := c.Arg(1).Type().Fields[abi.Some].Type.Kind == abi.U64
@@ -216,7 +217,7 @@ func listKeys(c Call) {
 	switch {
 	case which == abi.None:
 	case !byNumber:
-		after = cursor.Text(MaxText)
+		after = cursor.Text(world.MaxText)
 	case cursor.Uint() == b.page:
 		after = b.after
 	default:

@@ -8,11 +8,12 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
 // messageOf is a message that a guest sends or has received.
 type message struct {
-	guest       *Guest
+	guest       *world.Guest
 	data        []byte
 	topic       string // of received messages
 	contentType string
@@ -33,7 +34,7 @@ func (m *message) setData(data []byte) {
 	m.data = bytes.Clone(data)
 }
 
-func messageOf(c Call, arg int) *message { return c.Arg(arg).Object().(*message) }
+func messageOf(c world.Call, arg int) *message { return c.Arg(arg).Object().(*message) }
 
 // client is a connection to the messaging provider.
 type client struct{}
@@ -59,77 +60,77 @@ func setMessagingError(to abi.Slot, err error) {
 	}
 }
 
-func delivered(c Call, err error, set func(abi.Slot)) { c.Return(err, setMessagingError, set) }
+func delivered(c world.Call, err error, set func(abi.Slot)) { c.Return(err, setMessagingError, set) }
 
 const messaging = "wasi:messaging/"
 
-var messagingFunctions = Functions{
-	messaging + "types#[static]client.connect": func(c Call) {
-		_ = c.Arg(0).Text(MaxText) // there is only one provider
+var messagingFunctions = world.Functions{
+	messaging + "types#[static]client.connect": func(c world.Call) {
+		_ = c.Arg(0).Text(world.MaxText) // there is only one provider
 		c.Result().SetCase(abi.OK).SetObject(&client{})
 	},
-	messaging + "types#[method]client.disconnect": func(c Call) {
+	messaging + "types#[method]client.disconnect": func(c world.Call) {
 		c.Arg(0).Object()
 		c.Result().SetCase(abi.OK)
 	},
-	messaging + "types#[constructor]message": func(c Call) {
+	messaging + "types#[constructor]message": func(c world.Call) {
 		m := &message{guest: c.Guest}
 		m.setData(c.Arg(0).Bytes())
 		c.Result().SetObject(m)
 	},
-	messaging + "types#[method]message.topic": func(c Call) {
+	messaging + "types#[method]message.topic": func(c world.Call) {
 		m := messageOf(c, 0)
-		SetOptional(c.Result(), m.topic, m.topic != "")
+		world.SetOptional(c.Result(), m.topic, m.topic != "")
 	},
-	messaging + "types#[method]message.content-type": func(c Call) {
+	messaging + "types#[method]message.content-type": func(c world.Call) {
 		m := messageOf(c, 0)
-		SetOptional(c.Result(), m.contentType, m.contentType != "")
+		world.SetOptional(c.Result(), m.contentType, m.contentType != "")
 	},
-	messaging + "types#[method]message.set-content-type": func(c Call) {
-		m, contentType := messageOf(c, 0), c.Arg(1).Text(MaxText)
+	messaging + "types#[method]message.set-content-type": func(c world.Call) {
+		m, contentType := messageOf(c, 0), c.Arg(1).Text(world.MaxText)
 		m.charge(len(contentType) - len(m.contentType))
 		m.contentType = contentType
 	},
-	messaging + "types#[method]message.data":     func(c Call) { c.Result().SetBytes(messageOf(c, 0).data) },
-	messaging + "types#[method]message.set-data": func(c Call) { messageOf(c, 0).setData(c.Arg(1).Bytes()) },
-	messaging + "types#[method]message.metadata": func(c Call) {
+	messaging + "types#[method]message.data":     func(c world.Call) { c.Result().SetBytes(messageOf(c, 0).data) },
+	messaging + "types#[method]message.set-data": func(c world.Call) { messageOf(c, 0).setData(c.Arg(1).Bytes()) },
+	messaging + "types#[method]message.metadata": func(c world.Call) {
 		m := messageOf(c, 0)
 		if m.metadata == nil {
 			c.Result().SetCase(abi.None)
 			return
 		}
-		SetPairs(c.Result().SetCase(abi.Some), m.metadata)
+		world.SetPairs(c.Result().SetCase(abi.Some), m.metadata)
 	},
-	messaging + "types#[method]message.add-metadata": func(c Call) {
-		m, key, value := messageOf(c, 0), c.Arg(1).Text(MaxText), c.Arg(2).Text(MaxText)
+	messaging + "types#[method]message.add-metadata": func(c world.Call) {
+		m, key, value := messageOf(c, 0), c.Arg(1).Text(world.MaxText), c.Arg(2).Text(world.MaxText)
 		m.removeMetadata(key)
 		m.addMetadata(key, value)
 	},
-	messaging + "types#[method]message.set-metadata": func(c Call) {
+	messaging + "types#[method]message.set-metadata": func(c world.Call) {
 		m, pairs := messageOf(c, 0), c.Arg(1).Items()
 		m.clearMetadata(func([2]string) bool { return true })
 		for i := range pairs.Len() {
-			m.addMetadata(pairs.At(i).Field(0).Text(MaxText), pairs.At(i).Field(1).Text(MaxText))
+			m.addMetadata(pairs.At(i).Field(0).Text(world.MaxText), pairs.At(i).Field(1).Text(world.MaxText))
 		}
 	},
-	messaging + "types#[method]message.remove-metadata": func(c Call) {
-		messageOf(c, 0).removeMetadata(c.Arg(1).Text(MaxText))
+	messaging + "types#[method]message.remove-metadata": func(c world.Call) {
+		messageOf(c, 0).removeMetadata(c.Arg(1).Text(world.MaxText))
 	},
-	messaging + "producer#send": func(c Call) {
+	messaging + "producer#send": func(c world.Call) {
 		c.Arg(0).Object()
-		topic, m := c.Arg(1).Text(MaxText), messageOf(c, 2)
+		topic, m := c.Arg(1).Text(world.MaxText), messageOf(c, 2)
 		defer m.Drop(c.Context)
 		delivered(c, c.Ask(func(s *capability.Session) error { return s.Publish(c.Context, messagingCapability, topic, m.data) }), nil)
 	},
-	messaging + "request-reply#[constructor]request-options": func(c Call) { c.Result().SetObject(&replyOptions{}) },
-	messaging + "request-reply#[method]request-options.set-timeout-ms": func(c Call) {
+	messaging + "request-reply#[constructor]request-options": func(c world.Call) { c.Result().SetObject(&replyOptions{}) },
+	messaging + "request-reply#[method]request-options.set-timeout-ms": func(c world.Call) {
 		c.Arg(0).Object().(*replyOptions).timeout = time.Duration(c.Arg(1).Uint()) * time.Millisecond
 	},
-	messaging + "request-reply#[method]request-options.set-expected-replies": func(c Call) {
+	messaging + "request-reply#[method]request-options.set-expected-replies": func(c world.Call) {
 		c.Arg(0).Object().(*replyOptions).replies = c.Arg(1).Uint()
 	},
 	messaging + "request-reply#request": request,
-	messaging + "request-reply#reply": func(c Call) {
+	messaging + "request-reply#reply": func(c world.Call) {
 		messageOf(c, 0)
 		m := messageOf(c, 1)
 		defer m.Drop(c.Context)
@@ -160,9 +161,9 @@ func (m *message) clearMetadata(matches func([2]string) bool) {
 }
 
 // request sends a message and waits for the reply.
-func request(c Call) {
+func request(c world.Call) {
 	c.Arg(0).Object()
-	topic, m := c.Arg(1).Text(MaxText), messageOf(c, 2)
+	topic, m := c.Arg(1).Text(world.MaxText), messageOf(c, 2)
 	ctx, cancel := c.Context, context.CancelFunc(func() {})
 	if which, options := c.Arg(3).Case(); which == abi.Some {
 		o := options.Object().(*replyOptions)

@@ -3,6 +3,7 @@ package preview2
 import (
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
 const tcpMethod = "wasi:sockets/tcp#[method]tcp-socket."
@@ -10,50 +11,52 @@ const tcpMethod = "wasi:sockets/tcp#[method]tcp-socket."
 // network is the only network that guests have.
 type network struct{}
 
-var socketFunctions = Functions{
-	"wasi:sockets/instance-network#instance-network": func(c Call) { c.Result().SetObject(&network{}) },
-	tcpMethod + "start-connect": func(c Call) {
+var socketFunctions = world.Functions{
+	"wasi:sockets/instance-network#instance-network": func(c world.Call) { c.Result().SetObject(&network{}) },
+	tcpMethod + "start-connect": func(c world.Call) {
 		s, _ := socketOf(c), c.Arg(1).Object()
-		SetEnd(c.Result(), s.StartConnect(c, c.Arg(2)), SetSocketError)
+		world.SetEnd(c.Result(), s.StartConnect(c, c.Arg(2)), world.SetSocketError)
 	},
-	tcpMethod + "finish-connect": func(c Call) {
+	tcpMethod + "finish-connect": func(c world.Call) {
 		s := socketOf(c)
-		c.Return(s.FinishConnect(), SetSocketError, func(streams abi.Slot) {
+		c.Return(s.FinishConnect(), world.SetSocketError, func(streams abi.Slot) {
 			streams.Field(0).SetObject(s.Input())
 			streams.Field(1).SetObject(s.Output())
 		})
 	},
-	tcpMethod + "subscribe": func(c Call) { c.Result().SetObject(&pollable{ready: socketOf(c).Ready}) },
-	tcpMethod + "shutdown": func(c Call) {
+	tcpMethod + "subscribe": func(c world.Call) { c.Result().SetObject(&pollable{ready: socketOf(c).Ready}) },
+	tcpMethod + "shutdown": func(c world.Call) {
 		const receiving, sending = 0, 1 // or both
 		s := socketOf(c)
 		how, _ := c.Arg(1).Case()
-		c.Return(s.Shutdown(how != sending, how != receiving), SetSocketError, nil)
+		c.Return(s.Shutdown(how != sending, how != receiving), world.SetSocketError, nil)
 	},
 }
 
-func socketOf(c Call) *Socket { return c.Arg(0).Object().(*Socket) }
+func socketOf(c world.Call) *world.Socket { return c.Arg(0).Object().(*world.Socket) }
 
 const lookupMethod = "wasi:sockets/ip-name-lookup#[method]resolve-address-stream."
 
-var lookupFunctions = Functions{
-	"wasi:sockets/ip-name-lookup#resolve-addresses": func(c Call) {
+var lookupFunctions = world.Functions{
+	"wasi:sockets/ip-name-lookup#resolve-addresses": func(c world.Call) {
 		c.Arg(0).Object()
 		if l, allowed := c.LookUp(c.Arg(1)); allowed {
 			c.Result().SetCase(abi.OK).SetObject(l)
 		}
 	},
-	lookupMethod + "subscribe": func(c Call) { c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(*sockets.Lookup).Done}) },
-	lookupMethod + "resolve-next-address": func(c Call) {
+	lookupMethod + "subscribe": func(c world.Call) {
+		c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(*sockets.Lookup).Done})
+	},
+	lookupMethod + "resolve-next-address": func(c world.Call) {
 		switch l := c.Arg(0).Object().(*sockets.Lookup); {
 		case !l.Done():
-			SetSocketError(c.Result().SetCase(abi.Failed), ErrWouldBlock)
+			world.SetSocketError(c.Result().SetCase(abi.Failed), world.ErrWouldBlock)
 		case l.Err != nil:
 			c.LookupFailed(l.Err)
 		case len(l.Addrs) == 0:
 			c.Result().SetCase(abi.OK).SetCase(abi.None)
 		default:
-			SetIPAddress(c.Result().SetCase(abi.OK).SetCase(abi.Some), l.Addrs[0])
+			world.SetIPAddress(c.Result().SetCase(abi.OK).SetCase(abi.Some), l.Addrs[0])
 			l.Addrs = l.Addrs[1:]
 		}
 	},

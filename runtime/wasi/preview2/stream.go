@@ -6,10 +6,11 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
-var streamFunctions = Functions{
-	"wasi:io/error#[method]error.to-debug-string": func(c Call) {
+var streamFunctions = world.Functions{
+	"wasi:io/error#[method]error.to-debug-string": func(c world.Call) {
 		c.Result().SetText(c.Arg(0).Object().(*streamError).err.Error())
 	},
 	"wasi:io/streams#[method]input-stream.read":          read(false),
@@ -18,8 +19,8 @@ var streamFunctions = Functions{
 	"wasi:io/streams#[method]input-stream.blocking-skip": skip(true),
 	"wasi:io/streams#[method]input-stream.subscribe":     subscribe,
 
-	"wasi:io/streams#[method]output-stream.check-write": func(c Call) {
-		n, err := c.Arg(0).Object().(*Output).Room()
+	"wasi:io/streams#[method]output-stream.check-write": func(c world.Call) {
+		n, err := c.Arg(0).Object().(*world.Output).Room()
 		if err != nil {
 			streamFailed(c, err)
 			return
@@ -41,9 +42,9 @@ var streamFunctions = Functions{
 type streamError struct{ err error }
 
 // streamFailed returns an error of a stream to the guest.
-func streamFailed(c Call, err error) {
+func streamFailed(c world.Call, err error) {
 	to := c.Result().SetCase(abi.Failed)
-	if errors.Is(err, io.EOF) || errors.Is(err, ErrClosed) || errors.Is(err, sockets.ErrShutDown) {
+	if errors.Is(err, io.EOF) || errors.Is(err, world.ErrClosed) || errors.Is(err, sockets.ErrShutDown) {
 		to.SetCase(1) // closed
 		return
 	}
@@ -52,8 +53,8 @@ func streamFailed(c Call, err error) {
 
 // next reads from an input stream, whose arguments are the stream and a length. If blocking is set,
 // it waits for the first byte.
-func next(c Call, blocking bool) (b []byte, read bool) {
-	from, b := c.Arg(0).Object().(*Input), c.Buffer(c.Arg(1).Uint())
+func next(c world.Call, blocking bool) (b []byte, read bool) {
+	from, b := c.Arg(0).Object().(*world.Input), c.Buffer(c.Arg(1).Uint())
 	for {
 		n, err := from.Read(b)
 		if n == 0 && err != nil {
@@ -67,16 +68,16 @@ func next(c Call, blocking bool) (b []byte, read bool) {
 	}
 }
 
-func read(blocking bool) func(Call) {
-	return func(c Call) {
+func read(blocking bool) func(world.Call) {
+	return func(c world.Call) {
 		if b, read := next(c, blocking); read {
 			c.Result().SetCase(abi.OK).SetBytes(b)
 		}
 	}
 }
 
-func skip(blocking bool) func(Call) {
-	return func(c Call) {
+func skip(blocking bool) func(world.Call) {
+	return func(c world.Call) {
 		if b, read := next(c, blocking); read {
 			c.Result().SetCase(abi.OK).SetUint(uint64(len(b)))
 		}
@@ -86,9 +87,11 @@ func skip(blocking bool) func(Call) {
 // stream is an input or output.
 type stream interface{ Ready() bool }
 
-func subscribe(c Call) { c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(stream).Ready}) }
+func subscribe(c world.Call) {
+	c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(stream).Ready})
+}
 
-func wrote(c Call, err error) {
+func wrote(c world.Call, err error) {
 	if err != nil {
 		streamFailed(c, err)
 		return
@@ -96,16 +99,16 @@ func wrote(c Call, err error) {
 	c.Result().SetCase(abi.OK)
 }
 
-func write(c Call) {
-	to := c.Arg(0).Object().(*Output)
+func write(c world.Call) {
+	to := c.Arg(0).Object().(*world.Output)
 	wrote(c, writeAll(c, to, c.Arg(1).Bytes()))
 }
 
 // writeAll writes in pieces, as one call may pass many megabytes. If there is no room, it waits.
-func writeAll(c Call, o *Output, b []byte) error {
+func writeAll(c world.Call, o *world.Output, b []byte) error {
 	for len(b) > 0 {
 		c.Yield(c.Context)
-		part := b[:min(len(b), Piece)]
+		part := b[:min(len(b), world.Piece)]
 		n, err := o.WritePart(part)
 		if err != nil {
 			return err
@@ -118,30 +121,30 @@ func writeAll(c Call, o *Output, b []byte) error {
 }
 
 // flush only reports errors: the host buffers nothing that others wait for.
-func flush(c Call) {
-	_, err := c.Arg(0).Object().(*Output).Room()
+func flush(c world.Call) {
+	_, err := c.Arg(0).Object().(*world.Output).Room()
 	wrote(c, err)
 }
 
-var zeroes [Piece]byte
+var zeroes [world.Piece]byte
 
-func writeZeroes(c Call) {
-	to, n := c.Arg(0).Object().(*Output), c.Arg(1).Uint()
-	if n > MaxWrite {
-		abi.Fail("cannot write %d zeroes: at most %d bytes are possible", n, MaxWrite)
+func writeZeroes(c world.Call) {
+	to, n := c.Arg(0).Object().(*world.Output), c.Arg(1).Uint()
+	if n > world.MaxWrite {
+		abi.Fail("cannot write %d zeroes: at most %d bytes are possible", n, world.MaxWrite)
 	}
 	var err error
-	for ; n > 0 && err == nil; n -= min(n, Piece) {
-		err = writeAll(c, to, zeroes[:min(n, Piece)])
+	for ; n > 0 && err == nil; n -= min(n, world.Piece) {
+		err = writeAll(c, to, zeroes[:min(n, world.Piece)])
 	}
 	wrote(c, err)
 }
 
 // splice passes bytes from an input to an output. If blocking is set, it waits until both are
 // ready.
-func splice(blocking bool) func(Call) {
-	return func(c Call) {
-		to, from, most := c.Arg(0).Object().(*Output), c.Arg(1).Object().(*Input), c.Arg(2).Uint()
+func splice(blocking bool) func(world.Call) {
+	return func(c world.Call) {
+		to, from, most := c.Arg(0).Object().(*world.Output), c.Arg(1).Object().(*world.Input), c.Arg(2).Uint()
 		if blocking {
 			wait(c, []*pollable{{ready: to.Ready}})
 			wait(c, []*pollable{{ready: from.Ready}})

@@ -4,23 +4,24 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
-var timeFunctions = Functions{
-	"wasi:clocks/monotonic-clock#resolution": func(c Call) { c.Result().SetUint(1) },
-	"wasi:clocks/monotonic-clock#subscribe-instant": func(c Call) {
-		c.Result().SetObject(&pollable{at: Instant(c.Arg(0).Uint())})
+var timeFunctions = world.Functions{
+	"wasi:clocks/monotonic-clock#resolution": func(c world.Call) { c.Result().SetUint(1) },
+	"wasi:clocks/monotonic-clock#subscribe-instant": func(c world.Call) {
+		c.Result().SetObject(&pollable{at: world.Instant(c.Arg(0).Uint())})
 	},
-	"wasi:clocks/monotonic-clock#subscribe-duration": func(c Call) {
-		c.Result().SetObject(&pollable{at: After(c.Arg(0).Uint())})
+	"wasi:clocks/monotonic-clock#subscribe-duration": func(c world.Call) {
+		c.Result().SetObject(&pollable{at: world.After(c.Arg(0).Uint())})
 	},
-	"wasi:clocks/wall-clock#now":        func(c Call) { SetTime(c.Result(), time.Now().UnixNano()) },
-	"wasi:clocks/wall-clock#resolution": func(c Call) { SetTime(c.Result(), 1) },
+	"wasi:clocks/wall-clock#now":        func(c world.Call) { world.SetTime(c.Result(), time.Now().UnixNano()) },
+	"wasi:clocks/wall-clock#resolution": func(c world.Call) { world.SetTime(c.Result(), 1) },
 }
 
 // pollable is an event that a guest can wait for: a time of the monotonic clock, or a condition.
 type pollable struct {
-	at    Instant
+	at    world.Instant
 	ready func() bool // may be nil
 }
 
@@ -37,14 +38,14 @@ func (p *pollable) remaining() time.Duration {
 // maxPollables limits one call of poll. It is how many handles a guest can have.
 const maxPollables = 20_000
 
-var pollFunctions = Functions{
-	"wasi:io/poll#[method]pollable.ready": func(c Call) {
+var pollFunctions = world.Functions{
+	"wasi:io/poll#[method]pollable.ready": func(c world.Call) {
 		c.Result().SetBool(c.Arg(0).Object().(*pollable).remaining() == 0)
 	},
-	"wasi:io/poll#[method]pollable.block": func(c Call) {
+	"wasi:io/poll#[method]pollable.block": func(c world.Call) {
 		wait(c, []*pollable{c.Arg(0).Object().(*pollable)})
 	},
-	"wasi:io/poll#poll": func(c Call) {
+	"wasi:io/poll#poll": func(c world.Call) {
 		in := c.Arg(0).Items()
 		if in.Len() == 0 || in.Len() > maxPollables {
 			abi.Fail("poll with %d pollables: at least 1 and at most %d are possible", in.Len(), maxPollables)
@@ -62,7 +63,7 @@ var pollFunctions = Functions{
 }
 
 // wait returns the indices of the events that have occurred, after at least one has.
-func wait(c Call, all []*pollable) (ready []int) {
+func wait(c world.Call, all []*pollable) (ready []int) {
 	for len(ready) == 0 {
 		most := abi.Forever
 		for i, p := range all {

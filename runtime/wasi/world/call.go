@@ -1,0 +1,90 @@
+package world
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/runtime/component"
+	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+)
+
+// Call is a guest's call of a function of the host.
+type Call struct {
+	*abi.Call
+	*Guest
+
+	Context context.Context //nolint:containedctx // of this call only
+}
+
+// Go runs a function beside the guest's own tasks. They take turns, so it needs no locks.
+func (c Call) Go(run func(*abi.Call)) { c.Call.Guest.Go(c.Context, run) }
+
+// errNoGrants is the answer to guests without a session.
+var errNoGrants = capability.Errorf(capability.UnknownGrant, "this instance has no grants")
+
+// Ask calls a provider. Others may compute meanwhile.
+func (c Call) Ask(do func(*capability.Session) error) error {
+	if c.Session == nil {
+		return errNoGrants
+	}
+	var err error
+	c.Block(c.Context, func() { err = do(c.Session) })
+	return err
+}
+
+// Return writes the result of a function that may fail. setError writes err, unless it is nil.
+// Otherwise set writes the value. set is nil for functions without one.
+func (c Call) Return(err error, setError func(abi.Slot, error), set func(abi.Slot)) {
+	if err != nil {
+		setError(c.Result().SetCase(abi.Failed), err)
+		return
+	}
+	if to := c.Result().SetCase(abi.OK); set != nil {
+		set(to)
+	}
+}
+
+// Functions holds functions of the host by their names, which [component.NewHost] describes.
+type Functions map[string]func(Call)
+
+// Interfaces is what a package provides to components.
+type Interfaces struct {
+	Types     []byte // a component that imports the interfaces
+	Functions []Functions
+}
+
+// NewHost returns a host with the interfaces of some packages. It adds the functions that WASI 0.2
+// and 0.3 share, so both must be among them.
+func NewHost(provided ...Interfaces) (*component.Host, error) {
+	tables := []Functions{
+		cliFunctions, clockFunctions, randomFunctions, fileFunctions, socketCreators, closedSocketFunctions(),
+		socketProperties(tcpMethod2, ""), socketProperties(tcpMethod3, "get-"), fieldFunctions, optionFunctions(),
+		partFunctions(httpTypes+"[method]outgoing-request.", ""), partFunctions(httpTypes+"[method]request.", "get-"),
+		responseParts(httpTypes+"[method]outgoing-response.", ""), responseParts(httpTypes+"[method]response.", "get-"),
+	}
+	var types [][]byte
+	for _, p := range provided {
+		types, tables = append(types, p.Types), append(tables, p.Functions...)
+	}
+	all := map[string]abi.HostFunc{}
+	for _, functions := range tables {
+		for name, f := range functions {
+			if all[name] != nil {
+				return nil, fmt.Errorf("provide WASI: %s is implemented twice", name)
+			}
+			all[name] = func(ctx context.Context, c *abi.Call) {
+				guest := c.Guest.World.(*Guest)
+				if guest.Starting != nil {
+					guest.Starting(name, nil)
+				}
+				f(Call{c, guest, ctx})
+			}
+		}
+	}
+	host, err := component.NewHost(all, types...)
+	if err != nil {
+		return nil, fmt.Errorf("provide WASI: %w", err)
+	}
+	return host, nil
+}

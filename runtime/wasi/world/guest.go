@@ -1,0 +1,133 @@
+package world
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/sockets"
+)
+
+// Config configures a guest.
+type Config struct {
+	Args []string
+	Env  [][2]string // names and values
+	// Files is the guest's file system. It may be nil.
+	Files *files.FS
+	// Stdin is the guest's input. It may be nil. Its Read may block: if the guest ends meanwhile, it
+	// continues, and its result is lost.
+	Stdin io.Reader
+	// Stdout and Stderr receive the guest's output. They may be nil.
+	Stdout, Stderr io.Writer
+	// Yield lets other guests compute, and Sleep suspends the guest. Both panic if its run is over.
+	Yield func(context.Context)
+	Sleep func(ctx context.Context, d time.Duration, wake <-chan struct{})
+	// Block runs a function that may take long. It panics if the guest's run is over then.
+	Block func(context.Context, func())
+	// Session provides the guest's capabilities. It may be nil.
+	Session *capability.Session
+	// Sockets holds the guest's TCP connections. Its owner closes it.
+	Sockets *sockets.Set
+	// Request is the HTTP request that the guest answers, and Response receives the answer. Both are
+	// nil for commands.
+	Request  *http.Request
+	Response http.ResponseWriter
+	// Detach runs a function that sends the response, while the guest goes on. It doesn't wait for it.
+	Detach func(send func() error)
+	// Starting is called for each function that the guest calls, without its arguments. It may be nil.
+	Starting func(function string, args []uint64)
+}
+
+// Guest is the state of a guest's WASI functions. It is the World of an [abi.Guest].
+type Guest struct {
+	Config
+
+	buffer *[Piece]byte  // for reading; nil until it is needed
+	wake   chan struct{} // receives a value when the condition of a pollable may have changed
+	typed  *Pipe         // what has arrived from Stdin; nil until the guest reads it
+	seed   *[2]uint64    // for hash maps; nil until it is needed
+
+	bodies    int                    // of requests and responses that have not been sent
+	exchanges map[*Exchange]struct{} // requests whose response has not been received
+	slots     chan struct{}          // holds a value for each request that is being made; nil before the first
+	received  int                    // bytes of received responses that the guest has not released
+	running   sync.WaitGroup         // their goroutines
+	held      int                    // bytes of headers and messages
+	answer    *Answer                // nil for commands
+
+	states []any // of other packages; see State
+}
+
+// New returns the state of a new guest.
+func New(cfg Config) *Guest {
+	return &Guest{Config: cfg, wake: make(chan struct{}, 1), exchanges: map[*Exchange]struct{}{}, answer: newAnswer(cfg)}
+}
+
+// State returns what another package keeps for a guest. T is a type of that package. The value is
+// zero at first, and lasts as long as the guest, even if that is reused.
+func State[T any](g *Guest) *T {
+	for _, s := range g.states {
+		if t, found := s.(*T); found {
+			return t
+		}
+	}
+	t := new(T)
+	g.states = append(g.states, t)
+	return t
+}
+
+// Close ends all requests.
+func (g *Guest) Close() {
+	if g.Request != nil {
+		_ = g.Request.Body.Close() // ends pending reads; nobody needs this error
+	}
+	if g.typed != nil {
+		g.typed.abort(ErrClosed)
+		g.typed = nil
+	}
+	for x := range g.exchanges {
+		x.cancel()
+	}
+	g.running.Wait()
+	if g.buffer != nil {
+		buffers.Put(g.buffer)
+		g.buffer = nil
+	}
+}
+
+// Reusable reports whether the guest may answer another request after Close. A guest that doesn't
+// release what it no longer needs would reach a limit soon.
+func (g *Guest) Reusable() bool { return g.bodies == 0 && g.held <= maxHeld/2 }
+
+// Reuse prepares the guest for another request. It can no longer read earlier ones.
+func (g *Guest) Reuse(cfg Config) {
+	g.Config, g.answer, g.received = cfg, newAnswer(cfg), 0
+	clear(g.exchanges)
+}
+
+// maxHeld limits the memory of the host for headers and messages that a guest holds.
+const maxHeld = 8 << 20
+
+// Hold counts memory of the host that the guest holds, or releases it if bytes is negative. It
+// traps if the guest holds too much.
+func (g *Guest) Hold(bytes int) {
+	if g.held += bytes; g.held > maxHeld {
+		abi.Fail("the HTTP headers and messages of the guest have more than %d bytes", maxHeld)
+	}
+}
+
+// Notify wakes the guest if it waits.
+func (g *Guest) Notify() {
+	select {
+	case g.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Idle suspends a guest whose functions all wait.
+func (g *Guest) Idle(ctx context.Context, most time.Duration) { g.Sleep(ctx, most, g.wake) }
