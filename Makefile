@@ -52,10 +52,14 @@ help: ## list all targets
 build: ## build bin/wasmatrix
 	CGO_ENABLED=0 go build $(BUILD) -ldflags '$(LDFLAGS)' -o bin/wasmatrix .
 
-generate: ## generate the protobuf and gRPC code
+generate: ## generate the protobuf and gRPC code, and the interfaces for components
 	cd proto && $(BUF) generate
+	@scripts/setup.sh --generate
+	node scripts/interfaces.mjs
 
 check-generated: ## fail if the generated code is out of date
+	@scripts/setup.sh --generate
+	node scripts/interfaces.mjs --check
 	@fresh=$$(mktemp -d) && trap 'rm -rf "$$fresh"' EXIT && \
 	(cd proto && $(BUF) generate -o "$$fresh") && \
 	diff -r <(cd proto && find . -name '*.pb.go' | sort) <(cd "$$fresh" && find . -name '*.pb.go' | sort) && \

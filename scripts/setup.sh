@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
 # Usage: setup.sh [PROGRAM]...
+#        setup.sh --generate
 #
 # Installs everything that the tests need besides Go, and the given programs. Does nothing if it is already installed.
+# With --generate, it installs only what `make generate` needs, unless npm is missing.
 #
 #   clang, lld, wasi-libc, rustc, node    build guests in C, Rust and AssemblyScript
+#   jco                                   builds components, and has the packages of WASI for `make generate`
 #   componentize-js, esbuild, Hono        build guests in JavaScript
 #   QuickJS and CPython for WASI          run as large guests
 #   redis, etcd                           backends for key-value providers
@@ -91,14 +94,26 @@ from_npm() {
 	npm ci --prefix "$dir" --no-audit --no-fund --loglevel error && touch "$dir/node_modules"
 }
 
+wasm_tools() {
+	from_npm 'wasm-tools' internal/guest/testdata/wasmtools
+}
+
 packages() {
 	from_npm 'the AssemblyScript compiler' sdk/as
 	from_npm axe-core web/testdata/axe
-	from_npm 'wasm-tools' internal/guest/testdata/wasmtools
+	wasm_tools
 	from_npm 'componentize-js and Hono' internal/guest/testdata/javascript
 	from_npm componentize-qjs internal/guest/testdata/quickjs
 	from_npm 'QuickJS and CPython for WASI' runtime/meter/testdata/large
 }
+
+if [[ ${1:-} == --generate ]]; then
+	shift
+	if command -v npm >/dev/null; then
+		wasm_tools
+		exit
+	fi
+fi
 
 lacks=$(missing "$@" | paste -sd, -)
 if [[ -z $lacks ]]; then
