@@ -158,3 +158,18 @@ func TestSocketsBlockLikeThoseOfPOSIX(t *testing.T) {
 		}
 	}
 }
+
+func TestComponentsUseSocketsOfBothVersions(t *testing.T) {
+	e, s := newEngine(t), serveTCP(t, true)
+	m := compile(t, e, guest.ComponentC(t, "testdata/components/sockets.c"))
+	spec := Spec{Env: map[string]string{"PORT": s.port}, Session: newEngines().session(t, "guest", s.grant())}
+	want := "resolve: ok\naddress: ok\nearly shutdown: failed\nconnect: ok\ntwo\n" +
+		"resolve: ok\nearly send: failed\nconnect: ok\nsend: ok\nthree\nsecond receive: failed\n"
+	if exit, out := run(t, e, m, spec); exit != (Exit{HasCode: true}) || out != want {
+		t.Errorf("%+v\n%s", exit, out)
+	}
+	spec.Session = newEngines().session(t, "guest")
+	if exit, out := run(t, e, m, spec); exit != (Exit{HasCode: true}) || out != "resolve: failed\nresolve: failed\n" {
+		t.Errorf("without a grant: %+v\n%s", exit, out)
+	}
+}
