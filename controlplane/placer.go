@@ -6,11 +6,12 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// placer describes the nodes to [place], and explains its refusals.
+// placer describes the nodes to [placement.Place], and explains its refusals.
 type placer struct {
 	*term
 
@@ -21,7 +22,7 @@ type placer struct {
 func (p *placer) choose(spec *pb.InstanceSpec, except ...string) ledger.Choose {
 	return func(now ledger.Now, count int) ([]ledger.Node, error) {
 		now.Except = append(now.Except, except...)
-		return place(p.candidates(now, spec), spec, count)
+		return placement.Place(p.candidates(now, spec), spec, count)
 	}
 }
 
@@ -39,7 +40,7 @@ func (p *placer) unplaced(err error) error {
 }
 
 func (p *placer) countRefusal(err error) {
-	if none, ok := errors.AsType[*Unplaceable](err); ok && none.Full {
+	if none, ok := errors.AsType[*placement.Unplaceable](err); ok && none.Full {
 		p.metrics.refusedFull.Inc()
 	} else {
 		p.metrics.refusedUnfit.Inc()
@@ -47,19 +48,19 @@ func (p *placer) countRefusal(err error) {
 }
 
 // candidates describes the registered nodes that may be chosen for instances of a spec.
-func (p *placer) candidates(now ledger.Now, spec *pb.InstanceSpec) []candidate {
+func (p *placer) candidates(now ledger.Now, spec *pb.InstanceSpec) []placement.Candidate {
 	members := map[string]cluster.Member{}
 	for _, m := range p.cluster.Members() {
 		members[m.NodeID] = m
 	}
-	spread := spreadOf(now, spec)
-	var all []candidate
+	spread := placement.Spread(now, spec)
+	var all []placement.Candidate
 	for _, n := range p.fsm.Nodes() {
 		if n.GetState() == pb.NodeState_NODE_STATE_LEFT || slices.Contains(now.Except, n.GetNodeId()) {
 			continue
 		}
 		usage := now.Usage(n.GetNodeId())
-		c := candidate{
+		c := placement.Candidate{
 			NodeID: n.GetNodeId(), Name: n.GetName(), Epoch: n.GetEpoch(),
 			Labels: n.GetLabels(), Capabilities: n.GetCapabilities(),
 			Instances: usage.Instances, Memory: usage.Memory, CPU: usage.CPU,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -28,7 +29,7 @@ const (
 // preparations returns on which nodes each module should be compiled, by module hash. Of the nodes
 // that can take instances of a module, voters come first. The others are chosen by a hash, so that
 // all get their share, and the same ones each time.
-func preparations(live []*pb.Instance, nodes []candidate, voters []string) map[string][]string {
+func preparations(live []*pb.Instance, nodes []placement.Candidate, voters []string) map[string][]string {
 	type program struct{ module, name string }
 	seen, able := map[program]bool{}, map[string][]string{}
 	for _, i := range live {
@@ -40,7 +41,7 @@ func preparations(live []*pb.Instance, nodes []candidate, voters []string) map[s
 		}
 		seen[key] = true
 		for _, n := range nodes {
-			reason, full := refuses(n, spec)
+			reason, full := placement.Refuses(n, spec)
 			if (reason == "" || full) && !slices.Contains(able[module], n.NodeID) { // it may have room later
 				able[module] = append(able[module], n.NodeID)
 			}
@@ -71,7 +72,7 @@ func turn(module, nodeID string) uint32 {
 // those that need the modules and their files.
 func (k *moduleKeeper) prepare(voters []string, uses map[string]*moduleUse) map[string][]string {
 	live := slices.DeleteFunc(k.ledger.All(), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
-	var nodes []candidate
+	var nodes []placement.Candidate
 	k.ledger.Look(func(now ledger.Now) { nodes = k.placer.candidates(now, nil) })
 	on := preparations(live, nodes, voters)
 	for _, i := range live {
@@ -101,7 +102,7 @@ func byNode(on map[string][]string) map[string][]string {
 // component in JavaScript, that takes half a second, which fits into the grace period.
 func (k *moduleKeeper) expectLoss(nodeID string) {
 	live := slices.DeleteFunc(k.ledger.OnNode(nodeID), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
-	var nodes []candidate
+	var nodes []placement.Candidate
 	k.ledger.Look(func(now ledger.Now) { nodes = k.placer.candidates(now, nil) })
 	ctx, cancel := context.WithTimeout(k.ctx, time.Duration(k.lossGrace.Load()))
 	defer cancel()
@@ -132,11 +133,11 @@ func (k *moduleKeeper) loadModules(ctx context.Context, m cluster.Member, module
 }
 
 // markReady marks the nodes that have compiled the module of a spec.
-func (k *moduleKeeper) markReady(nodes []candidate, spec *pb.InstanceSpec) []candidate {
+func (k *moduleKeeper) markReady(nodes []placement.Candidate, spec *pb.InstanceSpec) []placement.Candidate {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, m := range k.ready[spec.GetModuleHash()] {
-		n := slices.IndexFunc(nodes, func(c candidate) bool { return c.NodeID == m.NodeID })
+		n := slices.IndexFunc(nodes, func(c placement.Candidate) bool { return c.NodeID == m.NodeID })
 		if n >= 0 {
 			nodes[n].Ready = true
 		}

@@ -6,13 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 func TestModulesArePreparedWhereTheirInstancesCanMove(t *testing.T) {
-	var nodes []candidate
+	var nodes []placement.Candidate
 	for n := range 20 {
-		nodes = append(nodes, candidate{NodeID: fmt.Sprint("n", n), Labels: map[string]string{"zone": fmt.Sprint(n % 2)}})
+		nodes = append(nodes, placement.Candidate{NodeID: fmt.Sprint("n", n), Labels: map[string]string{"zone": fmt.Sprint(n % 2)}})
 	}
 	nodes[1].Refusal = "it is draining"
 	nodes[3].MaxInstances, nodes[3].Instances = 1, 1 // it may have room later
@@ -39,9 +40,9 @@ func TestModulesArePreparedWhereTheirInstancesCanMove(t *testing.T) {
 
 // Otherwise the same few nodes would compile everything.
 func TestPreparationsSpreadOverLargeClusters(t *testing.T) {
-	var nodes []candidate
+	var nodes []placement.Candidate
 	for n := range 50 {
-		nodes = append(nodes, candidate{NodeID: fmt.Sprint("n", n)})
+		nodes = append(nodes, placement.Candidate{NodeID: fmt.Sprint("n", n)})
 	}
 	var live []*pb.Instance
 	for n := range 200 {

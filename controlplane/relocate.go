@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/tracing"
@@ -157,7 +158,7 @@ func (mv *mover) reserveRelocation(i *pb.Instance) *ledger.Call {
 		return nil // the lost node may still run it
 	}
 	call, err := mv.plans.Relocate(i, mv.orderable, func(now ledger.Now, count int) ([]ledger.Node, error) {
-		return place(mv.modules.markReady(mv.placer.candidates(now, i.GetSpec()), i.GetSpec()), i.GetSpec(), count)
+		return placement.Place(mv.modules.markReady(mv.placer.candidates(now, i.GetSpec()), i.GetSpec()), i.GetSpec(), count)
 	})
 	if err != nil && !errors.Is(err, ledger.ErrOver) { // the instance's record has the reason
 		mv.placer.countRefusal(err)

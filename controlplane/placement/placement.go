@@ -1,4 +1,4 @@
-package controlplane
+package placement
 
 import (
 	"cmp"
@@ -14,8 +14,8 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// candidate describes a node to the placement.
-type candidate struct {
+// Candidate describes a node to the placement.
+type Candidate struct {
 	NodeID string
 	Name   string
 	Epoch  uint64 // the node's current epoch
@@ -40,9 +40,9 @@ type candidate struct {
 	Ready bool
 }
 
-// spreadOf returns how many live instances with the name of a spec each node has. During an update,
+// Spread returns how many live instances with the name of a spec each node has. During an update,
 // only those count that will remain: otherwise, the new ones could all end up on one node.
-func spreadOf(now ledger.Now, spec *pb.InstanceSpec) map[string]int {
+func Spread(now ledger.Now, spec *pb.InstanceSpec) map[string]int {
 	if len(spec.GetReplaces()) == 0 && spec.GetUpdateId() == "" {
 		return now.Spread(spec.GetName())
 	}
@@ -84,20 +84,20 @@ func (e *Unplaceable) Error() string {
 	return "no node can take the instance: " + strings.Join(parts, "; ")
 }
 
-// place chooses nodes for count instances of spec, all or none. It is pure: the same candidates and
+// Place chooses nodes for count instances of spec, all or none. It is pure: the same candidates and
 // spec give the same answer. Each chosen instance counts when the next one is placed.
 //
 // Place first drops the nodes that can't take the instance. Of the others it prefers, in this
 // order: a good disk, the fewest instances of the same name, a compiled module, the least reserved
 // memory, the lowest share of reserved CPU, the fewest instances, the lowest node id. For a spec
 // that requests CPU, the share of CPU comes before memory.
-func place(candidates []candidate, spec *pb.InstanceSpec, count int) ([]ledger.Node, error) {
+func Place(candidates []Candidate, spec *pb.InstanceSpec, count int) ([]ledger.Node, error) {
 	nodes := slices.Clone(candidates)
 	chosen := make([]ledger.Node, 0, count)
 	for range count {
 		best := -1
 		for n := range nodes {
-			if reason, _ := refuses(nodes[n], spec); reason != "" {
+			if reason, _ := Refuses(nodes[n], spec); reason != "" {
 				continue
 			}
 			if best < 0 || better(nodes[n], nodes[best], spec) {
@@ -116,7 +116,7 @@ func place(candidates []candidate, spec *pb.InstanceSpec, count int) ([]ledger.N
 	return chosen, nil
 }
 
-func better(a, b candidate, spec *pb.InstanceSpec) bool {
+func better(a, b Candidate, spec *pb.InstanceSpec) bool {
 	if a.BadDisk != b.BadDisk {
 		return b.BadDisk
 	}
@@ -143,14 +143,14 @@ func better(a, b candidate, spec *pb.InstanceSpec) bool {
 
 // compareCPU compares the shares of CPU that are reserved, since nodes have different numbers of
 // cores. A node of an old version has no CPU limit, and nothing reserved.
-func compareCPU(a, b candidate) int {
-	share := func(c candidate) float64 { return float64(c.CPU) / float64(max(c.MaxCPU, 1)) }
+func compareCPU(a, b Candidate) int {
+	share := func(c Candidate) float64 { return float64(c.CPU) / float64(max(c.MaxCPU, 1)) }
 	return cmp.Compare(share(a), share(b))
 }
 
-// refuses returns why a node can't take an instance of spec, or "". Full means that only its limits
+// Refuses returns why a node can't take an instance of spec, or "". Full means that only its limits
 // prevent it.
-func refuses(c candidate, spec *pb.InstanceSpec) (reason string, full bool) {
+func Refuses(c Candidate, spec *pb.InstanceSpec) (reason string, full bool) {
 	if c.Refusal != "" {
 		return c.Refusal, false
 	}
@@ -184,7 +184,7 @@ func refuses(c candidate, spec *pb.InstanceSpec) (reason string, full bool) {
 }
 
 // lacks returns a feature that a spec needs and that a node is too old for, or "".
-func lacks(c candidate, spec *pb.InstanceSpec) string {
+func lacks(c Candidate, spec *pb.InstanceSpec) string {
 	switch kind := fact.TraitsOf(spec); {
 	case kind.Feature != "" && !slices.Contains(c.Capabilities, kind.Feature):
 		return kind.Plural
@@ -194,10 +194,10 @@ func lacks(c candidate, spec *pb.InstanceSpec) string {
 	return ""
 }
 
-func unplaceable(nodes []candidate, spec *pb.InstanceSpec) *Unplaceable {
+func unplaceable(nodes []Candidate, spec *pb.InstanceSpec) *Unplaceable {
 	e := &Unplaceable{Reasons: make(map[string]string, len(nodes))}
 	for _, n := range nodes {
-		reason, full := refuses(n, spec)
+		reason, full := Refuses(n, spec)
 		e.Reasons[n.Name] = reason
 		e.Full = e.Full || full
 	}

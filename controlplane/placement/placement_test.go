@@ -1,4 +1,4 @@
-package controlplane
+package placement
 
 import (
 	"errors"
@@ -11,12 +11,12 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-func candidates() *rapid.Generator[[]candidate] {
-	return rapid.Custom(func(t *rapid.T) []candidate {
+func candidates() *rapid.Generator[[]Candidate] {
+	return rapid.Custom(func(t *rapid.T) []Candidate {
 		n := rapid.IntRange(0, 6).Draw(t, "nodes")
-		all := make([]candidate, n)
+		all := make([]Candidate, n)
 		for i := range all {
-			all[i] = candidate{
+			all[i] = Candidate{
 				NodeID:       fmt.Sprint("id", i),
 				Name:         fmt.Sprint("node", i),
 				Refusal:      rapid.SampledFrom([]string{"", "", "", "it is draining"}).Draw(t, "refusal"),
@@ -45,7 +45,7 @@ func TestPlacementNeverExceedsLimitsOrIgnoresConstraints(t *testing.T) {
 			spec.Constraints = map[string]string{"zone": "a"}
 		}
 		count := rapid.IntRange(1, 10).Draw(t, "count")
-		chosen, err := place(nodes, spec, count)
+		chosen, err := Place(nodes, spec, count)
 		if err != nil {
 			var why *Unplaceable
 			if !errors.As(err, &why) || len(why.Reasons) != len(nodes) {
@@ -86,8 +86,8 @@ func TestPlacementDoesNotDependOnTheOrderOfNodes(t *testing.T) {
 		nodes := candidates().Draw(t, "nodes")
 		shuffled := rapid.Permutation(nodes).Draw(t, "shuffled")
 		spec := &pb.InstanceSpec{MemoryLimitBytes: 1, CpuMillicores: rapid.Uint32Range(0, 1).Draw(t, "cpu")}
-		a, errA := place(nodes, spec, 3)
-		b, errB := place(shuffled, spec, 3)
+		a, errA := Place(nodes, spec, 3)
+		b, errB := Place(shuffled, spec, 3)
 		if (errA == nil) != (errB == nil) {
 			t.Fatalf("%v, but %v", errA, errB)
 		}
@@ -102,12 +102,12 @@ func TestPlacementDoesNotDependOnTheOrderOfNodes(t *testing.T) {
 // Equal, empty nodes get equal shares, whatever the number of instances.
 func TestPlacementSpreadsANameOverNodes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		nodes := make([]candidate, rapid.IntRange(1, 7).Draw(t, "nodes"))
+		nodes := make([]Candidate, rapid.IntRange(1, 7).Draw(t, "nodes"))
 		for i := range nodes {
 			nodes[i].NodeID = fmt.Sprint(i)
 		}
 		count := rapid.IntRange(1, 50).Draw(t, "count")
-		chosen, err := place(nodes, &pb.InstanceSpec{MemoryLimitBytes: 1}, count)
+		chosen, err := Place(nodes, &pb.InstanceSpec{MemoryLimitBytes: 1}, count)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -124,13 +124,13 @@ func TestPlacementSpreadsANameOverNodes(t *testing.T) {
 }
 
 func TestInstancesWithCPURequestPreferNodesWithLessReservedCPU(t *testing.T) {
-	nodes := []candidate{
+	nodes := []Candidate{
 		{NodeID: "1", Name: "one core", CPU: 500, MaxCPU: 1000, Memory: 1 << 20},
 		{NodeID: "2", Name: "four cores", CPU: 1000, MaxCPU: 4000, Memory: 2 << 20},
 		{NodeID: "3", Name: "two cores of an earlier version", Memory: 0},
 	}
 	for cpu, want := range map[uint32]string{0: "two cores of an earlier version", 200: "four cores"} {
-		chosen, err := place(nodes, &pb.InstanceSpec{MemoryLimitBytes: 1 << 20, CpuMillicores: cpu}, 1)
+		chosen, err := Place(nodes, &pb.InstanceSpec{MemoryLimitBytes: 1 << 20, CpuMillicores: cpu}, 1)
 		if err != nil || chosen[0].Name != want {
 			t.Errorf("%d millicores go to %v, %v; want %s", cpu, chosen, err, want)
 		}
@@ -138,7 +138,7 @@ func TestInstancesWithCPURequestPreferNodesWithLessReservedCPU(t *testing.T) {
 }
 
 func TestUnplaceableNamesTheReasonOfEachNode(t *testing.T) {
-	nodes := []candidate{
+	nodes := []Candidate{
 		{NodeID: "1", Name: "full", MaxInstances: 2, Instances: 2},
 		{NodeID: "2", Name: "small", MaxMemory: 64 << 20, Memory: 32 << 20},
 		{NodeID: "3", Name: "drained", Refusal: "it is draining"},
@@ -147,7 +147,7 @@ func TestUnplaceableNamesTheReasonOfEachNode(t *testing.T) {
 	for n := range nodes[:3] {
 		nodes[n].MaxCPU = 1000
 	}
-	_, err := place(nodes, &pb.InstanceSpec{MemoryLimitBytes: 64 << 20, CpuMillicores: 800}, 1)
+	_, err := Place(nodes, &pb.InstanceSpec{MemoryLimitBytes: 64 << 20, CpuMillicores: 800}, 1)
 	if none, ok := errors.AsType[*Unplaceable](err); !ok || !none.Full {
 		t.Errorf("only capacity is missing, but: %v", err)
 	}
@@ -158,7 +158,7 @@ func TestUnplaceableNamesTheReasonOfEachNode(t *testing.T) {
 			t.Errorf("want %q in %v", want, err)
 		}
 	}
-	_, err = place(nodes[:1], &pb.InstanceSpec{Constraints: map[string]string{"gpu": "yes"}}, 1)
+	_, err = Place(nodes[:1], &pb.InstanceSpec{Constraints: map[string]string{"gpu": "yes"}}, 1)
 	if err == nil || !strings.Contains(err.Error(), "no label gpu") {
 		t.Errorf("want an error that names the missing label, got %v", err)
 	}
