@@ -21,7 +21,7 @@ const releaseLook = 50 * time.Millisecond
 
 // releasePart is a component that a release changes, with the result of its orders.
 type releasePart struct {
-	release.Part
+	rollout.Part
 
 	component string
 	answer    chan *pb.StartFailure // receives the result while the part is busy
@@ -40,12 +40,12 @@ func (w *releaser) reachGoals() map[string]*pb.StartFailure {
 	var parts []*releasePart
 	for n, g := range release.Goals(w.release) {
 		parts = append(parts, &releasePart{
-			Part: release.Part{Goal: g}, component: w.release.GetChanges()[n].GetComponent(), answer: make(chan *pb.StartFailure, 1),
+			Part: rollout.Part{Goal: g}, component: w.release.GetChanges()[n].GetComponent(), answer: make(chan *pb.StartFailure, 1),
 		})
 	}
-	failures, progress := map[string]*pb.StartFailure{}, &release.Progress{Trial: ledger.ProvenAfter}
+	failures, progress := map[string]*pb.StartFailure{}, &rollout.Progress{Trial: ledger.ProvenAfter}
 	for look := firstLook; l.recovery.mayDecide(); look = min(look+firstLook, releaseLook) {
-		var states []*release.Part
+		var states []*rollout.Part
 		for _, p := range parts {
 			if failure := p.look(s.apps.records); failure != nil {
 				failures[p.component] = failure
@@ -104,7 +104,7 @@ func (p *releasePart) look(records release.Records) *pb.StartFailure {
 }
 
 // stalled reports whether the release has made no progress for too long.
-func (w *releaser) stalled(progress *release.Progress) bool {
+func (w *releaser) stalled(progress *rollout.Progress) bool {
 	if progress.Stalled(time.Now()) < updatePatience {
 		return false
 	}
@@ -138,7 +138,7 @@ func (p *releasePart) timeout() *pb.StartFailure {
 
 // send carries out orders. After a failure, it returns with a delay, so that they are not repeated
 // at once.
-func (w *releaser) send(ctx context.Context, g rollout.Goal, o release.Orders) (failure *pb.StartFailure) {
+func (w *releaser) send(ctx context.Context, g rollout.Goal, o rollout.Orders) (failure *pb.StartFailure) {
 	s, l := w.server, w.lead
 	if err := w.stop(o.Stops); err != nil {
 		failure = &pb.StartFailure{ErrorCode: string(rpc.CommunicationFailure), Message: rpc.FromError(err).Message}

@@ -68,19 +68,19 @@ func (w *world) deploy(components []*pb.Component, failAt int) bool {
 }
 
 func (w *world) reach(r *pb.Release, rounds int) {
-	progress := &Progress{Trial: time.Second}
+	progress := &rollout.Progress{Trial: time.Second}
 	for round := 0; round != rounds; round++ {
 		w.now, w.lucky = w.now.Add(time.Second), round > 10
 		if !w.happens() {
-			progress = &Progress{Trial: time.Second}
+			progress = &rollout.Progress{Trial: time.Second}
 		}
-		var parts []*Part
+		var parts []*rollout.Part
 		for _, g := range Goals(r) {
 			step := rollout.Reach(g, w.records(g.Name))
 			if step.Failed != nil || round > 30 {
 				w.Fatalf("round %d: %+v", round, step)
 			}
-			parts = append(parts, &Part{Goal: g, Step: step})
+			parts = append(parts, &rollout.Part{Goal: g, Step: step})
 		}
 		orders, done := progress.Next(parts, w.now)
 		if done {
@@ -93,7 +93,7 @@ func (w *world) reach(r *pb.Release, rounds int) {
 	}
 }
 
-func (w *world) obey(o Orders) {
+func (w *world) obey(o rollout.Orders) {
 	for _, i := range o.Stops {
 		if w.happens() {
 			i.Status = stopped

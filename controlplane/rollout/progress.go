@@ -1,4 +1,4 @@
-package release
+package rollout
 
 import (
 	"cmp"
@@ -7,15 +7,14 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // Part is the state of one component that a release changes.
 type Part struct {
-	Goal rollout.Goal
-	Step rollout.Step
+	Goal Goal
+	Step Step
 	Busy bool // its last orders have not been answered yet
 	Full bool // its last orders were refused for lack of capacity
 }
@@ -28,7 +27,7 @@ func (p *Part) Left() int {
 // Orders are what the leader does next for a part.
 type Orders struct {
 	Stops  []*pb.Instance
-	Starts []rollout.Start
+	Starts []Start
 }
 
 // Progress decides in which order the parts of a release go on. A new leader begins with a new one.
@@ -116,13 +115,13 @@ func (p *Part) orders(proven, full, replacing bool) (o Orders) {
 	}
 	for _, i := range p.Step.Starting { // the first order may have been lost
 		if i.GetRevision() == 0 && i.GetGeneration() <= 1 {
-			o.Starts = append(o.Starts, rollout.Start{ID: i.GetInstanceId(), Spec: proto.CloneOf(i.GetSpec())})
+			o.Starts = append(o.Starts, Start{ID: i.GetInstanceId(), Spec: proto.CloneOf(i.GetSpec())})
 		}
 	}
 	return o
 }
 
-func replaces(s rollout.Start) bool { return len(s.Spec.GetReplaces()) > 0 }
+func replaces(s Start) bool { return len(s.Spec.GetReplaces()) > 0 }
 
 // Stalled returns for how long nothing has changed.
 func (p *Progress) Stalled(now time.Time) time.Duration { return now.Sub(p.changed) }
