@@ -183,7 +183,7 @@ func TestAbsentVoterDelaysUpdatesOnlyAfterTheStart(t *testing.T) {
 		}
 		time.Sleep(time.Hour) // simulated
 		l.began = time.Now()
-		(&releaser{server: s, lead: l}).awaitNodes()
+		l.recovery.awaitNodes()
 		if !l.recovery.knowsEnough() || time.Since(l.began) > 0 {
 			t.Errorf("an hour later, a new leader waits for it, and a release for %s", time.Since(l.began))
 		}

@@ -53,15 +53,21 @@ func (x *appIndex) releasing(name string) *pb.Release {
 	return nil
 }
 
-// preparing returns a new instance of a release that its node is fetching, compiling or checking.
-func (x *appIndex) preparing(ctx context.Context, r *pb.Release) (*pb.Instance, *pb.Preparation) {
+// starting returns the new instances of a release that don't run yet.
+func (x *appIndex) starting(r *pb.Release) (all []*pb.Instance) {
+	for _, g := range release.Goals(r) {
+		all = append(all, rollout.Reach(g, x.records(g.Name)).Starting...)
+	}
+	return all
+}
+
+// preparing returns one of the instances that its node is fetching, compiling or checking.
+func (x *appIndex) preparing(ctx context.Context, starting []*pb.Instance) (*pb.Instance, *pb.Preparation) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	for _, g := range release.Goals(r) {
-		for _, i := range rollout.Reach(g, x.records(g.Name)).Starting {
-			if _, preparation := x.now(ctx, i); preparation != nil {
-				return i, preparation
-			}
+	for _, i := range starting {
+		if _, preparation := x.now(ctx, i); preparation != nil {
+			return i, preparation
 		}
 	}
 	return nil, nil

@@ -23,7 +23,7 @@ const (
 	maxDeployer = 128
 )
 
-// appService stores and lists the releases of apps. A releaser carries out each of them.
+// appService stores and lists the releases of apps. Package deployer carries them out.
 type appService struct {
 	pb.UnimplementedAppServiceServer
 
@@ -168,7 +168,7 @@ func (a *appService) WaitRelease(ctx context.Context, req *pb.WaitReleaseRequest
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-over:
-			if i, preparation := s.apps.preparing(ctx, r); i != nil {
+			if i, preparation := s.apps.preparing(ctx, s.apps.starting(r)); i != nil {
 				spec := &pb.InstanceSpec{Name: i.GetSpec().GetName(), HttpCheck: i.GetSpec().GetHttpCheck()}
 				resp.Starting = &pb.Instance{InstanceId: i.GetInstanceId(), NodeName: i.GetNodeName(), Spec: spec}
 				resp.Preparation = preparation

@@ -16,8 +16,13 @@ import (
 // may have been down at the time, or become a voter only recently. So it also asks the other voters
 // for their copies, and some decisions wait until it knows enough.
 
-// copiesTimeout limits how long a voter may take to send its copies, since recovery waits for it.
-const copiesTimeout = time.Second
+const (
+	// copiesTimeout limits how long a voter may take to send its copies, since recovery waits for it.
+	copiesTimeout = time.Second
+	// unseenWithin is how long a new leader waits for nodes that don't answer, for example after a
+	// power failure of all hosts. Their instances would miss an update.
+	unseenWithin = 30 * time.Second
+)
 
 // collectCopies asks all other reachable voters for their copies of the nodes that have not
 // answered. It closes the channel when they have answered or run out of time.
@@ -166,6 +171,15 @@ func (r *recovery) mayDecide() bool {
 func (r *recovery) knowsEnough() bool {
 	return time.Since(r.began) > unseenWithin || r.knowsAll() && r.hasMostCopies() &&
 		!slices.ContainsFunc(r.fsm.Nodes(), func(n *pb.Node) bool { return r.isUnseen(n) && !r.longAbsent(n) })
+}
+
+// awaitNodes lets a new leader wait until each node has answered or was declared lost. The last
+// leader may have started instances on a node that failed before it could report them.
+func (r *recovery) awaitNodes() {
+	silent := func(n *pb.Node) bool { return !gone(n) && !r.hasAnswered(n.GetNodeId()) && !r.longAbsent(n) }
+	for r.ctx.Err() == nil && time.Since(r.began) < unseenWithin && slices.ContainsFunc(r.fsm.Nodes(), silent) {
+		pause(r.ctx, firstLook)
+	}
 }
 
 // longAbsent reports whether gossip has not seen a node for as long as a leader waits for one.

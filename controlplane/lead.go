@@ -26,6 +26,7 @@ type lead struct {
 	mover     *mover
 	replacer  *replacer
 	updater   *updater
+	rollouts  *rollouts
 	registrar *registrar
 	members   *memberWatch
 }
@@ -51,7 +52,8 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 	l.mover = &mover{term: t, leases: l.leases, modules: l.modules, orders: l.orders, placer: l.placer, recovery: l.recovery,
 		router: l.router}
 	l.replacer = &replacer{term: t, orders: l.orders, recovery: l.recovery, router: l.router, stopper: l.stopper}
-	l.updater = &updater{term: t, apps: s.apps, providers: l.providers, recovery: l.recovery, starter: l.starter, stopper: l.stopper}
+	l.updater = &updater{term: t, apps: s.apps, providers: l.providers}
+	l.rollouts = &rollouts{term: t, apps: s.apps, recovery: l.recovery, router: l.router, starter: l.starter, stopper: l.stopper}
 	l.registrar = &registrar{term: t, copies: s.copies, losses: l.losses, recovery: l.recovery, doubted: map[string]time.Time{}}
 	return l
 }
@@ -137,10 +139,9 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	g.Go(func() error { l.starter.giveUpUnanswered(); return nil })
 	g.Go(func() error { renewer{s, l}.run(); return nil })
 	g.Go(func() error { l.providers.keepProviders(); return nil })
-	g.Go(func() error { carryOutReleases(s, l); return nil })
+	g.Go(func() error { l.rollouts.run(); return nil })
 	g.Go(func() error { l.router.keepRoutes(l.replacer.finishUpdates); return nil })
 	g.Go(func() error { l.providers.foundReplicasForAutoTLS(); return nil })
-	g.Go(func() error { l.updater.carryOutUpdates(); return nil })
 	select {
 	case <-l.recovery.recovered:
 		s.metrics.recovery.Observe(time.Since(began).Seconds())

@@ -3,12 +3,15 @@ package controlplane
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/deployer"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -16,50 +19,90 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// carryOutUpdates carries out the updates in the metadata while this node leads.
-func (up *updater) carryOutUpdates() {
-	if up.recovery.waitRecovered(up.ctx) != nil { // before that, instances may be missing
-		return
+const (
+	// startAtOnce limits how many instances of a name start in parallel.
+	startAtOnce = 64
+	// keepUpdates is how long the result of an update is known, so that callers who repeat their
+	// request learn it.
+	keepUpdates = time.Hour
+)
+
+// rollouts is the [deployer.Leader]. It also has what updates and releases do alike.
+type rollouts struct {
+	*term
+
+	apps     *appIndex
+	recovery *recovery
+	router   *router
+	starter  *starter
+	stopper  *stopper
+}
+
+// run carries out the updates and releases in the metadata while this node leads.
+func (ro *rollouts) run() {
+	if ro.recovery.waitRecovered(ro.ctx) == nil { // before that, instances may be missing
+		deployer.Run(ro.ctx, ro)
 	}
-	var work sync.WaitGroup
-	defer work.Wait()
-	begun := map[string]bool{} // ids of updates
-	for {
-		changed := up.fsm.Changed()
-		for _, u := range up.fsm.Updates() {
-			switch {
-			case updateEnded(u):
-				if time.Since(u.GetEndedAt().AsTime()) > keepUpdates {
-					_ = up.cluster.Apply(up.ctx, raftfsm.DropUpdate(u.GetName())) // tried again with the next change
-				}
-			case !begun[u.GetUpdateId()]:
-				begun[u.GetUpdateId()] = true
-				work.Go(func() { up.carryOutUpdate(u) })
-			}
-		}
-		select {
-		case <-changed:
-		case <-up.ctx.Done():
-			return
+}
+
+// InProgress implements [deployer.Leader]. It also deletes the results of old updates.
+func (ro *rollouts) InProgress() (map[string]deployer.Rollout, <-chan struct{}) {
+	all, changed := map[string]deployer.Rollout{}, ro.fsm.Changed()
+	for _, u := range ro.fsm.Updates() {
+		if !updateEnded(u) {
+			log := ro.cfg.Log.With("name", u.GetName(), "update_id", u.GetUpdateId())
+			all["update "+u.GetName()+" "+u.GetUpdateId()] = &updateRollout{rollouts: ro, update: u, log: log}
+		} else if time.Since(u.GetEndedAt().AsTime()) > keepUpdates {
+			_ = ro.cluster.Apply(ro.ctx, raftfsm.DropUpdate(u.GetName())) // tried again with the next change
 		}
 	}
+	for _, r := range ro.fsm.NewestReleases() {
+		if release.InProgress(r) {
+			log := ro.cfg.Log.With("name", r.GetApp(), "release", r.GetNumber())
+			all["release "+r.GetApp()+" "+r.GetReleaseId()] = &releaseRollout{rollouts: ro, release: r, log: log}
+		}
+	}
+	return all, changed
+}
+
+func (ro *rollouts) MayDecide() bool { return ro.recovery.mayDecide() }
+
+func (ro *rollouts) Preparing(starting []*pb.Instance) bool {
+	i, _ := ro.apps.preparing(ro.ctx, starting)
+	return i != nil
+}
+
+// store applies the command that put returns for an update or a release, and retries until that
+// works. It returns false if the leadership ends first.
+func store[R any](t *term, log *slog.Logger, put func(R) (*pb.Command, error), r R) bool {
+	for ; t.ctx.Err() == nil; pause(t.ctx, time.Second) {
+		cmd, err := put(r)
+		if err == nil {
+			err = t.cluster.Apply(t.ctx, cmd)
+		}
+		if err == nil {
+			return true
+		}
+		log.Warn("could not store the state of an update or a release; retrying", "err", err)
+	}
+	return false
 }
 
 // canAnswer reports whether an instance can answer a GET request for its route. If the old version
 // can't, the new one needn't, either: it may only expect other requests.
-func (up *updater) canAnswer(named []*pb.Instance) bool {
+func (ro *rollouts) canAnswer(named []*pb.Instance) bool {
 	n := slices.IndexFunc(named, func(i *pb.Instance) bool {
 		return fact.ServesHTTP(i.GetSpec()) && i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_RUNNING
 	})
 	if n < 0 {
 		return false
 	}
-	m, _ := up.member(named[n].GetNodeId())
-	agent, err := up.agent(m)
+	m, _ := ro.member(named[n].GetNodeId())
+	agent, err := ro.agent(m)
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(up.ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ro.ctx, callTimeout)
 	defer cancel()
 	resp, err := agent.TryInstance(ctx, &pb.TryInstanceRequest{InstanceId: named[n].GetInstanceId()})
 	return err == nil && resp.GetAnswers() // otherwise its version may be too old
@@ -67,16 +110,16 @@ func (up *updater) canAnswer(named []*pb.Instance) bool {
 
 // startAll starts instances, and waits for them. It returns the failure that says most, if any, and
 // how many instances failed. holders are nodes that are known to have their modules.
-func (up *updater) startAll(ctx context.Context, starts []rollout.Start, holders []string) (worst *pb.StartFailure, failed int) {
+func (ro *rollouts) startAll(ctx context.Context, starts []rollout.Start, holders []string) (worst *pb.StartFailure, failed int) {
 	var (
 		g        errgroup.Group
 		mu       sync.Mutex // guards failures
 		failures []*pb.StartFailure
 	)
-	g.SetLimit(updateAtOnce)
+	g.SetLimit(startAtOnce)
 	for _, start := range starts {
 		g.Go(func() error {
-			if failure := up.startOne(ctx, start, holders); failure != nil {
+			if failure := ro.startOne(ctx, start, holders); failure != nil {
 				mu.Lock()
 				defer mu.Unlock()
 				failures = append(failures, failure)
@@ -95,19 +138,19 @@ func (up *updater) startAll(ctx context.Context, starts []rollout.Start, holders
 // helpful orders failures: those that another attempt can't help come first.
 func helpful(f *pb.StartFailure) int {
 	switch {
-	case f.GetErrorCode() == string(rpc.ResourceExhausted):
+	case lacksRoom(f):
 		return 2
-	case rpc.Retryable(rpc.Errorf(rpc.Code(f.GetErrorCode()), "")):
+	case retryable(f):
 		return 3
 	}
 	return 1
 }
 
 // startOne starts an instance. It waits for as long as a node fetches and compiles its module.
-func (up *updater) startOne(ctx context.Context, start rollout.Start, holders []string) *pb.StartFailure {
+func (ro *rollouts) startOne(ctx context.Context, start rollout.Start, holders []string) *pb.StartFailure {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, relocateTimeout)
-		resp, err := up.starter.start(attempt,
+		resp, err := ro.starter.start(attempt,
 			&pb.StartInstanceRequest{Spec: start.Spec, InstanceIds: []string{start.ID}, ModuleNodeIds: holders})
 		cancel()
 		switch {
@@ -117,11 +160,23 @@ func (up *updater) startOne(ctx context.Context, start rollout.Start, holders []
 			return nil
 		}
 		e := rpc.FromError(err)
-		if i := up.ledger.Get(start.ID); e.Code == rpc.Timeout && i != nil && ctx.Err() == nil {
-			if _, preparation := up.now(ctx, i); preparation != nil {
+		if i := ro.ledger.Get(start.ID); e.Code == rpc.Timeout && i != nil && ctx.Err() == nil {
+			if _, preparation := ro.now(ctx, i); preparation != nil {
 				continue // the same id finds what this call has begun
 			}
 		}
 		return &pb.StartFailure{InstanceId: start.ID, ErrorCode: string(e.Code), Message: e.Message}
 	}
+}
+
+// endedEarly returns the failure of a new instance that has ended.
+func endedEarly(i *pb.Instance) *pb.StartFailure {
+	return &pb.StartFailure{InstanceId: i.GetInstanceId(), ErrorCode: string(rpc.InvalidRequest),
+		Message: "the new instance ended: " + cmp.Or(i.GetLastError(), "it was stopped")}
+}
+
+func lacksRoom(f *pb.StartFailure) bool { return f.GetErrorCode() == string(rpc.ResourceExhausted) }
+
+func retryable(f *pb.StartFailure) bool {
+	return rpc.Retryable(rpc.Errorf(rpc.Code(f.GetErrorCode()), ""))
 }

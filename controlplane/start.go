@@ -82,7 +82,7 @@ func (st *starter) start(ctx context.Context, req *pb.StartInstanceRequest) (*pb
 			return nil, st.stillStarting(id, ctx.Err())
 		}
 		switch {
-		case call.Failure != nil && rpc.Retryable(rpc.Errorf(rpc.Code(call.Failure.GetErrorCode()), "")):
+		case call.Failure != nil && retryable(call.Failure):
 			// Return this as the error of the call, so that the client retries with the same ids.
 			return nil, rpc.Errorf(rpc.Code(call.Failure.GetErrorCode()), "instance %s: %s", id, call.Failure.GetMessage())
 		case call.Failure != nil:

@@ -15,25 +15,11 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// The leader carries out updates. Package rollout decides what to do next, from the update in the
-// metadata and the records of the instances. replace.go then stops what was replaced.
-
 const (
-	// updateAtOnce limits how many instances of an update start in parallel.
-	updateAtOnce = 64
-	// updatePatience is how long an update goes on without progress, for example while a node can't be
-	// reached.
-	updatePatience = time.Minute
-	// unseenWithin is how long a new leader waits for nodes that don't answer, for example after a
-	// power failure of all hosts. Their instances would miss the update.
-	unseenWithin = 30 * time.Second
-	// The shortest and the longest pause before an update looks at its instances again.
+	// The shortest and the longest pause before a caller looks at the instances again.
 	firstLook, updateLook = 10 * time.Millisecond, 250 * time.Millisecond
 	// answerBefore is how long before the end of a call its answer is sent.
 	answerBefore = 500 * time.Millisecond
-	// keepUpdates is how long the result of an update is known, so that callers who repeat their
-	// request learn it.
-	keepUpdates = time.Hour
 )
 
 // UpdateInstances replaces the instances with a name.
@@ -72,15 +58,12 @@ func (s *Server) UpdateInstances(ctx context.Context, req *pb.UpdateInstancesReq
 	return resp, l.leadsStill(ctx)
 }
 
-// updater carries out the updates in the metadata.
+// updater checks and stores updates. Package deployer carries them out.
 type updater struct {
 	*term
 
 	apps      *appIndex
 	providers *providerKeeper
-	recovery  *recovery
-	starter   *starter
-	stopper   *stopper
 }
 
 // beginUpdate stores an update, unless it is known already. It returns nil if there is nothing to
@@ -138,19 +121,15 @@ func (up *updater) beginUpdate(ctx context.Context, asked *pb.Update) (*pb.Updat
 		return nil, nil
 	}
 	u.StartedAt, u.State = timestamppb.Now(), pb.UpdateState_UPDATE_STATE_RUNNING
-	return u, up.storeUpdate(ctx, u)
+	cmd, err := raftfsm.PutUpdate(u)
+	if err != nil {
+		return nil, err
+	}
+	return u, up.cluster.Apply(ctx, cmd)
 }
 
 func updateEnded(u *pb.Update) bool {
 	return u.GetState() == pb.UpdateState_UPDATE_STATE_SUCCEEDED || u.GetState() == pb.UpdateState_UPDATE_STATE_FAILED
-}
-
-func (up *updater) storeUpdate(ctx context.Context, u *pb.Update) error {
-	cmd, err := raftfsm.PutUpdate(u)
-	if err != nil {
-		return err
-	}
-	return up.cluster.Apply(ctx, cmd)
 }
 
 // awaitUpdate waits until an update has ended.

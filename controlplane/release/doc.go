@@ -4,5 +4,5 @@
 // also reverts changes that were made by hand. It records what ran before, so that any leader can
 // undo it. Both directions are goals for package rollout, one for each component that changes.
 //
-// The functions are pure. The leader stores releases and starts instances (controlplane/apps.go).
+// The functions are pure. The leader stores releases, and package deployer carries them out.
 package release

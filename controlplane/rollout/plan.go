@@ -18,15 +18,6 @@ type Start struct {
 	Spec *pb.InstanceSpec
 }
 
-// Plan is what an update does next.
-type Plan struct {
-	Starts []Start
-	// Instances that can be stopped once all others have been replaced, because fewer are wanted.
-	Surplus []*pb.Instance
-	// A new instance that ended before it could replace an old one.
-	Failed *pb.Instance
-}
-
 // line is an instance that nothing replaces yet, followed by live ones that it has not replaced
 // yet.
 type line []*pb.Instance
@@ -113,9 +104,9 @@ func Newest(named []*pb.Instance) (newest []*pb.Instance, older int) {
 }
 
 // Next returns what an update does next. named are all known records with its name.
-func Next(u *pb.Update, named []*pb.Instance) Plan {
+func Next(u *pb.Update, named []*pb.Instance) Step {
 	all := lines(named)
-	var p Plan
+	var p Step
 	if p.Failed = failed(u, named); p.Failed != nil || len(all) == 0 {
 		return p
 	}

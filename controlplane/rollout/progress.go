@@ -11,12 +11,17 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Part is the state of one component that a release changes.
+// Part is the state of one name whose instances an update or a release changes.
 type Part struct {
-	Goal Goal
+	Goal Goal // zero for an update
 	Step Step
 	Busy bool // its last orders have not been answered yet
 	Full bool // its last orders were refused for lack of capacity
+	// Last is the failure of its last orders, or nil.
+	Last *pb.StartFailure
+	// Batch is set if all its instances start together, and the leader waits for the answers before
+	// it looks at the records again.
+	Batch bool
 }
 
 // Left returns a measure of the work that is left, or 0.
@@ -30,7 +35,7 @@ type Orders struct {
 	Starts []Start
 }
 
-// Progress decides in which order the parts of a release go on. A new leader begins with a new one.
+// Progress decides in which order the parts go on. A new leader begins with a new one.
 type Progress struct {
 	// Trial is how long new commands must run before they count as working.
 	Trial time.Duration
@@ -109,7 +114,7 @@ func (p *Part) orders(proven, full, replacing bool) (o Orders) {
 		o.Stops = slices.Concat(o.Stops, p.Step.Surplus)
 	}
 	for _, start := range p.Step.Starts {
-		if replaces(start) || !replacing {
+		if replaces(start) || !replacing || p.Batch {
 			o.Starts = append(o.Starts, start)
 		}
 	}

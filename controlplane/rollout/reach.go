@@ -24,7 +24,7 @@ type Goal struct {
 // undoRetries is how often each instance of an undo may fail.
 const undoRetries = 2
 
-// Step is what to do next to reach a goal.
+// Step is what to do next to reach a goal, or to finish an update.
 type Step struct {
 	Starts []Start
 	// Instances to stop before anything starts: those that must not run twice, and those that don't
@@ -34,6 +34,8 @@ type Step struct {
 	Surplus []*pb.Instance
 	// New instances that don't run yet.
 	Starting []*pb.Instance
+	// How many new instances of an update may still fail to replace the old ones.
+	Unproven int
 	// How many old instances the leader is about to stop, because others have replaced them.
 	Finishing int
 	// OnTrial is set if a new command runs. It may still fail right after its start.
@@ -43,7 +45,7 @@ type Step struct {
 }
 
 // Unready returns how many instances must still stop or start until all new ones run.
-func (s Step) Unready() int { return len(s.First) + len(s.Starts) + len(s.Starting) }
+func (s Step) Unready() int { return len(s.First) + len(s.Starts) + len(s.Starting) + s.Unproven }
 
 // Reach returns what to do next to reach a goal. named are all known records with its name.
 func Reach(g Goal, named []*pb.Instance) Step {
