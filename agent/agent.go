@@ -36,7 +36,7 @@ type VoterFinder interface {
 }
 
 // Agent runs instances on one node. It accepts orders as soon as New returns, and reports to the
-// voters while Run runs. It checks orders and knows which instances are live; its parts do the rest.
+// voters while Run runs. It checks orders and knows the live instances. Its parts do the rest.
 type Agent struct {
 	cfg     Config
 	self    identity
