@@ -55,7 +55,7 @@ func (s *seat) read(ctx context.Context, pace damage.Pace) error {
 func (s *seat) rewrite(ctx context.Context) error {
 	err := s.reconfigure(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = 0 })
 	if err == nil {
-		err = wait(ctx, s.raft.Snapshot())
+		err = s.wait(ctx, s.raft.Snapshot())
 	}
 	return errors.Join(err, s.reconfigure(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailingLogs }))
 }

@@ -129,9 +129,9 @@ func (k *seatKeeper) apply(ctx context.Context, cmd *pb.Command) error {
 	if err != nil {
 		return err
 	}
-	began := time.Now()
-	f := k.raft().Apply(raw, enqueueTimeout)
-	if err := wait(ctx, f); err != nil {
+	began, s := time.Now(), k.current()
+	f := s.raft.Apply(raw, enqueueTimeout)
+	if err := s.wait(ctx, f); err != nil {
 		return fmt.Errorf("write to the log: %w", err)
 	}
 	k.metrics.apply.Observe(time.Since(began).Seconds())
@@ -154,7 +154,8 @@ func (c *Cluster) Barrier(ctx context.Context) error { return c.seats.barrier(ct
 
 // barrier implements [Cluster.Barrier].
 func (k *seatKeeper) barrier(ctx context.Context) error {
-	return wait(ctx, k.raft().Barrier(enqueueTimeout))
+	s := k.current()
+	return s.wait(ctx, s.raft.Barrier(enqueueTimeout))
 }
 
 // Term returns this node's Raft term. The node has voted in no later one.
@@ -162,19 +163,8 @@ func (c *Cluster) Term() uint64 { return c.seats.raft().CurrentTerm() }
 
 // VerifyLeader asks a majority of the voters whether this node still leads.
 func (c *Cluster) VerifyLeader(ctx context.Context) error {
-	return wait(ctx, c.seats.raft().VerifyLeader())
-}
-
-// wait waits for a Raft future until ctx ends.
-func wait(ctx context.Context, f raft.Future) error {
-	done := make(chan error, 1) // the goroutine ends when Raft completes the future, which it always does
-	go func() { done <- f.Error() }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	s := c.seats.current()
+	return s.wait(ctx, s.raft.VerifyLeader())
 }
 
 func (k *seatKeeper) raftLogger() hclog.Logger {

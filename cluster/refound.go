@@ -212,7 +212,8 @@ func command(fsm *raftfsm.FSM, cmd *pb.Command) error {
 
 // RemoveVoter removes a voter. Only the leader can do that.
 func (c *Cluster) RemoveVoter(ctx context.Context, nodeID string) error {
-	return wait(ctx, c.seats.raft().RemoveServer(raft.ServerID(nodeID), 0, enqueueTimeout))
+	s := c.seats.current()
+	return s.wait(ctx, s.raft.RemoveServer(raft.ServerID(nodeID), 0, enqueueTimeout))
 }
 
 // TransferLeadershipTo hands leadership to the given voter.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -172,6 +173,9 @@ func (s *seat) stop() error {
 	defer s.copy.Wait()
 	return s.raft.Shutdown().Error()
 }
+
+// wait waits for a future of the seat's Raft until ctx ends or that Raft stops.
+func (s *seat) wait(ctx context.Context, f raft.Future) error { return raftlink.Wait(ctx, f, s.done) }
 
 // reconfigure changes settings of the running Raft.
 func (s *seat) reconfigure(change func(*raft.ReloadableConfig)) error {

@@ -123,9 +123,10 @@ func (k *voterKeeper) checkQuorumWithout(nodeID string) error {
 	return nil
 }
 
-// takeStep returns once the change is committed.
+// takeStep returns once the change is committed, or Raft has stopped.
 func (k *voterKeeper) takeStep(step voterChange) error {
-	r := k.seats.raft()
+	ctx, s := context.Background(), k.seats.current()
+	r := s.raft
 	addr := func(id string) raft.ServerAddress {
 		return raftlink.RecordedAddr(r.GetConfiguration().Configuration().Servers, id, k.roster.addrOf(id))
 	}
@@ -135,13 +136,13 @@ func (k *voterKeeper) takeStep(step voterChange) error {
 	switch {
 	case step.Promote != "":
 		k.cfg.Log.Info("adding a voter", "peer_id", step.Promote)
-		return r.AddVoter(raft.ServerID(step.Promote), addr(step.Promote), 0, enqueueTimeout).Error()
+		return s.wait(ctx, r.AddVoter(raft.ServerID(step.Promote), addr(step.Promote), 0, enqueueTimeout))
 	case step.Standby != "":
 		k.cfg.Log.Info("adding a standby, which keeps a copy while there is only one voter", "peer_id", step.Standby)
-		return r.AddNonvoter(raft.ServerID(step.Standby), addr(step.Standby), 0, enqueueTimeout).Error()
+		return s.wait(ctx, r.AddNonvoter(raft.ServerID(step.Standby), addr(step.Standby), 0, enqueueTimeout))
 	case step.Demote != "":
 		k.cfg.Log.Info("removing a voter or standby", "peer_id", step.Demote)
-		return r.RemoveServer(raft.ServerID(step.Demote), 0, enqueueTimeout).Error()
+		return s.wait(ctx, r.RemoveServer(raft.ServerID(step.Demote), 0, enqueueTimeout))
 	}
 	return nil
 }

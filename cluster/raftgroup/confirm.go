@@ -149,7 +149,11 @@ func (g *Group[S]) askVoters(s *Seat[S], term uint64) error {
 			if time.Now().After(deadline) || s.Raft.State() != raft.Leader {
 				return g.NotLeader()
 			}
-			<-time.After(pause)
+			select {
+			case <-time.After(pause):
+			case <-s.gone:
+				return g.NotLeader()
+			}
 		}
 	}
 	if !s.Leads() || s.Raft.CurrentTerm() != term {

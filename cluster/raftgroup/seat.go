@@ -243,19 +243,9 @@ const (
 // Gone returns a channel that is closed when Raft has stopped.
 func (s *Seat[S]) Gone() <-chan struct{} { return s.gone }
 
-// Wait waits for a Raft future until ctx ends or Raft stops. A stopped Raft doesn't complete the
-// futures of entries that were committed but not applied.
+// Wait waits for a Raft future until ctx ends or Raft stops.
 func (s *Seat[S]) Wait(ctx context.Context, f raft.Future) error {
-	done := make(chan error, 1)
-	go func() { done <- f.Error() }() // leaks if a stopped Raft doesn't complete the future
-	select {
-	case err := <-done:
-		return err
-	case <-s.gone:
-		return raft.ErrRaftShutdown
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return raftlink.Wait(ctx, f, s.gone)
 }
 
 // askerOf returns the connection for questions to a peer, or nil if the seat is closed.
