@@ -84,7 +84,7 @@ var rules = map[string]rule{
 	"operator/snapshotfile": {[]string{"proto"}, "it is a file format"},
 
 	"controlplane": {
-		[]string{"controlplane/claims", "internal/keptfile", "controlplane/ledger",
+		[]string{"controlplane/claims", "internal/keptfile", "controlplane/deployer", "controlplane/ledger", "controlplane/placement",
 			"controlplane/rollout", "fact", "fact/vitals", "capability", "cluster", "raftfsm", "rpc",
 			"tracing", "proto"},
 		"it talks to every agent over gRPC, also to the one on its own node",
@@ -93,6 +93,14 @@ var rules = map[string]rule{
 	"controlplane/claims":  {[]string{"internal/keptfile", "fact", "proto"}, "it stores claims, and calls no other node"},
 	"internal/keptfile":    {[]string{"internal/atomicfile"}, "it stores any message"},
 	"controlplane/rollout": {[]string{"fact", "proto"}, "it decides about updates, without I/O"},
+	"controlplane/deployer": {
+		[]string{"controlplane/ledger", "controlplane/rollout", "proto"},
+		"it reaches the metadata and the agents only through interfaces",
+	},
+	"controlplane/placement": {
+		[]string{"controlplane/ledger", "controlplane/rollout", "fact", "proto"},
+		"it chooses nodes, without I/O",
+	},
 	"controlplane/access": {
 		[]string{"cluster", "raftfsm", "fact", "rpc", "rpc/identity", "tracing", "proto"},
 		"it decides about nodes and users, whatever they run",
