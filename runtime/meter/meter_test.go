@@ -229,6 +229,14 @@ func TestCostDoesNotDependOnTheQuantum(t *testing.T) {
 	}
 }
 
+// wazero takes an empty custom section at the end for a truncated module.
+func TestModuleMayEndWithAnEmptyCustomSection(t *testing.T) {
+	wasm := appendSection(one(opLocalGet, 0, opEnd), secCustom, appendSized(nil, []byte("mine")))
+	if _, err := (&budget{quantum: 100, left: 1000}).instantiate(t, rewritten(t, wasm)); err != nil {
+		t.Error(err)
+	}
+}
+
 // Traps name the functions of the source, and other custom sections stay as they are.
 func TestNamesAndCustomSectionsSurvive(t *testing.T) {
 	names := appendSized(nil, []byte("name"))

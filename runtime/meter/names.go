@@ -22,6 +22,8 @@ func (m *module) custom(body []byte) (out []byte, keep bool) {
 	switch {
 	case r.err != nil: // the compiler reports the error
 		return body, true
+	case !r.more(): // at the end of a module, wazero would reject it
+		return nil, false
 	case strings.HasPrefix(name, ".debug_") || strings.HasPrefix(name, "reloc.") ||
 		strings.HasPrefix(name, "metadata.code.") || name == "linking":
 		return nil, false
