@@ -136,7 +136,7 @@ func Next(u *pb.Update, named []*pb.Instance) Step {
 			continue
 		}
 		more--
-		spec := cmp.Or(target(u, all[0]), Current(all[0].current()))
+		spec := cmp.Or(target(u, all[0]), Current(all[0][0]))
 		spec.UpdateId = u.GetUpdateId()
 		p.Starts = append(p.Starts, Start{id, spec})
 	}

@@ -60,6 +60,18 @@ func (c *cluster) versions() map[string]int {
 	return count
 }
 
+// An added instance got the old settings if the first replacement was still starting.
+func TestAddedInstancesGetTheNewSettings(t *testing.T) {
+	c := &cluster{}
+	c.start(Start{"old", &pb.InstanceSpec{Name: "web", ModuleHash: "v1"}}, pb.InstanceStatus_INSTANCE_STATUS_RUNNING)
+	u := toVersion(updateID, "v2")
+	u.Count = 2
+	c.start(Next(u, c.records).Starts[0], pb.InstanceStatus_INSTANCE_STATUS_STARTING)
+	if starts := Next(u, c.records).Starts; len(starts) != 1 || starts[0].Spec.GetModuleHash() != "v2" {
+		t.Errorf("the update would start %v", starts)
+	}
+}
+
 // Leaders come and go, and carry out any part of a plan. Some new instances fail. In the end, all
 // instances run the same version, and there are as many as wanted.
 func TestUpdatesEndWithOneVersion(t *testing.T) {
