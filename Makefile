@@ -55,11 +55,11 @@ build: ## build bin/wasmatrix
 generate: ## generate the protobuf and gRPC code, and the interfaces for components
 	cd proto && $(BUF) generate
 	@scripts/setup.sh --generate
-	node scripts/interfaces.mjs
+	go run ./runtime/wasi/generate
 
 check-generated: ## fail if the generated code is out of date
 	@scripts/setup.sh --generate
-	node scripts/interfaces.mjs --check
+	go run ./runtime/wasi/generate -check
 	@fresh=$$(mktemp -d) && trap 'rm -rf "$$fresh"' EXIT && \
 	(cd proto && $(BUF) generate -o "$$fresh") && \
 	diff -r <(cd proto && find . -name '*.pb.go' | sort) <(cd "$$fresh" && find . -name '*.pb.go' | sort) && \
