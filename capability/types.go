@@ -14,7 +14,7 @@ type providerType struct {
 	name        string
 	help        Help
 	permissions []permission
-	backends    []backend // the first is the default
+	backends    []backend // the first is the default; it needs no server, and isn't placed [OnOneNode]
 
 	// group stores the data of the backend that is placed [OnVoters]. Backups copy whole groups, so
 	// they contain that data. It is empty for a type without such a backend.

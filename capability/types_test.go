@@ -28,6 +28,7 @@ func TestIncompleteDeclarationsAreNoticed(t *testing.T) {
 		"a port and a parser":           func(d *providerType) { d.backends[2].port = "" },
 		"needs a group":                 func(d *providerType) { d.group = "" },
 		"is a server":                   func(d *providerType) { d.backends = d.backends[2:] },
+		"bound to no node":              func(d *providerType) { d.backends = d.backends[1:] },
 		"quota has no default":          func(d *providerType) { d.defaults.Quota.Bucket = 0 },
 		"longest timeout":               func(d *providerType) { d.longestTimeout = 0 },
 		"help doesn't mention kv:read":  func(d *providerType) { d.help.Permissions = "" },
@@ -116,6 +117,7 @@ func (f *faults) checkBackends(d *providerType) {
 	onVoters := false
 	for n, b := range d.backends {
 		f.unless(n > 0 || !b.isServer(), "its default backend is a server, but a new cluster has none")
+		f.unless(n > 0 || b.placement != OnOneNode, "its default backend is OnOneNode, but default providers are bound to no node")
 		f.unless(b.isServer() || strings.HasSuffix(b.name, ":"), "backend %s doesn't end in a colon", b.name)
 		f.unless(b.isServer() == validPort(b.port) && b.isServer() == (b.parse != nil),
 			"backend %s needs a port and a parser if it is a server, and otherwise neither", b.name)
