@@ -57,7 +57,7 @@ const (
 var types []*providerType
 
 // register adds a type. It has a result so that the declaration of a variable can call it.
-func register(t providerType) struct{} {
+func register(t providerType) struct{} { //nolint:unparam // see above
 	types = append(types, &t)
 	slices.SortFunc(types, func(a, b *providerType) int { return strings.Compare(a.name, b.name) })
 	return struct{}{}

@@ -103,8 +103,8 @@ func (f *faults) checkPermissions(d *providerType) {
 	f.unless(len(d.permissions) > 0, "it has no permissions, so it can't be granted")
 	f.unless(!strings.Contains(d.help.Permissions, "\n"), "the help of its permissions has several lines")
 	for _, p := range d.permissions {
-		takes := strings.HasSuffix(p.name, ":")
-		f.unless(takes == (p.argument != "") && takes == (p.parse != nil),
+		colon, argument, parser := strings.HasSuffix(p.name, ":"), p.argument != "", p.parse != nil
+		f.unless(colon && argument && parser || !colon && !argument && !parser,
 			"%s needs an argument and a parser if it ends in a colon, and otherwise neither", p.name)
 		f.unless(p.restricts == "" || slices.ContainsFunc(d.permissions, func(q permission) bool { return q.name == p.restricts }),
 			"%s restricts %s, which the type doesn't have", p.name, p.restricts)

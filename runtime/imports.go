@@ -70,7 +70,7 @@ var allFunctions []hostFunction
 
 // offerFunctions adds functions to module wasmatrix. Each type of capability calls it in its file
 // imports_NAME.go. It has a result so that the declaration of a variable can call it.
-func offerFunctions(functions []hostFunction) struct{} {
+func offerFunctions(functions []hostFunction) struct{} { //nolint:unparam // see above
 	allFunctions = append(allFunctions, functions...)
 	return struct{}{}
 }

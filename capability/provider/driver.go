@@ -28,7 +28,7 @@ type driver struct {
 var drivers = map[string]driver{}
 
 // register adds a driver. It has a result so that the declaration of a variable can call it.
-func register(providerType string, d driver) struct{} {
+func register(providerType string, d driver) struct{} { //nolint:unparam // see above
 	drivers[providerType] = d
 	return struct{}{}
 }
