@@ -941,7 +941,7 @@ type Grant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of a provider.
 	CapabilityId string `protobuf:"bytes,1,opt,name=capability_id,json=capabilityId,proto3" json:"capability_id,omitempty"`
-	// "kv", "http" or "messaging".
+	// The type of that provider, such as "kv".
 	ProviderType string `protobuf:"bytes,2,opt,name=provider_type,json=providerType,proto3" json:"provider_type,omitempty"`
 	// For example "kv:read" or "http:domain:example.com"; sorted, without duplicates.
 	Permissions   []string `protobuf:"bytes,3,rep,name=permissions,proto3" json:"permissions,omitempty"`
