@@ -36,7 +36,8 @@ func (s *Seat) HandOver(ctx context.Context, fit func(nodeID string) bool) error
 		if !keepsUp(others[id], ours) || fit != nil && !fit(id) {
 			continue
 		}
-		err = wait(ctx, s.Raft.LeadershipTransferToServer(raft.ServerID(id), raftlink.Address(id, s.Addr(id))))
+		transfer := s.Raft.LeadershipTransferToServer(raft.ServerID(id), raftlink.Address(id, s.Addr(id)))
+		err = raftlink.Wait(ctx, transfer, s.Done)
 		if err == nil || ctx.Err() != nil || s.Raft.State() != raft.Leader {
 			break
 		}

@@ -139,7 +139,7 @@ func (s *Seat) greet(ctx context.Context) {
 			return
 		}
 		for range 2 { // the first one may only find out that the old connection is broken
-			if wait(ctx, s.Raft.Barrier(s.guard.cfg.AskTimeout)) != nil {
+			if raftlink.Wait(ctx, s.Raft.Barrier(s.guard.cfg.AskTimeout), s.Done) != nil {
 				break // the next leader writes an entry anyway
 			}
 		}
@@ -187,18 +187,6 @@ func (s *Seat) askVoters() map[string]raftlink.Standing {
 	}
 	asked.Wait()
 	return all
-}
-
-// wait waits for a Raft future until ctx ends.
-func wait(ctx context.Context, f raft.Future) error {
-	done := make(chan error, 1)
-	go func() { done <- f.Error() }() // leaks if a stopped Raft doesn't complete the future
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // pause waits, and reports whether ctx has not ended.

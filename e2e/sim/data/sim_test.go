@@ -80,6 +80,7 @@ func TestSchedules(t *testing.T) {
 		t.Skip("-sim.runs or -sim.seed selects other schedules")
 	}
 	check(t, 1, 2, 3, 4, 5, 6)
+	check(t, 2006643, 2007011) // these left goroutines behind
 }
 
 func TestManySchedules(t *testing.T) {
