@@ -2,6 +2,7 @@ package agent
 
 import (
 	"maps"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -391,6 +392,13 @@ func (f *facts) recordEventLocked(event *pb.Event) {
 	f.tally.goneUpTo = f.events[f.oldestEvent].seq
 	f.events[f.oldestEvent] = e
 	f.oldestEvent = (f.oldestEvent + 1) % maxEvents
+}
+
+// eventsBetween returns the events after one sequence number and up to another, oldest first.
+func (f *facts) eventsBetween(after, upTo uint64) []recordedEvent {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.DeleteFunc(f.eventsLocked(after), func(e recordedEvent) bool { return e.seq > upTo })
 }
 
 // eventsLocked returns the events after seq, oldest first.

@@ -25,6 +25,10 @@ type session struct {
 	sent  uint64 // the voter has been sent everything up to here
 	seen  uint64 // the voter has acknowledged everything up to here
 	waits bool   // an acknowledgement of sent is outstanding
+
+	// The voter has the events up to here. It may know later records without their events, because it
+	// has listed them or has copied them from another voter. The next session continues from here.
+	told uint64
 }
 
 // hello returns the first message of a stream.
@@ -48,7 +52,11 @@ func (s *session) next(f *facts) []*pb.ReportStatusRequest {
 		return nil
 	}
 	n := f.since(s.sent)
-	if !n.full && n.seq == s.sent {
+	if !n.full && s.told < s.sent {
+		n.events = f.eventsBetween(s.told, n.seq)
+	}
+	if !n.full && n.seq == s.sent && len(n.events) == 0 {
+		s.told = s.sent
 		return nil
 	}
 	s.sent, s.waits = n.seq, true
@@ -87,8 +95,8 @@ func (s *session) acked(ack *pb.ReportStatusResponse) error {
 		return fmt.Errorf("the voter acknowledged change %d after change %d", ack.GetSeq(), s.seen)
 	}
 	s.seen = max(s.seen, min(ack.GetSeq(), s.sent))
-	if ack.GetSeq() >= s.sent {
-		s.waits = false
+	if s.waits && ack.GetSeq() >= s.sent {
+		s.waits, s.told = false, s.sent
 	}
 	return nil
 }

@@ -85,6 +85,27 @@ func deliver(t *rapid.T, f *facts, s *session, voter *replica, count *int, budge
 	return len(queue) == 0 && len(s.next(f)) == 0 && !s.waits && voter.seq == f.position()
 }
 
+// The leader listed the instances of a restarted node before its report stream was open. So it never
+// got the event that the node had found damage.
+func TestVoterThatHasListedTheRecordsGetsTheEvents(t *testing.T) {
+	f := newFacts("")
+	f.record(&pb.Event{Type: "data.damaged"})
+	listed := &pb.ReportStatusResponse{BootId: "b", Seq: f.position()}
+	s := &session{bootID: "b", most: maxReportRecords}
+	s.greeted(listed)
+	if msgs := s.next(f); len(msgs) != 1 || len(msgs[0].GetEvents()) != 1 || msgs[0].GetFull() {
+		t.Fatalf("it sends %v", msgs)
+	}
+	if err := s.acked(listed); err != nil {
+		t.Fatal(err)
+	}
+	s = &session{bootID: "b", most: maxReportRecords, told: s.told}
+	s.greeted(listed)
+	if msgs := s.next(f); len(msgs) > 0 {
+		t.Errorf("the next session sends %v", msgs)
+	}
+}
+
 func TestAcknowledgementThatGoesBackEndsTheStream(t *testing.T) {
 	f := newFacts("")
 	f.put(&pb.Instance{InstanceId: "i"}, nil)

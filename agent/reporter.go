@@ -60,6 +60,7 @@ type reportStream struct {
 	voter   Voter
 	cancel  context.CancelFunc
 	done    chan struct{}
+	told    uint64 // see session; only the stream's goroutine uses it
 
 	mu    sync.Mutex    // guards the fields below
 	open  bool          // the voter has answered a hello
@@ -189,7 +190,8 @@ func (s *reportStream) report(ctx context.Context) (greeted bool, err error) {
 		return false, causeOr(ctx, err)
 	}
 	facts := s.reports.facts
-	sess := &session{nodeID: s.reports.self.id, bootID: s.reports.bootID, most: maxReportRecords}
+	sess := &session{nodeID: s.reports.self.id, bootID: s.reports.bootID, most: maxReportRecords, told: s.told}
+	defer func() { s.told = sess.told }()
 	if err := s.send(stream, sess.hello(facts.position(), s.reports.vitals())); err != nil && !errors.Is(err, io.EOF) {
 		return false, causeOr(ctx, err)
 	}
