@@ -44,7 +44,7 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build generate check-generated fmt check-fmt lint vuln tidy check-tidy setup setup-and-compile test test-unit test-e2e test-arm64 large chaos sim sim-data man package demo screenshots bench fuzz clean
+.PHONY: help build generate check-generated fmt check-fmt lint vuln tidy check-tidy setup setup-and-compile test test-unit test-e2e test-slow test-arm64 large chaos sim sim-data man package demo screenshots bench fuzz clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -124,7 +124,7 @@ SLOWEST := ./runtime ./cluster ./web ./internal/guest
 RACE ?=
 TESTS_MOST := $(if $(RACE),$(TESTS_RACE),$(TESTS_PLAIN))
 
-test: test-unit test-e2e ## run all tests; RACE=1 adds the race detector
+test: test-unit test-e2e ## run all tests but the slow ones; RACE=1 adds the race detector
 
 # The simulations need no real clusters, so they run with the unit tests.
 UNITS = $$(go list ./... | grep -v -e '/e2e$$' -e '/e2e/')
@@ -139,16 +139,27 @@ else
 	$(TESTS_PLAIN) -p 4 $(SLOWEST) $(SIMS) $(UNITS)
 endif
 
+# Nodes compile with nice 10. All nodes of all tests share this machine, so at a higher priority they would starve each
+# other's compilers.
 NICE := nice -n 10 env
 
-# These run after all others: on a busy machine, healthy clusters may hold elections, which the tests reject. With the
-# race detector, ./e2e takes half as long again. The storms in ./e2e/chaos find races between nodes sooner.
-#
-# Nodes compile with nice 10. All nodes of all tests share this machine, so at a higher priority they would starve each
-# other's compilers. The storms would use up the CPU time of any other test.
+# Some tests of ./e2e need the machine for themselves, because they assert timing or that there is no election. Others
+# wait for a minute or more, or build released versions.
+ALONE := OnQuietMachine SpinningGuests LeaderKilledUnderLoad PausedLeaderIsReplaced ThirtyNodes RollingRestartRejects \
+	HostileGuestsCause OtherNodesCompile NomadRuns
+LONG  := RollingUpgrade ClusterReunites SlowRelocation StartWaitsForCompilation EventStreamsLast EmptyClusterIsReady \
+	OnPartitionStop
+SLOW  := ^Test($(subst $() ,|,$(strip $(ALONE) $(LONG))))
+
+# These run after the unit tests: on a busy machine, healthy clusters may hold elections, which the tests reject. With
+# the race detector, ./e2e takes half as long again.
 test-e2e: setup ## run end-to-end tests with real clusters on loopback
-	$(NICE) $(TESTS_PLAIN) -count=1 -parallel 9 ./e2e
+	$(NICE) $(TESTS_PLAIN) -count=1 -parallel 9 -skip '$(SLOW)' ./e2e
 	$(NICE) $(TESTS_PLAIN) -count=1 -p 3 -parallel 4 $$(go list ./e2e/... | grep -v -e '/e2e$$' -e '/chaos$$' -e '/e2e/sim')
+
+# The storms in ./e2e/chaos find races between nodes. They would use up the CPU time of any other test.
+test-slow: setup ## run the end-to-end tests that wait for minutes or need a quiet machine; RACE=1 as above
+	$(NICE) $(TESTS_PLAIN) -count=1 -parallel 9 -run '$(SLOW)' ./e2e
 	$(NICE) $(TESTS_MOST) -count=1 ./e2e/chaos
 
 large: setup ## test large guests, and examples in JavaScript, Python and Rust as components; needs rustup

@@ -5,7 +5,7 @@
 // hanging disks need root on Linux, and are skipped elsewhere.
 //
 // Most tests run in parallel. Those that assert timing, such as that no election happens, run
-// alone.
+// alone. The Makefile lists these for `make test-slow`, with those that wait for minutes.
 //
 // Behavior that can be tested without processes is tested in its own package, which is faster.
 package e2e

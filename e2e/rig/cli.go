@@ -13,7 +13,7 @@ import (
 )
 
 // commandDeadline is when a command is killed. It is longer than every --timeout in the tests.
-const commandDeadline = 90 * time.Second
+const commandDeadline = 3 * time.Minute
 
 // Result is the outcome of a command.
 type Result struct {
