@@ -85,8 +85,8 @@ func deliver(t *rapid.T, f *facts, s *session, voter *replica, count *int, budge
 	return len(queue) == 0 && len(s.next(f)) == 0 && !s.waits && voter.seq == f.position()
 }
 
-// The leader listed the instances of a restarted node before its report stream was open. So it never
-// got the event that the node had found damage.
+// The leader listed the instances of a restarted node before its report stream was open. So it
+// never got the event that the node had found damage.
 func TestVoterThatHasListedTheRecordsGetsTheEvents(t *testing.T) {
 	f := newFacts("")
 	f.record(&pb.Event{Type: "data.damaged"})

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// commandDeadline is when a command is killed. It is longer than every --timeout in the tests.
+// commandDeadline is when a command that hangs is killed.
 const commandDeadline = 3 * time.Minute
 
 // Result is the outcome of a command.

@@ -30,7 +30,7 @@ func main() {
 	flag.Parse()
 	if err := generate(context.Background(), *check); err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+		os.Exit(1) //nolint:forbidigo // this is main
 	}
 }
 
@@ -72,7 +72,7 @@ func encode(ctx context.Context, dir string) (component []byte, err error) {
 		return nil, err
 	}
 	var messages strings.Builder
-	node := exec.CommandContext(ctx, "node", "--input-type=module", "--eval", encoder, all)
+	node := exec.CommandContext(ctx, "node", "--input-type=module", "--eval", encoder, all) //nolint:gosec // our own directory
 	node.Dir, node.Stderr = tools, &messages
 	if component, err = node.Output(); err != nil {
 		return nil, fmt.Errorf("%w: %s", err, strings.ReplaceAll(messages.String(), all, dir))
