@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
@@ -96,9 +98,16 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 		s.Env = i.env()
 	}
 	s.MemoryLimit, s.Fuel = spec.GetMemoryLimitBytes(), spec.GetFuel()
+	s.OutOfMemory = i.outOfMemory
 	s.Share, s.Cap = int(spec.GetCpuMillicores()), spec.GetCpuHard()
 	s.Files, s.Scratch, s.Reuse = i.mounts(), fact.ScratchLimit(spec), spec.GetHttpReuse()
 	return s
+}
+
+// outOfMemory says in the log that a guest has reached its limit, before the guest's own messages.
+func (i *instance) outOfMemory() {
+	limit := humanize.IBytes(i.rec.Load().GetSpec().GetMemoryLimitBytes())
+	i.out.remark("the guest has asked for more memory than its limit of %s; raise it with --memory", limit)
 }
 
 // instantiate calls create, which instantiates a guest. It waits for a turn first, so that only a
@@ -153,19 +162,19 @@ func (g *guests) begin(i *instance, guest *wasm.Instance) {
 func (g *guests) run(ctx context.Context, i *instance, guest *wasm.Instance) end {
 	exit := guest.Run(ctx)
 	i.spent.end(guest, guest.Usage())
-	e := end{began: true, noAnswer: i.out.mask.Load().hideQuote(exit.NoAnswer)}
+	e := end{began: true, noAnswer: guest.Explain(i.out.mask.Load().hideQuote(exit.NoAnswer))}
 	switch {
 	case exit.OutOfFuel:
 		e.spent, e.why = true, i.fuelUsedUp()
 	case exit.Trap != "":
-		e.why = i.shown(exit.Trap)
+		e.why = guest.Explain(i.shown(exit.Trap))
 	case exit.Interrupted:
 		e.err = context.Cause(ctx)
 		e.why = e.err.Error()
 	default:
 		e.exited, e.code = true, exit.Code
 		if exit.Code != 0 {
-			e.why = "exit code " + strconv.Itoa(int(exit.Code))
+			e.why = guest.Explain("exit code " + strconv.Itoa(int(exit.Code)))
 		}
 	}
 	return e

@@ -44,6 +44,9 @@ type Spec struct {
 	Env  map[string]string
 	// MemoryLimit is the maximum linear memory in bytes.
 	MemoryLimit uint64
+	// OutOfMemory is called when the guest first asks for more, before it can print anything about
+	// that. It may be nil.
+	OutOfMemory func()
 	// Share is the guest's share of the CPU while guests compete for it, in thousandths of a core.
 	// The default is 100. A guest never uses more than one core.
 	Share int
@@ -197,10 +200,13 @@ func (e *Engine) Instantiate(ctx context.Context, m *Module, s Spec) (_ *Instanc
 	case err != nil && ctx.Err() != nil:
 		return nil, fmt.Errorf("instantiate: %w", ctx.Err())
 	case err != nil:
-		return nil, errors.New(trapText(err, i.metered))
+		return nil, errors.New(memory.explain(trapText(err, i.metered)))
 	}
 	return i, nil
 }
+
+// Explain returns a failure of a guest that has run, with its lack of memory if that came before.
+func (i *Instance) Explain(failure string) string { return i.memory.explain(failure) }
 
 // Answered reports whether the guest has finished its response to an HTTP request. Nothing that the
 // guest does afterwards changes the response. Any goroutine may call it, also after Run.
@@ -210,8 +216,8 @@ func (i *Instance) Answered() bool { return i.answer != nil && i.answer.Complete
 // new, or belongs to a reused guest.
 func (e *Engine) newInstance(ctx context.Context, m *Module, s Spec, h *host, w *work) (*Instance, Spec) {
 	i := &Instance{
-		name: s.Name, metered: m.metered, entry: m.entry, memory: &allocator{limit: s.MemoryLimit}, tally: e.tally,
-		host: h, work: w,
+		name: s.Name, metered: m.metered, entry: m.entry, tally: e.tally, host: h, work: w,
+		memory: &allocator{limit: s.MemoryLimit, reached: s.OutOfMemory},
 	}
 	if earlier := h.spec.Session; earlier != nil && s.Session != nil {
 		s.Session.Follow(earlier)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/dustin/go-humanize"
 	"github.com/tetratelabs/wazero/experimental"
 )
 
@@ -14,6 +15,9 @@ type allocator struct {
 	limit uint64 // bytes
 	need  uint64 // the module's initial memory, if it exceeds the limit
 	err   error  // why the reservation failed
+
+	full    bool   // the last attempt to grow has exceeded the limit
+	reached func() // see [Spec.OutOfMemory]; nil once it has been called
 
 	memories  []*memory
 	now, peak atomic.Uint64 // bytes of all memories
@@ -30,6 +34,24 @@ func (a *allocator) Allocate(_, most uint64) experimental.LinearMemory {
 	m := &memory{owner: a, reserved: reserved}
 	a.memories = append(a.memories, m)
 	return m
+}
+
+// refuse notes that the guest has asked for more memory than its limit allows.
+func (a *allocator) refuse() {
+	a.full = true
+	if tell := a.reached; tell != nil {
+		a.reached = nil
+		tell()
+	}
+}
+
+// explain puts the lack of memory before a failure that has followed it. Guests fail in many ways
+// then, and few of them name the cause.
+func (a *allocator) explain(failure string) string {
+	if !a.full || failure == "" {
+		return failure
+	}
+	return fmt.Sprintf("it ran out of memory at its limit of %s: raise --memory (%s)", humanize.IBytes(a.limit), failure)
 }
 
 // adopt makes the memories of a restored guest those of this instance.
@@ -76,9 +98,12 @@ func (m *memory) Reallocate(size uint64) []byte {
 	if size > uint64(len(m.reserved)) || total > m.owner.limit {
 		if !m.grown { // the first call is for the initial memory
 			m.owner.need = total
+		} else {
+			m.owner.refuse()
 		}
 		return nil
 	}
+	m.owner.full = false
 	if m.grown && size > m.plain { // memory that a guest asks for is usually used
 		useHugePages(m.reserved[max(hugePage, m.size, m.plain+hugePage)-hugePage : size])
 	}
