@@ -34,20 +34,20 @@ func TestLackOfMemoryIsNamedFirst(t *testing.T) {
 	hash := h.push(actor(t))
 	command, server, other := newID(), newID(), newID()
 	const want = "it ran out of memory at its limit of 4.0 MiB: raise --memory ("
-	h.mustStart(spec(hash, "touch", "8"), command)
+	h.mustStart(spec(hash, "eat"), command)
 	if why := h.waitFor(command, crashed).GetLastError(); why != want+"exit code 9)" {
 		t.Errorf("a command failed with %q", why)
 	}
 	if log := h.logs(&pb.StreamLogsRequest{InstanceId: command}); len(log) != 1 || !strings.Contains(log[0], "limit of 4.0 MiB") {
 		t.Errorf("its log is %q", log)
 	}
-	h.mustStart(answering(spec(hash, "touch", "8")), server)
+	h.mustStart(answering(spec(hash, "eat")), server)
 	for range 2 {
 		if _, err := h.get(server); err == nil || !strings.Contains(err.Error(), "the guest failed: "+want) {
 			t.Errorf("a request failed with %v", err)
 		}
 	}
-	h.mustStart(spec(hash, "touch", "1", "exit", "3"), other)
+	h.mustStart(spec(hash, "exit", "3"), other)
 	if why := h.waitFor(other, crashed).GetLastError(); why != "exit code 3" {
 		t.Errorf("a command with enough memory failed with %q", why)
 	}
