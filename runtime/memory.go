@@ -96,7 +96,7 @@ func (m *memory) Reallocate(size uint64) []byte {
 	}
 	total := m.owner.now.Load() - m.size + size
 	if size > uint64(len(m.reserved)) || total > m.owner.limit {
-		if !m.grown { // the first call is for the initial memory
+		if !m.grown { // it is the initial memory
 			m.owner.need = total
 		} else {
 			m.owner.refuse()
@@ -107,7 +107,7 @@ func (m *memory) Reallocate(size uint64) []byte {
 	if m.grown && size > m.plain { // memory that a guest asks for is usually used
 		useHugePages(m.reserved[max(hugePage, m.size, m.plain+hugePage)-hugePage : size])
 	}
-	m.grown, m.size = true, size
+	m.grown, m.size = m.grown || size > 0, size // shared code starts with an empty memory
 	m.owner.now.Store(total)
 	m.owner.peak.Store(max(total, m.owner.peak.Load()))
 	return m.reserved[:size:len(m.reserved)]

@@ -255,6 +255,9 @@ func (m *Module) MinMemory() uint64 {
 		return 0
 	}
 	var pages uint64
+	if shared, ok := core.(*codecache.Module); ok {
+		pages = uint64(shared.Pages())
+	}
 	for _, mem := range core.ExportedMemories() {
 		pages += uint64(mem.Min())
 	}

@@ -27,14 +27,18 @@ func (m *Module) Instantiate(ctx context.Context, r wazero.Runtime, cfg wazero.M
 	if err != nil {
 		return nil, err //nolint:wrapcheck // it may be a trap, which the caller explains
 	}
+	fill := m.image.Load
 	if blank {
-		return guest, nil
+		fill = m.image.Grow
 	}
-	if err := m.image.Load(guest); err != nil {
+	if err := fill(guest); err != nil {
 		return nil, errors.Join(err, guest.Close(ctx))
 	}
 	return guest, nil
 }
+
+// Pages returns the initial size of the memory if the code declares it as empty, and otherwise 0.
+func (m *Module) Pages() uint32 { return m.image.Pages }
 
 // Close releases the code. Other modules may still use it.
 func (m *Module) Close(ctx context.Context) error { return m.cache.release(ctx, m.key) }

@@ -9,12 +9,14 @@ import (
 )
 
 // Programs in JavaScript or Python contain the same engine. Their modules differ only in what the
-// engine has in its memory and globals. So that is kept apart from the code, which is then compiled
-// once for all of them.
+// engine has in its memory and globals, and in the size of that memory. So that is kept apart from
+// the code, which is then compiled once for all of them.
 
 // Image is what the host writes into the memory and the globals of a new guest before its code
 // runs.
 type Image struct {
+	// Pages is the initial size of the module's own memory. The code declares that memory as empty.
+	Pages uint32
 	// Whole says that the memory is zero before, so the host may also write zeros between segments.
 	Whole    bool
 	Segments []Segment
@@ -33,8 +35,22 @@ type Initial struct {
 	Value uint64
 }
 
+// Grow gives the memory of a new guest its initial size. [Image.Load] does that, too.
+func (i Image) Grow(guest api.Module) error {
+	if i.Pages == 0 {
+		return nil
+	}
+	if _, ok := guest.Memory().Grow(i.Pages); !ok {
+		return fmt.Errorf("the memory can't start with %d pages", i.Pages)
+	}
+	return nil
+}
+
 // Load writes the image into a new guest.
 func (i Image) Load(guest api.Module) error {
+	if err := i.Grow(guest); err != nil {
+		return err
+	}
 	for n, s := range i.Segments {
 		if !guest.Memory().Write(s.Offset, s.Bytes) {
 			return fmt.Errorf("data[%d]: out of bounds memory access", n) // as wazero reports it
@@ -96,6 +112,7 @@ func (s *splitter) take(id byte, body []byte) bool {
 		}
 	case secMemory:
 		s.memory = s.memory || len(body) > 1
+		body = s.takePages(body)
 	case secStart:
 		return false
 	case secCount:
@@ -109,6 +126,26 @@ func (s *splitter) take(id byte, body []byte) bool {
 	}
 	s.code = appendSection(s.code, id, body)
 	return r.err == nil
+}
+
+// maxPages is the size of the largest memory with 32-bit addresses.
+const maxPages = 1 << 16
+
+// takePages moves the initial size of the memory to the image, and returns the section with an empty
+// memory. It leaves unusual and invalid sections as they are.
+func (s *splitter) takePages(body []byte) []byte {
+	const withMaximum = 1
+	r := &reader{bytes: body}
+	count, flags, pages, most := r.u32(), r.byte(), r.u32(), uint32(maxPages)
+	rest := body[min(r.at, len(body)):]
+	if flags == withMaximum {
+		most = min(r.u32(), maxPages)
+	}
+	if r.whole() != nil || count != 1 || flags > withMaximum || pages > most || !s.ownsMemory {
+		return body
+	}
+	s.image.Pages = pages
+	return append([]byte{1, flags, 0}, rest...)
 }
 
 // takeGlobals moves the constants of globals that the host can write to the image, and returns the

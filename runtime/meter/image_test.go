@@ -36,13 +36,29 @@ func app(data string, value byte, more ...section) []byte {
 
 func TestAppsWithTheSameEngineHaveTheSameCode(t *testing.T) {
 	one, first, ok := Split(app("one", 1))
-	two, second, ok2 := Split(app("another one", 2, section{secCount, []byte{1}}, section{secCustom, []byte("\x09producersX")}))
+	two, second, ok2 := Split(app("another one", 2, section{secMemory, []byte{1, 0, 3}}, section{secCount, []byte{1}},
+		section{secCustom, []byte("\x09producersX")}))
 	if !ok || !ok2 || !bytes.Equal(one, two) {
 		t.Errorf("the code differs:\n%x\n%x", one, two)
 	}
 	if string(first.Segments[0].Bytes) != "one" || string(second.Segments[0].Bytes) != "another one" ||
+		first.Pages != 1 || second.Pages != 3 ||
 		first.Segments[0].Offset != 8 || len(first.Globals) != 2 || second.Globals[0] != (Initial{Global(0), 2}) {
 		t.Errorf("the images are %v and %v", first, second)
+	}
+}
+
+// The compiler must still see what is wrong with them.
+func TestInvalidMemoriesStayInTheCode(t *testing.T) {
+	for name, memory := range map[string][]byte{
+		"more than its maximum": {1, 1, 3, 2},
+		"more than 4 GiB":       {1, 0, 0x81, 0x80, 0x04},
+		"shared":                {1, 3, 1, 2},
+		"cut off":               {1, 1, 1},
+	} {
+		if code, image, ok := Split(app("data", 1, section{secMemory, memory})); ok && (image.Pages > 0 || !bytes.Contains(code, memory)) {
+			t.Errorf("%s: the image has %d pages, and the code is %x", name, image.Pages, code)
+		}
 	}
 }
 

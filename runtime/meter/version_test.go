@@ -10,7 +10,7 @@ import (
 
 // written identifies the output of the current version for all modules of the specification's
 // tests.
-const written = "13 5b0032ea7f38c092"
+const written = "14 2ec04d873382ce58"
 
 // Nodes cache rewritten modules by version, and would reuse those of an earlier rewriting.
 func TestChangedRewritingNeedsNewVersion(t *testing.T) {
