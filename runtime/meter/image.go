@@ -131,8 +131,8 @@ func (s *splitter) take(id byte, body []byte) bool {
 // maxPages is the size of the largest memory with 32-bit addresses.
 const maxPages = 1 << 16
 
-// takePages moves the initial size of the memory to the image, and returns the section with an empty
-// memory. It leaves unusual and invalid sections as they are.
+// takePages moves the initial size of the memory to the image, and returns the section with an
+// empty memory. It leaves unusual and invalid sections as they are.
 func (s *splitter) takePages(body []byte) []byte {
 	const withMaximum = 1
 	r := &reader{bytes: body}

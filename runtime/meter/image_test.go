@@ -56,7 +56,8 @@ func TestInvalidMemoriesStayInTheCode(t *testing.T) {
 		"shared":                {1, 3, 1, 2},
 		"cut off":               {1, 1, 1},
 	} {
-		if code, image, ok := Split(app("data", 1, section{secMemory, memory})); ok && (image.Pages > 0 || !bytes.Contains(code, memory)) {
+		code, image, ok := Split(app("data", 1, section{secMemory, memory}))
+		if ok && (image.Pages > 0 || !bytes.Contains(code, memory)) {
 			t.Errorf("%s: the image has %d pages, and the code is %x", name, image.Pages, code)
 		}
 	}
