@@ -104,7 +104,7 @@ func (m *memory) Reallocate(size uint64) []byte {
 		return nil
 	}
 	m.owner.full = m.owner.full && m.exactly != nil // restoring a guest must not hide why it failed
-	if m.grown && size > m.plain { // memory that a guest asks for is usually used
+	if m.grown && size > m.plain {                  // memory that a guest asks for is usually used
 		useHugePages(m.reserved[max(hugePage, m.size, m.plain+hugePage)-hugePage : size])
 	}
 	m.grown, m.size = m.grown || size > 0, size // shared code starts with an empty memory
