@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,6 +54,17 @@ func waitValue(t *testing.T, want string, nodes ...*testNode) {
 			}
 			return ""
 		})
+	}
+}
+
+// bury writes more entries, so that the earlier ones are not on the last page of a leader's log.
+// Each write copies that page. The barrier of a new leader once did so while a test damaged it.
+func bury(t *testing.T, leader *testNode) {
+	t.Helper()
+	for range 6 {
+		if err := leader.Apply(t.Context(), raftfsm.PutSetting("filler", strings.Repeat("x", os.Getpagesize()))); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
@@ -163,6 +175,7 @@ func TestDamagedMetadataIsReplaced(t *testing.T) {
 			waitValue(t, "a long value", nodes...)
 			n := leaderOf(t, nodes)
 			if running {
+				bury(t, n)
 				change(t, n, "a long value")
 				if found, err := n.Metadata().Verify(t.Context(), damage.Now); err != nil || len(found) != 1 {
 					t.Fatalf("found %v, %v", found, err)
@@ -185,6 +198,7 @@ func TestSingleNodeRewritesItsDamagedLog(t *testing.T) {
 	t.Parallel()
 	n := current(t, 1)[0]
 	set(t, []*testNode{n}, "a long value")
+	bury(t, n)
 	change(t, n, "a long value")
 	if found, err := n.Metadata().Verify(t.Context(), damage.Now); err != nil || len(found) != 1 {
 		t.Fatalf("found %v, %v", found, err)
