@@ -92,7 +92,7 @@ func number(b []byte) uint64 {
 	return binary.BigEndian.Uint64(b)
 }
 
-// published returns a ticket for everything published so far.
+// published returns a ticket that waits until all records so far are on disk.
 func (rc *recorder) published() journal.Ticket {
 	if rc.journal == nil {
 		return journal.Ticket{}
