@@ -66,19 +66,23 @@ func (b *bench) dial(n *rig.Node) pb.ControlPlaneServiceClient {
 	return pb.NewControlPlaneServiceClient(conn)
 }
 
-// start starts idle instances. It retries like the command line.
+// start starts idle instances.
 func (b *bench) start(client pb.ControlPlaneServiceClient, hash string, count int) {
 	ids := make([]string, count)
 	for i := range ids {
 		ids[i] = uuid.Must(uuid.NewV7()).String()
 	}
-	req := &pb.StartInstanceRequest{
+	b.request(client, &pb.StartInstanceRequest{
 		Spec: &pb.InstanceSpec{
 			Name: "idle", ModuleHash: hash, Args: []string{"forever"}, MemoryLimitBytes: mib,
 			RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_NEVER},
 		},
 		InstanceIds: ids,
-	}
+	})
+}
+
+// request sends a request to start instances. It retries like the command line.
+func (b *bench) request(client pb.ControlPlaneServiceClient, req *pb.StartInstanceRequest) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	err := rpc.Retry(ctx, func(ctx context.Context) error {

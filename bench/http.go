@@ -25,8 +25,9 @@ func httpRequests(b *bench) {
 	inGo, _ := startHandler(b, c, "go", b.built(guest.BuildGo(ctx, path, "-buildmode=c-shared")))
 	inQuickJS, _ := startHandler(b, c, "js", inQuickJS(b))
 	native := netHTTP(b)
+	workerd := startWorkerd(b, filepath.Join(javaScriptDir(b), "handler.js"))
 
-	rates := rates(b, native, inC, inGo, inQuickJS, startWorkerd(b))
+	rates := rates(b, native, inC, inGo, inQuickJS, workerd)
 	report(b, "requests per second to Go's net/http", rates[0], 0, "")
 	report(b, "requests per second to a guest in C", rates[1], 0, "")
 	report(b, "net/http, compared to a guest in C", rates[0]/rates[1], 2, "times")

@@ -37,8 +37,11 @@ type latency struct {
 }
 
 // ask sends requests to a server for one turn, each connection one after another.
-func ask(b *bench, url string, conns int) (l latency) {
-	out, err := exec.Command("wrk", "-t1", "-c"+strconv.Itoa(conns), "-d"+httpTurn.String(), "--latency", url).CombinedOutput()
+func ask(b *bench, url string, conns int) latency { return askFor(b, httpTurn, url, conns) }
+
+// askFor is like ask, with a turn of whole seconds.
+func askFor(b *bench, turn time.Duration, url string, conns int) (l latency) {
+	out, err := exec.Command("wrk", "-t1", "-c"+strconv.Itoa(conns), "-d"+turn.String(), "--latency", url).CombinedOutput()
 	if err != nil || failedRequests.Match(out) {
 		b.Fatalf("wrk %s: %v\n%s", url, err, bytes.TrimSpace(out))
 	}

@@ -72,7 +72,12 @@ func serveHello(dir string) error {
 // their tools, so it installs them itself.
 func javaScriptDir(b *bench) string {
 	dir := filepath.Join(b.root, "bench", "testdata", "javascript")
-	if _, err := os.Stat(filepath.Join(dir, "node_modules")); err != nil {
+	wanted, err := os.Stat(filepath.Join(dir, "package-lock.json"))
+	if err != nil {
+		b.Fatal(err)
+	}
+	installed, err := os.Stat(filepath.Join(dir, "node_modules", ".package-lock.json"))
+	if err != nil || installed.ModTime().Before(wanted.ModTime()) {
 		runIn(b, dir, "npm", "ci", "--no-audit", "--no-fund", "--loglevel", "error")
 	}
 	return dir
@@ -83,18 +88,38 @@ func inQuickJS(b *bench) string {
 	return b.built(guest.BuildQuickJS(context.Background(), filepath.Join(b.root, "bench", "testdata", "quickjs")))
 }
 
-// startWorkerd starts the server of Cloudflare Workers. It answers all requests in one isolate.
-func startWorkerd(b *bench) string {
-	cmd := exec.Command("node_modules/.bin/workerd", "serve", "--socket-fd=http="+strconv.Itoa(serverSocket), "workerd.capnp")
-	cmd.Dir = javaScriptDir(b)
-	return startServer(b, cmd)
+// workerdConfig makes workerd answer requests with the script worker.js.
+const workerdConfig = `using Workerd = import "/workerd/workerd.capnp";
+const config :Workerd.Config = (
+  services = [(name = "app", worker = (serviceWorkerScript = embed "worker.js", compatibilityDate = "2026-01-01"))],
+  sockets = [(name = "http", http = (), service = "app")],
+);`
+
+// startWorkerd starts the server of Cloudflare Workers with a script that listens for fetch events.
+// It answers all requests in one isolate.
+func startWorkerd(b *bench, script string) string {
+	tools, dir := filepath.Join(javaScriptDir(b), "node_modules", ".bin"), b.TempDir()
+	runIn(b, dir, filepath.Join(tools, "esbuild"), "--bundle", "--outfile=worker.js", script)
+	config := filepath.Join(dir, "workerd.capnp")
+	if err := os.WriteFile(config, []byte(workerdConfig), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	return startServer(b, exec.Command(filepath.Join(tools, "workerd"), "serve", "--socket-fd=http="+strconv.Itoa(serverSocket), config))
+}
+
+// hasWasmtime reports whether wasmtime's command is installed.
+func hasWasmtime(b *bench) bool {
+	_, err := exec.LookPath("wasmtime")
+	if err != nil {
+		b.Logf("  without wasmtime: %v; `cargo install wasmtime-cli` installs it", err)
+	}
+	return err == nil
 }
 
 // wasmtimeServe starts wasmtime's server for components and returns its URL, or "" if wasmtime
 // isn't installed.
 func wasmtimeServe(b *bench, component string) string {
-	if _, err := exec.LookPath("wasmtime"); err != nil {
-		b.Logf("  without wasmtime: %v; `cargo install wasmtime-cli` installs it", err)
+	if !hasWasmtime(b) {
 		return ""
 	}
 	ln, err := net.Listen("tcp", "127.0.0.1:0") // wasmtime can't take over a socket, so it gets a free address
@@ -117,10 +142,13 @@ func wasmtimeServe(b *bench, component string) string {
 	return url
 }
 
-func runIn(b *bench, dir, name string, args ...string) {
+// runIn runs a program in a directory, and returns what it has printed.
+func runIn(b *bench, dir, name string, args ...string) string {
 	cmd := exec.Command(name, args...)
 	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
+	out, err := cmd.CombinedOutput()
+	if err != nil {
 		b.Fatalf("%s: %v\n%s", name, err, out)
 	}
+	return string(out)
 }

@@ -124,28 +124,13 @@ func knows(c *rig.Cluster, wanted int) error {
 
 // startOnReal starts an instance on a real node.
 func startOnReal(b *bench, client pb.ControlPlaneServiceClient, hash string) {
-	req := &pb.StartInstanceRequest{
+	b.request(client, &pb.StartInstanceRequest{
 		InstanceIds: []string{uuid.Must(uuid.NewV7()).String()},
 		Spec: &pb.InstanceSpec{
 			Name: "real", ModuleHash: hash, Args: []string{"forever"}, MemoryLimitBytes: mib,
 			Constraints: map[string]string{"real": "yes"},
 		},
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	err := rpc.Retry(ctx, func(ctx context.Context) error {
-		resp, err := client.StartInstance(ctx, req)
-		if err != nil {
-			return err
-		}
-		for _, f := range resp.GetFailures() {
-			return rpc.Errorf(rpc.Code(f.GetErrorCode()), "%s", f.GetMessage())
-		}
-		return nil
 	})
-	if err != nil {
-		b.Fatalf("start: %v", err)
-	}
 }
 
 // swarm is a set of simulated agents.

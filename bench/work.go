@@ -1,0 +1,199 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/internal/guest"
+)
+
+const (
+	// Shared machines switch between two speeds, so each server has many short turns, and its best
+	// one counts.
+	workRounds = 5
+	workTurn   = time.Second
+	workConns  = 16
+
+	// workTable creates the rows that testdata/work selects from.
+	workTable = `CREATE TABLE IF NOT EXISTS items (id INTEGER PRIMARY KEY, name TEXT, price REAL);
+		INSERT OR IGNORE INTO items WITH RECURSIVE ids(id) AS (SELECT 0 UNION ALL SELECT id + 1 FROM ids WHERE id < 9999)
+		SELECT id, 'Item <' || id || '>', id / 10.0 FROM ids`
+)
+
+// handler is a path of an app that does ordinary work.
+type handler struct {
+	path, what string
+	// random is true if the answer differs between requests.
+	random bool
+	// most is the target for the time of a call, compared to wasmtime, or 0.
+	most float64
+}
+
+var (
+	computingInGo = []handler{
+		{path: "/json", what: "Go: 100 items as JSON", most: 1.5},
+		{path: "/page", what: "Go: a page from html/template", most: 1.5},
+		{path: "/jpeg", what: "Go: decoding a JPEG of 320 by 240 pixels"},
+		{path: "/bcrypt", what: "Go: bcrypt with cost 6"},
+	}
+	queryingInGo = []handler{
+		{path: "/query", what: "Go: one query by key", random: true},
+		{path: "/queries", what: "Go: twenty queries by key", random: true},
+	}
+	inJavaScript = []handler{
+		{path: "/", what: "JavaScript: Hono's hello"},
+		{path: "/page", what: "JavaScript: a page from Preact"},
+		{path: "/validate", what: "JavaScript: 50 items validated by Zod"},
+	}
+)
+
+// server is a running program that answers the requests of an app.
+type server struct{ name, url string }
+
+// workInGo compares a guest in Go with the same app as a native program.
+func workInGo(b *bench) {
+	source := filepath.Join(b.root, "bench", "testdata", "work")
+	module := b.built(guest.BuildGo(context.Background(), source, "-buildmode=c-shared"))
+	servers := inNodes(b, module, "--capability", "sql=sql:read,sql:database:"+database)
+
+	dir := b.TempDir()
+	native := filepath.Join(dir, "native")
+	runIn(b, source, "go", "build", "-o", native, ".")
+	servers = append(servers, server{"native", startServer(b, exec.Command(native, filepath.Join(dir, "db"), workTable))})
+	compareServers(b, slices.Concat(computingInGo, queryingInGo), servers)
+}
+
+// workInJavaScript compares a component with the same one in wasmtime, and with its script in
+// workerd.
+func workInJavaScript(b *bench) {
+	source := filepath.Join(javaScriptDir(b), "work.js")
+	component := b.built(guest.BuildJavaScript(context.Background(), source))
+	servers := inNodes(b, component, "--memory", "128MiB")
+	if url := wasmtimeServe(b, component); url != "" {
+		servers = append(servers, server{"wasmtime", url})
+	}
+	compareServers(b, inJavaScript, append(servers, server{"workerd", startWorkerd(b, source)}))
+}
+
+// inNodes starts an app with fresh guests, with reused ones, and in the version that -against
+// names. Each has a cluster of one node.
+func inNodes(b *bench, wasm string, flags ...string) []server {
+	start := func(name string, product rig.Product, more ...string) server {
+		node := product.Form(b, 1).Any()
+		rig.Wait(b, "the table", time.Minute, func() error { return sql(node, database, workTable) })
+		node.Run(slices.Concat([]string{"--name", "work", "--http", "/", "--timeout", "5m"}, flags, more, []string{wasm})...)
+		url := "http://" + node.IP + ":8080"
+		rig.Wait(b, "the route", time.Minute, func() error { return getHello(http.DefaultClient, url) })
+		return server{name, url}
+	}
+	servers := []server{start("fresh", b.product), start("reused", b.product, "--http-reuse")}
+	if b.against != "" {
+		servers = append(servers, start("fresh in the other version", rig.NewProduct(b.against)))
+	}
+	return servers
+}
+
+// compareServers reports how many requests per second each server answers.
+func compareServers(b *bench, handlers []handler, servers []server) {
+	for _, h := range handlers {
+		sameAnswers(b, h, servers)
+		best := make([]float64, len(servers))
+		for range workRounds {
+			for n, s := range servers {
+				best[n] = max(best[n], askFor(b, workTurn, s.url+h.path, workConns).rate)
+			}
+		}
+		var results []string
+		for n, s := range servers {
+			results = append(results, fmt.Sprintf("%s: %.0f", s.name, best[n]))
+		}
+		b.add(row{what: h.what + ", requests per second", result: strings.Join(results, "; ")})
+	}
+}
+
+// sameAnswers ends the measurement unless all servers do the same work for a handler.
+func sameAnswers(b *bench, h handler, servers []server) {
+	var first string
+	for n, s := range servers {
+		resp, err := http.Get(s.url + h.path)
+		if err != nil {
+			b.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		_ = resp.Body.Close() // it has been read
+		if n == 0 {
+			first = string(body)
+		}
+		if err != nil || resp.StatusCode != http.StatusOK || !h.random && string(body) != first {
+			b.Fatalf("%s, %s: %s, %v: %.200q, but %s answered %.200q", h.what, s.name, resp.Status, err, body, servers[0].name, first)
+		}
+	}
+}
+
+// workInEngines compares the time of one call of Go's handlers, without a server. The guest is
+// metered, as on a node. wasmtime runs the same module without metering.
+func workInEngines(b *bench) {
+	source := filepath.Join(b.root, "bench", "testdata", "work")
+	module := b.built(guest.BuildGo(context.Background(), source, "-tags=timed"))
+	wasm, err := os.ReadFile(module)
+	if err != nil {
+		b.Fatal(err)
+	}
+	native := filepath.Join(b.TempDir(), "native")
+	runIn(b, source, "go", "build", "-tags=timed", "-o", native, ".")
+	var paths []string
+	for _, h := range computingInGo {
+		paths = append(paths, h.path)
+	}
+
+	metered := inEngine(b)(wasm, append([]string{"work"}, paths...))
+	engines := []func() string{
+		func() string { _, printed := metered(); return printed },
+		func() string { return runIn(b, source, native, paths...) },
+	}
+	if hasWasmtime(b) {
+		engines = append(engines, func() string { return runIn(b, source, "wasmtime", append([]string{"run", module}, paths...)...) })
+	}
+	best := bestTimes(b, engines, len(paths))
+	for n, h := range computingInGo {
+		ours := best[0][n]
+		b.add(row{what: h.what + ", one call", result: show(ours, "") + "; native: " + show(best[1][n], "")})
+		if len(best) > 2 {
+			report(b, "the same, compared to wasmtime", float64(ours)/float64(best[2][n]), h.most, "times")
+		}
+	}
+}
+
+// bestTimes runs programs in turns. Each prints count durations, and bestTimes returns the shortest
+// of each.
+func bestTimes(b *bench, programs []func() string, count int) [][]time.Duration {
+	best := make([][]time.Duration, len(programs))
+	for n := range best {
+		best[n] = slices.Repeat([]time.Duration{time.Hour}, count)
+	}
+	for range workRounds {
+		for n, run := range programs {
+			printed := strings.Fields(run())
+			if len(printed) != count {
+				b.Fatalf("want %d times, got %q", count, printed)
+			}
+			for i, text := range printed {
+				took, err := time.ParseDuration(text)
+				if err != nil {
+					b.Fatal(err)
+				}
+				best[n][i] = min(best[n][i], took)
+			}
+		}
+	}
+	return best
+}
