@@ -104,7 +104,8 @@ func startWorkerd(b *bench, script string) string {
 	if err := os.WriteFile(config, []byte(workerdConfig), 0o600); err != nil {
 		b.Fatal(err)
 	}
-	return startServer(b, exec.Command(filepath.Join(tools, "workerd"), "serve", "--socket-fd=http="+strconv.Itoa(serverSocket), config))
+	socket := "--socket-fd=http=" + strconv.Itoa(serverSocket)
+	return startServer(b, exec.Command(filepath.Join(tools, "workerd"), "serve", socket, config))
 }
 
 // hasWasmtime reports whether wasmtime's command is installed.
