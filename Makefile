@@ -16,8 +16,11 @@ COMMIT  := $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 TAGS    := urfave_cli_no_docs,grpcnotrace
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
+# Builds and tests use wazero with our patch: see docs/decisions/019-patched-compiler.md.
+PATCHED := bin/.patched/go.mod
+
 # e2e/rig builds with the same flags, to share the build cache.
-BUILD   := -tags '$(TAGS)'
+BUILD   := -tags '$(TAGS)' -modfile=$(PATCHED)
 
 # Tools are pinned in a separate module, so that their dependencies don't affect ours. With the flags of `make
 # build`, they and the linter's analysis share its cache.
@@ -44,10 +47,15 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build generate check-generated fmt check-fmt lint vuln tidy check-tidy setup setup-and-compile test test-unit test-e2e test-slow test-arm64 large chaos sim sim-data man package demo screenshots bench fuzz clean
+.PHONY: help build generate check-generated fmt check-fmt lint vuln tidy check-tidy setup setup-and-compile test test-unit test-e2e test-slow test-arm64 test-wazero large chaos sim sim-data man package demo screenshots bench fuzz clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+build lint setup setup-and-compile sim sim-data test-arm64 test-wazero fuzz: $(PATCHED)
+
+$(PATCHED): go.mod go.sum runtime/patch/wazero.patch scripts/patch-wazero.sh
+	@scripts/patch-wazero.sh
 
 build: ## build bin/wasmatrix
 	CGO_ENABLED=0 go build $(BUILD) -ldflags '$(LDFLAGS)' -o bin/wasmatrix .
@@ -74,7 +82,7 @@ check-fmt: ## fail if code is not formatted
 
 # proto/released.binpb.gz is the API of commit 64ca27c, which programs use. It must not break.
 lint: ## run golangci-lint, which includes go vet, and buf
-	$(GOLANGCI) run --build-tags '$(TAGS)'
+	GOFLAGS='$(GOFLAGS) -modfile=$(PATCHED)' $(GOLANGCI) run --build-tags '$(TAGS)'
 	cd proto && $(BUF) lint && $(BUF) breaking --against released.binpb.gz
 
 vuln: ## check the dependencies for known vulnerabilities
@@ -94,7 +102,7 @@ setup: ## install the programs that the tests need
 
 # Installing packages leaves a core idle, so compile meanwhile.
 setup-and-compile:
-	@CGO_ENABLED=0 go build $(BUILD) ./... & scripts/setup.sh && wait
+	@CGO_ENABLED=0 GOGC=400 go build $(BUILD) ./... & scripts/setup.sh && wait
 
 # `make lint` includes go vet, so the tests don't: that saves a first run from analyzing all dependencies. Compilers are
 # faster with more memory. The time limit is for tests that hang: compiling the guests of ./runtime takes two minutes of
@@ -110,7 +118,7 @@ TESTS_PLAIN := CGO_ENABLED=0 $(TESTS) $(BUILD)
 # Stack traces don't need DWARF, and compiling is faster without it.
 # Programs with the race detector sleep for a second before they exit.
 WAZEVO := github.com/tetratelabs/wazero/internal/engine/wazevo
-TESTS_RACE := GORACE=atexit_sleep_ms=0 $(TESTS) -race -gcflags=all=-dwarf=false \
+TESTS_RACE := GORACE=atexit_sleep_ms=0 $(TESTS) -modfile=$(PATCHED) -race -gcflags=all=-dwarf=false \
 	-gcflags='$(WAZEVO)/ssa=-race=false -dwarf=false' -gcflags='$(WAZEVO)/backend/...=-race=false -dwarf=false' \
 	-gcflags='github.com/ncruces/go-sqlite3-wasm/...=-race=false -dwarf=false'
 
@@ -155,11 +163,13 @@ SLOW  := ^Test($(subst $() ,|,$(strip $(ALONE) $(LONG))))
 # the race detector, ./e2e takes half as long again.
 test-e2e: setup ## run end-to-end tests with real clusters on loopback
 	$(NICE) $(TESTS_PLAIN) -count=1 -parallel 9 -skip '$(SLOW)' ./e2e
-	$(NICE) $(TESTS_PLAIN) -count=1 -p 3 -parallel 4 $$(go list ./e2e/... | grep -v -e '/e2e$$' -e '/chaos$$' -e '/e2e/sim')
+	$(NICE) $(TESTS_PLAIN) -count=1 -p 3 -parallel 4 $$(go list ./e2e/... | grep -v -e '/e2e$$' -e '/chaos$$' -e '/pages$$' -e '/e2e/sim')
 
+# ./e2e/pages runs the commands of the manual one after another, for two minutes.
 # The storms in ./e2e/chaos find races between nodes. They would use up the CPU time of any other test.
 test-slow: setup ## run the end-to-end tests that wait for minutes or need a quiet machine; RACE=1 as above
 	$(NICE) $(TESTS_PLAIN) -count=1 -parallel 9 -run '$(SLOW)' ./e2e
+	$(NICE) $(TESTS_PLAIN) -count=1 ./e2e/pages
 	$(NICE) $(TESTS_MOST) -count=1 ./e2e/chaos
 
 large: setup ## test large guests, and examples in JavaScript, Python and Rust as components; needs rustup
@@ -171,9 +181,18 @@ large: setup ## test large guests, and examples in JavaScript, Python and Rust a
 NOT_IN_QEMU := Compiler|Crash|Forever|Prepar|Progress|Killed|HugePages|WrittenPages|HoldNoGuests|MemoryBack|Hono|GRPC|Python
 
 test-arm64: ## run the tests of compiled guests for arm64 in 15 minutes; needs qemu-user-static
-	GOARCH=arm64 $(TESTS_PLAIN) -exec qemu-aarch64-static ./runtime/meter
+	GOARCH=arm64 $(TESTS_PLAIN) -exec qemu-aarch64-static ./runtime/patch ./runtime/meter
 	WASMATRIX_TEST_ONE_PROCESS=1 GOARCH=arm64 $(TESTS_PLAIN) -exec qemu-aarch64-static -skip '$(NOT_IN_QEMU)' ./runtime \
 		-args -rapid.checks=10
+
+# `make test-wazero GOARCH=arm64 WAZERO_FLAGS='-exec qemu-aarch64-static'` tests the other processor.
+WAZERO_FLAGS ?=
+# With our version of Go, this test fails without the patch, too, and also in wazero's interpreter.
+NOT_OF_WAZERO := ^TestEngine/before_listener_stack_iterator_offsets
+
+test-wazero: ## run wazero's own tests with our patch
+	CGO_ENABLED=0 go -C $(dir $(PATCHED))wazero test -vet=off -timeout 0 -skip '$(NOT_OF_WAZERO)' $(WAZERO_FLAGS) \
+		. ./internal/engine/... ./internal/integration_test/... ./internal/wasmdebug ./experimental/...
 
 chaos: setup ## inject random faults into a real cluster and check for lost or duplicate instances and transactions
 	$(TESTS_PLAIN) -timeout 0 -count=1 -parallel 1 -v -run 'Storm' ./e2e/chaos -chaos.rounds $(CHAOS_ROUNDS) -chaos.seed $(CHAOS_SEED) $(CHAOS_FLAGS)
@@ -207,7 +226,7 @@ screenshots: build setup ## renew docs/images from a real cluster; takes six min
 
 bench: build ## run the benchmarks
 	@scripts/setup.sh wrk
-	go run ./bench $(BENCH_FLAGS)
+	CGO_ENABLED=0 go run $(BUILD) ./bench $(BENCH_FLAGS)
 
 fuzz: ## run every fuzz target for FUZZ_TIME
 	@scripts/fuzz.sh $(FUZZ_TIME)

@@ -10,12 +10,13 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/runtime/patch"
 )
 
 func versionCommand(build Build) *cli.Command {
 	return &cli.Command{
 		Name:      "version",
-		Usage:     "print the version, commit and Go version",
+		Usage:     "print the version, the commit, and the versions of Go and wazero",
 		ArgsUsage: " ",
 		Flags:     []cli.Flag{flags.Output()},
 		Action: func(c *cli.Context) error {
@@ -37,8 +38,14 @@ func printVersion(w io.Writer, build Build, json bool) error {
 			Version   string `json:"version"`
 			Commit    string `json:"commit"`
 			GoVersion string `json:"go_version"`
-		}{build.Version, build.Commit, runtime.Version()})
+			Wazero    string `json:"wazero_version"`
+		}{build.Version, build.Commit, runtime.Version(), patch.Compiler()})
 	}
-	_, err := fmt.Fprintf(w, "wasmatrix %s (commit %s, %s)\n", build.Version, build.Commit, runtime.Version())
+	compiler := "patched"
+	if patch.Name() == "" {
+		compiler = "stock"
+	}
+	_, err := fmt.Fprintf(w, "wasmatrix %s (commit %s, %s) with %s wazero %s\n", build.Version, build.Commit, runtime.Version(),
+		compiler, patch.Compiler())
 	return err
 }

@@ -251,7 +251,7 @@ func script(root string, args ...string) (string, error) {
 func runs(t *testing.T, binary string) {
 	t.Helper()
 	said, err := exec.Command(binary, "version").CombinedOutput()
-	if err != nil || !bytes.HasPrefix(said, []byte("wasmatrix v")) {
+	if err != nil || !bytes.HasPrefix(said, []byte("wasmatrix v")) || !bytes.Contains(said, []byte("with patched wazero")) {
 		t.Errorf("%s version: %v, %q", binary, err, said)
 	}
 }

@@ -13,7 +13,8 @@ RUN go mod download
 COPY . .
 ARG VERSION=container
 ARG COMMIT=unknown
-RUN CGO_ENABLED=0 go build -trimpath -tags urfave_cli_no_docs,grpcnotrace -ldflags "-s -w -X main.version=${VERSION} -X main.commit=${COMMIT}" -o /image/wasmatrix . \
+RUN scripts/patch-wazero.sh \
+ && CGO_ENABLED=0 go build -trimpath -modfile=bin/.patched/go.mod -tags urfave_cli_no_docs,grpcnotrace -ldflags "-s -w -X main.version=${VERSION} -X main.commit=${COMMIT}" -o /image/wasmatrix . \
  && mkdir -m 0700 -p /image/data
 
 FROM scratch

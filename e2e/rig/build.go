@@ -6,9 +6,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
+	"github.com/wasmatrix/wasmatrix/runtime/patch"
 )
 
 // Product holds the paths of the binaries under test, which may be the same.
@@ -49,7 +51,7 @@ func Build(dir string) (Product, error) {
 		return p, err
 	}
 	p.Node += "-race"
-	return p, build(root, p.Node, "CGO_ENABLED=1", raceFlags...)
+	return p, build(root, p.Node, "CGO_ENABLED=1", withPatch(raceFlags...)...)
 }
 
 // raceFlags are those of `make test`, so that both builds share the cache. The Makefile explains
@@ -64,7 +66,15 @@ const wazevo = "github.com/tetratelabs/wazero/internal/engine/wazevo"
 
 // PlainFlags are those of `make build`, so that other builds share the cache. They go with
 // CGO_ENABLED=0.
-var PlainFlags = []string{"-trimpath", "-tags=urfave_cli_no_docs,grpcnotrace"}
+var PlainFlags = withPatch("-trimpath", "-tags=urfave_cli_no_docs,grpcnotrace")
+
+// withPatch adds the flag that builds with our patch for wazero, if the caller has that patch.
+func withPatch(flags ...string) []string {
+	if patch.Name() == "" {
+		return flags
+	}
+	return append(slices.Clip(flags), "-modfile="+patch.ModFile)
+}
 
 // BuildClient builds the product into dir, without the race detector.
 func BuildClient(dir string) (Product, error) {

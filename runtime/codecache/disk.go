@@ -11,26 +11,13 @@ import (
 	"os"
 	"path/filepath"
 	goruntime "runtime"
-	"runtime/debug"
 
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
+	"github.com/wasmatrix/wasmatrix/runtime/patch"
 )
 
 // DirPrefix is the prefix of directories with rewritten modules. Each version has its own.
 const DirPrefix = "metered-"
-
-// wazeroVersion returns the version of wazero in this binary, or "unknown" if it was built without
-// modules.
-func wazeroVersion() string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, d := range info.Deps {
-			if d.Path == "github.com/tetratelabs/wazero" {
-				return d.Version
-			}
-		}
-	}
-	return "unknown"
-}
 
 // disk holds rewritten modules next to their compiled code, which wazero stores: rewriting a module
 // takes as long as reading that code.
@@ -44,7 +31,7 @@ func openDisk(cacheDir string, log *slog.Logger) (disk, error) {
 		return disk{log: log}, nil
 	}
 	// The rewriting avoids what wazero computes wrongly on some processors.
-	dir := filepath.Join(cacheDir, fmt.Sprintf("%s%d-%s-wazero-%s", DirPrefix, meter.Version, goruntime.GOARCH, wazeroVersion()))
+	dir := filepath.Join(cacheDir, fmt.Sprintf("%s%d-%s-wazero-%s", DirPrefix, meter.Version, goruntime.GOARCH, patch.Compiler()))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return disk{}, fmt.Errorf("open the cache of metered modules: %w", err)
 	}
