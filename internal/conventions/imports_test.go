@@ -188,7 +188,9 @@ var rules = map[string]rule{
 		"it runs backends and finds those on other nodes, whoever calls them",
 	},
 
-	"runtime":       {[]string{"runtime/files", "capability"}, "it runs one guest and knows nothing about the cluster"},
+	"runtime": {[]string{"runtime/files", "runtime/patch", "capability"},
+		"it runs one guest and knows nothing about the cluster"},
+	"runtime/patch": {nil, "it only asks wazero"},
 	"runtime/files": {nil, "it is a data structure, which the command line fills and guests change"},
 	"fact":          {[]string{"proto"}, "pure data: no clock, no I/O, no goroutine"},
 	"fact/vitals":   {[]string{"fact", "proto"}, "pure data, like fact"},
