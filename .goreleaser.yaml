@@ -118,8 +118,8 @@ sboms:
   - id: sboms
     artifacts: binary
     documents: ["{{ .ProjectName }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
-    cmd: go
-    args: [tool, -modfile=../tools/release/go.mod, cyclonedx-gomod, bin, -json, -noserial, -output, $document, $artifact]
+    cmd: ../scripts/sbom.sh
+    args: [$artifact, $document]
 
 checksum:
   name_template: checksums.txt

@@ -213,8 +213,8 @@ func TestReleaseHasASBOMAndChecksums(t *testing.T) {
 		}
 	}
 	sbom := read(t, released(t, "*_linux_amd64.cdx.json"))
-	if !strings.Contains(sbom, `"pkg:golang/github.com/tetratelabs/wazero@`) {
-		t.Error("the SBOM doesn't list wazero")
+	if !strings.Contains(sbom, `"pkg:golang/github.com/tetratelabs/wazero@v1.`) || strings.Contains(sbom, ".patched") {
+		t.Error("the SBOM doesn't list wazero with its name and version")
 	}
 }
 
