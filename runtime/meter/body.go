@@ -63,7 +63,8 @@ func (m *module) readCode(r *reader) error {
 		if r.err != nil {
 			return r.err
 		}
-		f, err := m.readFunction(body, m.params[m.types[at]])
+		params := m.params[m.types[at]]
+		f, err := m.readFunction(m.optimizer.run(body.bytes, params), params)
 		if err != nil {
 			return fmt.Errorf("function %d: %w", at, err)
 		}
@@ -73,8 +74,9 @@ func (m *module) readCode(r *reader) error {
 }
 
 // readFunction determines the charges and edits of a function.
-func (m *module) readFunction(r *reader, params int) (function, error) {
-	f := function{raw: r.bytes, params: params, leaf: true}
+func (m *module) readFunction(body optimized, params int) (function, error) {
+	r, free := &reader{bytes: body.raw}, body.free
+	f := function{raw: r.bytes, params: params, leaf: !body.hadLoop}
 	var locals uint64
 	for range r.count() {
 		locals += uint64(r.u32())
@@ -107,7 +109,12 @@ func (m *module) readFunction(r *reader, params int) (function, error) {
 			return f, fmt.Errorf("it has no local %d", i.index)
 		}
 		in := open[len(open)-1]
-		f.charges[in.charge].cost += i.cost()
+		isFree := len(free) > 0 && free[0] == i.at
+		if isFree {
+			free = free[1:]
+		} else {
+			f.charges[in.charge].cost += i.cost()
+		}
 		switch i.op {
 		case opBlock, opIf:
 			open = append(open, label{charge: in.charge, loops: in.loops})
@@ -115,6 +122,9 @@ func (m *module) readFunction(r *reader, params int) (function, error) {
 			f.leaf = false
 			f.charges = append(f.charges, charge{cost: 1})
 			last := len(f.charges) - 1
+			if isFree {
+				f.charges[last].cost = 0
+			}
 			f.edits = append(f.edits, edit{instruction: i, kind: atLoop, n: uint32(last)})
 			open = append(open, label{charge: last, loop: true, loops: in.loops + 1})
 		case opEnd:
@@ -347,7 +357,7 @@ func (m *module) costOf(c charge) int64 {
 	for _, called := range c.leafs {
 		cost += m.leafCost(called)
 	}
-	return cost
+	return max(cost, 1)
 }
 
 // appendCharge appends code that pushes the value of the counter after a charge.

@@ -42,7 +42,7 @@ func TestExportOfTheCounterChangesNoCode(t *testing.T) {
 func parsed(t *testing.T, wasm []byte) *module {
 	t.Helper()
 	// A rewritten module imports a reserved name, so replace that by one of the same length.
-	m, err := parse(bytes.ReplaceAll(wasm, []byte(HostModule), bytes.Repeat([]byte{'x'}, len(HostModule))), false)
+	m, err := parse(bytes.ReplaceAll(wasm, []byte(HostModule), bytes.Repeat([]byte{'x'}, len(HostModule))), 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}

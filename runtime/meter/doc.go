@@ -7,6 +7,8 @@
 // Instructions that process a variable length are charged for it, and long ones are split into
 // pieces.
 //
+// Before that, package optimize rewrites each function to run faster.
+//
 // Apart from that, the rewritten module behaves like the original. The package adjusts all indices
 // that change: in code, element segments, exports, the start function and names. The guest can't
 // reach the counter: references to types, functions and globals that the original module doesn't

@@ -62,3 +62,26 @@ func TestFunctionsThatAreTooLargeAreRejected(t *testing.T) {
 		}
 	}
 }
+
+// Threading jumps adds branches, which must not take a function beyond the limits.
+func TestOptimizingStaysWithinTheLimits(t *testing.T) {
+	for segments, optimized := range map[uint32]bool{1000: true, 12_000: false} {
+		code := slices.Concat([]byte{opLoop, blockEmpty}, bytes.Repeat([]byte{opBlock, blockEmpty}, int(segments)))
+		code = appendU32(append(code, opLocalGet, 0, opBrTable), segments-1)
+		for label := range segments {
+			code = appendU32(code, label)
+		}
+		code = append(append(code, bytes.Repeat([]byte{opEnd}, int(segments))...), opI32Const, 0, opLocalSet, 0, opBr, 0, opEnd)
+		wasm, err := Bound(defining(1, code), 100)
+		if err != nil {
+			t.Fatal(err)
+		}
+		plain, err := RewriteWith(wasm, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if changed := !bytes.Equal(rewritten(t, wasm), plain); changed != optimized {
+			t.Errorf("a function with %d segments is optimized: %t, want %t", segments, changed, optimized)
+		}
+	}
+}

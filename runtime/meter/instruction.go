@@ -28,6 +28,8 @@ const (
 	opMemoryGrow   = 0x40
 	opI32Const     = 0x41
 	opI64Const     = 0x42
+	opF32Const     = 0x43
+	opF64Const     = 0x44
 	opI64GeS       = 0x59
 	opI64Add       = 0x7c
 	opI64Sub       = 0x7d
@@ -92,7 +94,7 @@ func (r *reader) next(i *instruction) error {
 		r.u32()
 	case op == 0x1c: // select with types
 		r.types(r.u32())
-	case op >= 0x28 && op <= 0x3e: // loads and stores
+	case accesses(op):
 		r.memoryArgument()
 	case op == opMemorySize || op == opMemoryGrow || op == opRefNull:
 		r.byte()
@@ -100,9 +102,9 @@ func (r *reader) next(i *instruction) error {
 		r.skipLEB(5)
 	case op == opI64Const:
 		r.skipLEB(10)
-	case op == 0x43:
+	case op == opF32Const:
 		r.skip(4)
-	case op == 0x44:
+	case op == opF64Const:
 		r.skip(8)
 	case op == opMisc:
 		i.sub = r.u32()
@@ -125,6 +127,9 @@ func plain(op byte) bool {
 }
 
 func local(op byte) bool { return op >= opLocalGet && op <= opLocalTee }
+
+// accesses reports whether an instruction loads or stores a number.
+func accesses(op byte) bool { return op >= 0x28 && op <= 0x3e }
 
 func (r *reader) memoryArgument() {
 	r.u32()
@@ -206,7 +211,7 @@ func (r *reader) vectorArguments(sub uint32) {
 func (i *instruction) cost() int64 {
 	switch op := i.op; {
 	case op == 0x01 || op == opBlock || op == opLoop || op == opElse || op == opEnd || op == 0x1a,
-		local(op), op == opI32Const, op == opI64Const, op == 0x43, op == 0x44:
+		local(op), op == opI32Const, op == opI64Const, op == opF32Const, op == opF64Const:
 		return 0 // they produce no machine code
 	case op == opCall:
 		return 4

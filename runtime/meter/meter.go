@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+
+	"github.com/wasmatrix/wasmatrix/runtime/optimize"
 )
 
 // Version is the version of the rewriting. Code that another version has rewritten must not be
 // reused.
-const Version = 14
+const Version = 15
 
 // A rewritten module imports a function of the type (i64) -> (i64). The argument is the counter,
 // which is negative. The result is the new value of the counter.
@@ -45,11 +47,16 @@ var ErrNeedsData = errors.New("its code refers to data segments, but their numbe
 // Rewrite adds metering to a module. It returns an error if the module is malformed or uses
 // instructions beyond WebAssembly 2.0. It doesn't validate the module: the result is valid if and
 // only if the original is.
-func Rewrite(module []byte) ([]byte, error) { return rewrite(module, avoidRemainders) }
+func Rewrite(module []byte) ([]byte, error) { return RewriteWith(module, optimize.All) }
+
+// RewriteWith is like [Rewrite], with only some of the passes that optimize the code.
+func RewriteWith(module []byte, passes optimize.Passes) ([]byte, error) {
+	return rewrite(module, passes, avoidRemainders)
+}
 
 // rewrite is Rewrite for a processor on which remainders must or must not be computed by dividing.
-func rewrite(module []byte, divides bool) ([]byte, error) {
-	m, err := parse(module, divides)
+func rewrite(module []byte, passes optimize.Passes, divides bool) ([]byte, error) {
+	m, err := parse(module, passes, divides)
 	if err != nil {
 		return nil, err
 	}
@@ -108,6 +115,7 @@ type module struct {
 	mutable         []uint32 // mutable globals that are not imported and hold numbers
 	lasting         string   // what the code can change besides them and the memory
 	functions       []function
+	optimizer       optimizer
 	pieces          []piece // instructions that are split into pieces
 	pieceAt         map[piece]uint32
 	data            dataMoves
@@ -119,12 +127,12 @@ type module struct {
 	inGo            bool    // the module was written in Go, and its functions have names
 }
 
-func parse(raw []byte, divides bool) (*module, error) {
+func parse(raw []byte, passes optimize.Passes, divides bool) (*module, error) {
 	rest, ok := bytes.CutPrefix(raw, header)
 	if !ok {
 		return nil, errHeader
 	}
-	m := &module{pieceAt: map[piece]uint32{}, ownsMemory: true, divides: divides}
+	m := &module{pieceAt: map[piece]uint32{}, ownsMemory: true, divides: divides, optimizer: optimizer{passes: passes}}
 	last := 0
 	for r := (&reader{bytes: rest}); r.more(); {
 		id := r.byte()

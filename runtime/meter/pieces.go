@@ -55,13 +55,13 @@ func (m *module) inPieces(i instruction) uint32 {
 
 // The parameters and locals of these functions.
 const (
-	argTo, argWhat, argLength uint32 = 0, 1, 2
-	ownPiece, ownLeft         uint32 = 3, 4
+	argTo, argWhat, argLength  uint32 = 0, 1, 2
+	ownPiece, ownLeft, ownWord uint32 = 3, 4, 5
 )
 
 // function returns the code of the function.
 func (p piece) function(m *module) []byte {
-	c := &code{m: m, piece: p, bytes: []byte{2, 1, typeI32, 1, typeI64}}
+	c := &code{m: m, piece: p, bytes: []byte{2, 1, typeI32, 2, typeI64}}
 	c.checkBounds()
 	switch p.sub {
 	case miscMemoryCopy, miscTableCopy: // the ranges may overlap
@@ -75,6 +75,9 @@ func (p piece) function(m *module) []byte {
 		c.op(opEnd)
 	case miscMemoryInit, miscTableInit:
 		c.forwards(true)
+	case miscMemoryFill:
+		c.fillShort()
+		c.forwards(false)
 	default:
 		c.forwards(false)
 	}
@@ -94,9 +97,12 @@ const (
 	i32Sub    = 0x6b
 	i32Or     = 0x72
 	i32LtU    = 0x49
+	i32GtU    = 0x4b
 	i32LeU    = 0x4d
 	i32ShrU   = 0x76
 	i64Add    = 0x7c
+	i64And    = 0x83
+	i64Store  = 0x37
 	i64Shl    = 0x86
 	i64GtU    = 0x56
 	i64Extend = 0xad // i64.extend_i32_u
@@ -185,6 +191,39 @@ func (c *code) sizeOf(table uint32) {
 	c.op(opMemorySize, 0, i64Extend)
 	c.i64(16)
 	c.op(i64Shl)
+}
+
+// fillShort fills a short range with stores of eight bytes, and returns. wazero fills by copying
+// one byte, then two, then four, each with a call.
+func (c *code) fillShort() {
+	const word, most = 8, 512
+	c.get(argLength)
+	c.i32(word)
+	c.op(i32Sub)
+	c.i32(most - word)
+	c.op(i32LeU, opIf, blockEmpty)
+	c.nextPiece()
+	c.get(argWhat)
+	c.op(i64Extend)
+	c.i64(0xff)
+	c.op(i64And)
+	c.i64(0x0101_0101_0101_0101)
+	c.op(i64Mul)
+	c.set(ownWord)
+	c.op(opLoop, blockEmpty) // from the end; the last two stores may overlap
+	c.get(argLength)
+	c.i32(word)
+	c.op(i32Sub)
+	c.set(argLength)
+	c.add(argTo, argLength)
+	c.get(ownWord)
+	c.op(i64Store, 0, 0)
+	c.get(argLength)
+	c.i32(word)
+	c.op(i32GtU, opBrIf, 0, opEnd)
+	c.get(argTo)
+	c.get(ownWord)
+	c.op(i64Store, 0, 0, opReturn, opEnd)
 }
 
 // forwards works from the start to the end. If moved is set, the source advances, too; otherwise it

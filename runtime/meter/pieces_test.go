@@ -99,6 +99,33 @@ func TestPiecesBehaveLikeTheInstruction(t *testing.T) {
 	}
 }
 
+func TestShortFillsWriteExactlyTheirRange(t *testing.T) {
+	m, err := (&budget{quantum: 1, left: 1 << 60}).instantiate(t, rewritten(t, moving(typeI32, opMisc, miscMemoryFill, 0)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const around = 600
+	size := uint64(m.Memory().Size())
+	tail, _ := m.Memory().Read(uint32(size-around), around)
+	for length := range uint64(530) {
+		for _, behind := range []uint64{0, 11} {
+			clear(tail)
+			from := around - behind - length
+			if _, err := m.ExportedFunction("f").Call(t.Context(), size-around+from, 0xffff_ff81, length); err != nil {
+				t.Fatal(err)
+			}
+			if !bytes.Equal(tail, slices.Concat(make([]byte, from), bytes.Repeat([]byte{0x81}, int(length)), make([]byte, behind))) {
+				t.Fatalf("after a fill of %d bytes: %x", length, tail)
+			}
+		}
+		clear(tail)
+		_, err := m.ExportedFunction("f").Call(t.Context(), size-length+1, 0x81, length)
+		if err == nil || slices.Contains(tail, 0x81) {
+			t.Fatalf("a fill of %d bytes beyond the end: %v, %x", length, err, tail)
+		}
+	}
+}
+
 // outcomeOf calls f with random memory and a table of distinct elements. It returns the trap and
 // some elements of the table.
 func outcomeOf(m api.Module, args []uint64, looks []uint32) string {
@@ -142,7 +169,7 @@ func TestLongDataSegmentsAreSplit(t *testing.T) {
 		slices.Concat([]byte{secData, 3}, appendSized(offsetAt([]byte{0}, 1000), long),
 			appendSized(offsetAt([]byte{0}, 1000+2*segmentBytes-5), []byte("overlapping")), appendSized([]byte{1}, passive)),
 	)
-	if m, err := parse(wasm, false); err != nil || !slices.Equal(m.data, []uint32{0, 3, 4, 5}) {
+	if m, err := parse(wasm, 0, false); err != nil || !slices.Equal(m.data, []uint32{0, 3, 4, 5}) {
 		t.Fatalf("new segment indices: %v, %v", m.data, err)
 	}
 	out := rewritten(t, wasm)

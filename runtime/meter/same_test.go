@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/tetratelabs/wazero"
+
+	"github.com/wasmatrix/wasmatrix/runtime/optimize"
 )
 
 // FuzzSameResults generates modules and checks that metering doesn't change results, traps, memory
@@ -70,11 +72,11 @@ func newPair(t testing.TB) *pair {
 // splitAndRewrite does what nodes do with large modules.
 func splitAndRewrite(wasm []byte, divides bool) ([]byte, Image, error) {
 	if code, image, ok := Split(wasm); ok {
-		if out, err := rewrite(code, divides); !errors.Is(err, ErrNeedsData) {
+		if out, err := rewrite(code, optimize.All, divides); !errors.Is(err, ErrNeedsData) {
 			return out, image, err
 		}
 	}
-	out, err := rewrite(wasm, divides)
+	out, err := rewrite(wasm, optimize.All, divides)
 	return out, Image{}, err
 }
 

@@ -6,11 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/wasmatrix/wasmatrix/runtime/optimize"
 )
 
 // written identifies the output of the current version for all modules of the specification's
 // tests.
-const written = "14 2ec04d873382ce58"
+const written = "15 a65c7d5448517ddd"
 
 // Nodes cache rewritten modules by version, and would reuse those of an earlier rewriting.
 func TestChangedRewritingNeedsNewVersion(t *testing.T) {
@@ -24,7 +26,7 @@ func TestChangedRewritingNeedsNewVersion(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out, err := rewrite(wasm, true) // contains what is different on arm64
+		out, err := rewrite(wasm, optimize.All, true) // contains what is different on arm64
 		fmt.Fprintln(sum, len(out), err == nil)
 		sum.Write(out)
 	}

@@ -11,7 +11,7 @@ func (m *module) write() ([]byte, error) {
 	for _, s := range m.sections {
 		size += len(s.body)
 	}
-	out := append(make([]byte, 0, size+size/8), header...) // it grows by 3% to 11%
+	out := append(make([]byte, 0, size+size/4), header...) // it grows by about a sixth
 	// Sections that the module lacks are created where they belong.
 	made := map[byte]bool{}
 	ensure := func(before int) {

@@ -1,0 +1,163 @@
+package meter
+
+import (
+	"slices"
+
+	"github.com/wasmatrix/wasmatrix/runtime/optimize"
+)
+
+// mostOptimizedLocals is the maximum number of locals of a function that is optimized. Browsers
+// allow no more.
+const mostOptimizedLocals = 50_000 - optimize.MostLocals
+
+// optimizer passes functions to package optimize.
+type optimizer struct {
+	passes optimize.Passes
+	f      optimize.Function
+	effort effort // of the functions that have got more branches
+}
+
+// optimized is a function after the passes.
+type optimized struct {
+	raw []byte // locals and code
+	// free has the offsets of added instructions in raw, in ascending order. They cost nothing, so
+	// a guest never pays more than for the original.
+	free []int
+	// hadLoop is true if the original has a loop. Its callers then don't pay for the function.
+	hadLoop bool
+}
+
+// run optimizes a function. It returns the original if that is malformed, or if nothing has
+// changed.
+func (o *optimizer) run(raw []byte, params int) optimized {
+	if o.passes == 0 {
+		return optimized{raw: raw}
+	}
+	r := &reader{bytes: raw}
+	groups := r.count()
+	declared := r.at
+	if !o.readLocals(r, groups, params) {
+		return optimized{raw: raw}
+	}
+	declarations, locals := raw[declared:r.at], len(o.f.Locals)
+	if !o.readCode(r) {
+		return optimized{raw: raw}
+	}
+	hadLoop := slices.ContainsFunc(o.f.Code, func(i optimize.Instruction) bool { return i.Op == opLoop })
+	tables := len(o.f.Tables)
+	if !o.f.Run(o.passes) {
+		return optimized{raw: raw}
+	}
+	more := o.f.Locals[locals:]
+	out := optimized{raw: make([]byte, 0, len(raw)+len(raw)/4), hadLoop: hadLoop}
+	out.raw = append(appendU32(out.raw, groups+uint32(len(more))), declarations...)
+	for _, typ := range more {
+		out.raw = append(out.raw, 1, typ)
+	}
+	code := len(out.raw)
+	for _, i := range o.f.Code {
+		if i.Added {
+			out.free = append(out.free, len(out.raw))
+		}
+		if i.To > 0 {
+			out.raw = append(out.raw, raw[i.From:i.To]...)
+		} else {
+			out.raw = o.appendNew(out.raw, i)
+		}
+	}
+	// Bound has only checked the effort of compiling the original.
+	if len(o.f.Tables) > tables && o.effort.add(&reader{bytes: out.raw, at: code}) != nil {
+		return optimized{raw: raw}
+	}
+	return out
+}
+
+// readLocals reads the declarations of locals, and reports whether the function can be optimized.
+func (o *optimizer) readLocals(r *reader, groups uint32, params int) bool {
+	o.f.Params, o.f.Locals = uint32(params), o.f.Locals[:0]
+	for range groups {
+		n, typ := r.u32(), r.byte()
+		if uint64(len(o.f.Locals))+uint64(n) > mostOptimizedLocals {
+			return false
+		}
+		for range n {
+			o.f.Locals = append(o.f.Locals, typ)
+		}
+	}
+	return r.err == nil
+}
+
+// readCode reads the instructions, and reports whether they are well-formed.
+func (o *optimizer) readCode(r *reader) bool {
+	f := &o.f
+	f.Code, f.Tables = f.Code[:0], f.Tables[:0]
+	var i instruction
+	for open := uint32(1); open > 0; {
+		if r.next(&i) != nil {
+			return false
+		}
+		decoded := optimize.Instruction{Op: i.op, Index: i.index, From: uint32(i.at), To: uint32(i.end)}
+		operands := reader{bytes: r.bytes, at: i.at + 1}
+		switch op := i.op; {
+		case local(op) && i.index >= f.Params+uint32(len(f.Locals)):
+			return false
+		case op == opBlock || op == opLoop || op == opIf:
+			decoded.Void = operands.byte() == blockEmpty && !i.typed
+			open++
+		case op == opEnd:
+			open--
+		case op == opBr || op == opBrIf:
+			if decoded.Index = operands.u32(); decoded.Index >= open {
+				return false
+			}
+		case op == opBrTable:
+			labels := make([]uint32, operands.u32()+1)
+			for n := range labels {
+				labels[n] = operands.u32()
+			}
+			if slices.Max(labels) >= open {
+				return false
+			}
+			decoded.Index, f.Tables = uint32(len(f.Tables)), append(f.Tables, labels)
+		case op == opI32Const:
+			value := operands.s33()
+			if decoded.Value = uint32(value); int64(int32(value)) != value {
+				return false
+			}
+		case accesses(op):
+			operands.u32() // the alignment
+			decoded.Value = operands.u32()
+		}
+		if operands.err != nil {
+			return false
+		}
+		f.Code = append(f.Code, decoded)
+	}
+	return !r.more()
+}
+
+// appendNew appends an instruction that a pass has created.
+func (o *optimizer) appendNew(to []byte, i optimize.Instruction) []byte {
+	to = append(to, i.Op)
+	switch op := i.Op; {
+	case op == opBlock || op == opLoop:
+		return append(to, blockEmpty)
+	case op == opBr || op == opBrIf || local(op):
+		return appendU32(to, i.Index)
+	case op == opBrTable:
+		labels := o.f.Tables[i.Index]
+		to = appendU32(to, uint32(len(labels)-1))
+		for _, label := range labels {
+			to = appendU32(to, label)
+		}
+	case accesses(op):
+		return appendU32(append(to, 0), i.Value)
+	case op == opI32Const || op == opI64Const:
+		return appendS64(to, int64(int32(i.Value)))
+	case op == opF32Const:
+		return append(to, 0, 0, 0, 0)
+	case op == opF64Const:
+		return append(to, 0, 0, 0, 0, 0, 0, 0, 0)
+	}
+	return to
+}

@@ -1,0 +1,66 @@
+package optimize
+
+// Passes is a set of passes.
+type Passes uint8
+
+// The passes, in the order in which they run. Tests can leave out each of them.
+const (
+	// Conditions removes the negation of a comparison, and conversions that undo each other.
+	Conditions Passes = 1 << iota
+	// Jumps replaces Go's jumps by branches to their targets.
+	Jumps
+	// Loops makes each cycle of such jumps a loop of its own. It needs Jumps.
+	Loops
+	// Entry lets a call skip the table that resumes a function of Go in its middle.
+	Entry
+	// Checks makes one bounds check cover all accesses near one address.
+	Checks
+
+	// All has all passes.
+	All = Conditions | Jumps | Loops | Entry | Checks
+)
+
+// MostLocals is the maximum number of locals that the passes add to a function.
+const MostLocals = 1 + mostCopies
+
+// Function is a function that is being optimized. One value can hold one function after another,
+// which saves allocations.
+type Function struct {
+	// Params is the number of parameters.
+	Params uint32
+	// Locals has the type of each other local. The passes append locals.
+	Locals []byte
+	// Code has all instructions, including the last end. It refers only to locals that exist, and its
+	// blocks are balanced.
+	Code []Instruction
+	// Tables has the labels of each br_table, with the default last.
+	Tables [][]uint32
+
+	spare []Instruction
+}
+
+// Run runs passes, and reports whether they have changed the function.
+func (f *Function) Run(passes Passes) bool {
+	changed := passes&Conditions != 0 && f.simplifyConditions()
+	changed = passes&Jumps != 0 && f.threadJumps(passes&Loops != 0) || changed
+	changed = passes&Entry != 0 && f.skipTable() || changed
+	return passes&Checks != 0 && f.mergeChecks() || changed
+}
+
+// addLocal adds a local of the type i32, and returns its index.
+func (f *Function) addLocal() uint32 {
+	f.Locals = append(f.Locals, typeI32)
+	return f.Params + uint32(len(f.Locals)) - 1
+}
+
+// addTable returns a br_table with these labels.
+func (f *Function) addTable(labels []uint32) Instruction {
+	f.Tables = append(f.Tables, labels)
+	return Instruction{Op: opBrTable, Index: uint32(len(f.Tables) - 1)}
+}
+
+// newCode returns an empty list for a pass that copies the code.
+func (f *Function) newCode() []Instruction { return f.spare[:0] }
+
+// replaceCode makes a list from newCode the code.
+func (f *Function) replaceCode(code []Instruction) { f.Code, f.spare = code, f.Code }
