@@ -44,6 +44,7 @@ const (
 	moved                // adjust the index
 	inPieces             // split a bulk instruction into pieces
 	divided              // compute a remainder by dividing
+	widened              // count the bits of an i32 as those of an i64
 )
 
 // label is a branch target: an open block, or the function itself.
@@ -94,9 +95,12 @@ func (m *module) readFunction(body optimized, params int) (function, error) {
 		if err := r.next(&i); err != nil {
 			return f, err
 		}
-		if m.divides && isRemainder(i.op) {
+		if m.avoids && isRemainder(i.op) {
 			f.remainders.need(i.op)
 			f.edits = append(f.edits, edit{instruction: i, kind: divided})
+		}
+		if m.avoids && i.op == i32Popcnt {
+			f.edits = append(f.edits, edit{instruction: i, kind: widened})
 		}
 		if err := m.check(&i); err != nil {
 			return f, err
@@ -325,6 +329,8 @@ func (f *function) copyCode(to []byte, m *module) []byte {
 			to = f.appendMove(to, m, e.instruction)
 		case divided:
 			to = f.appendRemainder(to, e.op)
+		case widened:
+			to = append(to, i64Extend, i64Popcnt, opI32WrapI64)
 		}
 	}
 	return append(to, f.raw[at:]...)

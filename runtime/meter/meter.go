@@ -51,12 +51,12 @@ func Rewrite(module []byte) ([]byte, error) { return RewriteWith(module, optimiz
 
 // RewriteWith is like [Rewrite], with only some of the passes that optimize the code.
 func RewriteWith(module []byte, passes optimize.Passes) ([]byte, error) {
-	return rewrite(module, passes, avoidRemainders)
+	return rewrite(module, passes, onArm64)
 }
 
-// rewrite is Rewrite for a processor on which remainders must or must not be computed by dividing.
-func rewrite(module []byte, passes optimize.Passes, divides bool) ([]byte, error) {
-	m, err := parse(module, passes, divides)
+// rewrite is RewriteWith for any processor. avoids is true for arm64.
+func rewrite(module []byte, passes optimize.Passes, avoids bool) ([]byte, error) {
+	m, err := parse(module, passes, avoids)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ type module struct {
 	pieces          []piece // instructions that are split into pieces
 	pieceAt         map[piece]uint32
 	data            dataMoves
-	divides         bool // remainders are computed by dividing
+	avoids          bool // what wazero computes wrongly on arm64
 	ownsMemory      bool // its memory is not imported
 	refersToData    bool // its code refers to data segments
 	segments        uint32
@@ -127,12 +127,12 @@ type module struct {
 	inGo            bool    // the module was written in Go, and its functions have names
 }
 
-func parse(raw []byte, passes optimize.Passes, divides bool) (*module, error) {
+func parse(raw []byte, passes optimize.Passes, avoids bool) (*module, error) {
 	rest, ok := bytes.CutPrefix(raw, header)
 	if !ok {
 		return nil, errHeader
 	}
-	m := &module{pieceAt: map[piece]uint32{}, ownsMemory: true, divides: divides, optimizer: optimizer{passes: passes}}
+	m := &module{pieceAt: map[piece]uint32{}, ownsMemory: true, avoids: avoids, optimizer: optimizer{passes: passes}}
 	last := 0
 	for r := (&reader{bytes: rest}); r.more(); {
 		id := r.byte()

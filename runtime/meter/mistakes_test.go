@@ -51,3 +51,24 @@ func TestRemaindersAreCorrectWithoutFreeRegisters(t *testing.T) {
 		}
 	}
 }
+
+// The fuzzer of package optimize found this. Without the rewriting, the result is 60 on arm64.
+func TestBitsOfANegativeByteAreCounted(t *testing.T) {
+	const i32Store8, i32Load8S = 0x3a, 0x2c
+	body := []byte{0, opI32Const, 0, opI32Const, 0x70, i32Store8, 0, 0, opI32Const, 0, i32Load8S, 0, 0, i32Popcnt, opEnd} // -16
+	wasm, err := rewrite(build([]byte{secType, 1, typeFunc, 0, 1, typeI32}, []byte{secFunction, 1, 0}, []byte{secMemory, 1, 0, 1},
+		[]byte{secExport, 1, 1, 'f', 0, 0}, appendSized([]byte{secCode, 1}, body)), 0, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := wazero.NewRuntime(t.Context())
+	defer func() { _ = r.Close(t.Context()) }()
+	refilled(t, r, 1000)
+	m, err := r.Instantiate(t.Context(), wasm)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := m.ExportedFunction("f").Call(t.Context()); err != nil || got[0] != 28 {
+		t.Errorf("-16 has %v ones, %v; want 28", got, err)
+	}
+}

@@ -2,21 +2,24 @@ package meter
 
 import "runtime"
 
-// avoidRemainders replaces the instructions for remainders. On arm64, wazero 1.12.0 gives them
-// wrong results if it is short of registers: it stores a result in memory before it is complete.
-const avoidRemainders = runtime.GOARCH == "arm64"
+// onArm64 makes the rewriting avoid two mistakes of wazero 1.12.0 on that processor:
+//   - If it is short of registers, it stores a remainder in memory before it is complete.
+//   - i32.popcnt also counts the upper half of a register, which i32.load8_s may fill with ones.
+const onArm64 = runtime.GOARCH == "arm64"
 
 const (
-	i32DivS = 0x6d
-	i32RemS = 0x6f
-	i32RemU = 0x70
-	i32Mul  = 0x6c
-	i32Eq   = 0x46
-	i64DivS = 0x7f
-	i64RemS = 0x81
-	i64RemU = 0x82
-	i64Mul  = 0x7e
-	i64Eq   = 0x51
+	i32Popcnt = 0x69
+	i64Popcnt = 0x7b
+	i32DivS   = 0x6d
+	i32RemS   = 0x6f
+	i32RemU   = 0x70
+	i32Mul    = 0x6c
+	i32Eq     = 0x46
+	i64DivS   = 0x7f
+	i64RemS   = 0x81
+	i64RemU   = 0x82
+	i64Mul    = 0x7e
+	i64Eq     = 0x51
 )
 
 // remainders says for which types a function needs the locals dividend and divisor.
