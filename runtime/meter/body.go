@@ -65,7 +65,7 @@ func (m *module) readCode(r *reader) error {
 			return r.err
 		}
 		params := m.params[m.types[at]]
-		f, err := m.readFunction(m.optimizer.run(body.bytes, params), params)
+		f, err := m.readFunction(m.optimizer.run(body.bytes, params, m.passes), params)
 		if err != nil {
 			return fmt.Errorf("function %d: %w", at, err)
 		}

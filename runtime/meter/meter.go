@@ -116,6 +116,7 @@ type module struct {
 	lasting         string   // what the code can change besides them and the memory
 	functions       []function
 	optimizer       optimizer
+	passes          optimize.Passes
 	pieces          []piece // instructions that are split into pieces
 	pieceAt         map[piece]uint32
 	data            dataMoves
@@ -132,7 +133,7 @@ func parse(raw []byte, passes optimize.Passes, avoids bool) (*module, error) {
 	if !ok {
 		return nil, errHeader
 	}
-	m := &module{pieceAt: map[piece]uint32{}, ownsMemory: true, avoids: avoids, optimizer: optimizer{passes: passes}}
+	m := &module{pieceAt: map[piece]uint32{}, ownsMemory: true, avoids: avoids, passes: passes}
 	last := 0
 	for r := (&reader{bytes: rest}); r.more(); {
 		id := r.byte()

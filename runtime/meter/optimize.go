@@ -6,13 +6,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/optimize"
 )
 
-// mostOptimizedLocals is the maximum number of locals of a function that is optimized. Browsers
-// allow no more.
-const mostOptimizedLocals = 50_000 - optimize.MostLocals
-
 // optimizer passes functions to package optimize.
 type optimizer struct {
-	passes optimize.Passes
 	f      optimize.Function
 	effort effort // of the functions that have got more branches
 }
@@ -29,10 +24,7 @@ type optimized struct {
 
 // run optimizes a function. It returns the original if that is malformed, or if nothing has
 // changed.
-func (o *optimizer) run(raw []byte, params int) optimized {
-	if o.passes == 0 {
-		return optimized{raw: raw}
-	}
+func (o *optimizer) run(raw []byte, params int, passes optimize.Passes) optimized {
 	r := &reader{bytes: raw}
 	groups := r.count()
 	declared := r.at
@@ -45,7 +37,7 @@ func (o *optimizer) run(raw []byte, params int) optimized {
 	}
 	hadLoop := slices.ContainsFunc(o.f.Code, func(i optimize.Instruction) bool { return i.Op == opLoop })
 	tables := len(o.f.Tables)
-	if !o.f.Run(o.passes) {
+	if !o.f.Run(passes) {
 		return optimized{raw: raw}
 	}
 	more := o.f.Locals[locals:]
@@ -67,7 +59,7 @@ func (o *optimizer) run(raw []byte, params int) optimized {
 	}
 	// Bound has only checked the effort of compiling the original.
 	if len(o.f.Tables) > tables && o.effort.add(&reader{bytes: out.raw, at: code}) != nil {
-		return optimized{raw: raw}
+		return o.run(raw, params, passes&^optimize.Jumps)
 	}
 	return out
 }
@@ -77,7 +69,7 @@ func (o *optimizer) readLocals(r *reader, groups uint32, params int) bool {
 	o.f.Params, o.f.Locals = uint32(params), o.f.Locals[:0]
 	for range groups {
 		n, typ := r.u32(), r.byte()
-		if uint64(len(o.f.Locals))+uint64(n) > mostOptimizedLocals {
+		if uint64(len(o.f.Locals))+uint64(n) > maxLocals-optimize.MostLocals {
 			return false
 		}
 		for range n {
@@ -124,6 +116,8 @@ func (o *optimizer) readCode(r *reader) bool {
 			if decoded.Value = uint32(value); int64(int32(value)) != value {
 				return false
 			}
+		case op == opI64Const:
+			decoded.Value = uint32(operands.s64())
 		case accesses(op):
 			operands.u32() // the alignment
 			decoded.Value = operands.u32()

@@ -82,35 +82,6 @@ func (f *Function) mergeChecks() bool {
 	return len(m.edits) > 0
 }
 
-// effect returns how many values an instruction pops, and whether it pushes one. straight is false
-// if it may branch, call, change the size of the memory, or trap for another cause than an access.
-func effect(op byte) (pops int, pushes, straight bool) {
-	switch {
-	case op == opNop:
-		return 0, false, true
-	case op == opDrop, op == opLocalSet, op == opGlobalSet:
-		return 1, false, true
-	case op == opSelect:
-		return 3, true, true
-	case op == opLocalGet, op == opGlobalGet, op >= opI32Const && op <= opF64Const:
-		return 0, true, true
-	case op >= opFirstStore && op <= opLastStore:
-		return 2, false, true
-	case op >= 0x6d && op <= 0x70, op >= 0x7f && op <= 0x82: // divisions and remainders of integers
-		return 0, false, false
-	case op >= 0xa8 && op <= 0xab, op >= 0xae && op <= 0xb1: // truncations of floats
-		return 0, false, false
-	case op == opLocalTee, op >= opFirstLoad && op < opFirstStore, op == opI32Eqz, op == opI64Eqz,
-		op >= 0x67 && op <= 0x69, op >= 0x79 && op <= 0x7b, // counting bits
-		op >= 0x8b && op <= 0x91, op >= 0x99 && op <= 0x9f, // functions of one float
-		op >= opI32WrapI64 && op <= 0xc4: // conversions
-		return 1, true, true
-	case op > opI32Eqz && op < opI32WrapI64:
-		return 2, true, true
-	}
-	return 0, false, false
-}
-
 // groupOf returns the index of the group for the current value of a base.
 func (m *merger) groupOf(b base) int {
 	n, ok := m.latest[b]

@@ -7,6 +7,8 @@
 // those that another one covers. A pass looks at the code alone, not at the language that it came
 // from, and leaves alone what it doesn't recognize.
 //
+// One step is no pass, and always runs: it avoids a mistake of wazero's compiler (masks.go).
+//
 // An optimized function has the same results, makes the same calls, leaves the same memory and
 // globals, and traps for the same cause. It may trap a few instructions earlier, so the memory
 // after a trap may lack the last stores. Invalid code stays invalid.

@@ -363,6 +363,11 @@ func (g *generator) condition() {
 	if g.oneIn(2) { // it changes in each step, so that loops end
 		g.op(getGlobal, steps, const32, byte(1+g.IntN(3)), and32, const32, 1)
 		typ = i32
+	} else if g.oneIn(3) { // see TestBranchesOnMaskedValuesAreRight
+		g.value(typ, 0)
+		g.value(typ, 1)
+		g.value(typ, 0)
+		g.op(map[byte]byte{i32: and32, i64: 0x83}[typ])
 	} else {
 		g.value(typ, 1)
 		g.value(typ, 1)

@@ -10,8 +10,8 @@ type Instruction struct {
 	Added bool
 	// Index is a local, a label, or for br_table an index into [Function.Tables].
 	Index uint32
-	// Value is the value of an i32.const, or the offset of a load or store. New constants of other
-	// types are zero.
+	// Value is the lower half of a constant integer, or the offset of a load or store. New constants
+	// of other types than i32 are zero.
 	Value uint32
 	// From and To locate it in the original. Both are 0 if a pass has created or changed it.
 	From, To uint32
@@ -30,6 +30,7 @@ const (
 	opBrIf         = 0x0d
 	opBrTable      = 0x0e
 	opReturn       = 0x0f
+	opCallIndirect = 0x11
 	opDrop         = 0x1a
 	opSelect       = 0x1b
 	opLocalGet     = 0x20
@@ -48,6 +49,8 @@ const (
 	opI32Eqz       = 0x45
 	opI64Eqz       = 0x50
 	opI32Sub       = 0x6b
+	opI32And       = 0x71
+	opI64And       = 0x83
 	opI32WrapI64   = 0xa7
 	opI64ExtendI32 = 0xad // unsigned
 
@@ -76,4 +79,33 @@ func added(op byte, index uint32) Instruction {
 // constant returns a new i32.const.
 func constant(value uint32) Instruction {
 	return Instruction{Op: opI32Const, Value: value, Added: true}
+}
+
+// effect returns how many values an instruction pops, and whether it pushes one. straight is false
+// if it may branch, call, change the size of the memory, or trap for another cause than an access.
+func effect(op byte) (pops int, pushes, straight bool) {
+	switch {
+	case op == opNop:
+		return 0, false, true
+	case op == opDrop, op == opLocalSet, op == opGlobalSet:
+		return 1, false, true
+	case op == opSelect:
+		return 3, true, true
+	case op == opLocalGet, op == opGlobalGet, op >= opI32Const && op <= opF64Const:
+		return 0, true, true
+	case op >= opFirstStore && op <= opLastStore:
+		return 2, false, true
+	case op >= 0x6d && op <= 0x70, op >= 0x7f && op <= 0x82: // divisions and remainders of integers
+		return 0, false, false
+	case op >= 0xa8 && op <= 0xab, op >= 0xae && op <= 0xb1: // truncations of floats
+		return 0, false, false
+	case op == opLocalTee, op >= opFirstLoad && op < opFirstStore, op == opI32Eqz, op == opI64Eqz,
+		op >= 0x67 && op <= 0x69, op >= 0x79 && op <= 0x7b, // counting bits
+		op >= 0x8b && op <= 0x91, op >= 0x99 && op <= 0x9f, // functions of one float
+		op >= opI32WrapI64 && op <= 0xc4: // conversions
+		return 1, true, true
+	case op > opI32Eqz && op < opI32WrapI64:
+		return 2, true, true
+	}
+	return 0, false, false
 }

@@ -39,12 +39,14 @@ type Function struct {
 	spare []Instruction
 }
 
-// Run runs passes, and reports whether they have changed the function.
+// Run runs passes, and reports whether the function has changed. Even without passes, it changes
+// comparisons that wazero would get wrong.
 func (f *Function) Run(passes Passes) bool {
 	changed := passes&Conditions != 0 && f.simplifyConditions()
 	changed = passes&Jumps != 0 && f.threadJumps(passes&Loops != 0) || changed
 	changed = passes&Entry != 0 && f.skipTable() || changed
-	return passes&Checks != 0 && f.mergeChecks() || changed
+	changed = passes&Checks != 0 && f.mergeChecks() || changed
+	return f.guardMasks() || changed
 }
 
 // addLocal adds a local of the type i32, and returns its index.

@@ -128,27 +128,34 @@ func (l *lab) isValid(t *testing.T, wasm []byte, passes optimize.Passes) bool {
 	return err == nil && compiled.Close(t.Context()) == nil
 }
 
-// compare calls a function with each value of pc, and with one beyond its table.
 func (l *lab) compare(t *testing.T, seed uint64, passes optimize.Passes) {
 	t.Helper()
 	wasm, pcs := generate(seed)
+	l.compareModule(t, fmt.Sprintf("seed %d, passes %b", seed, passes), wasm, pcs, passes)
+}
+
+// compareModule calls a function with each value of pc, and with one beyond its table.
+func (l *lab) compareModule(t *testing.T, name string, wasm []byte, pcs int, passes optimize.Passes) {
+	t.Helper()
 	compile := func(r wazero.Runtime, wasm []byte) func(pc uint64) outcome {
 		compiled, err := r.CompileModule(t.Context(), wasm)
 		if err != nil {
-			t.Fatalf("seed %d, passes %b: %v\n%x", seed, passes, err, wasm)
+			t.Fatalf("%s: %v\n%x", name, err, wasm)
 		}
 		t.Cleanup(func() { _ = compiled.Close(context.Background()) })
 		return func(pc uint64) outcome { return l.call(t, r, compiled, pc) }
 	}
-	plain, optimized := compile(l.interpreter, rewritten(t, wasm, 0)), compile(l.compiler, rewritten(t, wasm, passes))
+	original, metered := compile(l.interpreter, wasm), compile(l.interpreter, rewritten(t, wasm, 0))
+	optimized := compile(l.compiler, rewritten(t, wasm, passes))
 	for pc := range uint64(pcs) + 1 {
-		before, after := plain(pc), optimized(pc)
+		before, after := original(pc), optimized(pc)
+		before.fuel = metered(pc).fuel
 		if before.end != after.end || before.notes != after.notes || before.state != after.state {
-			t.Fatalf("seed %d, passes %b, pc %d:\nbefore: %+v\nafter:  %+v\n%x", seed, passes, pc, before, after, wasm)
+			t.Fatalf("%s, pc %d:\nbefore: %+v\nafter:  %+v\n%x", name, pc, before, after, wasm)
 		}
 		// A call that resumes in a loop pays for the loop then, and again when it comes to its top.
 		if most := before.fuel * int64(1+min(pc, 1)); after.fuel > most && after.state != "" || after.fuel <= 0 {
-			t.Fatalf("seed %d, passes %b, pc %d: %d fuel before, %d after", seed, passes, pc, before.fuel, after.fuel)
+			t.Fatalf("%s, pc %d: %d fuel before, %d after", name, pc, before.fuel, after.fuel)
 		}
 	}
 }
@@ -164,14 +171,16 @@ func (l *lab) call(t *testing.T, r wazero.Runtime, compiled wazero.CompiledModul
 	for at := range uint32(400) {
 		m.Memory().WriteByte(at, byte(at*at>>2))
 	}
-	counter, ok := m.ExportedGlobal(meter.Counter).(api.MutableGlobal)
-	if !ok {
-		t.Fatal("the module has no counter")
+	counter, isMetered := m.ExportedGlobal(meter.Counter).(api.MutableGlobal)
+	if isMetered {
+		counter.Set(plenty)
 	}
-	counter.Set(plenty)
 	l.notes = nil
 	results, err := m.ExportedFunction("run").Call(ctx, pc, pc*13+5)
-	o := outcome{end: fmt.Sprint(results), notes: fmt.Sprint(l.notes), fuel: plenty - int64(counter.Get())}
+	o := outcome{end: fmt.Sprint(results), notes: fmt.Sprint(l.notes)}
+	if isMetered {
+		o.fuel = plenty - int64(counter.Get())
+	}
 	if err != nil { // it may have come earlier, so the state may differ
 		l.trapped++
 		o.end, _, _ = strings.Cut(err.Error(), "\n")
