@@ -96,7 +96,7 @@ func (hs *handlers) try(i *instance, r *requests, path string) (status int, err 
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+host+path, http.NoBody)
 	if err != nil {
-		return 0, rpc.Errorf(rpc.InvalidRequest, "--http-check %q: %w", path, err)
+		return 0, rpc.Errorf(rpc.InvalidRequest, "path %q: %w", path, err)
 	}
 	request.Pattern, request.RequestURI, request.RemoteAddr = route.GetPath(), path, "127.0.0.1:0"
 	request.Header.Set("User-Agent", "wasmatrix-check")

@@ -42,10 +42,11 @@ func (s *supervisor) answerRequests() end {
 			return end{err: err, why: clip(err.Error())}
 		}
 	}
+	r, notWarm := s.agent.handlers.warm(s.instance, r)
 	s.requests.Store(r)
 	rec := running(s.rec.Load(), s.restarts)
 	if r.pool != nil {
-		rec.NotRestored = clip(r.pool.WhyNew())
+		rec.NotRestored, rec.NotWarm = clip(r.pool.WhyNew()), notWarm
 	}
 	s.announce(rec)
 	s.agent.handlers.renewUntilStopped(s.instance)
@@ -56,18 +57,21 @@ func (s *supervisor) answerRequests() end {
 
 // openRequests prepares an instance for requests. The caller must finish them.
 func (hs *handlers) openRequests(i *instance, module *wasm.Module, env map[string]string) (r *requests, err error) {
-	spec := i.rec.Load().GetSpec()
-	r = &requests{
-		module: module, env: env, out: i.out, limit: spec.GetRunTimeout().AsDuration(),
-		after: afterResponse, open: true, active: map[*exchange]struct{}{},
-	}
-	if fact.KindOf(spec) == fact.Static {
+	r = newRequests(i, module, env)
+	if fact.KindOf(i.rec.Load().GetSpec()) == fact.Static {
 		r.site, err = i.openSite()
 		return r, err
 	}
 	r.goesOn = module.MayGoOn()
 	r.pool, err = hs.guests.tryOut(i, module, env)
 	return r, err
+}
+
+func newRequests(i *instance, module *wasm.Module, env map[string]string) *requests {
+	return &requests{
+		module: module, env: env, out: i.out, limit: i.rec.Load().GetSpec().GetRunTimeout().AsDuration(),
+		after: afterResponse, open: true, active: map[*exchange]struct{}{},
+	}
 }
 
 // finishRequests refuses further requests, and waits for the others. It interrupts those that take

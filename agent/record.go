@@ -90,6 +90,7 @@ func revise(rec *pb.Instance) *pb.Instance {
 		Revision:   rec.Revision + 1,
 
 		NotRestored: rec.NotRestored,
+		NotWarm:     rec.NotWarm,
 		SilentFor:   rec.SilentFor,
 		ReadyNodes:  rec.ReadyNodes,
 

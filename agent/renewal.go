@@ -162,6 +162,7 @@ func (hs *handlers) replaceGuests(i *instance, old *requests, env *environment) 
 		hs.finishRequests(r, 0)
 		return err
 	}
+	r, _ = hs.warm(i, r) // the log has the reason
 	i.secrets.now.Store(env)
 	i.requests.Store(r)
 	return nil

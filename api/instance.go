@@ -42,6 +42,9 @@ type Instance struct {
 	// Whether a guest answers one request after another.
 	HTTPReuse bool   `json:"http_reuse"`
 	HTTPCheck string `json:"http_check"`
+	// The paths that warm its guests, and why they are not warm; empty if they are.
+	Warm    []string `json:"warm"`
+	NotWarm string   `json:"not_warm"`
 	// Whether ModuleHash is a packed directory whose files are served, and its page for unknown paths.
 	Static         bool   `json:"static"`
 	StaticFallback string `json:"static_fallback"`
@@ -151,6 +154,8 @@ func FromInstance(i *pb.Instance) Instance {
 		HTTP:              fromHTTP(spec.GetHttp()),
 		HTTPReuse:         spec.GetHttpReuse(),
 		HTTPCheck:         spec.GetHttpCheck(),
+		Warm:              append([]string{}, spec.GetWarm()...),
+		NotWarm:           i.GetNotWarm(),
 		Static:            spec.GetStatic(),
 		StaticFallback:    spec.GetStaticFallback(),
 		Replaces:          append([]string{}, spec.GetReplaces()...),

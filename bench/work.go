@@ -63,13 +63,14 @@ type server struct{ name, url string }
 func workInGo(b *bench) {
 	source := filepath.Join(b.root, "bench", "testdata", "work")
 	module := b.built(guest.BuildGo(context.Background(), source, "-buildmode=c-shared"))
-	servers := inNodes(b, module, "--capability", "sql=sql:read,sql:database:"+database)
+	handlers := slices.Concat(computingInGo, queryingInGo)
+	servers := inNodes(b, module, handlers, "--capability", "sql=sql:read,sql:database:"+database)
 
 	dir := b.TempDir()
 	native := filepath.Join(dir, "native")
 	runIn(b, source, "go", "build", "-o", native, ".")
 	servers = append(servers, server{"native", startServer(b, exec.Command(native, filepath.Join(dir, "db"), workTable))})
-	compareServers(b, slices.Concat(computingInGo, queryingInGo), servers)
+	compareServers(b, handlers, servers)
 }
 
 // workInJavaScript compares a component with the same one in wasmtime, and with its script in
@@ -77,16 +78,17 @@ func workInGo(b *bench) {
 func workInJavaScript(b *bench) {
 	source := filepath.Join(javaScriptDir(b), "work.js")
 	component := b.built(guest.BuildJavaScript(context.Background(), source))
-	servers := inNodes(b, component, "--memory", "128MiB")
+	// A guest of componentize-js can answer only one request, so it is neither warmed nor reused.
+	servers := inNodes(b, component, nil, "--memory", "128MiB")
 	if url := wasmtimeServe(b, component); url != "" {
 		servers = append(servers, server{"wasmtime", url})
 	}
 	compareServers(b, inJavaScript, append(servers, server{"workerd", startWorkerd(b, source)}))
 }
 
-// inNodes starts an app with fresh guests, with reused ones, and in the version that -against
-// names. Each has a cluster of one node.
-func inNodes(b *bench, wasm string, flags ...string) []server {
+// inNodes starts an app with fresh guests, also in the version that -against names. If there are
+// handlers to warm, it also starts it with warm and with reused guests. Each has a node of its own.
+func inNodes(b *bench, wasm string, warmed []handler, flags ...string) []server {
 	start := func(name string, product rig.Product, more ...string) server {
 		node := product.Form(b, 1).Any()
 		rig.Wait(b, "the table", time.Minute, func() error { return sql(node, database, workTable) })
@@ -95,7 +97,14 @@ func inNodes(b *bench, wasm string, flags ...string) []server {
 		rig.Wait(b, "the route", time.Minute, func() error { return getHello(http.DefaultClient, url) })
 		return server{name, url}
 	}
-	servers := []server{start("fresh", b.product), start("reused", b.product, "--http-reuse")}
+	servers := []server{start("fresh", b.product)}
+	var warm []string
+	for _, h := range warmed {
+		warm = append(warm, "--warm", h.path)
+	}
+	if warm != nil {
+		servers = append(servers, start("warm", b.product, warm...), start("reused", b.product, "--http-reuse"))
+	}
 	if b.against != "" {
 		servers = append(servers, start("fresh in the other version", rig.NewProduct(b.against)))
 	}

@@ -143,7 +143,19 @@ func (s *Session) cutSubscriptions(rights *Rights) {
 
 // followSubscriptions continues the numbers of an earlier session's subscriptions.
 func (s *Session) followSubscriptions(earlier *Session) {
-	earlier.inbox.mu.Lock()
-	defer earlier.inbox.mu.Unlock()
-	s.inbox.last = earlier.inbox.last
+	s.SkipSubscriptions(earlier.LastSubscription())
+}
+
+// LastSubscription returns the highest number that a subscription has got, or 0.
+func (s *Session) LastSubscription() uint32 {
+	s.inbox.mu.Lock()
+	defer s.inbox.mu.Unlock()
+	return s.inbox.last
+}
+
+// SkipSubscriptions gives new subscriptions higher numbers than last, which the guest remembers.
+func (s *Session) SkipSubscriptions(last uint32) {
+	s.inbox.mu.Lock()
+	defer s.inbox.mu.Unlock()
+	s.inbox.last = max(s.inbox.last, last)
 }

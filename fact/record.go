@@ -106,6 +106,7 @@ func copyOf(i *pb.Instance) *pb.Instance {
 		Usage:      i.Usage,
 
 		NotRestored: i.NotRestored,
+		NotWarm:     i.NotWarm,
 		SilentFor:   i.SilentFor,
 		ReadyNodes:  i.ReadyNodes,
 

@@ -86,6 +86,9 @@ func validateHTTP(s *pb.InstanceSpec) error {
 		if s.GetHttpCheck() != "" {
 			return fmt.Errorf("only guests that serve HTTP requests can be checked (--http-check): add a route, such as --http /api")
 		}
+		if len(s.GetWarm()) > 0 {
+			return fmt.Errorf("only guests that serve HTTP requests can be warmed (--warm): add a route, such as --http /api")
+		}
 		return nil
 	}
 	if len(s.GetHttp()) > MaxRoutes {
@@ -96,7 +99,12 @@ func validateHTTP(s *pb.InstanceSpec) error {
 			return err
 		}
 	}
-	if err := validateCheck(s); err != nil {
+	if check := s.GetHttpCheck(); check != "" {
+		if err := validateOwnPath(s, "check path", check); err != nil {
+			return err
+		}
+	}
+	if err := validateWarm(s); err != nil {
 		return err
 	}
 	if s.GetRestartPolicy().GetPolicyType() != pb.PolicyType_POLICY_TYPE_ALWAYS {
@@ -108,17 +116,32 @@ func validateHTTP(s *pb.InstanceSpec) error {
 	return nil
 }
 
-func validateCheck(s *pb.InstanceSpec) error {
-	check := s.GetHttpCheck()
-	if check == "" {
-		return nil
+// MaxWarm is the maximum number of paths that warm the guests of an instance.
+const MaxWarm = 32
+
+func validateWarm(s *pb.InstanceSpec) error {
+	switch paths := len(s.GetWarm()); {
+	case paths > MaxWarm:
+		return fmt.Errorf("%d warm paths: at most %d", paths, MaxWarm)
+	case paths > 0 && s.GetHttpReuse():
+		return fmt.Errorf("--warm is for fresh guests, and --http-reuse has none: choose one of them")
 	}
-	u, err := url.ParseRequestURI(check)
-	if err != nil || check[0] != '/' || len(check) > MaxRoutePath {
-		return fmt.Errorf("check path %q: want a path such as /health", check)
+	for _, path := range s.GetWarm() {
+		if err := validateOwnPath(s, "warm path", path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// validateOwnPath checks a path for which a node sends requests to the instance.
+func validateOwnPath(s *pb.InstanceSpec, what, path string) error {
+	u, err := url.ParseRequestURI(path)
+	if err != nil || path[0] != '/' || len(path) > MaxRoutePath {
+		return fmt.Errorf("%s %q: want a path such as /health", what, path)
 	}
 	if !slices.ContainsFunc(s.GetHttp(), func(r *pb.HTTPRoute) bool { return Covers(r.GetPath(), u.Path) }) {
-		return fmt.Errorf("check path %q is not below a route of the instance, such as %s", check, s.GetHttp()[0].GetPath())
+		return fmt.Errorf("%s %q is not below a route of the instance, such as %s", what, path, s.GetHttp()[0].GetPath())
 	}
 	return nil
 }

@@ -32,6 +32,7 @@ func validateStatic(s *pb.InstanceSpec) error {
 		{"--capability", len(s.GetGrants()) > 0},
 		{"--files", len(s.GetFiles()) > 0},
 		{"--http-reuse", s.GetHttpReuse()},
+		{"--warm", len(s.GetWarm()) > 0},
 	} {
 		if setting.set {
 			return fmt.Errorf("no guest runs for static files, so they can't have %s", setting.name)

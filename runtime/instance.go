@@ -82,6 +82,8 @@ type Spec struct {
 	starting func(function string, args []uint64)
 	// restored says that the guest will be restored from a snapshot, so it needs no initialization.
 	restored bool
+	// kept has the handles that a warm guest remembers. It may be nil.
+	kept *kept
 }
 
 // Instance is a guest that is ready to run once.
@@ -222,6 +224,9 @@ func (e *Engine) newInstance(ctx context.Context, m *Module, s Spec, h *host, w 
 	if earlier := h.spec.Session; earlier != nil && s.Session != nil {
 		s.Session.Follow(earlier)
 	}
+	if s.kept != nil {
+		s.kept.skip(h, s.Session)
+	}
 	if s.Detach == nil {
 		s.Detach = func(send func() error) { go send() } //nolint:errcheck // Finish returns the error
 	}
@@ -312,6 +317,9 @@ func (i *Instance) call(ctx context.Context) (code int32, err error) {
 
 // release releases what a run has used. The sandbox goes back to its pool if possible.
 func (i *Instance) release(ctx context.Context) {
+	if i.pool != nil && i.pool.warming != nil {
+		i.pool.warming.noteHandles(i)
+	}
 	i.closeHost()
 	if i.pool == nil || !i.atRest || ctx.Err() != nil || !i.pool.recycle(i) {
 		_ = i.close(context.WithoutCancel(ctx)) // ctx may be canceled, but the module must be closed anyway

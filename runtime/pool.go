@@ -29,6 +29,8 @@ type Pool struct {
 	reuse    bool
 	snapshot *snapshot // nil if guests are not restored
 	why      string    // the reason for that
+	warming  *warming  // nil except until [Pool.EndWarming]
+	kept     kept      // by the guest of a warm snapshot
 
 	// Guarded by idleGuests.mu.
 	idle   []*sandbox // the last one used is the last one
@@ -57,8 +59,12 @@ func (e *Engine) NewPool(ctx context.Context, m *Module, s Spec) (*Pool, error) 
 		p.why = fmt.Sprintf("the module can't be metered (%v)", m.why)
 		return p, nil
 	}
+	var generators []int
 	if err = first.findState(first.memory.memories); err == nil {
-		p.snapshot, err = takeSnapshot(first.sandbox, start)
+		generators, err = start.generators(first.sandbox)
+	}
+	if err == nil {
+		p.snapshot, err = takeSnapshot(first.sandbox, generators)
 	}
 	if err != nil {
 		p.why = err.Error()
@@ -69,10 +75,23 @@ func (e *Engine) NewPool(ctx context.Context, m *Module, s Spec) (*Pool, error) 
 // WhyNew returns why each request gets a new guest, or "" if guests are restored.
 func (p *Pool) WhyNew() string { return p.why }
 
+// complete adds to the spec of a request what the pool knows about its guests.
+func (p *Pool) complete(s Spec) Spec {
+	s.restored, s.kept = p.snapshot != nil, &p.kept
+	if w := p.warming; w != nil {
+		s.starting, s.kept = w.note, &w.kept
+	}
+	return s
+}
+
 // Instantiate returns a new guest for a request.
 func (p *Pool) Instantiate(ctx context.Context, s Spec) (*Instance, error) {
-	s.restored = p.snapshot != nil
-	i, err := p.engine.Instantiate(ctx, p.module, s)
+	i, err := p.engine.Instantiate(ctx, p.module, p.complete(s))
+	if err == nil && p.warming != nil {
+		i.work.fuel.reset() // the request must cost what it costs in other guests
+		p.warming.begin(i)
+		i.pool = p
+	}
 	if err == nil && p.reuse {
 		i.reused = i.host
 		for _, m := range i.memory.memories {
@@ -101,14 +120,14 @@ func (p *Pool) Instantiate(ctx context.Context, s Spec) (*Instance, error) {
 // waiting. One guest for each of them would fill the caches of the processor and make each garbage
 // collection longer.
 func (p *Pool) Reuse(ctx context.Context, s Spec) *Instance {
-	if p.snapshot == nil && !p.reuse {
+	if p.snapshot == nil && !p.reuse && p.warming == nil {
 		return nil
 	}
 	work := p.engine.newWork(p.module, s)
 	if work.starts = false; work.begin(ctx) != nil {
 		return nil
 	}
-	used := p.engine.idle.take(p)
+	used := p.take()
 	if used == nil {
 		work.end()
 		return nil
@@ -117,7 +136,7 @@ func (p *Pool) Reuse(ctx context.Context, s Spec) *Instance {
 	if h == nil {
 		h = &host{engine: p.engine}
 	}
-	i, s := p.engine.newInstance(ctx, p.module, s, h, work)
+	i, s := p.engine.newInstance(ctx, p.module, p.complete(s), h, work)
 	i.sandbox, i.pool = used, p
 	i.memory.adopt(used.memories)
 	i.host.work.stack.stacks = used.stacks
@@ -125,6 +144,14 @@ func (p *Pool) Reuse(ctx context.Context, s Spec) *Instance {
 		i.connect(p.module, s)
 	}
 	return i
+}
+
+// take returns a guest that waits for a request, or nil.
+func (p *Pool) take() *sandbox {
+	if p.warming != nil {
+		return p.warming.take()
+	}
+	return p.engine.idle.take(p)
 }
 
 // recycle prepares the guest for another request, and reports whether it could.
@@ -135,20 +162,29 @@ func (p *Pool) recycle(i *Instance) bool {
 		s.forgetFunctions()
 		stack = 0
 	}
-	if p.reuse {
+	switch {
+	case p.warming != nil:
+		if !p.warming.keep(i) {
+			return false
+		}
+	case p.reuse:
 		if !i.reusable() {
 			return false
 		}
 		i.work.fuel.empty()
 		s.kept = i.memory.now.Load()
-	} else if err := p.snapshot.restore(s); err != nil {
-		p.engine.log.Warn("failed to restore a guest; replacing it", "instance_id", i.name, "err", err)
-		return false
+	default:
+		if err := p.snapshot.restore(s); err != nil {
+			p.engine.log.Warn("failed to restore a guest; replacing it", "instance_id", i.name, "err", err)
+			return false
+		}
 	}
 	s.kept += uint64(stack)
 	i.memory.now.Store(0)
 	new(allocator).adopt(s.memories) // the instance may still be asked for its usage
-	p.engine.idle.put(p, s)
+	if p.warming == nil {
+		p.engine.idle.put(p, s)
+	}
 	return true
 }
 
@@ -163,6 +199,9 @@ func (i *Instance) reusable() bool {
 // Close releases the snapshot and all idle guests. No guest may be running.
 func (p *Pool) Close() {
 	p.engine.idle.close(p)
+	if p.warming != nil {
+		p.warming.close()
+	}
 	if p.snapshot != nil {
 		p.snapshot.close()
 	}

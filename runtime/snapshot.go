@@ -92,13 +92,10 @@ func (s *sandbox) findState(memories []*memory) error {
 	return nil
 }
 
-// takeSnapshot copies the state of a sandbox whose code doesn't run. It returns an error if that
-// state doesn't suit all requests.
-func takeSnapshot(from *sandbox, start *startup) (_ *snapshot, err error) {
-	s := &snapshot{}
-	if s.generators, err = start.generators(from); err != nil {
-		return nil, err
-	}
+// takeSnapshot copies the state of a sandbox whose code doesn't run. The generators at these
+// addresses get new seeds for each request.
+func takeSnapshot(from *sandbox, generators []int) (_ *snapshot, err error) {
+	s := &snapshot{generators: generators}
 	defer func() {
 		if err != nil {
 			s.close()

@@ -45,6 +45,9 @@ func (h *host) openFiles() *files.FS {
 func (h *host) preview1() *preview1.Guest {
 	if h.wasi == nil {
 		h.wasi = preview1.New(h.preview1Config())
+		if kept := h.spec.kept; kept != nil {
+			h.wasi.Reserve(kept.descriptors)
+		}
 	}
 	return h.wasi
 }

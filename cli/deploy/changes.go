@@ -78,6 +78,8 @@ func settingText(spec *pb.InstanceSpec, path string) string {
 		return output.Quoted(i.Args)
 	case "http":
 		return view.RouteWords(i.HTTP)
+	case "warm":
+		return strings.Join(i.Warm, ", ")
 	case "grants":
 		return view.GrantWords(i.Capabilities)
 	case "files":

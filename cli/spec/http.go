@@ -25,12 +25,17 @@ func httpFlags() []cli.Flag {
 			Name: "http-check", EnvVars: flags.Env("http-check"),
 			Usage: "send a new instance requests once this `PATH` answers with a status of 2xx or 3xx; fail after a minute",
 		},
+		&cli.StringSliceFlag{
+			Name: "warm", EnvVars: flags.Env("warm"),
+			Usage: "let fresh guests begin as a guest was after it had answered GET `PATH`, so that they answer faster; repeatable",
+		},
 	}
 }
 
 // readRoutes copies the routes of --http into a spec.
 func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 	spec.HttpReuse, spec.HttpCheck = c.Bool("http-reuse"), c.String("http-check")
+	spec.Warm = c.StringSlice("warm")
 	for _, text := range c.StringSlice("http") {
 		host, path, found := strings.Cut(text, "/")
 		if !found {

@@ -27,6 +27,7 @@ var FieldsOf = map[string]string{
 	"http":         "http",
 	"http-reuse":   "http_reuse",
 	"http-check":   "http_check",
+	"warm":         "warm",
 	"run-timeout":  "run_timeout",
 	"schedule":     "schedule",
 

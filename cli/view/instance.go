@@ -89,6 +89,7 @@ func InstanceFields(w io.Writer, i api.Instance) error {
 		{Name: "replaces", Value: strings.Join(i.Replaces, ", ")},
 		{Name: "http", Value: RouteWords(i.HTTP)},
 		{Name: "guests", Value: guestWords(i)},
+		{Name: "warm", Value: warmWords(i)},
 		{Name: "arguments", Value: output.Quoted(i.Args)},
 		{Name: "secrets", Value: output.Pairs(i.Secrets)},
 		{Name: "memory limit", Value: output.Size(i.MemoryLimitBytes)},
@@ -124,6 +125,14 @@ func RouteWords(all []api.HTTPRoute) string {
 		words = append(words, r.Host+r.Path)
 	}
 	return strings.Join(words, ", ")
+}
+
+// warmWords describes the paths that warm an instance's guests, or why they don't.
+func warmWords(i api.Instance) string {
+	if i.NotWarm != "" {
+		return "no: " + i.NotWarm
+	}
+	return strings.Join(i.Warm, ", ")
 }
 
 // guestWords describes how an instance gets guests for HTTP requests.

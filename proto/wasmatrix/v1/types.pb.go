@@ -601,7 +601,9 @@ type InstanceSpec struct {
 	// The names of secrets, by the environment variable that gets the value.
 	Secrets map[string]string `protobuf:"bytes,26,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The app of which the name is a component; empty for none. The leader sets it when the instance starts.
-	App           string `protobuf:"bytes,27,opt,name=app,proto3" json:"app,omitempty"`
+	App string `protobuf:"bytes,27,opt,name=app,proto3" json:"app,omitempty"`
+	// Paths that one guest answers first. Fresh guests then begin as that one was afterwards.
+	Warm          []string `protobuf:"bytes,28,rep,name=warm,proto3" json:"warm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -825,6 +827,13 @@ func (x *InstanceSpec) GetApp() string {
 	return ""
 }
 
+func (x *InstanceSpec) GetWarm() []string {
+	if x != nil {
+		return x.Warm
+	}
+	return nil
+}
+
 // FileMount places a packed directory in a guest's file system.
 type FileMount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1041,6 +1050,8 @@ type Instance struct {
 	// Why each HTTP request gets a new guest. Empty if guests are restored after each request, which
 	// is faster.
 	NotRestored string `protobuf:"bytes,21,opt,name=not_restored,json=notRestored,proto3" json:"not_restored,omitempty"`
+	// Why guests are not warm although the spec asks for that, or empty.
+	NotWarm string `protobuf:"bytes,31,opt,name=not_warm,json=notWarm,proto3" json:"not_warm,omitempty"`
 	// How long ago the instance's node was last heard, if it can't be reached. Then nobody knows whether
 	// the instance still has its status. Only answers to queries have it.
 	SilentFor *durationpb.Duration `protobuf:"bytes,22,opt,name=silent_for,json=silentFor,proto3" json:"silent_for,omitempty"`
@@ -1228,6 +1239,13 @@ func (x *Instance) GetStartError() string {
 func (x *Instance) GetNotRestored() string {
 	if x != nil {
 		return x.NotRestored
+	}
+	return ""
+}
+
+func (x *Instance) GetNotWarm() string {
+	if x != nil {
+		return x.NotWarm
 	}
 	return ""
 }
@@ -2837,7 +2855,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xa7\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xbb\n" +
 	"\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
@@ -2871,7 +2889,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x06static\x18\x18 \x01(\bR\x06static\x12'\n" +
 	"\x0fstatic_fallback\x18\x19 \x01(\tR\x0estaticFallback\x12A\n" +
 	"\asecrets\x18\x1a \x03(\v2'.wasmatrix.v1.InstanceSpec.SecretsEntryR\asecrets\x12\x10\n" +
-	"\x03app\x18\x1b \x01(\tR\x03app\x1a6\n" +
+	"\x03app\x18\x1b \x01(\tR\x03app\x12\x12\n" +
+	"\x04warm\x18\x1c \x03(\tR\x04warm\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -2892,7 +2911,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x05Grant\x12#\n" +
 	"\rcapability_id\x18\x01 \x01(\tR\fcapabilityId\x12#\n" +
 	"\rprovider_type\x18\x02 \x01(\tR\fproviderType\x12 \n" +
-	"\vpermissions\x18\x03 \x03(\tR\vpermissions\"\xe7\b\n" +
+	"\vpermissions\x18\x03 \x03(\tR\vpermissions\"\x82\t\n" +
 	"\bInstance\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12.\n" +
@@ -2927,7 +2946,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x05usage\x18\x13 \x01(\v2\x13.wasmatrix.v1.UsageR\x05usage\x12\x1f\n" +
 	"\vstart_error\x18\x14 \x01(\tR\n" +
 	"startError\x12!\n" +
-	"\fnot_restored\x18\x15 \x01(\tR\vnotRestored\x128\n" +
+	"\fnot_restored\x18\x15 \x01(\tR\vnotRestored\x12\x19\n" +
+	"\bnot_warm\x18\x1f \x01(\tR\anotWarm\x128\n" +
 	"\n" +
 	"silent_for\x18\x16 \x01(\v2\x19.google.protobuf.DurationR\tsilentFor\x12\x1f\n" +
 	"\vready_nodes\x18\x17 \x03(\tR\n" +

@@ -118,6 +118,9 @@ func (g *Guest) Reset() {
 // AtRest reports whether no call of the guest is unfinished.
 func (g *Guest) AtRest() bool { return len(g.waiting) == 0 && g.tasks == 0 }
 
+// Handles returns the number of the guest's open handles.
+func (g *Guest) Handles() int { return g.handles }
+
 // HoldsMany reports whether the guest has so many open handles that it may soon reach the limit.
 func (g *Guest) HoldsMany() bool { return g.handles > maxHandles/2 }
 

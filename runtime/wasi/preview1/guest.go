@@ -45,6 +45,31 @@ func New(cfg Config) *Guest {
 	return g
 }
 
+// stale stands for a descriptor that the guest has opened before its snapshot was taken. It is
+// closed, but its number isn't free until the guest closes it, too.
+var stale = &descriptor{}
+
+// Kept returns the numbers of the descriptors that the guest has opened and not closed.
+func (g *Guest) Kept() (numbers []uint32) {
+	for n, d := range g.open {
+		if d == stale || d != nil && d.mount == "" && (d.file != nil || d.socket != nil) {
+			numbers = append(numbers, uint32(n))
+		}
+	}
+	return numbers
+}
+
+// Reserve makes calls with these numbers fail, instead of reaching a descriptor that is opened
+// later.
+func (g *Guest) Reserve(numbers []uint32) {
+	for _, n := range numbers {
+		for int(n) >= len(g.open) {
+			g.open = append(g.open, nil)
+		}
+		g.open[n] = stale
+	}
+}
+
 // descriptor is an open file, directory, socket or standard stream.
 type descriptor struct {
 	file   *files.File // nil for sockets and standard streams
@@ -66,7 +91,7 @@ func (d *descriptor) isDirectory() bool {
 
 // get returns an open descriptor.
 func (g *Guest) get(number uint32) (*descriptor, error) {
-	if uint64(number) >= uint64(len(g.open)) || g.open[number] == nil {
+	if uint64(number) >= uint64(len(g.open)) || g.open[number] == nil || g.open[number] == stale {
 		return nil, errBadDescriptor
 	}
 	return g.open[number], nil
@@ -85,6 +110,10 @@ func (g *Guest) add(d *descriptor) uint32 {
 }
 
 func (g *Guest) close(number uint32) error {
+	if uint64(number) < uint64(len(g.open)) && g.open[number] == stale {
+		g.open[number] = nil
+		return nil
+	}
 	d, err := g.get(number)
 	if err != nil {
 		return err

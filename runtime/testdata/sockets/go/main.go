@@ -24,6 +24,17 @@ var conn net.Conn // a reused guest keeps it
 
 var actions = map[string]func() (any, error){
 	"/ping": ping,
+	"/again": func() (any, error) { // replaces a connection that has failed
+		if _, err := ping(); err == nil {
+			return nil, errors.New("the old connection works")
+		}
+		conn.Close()
+		var err error
+		if conn, err = dialer.Dial("tcp", os.Getenv("SERVER")); err != nil {
+			return nil, err
+		}
+		return ping()
+	},
 	"/large": func() (any, error) { // more than all buffers hold, so both goroutines must take turns
 		sent := make([]byte, 12<<20)
 		rand.Read(sent)

@@ -1,0 +1,142 @@
+package runtime
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+)
+
+// warming is the state of a pool whose one guest answers the requests that warm it. Like all later
+// guests, it finds a new host in each request. The requests come one after another.
+type warming struct {
+	guest *sandbox // nil while it answers, and after it has failed
+	begun bool
+	err   error // why it can't become a snapshot
+
+	generators []int  // those of Go's runtime
+	random     string // the first function that has given it random numbers
+	kept       kept
+}
+
+// kept describes what a warm guest remembers of the host's handles. They are all closed, and their
+// numbers must not come to mean anything else.
+type kept struct {
+	descriptors      []uint32
+	lastExchange     int32
+	lastSubscription uint32
+}
+
+// skip makes a new host give out other numbers. Descriptors follow when the guest first uses WASI.
+func (k *kept) skip(h *host, session *capability.Session) {
+	if h.last = max(h.last, k.lastExchange); session != nil && k.lastSubscription > 0 {
+		session.SkipSubscriptions(k.lastSubscription)
+	}
+}
+
+// NewWarmingPool returns a pool whose guests will begin where one guest has ended. The caller lets
+// that guest answer requests, one after another, and then calls [Pool.EndWarming]. It returns an
+// error if the module's guests can't be warmed.
+func (e *Engine) NewWarmingPool(m *Module) (*Pool, error) {
+	switch {
+	case m.SpeaksCGI():
+		return nil, errors.New("a command ends after one request")
+	case !m.metered:
+		return nil, fmt.Errorf("the module can't be metered (%v)", m.why)
+	}
+	return &Pool{engine: e, module: m, warming: &warming{}}, nil
+}
+
+// EndWarming makes the state of the guest the one in which all further guests begin. It returns an
+// error if that isn't safe. The pool must be closed then.
+func (p *Pool) EndWarming() (err error) {
+	w := p.warming
+	switch {
+	case w.err != nil:
+		return w.err
+	case w.guest == nil:
+		return errNotAtRest
+	case w.random != "" && w.generators == nil:
+		// Each request would draw the same numbers from a generator with that seed.
+		return fmt.Errorf("it calls %s, and only Go's own generators of random numbers can get new seeds", w.random)
+	}
+	if p.snapshot, err = takeSnapshot(w.guest, w.generators); err != nil {
+		return err
+	}
+	w.close()
+	p.warming, p.kept = nil, w.kept
+	return nil
+}
+
+var errNotAtRest = errors.New("the guest has failed, or has not finished its work")
+
+// note is called for each call of the host.
+func (w *warming) note(function string, _ []uint64) {
+	// The seeds of hash tables may stay the same, as in any server.
+	if function == "random_get" || strings.HasPrefix(function, "wasi:random/") && !strings.Contains(function, "insecure-seed") {
+		w.random = cmp.Or(w.random, function)
+	}
+}
+
+// begin takes the guest after it has started.
+func (w *warming) begin(i *Instance) {
+	if w.begun { // it replaces a guest that has failed
+		w.err = cmp.Or(w.err, errNotAtRest)
+	}
+	w.begun = true
+	if err := i.findState(i.memory.memories); err != nil {
+		w.err = cmp.Or(w.err, err)
+		return
+	}
+	// Later, the memory may have copies of generators.
+	if i.module != nil && len(i.memories) > 0 && w.random != "" {
+		if all := findGenerators(i.memories[0].reserved[:i.memories[0].size]); len(all) == runtimeGenerators {
+			w.generators = all
+		}
+	}
+}
+
+// take returns the guest for the next request, or nil.
+func (w *warming) take() (guest *sandbox) {
+	guest, w.guest = w.guest, nil
+	return guest
+}
+
+// noteHandles records the handles that the guest has after a request, before the host closes them.
+func (w *warming) noteHandles(i *Instance) {
+	h := i.host
+	switch {
+	case len(h.sql.transactions) > 0: // later statements would run without it
+		w.err = cmp.Or(w.err, errors.New("it keeps a transaction open after a request"))
+	case i.guest != nil && i.guest.Handles() > 0: // a component traps if it uses a closed one
+		w.err = cmp.Or(w.err, fmt.Errorf("the component keeps %d handles of the host after a request", i.guest.Handles()))
+	}
+	if h.wasi != nil {
+		w.kept.descriptors = h.wasi.Kept()
+	}
+	if w.kept.lastExchange = h.last; h.spec.Session != nil {
+		w.kept.lastSubscription = h.spec.Session.LastSubscription()
+	}
+}
+
+// keep takes the guest back after a request, and reports whether it can go on.
+func (w *warming) keep(i *Instance) bool {
+	if i.unwound || i.failed || w.err != nil {
+		return false
+	}
+	i.work.fuel.empty()
+	if i.guest != nil {
+		i.guest.Reset()
+	}
+	w.guest = i.sandbox
+	return true
+}
+
+func (w *warming) close() {
+	if guest := w.take(); guest != nil {
+		_ = guest.close(context.Background()) // fails only for modules that have ended with an exit code
+	}
+}
