@@ -45,7 +45,7 @@ func (e *Engine) NewWarmingPool(m *Module) (*Pool, error) {
 	case m.SpeaksCGI():
 		return nil, errors.New("a command ends after one request")
 	case !m.metered:
-		return nil, fmt.Errorf("the module can't be metered (%v)", m.why)
+		return nil, fmt.Errorf("the module can't be metered (%w)", m.why)
 	}
 	return &Pool{engine: e, module: m, warming: &warming{}}, nil
 }
