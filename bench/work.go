@@ -64,7 +64,7 @@ func workInGo(b *bench) {
 	source := filepath.Join(b.root, "bench", "testdata", "work")
 	module := b.built(guest.BuildGo(context.Background(), source, "-buildmode=c-shared"))
 	handlers := slices.Concat(computingInGo, queryingInGo)
-	servers := inNodes(b, module, handlers, "--capability", "sql=sql:read,sql:database:"+database)
+	servers := inNodes(b, module, handlers, "--capability", "sql=sql:read")
 
 	dir := b.TempDir()
 	native := filepath.Join(dir, "native")
@@ -91,8 +91,11 @@ func workInJavaScript(b *bench) {
 func inNodes(b *bench, wasm string, warmed []handler, flags ...string) []server {
 	start := func(name string, product rig.Product, more ...string) server {
 		node := product.Form(b, 1).Any()
-		rig.Wait(b, "the table", time.Minute, func() error { return sql(node, database, workTable) })
-		node.Run(slices.Concat([]string{"--name", "work", "--http", "/", "--timeout", "5m"}, flags, more, []string{wasm})...)
+		rig.Wait(b, "the table", time.Minute, func() error { return sql(node, "work", workTable) })
+		all := slices.Concat([]string{"--name", "work", "--http", "/", "--timeout", "5m"}, flags, more, []string{wasm})
+		if why := node.Run(all...)[0].NotWarm; why != "" {
+			b.Fatalf("the guests are not warm: %s", why)
+		}
 		url := "http://" + node.IP + ":8080"
 		rig.Wait(b, "the route", time.Minute, func() error { return getHello(http.DefaultClient, url) })
 		return server{name, url}

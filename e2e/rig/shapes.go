@@ -30,6 +30,7 @@ type Instance struct {
 	LastError    string            `json:"last_error"`
 	Replaces     []string          `json:"replaces"`
 	HTTPCheck    string            `json:"http_check"`
+	NotWarm      string            `json:"not_warm"`
 	Usage        struct {
 		Fuel        uint64 `json:"fuel"`
 		MemoryBytes uint64 `json:"memory_bytes"`
