@@ -15,6 +15,7 @@ type exchange struct {
 	http.ResponseWriter
 
 	request        *http.Request
+	among          *requests
 	stdout, stderr wholeLines
 
 	ctx      context.Context //nolint:containedctx // ends when the guest must end
@@ -22,6 +23,7 @@ type exchange struct {
 	unwatch  func() bool                   // stops waiting for the client to leave; may be nil
 	guest    atomic.Pointer[wasm.Instance] // nil until it runs
 	answered atomic.Bool                   // the response has begun
+	began    time.Time                     // when it did; set before answered
 
 	lane *lane // runs a guest that may go on after its response, or nil
 	// A guest that goes on while its response is sent sets these fields.
@@ -35,19 +37,17 @@ type exchange struct {
 	last    *time.Timer // ends the guest if it goes on for too long after that; may be nil
 }
 
-// newExchange returns the exchange for a request. If goesOn is set, its guest may outlive the
-// request.
-func newExchange(w http.ResponseWriter, request *http.Request, out *output, goesOn bool) *exchange {
+func newExchange(w http.ResponseWriter, request *http.Request, r *requests) *exchange {
 	x := &exchange{
-		ResponseWriter: w, request: request,
-		stdout: wholeLines{to: writer{out, streamStdout}}, stderr: wholeLines{to: writer{out, streamStderr}},
+		ResponseWriter: w, request: request, among: r,
+		stdout: wholeLines{to: writer{r.out, streamStdout}}, stderr: wholeLines{to: writer{r.out, streamStderr}},
 	}
 	ctx := request.Context() // ends with the response
-	if goesOn {
+	if r.goesOn {
 		ctx = context.WithoutCancel(ctx)
 	}
 	x.ctx, x.cancel = context.WithCancelCause(ctx)
-	if goesOn {
+	if r.goesOn {
 		x.unwatch = context.AfterFunc(request.Context(), x.abandon)
 	}
 	return x
@@ -78,7 +78,10 @@ func (x *exchange) String() string { return x.request.Method + " " + clip(x.requ
 
 // WriteHeader implements [http.ResponseWriter].
 func (x *exchange) WriteHeader(status int) {
-	x.answered.Store(true)
+	if !x.answered.Load() {
+		x.began = time.Now()
+		x.answered.Store(true)
+	}
 	x.ResponseWriter.WriteHeader(status)
 }
 
@@ -87,6 +90,17 @@ func (x *exchange) Redirect(target string) bool {
 	to, ok := x.ResponseWriter.(wasm.Redirector)
 	return ok && to.Redirect(target)
 }
+
+// Responding implements [budget.Guest].
+func (x *exchange) Responding() (since time.Time, ok bool) {
+	if !x.answered.Load() {
+		return time.Time{}, false
+	}
+	return x.began, true
+}
+
+// End implements [budget.Guest].
+func (x *exchange) End(cause error) { x.among.interrupt(x, cause) }
 
 // interruptLocked ends the guest, which may be waiting for its client.
 func (x *exchange) interruptLocked(cause error) {

@@ -160,7 +160,7 @@ func TestErrorsOfRequestsSayWhoFailed(t *testing.T) {
 		"a slow instantiation": {e: slow, code: rpc.Timeout, says: "the guest failed: slow", crashes: 1},
 	} {
 		request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
-		x := newExchange(httptest.NewRecorder(), request, nil, false)
+		x := newExchange(httptest.NewRecorder(), request, &requests{goesOn: false})
 		if c.over != nil {
 			x.cancel(c.over)
 		}

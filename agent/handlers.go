@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/agent/budget"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
@@ -18,14 +19,13 @@ type handlers struct {
 	guests *guests
 	life   context.Context // ends with the agent
 
-	memoryForRequests func() uint64
-	seats             *seats
-	lanes             lanes
+	memory *budget.Budget
+	lanes  lanes
 }
 
 func newHandlers(a *Agent) *handlers {
 	return &handlers{
-		self: a.self, engine: a.engine, guests: a.guests, life: a.life, memoryForRequests: a.memoryForRequests, seats: newSeats(),
+		self: a.self, engine: a.engine, guests: a.guests, life: a.life, memory: budget.New(a.memoryForRequests, a.engine.LimitIdle),
 	}
 }
 
@@ -143,23 +143,20 @@ func (hs *handlers) serve(i *instance, r *requests, w http.ResponseWriter, reque
 	if x == nil {
 		return hs.noRequests(i)
 	}
-	need, total := i.rec.Load().GetSpec().GetMemoryLimitBytes(), hs.memoryForRequests()
-	if err := hs.seats.take(x.ctx, i.id, need, total); err != nil {
+	claim, err := hs.memory.Admit(x.ctx, &r.memory, i.rec.Load().GetSpec().GetMemoryLimitBytes(), x)
+	if err != nil {
 		r.end(x)
-		return err
+		return err //nolint:wrapcheck // it has its code and the whole reason
 	}
 	r.start(x)
-	if total > 0 {
-		hs.engine.LimitIdle(hs.seats.free(total) + need) // this request may use an idle guest
-	}
 	end := func() {
 		if x.lane != nil {
 			hs.lanes.put(x.lane)
 		}
-		hs.seats.leave(i.id, need, hs.memoryForRequests())
+		claim.Release()
 		r.end(x)
 	}
-	answer := func() { x.err = hs.answer(i, r, x) }
+	answer := func() { x.err = hs.answer(i, r, x, claim) }
 	if r.goesOn {
 		x.lane = hs.lanes.take()
 		x.lane.run = answer
@@ -167,7 +164,6 @@ func (hs *handlers) serve(i *instance, r *requests, w http.ResponseWriter, reque
 	} else {
 		answer()
 	}
-	var err error
 	if x.send == nil { // the guest has ended
 		defer end()
 		err = x.err
@@ -192,7 +188,7 @@ func (hs *handlers) noRequests(i *instance) error {
 
 // answer runs a guest for a request. It returns an error if the client can't have got the whole
 // response.
-func (hs *handlers) answer(i *instance, r *requests, x *exchange) error {
+func (hs *handlers) answer(i *instance, r *requests, x *exchange, memory wasm.Budget) error {
 	session := hs.guests.openSession(i)
 	defer hs.guests.closeSession(i, session)
 	defer x.stdout.close()
@@ -200,6 +196,7 @@ func (hs *handlers) answer(i *instance, r *requests, x *exchange) error {
 	ctx, pool := x.ctx, r.pool
 	s := i.guestSpec(wasm.Spec{
 		Session: session, Request: x.request, Response: x, Detach: x.detach, Stdout: &x.stdout, Stderr: &x.stderr, Env: r.env,
+		Budget: memory,
 	})
 	guest := pool.Reuse(ctx, s)
 	if guest == nil {
@@ -250,6 +247,9 @@ func (hs *handlers) unanswered(x *exchange, e end) error {
 		code := failureCode(over)
 		if e.began && code == rpc.Timeout {
 			hs.guests.counts.crashes.Add(1)
+		}
+		if own, ok := errors.AsType[*rpc.Error](over); ok {
+			return own // with its details
 		}
 		return rpc.Errorf(code, "%w", over)
 	case e.noAnswer != "":

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/agent/budget"
 	"github.com/wasmatrix/wasmatrix/agent/static"
-
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 )
@@ -38,6 +38,7 @@ type requests struct {
 	goesOn bool          // guests may go on after their response
 	limit  time.Duration // until the response must begin; 0 for no limit
 	after  time.Duration // how long a guest may go on after its response
+	memory budget.Account
 
 	mu     sync.Mutex // guards the fields below
 	open   bool
@@ -54,7 +55,7 @@ func (r *requests) begin(w http.ResponseWriter, request *http.Request) *exchange
 	if !r.open {
 		return nil
 	}
-	x := newExchange(w, request, r.out, r.goesOn)
+	x := newExchange(w, request, r)
 	r.active[x] = struct{}{}
 	r.ended.Add(1)
 	return x
@@ -137,6 +138,15 @@ func (r *requests) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.open = false
+}
+
+// interrupt interrupts the guest of an exchange, unless it has ended.
+func (r *requests) interrupt(x *exchange, cause error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, active := r.active[x]; active {
+		x.interruptLocked(cause)
+	}
 }
 
 // interruptAll interrupts all guests.

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/agent/budget"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -51,15 +52,16 @@ func TestOnlyGuestsWithoutAResponseAreInterrupted(t *testing.T) {
 }
 
 func TestStoppedInstanceAnswersWaitingRequests(t *testing.T) {
-	const guest, all = 4 << 20, 6 << 20
+	const all = 6 << 20
 	h := newHost(t, "n1", nil, func(c *Config) { c.MaxMemory = all })
 	s := spec(h.push(actor(t)), "print", "Content-Type: text/plain\n\nhello")
 	s.Http, s.RestartPolicy.PolicyType = []*pb.HTTPRoute{{Path: "/"}}, always
 	id := newID()
 	h.mustStart(s, id)
 	h.waitFor(id, isRunning)
-	if err := h.handlers.seats.take(t.Context(), "other", guest, all); err != nil {
-		t.Fatal(err)
+	other, err := h.handlers.memory.Admit(t.Context(), new(budget.Account), all, new(exchange))
+	if err != nil || !other.Has(all) {
+		t.Fatal("another guest doesn't get all memory:", err)
 	}
 	w, served := httptest.NewRecorder(), make(chan error, 1)
 	go func() {
@@ -76,13 +78,13 @@ func TestStoppedInstanceAnswersWaitingRequests(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	until(&h.handlers.seats.mu, func() bool { return len(h.handlers.seats.waiting) > 0 })
 	h.mu.Lock()
 	r := h.live[id].requests.Load()
 	h.mu.Unlock()
+	until(&r.mu, func() bool { return len(r.active) > 0 })
 	go func() {
 		until(&r.mu, func() bool { return !r.open })
-		h.handlers.seats.leave("other", guest, all)
+		other.Release()
 	}()
 	h.stopOne(id, false)
 	if err := <-served; err != nil || w.Body.String() != "hello\n" {

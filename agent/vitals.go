@@ -49,6 +49,7 @@ func (a *Agent) vitals() *pb.NodeLoad {
 	if a.cfg.Requests != nil {
 		m.Requests = a.cfg.Requests()
 	}
+	m.ShortOfMemory = a.handlers.memory.Short()
 	guests := a.engine.Totals()
 	m.GuestCpuTime, m.GuestMemoryBytes = durationpb.New(guests.CPU), guests.Memory
 	return m

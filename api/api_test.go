@@ -65,7 +65,7 @@ func TestJSONMatchesTheGoldenFiles(t *testing.T) {
 			Vitals: &pb.NodeVitals{
 				CpuUsedCores: 0.25, CpuCores: 2, ResidentBytes: 90 << 20, UpFor: durationpb.New(time.Minute),
 				Starts: 5, Crashes: 1, GuestCpuUsedCores: 0.2, GuestMemoryBytes: 20 << 20, GuestCpuTime: durationpb.New(3 * time.Second),
-				DiskProblem: "only 9.0 MiB of 1.0 GiB are free in /var/lib/wasmatrix",
+				DiskProblem: "only 9.0 MiB of 1.0 GiB are free in /var/lib/wasmatrix", ShortOfMemory: true,
 			},
 		}),
 		"status": FromStatus(&pb.GetClusterStatusResponse{

@@ -24,6 +24,8 @@ type Vitals struct {
 	GuestCPUSeconds   float64 `json:"guest_cpu_seconds"`
 	// Why new instances may fail on this node; empty if its disk is fine.
 	DiskProblem string `json:"disk_problem"`
+	// In the last minute, HTTP requests have failed or waited long for lack of memory.
+	ShortOfMemory bool `json:"short_of_memory"`
 }
 
 func fromVitals(v *pb.NodeVitals) *Vitals {
@@ -41,6 +43,7 @@ func fromVitals(v *pb.NodeVitals) *Vitals {
 		GuestMemoryBytes:  v.GetGuestMemoryBytes(),
 		GuestCPUSeconds:   v.GetGuestCpuTime().AsDuration().Seconds(),
 		DiskProblem:       v.GetDiskProblem(),
+		ShortOfMemory:     v.GetShortOfMemory(),
 	}
 }
 

@@ -33,7 +33,7 @@ func (s *Server) warnings(members []*pb.Member) (all []string) {
 			strings.Join(stuck, ", ")))
 	}
 	_, copies := s.cfg.DataCopies()
-	return slices.Concat(all, copies, fullDisks(members), warnings(members), s.autoTLSWarnings())
+	return slices.Concat(all, copies, fullDisks(members), shortOfMemory(members), warnings(members), s.autoTLSWarnings())
 }
 
 // stuck names the dead nodes whose instances should run elsewhere by now.
@@ -53,6 +53,17 @@ func fullDisks(members []*pb.Member) (all []string) {
 		if m.GetRole() != "agent" && m.GetVitals().GetDiskNearlyFull() && m.GetState() != "dead" && m.GetState() != "left" {
 			all = append(all, fmt.Sprintf("the disk of voter %s is nearly full, "+
 				"and guests can store data only while most voters have space: free some in its data directory", m.GetName()))
+		}
+	}
+	return all
+}
+
+// shortOfMemory names the nodes whose HTTP requests have lacked memory in the last minute.
+func shortOfMemory(members []*pb.Member) (all []string) {
+	for _, m := range members {
+		if m.GetVitals().GetShortOfMemory() && m.GetState() != "dead" && m.GetState() != "left" {
+			all = append(all, fmt.Sprintf("node %s is short of memory for HTTP requests, so some wait or fail: "+
+				"raise its --max-memory, or add nodes and instances", m.GetName()))
 		}
 	}
 	return all

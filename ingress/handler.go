@@ -299,6 +299,9 @@ func statusOf(err error) (status int, text string) {
 	if errors.Is(err, errUnsent) {
 		return http.StatusServiceUnavailable, "the nodes of this service can't be reached; try again"
 	}
+	if rpc.FromError(err).Details[rpc.ShortOfMemory] != "" {
+		return http.StatusServiceUnavailable, "the service is short of memory; try again"
+	}
 	switch rpc.CodeOf(err) {
 	case rpc.InstanceNotFound, rpc.ResourceExhausted:
 		return http.StatusServiceUnavailable, "the service is overloaded or starting; try again"

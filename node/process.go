@@ -1,12 +1,12 @@
 package node
 
 import (
-	"bytes"
-	"os"
 	"runtime/metrics"
-	"strconv"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/wasmatrix/wasmatrix/agent"
+	wasm "github.com/wasmatrix/wasmatrix/runtime"
 )
 
 // process returns the resource usage of this process.
@@ -19,11 +19,10 @@ func (n *node) process() agent.Process {
 // resident returns the memory that the process uses. Without /proc, it is the memory that Go has
 // allocated from the operating system.
 func resident() uint64 {
-	if raw, err := os.ReadFile("/proc/self/statm"); err == nil {
-		if fields := bytes.Fields(raw); len(fields) > 1 {
-			if pages, err := strconv.ParseUint(string(fields[1]), 10, 64); err == nil {
-				return pages * uint64(os.Getpagesize())
-			}
+	if self, err := procfs.Self(); err == nil {
+		if status, err := self.NewStatus(); err == nil && status.VmRSS > 0 {
+			// The kernel counts a page of a snapshot once for each guest that has read it.
+			return status.VmRSS - status.RssShmem + min(status.RssShmem, wasm.SnapshotBytes())
 		}
 	}
 	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}

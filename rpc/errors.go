@@ -41,6 +41,10 @@ const (
 	Internal             Code = "INTERNAL_ERROR"
 )
 
+// ShortOfMemory is the key of a detail. It marks the errors of HTTP requests that have failed
+// because their node is short of memory.
+const ShortOfMemory = "short_of_memory"
+
 // table maps the API's codes to gRPC codes. The first row with a code decides, in both directions.
 // Plain statuses come from gRPC itself or from other software.
 var table = []struct {

@@ -47,6 +47,8 @@ type Spec struct {
 	// OutOfMemory is called when the guest first asks for more, before it can print anything about
 	// that. It may be nil.
 	OutOfMemory func()
+	// Budget restricts the memory further while the guest runs. It may be nil.
+	Budget Budget
 	// Share is the guest's share of the CPU while guests compete for it, in thousandths of a core.
 	// The default is 100. A guest never uses more than one core.
 	Share int
@@ -272,10 +274,15 @@ func (i *Instance) Run(ctx context.Context) (exit Exit) {
 		return Exit{Interrupted: true}
 	}
 	defer i.host.work.end()
+	defer i.work.spending.end()
+	if !i.work.spend(ctx, i) {
+		return Exit{Interrupted: true}
+	}
 	code, err := i.call(context.WithValue(ctx, hostKey{}, i.host))
 	if i.answer != nil {
 		defer func() {
 			i.host.work.end() // the client may be slow
+			i.work.spending.rest(&i.work.stack)
 			if err := i.answer.Finish(exit.HasCode, exit.HasCode && exit.Code == 0); err != nil {
 				exit.NoAnswer, i.failed = err.Error(), true
 				if i.reused != nil && !i.since.IsZero() { // it has answered an earlier request

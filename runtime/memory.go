@@ -19,6 +19,8 @@ type allocator struct {
 	full    bool   // the last attempt to grow has exceeded the limit
 	reached func() // see [Spec.OutOfMemory]; nil once it has been called
 
+	ask func(size uint64) // returns when the guest may grow to this size; may be nil
+
 	memories  []*memory
 	now, peak atomic.Uint64 // bytes of all memories
 }
@@ -66,6 +68,14 @@ func (a *allocator) adopt(memories []linear) {
 	a.peak.Store(size)
 }
 
+// resident returns how many bytes the memories don't share with other guests.
+func (a *allocator) resident() (bytes uint64) {
+	for _, m := range a.memories {
+		bytes += ownBytes(m.reserved[:m.largest])
+	}
+	return bytes
+}
+
 // free releases all memories. wazero doesn't do that if it panics.
 func (a *allocator) free() {
 	for _, m := range a.memories {
@@ -84,6 +94,7 @@ type memory struct {
 	owner    *allocator
 	reserved []byte // the maximum
 	size     uint64
+	largest  uint64 // the largest size so far; a restored guest may keep pages up to there
 	grown    bool
 	plain    uint64  // bytes without huge pages, as they are restored page by page
 	exactly  *uint64 // the size that Reallocate returns during resize
@@ -103,11 +114,15 @@ func (m *memory) Reallocate(size uint64) []byte {
 		}
 		return nil
 	}
+	if m.owner.ask != nil {
+		m.owner.ask(total)
+	}
 	m.owner.full = m.owner.full && m.exactly != nil // restoring a guest must not hide why it failed
 	if m.grown && size > m.plain {                  // memory that a guest asks for is usually used
 		useHugePages(m.reserved[max(hugePage, m.size, m.plain+hugePage)-hugePage : size])
 	}
 	m.grown, m.size = m.grown || size > 0, size // shared code starts with an empty memory
+	m.largest = max(m.largest, size)
 	m.owner.now.Store(total)
 	m.owner.peak.Store(max(total, m.owner.peak.Load()))
 	return m.reserved[:size:len(m.reserved)]
@@ -132,5 +147,5 @@ func (m linear) resize(size uint64) error {
 func (m *memory) Free() {
 	release(m.reserved)
 	m.owner.now.Add(-m.size)
-	m.reserved, m.size = nil, 0
+	m.reserved, m.size, m.largest = nil, 0, 0
 }

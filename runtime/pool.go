@@ -17,9 +17,6 @@ const idleTime = 10 * time.Second
 // maxIdleStack is the largest call stack of an idle guest in bytes. QuickJS needs 70 KiB.
 const maxIdleStack = 256 << 10
 
-// idleCost is what an idle guest takes besides its memory: objects of this program and the kernel.
-const idleCost = 64 << 10
-
 // Pool provides the guests that answer the HTTP requests of one instance. Each request gets a fresh
 // guest: either a new one, or one that was restored to its state before the first request. With
 // [Spec].Reuse, a guest answers one request after another until one fails.

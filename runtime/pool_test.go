@@ -168,7 +168,7 @@ func TestIdleGuestsGiveTheirMemoryBack(t *testing.T) {
 	if _, answer, err := request(t.Context(), p, spec, "/?grow"); err != nil || answer.Body.String() != "1" {
 		t.Fatal(err, answer)
 	}
-	if idle := e.idle.bytes.Load(); idle == 0 || idle > maxKept+idleCost || e.Totals().Memory != 0 {
+	if idle := e.idle.bytes.Load(); idle == 0 || idle > maxKept+2*fixedCost || e.Totals().Memory != 0 {
 		t.Errorf("an idle guest takes %d bytes", idle)
 	}
 	e.LimitIdle(0)

@@ -154,7 +154,7 @@ func TestReusedGuestsPayForEachRequest(t *testing.T) {
 			t.Errorf("request %d used %+v, the first one %+v, %v", n, used, first, err)
 		}
 	}
-	if idle := e.idle.bytes.Load(); idle < first.PeakMemory || idle > first.PeakMemory+idleCost+maxIdleStack {
+	if idle := e.idle.bytes.Load(); idle < first.PeakMemory || idle > first.PeakMemory+2*fixedCost+maxIdleStack {
 		t.Errorf("the idle guest counts as %d bytes, but its memory has %d", idle, first.PeakMemory)
 	}
 	e.LimitIdle(0)

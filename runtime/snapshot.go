@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	"github.com/tetratelabs/wazero/api"
@@ -25,6 +26,7 @@ type sandbox struct {
 	globals  []api.MutableGlobal // for restoring a snapshot
 	stacks   []reflect.Value     // of the functions that the host has called
 	kept     uint64              // bytes of memory that it has of its own between two requests
+	tables   int                 // entries of all tables, plus 1; 0 until they are counted
 	since    time.Time           // when the last request ended
 }
 
@@ -41,6 +43,12 @@ type snapshot struct {
 	globals    []uint64
 	generators []int // addresses in the first memory
 }
+
+// sharedBytes is the size of all snapshots that guests map.
+var sharedBytes atomic.Uint64
+
+// SnapshotBytes returns how much memory the guests of this process share with each other.
+func SnapshotBytes() uint64 { return sharedBytes.Load() }
 
 // modules returns the core modules.
 func (s *sandbox) modules() []api.Module {
@@ -139,11 +147,11 @@ func (s *snapshot) load(to *sandbox) error {
 func (s *snapshot) restore(used *sandbox) error {
 	used.kept = 0
 	for n, m := range used.memories {
-		written := m.reserved[:m.size]
+		grown := m.reserved[:m.size]
 		if err := m.resize(s.images[n].size); err != nil {
 			return err
 		}
-		kept, err := s.images[n].restore(written)
+		kept, err := s.images[n].restore(grown)
 		if err != nil {
 			return fmt.Errorf("restore a snapshot: %w", err)
 		}
@@ -175,7 +183,36 @@ func (s *sandbox) forgetFunctions() {
 }
 
 // cost returns how much memory of the node an idle guest takes, in bytes.
-func (s *sandbox) cost() uint64 { return idleCost + s.kept }
+func (s *sandbox) cost() uint64 { return s.objects() + s.kept }
+
+// A guest takes fixedCost bytes besides its memory, and entryCost for each entry of its tables.
+const fixedCost, entryCost = 64 << 10, 32
+
+// objects returns how much memory wazero and the kernel need for a guest, in bytes. It grows with
+// the tables, in which a Go program has all of its functions.
+func (s *sandbox) objects() uint64 {
+	if s.tables == 0 {
+		s.tables = 1
+		for _, m := range s.modules() {
+			s.tables += tableEntries(m)
+		}
+	}
+	return fixedCost + onHeap(entryCost*s.tables)
+}
+
+// onHeap returns the memory that objects take until the garbage collector runs.
+func onHeap(bytes int) uint64 { return 2 * uint64(bytes) }
+
+// tableEntries returns the total length of the tables that a module defines. wazero has no
+// function for that.
+func tableEntries(m api.Module) (entries int) {
+	instance := reflect.Indirect(reflect.ValueOf(m))
+	tables, source := instance.FieldByName("Tables"), instance.FieldByName("Source").Elem()
+	for n := int(source.FieldByName("ImportTableCount").Uint()); n < tables.Len(); n++ {
+		entries += tables.Index(n).Elem().FieldByName("References").Len()
+	}
+	return entries
+}
 
 // close releases the core modules and their memories.
 func (s *sandbox) close(ctx context.Context) error {

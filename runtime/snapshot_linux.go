@@ -19,6 +19,7 @@ var osPage = os.Getpagesize()
 type image struct {
 	size uint64 // of the memory
 	file int
+	used uint64 // bytes of the file that take space
 	data []byte // the file: the memory up to its last page that isn't zero
 }
 
@@ -52,6 +53,8 @@ func newImage(memory []byte) (_ *image, err error) {
 		if _, err := unix.Pwrite(i.file, page, int64(at)); err != nil {
 			return nil, fmt.Errorf("write a file in memory: %w", err)
 		}
+		i.used += uint64(osPage)
+		sharedBytes.Add(uint64(osPage))
 	}
 	const all = unix.F_SEAL_WRITE | unix.F_SEAL_SHRINK | unix.F_SEAL_GROW | unix.F_SEAL_SEAL
 	if _, err := unix.FcntlInt(uintptr(i.file), unix.F_ADD_SEALS, all); err != nil {
@@ -67,6 +70,7 @@ func newImage(memory []byte) (_ *image, err error) {
 func isZero(b []byte) bool { return b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) }
 
 func (i *image) close() {
+	sharedBytes.Add(-i.used)
 	if i.data != nil {
 		_ = unix.Munmap(i.data) // it is mapped
 	}
@@ -116,6 +120,18 @@ func (i *image) restore(memory []byte) (kept uint64, err error) {
 		return true, nil
 	})
 	return kept, err
+}
+
+// ownBytes returns how many bytes a memory has of its own.
+func ownBytes(memory []byte) (bytes uint64) {
+	err := eachWritten(memory, func(from, to int) (more bool, err error) {
+		bytes += uint64(to - from)
+		return true, nil
+	})
+	if err != nil { // a container may hide /proc; then all pages count
+		return uint64(len(memory))
+	}
+	return bytes
 }
 
 // eachWritten calls do with the ranges of pages that a memory has of its own: those that were

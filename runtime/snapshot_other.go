@@ -28,3 +28,6 @@ func (i *image) restore(memory []byte) (kept uint64, err error) {
 	clear(memory[copy(memory, i.data):])
 	return uint64(len(memory)), nil
 }
+
+// ownBytes returns how many bytes a memory may have of its own.
+func ownBytes(memory []byte) uint64 { return uint64(len(memory)) }

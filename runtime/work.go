@@ -32,6 +32,8 @@ type work struct {
 	fuel  fuel
 	stack callStack
 	runs  bool // the guest has a slot or waits for one
+
+	spending spending
 	// The guest is being instantiated. Its start section, which few modules have, takes a slot only
 	// if it runs for long.
 	starts bool
@@ -167,12 +169,13 @@ func (w *work) end() {
 func (w *work) rest() {
 	if w != nil && w.runs {
 		w.pause()
+		w.spending.rest(&w.stack)
 		w.turn.leave()
 	}
 }
 
 func (w *work) resume(ctx context.Context) {
-	if w != nil && w.runs && w.turn.enter(ctx) != nil {
+	if w != nil && w.runs && (!w.spending.wake() || w.turn.enter(ctx) != nil) {
 		interrupt()
 	}
 }
@@ -214,12 +217,17 @@ func (w *work) beginCall() {
 	if w != nil && w.runs {
 		w.stack.check()
 		w.pause()
+		w.spending.rest(&w.stack)
 		w.turn.beginCall()
 	}
 }
 
 func (w *work) endCall(ctx context.Context) {
-	if w != nil && w.runs && w.turn.endCall(ctx) != nil {
+	if w == nil || !w.runs {
+		return
+	}
+	woke := w.spending.wake()
+	if w.turn.endCall(ctx) != nil || !woke {
 		interrupt()
 	}
 }

@@ -50,6 +50,10 @@ func TestOverviewListsTheWorstProblemsFirst(t *testing.T) {
 				"Node b is dead", "Node c is dead", "1 instance is on a node that can't be reached",
 			},
 		},
+		"requests lack memory": {
+			func(_ *api.Status, m []api.Member) { m[1].Vitals = &api.Vitals{ShortOfMemory: true} }, "warn",
+			[]string{"Node b is short of memory for HTTP requests, so some wait or fail"},
+		},
 		"versions differ": {
 			func(_ *api.Status, m []api.Member) { m[1].Version = "v2" }, "warn", []string{"Nodes run different versions: v1, v2"},
 		},

@@ -136,6 +136,10 @@ func judgeMembers(status *api.Status, members []api.Member) []concern {
 				text := fmt.Sprintf("Node %s has reserved %s%% of its memory for instances", n.Name, brief(100*full.of))
 				all = append(all, concern{"warn", text, link})
 			}
+			if n.Vitals != nil && n.Vitals.ShortOfMemory {
+				text := "Node " + n.Name + " is short of memory for HTTP requests, so some wait or fail"
+				all = append(all, concern{"warn", text, link})
+			}
 		}
 	}
 	if dead > 0 && voters-dead-1 <= voters/2 && status.Copy == nil {

@@ -31,6 +31,17 @@ func (n *Node) RSS() (uint64, error) {
 	return pages * uint64(os.Getpagesize()), err
 }
 
+// PSS returns the process's memory in bytes. Unlike [Node.RSS], it counts a page once however many
+// guests share it.
+func (n *Node) PSS() (uint64, error) {
+	process, err := procfs.NewProc(n.PID())
+	if err != nil {
+		return 0, err
+	}
+	sum, err := process.ProcSMapsRollup()
+	return sum.Pss, err
+}
+
 // CPUTime returns the CPU time used by the process's threads. It reads the scheduler's statistics,
 // because /proc/PID/stat is inaccurate for processes that often run for a very short time.
 func (n *Node) CPUTime() (time.Duration, error) {

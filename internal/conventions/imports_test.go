@@ -124,11 +124,12 @@ var rules = map[string]rule{
 	},
 	"agent": {
 		[]string{
-			"runtime", "runtime/files", "capability", "agent/modulestore", "agent/journal", "fact", "fact/vitals", "rpc", "tracing",
-			"proto",
+			"runtime", "runtime/files", "capability", "agent/budget", "agent/modulestore", "agent/journal", "fact", "fact/vitals",
+			"rpc", "tracing", "proto",
 		},
 		"it runs guests whoever leads, so it knows nothing about Raft or gossip",
 	},
+	"agent/budget":      {[]string{"rpc"}, "it counts bytes, and runs no guest"},
 	"agent/journal":     {[]string{"proto"}, "it stores records and doesn't interpret them"},
 	"agent/modulestore": {nil, "it stores bytes by their hash"},
 

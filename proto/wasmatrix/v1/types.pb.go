@@ -2116,7 +2116,9 @@ type NodeLoad struct {
 	// Why new instances may fail on this node, such as "it is nearly full"; empty if its disk is fine.
 	DiskProblem string `protobuf:"bytes,15,opt,name=disk_problem,json=diskProblem,proto3" json:"disk_problem,omitempty"`
 	// The ids of live nodes that don't answer this one over UDP; only some if there are many.
-	UdpSilentIds  []string `protobuf:"bytes,16,rep,name=udp_silent_ids,json=udpSilentIds,proto3" json:"udp_silent_ids,omitempty"`
+	UdpSilentIds []string `protobuf:"bytes,16,rep,name=udp_silent_ids,json=udpSilentIds,proto3" json:"udp_silent_ids,omitempty"`
+	// In the last minute, HTTP requests have failed or waited long because their guests lacked memory.
+	ShortOfMemory bool `protobuf:"varint,17,opt,name=short_of_memory,json=shortOfMemory,proto3" json:"short_of_memory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2261,6 +2263,13 @@ func (x *NodeLoad) GetUdpSilentIds() []string {
 		return x.UdpSilentIds
 	}
 	return nil
+}
+
+func (x *NodeLoad) GetShortOfMemory() bool {
+	if x != nil {
+		return x.ShortOfMemory
+	}
+	return false
 }
 
 // RouteRequests counts the HTTP requests that one node has received for one route.
@@ -2538,7 +2547,9 @@ type NodeVitals struct {
 	// As in NodeLoad.
 	DiskProblem string `protobuf:"bytes,11,opt,name=disk_problem,json=diskProblem,proto3" json:"disk_problem,omitempty"`
 	// The ids of live nodes that don't answer this one over UDP; only some if there are many.
-	UdpSilentIds  []string `protobuf:"bytes,12,rep,name=udp_silent_ids,json=udpSilentIds,proto3" json:"udp_silent_ids,omitempty"`
+	UdpSilentIds []string `protobuf:"bytes,12,rep,name=udp_silent_ids,json=udpSilentIds,proto3" json:"udp_silent_ids,omitempty"`
+	// As in NodeLoad.
+	ShortOfMemory bool `protobuf:"varint,13,opt,name=short_of_memory,json=shortOfMemory,proto3" json:"short_of_memory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2655,6 +2666,13 @@ func (x *NodeVitals) GetUdpSilentIds() []string {
 		return x.UdpSilentIds
 	}
 	return nil
+}
+
+func (x *NodeVitals) GetShortOfMemory() bool {
+	if x != nil {
+		return x.ShortOfMemory
+	}
+	return false
 }
 
 // Provider is a capability provider in the cluster's metadata.
@@ -3050,7 +3068,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x12max_cpu_millicores\x18\x03 \x01(\rR\x10maxCpuMillicores\"F\n" +
 	"\fJournalState\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1c\n" +
-	"\trecovered\x18\x02 \x01(\bR\trecovered\"\xc4\x05\n" +
+	"\trecovered\x18\x02 \x01(\bR\trecovered\"\xec\x05\n" +
 	"\bNodeLoad\x12\x1c\n" +
 	"\tinstances\x18\x01 \x01(\rR\tinstances\x124\n" +
 	"\x16committed_memory_bytes\x18\x02 \x01(\x04R\x14committedMemoryBytes\x120\n" +
@@ -3068,7 +3086,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x10disk_nearly_full\x18\r \x01(\bR\x0ediskNearlyFull\x127\n" +
 	"\brequests\x18\x0e \x03(\v2\x1b.wasmatrix.v1.RouteRequestsR\brequests\x12!\n" +
 	"\fdisk_problem\x18\x0f \x01(\tR\vdiskProblem\x12$\n" +
-	"\x0eudp_silent_ids\x18\x10 \x03(\tR\fudpSilentIds\"\xc7\x01\n" +
+	"\x0eudp_silent_ids\x18\x10 \x03(\tR\fudpSilentIds\x12&\n" +
+	"\x0fshort_of_memory\x18\x11 \x01(\bR\rshortOfMemory\"\xc7\x01\n" +
 	"\rRouteRequests\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x16\n" +
 	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12\x18\n" +
@@ -3089,7 +3108,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x16\n" +
 	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12\x18\n" +
-	"\alatency\x18\x03 \x03(\x04R\alatency\"\xed\x03\n" +
+	"\alatency\x18\x03 \x03(\x04R\alatency\"\x95\x04\n" +
 	"\n" +
 	"NodeVitals\x12$\n" +
 	"\x0ecpu_used_cores\x18\x01 \x01(\x01R\fcpuUsedCores\x12\x1b\n" +
@@ -3104,7 +3123,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x10disk_nearly_full\x18\n" +
 	" \x01(\bR\x0ediskNearlyFull\x12!\n" +
 	"\fdisk_problem\x18\v \x01(\tR\vdiskProblem\x12$\n" +
-	"\x0eudp_silent_ids\x18\f \x03(\tR\fudpSilentIds\"\xd4\x03\n" +
+	"\x0eudp_silent_ids\x18\f \x03(\tR\fudpSilentIds\x12&\n" +
+	"\x0fshort_of_memory\x18\r \x01(\bR\rshortOfMemory\"\xd4\x03\n" +
 	"\bProvider\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12#\n" +

@@ -1,0 +1,112 @@
+package budget
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+const (
+	// relieveEvery is how often guests are checked while a wish waits. A guest is measured if it is in
+	// the same wait at two checks.
+	relieveEvery = 2 * time.Millisecond
+	// patience is how long a wish waits before streams are ended for it.
+	patience = 100 * time.Millisecond
+	// streamAfter is how long a response must last to count as a stream.
+	streamAfter = time.Second
+	// longWait is how long a wish may wait before the node counts as short of memory.
+	longWait = time.Second
+)
+
+// relieve finds memory for those who wait, until nobody does.
+func (b *Budget) relieve() {
+	tick := time.NewTicker(relieveEvery)
+	defer tick.Stop()
+	var claims []*Claim
+	for range tick.C {
+		b.lockWithTotal()
+		if b.serveLocked(); len(b.waiting) == 0 {
+			b.relieved = false
+			b.mu.Unlock()
+			return
+		}
+		b.judgeLocked()
+		claims = append(claims[:0], b.claims...)
+		surplus := b.surplusLocked()
+		var cause error
+		if len(surplus) > 0 {
+			cause = b.lackLocked(rpc.Internal)
+		}
+		b.mu.Unlock()
+		for _, c := range surplus {
+			c.guest.End(cause)
+		}
+		for _, c := range claims {
+			c.measure()
+		}
+	}
+}
+
+// judgeLocked decides whether wishes wait because of memory, or because of the number of guests.
+func (b *Budget) judgeLocked() {
+	oldest := b.waiting[0]
+	needed := max(oldest.size, oldest.claim.account.usual)
+	for _, c := range b.claims {
+		needed += min(c.has, c.size.Load())
+	}
+	if b.scarce = needed > b.total/2; b.scarce && time.Since(oldest.since) >= longWait {
+		b.shortAt = time.Now()
+	}
+}
+
+// surplusLocked returns the streams that must end for the oldest wish, if streams exceed their
+// share. Bloated ones come first, then the newest. The last stream never ends for others.
+func (b *Budget) surplusLocked() []*Claim {
+	oldest := b.waiting[0]
+	if time.Since(oldest.since) < patience {
+		return nil
+	}
+	var streams []*Claim
+	var held uint64
+	began := time.Now().Add(-streamAfter)
+	for _, c := range b.claims {
+		if c.ended {
+			return nil // its memory may be enough
+		}
+		if !c.since.IsZero() && !c.since.After(began) {
+			streams, held = append(streams, c), held+c.measured
+		}
+	}
+	if held <= b.streamsShare() {
+		return nil
+	}
+	slices.SortFunc(streams, func(a, b *Claim) int { return cmp.Or(cmp.Compare(b.bloat(), a.bloat()), b.since.Compare(a.since)) })
+	need := oldest.size
+	if need == 0 {
+		need = b.first(&oldest.claim.holding)
+	}
+	n := 0
+	for freed := uint64(0); n < len(streams)-1 && freed < need && held-freed > b.streamsShare(); n++ {
+		streams[n].ended, freed = true, freed+streams[n].measured
+	}
+	return streams[:n]
+}
+
+// measure lowers the claim of a guest that has been waiting since the last call.
+func (c *Claim) measure() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.seen++; c.resident == nil || c.seen != 2 {
+		return
+	}
+	resident, b := c.resident(), c.budget
+	since, responding := c.guest.Responding()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	c.since = since
+	b.park(&c.holding, c.size.Load(), resident, responding)
+	c.granted.Store(c.has)
+	b.serveLocked()
+}

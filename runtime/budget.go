@@ -1,0 +1,83 @@
+package runtime
+
+import "context"
+
+// requestCost is what a request takes besides its guest: goroutines, and the buffers of its
+// connection.
+const requestCost = 64 << 10
+
+// Budget decides how much of its memory limit a guest may use while it runs. Only the guest's
+// goroutine calls it.
+type Budget interface {
+	// Has reports whether the guest may use a linear memory of size bytes. It must not wait.
+	Has(size uint64) bool
+	// Await waits for memory that Has has refused. If it returns false, it has canceled the run.
+	Await(size uint64) bool
+	// Rest says that the guest won't compute until it calls Has again. Until then, any goroutine may
+	// call resident, which returns how many bytes of the node's memory the guest really takes.
+	Rest(resident func() uint64)
+}
+
+// spending keeps a running guest within its budget. Without a budget, its methods do nothing.
+type spending struct {
+	budget   Budget
+	memory   *allocator
+	resident func() uint64
+	stack    int // bytes of the call stack when the guest began to rest
+}
+
+// spend puts a guest under its budget, if it has one, until [spending.end]. It reports whether
+// the guest has got the memory that it begins with.
+func (w *work) spend(ctx context.Context, i *Instance) bool {
+	b, memory := i.host.spec.Budget, i.memory
+	if b == nil {
+		return true
+	}
+	s := &w.spending
+	s.budget, s.memory = b, memory
+	s.resident = func() uint64 { return memory.resident() + i.objects() + onHeap(s.stack) + requestCost }
+	memory.ask = func(size uint64) {
+		if !w.ask(ctx, size) {
+			interrupt()
+		}
+	}
+	return w.ask(ctx, memory.now.Load())
+}
+
+// ask waits until a computing guest may have a linear memory of size bytes, and reports whether it
+// may.
+func (w *work) ask(ctx context.Context, size uint64) bool {
+	b := w.spending.budget
+	if b.Has(size) {
+		return true
+	}
+	w.pause()
+	w.turn.beginCall()
+	granted := b.Await(size)
+	return w.turn.endCall(ctx) == nil && granted
+}
+
+// rest lets others have the memory that the guest has not touched.
+func (s *spending) rest(stack *callStack) {
+	if s.budget != nil {
+		s.stack = stack.size()
+		s.budget.Rest(s.resident)
+	}
+}
+
+// wake waits until the guest may touch all of its memory again, and reports whether it may.
+func (s *spending) wake() bool {
+	if s.budget == nil {
+		return true
+	}
+	size := s.memory.now.Load()
+	return s.budget.Has(size) || s.budget.Await(size)
+}
+
+// end must be called before the guest's memory is restored or released.
+func (s *spending) end() {
+	if s.budget != nil {
+		s.budget.Has(0)
+		s.budget, s.memory.ask = nil, nil
+	}
+}
