@@ -55,6 +55,7 @@ type label struct {
 }
 
 func (m *module) readCode(r *reader) error {
+	var bodies []original
 	for n := range r.count() {
 		at := int(m.importedFuncs + n)
 		if at >= len(m.types) {
@@ -64,10 +65,12 @@ func (m *module) readCode(r *reader) error {
 		if r.err != nil {
 			return r.err
 		}
-		params := m.params[m.types[at]]
-		f, err := m.readFunction(m.optimizer.run(body.bytes, params, m.passes), params)
+		bodies = append(bodies, original{body.bytes, m.params[m.types[at]]})
+	}
+	for n, body := range optimizeAll(bodies, m.passes) {
+		f, err := m.readFunction(body, bodies[n].params)
 		if err != nil {
-			return fmt.Errorf("function %d: %w", at, err)
+			return fmt.Errorf("function %d: %w", int(m.importedFuncs)+n, err)
 		}
 		m.functions = append(m.functions, f)
 	}

@@ -115,7 +115,6 @@ type module struct {
 	mutable         []uint32 // mutable globals that are not imported and hold numbers
 	lasting         string   // what the code can change besides them and the memory
 	functions       []function
-	optimizer       optimizer
 	passes          optimize.Passes
 	pieces          []piece // instructions that are split into pieces
 	pieceAt         map[piece]uint32

@@ -1,15 +1,18 @@
 package meter
 
 import (
+	"runtime"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/wasmatrix/wasmatrix/runtime/optimize"
 )
 
-// optimizer passes functions to package optimize.
-type optimizer struct {
-	f      optimize.Function
-	effort effort // of the functions that have got more branches
+// original is a function before the passes.
+type original struct {
+	raw    []byte // locals and code
+	params int
 }
 
 // optimized is a function after the passes.
@@ -20,15 +23,54 @@ type optimized struct {
 	free []int
 	// hadLoop is true if the original has a loop. Its callers then don't pay for the function.
 	hadLoop bool
+	// branchy is where the code begins in raw if the passes have added branches, and otherwise 0.
+	branchy int
 }
+
+// optimizeAll optimizes functions on all processors. The result doesn't depend on their number.
+func optimizeAll(all []original, passes optimize.Passes) []optimized {
+	results := make([]optimized, len(all))
+	var taken atomic.Int64
+	var bug atomic.Pointer[any]
+	var workers sync.WaitGroup
+	for range min(runtime.GOMAXPROCS(0), len(all)) {
+		workers.Go(func() {
+			defer func() {
+				if p := recover(); p != nil {
+					bug.Store(&p)
+				}
+			}()
+			var o optimizer
+			for n := taken.Add(1) - 1; n < int64(len(all)); n = taken.Add(1) - 1 {
+				results[n] = o.run(all[n], passes)
+			}
+		})
+	}
+	if workers.Wait(); bug.Load() != nil {
+		panic(*bug.Load()) // on this goroutine, it affects only this module
+	}
+	// Bound has only checked the effort of compiling the originals.
+	var added effort
+	var o optimizer
+	for n, f := range results {
+		if f.branchy > 0 && added.add(&reader{bytes: f.raw, at: f.branchy}) != nil {
+			results[n] = o.run(all[n], passes&^optimize.Jumps)
+		}
+	}
+	return results
+}
+
+// optimizer passes one function after another to package optimize.
+type optimizer struct{ f optimize.Function }
 
 // run optimizes a function. It returns the original if that is malformed, or if nothing has
 // changed.
-func (o *optimizer) run(raw []byte, params int, passes optimize.Passes) optimized {
+func (o *optimizer) run(f original, passes optimize.Passes) optimized {
+	raw := f.raw
 	r := &reader{bytes: raw}
 	groups := r.count()
 	declared := r.at
-	if !o.readLocals(r, groups, params) {
+	if !o.readLocals(r, groups, f.params) {
 		return optimized{raw: raw}
 	}
 	declarations, locals := raw[declared:r.at], len(o.f.Locals)
@@ -46,7 +88,9 @@ func (o *optimizer) run(raw []byte, params int, passes optimize.Passes) optimize
 	for _, typ := range more {
 		out.raw = append(out.raw, 1, typ)
 	}
-	code := len(out.raw)
+	if len(o.f.Tables) > tables {
+		out.branchy = len(out.raw)
+	}
 	for _, i := range o.f.Code {
 		if i.Added {
 			out.free = append(out.free, len(out.raw))
@@ -56,10 +100,6 @@ func (o *optimizer) run(raw []byte, params int, passes optimize.Passes) optimize
 		} else {
 			out.raw = o.appendNew(out.raw, i)
 		}
-	}
-	// Bound has only checked the effort of compiling the original.
-	if len(o.f.Tables) > tables && o.effort.add(&reader{bytes: out.raw, at: code}) != nil {
-		return o.run(raw, params, passes&^optimize.Jumps)
 	}
 	return out
 }
