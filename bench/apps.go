@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"io/fs"
@@ -12,13 +11,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
-	"runtime/debug"
 	"strings"
 	"time"
-
-	"github.com/tetratelabs/wazero"
-	"github.com/tetratelabs/wazero/experimental"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
@@ -38,9 +32,15 @@ const (
 // startFirstApp measures the first compilation of the engine that components in JavaScript contain.
 func startFirstApp(b *bench) {
 	app := javaScriptApp(b, "first")
+	stock := filepath.Join(b.TempDir(), "stock")
+	runIn(b, filepath.Join(b.root, "bench", "testdata", "stock"), "go", "build", "-o", stock, ".")
 	var took, alone []time.Duration
 	for range appRounds {
-		alone = append(alone, compileInWazero(b, app))
+		compiled, err := time.ParseDuration(strings.TrimSpace(runIn(b, b.root, stock, app)))
+		if err != nil {
+			b.Fatal(err)
+		}
+		alone = append(alone, compiled)
 		c := b.formed(1)
 		began := time.Now()
 		serveApp(c, "app", app)
@@ -48,35 +48,10 @@ func startFirstApp(b *bench) {
 		took = append(took, time.Since(began))
 		c.Any().Kill()
 	}
-	b.Logf("  all rounds: %v", took)
-	report(b, "first JavaScript component of a node until it answers", quantile(took, 0.5), 5*time.Second, "")
-	report(b, "wazero alone compiles its code, without metering or a cache", quantile(alone, 0.5), 0, "")
-}
-
-// compileInWazero returns how long wazero takes for the core modules of a component, with as many
-// workers as a node.
-func compileInWazero(b *bench, file string) time.Duration {
-	wasm, err := os.ReadFile(file)
-	if err != nil {
-		b.Fatal(err)
-	}
-	ctx := experimental.WithCompilationWorkers(context.Background(), min(4, runtime.NumCPU()))
-	r := wazero.NewRuntime(ctx)
-	defer func() { _ = r.Close(ctx) }() // nothing runs in it
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	const header, coreModule = 8, 1
-	began := time.Now()
-	for sections := wasm[header:]; len(sections) > 0; {
-		size, n := binary.Uvarint(sections[1:])
-		id, body := sections[0], sections[1+n:][:size]
-		if sections = sections[1+n+len(body):]; id != coreModule {
-			continue
-		}
-		if _, err := r.CompileModule(ctx, body); err != nil {
-			b.Fatal(err)
-		}
-	}
-	return time.Since(began)
+	b.Logf("  all rounds: %v; stock wazero: %v", took, alone)
+	ours, theirs := quantile(took, 0.5), quantile(alone, 0.5)
+	report(b, "first JavaScript component of a node until it answers", ours, 0, "")
+	report(b, "the same, compared to the time that stock wazero needs to compile it", float64(ours)/float64(theirs), 1.3, "times")
 }
 
 func updateApps(b *bench) {

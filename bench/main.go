@@ -33,7 +33,10 @@ func (f figure) isIn(list string) bool {
 var figures = []figure{
 	{"work/go", workInGo},
 	{"work/javascript", workInJavaScript},
+	{"work/rust", workInRust},
+	{"work/python", workInPython},
 	{"work/engines", workInEngines},
+	{"streams", eventStreams},
 	{"binary", binarySize},
 	{"idle", idleNodes},
 	{"start", startCached},
@@ -90,7 +93,7 @@ func main() {
 	hosts := flag.Int("hosts", 100, "number of real nodes in the figures hosts and hosts-*")
 	database := flag.Int("database", 1024, "size of the database in the figure sql/large, in `MiB`")
 	keys := flag.Int("keys", 1_000_000, "number of keys in the figure keys")
-	against := flag.String("against", "", "`binary` of another version, for the figures work and sql/against")
+	against := flag.String("against", "", "`binary` of another version, for the figures work, streams and sql/against")
 	disk := flag.String("serve-slow-disk", "", "internal: simulate a slow disk at `MEMORY:MOUNTPOINT`")
 	hello := flag.Bool("serve-hello", false, "internal: answer HTTP requests")
 	files := flag.String("serve-files", "", "internal: answer them with the files in `DIR`")

@@ -129,8 +129,8 @@ func wasmtimeServe(b *bench, component string) string {
 	}
 	addr := ln.Addr().String()
 	_ = ln.Close()
+	// Its log is dropped: it has lines for each request that is abandoned at the end of a turn.
 	cmd := exec.Command("wasmtime", "serve", "-Scli", "--addr", addr, component)
-	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		b.Fatal(err)
 	}

@@ -22,6 +22,8 @@ const (
 	workRounds = 5
 	workTurn   = time.Second
 	workConns  = 16
+	// engineRounds is the same for engines without a server, whose turns are shorter.
+	engineRounds = 20
 
 	// workTable creates the rows that testdata/work selects from.
 	workTable = `CREATE TABLE IF NOT EXISTS items (id INTEGER PRIMARY KEY, name TEXT, price REAL);
@@ -49,7 +51,7 @@ var (
 		{path: "/query", what: "Go: one query by key", random: true},
 		{path: "/queries", what: "Go: twenty queries by key", random: true},
 	}
-	inJavaScript = []handler{
+	handlersInJavaScript = []handler{
 		{path: "/", what: "JavaScript: Hono's hello"},
 		{path: "/page", what: "JavaScript: a page from Preact"},
 		{path: "/validate", what: "JavaScript: 50 items validated by Zod"},
@@ -64,7 +66,11 @@ func workInGo(b *bench) {
 	source := filepath.Join(b.root, "bench", "testdata", "work")
 	module := b.built(guest.BuildGo(context.Background(), source, "-buildmode=c-shared"))
 	handlers := slices.Concat(computingInGo, queryingInGo)
-	servers := inNodes(b, module, handlers, "--capability", "sql=sql:read")
+	warm := variant{name: "warm"}
+	for _, h := range handlers {
+		warm.flags = append(warm.flags, "--warm", h.path)
+	}
+	servers := inNodes(b, module, []variant{warm, reused}, "--capability", "sql=sql:read")
 
 	dir := b.TempDir()
 	native := filepath.Join(dir, "native")
@@ -79,16 +85,21 @@ func workInJavaScript(b *bench) {
 	source := filepath.Join(javaScriptDir(b), "work.js")
 	component := b.built(guest.BuildJavaScript(context.Background(), source))
 	// A guest of componentize-js can answer only one request, so it is neither warmed nor reused.
-	servers := inNodes(b, component, nil, "--memory", "128MiB")
-	if url := wasmtimeServe(b, component); url != "" {
-		servers = append(servers, server{"wasmtime", url})
-	}
-	compareServers(b, inJavaScript, append(servers, server{"workerd", startWorkerd(b, source)}))
+	servers := besideWasmtime(b, component, inNodes(b, component, nil, "--memory", "128MiB"))
+	compareServers(b, handlersInJavaScript, append(servers, server{"workerd", startWorkerd(b, source)}))
 }
 
-// inNodes starts an app with fresh guests, also in the version that -against names. If there are
-// handlers to warm, it also starts it with warm and with reused guests. Each has a node of its own.
-func inNodes(b *bench, wasm string, warmed []handler, flags ...string) []server {
+// variant is a way to run an app.
+type variant struct {
+	name  string
+	flags []string
+}
+
+var reused = variant{"reused", []string{"--http-reuse"}}
+
+// inNodes starts an app with fresh guests, in further variants, and with fresh guests in the
+// version that -against names. Each has a node of its own.
+func inNodes(b *bench, wasm string, variants []variant, flags ...string) []server {
 	start := func(name string, product rig.Product, more ...string) server {
 		node := product.Form(b, 1).Any()
 		rig.Wait(b, "the table", time.Minute, func() error { return sql(node, "work", workTable) })
@@ -101,12 +112,8 @@ func inNodes(b *bench, wasm string, warmed []handler, flags ...string) []server 
 		return server{name, url}
 	}
 	servers := []server{start("fresh", b.product)}
-	var warm []string
-	for _, h := range warmed {
-		warm = append(warm, "--warm", h.path)
-	}
-	if warm != nil {
-		servers = append(servers, start("warm", b.product, warm...), start("reused", b.product, "--http-reuse"))
+	for _, v := range variants {
+		servers = append(servers, start(v.name, b.product, v.flags...))
 	}
 	if b.against != "" {
 		servers = append(servers, start("fresh in the other version", rig.NewProduct(b.against)))
@@ -192,7 +199,7 @@ func bestTimes(b *bench, programs []func() string, count int) [][]time.Duration 
 	for n := range best {
 		best[n] = slices.Repeat([]time.Duration{time.Hour}, count)
 	}
-	for range workRounds {
+	for range engineRounds {
 		for n, run := range programs {
 			printed := strings.Fields(run())
 			if len(printed) != count {

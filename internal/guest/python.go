@@ -19,8 +19,9 @@ const (
 const interfaces = "@bytecodealliance/jco/lib/wit/builtin/0.2.12"
 
 // BuildPython builds a component from a handler of HTTP requests, with CPython as its engine. The
-// first time, it installs the compiler with pip. It returns the path of the component.
-func BuildPython(ctx context.Context, compiler, file string) (string, error) {
+// first time, it installs the compiler with pip. The handler may import packages from the
+// directories in paths. It returns the path of the component.
+func BuildPython(ctx context.Context, compiler, file string, paths ...string) (string, error) {
 	repo, err := root()
 	if err != nil {
 		return "", fmt.Errorf("guest %s: %w", file, err)
@@ -45,7 +46,10 @@ func BuildPython(ctx context.Context, compiler, file string) (string, error) {
 			return err
 		}
 		name := filepath.Base(file)
-		return run(exec.CommandContext(ctx, filepath.Join(programs, "componentize-py"), "-d", wit, "-w", "guest", "componentize",
-			"-p", filepath.Dir(file), name[:len(name)-len(filepath.Ext(name))], "-o", out))
+		args := []string{"-d", wit, "-w", "guest", "componentize", name[:len(name)-len(filepath.Ext(name))], "-o", out}
+		for _, dir := range append([]string{filepath.Dir(file)}, paths...) {
+			args = append(args, "-p", dir)
+		}
+		return run(exec.CommandContext(ctx, filepath.Join(programs, "componentize-py"), args...))
 	})
 }

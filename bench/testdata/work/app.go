@@ -12,6 +12,7 @@ import (
 	"image/jpeg"
 	"math/rand/v2"
 	"net/http"
+	"time"
 
 	"golang.org/x/crypto/bcrypt"
 )
@@ -81,7 +82,26 @@ func routes(db *sql.DB) *http.ServeMux {
 	})
 	handle("/query", func(w http.ResponseWriter) error { return query(w, db, 1) })
 	handle("/queries", func(w http.ResponseWriter) error { return query(w, db, 20) })
+	handle("/events", events)
 	return mux
+}
+
+// events sends an item every five seconds, until the client leaves.
+func events(w http.ResponseWriter) error {
+	w.Header().Set("Content-Type", "text/event-stream")
+	for id := 0; ; id++ {
+		data, err := json.Marshal(item{ID: id, Name: time.Now().String()})
+		if err != nil {
+			return err
+		}
+		if _, err := fmt.Fprintf(w, "data: %s\n\n", data); err != nil {
+			return err
+		}
+		if err := http.NewResponseController(w).Flush(); err != nil {
+			return err
+		}
+		time.Sleep(5 * time.Second)
+	}
 }
 
 func query(w http.ResponseWriter, db *sql.DB, times int) error {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	rounds = 12
+	rounds = 5
 	round  = 20 * time.Millisecond
 )
 
