@@ -15,8 +15,9 @@ import (
 )
 
 // StopInstance stops the instances that the references stand for. Instances that have ended already
-// are returned unchanged. If a node can't be reached, its instances count as stopped immediately,
-// and the node stops them when it returns. The response has a note about that.
+// are returned unchanged, except crashed ones while a node has not answered this leader. If a node
+// can't be reached, its instances count as stopped immediately, and the node stops them when it
+// returns. The response has a note about that.
 func (s *Server) StopInstance(ctx context.Context, req *pb.StopInstanceRequest) (*pb.StopInstanceResponse, error) {
 	l, err := s.leading()
 	if err != nil {
@@ -47,7 +48,8 @@ func (sp *stopper) stop(ctx context.Context, req *pb.StopInstanceRequest) (*pb.S
 	defer sp.plans.StopsEnded(wanted)
 	resp := &pb.StopInstanceResponse{}
 	byNode := map[string][]*pb.Instance{}
-	var ended []*pb.Instance
+	var ended, doubtful []*pb.Instance
+	unseen := sp.anyUnseen()
 	for _, i := range wanted {
 		if err := sp.waitStarted(ctx, i.GetInstanceId()); err != nil {
 			return nil, err
@@ -55,9 +57,14 @@ func (sp *stopper) stop(ctx context.Context, req *pb.StopInstanceRequest) (*pb.S
 		if now := sp.ledger.Get(i.GetInstanceId()); now != nil { // it may have moved or ended meanwhile
 			i = now
 		}
-		if fact.Live(i.GetStatus()) {
+		switch {
+		case fact.Live(i.GetStatus()):
 			byNode[i.GetNodeId()] = append(byNode[i.GetNodeId()], i)
-		} else {
+		case unseen && i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_CRASHED:
+			// An earlier leader may have started it on the silent node, too. Only a stop wins over that
+			// copy.
+			doubtful = append(doubtful, i)
+		default:
 			ended = append(ended, i)
 		}
 	}
@@ -65,13 +72,17 @@ func (sp *stopper) stop(ctx context.Context, req *pb.StopInstanceRequest) (*pb.S
 	if err != nil {
 		return nil, err
 	}
+	taken, failed := sp.takeStopped(ctx, doubtful)
+	if failed != nil {
+		return nil, failed
+	}
 	if err := sp.orders.confirm(ctx, ended); err != nil {
 		return nil, err
 	}
 	if err := sp.leadsStill(ctx); err != nil {
 		return nil, err
 	}
-	resp.Instances, resp.Notes = slices.Concat(ended, stopped), notes
+	resp.Instances, resp.Notes = slices.Concat(ended, taken, stopped), notes
 	sp.durable(resp.GetInstances())
 	return resp, nil
 }
@@ -216,9 +227,7 @@ func (sp *stopper) takeStopped(ctx context.Context, live []*pb.Instance) ([]*pb.
 func (sp *stopper) stopReplaced(ctx context.Context, wanted []*pb.Instance) error {
 	var old []*pb.Instance
 	// A copy of a silent node may be outdated, too, if the voter with a newer one has restarted.
-	unseen := slices.ContainsFunc(sp.fsm.Nodes(), func(n *pb.Node) bool {
-		return !gone(n) && !sp.recovery.hasAnswered(n.GetNodeId())
-	})
+	unseen := sp.anyUnseen()
 	for _, i := range wanted {
 		now := sp.ledger.Shown(i.GetInstanceId())
 		if fact.Live(now.GetStatus()) && now.GetStartedAt() != nil && !ledger.FailsAtOnce(now) { // otherwise, the old ones go on
@@ -233,6 +242,13 @@ func (sp *stopper) stopReplaced(ctx context.Context, wanted []*pb.Instance) erro
 		}
 	}
 	return sp.stopNow(ctx, old, 0)
+}
+
+// anyUnseen reports whether a node has not told this leader what it runs.
+func (sp *stopper) anyUnseen() bool {
+	return slices.ContainsFunc(sp.fsm.Nodes(), func(n *pb.Node) bool {
+		return !gone(n) && !sp.recovery.hasAnswered(n.GetNodeId())
+	})
 }
 
 // stopNow stops instances on the nodes where they are now.

@@ -169,8 +169,9 @@ func TestOverlappingFaultsLoseNothing(t *testing.T) {
 	}
 	// In 1001861, a node with a damaged journal dropped an instance that it had just started. In
 	// 1000166 and 1002042, the record of a stop was lost with the journal. In 1009317, an instance
-	// was stopped during its relocation, and the one that it had replaced ran on.
-	for _, seed := range []uint64{1001861, 1000166, 1002042, 1009317} {
+	// was stopped during its relocation, and the one that it had replaced ran on. In 200348, two
+	// leaders started an instance, one copy crashed and was stopped, and the other one ran on.
+	for _, seed := range []uint64{1001861, 1000166, 1002042, 1009317, 200348} {
 		does := modeOf(seed)
 		does.disks = true
 		check(t, seed, does)
