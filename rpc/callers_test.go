@@ -165,9 +165,13 @@ func TestEveryMethodHasItsCallers(t *testing.T) {
 		t.Fatal(err)
 	}
 	go func() { _ = voter.server.Serve(ln) }() // ends with the server
-	if connections["local"], err = Dial(SocketScheme+socket, nil); err != nil {
+	local, err := Dial(SocketScheme+socket, nil)
+	if err != nil {
 		t.Fatal(err)
 	}
+	// Left open, it would start goroutines when it becomes idle, which a later test takes for its leak.
+	t.Cleanup(func() { _ = local.Close() })
+	connections["local"] = local
 
 	want := map[string]string{}
 	for method, who := range callers {
