@@ -23,13 +23,26 @@ type watched struct {
 
 // GetLog doesn't return if the entry is damaged and Raft runs. Raft would panic if it has to apply
 // that entry, so the goroutine ends with the seat instead.
+//
+// The oldest entry is an exception once it is applied. A leader reads it every ten seconds for a
+// metric, and can go on without it.
 func (w watched) GetLog(index uint64, l *raft.Log) error {
-	err := w.check(w.Store.GetLog(index, l))
-	if damage.Is(err) && w.seat.running.Load() {
+	err := w.Store.GetLog(index, l)
+	if damage.Is(err) && w.isOldestAndApplied(index) {
+		w.seat.Suspect(err)
+		return err
+	}
+	if damage.Is(w.check(err)) && w.seat.running.Load() {
 		<-w.seat.Done
 		runtime.Goexit()
 	}
 	return err
+}
+
+func (w watched) isOldestAndApplied(index uint64) bool {
+	first, err := w.FirstIndex()
+	r := w.seat.started()
+	return err == nil && index == first && r != nil && index <= r.AppliedIndex()
 }
 
 func (w watched) StoreLog(l *raft.Log) error        { return w.check(w.Store.StoreLog(l)) }
