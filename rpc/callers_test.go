@@ -169,7 +169,7 @@ func TestEveryMethodHasItsCallers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Left open, it would start goroutines when it becomes idle, which a later test takes for its leak.
+	// Left open, it would start goroutines when it becomes idle, and a later test would be blamed.
 	t.Cleanup(func() { _ = local.Close() })
 	connections["local"] = local
 
