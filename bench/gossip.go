@@ -35,16 +35,19 @@ const (
 
 // gossip speaks memberlist's protocol for all simulated agents, on one port. A real member
 // remembers all others, and this process has no memory for thousands of them. Simulated members
-// remember nothing. They answer pings, deny that they are dead, and send and receive lists of nodes
+// share one list. They answer pings, deny that they are dead, and send and receive lists of nodes
 // as often as real members do.
 type gossip struct {
 	packets net.PacketConn
 	streams net.Listener
 	count   func(addr string) // called for each message from or to a real node
 
-	mu    sync.Mutex // guards the fields below
-	nodes map[string]*gossiped
-	list  []byte // all nodes, encoded
+	learning sync.Once
+
+	mu     sync.Mutex // guards the fields below
+	nodes  map[string]*gossiped
+	others map[string]*gossiped // the real nodes, as they were at first
+	list   []byte               // all nodes, encoded
 }
 
 // gossiped is what memberlist tells about a node in a list.
@@ -90,7 +93,7 @@ func (g *gossip) add(agents []*simulated, clusterID string) (list []byte, err er
 		}
 	}
 	maps.Copy(g.nodes, added)
-	if g.list, err = encodeList(g.nodes); err != nil {
+	if err := g.encodeLocked(); err != nil {
 		return nil, err
 	}
 	return encodeList(added)
@@ -263,7 +266,40 @@ func (g *gossip) exchange(addr string, list []byte) error {
 	}
 	g.count(addr)
 	g.count(addr)
+	g.learning.Do(func() { err = g.learn(conn) })
+	if err != nil {
+		return err
+	}
 	_, err = io.Copy(io.Discard, conn)
+	return err
+}
+
+// learn adds the real nodes from a list of one of them. A real node that restarts asks any member
+// for the others.
+func (g *gossip) learn(list io.Reader) error {
+	kind := make([]byte, 1)
+	if _, err := io.ReadFull(list, kind); err != nil {
+		return err
+	}
+	from := codec.NewDecoder(list, &codec.MsgpackHandle{})
+	var head struct{ Nodes int }
+	err := from.Decode(&head)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.others = map[string]*gossiped{}
+	for ; err == nil && head.Nodes > 0; head.Nodes-- {
+		n := new(gossiped)
+		if err = from.Decode(n); err == nil && g.nodes[n.Name] == nil {
+			g.others[n.Name] = n
+		}
+	}
+	return errors.Join(err, g.encodeLocked())
+}
+
+func (g *gossip) encodeLocked() (err error) {
+	all := maps.Clone(g.nodes)
+	maps.Copy(all, g.others)
+	g.list, err = encodeList(all)
 	return err
 }
 

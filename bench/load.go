@@ -25,8 +25,8 @@ const (
 
 var (
 	requestRate    = regexp.MustCompile(`(?m)^Requests/sec: +([0-9.]+)$`)
-	requestHalf    = regexp.MustCompile(`(?m)^ +50% +([0-9.]+[mu]?s)$`)
-	requestTail    = regexp.MustCompile(`(?m)^ +99% +([0-9.]+[mu]?s)$`)
+	requestHalf    = regexp.MustCompile(`(?m)^ +50% +([0-9.]+[mu]?s) *$`)
+	requestTail    = regexp.MustCompile(`(?m)^ +99% +([0-9.]+[mu]?s) *$`)
 	failedRequests = regexp.MustCompile(`(?m)^ +(Non-2xx|Socket errors).*$`)
 )
 

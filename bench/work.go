@@ -21,7 +21,9 @@ const (
 	// one counts.
 	workRounds = 5
 	workTurn   = time.Second
-	workConns  = 16
+	// Requests that are in flight at the end of a turn don't count, so slow apps need longer ones.
+	slowTurn  = 3 * time.Second
+	workConns = 16
 	// engineRounds is the same for engines without a server, whose turns are shorter.
 	engineRounds = 20
 
@@ -76,7 +78,7 @@ func workInGo(b *bench) {
 	native := filepath.Join(dir, "native")
 	runIn(b, source, "go", "build", "-o", native, ".")
 	servers = append(servers, server{"native", startServer(b, exec.Command(native, filepath.Join(dir, "db"), workTable))})
-	compareServers(b, handlers, servers)
+	compareServers(b, workTurn, handlers, servers)
 }
 
 // workInJavaScript compares a component with the same one in wasmtime, and with its script in
@@ -86,7 +88,7 @@ func workInJavaScript(b *bench) {
 	component := b.built(guest.BuildJavaScript(context.Background(), source))
 	// A guest of componentize-js can answer only one request, so it is neither warmed nor reused.
 	servers := besideWasmtime(b, component, inNodes(b, component, nil, "--memory", "128MiB"))
-	compareServers(b, handlersInJavaScript, append(servers, server{"workerd", startWorkerd(b, source)}))
+	compareServers(b, slowTurn, handlersInJavaScript, append(servers, server{"workerd", startWorkerd(b, source)}))
 }
 
 // variant is a way to run an app.
@@ -122,13 +124,13 @@ func inNodes(b *bench, wasm string, variants []variant, flags ...string) []serve
 }
 
 // compareServers reports how many requests per second each server answers.
-func compareServers(b *bench, handlers []handler, servers []server) {
+func compareServers(b *bench, turn time.Duration, handlers []handler, servers []server) {
 	for _, h := range handlers {
 		sameAnswers(b, h, servers)
 		best := make([]float64, len(servers))
 		for range workRounds {
 			for n, s := range servers {
-				best[n] = max(best[n], askFor(b, workTurn, s.url+h.path, workConns).rate)
+				best[n] = max(best[n], askFor(b, turn, s.url+h.path, workConns).rate)
 			}
 		}
 		var results []string

@@ -38,7 +38,7 @@ func workInRust(b *bench) {
 	component := filepath.Join(built, wasi, "release", "work.wasm")
 	servers := besideWasmtime(b, component, inNodes(b, component, []variant{reused}))
 	native := startServer(b, exec.Command(filepath.Join(built, "release", "native")))
-	compareServers(b, handlersInRust, append(servers, server{"native", native}))
+	compareServers(b, workTurn, handlersInRust, append(servers, server{"native", native}))
 }
 
 // workInPython compares a component with the same one in wasmtime, and with the same app in
@@ -59,7 +59,7 @@ func workInPython(b *bench) {
 		_ = native.Process.Signal(syscall.SIGTERM) // it may have failed already
 		_ = native.Wait()
 	})
-	compareServers(b, handlersInPython, servers)
+	compareServers(b, slowTurn, handlersInPython, servers)
 }
 
 // besideWasmtime adds wasmtime's server for a component, if it is installed.
