@@ -3,6 +3,7 @@ package budget
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -218,6 +219,39 @@ func TestBloatedStreamEndsBeforeNewerOnes(t *testing.T) {
 		mustAdmit(t, b, &a, 256*mib, 8*mib).Release()
 		if old.ctx.Err() == nil || others[len(others)-1].ctx.Err() != nil {
 			t.Errorf("the bloated stream has ended with %v, and the newest with %v", old.ctx.Err(), others[len(others)-1].ctx.Err())
+		}
+		time.Sleep(time.Second)
+	})
+}
+
+func TestFloodOfStreamsEndsNoStreamOfAnotherInstance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBudget(100 * mib)
+		var flooded, calm Account
+		var flood []*visitor
+		for range 15 {
+			flood = append(flood, stream(t, b, &flooded, 4*mib))
+			time.Sleep(streamAfter)
+		}
+		bloated := stream(t, b, &calm, mib)
+		for range 20 {
+			flood = append(flood, stream(t, b, &flooded, 4*mib))
+			time.Sleep(streamAfter)
+		}
+		if !bloated.use(8 * mib) {
+			t.Fatal("the stream can't wake")
+		}
+		bloated.rest(8 * mib)
+		newest := stream(t, b, &calm, 4*mib)
+		time.Sleep(streamAfter)
+		for range 5 {
+			flood = append(flood, stream(t, b, &flooded, 4*mib))
+		}
+		if bloated.ctx.Err() != nil || newest.ctx.Err() != nil {
+			t.Errorf("the other instance's streams have ended with %v and %v", bloated.ctx.Err(), newest.ctx.Err())
+		}
+		if !slices.ContainsFunc(flood, func(v *visitor) bool { return v.ctx.Err() != nil }) {
+			t.Error("no stream of the flood has ended")
 		}
 		time.Sleep(time.Second)
 	})

@@ -62,7 +62,9 @@ func (b *Budget) judgeLocked() {
 }
 
 // surplusLocked returns the streams that must end for the oldest wish, if streams exceed their
-// share. Bloated ones come first, then the newest. The last stream never ends for others.
+// share. The instance whose streams hold the most loses one each time, so that a flood of streams
+// harms only the app that it is sent to. Its bloated streams come first, then its newest.
+// The last stream never ends for others.
 func (b *Budget) surplusLocked() []*Claim {
 	oldest := b.waiting[0]
 	if time.Since(oldest.since) < patience {
@@ -70,6 +72,7 @@ func (b *Budget) surplusLocked() []*Claim {
 	}
 	var streams []*Claim
 	var held uint64
+	heldBy := map[*Account]uint64{}
 	began := time.Now().Add(-streamAfter)
 	for _, c := range b.claims {
 		if c.ended {
@@ -77,6 +80,7 @@ func (b *Budget) surplusLocked() []*Claim {
 		}
 		if !c.since.IsZero() && !c.since.After(began) {
 			streams, held = append(streams, c), held+c.measured
+			heldBy[c.account] += c.measured
 		}
 	}
 	if held <= b.streamsShare() {
@@ -87,11 +91,14 @@ func (b *Budget) surplusLocked() []*Claim {
 	if need == 0 {
 		need = b.first(&oldest.claim.holding)
 	}
-	n := 0
-	for freed := uint64(0); n < len(streams)-1 && freed < need && held-freed > b.streamsShare(); n++ {
-		streams[n].ended, freed = true, freed+streams[n].measured
+	var surplus []*Claim
+	for freed := uint64(0); len(streams) > 1 && freed < need && held-freed > b.streamsShare(); {
+		c := slices.MaxFunc(streams, func(a, b *Claim) int { return cmp.Compare(heldBy[a.account], heldBy[b.account]) })
+		c.ended, freed = true, freed+c.measured
+		heldBy[c.account] -= c.measured
+		surplus, streams = append(surplus, c), slices.DeleteFunc(streams, func(c *Claim) bool { return c.ended })
 	}
-	return streams[:n]
+	return surplus
 }
 
 // measure lowers the claim of a guest that has been waiting since the last call.
