@@ -19,8 +19,10 @@ type threader struct {
 	levels []level
 	// open is the number of blocks and loops that the threader has opened.
 	open uint32
-	// fresh is true if only calls, and no jumps, lead into the middle of loops.
-	fresh bool
+	// nested is true if the pass [Loops] has made the loops. Then jumps lead into the middle of a loop
+	// only at the segments in sides.
+	nested bool
+	sides  []int
 }
 
 // level is a list of units that is being written.
@@ -42,9 +44,9 @@ func (f *Function) threadJumps(loops bool) bool {
 	t := &threader{Function: f, dispatch: d, target: f.addLocal(), place: make([]int, len(d.segments))}
 	var units []unit
 	if loops {
-		units, t.fresh = inLoops(d.segments, int(d.table[0]))
+		units, t.sides, t.nested = inLoops(d.segments, int(d.table[0]))
 	}
-	if !t.fresh {
+	if !t.nested {
 		units = inOneLoop(d.segments)
 	}
 	t.number(units, 0)
@@ -180,7 +182,13 @@ func (t *threader) writeLoopTable() {
 		return
 	}
 	t.write(added(opLocalGet, t.target), added(opI32Eqz, 0), added(opBrIf, 0))
-	if t.fresh {
+	for _, s := range t.sides {
+		if place := t.place[s]; place >= first && place < behind {
+			label, _, _ := t.route(place)
+			t.write(added(opLocalGet, t.target), constant(uint32(place)), added(opI32Eq, 0), added(opBrIf, label))
+		}
+	}
+	if t.nested {
 		t.clearLocals(l.units)
 	}
 	labels := make([]uint32, behind-first)

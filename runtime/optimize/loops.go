@@ -32,15 +32,16 @@ type nester struct {
 	set      []int // the number of the innermost known set of each segment
 	sets     int
 	entries  [][]int // the segments that lead to each one
+	sides    []int   // the segments in the middle of a loop that code outside of it leads to
 
 	number, lowest []int // of each segment in the current search; 0 before its visit
 	count          int
 	stack          []int
 }
 
-// inLoops orders the segments so that only loops jump backward. It fails if a loop has several
-// entries, or if loops are nested too deeply.
-func inLoops(segments []segment, start int) (units []unit, ok bool) {
+// inLoops orders the segments so that only loops jump backward. It also returns the segments at
+// which a loop is entered in its middle. It fails if loops are nested too deeply.
+func inLoops(segments []segment, start int) (units []unit, sides []int, ok bool) {
 	n := len(segments)
 	t := &nester{segments: segments, start: start, set: make([]int, n), entries: make([][]int, n),
 		number: make([]int, n), lowest: make([]int, n)}
@@ -51,7 +52,11 @@ func inLoops(segments []segment, start int) (units []unit, ok bool) {
 			t.entries[to] = append(t.entries[to], from)
 		}
 	}
-	return t.order(all, -1, 0)
+	if units, ok = t.order(all, -1, 0); !ok {
+		return nil, nil, false
+	}
+	slices.Sort(t.sides)
+	return units, slices.Compact(t.sides), true
 }
 
 // order returns the units of a set. It ignores the jumps to the segment head.
@@ -72,9 +77,10 @@ func (t *nester) order(members []int, head, depth int) (units []unit, ok bool) {
 			units = append(units, unit{segment: first})
 			continue
 		}
-		if first, ok = t.entryOf(set); !ok || depth == deepest {
+		if depth == deepest {
 			return nil, false
 		}
+		first = t.enter(set)
 		body, ok := t.order(set, first, depth+1)
 		if !ok {
 			return nil, false
@@ -114,14 +120,18 @@ func (t *nester) search(s, head int, found [][]int) [][]int {
 	return append(found, set)
 }
 
-// entryOf returns the segment through which jumps enter a set, or false if there are several.
-func (t *nester) entryOf(set []int) (entry int, ok bool) {
-	entry, entries := set[0], 0
-	for _, s := range set {
-		if s == t.start || slices.ContainsFunc(t.entries[s], func(from int) bool { return t.set[from] != t.set[s] }) {
-			entry = s
-			entries++
-		}
+// enter returns the first segment of the loop for a set, and notes its other entries. Many loops
+// seem to have several, because Go writes no branch behind a call that panics.
+//
+// The entry that comes first in the code begins the loop. No other one can run into it without a
+// jump, which would pay twice for one iteration.
+func (t *nester) enter(set []int) int {
+	entries := slices.DeleteFunc(slices.Sorted(slices.Values(set)), func(s int) bool {
+		return s != t.start && !slices.ContainsFunc(t.entries[s], func(from int) bool { return t.set[from] != t.set[s] })
+	})
+	if len(entries) == 0 {
+		return set[0]
 	}
-	return entry, entries <= 1
+	t.sides = append(t.sides, entries[1:]...)
+	return entries[0]
 }
