@@ -80,7 +80,7 @@ func (m *module) readCode(r *reader) error {
 // readFunction determines the charges and edits of a function.
 func (m *module) readFunction(body optimized, params int) (function, error) {
 	r, free := &reader{bytes: body.raw}, body.free
-	f := function{raw: r.bytes, params: params, leaf: !body.hadLoop}
+	f := function{raw: r.bytes, params: params, leaf: !body.heavy}
 	var locals uint64
 	for range r.count() {
 		locals += uint64(r.u32())

@@ -21,8 +21,9 @@ type optimized struct {
 	// free has the offsets of added instructions in raw, in ascending order. They cost nothing, so
 	// a guest never pays more than for the original.
 	free []int
-	// hadLoop is true if the original has a loop. Its callers then don't pay for the function.
-	hadLoop bool
+	// heavy is true if the original has a loop, or costs more than a leaf. The result must not become a
+	// leaf then: its callers would pay for it, even where they skip the call.
+	heavy bool
 	// branchy is where the code begins in raw if the passes have added branches, and otherwise 0.
 	branchy int
 }
@@ -61,7 +62,10 @@ func optimizeAll(all []original, passes optimize.Passes) []optimized {
 }
 
 // optimizer passes one function after another to package optimize.
-type optimizer struct{ f optimize.Function }
+type optimizer struct {
+	f    optimize.Function
+	cost int64 // of the original
+}
 
 // run optimizes a function. It returns the original if that is malformed, or if nothing has
 // changed.
@@ -77,13 +81,13 @@ func (o *optimizer) run(f original, passes optimize.Passes) optimized {
 	if !o.readCode(r) {
 		return optimized{raw: raw}
 	}
-	hadLoop := slices.ContainsFunc(o.f.Code, func(i optimize.Instruction) bool { return i.Op == opLoop })
+	heavy := o.cost > leafMost || slices.ContainsFunc(o.f.Code, func(i optimize.Instruction) bool { return i.Op == opLoop })
 	tables := len(o.f.Tables)
 	if !o.f.Run(passes) {
 		return optimized{raw: raw}
 	}
 	more := o.f.Locals[locals:]
-	out := optimized{raw: make([]byte, 0, len(raw)+len(raw)/4), hadLoop: hadLoop}
+	out := optimized{raw: make([]byte, 0, len(raw)+len(raw)/4), heavy: heavy}
 	out.raw = append(appendU32(out.raw, groups+uint32(len(more))), declarations...)
 	for _, typ := range more {
 		out.raw = append(out.raw, 1, typ)
@@ -122,7 +126,7 @@ func (o *optimizer) readLocals(r *reader, groups uint32, params int) bool {
 // readCode reads the instructions, and reports whether they are well-formed.
 func (o *optimizer) readCode(r *reader) bool {
 	f := &o.f
-	f.Code, f.Tables = f.Code[:0], f.Tables[:0]
+	f.Code, f.Tables, o.cost = f.Code[:0], f.Tables[:0], 1
 	var i instruction
 	for open := uint32(1); open > 0; {
 		if r.next(&i) != nil {
@@ -156,6 +160,8 @@ func (o *optimizer) readCode(r *reader) bool {
 			if decoded.Value = uint32(value); int64(int32(value)) != value {
 				return false
 			}
+		case op == opMisc:
+			decoded.Index = i.sub
 		case op == opI64Const:
 			decoded.Value = uint32(operands.s64())
 		case accesses(op):
@@ -165,7 +171,7 @@ func (o *optimizer) readCode(r *reader) bool {
 		if operands.err != nil {
 			return false
 		}
-		f.Code = append(f.Code, decoded)
+		f.Code, o.cost = append(f.Code, decoded), o.cost+i.cost()
 	}
 	return !r.more()
 }

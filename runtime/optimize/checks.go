@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// mostCopies limits the locals that hold wrapped addresses.
-const mostCopies = 32
+// mostWrapped limits the locals that hold wrapped addresses.
+const mostWrapped = 32
 
 // merger is the pass [Checks]. wazero leaves out a bounds check if the same value has passed one
 // that reaches as far. So in straight code, the accesses through one local get one value, and its
@@ -42,12 +42,6 @@ type group struct {
 	first, most uint64
 }
 
-// edit replaces Code[at:at+length].
-type edit struct {
-	at, length int
-	code       []Instruction
-}
-
 // widths has the number of bytes of each load and store.
 var widths = [...]uint64{4, 8, 4, 8, 1, 1, 2, 2, 1, 1, 2, 2, 4, 4, 4, 8, 4, 8, 1, 2, 1, 2, 4}
 
@@ -78,8 +72,7 @@ func (f *Function) mergeChecks() bool {
 			m.stack = append(m.stack, operand{at: -1})
 		}
 	}
-	m.apply()
-	return len(m.edits) > 0
+	return f.apply(m.edits)
 }
 
 // groupOf returns the index of the group for the current value of a base.
@@ -139,23 +132,9 @@ func (m *merger) merge(g group) {
 
 // copyOf returns the local that holds the wrapped value of another one.
 func (m *merger) copyOf(local uint32) (uint32, bool) {
-	if _, ok := m.copies[local]; !ok && len(m.copies) < mostCopies {
+	if _, ok := m.copies[local]; !ok && len(m.copies) < mostWrapped {
 		m.copies[local] = m.addLocal()
 	}
 	wrapped, ok := m.copies[local]
 	return wrapped, ok
-}
-
-// apply changes the code.
-func (m *merger) apply() {
-	if len(m.edits) == 0 {
-		return
-	}
-	slices.SortFunc(m.edits, func(a, b edit) int { return cmp.Or(a.at-b.at, a.length-b.length) })
-	code, done := m.newCode(), 0
-	for _, e := range m.edits {
-		code = append(append(code, m.Code[done:e.at]...), e.code...)
-		done = e.at + e.length
-	}
-	m.replaceCode(append(code, m.Code[done:]...))
 }

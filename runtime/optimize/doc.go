@@ -4,8 +4,9 @@
 // wazero translates code almost as it stands. Two things suffer most. Go compiles each jump as a
 // branch to the top of the function and a table there, which the passes [Jumps], [Loops] and
 // [Entry] undo. And each access of memory has a bounds check, of which the pass [Checks] removes
-// those that another one covers. A pass looks at the code alone, not at the language that it came
-// from, and leaves alone what it doesn't recognize.
+// those that another one covers. The passes [Conditions] and [Copies] replace short sequences. A
+// pass looks at the code alone, not at the language that it came from, and leaves alone what it
+// doesn't recognize.
 //
 // One step is no pass, and always runs: it avoids a mistake of wazero's compiler (masks.go).
 //

@@ -320,8 +320,24 @@ func (g *generator) fields() {
 	}
 }
 
+// move copies or fills a range, which may overlap its source or end behind the memory.
+func (g *generator) move() {
+	g.pointer()
+	operands := []byte{0xfc, 10, 0, 0}
+	if g.oneIn(2) {
+		g.pointer()
+	} else {
+		g.constant(const32, g.Int64N(4)/3*7)
+		operands = []byte{0xfc, 11, 0}
+	}
+	g.constant(const32, g.Int64N(2<<g.IntN(8)))
+	g.op(operands...)
+}
+
 func (g *generator) statement(depth int) {
-	switch g.IntN(14) {
+	switch g.IntN(15) {
+	case 14:
+		g.move()
 	case 12, 13:
 		g.fields()
 	case 0, 1, 2:

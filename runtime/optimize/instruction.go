@@ -8,7 +8,8 @@ type Instruction struct {
 	Void bool
 	// Added is true if it replaces no instruction of the original. Guests don't pay fuel for it.
 	Added bool
-	// Index is a local, a label, or for br_table an index into [Function.Tables].
+	// Index is a local, a label, or for br_table an index into [Function.Tables]. After the prefix
+	// 0xfc, it is the number of the instruction.
 	Index uint32
 	// Value is the lower half of a constant integer, or the offset of a load or store. New constants
 	// of other types than i32 are zero.
@@ -54,6 +55,10 @@ const (
 	opI64And       = 0x83
 	opI32WrapI64   = 0xa7
 	opI64ExtendI32 = 0xad // unsigned
+	opMisc         = 0xfc
+
+	miscMemoryCopy = 10
+	miscMemoryFill = 11
 
 	typeI32 = 0x7f
 	typeI64 = 0x7e

@@ -1,5 +1,10 @@
 package optimize
 
+import (
+	"cmp"
+	"slices"
+)
+
 // Passes is a set of passes.
 type Passes uint8
 
@@ -13,15 +18,17 @@ const (
 	Loops
 	// Entry lets a call skip the table that resumes a function of Go in its middle.
 	Entry
+	// Copies replaces short copies of memory, and short fills with zero, by loads and stores.
+	Copies
 	// Checks makes one bounds check cover all accesses near one address.
 	Checks
 
 	// All has all passes.
-	All = Conditions | Jumps | Loops | Entry | Checks
+	All = Conditions | Jumps | Loops | Entry | Copies | Checks
 )
 
 // MostLocals is the maximum number of locals that the passes add to a function.
-const MostLocals = 1 + mostCopies
+const MostLocals = 3 + mostWrapped
 
 // Function is a function that is being optimized. One value can hold one function after another,
 // which saves allocations.
@@ -45,6 +52,7 @@ func (f *Function) Run(passes Passes) bool {
 	changed := passes&Conditions != 0 && f.simplifyConditions()
 	changed = passes&Jumps != 0 && f.threadJumps(passes&Loops != 0) || changed
 	changed = passes&Entry != 0 && f.skipTable() || changed
+	changed = passes&Copies != 0 && f.unrollCopies() || changed
 	changed = passes&Checks != 0 && f.mergeChecks() || changed
 	return f.guardMasks() || changed
 }
@@ -66,3 +74,24 @@ func (f *Function) newCode() []Instruction { return f.spare[:0] }
 
 // replaceCode makes a list from newCode the code.
 func (f *Function) replaceCode(code []Instruction) { f.Code, f.spare = code, f.Code }
+
+// edit replaces Code[at:at+length].
+type edit struct {
+	at, length int
+	code       []Instruction
+}
+
+// apply changes the code, and reports whether there are any edits.
+func (f *Function) apply(edits []edit) bool {
+	if len(edits) == 0 {
+		return false
+	}
+	slices.SortFunc(edits, func(a, b edit) int { return cmp.Or(a.at-b.at, a.length-b.length) })
+	code, done := f.newCode(), 0
+	for _, e := range edits {
+		code = append(append(code, f.Code[done:e.at]...), e.code...)
+		done = e.at + e.length
+	}
+	f.replaceCode(append(code, f.Code[done:]...))
+	return true
+}
