@@ -14,11 +14,13 @@ import (
 
 func stopCommand() *cli.Command {
 	return &cli.Command{
-		Name:        "stop",
-		Usage:       "stop one or more instances",
-		ArgsUsage:   "REF...",
-		Description: refHelp + " A name stops all instances with that name.",
-		Flags:       client.Flags(),
+		Name:      "stop",
+		Usage:     "stop one or more instances",
+		ArgsUsage: "REF...",
+		Description: refHelp + " A name stops all instances with that name.\n\n" +
+			"An instance that has ended keeps its status. While a node doesn't answer the leader, a crashed instance\n" +
+			"becomes stopped, because that node may run a copy of it.",
+		Flags: client.Flags(),
 		Action: client.Action(func(ctx context.Context, c *client.Client) error {
 			refs := c.Args().Slice()
 			if len(refs) == 0 {
