@@ -3,6 +3,8 @@ package e2e
 import (
 	"bufio"
 	"errors"
+	"fmt"
+	"io"
 	"net/http"
 	"path/filepath"
 	"runtime"
@@ -63,6 +65,73 @@ func TestRequestsShareTheMemoryThatTheyUse(t *testing.T) {
 		}
 		return rig.Want("warnings", strings.Count(n.CLI("status", "-o", "table").Stdout, "node n1 is short of memory"), 1)
 	})
+}
+
+// The component echoes the body of a request for as long as that stays open.
+func TestComponentHoldsMoreStreamsThanGuestsMayCompute(t *testing.T) {
+	t.Parallel()
+	module := guest.ComponentC(t, filepath.Join("..", "runtime", "testdata", "components", "handler.c"))
+	n := product.Form(t, 1, "--max-memory", "256MiB").Any()
+	n.Run("--name", "fresh", "--http", "/fresh", "--memory", "256MiB", module)
+	n.Run("--name", "reused", "--http", "/reused", "--http-reuse", "--memory", "256MiB", module)
+	begin := strings.Repeat(" ", 64<<10) + "first\n" // a node reads shorter bodies before it starts a guest
+	client := &http.Client{Timeout: 5 * time.Minute}
+	var echoes []func()
+	for _, path := range []string{"/fresh", "/reused"} {
+		rig.Wait(t, "an answer", time.Minute, func() error { return answerHas(n, path, "201") })
+		for range 200 {
+			body, send := io.Pipe()
+			t.Cleanup(func() { _ = send.Close() })
+			resp, err := client.Post("http://"+n.IP+":8080"+path, "text/plain", io.MultiReader(strings.NewReader(begin), body))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = resp.Body.Close() })
+			echoes = append(echoes, func() {
+				var first, second string
+				_, sendErr := io.WriteString(send, "second\n")
+				if _, err := fmt.Fscan(resp.Body, &first, &second); sendErr != nil || err != nil || second != "second" {
+					t.Fatalf("%s: %s, %q and %q: %v, %v", path, resp.Status, first, second, sendErr, err)
+				}
+			})
+		}
+		if err := answerHas(n, path, "201"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, echo := range echoes {
+		echo()
+	}
+}
+
+func TestStopReleasesGuestsThatWaitForMemory(t *testing.T) {
+	t.Parallel()
+	n := product.Form(t, 1, "--max-memory", "64MiB").Any()
+	run := func(name string) {
+		n.Run("--name", name, "--http", "/", "--memory", "64MiB", guest.C(t, filepath.Join("..", "runtime", "testdata", "hoard.c")))
+		rig.Wait(t, "an answer", time.Minute, func() error { return answerHas(n, "/", "200 begun") })
+	}
+	run("first")
+	stream, err := http.Get("http://" + n.IP + ":8080/?stream=30")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Body.Close()
+	waited := make(chan error, 1)
+	go func() { waited <- answerHas(n, "/?hold=30", "50") }() // 502 from the stop, or 503 after 10 s
+	rig.Wait(t, "a guest that waits", time.Minute, func() error {
+		return rig.Want("warnings", strings.Count(n.CLI("status", "-o", "table").Stdout, "is short of memory"), 1)
+	})
+	if stop := n.CLI("stop", "first"); stop.Code != 0 {
+		t.Fatal(stop)
+	}
+	if err := <-waited; err != nil {
+		t.Error(err)
+	}
+	run("second")
+	if err := answerHas(n, "/?hold=50", "200 begun"); err != nil {
+		t.Error("the stopped guests still count:", err)
+	}
 }
 
 func TestClientLearnsThatMemoryIsShort(t *testing.T) {
