@@ -21,8 +21,8 @@ type optimized struct {
 	// free has the offsets of added instructions in raw, in ascending order. They cost nothing, so
 	// a guest never pays more than for the original.
 	free []int
-	// heavy is true if the original has a loop, or costs more than a leaf. The result must not become a
-	// leaf then: its callers would pay for it, even where they skip the call.
+	// heavy is true if the original has a loop, or costs more than a leaf. The result must not become
+	// a leaf then: its callers would pay for it, even where they skip the call.
 	heavy bool
 	// branchy is where the code begins in raw if the passes have added branches, and otherwise 0.
 	branchy int

@@ -8,8 +8,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/optimize"
 )
 
-// Segment 0 may jump to the test of a loop, or run into its body. If the loop began with the test, a
-// call that runs through both would pay for the loop twice.
+// Segment 0 may jump to the test of a loop, or run into its body. If the loop began with the test,
+// a call that runs through both would pay for the loop twice.
 func TestLoopWithTwoEntriesCostsNoMore(t *testing.T) {
 	mayJump := func(to, label byte) []byte {
 		return []byte{get, small, ifThen, void, const32, to, set, pc, br, label + 1, end}
