@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -48,18 +49,22 @@ func (g *guests) runCommand(i *instance, module *wasm.Module, fuel uint64, begun
 	return tried(i.holds(ctx, e))
 }
 
-// launchCommand instantiates the guest. It is a separate function to keep the stack of the waiting
-// goroutine small.
+// launchCommand instantiates the guest on another goroutine. Instantiating would double the stack
+// of the instance's own goroutine to 16 KiB, which an idle instance would keep.
 func (g *guests) launchCommand(
 	ctx context.Context, clock *clock, i *instance, module *wasm.Module, session *capability.Session, fuel uint64,
 ) (guest *wasm.Instance, err error) {
-	s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: session})
-	s.Fuel, s.Env = fuel, withDueTime(s.Env, i.rec.Load())
-	err = g.launch(ctx, i, func(ctx context.Context) (err error) {
-		clock.start()
-		guest, err = g.engine.Instantiate(ctx, module, s)
-		return err
+	var launching sync.WaitGroup
+	launching.Go(func() {
+		s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: session})
+		s.Fuel, s.Env = fuel, withDueTime(s.Env, i.rec.Load())
+		err = g.launch(ctx, i, func(ctx context.Context) (err error) {
+			clock.start()
+			guest, err = g.engine.Instantiate(ctx, module, s)
+			return err
+		})
 	})
+	launching.Wait()
 	return guest, err
 }
 
