@@ -176,6 +176,9 @@ func fill(buffer []byte, from io.Reader) (n int, err error) {
 }
 
 // Delete deletes a database. It returns the time that undoes this, as in [Replaced].
+//
+// The content moves to the history, which takes long for a large database. Clients of data format 2
+// expect a quick answer. So if ctx has a deadline, the history gets three quarters of the time.
 func (g *Group) Delete(ctx context.Context, provider, name string) (undo time.Time, _ error) {
 	d, err := g.use(ctx, key{provider, name})
 	if err != nil {
@@ -185,6 +188,11 @@ func (g *Group) Delete(ctx context.Context, provider, name string) (undo time.Ti
 	if d.tip().size == 0 {
 		return undo, notFound(d.key)
 	}
-	done, err := d.replace(ctx, &Replacement{}, func() (*pages.Changes, error) { return pages.NewChanges(nil, ""), nil })
+	var r Replacement
+	if deadline, ok := ctx.Deadline(); ok {
+		const forCommit = 4
+		r.recordUntil = deadline.Add(-time.Until(deadline) / forCommit)
+	}
+	done, err := d.replace(ctx, &r, func() (*pages.Changes, error) { return pages.NewChanges(nil, ""), nil })
 	return done.Undo, err
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -31,15 +32,18 @@ type batch struct {
 	// the turn until it is done.
 	alone bool
 	grows bool
+	// recordUntil is that of its [Replacement].
+	recordUntil time.Time
 
 	done chan struct{}
 	err  error // set before done is closed
 }
 
 // commit passes on a transaction and ends the caller's turn. It takes over the changes. call may be
-// nil. The next writer sees the transaction at once, and readers when the batch is done.
-func (d *database) commit(changes *pages.Changes, call *pb.CommittedCall, replaces bool) *batch {
-	alone := replaces || changes.Len() > entryBlocks
+// nil, and r is nil unless the changes replace the database. The next writer sees the transaction
+// at once, and readers when the batch is done.
+func (d *database) commit(changes *pages.Changes, call *pb.CommittedCall, r *Replacement) *batch {
+	alone := r != nil || changes.Len() > entryBlocks
 	d.mu.Lock()
 	d.writer = nil
 	for len(d.batches) > 1 && (alone || !d.batches[1].takes(changes, call)) {
@@ -59,7 +63,10 @@ func (d *database) commit(changes *pages.Changes, call *pb.CommittedCall, replac
 			d.end() // so that the batch isn't replicated with half of a transaction
 		}
 	} else {
-		b = &batch{changes: changes, commit: &pb.DatabaseCommit{Replaces: replaces}, alone: alone, done: make(chan struct{})}
+		b = &batch{changes: changes, commit: &pb.DatabaseCommit{}, alone: alone, done: make(chan struct{})}
+		if r != nil {
+			b.commit.Replaces, b.recordUntil = true, r.recordUntil
+		}
 		d.batches = append(slices.Clip(d.batches), b)
 	}
 	if d.size == 0 {

@@ -267,7 +267,7 @@ func (c *Conn) settle(ctx context.Context, call Call, changes *pages.Changes, r 
 	switch {
 	case changes != nil:
 		c.txn.hasTurn = false
-		return cmp.Or(c.db.commit(changes, remember(call, r), false).wait(ctx), failure)
+		return cmp.Or(c.db.commit(changes, remember(call, r), nil).wait(ctx), failure)
 	case c.txn.hasTurn && (c.sql.Conn == nil || !c.sql.Reading()):
 		seen := c.db.newest()
 		c.txn.endTurn()

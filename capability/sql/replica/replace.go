@@ -20,6 +20,8 @@ type Replacement struct {
 
 	// similar is set if most blocks may stay. A load writes all, since it must also end any damage.
 	similar bool
+	// recordUntil is when the history gives up on a large old content. Zero means never.
+	recordUntil time.Time
 }
 
 // Replaced is the result of a replacement.
@@ -66,7 +68,7 @@ func (d *database) replace(ctx context.Context, r *Replacement, prepare func() (
 		outcome := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(size)), uint64(undo))
 		call = &pb.CommittedCall{CallId: r.ID[:], Outcome: outcome}
 	}
-	if err := d.commit(content, call, true).wait(ctx); err != nil {
+	if err := d.commit(content, call, r).wait(ctx); err != nil {
 		return Replaced{}, err
 	}
 	return d.replaced(size, undo), nil

@@ -2,9 +2,12 @@ package replica
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"fmt"
 	"math"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -180,4 +183,71 @@ func TestCopiesDoNotDisplaceTheHistory(t *testing.T) {
 	must(t, second(n.Delete(t.Context(), "sql", "db")))
 	restore("db")
 	c.wantVersions([]version{empty, full})
+}
+
+// hurried is a context whose time is over, but which has not ended yet.
+type hurried struct{ context.Context } //nolint:containedctx // it is one
+
+func (hurried) Deadline() (time.Time, bool) { return time.Now(), true }
+
+// The command line of data format 2 gives up after ten seconds, and failed for large databases.
+func TestDeletionKeepsItsDeadlineAtTheCostOfALargeHistory(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 3)
+	patient, cancel := context.WithTimeout(t.Context(), time.Hour)
+	defer cancel()
+	for _, one := range []struct {
+		name     string
+		size     int
+		ctx      context.Context //nolint:containedctx // it is what the cases differ in
+		undoable bool
+	}{
+		{"patient", 2 << 20, patient, true},
+		{"small", 100, hurried{t.Context()}, true},
+		{"large", 2 << 20, hurried{t.Context()}, false},
+	} {
+		c.do(one.name, fmt.Sprintf("CREATE TABLE t(v); INSERT INTO t VALUES (randomblob(%d))", one.size))
+		undo, err := c.leader().Delete(one.ctx, "sql", one.name)
+		if err != nil || undo.IsZero() == one.undoable {
+			t.Errorf("the deletion of %s returned %v, %v", one.name, undo, err)
+		}
+	}
+	if left, err := c.leader().List(t.Context()); err != nil || len(left) > 0 {
+		t.Errorf("the list is %v, %v", left, err)
+	}
+}
+
+func TestRestoreWaitsForAnOpenTransactionAndReplacesIt(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 3)
+	n := c.leader()
+	c.do("db", "CREATE TABLE t(v); INSERT INTO t VALUES (1)")
+	early := c.version("the first insert")
+	c.do("db", "INSERT INTO t VALUES (2)")
+	reader, writer := n.connect(t, "db"), n.connect(t, "db")
+	reader.want("BEGIN; SELECT v FROM t", "1 2")
+	writer.do("BEGIN; INSERT INTO t VALUES (3)")
+	d, err := n.use(t.Context(), key{"sql", "db"})
+	must(t, err)
+	defer n.release(d)
+	ready, result := make(chan struct{}), make(chan Replaced)
+	go func() {
+		done, err := d.replace(t.Context(), &Replacement{similar: true}, func() (*pages.Changes, error) {
+			defer close(ready)
+			return d.read(t.Context(), bytes.NewReader(early.content), math.MaxInt64)
+		})
+		if err != nil {
+			t.Error(err)
+		}
+		result <- done
+	}()
+	<-ready
+	writer.do("INSERT INTO t VALUES (4); COMMIT")
+	undo := (<-result).Undo
+
+	writer.want("SELECT v FROM t", "1")
+	reader.want("SELECT v FROM t", "1 2")
+	reader.want("COMMIT; SELECT v FROM t", "1")
+	must(t, second(n.Restore(t.Context(), Restore{Provider: "sql", Name: "db", Target: "db", At: undo, Quota: math.MaxInt64})))
+	writer.want("SELECT v FROM t", "1 2 3 4")
 }
