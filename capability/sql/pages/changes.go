@@ -2,7 +2,6 @@ package pages
 
 import (
 	"io"
-	"maps"
 	"slices"
 )
 
@@ -39,7 +38,11 @@ func (c *Changes) Size() int64 { return c.size }
 func (c *Changes) Len() int { return int(c.written.used) }
 
 // Written returns the numbers of the written blocks in ascending order.
-func (c *Changes) Written() []uint32 { return slices.Sorted(maps.Keys(c.written.slots)) }
+func (c *Changes) Written() []uint32 {
+	all := slices.AppendSeq(make([]uint32, 0, int(c.written.run)+len(c.written.slots)), c.written.numbers)
+	slices.Sort(all)
+	return all
+}
 
 // Overlay reads from a block like ReadBlock, but only if it was written. It reports whether it was.
 func (c *Changes) Overlay(n uint32, offset int, to []byte) (bool, error) {
@@ -119,7 +122,7 @@ func (c *Changes) Truncate(size int64) {
 func (c *Changes) Add(later *Changes) error {
 	whole := spareBlock()
 	defer spare.Put(whole)
-	for n := range later.written.slots {
+	for n := range later.written.numbers {
 		if _, err := later.written.read(n, 0, whole[:]); err != nil {
 			return err
 		}

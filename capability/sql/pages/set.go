@@ -3,6 +3,7 @@ package pages
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"sync"
 )
@@ -25,8 +26,11 @@ func Blocks(size int64) uint32 { return uint32((size + BlockSize - 1) / BlockSiz
 
 // set holds blocks by their number. Reads may be concurrent.
 type set struct {
-	dir    string            // for the file
-	slots  map[uint32]uint32 // the first slots are in memory, the others in the file
+	dir   string            // for the file
+	slots map[uint32]uint32 // the first slots are in memory, the others in the file
+	// The blocks below run are in the slots with their own numbers, and not in slots. So a file that
+	// is written in order needs no map, which would take 4 MiB for each GiB.
+	run    uint32
 	used   uint32
 	free   []uint32 // slots of deleted blocks
 	memory []*block
@@ -36,14 +40,32 @@ type set struct {
 	checksums []uint32
 }
 
+func (s *set) slot(n uint32) (uint32, bool) {
+	if n < s.run {
+		return n, true
+	}
+	slot, ok := s.slots[n]
+	return slot, ok
+}
+
 func (s *set) has(n uint32) bool {
-	_, ok := s.slots[n]
+	_, ok := s.slot(n)
 	return ok
+}
+
+// numbers yields the numbers of the blocks, in any order.
+func (s *set) numbers(yield func(uint32) bool) {
+	for n := range s.run {
+		if !yield(n) {
+			return
+		}
+	}
+	maps.Keys(s.slots)(yield)
 }
 
 // read reads from a block, and reports whether the set has it.
 func (s *set) read(n uint32, offset int, to []byte) (bool, error) {
-	slot, ok := s.slots[n]
+	slot, ok := s.slot(n)
 	switch {
 	case !ok:
 		return false, nil
@@ -75,7 +97,7 @@ func (s *set) readFile(at uint32, offset int, to []byte) error {
 
 // write writes to a block. A new one must be written as a whole.
 func (s *set) write(n uint32, offset int, from []byte) error {
-	slot, ok := s.slots[n]
+	slot, ok := s.slot(n)
 	switch last := len(s.free) - 1; {
 	case ok:
 	case last >= 0:
@@ -91,7 +113,13 @@ func (s *set) write(n uint32, offset int, from []byte) error {
 	} else if err := s.writeFile(slot-inMemory, offset, from); err != nil {
 		return err
 	}
-	s.slots[n] = slot
+	switch {
+	case ok:
+	case n == s.run && slot == n:
+		s.run++
+	default:
+		s.slots[n] = slot
+	}
 	return nil
 }
 
@@ -128,6 +156,9 @@ func (s *set) grow() error {
 
 // cut deletes the blocks from a number on.
 func (s *set) cut(first uint32) {
+	for ; s.run > first; s.run-- {
+		s.free = append(s.free, s.run-1)
+	}
 	for n := range s.slots {
 		if n >= first {
 			s.drop(n)
@@ -137,6 +168,9 @@ func (s *set) cut(first uint32) {
 
 // drop deletes a block that the set has.
 func (s *set) drop(n uint32) {
+	for ; s.run > n; s.run-- {
+		s.slots[s.run-1] = s.run - 1
+	}
 	s.free = append(s.free, s.slots[n])
 	delete(s.slots, n)
 }

@@ -87,7 +87,7 @@ func (v View) Close() {
 // inherit takes the blocks that it needs from the next generation.
 func (g *generation) inherit(next *generation) error {
 	var block [BlockSize]byte
-	for n := range next.saved.slots {
+	for n := range next.saved.numbers {
 		if g.saved.has(n) || n >= Blocks(g.State.Size) {
 			continue
 		}
