@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
-	goruntime "runtime"
-	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -17,7 +14,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/runtime"
 )
 
 const (
@@ -37,47 +33,16 @@ func spinningGuests(b *bench) {
 	clusterBeside(b)
 }
 
-// collectionBeside measures garbage collections in this process while it runs busy guests like an
-// agent.
+// collectionBeside measures garbage collections in a process that runs busy guests like an agent.
+// It is another process, because this one has the heap that earlier figures have left.
 func collectionBeside(b *bench) {
-	ctx, stop := context.WithCancel(context.Background())
-	cores := goruntime.GOMAXPROCS(0)
-	e, err := runtime.New(ctx, runtime.Config{RaiseProcessors: true})
-	if err != nil {
-		b.Fatal(err)
-	}
-	m, err := e.Compile(ctx, "spinner", func(context.Context) ([]byte, error) { return os.ReadFile(buildSpinner(b)) })
-	if err != nil {
-		b.Fatal(err)
-	}
-	var running sync.WaitGroup
-	defer func() {
-		stop()
-		running.Wait()
-		m.Release()
-		if err := e.Close(context.Background()); err != nil {
-			b.Errorf("%v", err)
-		}
-		goruntime.GOMAXPROCS(cores) // the engine has raised it
-	}()
-	for range spinning {
-		i, err := e.Instantiate(ctx, m, runtime.Spec{Args: []string{"spinner"}, MemoryLimit: mib})
-		if err != nil {
-			b.Fatal(err)
-		}
-		running.Go(func() { i.Run(ctx) })
-	}
-	settle(time.Second)
-	var took []time.Duration
-	for range 100 {
-		began := time.Now()
-		goruntime.GC()
-		took = append(took, time.Since(began))
-		settle(10 * time.Millisecond)
+	all := b.goBench("runtime", "^BenchmarkBesideSpinningGuests$/^spare=1$", "100x")
+	took := func(metric string) time.Duration {
+		return time.Duration(b.metric(all, "BesideSpinningGuests/spare=1 "+metric) * float64(time.Millisecond))
 	}
 	const what = "garbage collection in a process with 16 busy guests"
-	report(b, what+", median", quantile(took, 0.5), 5*time.Millisecond, "")
-	report(b, what+", worst of 100", quantile(took, 1), 5*time.Millisecond, "")
+	report(b, what+", median", took("gc-ms"), 5*time.Millisecond, "")
+	report(b, what+", worst of 100", took("gc-worst-ms"), 5*time.Millisecond, "")
 }
 
 // nodeBeside measures a node with busy guests.
