@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -111,10 +112,19 @@ func watchLag(b *bench, c *rig.Cluster) func() []time.Duration {
 	}
 }
 
+// mostOnThree is the size in MiB of the largest database that three voters load. They share one
+// disk, and need eight times as much.
+const mostOnThree = 4096
+
 // backupRestore backs up a large database with many later commits to a directory, and restores it.
 func backupRestore(b *bench) {
 	file, url := largeDatabase(b), "file://"+b.TempDir()
-	c := withTable(b)
+	voters := 3
+	if b.databaseMiB > mostOnThree {
+		voters = 1
+	}
+	c := b.formed(voters)
+	rig.Wait(b, "the table", time.Minute, func() error { return createItems(c) })
 	c.Any().JSON(new(any), "provider", "update", "sql", "--set", fmt.Sprintf("quota=%dMiB", 2*b.databaseMiB+b.commits/1000+100))
 	mustSQL(b, c.Any(), "--load", "--yes", database, file)
 	memory, began := watchMemory(b, c), time.Now()
@@ -132,6 +142,7 @@ func backupRestore(b *bench) {
 	report(b, "commit until it is in the backup, with 64 guests inserting, p99", quantile(lags(), 0.99), 10*time.Second, "")
 	for _, n := range c.Nodes() {
 		n.Kill()
+		remove(b, n.DataDir)
 	}
 
 	what += fmt.Sprintf(" with %d later commits", commits)
@@ -142,10 +153,18 @@ func backupRestore(b *bench) {
 	}
 	toFile := time.Since(began)
 	report(b, "restore of "+what+" to a checked file (`operator snapshot inspect`)", toFile, time.Minute, "")
-	bootstrap(b, url, key, b.databaseMiB*1024+commits)
 	if took := inLitestream(b, file, commits); took > 0 {
 		report(b, "the same data, `litestream restore` with a quick check", took, 0, "")
 		report(b, "restore to a checked file, compared to Litestream", float64(toFile)/float64(took), 1, "times")
+	}
+	remove(b, file)
+	bootstrap(b, url, key, b.databaseMiB*1024+commits)
+}
+
+// remove makes room on the disk.
+func remove(b *bench, path string) {
+	if err := os.RemoveAll(path); err != nil {
+		b.Fatal(err)
 	}
 }
 

@@ -31,6 +31,7 @@ func inLitestream(b *bench, file string, commits int) time.Duration {
 	defer db.Close()
 	must(db.Exec("PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF; PRAGMA busy_timeout = 600000"))
 	dir := b.TempDir()
+	defer remove(b, dir)
 	replica, restored := filepath.Join(dir, "replica"), filepath.Join(dir, "restored.db")
 	replicate := exec.Command("litestream", "replicate", file, "file://"+replica)
 	replicate.Stderr = os.Stderr

@@ -112,7 +112,7 @@ func createItems(c *rig.Cluster) error {
 
 // sql runs the command sql through a node.
 func sql(via *rig.Node, args ...string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 20*patience) // for loading 10 GiB
 	defer cancel()
 	if said, err := via.Command(ctx, append([]string{"sql"}, args...)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("sql %q: %w: %s", args, err, said)
