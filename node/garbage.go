@@ -20,10 +20,20 @@ const (
 	garbageShare = 32
 )
 
+// allowedGarbage returns how much garbage may accumulate, in bytes. A restore needs memory for each
+// block of its databases, and no apps run yet, so it gets half as much.
+func (n *node) allowedGarbage() uint64 {
+	allowed := min(n.tuned.Load().MaxMemory/garbageShare, mostGarbage)
+	if n.bootstrapping() {
+		return allowed / 2
+	}
+	return allowed
+}
+
 // tuneGarbage lets more garbage accumulate while the node serves many requests. A node needs only a
 // few megabytes, so with GOGC=100 the garbage collector would run 16 times per second. That costs
-// a tenth of all requests, and delays others. maxMemory returns the memory for guests in bytes.
-func tuneGarbage(ctx context.Context, maxMemory func() uint64) error {
+// a tenth of all requests, and delays others. allowed returns the limit in bytes.
+func tuneGarbage(ctx context.Context, allowed func() uint64) error {
 	defer debug.SetGCPercent(usualGC)
 	collected := make(chan struct{}, 1)
 	notifyCollections(ctx, collected)
@@ -36,8 +46,7 @@ func tuneGarbage(ctx context.Context, maxMemory func() uint64) error {
 		}
 		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 		metrics.Read(live)
-		garbage := min(maxMemory()/garbageShare, mostGarbage)
-		next := gcPercent(percent, garbage, live[0].Value.Uint64(), time.Since(last))
+		next := gcPercent(percent, allowed(), live[0].Value.Uint64(), time.Since(last))
 		if last = time.Now(); next != percent {
 			percent = next
 			debug.SetGCPercent(percent)

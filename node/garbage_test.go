@@ -10,7 +10,7 @@ import (
 func TestGarbageCollectorRunsLessOftenUnderLoad(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- tuneGarbage(ctx, func() uint64 { return 2 << 30 }) }()
+	go func() { ended <- tuneGarbage(ctx, func() uint64 { return 64 << 20 }) }()
 	percent := func() uint64 {
 		now := []metrics.Sample{{Name: "/gc/gogc:percent"}}
 		metrics.Read(now)

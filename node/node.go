@@ -150,8 +150,7 @@ func (n *node) run(ctx context.Context) error {
 	parts.start("contact", n.keepContact)
 	parts.start("tidying", n.tidy)
 	if os.Getenv("GOGC") == "" {
-		maxMemory := func() uint64 { return n.tuned.Load().MaxMemory }
-		parts.start("garbage collector", func(ctx context.Context) error { return tuneGarbage(ctx, maxMemory) })
+		parts.start("garbage collector", func(ctx context.Context) error { return tuneGarbage(ctx, n.allowedGarbage) })
 	}
 	if n.cfg.Pulse.Every > 0 {
 		parts.start("pulse", n.keepPulse)
