@@ -20,11 +20,11 @@ const (
 	garbageShare = 32
 )
 
-// allowedGarbage returns how much garbage may accumulate, in bytes. A restore needs memory for each
-// block of its databases, and no apps run yet, so it gets half as much.
-func (n *node) allowedGarbage() uint64 {
-	allowed := min(n.tuned.Load().MaxMemory/garbageShare, mostGarbage)
-	if n.bootstrapping() {
+// allowedGarbage returns how much garbage may accumulate, given the memory for guests, in bytes. A
+// bootstrap needs memory for each block of its databases, and no apps run yet, so it gets half.
+func allowedGarbage(maxMemory uint64, bootstrapping bool) uint64 {
+	allowed := min(maxMemory/garbageShare, mostGarbage)
+	if bootstrapping {
 		return allowed / 2
 	}
 	return allowed

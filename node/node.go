@@ -150,7 +150,8 @@ func (n *node) run(ctx context.Context) error {
 	parts.start("contact", n.keepContact)
 	parts.start("tidying", n.tidy)
 	if os.Getenv("GOGC") == "" {
-		parts.start("garbage collector", func(ctx context.Context) error { return tuneGarbage(ctx, n.allowedGarbage) })
+		allowed := func() uint64 { return allowedGarbage(n.tuned.Load().MaxMemory, n.bootstrapping()) }
+		parts.start("garbage collector", func(ctx context.Context) error { return tuneGarbage(ctx, allowed) })
 	}
 	if n.cfg.Pulse.Every > 0 {
 		parts.start("pulse", n.keepPulse)
