@@ -25,6 +25,8 @@ type Component struct {
 	Name         string `json:"name"`
 	InstanceName string `json:"instance_name"`
 	ModuleHash   string `json:"module_hash"`
+	// The image from which the module was pulled, with its digest; missing if there is none.
+	Image string `json:"image,omitempty"`
 	// How many instances the release has, and how many run.
 	Count    uint32      `json:"count"`
 	Running  uint32      `json:"running"`
@@ -82,6 +84,7 @@ func FromApp(a *pb.App) App {
 		one := Component{
 			Name: c.GetName(), InstanceName: i.Name, ModuleHash: i.ModuleHash, Count: c.GetCount(), Running: c.GetRunning(),
 			HTTP: i.HTTP, Schedule: i.Schedule, Completed: c.GetCompleted(), ReleaseStep: c.GetSpec().GetReleaseStep(),
+			Image: i.Image,
 		}
 		if one.ReleaseStep {
 			one.Count = 0

@@ -28,6 +28,9 @@ type Instance struct {
 	ExitCode      *int32        `json:"exit_code"`
 	LastError     string        `json:"last_error"`
 
+	// The image from which the module was pulled, with its digest; missing if there is none.
+	Image string `json:"image,omitempty"`
+
 	// Start options. The environment is omitted because it often contains secrets.
 	Args             []string          `json:"args"`
 	MemoryLimitBytes uint64            `json:"memory_limit_bytes"`
@@ -125,6 +128,14 @@ func fromFiles(mounts []*pb.FileMount) []Files {
 	return all
 }
 
+// imageOf returns the image from which the module of a spec was pulled, or "".
+func imageOf(spec *pb.InstanceSpec) string {
+	if spec.GetOrigin().GetModuleHash() != spec.GetModuleHash() {
+		return ""
+	}
+	return spec.GetOrigin().GetImage()
+}
+
 // FromInstance converts an instance.
 func FromInstance(i *pb.Instance) Instance {
 	spec := i.GetSpec()
@@ -135,6 +146,7 @@ func FromInstance(i *pb.Instance) Instance {
 		NodeID:     i.GetNodeId(),
 		NodeName:   i.GetNodeName(),
 		ModuleHash: spec.GetModuleHash(),
+		Image:      imageOf(spec),
 		Status:     StatusName(shownStatus(i)),
 		RestartPolicy: RestartPolicy{
 			PolicyType:     word(policy.GetPolicyType().String(), "POLICY_TYPE_"),

@@ -21,7 +21,7 @@ func devCommand(build Build) *cli.Command {
 			"An app FILE, or else wasmatrix.yaml in this directory, is built and deployed.\n" +
 			"When files change, that is repeated for what depends on them. Errors appear in\n" +
 			"the terminal and in the browser, and the version before keeps running.\n\n" +
-			"If you give a MODULE (a .wasm file), it is started as with `wasmatrix run`,\n" +
+			"If you give a MODULE (a .wasm file or an image), it starts as with `wasmatrix run`,\n" +
 			"and its output is printed. For modules with --http, and for those that only\n" +
 			"handle HTTP requests, the URL is printed, too. When the file or a directory of\n" +
 			"--files changes, a new instance replaces the old one. If the new one fails to\n" +

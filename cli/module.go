@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/oci"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -28,12 +29,16 @@ func moduleCommand() *cli.Command {
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
-				Name:        "push",
-				Usage:       "store a module in the cluster, so that you can run it by its hash",
-				ArgsUsage:   "FILE",
-				Description: "The module is stored on the node at --addr and on the voters. It is deleted an hour after its last use.",
-				Flags:       client.Flags(),
-				Action:      client.Action(pushModule),
+				Name:      "push",
+				Usage:     "store a module in the cluster, so that you can run it by its hash, or in an OCI registry",
+				ArgsUsage: "FILE [IMAGE]",
+				Description: "The module is stored on the node at --addr and on the voters. It is deleted an hour after its last use.\n\n" +
+					"With IMAGE, which is REGISTRY/REPOSITORY:TAG, the module is stored there instead, and no cluster is needed.\n" +
+					"The command prints IMAGE with its digest. Credentials come from `docker login`.\n\n" +
+					"    wasmatrix module push hello.wasm\n" +
+					"    wasmatrix module push hello.wasm ghcr.io/example/hello:1.2",
+				Flags:  client.Flags(),
+				Action: client.Action(pushModule),
 			},
 			{
 				Name:      "ls",
@@ -62,20 +67,33 @@ func moduleCommand() *cli.Command {
 				Flags:  client.Flags(),
 				Action: client.Action(removeModule),
 			},
+			modulePullCommand(),
 		},
 	}
 }
 
 func pushModule(ctx context.Context, c *client.Client) error {
+	if c.Args().Len() > 1 {
+		return pushToRegistry(ctx, c)
+	}
 	args, err := usage.Exactly(c.Context, "FILE")
 	if err != nil {
 		return err
+	}
+	if oci.Is(args[0]) {
+		return usage.Errorf(c.Context, "%s is an image; to push to it, give a FILE first, and to copy it to the cluster, "+
+			"use `wasmatrix module pull`", args[0])
 	}
 	file, err := upload.OpenModule(args[0])
 	if err != nil {
 		return err
 	}
 	defer file.Close()
+	return storeModule(ctx, c, file)
+}
+
+// storeModule sends a module to the cluster, and prints its hash.
+func storeModule(ctx context.Context, c *client.Client, file *upload.File) error {
 	holders, err := upload.Push(ctx, c, file)
 	if err != nil {
 		return err
@@ -85,7 +103,8 @@ func pushModule(ctx context.Context, c *client.Client) error {
 			ModuleHash string   `json:"module_hash"`
 			SizeBytes  int64    `json:"size_bytes"`
 			NodeIDs    []string `json:"node_ids"`
-		}{file.Hash, file.Size, append([]string{}, holders...)})
+			Image      string   `json:"image,omitempty"`
+		}{file.Hash, file.Size, append([]string{}, holders...), file.Origin().GetImage()})
 	}
 	_, err = fmt.Fprintf(c.IO.Out, "%s  %s, on %d nodes\n", file.Hash, output.Size(uint64(file.Size)), len(holders))
 	return err

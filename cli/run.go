@@ -16,14 +16,16 @@ func runCommand() *cli.Command {
 		Name:      "run",
 		Usage:     "run a module",
 		ArgsUsage: "MODULE [-- ARG...]",
-		Description: "MODULE is a .wasm file, - for standard input, or the hash of a module in the cluster: sha256: and at least\n" +
-			"its first 4 digits. Words after -- are passed to the guest. The command returns when the instances are running,\n" +
+		Description: "MODULE is a .wasm file, - for standard input, an image in an OCI registry (REGISTRY/REPOSITORY:TAG or\n" +
+			"@sha256:DIGITS), or the hash of a module in the cluster: sha256: and at least its first 4 digits.\n\n" +
+			"Words after -- are passed to the guest. The command returns when the instances are running,\n" +
 			"and fails if one doesn't start. --timeout limits only the time without progress: a large module may take longer\n" +
 			"to fetch and compile. With --static or --redirect, there is no MODULE.\n\n" +
 			"With --attach, the command shows the output of the guests instead, and ends with them. Its exit code is the\n" +
 			"guest's, or that of the first one that failed. Ctrl-C stops the instances. They are not restarted unless you\n" +
 			"give --restart.\n\n" +
 			"    wasmatrix run hello.wasm -- --verbose\n" +
+			"    wasmatrix run --http / ghcr.io/example/hello:1.2\n" +
 			"    wasmatrix run --attach batch.wasm >result.txt\n" +
 			"    wasmatrix run --name web --count 3 --restart always --memory 32MiB web.wasm\n" +
 			"    wasmatrix run --files ./site:/www --files ./config:/etc server.wasm\n" +

@@ -28,6 +28,7 @@ const (
 	MaxRun       = 365 * 24 * time.Hour
 	MaxMounts    = 16
 	MaxPath      = 1024     // bytes of the path of a mounted directory
+	MaxImage     = 1024     // bytes of the name of an image
 	MaxScratch   = 64 << 30 // bytes
 )
 
@@ -251,6 +252,9 @@ func validateStrings(s *pb.InstanceSpec) error {
 	}
 	if len(s.GetEnv()) > MaxEnv {
 		return fmt.Errorf("%d environment variables: at most %d", len(s.GetEnv()), MaxEnv)
+	}
+	if n := max(len(s.GetOrigin().GetImage()), len(s.GetOrigin().GetModuleHash())); n > MaxImage {
+		return fmt.Errorf("the origin takes %d bytes: at most %d", n, MaxImage)
 	}
 	size := 0
 	for _, a := range s.GetArgs() {

@@ -11,6 +11,7 @@
 #   QuickJS and CPython for WASI          run as large guests
 #   redis, etcd                           backends for key-value providers
 #   PostgreSQL, PgBouncer, MariaDB        backends for SQL providers
+#   docker-registry                       an OCI registry to pull from and push to
 #   chromium, axe-core                    test the status page
 #   curl                                  sends requests to guests
 #   zsh, fish                             test shell completion
@@ -55,6 +56,10 @@ have_mariadb() {
 	command -v mariadb-install-db >/dev/null && command -v mariadb >/dev/null
 }
 
+have_registry() {
+	command -v docker-registry >/dev/null || command -v registry >/dev/null
+}
+
 # missing PROGRAM... lists what is not installed.
 missing() {
 	command -v clang >/dev/null || echo clang
@@ -68,6 +73,7 @@ missing() {
 	have_postgres || echo postgresql
 	command -v pgbouncer >/dev/null || [[ -x /usr/sbin/pgbouncer ]] || echo pgbouncer
 	have_mariadb || echo mariadb
+	have_registry || echo docker-registry
 	have_chromium || echo chromium
 	command -v curl >/dev/null || echo curl
 	command -v promtool >/dev/null || echo promtool
@@ -134,22 +140,38 @@ as_root() {
 	fi
 }
 
+# Debian would start the registry, for all networks, now and at each boot. The tests start their own.
+registry_from_apt() {
+	local systemd=false
+	[[ -d /run/systemd/system ]] && systemd=true
+	if $systemd; then
+		as_root systemctl mask --runtime docker-registry.service
+	fi
+	as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends docker-registry
+	if $systemd; then
+		as_root systemctl unmask --runtime docker-registry.service
+		as_root systemctl disable docker-registry.service
+	fi
+}
+
 if command -v apt-get >/dev/null; then
 	as_root env DEBIAN_FRONTEND=noninteractive apt-get update -q
 	# RUNLEVEL=1 keeps Debian from starting the servers: the tests start their own.
 	as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends clang lld wasi-libc gcc libc6-dev iproute2 strace \
 		rustc libstd-rust-dev-wasm32 redis-server etcd-server postgresql pgbouncer mariadb-server-core mariadb-client-core curl $(have_chromium || echo chromium) prometheus sqlite3 zsh fish mandoc shellcheck $(command -v npm >/dev/null || echo nodejs npm) "$@"
+	have_registry || registry_from_apt
 elif command -v dnf >/dev/null; then
-	as_root dnf install -y clang lld wasi-libc-devel wasi-libc-static gcc curl iproute strace rust rust-std-static-wasm32-wasip1 redis etcd postgresql-server pgbouncer mariadb-server chromium golang-github-prometheus sqlite zsh fish mandoc ShellCheck nodejs npm "$@"
+	as_root dnf install -y clang lld wasi-libc-devel wasi-libc-static gcc curl iproute strace rust rust-std-static-wasm32-wasip1 redis etcd postgresql-server pgbouncer mariadb-server docker-distribution chromium golang-github-prometheus sqlite zsh fish mandoc ShellCheck nodejs npm "$@"
 elif command -v apk >/dev/null; then
-	as_root apk add clang lld wasi-libc wasi-compiler-rt gcc musl-dev curl iproute2 strace rust rust-wasm redis etcd postgresql pgbouncer mariadb mariadb-client chromium prometheus sqlite zsh fish mandoc shellcheck nodejs npm "$@"
+	as_root apk add clang lld wasi-libc wasi-compiler-rt gcc musl-dev curl iproute2 strace rust rust-wasm redis etcd postgresql pgbouncer mariadb mariadb-client docker-registry chromium prometheus sqlite zsh fish mandoc shellcheck nodejs npm "$@"
 elif command -v brew >/dev/null; then
 	brew install llvm lld wasi-libc wasi-runtimes rustup redis etcd postgresql@17 pgbouncer mariadb prometheus sqlite zsh fish mandoc shellcheck node "$@"
 	have_postgres || brew link postgresql@17
+	have_registry || GOBIN=$(brew --prefix)/bin go install github.com/distribution/distribution/v3/cmd/registry@v3.0.0
 	have_chromium || brew install --cask chromium
 	echo "setup: add $(brew --prefix llvm)/bin to PATH, because Xcode's clang can't build WebAssembly"
 else
-	echo "setup: no supported package manager (apt-get, dnf, apk or brew); install these by hand: clang, lld, wasi-libc, rustc for wasm32-wasip1, redis, etcd, PostgreSQL, PgBouncer, MariaDB, chromium, promtool, sqlite3, zsh, fish, mandoc, shellcheck and npm" >&2
+	echo "setup: no supported package manager (apt-get, dnf, apk or brew); install these by hand: clang, lld, wasi-libc, rustc for wasm32-wasip1, redis, etcd, PostgreSQL, PgBouncer, MariaDB, docker-registry, chromium, promtool, sqlite3, zsh, fish, mandoc, shellcheck and npm" >&2
 	exit 1
 fi
 

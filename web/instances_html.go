@@ -93,6 +93,7 @@ func pastTerms(i api.Instance) g.Node {
 		term("id", mono, i.InstanceID),
 		term("node", orDash(i.NodeName != "", linkToNode(i.NodeName))),
 		either(i.Static, term("static files", mono, i.ModuleHash), term("module", mono, i.ModuleHash)),
+		g.If(i.Image != "", term("image", mono, i.Image)),
 		term("created", at(i.CreatedAt)),
 		term("started", at(i.StartedAt), g.If(i.StartedAt != nil, mix(" (", ago(i.StartedAt), " ago)"))),
 		g.If(i.FinishedAt != nil, term("ended", at(i.FinishedAt), " (", ago(i.FinishedAt), " ago)")),

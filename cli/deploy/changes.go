@@ -43,6 +43,9 @@ func changeLines(out output.Screen, r *pb.Release) string {
 			fmt.Fprintf(&b, "\n    count: %d → %d", c.CountBefore, c.Count)
 		}
 		for _, path := range c.Fields {
+			if path == "origin.module_hash" { // the line of the module says it
+				continue
+			}
 			b.WriteString("\n    " + output.Clean(difference(path, r.GetChanges()[n].GetSpecBefore(), specs[c.Component])))
 		}
 		b.WriteString("\n")
@@ -65,6 +68,9 @@ func difference(path string, before, after *pb.InstanceSpec) string {
 			name = "static"
 		}
 	}
+	if strings.HasPrefix(path, "origin") {
+		name = "image"
+	}
 	was, will := settingText(before, path), settingText(after, path)
 	if before == nil || was == will {
 		return name + ": changed"
@@ -80,6 +86,8 @@ func settingText(spec *pb.InstanceSpec, path string) string {
 	switch i := api.FromInstance(&pb.Instance{Spec: spec, Grants: spec.GetGrants()}); path {
 	case "module_hash":
 		return i.ModuleHash[:min(len(i.ModuleHash), output.ShortestHash)]
+	case "origin", "origin.image":
+		return i.Image
 	case "args":
 		return output.Quoted(i.Args)
 	case "http":

@@ -107,6 +107,10 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 		if req.Spec.ModuleHash, err = upload.WholeHash(ctx, c, req.Module); err != nil {
 			return err
 		}
+	case isImage(req.Module):
+		if err := r.addImage(ctx, c, req); err != nil {
+			return err
+		}
 	default:
 		if r.modules[req.Module] == nil {
 			file, err := upload.OpenModule(req.Module)

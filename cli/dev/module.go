@@ -22,6 +22,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/launch"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
+	"github.com/wasmatrix/wasmatrix/cli/oci"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -46,6 +47,7 @@ type devModule struct {
 
 	path    string
 	static  bool   // path is a directory of static files, not a module
+	image   bool   // path is the name of an image, which is not watched
 	ingress string // where the cluster receives HTTP requests
 
 	content string             // hashes of the running module and its files; empty before the first start
@@ -67,6 +69,9 @@ func newDevModule(c *client.Client) (*devModule, error) {
 	if req.Module == localfile.Stdio {
 		return nil, usage.Errorf(c.Context, "-: must be a file, because dev watches it; `wasmatrix run` also reads standard input")
 	}
+	if oci.Is(req.Module) {
+		return &devModule{client: c, path: req.Module, image: true, stop: func() {}}, nil
+	}
 	path, err := filepath.Abs(cmp.Or(req.Static, req.Module))
 	if err != nil {
 		return nil, err
@@ -79,7 +84,7 @@ func newDevModule(c *client.Client) (*devModule, error) {
 func (d *devModule) run(ctx context.Context) error {
 	defer d.outputs.Wait()
 	defer func() { d.stop() }()
-	if !d.client.Bool("watch") {
+	if !d.client.Bool("watch") || d.image {
 		if err := d.replace(ctx); err != nil {
 			return err
 		}
@@ -173,12 +178,12 @@ func (d *devModule) replace(ctx context.Context) error {
 	req.Private = keptData(d.client.Context)
 	var module []*upload.File // empty for static files
 	if !d.static {
-		file, err := upload.OpenModule(d.path)
+		file, err := d.open(ctx)
 		if err != nil {
 			return err
 		}
 		defer file.Close()
-		module, req.Spec.ModuleHash = append(module, file), file.Hash
+		module, req.Spec.ModuleHash, req.Spec.Origin = append(module, file), file.Hash, file.Origin()
 	}
 	if err := d.prepareHTTP(req.Spec, module); err != nil {
 		return err
@@ -232,6 +237,13 @@ func (d *devModule) replace(ctx context.Context) error {
 	d.content, d.running = content, idsOfInstances(started)
 	d.showAll(ctx, started)
 	return nil
+}
+
+func (d *devModule) open(ctx context.Context) (*upload.File, error) {
+	if d.image {
+		return upload.Download(ctx, d.client, d.path)
+	}
+	return upload.OpenModule(d.path)
 }
 
 // showAll prints the output of new instances in the background.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
+	"github.com/wasmatrix/wasmatrix/cli/oci"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -46,7 +47,8 @@ type File struct {
 
 	Hash  string
 	Size  int64
-	Shown string // its name for the user
+	Shown string     // its name for the user
+	Image *oci.Image // where it was pulled from, or nil
 }
 
 // IsHashBeginning reports whether s is an abbreviated hash and not the name of an existing file.
@@ -94,7 +96,7 @@ func OpenModule(path string) (_ *File, err error) {
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "read the module: %w", err)
+		return nil, rpc.Errorf(rpc.InvalidRequest, "read the module: %w%s", err, oci.Hint(path))
 	}
 	defer func() {
 		if err != nil {
@@ -117,8 +119,11 @@ func OpenModule(path string) (_ *File, err error) {
 	return &File{File: f, Hash: HashPrefix + hex.EncodeToString(sum.Sum(nil)), Size: size, Shown: filepath.Base(path)}, nil
 }
 
-// openModuleOrStdin opens the module in a file or on standard input.
-func openModuleOrStdin(c *client.Client, module string) (*File, error) {
+// openModuleOrStdin opens the module in a file, in an image or on standard input.
+func openModuleOrStdin(ctx context.Context, c *client.Client, module string) (*File, error) {
+	if oci.Is(module) {
+		return Pull(ctx, c, module)
+	}
 	if module == localfile.Stdio {
 		return openStdin(c.App.Reader)
 	}

@@ -3,13 +3,18 @@ package upload
 import (
 	"path/filepath"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/cli/oci"
 )
 
-// NameFor derives an instance name from a module: its hash, or the base name of its file without
-// invalid characters.
+// NameFor derives an instance name from a module: its hash, or the base name of its file or image
+// without invalid characters.
 func NameFor(module string) string {
 	if IsHash(module) {
 		return "module-" + strings.TrimPrefix(module, HashPrefix)[:12]
+	}
+	if ref, err := oci.Parse(module); err == nil && oci.Is(module) {
+		module = ref.Repository + ".wasm" // so that a dot in its name doesn't begin an extension
 	}
 	base := strings.TrimSuffix(filepath.Base(module), filepath.Ext(module))
 	name := strings.Map(func(r rune) rune {

@@ -33,11 +33,11 @@ func Request(
 	req.Spec.ModuleHash = req.Module
 	var module []*File // empty if only its hash is known, or if an update keeps the module
 	if !IsHash(req.Module) && req.Module != "" {
-		file, err := openModuleOrStdin(c, req.Module)
+		file, err := openModuleOrStdin(ctx, c, req.Module)
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		req.Spec.ModuleHash = file.Hash
+		req.Spec.ModuleHash, req.Spec.Origin = file.Hash, file.Origin()
 		module = append(module, file)
 	}
 	packed, err := Pack(c, req)
@@ -98,6 +98,9 @@ func PushAll(ctx context.Context, c *client.Client, all []*File) (holders []stri
 // Push uploads a module and returns the nodes that store it. After an interruption, the node
 // resumes from what it has.
 func Push(ctx context.Context, c *client.Client, m *File) (holders []string, err error) {
+	if err := m.download(ctx, c); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout+time.Duration(m.Size)*time.Second/pushRate)
 	defer cancel()
 	progress := c.IO.Progress()

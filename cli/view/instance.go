@@ -85,6 +85,7 @@ func InstanceFields(w io.Writer, i api.Instance) error {
 		{Name: "status", Value: i.Status},
 		{Name: "node", Value: i.NodeName + " (" + i.NodeID + ")"},
 		{Name: "module", Value: i.ModuleHash},
+		{Name: "image", Value: i.Image},
 		{Name: "previous module", Value: i.PreviousModuleHash},
 		{Name: "replaces", Value: strings.Join(i.Replaces, ", ")},
 		{Name: "http", Value: RouteWords(i.HTTP)},

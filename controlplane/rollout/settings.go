@@ -12,8 +12,8 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// fixed are the fields of a spec that no update changes.
-var fixed = []string{"name", "replaces", "previous", "update_id", "try_first", "app", "earlier_files", "release_step"}
+// fixed are the fields of a spec that no update names.
+var fixed = []string{"name", "replaces", "previous", "update_id", "try_first", "app", "earlier_files", "release_step", "origin"}
 
 // CheckFields returns an error for the user if a path does not name a setting of an instance.
 func CheckFields(paths []string) error {
@@ -47,6 +47,9 @@ func change(now, to *pb.InstanceSpec, fields []string) *pb.InstanceSpec {
 	next := proto.CloneOf(now)
 	if slices.Contains(fields, "http") && len(now.GetHttp()) == 0 { // the defaults are others then
 		next.RestartPolicy, next.OnPartition = nil, pb.OnPartition_ON_PARTITION_UNSPECIFIED
+	}
+	if slices.Contains(fields, "module_hash") { // leaders of earlier versions would reject a path of its own
+		next.Origin = to.GetOrigin()
 	}
 	for _, path := range fields {
 		set(next.ProtoReflect(), to.ProtoReflect(), strings.Split(path, "."))

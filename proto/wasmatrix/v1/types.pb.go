@@ -476,7 +476,7 @@ func (x Preparation_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Preparation_Phase.Descriptor instead.
 func (Preparation_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{9, 0}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{10, 0}
 }
 
 // RestartPolicy decides whether and when an instance that ended is restarted.
@@ -616,7 +616,10 @@ type InstanceSpec struct {
 	// How many requests each node accepts from one client, such as "10/s", "100/m" or "1000/h".
 	RateLimit string `protobuf:"bytes,33,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
 	// The command is a step of a release, and must not run twice. Only components of apps have it.
-	ReleaseStep   bool `protobuf:"varint,34,opt,name=release_step,json=releaseStep,proto3" json:"release_step,omitempty"`
+	ReleaseStep bool `protobuf:"varint,34,opt,name=release_step,json=releaseStep,proto3" json:"release_step,omitempty"`
+	// Where the module came from, if it was pulled from a registry. Nodes only store it. An update that
+	// changes module_hash changes it, too.
+	Origin        *Origin `protobuf:"bytes,35,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -889,6 +892,69 @@ func (x *InstanceSpec) GetReleaseStep() bool {
 	return false
 }
 
+func (x *InstanceSpec) GetOrigin() *Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
+// Origin is the image in an OCI registry from which a module was taken.
+type Origin struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// REGISTRY/REPOSITORY:TAG@DIGEST, or REGISTRY/REPOSITORY@DIGEST.
+	Image string `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
+	// The module. If the spec has another one, the origin doesn't apply: a leader of an earlier version
+	// keeps the origin when it updates the module.
+	ModuleHash    string `protobuf:"bytes,2,opt,name=module_hash,json=moduleHash,proto3" json:"module_hash,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Origin) Reset() {
+	*x = Origin{}
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Origin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Origin) ProtoMessage() {}
+
+func (x *Origin) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Origin.ProtoReflect.Descriptor instead.
+func (*Origin) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Origin) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
+}
+
+func (x *Origin) GetModuleHash() string {
+	if x != nil {
+		return x.ModuleHash
+	}
+	return ""
+}
+
 // FileMount places a packed directory in a guest's file system.
 type FileMount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -902,7 +968,7 @@ type FileMount struct {
 
 func (x *FileMount) Reset() {
 	*x = FileMount{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -914,7 +980,7 @@ func (x *FileMount) String() string {
 func (*FileMount) ProtoMessage() {}
 
 func (x *FileMount) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -927,7 +993,7 @@ func (x *FileMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileMount.ProtoReflect.Descriptor instead.
 func (*FileMount) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{2}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FileMount) GetPath() string {
@@ -957,7 +1023,7 @@ type HTTPRoute struct {
 
 func (x *HTTPRoute) Reset() {
 	*x = HTTPRoute{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -969,7 +1035,7 @@ func (x *HTTPRoute) String() string {
 func (*HTTPRoute) ProtoMessage() {}
 
 func (x *HTTPRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -982,7 +1048,7 @@ func (x *HTTPRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HTTPRoute.ProtoReflect.Descriptor instead.
 func (*HTTPRoute) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{3}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *HTTPRoute) GetHost() string {
@@ -1015,7 +1081,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1027,7 +1093,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1040,7 +1106,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{4}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Grant) GetCapabilityId() string {
@@ -1125,7 +1191,7 @@ type Instance struct {
 
 func (x *Instance) Reset() {
 	*x = Instance{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1203,7 @@ func (x *Instance) String() string {
 func (*Instance) ProtoMessage() {}
 
 func (x *Instance) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1216,7 @@ func (x *Instance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Instance.ProtoReflect.Descriptor instead.
 func (*Instance) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{5}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Instance) GetInstanceId() string {
@@ -1356,7 +1422,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1368,7 +1434,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1381,7 +1447,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{6}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Proof) GetSignature() []byte {
@@ -1419,7 +1485,7 @@ type SecretState struct {
 
 func (x *SecretState) Reset() {
 	*x = SecretState{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1431,7 +1497,7 @@ func (x *SecretState) String() string {
 func (*SecretState) ProtoMessage() {}
 
 func (x *SecretState) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1444,7 +1510,7 @@ func (x *SecretState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretState.ProtoReflect.Descriptor instead.
 func (*SecretState) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{7}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SecretState) GetVersions() map[string]string {
@@ -1495,7 +1561,7 @@ type ScheduledRuns struct {
 
 func (x *ScheduledRuns) Reset() {
 	*x = ScheduledRuns{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1507,7 +1573,7 @@ func (x *ScheduledRuns) String() string {
 func (*ScheduledRuns) ProtoMessage() {}
 
 func (x *ScheduledRuns) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1520,7 +1586,7 @@ func (x *ScheduledRuns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduledRuns.ProtoReflect.Descriptor instead.
 func (*ScheduledRuns) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{8}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ScheduledRuns) GetNextAt() *timestamppb.Timestamp {
@@ -1615,7 +1681,7 @@ type Preparation struct {
 
 func (x *Preparation) Reset() {
 	*x = Preparation{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1627,7 +1693,7 @@ func (x *Preparation) String() string {
 func (*Preparation) ProtoMessage() {}
 
 func (x *Preparation) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1640,7 +1706,7 @@ func (x *Preparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Preparation.ProtoReflect.Descriptor instead.
 func (*Preparation) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{9}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Preparation) GetPhase() Preparation_Phase {
@@ -1689,7 +1755,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +1767,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +1780,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{10}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Usage) GetCpuTime() *durationpb.Duration {
@@ -1764,7 +1830,7 @@ type InstanceUsage struct {
 
 func (x *InstanceUsage) Reset() {
 	*x = InstanceUsage{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1776,7 +1842,7 @@ func (x *InstanceUsage) String() string {
 func (*InstanceUsage) ProtoMessage() {}
 
 func (x *InstanceUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1789,7 +1855,7 @@ func (x *InstanceUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceUsage.ProtoReflect.Descriptor instead.
 func (*InstanceUsage) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{11}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *InstanceUsage) GetInstanceId() string {
@@ -1832,7 +1898,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +1910,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,7 +1923,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{12}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Event) GetEventId() string {
@@ -1948,7 +2014,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2026,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2039,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{13}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Node) GetNodeId() string {
@@ -2114,7 +2180,7 @@ type NodeLimits struct {
 
 func (x *NodeLimits) Reset() {
 	*x = NodeLimits{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2126,7 +2192,7 @@ func (x *NodeLimits) String() string {
 func (*NodeLimits) ProtoMessage() {}
 
 func (x *NodeLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2139,7 +2205,7 @@ func (x *NodeLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLimits.ProtoReflect.Descriptor instead.
 func (*NodeLimits) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{14}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *NodeLimits) GetMaxInstances() uint32 {
@@ -2177,7 +2243,7 @@ type JournalState struct {
 
 func (x *JournalState) Reset() {
 	*x = JournalState{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2189,7 +2255,7 @@ func (x *JournalState) String() string {
 func (*JournalState) ProtoMessage() {}
 
 func (x *JournalState) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2202,7 +2268,7 @@ func (x *JournalState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalState.ProtoReflect.Descriptor instead.
 func (*JournalState) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{15}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *JournalState) GetVersion() uint64 {
@@ -2261,7 +2327,7 @@ type NodeLoad struct {
 
 func (x *NodeLoad) Reset() {
 	*x = NodeLoad{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2273,7 +2339,7 @@ func (x *NodeLoad) String() string {
 func (*NodeLoad) ProtoMessage() {}
 
 func (x *NodeLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2286,7 +2352,7 @@ func (x *NodeLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLoad.ProtoReflect.Descriptor instead.
 func (*NodeLoad) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{16}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NodeLoad) GetInstances() uint32 {
@@ -2427,7 +2493,7 @@ type RouteRequests struct {
 
 func (x *RouteRequests) Reset() {
 	*x = RouteRequests{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2439,7 +2505,7 @@ func (x *RouteRequests) String() string {
 func (*RouteRequests) ProtoMessage() {}
 
 func (x *RouteRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2452,7 +2518,7 @@ func (x *RouteRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteRequests.ProtoReflect.Descriptor instead.
 func (*RouteRequests) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{17}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RouteRequests) GetRoute() *HTTPRoute {
@@ -2515,7 +2581,7 @@ type FailedRequest struct {
 
 func (x *FailedRequest) Reset() {
 	*x = FailedRequest{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2527,7 +2593,7 @@ func (x *FailedRequest) String() string {
 func (*FailedRequest) ProtoMessage() {}
 
 func (x *FailedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2540,7 +2606,7 @@ func (x *FailedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedRequest.ProtoReflect.Descriptor instead.
 func (*FailedRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{18}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FailedRequest) GetTime() *timestamppb.Timestamp {
@@ -2621,7 +2687,7 @@ type ProviderCalls struct {
 
 func (x *ProviderCalls) Reset() {
 	*x = ProviderCalls{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2633,7 +2699,7 @@ func (x *ProviderCalls) String() string {
 func (*ProviderCalls) ProtoMessage() {}
 
 func (x *ProviderCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2646,7 +2712,7 @@ func (x *ProviderCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProviderCalls.ProtoReflect.Descriptor instead.
 func (*ProviderCalls) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{19}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ProviderCalls) GetProviderId() string {
@@ -2701,7 +2767,7 @@ type NodeVitals struct {
 
 func (x *NodeVitals) Reset() {
 	*x = NodeVitals{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2713,7 +2779,7 @@ func (x *NodeVitals) String() string {
 func (*NodeVitals) ProtoMessage() {}
 
 func (x *NodeVitals) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2726,7 +2792,7 @@ func (x *NodeVitals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVitals.ProtoReflect.Descriptor instead.
 func (*NodeVitals) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{20}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *NodeVitals) GetCpuUsedCores() float64 {
@@ -2842,7 +2908,7 @@ type Provider struct {
 
 func (x *Provider) Reset() {
 	*x = Provider{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[21]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2854,7 +2920,7 @@ func (x *Provider) String() string {
 func (*Provider) ProtoMessage() {}
 
 func (x *Provider) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[21]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2867,7 +2933,7 @@ func (x *Provider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Provider.ProtoReflect.Descriptor instead.
 func (*Provider) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{21}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Provider) GetProviderId() string {
@@ -2945,7 +3011,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[22]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2957,7 +3023,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[22]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2970,7 +3036,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{22}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Fence) GetTerm() uint64 {
@@ -3018,7 +3084,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xdc\f\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x8a\r\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3060,7 +3126,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"basic_auth\x18  \x01(\tR\tbasicAuth\x12\x1d\n" +
 	"\n" +
 	"rate_limit\x18! \x01(\tR\trateLimit\x12!\n" +
-	"\frelease_step\x18\" \x01(\bR\vreleaseStep\x1a6\n" +
+	"\frelease_step\x18\" \x01(\bR\vreleaseStep\x12,\n" +
+	"\x06origin\x18# \x01(\v2\x14.wasmatrix.v1.OriginR\x06origin\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -3073,7 +3140,11 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x16\n" +
-	"\x14_scratch_limit_bytes\">\n" +
+	"\x14_scratch_limit_bytes\"?\n" +
+	"\x06Origin\x12\x14\n" +
+	"\x05image\x18\x01 \x01(\tR\x05image\x12\x1f\n" +
+	"\vmodule_hash\x18\x02 \x01(\tR\n" +
+	"moduleHash\">\n" +
 	"\tFileMount\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
@@ -3370,7 +3441,7 @@ func file_wasmatrix_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_wasmatrix_v1_types_proto_goTypes = []any{
 	(InstanceStatus)(0),           // 0: wasmatrix.v1.InstanceStatus
 	(PolicyType)(0),               // 1: wasmatrix.v1.PolicyType
@@ -3382,103 +3453,105 @@ var file_wasmatrix_v1_types_proto_goTypes = []any{
 	(Preparation_Phase)(0),        // 7: wasmatrix.v1.Preparation.Phase
 	(*RestartPolicy)(nil),         // 8: wasmatrix.v1.RestartPolicy
 	(*InstanceSpec)(nil),          // 9: wasmatrix.v1.InstanceSpec
-	(*FileMount)(nil),             // 10: wasmatrix.v1.FileMount
-	(*HTTPRoute)(nil),             // 11: wasmatrix.v1.HTTPRoute
-	(*Grant)(nil),                 // 12: wasmatrix.v1.Grant
-	(*Instance)(nil),              // 13: wasmatrix.v1.Instance
-	(*Proof)(nil),                 // 14: wasmatrix.v1.Proof
-	(*SecretState)(nil),           // 15: wasmatrix.v1.SecretState
-	(*ScheduledRuns)(nil),         // 16: wasmatrix.v1.ScheduledRuns
-	(*Preparation)(nil),           // 17: wasmatrix.v1.Preparation
-	(*Usage)(nil),                 // 18: wasmatrix.v1.Usage
-	(*InstanceUsage)(nil),         // 19: wasmatrix.v1.InstanceUsage
-	(*Event)(nil),                 // 20: wasmatrix.v1.Event
-	(*Node)(nil),                  // 21: wasmatrix.v1.Node
-	(*NodeLimits)(nil),            // 22: wasmatrix.v1.NodeLimits
-	(*JournalState)(nil),          // 23: wasmatrix.v1.JournalState
-	(*NodeLoad)(nil),              // 24: wasmatrix.v1.NodeLoad
-	(*RouteRequests)(nil),         // 25: wasmatrix.v1.RouteRequests
-	(*FailedRequest)(nil),         // 26: wasmatrix.v1.FailedRequest
-	(*ProviderCalls)(nil),         // 27: wasmatrix.v1.ProviderCalls
-	(*NodeVitals)(nil),            // 28: wasmatrix.v1.NodeVitals
-	(*Provider)(nil),              // 29: wasmatrix.v1.Provider
-	(*Fence)(nil),                 // 30: wasmatrix.v1.Fence
-	nil,                           // 31: wasmatrix.v1.InstanceSpec.EnvEntry
-	nil,                           // 32: wasmatrix.v1.InstanceSpec.ConstraintsEntry
-	nil,                           // 33: wasmatrix.v1.InstanceSpec.SecretsEntry
-	nil,                           // 34: wasmatrix.v1.InstanceSpec.HeadersEntry
-	nil,                           // 35: wasmatrix.v1.SecretState.VersionsEntry
-	nil,                           // 36: wasmatrix.v1.SecretState.FailedVersionsEntry
-	nil,                           // 37: wasmatrix.v1.Event.DetailsEntry
-	nil,                           // 38: wasmatrix.v1.Node.LabelsEntry
-	nil,                           // 39: wasmatrix.v1.Provider.ConfigEntry
-	nil,                           // 40: wasmatrix.v1.Provider.ConstraintsEntry
-	(*durationpb.Duration)(nil),   // 41: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 42: google.protobuf.Timestamp
+	(*Origin)(nil),                // 10: wasmatrix.v1.Origin
+	(*FileMount)(nil),             // 11: wasmatrix.v1.FileMount
+	(*HTTPRoute)(nil),             // 12: wasmatrix.v1.HTTPRoute
+	(*Grant)(nil),                 // 13: wasmatrix.v1.Grant
+	(*Instance)(nil),              // 14: wasmatrix.v1.Instance
+	(*Proof)(nil),                 // 15: wasmatrix.v1.Proof
+	(*SecretState)(nil),           // 16: wasmatrix.v1.SecretState
+	(*ScheduledRuns)(nil),         // 17: wasmatrix.v1.ScheduledRuns
+	(*Preparation)(nil),           // 18: wasmatrix.v1.Preparation
+	(*Usage)(nil),                 // 19: wasmatrix.v1.Usage
+	(*InstanceUsage)(nil),         // 20: wasmatrix.v1.InstanceUsage
+	(*Event)(nil),                 // 21: wasmatrix.v1.Event
+	(*Node)(nil),                  // 22: wasmatrix.v1.Node
+	(*NodeLimits)(nil),            // 23: wasmatrix.v1.NodeLimits
+	(*JournalState)(nil),          // 24: wasmatrix.v1.JournalState
+	(*NodeLoad)(nil),              // 25: wasmatrix.v1.NodeLoad
+	(*RouteRequests)(nil),         // 26: wasmatrix.v1.RouteRequests
+	(*FailedRequest)(nil),         // 27: wasmatrix.v1.FailedRequest
+	(*ProviderCalls)(nil),         // 28: wasmatrix.v1.ProviderCalls
+	(*NodeVitals)(nil),            // 29: wasmatrix.v1.NodeVitals
+	(*Provider)(nil),              // 30: wasmatrix.v1.Provider
+	(*Fence)(nil),                 // 31: wasmatrix.v1.Fence
+	nil,                           // 32: wasmatrix.v1.InstanceSpec.EnvEntry
+	nil,                           // 33: wasmatrix.v1.InstanceSpec.ConstraintsEntry
+	nil,                           // 34: wasmatrix.v1.InstanceSpec.SecretsEntry
+	nil,                           // 35: wasmatrix.v1.InstanceSpec.HeadersEntry
+	nil,                           // 36: wasmatrix.v1.SecretState.VersionsEntry
+	nil,                           // 37: wasmatrix.v1.SecretState.FailedVersionsEntry
+	nil,                           // 38: wasmatrix.v1.Event.DetailsEntry
+	nil,                           // 39: wasmatrix.v1.Node.LabelsEntry
+	nil,                           // 40: wasmatrix.v1.Provider.ConfigEntry
+	nil,                           // 41: wasmatrix.v1.Provider.ConstraintsEntry
+	(*durationpb.Duration)(nil),   // 42: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 43: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_types_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.RestartPolicy.policy_type:type_name -> wasmatrix.v1.PolicyType
-	41, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
-	31, // 2: wasmatrix.v1.InstanceSpec.env:type_name -> wasmatrix.v1.InstanceSpec.EnvEntry
+	42, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
+	32, // 2: wasmatrix.v1.InstanceSpec.env:type_name -> wasmatrix.v1.InstanceSpec.EnvEntry
 	8,  // 3: wasmatrix.v1.InstanceSpec.restart_policy:type_name -> wasmatrix.v1.RestartPolicy
-	32, // 4: wasmatrix.v1.InstanceSpec.constraints:type_name -> wasmatrix.v1.InstanceSpec.ConstraintsEntry
+	33, // 4: wasmatrix.v1.InstanceSpec.constraints:type_name -> wasmatrix.v1.InstanceSpec.ConstraintsEntry
 	2,  // 5: wasmatrix.v1.InstanceSpec.on_partition:type_name -> wasmatrix.v1.OnPartition
-	12, // 6: wasmatrix.v1.InstanceSpec.grants:type_name -> wasmatrix.v1.Grant
-	41, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
-	10, // 8: wasmatrix.v1.InstanceSpec.files:type_name -> wasmatrix.v1.FileMount
-	11, // 9: wasmatrix.v1.InstanceSpec.http:type_name -> wasmatrix.v1.HTTPRoute
+	13, // 6: wasmatrix.v1.InstanceSpec.grants:type_name -> wasmatrix.v1.Grant
+	42, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
+	11, // 8: wasmatrix.v1.InstanceSpec.files:type_name -> wasmatrix.v1.FileMount
+	12, // 9: wasmatrix.v1.InstanceSpec.http:type_name -> wasmatrix.v1.HTTPRoute
 	9,  // 10: wasmatrix.v1.InstanceSpec.previous:type_name -> wasmatrix.v1.InstanceSpec
-	33, // 11: wasmatrix.v1.InstanceSpec.secrets:type_name -> wasmatrix.v1.InstanceSpec.SecretsEntry
-	34, // 12: wasmatrix.v1.InstanceSpec.headers:type_name -> wasmatrix.v1.InstanceSpec.HeadersEntry
-	9,  // 13: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
-	0,  // 14: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
-	3,  // 15: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
-	42, // 16: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
-	42, // 17: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
-	42, // 18: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
-	42, // 19: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
-	42, // 20: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
-	12, // 21: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
-	18, // 22: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
-	41, // 23: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
-	16, // 24: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
-	15, // 25: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
-	14, // 26: wasmatrix.v1.Instance.proof:type_name -> wasmatrix.v1.Proof
-	35, // 27: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
-	36, // 28: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
-	42, // 29: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
-	42, // 30: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
-	42, // 31: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
-	42, // 32: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
-	4,  // 33: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
-	7,  // 34: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
-	41, // 35: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
-	18, // 36: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
-	42, // 37: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
-	37, // 38: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
-	38, // 39: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
-	22, // 40: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
-	5,  // 41: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
-	42, // 42: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
-	41, // 43: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
-	41, // 44: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
-	27, // 45: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
-	41, // 46: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
-	25, // 47: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
-	11, // 48: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
-	26, // 49: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
-	42, // 50: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
-	41, // 51: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
-	41, // 52: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
-	41, // 53: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
-	39, // 54: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
-	6,  // 55: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
-	40, // 56: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
-	57, // [57:57] is the sub-list for method output_type
-	57, // [57:57] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	34, // 11: wasmatrix.v1.InstanceSpec.secrets:type_name -> wasmatrix.v1.InstanceSpec.SecretsEntry
+	35, // 12: wasmatrix.v1.InstanceSpec.headers:type_name -> wasmatrix.v1.InstanceSpec.HeadersEntry
+	10, // 13: wasmatrix.v1.InstanceSpec.origin:type_name -> wasmatrix.v1.Origin
+	9,  // 14: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
+	0,  // 15: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
+	3,  // 16: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
+	43, // 17: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
+	43, // 18: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
+	43, // 19: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
+	43, // 20: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
+	43, // 21: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
+	13, // 22: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
+	19, // 23: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
+	42, // 24: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
+	17, // 25: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
+	16, // 26: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
+	15, // 27: wasmatrix.v1.Instance.proof:type_name -> wasmatrix.v1.Proof
+	36, // 28: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
+	37, // 29: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
+	43, // 30: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
+	43, // 31: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
+	43, // 32: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
+	43, // 33: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
+	4,  // 34: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
+	7,  // 35: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
+	42, // 36: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
+	19, // 37: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
+	43, // 38: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
+	38, // 39: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
+	39, // 40: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
+	23, // 41: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
+	5,  // 42: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
+	43, // 43: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
+	42, // 44: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
+	42, // 45: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
+	28, // 46: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
+	42, // 47: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
+	26, // 48: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
+	12, // 49: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
+	27, // 50: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
+	43, // 51: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
+	42, // 52: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
+	42, // 53: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
+	42, // 54: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
+	40, // 55: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
+	6,  // 56: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
+	41, // 57: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_types_proto_init() }
@@ -3487,14 +3560,14 @@ func file_wasmatrix_v1_types_proto_init() {
 		return
 	}
 	file_wasmatrix_v1_types_proto_msgTypes[1].OneofWrappers = []any{}
-	file_wasmatrix_v1_types_proto_msgTypes[5].OneofWrappers = []any{}
+	file_wasmatrix_v1_types_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_types_proto_rawDesc), len(file_wasmatrix_v1_types_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
