@@ -97,6 +97,9 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 	if s.Env == nil {
 		s.Env = i.env()
 	}
+	if c := fact.SpinComponentOf(s.Env); c != nil {
+		s.Env, s.App = c.Env(), c
+	}
 	s.MemoryLimit, s.Fuel = spec.GetMemoryLimitBytes(), spec.GetFuel()
 	s.OutOfMemory = i.outOfMemory
 	s.Share, s.Cap = int(spec.GetCpuMillicores()), spec.GetCpuHard()

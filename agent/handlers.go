@@ -71,8 +71,9 @@ func (hs *handlers) openRequests(i *instance, module *wasm.Module, env map[strin
 }
 
 func newRequests(i *instance, module *wasm.Module, env map[string]string) *requests {
+	spec := i.rec.Load().GetSpec()
 	return &requests{
-		module: module, env: env, out: i.out, limit: i.rec.Load().GetSpec().GetRunTimeout().AsDuration(),
+		module: module, env: env, out: i.out, spin: fact.SpinRoutesOf(spec), limit: spec.GetRunTimeout().AsDuration(),
 		after: afterResponse, open: true, active: map[*exchange]struct{}{},
 	}
 }
@@ -138,6 +139,10 @@ func (a *Agent) Serve(instanceID string, w http.ResponseWriter, request *http.Re
 func (hs *handlers) serve(i *instance, r *requests, w http.ResponseWriter, request *http.Request) error {
 	if r.site != nil {
 		return hs.serveSite(i, r, w, request)
+	}
+	if r.spin != nil && !addSpinHeaders(request, r.spin) {
+		http.NotFound(w, request)
+		return nil
 	}
 	if request.ContentLength < 0 && r.module.SpeaksCGI() {
 		return rpc.Errorf(rpc.InvalidRequest, "a request with a long body needs the header Content-Length")

@@ -22,6 +22,16 @@ func (s *Session) keys(capabilityID string, does Key, bucket *string) (KV, error
 	return Find[KV](s.directory, Call{Caller: &s.caller, Grant: right.Grant})
 }
 
+// CheckBucket returns an error unless the instance has a grant for a bucket, with any operations.
+func (s *Session) CheckBucket(ctx context.Context, capabilityID, bucket string) error {
+	_, err := s.keys(capabilityID, 0, &bucket)
+	if err == nil {
+		return nil
+	}
+	ctx, began := s.begin(ctx, TypeKV, "exists")
+	return s.observed(ctx, TypeKV, "exists", capabilityID, began, err)
+}
+
 // Get returns the value of a key. For all operations, an empty bucket is the instance's own, which
 // it shares with its replicas.
 func (s *Session) Get(ctx context.Context, capabilityID, bucket, key string) (e Entry, err error) {

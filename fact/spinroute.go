@@ -59,6 +59,32 @@ func ParseSpinRoutes(text string) (routes []SpinRoute, err error) {
 	return routes, nil
 }
 
+// SpinRoutesOf returns the Spin routes of a valid spec, or nil if it isn't that of a Spin app.
+// Without [SpinRoutes], each of its HTTP routes stands for all paths below it.
+func SpinRoutesOf(s *pb.InstanceSpec) []SpinRoute {
+	routes, _ := spinRoutesOf(s) // the spec is valid
+	return routes
+}
+
+func spinRoutesOf(s *pb.InstanceSpec) ([]SpinRoute, error) {
+	if !IsSpin(s) {
+		return nil, nil
+	}
+	if text := s.GetEnv()[SpinRoutes]; strings.TrimSpace(text) != "" {
+		return ParseSpinRoutes(text)
+	}
+	var all []string
+	for _, r := range s.GetHttp() {
+		all = append(all, path.Join(r.GetPath(), "..."))
+	}
+	return ParseSpinRoutes(strings.Join(all, " "))
+}
+
+func validateSpin(s *pb.InstanceSpec) error {
+	_, err := spinRoutesOf(s)
+	return err
+}
+
 // rank returns how much each segment matches. Text comes before a parameter, and a parameter before
 // the wildcard.
 func (r SpinRoute) rank() []int {

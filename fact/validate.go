@@ -121,7 +121,7 @@ func ValidateSpec(s *pb.InstanceSpec) error {
 	}
 	for _, validate := range []func(*pb.InstanceSpec) error{
 		validateComputing, validateFiles, validateStatic, validateHTTP, validateRouteRules, validateSchedule, validateSecrets,
-		validateStep, validateUpdate,
+		validateStep, validateUpdate, validateSpin,
 	} {
 		if err := validate(s); err != nil {
 			return err

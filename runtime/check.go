@@ -136,6 +136,9 @@ func (e *Engine) checkInterface(module []byte) error {
 		wrong   error
 	)
 	face := meter.ReadInterface(module)
+	if err := refuseSpin1(face); err != nil {
+		return err
+	}
 	for i := range face.Imports() {
 		if i.Module == meter.HostModule { // meter.Rewrite adds it, and rejects modules that already have it
 			continue
@@ -183,6 +186,9 @@ func importHint(module string) string {
 	case module == abiModule:
 		return fmt.Sprintf("this node provides version %d of module %s: upgrade the node, or build with the SDK of its version",
 			ABIVersion, abiModule)
+	case isInterface(module):
+		return "it lacks the sections component-type that describe these imports: don't strip its custom sections, " +
+			"or build a component"
 	case module == "env":
 		return "these are symbols that the linker did not find, or functions of Emscripten: " +
 			"link the missing library, or build with clang --target=wasm32-wasi"

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -24,7 +23,8 @@ import (
 // command returns the function that a component exports to run as a command, or nil. Compilers for
 // the newest version of WASI also export the function of an older one, which only traps.
 func command(p *component.Plan) *abi.Lifted {
-	return cmp.Or(exported(p, "wasi:cli/run@0.3.0", "run", 0), exported(p, "wasi:cli/run@0.2.0", "run", 0))
+	return cmp.Or(spin.CronHandler(p), exported(p, "wasi:cli/run@0.3.0", "run", 0), exported(p, "wasi:cli/run@0.2.0", "run", 0),
+		p.Export("", component.StartFunction))
 }
 
 // handler returns the function that a component exports to answer HTTP requests, or nil. As for
@@ -92,27 +92,34 @@ var componentHost = sync.OnceValues(func() (*component.Host, error) {
 	return world.NewHost(preview2.Interfaces(), preview3.Interfaces(), spin.Interfaces())
 })
 
-// link links a component to WASI.
+// link links a component, or a core module that runs as one, to WASI.
 func (e *Engine) link(wasm []byte) (*component.Plan, error) {
 	host, err := componentHost()
 	if err != nil {
 		return nil, err //nolint:wrapcheck // a defect of this program, which its tests find
 	}
-	plan, err := component.Link(wasm, component.Config{Host: host, Builtins: "builtins"})
-	var missing *component.MissingError
-	switch {
-	case errors.As(err, &missing):
-		return nil, invalid("the component imports %s, which wasmatrix does not provide: %s",
-			missingText(missing.Imports), componentHint)
-	case err != nil:
+	link := linkComponent
+	if !isComponent(wasm) {
+		link = e.linkModule
+	}
+	plan, err := link(wasm, component.Config{Host: host, Builtins: "builtins"})
+	if err != nil || command(plan) != nil || handler(plan) != nil {
+		return plan, err
+	}
+	exports, hint := cmp.Or(strings.Join(plan.Exports, ", "), "nothing"), componentHint
+	if slices.ContainsFunc(plan.Exports, isOfOldSpin) {
+		hint = oldSpinHint
+	}
+	return nil, invalid("the component does not export wasi:cli/run or a handler of wasi:http (it exports %s): %s", exports, hint)
+}
+
+func linkComponent(wasm []byte, cfg component.Config) (*component.Plan, error) {
+	plan, err := component.Link(wasm, cfg)
+	if missing, ok := errors.AsType[*component.MissingError](err); ok {
+		return nil, missingError("component", missing.Imports, componentHint)
+	}
+	if err != nil {
 		return nil, invalid("the component is invalid or uses unknown features (%v): %s", err, componentHint)
-	case command(plan) == nil && handler(plan) == nil:
-		exports := "nothing"
-		if len(plan.Exports) > 0 {
-			exports = strings.Join(plan.Exports, ", ")
-		}
-		return nil, invalid("the component does not export wasi:cli/run or a handler of wasi:http (it exports %s): %s",
-			exports, componentHint)
 	}
 	return plan, nil
 }
@@ -134,7 +141,11 @@ func missingText(imports []string) string {
 func (i *Instance) instantiateComponent(ctx context.Context, m *Module, c *component.Code, s Spec) error {
 	i.guest = c.Program.NewGuest()
 	i.connect(m, s)
-	return c.Instantiate(ctx, i.guest, instanceConfig, s.restored) //nolint:wrapcheck // the caller explains it
+	err := c.Instantiate(ctx, i.guest, instanceConfig, s.restored)
+	if prepare := c.Export("", component.InitFunction); err == nil && prepare != nil && !s.restored {
+		err = i.guest.Call(ctx, prepare, nil, nil)
+	}
+	return err //nolint:wrapcheck // the caller explains it
 }
 
 // connect connects a component to its host functions.
@@ -174,8 +185,10 @@ func (m *Module) checkKind(request bool) error {
 
 // runComponent runs a component.
 func (i *Instance) runComponent(ctx context.Context) (code int32, err error) {
-	switch {
-	case i.guest.World.(*world.Guest).Request == nil:
+	switch command := i.guest.World.(*world.Guest).Request == nil; {
+	case command && len(i.run.Type.Params) > 0:
+		return spin.RunCron(ctx, i.guest, i.run)
+	case command:
 	case i.run.Type.Async:
 		return 0, preview3.Serve(ctx, i.guest, i.run)
 	default:
@@ -190,12 +203,9 @@ func (i *Instance) runComponent(ctx context.Context) (code int32, err error) {
 
 // worldConfig returns the configuration of a component's host functions.
 func (i *Instance) worldConfig(s Spec) world.Config {
-	env := make([][2]string, 0, len(s.Env))
-	for _, key := range slices.Sorted(maps.Keys(s.Env)) {
-		env = append(env, [2]string{key, s.Env[key]})
-	}
 	return world.Config{
-		Args: s.Args, Env: env, Files: i.host.openFiles(), Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr, Session: s.Session,
+		Args: s.Args, Env: world.SortedPairs(s.Env), App: s.App, Files: i.host.openFiles(),
+		Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr, Session: s.Session,
 		Yield: i.host.work.yield, Sleep: i.host.work.wait, Block: i.host.work.block, Charge: i.host.work.charge,
 		Sockets: &i.host.sockets, Request: s.Request, Response: s.Response, Detach: s.Detach, Starting: s.starting,
 	}

@@ -61,7 +61,8 @@ func describeCore(file io.ReaderAt, size int64) (Description, error) {
 	}
 	kind := KindModule
 	for _, s := range sections {
-		if exports(s.Body, handleFunction) && !exports(s.Body, startFunction) {
+		handles := exports(s.Body, handleFunction) || bytes.Contains(s.Body, []byte("wasi:http/incoming-handler@"))
+		if handles && !exports(s.Body, startFunction) {
 			kind = KindHandler
 		}
 	}

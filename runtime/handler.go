@@ -15,15 +15,16 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/runtime/component"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
 // A core module exports one of these functions. Our SDKs build modules with handleFunction, which
 // answers one HTTP request per call. Such a module may also export initFunction.
 const (
-	startFunction  = "_start"
+	startFunction  = component.StartFunction
 	handleFunction = "wasmatrix_http_handle"
-	initFunction   = "_initialize"
+	initFunction   = component.InitFunction
 )
 
 // entryOf returns the function of a core module that a run calls.

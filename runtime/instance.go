@@ -42,6 +42,8 @@ type Spec struct {
 	// Args are the arguments. The first is the name of the program by convention.
 	Args []string
 	Env  map[string]string
+	// App is the Spin app of which the guest is a component, or nil.
+	App world.App
 	// MemoryLimit is the maximum linear memory in bytes.
 	MemoryLimit uint64
 	// OutOfMemory is called when the guest first asks for more, before it can print anything about

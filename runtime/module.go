@@ -148,7 +148,7 @@ func (e *Engine) compileHere(
 	if err := Check(bytes); err != nil {
 		return nil, nil, err
 	}
-	if isComponent(bytes) {
+	if isComponent(bytes) || runsAsComponent(bytes) {
 		c, err := e.compileComponent(ctx, bytes, anew)
 		if err != nil {
 			return nil, nil, err

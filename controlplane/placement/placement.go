@@ -192,6 +192,8 @@ func lacks(c Candidate, spec *pb.InstanceSpec) string {
 		return "secrets"
 	case fact.HasRouteRules(spec) && !slices.Contains(c.Capabilities, fact.RouteRules):
 		return "headers, passwords and rate limits of routes"
+	case fact.IsSpin(spec) && !slices.Contains(c.Capabilities, fact.Spin):
+		return "Spin apps"
 	}
 	return ""
 }

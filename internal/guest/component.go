@@ -26,10 +26,21 @@ func ComponentC(tb testing.TB, file string) string {
 	return must(tb, path, err)
 }
 
+// WorldC is like [ComponentC], but returns the core module with a section that describes its world,
+// as Rust builds it for the target wasm32-wasip1.
+func WorldC(tb testing.TB, file string, flags ...string) string {
+	tb.Helper()
+	module := C(tb, file, flags...)
+	path, err := withWasmTools("world", module, func(tool, out string) error {
+		return run(exec.CommandContext(tb.Context(), "node", tool, "embed", module, out, strings.TrimSuffix(file, ".c")+".wit"))
+	})
+	return must(tb, path, err)
+}
+
 // BuildComponent turns a module into a component. wit is a file that describes further imports, or
 // empty.
 func BuildComponent(ctx context.Context, module, wit string) (string, error) {
-	return withWasmTools(module, func(tool, out string) error {
+	return withWasmTools("component", module, func(tool, out string) error {
 		args := []string{tool, "new", module, out}
 		if wit != "" {
 			args = append(args, wit)
@@ -48,7 +59,7 @@ func Texts(tb testing.TB, dir string) string {
 
 // BuildTexts is like [Texts], but returns an error.
 func BuildTexts(ctx context.Context, dir string) (string, error) {
-	return withWasmTools(dir, func(tool, out string) error {
+	return withWasmTools("component", dir, func(tool, out string) error {
 		if err := os.Mkdir(out, 0o755); err != nil {
 			return err
 		}
@@ -57,7 +68,7 @@ func BuildTexts(ctx context.Context, dir string) (string, error) {
 }
 
 // withWasmTools builds something from a file or directory, unless it is in the cache.
-func withWasmTools(from string, build func(tool, out string) error) (string, error) {
+func withWasmTools(kind, from string, build func(tool, out string) error) (string, error) {
 	repo, err := root()
 	if err != nil {
 		return "", fmt.Errorf("guest %s: %w", from, err)
@@ -66,5 +77,5 @@ func withWasmTools(from string, build func(tool, out string) error) (string, err
 	if _, err := os.Stat(filepath.Join(tools, "node_modules")); err != nil {
 		return "", fmt.Errorf("%w: building components needs node and npm ci in %s; run make test to install them", err, tools)
 	}
-	return cachedWith("component", tools, from, func(_, _, out string) error { return build(filepath.Join(tools, "tool.mjs"), out) })
+	return cachedWith(kind, tools, from, func(_, _, out string) error { return build(filepath.Join(tools, "tool.mjs"), out) })
 }

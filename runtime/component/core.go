@@ -244,6 +244,7 @@ type coreItem struct {
 	instance int // the core instance that exports it
 	name     string
 	builtin  *builtin // if the host provides it, instead
+	module   string   // if the runtime has it in a module with this name, instead
 }
 
 // coreInstance is an instance of a core module, or a collection of items under new names.

@@ -7,6 +7,9 @@
 // that with wazero. Core modules are linked directly to each other. Package abi passes values
 // between components, and to and from the host.
 //
+// [LinkModule] makes such a plan for one core module that follows the canonical ABI, and has the
+// types of its imports and exports in custom sections.
+//
 // A component is evaluated like a program whose values are functions, types and instances. To
 // validate a definition, it is evaluated with imports of which only the type is known. So there is
 // only one implementation of the rules. Evaluation has a budget, as a few bytes can describe an

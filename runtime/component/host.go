@@ -3,6 +3,7 @@ package component
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
@@ -58,17 +59,36 @@ type MissingError struct{ Imports []string }
 
 func (e *MissingError) Error() string { return "missing imports: " + strings.Join(e.Imports, ", ") }
 
+// ofHost stands for the imports of a component type if the host provides them.
+var ofHost = newInstance()
+
 // fromHost returns what the host provides for an import of the component.
 func (l *linker) fromHost(name string, d description) any {
+	if d.sort == types && d.t != nil { // it only gives a known type a name
+		return d.t
+	}
 	i, ok := l.Host.interfaces[name]
 	if !ok {
 		i, ok = l.Host.interfaces[compatible(name)]
 	}
 	if !ok || d.sort != instances {
-		l.missing = append(l.missing, name)
-		return l.fresh(d, name)
+		item := l.fresh(d, name)
+		if !onlyNamesTypes(item) {
+			l.missing = append(l.missing, name)
+		}
+		return item
 	}
 	l.lenient = true
 	defer func() { l.lenient = false }()
 	return l.evaluate(d.t.(*shape), nil, i, name).exports
+}
+
+// onlyNamesTypes reports whether an item is an interface with types of values, and nothing that a
+// host could provide.
+func onlyNamesTypes(item any) bool {
+	i, ok := item.(*instance)
+	return ok && len(i.names) > 0 && !slices.ContainsFunc(i.names, func(name string) bool {
+		_, isValue := i.members[name].item.(*abi.Type)
+		return !isValue
+	})
 }

@@ -48,6 +48,9 @@ type Config struct {
 	// CheckNames also checks whether imports and exports have the names that code generators need.
 	// Running a component doesn't depend on that.
 	CheckNames bool
+	// Native reports whether the runtime has a function with this type that a core module may import
+	// directly. Only [LinkModule] uses it. It may be nil.
+	Native func(module, name string, params, results []byte) bool
 }
 
 // Link validates a component and links it. It returns an [*InvalidError] or a [*MissingError].

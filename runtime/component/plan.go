@@ -1,6 +1,7 @@
 package component
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"strconv"
@@ -30,7 +31,8 @@ type Plan struct {
 }
 
 // Export returns a function of an exported interface, for example run of wasi:cli/run@0.2.0. Any
-// compatible version of the interface matches. It returns nil if there is none.
+// compatible version of the interface matches. iface is empty for a function outside of
+// interfaces. It returns nil if there is none.
 func (p *Plan) Export(iface, name string) *abi.Lifted {
 	return p.exported[join(compatible(iface), name)]
 }
@@ -88,7 +90,7 @@ func (l *linker) copyModule(m *module, items []*coreItem) int {
 	links := make([]string, 0, 2*len(items))
 	for _, item := range items {
 		if item.builtin == nil {
-			links = append(links, strconv.Itoa(item.instance), item.name)
+			links = append(links, cmp.Or(item.module, strconv.Itoa(item.instance)), item.name)
 			continue
 		}
 		l.checkRuns(item.builtin)

@@ -101,9 +101,12 @@ func (l *linker) declareItem(s *scope, to *instance, r *reader, given *instance,
 	d := l.describe(s, r)
 	name := extern.check(d.sort)
 	m := member{sort: d.sort}
-	if given == nil {
+	switch given {
+	case nil:
 		m.item = l.fresh(d, join(s.path, name))
-	} else {
+	case ofHost:
+		m.item = l.fromHost(name, d)
+	default:
 		have, ok := given.members[name]
 		switch {
 		case ok && (!l.lenient || l.matches(have, d)):

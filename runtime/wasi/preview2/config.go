@@ -13,11 +13,11 @@ const maxLog = 64 << 10
 
 var levels = []string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "CRITICAL"}
 
-// Configuration is the guest's environment, and logs go to stderr.
+// Configuration is the guest's variables, and logs go to stderr.
 var configFunctions = world.Functions{
 	"wasi:config/store#get": func(c world.Call) {
 		name := c.Arg(0).Text(maxLog)
-		for _, variable := range c.Env {
+		for _, variable := range c.Variables() {
 			if variable[0] == name {
 				c.Result().SetCase(abi.OK).SetCase(abi.Some).SetText(variable[1])
 				return
@@ -25,7 +25,7 @@ var configFunctions = world.Functions{
 		}
 		c.Result().SetCase(abi.OK).SetCase(abi.None)
 	},
-	"wasi:config/store#get-all": func(c world.Call) { world.SetPairs(c.Result().SetCase(abi.OK), c.Env) },
+	"wasi:config/store#get-all": func(c world.Call) { world.SetPairs(c.Result().SetCase(abi.OK), c.Variables()) },
 
 	"wasi:logging/logging#log": func(c world.Call) {
 		level, _ := c.Arg(0).Case()

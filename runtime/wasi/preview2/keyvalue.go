@@ -12,7 +12,7 @@ import (
 // The capabilities that standard interfaces use, as they have no names for them. A new cluster has
 // providers with these ids.
 const (
-	keyValueCapability  = "kv"
+	keyValueCapability  = world.KeyValueCapability
 	messagingCapability = "messaging"
 )
 
@@ -103,11 +103,14 @@ const keyValue = "wasi:keyvalue/"
 
 var keyValueFunctions = world.Functions{
 	keyValue + "store#open": func(c world.Call) {
-		name := keyOf(c, 0)
-		if name == "default" {
-			name = ""
-		}
-		stored(c, c.Ask(func(*capability.Session) error { return nil }), func(to abi.Slot) { to.SetObject(&bucket{name: name}) })
+		name := c.Bucket(keyOf(c, 0))
+		err := c.Ask(func(s *capability.Session) error {
+			if c.App == nil { // such guests expect the error of the first operation
+				return nil
+			}
+			return s.CheckBucket(c.Context, keyValueCapability, name)
+		})
+		stored(c, err, func(to abi.Slot) { to.SetObject(&bucket{name: name}) })
 	},
 	keyValue + "store#[method]bucket.get": func(c world.Call) {
 		e, err := getKey(c, bucketOf(c), keyOf(c, 1))

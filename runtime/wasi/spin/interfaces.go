@@ -12,6 +12,6 @@ var types []byte
 // Interfaces returns Spin's interfaces, for [world.NewHost].
 func Interfaces() world.Interfaces {
 	return world.Interfaces{Types: types, Functions: []world.Functions{
-		sqliteFunctions, sqlServerFunctions(),
+		sqliteFunctions, sqlServerFunctions(), keyValueFunctions(), variableFunctions, redisFunctions(), absentFunctions,
 	}}
 }

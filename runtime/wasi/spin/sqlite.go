@@ -51,7 +51,9 @@ func outcome(c world.Call, err error, setError func(abi.Slot, *capability.Error)
 
 func openSQLite(c world.Call) {
 	label := c.Arg(0).Text(world.MaxText)
-	if !strings.Contains(label, "/") {
+	if c.App != nil {
+		label = sqlCapability + "/" + c.App.Database(label)
+	} else if !strings.Contains(label, "/") {
 		label = sqlCapability + "/" + label
 	}
 	capabilityID, name := splitAddress(label)

@@ -17,6 +17,8 @@ import (
 type Config struct {
 	Args []string
 	Env  [][2]string // names and values
+	// App is the Spin app of which the guest is a component, or nil.
+	App App
 	// Files is the guest's file system. It may be nil.
 	Files *files.FS
 	// Stdin is the guest's input. It may be nil. Its Read may block: if the guest ends meanwhile, it
@@ -54,6 +56,8 @@ type Guest struct {
 	wake   chan struct{} // receives a value when the condition of a pollable may have changed
 	typed  *Pipe         // what has arrived from Stdin; nil until the guest reads it
 	seed   *[2]uint64    // for hash maps; nil until it is needed
+
+	variables [][2]string // of App; nil until they are needed
 
 	bodies    int                    // of requests and responses that have not been sent
 	exchanges map[*Exchange]struct{} // requests whose response has not been received
@@ -109,7 +113,7 @@ func (g *Guest) Reusable() bool { return g.bodies == 0 && g.held <= maxHeld/2 }
 
 // Reuse prepares the guest for another request. It can no longer read earlier ones.
 func (g *Guest) Reuse(cfg Config) {
-	g.Config, g.answer, g.received = cfg, newAnswer(cfg), 0
+	g.Config, g.answer, g.received, g.variables = cfg, newAnswer(cfg), 0, nil
 	clear(g.exchanges)
 }
 

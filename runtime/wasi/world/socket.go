@@ -75,10 +75,18 @@ func (s *Socket) StartConnect(c Call, address abi.Value) (err error) {
 		return errInvalidArgument
 	}
 	s.state = connecting
-	if s.Socket, err = c.Sockets.Connect(c.Context, c.Session, tcpCapability, to.String(), c.Notify); err != nil {
+	if s.Socket, err = c.Connect(to.String()); err != nil {
 		s.state = unusable
 	}
 	return err
+}
+
+// Connect begins to connect to HOST:PORT, if the guest may.
+func (c Call) Connect(address string) (*sockets.Socket, error) {
+	if c.Session == nil {
+		return nil, errNoGrants
+	}
+	return c.Sockets.Connect(c.Context, c.Session, tcpCapability, address, c.Notify) //nolint:wrapcheck // the guest gets it
 }
 
 // Ready reports whether FinishConnect has a result.

@@ -1,5 +1,6 @@
 // Usage: tool.mjs new MODULE OUT [WIT] turns a command for WASI preview 1 into a component. The file
 //        WIT describes a world with further imports.
+//        tool.mjs embed MODULE OUT WIT only adds the section component-type with that world.
 //        tool.mjs parse DIR OUT translates the text files (.wat) in a directory.
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -31,6 +32,8 @@ if (command === 'new') {
   const adapter = readFileSync(join(jco, 'wasi_snapshot_preview1.command.wasm'));
   const module = wit ? await embed(readFileSync(from), wit) : readFileSync(from);
   writeFileSync(to, await componentNew(module, [['wasi_snapshot_preview1', adapter]]));
+} else if (command === 'embed') {
+  writeFileSync(to, await embed(readFileSync(from), wit));
 } else {
   for (const name of readdirSync(from).filter((name) => name.endsWith('.wat'))) {
     try {

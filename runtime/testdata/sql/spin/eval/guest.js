@@ -1,4 +1,4 @@
-// Runs its argument as the body of an asynchronous function, which can use Spin's interfaces for databases.
+// Runs its argument as the body of an asynchronous function, which can use Spin's interfaces.
 import environment from 'wasi:cli/environment@0.2.12';
 import stdout from 'wasi:cli/stdout@0.2.12';
 import sqlite2 from 'fermyon:spin/sqlite@2.0.0';
@@ -8,6 +8,15 @@ import sqlite3 from 'spin:sqlite/sqlite@3.1.0';
 import postgres3 from 'spin:postgres/postgres@3.0.0';
 import postgres4 from 'spin:postgres/postgres@4.2.0';
 import mysql3 from 'spin:mysql/mysql@3.0.0';
+import kv2 from 'fermyon:spin/key-value@2.0.0';
+import kv3 from 'spin:key-value/key-value@3.0.0';
+import variables2 from 'fermyon:spin/variables@2.0.0';
+import variables3 from 'spin:variables/variables@3.0.0';
+import redis2 from 'fermyon:spin/redis@2.0.0';
+import redis3 from 'spin:redis/redis@3.0.0';
+import mqtt2 from 'fermyon:spin/mqtt@2.0.0';
+import mqtt3 from 'spin:mqtt/mqtt@3.0.0';
+import llm from 'fermyon:spin/llm@2.0.0';
 
 // show writes variants as tag(value), and everything else much like JSON.
 function show(v) {
@@ -44,7 +53,10 @@ const v = (tag, val) => ({ tag, val });
 
 export const run = {
   async run() {
-    const scope = { sqlite2, sqlite3, postgres2, postgres3, postgres4, mysql2, mysql3, print, attempt, all, v };
+    const scope = {
+      sqlite2, sqlite3, postgres2, postgres3, postgres4, mysql2, mysql3, kv2, kv3, variables2, variables3, redis2, redis3,
+      mqtt2, mqtt3, llm, print, attempt, all, v,
+    };
     const AsyncFunction = all.constructor;
     await new AsyncFunction(...Object.keys(scope), environment.getArguments()[1])(...Object.values(scope)).catch(print);
   },
