@@ -39,6 +39,9 @@ null false`,
 		print(keys.length, keys[1000], await end.read());`, `
 2500 k3499
 2500 k2000 ok`,
+	}, script{"batches", mayAll, `
+		kv2.Store.open('default').set('a', Uint8Array.of(1));
+		print(batch.getMany(buckets.open('default'), ['a', 'b']));`, "[[a [1]] [b null]]",
 	}, script{"refusals", "kv=kv:write,kv:bucket:shared", `
 		for (const label of ['shared', 'other', 'no name']) await attempt(() => !!kv2.Store.open(label));
 		const store = await kv3.Store.open('shared');

@@ -12,6 +12,10 @@ import (
 // Host is what the host provides to components: interfaces with their types, and functions.
 type Host struct{ interfaces map[string]*instance }
 
+// otherType ends the name of a second function that guests import under the name before it. Copies
+// of a draft can differ, although they have the same version.
+const otherType = "-other-type"
+
 // NewHost returns a host. Each definition is a component that imports interfaces. Functions are
 // named after their interface without its version, for example wasi:cli/stdin#get-stdin. If
 // versions differ, the name contains the compatible part of the version:

@@ -108,6 +108,9 @@ func (l *linker) declareItem(s *scope, to *instance, r *reader, given *instance,
 		m.item = l.fromHost(name, d)
 	default:
 		have, ok := given.members[name]
+		if other, two := given.members[name+otherType]; two && l.lenient && l.matches(other, d) {
+			have = other
+		}
 		switch {
 		case ok && (!l.lenient || l.matches(have, d)):
 			l.match(have, d, join(s.path, name))

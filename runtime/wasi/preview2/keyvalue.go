@@ -164,26 +164,19 @@ var keyValueFunctions = world.Functions{
 			setStoreError(c.Result().SetCase(abi.Failed).SetCase(0), err)
 		}
 	},
-	keyValue + "batch#get-many": func(c world.Call) {
-		// Each value moves to the guest before the host reads the next one.
-		b, keys := bucketOf(c), c.Arg(1).Items()
-		out := c.Result().SetCase(abi.OK).SetLen(keys.Len())
-		for i := range keys.Len() {
-			key := keys.At(i).Text(world.MaxText)
-			e, err := getKey(c, b, key)
-			switch {
-			case err != nil:
-				setStoreError(c.Result().SetCase(abi.Failed), err)
-				return
-			case e == nil:
-				out.At(i).SetCase(abi.None)
-				continue
-			}
-			pair := out.At(i).SetCase(abi.Some)
-			pair.Field(0).SetText(key)
-			pair.Field(1).SetBytes(e.Value)
+	keyValue + "batch#get-many": getMany(func(to abi.Slot, key string, e *capability.Entry) {
+		if e == nil {
+			to.SetCase(abi.None)
+			return
 		}
-	},
+		pair := to.SetCase(abi.Some)
+		pair.Field(0).SetText(key)
+		pair.Field(1).SetBytes(e.Value)
+	}),
+	keyValue + "batch#get-many-other-type": getMany(func(to abi.Slot, key string, e *capability.Entry) {
+		to.Field(0).SetText(key)
+		setValue(to.Field(1), e)
+	}),
 	keyValue + "batch#set-many": func(c world.Call) {
 		b, pairs := bucketOf(c), c.Arg(1).Items()
 		var err error
@@ -201,6 +194,24 @@ var keyValueFunctions = world.Functions{
 		}
 		stored(c, err, nil)
 	},
+}
+
+// getMany returns a function that reads some keys. Each value moves to the guest before the host
+// reads the next one. set gets nil for a key that doesn't exist.
+func getMany(set func(to abi.Slot, key string, e *capability.Entry)) func(world.Call) {
+	return func(c world.Call) {
+		b, keys := bucketOf(c), c.Arg(1).Items()
+		out := c.Result().SetCase(abi.OK).SetLen(keys.Len())
+		for i := range keys.Len() {
+			key := keys.At(i).Text(world.MaxText)
+			e, err := getKey(c, b, key)
+			if err != nil {
+				setStoreError(c.Result().SetCase(abi.Failed), err)
+				return
+			}
+			set(out.At(i), key, e)
+		}
+	}
 }
 
 // current returns the current value, and remembers its revision.

@@ -17,6 +17,8 @@ import redis3 from 'spin:redis/redis@3.0.0';
 import mqtt2 from 'fermyon:spin/mqtt@2.0.0';
 import mqtt3 from 'spin:mqtt/mqtt@3.0.0';
 import llm from 'fermyon:spin/llm@2.0.0';
+import buckets from 'wasi:keyvalue/store@0.2.0-draft2';
+import batch from 'wasi:keyvalue/batch@0.2.0-draft2';
 
 // show writes variants as tag(value), and everything else much like JSON.
 function show(v) {
@@ -55,7 +57,7 @@ export const run = {
   async run() {
     const scope = {
       sqlite2, sqlite3, postgres2, postgres3, postgres4, mysql2, mysql3, kv2, kv3, variables2, variables3, redis2, redis3,
-      mqtt2, mqtt3, llm, print, attempt, all, v,
+      mqtt2, mqtt3, llm, buckets, batch, print, attempt, all, v,
     };
     const AsyncFunction = all.constructor;
     await new AsyncFunction(...Object.keys(scope), environment.getArguments()[1])(...Object.values(scope)).catch(print);
