@@ -37,7 +37,7 @@ func (hs *handlers) check(i *instance, r *requests, tryFirst bool, within time.D
 		}
 		if err := hs.tryRoute(i, r); err != nil {
 			return rpc.Errorf(rpc.InvalidRequest, "the new version can't answer GET %s, but the old one could: %w",
-				spec.GetHttp()[0].GetPath(), err)
+				fact.RoutePath(spec.GetHttp()[0]), err)
 		}
 		return nil
 	}
@@ -64,7 +64,7 @@ func (hs *handlers) check(i *instance, r *requests, tryFirst bool, within time.D
 // tryRoute returns an error if the guest fails to answer a request for the instance's route.
 // Frameworks turn a failure into status 500. Other ones, such as 503, may be intended.
 func (hs *handlers) tryRoute(i *instance, r *requests) error {
-	switch status, err := hs.try(i, r, i.rec.Load().GetSpec().GetHttp()[0].GetPath()); {
+	switch status, err := hs.try(i, r, fact.RoutePath(i.rec.Load().GetSpec().GetHttp()[0])); {
 	case rpc.CodeOf(err) == rpc.Internal:
 		return err
 	case status == http.StatusInternalServerError:
@@ -98,7 +98,7 @@ func (hs *handlers) try(i *instance, r *requests, path string) (status int, err 
 	if err != nil {
 		return 0, rpc.Errorf(rpc.InvalidRequest, "path %q: %w", path, err)
 	}
-	request.Pattern, request.RequestURI, request.RemoteAddr = route.GetPath(), path, "127.0.0.1:0"
+	request.Pattern, request.RequestURI, request.RemoteAddr = fact.RoutePrefix(route), path, "127.0.0.1:0"
 	request.Header.Set("User-Agent", "wasmatrix-check")
 	answer := &statusOnly{header: http.Header{}}
 	err = hs.serve(i, r, answer, request)
@@ -112,8 +112,8 @@ func (hs *handlers) try(i *instance, r *requests, path string) (status int, err 
 func routeFor(spec *pb.InstanceSpec, path string) *pb.HTTPRoute {
 	best := spec.GetHttp()[0]
 	for _, r := range spec.GetHttp() {
-		longer := len(r.GetPath()) > len(best.GetPath()) || !fact.Covers(best.GetPath(), path)
-		if fact.Covers(r.GetPath(), path) && longer {
+		closer := fact.CompareRoutes(r, best) < 0 || !fact.Covers(best.GetPath(), path)
+		if fact.Covers(r.GetPath(), path) && closer {
 			best = r
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // hostPattern is one http:domain or tcp:connect permission.
 type hostPattern struct {
 	host     string // in lower case, without the wildcard's "*."
-	wildcard bool   // matches the subdomains of host, not host itself
+	wildcard bool   // matches the subdomains of host, not host itself; without a host, all hosts
 	port     string // empty for any
 }
 
@@ -42,6 +42,9 @@ func parseHost(s string) (hostPattern, error) {
 			return p, fmt.Errorf("invalid port %q; want 1 to 65535", p.port)
 		}
 	}
+	if p.host == "*" && p.port != "" {
+		return hostPattern{wildcard: true, port: p.port}, nil
+	}
 	if rest, ok := strings.CutPrefix(p.host, "*."); ok {
 		p.host, p.wildcard = rest, true
 	}
@@ -65,6 +68,9 @@ func parseHost(s string) (hostPattern, error) {
 
 // parseServer parses HOST:PORT, where PORT may be *.
 func parseServer(s string) (hostPattern, error) {
+	if s == "*:*" {
+		return hostPattern{wildcard: true}, nil
+	}
 	host, anyPort := strings.CutSuffix(s, ":*")
 	p, err := parseHost(host)
 	if err == nil && anyPort != (p.port == "") {
@@ -85,7 +91,7 @@ func (p hostPattern) matches(host, port string) bool {
 		return false
 	}
 	if p.wildcard {
-		return strings.HasSuffix(host, "."+p.host)
+		return p.host == "" || strings.HasSuffix(host, "."+p.host)
 	}
 	return host == p.host
 }

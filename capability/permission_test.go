@@ -211,7 +211,7 @@ func FuzzParseHost(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		p, err := parseHost(s)
-		if err != nil {
+		if err != nil || strings.HasPrefix(s, "*:") { // see TestStarMatchesPublicHostsAtItsPort
 			return
 		}
 		if p.host == "" || p.host != strings.ToLower(p.host) || strings.ContainsAny(p.host, "*[]/@ \r\n") {

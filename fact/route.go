@@ -42,6 +42,9 @@ func ReservedMemory(s *pb.InstanceSpec) uint64 {
 
 // Covers reports whether a route's path includes the path of a request.
 func Covers(route, path string) bool {
+	if pattern, exact := strings.CutPrefix(route, Exact); exact {
+		return matchesExactly(pattern, path)
+	}
 	return route == "/" || path == route || strings.HasPrefix(path, route+"/")
 }
 
@@ -55,7 +58,7 @@ func validateRoute(r *pb.HTTPRoute) error {
 	if r.GetHost() != "" && !ValidHost(r.GetHost()) {
 		return fmt.Errorf("route %q: want a host such as example.com or *.example.com, without a port", RouteText(r))
 	}
-	if p := r.GetPath(); len(p) > MaxRoutePath || !path.IsAbs(p) || path.Clean(p) != p ||
+	if p := strings.TrimPrefix(r.GetPath(), Exact); len(p) > MaxRoutePath || !path.IsAbs(p) || path.Clean(p) != p ||
 		strings.ContainsFunc(p, func(c rune) bool { return c <= ' ' || c >= 0x7f || strings.ContainsRune("?#%\\", c) }) {
 		return fmt.Errorf("route %q: want a path of at most %d printable ASCII characters, without ., .., //, %%, ? and #",
 			RouteText(r), MaxRoutePath)
@@ -68,7 +71,7 @@ func validateRoute(r *pb.HTTPRoute) error {
 func withHTTPDefaults(s *pb.InstanceSpec) {
 	for _, r := range s.GetHttp() {
 		r.Host = strings.ToLower(r.GetHost())
-		if r.GetPath() != "/" {
+		if strings.TrimPrefix(r.GetPath(), Exact) != "/" {
 			r.Path = strings.TrimSuffix(r.GetPath(), "/")
 		}
 	}
@@ -106,6 +109,9 @@ func validateHTTP(s *pb.InstanceSpec) error {
 		if err := validateRoute(r); err != nil {
 			return err
 		}
+	}
+	if err := validateExactRoutes(s); err != nil {
+		return err
 	}
 	if check := s.GetHttpCheck(); check != "" {
 		if err := validateOwnPath(s, "check path", check); err != nil {
@@ -149,7 +155,7 @@ func validateOwnPath(s *pb.InstanceSpec, what, path string) error {
 		return fmt.Errorf("%s %q: want a path such as /health", what, path)
 	}
 	if !slices.ContainsFunc(s.GetHttp(), func(r *pb.HTTPRoute) bool { return Covers(r.GetPath(), u.Path) }) {
-		return fmt.Errorf("%s %q is not below a route of the instance, such as %s", what, path, s.GetHttp()[0].GetPath())
+		return fmt.Errorf("%s %q is not below a route of the instance, such as %s", what, path, RoutePath(s.GetHttp()[0]))
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		err = to.admit(r, began)
 	}
 	if err == nil {
-		r.Pattern = to.route.GetPath()
+		r.Pattern = to.prefix
 		request, err = prepare(r, answer)
 	}
 	if err == nil {

@@ -44,7 +44,7 @@ func (s *Server) follow(w *response, r *http.Request) error {
 		if to.maintenance {
 			return errMaintenance
 		}
-		if err := s.pass(to, w, redirected(r, target, to.route.GetPath(), w)); err != nil {
+		if err := s.pass(to, w, redirected(r, target, to.prefix, w)); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"path"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -18,7 +19,7 @@ const maxHost = 253
 type table struct {
 	term, version uint64 // of the leader that sent it
 	routes        map[string]*route
-	hosts         map[string]map[string]*route   // by host and path; the host of *.example.com is .example.com
+	hosts         map[string]map[string][]*route // by host and prefix; the host of *.example.com is .example.com
 	targets       map[string]*target             // by instance id
 	gone          map[string][]*pb.FailedRequest // of removed routes
 	outdated      chan struct{}                  // closed when there is a newer table
@@ -27,6 +28,7 @@ type table struct {
 // route is a route with the instances that serve it.
 type route struct {
 	text    string // as users write it
+	prefix  string // of all its paths
 	route   *pb.HTTPRoute
 	targets []*target
 	traffic *traffic
@@ -46,10 +48,10 @@ type target struct {
 func newTable(req *pb.SetRoutesRequest, before *table) *table {
 	t := &table{
 		term: req.GetFence().GetTerm(), version: req.GetVersion(), routes: map[string]*route{}, targets: map[string]*target{},
-		hosts: map[string]map[string]*route{}, outdated: make(chan struct{}),
+		hosts: map[string]map[string][]*route{}, outdated: make(chan struct{}),
 	}
 	for _, r := range req.GetRoutes() {
-		one := &route{text: fact.RouteText(r.GetRoute()), route: r.GetRoute()}
+		one := &route{text: fact.RouteText(r.GetRoute()), prefix: fact.RoutePrefix(r.GetRoute()), route: r.GetRoute()}
 		one.traffic, one.maintenance = before.trafficOf(one.text), r.GetMaintenance()
 		one.headers, one.limiter = r.GetHeaders(), limiterFor(r.GetRateLimit(), before.route(one.text))
 		for _, to := range r.GetTargets() {
@@ -66,9 +68,11 @@ func newTable(req *pb.SetRoutesRequest, before *table) *table {
 		t.routes[one.text] = one
 		host := strings.TrimPrefix(r.GetRoute().GetHost(), "*")
 		if t.hosts[host] == nil {
-			t.hosts[host] = map[string]*route{}
+			t.hosts[host] = map[string][]*route{}
 		}
-		t.hosts[host][r.GetRoute().GetPath()] = one
+		others := t.hosts[host][one.prefix]
+		at, _ := slices.BinarySearchFunc(others, one, func(a, b *route) int { return fact.CompareRoutes(a.route, b.route) })
+		t.hosts[host][one.prefix] = slices.Insert(others, at, one)
 	}
 	t.gone = t.removed(before)
 	return t
@@ -134,16 +138,17 @@ func (t *table) find(host, urlPath string) *route {
 	return below(t.hosts[""], urlPath)
 }
 
-// below returns the route of a host with the longest path.
-func below(host map[string]*route, urlPath string) *route {
-	for len(host) > 0 {
-		if r := host[urlPath]; r != nil {
-			return r
+// below returns the route of a host that fits a path best.
+func below(host map[string][]*route, urlPath string) *route {
+	for prefix := urlPath; len(host) > 0; prefix = path.Dir(prefix) {
+		for _, r := range host[prefix] {
+			if fact.Covers(r.route.GetPath(), urlPath) {
+				return r
+			}
 		}
-		if urlPath == "/" {
+		if prefix == "/" {
 			break
 		}
-		urlPath = path.Dir(urlPath)
 	}
 	return nil
 }

@@ -6,6 +6,33 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+func TestExactRoutesLeaveOtherPathsToWiderRoutes(t *testing.T) {
+	req := &pb.SetRoutesRequest{}
+	for _, path := range []string{
+		"/", "=/", "=/hello", "/users", "=/users/*/...", "=/users/*", "=/users/*/posts", "=/users/me", "=/*/x",
+	} {
+		req.Routes = append(req.Routes, &pb.Route{Route: &pb.HTTPRoute{Path: path}})
+	}
+	table := newTable(req, nil)
+	for _, c := range []struct{ path, want, prefix string }{
+		{"/", "=/", "/"},
+		{"/a", "/", "/"},
+		{"/hello", "=/hello", "/hello"},
+		{"/hello/", "=/hello", "/hello"},
+		{"/hello/y", "/", "/"},
+		{"/hello/x", "=/*/x", "/"},
+		{"/users", "/users", "/users"},
+		{"/users/x", "=/users/*", "/users"},
+		{"/users/me", "=/users/me", "/users/me"},
+		{"/users/me/posts", "=/users/*/posts", "/users"},
+		{"/users/7/posts/1", "=/users/*/...", "/users"},
+	} {
+		if got := table.find("x", c.path); got == nil || got.text != c.want || got.prefix != c.prefix {
+			t.Errorf("%s finds %+v, want %s with the prefix %s", c.path, got, c.want, c.prefix)
+		}
+	}
+}
+
 func TestMostSpecificRouteWins(t *testing.T) {
 	req := &pb.SetRoutesRequest{}
 	for _, r := range [][2]string{

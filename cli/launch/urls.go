@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -72,7 +73,7 @@ func urlsAt(c *client.Client, ingress string, routes []*pb.HTTPRoute) (urls []st
 		if at.Scheme == "http" && port == "80" || at.Scheme == "https" && port == "443" {
 			at.Host = at.Host[:len(at.Host)-len(port)-1]
 		}
-		urls = append(urls, at.Scheme+"://"+at.Host+r.GetPath())
+		urls = append(urls, at.Scheme+"://"+at.Host+fact.RoutePath(r))
 	}
 	return urls
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -43,6 +44,10 @@ func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 		if !found {
 			return usage.Errorf(c, "--http %q: must be [HOST]/PATH, for example /api or example.com/api", text)
 		}
+		if host, exact := strings.CutSuffix(host, fact.Exact); exact {
+			spec.Http = append(spec.Http, &pb.HTTPRoute{Host: host, Path: fact.Exact + "/" + path})
+			continue
+		}
 		spec.Http = append(spec.Http, &pb.HTTPRoute{Host: host, Path: routePath(c, host, "/"+path)})
 	}
 	if len(spec.GetHttp()) == 0 {
@@ -64,8 +69,8 @@ var (
 	variable = regexp.MustCompile(`(/[:{<\[]|\*).*`)
 )
 
-// routePath returns the path of a route, and warns about the patterns of other routers. Routes have
-// none, so these would match nothing.
+// routePath returns the path of a route, and warns about the patterns of other routers. Routes
+// without = have none, so these would match nothing.
 func routePath(c *cli.Context, host, path string) string {
 	plain := everything.ReplaceAllString(path, "")
 	switch prefix := variable.ReplaceAllString(plain, ""); {

@@ -50,7 +50,7 @@ var rules = map[string]rule{
 	"cli/exit":   {nil, "it ends any command"},
 	"cli/flags":  {[]string{"cli/usage", "api", "internal/textfile"}, "it parses what people type, before any call is made"},
 	"cli/launch": {[]string{"cli/client", "cli/events", "cli/exit", "cli/flags", "cli/logs", "cli/output", "cli/spec",
-		"cli/upload", "cli/usage", "cli/view", "api", "rpc", "proto"}, "it is a client of starts and updates"},
+		"cli/upload", "cli/usage", "cli/view", "api", "fact", "rpc", "proto"}, "it is a client of starts and updates"},
 	"cli/localfile": {[]string{"cli/exit", "cli/output", "rpc", "internal/atomicfile"}, "it handles files, whatever they contain"},
 	"cli/logs": {[]string{"cli/client", "cli/flags", "cli/output", "cli/usage", "api", "fact", "rpc", "proto"},
 		"it reads output, and starts or stops nothing"},
