@@ -17,8 +17,8 @@ func deployCommand() *cli.Command {
 		Name:      "deploy",
 		Usage:     "run an app as its file describes it",
 		ArgsUsage: "[FILE]",
-		Description: "FILE is an app file or its directory; the default is wasmatrix.yaml. Components have the flags of\n" +
-			"`wasmatrix run` as their settings, and also module, args, build, watch and release-step:\n\n" +
+		Description: "FILE is an app file or its directory; the default is wasmatrix.yaml, or else Spin's spin.toml. Components\n" +
+			"have the flags of `wasmatrix run` as their settings, and also module, args, build, watch and release-step:\n\n" +
 			"    app: shop\n" +
 			"    migrations: migrations\n" +
 			"    components:\n" +

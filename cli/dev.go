@@ -18,7 +18,7 @@ func devCommand(build Build) *cli.Command {
 		ArgsUsage: "[MODULE|FILE] [-- ARG...]",
 		Description: "Runs all nodes in this process, on 127.0.0.1, with their data in a temporary\n" +
 			"directory. Other commands of the same user find the cluster.\n\n" +
-			"An app FILE, or else wasmatrix.yaml in this directory, is built and deployed.\n" +
+			"An app FILE, or else wasmatrix.yaml or spin.toml in this directory, is built and deployed.\n" +
 			"When files change, that is repeated for what depends on them. Errors appear in\n" +
 			"the terminal and in the browser, and the version before keeps running.\n\n" +
 			"If you give a MODULE (a .wasm file or an image), it starts as with `wasmatrix run`,\n" +

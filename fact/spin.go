@@ -65,11 +65,14 @@ func (c *SpinComponent) Database(label string) string { return SpinDatabase(c.ap
 // Env returns the environment that guests see.
 func (c *SpinComponent) Env() map[string]string {
 	env := maps.Clone(c.env)
-	maps.DeleteFunc(env, func(key, _ string) bool {
-		return key == SpinApp || key == SpinRoutes ||
-			strings.HasPrefix(key, SpinVariable) || strings.HasPrefix(key, SpinTemplate) || strings.HasPrefix(key, SpinValue)
-	})
+	maps.DeleteFunc(env, func(key, _ string) bool { return IsSpinSetting(key) })
 	return env
+}
+
+// IsSpinSetting reports whether an environment variable describes a component of a Spin app.
+func IsSpinSetting(key string) bool {
+	return key == SpinApp || key == SpinRoutes ||
+		strings.HasPrefix(key, SpinVariable) || strings.HasPrefix(key, SpinTemplate) || strings.HasPrefix(key, SpinValue)
 }
 
 // Variables returns the component's variables by their names in lower case.

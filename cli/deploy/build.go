@@ -1,10 +1,12 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"slices"
 	"time"
@@ -29,18 +31,34 @@ func (a *Source) Builders() (all []appfile.Component) {
 	return all
 }
 
-// Build runs the build command of a component in the directory of the app file.
+// Build runs the build command of a component in the app file's directory, or in Spin's workdir.
 func (a *Source) Build(ctx context.Context, c appfile.Component, out io.Writer) error {
 	fmt.Fprintf(out, "building %s: %s\n", c.Name, output.Clean(c.Text("build")))
-	cmd := shellCommand(ctx, c.Text("build"))
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = a.dir, out, out, buildRest
+	dir, scripts := a.dir, []string{c.Text("build")}
+	if b := a.origin(c.Name).Build; len(b.Commands) > 0 {
+		dir, scripts = a.Local(b.Dir), b.Commands
+	}
+	for _, script := range scripts {
+		if err := a.runScript(ctx, dir, script, out); err != nil {
+			// The cause isn't wrapped, because its exit code must not become the command's.
+			return rpc.Errorf(rpc.InvalidRequest, "%s: the build of %s failed: %s", c.Get("build").Place, c.Name, err.Error())
+		}
+	}
+	return nil
+}
+
+func (a *Source) runScript(ctx context.Context, dir, script string, out io.Writer) error {
+	cmd := shellCommand(ctx, script)
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = dir, out, out, buildRest
 	cmd.Env = cmd.Environ()
 	for name, value := range a.Variables {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}
-	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		// The cause isn't wrapped, because its exit code must not become the command's.
-		return rpc.Errorf(rpc.InvalidRequest, "%s: the build of %s failed: %s", c.Get("build").Place, c.Name, err.Error())
+	if _, err := os.Stat(cmp.Or(dir, ".")); err != nil { // Run would blame the shell
+		return err
+	}
+	if err := cmd.Run(); !errors.Is(err, exec.ErrWaitDelay) {
+		return err
 	}
 	return nil
 }

@@ -32,6 +32,9 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 	if err != nil {
 		return o, err
 	}
+	if err := r.storeSecrets(ctx, c); err != nil {
+		return o, r.explain(err)
+	}
 	req := &pb.StartReleaseRequest{App: r.source.App, Components: r.Components, ModuleNodeIds: holders}
 	if o.Ran, req.MigratedAfter, err = r.migrate(ctx, c); err != nil {
 		return o, r.explain(err)
@@ -50,17 +53,22 @@ func (r *Resolved) migrate(ctx context.Context, c *client.Client) (ran []string,
 	if err != nil || work.IsEmpty() {
 		return nil, nil, err
 	}
-	resp, err := client.Ask(ctx, c, c.Apps.PlanRelease, &pb.PlanReleaseRequest{App: r.source.App, Components: r.Components})
-	if err != nil {
+	if err := r.checkFit(ctx, c); err != nil {
 		return nil, nil, err
-	}
-	if resp.GetMisfit() != "" {
-		return nil, nil, rpc.Errorf(rpc.ResourceExhausted, "%s", resp.GetMisfit())
 	}
 	if before, err = work.Now(ctx, c); err == nil {
 		ran, err = work.Apply(ctx, c)
 	}
 	return ran, before, err
+}
+
+// checkFit returns an error if the cluster would refuse the release.
+func (r *Resolved) checkFit(ctx context.Context, c *client.Client) error {
+	resp, err := r.planRelease(ctx, c)
+	if resp.GetMisfit() != "" {
+		return rpc.Errorf(rpc.ResourceExhausted, "%s", resp.GetMisfit())
+	}
+	return err
 }
 
 func (r *Resolved) planMigrations(ctx context.Context, c *client.Client) (migrations.Work, error) {

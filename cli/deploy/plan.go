@@ -3,6 +3,9 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
@@ -21,12 +24,16 @@ type planned struct {
 	// The names of the migrations and of the release steps that would run.
 	Migrations []string `json:"migrations"`
 	Steps      []string `json:"steps"`
+	// Only Spin apps have these, because their manifests don't show them: the permissions by
+	// component and provider, and the names of the secrets that would be stored.
+	Grants  map[string]map[string][]string `json:"grants,omitempty"`
+	Secrets []string                       `json:"secrets,omitempty"`
 }
 
 // Plan prints what a deploy would change. It returns an error if that doesn't fit.
 func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 	r.noteRenamedApp(ctx, c)
-	resp, err := client.Ask(ctx, c, c.Apps.PlanRelease, &pb.PlanReleaseRequest{App: r.source.App, Components: r.Components})
+	resp, err := r.planRelease(ctx, c)
 	if err != nil {
 		return r.explain(err)
 	}
@@ -42,11 +49,14 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 	for _, step := range next.GetSteps() {
 		p.Steps = append(p.Steps, step.GetComponent())
 	}
+	if r.source.IsSpin() {
+		p.addSpin(r)
+	}
 	noteRenamedComponents(c, next)
 	if c.IO.JSON {
 		err = output.JSON(c.IO.Out, p)
 	} else {
-		_, err = fmt.Fprint(c.IO.Out, p.text(output.ScreenOf(c.IO.Out), next))
+		_, err = fmt.Fprint(c.IO.Out, p.spinText()+p.text(output.ScreenOf(c.IO.Out), next))
 	}
 	switch {
 	case !p.Fits:
@@ -57,7 +67,39 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 	return err
 }
 
-func (p planned) text(out output.Screen, next *pb.Release) (text string) {
+func (p *planned) addSpin(r *Resolved) {
+	p.Grants = map[string]map[string][]string{}
+	for _, c := range r.Components {
+		grants := map[string][]string{}
+		for _, g := range c.GetSpec().GetGrants() {
+			id := g.GetCapabilityId()
+			grants[id] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(grants[id], g.GetPermissions()))))
+		}
+		p.Grants[c.GetName()] = grants
+	}
+	for _, s := range r.source.givenSecrets() {
+		p.Secrets = append(p.Secrets, s.Name)
+	}
+}
+
+// spinText lists the grants and the secrets of a Spin app.
+func (p *planned) spinText() (text string) {
+	for _, component := range slices.Sorted(maps.Keys(p.Grants)) {
+		grants := p.Grants[component]
+		if len(grants) == 0 {
+			text += "no grants for " + component + "\n"
+		}
+		for _, id := range slices.Sorted(maps.Keys(grants)) {
+			text += output.Clean(fmt.Sprintf("grant for %s: %s=%s", component, id, strings.Join(grants[id], ","))) + "\n"
+		}
+	}
+	for _, name := range p.Secrets {
+		text += "> secret " + name + "\n"
+	}
+	return text
+}
+
+func (p *planned) text(out output.Screen, next *pb.Release) (text string) {
 	for _, name := range p.Migrations {
 		text += "> migration " + output.Clean(name) + "\n"
 	}

@@ -36,6 +36,11 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 			r.Close()
 		}
 	}()
+	a.noteSpin(c)
+	add := r.add
+	if a.IsSpin() {
+		add = r.addSpin
+	}
 	var problems appfile.Problems
 	for _, from := range a.Components {
 		var notes strings.Builder
@@ -48,8 +53,11 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 			problems = append(problems, a.blame(from, err))
 			continue
 		}
-		switch err := r.add(ctx, c, one); {
+		var placed appfile.Problems
+		switch err := add(ctx, c, one); {
 		case err == nil:
+		case errors.As(err, &placed):
+			problems = append(problems, placed...)
 		case rpc.CodeOf(err) == rpc.InvalidRequest, rpc.CodeOf(err) == rpc.ModuleNotFound:
 			if errors.Is(err, fs.ErrNotExist) && from.Text("build") != "" && c.Command.Name == "deploy" && !c.Bool("build") {
 				err = fmt.Errorf("%w; to build it, add --build", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/appfile/spin"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -26,9 +27,11 @@ type Source struct {
 	dir       string            // what its paths are relative to
 	Variables map[string]string // those of flags that are added to the environment
 	Unused    []string          // names from --set that the file doesn't contain
-	// Private are the files and directories that static components leave out, because they have
-	// settings, passwords or data.
+	// Private are the files and directories that static components and Spin's files leave out,
+	// because they have settings, passwords or data.
 	Private []string
+
+	spin *spin.Translation // nil unless it is a Spin app
 }
 
 // VariableFlags returns the flags that set the variables of an app file.
@@ -50,13 +53,13 @@ func Find(given string) string {
 	if info, err := os.Stat(cmp.Or(given, ".")); err != nil || !info.IsDir() {
 		return given
 	}
-	usual, short := filepath.Join(given, "wasmatrix.yaml"), filepath.Join(given, "wasmatrix.yml")
-	if _, err := os.Stat(usual); errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Stat(short); err == nil {
-			return short
+	names := []string{"wasmatrix.yaml", "wasmatrix.yml", spin.Manifest}
+	for _, name := range names {
+		if _, err := os.Stat(filepath.Join(given, name)); !errors.Is(err, fs.ErrNotExist) {
+			return filepath.Join(given, name)
 		}
 	}
-	return usual
+	return filepath.Join(given, names[0])
 }
 
 // Read reads an app file with the variables of a command.
@@ -77,17 +80,22 @@ func Read(c *cli.Context, path string) (*Source, error) {
 		return nil, err
 	}
 	maps.Copy(a.Variables, set)
-	a.File, err = appfile.Parse(path, text, appfile.Options{
-		Settings: Settings(), Similar: usage.Similar,
-		Lookup: func(name string) (string, bool) {
-			delete(set, name)
-			return a.Variable(name)
-		},
-	})
+	if IsSpinManifest(path) {
+		err = a.readSpin(path, text, set)
+	} else {
+		a.Private = []string{path}
+		a.File, err = appfile.Parse(path, text, appfile.Options{
+			Settings: Settings(), Similar: usage.Similar,
+			Lookup: func(name string) (string, bool) {
+				delete(set, name)
+				return a.Variable(name)
+			},
+		})
+	}
 	if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
-	a.Private = slices.Concat([]string{path}, c.StringSlice("env-file"), a.Absolute(a.Migrations.Words))
+	a.Private = slices.Concat(a.Private, c.StringSlice("env-file"), a.Absolute(a.Migrations.Words))
 	a.Unused = slices.Sorted(maps.Keys(set))
 	return a, nil
 }

@@ -52,10 +52,11 @@ type devApp struct {
 func newDevApp(c *client.Client) (*devApp, error) {
 	given := c.Args().First()
 	path := deploy.Find(given)
-	if ext := filepath.Ext(path); ext != ".yaml" && ext != ".yml" || c.String("static") != "" {
+	isSpin := deploy.IsSpinManifest(path)
+	if ext := filepath.Ext(path); ext != ".yaml" && ext != ".yml" && !isSpin || c.String("static") != "" {
 		return nil, nil
 	}
-	if text, _ := textfile.Read(path); given == "" && !appfile.Is(text) {
+	if text, _ := textfile.Read(path); given == "" && !isSpin && !appfile.Is(text) {
 		return nil, nil
 	}
 	if c.Args().Len() > 1 {
@@ -207,7 +208,11 @@ func (d *devApp) deploy(ctx context.Context) error {
 }
 
 // setSecrets gives each secret the value of the variable in which guests get it.
-func (d *devApp) setSecrets(ctx context.Context, components []*pb.Component) error {
+func (d *devApp) setSecrets(ctx context.Context, components []*pb.Component) (err error) {
+	if d.app.IsSpin() { // its deploy stores the values
+		d.lacks, err = d.app.CheckSpinSecrets(ctx, d.client)
+		return err
+	}
 	variables := map[string]string{} // by secret
 	for _, c := range components {
 		for variable, name := range c.GetSpec().GetSecrets() {
@@ -273,7 +278,7 @@ func (d *devApp) scanSources(c appfile.Component) contents {
 
 func (d *devApp) scanArtifacts() contents {
 	kept := keptData(d.client.Context)
-	return d.files.scan(d.app.Artifacts(), func(path string, entry fs.DirEntry) bool {
+	return d.files.scan(append(d.app.Artifacts(), d.app.SpinFiles()...), func(path string, entry fs.DirEntry) bool {
 		return entry.Name() == ".git" || slices.Contains(kept, path)
 	})
 }

@@ -38,7 +38,7 @@ var rules = map[string]rule{
 		"rpc", "proto"}, "it collects what nodes answer"},
 	"cli/deploy": {[]string{"cli/client", "cli/exit", "cli/flags", "cli/launch", "cli/logs", "cli/migrations", "cli/output",
 		"cli/spec", "cli/upload", "cli/usage", "cli/view", "api", "appfile", "capability", "fact", "rpc", "internal/textfile", "proto",
-		"cli/oci"},
+		"cli/oci", "appfile/spin"},
 		"it is a client of releases"},
 	"cli/destination": {[]string{"cli/flags", "rpc", "rpc/identity", "internal/atomicfile", "proto"},
 		"it finds a cluster, whatever the command"},
@@ -78,6 +78,7 @@ var rules = map[string]rule{
 	"cli/usage": {nil, "every part of the command line reports mistakes"},
 	"cli/view":  {[]string{"cli/output", "api", "tracing", "proto"}, "it prints values, and makes no calls"},
 
+	"appfile/spin": {[]string{"appfile", "capability", "fact"}, "it translates; its caller downloads, builds and deploys"},
 	"appfile": {[]string{"fact"}, "it reads the structure of a file; its caller knows the settings"},
 
 	"node": {[]string{"*"}, "it builds a node from all parts, and is the only package that knows them all"},

@@ -1,0 +1,111 @@
+package spin
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/wasmatrix/wasmatrix/appfile"
+)
+
+// App describes a Spin app, with the names that Spin has for its parts.
+type App struct {
+	Name       Text
+	Base       Text // the path in front of all routes
+	Variables  []Variable
+	Triggers   []Trigger
+	Components []Component
+	Tool       Tool
+}
+
+// Text is a value with its place.
+type Text struct {
+	Value string
+	Place appfile.Place
+}
+
+// Pair is a key with a value.
+type Pair struct {
+	Key string
+	Text
+}
+
+// Variable is a variable of an app, which templates name as {{ name }}.
+type Variable struct {
+	Name    Text
+	Default *string // nil if the variable is required
+	Secret  bool
+}
+
+// The types of triggers that wasmatrix supports.
+const (
+	HTTP = "http"
+	Cron = "cron"
+)
+
+// Trigger says when a component runs.
+type Trigger struct {
+	Type      Text
+	Component Text // its id
+	Route     Text
+	Private   bool // in place of a route
+	Wagi      bool // the component speaks CGI
+	Schedule  Text // a cron expression that begins with the seconds
+}
+
+// Component is a module with its settings.
+type Component struct {
+	ID          Text
+	Source      Source
+	Environment []Pair
+	Variables   []Pair // the values are templates
+	Files       Files
+	Hosts       []Text // templates of the allowed outbound hosts
+	Stores      []Text // labels of key-value stores
+	Databases   []Text // labels of SQLite databases
+	Build       Build
+	Tool        Tool
+}
+
+// Source says where a module is. It has a module or a URL.
+type Source struct {
+	Module string // as in an app file: a path, an image or a hash
+	URL    string
+	Digest string // of the content at the URL, as sha256:HEX
+	Place  appfile.Place
+}
+
+// Build says how a component is built.
+type Build struct {
+	Commands []string
+	Dir      string // relative to the manifest
+	Watch    []Text // patterns, relative to Dir
+	Place    appfile.Place
+}
+
+// Tool holds the table tool.wasmatrix, which Spin ignores.
+type Tool struct {
+	Host     Text // of all routes
+	Settings []appfile.Value
+}
+
+// maxProblems is how many mistakes are reported at once.
+const maxProblems = 20
+
+// problems collects the mistakes of an app.
+type problems struct{ all appfile.Problems }
+
+func (p *problems) reject(at appfile.Place, format string, args ...any) {
+	problem := appfile.Problem{Place: at, Message: fmt.Sprintf(format, args...)}
+	if len(p.all) < maxProblems && !slices.Contains(p.all, problem) {
+		p.all = append(p.all, problem)
+	}
+}
+
+// err returns the mistakes in the order of the file, or nil.
+func (p *problems) err() error {
+	if len(p.all) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(p.all, func(a, b appfile.Problem) int { return a.Place.Line - b.Place.Line })
+	return p.all
+}

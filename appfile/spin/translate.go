@@ -1,0 +1,266 @@
+package spin
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
+)
+
+const (
+	// count is the number of instances of a component with routes.
+	count = "3"
+	// memory is more than our default, because Spin has no limit and its JavaScript and Python guests
+	// are large.
+	memory = "256MiB"
+)
+
+// Options describe how to read an app, as for app files. Lookup gets the names of variables as the
+// app spells them, such as api_key.
+type Options = appfile.Options
+
+// Translation is a Spin app as an app file, and what such a file can't say.
+type Translation struct {
+	File *appfile.File
+	// Origins has Spin's component for each one of File, by name. The caller must download a source
+	// with a URL, add the files, and run the commands of the build.
+	Origins map[string]Component
+	Secrets []Secret
+	Notes   []appfile.Problem // about what the user may not expect
+}
+
+type translator struct {
+	problems
+	Options
+	Translation
+
+	app       *App
+	variables map[string]variable
+}
+
+// draft is a component of the app file that is being put together.
+type draft struct{ appfile.Component }
+
+// add adds words to a setting. The setting has the place of its first words.
+func (c *draft) add(setting string, at appfile.Place, words ...string) {
+	n := slices.IndexFunc(c.Values, func(v appfile.Value) bool { return v.Setting == setting })
+	if n < 0 {
+		n, c.Values = len(c.Values), append(c.Values, appfile.Value{Setting: setting, Place: at})
+	}
+	c.Values[n].Words = append(c.Values[n].Words, words...)
+}
+
+// Translate converts an app. The error is of the type [appfile.Problems].
+func Translate(app *App, opts Options) (*Translation, error) {
+	t := &translator{Options: opts, app: app}
+	t.File, t.Origins = &appfile.File{App: validName(app.Name.Value)}, map[string]Component{}
+	switch {
+	case app.Name.Value == "":
+		t.reject(app.Name.Place, "the app's name is empty")
+	case len(app.Triggers) == 0:
+		t.reject(app.Name.Place, "the app has no triggers; add [[trigger.http]] with a route and a component")
+	case len(app.Components) > fact.MaxComponents || len(app.Triggers) > fact.MaxComponents*fact.MaxRoutes:
+		t.reject(app.Name.Place, "the app is too large; it may have %d components with %d routes each",
+			fact.MaxComponents, fact.MaxRoutes)
+	}
+	if err := t.err(); err != nil {
+		return nil, err
+	}
+	t.resolveVariables()
+	triggers := t.triggers()
+	for _, c := range app.Components {
+		t.component(c, triggers[c.ID.Value])
+	}
+	if len(t.all) == 0 && len(t.File.Components) == 0 {
+		t.reject(app.Triggers[0].Type.Place, "all routes are private, so nothing would run; give a trigger a route such as \"/...\"")
+	}
+	if err := t.err(); err != nil {
+		return nil, err
+	}
+	return &t.Translation, nil
+}
+
+func (t *translator) note(at appfile.Place, format string, args ...any) {
+	if note := (appfile.Problem{Place: at, Message: fmt.Sprintf(format, args...)}); len(t.Notes) < maxProblems &&
+		!slices.Contains(t.Notes, note) {
+		t.Notes = append(t.Notes, note)
+	}
+}
+
+// triggers returns the triggers that take effect, by the id of their component.
+func (t *translator) triggers() map[string][]Trigger {
+	var ids []string
+	for _, c := range t.app.Components {
+		ids = append(ids, c.ID.Value)
+	}
+	byID := map[string][]Trigger{}
+	for _, trigger := range t.withoutHiddenRoutes(t.app.Triggers) {
+		switch id := trigger.Component; {
+		case trigger.Type.Value != HTTP && trigger.Type.Value != Cron:
+			t.reject(trigger.Type.Place, unsupportedTrigger, trigger.Type.Value)
+		case !slices.Contains(ids, id.Value):
+			t.reject(id.Place, "there is no component %.40q; %s", id.Value, t.suggest(id.Value, ids, "add [component.%s]"))
+		case trigger.Private:
+			t.note(trigger.Type.Place, "nothing can call a private route, because wasmatrix has no service chaining")
+		default:
+			byID[id.Value] = append(byID[id.Value], trigger)
+		}
+	}
+	return byID
+}
+
+// suggest returns advice for an unknown name. The format gets the name if no other one is similar.
+func (t *translator) suggest(name string, known []string, format string) string {
+	name = fmt.Sprintf("%.40s", name)
+	if len(t.all) < maxProblems {
+		if best := t.Similar(name, known); best != "" {
+			return fmt.Sprintf("did you mean %q?", best)
+		}
+	}
+	return fmt.Sprintf(format, name)
+}
+
+// component adds one component for all routes of Spin's component, and one for each schedule.
+func (t *translator) component(from Component, triggers []Trigger) {
+	routes := slices.DeleteFunc(slices.Clone(triggers), func(tr Trigger) bool { return tr.Type.Value != HTTP })
+	if len(triggers) == 0 {
+		t.note(from.ID.Place, "component %.40s is not deployed, because nothing triggers it", from.ID.Value)
+	}
+	if len(routes) > 0 {
+		c := &draft{appfile.Component{Name: validName(from.ID.Value), Place: from.ID.Place}}
+		c.add("count", c.Place, count)
+		t.routes(c, routes, cmp.Or(from.Tool.Host, t.app.Tool.Host))
+		t.complete(c, from)
+	}
+	number := 0
+	for _, trigger := range triggers {
+		if trigger.Type.Value != Cron {
+			continue
+		}
+		name := from.ID.Value
+		if number++; len(triggers) > 1 {
+			name += fmt.Sprintf("-cron%d", number)
+		}
+		schedule, err := convertSchedule(trigger.Schedule.Value)
+		if err != nil {
+			t.reject(trigger.Schedule.Place, "cron_expression %.80q: %s", trigger.Schedule.Value, err)
+		}
+		c := &draft{appfile.Component{Name: validName(name), Place: from.ID.Place}}
+		c.add("schedule", trigger.Schedule.Place, schedule)
+		t.complete(c, from)
+	}
+}
+
+// complete adds what doesn't depend on the trigger, and puts a component into the app file.
+func (t *translator) complete(c *draft, from Component) {
+	if _, taken := t.Origins[c.Name]; taken {
+		t.reject(c.Place, "two components would have the name %s; rename one", c.Name)
+		return
+	}
+	if len(t.File.Components) == fact.MaxComponents {
+		t.reject(t.app.Name.Place, "the app has more than %d components and schedules", fact.MaxComponents)
+		return
+	}
+	from.Source.Digest = strings.ToLower(from.Source.Digest)
+	t.source(c, from.Source)
+	t.build(c, from.Build)
+	c.add("memory", c.Place, memory)
+	c.add("env", c.Place, fact.SpinApp+"="+t.File.App)
+	t.environment(c, from.Environment)
+	t.componentVariables(c, from.Variables)
+	t.storage(c, from)
+	t.hosts(c, from.Hosts)
+	from.Files.check(&t.problems)
+	t.app.Tool.apply(c, t.Settings)
+	from.Tool.apply(c, t.Settings)
+	t.File.Components, t.Origins[c.Name] = append(t.File.Components, c.Component), from
+}
+
+var digestPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
+
+func (t *translator) source(c *draft, s Source) {
+	switch u, err := url.Parse(s.URL); {
+	case s.URL == "" && s.Module == "":
+		t.reject(s.Place, "source is empty; name a .wasm file")
+	case s.URL == "":
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
+		t.reject(s.Place, "source: the url must begin with https:// or http://; for a file, write `source = \"FILE.wasm\"`")
+	case !digestPattern.MatchString(s.Digest):
+		t.reject(s.Place, "source: the digest must be sha256: and 64 hex digits; `sha256sum FILE` prints them")
+	}
+	c.add("module", s.Place, cmp.Or(s.Module, s.Digest))
+}
+
+// build sets the text that names a build, and what it watches. That is the directory in front of
+// each pattern, so a few more files than in Spin.
+func (t *translator) build(c *draft, b Build) {
+	if len(b.Commands) == 0 {
+		return
+	}
+	text := strings.Join(b.Commands, "; ")
+	if dir := path.Clean(b.Dir); dir != "." {
+		text += " (in " + dir + ")"
+	}
+	c.add("build", b.Place, text)
+	if len(b.Watch) == 0 {
+		c.add("watch", b.Place, path.Clean(b.Dir))
+	}
+	for _, pattern := range b.Watch {
+		c.add("watch", pattern.Place, path.Join(b.Dir, globRoot(pattern.Value)))
+	}
+}
+
+func (t *translator) environment(c *draft, all []Pair) {
+	for _, e := range all {
+		switch {
+		case e.Key == "" || strings.Contains(e.Key, "="):
+			t.reject(e.Place, "environment: the name %.40q must not be empty or contain =", e.Key)
+		case fact.IsSpinSetting(e.Key):
+			t.reject(e.Place, "environment: wasmatrix uses the name %.40s for Spin's settings; choose another one", e.Key)
+		}
+		c.add("env", e.Place, e.Key+"="+e.Value)
+	}
+}
+
+var labelPattern = regexp.MustCompile(`^[\w-]+$`)
+
+// storage grants the stores and databases. Their names begin with that of the app.
+func (t *translator) storage(c *draft, from Component) {
+	grant := func(providerType string, label Text, usual, own string) {
+		if !labelPattern.MatchString(label.Value) || own != "" && capability.ValidatePermission(providerType, own) != nil {
+			t.reject(label.Place, "label %.80q: want letters, digits, dashes or underscores, at most 63 with the app's name",
+				label.Value)
+		}
+		c.add("capability", label.Place, providerType+"="+strings.TrimSuffix(usual+","+own, ","))
+	}
+	for _, label := range from.Stores {
+		grant(capability.TypeKV, label, "kv:read,kv:write,kv:delete", "kv:bucket:"+fact.SpinBucket(t.File.App, label.Value))
+	}
+	for _, label := range from.Databases {
+		own := ""
+		if name := fact.SpinDatabase(t.File.App, label.Value); name != t.File.App {
+			own = "sql:database:" + name
+		}
+		grant(capability.TypeSQL, label, "sql:read,sql:write", own)
+	}
+}
+
+var notInName = regexp.MustCompile(`[^\w-]+`)
+
+// validName returns a name that an app or a component can have. A name that has to change gets a
+// hash, so that two apps don't end up with the same data.
+func validName(name string) string {
+	if fact.ValidateAppName(name) == nil {
+		return name
+	}
+	sum := sha256.Sum256([]byte(name))
+	return strings.TrimLeft(fmt.Sprintf("%.24s-%x", strings.Trim(notInName.ReplaceAllString(name, "-"), "-_"), sum[:3]), "-")
+}

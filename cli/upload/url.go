@@ -1,0 +1,117 @@
+package upload
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// downloadSilence is how long a server may send nothing.
+const downloadSilence = time.Minute
+
+// FromURL opens the module with a hash in the user's cache. It downloads the module first if the
+// cache lacks it, or has a damaged copy.
+func FromURL(ctx context.Context, c *client.Client, address, hash string) (*File, error) {
+	u, err := url.Parse(address)
+	if err != nil || !IsHash(hash) {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "a download needs a valid URL and a whole hash")
+	}
+	dir, err := os.UserCacheDir()
+	if err != nil {
+		dir = os.TempDir()
+	}
+	cached := filepath.Join(dir, "wasmatrix-downloads", strings.TrimPrefix(hash, HashPrefix)+".wasm")
+	file, err := openIfHash(cached, hash)
+	if err != nil {
+		shown := (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String() // the rest may have a password
+		if file, err = download(ctx, c, u, cached, hash); err != nil {
+			code := rpc.CommunicationFailure
+			if e, ok := errors.AsType[*rpc.Error](err); ok {
+				code = e.Code
+			}
+			return nil, rpc.Errorf(code, "download %s: %s", shown, err.Error())
+		}
+	}
+	file.Shown = path.Base(u.Path)
+	return file, nil
+}
+
+func openIfHash(name, hash string) (*File, error) {
+	file, err := OpenModule(name)
+	if err == nil && file.Hash != hash {
+		_ = file.Close() // it was only read
+		return nil, rpc.Errorf(rpc.InvalidRequest, "its digest is %s, not %s; check the URL and the digest", file.Hash, hash)
+	}
+	return file, err
+}
+
+// download stores what is at a URL in a file, if it has a hash.
+func download(ctx context.Context, c *client.Client, from *url.URL, to, hash string) (*File, error) {
+	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+		return nil, err
+	}
+	spool, err := os.CreateTemp(filepath.Dir(to), "partial-*")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.Remove(spool.Name()) }() // it is gone if all went well
+	if err := errors.Join(receive(ctx, c, from, spool), spool.Close()); err != nil {
+		return nil, err
+	}
+	file, err := openIfHash(spool.Name(), hash)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(file.Close(), os.Rename(spool.Name(), to)); err != nil {
+		return nil, err
+	}
+	return openIfHash(to, hash)
+}
+
+func receive(ctx context.Context, c *client.Client, from *url.URL, to io.Writer) error {
+	const advice = "without access to the server, store the file in the cluster with `wasmatrix module push FILE`"
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	silence := time.AfterFunc(downloadSilence, func() { cancel(fmt.Errorf("the server sent nothing for %s", downloadSilence)) })
+	defer silence.Stop()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, from.String(), http.NoBody)
+	if err != nil {
+		return err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return fmt.Errorf("%w; %s", cmp.Or(context.Cause(ctx), errors.Unwrap(err), err), advice)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("the server answered with status %d; check the URL", resp.StatusCode)
+	}
+	progress := c.IO.Progress()
+	defer progress.End()
+	var size uint64
+	_, err = io.Copy(io.MultiWriter(to, writerFunc(func(b []byte) {
+		silence.Reset(downloadSilence)
+		size += uint64(len(b))
+		progress.Show("downloading %s: %s", output.Clean(path.Base(from.Path)), output.Size(size))
+	})), io.LimitReader(resp.Body, MaxModule+1))
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w; try again", cmp.Or(context.Cause(ctx), err))
+	case size == 0 || size > MaxModule:
+		return rpc.Errorf(rpc.InvalidRequest, "a module has 1 byte to %s; check the URL", output.Size(MaxModule))
+	}
+	return nil
+}
