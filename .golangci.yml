@@ -133,6 +133,9 @@ linters:
       # The test rig starts processes and reads arbitrary files by design.
       - path: ^(e2e|internal|bench)/
         linters: [gosec]
+      # The stand-ins for SQLite drivers have the names of the originals, and register themselves as those do.
+      - path: ^cli/gobuild/guest/(mattn|modernc|ncruces)/
+        linters: [gochecknoinits, revive, staticcheck]
       # Command-line programs, including guests, print output and exit with a code.
       - path: ^(main\.go|cli/|bench/|examples/|.*/testdata/)
         linters: [forbidigo]

@@ -61,6 +61,18 @@ func (hs *handlers) check(i *instance, r *requests, tryFirst bool, within time.D
 	}
 }
 
+// tryServer returns an error if the instance is a server that fails when it starts. The request
+// `OPTIONS *` reaches none of the program's handlers. A check path has its own patience.
+func (hs *handlers) tryServer(i *instance, r *requests) error {
+	if r.pool == nil || !r.module.IsServer() || i.rec.Load().GetSpec().GetHttpCheck() != "" {
+		return nil
+	}
+	if _, err := hs.ask(i, r, http.MethodOptions, "*"); rpc.CodeOf(err) == rpc.Internal {
+		return rpc.Errorf(rpc.InvalidRequest, "the server doesn't start: %w", err)
+	}
+	return nil // it may only have been too slow, or too busy
+}
+
 // tryRoute returns an error if the guest fails to answer a request for the instance's route.
 // Frameworks turn a failure into status 500. Other ones, such as 503, may be intended.
 func (hs *handlers) tryRoute(i *instance, r *requests) error {
@@ -86,6 +98,10 @@ func (s *agentService) TryInstance(_ context.Context, req *pb.TryInstanceRequest
 
 // try sends the instance a request, and returns the status of its response.
 func (hs *handlers) try(i *instance, r *requests, path string) (status int, err error) {
+	return hs.ask(i, r, http.MethodGet, path)
+}
+
+func (hs *handlers) ask(i *instance, r *requests, method, path string) (status int, err error) {
 	ctx, cancel := context.WithTimeout(i.ctx, tryWithin)
 	defer cancel()
 	withoutQuery, _, _ := strings.Cut(path, "?")
@@ -94,9 +110,12 @@ func (hs *handlers) try(i *instance, r *requests, path string) (status int, err 
 	if host == "" {
 		host = "localhost"
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+host+path, http.NoBody)
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+host+strings.TrimPrefix(path, "*"), http.NoBody)
 	if err != nil {
 		return 0, rpc.Errorf(rpc.InvalidRequest, "path %q: %w", path, err)
+	}
+	if path == "*" {
+		request.URL.Path = path
 	}
 	request.Pattern, request.RequestURI, request.RemoteAddr = fact.RoutePrefix(route), path, "127.0.0.1:0"
 	request.Header.Set("User-Agent", "wasmatrix-check")

@@ -103,7 +103,7 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 	s.MemoryLimit, s.Fuel = spec.GetMemoryLimitBytes(), spec.GetFuel()
 	s.OutOfMemory = i.outOfMemory
 	s.Share, s.Cap = int(spec.GetCpuMillicores()), spec.GetCpuHard()
-	s.Files, s.Scratch, s.Reuse = i.mounts(), fact.ScratchLimit(spec), spec.GetHttpReuse()
+	s.Files, s.Scratch, s.Reuse = i.mounts(), fact.ScratchLimit(spec), s.Reuse || spec.GetHttpReuse()
 	return s
 }
 

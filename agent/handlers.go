@@ -37,7 +37,13 @@ func (s *supervisor) answerRequests() end {
 		return s.notBegun(err)
 	}
 	if s.isStarting() {
-		if err := s.agent.handlers.check(s.instance, r, s.rec.Load().GetSpec().GetTryFirst() && !s.relocated, checkWithin); err != nil {
+		if !s.relocated {
+			err = s.agent.handlers.tryServer(s.instance, r)
+		}
+		if err == nil {
+			err = s.agent.handlers.check(s.instance, r, s.rec.Load().GetSpec().GetTryFirst() && !s.relocated, checkWithin)
+		}
+		if err != nil {
 			s.agent.handlers.finishRequests(r, 0) // a guest may go on after its response
 			return end{err: err, why: clip(err.Error())}
 		}
@@ -107,7 +113,8 @@ func (g *guests) tryOut(i *instance, module *wasm.Module, env map[string]string)
 		return nil, err
 	}
 	err = g.launch(i.ctx, i, func(ctx context.Context) error {
-		pool, err = g.engine.NewPool(ctx, module, i.guestSpec(wasm.Spec{Request: request, Env: env}))
+		reuse := module.IsServer() && len(i.rec.Load().GetSpec().GetWarm()) == 0
+		pool, err = g.engine.NewPool(ctx, module, i.guestSpec(wasm.Spec{Request: request, Env: env, Reuse: reuse}))
 		return err
 	})
 	if errors.Is(err, wasm.ErrOutOfFuel) {

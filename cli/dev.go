@@ -21,11 +21,11 @@ func devCommand(build Build) *cli.Command {
 			"An app FILE, or else wasmatrix.yaml or spin.toml in this directory, is built and deployed.\n" +
 			"When files change, that is repeated for what depends on them. Errors appear in\n" +
 			"the terminal and in the browser, and the version before keeps running.\n\n" +
-			"If you give a MODULE (a .wasm file or an image), it starts as with `wasmatrix run`,\n" +
-			"and its output is printed. For modules with --http, and for those that only\n" +
-			"handle HTTP requests, the URL is printed, too. When the file or a directory of\n" +
-			"--files changes, a new instance replaces the old one. If the new one fails to\n" +
-			"start, the old one keeps running.\n\n" +
+			"If you give a MODULE (a .wasm file, the directory of a Go program or an image), it\n" +
+			"starts as with `wasmatrix run`, and its output is printed. For modules with\n" +
+			"--http, and for those that only handle HTTP requests, the URL is printed, too.\n" +
+			"When the module or a directory of --files changes, a new instance replaces the\n" +
+			"old one. If the new one fails to start, the old one keeps running.\n\n" +
 			"Ctrl-C stops everything and deletes the data, unless you give --data-dir. Compiled\n" +
 			"code stays in the user's cache directory, so a large module starts faster the\n" +
 			"next time.",

@@ -84,7 +84,7 @@ func pushModule(ctx context.Context, c *client.Client) error {
 		return usage.Errorf(c.Context, "%s is an image; to push to it, give a FILE first, and to copy it to the cluster, "+
 			"use `wasmatrix module pull`", args[0])
 	}
-	file, err := upload.OpenModule(args[0])
+	file, err := upload.OpenOrBuild(ctx, c, args[0])
 	if err != nil {
 		return err
 	}

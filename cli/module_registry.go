@@ -95,7 +95,7 @@ func pushToRegistry(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return usage.Errorf(c.Context, "%s", err)
 	}
-	file, err := upload.OpenModule(args[0])
+	file, err := upload.OpenOrBuild(ctx, c, args[0])
 	if err != nil {
 		return err
 	}

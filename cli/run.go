@@ -16,8 +16,9 @@ func runCommand() *cli.Command {
 		Name:      "run",
 		Usage:     "run a module",
 		ArgsUsage: "MODULE [-- ARG...]",
-		Description: "MODULE is a .wasm file, - for standard input, an image in an OCI registry (REGISTRY/REPOSITORY:TAG or\n" +
-			"@sha256:DIGITS), or the hash of a module in the cluster: sha256: and at least its first 4 digits.\n\n" +
+		Description: "MODULE is a .wasm file, the directory of a Go program, - for standard input, an image in an OCI registry\n" +
+			"(REGISTRY/REPOSITORY:TAG or @sha256:DIGITS), or the hash of a module in the cluster: sha256: and at least its\n" +
+			"first 4 digits.\n\n" +
 			"Words after -- are passed to the guest. The command returns when the instances are running,\n" +
 			"and fails if one doesn't start. --timeout limits only the time without progress: a large module may take longer\n" +
 			"to fetch and compile. With --static or --redirect, there is no MODULE.\n\n" +

@@ -27,6 +27,18 @@ const (
 	initFunction   = component.InitFunction
 )
 
+// serverFunction is never called. A module exports it if it starts a whole server for its first
+// request, so that its guests should be reused.
+const serverFunction = "wasmatrix_http_server"
+
+// IsServer reports whether the module is a server, whose guests are reused unless they are warmed.
+func (m *Module) IsServer() bool { return m.server }
+
+func isServer(p program) bool {
+	core, ok := p.(wazero.CompiledModule)
+	return ok && entryOf(p) == handleFunction && core.ExportedFunctions()[serverFunction] != nil
+}
+
 // entryOf returns the function of a core module that a run calls.
 func entryOf(p program) string {
 	core, ok := p.(wazero.CompiledModule)
@@ -67,9 +79,9 @@ type handling struct {
 func (x *handling) Complete() bool { return x.complete.Load() }
 
 // Finish returns an error if the guest has not answered.
-func (x *handling) Finish(_, succeeded bool) error {
+func (x *handling) Finish(exited, succeeded bool) error {
 	x.complete.Store(x.begun && succeeded)
-	if !x.begun {
+	if !x.begun && (succeeded || !exited) { // an exit code says more
 		return errors.New("it returned without a response")
 	}
 	return nil

@@ -78,7 +78,7 @@ func testLikeServer(t *testing.T, e *Engine, m *Module) {
 		"/slow":    {Exit{HasCode: true}, 200, "done\n"},
 		"/a/b":     {Exit{HasCode: true}, 404, "404 page not found\n"},
 		"/%6eone/": {Exit{HasCode: true}, 404, "404 page not found\n"},
-		"/panic":   {Exit{HasCode: true, Code: 2, NoAnswer: "it returned without a response"}, 200, ""},
+		"/panic":   {Exit{HasCode: true, Code: 2}, 200, ""},
 	} {
 		exit, answer, out := handle(t, e, m, httptest.NewRequest(http.MethodGet, path, nil))
 		if exit != want.exit || answer.Code != want.code || answer.Body.String() != want.body {

@@ -86,6 +86,8 @@ type Spec struct {
 	starting func(function string, args []uint64)
 	// restored says that the guest will be restored from a snapshot, so it needs no initialization.
 	restored bool
+	// uninitialized says that the guest will be closed without a request.
+	uninitialized bool
 	// kept has the handles that a warm guest remembers. It may be nil.
 	kept *kept
 }
@@ -193,7 +195,7 @@ func (e *Engine) Instantiate(ctx context.Context, m *Module, s Spec) (_ *Instanc
 	case *component.Code:
 		err = i.instantiateComponent(guest, m, program, s)
 	}
-	if err == nil && m.entry == handleFunction && !s.restored {
+	if err == nil && m.entry == handleFunction && !s.restored && !s.uninitialized {
 		err = i.initialize(guest)
 	}
 	switch {

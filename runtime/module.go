@@ -25,6 +25,7 @@ type Module struct {
 
 	compiled program
 	entry    string // the function that a run calls; empty for components
+	server   bool   // it exports serverFunction
 	// What a run of a component calls: as a command, or for an HTTP request. One may be nil.
 	command, handler *abi.Lifted
 
@@ -52,7 +53,7 @@ func (e *Engine) Compile(ctx context.Context, hash string, load func(context.Con
 		// The compilation continues if the caller gives up, as others may be waiting for it.
 		e.work.Go(func() {
 			m.compiled, m.why, m.err = e.compile(context.WithoutCancel(ctx), hash, load)
-			m.metered, m.entry = m.why == nil, entryOf(m.compiled)
+			m.metered, m.entry, m.server = m.why == nil, entryOf(m.compiled), isServer(m.compiled)
 			if c, ok := m.compiled.(*component.Code); ok && m.err == nil {
 				m.command, m.handler = command(c.Plan), handler(c.Plan)
 			}

@@ -43,6 +43,7 @@ func (e *Engine) NewPool(ctx context.Context, m *Module, s Spec) (*Pool, error) 
 	}
 	start := &startup{cgi: m.entry == startFunction}
 	s.starting = start.note
+	s.uninitialized = s.Reuse && m.server // its init functions may need a request's capabilities
 	first, err := e.Instantiate(ctx, m, s)
 	if err != nil {
 		return nil, err

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/migrations"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -119,6 +121,17 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 		if err := r.addImage(ctx, c, req); err != nil {
 			return err
 		}
+	case gobuild.Is(req.Module):
+		program := upload.ProgramFor(filepath.Clean(req.Module), len(req.Spec.GetHttp()) > 0)
+		key := fmt.Sprint(program) // a server and a release step may come from one directory
+		if r.modules[key] == nil {
+			file, err := program.Open(ctx, c, r.source.KeepPrograms)
+			if err != nil {
+				return err
+			}
+			r.modules[key] = file
+		}
+		req.Spec.ModuleHash = r.modules[key].Hash
 	default:
 		if r.modules[req.Module] == nil {
 			file, err := upload.OpenModule(req.Module)

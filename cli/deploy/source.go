@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/appfile/spin"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
@@ -30,6 +31,8 @@ type Source struct {
 	// Private are the files and directories that static components and Spin's files leave out,
 	// because they have settings, passwords or data.
 	Private []string
+	// KeepPrograms is a directory that holds the modules of Go programs for the next build, or "".
+	KeepPrograms string
 
 	spin *spin.Translation // nil unless it is a Spin app
 }
@@ -133,12 +136,29 @@ func (a *Source) Variable(name string) (string, bool) {
 func (a *Source) Artifacts() (paths []string) {
 	paths = a.Migrations.Words
 	for _, c := range a.Components {
-		paths = slices.Concat(paths, c.Get("module").Words, c.Get("static").Words)
+		if !a.isProgram(c) {
+			paths = slices.Concat(paths, c.Get("module").Words)
+		}
+		paths = slices.Concat(paths, c.Get("static").Words)
 		for _, given := range c.Get("files").Words {
 			paths = append(paths, spec.ParseDirectory(given).Dir)
 		}
 	}
 	return a.Absolute(paths)
+}
+
+// Programs returns the absolute paths of the Go programs that an app deploys.
+func (a *Source) Programs() (dirs []string) {
+	for _, c := range a.Components {
+		if a.isProgram(c) {
+			dirs = append(dirs, c.Text("module"))
+		}
+	}
+	return a.Absolute(dirs)
+}
+
+func (a *Source) isProgram(c appfile.Component) bool {
+	return c.Text("module") != "" && gobuild.Is(a.Local(c.Text("module")))
 }
 
 // Sources returns the absolute paths whose changes need a build command to run again.

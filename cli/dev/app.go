@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
@@ -19,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/launch"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
@@ -35,9 +35,10 @@ const mostRebuilds = 3
 type devApp struct {
 	client *client.Client
 
-	path    string // of the app file
-	ingress string // where the cluster receives HTTP requests
-	page    *failurePage
+	path     string // of the app file
+	ingress  string // where the cluster receives HTTP requests
+	page     *failurePage
+	programs string // the directory for the modules of Go programs
 
 	app       *deploy.Source // the last valid content of the file
 	files     scanner
@@ -58,6 +59,9 @@ func newDevApp(c *client.Client) (*devApp, error) {
 	}
 	if text, _ := textfile.Read(path); given == "" && !isSpin && !appfile.Is(text) {
 		return nil, nil
+	}
+	if _, err := os.Stat(path); err != nil && gobuild.HasGoFiles(given) {
+		return nil, nil // without an app file, the directory is a module
 	}
 	if c.Args().Len() > 1 {
 		return nil, usage.Errorf(c.Context, "unexpected argument %q; flags come before the app file", c.Args().Get(1))
@@ -97,14 +101,18 @@ func (d *devApp) run(ctx context.Context) error {
 		}
 		d.page.show(err)
 		if err != nil {
-			for line := range strings.Lines(err.Error()) {
-				output.ErrorLine(d.client.IO.Err, strings.TrimSuffix(line, "\n"))
-			}
+			showError(d.client, err)
 			d.client.IO.Note("waiting for a change")
 		}
 		d.awaitChange(ctx, seen)
 	}
 	return nil
+}
+
+func showError(c *client.Client, err error) {
+	for line := range strings.Lines(err.Error()) {
+		output.ErrorLine(c.IO.Err, strings.TrimSuffix(line, "\n"))
+	}
 }
 
 // reload builds and deploys what has changed. It adds the files that it has used to seen, as they
@@ -146,7 +154,7 @@ func (d *devApp) readFile(ctx context.Context) error {
 	if !maps.Equal(app.Variables, d.app.Variables) {
 		clear(d.built)
 	}
-	app.Private = append(app.Private, keptData(d.client.Context)...)
+	app.Private, app.KeepPrograms = append(app.Private, keptData(d.client.Context)...), d.programs
 	d.app = app
 	return nil
 }
@@ -248,19 +256,16 @@ func (d *devApp) hasSecret(ctx context.Context, name string) bool {
 // awaitChange returns when files differ from what was seen, and have stopped changing, or when a
 // missing secret was set.
 func (d *devApp) awaitChange(ctx context.Context, seen contents) {
-	for last := seen; ctx.Err() == nil; {
-		began, now := time.Now(), d.scanSettings()
+	scan := func() contents {
+		now := d.scanSettings()
 		for _, c := range d.app.Builders() {
 			addNew(now, d.scanSources(c))
 		}
 		addNew(now, d.scanArtifacts())
-		if now.changed(seen) != "" && now.changed(last) == "" || d.lacks != "" && d.hasSecret(ctx, d.lacks) {
-			d.lacks = ""
-			return
-		}
-		last = now
-		client.Pause(ctx, min(devSettle+10*time.Since(began), devPatience)) // large projects get longer pauses
+		return now
 	}
+	awaitChange(ctx, seen, scan, func() bool { return d.lacks != "" && d.hasSecret(ctx, d.lacks) })
+	d.lacks = ""
 }
 
 func (d *devApp) scanSettings() contents {
@@ -278,7 +283,11 @@ func (d *devApp) scanSources(c appfile.Component) contents {
 
 func (d *devApp) scanArtifacts() contents {
 	kept := keptData(d.client.Context)
-	return d.files.scan(append(d.app.Artifacts(), d.app.SpinFiles()...), func(path string, entry fs.DirEntry) bool {
+	all := d.files.scan(append(d.app.Artifacts(), d.app.SpinFiles()...), func(path string, entry fs.DirEntry) bool {
 		return entry.Name() == ".git" || slices.Contains(kept, path)
 	})
+	for _, dir := range d.app.Programs() {
+		addNew(all, d.files.scanProgram(dir, slices.Concat(kept, d.generated)))
+	}
+	return all
 }

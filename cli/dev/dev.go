@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -116,12 +117,13 @@ func Run(c *cli.Context, build agent.Build) (err error) {
 	fmt.Fprintf(c.App.Writer, "Press Ctrl-C to stop the cluster and %s.\n", fate)
 	g.Go(page)
 	g.Go(func() error { return cluster.wait(ctx) })
+	programs := filepath.Join(data.dir, firstNode, "programs")
 	if app != nil {
-		app.ingress, app.page = cluster.nodes[0].info.Ingress, &cluster.page
+		app.ingress, app.page, app.programs = cluster.nodes[0].info.Ingress, &cluster.page, programs
 		app.start(ctx, g)
 	}
 	if module != nil {
-		module.ingress = cluster.nodes[0].info.Ingress
+		module.ingress, module.programs = cluster.nodes[0].info.Ingress, programs
 		g.Go(func() error { return module.run(ctx) })
 	}
 	return g.Wait()

@@ -19,6 +19,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/launch"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
@@ -45,10 +46,11 @@ const (
 type devModule struct {
 	client *client.Client
 
-	path    string
-	static  bool   // path is a directory of static files, not a module
-	image   bool   // path is the name of an image, which is not watched
-	ingress string // where the cluster receives HTTP requests
+	path     string
+	static   bool   // path is a directory of static files, not a module
+	image    bool   // path is the name of an image, which is not watched
+	ingress  string // where the cluster receives HTTP requests
+	programs string // the directory for the modules of Go programs
 
 	content string             // hashes of the running module and its files; empty before the first start
 	running []string           // the ids of its instances
@@ -90,6 +92,9 @@ func (d *devModule) run(ctx context.Context) error {
 		}
 		<-ctx.Done()
 		return nil
+	}
+	if d.isProgram() {
+		return d.runProgram(ctx)
 	}
 	watcher, err := fsnotify.NewWatcher()
 	if err != nil {
@@ -178,7 +183,7 @@ func (d *devModule) replace(ctx context.Context) error {
 	req.Private = keptData(d.client.Context)
 	var module []*upload.File // empty for static files
 	if !d.static {
-		file, err := d.open(ctx)
+		file, err := d.open(ctx, req)
 		if err != nil {
 			return err
 		}
@@ -209,7 +214,8 @@ func (d *devModule) replace(ctx context.Context) error {
 	}
 	d.ending.Store(len(d.running) > 0) // the cluster may stop them as soon as others replace them
 	started, failures, err := launch.Start(ctx, d.client, req, holders)
-	if err == nil {
+	if err == nil && len(failures) > 0 {
+		logs.ShowLastLines(ctx, d.client, failures[0].GetInstanceId())
 		err = launch.FailureOf(failures, len(started)+len(failures))
 	}
 	if err == nil {
@@ -239,11 +245,21 @@ func (d *devModule) replace(ctx context.Context) error {
 	return nil
 }
 
-func (d *devModule) open(ctx context.Context) (*upload.File, error) {
+func (d *devModule) isProgram() bool { return !d.static && !d.image && gobuild.Is(d.path) }
+
+// open opens the module. Without --http, a Go program serves requests if it can.
+func (d *devModule) open(ctx context.Context, req *spec.Request) (*upload.File, error) {
 	if d.image {
 		return upload.Download(ctx, d.client, d.path)
 	}
-	return upload.OpenModule(d.path)
+	if !d.isProgram() {
+		return upload.OpenModule(d.path)
+	}
+	program := upload.ProgramFor(req.Module, len(req.Spec.GetHttp()) > 0)
+	if program.Kind == gobuild.Command && req.Spec.GetSchedule() == "" {
+		program.Kind = gobuild.Detect
+	}
+	return program.Open(ctx, d.client, d.programs)
 }
 
 // showAll prints the output of new instances in the background.

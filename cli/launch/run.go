@@ -8,6 +8,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/cli/view"
@@ -50,6 +51,7 @@ func runDetached(ctx context.Context, c *client.Client, req *spec.Request) error
 				c.IO.Note("instance %s did not start: %s (%s)", f.GetInstanceId(), f.GetMessage(), f.GetErrorCode())
 			}
 		}
+		logs.ShowLastLines(ctx, c, failures[0].GetInstanceId())
 		return err
 	}
 	return CrashOf(started)

@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
@@ -59,12 +60,26 @@ func Update(ctx context.Context, c *client.Client, name string, words []string) 
 	if err := c.RequireFor(ctx, req.Spec); err != nil {
 		return err
 	}
+	if gobuild.Is(req.Module) && !slices.Contains(u.GetFields().GetPaths(), spec.FieldsOf["http"]) {
+		if req.KeepsRoutes, err = hasRoutes(ctx, c, name); err != nil {
+			return err
+		}
+	}
 	_, holders, closeFiles, err := upload.Request(ctx, c, req)
 	if u.ModuleNodeIds = holders; err != nil {
 		return err
 	}
 	defer closeFiles()
 	return CarryOutUpdate(ctx, c, u)
+}
+
+// hasRoutes reports whether the instances with a name serve HTTP requests.
+func hasRoutes(ctx context.Context, c *client.Client, name string) (bool, error) {
+	list, err := c.FetchInstances(ctx, &pb.ListInstancesRequest{Name: name})
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(list.Instances, func(i *pb.Instance) bool { return len(i.GetSpec().GetHttp()) > 0 }), nil
 }
 
 // CarryOutUpdate has the cluster carry out an update, and prints the new instances. --timeout

@@ -272,7 +272,7 @@ func byTime(outputs [][]logLine) []logLine {
 // lastLines is how much of the output of a failed instance is shown.
 const lastLines = 10
 
-// ShowLastLines prints the last output of an instance that made an update fail, if there is any.
+// ShowLastLines prints the last output of an instance that failed to start, if there is any.
 func ShowLastLines(ctx context.Context, c *client.Client, id string) {
 	if id == "" || c.IO.JSON {
 		return

@@ -66,6 +66,7 @@ type Request struct {
 	Static      string   // the directory that is packed in place of a module, or ""
 	Private     []string // files and directories that must not be served, if Static contains them
 	Timeless    bool     // directories are packed without the times of their files
+	KeepsRoutes bool     // it updates instances that have routes, and doesn't name any
 	Asked       bool     // the cluster was asked to start the instances
 }
 

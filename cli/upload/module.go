@@ -14,8 +14,6 @@ import (
 	"github.com/charmbracelet/x/term"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/localfile"
-	"github.com/wasmatrix/wasmatrix/cli/oci"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -117,17 +115,6 @@ func OpenModule(path string) (_ *File, err error) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is larger than %s, the maximum size of a module", path, output.Size(MaxModule))
 	}
 	return &File{File: f, Hash: HashPrefix + hex.EncodeToString(sum.Sum(nil)), Size: size, Shown: filepath.Base(path)}, nil
-}
-
-// openModuleOrStdin opens the module in a file, in an image or on standard input.
-func openModuleOrStdin(ctx context.Context, c *client.Client, module string) (*File, error) {
-	if oci.Is(module) {
-		return Pull(ctx, c, module)
-	}
-	if module == localfile.Stdio {
-		return openStdin(c.App.Reader)
-	}
-	return OpenModule(module)
 }
 
 // openStdin opens the module on standard input. It copies it to a temporary file first, because a

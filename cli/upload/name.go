@@ -15,6 +15,8 @@ func NameFor(module string) string {
 	}
 	if ref, err := oci.Parse(module); err == nil && oci.Is(module) {
 		module = ref.Repository + ".wasm" // so that a dot in its name doesn't begin an extension
+	} else if absolute, err := filepath.Abs(module); err == nil && module != "" { // a directory may be "."
+		module = absolute
 	}
 	base := strings.TrimSuffix(filepath.Base(module), filepath.Ext(module))
 	name := strings.Map(func(r rune) rune {

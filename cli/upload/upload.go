@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/gobuild"
+	"github.com/wasmatrix/wasmatrix/cli/localfile"
+	"github.com/wasmatrix/wasmatrix/cli/oci"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -33,7 +36,7 @@ func Request(
 	req.Spec.ModuleHash = req.Module
 	var module []*File // empty if only its hash is known, or if an update keeps the module
 	if !IsHash(req.Module) && req.Module != "" {
-		file, err := openModuleOrStdin(ctx, c, req.Module)
+		file, err := openRequested(ctx, c, req)
 		if err != nil {
 			return nil, nil, nil, err
 		}
@@ -55,6 +58,19 @@ func Request(
 		closeFiles()
 	}
 	return uploads, holders, closeFiles, err
+}
+
+// openRequested opens the module of a request.
+func openRequested(ctx context.Context, c *client.Client, req *spec.Request) (*File, error) {
+	switch {
+	case req.Module == localfile.Stdio:
+		return openStdin(c.App.Reader)
+	case oci.Is(req.Module):
+		return Pull(ctx, c, req.Module)
+	case gobuild.Is(req.Module):
+		return ProgramFor(req.Module, req.KeepsRoutes || len(req.Spec.GetHttp()) > 0).Open(ctx, c, "")
+	}
+	return OpenModule(req.Module)
 }
 
 // EnsureAll makes sure that the node at --addr stores all of these, and returns the nodes known to

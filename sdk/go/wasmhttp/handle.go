@@ -164,6 +164,10 @@ func (w *response) Header() http.Header { return w.header }
 // EnableFullDuplex implements that function of [http.ResponseController]. It is always enabled.
 func (w *response) EnableFullDuplex() error { return nil }
 
+// CloseNotify implements http.CloseNotifier, which frameworks such as gin require for streams. The
+// channel never receives, since the guest ends when the client is gone.
+func (w *response) CloseNotify() <-chan bool { return nil }
+
 // WriteHeader implements [http.ResponseWriter]. It ignores informational statuses, which don't end
 // the response.
 func (w *response) WriteHeader(status int) {

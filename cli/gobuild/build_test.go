@@ -1,0 +1,196 @@
+package gobuild
+
+import (
+	"bytes"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+const (
+	goMod   = "module example.com/app\n\ngo 1.22\n"
+	command = "package main\n\nfunc main() {}\n"
+	server  = "package main\n\nimport \"net/http\"\n\nfunc main() { panic(http.ListenAndServe(\":80\", nil)) }\n"
+
+	usesDriver = `package main
+
+import "github.com/mattn/go-sqlite3"
+
+func main() { new(sqlite3.SQLiteDriver).Open(sqlite3.ErrConstraintUnique.Error()) }
+`
+	requiresDriver = goMod + "\nrequire github.com/mattn/go-sqlite3 v1.14.32\n"
+)
+
+// project writes files to a new directory.
+func project(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for name, content := range files {
+		path := filepath.Join(dir, filepath.FromSlash(name))
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func contentOf(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(filepath.Join(dir, name))
+		files[name] = string(content)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func build(t *testing.T, dir string, kind Kind) []byte {
+	t.Helper()
+	target := filepath.Join(t.TempDir(), "out.wasm")
+	if err := Build(t.Context(), dir, kind, target); err != nil {
+		t.Fatal(err)
+	}
+	module, err := os.ReadFile(target)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return module
+}
+
+func TestEachLayoutGetsTheStandInsAndStaysUnchanged(t *testing.T) {
+	t.Setenv("GOPROXY", "off")
+	for name, files := range map[string]map[string]string{
+		"module": {"app/go.mod": requiresDriver},
+		"own replacement": {
+			"app/go.mod": requiresDriver + "\nreplace github.com/mattn/go-sqlite3 v1.14.32 => ../missing\n",
+		},
+		"saved on Windows": {"app/go.mod": strings.ReplaceAll(requiresDriver, "\n", "\r\n")},
+		"workspace":        {"app/go.mod": requiresDriver, "go.work": "go 1.22\n\nuse ./app\n"},
+		"vendor": {
+			"app/go.mod":             requiresDriver,
+			"app/vendor/modules.txt": "# github.com/mattn/go-sqlite3 v1.14.32\n## explicit; go 1.19\ngithub.com/mattn/go-sqlite3\n",
+			"app/vendor/github.com/mattn/go-sqlite3/sqlite3.go": "package sqlite3\n\nconst ErrConstraintUnique = needsCgo\n",
+			"app/vendor/github.com/mattn/go-sqlite3/binding.c":  "int main() {}\n",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			files["app/main.go"] = usesDriver
+			dir := project(t, files)
+			if module := build(t, filepath.Join(dir, "app"), Command); !bytes.Contains(module, []byte("sql_dialect")) {
+				t.Error("the module doesn't import the capability sql")
+			}
+			if after := contentOf(t, dir); !maps.Equal(after, files) {
+				t.Errorf("the build has changed the project to %q", after)
+			}
+		})
+	}
+}
+
+func TestCopiesOfAProgramGiveTheSameModule(t *testing.T) {
+	t.Parallel()
+	files := map[string]string{"go.mod": requiresDriver, "main.go": usesDriver}
+	if !bytes.Equal(build(t, project(t, files), Command), build(t, project(t, files), Command)) {
+		t.Error("the modules differ, so a deploy from another checkout would replace the instances")
+	}
+}
+
+func TestKindIsDetected(t *testing.T) {
+	t.Parallel()
+	const client = "package main\n\nimport \"net/http\"\n\nfunc main() { http.Get(\"http://localhost/\") }\n"
+	for name, c := range map[string]struct {
+		dir            string
+		handles, reuse bool
+	}{
+		"server":           {project(t, map[string]string{"go.mod": goMod, "main.go": server}), true, true},
+		"client":           {project(t, map[string]string{"go.mod": goMod, "main.go": client}), false, false},
+		"handler with SDK": {"../../examples/site/go", true, false},
+	} {
+		module := build(t, c.dir, Detect)
+		exports := func(name string) bool { return bytes.Contains(module, append([]byte{byte(len(name))}, name+"\x00"...)) }
+		if exports("_start") == c.handles || exports("wasmatrix_http_server") != c.reuse {
+			t.Errorf("%s: exports _start: %t; asks for reuse: %t", name, exports("_start"), exports("wasmatrix_http_server"))
+		}
+	}
+}
+
+func TestFailuresSayWhatToDo(t *testing.T) {
+	t.Setenv("GOPROXY", "off")
+	const withLock = goMod + "\nrequire example.com/lock v1.0.0\n\nreplace example.com/lock => ./lock\n"
+	importing := func(path string) string { return "package main\n\nimport _ \"" + path + "\"\n\nfunc main() {}\n" }
+	for name, c := range map[string]struct {
+		files map[string]string
+		kind  Kind
+		want  []string
+	}{
+		"no source": {map[string]string{"README": ""}, Command, []string{"without Go files"}},
+		"no go.mod": {map[string]string{"main.go": command}, Command, []string{"go mod init"}},
+		"library":   {map[string]string{"go.mod": goMod, "a.go": "package shop\n"}, Command, []string{"package shop, not a program"}},
+		"no server": {map[string]string{"go.mod": goMod, "main.go": command}, Server, []string{"no http.Server"}},
+		"excluded": {
+			map[string]string{"go.mod": goMod, "main.go": "//go:build linux\n\n" + command}, Command, []string{"//go:build"},
+		},
+		"typo": {
+			map[string]string{"go.mod": goMod, "main.go": "package main\n\nfunc main() { typo() }\n"}, Command,
+			[]string{"main.go:3:15: undefined: typo"},
+		},
+		"own system call": {
+			map[string]string{"go.mod": goMod, "main.go": "package main\n\nimport \"syscall\"\n\nfunc main() { syscall.Flock(0, 0) }\n"},
+			Command, []string{"package example.com/app can't be built for wasip1", "//go:build !wasip1"},
+		},
+		"system call of a dependency": {
+			map[string]string{
+				"go.mod": withLock, "main.go": importing("example.com/app/store"), "lock/go.mod": "module example.com/lock\n",
+				"store/store.go": "package store\n\nimport _ \"example.com/lock\"\n",
+				"lock/lock.go":   "package lock\n\nimport \"syscall\"\n\nvar Lock = syscall.Flock\n",
+			},
+			Command,
+			[]string{"package example.com/lock can't be built for wasip1 (imported by example.com/app/store, from example.com/app)",
+				"go get example.com/lock@latest"},
+		},
+		"cgo": {
+			map[string]string{
+				"go.mod": withLock, "main.go": importing("example.com/lock"), "lock/go.mod": "module example.com/lock\n",
+				"lock/lock.go": "package lock\n\nimport \"C\"\n",
+			},
+			Command, []string{"package example.com/lock can't be built for wasip1 (imported by example.com/app)"},
+		},
+		"hook of a driver": {
+			map[string]string{"go.mod": requiresDriver, "main.go": strings.Replace(usesDriver, "ErrConstraintUnique", "SQLiteConn", 1)},
+			Command, []string{"undefined: sqlite3.SQLiteConn", "SQLite runs on the nodes"},
+		},
+		"other package of a driver": {
+			map[string]string{"go.mod": requiresDriver, "main.go": importing("github.com/mattn/go-sqlite3/upgrade")},
+			Command, []string{"SQLite runs on the nodes"},
+		},
+	} {
+		err := Build(t.Context(), project(t, c.files), c.kind, filepath.Join(t.TempDir(), "out.wasm"))
+		for _, want := range c.want {
+			if rpc.CodeOf(err) != rpc.InvalidRequest || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got %v, want %q", name, err, want)
+			}
+		}
+	}
+}
+
+func TestMissingGoIsNamed(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	err := Build(t.Context(), project(t, map[string]string{"main.go": command}), Command, "out.wasm")
+	if err == nil || !strings.Contains(err.Error(), "https://go.dev/dl") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,138 @@
+package gobuild
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest"
+	"github.com/wasmatrix/wasmatrix/sdk"
+)
+
+const (
+	sdkPath   = "github.com/wasmatrix/wasmatrix/sdk/go"
+	guestPath = "github.com/wasmatrix/wasmatrix/cli/gobuild/guest"
+
+	// addedDir is the directory that the main module gets, and addedFile the file that each of its
+	// packages gets.
+	addedDir  = "wasmatrix_overlay"
+	addedFile = "wasmatrix_overlay.go"
+)
+
+// The files of package glue. A program gets only those for packages that it contains anyway.
+const (
+	timeGlue = `package glue
+
+import _ "time/tzdata" // guests have no /usr/share/zoneinfo
+`
+	netGlue = `package glue
+
+import (
+	"net"
+
+	"` + guestPath + `/network"
+)
+
+func init() { net.WasmatrixDial, net.WasmatrixListen = network.Dial, network.Listen }
+`
+	clientGlue = `package glue
+
+import (
+	"net/http"
+
+	"` + guestPath + `/client"
+)
+
+func init() { http.WasmatrixRoundTrip = client.RoundTrip }
+`
+	serverGlue = `package glue
+
+import (
+	"net/http"
+
+	"` + guestPath + `/server"
+)
+
+func init() {
+	http.WasmatrixServe = server.Serve
+	server.Prepare()
+}
+`
+	commandGlue = `package glue
+
+import (
+	"net"
+	"net/http"
+)
+
+func init() {
+	http.WasmatrixServe = func(_ *http.Server, l net.Listener) {
+		println("wasmatrix: the server on", l.Addr().String(), "gets no requests without a route, such as --http /")
+	}
+}
+`
+)
+
+// mainGlue is added to package main of a server.
+const mainGlue = `package main
+
+import wasmatrixServer "` + guestPath + `/server"
+
+func init() { wasmatrixServer.Main = main }
+`
+
+// addGlue adds our packages to the main module. All of the user's packages import them, so that the
+// hooks are set before their init functions run.
+func addGlue(tool *toolchain, files overlay, p *program, serves bool) error {
+	imports := importsFor(tool, p.hasSDK)
+	_, sdkDir := tool.added("sdk")
+	_, guestDir := tool.added("guest")
+	err := errors.Join(files.addTree(sdkDir, sdk.Go, "go", imports), files.addTree(guestDir, guest.Source, ".", imports))
+	if err != nil {
+		return tool.failed(err)
+	}
+	runsMain := serves && !p.handles
+	if runsMain && !p.imports("net/http") {
+		return invalid("%s has a route, but no http.Server: only servers that use net/http get requests", tool.shown)
+	}
+	gluePath, glueDir := tool.added("glue")
+	files[filepath.Join(glueDir, "glue.go")] = "package glue\n"
+	for _, part := range []struct {
+		name, source string
+		needed       bool
+	}{
+		{"time.go", timeGlue, p.imports("time") && !p.handles},
+		{"net.go", netGlue, p.imports("net")},
+		{"client.go", clientGlue, p.imports("net/http")},
+		{"server.go", serverGlue, runsMain},
+		{"command.go", commandGlue, p.imports("net/http") && !serves},
+	} {
+		if part.needed {
+			files[filepath.Join(glueDir, part.name)] = imports.Replace(part.source)
+		}
+	}
+	for _, pkg := range p.packages {
+		if pkg.isOwn() && pkg.Name != "" {
+			files[filepath.Join(pkg.Dir, addedFile)] = fmt.Sprintf("package %s\n\nimport _ %q\n", pkg.Name, gluePath)
+		}
+	}
+	if runsMain {
+		files[filepath.Join(p.main().Dir, "main_"+addedFile)] = imports.Replace(mainGlue)
+	}
+	return nil
+}
+
+// importsFor renames the imports of our packages to their places in a program.
+func importsFor(tool *toolchain, hasSDK bool) *strings.Replacer {
+	var pairs []string
+	for _, d := range drivers {
+		pairs = append(pairs, guestPath+"/"+d.standIn, d.module)
+	}
+	addedGuest, _ := tool.added("guest")
+	pairs = append(pairs, guestPath, addedGuest)
+	if addedSDK, _ := tool.added("sdk"); !hasSDK {
+		pairs = append(pairs, sdkPath, addedSDK)
+	}
+	return strings.NewReplacer(pairs...)
+}

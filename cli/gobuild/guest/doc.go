@@ -1,0 +1,8 @@
+// Package guest holds the source that package gobuild adds to a program. The packages below it run
+// in guests only:
+//
+//   - network, client and server connect packages net and net/http with the node.
+//   - mattn, modernc and ncruces stand in for these SQLite drivers. They share package sqlite.
+//
+// They use only the public API of the SDK, because a program may bring its own version of it.
+package guest

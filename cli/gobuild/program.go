@@ -1,0 +1,126 @@
+package gobuild
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// program describes the packages that a build compiles.
+type program struct {
+	packages []*listed // each one after its imports, so main is the last
+	// hasSDK says that the program imports our SDK, which must not be in it twice.
+	hasSDK bool
+	// handles says that the program calls wasmhttp.Handle, so its main function doesn't run.
+	handles bool
+}
+
+// listed is a package as `go list` describes it.
+type listed struct {
+	ImportPath, Name, Dir string
+	GoFiles, Imports      []string
+	Module                *struct {
+		Path, Version string
+		Main          bool
+	}
+}
+
+// listProgram lists the packages of a program. It leaves errors in them to the build.
+func listProgram(ctx context.Context, tool *toolchain, files overlay) (*program, error) {
+	text, err := tool.runWith(ctx, files, "list", "-e", "-deps", "-json=ImportPath,Name,Dir,GoFiles,Imports,Module", ".")
+	if err != nil {
+		return nil, tool.failed(err)
+	}
+	p := &program{}
+	for decoder := json.NewDecoder(bytes.NewReader(text)); decoder.More(); {
+		one := &listed{}
+		if err := decoder.Decode(one); err != nil {
+			return nil, tool.failed(err)
+		}
+		p.packages = append(p.packages, one)
+		p.hasSDK = p.hasSDK || one.inSDK()
+		p.handles = p.handles || one.callsHandle()
+	}
+	if len(p.packages) == 0 || p.main().Name == "" {
+		return nil, invalid("%s has no Go files that can be built for wasip1: check their //go:build lines", tool.shown)
+	}
+	if name := p.main().Name; name != "main" {
+		return nil, invalid("%s has package %s, not a program: give the directory of package main, such as ./cmd/server",
+			tool.shown, name)
+	}
+	return p, nil
+}
+
+func (p *program) main() *listed { return p.packages[len(p.packages)-1] }
+
+func (p *program) find(importPath string) *listed {
+	if n := slices.IndexFunc(p.packages, func(l *listed) bool { return l.ImportPath == importPath }); n >= 0 {
+		return p.packages[n]
+	}
+	return nil
+}
+
+// imports reports whether the program contains a package.
+func (p *program) imports(importPath string) bool { return p.find(importPath) != nil }
+
+// pathTo returns the shortest chain of imports from main to a package.
+func (p *program) pathTo(importPath string) []string {
+	chains, seen := [][]string{{p.main().ImportPath}}, map[string]bool{}
+	for ; len(chains) > 0; chains = chains[1:] {
+		last := chains[0][len(chains[0])-1]
+		if last == importPath {
+			return chains[0]
+		}
+		if l := p.find(last); l != nil && !seen[last] {
+			seen[last] = true
+			for _, next := range l.Imports {
+				chains = append(chains, append(slices.Clone(chains[0]), next))
+			}
+		}
+	}
+	return nil
+}
+
+func (l *listed) inSDK() bool { return strings.HasPrefix(l.ImportPath+"/", sdkPath+"/") }
+
+// isOwn reports whether the package is the user's own code.
+func (l *listed) isOwn() bool { return l.Module != nil && l.Module.Main && !l.inSDK() }
+
+// callsHandle reports whether the package refers to wasmhttp.Handle.
+func (l *listed) callsHandle() (found bool) {
+	const wasmhttp = sdkPath + "/wasmhttp"
+	if !slices.Contains(l.Imports, wasmhttp) {
+		return false
+	}
+	for _, name := range l.GoFiles {
+		file, _ := parser.ParseFile(token.NewFileSet(), filepath.Join(l.Dir, name), nil, parser.SkipObjectResolution)
+		if file == nil { // the build reports it
+			continue
+		}
+		local := ""
+		for _, i := range file.Imports {
+			if i.Path.Value != strconv.Quote(wasmhttp) {
+				continue
+			}
+			if local = path.Base(wasmhttp); i.Name != nil {
+				local = i.Name.Name
+			}
+		}
+		for node := range ast.Preorder(file) {
+			if s, ok := node.(*ast.SelectorExpr); ok && s.Sel.Name == "Handle" {
+				if x, ok := s.X.(*ast.Ident); ok && x.Name == local {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}

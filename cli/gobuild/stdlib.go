@@ -1,0 +1,119 @@
+package gobuild
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// A hook is a statement at the beginning of a function of the standard library. It depends only on
+// the function's exported signature, which Go promises to keep.
+type hook struct {
+	pkg, receiver, function string
+	// statement has $0 for the receiver, and $1 and so on for the parameters.
+	statement string
+	// variable is a declaration for the function's file. Package glue sets it.
+	variable string
+}
+
+var hooks = []hook{
+	{
+		"net", "Dialer", "DialContext",
+		"if WasmatrixDial != nil { if c, err := WasmatrixDial($1, $0, $2, $3); c != nil || err != nil { return c, err } }",
+		"var WasmatrixDial func(context.Context, *Dialer, string, string) (Conn, error)",
+	},
+	{
+		"net", "ListenConfig", "Listen",
+		"if WasmatrixListen != nil { $3 = WasmatrixListen($2, $3) }",
+		"var WasmatrixListen func(string, string) string",
+	},
+	{ // The node looks up a host when a guest connects to it, but pgx first does so itself.
+		"net", "Resolver", "LookupHost", `if $2 != "" { return []string{$2}, nil }`, "",
+	},
+	{
+		"net/http", "Transport", "RoundTrip",
+		"if WasmatrixRoundTrip != nil { if r, err := WasmatrixRoundTrip($0, $1); r != nil || err != nil { return r, err } }",
+		"var WasmatrixRoundTrip func(*Transport, *Request) (*Response, error)",
+	},
+	{
+		"net/http", "Server", "Serve",
+		"if WasmatrixServe != nil { WasmatrixServe($0, $1) }",
+		"var WasmatrixServe func(*Server, net.Listener)",
+	},
+	{ // Guests get no signals. Go would wait for them in a busy loop, and never look at sockets again.
+		"os/signal", "", "Notify", "if $1 != nil { return }", "",
+	},
+}
+
+// hookStdlib adds the hooks of the packages that a program contains.
+func hookStdlib(tool *toolchain, files overlay, p *program) error {
+	for _, h := range hooks {
+		if pkg := p.find(h.pkg); pkg != nil {
+			if err := h.addTo(pkg, files); err != nil {
+				return tool.failed(err)
+			}
+		}
+	}
+	return nil
+}
+
+func (h hook) addTo(pkg *listed, files overlay) error {
+	for _, name := range pkg.GoFiles {
+		name = filepath.Join(pkg.Dir, name)
+		source, changed := files[name]
+		if !changed {
+			raw, err := os.ReadFile(name)
+			if err != nil {
+				return err
+			}
+			source = string(raw)
+		}
+		if !strings.Contains(source, " "+h.function+"(") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, source, parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		for _, declaration := range file.Decls {
+			if f, ok := declaration.(*ast.FuncDecl); ok && h.matches(f) {
+				at := int(f.Body.Lbrace-file.FileStart) + 1 // in the same line, so that stack traces stay right
+				files[name] = source[:at] + parameters(f).Replace(h.statement) + ";" + source[at:] + "\n" + h.variable + "\n"
+				return nil
+			}
+		}
+	}
+	return fmt.Errorf("can't find %s.%s in this version of Go; update wasmatrix", h.pkg, h.function)
+}
+
+func (h hook) matches(f *ast.FuncDecl) bool {
+	if f.Name.Name != h.function || f.Body == nil {
+		return false
+	}
+	if f.Recv == nil {
+		return h.receiver == ""
+	}
+	pointer, ok := f.Recv.List[0].Type.(*ast.StarExpr)
+	return ok && fmt.Sprint(pointer.X) == h.receiver
+}
+
+// parameters replaces $0 and the others with the names that a function has for them.
+func parameters(f *ast.FuncDecl) *strings.Replacer {
+	var pairs []string
+	if f.Recv != nil && len(f.Recv.List[0].Names) > 0 {
+		pairs = append(pairs, "$0", f.Recv.List[0].Names[0].Name)
+	}
+	n := 0
+	for _, field := range f.Type.Params.List {
+		for _, name := range field.Names {
+			n++
+			pairs = append(pairs, "$"+strconv.Itoa(n), name.Name)
+		}
+	}
+	return strings.NewReplacer(pairs...)
+}

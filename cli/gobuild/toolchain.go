@@ -1,0 +1,143 @@
+package gobuild
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"go/version"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/mod/modfile"
+)
+
+// oldestGo is the first version of Go that compiles the SDK.
+const oldestGo = "go1.26"
+
+// toolchain is the go command, as it runs in a program's directory.
+type toolchain struct {
+	shown   string // the directory, as the user has named it
+	scratch string // a temporary directory
+	command string
+	env     []string
+
+	goroot     string
+	modulePath string // of the main module
+	moduleDir  string
+	manifest   string // go.work if there is one, and else go.mod
+	vendor     string // the directory of vendored packages, if the build uses it
+}
+
+// findGo returns the toolchain for the program in a directory.
+func findGo(ctx context.Context, dir, scratch string) (*toolchain, error) {
+	command, err := exec.LookPath("go")
+	if err != nil {
+		return nil, invalid("%s is a Go program, but the command go is not in PATH: install it from https://go.dev/dl", dir)
+	}
+	t := &toolchain{shown: dir, scratch: scratch, command: command, env: []string{"GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0"}}
+	var env struct{ GOVERSION, GOROOT, GOMOD, GOWORK, GOMODCACHE, GOFLAGS string }
+	text, err := t.run(ctx, "env", "-json", "GOVERSION", "GOROOT", "GOMOD", "GOWORK", "GOMODCACHE", "GOFLAGS")
+	if err == nil {
+		err = json.Unmarshal(text, &env)
+	}
+	if err != nil {
+		return nil, t.failed(err)
+	}
+	if release, _, _ := strings.Cut(env.GOVERSION, " "); version.IsValid(release) && version.Compare(release, oldestGo) < 0 {
+		return nil, invalid("building %s needs %s or later, not %s: install it from https://go.dev/dl, or set GOTOOLCHAIN=%[2]s.0",
+			dir, oldestGo, release)
+	}
+	if env.GOMOD == "" || env.GOMOD == os.DevNull {
+		return nil, invalid("%s has no go.mod, nor has a directory above it: run `go mod init NAME` and `go mod tidy` there", dir)
+	}
+	if text, err = os.ReadFile(env.GOMOD); err != nil {
+		return nil, invalid("build %s: %w", dir, err)
+	}
+	t.goroot, t.modulePath, t.moduleDir, t.manifest = env.GOROOT, modfile.ModulePath(text), filepath.Dir(env.GOMOD), env.GOMOD
+	if env.GOWORK != "" && env.GOWORK != "off" {
+		t.manifest = env.GOWORK
+	}
+	t.vendor = vendorOf(t.manifest, strings.Fields(env.GOFLAGS))
+	if below, err := filepath.Rel(env.GOMODCACHE, env.GOROOT); err == nil && filepath.IsLocal(below) {
+		return t, t.linkGoroot()
+	}
+	return t, nil
+}
+
+func vendorOf(manifest string, flags []string) string {
+	dir := filepath.Join(filepath.Dir(manifest), "vendor")
+	if _, err := os.Stat(filepath.Join(dir, "modules.txt")); err != nil ||
+		slices.Contains(flags, "-mod=mod") || slices.Contains(flags, "-mod=readonly") {
+		return ""
+	}
+	return dir
+}
+
+// linkGoroot gives a second path to a toolchain that Go has downloaded. Overlays can't have paths
+// in the module cache, where such a toolchain is.
+func (t *toolchain) linkGoroot() error {
+	link := filepath.Join(t.scratch, "goroot")
+	if err := os.Symlink(t.goroot, link); err != nil {
+		return invalid("build %s: %w; allow symbolic links, or install the version of Go that go.mod names", t.shown, err)
+	}
+	t.goroot, t.command = link, filepath.Join(link, "bin", filepath.Base(t.command))
+	t.env = append(t.env, "GOROOT="+link, "GOTOOLCHAIN=local")
+	return nil
+}
+
+// added returns the import path and the directory of a package that the main module gets.
+func (t *toolchain) added(name string) (importPath, dir string) {
+	return path.Join(t.modulePath, addedDir, name), filepath.Join(t.moduleDir, addedDir, filepath.FromSlash(name))
+}
+
+// failure is a go command that has ended with an error.
+type failure struct{ output string }
+
+func (f *failure) Error() string { return f.output }
+
+// failed returns the error for a step before the compilation.
+func (t *toolchain) failed(err error) error {
+	if _, ok := errors.AsType[*failure](err); ok {
+		return invalid("build %s: %w", t.shown, err)
+	}
+	return fmt.Errorf("build %s: %w", t.shown, err)
+}
+
+// runWith runs `go list` or `go build` with an overlay. It never lets Go change go.mod or go.sum.
+func (t *toolchain) runWith(ctx context.Context, files overlay, verb string, args ...string) ([]byte, error) {
+	index, err := files.write(t.scratch)
+	if err != nil {
+		return nil, err
+	}
+	mode := "-mod=readonly"
+	if t.vendor != "" {
+		mode = "-mod=vendor"
+	}
+	return t.run(ctx, append([]string{verb, mode, "-overlay", index}, args...)...)
+}
+
+// run returns the output of the go command, or a [*failure].
+func (t *toolchain) run(ctx context.Context, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, t.command, args...) //nolint:gosec // it is the user's own go command
+	var stderr bytes.Buffer
+	cmd.Dir, cmd.Stderr, cmd.WaitDelay = t.shown, &stderr, time.Second
+	cmd.Env = append(cmd.Environ(), t.env...)
+	out, err := cmd.Output()
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if _, exited := errors.AsType[*exec.ExitError](err); exited {
+		lines := slices.DeleteFunc(slices.Collect(strings.Lines(stderr.String())), func(line string) bool {
+			return strings.HasPrefix(line, "go: downloading ")
+		})
+		return nil, &failure{strings.TrimSpace(strings.Join(lines, ""))}
+	}
+	return out, err
+}

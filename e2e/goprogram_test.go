@@ -1,0 +1,148 @@
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/internal/sqlserver"
+)
+
+func TestOrdinaryGoServerRunsUnchanged(t *testing.T) {
+	t.Parallel()
+	n := product.Form(t, 1).Any()
+	listener, err := net.Listen("tcp", n.IP+":0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "from outside") }
+	outside := &http.Server{Handler: http.HandlerFunc(answer)}
+	go outside.Serve(listener) //nolint:errcheck // Close ends it
+	defer outside.Close()
+	address := listener.Addr().String()
+	project, err := filepath.Abs(filepath.Join("testdata", "board"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const sql = "sql: [sql:read, sql:write]"
+	server := filepath.Join(project, "cmd", "server")
+	file := filepath.Join(t.TempDir(), "wasmatrix.yaml")
+	err = os.WriteFile(file, fmt.Appendf(nil, `app: shop
+components:
+  seed: {module: %q, release-step: true, capability: {%s}}
+  web: {module: %q, http: /, capability: {%[2]s, http: [http:request, "http:domain:%[4]s"], tcp: ["tcp:connect:%[4]s"]}}
+`, filepath.Join(project, "cmd", "seed"), sql, server, address), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := n.CLI("deploy", file); r.Err() != nil {
+		t.Fatalf("deploy: %v\n%s", r.Err(), r.Stderr)
+	}
+	exchange(t, n, request(t, http.MethodGet, "/visits", nil))
+	rig.Wait(t, "a guest to be reused", time.Minute, func() error {
+		_, body := exchange(t, n, request(t, http.MethodGet, "/visits", nil))
+		return rig.Want("answer", body, "base true")
+	})
+	for _, step := range []struct{ path, want string }{
+		{"/zone?q=Europe/Berlin", "Europe/Berlin"},
+		{"/mattn?q=seeded", "duplicate"},
+		{"/mattn?q=first", "stored"},
+		{"/mattn?q=second&parent=none", "orphan"},
+		{"/modernc?q=first", "duplicate"},
+		{"/modernc?q=second&parent=none", "stored"},
+		{"/get?q=http://" + address, "from outside"},
+		{"/own-client?q=http://" + address, "from outside"},
+		{"/get?q=" + url.QueryEscape("http://localhost:3000/zone?q=UTC"), "UTC"},
+		{"/dial?q=" + address, "\r\n\r\nfrom outside"},
+		{"/get?q=http://" + n.IP + ":1", "http:domain:" + n.IP},
+		{"/dial?q=" + n.IP + ":1", "tcp:connect:" + n.IP},
+	} {
+		if _, body := exchange(t, n, request(t, http.MethodGet, step.path, nil)); !strings.Contains(body, step.want) {
+			t.Errorf("%s answers %q, want %q", step.path, body, step.want)
+		}
+	}
+	if r := n.CLI("sql", "shop", "SELECT group_concat(title) FROM posts"); !strings.Contains(r.Stdout, "first,second,seeded") {
+		t.Errorf("the app's database has %s%s", r.Stdout, r.Stderr)
+	}
+
+	for want, flags := range map[string][]string{
+		"the configuration is wrong": {"--env", "BROKEN=1", "--capability", "sql=sql:read"},
+		"capability: {sql:":          nil,
+	} {
+		args := slices.Concat([]string{"run", "--addr", n.Addr(), "--http", "/broken"}, flags, []string{server})
+		out, err := exec.CommandContext(t.Context(), product.Client, args...).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "the server doesn't start") || !strings.Contains(string(out), want) {
+			t.Errorf("a server that exits at once gives %v, want %q:\n%s", err, want, out)
+		}
+	}
+	n.Run("--name", "plain", "--http", "/zone/plain", "--capability", "sql=sql:read", server)
+	if r := n.CLI("update", "--env", "A=b", "plain", server); r.Err() != nil {
+		t.Errorf("an update without --http doesn't build a server: %v", r.Err())
+	}
+}
+
+func TestDevRebuildsAGoProgram(t *testing.T) {
+	t.Parallel()
+	for _, given := range []string{"cmd", "wasmatrix.yaml"} {
+		t.Run(given, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			write := func(name, content string) {
+				path := filepath.Join(dir, name)
+				if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+					t.Fatal(err)
+				}
+				if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			write("go.mod", "module clock\n\ngo 1.24\n")
+			write("wasmatrix.yaml", "app: clock\ncomponents:\n  tell: {module: ./cmd, restart: never}\n")
+			write("cmd/main.go", "package main\n\nimport \"clock/words\"\n\nfunc main() { println(words.Now) }\n")
+			write("words/words.go", "package words\n\nconst Now = \"it is early\"\n")
+			cmd := exec.CommandContext(t.Context(), product.Node, "dev", "--no-open", given)
+			output := &transcript{}
+			cmd.Dir, cmd.Stdout, cmd.Stderr = dir, output, output
+			cmd.Env = append(os.Environ(), "WASMATRIX_DATA_DIR="+filepath.Join(t.TempDir(), "data"))
+			if err := cmd.Start(); err != nil {
+				t.Fatal(err)
+			}
+			defer func() {
+				if err := cmd.Process.Signal(syscall.SIGINT); err != nil || cmd.Wait() != nil || t.Failed() {
+					t.Errorf("wasmatrix dev: %v, %v\n%s", err, cmd.ProcessState, output)
+				}
+			}()
+			rig.Wait(t, "the program to run", 3*time.Minute, output.has("it is early"))
+			write("words/words.go", "package words\n\nconst Now = later\n")
+			rig.Wait(t, "the mistake to be shown", 3*time.Minute, output.has("words.go:3", "undefined: later"))
+			write("words/words.go", "package words\n\nconst Now = \"it is late\"\n")
+			rig.Wait(t, "the changed program to run", 3*time.Minute, output.has("it is late"))
+		})
+	}
+}
+
+func TestLargeGoServerKeepsItsConnectionToPostgreSQL(t *testing.T) {
+	if os.Getenv("WASMATRIX_TEST_LARGE") == "" {
+		t.Skip("needs pgx; run `make large`")
+	}
+	t.Parallel()
+	n := product.Form(t, 1).Any()
+	postgres := sqlserver.Postgres(t)
+	n.Run("--http", "/", "--env", "DATABASE_URL="+postgres.URL(sqlserver.Database), "--capability", "tcp=tcp:connect:"+postgres.Addr,
+		"../runtime/testdata/sockets/drivers/go/ordinary")
+	_, first := exchange(t, n, request(t, http.MethodGet, "/", nil))
+	_, second := exchange(t, n, request(t, http.MethodGet, "/", nil))
+	if !strings.HasPrefix(first, "42 from ") || second != first {
+		t.Errorf("the server answers %q, and then %q", first, second)
+	}
+}

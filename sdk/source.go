@@ -1,0 +1,8 @@
+package sdk
+
+import "embed"
+
+// Go has the packages that connect the standard library with a node.
+//
+//go:embed go/internal go/wasmhttp go/wasmnet go/wasmsql
+var Go embed.FS
