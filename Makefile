@@ -81,9 +81,10 @@ check-fmt: ## fail if code is not formatted
 	$(GOLANGCI) fmt --diff
 
 # proto/released.binpb.gz is the API of commit 64ca27c, which programs use. It must not break.
-lint: ## run golangci-lint, which includes go vet, and buf
+lint: ## run golangci-lint, which includes go vet, buf, and the linters of the templates
 	$(GOLANGCI) run --build-tags '$(TAGS)'
 	cd proto && $(BUF) lint && $(BUF) breaking --against released.binpb.gz
+	scripts/lint-templates.sh
 
 vuln: ## check the dependencies for known vulnerabilities
 	$(VULN) ./...
@@ -158,7 +159,7 @@ NICE := nice -n 10 env
 ALONE := OnQuietMachine SpinningGuests LeaderKilledUnderLoad PausedLeaderIsReplaced ThirtyNodes RollingRestartRejects \
 	HostileGuestsCause OtherNodesCompile NomadRuns
 LONG  := RollingUpgrade ClusterReunites SlowRelocation StartWaitsForCompilation EventStreamsLast EmptyClusterIsReady \
-	OnPartitionStop
+	OnPartitionStop GoTemplate
 SLOW  := ^Test($(subst $() ,|,$(strip $(ALONE) $(LONG))))
 
 # These run after the unit tests: on a busy machine, healthy clusters may hold elections, which the tests reject. With

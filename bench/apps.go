@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -10,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
@@ -117,39 +115,10 @@ func timeUpdates(b *bench, c *rig.Cluster, language string, most time.Duration, 
 
 // editInDev measures what `wasmatrix dev` takes to reload a component.
 func editInDev(b *bench) {
-	dir := b.TempDir()
-	file := filepath.Join(dir, "app.wasm")
+	file := filepath.Join(b.TempDir(), "app.wasm")
 	copyFile(b, javaScriptApp(b, "0"), file)
-	cmd := exec.Command(b.product.Node, "dev", "--no-open", "--name", "app", "--http", "/app", file)
-	cmd.Env = append(os.Environ(), "TMPDIR="+dir, "XDG_CACHE_HOME="+dir, "WASMATRIX_DATA_DIR="+filepath.Join(dir, "data"))
-	out, err := cmd.StdoutPipe()
-	cmd.Stderr = cmd.Stdout // the URL is a note
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() {
-		_ = cmd.Process.Signal(os.Interrupt) // it may have failed already
-		_ = cmd.Wait()
-	})
-	urls := make(chan string, 1)
-	go func() {
-		for lines := bufio.NewScanner(out); lines.Scan(); {
-			if url := regexp.MustCompile(`http://\S+/app\b`).FindString(lines.Text()); url != "" {
-				urls <- url
-				break
-			}
-		}
-		_, _ = io.Copy(io.Discard, out) // ends with the process
-	}()
-	var url string
-	select {
-	case url = <-urls:
-	case <-time.After(startPatience):
-		b.Fatalf("wasmatrix dev printed no URL")
-	}
+	addr, _ := startDev(b, "--name", "app", "--http", "/app", file)
+	url := addr + "/app"
 	var took []time.Duration
 	for n := range edits {
 		version := fmt.Sprint(n)

@@ -44,6 +44,7 @@ var figures = []figure{
 	{"slow-disk", slowJournal},
 	{"count", countThousand},
 	{"deploy", deployHundred},
+	{"init", initGoApp},
 	{"schedules", manySchedules},
 	{"density", tenThousandIdle},
 	{"failover", leaderKilled},

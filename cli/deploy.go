@@ -65,8 +65,11 @@ func deployApp(ctx context.Context, c *client.Client) error {
 				return err
 			}
 		}
-	} else if len(a.Unused) > 0 {
-		c.IO.Remark("--set %s: the app file has no such variable", strings.Join(a.Unused, ", "))
+	} else {
+		a.NoteStale(c.IO)
+		if len(a.Unused) > 0 {
+			c.IO.Remark("--set %s: the app file has no such variable", strings.Join(a.Unused, ", "))
+		}
 	}
 	resolved, err := deploy.Resolve(ctx, c, a)
 	if err != nil {

@@ -9,10 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/toolchain"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -41,9 +43,12 @@ func (a *Source) Build(ctx context.Context, c appfile.Component, out io.Writer) 
 	for _, script := range scripts {
 		if err := a.runScript(ctx, dir, script, out); err != nil {
 			// The cause isn't wrapped, because its exit code must not become the command's.
-			return rpc.Errorf(rpc.InvalidRequest, "%s: the build of %s failed: %s", c.Get("build").Place, c.Name, err.Error())
+			causes := append([]string{err.Error()}, toolchain.Missing(ctx, dir, script)...)
+			return rpc.Errorf(rpc.InvalidRequest, "%s: the build of %s failed: %s", c.Get("build").Place, c.Name,
+				strings.Join(causes, "; "))
 		}
 	}
+	a.markBuilt(c)
 	return nil
 }
 

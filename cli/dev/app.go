@@ -270,22 +270,19 @@ func (d *devApp) awaitChange(ctx context.Context, seen contents) {
 
 func (d *devApp) scanSettings() contents {
 	paths := append([]string{d.path}, d.client.StringSlice("env-file")...)
-	return d.files.scan(paths, func(string, fs.DirEntry) bool { return true })
+	return d.files.scan(deploy.Walk(paths, func(string, fs.DirEntry) bool { return true }))
 }
 
 func (d *devApp) scanSources(c appfile.Component) contents {
-	others := slices.Concat(d.app.Artifacts(), d.generated, keptData(d.client.Context),
-		d.app.Absolute([]string{filepath.Base(d.path)}))
-	return d.files.scan(d.app.Sources(c.Text("build")), func(path string, entry fs.DirEntry) bool {
-		return noSource(entry) || slices.Contains(others, path)
-	})
+	ignored := slices.Concat(d.generated, keptData(d.client.Context), d.app.Absolute([]string{filepath.Base(d.path)}))
+	return d.files.scan(d.app.SourceFiles(c, ignored))
 }
 
 func (d *devApp) scanArtifacts() contents {
 	kept := keptData(d.client.Context)
-	all := d.files.scan(append(d.app.Artifacts(), d.app.SpinFiles()...), func(path string, entry fs.DirEntry) bool {
+	all := d.files.scan(deploy.Walk(append(d.app.Artifacts(), d.app.SpinFiles()...), func(path string, entry fs.DirEntry) bool {
 		return entry.Name() == ".git" || slices.Contains(kept, path)
-	})
+	}))
 	for _, dir := range d.app.Programs() {
 		addNew(all, d.files.scanProgram(dir, slices.Concat(kept, d.generated)))
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 )
@@ -25,7 +26,7 @@ func (d *devModule) runProgram(ctx context.Context) error {
 	files, kept := scanner{}, keptData(d.client.Context)
 	scan := func() contents {
 		now := files.scanProgram(d.path, kept)
-		addNew(now, files.scan(mounted, func(path string, _ fs.DirEntry) bool { return slices.Contains(kept, path) }))
+		addNew(now, files.scan(deploy.Walk(mounted, func(path string, _ fs.DirEntry) bool { return slices.Contains(kept, path) })))
 		return now
 	}
 	for ctx.Err() == nil {
@@ -41,9 +42,9 @@ func (d *devModule) runProgram(ctx context.Context) error {
 
 // scanProgram returns the contents of the files that a Go program may be built from.
 func (s scanner) scanProgram(dir string, except []string) contents {
-	return s.scan([]string{gobuild.Sources(dir)}, func(path string, entry fs.DirEntry) bool {
-		return noSource(entry) && !isEmbeddable(entry) || slices.Contains(except, path)
-	})
+	return s.scan(deploy.Walk([]string{gobuild.Sources(dir)}, func(path string, entry fs.DirEntry) bool {
+		return deploy.NoSource(entry) && !isEmbeddable(entry) || slices.Contains(except, path)
+	}))
 }
 
 // isEmbeddable reports whether a directory has the output of another tool, which Go programs often

@@ -3,16 +3,10 @@ package dev
 import (
 	"crypto/sha256"
 	"io"
-	"io/fs"
+	"iter"
 	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 )
-
-// toolDirectories hold what compilers and package managers write, not sources.
-var toolDirectories = []string{"node_modules", "target", "dist", "build", "venv", "__pycache__"}
 
 // contents has the hashes of files by their paths.
 type contents map[string][sha256.Size]byte
@@ -40,23 +34,14 @@ type scanned struct {
 	sum      [sha256.Size]byte
 }
 
-// scan returns the contents of the files at and below some absolute paths, except for those that
-// skip selects. Files that can't be read count as missing; the build or the deploy reports them.
-func (s scanner) scan(roots []string, skip func(path string, entry fs.DirEntry) bool) contents {
+// scan returns the contents of some files. Files that can't be read count as missing; the build or
+// the deploy reports them.
+func (s scanner) scan(paths iter.Seq[string]) contents {
 	found := contents{}
-	for _, root := range roots {
-		if info, err := os.Stat(root); err == nil && info.IsDir() {
-			root += string(filepath.Separator) // follows a link
+	for path := range paths {
+		if s.read(path) {
+			found[path] = s[path].sum
 		}
-		_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-			switch skipped := err != nil || path != root && skip(path, entry); {
-			case skipped && entry != nil && entry.IsDir():
-				return fs.SkipDir
-			case !skipped && s.read(path):
-				found[path] = s[path].sum
-			}
-			return nil
-		})
 	}
 	return found
 }
@@ -81,11 +66,4 @@ func (s scanner) read(path string) bool {
 	}
 	s[path] = scanned{info.ModTime(), info.Size(), [sha256.Size]byte(sum.Sum(nil))}
 	return true
-}
-
-// noSource reports whether a file or directory is written by tools or editors, not by people.
-func noSource(entry fs.DirEntry) bool {
-	name := entry.Name()
-	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~") || strings.HasSuffix(name, ".log") ||
-		strings.HasSuffix(name, ".wasm") || entry.IsDir() && slices.Contains(toolDirectories, name)
 }

@@ -77,6 +77,8 @@ var rules = map[string]rule{
 	"cli/upload": {[]string{"cli/client", "cli/localfile", "cli/output", "cli/spec", "agent/static", "rpc", "runtime/files",
 		"cli/gobuild", "cli/oci", "runtime", "proto"},
 		"it sends files, and starts nothing"},
+	"cli/scaffold":  {[]string{"rpc"}, "it writes files, and builds nothing"},
+	"cli/toolchain": {nil, "it looks for programs on this machine"},
 	"cli/usage": {nil, "every part of the command line reports mistakes"},
 	"cli/view":  {[]string{"cli/output", "api", "tracing", "proto"}, "it prints values, and makes no calls"},
 

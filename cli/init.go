@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/exit"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/scaffold"
+	"github.com/wasmatrix/wasmatrix/cli/toolchain"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+)
+
+func initCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "init",
+		Usage:     "create a small app to start from",
+		ArgsUsage: "[DIR]",
+		Description: "Writes an app with a page, an API, a migration and a test into DIR, or else into\n" +
+			"this directory. The template static has only pages and a test. The app gets the\n" +
+			"name of the directory, and `wasmatrix dev` runs it.\n\n" +
+			"No file is overwritten. An existing README.md or .gitignore is kept; if another\n" +
+			"file of the app exists, nothing is created.",
+		Flags: []cli.Flag{
+			&cli.StringFlag{
+				Name: "template", Aliases: []string{"t"}, Value: scaffold.Templates[0].Name, EnvVars: flags.Env("template"),
+				Usage: "the `TEMPLATE` of the app: go, rust, python or static",
+			},
+		},
+		Action: initApp,
+	}
+}
+
+func initApp(c *cli.Context) error {
+	if c.Args().Len() > 1 {
+		return usage.Errorf(c, "unexpected argument %q; choose a template with --template", c.Args().Get(1))
+	}
+	template, err := chosenTemplate(c)
+	if err != nil {
+		return err
+	}
+	ctx, release := exit.UntilEnded(c.Context)
+	defer release()
+	dir := filepath.Clean(c.Args().First())
+	app, err := template.Create(ctx, dir)
+	if err != nil {
+		return err
+	}
+	printNextSteps(c.App.Writer, template, app.Name, dir)
+	user := output.IO{Err: c.App.ErrWriter}
+	if len(app.Kept) > 0 {
+		user.Note("kept your %s", strings.Join(app.Kept, " and "))
+	}
+	if len(app.Unignored) > 0 {
+		user.Note("add these lines to .gitignore: %s", strings.Join(app.Unignored, " "))
+	}
+	for _, advice := range toolchain.Missing(ctx, dir, template.Needs) {
+		user.Note("%s", advice)
+	}
+	return nil
+}
+
+func chosenTemplate(c *cli.Context) (scaffold.Template, error) {
+	name := cmp.Or(strings.ToLower(c.String("template")), scaffold.Templates[0].Name)
+	short := map[string]string{"golang": "go", "rs": "rust", "py": "python", "python3": "python", "html": "static"}
+	template, ok := scaffold.Find(cmp.Or(short[name], name))
+	switch {
+	case ok:
+		return template, nil
+	case slices.Contains([]string{"js", "javascript", "ts", "typescript", "node"}, name):
+		return template, usage.Errorf(c, "there is no template for JavaScript yet; docs/building.md says how to build such an app")
+	}
+	return template, usage.Errorf(c, "--template %q: must be go, rust, python or static", c.String("template"))
+}
+
+func printNextSteps(w io.Writer, t scaffold.Template, app, dir string) {
+	fmt.Fprintf(w, "Created the app %s from the template %s. Next:\n\n", app, t.Name)
+	if dir != "." {
+		fmt.Fprintf(w, "    cd %s\n", output.Clean(shellPath(dir)))
+	}
+	width := max(len(t.Test), len(t.Deploy))
+	fmt.Fprintf(w, "    %-*s  # run it on this machine\n", width, "wasmatrix dev")
+	fmt.Fprintf(w, "    %-*s  # test it\n", width, t.Test)
+	fmt.Fprintf(w, "    %-*s  # run it on your cluster\n", width, t.Deploy)
+}
+
+var plainPath = regexp.MustCompile(`^[\pL\pN_./-]+$`)
+
+// shellPath returns a path as an argument for a shell.
+func shellPath(path string) string {
+	if strings.HasPrefix(path, "-") {
+		path = "./" + path
+	}
+	if plainPath.MatchString(path) {
+		return path
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}

@@ -1,0 +1,25 @@
+# `wasmatrix dev` runs this app on your machine, and `wasmatrix deploy` on a cluster.
+# The settings of a component are the flags of `wasmatrix run --help`.
+app: "{{app}}" # also the name of the database
+
+# SQL files. Each runs once, before the new version starts.
+migrations: migrations
+
+components:
+  api:
+    module: app.wasm
+    # dev and `deploy --build` run these commands. dev repeats them when a file changes.
+    build: |
+      test -x .venv/bin/pip || python3 -m venv .venv
+      . .venv/bin/activate
+      pip install --quiet --disable-pip-version-check -r requirements.txt
+      componentize-py --quiet -d host/world.wit -w app componentize main -o app.wasm
+    http: /api # the component answers this path and those below it
+    count: 2 # instances, which the cluster spreads over its hosts
+    capability: # all that the code may use outside its sandbox
+      sql: [sql:read, sql:write]
+
+  page:
+    static: public # the nodes serve these files
+    http: /
+    count: 2

@@ -1,0 +1,22 @@
+# `wasmatrix dev` runs this app on your machine, and `wasmatrix deploy` on a cluster.
+# The settings of a component are the flags of `wasmatrix run --help`.
+app: "{{app}}" # also the name of the database
+
+# SQL files. Each runs once, before the new version starts.
+migrations: migrations
+
+components:
+  api:
+    module: target/wasm32-wasip2/release/app.wasm
+    # dev and `deploy --build` run this command. dev repeats it when a watched file changes.
+    build: cargo build --release --target wasm32-wasip2 --target-dir target
+    watch: [src, wit, Cargo.toml, Cargo.lock]
+    http: /api # the component answers this path and those below it
+    count: 2 # instances, which the cluster spreads over its hosts
+    capability: # all that the code may use outside its sandbox
+      sql: [sql:read, sql:write]
+
+  page:
+    static: public # the nodes serve these files
+    http: /
+    count: 2

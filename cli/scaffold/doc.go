@@ -1,0 +1,9 @@
+// Package scaffold creates new apps from the templates of `wasmatrix init`.
+//
+// A template consists of directories in _templates, which the binary embeds. The go command ignores
+// that directory because of its underscore. Files are copied as they are, with two exceptions: the
+// app's name replaces {{app}}, and the suffix .embed is removed. A file go.mod needs that suffix,
+// or its directory could not be embedded.
+//
+// The package builds nothing. The tests in e2e create, test, run and deploy each template.
+package scaffold

@@ -1,0 +1,71 @@
+package scaffold
+
+import (
+	"bytes"
+	"embed"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+)
+
+//go:embed all:_templates
+var embedded embed.FS
+
+// Template describes a kind of new app.
+type Template struct {
+	Name string
+	// Needs is a shell command with the tools that the build uses, for package toolchain.
+	Needs string
+	// Test and Deploy are the commands that the user types for these steps.
+	Test, Deploy string
+
+	parts []string // directories in _templates
+}
+
+// Templates lists all templates. The first one is the default.
+var Templates = []Template{
+	{
+		Name: "go", parts: []string{"common", "notes", "go"},
+		Needs: "go build", Test: "go test ./...", Deploy: "wasmatrix deploy",
+	},
+	{
+		Name: "rust", parts: []string{"common", "notes", "rust"},
+		Needs: "cargo build --target wasm32-wasip2", Test: "cargo test", Deploy: "wasmatrix deploy --build",
+	},
+	{
+		Name: "python", parts: []string{"common", "notes", "python"},
+		Needs: "python3 -m venv", Test: ".venv/bin/python -m unittest", Deploy: "wasmatrix deploy --build",
+	},
+	{Name: "static", parts: []string{"common", "static"}, Test: "sh test.sh", Deploy: "wasmatrix deploy"},
+}
+
+// Find returns the template with a name, and reports whether there is one.
+func Find(name string) (Template, bool) {
+	i := slices.IndexFunc(Templates, func(t Template) bool { return t.Name == name })
+	if i < 0 {
+		return Template{}, false
+	}
+	return Templates[i], true
+}
+
+// files returns the contents of an app's files by their paths, which have slashes.
+func (t Template) files(app string) (map[string][]byte, error) {
+	all := map[string][]byte{}
+	for _, part := range t.parts {
+		root := "_templates/" + part
+		err := fs.WalkDir(embedded, root, func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() {
+				return err
+			}
+			content, err := embedded.ReadFile(path)
+			name := strings.TrimSuffix(strings.TrimPrefix(path, root+"/"), ".embed")
+			all[name] = bytes.ReplaceAll(content, []byte("{{app}}"), []byte(app))
+			return err
+		})
+		if err != nil {
+			return nil, fmt.Errorf("read the template %s: %w", t.Name, err)
+		}
+	}
+	return all, nil
+}
