@@ -11,7 +11,7 @@ if [[ ! $tools/installed -nt scripts/lint-templates.sh || ! $tools/installed -nt
 	{ command -v npm && python3 -c 'import ensurepip'; } >/dev/null 2>&1 || scripts/setup.sh
 	python3 -m venv --clear "$tools"
 	"$tools/bin/pip" install --quiet --disable-pip-version-check ruff==0.17.8 mypy==2.5.0 -r "$templates/python/requirements.txt"
-	npm install --prefix "$tools" --no-audit --no-fund --loglevel error typescript@7.1.2
+	npm install --prefix "$tools" --no-audit --no-fund --loglevel error typescript@7.1.2 @biomejs/biome@2.6.11
 	touch "$tools/installed"
 fi
 PATH=$tools/bin:$tools/node_modules/.bin:$PATH
@@ -20,6 +20,7 @@ unformatted=$("$(go env GOROOT)/bin/gofmt" -d "$templates/go")
 [[ -z $unformatted ]] || { echo "$unformatted" >&2 && exit 1; }
 
 tsc --noEmit --allowJs --checkJs --strict --noUnusedLocals --target es2022 "$templates"/notes/public/*.js
+(cd "$templates" && biome lint --error-on-warnings notes/public/*.js)
 
 # No cache may appear in the templates: the binary would embed it.
 cd "$templates/python"

@@ -16,6 +16,7 @@
 #   curl                                  sends requests to guests
 #   zsh, fish                             test shell completion
 #   promtool, mandoc, shellcheck          validate alert rules, manual pages and scripts
+#   python3 with venv                     checks the template for Python
 #   a C compiler                          for the race detector
 #   iproute2, strace                      simulate network partitions and hanging disks (Linux, root only)
 set -euo pipefail
@@ -68,6 +69,7 @@ missing() {
 	command -v gcc >/dev/null || command -v clang >/dev/null || echo 'a C compiler'
 	have_wasi_rust || echo 'rustc for wasm32-wasi'
 	command -v npm >/dev/null || echo npm
+	python3 -c 'import ensurepip' 2>/dev/null || echo python3-venv
 	command -v redis-server >/dev/null || echo redis-server
 	command -v etcd >/dev/null || echo etcd
 	have_postgres || echo postgresql
@@ -157,15 +159,15 @@ registry_from_apt() {
 if command -v apt-get >/dev/null; then
 	as_root env DEBIAN_FRONTEND=noninteractive apt-get update -q
 	# RUNLEVEL=1 keeps Debian from starting the servers: the tests start their own.
-	as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends clang lld wasi-libc gcc libc6-dev iproute2 strace \
+	as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends clang lld wasi-libc gcc libc6-dev iproute2 strace python3-venv \
 		rustc libstd-rust-dev-wasm32 redis-server etcd-server postgresql pgbouncer mariadb-server-core mariadb-client-core curl $(have_chromium || echo chromium) prometheus sqlite3 zsh fish mandoc shellcheck $(command -v npm >/dev/null || echo nodejs npm) "$@"
 	have_registry || registry_from_apt
 elif command -v dnf >/dev/null; then
-	as_root dnf install -y clang lld wasi-libc-devel wasi-libc-static gcc curl iproute strace rust rust-std-static-wasm32-wasip1 redis etcd postgresql-server pgbouncer mariadb-server docker-distribution chromium golang-github-prometheus sqlite zsh fish mandoc ShellCheck nodejs npm "$@"
+	as_root dnf install -y python3 clang lld wasi-libc-devel wasi-libc-static gcc curl iproute strace rust rust-std-static-wasm32-wasip1 redis etcd postgresql-server pgbouncer mariadb-server docker-distribution chromium golang-github-prometheus sqlite zsh fish mandoc ShellCheck nodejs npm "$@"
 elif command -v apk >/dev/null; then
-	as_root apk add clang lld wasi-libc wasi-compiler-rt gcc musl-dev curl iproute2 strace rust rust-wasm redis etcd postgresql pgbouncer mariadb mariadb-client docker-registry chromium prometheus sqlite zsh fish mandoc shellcheck nodejs npm "$@"
+	as_root apk add python3 clang lld wasi-libc wasi-compiler-rt gcc musl-dev curl iproute2 strace rust rust-wasm redis etcd postgresql pgbouncer mariadb mariadb-client docker-registry chromium prometheus sqlite zsh fish mandoc shellcheck nodejs npm "$@"
 elif command -v brew >/dev/null; then
-	brew install llvm lld wasi-libc wasi-runtimes rustup redis etcd postgresql@17 pgbouncer mariadb prometheus sqlite zsh fish mandoc shellcheck node "$@"
+	brew install python llvm lld wasi-libc wasi-runtimes rustup redis etcd postgresql@17 pgbouncer mariadb prometheus sqlite zsh fish mandoc shellcheck node "$@"
 	have_postgres || brew link postgresql@17
 	have_registry || GOBIN=$(brew --prefix)/bin go install github.com/distribution/distribution/v3/cmd/registry@v3.0.0
 	have_chromium || brew install --cask chromium
