@@ -222,6 +222,8 @@ func (c *completer) argument(l *line, current string) proposals {
 		return ask.nodes()
 	case word == "HASH":
 		return ask.modules()
+	case word == "[DIR]":
+		return proposals{files: "dirs"}
 	case word == "MODULE" || word == "[MODULE|FILE]" || word == "[MODULE]":
 		// Suggest hashes only if one was started: nobody picks a hash from a list.
 		if n := min(len(current), len(upload.HashPrefix)); n > 0 && current[:n] == upload.HashPrefix[:n] {

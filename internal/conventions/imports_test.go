@@ -79,8 +79,8 @@ var rules = map[string]rule{
 		"it sends files, and starts nothing"},
 	"cli/scaffold":  {[]string{"rpc"}, "it writes files, and builds nothing"},
 	"cli/toolchain": {nil, "it looks for programs on this machine"},
-	"cli/usage": {nil, "every part of the command line reports mistakes"},
-	"cli/view":  {[]string{"cli/output", "api", "tracing", "proto"}, "it prints values, and makes no calls"},
+	"cli/usage":     {nil, "every part of the command line reports mistakes"},
+	"cli/view":      {[]string{"cli/output", "api", "tracing", "proto"}, "it prints values, and makes no calls"},
 
 	"appfile/spin": {[]string{"appfile", "capability", "fact"}, "it translates; its caller downloads, builds and deploys"},
 	"appfile": {[]string{"fact"}, "it reads the structure of a file; its caller knows the settings"},
