@@ -25,8 +25,8 @@ type Component struct {
 	Name         string `json:"name"`
 	InstanceName string `json:"instance_name"`
 	ModuleHash   string `json:"module_hash"`
-	// The image from which the module was pulled, with its digest; missing if there is none.
-	Image string `json:"image,omitempty"`
+	// The image from which the module was pulled, with its digest; empty if there is none.
+	Image string `json:"image"`
 	// How many instances the release has, and how many run.
 	Count    uint32      `json:"count"`
 	Running  uint32      `json:"running"`

@@ -28,8 +28,8 @@ type Instance struct {
 	ExitCode      *int32        `json:"exit_code"`
 	LastError     string        `json:"last_error"`
 
-	// The image from which the module was pulled, with its digest; missing if there is none.
-	Image string `json:"image,omitempty"`
+	// The image from which the module was pulled, with its digest; empty if there is none.
+	Image string `json:"image"`
 
 	// Start options. The environment is omitted because it often contains secrets.
 	Args             []string          `json:"args"`
