@@ -160,7 +160,7 @@ func (i *Instance) connect(m *Module, s Spec) {
 	i.guest.World, i.guest.Yield, i.guest.Sleep = w, i.host.work.yield, w.Idle
 	i.guest.Watch, i.guest.Hold = i.host.work.stack.watch, i.host.work.stack.hold
 	i.run = m.command
-	if s.Request != nil {
+	if s.Request != nil && !m.SpeaksCGI() {
 		answer := w.Answer()
 		i.run, i.answer, i.host.work.pausing = m.handler, answer, answer.Detach
 	}
@@ -172,7 +172,7 @@ func (m *Module) checkKind(request bool) error {
 	switch {
 	case m.entry == handleFunction && !request:
 		return invalid("the module is not a command, but answers HTTP requests: run it with --http /PATH")
-	case m.entry != "":
+	case m.entry != "", m.SpeaksCGI():
 		return nil
 	case request && m.handler == nil:
 		return invalid("the component exports neither wasi:http/incoming-handler nor wasi:http/handler, " +
@@ -185,7 +185,8 @@ func (m *Module) checkKind(request bool) error {
 
 // runComponent runs a component.
 func (i *Instance) runComponent(ctx context.Context) (code int32, err error) {
-	switch command := i.guest.World.(*world.Guest).Request == nil; {
+	_, cgi := i.answer.(*cgiResponse)
+	switch command := cgi || i.guest.World.(*world.Guest).Request == nil; {
 	case command && len(i.run.Type.Params) > 0:
 		return spin.RunCron(ctx, i.guest, i.run)
 	case command:

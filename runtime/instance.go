@@ -240,8 +240,11 @@ func (e *Engine) newInstance(ctx context.Context, m *Module, s Spec, h *host, w 
 	switch {
 	case m.entry == handleFunction:
 		i.answer = &handling{request: s.Request, response: s.Response}
-	case m.entry == startFunction && s.Request != nil:
+	case m.SpeaksCGI() && s.Request != nil:
 		s, i.answer = i.host.asCGI(s)
+		if m.command != nil { // a goroutine of its own reads the input of a component
+			s.Stdin = s.Request.Body
+		}
 	}
 	if h.spec = s; h.wasi != nil {
 		h.wasi.Config = h.preview1Config()

@@ -242,7 +242,13 @@ func (m *Module) Release() {
 }
 
 // SpeaksCGI reports whether the module is a command. These answer HTTP requests as CGI programs.
-func (m *Module) SpeaksCGI() bool { return m.entry == startFunction }
+// `spin registry push` turns such modules into components for WASI 0.2.
+func (m *Module) SpeaksCGI() bool {
+	if m.command == nil {
+		return m.entry == startFunction
+	}
+	return m.handler == nil && len(m.command.Type.Params) == 0 && !m.command.Type.Async
+}
 
 // MayGoOn reports whether guests may compute after they have finished the response to an HTTP
 // request. Only components can do that.

@@ -41,7 +41,7 @@ func (e *Engine) NewPool(ctx context.Context, m *Module, s Spec) (*Pool, error) 
 	if s.Reuse && m.SpeaksCGI() {
 		return nil, invalid("a command answers one request and ends, so its guests can't be reused: run it without --http-reuse")
 	}
-	start := &startup{cgi: m.entry == startFunction}
+	start := &startup{cgi: m.SpeaksCGI()}
 	s.starting = start.note
 	s.uninitialized = s.Reuse && m.server // its init functions may need a request's capabilities
 	first, err := e.Instantiate(ctx, m, s)
