@@ -69,7 +69,12 @@ type Place struct {
 	Line, Column int
 }
 
-func (p Place) String() string { return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column) }
+func (p Place) String() string {
+	if p.Line == 0 { // a part of an image
+		return p.File
+	}
+	return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column)
+}
 
 // Problem is a mistake in a file.
 type Problem struct {

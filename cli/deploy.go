@@ -16,7 +16,7 @@ func deployCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "deploy",
 		Usage:     "run an app as its file describes it",
-		ArgsUsage: "[FILE]",
+		ArgsUsage: "[FILE|IMAGE]",
 		Description: "FILE is an app file or its directory; the default is wasmatrix.yaml, or else Spin's spin.toml. Components\n" +
 			"have the flags of `wasmatrix run` as their settings, and also module, args, build, watch and release-step:\n\n" +
 			"    app: shop\n" +
@@ -24,6 +24,8 @@ func deployCommand() *cli.Command {
 			"    components:\n" +
 			"      api: {module: api.wasm, build: make, http: /api, count: 3}\n" +
 			"      site: {static: public, http: /}\n\n" +
+			"IMAGE is a Spin app that `spin registry push` has written, as REGISTRY/REPOSITORY:TAG or with @sha256:DIGITS.\n" +
+			"The image chooses the app's name and what it may use; --plan shows both.\n\n" +
 			"Migrations and release steps run first. If one of them fails, nothing is replaced.\n\n" +
 			"The command starts, replaces and stops what differs, waits for that, and prints the URLs. If a component fails,\n" +
 			"the whole release is undone. The cluster finishes it even if the command is interrupted. If somebody else is\n" +
@@ -52,7 +54,7 @@ func deployApp(ctx context.Context, c *client.Client) error {
 	case c.Bool("exit-code") && !c.Bool("plan"):
 		return usage.Errorf(c.Context, "--exit-code needs --plan")
 	}
-	a, err := deploy.Read(c.Context, deploy.Find(c.Args().First()))
+	a, err := deploy.Open(ctx, c, c.Args().First())
 	if err != nil {
 		return err
 	}

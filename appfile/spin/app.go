@@ -66,6 +66,17 @@ type Component struct {
 	Tool        Tool
 }
 
+// settingsSize returns about how many bytes the component adds to the settings of an app.
+func (c Component) settingsSize() (size int) {
+	for _, p := range slices.Concat(c.Environment, c.Variables) {
+		size += len(p.Key) + len(p.Value) + 1
+	}
+	for _, t := range slices.Concat(c.Hosts, c.Stores, c.Databases) {
+		size += len(t.Value) + 1
+	}
+	return size
+}
+
 // Source says where a module is. It has a module or a URL.
 type Source struct {
 	Module string // as in an app file: a path, an image or a hash

@@ -125,6 +125,7 @@ func (r *reader) trigger(n *node) Trigger {
 const (
 	unsupportedTrigger = "wasmatrix doesn't support %.40s triggers, only http and cron; remove the trigger"
 	composeAdvice      = "compose the parts into one .wasm file first, for example with `wac plug`"
+	modelAdvice        = "call a model over HTTP, and add its host to allowed_outbound_hosts"
 )
 
 // wagi reports whether the executor of a trigger is the one for CGI.
@@ -147,7 +148,7 @@ func (r *reader) component(id string, n *node) Component {
 		"allowed_http_hosts", "key_value_stores", "sqlite_databases", "ai_models", "build", "targets", "tool", "profile",
 		"dependencies", "dependencies_inherit_configuration")
 	r.unsupported(n.get("dependencies"), "dependencies of components", composeAdvice)
-	r.unsupported(n.get("ai_models"), "ai_models", "call a model over HTTP, and add its host to allowed_outbound_hosts")
+	r.unsupported(n.get("ai_models"), "ai_models", modelAdvice)
 	c := Component{
 		ID: Text{id, n.place}, Source: r.source(r.need(n, "source", `"FILE.wasm"`)),
 		Environment: r.pairs(n.get("environment")), Variables: r.pairs(n.get("variables")),
@@ -155,17 +156,23 @@ func (r *reader) component(id string, n *node) Component {
 		Stores: r.texts(n.get("key_value_stores")), Databases: r.texts(n.get("sqlite_databases")),
 		Build: r.build(n.get("build")), Tool: r.tool(n),
 	}
-	for _, old := range r.texts(n.get("allowed_http_hosts")) {
-		host := strings.TrimPrefix(strings.TrimPrefix(old.Value, "http://"), "https://")
-		if host == "insecure:allow-all" {
-			host = "*:*"
-		}
-		c.Hosts = append(c.Hosts, Text{"http://" + host, old.Place}, Text{"https://" + host, old.Place})
-	}
+	c.Hosts = append(c.Hosts, fromHTTPHosts(r.texts(n.get("allowed_http_hosts")))...)
 	for _, item := range r.list(n.get("files")) {
 		c.Files.Mounts = append(c.Files.Mounts, r.mount(item))
 	}
 	return c
+}
+
+// fromHTTPHosts converts allowed_http_hosts to outbound hosts.
+func fromHTTPHosts(all []Text) (hosts []Text) {
+	for _, old := range all {
+		host := strings.TrimPrefix(strings.TrimPrefix(old.Value, "http://"), "https://")
+		if host == "insecure:allow-all" {
+			host = "*:*"
+		}
+		hosts = append(hosts, Text{"http://" + host, old.Place}, Text{"https://" + host, old.Place})
+	}
+	return hosts
 }
 
 var (

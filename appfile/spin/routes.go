@@ -1,6 +1,7 @@
 package spin
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -38,15 +39,18 @@ func (t *translator) withoutHiddenRoutes(all []Trigger) (kept []Trigger) {
 	for _, c := range t.app.Components {
 		hosts[c.ID.Value] = c.Tool.Host.Value
 	}
-	lines := map[string]int{} // by route
+	later := map[string]string{} // what a note calls the trigger, by route
 	for _, trigger := range slices.Backward(all) {
 		if trigger.Type.Value == HTTP && !trigger.Private {
 			route := hosts[trigger.Component.Value] + convertRoute(t.based(trigger.Route))
-			if line, hidden := lines[route]; hidden {
-				t.note(trigger.Route.Place, "this route gets no requests, because the one in line %d has the same paths", line)
+			if other, hidden := later[route]; hidden {
+				t.note(trigger.Route.Place, "this route gets no requests, because %s has the same paths", other)
 				continue
 			}
-			lines[route] = trigger.Route.Place.Line
+			later[route] = "a later one"
+			if line := trigger.Route.Place.Line; line > 0 {
+				later[route] = fmt.Sprintf("the one in line %d", line)
+			}
 		}
 		kept = append(kept, trigger)
 	}

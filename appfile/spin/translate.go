@@ -21,6 +21,9 @@ const (
 	// memory is more than our default, because Spin has no limit and its JavaScript and Python guests
 	// are large.
 	memory = "256MiB"
+	// maxSettings ends the translation of an app that is far too large for the cluster, in bytes.
+	maxSettings     = 2 * fact.MaxAppBytes
+	tooManySettings = "the settings of all components may have %d KiB together; put long values into files"
 )
 
 // Options describe how to read an app, as for app files. Lookup gets the names of variables as the
@@ -44,6 +47,7 @@ type translator struct {
 
 	app       *App
 	variables map[string]variable
+	spent     int // bytes, see spend
 }
 
 // draft is a component of the app file that is being put together.
@@ -167,6 +171,9 @@ func (t *translator) complete(c *draft, from Component) {
 	}
 	if len(t.File.Components) == fact.MaxComponents {
 		t.reject(t.app.Name.Place, "the app has more than %d components and schedules", fact.MaxComponents)
+		return
+	}
+	if t.spent > maxSettings || !t.spend(from.settingsSize(), c.Place) {
 		return
 	}
 	from.Source.Digest = strings.ToLower(from.Source.Digest)

@@ -25,9 +25,9 @@ source = "web.wasm"
 
 var digest = "sha256:" + strings.Repeat("ab", 32)
 
-func translate(text string, given map[string]string) (*Translation, error) {
+func options(given map[string]string) Options {
 	same := func(word string) (string, error) { return word, nil }
-	opts := Options{
+	return Options{
 		Settings: []appfile.Setting{
 			{Name: "count", Read: same}, {Name: "memory", Read: same}, {Name: "warm", Kind: appfile.List, Read: same},
 			{Name: "capability", Kind: appfile.PairLists},
@@ -43,6 +43,10 @@ func translate(text string, given map[string]string) (*Translation, error) {
 			return ""
 		},
 	}
+}
+
+func translate(text string, given map[string]string) (*Translation, error) {
+	opts := options(given)
 	app, err := Parse(Manifest, []byte(text), opts)
 	if err != nil {
 		return nil, err

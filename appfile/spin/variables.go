@@ -105,11 +105,20 @@ func (t *translator) expand(template Text) (string, bool) {
 	if size > fact.MaxSpecBytes {
 		t.reject(template.Place, "the variables make this value longer than %d KiB", fact.MaxSpecBytes>>10)
 	}
-	if !ok || size > fact.MaxSpecBytes {
+	if !ok || size > fact.MaxSpecBytes || !t.spend(size, template.Place) {
 		return "", false
 	}
 	valueOf := func(found string) string { return t.variables[nameIn(found)].value }
 	return expression.ReplaceAllStringFunc(template.Value, valueOf), true
+}
+
+// spend counts bytes of values that go into settings, and reports whether the app has room for
+// them. A short app can name a long value many times.
+func (t *translator) spend(size int, at appfile.Place) bool {
+	if t.spent += size; t.spent > maxSettings {
+		t.reject(at, tooManySettings, fact.MaxAppBytes>>10)
+	}
+	return t.spent <= maxSettings
 }
 
 // componentVariables passes the variables of a component to the host. The host fills in templates
@@ -141,7 +150,9 @@ func (t *translator) componentVariables(c *draft, all []Pair) {
 // pass gives a component the value of a variable in its environment.
 func (t *translator) pass(c *draft, env string, v variable) {
 	if v.secret == "" {
-		c.add("env", v.Name.Place, env+"="+v.value)
+		if t.spend(len(v.value), v.Name.Place) {
+			c.add("env", v.Name.Place, env+"="+v.value)
+		}
 		return
 	}
 	c.add("secret", v.Name.Place, env+"="+v.secret)

@@ -230,7 +230,7 @@ func (c *completer) argument(l *line, current string) proposals {
 			return ask.modules()
 		}
 		return proposals{files: "wasm"}
-	case word == "FILE", word == "FILE|URL",
+	case word == "FILE", word == "FILE|URL", word == "[FILE|IMAGE]",
 		word == "[STATEMENT|FILE|TABLE" && (l.has("dump") || l.has("load")), word == "FILE]" && l.has("import"):
 		return proposals{files: "any"}
 	case word == "DATABASE" && !l.has("list"):

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,6 +28,8 @@ type Resolved struct {
 	migrations []migrations.File
 	modules    map[string]*upload.File // by path
 	packed     []*upload.File
+	pulled     map[string]string // the paths of an image's content, by digest
+	pulledDir  string            // has that content
 }
 
 // Resolve checks the components of an app, and reads their modules and files. The caller must
@@ -40,7 +43,13 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 	}()
 	a.noteSpin(c)
 	add := r.add
-	if a.IsSpin() {
+	switch {
+	case a.image != nil:
+		if err := r.pullSpinImage(ctx, c); err != nil {
+			return nil, err
+		}
+		add = r.addFromImage
+	case a.IsSpin():
 		add = r.addSpin
 	}
 	var problems appfile.Problems
@@ -168,4 +177,5 @@ func (r *Resolved) Close() {
 		_ = file.Close() // it was only read
 	}
 	upload.CloseAll(r.packed)
+	_ = os.RemoveAll(r.pulledDir) // it only has copies
 }

@@ -15,13 +15,14 @@ import (
 	"github.com/wasmatrix/wasmatrix/appfile/spin"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/gobuild"
+	"github.com/wasmatrix/wasmatrix/cli/oci"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// Source is an app file on this machine.
+// Source is an app file on this machine, or a Spin app in a registry.
 type Source struct {
 	*appfile.File
 
@@ -34,7 +35,8 @@ type Source struct {
 	// KeepPrograms is a directory that holds the modules of Go programs for the next build, or "".
 	KeepPrograms string
 
-	spin *spin.Translation // nil unless it is a Spin app
+	spin  *spin.Translation // nil unless it is a Spin app
+	image *spinImage        // nil unless that app is in a registry
 }
 
 // VariableFlags returns the flags that set the variables of an app file.
@@ -72,17 +74,13 @@ func Read(c *cli.Context, path string) (*Source, error) {
 	}
 	text, err := textfile.Read(path)
 	if err != nil {
-		return nil, usage.Errorf(c, "read the app file: %s", err)
+		return nil, usage.Errorf(c, "read the app file: %s%s", err, oci.Hint(path))
 	}
-	set, err := flags.Pairs(c, "set", c.StringSlice("set"))
+	a := &Source{dir: filepath.Dir(path)}
+	set, err := a.readVariables(c)
 	if err != nil {
 		return nil, err
 	}
-	a := &Source{dir: filepath.Dir(path)}
-	if a.Variables, err = readEnvFiles(c); err != nil {
-		return nil, err
-	}
-	maps.Copy(a.Variables, set)
 	if IsSpinManifest(path) {
 		err = a.readSpin(path, text, set)
 	} else {
@@ -101,6 +99,18 @@ func Read(c *cli.Context, path string) (*Source, error) {
 	a.Private = slices.Concat(a.Private, c.StringSlice("env-file"), a.Absolute(a.Migrations.Words))
 	a.Unused = slices.Sorted(maps.Keys(set))
 	return a, nil
+}
+
+// readVariables reads the variables of a command, and returns those of --set.
+func (a *Source) readVariables(c *cli.Context) (set map[string]string, err error) {
+	if set, err = flags.Pairs(c, "set", c.StringSlice("set")); err != nil {
+		return nil, err
+	}
+	if a.Variables, err = readEnvFiles(c); err != nil {
+		return nil, err
+	}
+	maps.Copy(a.Variables, set)
+	return set, nil
 }
 
 // readEnvFiles returns the variables of --env-file that the environment lacks.
