@@ -148,7 +148,7 @@ func (n *node) get(key string) *node {
 func (n *node) is(kind unstable.Kind) bool { return n != nil && n.kind == kind }
 
 func describe(kind unstable.Kind) string {
-	switch kind { //nolint:exhaustive // the others are numbers and times
+	switch kind {
 	case unstable.Table:
 		return "a table"
 	case unstable.Array:
