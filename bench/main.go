@@ -32,6 +32,7 @@ func (f figure) isIn(list string) bool {
 
 var figures = []figure{
 	{"work/go", workInGo},
+	{"work/plain", workInPlainGo},
 	{"work/javascript", workInJavaScript},
 	{"work/rust", workInRust},
 	{"work/python", workInPython},

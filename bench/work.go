@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 )
@@ -81,6 +83,25 @@ func workInGo(b *bench) {
 	compareServers(b, workTurn, handlers, servers)
 }
 
+// workInPlainGo compares an ordinary server with the same handlers in reused guests of our SDK.
+func workInPlainGo(b *bench) {
+	source := filepath.Join(b.root, "bench", "testdata", "work")
+	withSDK := b.built(guest.BuildGo(context.Background(), source, "-buildmode=c-shared"))
+	plain := filepath.Join(b.TempDir(), "plain.wasm")
+	flags := os.Getenv("GOFLAGS")
+	err := errors.Join(os.Setenv("GOFLAGS", flags+" -tags=plain"),
+		gobuild.Build(context.Background(), source, gobuild.Server, plain), os.Setenv("GOFLAGS", flags))
+	if err != nil {
+		b.Fatal(err)
+	}
+	servers := []server{
+		inNode(b, "ordinary server", b.product, "--capability", "sql=sql:read", plain),
+		inNode(b, "SDK, reused", b.product, "--capability", "sql=sql:read", "--http-reuse", withSDK),
+	}
+	hello := handler{path: "/", what: "Go: hello"}
+	compareServers(b, workTurn, slices.Concat([]handler{hello}, computingInGo[:2], queryingInGo), servers)
+}
+
 // workInJavaScript compares a component with the same one in wasmtime, and with its script in
 // workerd.
 func workInJavaScript(b *bench) {
@@ -103,15 +124,7 @@ var reused = variant{"reused", []string{"--http-reuse"}}
 // version that -against names. Each has a node of its own.
 func inNodes(b *bench, wasm string, variants []variant, flags ...string) []server {
 	start := func(name string, product rig.Product, more ...string) server {
-		node := product.Form(b, 1).Any()
-		rig.Wait(b, "the table", time.Minute, func() error { return sql(node, "work", workTable) })
-		all := slices.Concat([]string{"--name", "work", "--http", "/", "--timeout", "5m"}, flags, more, []string{wasm})
-		if why := node.Run(all...)[0].NotWarm; why != "" {
-			b.Fatalf("the guests are not warm: %s", why)
-		}
-		url := "http://" + node.IP + ":8080"
-		rig.Wait(b, "the route", time.Minute, func() error { return getHello(http.DefaultClient, url) })
-		return server{name, url}
+		return inNode(b, name, product, slices.Concat(flags, more, []string{wasm})...)
 	}
 	servers := []server{start("fresh", b.product)}
 	for _, v := range variants {
@@ -121,6 +134,18 @@ func inNodes(b *bench, wasm string, variants []variant, flags ...string) []serve
 		servers = append(servers, start("fresh in the other version", rig.NewProduct(b.against)))
 	}
 	return servers
+}
+
+// inNode starts a node, and runs an app with these arguments on it.
+func inNode(b *bench, name string, product rig.Product, args ...string) server {
+	node := product.Form(b, 1).Any()
+	rig.Wait(b, "the table", time.Minute, func() error { return sql(node, "work", workTable) })
+	if why := node.Run(append([]string{"--name", "work", "--http", "/", "--timeout", "5m"}, args...)...)[0].NotWarm; why != "" {
+		b.Fatalf("the guests are not warm: %s", why)
+	}
+	url := "http://" + node.IP + ":8080"
+	rig.Wait(b, "the route", time.Minute, func() error { return getHello(http.DefaultClient, url) })
+	return server{name, url}
 }
 
 // compareServers reports how many requests per second each server answers.

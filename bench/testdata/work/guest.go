@@ -1,4 +1,4 @@
-//go:build wasip1 && !timed
+//go:build wasip1 && !timed && !plain
 
 package main
 
