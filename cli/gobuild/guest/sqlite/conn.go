@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"database/sql/driver"
+	"strings"
 )
 
 // wholeConn is a connection of package wasmsql.
@@ -23,13 +24,32 @@ type conn struct {
 }
 
 func (c conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
-	result, err := c.wholeConn.ExecContext(ctx, query, args)
+	result, err := c.wholeConn.ExecContext(ctx, query, withoutSurplus(query, args))
 	return result, c.translate.apply(err)
 }
 
 func (c conn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
-	rows, err := c.wholeConn.QueryContext(ctx, query, args)
+	rows, err := c.wholeConn.QueryContext(ctx, query, withoutSurplus(query, args))
 	return rows, c.translate.apply(err)
+}
+
+// withoutSurplus drops the arguments that no question mark can take. The usual drivers ignore them,
+// and programs rely on that, but nodes reject them.
+func withoutSurplus(query string, args []driver.NamedValue) []driver.NamedValue {
+	if most := strings.Count(query, "?"); len(args) > most && !hasNames(query) {
+		return args[:most]
+	}
+	return args
+}
+
+// hasNames reports whether a query may have parameters with a name or a number.
+func hasNames(query string) bool {
+	for _, rest := range strings.Split(query, "?")[1:] {
+		if rest != "" && '0' <= rest[0] && rest[0] <= '9' {
+			return true
+		}
+	}
+	return strings.ContainsAny(query, ":@$")
 }
 
 func (c conn) BeginTx(ctx context.Context, o driver.TxOptions) (driver.Tx, error) {

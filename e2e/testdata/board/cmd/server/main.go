@@ -51,7 +51,7 @@ func routes() http.Handler {
 	})
 	handle("/zone", func(_ *http.Request, name string) (any, error) { return time.LoadLocation(name) })
 	handle("/mattn", func(r *http.Request, title string) (any, error) {
-		_, err := store.Mattn.Exec("INSERT INTO posts VALUES (?, nullif(?, ''))", title, r.FormValue("parent"))
+		_, err := store.Mattn.Exec("INSERT INTO posts VALUES (?, nullif(?, ''))", title, r.FormValue("parent"), "surplus")
 		return store.Describe(err), nil
 	})
 	handle("/modernc", func(r *http.Request, title string) (any, error) {
