@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
@@ -65,8 +66,10 @@ func Main(args []string, stdout, stderr io.Writer, build Build) int {
 		slog.New(slog.NewJSONHandler(stderr, nil)).Error("the node can't run", "err", e.Message, "code", e.Code)
 	case inFile:
 		for _, p := range problems {
-			output.ErrorLine(stderr, fmt.Sprintf("%s (%s)", p, e.Code))
+			output.ErrorLines(stderr, fmt.Sprintf("%s (%s)", p, e.Code))
 		}
+	case errors.Is(err, gobuild.ErrCompile):
+		output.ErrorLines(stderr, fmt.Sprintf("%s (%s)", e.Message, e.Code))
 	default:
 		output.ErrorLine(stderr, fmt.Sprintf("%s (%s)", e.Message, e.Code))
 		if id := e.Details[tracing.CorrelationKey]; e.Code == rpc.Internal && id != "" {

@@ -146,3 +146,20 @@ func TestLargeGoServerKeepsItsConnectionToPostgreSQL(t *testing.T) {
 		t.Errorf("the server answers %q, and then %q", first, second)
 	}
 }
+
+func TestErrorsOfTheGoCompilerKeepTheirLines(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"go.mod": "module wrong\n\ngo 1.26\n", "main.go": "package main\n\nfunc main() {\n\tone()\n\ttwo()\n}\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// The build comes first, so nobody asks the registry.
+	out, err := exec.CommandContext(t.Context(), product.Node, "module", "push", dir, "127.0.0.1:1/wrong:1").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "\nerror: ./main.go:4:2: undefined: one\nerror: ./main.go:5:2: undefined: two") {
+		t.Fatalf("%v:\n%s", err, out)
+	}
+}

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
@@ -109,11 +108,7 @@ func (d *devApp) run(ctx context.Context) error {
 	return nil
 }
 
-func showError(c *client.Client, err error) {
-	for line := range strings.Lines(err.Error()) {
-		output.ErrorLine(c.IO.Err, strings.TrimSuffix(line, "\n"))
-	}
-}
+func showError(c *client.Client, err error) { output.ErrorLines(c.IO.Err, err.Error()) }
 
 // reload builds and deploys what has changed. It adds the files that it has used to seen, as they
 // were before that. So no change is lost while it works.

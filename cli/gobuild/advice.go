@@ -39,7 +39,7 @@ var alternatives = []struct {
 
 // explain returns the output of a failed build, and for each package that can't be built for WASI,
 // who imports it and what to do.
-func explain(dir string, p *program, output string) string {
+func explain(p *program, output string) string {
 	lines := strings.Split(output, "\n")
 	if len(lines) > mostLines {
 		lines = append(lines[:mostLines], fmt.Sprintf("… and %d more lines", len(lines)-mostLines))
@@ -64,7 +64,7 @@ func explain(dir string, p *program, output string) string {
 	if strings.Contains(output, "cannot find module providing package "+sdkPath) {
 		advice = append(advice, "these packages of the SDK aren't vendored: import them with _, and run `go mod vendor`")
 	}
-	return strings.Join(slices.Concat([]string{dir + " can't be built:"}, lines, advice), "\n")
+	return strings.Join(slices.Concat(lines, advice), "\n")
 }
 
 const driverAdvice = "SQLite runs on the nodes, so its drivers have only database/sql and their errors: " +

@@ -21,6 +21,9 @@ const (
 	Server              // the program answers HTTP requests
 )
 
+// ErrCompile is in the errors that go on with lines of the compiler's output.
+var ErrCompile = errors.New("can't be built")
+
 // Is reports whether a module is given as a directory, which must then have a Go program.
 func Is(module string) bool {
 	info, err := os.Stat(module)
@@ -83,7 +86,7 @@ func compile(ctx context.Context, tool *toolchain, drivers overlay, p *program, 
 	}
 	_, err := tool.runWith(ctx, files, "build", append(args, ".")...)
 	if failure, ok := errors.AsType[*failure](err); ok {
-		return invalid("%s", explain(tool.shown, p, failure.output))
+		return invalid("%s %w:\n%s", tool.shown, ErrCompile, explain(p, failure.output))
 	}
 	return err
 }

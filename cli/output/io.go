@@ -43,6 +43,13 @@ func (o IO) Agrees(question string) bool {
 	return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer))
 }
 
+// ErrorLines prints an error that may have several lines.
+func ErrorLines(stderr io.Writer, text string) {
+	for line := range strings.Lines(text) {
+		ErrorLine(stderr, strings.TrimSuffix(line, "\n"))
+	}
+}
+
 // ErrorLine prints one line of an error.
 func ErrorLine(stderr io.Writer, text string) {
 	fmt.Fprintf(stderr, "%s %s\n", ScreenOf(stderr).Paint(Red, "error:"), Clean(text))

@@ -23,7 +23,7 @@ var rules = map[string]rule{
 		"cli/dev", "cli/events", "cli/exit", "cli/flags", "cli/launch", "cli/localfile", "cli/logs", "cli/man", "cli/output",
 		"cli/snapshot", "cli/spec", "cli/sqlshell", "cli/statuspage", "cli/top", "cli/upload", "cli/usage", "cli/view", "api",
 		"appfile", "capability", "fact", "logging", "rpc", "rpc/identity", "runtime/patch", "tracing", "internal/textfile", "proto",
-		"cli/oci", "cli/scaffold", "cli/toolchain"},
+		"cli/gobuild", "cli/oci", "cli/scaffold", "cli/toolchain"},
 		"it declares the commands, and no package below it knows the list"},
 	"cli/agent": {[]string{"cli/destination", "cli/exit", "cli/flags", "cli/output", "cli/snapshot", "cli/usage", "logging",
 		"node", "rpc", "rpc/identity"}, "it configures and runs a node"},
