@@ -109,11 +109,15 @@ func withWorld(module, world []byte) []byte {
 	return slices.Concat(module, section(0, append([]byte("\x0ecomponent-type"), world...)...))
 }
 
-// The SDK for Spin 3 writes version 3 of the format.
+// The SDKs for Spin 2 and 3 write version 3 of the format. The first one doesn't name the type
+// around the world after it, so Spin's file server had no world.
 func TestWorldsMayBeginWithTheirVersion(t *testing.T) {
 	module, world := splitWorld(t, guest.WorldC(t, "testdata/components/cron.c", reactor))
-	e := newEngine(t)
-	m, err := compileBytes(e, withWorld(module, append([]byte("\x03\x00\x04cron"), world...)))
+	e, renamed := newEngine(t), bytes.Replace(world, []byte("\x00\x04cron"), []byte("\x00\x04pack"), 1)
+	if bytes.Equal(renamed, world) {
+		t.Fatal("the type around the world has another name")
+	}
+	m, err := compileBytes(e, withWorld(module, append([]byte("\x03\x00\x04cron"), renamed...)))
 	if err != nil {
 		t.Fatal(err)
 	}

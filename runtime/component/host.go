@@ -18,7 +18,7 @@ const otherType = "-other-type"
 
 // NewHost returns a host. Each definition is a component that imports interfaces. Functions are
 // named after their interface without its version, for example wasi:cli/stdin#get-stdin. If
-// versions differ, the name contains the compatible part of the version:
+// versions differ, the name contains the version or its compatible part:
 // wasi:cli/stdin@0.3#read-via-stream. Functions of the interfaces that are not in the map are not
 // provided.
 func NewHost(functions map[string]abi.HostFunc, definitions ...[]byte) (host *Host, err error) {
@@ -38,7 +38,7 @@ func NewHost(functions map[string]abi.HostFunc, definitions ...[]byte) (host *Ho
 				if !ok {
 					continue
 				}
-				for _, key := range []string{base + "#" + f, compatible(name) + "#" + f} {
+				for _, key := range []string{base + "#" + f, compatible(name) + "#" + f, name + "#" + f} {
 					if call := functions[key]; call != nil {
 						offered.call = call
 						delete(unknown, key)
@@ -48,7 +48,10 @@ func NewHost(functions map[string]abi.HostFunc, definitions ...[]byte) (host *Ho
 					delete(i.members, f)
 				}
 			}
-			host.interfaces[name], host.interfaces[compatible(name)] = i, i
+			host.interfaces[name] = i
+			if _, version, _ := strings.Cut(name, "@"); host.interfaces[compatible(name)] == nil || !strings.Contains(version, "-") {
+				host.interfaces[compatible(name)] = i // a release goes before its candidates
+			}
 		}
 	}
 	for name := range unknown {

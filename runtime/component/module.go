@@ -108,12 +108,12 @@ func (l *moduleLinker) addWorlds(section []byte) {
 		types := l.component(&component{body: body}, nil, abi.Host).exports
 		for _, name := range types.names {
 			t, ok := types.members[name].item.(*shape)
-			if !ok || only != "" && name != only {
+			if !ok {
 				continue
 			}
 			inner := l.evaluate(t, nil, nil, "").exports
 			for _, name := range inner.names {
-				if c, ok := inner.members[name].item.(*component); ok && c.shape != nil {
+				if c, ok := inner.members[name].item.(*component); ok && c.shape != nil && (only == "" || worldName(name) == only) {
 					worlds = append(worlds, c.shape)
 				}
 			}
@@ -124,6 +124,14 @@ func (l *moduleLinker) addWorlds(section []byte) {
 		l.collect(l.imports, "", s.imports, encoding)
 		l.collect(l.exports, "", s.exports, encoding)
 	}
+}
+
+// worldName returns NAME for PACKAGE/NAME@VERSION. The type around a world has this name, too,
+// unless it holds a whole package, as in Spin's SDK 2.
+func worldName(qualified string) string {
+	_, name, _ := strings.Cut(qualified, "/")
+	name, _, _ = strings.Cut(name, "@")
+	return name
 }
 
 // openSection returns the component in a section, and how its functions pass strings. If the

@@ -55,15 +55,7 @@ var incomingFunctions = world.Functions{
 		r.consumed = true
 		c.Result().SetCase(abi.OK).SetObject(&incomingBody{Exchange: c.ReceiveBody()})
 	},
-	httpTypes + "[static]response-outparam.set": func(c world.Call) {
-		c.Arg(0).Object()
-		which, value := c.Arg(1).Case()
-		if which != abi.OK {
-			c.Refuse(world.Refusal(value))
-			return
-		}
-		c.Respond(c.Context, value.Object().(*world.Response))
-	},
+	httpTypes + "[static]response-outparam.set": respond(world.Refusal),
 }
 
 // serverFunctions are the functions for preparing responses.
@@ -77,4 +69,18 @@ var serverFunctions = world.Functions{
 		}
 		c.Result().SetCase(abi.OK).SetObject(&outgoingBody{data: body, wrongSize: capability.ResponseBodySize})
 	},
+}
+
+// respond returns the function with which a guest sends its response, or an error that refusal
+// describes.
+func respond(refusal func(abi.Value) error) func(world.Call) {
+	return func(c world.Call) {
+		c.Arg(0).Object()
+		which, value := c.Arg(1).Case()
+		if which != abi.OK {
+			c.Refuse(refusal(value))
+			return
+		}
+		c.Respond(c.Context, value.Object().(*world.Response))
+	}
 }

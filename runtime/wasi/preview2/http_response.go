@@ -33,24 +33,7 @@ var responseFunctions = world.Functions{
 	httpTypes + "[method]future-incoming-response.subscribe": func(c world.Call) {
 		c.Result().SetObject(&pollable{ready: c.Arg(0).Object().(*futureResponse).Ready})
 	},
-	httpTypes + "[method]future-incoming-response.get": func(c world.Call) {
-		x := c.Arg(0).Object().(*futureResponse)
-		if !x.Ready() {
-			c.Result().SetCase(abi.None)
-			return
-		}
-		result := c.Result().SetCase(abi.Some)
-		if x.taken {
-			result.SetCase(abi.Failed)
-			return
-		}
-		x.taken = true
-		if result = result.SetCase(abi.OK); x.Err != nil {
-			world.SetHTTPError(result.SetCase(abi.Failed), x.Err)
-			return
-		}
-		result.SetCase(abi.OK).SetObject(&incomingResponse{Exchange: x.Use()})
-	},
+	httpTypes + "[method]future-incoming-response.get": takeResponse(world.SetHTTPError),
 	httpTypes + "[method]incoming-response.status": func(c world.Call) {
 		c.Result().SetUint(uint64(c.Arg(0).Object().(*incomingResponse).Response.Status))
 	},
@@ -107,4 +90,26 @@ var responseFunctions = world.Functions{
 		}
 		world.SetHTTPError(c.Result().SetCase(abi.Some), err)
 	},
+}
+
+// takeResponse returns the function that gives a guest a response once it has arrived.
+func takeResponse(setError func(abi.Slot, error)) func(world.Call) {
+	return func(c world.Call) {
+		x := c.Arg(0).Object().(*futureResponse)
+		if !x.Ready() {
+			c.Result().SetCase(abi.None)
+			return
+		}
+		result := c.Result().SetCase(abi.Some)
+		if x.taken {
+			result.SetCase(abi.Failed)
+			return
+		}
+		x.taken = true
+		if result = result.SetCase(abi.OK); x.Err != nil {
+			setError(result.SetCase(abi.Failed), x.Err)
+			return
+		}
+		result.SetCase(abi.OK).SetObject(&incomingResponse{Exchange: x.Use()})
+	}
 }

@@ -13,7 +13,7 @@ var types []byte
 func Interfaces() world.Interfaces {
 	return world.Interfaces{Types: types, Functions: []world.Functions{
 		stdioFunctions, timeFunctions, pollFunctions, streamFunctions, fileStreamFunctions, socketFunctions, lookupFunctions,
-		requestFunctions, responseFunctions, serverFunctions, incomingFunctions,
+		requestFunctions, responseFunctions, serverFunctions, incomingFunctions, candidateFunctions,
 		keyValueFunctions, configFunctions, messagingFunctions,
 	}}
 }

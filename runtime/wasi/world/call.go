@@ -60,6 +60,7 @@ func NewHost(provided ...Interfaces) (*component.Host, error) {
 	tables := []Functions{
 		cliFunctions, clockFunctions, randomFunctions, fileFunctions, socketCreators, closedSocketFunctions(),
 		socketProperties(tcpMethod2, ""), socketProperties(tcpMethod3, "get-"), fieldFunctions, optionFunctions(),
+		candidateFunctions,
 		partFunctions(httpTypes+"[method]outgoing-request.", ""), partFunctions(httpTypes+"[method]request.", "get-"),
 		responseParts(httpTypes+"[method]outgoing-response.", ""), responseParts(httpTypes+"[method]response.", "get-"),
 	}
