@@ -24,11 +24,16 @@ func TestLargeAppsOfSpinsSDKs(t *testing.T) {
 	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "news") }))
 	defer upstream.Close()
 	c := product.Form(t, 3)
-	for _, app := range []string{"rust", "rust-wasip1", "javascript", "python"} {
+	for _, app := range []string{"rust", "rust-wasip1", "rust-spin2", "javascript", "python"} {
 		t.Run(app, func(t *testing.T) {
 			dir := t.TempDir()
 			if err := os.CopyFS(dir, os.DirFS(filepath.Join("testdata", "spin-sdks", app))); err != nil {
 				t.Fatal(err)
+			}
+			if shared := os.Getenv("CARGO_TARGET_DIR"); shared != "" { // spin.toml expects the module in target
+				if err := os.Symlink(shared, filepath.Join(dir, "target")); err != nil {
+					t.Fatal(err)
+				}
 			}
 			deploy := c.Any().Command(t.Context(), "deploy", "--build", "--set", "upstream="+upstream.URL)
 			deploy.Dir = dir
