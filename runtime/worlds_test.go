@@ -173,6 +173,13 @@ func TestModulesWithWorldsThatCannotRunAreRejected(t *testing.T) {
 	}
 }
 
+// `spin registry push` turns the file server into a component, which imports these names. The host
+// lacked them, because the encoder of its interfaces drops a type that no function uses.
+func TestComponentsOfSpin2FindTheSecondNamesOfTypes(t *testing.T) {
+	e := newEngine(t)
+	compile(t, e, guest.Texts(t, "testdata/components")+"/aliases.wasm")
+}
+
 // Linking must explain damaged and hostile sections, without a panic.
 func FuzzWorlds(f *testing.F) {
 	module, world := splitWorld(f, guest.WorldC(f, "testdata/components/cron.c", reactor))
