@@ -92,7 +92,7 @@ func installed(program string) bool {
 
 // ask runs a program, and returns its output.
 func ask(ctx context.Context, dir, program string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, program, args...)
+	cmd := exec.CommandContext(ctx, program, args...) //nolint:gosec // callers name the program, and no shell runs
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(), "RUSTUP_AUTO_INSTALL=0") // a question must not start a download
 	out, err := cmd.Output()
