@@ -66,7 +66,7 @@ func status(err error) capability.Status {
 func TestPermissionsNeedAHostAndAPort(t *testing.T) {
 	for server, valid := range map[string]bool{
 		"db:5432": true, "DB.example.com:*": true, "*.example.com:1": true, "10.0.0.1:*": true, "[::1]:5432": true, "[::1]:*": true,
-		"db": false, "db:": false, "db:0": false, "db:65536": false, "db:1:*": false, "*:*": false, ":1": false,
+		"db": false, "db:": false, "db:0": false, "db:65536": false, "db:1:*": false, "*:*": true, "*": false, ":1": false,
 		"::1": false, "": false,
 	} {
 		if err := capability.ValidatePermission(capability.TypeTCP, "tcp:connect:"+server); (err == nil) != valid {
