@@ -166,7 +166,8 @@ func TestTraceCoversAllNodesAndGuestCalls(t *testing.T) {
 	if agent == leader || asked == agent {
 		t.Fatal("n4 is a voter")
 	}
-	started := asked.Run("--correlation-id", "deploy-7", "--name", "web", "--constraint", "me=n4",
+	// An order that times out during a slow compilation ends before the spans of its last steps.
+	started := asked.Run("--correlation-id", "deploy-7", "--name", "web", "--constraint", "me=n4", "--timeout", "2m",
 		"--capability", "kv=kv:read,kv:write",
 		caller(t), "--", "set", "a", "b", "get", "a", "forever")[0]
 	if started.NodeName != agent.Name {
