@@ -98,6 +98,8 @@ type Backend struct {
 
 	DatabaseName string            // of an SQL server; empty if the URL names none
 	Options      map[string]string // of an SQL server, by PostgreSQL's names; nil for none
+
+	S3 *S3Bucket // nil for other backends
 }
 
 // ParseBackend parses the backend URL of a provider: a name such as raft:, or
@@ -204,6 +206,9 @@ func (b Backend) String() string {
 		s += url.User(b.User).String() + ":xxxxx@"
 	} else if b.User != "" {
 		s += "xxxxx@"
+	}
+	if b.S3 != nil {
+		return s + b.S3.String()
 	}
 	s += strings.Join(b.Hosts, ",")
 	if b.Database > 0 {

@@ -9,7 +9,7 @@ import (
 
 // Keys of quotas in the configuration of a provider.
 const (
-	ConfigQuota       = "quota"        // kv: of all buckets together; sql: of each database
+	ConfigQuota       = "quota"        // kv and blob: of all buckets together; sql: of each database
 	ConfigBucketQuota = "bucket_quota" // of each bucket
 )
 
@@ -41,7 +41,7 @@ func (t *providerType) readQuota(s *Settings, q quota, value string) (err error)
 		q.key, noun, strings.Join(names, " and "), q.key, s.Backend)
 }
 
-// Quota limits what a kv provider stores, in bytes as counted by [KeySize].
+// Quota limits what a provider of keys or blobs stores, in bytes. [KeySize] says what a key counts.
 type Quota struct {
 	Provider int64 // all buckets together
 	Bucket   int64 // each bucket
@@ -63,20 +63,24 @@ func KeySize(key string, value int) int64 { return int64(len(key) + value + keyO
 // bucket are the bytes in use. A write that adds nothing is always allowed, also when the quota was
 // lowered.
 func (q Quota) Check(providerID, name string, provider, bucket, more int64) error {
+	things := "keys"
+	if id, ok := strings.CutPrefix(providerID, BlobNames); ok {
+		providerID, things = id, "blobs"
+	}
 	switch {
 	case more <= 0:
 		return nil
 	case bucket+more > q.Bucket:
-		return noSpace("bucket "+name+" of provider "+providerID, more, bucket, q.Bucket, providerID, ConfigBucketQuota)
+		return noSpace("bucket "+name+" of provider "+providerID, more, bucket, q.Bucket, things, providerID, ConfigBucketQuota)
 	case provider+more > q.Provider:
-		return noSpace("provider "+providerID, more, provider, q.Provider, providerID, ConfigQuota)
+		return noSpace("provider "+providerID, more, provider, q.Provider, things, providerID, ConfigQuota)
 	}
 	return nil
 }
 
-func noSpace(where string, more, used, limit int64, providerID, setting string) error {
+func noSpace(where string, more, used, limit int64, things, providerID, setting string) error {
 	size := func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
 	return Errorf(Exhausted, "no space for %s in %s: it uses %s of its quota of %s; "+
-		"delete keys, or run wasmatrix provider update %s --set %s=SIZE",
-		size(more), where, size(used), size(limit), providerID, setting)
+		"delete %s, or run wasmatrix provider update %s --set %s=SIZE",
+		size(more), where, size(used), size(limit), things, providerID, setting)
 }

@@ -50,7 +50,7 @@ type Settings struct {
 	Backend Backend
 	Timeout time.Duration // 0 for the defaults of HTTP requests
 	MaxBody int64         // bytes; 0 for no limit
-	Quota   Quota         // kv: of the backends raft: and memory:
+	Quota   Quota         // kv and blob: of the backends raft: and memory:
 	// DatabaseQuota is the size of each database of the backend raft:, in bytes.
 	DatabaseQuota int64
 	// MaxDatabases is how many such databases each app may create.

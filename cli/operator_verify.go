@@ -18,9 +18,9 @@ func verifyCommand() *cli.Command {
 		Name:      "verify",
 		Usage:     "check and compare all copies of all data",
 		ArgsUsage: " ",
-		Description: "Each voter reads its copy of the metadata, the keys and the databases, checks all checksums, and compares it\n" +
-			"with the others. Voters do the same slowly in the background, three times a day. A damaged copy is replaced\n" +
-			"automatically; run the command again to see that it was.\n\n" +
+		Description: "Each voter reads its copy of the metadata, the keys, the databases and the blobs, checks all checksums, and\n" +
+			"compares it with the others. Voters do the same slowly in the background, three times a day. A damaged copy is\n" +
+			"replaced automatically; run the command again to see that it was.\n\n" +
 			"The exit code is 1 if a copy was damaged or could not be checked. Without --timeout, the command waits for up\n" +
 			"to an hour.",
 		Flags:  client.Flags(),

@@ -195,7 +195,7 @@ func (n *node) openMessages(context.Context) (err error) {
 	return err
 }
 
-// openProviders creates the providers of capabilities, and the replicated keys and databases.
+// openProviders creates the providers, and the replicated keys, databases and blobs.
 func (n *node) openProviders(context.Context) (err error) {
 	cfg := n.cfg
 	if n.replicas, err = replica.New(n.groupConfig("keys", "keys", n.port.ReplicaStream)); err != nil {
@@ -204,9 +204,12 @@ func (n *node) openProviders(context.Context) (err error) {
 	if n.databases, err = sqlreplica.New(n.groupConfig("databases", "rows", n.port.DatabaseStream)); err != nil {
 		return err
 	}
+	if err := (blobs{n}).open(); err != nil {
+		return err
+	}
 	n.providers = provider.New(provider.Config{
-		Allow: guard.New(n.queryInstance).Allow,
-		Keys:  keys{n.replicas}, Databases: n.databases, Registerer: n.metrics,
+		Allow: guard.New(n.queryInstance).Allow, Blobs: blobs{n}.forGuests,
+		Keys: keys{n.replicas}, Databases: n.databases, Registerer: n.metrics,
 		NodeID: n.id, NodeName: cfg.NodeName, Path: filepath.Join(cfg.DataDir, "providers"), Log: cfg.Log,
 		Open: provider.Engines{NodeName: cfg.NodeName, Messages: n.messages.Dial, IsNode: n.isNode, Log: cfg.Log}.Open,
 	}, n.peers)
@@ -268,7 +271,7 @@ func (n *node) openServer(context.Context) error {
 		Ready: n.servesControlPlane, Registerer: n.metrics, Tracer: n.traces.Tracer(), Access: n.callers(),
 	})
 	operators := operator.Config{
-		Keys: n.replicas, Databases: n.databases, Drain: n.control.DrainNode, Event: n.agent.RecordEvent,
+		Keys: n.replicas, Databases: n.databases, Blobs: n.blobs, Drain: n.control.DrainNode, Event: n.agent.RecordEvent,
 		NodeID: n.id, NodeName: cfg.NodeName, Version: cfg.Version, DataDir: cfg.DataDir, Log: cfg.Log,
 		Logging: cfg.Logging, Sources: n.debugSources(), Stray: n.stray, Bootstrapping: n.bootstrapping,
 	}
@@ -281,6 +284,7 @@ func (n *node) openServer(context.Context) error {
 	n.ingress.Register(n.server)
 	autotls.Register(n.server, n.certificates, n.issuer)
 	n.backups.Register(n.server)
+	n.blobs.Register(n.server)
 	n.dataService().Register(n.server)
 	n.operator = operator.New(operators, n.cluster, n.fsm, n.peers)
 	n.operator.Register(n.server)

@@ -345,7 +345,7 @@ var chapters = []struct {
 	}},
 	{"Instances", []string{"instance", "memory_", "cpu_", "guest"}},
 	{"Modules and compiled code", []string{"module", "compile"}},
-	{"Capabilities and providers", []string{"capability_", "provider_", "kv_", "sql_", "messaging_"}},
+	{"Capabilities and providers", []string{"capability_", "provider_", "kv_", "sql_", "blob_", "messaging_"}},
 	{"Raft", []string{"raft_"}},
 	{"Gossip", []string{"gossip_"}},
 	{"Reports and events", []string{"report", "witness_", "event"}},

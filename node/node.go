@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent"
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/capability/messaging/mesh"
 	"github.com/wasmatrix/wasmatrix/capability/provider"
@@ -80,6 +81,7 @@ type node struct {
 	clients   *mesh.Clients // nil without authentication
 	replicas  *replica.Group
 	databases *sqlreplica.Group
+	blobs     *blobreplica.Engine
 	providers *provider.Host
 	mirror    *mirror.Mirror // nil without etcd
 	traces    *otlp.Provider // nil without tracing
@@ -127,6 +129,7 @@ func (n *node) run(ctx context.Context) error {
 	}
 	parts.start("replicas", n.runReplicas)
 	parts.start("databases", n.runDatabases)
+	parts.start("blobs", n.blobs.Run)
 	parts.start("providers", n.runProviders)
 	parts.start("requests of other nodes", func(ctx context.Context) error { return n.ingress.RunForNodes(ctx, n.passed) })
 	parts.start("agent", n.agent.Run)

@@ -133,6 +133,9 @@ func (t tally) warnings() (all []string) {
 				}
 			}
 		}
+		if m.State == "alive" {
+			all = append(all, t.Now[m.NodeID].GetBlobWarnings()...)
+		}
 		for _, why := range []string{isDead, hasLeft, isSilent} {
 			if groups := lacking[why]; groups != nil {
 				all = append(all, fmt.Sprintf("%[1]s %[2]s, so a copy of the %[3]s is missing: "+

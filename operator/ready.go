@@ -36,7 +36,10 @@ func (s *Service) Ready(ctx context.Context, status *pb.GetClusterStatusResponse
 			return nil
 		})
 	}
-	return checks.Wait()
+	if err := checks.Wait(); err != nil {
+		return err
+	}
+	return s.blobsReady()
 }
 
 func hasAbsent(all []*pb.DataCopies) bool {

@@ -39,6 +39,7 @@ func (s *Service) RemoveNode(ctx context.Context, req *pb.RemoveNodeRequest) (*p
 		s.moveInstances,
 		func(ctx context.Context, m cluster.Member) error { return s.cluster.Remove(ctx, m.NodeID) },
 		s.awaitData,
+		s.awaitBlobs,
 		s.shutOut,
 	} {
 		if err := step(ctx, m); err != nil {

@@ -43,6 +43,8 @@ type Config struct {
 	Bootstrapping func() bool
 	// This node's copies of the other two groups.
 	Keys, Databases Copy
+	// Its copies of the contents of blobs; nil for none.
+	Blobs Blobs
 	// Drain moves the instances of a node away, while this node leads.
 	Drain func(context.Context, *pb.DrainNodeRequest) (*pb.DrainNodeResponse, error)
 	// Event records an event of the cluster.
@@ -125,7 +127,7 @@ func (s *Service) state() *pb.RaftState {
 		NodeId: s.cfg.NodeID, NodeName: s.cfg.NodeName, Leads: st.Leads,
 		QuorumGeneration: st.Quorum.Generation, QuorumFounder: st.Quorum.Founder, Term: st.Term,
 		LastIndex: st.LastIndex, LastTerm: st.LastTerm, CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex,
-		VoterIds: st.VoterIDs, Copies: copies,
+		VoterIds: st.VoterIDs, Copies: copies, BlobWarnings: s.blobWarnings(),
 	}
 }
 

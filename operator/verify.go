@@ -109,7 +109,7 @@ func (s *Service) verify(ctx context.Context, pace damage.Pace) (all []*pb.Verif
 		}
 		all = append(all, result)
 	}
-	return all
+	return append(all, s.verifyBlobs(ctx, pace)...)
 }
 
 // compareMetadata compares this node's metadata with that of the voters at the same entry. If most

@@ -25,6 +25,16 @@ func (h *Host) Find(c capability.Call) (any, error) {
 	return nil, h.elsewhere(e)
 }
 
+// Settings returns the settings of a provider, if this node knows valid ones.
+func (h *Host) Settings(providerID string) (none capability.Settings, ok bool) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if e := h.entries[providerID]; e != nil && e.bad == nil {
+		return e.def.Settings, true
+	}
+	return none, false
+}
+
 func (h *Host) elsewhere(e *entry) error {
 	return capability.Errorf(capability.Unavailable, "node %s doesn't run provider %q", h.cfg.NodeName, e.def.ID)
 }

@@ -34,6 +34,8 @@ type Config struct {
 	Keys Keys
 	// Databases is its part in the replicated databases, or nil.
 	Databases *replica.Group
+	// Blobs is its part in the replicated blobs, or nil.
+	Blobs ReplicatedBlobs
 	// Allow returns an error if a call from another node is forged; nil to trust all nodes.
 	Allow func(context.Context, *pb.CapabilityCaller) error
 	Log   *slog.Logger

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/wasmatrix/wasmatrix/capability"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -34,7 +36,8 @@ func (h *Host) remote(e *entry, c capability.Call) remote {
 type peer struct {
 	pb.NodeAgentServiceClient
 
-	id string
+	id   string
+	conn grpc.ClientConnInterface
 }
 
 // peers returns the nodes that run the provider, in the order in which to ask them. It starts with
@@ -53,7 +56,7 @@ func (r *remote) peers(first string) []peer {
 			continue
 		}
 		if conn, err := r.host.peers.Conn(p.GetNodeId(), p.GetRpcAddr()); err == nil { // fails only while this node shuts down
-			peers = append(peers, peer{pb.NewNodeAgentServiceClient(conn), p.GetNodeId()})
+			peers = append(peers, peer{pb.NewNodeAgentServiceClient(conn), p.GetNodeId(), conn})
 		}
 	}
 	return peers

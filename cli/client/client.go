@@ -37,6 +37,7 @@ type Client struct {
 	Access       pb.AccessServiceClient
 	Apps         pb.AppServiceClient
 	Backups      pb.BackupServiceClient
+	Blobs        pb.BlobServiceClient
 	Catalog      pb.CatalogServiceClient
 	Certificates pb.CertificateServiceClient
 	Control      pb.ControlPlaneServiceClient
@@ -137,6 +138,7 @@ func (c *Client) Dial(to destination.Destination) {
 	c.Access = pb.NewAccessServiceClient(c.conn)
 	c.Apps = pb.NewAppServiceClient(c.conn)
 	c.Backups = pb.NewBackupServiceClient(c.conn)
+	c.Blobs = pb.NewBlobServiceClient(c.conn)
 	c.Catalog = pb.NewCatalogServiceClient(c.conn)
 	c.Certificates = pb.NewCertificateServiceClient(c.conn)
 	c.Control = pb.NewControlPlaneServiceClient(c.conn)

@@ -10,8 +10,8 @@ import (
 
 // readers are the commands that change nothing in a cluster, by their last word.
 var readers = []string{
-	"ca", "debug", "events", "inspect", "login", "logs", "ls", "members", "ps", "releases", "routes", "save", "status", "top", "ui",
-	"verify",
+	"ca", "debug", "events", "get", "inspect", "login", "logs", "ls", "members", "ps", "releases", "routes", "save", "status", "top",
+	"ui", "verify",
 }
 
 // confirm makes sure that the user knows which cluster a command changes, if it could be two: that

@@ -22,6 +22,9 @@ const (
 	askAgain = 100 * time.Millisecond
 )
 
+// ErrNoVote is the error of [Seat.Ready] for a good copy that has the log, but no vote.
+var ErrNoVote = errors.New("it has no vote yet")
+
 // Ready returns an error unless this node votes, and has a good copy with everything that was
 // acknowledged before the call. Damage that nothing can heal doesn't count: waiting won't help.
 func (s *Seat) Ready(ctx context.Context) error {
@@ -35,7 +38,7 @@ func (s *Seat) Ready(ctx context.Context) error {
 		return err
 	}
 	if !slices.Contains(raftlink.Voters(s.Raft), s.guard.cfg.NodeID) {
-		return errors.New("it has no vote yet")
+		return ErrNoVote
 	}
 	if applied := s.Raft.AppliedIndex(); applied < committed {
 		return fmt.Errorf("it has applied %d of %d entries", applied, committed)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 )
 
 const (
@@ -34,7 +36,10 @@ func (g *Group[S]) CaughtUp(ctx context.Context, applied func(S) uint64) (s *Sea
 		if index, err = g.committed(ctx, s); err != nil {
 			return err
 		}
-		return s.copy.Ready(ctx)
+		if err = s.copy.Ready(ctx); errors.Is(err, raftcopy.ErrNoVote) { // a standby can be current, too
+			return nil
+		}
+		return err
 	})
 	if err == nil {
 		err = until(ctx, func() error { // Raft counts an entry as applied when it has queued it for the state

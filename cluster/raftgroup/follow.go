@@ -61,7 +61,7 @@ func (g *Group[S]) keepSeat(ctx context.Context) {
 func (g *Group[S]) follow(ctx context.Context) error {
 	g.switching.Lock()
 	defer g.switching.Unlock()
-	want := g.wantedGroup()
+	want := g.Wanted()
 	id := raftlink.Founding{Generation: want.GetGeneration(), Founder: want.GetFounderId()}
 	g.mu.Lock()
 	old, closed := g.seat, g.closed
@@ -104,7 +104,7 @@ func (g *Group[S]) follow(ctx context.Context) error {
 
 // wantedMembers returns the ids of the nodes that should have a copy.
 func (g *Group[S]) wantedMembers() (ids []string) {
-	want := g.wantedGroup()
+	want := g.Wanted()
 	for _, p := range slices.Concat(want.GetVoters(), want.GetStandbys()) {
 		ids = append(ids, p.GetNodeId())
 	}
@@ -137,7 +137,7 @@ func (g *Group[S]) sit(ctx context.Context, p place) error {
 // replaceable reports whether other voters may have what the copy of a place has.
 func (g *Group[S]) replaceable(p place) bool {
 	voters := slices.Clone(g.guard.Mark().Voters)
-	for _, v := range g.wantedGroup().GetVoters() { // the mark may be missing, or lag behind
+	for _, v := range g.Wanted().GetVoters() { // the mark may be missing, or lag behind
 		voters = append(voters, v.GetNodeId())
 	}
 	return !p.Pending && slices.ContainsFunc(voters, func(id string) bool { return id != g.cfg.NodeID })

@@ -185,14 +185,15 @@ func (g *Group[S]) WhyLeaderless() string {
 // A new group also waits a moment for its other voters. Two of three would stop if either lost its
 // disk.
 func (g *Group[S]) Gathered(s *Seat[S]) error {
-	wanted, voters := len(g.wantedGroup().GetVoters()), len(raftlink.Voters(s.Raft))
+	wanted, voters := len(g.Wanted().GetVoters()), len(raftlink.Voters(s.Raft))
 	if voters < wanted && (voters == 1 || time.Since(s.founded) < g.timing.gather) {
 		return fmt.Errorf("%s are starting: %d of %d replicas are ready", g.kind.Name, voters, wanted)
 	}
 	return nil
 }
 
-func (g *Group[S]) wantedGroup() *pb.ReplicaGroup {
+// Wanted returns what [Group.Follow] has set last.
+func (g *Group[S]) Wanted() *pb.ReplicaGroup {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.wanted

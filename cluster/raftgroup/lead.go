@@ -158,7 +158,7 @@ const upToDate = 512
 // membersView returns the input of planMembers, or nil if all members are as wanted. Only otherwise
 // does it ask other nodes.
 func (g *Group[S]) membersView(s *Seat[S]) []memberView {
-	want := g.wantedGroup()
+	want := g.Wanted()
 	current := raftlink.Founding{Generation: want.GetGeneration(), Founder: want.GetFounderId()} == s.Founding
 	if !current || len(want.GetVoters()) == 0 {
 		return nil

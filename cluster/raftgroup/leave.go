@@ -77,7 +77,7 @@ func (g *Group[S]) mayMove(s *Seat[S]) bool {
 	if _, leader := s.Raft.LeaderWithID(); leader == "" {
 		return false
 	}
-	wanted := g.wantedGroup().GetVoters()
+	wanted := g.Wanted().GetVoters()
 	return len(wanted) > 0 && !slices.ContainsFunc(wanted, func(v *placeOf) bool {
 		if v.GetNodeId() == g.cfg.NodeID {
 			return true

@@ -32,7 +32,7 @@ func (g *Group[S]) place(seated *Seat[S]) (p place, ok bool, err error) {
 	p, ok, err = readPlace(g.cfg.Dir)
 	m := g.guard.Mark()
 	marked := place{Founding: m.Founding, Dir: m.Dir}
-	want := g.wantedGroup()
+	want := g.Wanted()
 	switch newer := ok && p.Generation > m.Generation; {
 	case m.Generation == 0 || m.Dir == "" || p == marked:
 		return p, ok, err

@@ -308,7 +308,7 @@ func (g *Group[S]) addrOf(nodeID string) string {
 	if addr := g.cfg.Addr(nodeID); addr != "" {
 		return addr
 	}
-	voters := slices.Concat(g.wantedGroup().GetVoters(), g.wantedGroup().GetStandbys())
+	voters := slices.Concat(g.Wanted().GetVoters(), g.Wanted().GetStandbys())
 	if n := slices.IndexFunc(voters, func(v *placeOf) bool { return v.GetNodeId() == nodeID }); n >= 0 {
 		return voters[n].GetRpcAddr()
 	}

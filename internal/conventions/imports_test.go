@@ -23,10 +23,11 @@ var rules = map[string]rule{
 		"cli/dev", "cli/events", "cli/exit", "cli/flags", "cli/launch", "cli/localfile", "cli/logs", "cli/man", "cli/output",
 		"cli/snapshot", "cli/spec", "cli/sqlshell", "cli/statuspage", "cli/top", "cli/upload", "cli/usage", "cli/view", "api",
 		"appfile", "capability", "fact", "logging", "rpc", "rpc/identity", "runtime/patch", "tracing", "internal/textfile", "proto",
-		"cli/gobuild", "cli/oci", "cli/scaffold", "cli/toolchain"},
+		"cli/gobuild", "cli/oci", "cli/scaffold", "cli/toolchain", "cli/bucket", "capability/blob"},
 		"it declares the commands, and no package below it knows the list"},
 	"cli/agent": {[]string{"cli/destination", "cli/exit", "cli/flags", "cli/output", "cli/snapshot", "cli/usage", "logging",
 		"node", "rpc", "rpc/identity"}, "it configures and runs a node"},
+	"cli/bucket": {[]string{"cli/client", "capability", "capability/blob", "rpc", "proto"}, "it copies blobs, and opens no file"},
 	"cli/client": {[]string{"cli/destination", "cli/exit", "cli/flags", "cli/localfile", "cli/output", "cli/usage", "api", "fact",
 		"rpc", "tracing", "proto"}, "it makes the calls of any command, and knows none of their steps"},
 	"cli/clitest": {nil, "it compares bytes with files, for tests"},
@@ -101,7 +102,7 @@ var rules = map[string]rule{
 	"operator/backup/store":           {[]string{"internal/atomicfile", "proto"}, "it knows nothing about what it stores"},
 	"operator/backup/store/storetest": {[]string{"proto"}, "it is a server for tests"},
 	"operator/data": {
-		[]string{"capability", "cluster", "fact", "operator/data/migrate", "rpc", "proto", "internal/sqltext"},
+		[]string{"capability", "cluster", "fact", "operator/data/migrate", "rpc", "proto", "internal/sqltext", "capability/blob"},
 		"it reaches keys and databases through interfaces, wherever their leaders are",
 	},
 	"operator/data/migrate": {[]string{"capability", "internal/sqltext", "proto"}, "it runs statements on any connection"},
@@ -184,6 +185,12 @@ var rules = map[string]rule{
 		[]string{"proto"},
 		"permissions are checked alike everywhere, and a backend knows nothing about nodes",
 	},
+	"capability/blob":         {[]string{"capability", "rpc", "proto"}, "it carries blobs, wherever they are stored"},
+	"capability/blob/content": {[]string{"capability/blob", "cluster/damage", "internal/atomicfile"}, "it stores files by hash"},
+	"capability/blob/replica": {
+		[]string{"capability", "capability/blob", "capability/blob/content", "capability/kv/replica", "cluster/damage", "rpc", "proto"},
+		"its names are replicated keys, and it learns of nodes only through functions",
+	},
 	"capability/kv/replica": {
 		[]string{"capability", "cluster/damage", "cluster/raftgroup"},
 		"the replicated keys are a Raft group of their own, apart from the metadata",
@@ -214,7 +221,8 @@ var rules = map[string]rule{
 		"it compares a call with the guest's record, whatever the provider",
 	},
 	"capability/provider": {
-		[]string{"capability", "capability/sql/replica", "rpc", "tracing", "proto", "internal/keptfile"},
+		[]string{"capability", "capability/sql/replica", "rpc", "tracing", "proto", "internal/keptfile",
+			"capability/blob"},
 		"it runs backends and finds those on other nodes, whoever calls them",
 	},
 

@@ -97,7 +97,7 @@ func (s *Service) writeRanges(ctx context.Context, to io.Writer) error {
 	}
 	err := s.cfg.Keys.Export(ctx, func(providerID, bucket, key string, value []byte, expires time.Time) (err error) {
 		switch {
-		case providerID == marksProvider:
+		case providerID == marksProvider, strings.HasPrefix(providerID, capability.BlobNames): // blobs are saved with their contents
 			return nil
 		case providerID != r.GetBucket().GetProviderId() || bucket != r.GetBucket().GetName():
 			err = write(true)
@@ -201,6 +201,9 @@ func validRange(r *pb.KeyRange) error {
 		if name == "" || len(name) > maxName {
 			return fmt.Errorf("provider and bucket need names of 1 to %d bytes", maxName)
 		}
+	}
+	if strings.HasPrefix(r.GetBucket().GetProviderId(), capability.BlobNames) {
+		return errors.New("they are the names of blobs; restore them with a later version of the command line")
 	}
 	previous := r.GetAfter()
 	for _, k := range r.GetKeys() {

@@ -26,6 +26,7 @@ type Config struct {
 	Control   Control
 	Keys      Keys
 	Databases Databases
+	Blobs     Blobs
 	Providers capability.Directory
 	Peers     *rpc.Peers
 	// Audit records that a user has changed something; nil for nothing.
@@ -105,8 +106,11 @@ func New(cfg Config) *Service {
 	}
 }
 
-// Register adds the service to a gRPC server.
-func (s *Service) Register(g grpc.ServiceRegistrar) { pb.RegisterDataServiceServer(g, s) }
+// Register adds the service, and that for blobs, to a gRPC server.
+func (s *Service) Register(g grpc.ServiceRegistrar) {
+	pb.RegisterDataServiceServer(g, s)
+	pb.RegisterBlobServiceServer(g, blobService{cfg: s.cfg})
+}
 
 const (
 	// hopHeader has a value for each node that has passed a call on.

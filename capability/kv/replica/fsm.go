@@ -180,6 +180,9 @@ func (f *fsm) apply(w *working, l *raft.Log) (a answer, err error) {
 	if err != nil {
 		return a, err
 	}
+	if next != old {
+		w.usage.reweigh(scope{c.Provider, c.Bucket}, s.Value, next)
+	}
 	w.usage.applied(c.CallID, scope{c.Provider, c.Bucket}, grown)
 	f.calls.add(call{ID: c.CallID, Print: c.print(), Answer: a})
 	return a, nil

@@ -193,7 +193,8 @@ func (w *working) load(r *bufio.Reader) (count uint64, err error) {
 			content = content[:0]
 		}
 		grown += capability.KeySize(key, len(raw)-recordHead)
-		if sorted {
+		if stored := decodeRecord(raw); sorted {
+			w.usage.reweigh(at, nil, &stored)
 			content, last = appendEntry(content, path, decodeRecord(raw)), append(last[:0], path...)
 		} else { // earlier versions wrote and accepted such snapshots after a key had changed on disk
 			s, err := w.find(path)
@@ -204,6 +205,7 @@ func (w *working) load(r *bufio.Reader) (count uint64, err error) {
 				return count, err
 			}
 			grown -= s.size(key)
+			w.usage.reweigh(at, s.Value, &stored)
 		}
 	}
 }

@@ -17,6 +17,9 @@ type usage struct {
 	total  int64
 	used   map[scope]int64
 	claims map[CallID]claim // writes in flight; they are included in used
+
+	weights map[scope]Weight // of the buckets of blobs; used includes what they count
+	stamp   uint64           // see [Group.BlobStamp]
 }
 
 // scope is a bucket of a provider, or all of them if bucket is empty.
@@ -28,7 +31,9 @@ type claim struct {
 	more int64
 }
 
-func newUsage() *usage { return &usage{used: map[scope]int64{}, claims: map[CallID]claim{}} }
+func newUsage() *usage {
+	return &usage{used: map[scope]int64{}, claims: map[CallID]claim{}, weights: map[scope]Weight{}}
+}
 
 func (u *usage) addLocked(at scope, more int64) {
 	for _, s := range []scope{at, {provider: at.provider}} {
@@ -103,6 +108,7 @@ func (f *fsm) growth(c *command) (more int64, err error) {
 			size = len(strconv.FormatInt(sum, 10))
 		}
 		more = capability.KeySize(c.Key, size) - s.size(c.Key)
+		more += weightOf(c.Provider, c.Value).Counted - weightOf(c.Provider, s.Value).Counted
 		return nil
 	})
 	return more, err

@@ -204,8 +204,10 @@ type RaftState struct {
 	// The node's copies of all groups. Older versions report none.
 	Copies []*DataCopy `protobuf:"bytes,12,rep,name=copies,proto3" json:"copies,omitempty"`
 	// A hash of the metadata, and the last command that it includes; 0 if that isn't known.
-	Digest        []byte `protobuf:"bytes,13,opt,name=digest,proto3" json:"digest,omitempty"`
-	DigestIndex   uint64 `protobuf:"varint,14,opt,name=digest_index,json=digestIndex,proto3" json:"digest_index,omitempty"`
+	Digest      []byte `protobuf:"bytes,13,opt,name=digest,proto3" json:"digest,omitempty"`
+	DigestIndex uint64 `protobuf:"varint,14,opt,name=digest_index,json=digestIndex,proto3" json:"digest_index,omitempty"`
+	// What is wrong with the node's copies of blobs, and what to do.
+	BlobWarnings  []string `protobuf:"bytes,15,rep,name=blob_warnings,json=blobWarnings,proto3" json:"blob_warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -336,6 +338,13 @@ func (x *RaftState) GetDigestIndex() uint64 {
 		return x.DigestIndex
 	}
 	return 0
+}
+
+func (x *RaftState) GetBlobWarnings() []string {
+	if x != nil {
+		return x.BlobWarnings
+	}
+	return nil
 }
 
 // RaftServer is a member of the quorum.
@@ -2433,7 +2442,7 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"withDigest\"u\n" +
 	"\x10ListRaftResponse\x12-\n" +
 	"\x05state\x18\x01 \x01(\v2\x17.wasmatrix.v1.RaftStateR\x05state\x122\n" +
-	"\aservers\x18\x02 \x03(\v2\x18.wasmatrix.v1.RaftServerR\aservers\"\xcb\x03\n" +
+	"\aservers\x18\x02 \x03(\v2\x18.wasmatrix.v1.RaftServerR\aservers\"\xf0\x03\n" +
 	"\tRaftState\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1b\n" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x14\n" +
@@ -2450,7 +2459,8 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\tvoter_ids\x18\v \x03(\tR\bvoterIds\x12.\n" +
 	"\x06copies\x18\f \x03(\v2\x16.wasmatrix.v1.DataCopyR\x06copies\x12\x16\n" +
 	"\x06digest\x18\r \x01(\fR\x06digest\x12!\n" +
-	"\fdigest_index\x18\x0e \x01(\x04R\vdigestIndex\"\xc3\x01\n" +
+	"\fdigest_index\x18\x0e \x01(\x04R\vdigestIndex\x12#\n" +
+	"\rblob_warnings\x18\x0f \x03(\tR\fblobWarnings\"\xc3\x01\n" +
 	"\n" +
 	"RaftServer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +

@@ -1,0 +1,2 @@
+// Package blobtest checks that an engine keeps the promises of [capability.Blobs].
+package blobtest

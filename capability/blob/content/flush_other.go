@@ -1,0 +1,7 @@
+//go:build !linux
+
+package content
+
+import "os"
+
+func beginFlush(*os.File, int64, int64) {}

@@ -1,0 +1,84 @@
+package content
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"os"
+
+	"github.com/wasmatrix/wasmatrix/capability/blob"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
+)
+
+// sumSize is the length of a checksum in a file.
+const sumSize = 4
+
+// File is an open content. It stays readable if the content is deleted.
+type File struct {
+	file   *os.File
+	hash   Hash
+	size   int64
+	buffer *blob.Buffer // nil before the first read
+}
+
+var _ blob.Source = (*File)(nil)
+
+// Open opens a content of a size. The error wraps [fs.ErrNotExist] if the store lacks it.
+func (s *Store) Open(h Hash, size int64) (*File, error) {
+	file, err := os.Open(s.Path(h))
+	if err != nil {
+		return nil, err
+	}
+	return &File{file: file, hash: h, size: size}, nil
+}
+
+// Piece implements [blob.Source]. It returns a [*damage.Error] if the piece can't be read or fails
+// its checksum. The other pieces may still be good.
+func (f *File) Piece(n int64) ([]byte, error) {
+	length, err := blob.PieceLength(f.size, n)
+	if err != nil {
+		return nil, err
+	}
+	if f.buffer == nil {
+		f.buffer = blob.GetBuffer()
+	}
+	data, sum := f.buffer[:length], make([]byte, sumSize)
+	if _, err = f.file.ReadAt(data, n*blob.PieceSize); err == nil {
+		_, err = f.file.ReadAt(sum, f.size+n*sumSize)
+	}
+	switch {
+	case err != nil:
+		return nil, damage.Errorf(f.file.Name(), "it is cut off or unreadable at byte %d: %s", n*blob.PieceSize, err.Error())
+	case seal(Checksum(0, data), f.hash, n) != binary.BigEndian.Uint32(sum):
+		return nil, damage.Errorf(f.file.Name(), "the piece at byte %d fails its checksum", n*blob.PieceSize)
+	}
+	return data, nil
+}
+
+// Verify reads the whole content, and returns a [*damage.Error] unless it has its hash.
+func (f *File) Verify(ctx context.Context, pace damage.Pace) error {
+	sum := sha256.New()
+	for n := range blob.Pieces(f.size) {
+		data, err := f.Piece(n)
+		if err == nil {
+			sum.Write(data)
+			err = pace.Read(ctx, len(data))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if Hash(sum.Sum(nil)) != f.hash {
+		return damage.Errorf(f.file.Name(), "it has another hash")
+	}
+	return nil
+}
+
+// Close implements [blob.Source].
+func (f *File) Close() error {
+	if f.buffer != nil {
+		blob.PutBuffer(f.buffer)
+		f.buffer = nil
+	}
+	return f.file.Close()
+}

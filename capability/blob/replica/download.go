@@ -1,0 +1,190 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob"
+	"github.com/wasmatrix/wasmatrix/capability/blob/content"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// mostFormer is how many nodes besides the holders are asked for a content.
+const mostFormer = 16
+
+// errNoCopy is wrapped by the error for a content of which all holders say that they have no good
+// copy.
+var errNoCopy = errors.New("no node has a good copy of the content")
+
+// download reads a content from any node that has it.
+type download struct {
+	ctx     context.Context
+	engine  *Engine
+	hash    content.Hash
+	size    int64
+	timeout time.Duration
+
+	from blob.Source // nil after an error
+	node string      // the id of the node that it is on, or was on last
+}
+
+// open returns a reader that holds a copy of a content open.
+func (e *Engine) open(ctx context.Context, hash content.Hash, size int64, timeout time.Duration) (*blob.Reader, error) {
+	d := &download{ctx: ctx, engine: e, hash: hash, size: size, timeout: timeout}
+	if err := d.find(func() error { return nil }); err != nil {
+		return nil, err
+	}
+	return blob.NewReader(d, size), nil
+}
+
+// Piece implements [blob.Source].
+func (d *download) Piece(n int64) (data []byte, err error) {
+	if err := d.ctx.Err(); err != nil {
+		return nil, capability.FromError(err)
+	}
+	read := func() (err error) { data, err = d.from.Piece(n); return err }
+	if d.from == nil || read() != nil {
+		err = d.find(read)
+	}
+	d.engine.metrics.read.Add(float64(len(data)))
+	return data, err
+}
+
+// find opens one copy after the other, until use succeeds with one.
+func (d *download) find(use func() error) error {
+	for deadline := time.Now().Add(d.timeout); ; {
+		var reasons []string
+		unsure := false
+		for n, holds := range d.nodes {
+			_ = d.Close() // it was only read
+			err := d.connect(n)
+			if err == nil {
+				err = use()
+			}
+			if err == nil {
+				return nil
+			}
+			if holds {
+				reasons = append(reasons, fmt.Sprintf("node %s: %s", n.Name, err))
+				unsure = unsure || !blob.Is(err, capability.NotFound)
+			}
+		}
+		_ = d.Close() // it was only read
+		switch why := strings.Join(reasons, "; "); {
+		case !unsure && len(reasons) > 0:
+			return capability.Errorf(capability.Internal, "%w; store the blob again, or restore it from a backup (%s)", errNoCopy, why)
+		case !pause(d.ctx, retryDelay):
+			return capability.FromError(d.ctx.Err())
+		case time.Now().After(deadline):
+			return capability.Errorf(capability.Unavailable, "no reachable node has the content of the blob (%s)", why)
+		}
+	}
+}
+
+// nodes yields the nodes to ask, and whether they should have the content. The holder that has just
+// failed is the last of them.
+func (d *download) nodes(yield func(n Node, holds bool) bool) {
+	holders := d.engine.holders()
+	if n := slices.IndexFunc(holders, func(h holder) bool { return h.ID == d.node }); n >= 0 {
+		holders = slices.Concat(holders[:n], holders[n+1:], holders[n:n+1])
+	}
+	for _, h := range holders {
+		if !yield(h.Node, true) {
+			return
+		}
+	}
+	former := slices.DeleteFunc(d.engine.cfg.Candidates(), func(id string) bool {
+		return slices.ContainsFunc(holders, func(h holder) bool { return h.ID == id })
+	})
+	for _, id := range former[:min(len(former), mostFormer)] {
+		if !yield(d.engine.cfg.Node(id), false) {
+			return
+		}
+	}
+}
+
+// connect opens the copy of a node. It and its pieces return NotFound if they are missing or
+// damaged.
+func (d *download) connect(n Node) (err error) {
+	if d.node = n.ID; n.ID == d.engine.cfg.NodeID {
+		d.from, err = d.engine.openFile(d.hash, d.size)
+		return err
+	}
+	client, err := d.engine.client(n)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(d.ctx)
+	inTime := func(wait func() error) error {
+		timer := time.AfterFunc(d.timeout, cancel)
+		if err := wait(); timer.Stop() {
+			return fromNode(n, err)
+		}
+		return capability.Errorf(capability.Timeout, "it has not answered within %s", d.timeout)
+	}
+	var stream pb.BlobReplicaService_ReadBlobContentClient
+	err = inTime(func() (err error) {
+		if stream, err = client.ReadBlobContent(ctx); err == nil {
+			_, err = blob.Exchange(stream, &pb.ReadBlobContentRequest{Sha256: d.hash[:], SizeBytes: d.size})
+		}
+		return err
+	})
+	if err != nil {
+		cancel()
+		return err
+	}
+	d.from = &blob.Pipeline{
+		Size: d.size, Cancel: cancel,
+		Ask: func(n int64) error { return stream.Send(&pb.ReadBlobContentRequest{Piece: n}) },
+		Receive: func() (data []byte, _ error) {
+			err := inTime(func() error { resp, err := stream.Recv(); data = resp.GetData(); return err })
+			return data, err
+		},
+	}
+	return nil
+}
+
+// Close implements [blob.Source].
+func (d *download) Close() error {
+	from := d.from
+	if d.from = nil; from == nil {
+		return nil
+	}
+	return from.Close()
+}
+
+// ownFile is this node's copy of a content. It tells the keeper of damage.
+type ownFile struct {
+	*content.File
+
+	keeper *keeper
+	hash   content.Hash
+}
+
+func (e *Engine) openFile(hash content.Hash, size int64) (blob.Source, error) {
+	f, err := e.contents.Open(hash, size)
+	if errors.Is(err, fs.ErrNotExist) {
+		e.keeper.missed.Store(true)
+		return nil, capability.Errorf(capability.NotFound, "it has no copy")
+	} else if err != nil {
+		return nil, diskError(err)
+	}
+	return ownFile{f, e.keeper, hash}, nil
+}
+
+// Piece implements [blob.Source].
+func (f ownFile) Piece(n int64) ([]byte, error) {
+	data, err := f.File.Piece(n)
+	if damage.Is(err) {
+		f.keeper.suspect(f.hash, err)
+		return nil, capability.Errorf(capability.NotFound, "%w", err)
+	}
+	return data, err
+}

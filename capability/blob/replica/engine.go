@@ -1,0 +1,119 @@
+package replica
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob/content"
+	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// Config configures an [Engine].
+type Config struct {
+	NodeID string
+	Dir    string // holds the contents; created for the first one
+	Keys   *keys.Group
+	Peers  *rpc.Peers
+	// Node describes a node, also an unknown one.
+	Node func(id string) Node
+	// Candidates returns the ids of the live nodes that may vote. Former voters still have contents.
+	Candidates func() []string
+	// Room returns an error unless this node's disk has room for so many more bytes of blobs.
+	Room func(bytes int64) error
+	// Event records that this node has found or healed damage.
+	Event func(kind string, details map[string]string)
+	Log   *slog.Logger
+	// Timing multiplies how long the keeper rests, and how long unused contents and claims stay.
+	// 0 is 1.
+	Timing float64
+}
+
+// Node is a node of the cluster.
+type Node struct {
+	ID, Name, Addr string
+	Alive          bool
+	Outdated       bool // its version has no blobs
+}
+
+// Engine is one node's part in the replicated blobs.
+type Engine struct {
+	cfg      Config
+	contents *content.Store
+	names    *names
+	keeper   *keeper
+	metrics  metrics
+
+	leader atomic.Pointer[string] // the node that has served names last
+}
+
+// New returns an engine. It can be used at once, but heals and deletes nothing before Run.
+func New(cfg Config) (*Engine, error) {
+	cfg.Timing = cmp.Or(cfg.Timing, 1)
+	contents, err := content.Open(cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+	e := &Engine{cfg: cfg, contents: contents, names: newNames(cfg.Keys), metrics: newMetrics()}
+	e.keeper = newKeeper(e)
+	return e, nil
+}
+
+func (e *Engine) scaled(d time.Duration) time.Duration {
+	return time.Duration(float64(d) * e.cfg.Timing)
+}
+
+// holder is a node that should have all contents.
+type holder struct {
+	Node
+
+	votes bool
+}
+
+// holders returns the voters and the standby: this node first, then the other live ones.
+func (e *Engine) holders() (all []holder) {
+	group := e.cfg.Keys.Wanted()
+	for n, p := range slices.Concat(group.GetVoters(), group.GetStandbys()) {
+		h := holder{e.cfg.Node(p.GetNodeId()), n < len(group.GetVoters())}
+		h.Addr = cmp.Or(h.Addr, p.GetRpcAddr())
+		all = append(all, h)
+	}
+	rank := func(h holder) int {
+		switch {
+		case h.ID == e.cfg.NodeID:
+			return 0
+		case h.Alive:
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(all, func(a, b holder) int { return rank(a) - rank(b) })
+	return all
+}
+
+// holds reports whether this node should have all contents.
+func (e *Engine) holds() bool {
+	all := e.holders()
+	return len(all) > 0 && all[0].ID == e.cfg.NodeID
+}
+
+func (e *Engine) client(n Node) (pb.BlobReplicaServiceClient, error) {
+	if n.Addr == "" {
+		return nil, rpc.Errorf(rpc.CommunicationFailure, "its address is unknown")
+	}
+	conn, err := e.cfg.Peers.Conn(n.ID, n.Addr)
+	if err != nil {
+		return nil, err
+	}
+	return pb.NewBlobReplicaServiceClient(conn), nil
+}
+
+func upgradeFirst(n Node) *capability.Error {
+	return capability.Errorf(capability.Unavailable,
+		"node %s runs an earlier version, which can't store blobs; upgrade all nodes first", n.Name)
+}

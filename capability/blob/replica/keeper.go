@@ -1,0 +1,257 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob/content"
+	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+const (
+	// The keeper rests between two passes: ten times as long as the last one took, within these
+	// limits. It skips passes while nothing changes, but not for longer than mostRest.
+	leastRest = 5 * time.Second
+	mostRest  = 10 * time.Minute
+	// firstRest is the rest while a voter hasn't had a pass, because it is not ready until then.
+	firstRest = 200 * time.Millisecond
+	// unusedKept is how long a content stays after its last name.
+	unusedKept = 30 * time.Second
+	// claimKept is how long an upload may take from its claim to its commit.
+	claimKept = 5 * time.Minute
+	// fetchesAtOnce is how many contents a node fetches in parallel.
+	fetchesAtOnce = 4
+)
+
+// keeper makes this node's contents match the names.
+type keeper struct {
+	*Engine
+
+	turn     chan struct{} // has a token during a pass
+	missed   atomic.Bool   // a reader has found a copy missing or damaged since the last pass began
+	fetching singleflight.Group
+
+	mu      sync.Mutex              // guards the fields below
+	last    *report                 // nil before the first pass as a holder
+	damaged map[content.Hash]*fault // this node's copies
+	lost    map[content.Hash]bool   // for which an event was recorded
+}
+
+func newKeeper(e *Engine) *keeper {
+	return &keeper{Engine: e, turn: make(chan struct{}, 1), damaged: map[content.Hash]*fault{}, lost: map[content.Hash]bool{}}
+}
+
+// report is the result of a pass.
+type report struct {
+	stamp uint64 // of the names
+	began time.Time
+	// How many contents that names need this node has, and their size.
+	files, bytes int64
+	// unsettled is true if there are claims or unused contents, so that another pass has work.
+	unsettled bool
+
+	mu              sync.Mutex // guards the fields below during the pass
+	fetched         int64
+	unfetched, lost trouble
+}
+
+// trouble counts blobs, and describes the first one.
+type trouble struct {
+	count int
+	first string
+}
+
+func (t *trouble) add(text string) {
+	if t.count++; t.count == 1 {
+		t.first = text
+	}
+}
+
+// Run heals and deletes this node's contents until ctx ends.
+func (e *Engine) Run(ctx context.Context) error {
+	k := e.keeper
+	for rest := time.Duration(0); pause(ctx, rest); {
+		rest = e.scaled(leastRest)
+		switch last := k.report(); {
+		case !e.holds():
+			k.setReport(nil)
+			rest = min(rest, time.Second)
+		case last == nil || k.due(last):
+			r, err := k.pass(ctx)
+			switch {
+			case err != nil && last == nil:
+				rest = firstRest
+			case err == nil && r.fetched == 0:
+				rest = min(max(rest, 10*time.Since(r.began)), mostRest)
+			}
+			if err != nil && ctx.Err() == nil {
+				e.cfg.Log.DebugContext(ctx, "can't compare the contents of blobs with their names; retrying", "err", err)
+			}
+		}
+	}
+	return nil
+}
+
+func (k *keeper) due(last *report) bool {
+	return last.stamp != k.cfg.Keys.BlobStamp() || last.unsettled || last.unfetched.count+last.lost.count > 0 || k.missed.Load() ||
+		(last.stamp != 0 && time.Since(last.began) > k.scaled(mostRest))
+}
+
+func (k *keeper) report() *report {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.last
+}
+
+func (k *keeper) setReport(r *report) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.last = r
+}
+
+// pass deletes unused contents, and fetches missing and damaged ones.
+func (k *keeper) pass(ctx context.Context) (*report, error) {
+	select {
+	case k.turn <- struct{}{}:
+		defer func() { <-k.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	r := &report{stamp: k.cfg.Keys.BlobStamp(), began: time.Now()}
+	view, err := k.cfg.Keys.View(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read the names of blobs: %w", err)
+	}
+	defer view.Close()
+	k.missed.Store(false)
+	stored, err := k.contents.List()
+	if err != nil {
+		k.cfg.Log.WarnContext(ctx, "can't list the contents of blobs; check this node's disk", "err", err)
+		return nil, err
+	}
+	lacks, err := k.sweep(ctx, view, stored, r)
+	if err == nil && lacks {
+		err = k.fetchAll(ctx, view, stored, r)
+	}
+	if err != nil {
+		return nil, err
+	}
+	k.setReport(r)
+	return r, nil
+}
+
+// named is the name of a blob.
+type named struct {
+	*pb.BlobName
+
+	provider, bucket, key string
+}
+
+func (n named) String() string { return fmt.Sprintf("blob %q in bucket %s", n.key, n.bucket) }
+
+func (n named) hash() content.Hash { return content.Hash(n.GetCurrent().GetSha256()) }
+
+// eachName calls each for all names. It stops at one that it can't read: what that one needs is
+// unknown.
+func eachName(ctx context.Context, view *keys.View, each func(named) error) error {
+	return view.BlobNames(func(k keys.Key) error {
+		name, err := decode(k.Value)
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return err
+		}
+		return each(named{name, strings.TrimPrefix(k.Provider, capability.BlobNames), k.Bucket, k.Name})
+	})
+}
+
+// sweep deletes unused contents and old claims. It reports whether this node lacks a good copy of a
+// blob.
+func (k *keeper) sweep(ctx context.Context, view *keys.View, stored []content.Hash, r *report) (lacks bool, _ error) {
+	used := make([]bool, len(stored))
+	err := eachName(ctx, view, func(name named) error {
+		for _, v := range versions(name.BlobName) {
+			hash := content.Hash(v.GetSha256())
+			n, has := slices.BinarySearchFunc(stored, hash, content.Hash.Compare)
+			if has && !used[n] {
+				used[n], r.files, r.bytes = true, r.files+1, r.bytes+v.GetSizeBytes()
+			}
+			if v == name.GetCurrent() {
+				lacks = lacks || !has || k.faultOf(hash) != nil
+			} else {
+				r.unsettled = true
+				k.expire(ctx, name, v)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return false, err
+	}
+	var unused []content.Hash
+	for n, hash := range stored {
+		if !used[n] {
+			unused, r.unsettled = append(unused, hash), true
+			k.forget(hash)
+		}
+	}
+	deleted, err := k.contents.Sweep(unused, r.began.Add(-k.scaled(unusedKept)))
+	if k.metrics.deleted.Add(float64(deleted)); err != nil {
+		k.cfg.Log.WarnContext(ctx, "can't delete an unused content of a blob; check this node's disk", "err", err)
+	}
+	return lacks, nil
+}
+
+// expire removes an old claim, if this node leads.
+func (k *keeper) expire(ctx context.Context, name named, claim *pb.BlobVersion) {
+	if _, self := k.cfg.Keys.Leader(); !self || time.Since(claim.GetModifiedAt().AsTime()).Abs() < k.scaled(claimKept) {
+		return
+	}
+	_, err := k.storeOf(name).ask(ctx, name.bucket, name.key, &request{Operation: opAbort, Version: claim})
+	if err != nil {
+		k.cfg.Log.DebugContext(ctx, "can't remove the claim of an abandoned upload; retrying", "err", err)
+	}
+}
+
+func (k *keeper) storeOf(name named) *Store {
+	return k.Store(name.provider, Unlimited, capability.DefaultTimeout)
+}
+
+// fetchAll mends all contents that are damaged or not stored.
+func (k *keeper) fetchAll(ctx context.Context, view *keys.View, stored []content.Hash, r *report) error {
+	var fetches errgroup.Group
+	fetches.SetLimit(fetchesAtOnce)
+	err := eachName(ctx, view, func(name named) error {
+		if name.GetCurrent() == nil {
+			return nil
+		}
+		if _, has := slices.BinarySearchFunc(stored, name.hash(), content.Hash.Compare); has && k.faultOf(name.hash()) == nil {
+			return nil
+		}
+		fetches.Go(func() error {
+			err := k.mend(ctx, name)
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			switch {
+			case err == nil:
+				r.fetched, r.unsettled = r.fetched+1, true // the next pass counts the file
+			case errors.Is(err, errNoCopy):
+				r.lost.add(name.String())
+			default:
+				r.unfetched.add(fmt.Sprintf("%s: %s", name, err))
+			}
+			return nil
+		})
+		return nil
+	})
+	return errors.Join(err, fetches.Wait(), ctx.Err())
+}

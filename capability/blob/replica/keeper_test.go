@@ -1,0 +1,216 @@
+package replica
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"io"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob"
+	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
+	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+func (c *cluster) delete(n *node, key string) {
+	c.t.Helper()
+	_, err := n.blobs().Delete(c.t.Context(), "b", key, "")
+	c.must(err)
+}
+
+// sweepNow has nodes delete all that they may, as if much time had passed between their passes.
+func (c *cluster) sweepNow(nodes ...*node) {
+	c.t.Helper()
+	for _, n := range append(nodes, nodes...) {
+		view, err := n.cfg.Keys.View(c.t.Context())
+		c.must(err)
+		stored, err := n.contents.List()
+		c.must(err)
+		_, err = n.keeper.sweep(c.t.Context(), view, stored, &report{began: time.Now().Add(n.scaled(unusedKept))})
+		c.must(err)
+		view.Close()
+	}
+}
+
+// halfway runs an upload up to its commit, and returns a function that commits it.
+func (c *cluster) halfway(n *node, key string, content []byte) (commit func() error) {
+	c.t.Helper()
+	ctx := c.t.Context()
+	u := &upload{Store: n.blobs(), bucket: "b", key: key, version: &pb.BlobVersion{UploadId: 1}}
+	out, err := n.fanOut(ctx, 0)
+	c.must(err)
+	defer out.close()
+	checksum, err := u.stream(ctx, bytes.NewReader(content), out)
+	c.must(err)
+	claimed, err := u.ask(ctx, &request{Operation: opClaim, Version: u.version})
+	c.must(err)
+	holders, err := out.place(sha256.Sum256(content), checksum)
+	c.must(err)
+	return func() error {
+		_, err := u.ask(ctx, &request{Operation: opCommit, Version: u.version, ClaimedAt: claimed.GetClaimedAt(), HolderIds: holders})
+		return err
+	}
+}
+
+func TestContentIsDeletedWithItsLastName(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, hasty, 3, 0)
+	shared := []byte("shared")
+	for _, key := range []string{"a", "b"} {
+		blobtest.Put(t, nodes[0].blobs(), "b", key, shared)
+	}
+	blobtest.Put(t, nodes[0].blobs(), "b", "c", []byte("replaced"))
+	c.awaitFiles(2, nodes...)
+	c.delete(nodes[1], "a")
+	blobtest.Put(t, nodes[0].blobs(), "b", "c", shared)
+	c.awaitFiles(1, nodes...)
+	blobtest.Want(t, nodes[2].blobs(), "b", "b", shared)
+	c.delete(nodes[1], "b")
+	c.delete(nodes[1], "c")
+	c.awaitFiles(0, nodes...)
+}
+
+func TestUploadOfAnUnusedContentSurvivesSweepsAtEachStep(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, still, 3, 0)
+	content := blobtest.Content(1, 1<<20)
+	for _, upload := range []func() error{
+		func() error {
+			return tryPut(t, nodes[0].blobs(), "new", during(content, func() { c.sweepNow(nodes...) }))
+		},
+		func() error { commit := c.halfway(nodes[0], "new", content); c.sweepNow(nodes...); return commit() },
+	} {
+		blobtest.Put(t, nodes[0].blobs(), "b", "new", content)
+		c.delete(nodes[0], "new")
+		c.must(upload())
+		c.sweepNow(nodes...)
+		blobtest.Want(t, nodes[1].blobs(), "b", "new", content)
+	}
+}
+
+func TestAbandonedUploadIsDeletedAndCannotCommitLater(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, brisk, 1, 0)
+	blobtest.Put(t, nodes[0].blobs(), "b", "a", []byte("acknowledged"))
+	commit := c.halfway(nodes[0], "a", []byte("abandoned"))
+	c.awaitFiles(1, nodes...)
+	wantError(t, commit(), capability.Timeout, "took too long")
+	blobtest.Want(t, nodes[0].blobs(), "b", "a", []byte("acknowledged"))
+}
+
+func TestDownloadsOutliveTheDeletionOfTheirContent(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, still, 1, 1)
+	content := blobtest.Content(1, 3<<20)
+	blobtest.Put(t, nodes[0].blobs(), "b", "a", content)
+	var open []*capability.OpenBlob
+	for _, n := range nodes {
+		b, err := n.blobs().Open(t.Context(), "b", "a")
+		c.must(err)
+		defer b.Close()
+		open = append(open, b)
+	}
+	c.delete(nodes[0], "a")
+	c.sweepNow(nodes[0])
+	c.awaitFiles(0, nodes...)
+	for n, b := range append(open, open...) {
+		_, _ = b.Seek(0, io.SeekStart)
+		if got, err := io.ReadAll(b); err != nil || !bytes.Equal(got, content) {
+			t.Errorf("download %d has got %d bytes: %v", n, len(got), err)
+		}
+	}
+}
+
+func TestDownloadContinuesOnAnotherVoter(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, brisk, 3, 1)
+	content := blobtest.Content(1, 6<<20)
+	blobtest.Put(t, nodes[3].blobs(), "b", "a", content)
+	c.awaitCopies(content, nodes[:3]...)
+	b, err := nodes[3].blobs().Open(t.Context(), "b", "a")
+	c.must(err)
+	defer b.Close()
+	got, err := io.ReadAll(io.MultiReader(io.LimitReader(b, 1<<20), event(nodes[0].kill), event(nodes[1].kill), b))
+	if err != nil || !bytes.Equal(got, content) {
+		t.Errorf("got %d bytes: %v", len(got), err)
+	}
+}
+
+func TestCopiesThatAreAllDamagedMendEachOther(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, brisk, 3, 0)
+	content := blobtest.Content(1, 3*blob.PieceSize)
+	blobtest.Put(t, nodes[0].blobs(), "b", "a", content)
+	c.awaitCopies(content, nodes...)
+	c.awaitFiles(1, nodes...)
+	for n := range nodes {
+		c.spoil(nodes[n], content, n*blob.PieceSize)
+	}
+	for _, n := range nodes {
+		blobtest.Want(t, n.blobs(), "b", "a", content)
+	}
+	c.awaitCopies(content, nodes...)
+	c.await("the events", func() bool {
+		_, damaged := nodes[0].events.Load("data.damaged")
+		_, healed := nodes[0].events.Load("data.healed")
+		return damaged && healed
+	})
+}
+
+func TestVerifyHealsWhatItCanAndNamesWhatIsLost(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, still, 3, 0)
+	for _, key := range []string{"damaged", "good", "lost", "missing"} {
+		blobtest.Put(t, nodes[0].blobs(), "b", key, []byte(key))
+	}
+	c.must(nodes[0].Gather(t.Context()))
+	c.awaitFiles(4, nodes...)
+	c.spoil(nodes[0], []byte("damaged"), 0)
+	c.must(os.Remove(nodes[0].path([]byte("missing"))))
+	for _, n := range nodes {
+		c.spoil(n, []byte("lost"), 0)
+	}
+	found, err := nodes[0].Verify(t.Context(), damage.Now)
+	if c.must(err); len(found) != 2 || found[0].State != damage.Healed || found[1].State != damage.Lost ||
+		found[1].Part != `blob "lost" in bucket b` {
+		t.Fatalf("found %+v", found)
+	}
+	c.awaitCopies([]byte("damaged"), nodes[0])
+	c.awaitCopies([]byte("missing"), nodes[0])
+	b, err := nodes[1].blobs().Open(t.Context(), "b", "lost")
+	c.must(err)
+	defer b.Close()
+	_, err = io.ReadAll(b)
+	wantError(t, err, capability.Internal, "restore it from a backup")
+	c.must(nodes[0].Gather(t.Context()))
+	if got := nodes[0].Warnings(); len(got) != 1 || !strings.Contains(got[0], "n0 finds no good copy of 1 blob") {
+		t.Errorf("the warnings are %q", got)
+	}
+	blobtest.Put(t, nodes[0].blobs(), "b", "lost", []byte("lost"))
+	if c.must(nodes[0].Gather(t.Context())); nodes[0].Warnings() != nil {
+		t.Errorf("the warnings are %q after the blob was stored again", nodes[0].Warnings())
+	}
+}
+
+func TestStandbyAndNewVotersFetchFromAFormerVoter(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, brisk, 1, 2)
+	content := blobtest.Content(1, 1<<20)
+	blobtest.Put(t, nodes[0].blobs(), "b", "a", content)
+	c.follow(nodes[:1], nodes[1:2])
+	c.awaitCopies(content, nodes[1])
+
+	nodes[2].full.Store(true)
+	c.follow(nodes, nil)
+	c.follow(nodes[2:], nil)
+	c.await("a warning", func() bool { return strings.Contains(strings.Join(nodes[2].Warnings(), ""), "n2 lacks 1 blob") })
+	if err := nodes[2].Gather(t.Context()); err == nil {
+		t.Error("the former voters could be removed, though only they have the blob")
+	}
+	nodes[2].full.Store(false)
+	c.awaitCopies(content, nodes[2])
+}

@@ -1,0 +1,44 @@
+package replica
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// metrics are those of one node.
+type metrics struct {
+	written, read, fetched, deleted prometheus.Counter
+	files, bytes, lacking           *prometheus.Desc
+}
+
+func newMetrics() metrics {
+	counter := func(name, help string) prometheus.Counter {
+		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+	}
+	gauge := func(name, help string) *prometheus.Desc { return prometheus.NewDesc(name, help, nil, nil) }
+	return metrics{
+		written: counter("wasmatrix_blob_written_bytes_total", "Bytes of the replicated blobs that were stored through this node."),
+		read:    counter("wasmatrix_blob_read_bytes_total", "Bytes of replicated blobs that this node has read, also for healing."),
+		fetched: counter("wasmatrix_blob_fetched_total", "Missing or damaged contents of blobs that this node has fetched."),
+		deleted: counter("wasmatrix_blob_deleted_total", "Unused contents of blobs that this node has deleted."),
+		files:   gauge("wasmatrix_blob_contents", "Contents of blobs on this node. Blobs with the same bytes share one."),
+		bytes:   gauge("wasmatrix_blob_stored_bytes", "Size of the contents of blobs on this node."),
+		lacking: gauge("wasmatrix_blob_lacking", "Blobs of which this node has no good copy, and could not fetch one."),
+	}
+}
+
+var _ prometheus.Collector = (*Engine)(nil)
+
+// Describe implements [prometheus.Collector].
+func (e *Engine) Describe(to chan<- *prometheus.Desc) { prometheus.DescribeByCollect(e, to) }
+
+// Collect implements [prometheus.Collector].
+func (e *Engine) Collect(to chan<- prometheus.Metric) {
+	m, r := &e.metrics, e.keeper.report()
+	for _, c := range []prometheus.Counter{m.written, m.read, m.fetched, m.deleted} {
+		to <- c
+	}
+	if r == nil {
+		r = &report{}
+	}
+	to <- prometheus.MustNewConstMetric(m.files, prometheus.GaugeValue, float64(r.files))
+	to <- prometheus.MustNewConstMetric(m.bytes, prometheus.GaugeValue, float64(r.bytes))
+	to <- prometheus.MustNewConstMetric(m.lacking, prometheus.GaugeValue, float64(r.lost.count+r.unfetched.count))
+}

@@ -1,0 +1,97 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"google.golang.org/grpc"
+
+	"github.com/wasmatrix/wasmatrix/capability/blob"
+	"github.com/wasmatrix/wasmatrix/capability/blob/content"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// service serves the engines of other nodes.
+type service struct {
+	pb.UnimplementedBlobReplicaServiceServer
+
+	engine *Engine
+}
+
+// Register adds the engine's service to a gRPC server.
+func (e *Engine) Register(g grpc.ServiceRegistrar) {
+	pb.RegisterBlobReplicaServiceServer(g, service{engine: e})
+}
+
+// UseBlobNames implements the RPC.
+func (s service) UseBlobNames(ctx context.Context, req *request) (*response, error) {
+	resp, err := s.engine.names.serve(ctx, req)
+	if err != nil && ctx.Err() != nil { // not an answer, so the caller asks again
+		return nil, ctx.Err()
+	}
+	return resp, blob.ToWire(err)
+}
+
+// WriteBlobContent implements the RPC.
+func (s service) WriteBlobContent(stream pb.BlobReplicaService_WriteBlobContentServer) error {
+	req, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	to, err := s.engine.create(req.GetSizeBytes())
+	if err != nil {
+		return blob.ToWire(err)
+	}
+	defer to.close()
+	for len(req.GetSha256()) == 0 {
+		if err := to.write(req.GetData()); err != nil {
+			return blob.ToWire(err)
+		}
+		if req, err = stream.Recv(); err != nil {
+			return err
+		}
+	}
+	if err := to.place(req); err != nil {
+		return blob.ToWire(err)
+	}
+	return stream.SendAndClose(&pb.WriteBlobContentResponse{})
+}
+
+// ReadBlobContent implements the RPC.
+func (s service) ReadBlobContent(stream pb.BlobReplicaService_ReadBlobContentServer) error {
+	req, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	if len(req.GetSha256()) != len(content.Hash{}) {
+		return rpc.Errorf(rpc.InvalidRequest, "the hash has %d bytes; want %d", len(req.GetSha256()), len(content.Hash{}))
+	}
+	f, err := s.engine.openFile(content.Hash(req.GetSha256()), req.GetSizeBytes())
+	if err != nil {
+		return blob.ToWire(err)
+	}
+	defer f.Close()
+	for resp := (&pb.ReadBlobContentResponse{}); ; {
+		if req, err = blob.Exchange(stream, resp); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		data, err := f.Piece(req.GetPiece())
+		if err != nil {
+			return blob.ToWire(err)
+		}
+		resp = &pb.ReadBlobContentResponse{Data: data}
+	}
+}
+
+// FetchBlobContents implements the RPC.
+func (s service) FetchBlobContents(ctx context.Context, _ *pb.FetchBlobContentsRequest) (*pb.FetchBlobContentsResponse, error) {
+	r, err := s.engine.keeper.pass(ctx)
+	if err == nil && r.unfetched.count > 0 {
+		err = errors.New(r.unfetched.first)
+	}
+	return &pb.FetchBlobContentsResponse{}, err
+}

@@ -1,0 +1,127 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"io"
+	"syscall"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob"
+	"github.com/wasmatrix/wasmatrix/capability/blob/content"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// sink is a content that is being written on one node.
+type sink interface {
+	write(data []byte) error
+	// place returns when the content is on the disk, under the hash of the last request.
+	place(last *pb.WriteBlobContentRequest) error
+	close()
+}
+
+func (e *Engine) sinkOn(ctx context.Context, n Node, size int64) (sink, error) {
+	if n.ID == e.cfg.NodeID {
+		return e.create(size)
+	}
+	client, err := e.client(n)
+	if err != nil {
+		return nil, err
+	}
+	stream, err := client.WriteBlobContent(ctx)
+	return &remoteSink{n, stream, size}, err
+}
+
+// roomEvery is after how many bytes of a content the free space is checked again.
+const roomEvery = 4 << 20
+
+// fileSink is a content on this node.
+type fileSink struct {
+	engine    *Engine
+	file      *content.Writer
+	unchecked int
+	checksum  uint32
+}
+
+func (e *Engine) create(size int64) (*fileSink, error) {
+	if err := e.cfg.Room(size); err != nil {
+		return nil, capability.Errorf(capability.Exhausted, "%w", err)
+	}
+	file, err := e.contents.Create()
+	return &fileSink{engine: e, file: file}, diskError(err)
+}
+
+func diskError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return capability.Errorf(capability.Exhausted, "%w", err)
+	}
+	return capability.Errorf(capability.Internal, "%w", err)
+}
+
+func (s *fileSink) write(data []byte) error {
+	if s.unchecked += len(data); s.unchecked >= roomEvery {
+		s.unchecked = 0
+		if err := s.engine.cfg.Room(roomEvery); err != nil {
+			return capability.Errorf(capability.Exhausted, "%w", err)
+		}
+	}
+	s.checksum = content.Checksum(s.checksum, data)
+	_, err := s.file.Write(data)
+	return diskError(err)
+}
+
+func (s *fileSink) place(last *pb.WriteBlobContentRequest) error {
+	if len(last.GetSha256()) != len(content.Hash{}) || last.GetChecksum() != s.checksum {
+		return capability.Errorf(capability.Internal, "the content has changed on its way")
+	}
+	return diskError(s.file.Place(content.Hash(last.GetSha256())))
+}
+
+func (s *fileSink) close() {
+	if err := s.file.Close(); err != nil {
+		s.engine.cfg.Log.Warn("can't delete an unfinished upload of a blob; the next start does", "err", err)
+	}
+}
+
+// remoteSink is a content on another node. The end of its context closes it.
+type remoteSink struct {
+	node   Node
+	stream pb.BlobReplicaService_WriteBlobContentClient
+	size   int64 // 0 once it was sent
+}
+
+func (s *remoteSink) write(data []byte) error {
+	err := s.stream.Send(&pb.WriteBlobContentRequest{SizeBytes: s.size, Data: data})
+	if s.size = 0; errors.Is(err, io.EOF) {
+		if _, err = s.stream.CloseAndRecv(); err == nil {
+			err = io.EOF
+		}
+	}
+	return fromNode(s.node, err)
+}
+
+func (s *remoteSink) place(last *pb.WriteBlobContentRequest) error {
+	err := s.stream.Send(last)
+	if err == nil || errors.Is(err, io.EOF) {
+		_, err = s.stream.CloseAndRecv()
+	}
+	return fromNode(s.node, err)
+}
+
+func (*remoteSink) close() {}
+
+// fromNode converts the error of a call to another node. nil stays nil.
+func fromNode(n Node, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case rpc.UnknownMethod(err):
+		return upgradeFirst(n)
+	}
+	e, _ := blob.FromWire(err)
+	return e
+}

@@ -1,0 +1,116 @@
+package s3
+
+import (
+	"bytes"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob"
+	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
+	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
+)
+
+func start(t *testing.T) (*Store, *storetest.Server) {
+	t.Helper()
+	server := storetest.Start(t)
+	at := server.Storage
+	url := strings.Replace(at.GetUrl(), "://", "://"+at.GetAccessKeyId()+":"+at.GetSecretAccessKey()+"@", 1)
+	backend, err := capability.ParseBackend(capability.TypeBlob, url+"?region="+at.GetRegion()+"&endpoint="+at.GetEndpoint())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := Open(backend, time.Minute, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	return s, server
+}
+
+func TestS3KeepsThePromisesOfBlobs(t *testing.T) {
+	s, _ := start(t)
+	blobtest.Run(t, s)
+}
+
+func TestKeysCannotLeaveTheirBucket(t *testing.T) {
+	s, server := start(t)
+	for _, key := range []string{"../other/a", "a/..", `..\b`, "./a", "/a", "a//b"} {
+		_, err := s.Put(t.Context(), "b", key, strings.NewReader(""), capability.PutOptions{})
+		if !blob.Is(err, capability.InvalidRequest) {
+			t.Errorf("put %q: got %v", key, err)
+		}
+	}
+	if all, _, err := s.List(t.Context(), "b", "../", "", 1); len(all) > 0 || err != nil || server.Requests.Load() > 0 {
+		t.Errorf("got %v, %v after %d requests", all, err, server.Requests.Load())
+	}
+}
+
+func TestFailedUploadLeavesNoParts(t *testing.T) {
+	s, _ := start(t)
+	body := io.MultiReader(bytes.NewReader(make([]byte, partSize+1)), iotest.ErrReader(io.ErrUnexpectedEOF))
+	if _, err := s.Put(t.Context(), "b", "a", body, capability.PutOptions{}); err == nil {
+		t.Fatal("the upload has succeeded")
+	}
+	left, err := s.client.ListMultipartUploads(t.Context(), s.place.Name, s.place.Prefix, "", "", "", 10)
+	if err != nil || len(left.Uploads) > 0 {
+		t.Errorf("got %+v, %v", left.Uploads, err)
+	}
+}
+
+func TestDownloadContinuesAfterABrokenConnection(t *testing.T) {
+	s, server := start(t)
+	content := blobtest.Content(1, 3*blob.PieceSize)
+	blobtest.Put(t, s, "b", "a", content)
+	var broken atomic.Bool
+	server.Break(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if broken.Swap(true) {
+			next.ServeHTTP(w, r)
+			return
+		}
+		whole := httptest.NewRecorder()
+		next.ServeHTTP(whole, r)
+		for name, values := range whole.Header() {
+			w.Header()[name] = values
+		}
+		_, _ = w.Write(whole.Body.Bytes()[:blob.PieceSize+100])
+	})
+	blobtest.Want(t, s, "b", "a", content)
+}
+
+func TestDeletionSendsItsCondition(t *testing.T) {
+	s, server := start(t)
+	etag := blobtest.Put(t, s, "b", "a", nil).ETag
+	server.Break(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.Method == http.MethodDelete && r.Header.Get("If-Match") == `"`+etag+`"` {
+			w.WriteHeader(http.StatusPreconditionFailed)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+	if _, err := s.Delete(t.Context(), "b", "a", etag); !blob.Is(err, capability.Conflict) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestCheckNamesTheCause(t *testing.T) {
+	s, server := start(t)
+	if err := s.Check(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	s.place.Name = "absent"
+	if err := s.Check(t.Context()); err == nil || !strings.Contains(err.Error(), `has no bucket "absent"`) {
+		t.Errorf("got %v", err)
+	}
+	server.Break(storetest.Refuse)
+	if err := s.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "check the provider's access key") {
+		t.Errorf("got %v", err)
+	}
+}
