@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/fact"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 )
@@ -25,6 +26,8 @@ type exchange struct {
 	guest    atomic.Pointer[wasm.Instance] // nil until it runs
 	answered atomic.Bool                   // the response has begun
 	began    time.Time                     // when it did; set before answered
+
+	blobStatus int // of a response that names a blob, and is held back; otherwise 0
 
 	lane *lane // runs a guest that may go on after its response, or nil
 	// A guest that goes on while its response is sent sets these fields.
@@ -82,11 +85,23 @@ func (x *exchange) remark(what string) {
 
 // WriteHeader implements [http.ResponseWriter].
 func (x *exchange) WriteHeader(status int) {
+	if x.Header()[links.Header] != nil {
+		x.blobStatus = status
+		return
+	}
 	if !x.answered.Load() {
 		x.began = time.Now()
 		x.answered.Store(true)
 	}
 	x.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements [http.ResponseWriter].
+func (x *exchange) Write(p []byte) (int, error) {
+	if x.blobStatus != 0 {
+		return len(p), nil
+	}
+	return x.ResponseWriter.Write(p) //nolint:wrapcheck // io.Writer
 }
 
 // Redirect implements [wasm.Redirector].

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/budget"
+	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
@@ -70,8 +71,8 @@ func (hs *handlers) openRequests(i *instance, module *wasm.Module, env map[strin
 	case fact.Redirect:
 		r.site = redirect(spec.GetRedirect())
 	case fact.Handler, fact.Command, fact.Scheduled:
-		r.goesOn = module.MayGoOn()
-		r.pool, err = hs.guests.tryOut(i, module, env)
+		r.goesOn, r.env = module.MayGoOn(), i.withBlobToken(env)
+		r.pool, err = hs.guests.tryOut(i, module, r.env)
 	}
 	return r, err
 }
@@ -140,6 +141,9 @@ func (a *Agent) Serve(instanceID string, w http.ResponseWriter, request *http.Re
 	if !i.admits(w, request) {
 		return nil
 	}
+	if links.IsSigned(request) {
+		return a.handlers.serveSigned(i, w, request)
+	}
 	return a.handlers.serve(i, r, w, request)
 }
 
@@ -161,6 +165,15 @@ func (hs *handlers) serve(i *instance, r *requests, w http.ResponseWriter, reque
 	if x == nil {
 		return hs.noRequests(i)
 	}
+	if err := hs.serveGuest(i, r, x); err != nil || x.blobStatus == 0 {
+		return err
+	}
+	return hs.sendBlob(i, x)
+}
+
+// serveGuest returns when the guest of an exchange has finished its response, and ends the
+// exchange.
+func (hs *handlers) serveGuest(i *instance, r *requests, x *exchange) error {
 	claim, err := hs.memory.Admit(x.ctx, &r.memory, i.rec.Load().GetSpec().GetMemoryLimitBytes(), x)
 	if err != nil {
 		r.end(x)
@@ -194,7 +207,7 @@ func (hs *handlers) serve(i *instance, r *requests, w http.ResponseWriter, reque
 		}()
 		err = r.respond(x)
 	}
-	if err != nil && request.Context().Err() == nil {
+	if err != nil && x.request.Context().Err() == nil {
 		x.remark(err.Error())
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/tracing"
@@ -59,6 +60,7 @@ type instance struct {
 	generation uint64
 	order      *order
 	out        *output
+	links      *links.Links
 	resumes    bool // it already ran before the agent restarted
 	relocated  bool // it ran on another node before
 

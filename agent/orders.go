@@ -210,6 +210,7 @@ func (a *Agent) admitLocked(spec *pb.InstanceSpec, so *pb.StartOrder, o *order) 
 		return admission{failure: failure}
 	}
 	i := newInstance(a.life, a.acceptLocked(spec, so), o, newOutput(&a.logLimits))
+	i.links = a.newLinks(i.id)
 	if from := so.GetMovedFrom(); from != nil {
 		i.relocated = true
 		why := from.GetLastError() // its node was lost

@@ -73,6 +73,7 @@ var figures = []figure{
 	{"sql/binary", binarySize},
 	{"backup/inserts", backupInserts},
 	{"backup/restore", backupRestore},
+	{"blobs/download", blobDownload},
 	{"components", components},
 	{"http", httpRequests},
 	{"http-javascript", starlingMonkey},

@@ -154,23 +154,32 @@ func (c *secretService) RemoveSecret(ctx context.Context, req *pb.RemoveSecretRe
 
 // FetchSecrets implements the RPC of that name.
 func (c *secretService) FetchSecrets(ctx context.Context, req *pb.FetchSecretsRequest) (*pb.FetchSecretsResponse, error) {
-	s := c.server
-	if err := rpc.OnlyNode(ctx, req.GetNodeId()); err != nil {
+	i, err := c.provenOn(ctx, req.GetNodeId(), req.GetInstanceId())
+	if err != nil {
+		return nil, err
+	}
+	secrets, err := c.server.secretsOf(i.GetSpec())
+	return &pb.FetchSecretsResponse{Secrets: secrets}, err
+}
+
+// provenOn returns the record of an instance if the caller is its node, and a leader has sent it
+// there.
+func (c *secretService) provenOn(ctx context.Context, nodeID, instanceID string) (*pb.Instance, error) {
+	if err := rpc.OnlyNode(ctx, nodeID); err != nil {
 		return nil, err
 	}
 	l, err := c.current(ctx)
 	if err != nil {
 		return nil, err
 	}
-	i := s.ledger.Get(req.GetInstanceId())
-	if !fact.Live(i.GetStatus()) || i.GetNodeId() != req.GetNodeId() {
-		return nil, rpc.Errorf(rpc.InstanceNotFound, "the leader knows of no instance %s on this node", req.GetInstanceId())
+	i := c.server.ledger.Get(instanceID)
+	if !fact.Live(i.GetStatus()) || i.GetNodeId() != nodeID {
+		return nil, rpc.Errorf(rpc.InstanceNotFound, "the leader knows of no instance %s on this node", instanceID)
 	}
 	if !l.notary.proven(i) {
 		return nil, rpc.Errorf(rpc.PermissionDenied, "%s", noProof(i))
 	}
-	secrets, err := s.secretsOf(i.GetSpec())
-	return &pb.FetchSecretsResponse{Secrets: secrets}, err
+	return i, nil
 }
 
 // current returns the leadership if this node leads, and knows the instances.

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 	"unicode/utf16"
+
+	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 )
 
 // maxUnwritten limits the bytes of an access log that wait to be written. Further lines are
@@ -104,7 +106,7 @@ type entry struct {
 func newEntry(w *response, status int, route string, began time.Time, took time.Duration, why string) entry {
 	r := w.request
 	return entry{
-		Time: began, Client: clientOf(r), Method: r.Method, Host: r.Host, URI: r.RequestURI, Protocol: r.Proto,
+		Time: began, Client: clientOf(r), Method: r.Method, Host: r.Host, URI: links.Redact(r.RequestURI), Protocol: r.Proto,
 		Status: status, Bytes: w.written, Seconds: took.Seconds(), Route: route,
 		Referer: r.Referer(), UserAgent: r.UserAgent(), Error: why, RequestID: w.requestID(),
 	}

@@ -17,6 +17,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -114,12 +115,16 @@ func (e *statusError) Error() string { return e.text }
 
 // prepare checks a request and reads a short body. It returns the request for the guest.
 func prepare(r *http.Request, w *response) (*http.Request, error) {
+	limit := int64(maxBody)
+	if links.IsSigned(r) {
+		limit = math.MaxInt64 // no guest gets it, and the URL has a limit of its own
+	}
 	switch {
 	case r.Method == http.MethodConnect:
 		return nil, &statusError{http.StatusMethodNotAllowed, "CONNECT is not supported"}
 	case strings.ContainsRune(r.URL.Path, 0):
 		return nil, &statusError{http.StatusBadRequest, "the path contains a zero byte"}
-	case r.ContentLength > maxBody:
+	case r.ContentLength > limit:
 		return nil, errTooLarge
 	case r.ContentLength == 0:
 		w.none.body = body{short: &w.none.reader, response: w}
@@ -129,7 +134,7 @@ func prepare(r *http.Request, w *response) (*http.Request, error) {
 	if r.Trailer == nil {
 		r.Trailer = http.Header{} // or else copies of the request would not get the trailers
 	}
-	long := &body{from: http.MaxBytesReader(w.ResponseWriter, r.Body, maxBody), response: w}
+	long := &body{from: http.MaxBytesReader(w.ResponseWriter, r.Body, limit), response: w}
 	short, err := io.ReadAll(io.LimitReader(long, shortBody+1))
 	if err != nil {
 		return nil, bodyError(err)

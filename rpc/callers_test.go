@@ -93,6 +93,7 @@ var callers = map[string]string{
 	"SecretService/RemoveSecret": "operator admin voter",
 	"SecretService/ListSecrets":  "viewer operator admin voter",
 	"SecretService/FetchSecrets": "agent voter", // an agent only those of its instances
+	"SecretService/FetchURLKey":  "agent voter", // likewise
 
 	"DataService/ListDatabases":   "viewer operator admin agent voter",
 	"DataService/PlanMigrations":  "viewer operator admin voter",

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
@@ -183,7 +184,7 @@ func (c *cgiResponse) begin() error {
 				`print one such as "Status: 404 Not Found"`, text)
 		}
 		header.Del("Status")
-	} else if header.Get("Location") == "" && header.Get("Content-Type") == "" {
+	} else if header.Get("Location") == "" && header.Get("Content-Type") == "" && header[links.Header] == nil {
 		return errors.New("it printed no CGI header Content-Type: " + cgiHint)
 	}
 	if header["Content-Type"] == nil {

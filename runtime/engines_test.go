@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	blobmemory "github.com/wasmatrix/wasmatrix/capability/blob/memory"
 	httpclient "github.com/wasmatrix/wasmatrix/capability/http"
 	"github.com/wasmatrix/wasmatrix/capability/tcp"
 )
@@ -21,6 +22,7 @@ type engines struct {
 	web     *httpclient.Client
 	dialer  *tcp.Dialer
 	dropped atomic.Int64
+	blobs   blobmemory.Blobs
 
 	databases map[string]capability.SQL // by the id of their provider
 
@@ -75,6 +77,8 @@ func (e *engines) Find(c capability.Call) (any, error) {
 			return databases, nil
 		}
 		return nil, capability.Errorf(capability.Unavailable, "no databases")
+	case capability.TypeBlob:
+		return &e.blobs, nil
 	case capability.TypeTCP:
 		return e.dialer, nil
 	case capability.TypeMessaging:

@@ -11,6 +11,7 @@ import (
 	"github.com/tetratelabs/wazero/sys"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview1"
@@ -118,6 +119,7 @@ type host struct {
 	wasi    *preview1.Guest // nil before the first call
 	files   *files.FS       // nil before it is needed
 	sockets sockets.Set
+	blobs   stream.Table
 	// handling is the request that the guest answers, or nil.
 	handling *handling
 
@@ -211,6 +213,7 @@ func (h *host) close() {
 	for _, x := range h.exchanges {
 		x.close()
 	}
+	h.blobs.CloseAll()
 	h.exchanges, h.answered, h.result, h.memory, h.args = nil, nil, nil, nil, nil
 	h.sql.code, h.sql.transactions = "", nil // they end with the session
 }

@@ -97,7 +97,7 @@ func written(function string, stack []uint64, value int64) (from, to int64, writ
 	switch function {
 	case "result_read":
 		from = int64(stack[0])
-	case "http_read":
+	case "http_read", "blob_read":
 		from = int64(stack[1])
 	default:
 		return 0, 0, false

@@ -14,6 +14,7 @@ import (
 	"github.com/tetratelabs/wazero/sys"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/component"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
@@ -81,6 +82,8 @@ type Spec struct {
 	Reuse bool
 	// Session provides the guest's capabilities. It may be nil. The caller closes it after Run.
 	Session *capability.Session
+	// Links lets the guest name blobs in responses, and sign URLs for them. It may be nil.
+	Links *links.Links
 
 	// starting is called for each function of the host that the guest calls. It may be nil.
 	starting func(function string, args []uint64)

@@ -28,6 +28,7 @@ type warming struct {
 type kept struct {
 	descriptors      []uint32
 	lastExchange     int32
+	lastBlob         int32
 	lastSubscription uint32
 	connections      []connectionState
 }
@@ -37,6 +38,7 @@ func (k *kept) skip(h *host, session *capability.Session) {
 	if h.sql.states == nil {
 		h.sql.states = slices.Clone(k.connections)
 	}
+	h.blobs.Skip(k.lastBlob)
 	if h.last = max(h.last, k.lastExchange); session != nil && k.lastSubscription > 0 {
 		session.SkipSubscriptions(k.lastSubscription)
 	}
@@ -122,7 +124,7 @@ func (w *warming) noteHandles(i *Instance) {
 	if h.wasi != nil {
 		w.kept.descriptors = h.wasi.Kept()
 	}
-	w.kept.connections = slices.Clone(h.sql.states)
+	w.kept.connections, w.kept.lastBlob = slices.Clone(h.sql.states), h.blobs.Last()
 	if w.kept.lastExchange = h.last; h.spec.Session != nil {
 		w.kept.lastSubscription = h.spec.Session.LastSubscription()
 	}

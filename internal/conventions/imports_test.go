@@ -141,7 +141,7 @@ var rules = map[string]rule{
 	},
 
 	"ingress": {
-		[]string{"fact", "fact/vitals", "rpc", "proto", "internal/textfile"},
+		[]string{"capability/blob/links", "fact", "fact/vitals", "rpc", "proto", "internal/textfile"},
 		"it passes requests to guests on any node, and doesn't know how they run",
 	},
 	"ingress/autotls": {
@@ -151,7 +151,7 @@ var rules = map[string]rule{
 	"agent": {
 		[]string{
 			"runtime", "runtime/files", "capability", "agent/budget", "agent/modulestore", "agent/journal", "fact", "fact/vitals",
-			"agent/static", "rpc", "tracing", "proto",
+			"agent/static", "capability/blob/links", "rpc", "tracing", "proto",
 		},
 		"it runs guests whoever leads, so it knows nothing about Raft or gossip",
 	},
@@ -195,6 +195,11 @@ var rules = map[string]rule{
 		[]string{"capability", "cluster/damage", "cluster/raftgroup"},
 		"the replicated keys are a Raft group of their own, apart from the metadata",
 	},
+	"capability/blob/memory": {[]string{"capability"}, "it keeps blobs for tests"},
+	"capability/blob/stream": {[]string{"capability"}, "it reads and writes through a session, whatever the engine"},
+	"capability/blob/links": {
+		[]string{"capability", "capability/blob/stream"}, "it answers requests with a session, whoever has routed them",
+	},
 	"capability/sql/pages": {nil, "it stores blocks, whatever they mean"},
 	"capability/sql/history": {
 		[]string{"capability/sql/pages", "proto", "internal/atomicfile"}, "it keeps changes of blocks, whatever they mean",
@@ -226,7 +231,7 @@ var rules = map[string]rule{
 		"it runs backends and finds those on other nodes, whoever calls them",
 	},
 
-	"runtime": {[]string{"runtime/files", "runtime/patch", "capability"},
+	"runtime": {[]string{"runtime/files", "runtime/patch", "capability", "capability/blob/links", "capability/blob/stream"},
 		"it runs one guest and knows nothing about the cluster"},
 	"runtime/patch": {nil, "it only asks wazero"},
 	"runtime/files": {nil, "it is a data structure, which the command line fills and guests change"},
@@ -255,7 +260,8 @@ var rules = map[string]rule{
 	"examples": {[]string{"sdk"}, "guests are programs of their own"},
 	"sdk":      {nil, "guests are built with it and contain nothing of the server"},
 	"sdk/go/wasmatrixtest": {
-		[]string{"sdk", "appfile", "capability", "capability/sql/sqltest", "cli/migrations", "operator/data/migrate", "proto"},
+		[]string{"sdk", "appfile", "capability", "capability/sql/sqltest", "cli/migrations", "operator/data/migrate", "proto",
+			"capability/blob/links", "capability/blob/memory", "capability/blob/stream"},
 		"it assembles a node's providers for the unit tests of guests, and runs no module",
 	},
 }

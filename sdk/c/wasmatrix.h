@@ -50,6 +50,18 @@ WASMATRIX_IMPORT(kv_delete) int32_t wasmatrix_kv_delete(const char *capability, 
 WASMATRIX_IMPORT(kv_increment) int32_t wasmatrix_kv_increment(const char *capability, uint32_t capability_len, const char *bucket, uint32_t bucket_len, const char *key, uint32_t key_len, int64_t by);
 WASMATRIX_IMPORT(kv_list) int32_t wasmatrix_kv_list(const char *capability, uint32_t capability_len, const char *bucket, uint32_t bucket_len, const char *prefix, uint32_t prefix_len, const char *after, uint32_t after_len, int32_t limit);
 
+WASMATRIX_IMPORT(blob_head) int32_t wasmatrix_blob_head(const char *capability, uint32_t capability_len, const char *bucket, uint32_t bucket_len, const char *key, uint32_t key_len);
+WASMATRIX_IMPORT(blob_get) int32_t wasmatrix_blob_get(const char *capability, uint32_t capability_len, const char *bucket, uint32_t bucket_len, const char *key, uint32_t key_len, int64_t offset, int64_t length, const char *if_match, uint32_t if_match_len);
+WASMATRIX_IMPORT(blob_read) int32_t wasmatrix_blob_read(int32_t reader, void *to, uint32_t len);
+WASMATRIX_IMPORT(blob_put) int32_t wasmatrix_blob_put(const char *capability, uint32_t capability_len, const char *bucket, uint32_t bucket_len, const char *key, uint32_t key_len, const char *content_type, uint32_t content_type_len, const void *metadata, uint32_t metadata_len, const char *if_match, uint32_t if_match_len, uint32_t flags);
+WASMATRIX_IMPORT(blob_write) int32_t wasmatrix_blob_write(int32_t writer, const void *data, uint32_t data_len);
+WASMATRIX_IMPORT(blob_commit) int32_t wasmatrix_blob_commit(int32_t writer);
+WASMATRIX_IMPORT(blob_close) int32_t wasmatrix_blob_close(int32_t handle);
+WASMATRIX_IMPORT(blob_delete) int32_t wasmatrix_blob_delete(const char *capability, uint32_t capability_len, const char *bucket, uint32_t bucket_len, const char *key, uint32_t key_len, const char *if_match, uint32_t if_match_len);
+WASMATRIX_IMPORT(blob_list) int32_t wasmatrix_blob_list(const char *capability, uint32_t capability_len, const char *bucket, uint32_t bucket_len, const char *prefix, uint32_t prefix_len, const char *after, uint32_t after_len, int32_t limit);
+WASMATRIX_IMPORT(blob_reference) int32_t wasmatrix_blob_reference(const char *capability, uint32_t capability_len, const char *bucket, uint32_t bucket_len, const char *key, uint32_t key_len);
+WASMATRIX_IMPORT(blob_sign) int32_t wasmatrix_blob_sign(const char *capability, uint32_t capability_len, const char *bucket, uint32_t bucket_len, const char *key, uint32_t key_len, const char *method, uint32_t method_len, const char *route, uint32_t route_len, const char *content_type, uint32_t content_type_len, int64_t expires_ms, int64_t max_size, uint32_t flags);
+
 WASMATRIX_IMPORT(http_open) int32_t wasmatrix_http_open(const char *capability, uint32_t capability_len, const char *method, uint32_t method_len, const char *url, uint32_t url_len, const void *header, uint32_t header_len, int64_t body_len, int64_t limit_ms);
 WASMATRIX_IMPORT(http_options) int32_t wasmatrix_http_options(int32_t request, int32_t follow, int64_t connect_ms, int64_t first_byte_ms, int64_t between_bytes_ms);
 WASMATRIX_IMPORT(http_write) int32_t wasmatrix_http_write(int32_t request, const void *data, uint32_t data_len);

@@ -1,5 +1,5 @@
-// Package wasmatrix lets a guest written in Go use key-value stores and messaging. Package wasmhttp
-// makes HTTP requests, and package wasmsql is a driver for databases.
+// Package wasmatrix lets a guest written in Go use key-value stores, blobs and messaging. Package
+// wasmhttp makes HTTP requests, and package wasmsql is a driver for databases.
 //
 //	kv := wasmatrix.KV("kv")
 //	n, err := kv.Increment("visits", 1)

@@ -569,6 +569,102 @@ func (x *FetchSecretsResponse) GetSecrets() map[string]*Secret {
 	return nil
 }
 
+type FetchURLKeyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	InstanceId    string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	NodeId        string                 `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FetchURLKeyRequest) Reset() {
+	*x = FetchURLKeyRequest{}
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FetchURLKeyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FetchURLKeyRequest) ProtoMessage() {}
+
+func (x *FetchURLKeyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FetchURLKeyRequest.ProtoReflect.Descriptor instead.
+func (*FetchURLKeyRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *FetchURLKeyRequest) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
+}
+
+func (x *FetchURLKeyRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+type FetchURLKeyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FetchURLKeyResponse) Reset() {
+	*x = FetchURLKeyResponse{}
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FetchURLKeyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FetchURLKeyResponse) ProtoMessage() {}
+
+func (x *FetchURLKeyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_secret_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FetchURLKeyResponse.ProtoReflect.Descriptor instead.
+func (*FetchURLKeyResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_secret_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *FetchURLKeyResponse) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
 var File_wasmatrix_v1_secret_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_secret_proto_rawDesc = "" +
@@ -611,12 +707,19 @@ const file_wasmatrix_v1_secret_proto_rawDesc = "" +
 	"\asecrets\x18\x01 \x03(\v2/.wasmatrix.v1.FetchSecretsResponse.SecretsEntryR\asecrets\x1aP\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
-	"\x05value\x18\x02 \x01(\v2\x14.wasmatrix.v1.SecretR\x05value:\x028\x012\x87\x03\n" +
+	"\x05value\x18\x02 \x01(\v2\x14.wasmatrix.v1.SecretR\x05value:\x028\x01\"N\n" +
+	"\x12FetchURLKeyRequest\x12\x1f\n" +
+	"\vinstance_id\x18\x01 \x01(\tR\n" +
+	"instanceId\x12\x17\n" +
+	"\anode_id\x18\x02 \x01(\tR\x06nodeId\",\n" +
+	"\x13FetchURLKeyResponse\x12\x15\n" +
+	"\x03key\x18\x01 \x01(\fB\x03\x80\x01\x01R\x03key2\xe2\x03\n" +
 	"\rSecretService\x12W\n" +
 	"\tSetSecret\x12\x1e.wasmatrix.v1.SetSecretRequest\x1a\x1f.wasmatrix.v1.SetSecretResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12]\n" +
 	"\vListSecrets\x12 .wasmatrix.v1.ListSecretsRequest\x1a!.wasmatrix.v1.ListSecretsResponse\"\t\xa2\xbb\x18\x01\x02\xa8\xbb\x18\x01\x12`\n" +
 	"\fRemoveSecret\x12!.wasmatrix.v1.RemoveSecretRequest\x1a\".wasmatrix.v1.RemoveSecretResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12\\\n" +
-	"\fFetchSecrets\x12!.wasmatrix.v1.FetchSecretsRequest\x1a\".wasmatrix.v1.FetchSecretsResponse\"\x05\xa2\xbb\x18\x01\x05B\xaf\x01\n" +
+	"\fFetchSecrets\x12!.wasmatrix.v1.FetchSecretsRequest\x1a\".wasmatrix.v1.FetchSecretsResponse\"\x05\xa2\xbb\x18\x01\x05\x12Y\n" +
+	"\vFetchURLKey\x12 .wasmatrix.v1.FetchURLKeyRequest\x1a!.wasmatrix.v1.FetchURLKeyResponse\"\x05\xa2\xbb\x18\x01\x05B\xaf\x01\n" +
 	"\x10com.wasmatrix.v1B\vSecretProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -631,7 +734,7 @@ func file_wasmatrix_v1_secret_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_secret_proto_rawDescData
 }
 
-var file_wasmatrix_v1_secret_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_wasmatrix_v1_secret_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_wasmatrix_v1_secret_proto_goTypes = []any{
 	(*Secret)(nil),                // 0: wasmatrix.v1.Secret
 	(*SecretStatus)(nil),          // 1: wasmatrix.v1.SecretStatus
@@ -643,25 +746,29 @@ var file_wasmatrix_v1_secret_proto_goTypes = []any{
 	(*RemoveSecretResponse)(nil),  // 7: wasmatrix.v1.RemoveSecretResponse
 	(*FetchSecretsRequest)(nil),   // 8: wasmatrix.v1.FetchSecretsRequest
 	(*FetchSecretsResponse)(nil),  // 9: wasmatrix.v1.FetchSecretsResponse
-	nil,                           // 10: wasmatrix.v1.FetchSecretsResponse.SecretsEntry
-	(*timestamppb.Timestamp)(nil), // 11: google.protobuf.Timestamp
+	(*FetchURLKeyRequest)(nil),    // 10: wasmatrix.v1.FetchURLKeyRequest
+	(*FetchURLKeyResponse)(nil),   // 11: wasmatrix.v1.FetchURLKeyResponse
+	nil,                           // 12: wasmatrix.v1.FetchSecretsResponse.SecretsEntry
+	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_secret_proto_depIdxs = []int32{
-	11, // 0: wasmatrix.v1.Secret.changed_at:type_name -> google.protobuf.Timestamp
-	11, // 1: wasmatrix.v1.SecretStatus.changed_at:type_name -> google.protobuf.Timestamp
+	13, // 0: wasmatrix.v1.Secret.changed_at:type_name -> google.protobuf.Timestamp
+	13, // 1: wasmatrix.v1.SecretStatus.changed_at:type_name -> google.protobuf.Timestamp
 	1,  // 2: wasmatrix.v1.ListSecretsResponse.secrets:type_name -> wasmatrix.v1.SecretStatus
-	10, // 3: wasmatrix.v1.FetchSecretsResponse.secrets:type_name -> wasmatrix.v1.FetchSecretsResponse.SecretsEntry
+	12, // 3: wasmatrix.v1.FetchSecretsResponse.secrets:type_name -> wasmatrix.v1.FetchSecretsResponse.SecretsEntry
 	0,  // 4: wasmatrix.v1.FetchSecretsResponse.SecretsEntry.value:type_name -> wasmatrix.v1.Secret
 	2,  // 5: wasmatrix.v1.SecretService.SetSecret:input_type -> wasmatrix.v1.SetSecretRequest
 	4,  // 6: wasmatrix.v1.SecretService.ListSecrets:input_type -> wasmatrix.v1.ListSecretsRequest
 	6,  // 7: wasmatrix.v1.SecretService.RemoveSecret:input_type -> wasmatrix.v1.RemoveSecretRequest
 	8,  // 8: wasmatrix.v1.SecretService.FetchSecrets:input_type -> wasmatrix.v1.FetchSecretsRequest
-	3,  // 9: wasmatrix.v1.SecretService.SetSecret:output_type -> wasmatrix.v1.SetSecretResponse
-	5,  // 10: wasmatrix.v1.SecretService.ListSecrets:output_type -> wasmatrix.v1.ListSecretsResponse
-	7,  // 11: wasmatrix.v1.SecretService.RemoveSecret:output_type -> wasmatrix.v1.RemoveSecretResponse
-	9,  // 12: wasmatrix.v1.SecretService.FetchSecrets:output_type -> wasmatrix.v1.FetchSecretsResponse
-	9,  // [9:13] is the sub-list for method output_type
-	5,  // [5:9] is the sub-list for method input_type
+	10, // 9: wasmatrix.v1.SecretService.FetchURLKey:input_type -> wasmatrix.v1.FetchURLKeyRequest
+	3,  // 10: wasmatrix.v1.SecretService.SetSecret:output_type -> wasmatrix.v1.SetSecretResponse
+	5,  // 11: wasmatrix.v1.SecretService.ListSecrets:output_type -> wasmatrix.v1.ListSecretsResponse
+	7,  // 12: wasmatrix.v1.SecretService.RemoveSecret:output_type -> wasmatrix.v1.RemoveSecretResponse
+	9,  // 13: wasmatrix.v1.SecretService.FetchSecrets:output_type -> wasmatrix.v1.FetchSecretsResponse
+	11, // 14: wasmatrix.v1.SecretService.FetchURLKey:output_type -> wasmatrix.v1.FetchURLKeyResponse
+	10, // [10:15] is the sub-list for method output_type
+	5,  // [5:10] is the sub-list for method input_type
 	5,  // [5:5] is the sub-list for extension type_name
 	5,  // [5:5] is the sub-list for extension extendee
 	0,  // [0:5] is the sub-list for field type_name
@@ -679,7 +786,7 @@ func file_wasmatrix_v1_secret_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_secret_proto_rawDesc), len(file_wasmatrix_v1_secret_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const (
 	SecretService_ListSecrets_FullMethodName  = "/wasmatrix.v1.SecretService/ListSecrets"
 	SecretService_RemoveSecret_FullMethodName = "/wasmatrix.v1.SecretService/RemoveSecret"
 	SecretService_FetchSecrets_FullMethodName = "/wasmatrix.v1.SecretService/FetchSecrets"
+	SecretService_FetchURLKey_FullMethodName  = "/wasmatrix.v1.SecretService/FetchURLKey"
 )
 
 // SecretServiceClient is the client API for SecretService service.
@@ -42,6 +43,8 @@ type SecretServiceClient interface {
 	// FetchSecrets returns the secrets of an instance to the node that runs it, if its record has a proof.
 	// Only the leader answers. Other nodes don't pass the call on, because the leader must see who asks.
 	FetchSecrets(ctx context.Context, in *FetchSecretsRequest, opts ...grpc.CallOption) (*FetchSecretsResponse, error)
+	// FetchURLKey returns the key for the signed URLs of an instance's app, under the same conditions.
+	FetchURLKey(ctx context.Context, in *FetchURLKeyRequest, opts ...grpc.CallOption) (*FetchURLKeyResponse, error)
 }
 
 type secretServiceClient struct {
@@ -92,6 +95,16 @@ func (c *secretServiceClient) FetchSecrets(ctx context.Context, in *FetchSecrets
 	return out, nil
 }
 
+func (c *secretServiceClient) FetchURLKey(ctx context.Context, in *FetchURLKeyRequest, opts ...grpc.CallOption) (*FetchURLKeyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FetchURLKeyResponse)
+	err := c.cc.Invoke(ctx, SecretService_FetchURLKey_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // SecretServiceServer is the server API for SecretService service.
 // All implementations must embed UnimplementedSecretServiceServer
 // for forward compatibility.
@@ -109,6 +122,8 @@ type SecretServiceServer interface {
 	// FetchSecrets returns the secrets of an instance to the node that runs it, if its record has a proof.
 	// Only the leader answers. Other nodes don't pass the call on, because the leader must see who asks.
 	FetchSecrets(context.Context, *FetchSecretsRequest) (*FetchSecretsResponse, error)
+	// FetchURLKey returns the key for the signed URLs of an instance's app, under the same conditions.
+	FetchURLKey(context.Context, *FetchURLKeyRequest) (*FetchURLKeyResponse, error)
 	mustEmbedUnimplementedSecretServiceServer()
 }
 
@@ -130,6 +145,9 @@ func (UnimplementedSecretServiceServer) RemoveSecret(context.Context, *RemoveSec
 }
 func (UnimplementedSecretServiceServer) FetchSecrets(context.Context, *FetchSecretsRequest) (*FetchSecretsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FetchSecrets not implemented")
+}
+func (UnimplementedSecretServiceServer) FetchURLKey(context.Context, *FetchURLKeyRequest) (*FetchURLKeyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FetchURLKey not implemented")
 }
 func (UnimplementedSecretServiceServer) mustEmbedUnimplementedSecretServiceServer() {}
 func (UnimplementedSecretServiceServer) testEmbeddedByValue()                       {}
@@ -224,6 +242,24 @@ func _SecretService_FetchSecrets_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _SecretService_FetchURLKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FetchURLKeyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SecretServiceServer).FetchURLKey(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SecretService_FetchURLKey_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SecretServiceServer).FetchURLKey(ctx, req.(*FetchURLKeyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // SecretService_ServiceDesc is the grpc.ServiceDesc for SecretService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -246,6 +282,10 @@ var SecretService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "FetchSecrets",
 			Handler:    _SecretService_FetchSecrets_Handler,
+		},
+		{
+			MethodName: "FetchURLKey",
+			Handler:    _SecretService_FetchURLKey_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
@@ -38,6 +39,8 @@ type Config struct {
 	Session *capability.Session
 	// Sockets holds the guest's TCP connections. Its owner closes it.
 	Sockets *sockets.Set
+	// Blobs holds the blobs that the guest reads and writes. Its owner closes them.
+	Blobs *stream.Table
 	// Request is the HTTP request that the guest answers, and Response receives the answer. Both are
 	// nil for commands.
 	Request  *http.Request

@@ -14,15 +14,25 @@ const (
 	MaxWrite = 1 << 20
 )
 
-// Input is a stream that the guest reads: a file, a body, a socket, or nothing.
+// Input is a stream that the guest reads: a file, a body, a socket, a [Source], or nothing.
 type Input struct {
 	file   *shared
 	at     int64 // in the file
 	body   *Pipe
 	socket *Socket
+	source Source
 	common bool  // other streams read the same body, so it stays open
 	Err    error // why nothing can be read, or nil
 }
+
+// Source is always ready, like a file. Its Read lets other guests compute if it waits.
+type Source interface {
+	io.Reader
+	Drop(context.Context)
+}
+
+// InputFrom returns a stream that owns a source.
+func InputFrom(s Source) *Input { return &Input{source: s} }
 
 // Read returns io.EOF at the end, and 0 bytes if none have arrived yet. After another error, the
 // stream is closed.
@@ -34,6 +44,8 @@ func (i *Input) Read(b []byte) (n int, err error) {
 		n, err = i.body.tryRead(b)
 	case i.socket != nil:
 		n, err = i.socket.Read(b)
+	case i.source != nil:
+		n, err = i.source.Read(b)
 	case i.file == nil:
 		return 0, io.EOF
 	default:
@@ -55,8 +67,11 @@ func (i *Input) Ready() bool {
 }
 
 // Drop closes the stream.
-func (i *Input) Drop(context.Context) {
+func (i *Input) Drop(ctx context.Context) {
 	i.file.release()
+	if i.source != nil {
+		i.source.Drop(ctx)
+	}
 	if i.socket != nil {
 		i.socket.release()
 		i.socket, i.Err = nil, ErrClosed // for pollables that remain

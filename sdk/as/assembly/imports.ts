@@ -11,6 +11,18 @@
 @external("wasmatrix", "kv_increment") export declare function kv_increment(capability: usize, capability_len: u32, bucket: usize, bucket_len: u32, key: usize, key_len: u32, by: i64): i32;
 @external("wasmatrix", "kv_list") export declare function kv_list(capability: usize, capability_len: u32, bucket: usize, bucket_len: u32, prefix: usize, prefix_len: u32, after: usize, after_len: u32, limit: i32): i32;
 
+@external("wasmatrix", "blob_head") export declare function blob_head(capability: usize, capability_len: u32, bucket: usize, bucket_len: u32, key: usize, key_len: u32): i32;
+@external("wasmatrix", "blob_get") export declare function blob_get(capability: usize, capability_len: u32, bucket: usize, bucket_len: u32, key: usize, key_len: u32, offset: i64, length: i64, if_match: usize, if_match_len: u32): i32;
+@external("wasmatrix", "blob_read") export declare function blob_read(reader: i32, to: usize, len: u32): i32;
+@external("wasmatrix", "blob_put") export declare function blob_put(capability: usize, capability_len: u32, bucket: usize, bucket_len: u32, key: usize, key_len: u32, content_type: usize, content_type_len: u32, metadata: usize, metadata_len: u32, if_match: usize, if_match_len: u32, flags: u32): i32;
+@external("wasmatrix", "blob_write") export declare function blob_write(writer: i32, data: usize, data_len: u32): i32;
+@external("wasmatrix", "blob_commit") export declare function blob_commit(writer: i32): i32;
+@external("wasmatrix", "blob_close") export declare function blob_close(handle: i32): i32;
+@external("wasmatrix", "blob_delete") export declare function blob_delete(capability: usize, capability_len: u32, bucket: usize, bucket_len: u32, key: usize, key_len: u32, if_match: usize, if_match_len: u32): i32;
+@external("wasmatrix", "blob_list") export declare function blob_list(capability: usize, capability_len: u32, bucket: usize, bucket_len: u32, prefix: usize, prefix_len: u32, after: usize, after_len: u32, limit: i32): i32;
+@external("wasmatrix", "blob_reference") export declare function blob_reference(capability: usize, capability_len: u32, bucket: usize, bucket_len: u32, key: usize, key_len: u32): i32;
+@external("wasmatrix", "blob_sign") export declare function blob_sign(capability: usize, capability_len: u32, bucket: usize, bucket_len: u32, key: usize, key_len: u32, method: usize, method_len: u32, route: usize, route_len: u32, content_type: usize, content_type_len: u32, expires_ms: i64, max_size: i64, flags: u32): i32;
+
 @external("wasmatrix", "http_open") export declare function http_open(capability: usize, capability_len: u32, method: usize, method_len: u32, url: usize, url_len: u32, header: usize, header_len: u32, body_len: i64, limit_ms: i64): i32;
 @external("wasmatrix", "http_options") export declare function http_options(request: i32, follow: i32, connect_ms: i64, first_byte_ms: i64, between_bytes_ms: i64): i32;
 @external("wasmatrix", "http_write") export declare function http_write(request: i32, data: usize, data_len: u32): i32;

@@ -23,8 +23,8 @@ import (
 // Config describes the instance that a test stands for. The zero value is valid.
 type Config struct {
 	// Grants are written as for wasmatrix run --capability, such as "sql=sql:read". Each id gets a
-	// provider. The default grants the providers sql, kv and messaging, with all permissions except
-	// those for other databases and buckets.
+	// provider. The default grants the providers sql, kv, blob and messaging, with all permissions
+	// except those for other databases and buckets.
 	Grants []string
 	// Migrations is a directory with SQL files, as in an app file. They are applied to the instance's
 	// own database at the provider sql, or else at the only one of that type.
@@ -33,7 +33,10 @@ type Config struct {
 	Name string
 }
 
-var defaultGrants = []string{"sql=sql:read,sql:write", "kv=kv:read,kv:write,kv:delete", "messaging=msg:publish,msg:subscribe"}
+var defaultGrants = []string{
+	"sql=sql:read,sql:write", "kv=kv:read,kv:write,kv:delete", "messaging=msg:publish,msg:subscribe",
+	"blob=blob:read,blob:write,blob:delete",
+}
 
 // Env holds the databases, keys and messages of one test.
 //
@@ -94,6 +97,7 @@ func (e *Env) Do(r *http.Request) *httptest.ResponseRecorder {
 // ServeHTTP passes a request to the handler of wasmhttp.Handle. Like a guest with --http-reuse,
 // the handler answers one request at a time. The end of a request rolls back the guest's
 // transactions, closes its connections, and ends the subscriptions that it has made meanwhile.
+// Like a node, it sends the blobs that responses name, and serves signed URLs.
 func (e *Env) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	e.t.Helper()
 	if served.Handler == nil {
@@ -102,6 +106,10 @@ func (e *Env) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, message, http.StatusInternalServerError)
 		return
 	}
+	e.withBlobs(w, r, e.handle)
+}
+
+func (e *Env) handle(w http.ResponseWriter, r *http.Request) {
 	e.serving.Lock()
 	defer e.serving.Unlock()
 	defer e.host.endRequest(e.host.guest.LastSubscription())

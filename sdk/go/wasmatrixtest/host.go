@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob/links"
+	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
 )
 
@@ -19,6 +21,9 @@ type host struct {
 	caller        capability.Caller
 	providers     providers
 	guest, tester *capability.Session
+
+	guestBlobs, testerBlobs stream.Table
+	links                   *links.Links
 
 	life  context.Context // of the calls
 	end   context.CancelFunc
@@ -38,6 +43,8 @@ func newHost(caller capability.Caller, grants []*capability.Grant, all providers
 		connections: map[uint32]linked{}, subscriptions: map[uint32]string{}, subscribed: make(chan struct{}),
 	}
 	h.tester = h.newTester()
+	h.links = newLinks()
+	h.testerBlobs.Skip(lastBlobOfGuest)
 	h.tester.SkipSubscriptions(lastOfGuest)
 	h.life, h.end = context.WithCancel(context.Background())
 	return h
@@ -70,8 +77,9 @@ func (h *host) call(do func(ctx context.Context) (abi.Answer, error)) abi.Answer
 	return a
 }
 
-// endRequest closes the guest's connections, and ends its subscriptions after one.
+// endRequest closes the guest's connections and blobs, and ends its subscriptions after one.
 func (h *host) endRequest(lastSubscription uint32) {
+	h.guestBlobs.CloseAll()
 	h.mu.Lock()
 	connections, subscriptions := maps.Clone(h.connections), maps.Clone(h.subscriptions)
 	h.mu.Unlock()
@@ -92,6 +100,8 @@ func (h *host) close() {
 	h.end()
 	h.calls.Lock()
 	defer h.calls.Unlock()
+	h.guestBlobs.CloseAll()
+	h.testerBlobs.CloseAll()
 	h.guest.Close()
 	h.tester.Close()
 }

@@ -27,6 +27,7 @@ type kind struct {
 var kinds = []kind{
 	{capability.TypeSQL, []string{"sql:read", "sql:write", "sql:database:*"}, openDatabases},
 	{capability.TypeKV, []string{"kv:read", "kv:write", "kv:delete", "kv:bucket:*"}, openKeys},
+	{capability.TypeBlob, []string{"blob:read", "blob:write", "blob:delete", "blob:bucket:*"}, openBlobs},
 	{capability.TypeMessaging, []string{"msg:publish", "msg:subscribe"}, openMessages},
 }
 
@@ -49,7 +50,7 @@ func parseGrants(texts []string) (grants []*capability.Grant, err error) {
 		}
 		k, ok := kindOf(g.GetPermissions()[0])
 		if !ok {
-			return nil, fmt.Errorf("grant %q: only permissions that begin with sql:, kv: or msg: work in tests", text)
+			return nil, fmt.Errorf("grant %q: only permissions that begin with sql:, kv:, blob: or msg: work in tests", text)
 		}
 		g.ProviderType = k.providerType
 		grants = append(grants, g)

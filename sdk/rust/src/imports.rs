@@ -16,6 +16,18 @@ extern "C" {
     pub fn kv_increment(capability: *const u8, capability_len: u32, bucket: *const u8, bucket_len: u32, key: *const u8, key_len: u32, by: i64) -> i32;
     pub fn kv_list(capability: *const u8, capability_len: u32, bucket: *const u8, bucket_len: u32, prefix: *const u8, prefix_len: u32, after: *const u8, after_len: u32, limit: i32) -> i32;
 
+    pub fn blob_head(capability: *const u8, capability_len: u32, bucket: *const u8, bucket_len: u32, key: *const u8, key_len: u32) -> i32;
+    pub fn blob_get(capability: *const u8, capability_len: u32, bucket: *const u8, bucket_len: u32, key: *const u8, key_len: u32, offset: i64, length: i64, if_match: *const u8, if_match_len: u32) -> i32;
+    pub fn blob_read(reader: i32, to: *mut u8, len: u32) -> i32;
+    pub fn blob_put(capability: *const u8, capability_len: u32, bucket: *const u8, bucket_len: u32, key: *const u8, key_len: u32, content_type: *const u8, content_type_len: u32, metadata: *const u8, metadata_len: u32, if_match: *const u8, if_match_len: u32, flags: u32) -> i32;
+    pub fn blob_write(writer: i32, data: *const u8, data_len: u32) -> i32;
+    pub fn blob_commit(writer: i32) -> i32;
+    pub fn blob_close(handle: i32) -> i32;
+    pub fn blob_delete(capability: *const u8, capability_len: u32, bucket: *const u8, bucket_len: u32, key: *const u8, key_len: u32, if_match: *const u8, if_match_len: u32) -> i32;
+    pub fn blob_list(capability: *const u8, capability_len: u32, bucket: *const u8, bucket_len: u32, prefix: *const u8, prefix_len: u32, after: *const u8, after_len: u32, limit: i32) -> i32;
+    pub fn blob_reference(capability: *const u8, capability_len: u32, bucket: *const u8, bucket_len: u32, key: *const u8, key_len: u32) -> i32;
+    pub fn blob_sign(capability: *const u8, capability_len: u32, bucket: *const u8, bucket_len: u32, key: *const u8, key_len: u32, method: *const u8, method_len: u32, route: *const u8, route_len: u32, content_type: *const u8, content_type_len: u32, expires_ms: i64, max_size: i64, flags: u32) -> i32;
+
     pub fn http_open(capability: *const u8, capability_len: u32, method: *const u8, method_len: u32, url: *const u8, url_len: u32, header: *const u8, header_len: u32, body_len: i64, limit_ms: i64) -> i32;
     pub fn http_options(request: i32, follow: i32, connect_ms: i64, first_byte_ms: i64, between_bytes_ms: i64) -> i32;
     pub fn http_write(request: i32, data: *const u8, data_len: u32) -> i32;

@@ -1,4 +1,4 @@
-//! Key-value stores, SQL, HTTP, TCP and messaging for wasmatrix guests.
+//! Key-value stores, blobs, SQL, HTTP, TCP and messaging for wasmatrix guests.
 //!
 //! ```no_run
 //! # fn main() -> wasmatrix::Result<()> {
@@ -22,6 +22,7 @@
 //! which calls block. The crate has no dependencies.
 #![deny(missing_docs)]
 
+pub mod blob;
 mod error;
 mod http;
 mod imports;
@@ -32,6 +33,7 @@ pub mod sql;
 #[cfg(all(target_os = "wasi", not(target_env = "p2")))]
 mod tcp;
 
+pub use blob::blobs;
 pub use error::{Error, Result, Status};
 pub use http::{http, Body, Request, Response, Web};
 pub use kv::{kv, Entry, Keys, Set, Store};

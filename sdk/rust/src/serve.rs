@@ -16,6 +16,7 @@ use std::fmt::Display;
 use std::io::{self, Read, Write};
 use std::process;
 
+use crate::blob::Bucket;
 use crate::imports::{append_item, call, items, number, result, text};
 use crate::Result;
 
@@ -134,6 +135,12 @@ impl Response {
     pub fn send(self, body: impl AsRef<[u8]>) -> Result<()> {
         self.begin()?;
         call!(response_write & body).map(|_| ())
+    }
+
+    /// Sends the response with a blob as its body. The node sends the blob after the handler has
+    /// returned, with ranges and conditional requests, or status 404 if it doesn't exist.
+    pub fn send_blob(self, bucket: &Bucket, key: &str) -> Result<()> {
+        self.header("Wasmatrix-Blob", &bucket.reference(key)?).begin().map(|_| ())
     }
 
     /// Sends the header. Write the body to the result.

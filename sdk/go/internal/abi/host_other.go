@@ -7,6 +7,8 @@ import "sync/atomic"
 // Host takes the place of a node in unit tests. Its methods are the functions of docs/guest-abi.md.
 // They may be called concurrently, and must not keep the bytes of their arguments.
 type Host interface {
+	BlobHost
+
 	KVGet(capability, bucket, key string) Answer
 	KVExists(capability, bucket, key string) Answer
 	KVSet(capability, bucket, key string, value []byte, ttl, ifRevision int64) Answer

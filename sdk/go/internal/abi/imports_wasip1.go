@@ -31,6 +31,39 @@ func KVIncrement(capability, bucket, key string, by int64) int32
 //go:wasmimport wasmatrix kv_list
 func KVList(capability, bucket, prefix, after string, limit int32) int32
 
+//go:wasmimport wasmatrix blob_head
+func BlobHead(capability, bucket, key string) int32
+
+//go:wasmimport wasmatrix blob_get
+func BlobGet(capability, bucket, key string, offset, length int64, ifMatch string) int32
+
+//go:wasmimport wasmatrix blob_read
+func BlobRead(reader int32, to unsafe.Pointer, size uint32) int32
+
+//go:wasmimport wasmatrix blob_put
+func BlobPut(capability, bucket, key, contentType string, metadata unsafe.Pointer, n uint32, ifMatch string, flags uint32) int32
+
+//go:wasmimport wasmatrix blob_write
+func BlobWrite(writer int32, from unsafe.Pointer, size uint32) int32
+
+//go:wasmimport wasmatrix blob_commit
+func BlobCommit(writer int32) int32
+
+//go:wasmimport wasmatrix blob_close
+func BlobClose(handle int32) int32
+
+//go:wasmimport wasmatrix blob_delete
+func BlobDelete(capability, bucket, key, ifMatch string) int32
+
+//go:wasmimport wasmatrix blob_list
+func BlobList(capability, bucket, prefix, after string, limit int32) int32
+
+//go:wasmimport wasmatrix blob_reference
+func BlobReference(capability, bucket, key string) int32
+
+//go:wasmimport wasmatrix blob_sign
+func BlobSign(capability, bucket, key, method, route, contentType string, expires, maxSize int64, flags uint32) int32
+
 //go:wasmimport wasmatrix http_open
 func HTTPOpen(capability, method, url string, header unsafe.Pointer, size uint32, length, limit int64) int32
 
