@@ -7,8 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/agent/budget"
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/websocket"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 )
 
@@ -18,6 +20,7 @@ type exchange struct {
 
 	request        *http.Request
 	among          *requests
+	claim          *budget.Claim // nil while the request waits
 	stdout, stderr wholeLines
 
 	ctx      context.Context //nolint:containedctx // ends when the guest must end
@@ -39,6 +42,8 @@ type exchange struct {
 	started time.Time   // when the time limit began; zero while the request waits
 	left    bool        // the response has ended, so its connection may have another request
 	last    *time.Timer // ends the guest if it goes on for too long after that; may be nil
+
+	webSocket *websocket.Conn // nil unless the guest has accepted one
 }
 
 func newExchange(w http.ResponseWriter, request *http.Request, r *requests) *exchange {
@@ -123,8 +128,11 @@ func (x *exchange) End(cause error) { x.among.interrupt(x, cause) }
 
 // interruptLocked ends the guest, which may be waiting for its client.
 func (x *exchange) interruptLocked(cause error) {
+	if x.webSocket != nil {
+		x.webSocket.End(closingFor(cause)) // before the guest's end closes it
+	}
 	x.cancel(cause)
-	if x.left {
+	if x.left || x.webSocket != nil {
 		return
 	}
 	_ = x.request.Body.Close()                                                         // ends pending reads

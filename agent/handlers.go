@@ -89,6 +89,7 @@ func newRequests(i *instance, module *wasm.Module, env map[string]string) *reque
 // too long.
 func (hs *handlers) finishRequests(r *requests, within time.Duration) {
 	r.close()
+	r.closeWebSockets(within)
 	late := time.AfterFunc(within, func() { r.interruptAll(errClosed) })
 	defer late.Stop()
 	defer context.AfterFunc(hs.life, func() { late.Reset(lastRequests) })() // the node is shutting down
@@ -179,6 +180,7 @@ func (hs *handlers) serveGuest(i *instance, r *requests, x *exchange) error {
 		r.end(x)
 		return err //nolint:wrapcheck // it has its code and the whole reason
 	}
+	x.claim = claim
 	r.start(x)
 	end := func() {
 		if x.lane != nil {

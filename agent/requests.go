@@ -67,6 +67,10 @@ func (r *requests) start(x *exchange) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	x.started = time.Now()
+	r.timeLocked()
+}
+
+func (r *requests) timeLocked() {
 	if r.limit > 0 && !r.timed {
 		r.timed = true
 		time.AfterFunc(r.limit, r.interruptLate)
@@ -112,13 +116,18 @@ func (r *requests) respond(x *exchange) error {
 	return x.err
 }
 
-// interruptLate interrupts the guests whose response should have begun. It repeats itself while
-// there are others. A timer for each request would cost more.
+// interruptLate interrupts the guests whose response should have begun, and those that spin with a
+// WebSocket. It repeats itself while there are others.
+// A timer for each request would cost more.
 func (r *requests) interruptLate() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	next := time.Duration(math.MaxInt64)
 	for x := range r.active {
+		if x.webSocket != nil {
+			next = min(next, x.interruptSpinningLocked(r.limit))
+			continue
+		}
 		if x.started.IsZero() || x.answered.Load() || x.left {
 			continue
 		}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"time"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -25,6 +26,8 @@ type Route struct {
 	// Responses per second in the last minute by class of status, from 2xx to 5xx. Null if the leader
 	// has an earlier version.
 	ResponsesPerSecond map[string]float64 `json:"responses_per_second"`
+	// Open WebSockets on all nodes.
+	WebSockets uint32 `json:"websockets"`
 	// The latest failed requests on all nodes, newest first.
 	Failures []FailedRequest `json:"failures"`
 	// With --ingress-acme, the certificate of the host. For a wildcard route, up to 100 names below
@@ -65,13 +68,18 @@ func FromRoutes(all []*pb.RouteStatus) []Route {
 		shapes = append(shapes, Route{
 			HTTPRoute: fromRoute(r.GetRoute()), Name: r.GetName(), Instances: r.GetInstances(), Requests: fromCallRates(r.GetRequests()),
 			ResponsesPerSecond: byClass(r.GetResponsesPerSecond()), Failures: fromFailures(r.GetFailures()),
-			Certificates: fromCertificates(r.GetCertificates()),
+			Certificates: fromCertificates(r.GetCertificates()), WebSockets: r.GetWebsockets(),
 		})
 	}
 	return shapes
 }
 
-// StatusClasses are the keys of ResponsesPerSecond. Statuses of 1xx don't end a request.
+// HaveWebSockets reports whether any of the routes has open WebSockets.
+func HaveWebSockets(routes []Route) bool {
+	return slices.ContainsFunc(routes, func(r Route) bool { return r.WebSockets > 0 })
+}
+
+// StatusClasses are the keys of ResponsesPerSecond. The only status of 1xx is that of WebSockets.
 var StatusClasses = []string{"2xx", "3xx", "4xx", "5xx"}
 
 func byClass(rates []float64) map[string]float64 {

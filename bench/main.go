@@ -38,6 +38,7 @@ var figures = []figure{
 	{"work/python", workInPython},
 	{"work/engines", workInEngines},
 	{"streams", eventStreams},
+	{"websockets", webSockets},
 	{"binary", binarySize},
 	{"idle", idleNodes},
 	{"start", startCached},

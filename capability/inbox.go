@@ -27,6 +27,7 @@ type inbox struct {
 	changed chan struct{} // closed and replaced when a message may have arrived; nil while nobody waits
 	asked   *asked        // the message received last, if it expects a reply
 	closed  bool
+	watcher func() // called when a message may have arrived; may be nil
 }
 
 type subscription struct {
@@ -107,6 +108,9 @@ func (b *inbox) deliver(sub *subscription, m Message) bool {
 }
 
 func (b *inbox) wakeLocked() {
+	if b.watcher != nil {
+		b.watcher()
+	}
 	if b.changed != nil {
 		close(b.changed)
 		b.changed = nil
@@ -164,6 +168,8 @@ func (b *inbox) unsubscribe(id uint32) (capabilityID string, err error) {
 	return sub.capabilityID, nil
 }
 
+var errNoMessage = Errorf(Timeout, "no message arrived within 0s")
+
 // receive waits for a message.
 func (b *inbox) receive(ctx context.Context, id uint32, wait time.Duration) (
 	from uint32, m Message, capabilityID string, err error,
@@ -178,6 +184,8 @@ func (b *inbox) receive(ctx context.Context, id uint32, wait time.Duration) (
 			return 0, Message{}, "", err
 		case got.sub != nil:
 			return got.sub.id, got.msg, got.sub.capabilityID, nil
+		case wait == 0: // guests with a WebSocket ask like this after each message
+			return 0, Message{}, "", errNoMessage
 		}
 		if timeout == nil {
 			timer := time.NewTimer(wait)

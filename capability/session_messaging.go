@@ -133,6 +133,21 @@ func (s *Session) Receive(ctx context.Context, id uint32, wait time.Duration) (f
 	return from, m, s.observed(ctx, TypeMessaging, "receive", capabilityID, began, err)
 }
 
+// WatchMessages sets a function that is called whenever [Session.Receive] may have something new.
+// It must not block, or use the session.
+func (s *Session) WatchMessages(arrived func()) {
+	s.inbox.mu.Lock()
+	defer s.inbox.mu.Unlock()
+	s.inbox.watcher = arrived
+}
+
+// Unreceived returns the size of the messages that wait for the guest, in bytes.
+func (s *Session) Unreceived() uint64 {
+	s.inbox.mu.Lock()
+	defer s.inbox.mu.Unlock()
+	return uint64(s.inbox.bytes)
+}
+
 // Dropped returns how many messages were dropped because the inbox was full.
 func (s *Session) Dropped() uint64 { return s.inbox.droppedSoFar() }
 

@@ -50,10 +50,11 @@ func (b *board) describe(routes []*pb.RouteStatus) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	failures, now := b.kept.Failures(), time.Now()
+	webSockets := b.kept.WebSockets(now)
 	for _, r := range routes {
 		text := fact.RouteText(r.GetRoute())
 		r.Requests, r.ResponsesPerSecond = b.kept.Route(text, now)
-		r.Failures = failures[text]
+		r.Failures, r.Websockets = failures[text], webSockets[text]
 	}
 }
 

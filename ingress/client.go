@@ -33,6 +33,7 @@ func (s *Server) identify(r *http.Request) (trusted bool) {
 	delete(r.Header, "Proxy") // CGI programs would take it for the variable HTTP_PROXY
 	delete(r.Header, aboutRequest)
 	delete(r.Header, longBody)
+	delete(r.Header, upgradeHeader)
 	delete(r.Header, redirectsHeader)
 	path := strings.Join(append(r.Header["X-Forwarded-For"], clientOf(r)), ", ")
 	r.Header.Set("X-Forwarded-For", path)

@@ -65,8 +65,8 @@ type nodeKey struct{}
 
 // transports are for requests to other nodes.
 type transports struct {
-	// short is for requests whose whole body is known, and long for others. A guest may pause before
-	// it reads more of a long body, which looks like a lost node.
+	// short is for requests whose whole body is known, and long for others and for WebSockets. A guest
+	// may pause before it reads more of those, which looks like a lost node.
 	short, long *http.Transport
 }
 
@@ -100,6 +100,13 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 	if w.redirects > 0 {
 		out.Header.Set(redirectsHeader, strconv.Itoa(w.redirects))
 	}
+	var link net.Conn
+	if w.upgrade.asked {
+		out.Header.Set(upgradeHeader, "websocket")
+		over, out = s.nodes.long, out.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+			GotConn: func(got httptrace.GotConnInfo) { link = got.Conn },
+		}))
+	}
 	if long, ok := out.Body.(*lentBody); ok {
 		over, out = s.nodes.long, out.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 			Got1xxResponse: func(int, textproto.MIMEHeader) error {
@@ -122,6 +129,9 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 	defer func() { _ = resp.Body.Close() }() // errors of reading matter
 	if resp.StatusCode == notAnswered {
 		return readError(resp.Header.Get(errorHeader))
+	}
+	if resp.StatusCode == http.StatusSwitchingProtocols {
+		return relay(w, resp, link)
 	}
 	maps.Copy(w.Header(), resp.Header)
 	if resp.Header["Content-Type"] == nil {

@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
+	"github.com/wasmatrix/wasmatrix/internal/websocket"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -40,8 +41,10 @@ const (
 // ServeHTTP implements [http.Handler].
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began, answer := time.Now(), s.newResponse(w, r)
+	asked := websocket.Asked(r) // identify removes those headers
 	trusted := s.identify(r)
 	to, err := s.route(r)
+	answer.upgrade = upgrade{asked: asked, route: to, began: began}
 	answer.id, answer.rules = tag(r), to.headers
 	completed := false
 	span := trace.SpanFromContext(r.Context()) // records nothing
@@ -64,7 +67,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			err = s.follow(answer, request)
 		}
 	}
-	if err != nil {
+	if err != nil && answer.upgrade.conn == nil {
 		if answer.begun {
 			panic(http.ErrAbortHandler) // the client must notice that the response is incomplete
 		}

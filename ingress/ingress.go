@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/wasmatrix/wasmatrix/fact/vitals"
+	"github.com/wasmatrix/wasmatrix/internal/websocket"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -84,7 +85,8 @@ type Server struct {
 	table   atomic.Pointer[table] // nil until a leader has sent one
 	known   chan struct{}         // closed when there is a table
 
-	automatic Automatic // nil without ACME
+	automatic  Automatic // nil without ACME
+	webSockets webSockets
 
 	mu sync.Mutex // held while the table is replaced
 }
@@ -92,6 +94,9 @@ type Server struct {
 // New returns a server without routes.
 func New(cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg, nodes: newTransports(cfg.Links), known: make(chan struct{})}
+	s.webSockets = webSockets{
+		limit: rpc.Limit{PerAddr: maxClientWebSockets, Total: maxWebSockets}, open: map[*websocket.Conn]struct{}{},
+	}
 	var err error
 	if cfg.Certificates != "" {
 		if s.secure, err = openCertificates(cfg.Certificates, cfg.Log); err != nil {
@@ -152,6 +157,7 @@ func (s *Server) Run(ctx context.Context, ln net.Listener) error {
 	var parts sync.WaitGroup
 	defer parts.Wait()
 	defer stop()
+	defer s.webSockets.close() // the server doesn't know them
 	if s.access != nil {
 		parts.Go(func() { s.access.run(background) })
 	}

@@ -5,12 +5,18 @@ import (
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/wasmatrix/wasmatrix/internal/websocket"
 )
 
 type metrics struct {
 	requests *prometheus.CounterVec
 	latency  *prometheus.HistogramVec
-	known    sync.Map // outcome to outcomeMetrics; looking them up by labels takes longer
+
+	webSockets *prometheus.GaugeVec
+	closed     *prometheus.CounterVec
+
+	known sync.Map // outcome to outcomeMetrics; looking them up by labels takes longer
 
 	mu sync.Mutex // held while metrics are added or removed
 }
@@ -36,11 +42,19 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 			Help:    "Duration of HTTP requests for guests, until the end of the response.",
 			Buckets: prometheus.ExponentialBucketsRange(0.0001, 30, 12),
 		}, []string{"route"}),
+		webSockets: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "wasmatrix_ingress_websockets",
+			Help: "WebSockets that clients have open to this node, by route.",
+		}, []string{"route"}),
+		closed: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "wasmatrix_ingress_websocket_closed_total",
+			Help: "WebSockets of clients that have ended, by route and the code of the first close frame. 1006 stands for none.",
+		}, []string{"route", "code"}),
 	}
 	if r == nil {
 		return m, nil
 	}
-	for _, c := range []prometheus.Collector{m.requests, m.latency} {
+	for _, c := range []prometheus.Collector{m.requests, m.latency, m.webSockets, m.closed} {
 		if err := r.Register(c); err != nil {
 			return nil, err
 		}
@@ -67,6 +81,15 @@ func (m *metrics) add(key outcome) outcomeMetrics {
 	return one
 }
 
+// countClosed counts the end of a WebSocket. Clients choose codes, so the rare ones share a label.
+func (m *metrics) countClosed(route string, code websocket.Code) {
+	label := "other"
+	if code >= websocket.Normal && code <= websocket.TryAgainLater {
+		label = strconv.Itoa(int(code))
+	}
+	m.closed.WithLabelValues(route, label).Inc()
+}
+
 func (m *metrics) forget(route string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -78,4 +101,6 @@ func (m *metrics) forget(route string) {
 	})
 	m.requests.DeletePartialMatch(prometheus.Labels{"route": route})
 	m.latency.DeletePartialMatch(prometheus.Labels{"route": route})
+	m.webSockets.DeletePartialMatch(prometheus.Labels{"route": route})
+	m.closed.DeletePartialMatch(prometheus.Labels{"route": route})
 }

@@ -24,24 +24,29 @@ const (
 // finish counts and logs a request when its handler ends. err is why a guest did not answer it. If
 // completed is false, the connection is about to be closed.
 func (s *Server) finish(to *route, w *response, began time.Time, err error, completed bool, span trace.Span) {
-	took, status := time.Since(began), w.outcome(completed)
-	why := ""
-	if status >= http.StatusInternalServerError {
+	took, status, why := time.Since(began), w.status, ""
+	if w.upgrade.conn != nil {
+		why = w.upgrade.whyClosed(err)
+	} else if status = w.outcome(completed); status >= http.StatusInternalServerError {
 		why = w.reason(status, err)
 	}
 	endSpan(span, status, why)
 	if s.access != nil {
 		s.access.add(newEntry(w, status, to.text, began, took, why))
 	}
-	if to == noRoute {
+	if to == noRoute || w.upgrade.conn != nil { // a WebSocket has counted with its handshake
 		return
 	}
-	s.counts.Add(to.text, took, status == incomplete || why != "" && w.ours)
-	s.metrics.count(to.text, status, took.Seconds())
-	to.traffic.count(status)
+	s.count(to, status, took, status == incomplete || why != "" && w.ours)
 	if why != "" {
 		to.traffic.keep(w, status, began, took, why)
 	}
+}
+
+func (s *Server) count(to *route, status int, took time.Duration, failed bool) {
+	s.counts.Add(to.text, took, failed)
+	s.metrics.count(to.text, status, took.Seconds())
+	to.traffic.count(status)
 }
 
 // endSpan ends the span of a request. As OpenTelemetry defines it, the server has failed if the

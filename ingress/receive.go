@@ -41,6 +41,8 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 	answer := s.newResponse(w, r)
 	answer.redirects, _ = strconv.Atoi(r.Header.Get(redirectsHeader)) // 0 if there is none
 	delete(r.Header, redirectsHeader)
+	answer.upgrade.asked = r.Header[upgradeHeader] != nil
+	delete(r.Header, upgradeHeader)
 	defer answer.close()
 	var err error
 	if r.Header[longBody] == nil {
@@ -59,10 +61,12 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	switch {
-	case err == nil:
+	case err == nil, answer.upgrade.conn != nil:
 	case answer.begun:
 		answer.flush() // or else the other node would believe that nothing has happened
 		panic(http.ErrAbortHandler)
+	case refusesWebSocket(err):
+		answer.fail(err)
 	default:
 		answer.sendError(err)
 	}

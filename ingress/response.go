@@ -28,7 +28,8 @@ type response struct {
 	http.ResponseWriter
 
 	request *http.Request
-	flusher *flusher
+	server  *Server
+	upgrade upgrade
 	control http.ResponseController
 	status  int   // the one that the client gets
 	written int64 // bytes of the body
@@ -74,7 +75,7 @@ type response struct {
 
 func (s *Server) newResponse(w http.ResponseWriter, r *http.Request) *response {
 	response := &response{
-		ResponseWriter: w, request: r, flusher: &s.flusher, control: *http.NewResponseController(w), status: http.StatusOK,
+		ResponseWriter: w, request: r, server: s, control: *http.NewResponseController(w), status: http.StatusOK,
 	}
 	response.bodyRead.Store(r.ContentLength == 0)
 	return response
@@ -178,7 +179,7 @@ func (w *response) extendLocked() {
 func (w *response) flushSoonLocked() {
 	if !w.waiting {
 		w.waiting = true
-		w.flusher.add(w)
+		w.server.flusher.add(w)
 	}
 }
 
@@ -200,6 +201,10 @@ func (w *response) flushLocked() {
 // close must be called before the handler returns. A guest may go on, but it can't read more of a
 // long body.
 func (w *response) close() {
+	if w.upgrade.conn != nil {
+		w.awaitEnd()
+		return
+	}
 	w.deadline.Lock()
 	w.ended = true
 	w.deadline.Unlock()
@@ -223,7 +228,7 @@ func (w *response) close() {
 	}
 	w.closed = true
 	if w.waiting {
-		w.flusher.remove(w)
+		w.server.flusher.remove(w)
 	}
 	if w.unwatch != nil {
 		w.unwatch()

@@ -26,7 +26,8 @@ const (
 
 // traffic describes the requests that this node has received for a route.
 type traffic struct {
-	responses [5]atomic.Uint64 // by the first digit of their status
+	responses  [5]atomic.Uint64 // by the first digit of their status
+	webSockets atomic.Int64     // that are open
 
 	mu       sync.Mutex          // guards failures
 	failures []*pb.FailedRequest // newest last
@@ -97,6 +98,7 @@ func (s *Server) Requests() (all []*pb.RouteRequests) {
 			continue
 		}
 		one := &pb.RouteRequests{Route: r.route, Errors: c.GetErrors(), Latency: c.GetLatency()}
+		one.Websockets = uint32(r.traffic.webSockets.Load())
 		for n := range r.traffic.responses {
 			one.Responses = append(one.Responses, r.traffic.responses[n].Load())
 		}

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coder/websocket"
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 	dto "github.com/prometheus/client_model/go"
@@ -110,17 +111,18 @@ func (n *testNode) scrape() (text []byte, families map[string]*dto.MetricFamily)
 	return body.Bytes(), families
 }
 
-// settled returns the node's metrics once all parts that have some are running.
-func (n *testNode) settled() (text []byte, families map[string]*dto.MetricFamily) {
+// settled returns the node's metrics once all parts that have some are running, and further ones
+// have appeared.
+func (n *testNode) settled(further ...string) (text []byte, families map[string]*dto.MetricFamily) {
 	n.t.Helper()
 	deadline := time.Now().Add(time.Minute)
 	for {
 		text, families = n.scrape()
-		missing := slices.DeleteFunc([]string{
+		missing := slices.DeleteFunc(append([]string{
 			"wasmatrix_kv_replica_applied_index", "wasmatrix_messaging_clients", "wasmatrix_provider_up",
 			"wasmatrix_cluster_nodes", "wasmatrix_http_requests_total", "wasmatrix_provider_call_seconds",
 			"wasmatrix_sql_database_bytes",
-		}, func(name string) bool { return families[name] != nil })
+		}, further...), func(name string) bool { return families[name] != nil })
 		if len(missing) == 0 {
 			return text, families
 		}
@@ -191,6 +193,25 @@ func (n *testNode) answer(hash string) {
 	}
 }
 
+// acceptWebSocket lets a guest accept a WebSocket, and close it.
+func (n *testNode) acceptWebSocket(hash string) {
+	n.t.Helper()
+	resp, err := n.client.StartInstance(n.t.Context(), &pb.StartInstanceRequest{
+		Spec:        &pb.InstanceSpec{Name: "live", ModuleHash: hash, Http: []*pb.HTTPRoute{{Path: "/live"}}},
+		InstanceIds: []string{uuid.Must(uuid.NewV7()).String()},
+	})
+	if err != nil || len(resp.GetFailures()) > 0 {
+		n.t.Fatalf("start a guest for WebSockets: %v, %v", err, resp.GetFailures())
+	}
+	conn, _, err := websocket.Dial(n.t.Context(), "ws://"+n.ingress+"/live", nil)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	if _, _, err := conn.Read(n.t.Context()); websocket.CloseStatus(err) != websocket.StatusNormalClosure {
+		n.t.Fatalf("the WebSocket ends with %v", err)
+	}
+}
+
 func (n *testNode) stop(name string) {
 	n.t.Helper()
 	if _, err := n.client.StopInstance(n.t.Context(), &pb.StopInstanceRequest{Refs: []string{name}}); err != nil {
@@ -205,8 +226,10 @@ func TestNodeMetrics(t *testing.T) {
 	n.run(n.push(guest.C(t, filepath.Join("..", "examples", "counter", "c", "main.c"))), "counting", 1)
 	n.run(n.push(guest.C(t, filepath.Join("testdata", "table.c"))), "creating", 1)
 	n.answer(n.push(guest.C(t, filepath.Join("..", "e2e", "testdata", "cgi.c"))))
-	text, families := n.settled()
+	n.acceptWebSocket(n.push(guest.C(t, filepath.Join("testdata", "websocket.c"), "-mexec-model=reactor")))
+	text, families := n.settled("wasmatrix_ingress_websocket_closed_total")
 	n.stop("web")
+	n.stop("live")
 
 	t.Run("IncludeRequiredNames", func(t *testing.T) {
 		for name, labels := range map[string][]string{ // required by the API

@@ -115,3 +115,19 @@ func (c *limitedConn) Close() error {
 	defer c.release()
 	return c.Conn.Close()
 }
+
+// Uncount takes an open connection out of the limit that holds it, because another limit counts it
+// from now on. It follows the method NetConn through the connections that wrap it.
+func Uncount(conn net.Conn) {
+	for {
+		switch c := conn.(type) {
+		case *limitedConn:
+			c.release()
+			return
+		case interface{ NetConn() net.Conn }:
+			conn = c.NetConn()
+		default:
+			return
+		}
+	}
+}

@@ -271,3 +271,6 @@ func (advertised) Network() string { return "tcp" }
 
 // String returns host:port.
 func (a advertised) String() string { return string(a) }
+
+// NetConn returns the wrapped connection, for [Uncount].
+func (c *raftConn) NetConn() net.Conn { return c.Conn }

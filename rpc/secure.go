@@ -28,6 +28,9 @@ type openConn struct {
 	state *tls.ConnectionState // nil without TLS
 }
 
+// NetConn returns the wrapped connection, for [Uncount].
+func (c *openConn) NetConn() net.Conn { return c.Conn }
+
 // open completes the TLS handshake of a connection, if the port uses TLS, and reads the first byte.
 // It returns nil if it passed the connection on to another node.
 func (p *Port) open(conn net.Conn) (*openConn, byte, error) {

@@ -16,6 +16,8 @@ type Budget interface {
 	// Rest says that the guest won't compute until it calls Has again. Until then, any goroutine may
 	// call resident, which returns how many bytes of the node's memory the guest really takes.
 	Rest(resident func() uint64)
+	// Settle follows Rest if the guest will probably wait for long. It may call resident.
+	Settle()
 }
 
 // spending keeps a running guest within its budget. Without a budget, its methods do nothing.
@@ -24,6 +26,9 @@ type spending struct {
 	memory   *allocator
 	resident func() uint64
 	stack    int // bytes of the call stack when the guest began to rest
+
+	held func() uint64 // returns further bytes that the host keeps for the guest; may be nil
+	kept uint64        // its result when the guest began to rest
 }
 
 // spend puts a guest under its budget, if it has one, until [spending.end]. It reports whether
@@ -35,7 +40,7 @@ func (w *work) spend(ctx context.Context, i *Instance) bool {
 	}
 	s := &w.spending
 	s.budget, s.memory = b, memory
-	s.resident = func() uint64 { return memory.resident() + i.objects() + onHeap(s.stack) + requestCost }
+	s.resident = func() uint64 { return memory.resident() + i.objects() + onHeap(s.stack) + s.kept + requestCost }
 	memory.ask = func(size uint64) {
 		if !w.ask(ctx, size) {
 			interrupt()
@@ -60,19 +65,31 @@ func (w *work) ask(ctx context.Context, size uint64) bool {
 // rest lets others have the memory that the guest has not touched.
 func (s *spending) rest(stack *callStack) {
 	if s.budget != nil {
-		s.stack = stack.size()
+		s.stack, s.kept = stack.size(), s.further()
 		s.budget.Rest(s.resident)
 	}
 }
 
-// wake waits until the guest may touch all of its memory again, and reports whether it may.
-func (s *spending) wake() bool {
-	if s.budget == nil {
-		return true
+func (s *spending) settle() {
+	if s.budget != nil {
+		s.budget.Settle()
 	}
-	size := s.memory.now.Load()
-	return s.budget.Has(size) || s.budget.Await(size)
 }
+
+func (s *spending) further() uint64 {
+	if s.held == nil {
+		return 0
+	}
+	return s.held()
+}
+
+func (s *spending) size() uint64 { return s.memory.now.Load() + s.further() }
+
+// has reports whether the guest may touch all of its memory again. It doesn't wait.
+func (s *spending) has() bool { return s.budget == nil || s.budget.Has(s.size()) }
+
+// wake is like has, but waits for the memory.
+func (s *spending) wake() bool { return s.has() || s.budget.Await(s.size()) }
 
 // end must be called before the guest's memory is restored or released.
 func (s *spending) end() {

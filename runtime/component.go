@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview2"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview3"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/spin"
+	"github.com/wasmatrix/wasmatrix/runtime/wasi/websockets"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
@@ -89,7 +90,7 @@ const componentHint = "build a component for WASI 0.2 or 0.3 that is a command o
 
 // componentHost returns what components can import.
 var componentHost = sync.OnceValues(func() (*component.Host, error) {
-	return world.NewHost(preview2.Interfaces(), preview3.Interfaces(), spin.Interfaces())
+	return world.NewHost(preview2.Interfaces(), preview3.Interfaces(), spin.Interfaces(), websockets.Interfaces())
 })
 
 // link links a component, or a core module that runs as one, to WASI.
@@ -209,6 +210,6 @@ func (i *Instance) worldConfig(s Spec) world.Config {
 		Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr, Session: s.Session,
 		Yield: i.host.work.yield, Sleep: i.host.work.wait, Block: i.host.work.block, Charge: i.host.work.charge,
 		Sockets: &i.host.sockets, Request: s.Request, Response: s.Response, Detach: s.Detach, Starting: s.starting,
-		Blobs: &i.host.blobs,
+		Blobs: &i.host.blobs, Upgrade: i.host.upgrade,
 	}
 }

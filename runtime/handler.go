@@ -71,6 +71,7 @@ type handling struct {
 	response http.ResponseWriter
 	ended    bool // the guest has read the whole body of the request
 	begun    bool // the response
+	upgraded bool // the response has accepted a WebSocket
 	trailers int  // bytes of the response's trailers
 	complete atomic.Bool
 }
@@ -174,11 +175,14 @@ func responseBegin(_ context.Context, h *host) (int64, error) {
 		return 0, err
 	case x.begun:
 		return 0, invalidArgument("the response has already begun")
-	case status < http.StatusOK || status > 599:
-		return 0, invalidArgument("status %d: must be between 200 and 599", status)
+	case status != http.StatusSwitchingProtocols && status < http.StatusOK || status > 599:
+		return 0, invalidArgument("status %d: must be between 200 and 599, or 101 for a WebSocket", status)
 	}
 	for n := 0; n < len(fields); n += 2 {
 		x.response.Header().Add(fields[n], fields[n+1])
+	}
+	if status == http.StatusSwitchingProtocols {
+		return h.acceptWebSocket(x)
 	}
 	x.begun = true
 	x.response.WriteHeader(int(status))
@@ -193,6 +197,8 @@ func responseWrite(_ context.Context, h *host) (int64, error) {
 		return 0, err
 	case !x.begun:
 		return 0, invalidArgument("the response has not begun: call response_begin first")
+	case x.upgraded:
+		return 0, invalidArgument("a WebSocket has no body: write to its descriptor")
 	}
 	if _, err := x.response.Write(data); err != nil {
 		return 0, capability.Errorf(capability.Unavailable, "the client does not receive the response: %v", err)

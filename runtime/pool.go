@@ -188,7 +188,7 @@ func (p *Pool) recycle(i *Instance) bool {
 
 // reusable reports whether a guest may answer another request without being restored.
 func (i *Instance) reusable() bool {
-	if i.unwound || i.failed {
+	if i.unwound || i.failed || i.work.lingers { // goroutines may still wait for the WebSocket
 		return false
 	}
 	return i.guest == nil || !i.guest.HoldsMany() && i.guest.World.(*world.Guest).Reusable()

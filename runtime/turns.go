@@ -68,6 +68,7 @@ type turn struct {
 	cpu   stopwatch // runs while the guest computes
 
 	scheduled time.Duration // when it last yielded to Go's scheduler
+	fresh     time.Duration // the value of cpu when the guest last began something new
 	passed    atomic.Int64  // the value of cpu when it got its slot or last called pass
 
 	// calls counts the starts and ends of calls, so it is odd during a call. The bit taken is set
@@ -135,7 +136,7 @@ func (t *turn) leave() {
 // waits. Errors are those of enter.
 func (t *turn) pass(ctx context.Context) error {
 	t.cpu.stop(t.cpu.now())
-	if t.cpu.read() >= scheduleEvery {
+	if t.cpu.read()-t.fresh >= scheduleEvery {
 		yieldCore()
 	}
 	if now := t.cpu.now(); now-t.scheduled >= scheduleEvery {
@@ -162,6 +163,9 @@ func (t *turn) pass(ctx context.Context) error {
 	s.mu.Unlock()
 	return t.wait(ctx)
 }
+
+// refresh says that the guest begins something new, which may be as short as an HTTP request.
+func (t *turn) refresh() { t.fresh, t.scheduled = t.cpu.read(), t.cpu.now() }
 
 // beginCall and endCall enclose calls that may block. A guest keeps its slot during quick calls.
 func (t *turn) beginCall() {

@@ -34,6 +34,9 @@ type work struct {
 	runs  bool // the guest has a slot or waits for one
 
 	spending spending
+	lingers  bool         // the guest has a WebSocket; thousands of such guests may wake at once
+	waited   atomic.Int64 // CPU time when such a guest last waited
+
 	// The guest is being instantiated. Its start section, which few modules have, takes a slot only
 	// if it runs for long.
 	starts bool
@@ -170,12 +173,28 @@ func (w *work) rest() {
 	if w != nil && w.runs {
 		w.pause()
 		w.spending.rest(&w.stack)
+		if w.lingers {
+			w.noteWait()
+			w.spending.settle()
+		}
 		w.turn.leave()
 	}
 }
 
 func (w *work) resume(ctx context.Context) {
-	if w != nil && w.runs && (!w.spending.wake() || w.turn.enter(ctx) != nil) {
+	if w == nil || !w.runs {
+		return
+	}
+	if w.lingers { // it takes a slot first, so that the many guests in the queue claim no memory
+		if w.turn.enter(ctx) != nil {
+			interrupt()
+		}
+		if w.turn.refresh(); w.spending.has() {
+			return
+		}
+		w.turn.leave()
+	}
+	if !w.spending.wake() || w.turn.enter(ctx) != nil {
 		interrupt()
 	}
 }
@@ -225,6 +244,9 @@ func (w *work) beginCall() {
 func (w *work) endCall(ctx context.Context) {
 	if w == nil || !w.runs {
 		return
+	}
+	if w.lingers && w.turn.cpu.now()-w.turn.began >= longCall {
+		w.noteWait()
 	}
 	woke := w.spending.wake()
 	if w.turn.endCall(ctx) != nil || !woke {

@@ -28,10 +28,13 @@ func showRoutes(l routeList) g.Node {
 
 func traffic(routes []api.Route) g.Node {
 	classes := g.Map(api.StatusClasses, func(class string) g.Node { return th(class) })
-	return rows(routes, routeRow, "route", "name", "instances", "requests", "errors", classes, "p50", "p99")
+	webSockets := api.HaveWebSockets(routes)
+	row := func(r api.Route) g.Node { return routeRow(r, webSockets) }
+	return rows(routes, row,
+		"route", "name", "instances", "requests", "errors", classes, "p50", "p99", g.If(webSockets, th("websockets")))
 }
 
-func routeRow(r api.Route) g.Node {
+func routeRow(r api.Route, webSockets bool) g.Node {
 	text, calls := r.Host+r.Path, r.Requests
 	return h.Tr(key(text),
 		cell("route", link(linkToRoute(text), h.Class("mono"), foreign(text))),
@@ -44,7 +47,8 @@ func routeRow(r api.Route) g.Node {
 			return cell(class, g.If(n == 0, h.Class("none")), orDash(n != 0, rate(n)))
 		}),
 		cell("p50", took(calls.LatencyP50Seconds)),
-		cell("p99", took(calls.LatencyP99Seconds)))
+		cell("p99", took(calls.LatencyP99Seconds)),
+		g.If(webSockets, cell("websockets", orDash(r.WebSockets != 0, count(r.WebSockets)))))
 }
 
 func showCertificates(all certificates) g.Node {

@@ -47,6 +47,36 @@ func (c *Claim) Rest(resident func() uint64) {
 	c.resident, c.seen = resident, 0
 }
 
+// Stay is called before a guest accepts a WebSocket. It returns an error with the code
+// RESOURCE_EXHAUSTED if streams and WebSockets already hold their share of the memory.
+func (c *Claim) Stay() error {
+	b := c.budget
+	b.lockWithTotal()
+	defer b.mu.Unlock()
+	if b.stay(&c.holding) {
+		return nil
+	}
+	err := b.lackLocked(rpc.ResourceExhausted)
+	err.RetryAfter = retryAfter
+	return err
+}
+
+// Settle follows [Claim.Rest] if the guest will probably wait for long. If memory may become short,
+// it lowers the claim at once. One message can wake a thousand guests, and none of them should have
+// to wait until others are found waiting.
+func (c *Claim) Settle() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	b := c.budget
+	b.mu.Lock()
+	due := c.since.IsZero() || b.used > b.total/2
+	b.mu.Unlock()
+	if due && c.seen < measuredAt {
+		c.seen = measuredAt
+		c.parkLocked()
+	}
+}
+
 // Has reports whether the guest may use a linear memory of size bytes. It doesn't wait.
 func (c *Claim) Has(size uint64) bool {
 	c.mu.Lock()

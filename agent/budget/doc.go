@@ -13,7 +13,8 @@
 //
 // Responses without an end could keep all other requests waiting. So some of them are ended
 // if requests wait while such responses hold most of the memory. If they only need it when they
-// wake, they let such a request go first.
+// wake, they let such a request go first. WebSockets count as such responses, and new ones are
+// refused before others would have to end.
 //
 // The package doesn't count instances that run a guest all the time. They reserve their limits,
 // and the budget is what they leave.

@@ -10,8 +10,8 @@ import (
 
 const (
 	// relieveEvery is how often guests are checked while a wish waits. A guest is measured if it is in
-	// the same wait at two checks.
-	relieveEvery = 2 * time.Millisecond
+	// the same wait at measuredAt checks.
+	relieveEvery, measuredAt = 2 * time.Millisecond, 2
 	// patience is how long a wish waits before streams are ended for it.
 	patience = 100 * time.Millisecond
 	// streamAfter is how long a response must last to count as a stream.
@@ -105,9 +105,13 @@ func (b *Budget) surplusLocked() []*Claim {
 func (c *Claim) measure() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.seen++; c.resident == nil || c.seen != 2 {
-		return
+	if c.seen++; c.resident != nil && c.seen == measuredAt {
+		c.parkLocked()
 	}
+}
+
+// parkLocked lowers the claim of a guest that waits. The caller holds the claim's lock.
+func (c *Claim) parkLocked() {
 	resident, b := c.resident(), c.budget
 	since, responding := c.guest.Responding()
 	b.mu.Lock()

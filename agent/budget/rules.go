@@ -14,6 +14,7 @@ const (
 type state struct {
 	total, used uint64
 	outgrown    uint64 // the sum of the limits of the guests that need much more than usual
+	resting     uint64 // the sum of what streams and WebSockets keep while they wait
 }
 
 // Account is the memory of the guests of one instance. Its zero value is ready for use.
@@ -21,6 +22,7 @@ type Account struct {
 	used    uint64
 	streams uint64 // the part of used for guests that have waited during their response
 	usual   uint64 // the moving average of the sizes that its guests reach; 0 before the first one
+	idle    uint64 // what its last new WebSocket had when it first waited
 	active  int    // guests that are not known to wait
 	queued  int    // requests without a guest
 }
@@ -35,6 +37,8 @@ type holding struct {
 	// measured is what the guest had when it was last found waiting, and lean what it had the first
 	// time. Both are 0 before that.
 	measured, lean uint64
+	// rests is its part of state.resting.
+	rests uint64
 
 	parked   bool // it has not asked for more since it was measured
 	outgrown bool // it has a turn
@@ -117,7 +121,13 @@ func (s *state) park(h *holding, size, resident uint64, streams bool) {
 		s.endTurn(h)
 	}
 	h.measured = min(h.has, max(resident, s.total/mostGuests, 1))
+	if h.lean == 0 && h.rests > 0 {
+		h.account.idle = h.measured
+	}
 	h.lean = cmp.Or(h.lean, h.measured)
+	if h.streams {
+		s.setResting(h, h.measured)
+	}
 	s.set(h, h.measured)
 }
 
@@ -125,7 +135,24 @@ func (s *state) park(h *holding, size, resident uint64, streams bool) {
 func (s *state) end(h *holding, size uint64) {
 	s.leave(h, size)
 	s.endTurn(h)
+	s.setResting(h, 0)
 	s.set(h, 0)
+}
+
+// stay reports whether a guest fits into the share of streams once it waits. If so, it counts there
+// from now on, so that a burst of clients can't exceed the share.
+func (s *state) stay(h *holding) bool {
+	need := max(h.account.idle, 1)
+	if s.resting-h.rests > 0 && s.resting-h.rests+need > s.streamsShare() {
+		return false
+	}
+	s.setResting(h, need)
+	return true
+}
+
+func (s *state) setResting(h *holding, rests uint64) {
+	s.resting += rests - h.rests
+	h.rests = rests
 }
 
 // leave notes that a guest is not active. The first time, its instance learns from its size.

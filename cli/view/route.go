@@ -10,7 +10,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 )
 
-// RouteTable prints routes with the rates of their requests.
+// RouteTable prints routes with the rates of their requests, and with their WebSockets if there are
+// any.
 func RouteTable(w io.Writer, routes []api.Route) error {
 	columns := []output.Column{
 		{Heading: "ROUTE"}, {Heading: "NAME", Least: 12}, {Heading: "INSTANCES", Spare: 1}, {Heading: "REQUESTS/S"},
@@ -18,6 +19,10 @@ func RouteTable(w io.Writer, routes []api.Route) error {
 	}
 	for _, class := range api.StatusClasses {
 		columns = append(columns, output.Column{Heading: strings.ToUpper(class) + "/S", Spare: 4})
+	}
+	webSockets := api.HaveWebSockets(routes)
+	if webSockets {
+		columns = append(columns, output.Column{Heading: "WEBSOCKETS"})
 	}
 	rows := make([][]string, 0, len(routes))
 	for _, r := range routes {
@@ -32,6 +37,9 @@ func RouteTable(w io.Writer, routes []api.Route) error {
 			} else {
 				row = append(row, "")
 			}
+		}
+		if webSockets {
+			row = append(row, fmt.Sprint(r.WebSockets))
 		}
 		rows = append(rows, row)
 	}

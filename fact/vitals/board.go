@@ -196,6 +196,19 @@ func (b *Board) Failures() map[string][]*pb.FailedRequest {
 	return all
 }
 
+// WebSockets returns the open WebSockets of each route. Nodes that have fallen silent have none.
+func (b *Board) WebSockets(now time.Time) map[string]uint32 {
+	all := map[string]uint32{}
+	for _, n := range b.nodes {
+		for _, r := range n.last.GetRequests() {
+			if r.GetWebsockets() > 0 && now.Sub(n.heard) <= fresh {
+				all[fact.RouteText(r.GetRoute())] += r.GetWebsockets()
+			}
+		}
+	}
+	return all
+}
+
 // History returns the bins on which all nodes have reported, oldest first. They count the requests
 // for the given routes, or else for all.
 func (b *Board) History(now time.Time, routes ...string) *pb.GetHistoryResponse {

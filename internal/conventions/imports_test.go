@@ -141,7 +141,8 @@ var rules = map[string]rule{
 	},
 
 	"ingress": {
-		[]string{"capability/blob/links", "fact", "fact/vitals", "rpc", "proto", "internal/textfile"},
+		[]string{"capability/blob/links", "fact", "fact/vitals", "rpc", "proto", "internal/textfile",
+			"internal/websocket"},
 		"it passes requests to guests on any node, and doesn't know how they run",
 	},
 	"ingress/autotls": {
@@ -151,7 +152,7 @@ var rules = map[string]rule{
 	"agent": {
 		[]string{
 			"runtime", "runtime/files", "capability", "agent/budget", "agent/modulestore", "agent/journal", "fact", "fact/vitals",
-			"agent/static", "capability/blob/links", "rpc", "tracing", "proto",
+			"agent/static", "capability/blob/links", "rpc", "tracing", "proto", "internal/websocket",
 		},
 		"it runs guests whoever leads, so it knows nothing about Raft or gossip",
 	},
@@ -231,7 +232,8 @@ var rules = map[string]rule{
 		"it runs backends and finds those on other nodes, whoever calls them",
 	},
 
-	"runtime": {[]string{"runtime/files", "runtime/patch", "capability", "capability/blob/links", "capability/blob/stream"},
+	"runtime": {[]string{"runtime/files", "runtime/patch", "capability", "capability/blob/links", "capability/blob/stream",
+		"internal/websocket"},
 		"it runs one guest and knows nothing about the cluster"},
 	"runtime/patch": {nil, "it only asks wazero"},
 	"runtime/files": {nil, "it is a data structure, which the command line fills and guests change"},
@@ -245,6 +247,7 @@ var rules = map[string]rule{
 
 	"internal/atomicfile":  {nil, "several packages replace small files"},
 	"internal/textfile":    {nil, "several packages read text files that people write"},
+	"internal/websocket":   {nil, "the ingress, the agent and the runtime all handle WebSockets"},
 	"internal/sqltext":     {nil, "the command line and the nodes both take SQL apart"},
 	"internal/browser":     {nil, "it drives a browser for the tests of several packages"},
 	"internal/freeport":    {nil, "it finds addresses for the tests of several packages"},
@@ -261,7 +264,8 @@ var rules = map[string]rule{
 	"sdk":      {nil, "guests are built with it and contain nothing of the server"},
 	"sdk/go/wasmatrixtest": {
 		[]string{"sdk", "appfile", "capability", "capability/sql/sqltest", "cli/migrations", "operator/data/migrate", "proto",
-			"capability/blob/links", "capability/blob/memory", "capability/blob/stream"},
+			"capability/blob/links", "capability/blob/memory", "capability/blob/stream",
+			"internal/websocket"},
 		"it assembles a node's providers for the unit tests of guests, and runs no module",
 	},
 }

@@ -62,3 +62,6 @@ func (c *unread) Read(b []byte) (int, error) {
 	c.first = c.first[n:]
 	return n, nil
 }
+
+// NetConn returns the wrapped connection.
+func (c *unread) NetConn() net.Conn { return c.Conn }

@@ -28,13 +28,18 @@ func (all *Set) Connect(
 	if err != nil {
 		return nil, classify(err)
 	}
-	s := &Socket{all: all, link: link, notify: notify, taken: make(chan struct{}, 1), given: make(chan struct{}, 1)}
+	s := all.add(link, notify)
+	go s.run(link) // nobody waits for it: like a process, a guest may end before its last bytes are sent
+	return s, nil
+}
+
+func (all *Set) add(l link, notify func()) *Socket {
+	s := &Socket{all: all, link: l, notify: notify, taken: make(chan struct{}, 1), given: make(chan struct{}, 1)}
 	if all.sockets == nil {
 		all.sockets = map[*Socket]struct{}{}
 	}
 	all.sockets[s] = struct{}{}
-	go s.run() // nobody waits for it: like a process, a guest may end before its last bytes are sent
-	return s, nil
+	return s
 }
 
 // Lookup is the search for the addresses of a host. Its fields are valid once it is done.

@@ -18,17 +18,31 @@ const (
 	linger = 5 * time.Second
 )
 
-// Socket is a TCP connection of a guest.
+// link is the permission for a connection, and ends the connection when it is closed.
+type link interface {
+	Done() <-chan struct{}
+	Err() error
+	Close()
+}
+
+// stream is an open connection.
+type stream interface {
+	io.ReadWriter
+	CloseWrite() error
+	SetWriteDeadline(at time.Time) error
+}
+
+// Socket is a TCP connection of a guest, or another stream that the guest uses in the same way.
 type Socket struct {
 	all    *Set
-	link   *capability.Link
+	link   link
 	notify func()
 	// They have a token when the guest has read all of in, and when it has changed out, shut or
 	// closed.
 	taken, given chan struct{}
 
-	mu      sync.Mutex   // guards the fields below
-	conn    *net.TCPConn // nil until it is connected
+	mu      sync.Mutex // guards the fields below
+	conn    stream     // nil until it is connected
 	dialErr error
 	in      []byte // received, but not read
 	inErr   error  // follows after in
@@ -40,32 +54,42 @@ type Socket struct {
 }
 
 // run connects, and moves bytes until the link ends.
-func (s *Socket) run() {
-	conn, err := s.link.Dial()
-	s.change(func() { s.conn, s.dialErr = conn, classify(err) })
+func (s *Socket) run(link *capability.Link) {
+	conn, err := link.Dial()
 	if err != nil {
+		s.change(func() { s.dialErr = classify(err) })
 		return
 	}
+	s.change(func() { s.conn = conn })
+	s.move(conn, BufferSize)
+}
+
+// move moves bytes until the link ends. The buffer for reading begins with a size, and grows to
+// [BufferSize] if it is filled.
+func (s *Socket) move(conn stream, size int) {
 	var receiving sync.WaitGroup
-	receiving.Go(func() { s.receive(conn) })
+	receiving.Go(func() { s.receive(conn, size) })
 	s.send(conn)
 	s.link.Close()
 	s.notify()
 	receiving.Wait()
 }
 
-func (s *Socket) receive(conn *net.TCPConn) {
-	buffer := make([]byte, BufferSize)
+func (s *Socket) receive(conn stream, size int) {
+	buffer := make([]byte, size)
 	for {
 		n, err := conn.Read(buffer)
 		s.change(func() { s.in, s.inErr = buffer[:n], classify(err) })
 		if err != nil || !s.await(s.taken) {
 			return
 		}
+		if n == len(buffer) && n < BufferSize {
+			buffer = make([]byte, BufferSize)
+		}
 	}
 }
 
-func (s *Socket) send(conn *net.TCPConn) {
+func (s *Socket) send(conn stream) {
 	for s.await(s.given) {
 		s.mu.Lock()
 		out, shut, closed, err := s.out, s.shut, s.closed, s.outErr
@@ -121,10 +145,11 @@ func (s *Socket) errLocked() error { return cmp.Or(classify(s.link.Err()), s.dia
 func (s *Socket) Addrs() (local, remote netip.AddrPort) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.conn == nil {
+	conn, ok := s.conn.(*net.TCPConn)
+	if !ok {
 		return local, remote
 	}
-	return addrOf(s.conn.LocalAddr()), addrOf(s.conn.RemoteAddr())
+	return addrOf(conn.LocalAddr()), addrOf(conn.RemoteAddr())
 }
 
 func addrOf(a net.Addr) netip.AddrPort {

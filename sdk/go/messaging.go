@@ -1,8 +1,10 @@
 package wasmatrix
 
 import (
+	"context"
 	"errors"
 	"iter"
+	"runtime"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
@@ -78,28 +80,81 @@ func (m Message) Reply(answer []byte) error {
 	return err
 }
 
-// Receive waits for the next message. It returns [ErrTimeout] if none arrives in time.
-func (s Subscription) Receive(timeout time.Duration) (Message, error) { return receive(s.id, timeout) }
+// Receive waits for the next message. It returns [ErrTimeout] if none arrives in time. Other
+// goroutines run meanwhile only if the guest has a WebSocket.
+func (s Subscription) Receive(timeout time.Duration) (Message, error) {
+	return receive(s.id, timeout, nil)
+}
 
 // Receive waits for the next message of any subscription.
-func Receive(timeout time.Duration) (Message, error) { return receive(0, timeout) }
+func Receive(timeout time.Duration) (Message, error) { return receive(0, timeout, nil) }
 
-func receive(id uint32, timeout time.Duration) (Message, error) {
-	wait := int64(-1)
-	if timeout >= 0 {
-		wait = abi.Milliseconds(timeout)
+// ReceiveContext waits for the next message until ctx ends, and then returns the error of ctx. In a
+// guest without a WebSocket, other goroutines run only 20 times per second meanwhile.
+func (s Subscription) ReceiveContext(ctx context.Context) (Message, error) {
+	for ctx.Err() == nil {
+		timeout := Forever
+		if !hasWebSocket() {
+			timeout = time.Second / 20
+		}
+		if m, err := receive(s.id, timeout, ctx.Done()); !errors.Is(err, ErrTimeout) {
+			return m, err
+		}
+		runtime.Gosched()
 	}
+	return Message{}, ctx.Err()
+}
+
+func hasWebSocket() bool {
 	abi.Calling.Lock()
 	defer abi.Calling.Unlock()
-	reply, err := abi.Called(abi.MsgReceive(id, wait))
+	return abi.Arrival != nil
+}
+
+// receive waits for a message. With a WebSocket, it also stops waiting when done is closed.
+func receive(id uint32, timeout time.Duration, done <-chan struct{}) (Message, error) {
+	var expired <-chan time.Time
+	for {
+		m, arrival, err := take(id, timeout)
+		if arrival == nil {
+			return m, err
+		}
+		if timeout > 0 && expired == nil {
+			expired = time.After(timeout)
+		}
+		select {
+		case <-arrival:
+		case <-expired:
+			timeout = 0
+		case <-done:
+			timeout = 0
+		}
+	}
+}
+
+// take calls the host. With a WebSocket, it returns a channel instead of waiting.
+func take(id uint32, timeout time.Duration) (_ Message, arrival <-chan struct{}, _ error) {
+	abi.Calling.Lock()
+	defer abi.Calling.Unlock()
+	wait, later := int64(-1), abi.Arrival != nil && timeout != 0
+	if later {
+		wait = 0
+	} else if timeout >= 0 {
+		wait = abi.Milliseconds(timeout)
+	}
+	value := abi.MsgReceive(id, wait)
+	if later && abi.Status(value) == ErrTimeout.Status {
+		return Message{}, abi.Arrival(), nil
+	}
+	reply, err := abi.Called(value)
 	if err != nil {
-		return Message{}, err
+		return Message{}, nil, err
 	}
 	m := Message{ExpectsReply: reply > 0, Subscription: Subscription{uint32(abi.ResultNumber())}}
 	if parts := abi.Items(abi.Result()); len(parts) == 2 {
 		m.Subject, m.Data = string(parts[0]), parts[1]
 	}
-	return m, nil
+	return m, nil, nil
 }
 
 // Messages iterates over the messages as they arrive. It stops after an error, such as a revoked

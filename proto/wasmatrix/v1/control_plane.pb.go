@@ -3412,7 +3412,9 @@ type RouteStatus struct {
 	Failures []*FailedRequest `protobuf:"bytes,6,rep,name=failures,proto3" json:"failures,omitempty"`
 	// With --ingress-acme, the certificate of the host. For a wildcard route, up to 100 names below it,
 	// those with errors first.
-	Certificates  []*HostCertificate `protobuf:"bytes,7,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	Certificates []*HostCertificate `protobuf:"bytes,7,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	// The WebSockets that clients have open, on all nodes.
+	Websockets    uint32 `protobuf:"varint,27,opt,name=websockets,proto3" json:"websockets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3494,6 +3496,13 @@ func (x *RouteStatus) GetCertificates() []*HostCertificate {
 		return x.Certificates
 	}
 	return nil
+}
+
+func (x *RouteStatus) GetWebsockets() uint32 {
+	if x != nil {
+		return x.Websockets
+	}
+	return 0
 }
 
 var File_wasmatrix_v1_control_plane_proto protoreflect.FileDescriptor
@@ -3783,7 +3792,7 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x11ListRoutesRequest\"o\n" +
 	"\x12ListRoutesResponse\x121\n" +
 	"\x06routes\x18\x01 \x03(\v2\x19.wasmatrix.v1.RouteStatusR\x06routes\x12&\n" +
-	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"\xd1\x02\n" +
+	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"\xf1\x02\n" +
 	"\vRouteStatus\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
@@ -3791,7 +3800,10 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\brequests\x18\x04 \x01(\v2\x17.wasmatrix.v1.CallRatesR\brequests\x120\n" +
 	"\x14responses_per_second\x18\x05 \x03(\x01R\x12responsesPerSecond\x127\n" +
 	"\bfailures\x18\x06 \x03(\v2\x1b.wasmatrix.v1.FailedRequestR\bfailures\x12A\n" +
-	"\fcertificates\x18\a \x03(\v2\x1d.wasmatrix.v1.HostCertificateR\fcertificates*\x94\x02\n" +
+	"\fcertificates\x18\a \x03(\v2\x1d.wasmatrix.v1.HostCertificateR\fcertificates\x12\x1e\n" +
+	"\n" +
+	"websockets\x18\x1b \x01(\rR\n" +
+	"websockets*\x94\x02\n" +
 	"\fInstanceSort\x12\x1d\n" +
 	"\x19INSTANCE_SORT_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15INSTANCE_SORT_CREATED\x10\x01\x12\x16\n" +

@@ -2486,7 +2486,9 @@ type RouteRequests struct {
 	// count as 5xx. Earlier versions don't set it.
 	Responses []uint64 `protobuf:"varint,4,rep,packed,name=responses,proto3" json:"responses,omitempty"`
 	// The latest failed requests, newest first.
-	Failures      []*FailedRequest `protobuf:"bytes,5,rep,name=failures,proto3" json:"failures,omitempty"`
+	Failures []*FailedRequest `protobuf:"bytes,5,rep,name=failures,proto3" json:"failures,omitempty"`
+	// The WebSockets that clients have open to the node.
+	Websockets    uint32 `protobuf:"varint,25,opt,name=websockets,proto3" json:"websockets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2554,6 +2556,13 @@ func (x *RouteRequests) GetFailures() []*FailedRequest {
 		return x.Failures
 	}
 	return nil
+}
+
+func (x *RouteRequests) GetWebsockets() uint32 {
+	if x != nil {
+		return x.Websockets
+	}
+	return 0
 }
 
 // FailedRequest is an HTTP request whose client got a status of 5xx or an incomplete response.
@@ -3320,13 +3329,16 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\brequests\x18\x0e \x03(\v2\x1b.wasmatrix.v1.RouteRequestsR\brequests\x12!\n" +
 	"\fdisk_problem\x18\x0f \x01(\tR\vdiskProblem\x12$\n" +
 	"\x0eudp_silent_ids\x18\x10 \x03(\tR\fudpSilentIds\x12&\n" +
-	"\x0fshort_of_memory\x18\x11 \x01(\bR\rshortOfMemory\"\xc7\x01\n" +
+	"\x0fshort_of_memory\x18\x11 \x01(\bR\rshortOfMemory\"\xe7\x01\n" +
 	"\rRouteRequests\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x16\n" +
 	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12\x18\n" +
 	"\alatency\x18\x03 \x03(\x04R\alatency\x12\x1c\n" +
 	"\tresponses\x18\x04 \x03(\x04R\tresponses\x127\n" +
-	"\bfailures\x18\x05 \x03(\v2\x1b.wasmatrix.v1.FailedRequestR\bfailures\"\xab\x02\n" +
+	"\bfailures\x18\x05 \x03(\v2\x1b.wasmatrix.v1.FailedRequestR\bfailures\x12\x1e\n" +
+	"\n" +
+	"websockets\x18\x19 \x01(\rR\n" +
+	"websockets\"\xab\x02\n" +
 	"\rFailedRequest\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x125\n" +
 	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x16\n" +

@@ -47,6 +47,9 @@ type Config struct {
 	Response http.ResponseWriter
 	// Detach runs a function that sends the response, while the guest goes on. It doesn't wait for it.
 	Detach func(send func() error)
+	// Upgrade answers the request with status 101, and returns its WebSocket. Other goroutines call
+	// notify when that has changed. held returns the memory of the host that the guest holds.
+	Upgrade func(notify func(), held func() int) (*sockets.Socket, error)
 	// Starting is called for each function that the guest calls, without its arguments. It may be nil.
 	Starting func(function string, args []uint64)
 }

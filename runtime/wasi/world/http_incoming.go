@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
 // Answer is a guest's response to one request. It is sent when the guest ends. If the guest pauses
@@ -25,6 +27,8 @@ type Answer struct {
 	status int
 	body   *Pipe // nil for none
 	failed error // why there is no response, or nil
+
+	upgraded bool // the guest has accepted a WebSocket instead
 
 	done chan struct{} // closed when err is set; nil without another goroutine
 	err  error
@@ -59,6 +63,9 @@ func (a *Answer) Complete() bool { return a.set.Load() && (a.body == nil || a.bo
 // Finish waits until the response has been sent. It returns an error if there is none, or if it is
 // incomplete. How the guest has ended doesn't matter.
 func (a *Answer) Finish(_, _ bool) error {
+	if a.upgraded {
+		return nil
+	}
 	if !a.set.Load() {
 		return errors.New("it did not set a response")
 	}
@@ -105,11 +112,30 @@ func (g *Guest) RespondWith(r *Response, body *Pipe) {
 // Refuse sets an error instead of a response.
 func (g *Guest) Refuse(err error) {
 	g.answer.failed = err
-	g.answer.set.Store(true)
+	g.answer.set.Store(!g.answer.upgraded)
+}
+
+// AcceptWebSocket answers the request with status 101, and returns the connection. Responses that
+// the guest sets later are ignored: engines for JavaScript insist on one.
+func (g *Guest) AcceptWebSocket(ctx context.Context, header http.Header) (socket *sockets.Socket, err error) {
+	a := g.answer
+	if a == nil || a.upgraded || a.set.Load() {
+		return nil, errors.New("there is no request without a response, so none can become a WebSocket")
+	}
+	maps.Copy(a.to.Header(), header)
+	g.Block(ctx, func() { socket, err = g.Upgrade(g.Notify, func() int { return g.held }) })
+	a.upgraded = err == nil
+	return socket, err
 }
 
 func (g *Guest) respond(r *Response) {
 	a := g.answer
+	if a.upgraded {
+		if r.body != nil {
+			r.body.abort(ErrClosed)
+		}
+		return
+	}
 	a.status, a.body = int(r.status), r.body
 	for _, f := range r.header.list {
 		a.to.Header().Add(f.Name, f.Value)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/websocket"
 	wasmatrix "github.com/wasmatrix/wasmatrix/sdk/go"
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/served"
@@ -45,7 +46,12 @@ type Env struct {
 	t         testing.TB
 	providers providers
 	host      *host
-	serving   sync.Mutex // held during a request
+
+	serving    sync.Mutex // held during a request
+	webSockets webSockets
+
+	started sync.Once // sets server
+	server  *httptest.Server
 }
 
 // patience limits every wait of a test.
@@ -98,6 +104,9 @@ func (e *Env) Do(r *http.Request) *httptest.ResponseRecorder {
 // the handler answers one request at a time. The end of a request rolls back the guest's
 // transactions, closes its connections, and ends the subscriptions that it has made meanwhile.
 // Like a node, it sends the blobs that responses name, and serves signed URLs.
+//
+// WebSockets run beside other requests; see [Env.URL]. While there are any, all transactions,
+// connections and subscriptions last.
 func (e *Env) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	e.t.Helper()
 	if served.Handler == nil {
@@ -106,13 +115,19 @@ func (e *Env) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, message, http.StatusInternalServerError)
 		return
 	}
+	if websocket.Asked(r) {
+		e.serveWebSocket(w, r)
+		return
+	}
 	e.withBlobs(w, r, e.handle)
 }
 
 func (e *Env) handle(w http.ResponseWriter, r *http.Request) {
 	e.serving.Lock()
 	defer e.serving.Unlock()
-	defer e.host.endRequest(e.host.guest.LastSubscription())
+	if e.webSockets.open == 0 {
+		defer e.host.endRequest(e.host.guest.LastSubscription())
+	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	served.Handler.ServeHTTP(w, r.WithContext(ctx))

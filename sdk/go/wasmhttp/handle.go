@@ -24,6 +24,9 @@ import (
 // microseconds, or milliseconds if they use random numbers, the time or files, or print something.
 // The guest ends when the handler returns or panics, or when the client is gone. With --http-reuse,
 // a guest answers one request after another, and its goroutines run only while it does.
+//
+// A handler can accept a WebSocket with [http.Hijacker], as the usual libraries do. Its guest then
+// lasts until the handler has returned and the connection is closed.
 func Handle(h http.Handler) { served.Handler = h }
 
 var _ = handle // the host calls it
@@ -42,10 +45,15 @@ func handle() {
 	if err != nil {
 		panic(err)
 	}
-	w := &response{header: http.Header{}, body: b}
+	w := &response{header: http.Header{}, body: b, request: r}
 	w.buffer = bufio.NewWriter(begin{w})
 	defer failIfPanicking() // Go can't print its own stack trace here
 	served.Handler.ServeHTTP(w, r)
+	if w.hijacked != nil {
+		cancel()
+		w.hijacked.wait()
+		return
+	}
 	w.Flush()
 	list := w.list(true)
 	abi.Calling.Lock()
@@ -86,6 +94,9 @@ func receive(ctx context.Context, b *body) (*http.Request, error) {
 	}).WithContext(ctx)
 	for fields := head[4:]; len(fields) >= 2; fields = fields[2:] {
 		r.Header.Add(string(fields[0]), string(fields[1]))
+	}
+	if r.Method == http.MethodGet && r.Header["Sec-Websocket-Key"] != nil { // the node removes these from all requests
+		r.Header["Connection"], r.Header["Upgrade"] = []string{"Upgrade"}, []string{"websocket"}
 	}
 	if length != 0 {
 		r.Body = io.NopCloser(b)
@@ -154,6 +165,10 @@ type response struct {
 	later  map[string]bool // the trailers that the header announces
 	buffer *bufio.Writer
 	body   *body
+
+	request   *http.Request
+	switching bool      // the handler has written status 101
+	hijacked  *hijacked // nil unless the handler has taken the connection
 }
 
 var _ http.Flusher = (*response)(nil)
@@ -171,7 +186,8 @@ func (w *response) CloseNotify() <-chan bool { return nil }
 // WriteHeader implements [http.ResponseWriter]. It ignores informational statuses, which don't end
 // the response.
 func (w *response) WriteHeader(status int) {
-	if w.status != 0 || status >= 100 && status < 200 {
+	w.switching = w.switching || status == http.StatusSwitchingProtocols
+	if w.status != 0 || status >= 100 && status < 200 || w.hijacked != nil {
 		return
 	}
 	w.status, w.later = status, map[string]bool{}
@@ -231,6 +247,9 @@ func (w *response) list(trailers bool) (list []byte) {
 
 // Write implements [http.ResponseWriter].
 func (w *response) Write(p []byte) (int, error) {
+	if w.hijacked != nil {
+		return 0, http.ErrHijacked
+	}
 	w.WriteHeader(http.StatusOK) // unless there is a status
 	if w.status == http.StatusNoContent || w.status == http.StatusNotModified {
 		return 0, http.ErrBodyNotAllowed
@@ -240,6 +259,9 @@ func (w *response) Write(p []byte) (int, error) {
 
 // Flush implements [http.Flusher].
 func (w *response) Flush() {
+	if w.hijacked != nil {
+		return
+	}
 	w.WriteHeader(http.StatusOK) // unless there is a status
 	_ = w.buffer.Flush()         // later writes return the error
 	w.begin(nil)                 // if there is no body yet

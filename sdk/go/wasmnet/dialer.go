@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
+	"github.com/wasmatrix/wasmatrix/sdk/go/internal/stream"
 )
 
 // Dialer opens connections through the provider with this id, which usually is "tcp".
@@ -33,7 +34,7 @@ func (Dialer) LookupHost(_ context.Context, host string) ([]string, error) {
 	return []string{host}, nil
 }
 
-func (d Dialer) dial(ctx context.Context, network, address string) (*conn, error) {
+func (d Dialer) dial(ctx context.Context, network, address string) (*stream.Conn, error) {
 	if network != "tcp" {
 		return nil, net.UnknownNetworkError(network)
 	}
@@ -43,12 +44,12 @@ func (d Dialer) dial(ctx context.Context, network, address string) (*conn, error
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{}
-	if c.file, err = open(descriptor, address); err != nil {
+	c, err := stream.Open(descriptor, address)
+	if err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() }) // ends the wait
-	err = c.await()
+	err = await(c)
 	if !stop() || err != nil {
 		_ = c.Close() // it may be closed already
 		return nil, cmp.Or(err, ctx.Err())
@@ -57,8 +58,8 @@ func (d Dialer) dial(ctx context.Context, network, address string) (*conn, error
 }
 
 // await waits until the connection is open, or has failed.
-func (c *conn) await() (failed error) {
-	raw, err := c.file.SyscallConn()
+func await(c *stream.Conn) (failed error) {
+	raw, err := c.SyscallConn()
 	if err != nil {
 		return err
 	}
@@ -70,7 +71,7 @@ func (c *conn) await() (failed error) {
 			return failed != nil
 		}
 		ends := abi.Items(abi.Result())
-		c.local, c.remote = parseAddr(ends[0]), parseAddr(ends[1])
+		c.Local, c.Remote = parseAddr(ends[0]), parseAddr(ends[1])
 		return true
 	})
 	return cmp.Or(failed, err)

@@ -32,6 +32,8 @@ pub mod serve;
 pub mod sql;
 #[cfg(all(target_os = "wasi", not(target_env = "p2")))]
 mod tcp;
+#[cfg(all(target_os = "wasi", not(target_env = "p2")))]
+pub mod websocket;
 
 pub use blob::blobs;
 pub use error::{Error, Result, Status};

@@ -43,6 +43,10 @@ func (e *Error) Timeout() bool { return e.Status == ErrTimeout.Status }
 // make a call that replaces the result.
 var Calling sync.Mutex
 
+// Arrival returns a channel that is closed when another message may have arrived. It is nil unless
+// the guest has a WebSocket. Calling guards it, and must be held during its calls.
+var Arrival func() <-chan struct{}
+
 // Called converts the return value of a call to an error if it is negative.
 func Called(value int32) (int32, error) {
 	if value >= 0 {

@@ -1,6 +1,6 @@
 //go:build !wasip1
 
-package wasmnet
+package stream
 
 import (
 	"errors"

@@ -1,0 +1,208 @@
+package ingress
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/websocket"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+const (
+	// A node carries up to maxWebSockets, and maxClientWebSockets of one client. They don't count
+	// against the limits for other connections.
+	maxWebSockets, maxClientWebSockets = 10_000, 2048
+	// lastWebSockets is the time over which a node that stops closes its WebSockets.
+	lastWebSockets = 2 * time.Second
+	// upgradeHeader tells another node that the client has asked for a WebSocket. Older nodes would
+	// show the real headers to guests that don't expect them.
+	upgradeHeader = "Wasmatrix-Upgrade"
+	// relayed is how many bytes of a WebSocket are read at once, for another node or from it.
+	relayed = 16 << 10
+)
+
+var (
+	errNoUpgrade = &statusError{
+		http.StatusUpgradeRequired, "a WebSocket needs a GET request of HTTP/1.1 with the headers Upgrade and Connection; " +
+			"if the client has sent them, a proxy or a node with an older version of wasmatrix has removed them",
+	}
+	errBadHandshake = &statusError{
+		http.StatusBadRequest, "a WebSocket needs a valid Sec-WebSocket-Key, and Sec-WebSocket-Version: " + websocket.Version,
+	}
+	errManyWebSockets = &statusError{
+		http.StatusServiceUnavailable,
+		fmt.Sprintf("a node takes %d WebSockets, and %d from one client; try again", maxWebSockets, maxClientWebSockets),
+	}
+	errStopping = &statusError{http.StatusServiceUnavailable, "the node is stopping; try again"}
+)
+
+// refusesWebSocket reports whether err is one of the errors above.
+func refusesWebSocket(err error) bool {
+	known, _ := errors.AsType[*statusError](err)
+	return known == errNoUpgrade || known == errBadHandshake || known == errManyWebSockets || known == errStopping
+}
+
+// upgrade is the part of a response that may turn its connection into a WebSocket.
+type upgrade struct {
+	asked bool // by the client
+
+	// Only the node that has received the request sets these two.
+	route *route
+	began time.Time
+
+	conn *websocket.Conn // nil until a guest has accepted
+}
+
+// Upgrade sends status 101 with the header, and returns the connection. The caller must close it.
+// After an error, the response has not begun.
+func (w *response) Upgrade() (*websocket.Conn, error) {
+	switch {
+	case !w.upgrade.asked:
+		return nil, errNoUpgrade
+	case !websocket.Valid(w.request.Header):
+		return nil, errBadHandshake
+	}
+	all := &w.server.webSockets
+	release, err := all.admit(w.request.RemoteAddr)
+	if err != nil {
+		return nil, err
+	}
+	removeHop(w.Header())
+	w.addOwnHeaders()
+	acceptance := websocket.Acceptance(w.request.Header, w.Header())
+	raw, buffered, err := w.control.Hijack()
+	if err != nil {
+		release()
+		return nil, fmt.Errorf("take over the connection: %w", err)
+	}
+	rpc.Uncount(raw)
+	_ = raw.SetWriteDeadline(time.Now().Add(stall)) // every connection has deadlines
+	if _, err := raw.Write(acceptance); err != nil {
+		_ = raw.Close() // the guest learns from its first read that the client is gone
+	}
+	early, _ := buffered.Peek(buffered.Reader.Buffered()) // can't fail
+	conn := websocket.NewConn(raw, early, w.Header().Get(websocket.ExtensionsHeader) != "")
+	w.begun, w.status, w.upgrade.conn = true, http.StatusSwitchingProtocols, conn
+	all.keep(conn, release)
+	if to := w.upgrade.route; to != nil {
+		w.server.count(to, w.status, time.Since(w.upgrade.began), false)
+		w.server.countWebSocket(to, conn)
+	}
+	return conn, nil
+}
+
+// countWebSocket counts a connection for its route while it is open, and then its close code.
+func (s *Server) countWebSocket(to *route, conn *websocket.Conn) {
+	open := s.metrics.webSockets.WithLabelValues(to.text)
+	open.Inc()
+	to.traffic.webSockets.Add(1)
+	context.AfterFunc(conn.Context(), func() {
+		open.Dec()
+		to.traffic.webSockets.Add(-1)
+		if s.table.Load().routes[to.text] != nil { // the metrics of removed routes are forgotten
+			s.metrics.countClosed(to.text, conn.Code())
+		}
+	})
+}
+
+// awaitEnd returns when the WebSocket has ended. The guest must be done with it.
+func (w *response) awaitEnd() {
+	conn := w.upgrade.conn
+	<-conn.Context().Done()
+	w.written = conn.Sent()
+}
+
+// relay passes the frames of a WebSocket between the client and the node of its guest. link is the
+// connection to that node.
+func relay(w *response, resp *http.Response, link net.Conn) error {
+	guest, ok := resp.Body.(io.ReadWriteCloser)
+	if !ok {
+		return rpc.Errorf(rpc.Internal, "the other node has sent status 101 without a protocol")
+	}
+	maps.Copy(w.Header(), resp.Header)
+	client, err := w.Upgrade()
+	if err != nil {
+		return err
+	}
+	rpc.Uncount(link)
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	defer client.Close()
+	context.AfterFunc(client.Context(), func() { _ = guest.Close() }) // the guest learns that the client is gone
+	// Either side may end at any time, and the close frames say why.
+	sending.Go(func() { _, _ = io.CopyBuffer(guest, client, make([]byte, relayed)) })
+	_, _ = io.CopyBuffer(client, guest, make([]byte, relayed))
+	return nil
+}
+
+// webSockets are the WebSockets that pass through a node, or end at its guests.
+type webSockets struct {
+	limit rpc.Limit
+	ended sync.WaitGroup
+
+	mu       sync.Mutex // guards the fields below
+	open     map[*websocket.Conn]struct{}
+	stopping bool
+}
+
+// admit takes a place for a client's WebSocket.
+func (all *webSockets) admit(client string) (release func(), err error) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.stopping {
+		return nil, errStopping
+	}
+	giveBack, ok := all.limit.Take(client)
+	if !ok {
+		return nil, errManyWebSockets
+	}
+	all.ended.Add(1)
+	return func() {
+		giveBack()
+		all.ended.Done()
+	}, nil
+}
+
+var nodeStops = websocket.Closing{Code: websocket.Restart, Reason: "the node is stopping"}
+
+// keep remembers a connection until it ends, and releases its place then.
+func (all *webSockets) keep(conn *websocket.Conn, release func()) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.stopping {
+		conn.End(nodeStops)
+	}
+	all.open[conn] = struct{}{}
+	context.AfterFunc(conn.Context(), func() {
+		all.mu.Lock()
+		defer all.mu.Unlock()
+		delete(all.open, conn)
+		release()
+	})
+}
+
+// close refuses further connections, closes the others gradually, and waits for their end.
+func (all *webSockets) close() {
+	all.mu.Lock()
+	all.stopping = true
+	websocket.SendAway(slices.Collect(maps.Keys(all.open)), lastWebSockets, nodeStops)
+	all.mu.Unlock()
+	all.ended.Wait()
+}
+
+// whyClosed describes what went wrong with a WebSocket, or returns "". err is the guest's failure.
+func (u *upgrade) whyClosed(err error) string {
+	if err = cmp.Or(err, u.conn.Violation()); err != nil {
+		return err.Error()
+	}
+	return ""
+}
