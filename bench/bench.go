@@ -27,6 +27,7 @@ type bench struct {
 	commits     int // that follow its first backup
 	keys        int // in the figure of that name
 	tenants     int // databases in the figure sql/tenants
+	blobMiB     int // in the figure blobs/memory
 	// against is the binary of another version, or "".
 	against string
 	rows    []row

@@ -75,6 +75,8 @@ var figures = []figure{
 	{"backup/inserts", backupInserts},
 	{"backup/restore", backupRestore},
 	{"blobs/download", blobDownload},
+	{"blobs/upload", blobUpload},
+	{"blobs/memory", blobMemory},
 	{"components", components},
 	{"http", httpRequests},
 	{"http-javascript", starlingMonkey},
@@ -103,6 +105,7 @@ func main() {
 	commits := flag.Int("commits", 1_000_000, "number of later commits in the figure backup")
 	keys := flag.Int("keys", 1_000_000, "number of keys in the figure keys")
 	tenants := flag.Int("tenants", 100_000, "number of databases in the figure sql/tenants")
+	blobMiB := flag.Int("blob", 5120, "size of the blob in the figure blobs/memory, in `MiB`")
 	against := flag.String("against", "", "`binary` of another version, for the figures work, streams, sql/against and backup")
 	disk := flag.String("serve-slow-disk", "", "internal: simulate a slow disk at `MEMORY:MOUNTPOINT`")
 	hello := flag.Bool("serve-hello", false, "internal: answer HTTP requests")
@@ -116,7 +119,7 @@ func main() {
 		err = serveHello(*files)
 	default:
 		err = run(*only, &bench{rounds: *rounds, steady: *steady, hosts: *hosts, databaseMiB: *database, keys: *keys,
-			commits: *commits, tenants: *tenants, against: *against})
+			commits: *commits, tenants: *tenants, blobMiB: *blobMiB, against: *against})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)

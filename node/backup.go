@@ -18,7 +18,7 @@ func (n *node) openBackups(context.Context) error {
 		NodeName: n.cfg.NodeName, DataDir: n.cfg.DataDir, Cluster: n.cluster, Metadata: n.fsm, Event: n.agent.RecordEvent,
 		Sources: backup.Sources{
 			Leads: n.cluster.VerifyLeader, Snapshot: from.snapshot, Changed: n.fsm.Changed, Keys: from.keys,
-			Databases: from.databases, Module: from.module, Log: n.cfg.Log,
+			Databases: from.databases, Module: from.module, Blob: from.blob, Log: n.cfg.Log,
 		},
 	})
 	n.registration.Capabilities = append(n.registration.Capabilities, backup.Feature)
@@ -57,6 +57,14 @@ func (b backupSources) module(hash string) (io.ReadCloser, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
+}
+
+func (b backupSources) blob(ctx context.Context, info *pb.BlobInfo) (io.ReadCloser, error) {
+	content, err := b.node.blobs.OpenContent(ctx, info)
+	if err != nil {
+		return nil, err
+	}
+	return content, nil
 }
 
 func (b backupSources) databases() backup.Databases {

@@ -304,7 +304,7 @@ func (n *node) openWeb(context.Context) error {
 		ControlPlane: n.self, Providers: pb.NewProviderServiceClient(self), Apps: pb.NewAppServiceClient(self), Gatherer: n.metrics,
 		Data: pb.NewDataServiceClient(self), Registerer: n.metrics, Tracer: n.traces.Tracer(),
 		NodeName: n.cfg.NodeName, Version: n.cfg.Version, Log: n.cfg.Log, Session: n.webSession(), Secure: n.webSecurity(),
-		Current: n.operator.Ready,
+		Current: n.operator.Ready, Blobs: pb.NewBlobServiceClient(self),
 	})
 	return n.web.Listen()
 }

@@ -108,6 +108,19 @@ var callers = map[string]string{
 	"DataService/RestoreKeys":     "admin voter",
 	"DataService/OpenDatabases":   "voter",
 
+	"BlobService/ListBlobBuckets": "viewer operator admin agent voter",
+	"BlobService/ListBlobs":       "operator admin agent voter", // an agent only for its guests, also below
+	"BlobService/HeadBlob":        "operator admin agent voter",
+	"BlobService/OpenBlob":        "operator admin agent voter",
+	"BlobService/PutBlob":         "operator admin agent voter",
+	"BlobService/DeleteBlob":      "operator admin agent voter",
+	"BlobService/PrepareBlobs":    "voter",
+
+	"BlobReplicaService/UseBlobNames":      "voter",
+	"BlobReplicaService/WriteBlobContent":  "voter",
+	"BlobReplicaService/ReadBlobContent":   "voter",
+	"BlobReplicaService/FetchBlobContents": "voter",
+
 	"BackupService/StartBackup":     "admin voter",
 	"BackupService/GetBackupStatus": "viewer operator admin voter",
 	"BackupService/FlushBackup":     "admin voter",

@@ -29,6 +29,7 @@ var access = map[string]string{
 	"/providers": users, "/routes": users, "/events": users, "/live": users,
 	"/v1/status": users, "/v1/members": users, "/v1/instances": users, "/v1/instances/{id}": users,
 	"/v1/instances/{id}/logs": users, "/v1/providers": users, "/v1/routes": users, "/v1/history": users,
+	"/blobs": users, "/v1/blobs": users,
 	"/v1/events": users, "/apps": users, "/apps/": users, "/v1/apps": users, "/databases": users, "/v1/databases": users,
 }
 

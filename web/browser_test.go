@@ -191,7 +191,7 @@ func (c *plainCluster) crash(words string) {
 
 // eachView contains a path for every view.
 var eachView = []string{
-	"/", "/instances", "/instances/01a2-000003", "/nodes", "/nodes/a", "/providers", "/routes", "/events", "/databases",
+	"/", "/instances", "/instances/01a2-000003", "/nodes", "/nodes/a", "/providers", "/routes", "/events", "/databases", "/blobs",
 }
 
 func TestUpdatesKeepFocusScrollAndSelection(t *testing.T) {

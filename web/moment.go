@@ -33,6 +33,8 @@ type moment struct {
 	apps      onces[[]api.App]
 	appLogs   onces[appLog]
 	drawn     onces[[]piece]
+
+	blobBuckets once[[]api.BlobBucket]
 }
 
 // once is a value that is computed on first use.

@@ -59,7 +59,7 @@ func loadAttention(m *moment, _ question) (attention, error) {
 		return attention{}, err
 	}
 	apps, err := m.Apps("")
-	more := judgeApps(apps)
+	more := append(judgeApps(apps), judgeBlobs(m)...)
 	if len(status.Copies) > 0 { // earlier leaders record the question as an attempt without permission
 		more = append(more, judgeDatabases(m)...)
 	}

@@ -54,6 +54,7 @@ func showTabs(current string) g.Node {
 		tab("/nodes", "Nodes", "nodes", "node"),
 		tab("/providers", "Providers", "providers"),
 		tab("/databases", "Databases", "databases"),
+		tab("/blobs", "Blobs", "blobs"),
 		tab("/routes", "Routes", "routes"),
 		tab("/events", "Events", "events"))
 }

@@ -28,6 +28,7 @@ type plainCluster struct {
 	pb.UnimplementedProviderServiceServer
 	pb.UnimplementedAppServiceServer
 	pb.UnimplementedDataServiceServer
+	pb.UnimplementedBlobServiceServer
 
 	recovering bool
 	apps       []*pb.App
@@ -36,6 +37,7 @@ type plainCluster struct {
 	status     *pb.GetClusterStatusResponse // nil: that of node a; the instances are counted
 	providers  []*pb.ProviderStatus
 	databases  []*pb.Database
+	buckets    []*pb.BlobBucket
 	routes     []*pb.RouteStatus
 	history    *pb.GetHistoryResponse
 	logs       map[string][]*pb.LogEntry // by instance
@@ -305,6 +307,7 @@ func newServer(t *testing.T, addr string, c *plainCluster) *Server {
 	pb.RegisterProviderServiceServer(g, c)
 	pb.RegisterAppServiceServer(g, c)
 	pb.RegisterDataServiceServer(g, c)
+	pb.RegisterBlobServiceServer(g, c)
 	served := make(chan error, 1)
 	go func() { served <- g.Serve(ln) }()
 	t.Cleanup(func() {
@@ -338,6 +341,7 @@ func over(t *testing.T, addr, rpcAddr string) *Server {
 		Providers:    pb.NewProviderServiceClient(conn),
 		Apps:         pb.NewAppServiceClient(conn),
 		Data:         pb.NewDataServiceClient(conn),
+		Blobs:        pb.NewBlobServiceClient(conn),
 		Gatherer:     metrics,
 		NodeName:     "b",
 		Version:      "test",

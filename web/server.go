@@ -65,6 +65,8 @@ type Config struct {
 	Apps pb.AppServiceClient
 	// Data is a client of the same node for databases.
 	Data pb.DataServiceClient
+	// Blobs is a client of the same node for the buckets of blobs.
+	Blobs pb.BlobServiceClient
 	// Stray returns an error while the cluster seems to be founded by mistake. Nil: never.
 	Stray func(context.Context) error
 	// Gatherer provides the metrics for /metrics.
@@ -222,6 +224,7 @@ func (s *Server) routes() map[string]http.Handler {
 		"/v1/instances/{id}":      s.bounded(s.instance),
 		"/v1/instances/{id}/logs": http.HandlerFunc(s.logs),
 		"/v1/providers":           s.bounded(s.providers),
+		"/v1/blobs":               s.bounded(s.blobBuckets),
 		"/v1/databases":           s.bounded(s.databases),
 		"/v1/routes":              s.bounded(s.httpRoutes),
 		"/v1/apps":                s.bounded(s.apps),

@@ -81,6 +81,7 @@ func views() map[string]*view {
 		"/databases": {"databases", "Databases", []part{
 			summary, partOf("databases", loadDatabases, showDatabases), partOf("slow", loadSlow, showSlow),
 		}},
+		"/blobs":  {"blobs", "Blobs", []part{summary, partOf("buckets", loadBuckets, showBuckets)}},
 		"/events": {"events", "Events", []part{summary, partOf("events", loadEvents, showEvents)}},
 		"/routes": {"routes", "Routes", []part{
 			summary, partOf("routes", loadRoutes, showRoutes), partOf("certificates", loadCertificates, showCertificates),

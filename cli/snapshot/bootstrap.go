@@ -125,6 +125,9 @@ func (r *restoration) bootstrapData(ctx context.Context) (pb.Bootstrap_Phase, er
 	for _, d := range r.file.Databases {
 		saved[datasetOfDatabase(d.Database)] = true
 	}
+	for _, b := range r.file.Blobs {
+		saved[datasetOfBlobs(b.ProviderID, b.Name)] = true
+	}
 	req := &pb.TrackBootstrapRequest{Phase: pb.Bootstrap_PHASE_APPS, Incomplete: len(r.Problems) > 0}
 	for fingerprint, at := range all {
 		if saved[at] {

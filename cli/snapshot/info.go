@@ -26,6 +26,7 @@ type snapshotInfo struct {
 	MetadataOnly bool            `json:"metadata_only"`
 	Buckets      []savedBucket   `json:"buckets"`
 	Databases    []database.Info `json:"databases"`
+	Blobs        []savedBlobs    `json:"blobs"`
 	Apps         []savedApp      `json:"apps"`
 	// What is damaged in the file, or could not be saved.
 	Problems []problem `json:"problems"`
@@ -47,13 +48,20 @@ type savedBucket struct {
 	Keys uint64 `json:"keys"`
 }
 
+// savedBlobs describes a bucket of blobs in a file.
+type savedBlobs struct {
+	database.Info
+
+	Blobs int `json:"blobs"`
+}
+
 func describeSnapshot(file string, s *pb.Snapshot) snapshotInfo {
 	m := s.GetMetadata()
 	return snapshotInfo{
 		File: file, ClusterID: s.GetClusterId(), Index: s.GetIndex(), Term: s.GetTerm(), TakenAt: s.GetTakenAt().AsTime(),
 		TakenBy: s.GetTakenBy(), Version: s.GetBinaryVersion(), Nodes: len(m.GetNodes()), Providers: len(m.GetProviders()),
 		Tokens: len(m.GetSecurity().GetUsers()), Buckets: []savedBucket{}, Databases: []database.Info{},
-		Apps: describeApps(s.GetApps()), Problems: []problem{},
+		Apps: describeApps(s.GetApps()), Blobs: []savedBlobs{}, Problems: []problem{},
 	}
 }
 
@@ -73,17 +81,35 @@ func describeBucket(b snapshotfile.Bucket) savedBucket {
 	return savedBucket{database.Info{ProviderID: b.GetProviderId(), Name: b.GetName(), SizeBytes: b.Bytes}, b.Keys}
 }
 
+func describeBlobs(b *snapshotfile.BlobBucket) savedBlobs {
+	return savedBlobs{database.Info{ProviderID: b.ProviderID, Name: b.Name, SizeBytes: b.Bytes}, b.Len()}
+}
+
+func describeAllBlobs(f *snapshotfile.File) []savedBlobs {
+	all := []savedBlobs{}
+	for _, b := range f.Blobs {
+		all = append(all, describeBlobs(b))
+	}
+	return all
+}
+
 func describeDatabase(d snapshotfile.Database) database.Info {
 	return database.Info{ProviderID: d.GetProviderId(), Name: d.GetName(), SizeBytes: d.GetSizeBytes()}
 }
 
-// dataWords counts apps, keys and databases.
-func dataWords(apps int, buckets []savedBucket, databases []database.Info) string {
-	keys := 0
+// dataWords counts apps, blobs, keys and databases.
+func dataWords(apps int, buckets []savedBucket, databases []database.Info, blobBuckets []savedBlobs) string {
+	keys, blobs := 0, 0
+	for _, b := range blobBuckets {
+		blobs += b.Blobs
+	}
 	for _, b := range buckets {
 		keys += int(b.Keys)
 	}
 	words := output.Count(keys, "key") + " and " + output.Count(len(databases), "database")
+	if blobs > 0 {
+		words = output.Count(blobs, "blob") + ", " + words
+	}
 	if apps > 0 {
 		return output.Count(apps, "app") + ", " + words
 	}

@@ -30,6 +30,7 @@ func Inspect(c *cli.Context) error {
 	defer content.Close()
 	info := describeSnapshot(args[0], f.Snapshot)
 	info.SizeBytes, info.MetadataOnly, info.Problems = uint64(content.Size()), f.MetadataOnly, omissions(f)
+	info.Blobs = describeAllBlobs(f)
 	for _, b := range f.Buckets {
 		info.Buckets = append(info.Buckets, describeBucket(b))
 	}
@@ -49,7 +50,7 @@ func Inspect(c *cli.Context) error {
 }
 
 func printSnapshot(w io.Writer, info snapshotInfo) error {
-	data, state := dataWords(len(info.Apps), info.Buckets, info.Databases), "undamaged"
+	data, state := dataWords(len(info.Apps), info.Buckets, info.Databases, info.Blobs), "undamaged"
 	if len(info.Problems) > 0 {
 		state = output.Count(len(info.Problems), "part") + " damaged or missing"
 	}
@@ -74,6 +75,9 @@ func printSnapshot(w io.Writer, info snapshotInfo) error {
 	}
 	for _, d := range info.Databases {
 		rows = append(rows, []string{"database", d.ProviderID, d.Name, "", output.Size(d.SizeBytes)})
+	}
+	for _, b := range info.Blobs {
+		rows = append(rows, []string{"blobs", b.ProviderID, b.Name, strconv.Itoa(b.Blobs), output.Size(b.SizeBytes)})
 	}
 	if err != nil || len(rows) == 0 {
 		return err

@@ -26,9 +26,11 @@ type restored struct {
 	TakenAt   time.Time       `json:"taken_at"`
 	Buckets   []savedBucket   `json:"buckets"`
 	Databases []database.Info `json:"databases"`
+	Blobs     []savedBlobs    `json:"blobs"`
 	// What was not restored, because the cluster has data there.
 	KeptBuckets   []savedBucket   `json:"kept_buckets"`
 	KeptDatabases []database.Info `json:"kept_databases"`
+	KeptBlobs     []savedBlobs    `json:"kept_blobs"`
 	// The apps that are starting, and those that the cluster had already.
 	Apps     []savedApp `json:"apps"`
 	KeptApps []savedApp `json:"kept_apps"`
@@ -53,6 +55,7 @@ func newRestoration(c *client.Client, f *snapshotfile.File) *restoration {
 	return &restoration{client: c, file: f, inUse: map[dataset]bool{}, untouched: map[dataset]bool{}, restored: restored{
 		TakenAt: f.Snapshot.GetTakenAt().AsTime(), Buckets: []savedBucket{}, Databases: []database.Info{}, Apps: []savedApp{},
 		KeptBuckets: []savedBucket{}, KeptDatabases: []database.Info{}, KeptApps: []savedApp{}, Problems: omissions(f),
+		Blobs: []savedBlobs{}, KeptBlobs: []savedBlobs{},
 	}}
 }
 
@@ -155,6 +158,9 @@ func (r *restoration) compare(ctx context.Context) error {
 			r.inUse[datasetOfBucket(b)] = true
 		}
 	}
+	if err := r.compareBlobs(ctx); err != nil {
+		return err
+	}
 	if len(r.file.Databases)+len(r.file.Omissions) == 0 {
 		return nil
 	}
@@ -172,7 +178,7 @@ func (r *restoration) compare(ctx context.Context) error {
 	return err
 }
 
-// restoreData restores the keys and databases. It goes on if the cluster rejects a database.
+// restoreData restores the keys, databases and blobs. It goes on if the cluster rejects a database.
 func (r *restoration) restoreData(ctx context.Context) error {
 	for _, b := range r.file.Buckets {
 		switch at := datasetOfBucket(b.Bucket); {
@@ -191,7 +197,7 @@ func (r *restoration) restoreData(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return r.restoreBlobs(ctx)
 }
 
 func (r *restoration) restoreBucket(ctx context.Context, b snapshotfile.Bucket, overwrite bool) error {
@@ -250,6 +256,9 @@ func (r *restoration) report() error {
 	for _, d := range r.KeptDatabases {
 		kept[dataset{"database", d.ProviderID, d.Name}] = true
 	}
+	for _, b := range r.KeptBlobs {
+		kept[datasetOfBlobs(b.ProviderID, b.Name)] = true
+	}
 	if len(kept) > 0 {
 		r.client.IO.Note("not restored, because the cluster has data there: %s; --overwrite replaces it", listDatasets(kept))
 	}
@@ -261,7 +270,7 @@ func (r *restoration) report() error {
 	}
 	data := ""
 	if !r.file.MetadataOnly {
-		data = ", " + dataWords(len(r.Apps), r.Buckets, r.Databases)
+		data = ", " + dataWords(len(r.Apps), r.Buckets, r.Databases, r.Blobs)
 	}
 	_, err := fmt.Fprintf(r.client.IO.Out,
 		"restored the snapshot of node %s from %s: %d nodes added, %d epochs raised, %d providers, %d settings%s\n",

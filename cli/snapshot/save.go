@@ -106,7 +106,7 @@ func (s *saving) report(w io.Writer) error {
 	}
 	data := ""
 	if !info.MetadataOnly {
-		data = ", with " + dataWords(len(info.Apps), info.Buckets, info.Databases)
+		data = ", with " + dataWords(len(info.Apps), info.Buckets, info.Databases, info.Blobs)
 	}
 	_, err := fmt.Fprintf(w, "%s  %s: %d nodes and %d providers of cluster %s, up to index %d in term %d%s\n",
 		output.Clean(info.File), output.Size(info.SizeBytes), info.Nodes, info.Providers, output.Clean(info.ClusterID), info.Index,

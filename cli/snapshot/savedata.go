@@ -59,6 +59,9 @@ func (s *saving) saveData(ctx context.Context, to io.Writer, saved *pb.Snapshot)
 			return fmt.Errorf("save database %q: %w", d.GetName(), err)
 		}
 	}
+	if err := s.saveBlobs(ctx, saved); err != nil {
+		return fmt.Errorf("save the blobs: %w", err)
+	}
 	return s.writer.End()
 }
 

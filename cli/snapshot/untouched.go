@@ -59,7 +59,7 @@ func (r *restoration) findUntouched(ctx context.Context, b *pb.Bootstrap) error 
 // fingerprints returns the buckets and databases of the cluster by their fingerprints.
 func fingerprints(ctx context.Context, c *client.Client) (map[uint64]dataset, error) {
 	sums := map[dataset]hash.Hash{}
-	sumOf := func(at dataset) hash.Hash {
+	sumOf := func(at dataset) io.Writer {
 		if sums[at] == nil {
 			sums[at] = sha256.New()
 			fmt.Fprintln(sums[at], at)
@@ -83,6 +83,9 @@ func fingerprints(ctx context.Context, c *client.Client) (map[uint64]dataset, er
 		}
 		return err
 	})
+	if err == nil {
+		err = fingerprintBlobs(ctx, c, sumOf)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,7 @@ type verified struct {
 	Apps      []savedApp      `json:"apps"`
 	Buckets   []savedBucket   `json:"buckets"`
 	Databases []database.Info `json:"databases"`
+	Blobs     []savedBlobs    `json:"blobs"`
 	// How many databases were also compared with the cluster's, because they have not changed
 	// since.
 	Compared int       `json:"compared"`
@@ -140,6 +141,7 @@ func (v *verification) settled(ctx context.Context) (map[dataset]bool, error) {
 // cluster's.
 func (v *verification) check(ctx context.Context, f *snapshotfile.File) error {
 	v.Apps, v.Buckets, v.Databases = describeApps(f.Snapshot.GetApps()), []savedBucket{}, []database.Info{}
+	v.Blobs = describeAllBlobs(f)
 	for _, b := range f.Buckets {
 		v.Buckets = append(v.Buckets, describeBucket(b))
 	}
@@ -218,7 +220,7 @@ func (v *verification) report() error {
 	}
 	return output.Fields(v.client.IO.Out, []output.Field{
 		{Name: "url", Value: v.URL}, {Name: "as of", Value: output.ToSecond(&v.TakenAt)},
-		{Name: "data", Value: dataWords(len(v.Apps), v.Buckets, v.Databases)},
+		{Name: "data", Value: dataWords(len(v.Apps), v.Buckets, v.Databases, v.Blobs)},
 		{Name: "compared", Value: compared}, {Name: "result", Value: state},
 	})
 }

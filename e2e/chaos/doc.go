@@ -13,8 +13,8 @@
 // [CheckCopy] compares each result with what was acknowledged by then.
 //
 // On three hosts, rounds may instead have two overlapping faults that also destroy data
-// (overlap.go, harm.go). Then each [Clerk] stores keys, secrets, tokens or releases, and checks
-// that they survive. The cluster must heal before the next round (healing.go).
+// (overlap.go, harm.go). Then each [Clerk] stores keys, blobs, secrets, tokens or releases, and
+// checks that they survive. The cluster must heal before the next round (healing.go).
 //
 // The seed determines the faults ([Plan]). All requests, faults and observations are recorded in a
 // [History], a file with a JSON object per line. [Check] finds violations in a history. It is a

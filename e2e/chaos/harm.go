@@ -27,8 +27,8 @@ var DiskHarms = slices.Concat(
 	Harms([]Kind{Flip, Truncate}, false, raftFiles...),
 	Harms([]Kind{Flip, Truncate}, true, raftFiles...),
 	Harms([]Kind{Flip, Truncate}, true, KeyFiles), // a node creates them anew when it starts
-	Harms([]Kind{Flip, Truncate, Delete}, false, DatabaseHistory),
-	Harms([]Kind{Flip, Truncate, Delete}, true, DatabaseHistory),
+	Harms([]Kind{Flip, Truncate, Delete}, false, DatabaseHistory, BlobFiles),
+	Harms([]Kind{Flip, Truncate, Delete}, true, DatabaseHistory, BlobFiles),
 )
 
 var raftFiles = []Target{MetadataLog, MetadataSnapshots, KeysLog, KeysSnapshots, DatabasesLog, DatabaseFiles, DatabaseSnapshots}
@@ -46,6 +46,7 @@ var places = map[Target][]string{
 	DatabaseFiles:     {"databases/*/files"},
 	DatabaseSnapshots: {"databases/*/manifest"},
 	DatabaseHistory:   {"databases/*/history"},
+	BlobFiles:         {"blobs/??"},
 }
 
 // leavesWithin limits how long a node may take to exit after SIGTERM.

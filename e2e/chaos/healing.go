@@ -15,8 +15,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
-// In a storm with overlapping faults, clerks store keys, secrets, tokens and releases. After each
-// round, the cluster must heal by itself.
+// In a storm with overlapping faults, clerks store keys, blobs, secrets, tokens and releases. After
+// each round, the cluster must heal by itself.
 
 // hireClerks starts the guests that the clerks need.
 func (r *run) hireClerks(ctx context.Context) error {
@@ -38,6 +38,10 @@ func (r *run) hireClerks(ctx context.Context) error {
 		conns = append(conns, r.field.links[node].conn)
 		r.clerks = append(r.clerks, &Clerk{Name: fmt.Sprint("key", n+1), Shelf: keyShelf{r.field}, Nodes: len(nodes),
 			Keep: 30, Pause: 60 * time.Millisecond, ReadsAlways: true})
+	}
+	for _, name := range []string{"blob1", "blob2"} {
+		r.clerks = append(r.clerks, &Clerk{Name: name, Shelf: blobShelf{r.field}, Nodes: len(nodes), Keep: 15,
+			Pause: 200 * time.Millisecond, ReadsAlways: true})
 	}
 	r.clerks = append(r.clerks, &Clerk{Name: "token", Shelf: tokens{r.field, map[string]identity.UserToken{}},
 		Nodes: len(nodes), Keep: 5, Pause: 500 * time.Millisecond})

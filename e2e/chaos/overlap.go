@@ -24,6 +24,7 @@ const (
 	DatabaseFiles     Target = "databases/files"
 	DatabaseSnapshots Target = "databases/snapshots"
 	DatabaseHistory   Target = "databases/history"
+	BlobFiles         Target = "blobs"
 	Journal           Target = "instances/journal"
 	Copies            Target = "instances/copies"
 	Claims            Target = "claims"

@@ -66,7 +66,8 @@ var rules = map[string]rule{
 		"operator/backup/store", "rpc", "proto"}, "it manages the continuous backup"},
 	"cli/snapshot": {[]string{"cli/client", "cli/database", "cli/destination", "cli/exit", "cli/flags", "cli/localfile",
 		"cli/output", "cli/usage", "capability/sql/pages", "capability/sql/sqlite", "controlplane/release", "fact", "operator/backup",
-		"operator/backup/store", "operator/snapshotfile", "rpc", "proto"}, "it copies data between a cluster and a file"},
+		"operator/backup/store", "operator/snapshotfile", "rpc", "proto", "cli/bucket", "capability", "capability/blob"},
+		"it copies data between a cluster and a file"},
 	"cli/spec": {[]string{"cli/flags", "cli/output", "cli/usage", "capability", "fact", "proto"},
 		"it reads flags, and makes no calls"},
 	"cli/sqlshell": {[]string{"cli/client", "cli/database", "cli/destination", "cli/output", "capability", "rpc",
@@ -96,7 +97,7 @@ var rules = map[string]rule{
 	},
 	"operator/backup": {
 		[]string{"capability/kv/replica", "capability/sql/history", "capability/sql/replica", "cluster", "controlplane/release",
-			"fact", "operator/backup/store", "operator/snapshotfile", "raftfsm", "rpc", "proto"},
+			"fact", "operator/backup/store", "operator/snapshotfile", "raftfsm", "rpc", "proto", "capability", "capability/blob/replica"},
 		"it copies the data of the leader's node to a storage, and reads it back",
 	},
 	"operator/backup/store":           {[]string{"internal/atomicfile", "proto"}, "it knows nothing about what it stores"},

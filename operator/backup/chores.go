@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -147,7 +148,8 @@ func (w *writer) tidyModules(ctx context.Context, left inventory) error {
 		return err
 	}
 	w.shelf = listed
-	size, err := w.pruneModules(ctx, time.Unix(0, left.oldest.began))
+	needed := func(hash string) bool { return slices.Contains(w.metadata.modules, hash) }
+	size, err := w.pruneShelf(ctx, listed, needed, time.Unix(0, left.oldest.began))
 	if w.left.size += size; err == nil {
 		w.tidied = w.now()
 	}

@@ -19,9 +19,12 @@ const (
 	logDir    = "log"
 	moduleDir = "modules"
 	unusedDir = "unused"
+
+	blobDir       = "blobs"
+	unusedBlobDir = "unused-blobs"
 )
 
-// stream is the objects that together hold an entry or a module. They are named ID.000001,
+// stream is the objects that together hold an entry, a module or a blob. They are named ID.000001,
 // ID.000002 and so on. The name of the last one ends with a trailer, so a stream without it is
 // unfinished.
 type stream struct {

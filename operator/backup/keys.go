@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/bbolt"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -21,6 +23,7 @@ type KeyView interface {
 	Digest() uint64
 	All(each func(replica.Key) error) error
 	Changes(since uint64, each func(replica.Key) error) (known bool, err error)
+	BlobNames(each func(replica.Key) error) error
 	Close()
 }
 
@@ -172,6 +175,8 @@ func (f *keyFile) ranges(at time.Time, write func(*pb.KeyRange) error) error {
 			stored.ExpiresAt = timestamppb.New(time.Unix(0, k.GetExpires()))
 		}
 		switch {
+		case strings.HasPrefix(k.GetProviderId(), capability.BlobNames): // a file has blobs with their contents
+			return nil
 		case k.GetProviderId() == restoreMarks, k.GetExpires() != 0 && k.GetExpires() <= at.UnixNano():
 			return nil
 		case k.GetProviderId() != r.GetBucket().GetProviderId() || k.GetBucket() != r.GetBucket().GetName():

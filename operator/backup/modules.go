@@ -19,19 +19,25 @@ import (
 
 const hashPrefix = "sha256:"
 
-// shelf lists the modules and packed directories in a backup. Each is stored once, for all entries.
+// shelf lists the modules and packed directories in a backup, or the contents of its blobs. Each is
+// stored once, for all entries.
 //
 // The writer can't read which ones old entries need. So it marks a module in unusedDir when no
 // release has it any more, and deletes it when all entries from before the mark are gone.
 type shelf struct {
+	unusedDir  string
 	stored     map[string]*stream // by hash
 	unused     map[string]string  // the names of the marks, by hash
 	unfinished []*stream
 }
 
 func listModules(ctx context.Context, in store.Store) (*shelf, error) {
-	m := &shelf{stored: map[string]*stream{}, unused: map[string]string{}}
-	for s, err := range streams(ctx, in, moduleDir, "") {
+	return listShelf(ctx, in, moduleDir, unusedDir)
+}
+
+func listShelf(ctx context.Context, in store.Store, dir, unusedDir string) (*shelf, error) {
+	m := &shelf{unusedDir: unusedDir, stored: map[string]*stream{}, unused: map[string]string{}}
+	for s, err := range streams(ctx, in, dir, "") {
 		if err != nil {
 			return nil, err
 		}
@@ -113,27 +119,27 @@ func runs(s *pb.Snapshot, hash string) bool {
 	})
 }
 
-// pruneModules marks the modules that the newest entry doesn't need, and deletes those that no
-// entry since a time needs. It returns the size of the others.
-func (w *writer) pruneModules(ctx context.Context, oldest time.Time) (size int64, _ error) {
-	for hash, s := range w.shelf.stored {
+// pruneShelf marks what the newest entry doesn't need, and deletes what no entry since a time
+// needs. It returns the size of the rest.
+func (w *writer) pruneShelf(ctx context.Context, on *shelf, needed func(string) bool, oldest time.Time) (size int64, _ error) {
+	for hash, s := range on.stored {
 		size += s.size()
-		mark := w.shelf.unused[hash]
+		mark := on.unused[hash]
 		switch _, since, _ := splitID(mark); {
-		case slices.Contains(w.metadata.modules, hash):
+		case needed(hash):
 		case mark == "":
 			mark = moduleID(hash, w.now())
-			if err := w.to.Put(ctx, path.Join(unusedDir, mark), []byte("\n")); err != nil {
+			if err := w.to.Put(ctx, path.Join(on.unusedDir, mark), []byte("\n")); err != nil {
 				return 0, err
 			}
-			w.shelf.unused[hash] = mark
+			on.unused[hash] = mark
 		case since.Before(oldest):
-			if err := w.delete(ctx, append(s.names(), path.Join(unusedDir, mark))); err != nil {
+			if err := w.delete(ctx, append(s.names(), path.Join(on.unusedDir, mark))); err != nil {
 				return 0, err
 			}
 			size -= s.size()
-			delete(w.shelf.stored, hash)
-			delete(w.shelf.unused, hash)
+			delete(on.stored, hash)
+			delete(on.unused, hash)
 		}
 	}
 	return size, nil

@@ -30,7 +30,7 @@ type Query struct {
 	// At is the time to go back to; zero for the newest state. Keys and metadata are as they were
 	// at the last increment before it.
 	At time.Time
-	// If Database is set, Read returns that database, and no keys, apps or modules.
+	// If Database is set, Read returns that database, and no keys, blobs, apps or modules.
 	Database *pb.Database
 	// Dir is an empty directory for temporary files. The caller removes it.
 	Dir string
@@ -50,7 +50,7 @@ type Result struct {
 }
 
 // Read writes a backup as a snapshot file. If a base is damaged, it begins with an earlier one. A
-// damaged module or database becomes an omission in the file.
+// damaged module, database or blob becomes an omission in the file.
 func Read(ctx context.Context, q Query, to io.Writer) (Result, error) {
 	top, err := store.Open(q.Storage)
 	if err != nil {
@@ -220,6 +220,9 @@ func (r *reader) write(ctx context.Context, to io.Writer) error {
 		if err := r.writeModule(ctx, w, hash, modules.stored[hash]); err != nil {
 			return err
 		}
+	}
+	if err := r.writeBlobs(ctx, w); err != nil {
+		return err
 	}
 	return w.End()
 }

@@ -100,6 +100,7 @@ func (s *Service) keep(ctx context.Context, j job) {
 		return
 	}
 	defer w.interrupt()
+	defer w.blobs.stop()
 	for pause, spare := interval, idOf(uuid.NewString()); ; {
 		p.tried = time.Now()
 		previous, next := p.failure, w.next
@@ -117,6 +118,7 @@ func (s *Service) keep(ctx context.Context, j job) {
 		if p.chore, p.left = w.failure, w.left; w.head != nil {
 			p.written = w.head.began
 		}
+		p.left.size += w.blobs.size
 		s.remember(ctx, j, p.good)
 		s.report(p)
 		s.logChange(ctx, previous, p.failure)

@@ -45,7 +45,9 @@ type Sources struct {
 	Databases func() Databases
 	// Module opens a module or a packed directory.
 	Module func(hash string) (io.ReadCloser, error)
-	Log    *slog.Logger
+	// Blob opens the content of a blob with an ETag and a size.
+	Blob func(context.Context, *pb.BlobInfo) (io.ReadCloser, error)
+	Log  *slog.Logger
 }
 
 // Config configures the service.

@@ -131,9 +131,10 @@ func (c *world) view() counter {
 	return counter{Provider: "kv", Bucket: "b", Name: "n", Revision: 1 + c.commits, Value: value}
 }
 
-func (c counter) Digest() uint64                    { return kv.Key(c).Digest() }
-func (c counter) All(each func(kv.Key) error) error { return each(kv.Key(c)) }
-func (c counter) Close()                            {}
+func (c counter) Digest() uint64                     { return kv.Key(c).Digest() }
+func (c counter) All(each func(kv.Key) error) error  { return each(kv.Key(c)) }
+func (c counter) BlobNames(func(kv.Key) error) error { return nil }
+func (c counter) Close()                             {}
 
 func (c counter) Changes(_ uint64, each func(kv.Key) error) (bool, error) { return true, c.All(each) }
 

@@ -36,6 +36,7 @@ type writer struct {
 	metadata metadata
 	written  [sha256.Size]byte // the sum of the metadata in head
 	lacking  lacking
+	blobs    blobs
 
 	chores
 }
@@ -96,6 +97,7 @@ func (w *writer) write(ctx context.Context, r *round) (err error) {
 			r.keys.Close()
 		}
 	}()
+	w.saveBlobs(ctx, r)
 	if w.head != nil {
 		if err := w.increment(ctx, r); !errors.Is(err, history.ErrHole) {
 			return err

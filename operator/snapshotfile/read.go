@@ -26,6 +26,7 @@ type File struct {
 	Buckets   []Bucket
 	Databases []Database
 	Modules   []Module
+	Blobs     []*BlobBucket
 	Omissions []*pb.Omission
 }
 
@@ -73,6 +74,10 @@ func Open(from io.ReaderAt, size int64) (*File, error) {
 		case part.GetModule() != nil:
 			f.Modules = append(f.Modules, Module{part.GetModule(), rest})
 			err = rest.skip(part.GetModule().GetSizeBytes())
+		case part.GetBlob() != nil:
+			if err = f.addBlob(part.GetBlob(), start); err == nil {
+				err = rest.skip(uint64(part.GetBlob().GetBlob().GetSizeBytes()))
+			}
 		case part.GetApp() != nil:
 			f.Snapshot.Apps = append(f.Snapshot.Apps, part.GetApp())
 		case part.GetOmission() != nil:
@@ -255,7 +260,7 @@ func (c *cursor) skip(size uint64) error {
 	return nil
 }
 
-// content reads a database or a module of this size.
+// content reads a database, a module or a blob of this size.
 func (c *cursor) content(size uint64) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		for size > 0 {

@@ -83,7 +83,7 @@ func (w *Writer) Omit(what, why string) error {
 	return w.write(&pb.SnapshotPart{Part: &pb.SnapshotPart_Omission{Omission: o}})
 }
 
-// Write adds to the content of a database or a module.
+// Write adds to the content of a database, a module or a blob.
 func (w *Writer) Write(content []byte) (int, error) {
 	if len(content) == 0 {
 		return 0, nil

@@ -56,6 +56,7 @@ func newKeeper(e *Engine) *keeper {
 type report struct {
 	stamp uint64 // of the names
 	began time.Time
+	took  time.Duration // without the wait for the names
 	// How many contents that names need this node has, and their size.
 	files, bytes int64
 	// unsettled is true if there are claims or unused contents, so that another pass has work.
@@ -93,7 +94,7 @@ func (e *Engine) Run(ctx context.Context) error {
 			case err != nil && last == nil:
 				rest = firstRest
 			case err == nil && r.fetched == 0:
-				rest = min(max(rest, 10*time.Since(r.began)), mostRest)
+				rest = min(max(rest, 10*r.took), mostRest)
 			}
 			if err != nil && ctx.Err() == nil {
 				e.cfg.Log.DebugContext(ctx, "can't compare the contents of blobs with their names; retrying", "err", err)
@@ -135,6 +136,7 @@ func (k *keeper) pass(ctx context.Context) (*report, error) {
 	}
 	defer view.Close()
 	k.missed.Store(false)
+	working := time.Now()
 	stored, err := k.contents.List()
 	if err != nil {
 		k.cfg.Log.WarnContext(ctx, "can't list the contents of blobs; check this node's disk", "err", err)
@@ -147,6 +149,7 @@ func (k *keeper) pass(ctx context.Context) (*report, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.took = time.Since(working)
 	k.setReport(r)
 	return r, nil
 }

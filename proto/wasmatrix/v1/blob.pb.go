@@ -274,6 +274,67 @@ func (x *BlobBucket) GetQuotaBytes() int64 {
 	return 0
 }
 
+// SavedBlob is a blob in a snapshot.
+type SavedBlob struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ProviderId    string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Bucket        string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Blob          *BlobInfo              `protobuf:"bytes,3,opt,name=blob,proto3" json:"blob,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SavedBlob) Reset() {
+	*x = SavedBlob{}
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SavedBlob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SavedBlob) ProtoMessage() {}
+
+func (x *SavedBlob) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SavedBlob.ProtoReflect.Descriptor instead.
+func (*SavedBlob) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SavedBlob) GetProviderId() string {
+	if x != nil {
+		return x.ProviderId
+	}
+	return ""
+}
+
+func (x *SavedBlob) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *SavedBlob) GetBlob() *BlobInfo {
+	if x != nil {
+		return x.Blob
+	}
+	return nil
+}
+
 type ListBlobBucketsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -282,7 +343,7 @@ type ListBlobBucketsRequest struct {
 
 func (x *ListBlobBucketsRequest) Reset() {
 	*x = ListBlobBucketsRequest{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -294,7 +355,7 @@ func (x *ListBlobBucketsRequest) String() string {
 func (*ListBlobBucketsRequest) ProtoMessage() {}
 
 func (x *ListBlobBucketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -307,7 +368,7 @@ func (x *ListBlobBucketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlobBucketsRequest.ProtoReflect.Descriptor instead.
 func (*ListBlobBucketsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{3}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{4}
 }
 
 type ListBlobBucketsResponse struct {
@@ -320,7 +381,7 @@ type ListBlobBucketsResponse struct {
 
 func (x *ListBlobBucketsResponse) Reset() {
 	*x = ListBlobBucketsResponse{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -332,7 +393,7 @@ func (x *ListBlobBucketsResponse) String() string {
 func (*ListBlobBucketsResponse) ProtoMessage() {}
 
 func (x *ListBlobBucketsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -345,7 +406,7 @@ func (x *ListBlobBucketsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlobBucketsResponse.ProtoReflect.Descriptor instead.
 func (*ListBlobBucketsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{4}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListBlobBucketsResponse) GetBuckets() []*BlobBucket {
@@ -369,7 +430,7 @@ type ListBlobsRequest struct {
 
 func (x *ListBlobsRequest) Reset() {
 	*x = ListBlobsRequest{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -381,7 +442,7 @@ func (x *ListBlobsRequest) String() string {
 func (*ListBlobsRequest) ProtoMessage() {}
 
 func (x *ListBlobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -394,7 +455,7 @@ func (x *ListBlobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlobsRequest.ProtoReflect.Descriptor instead.
 func (*ListBlobsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{5}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListBlobsRequest) GetTarget() *BlobTarget {
@@ -429,7 +490,7 @@ type ListBlobsResponse struct {
 
 func (x *ListBlobsResponse) Reset() {
 	*x = ListBlobsResponse{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +502,7 @@ func (x *ListBlobsResponse) String() string {
 func (*ListBlobsResponse) ProtoMessage() {}
 
 func (x *ListBlobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +515,7 @@ func (x *ListBlobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlobsResponse.ProtoReflect.Descriptor instead.
 func (*ListBlobsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{6}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListBlobsResponse) GetBlobs() []*BlobInfo {
@@ -480,7 +541,7 @@ type HeadBlobRequest struct {
 
 func (x *HeadBlobRequest) Reset() {
 	*x = HeadBlobRequest{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +553,7 @@ func (x *HeadBlobRequest) String() string {
 func (*HeadBlobRequest) ProtoMessage() {}
 
 func (x *HeadBlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +566,7 @@ func (x *HeadBlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadBlobRequest.ProtoReflect.Descriptor instead.
 func (*HeadBlobRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{7}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *HeadBlobRequest) GetTarget() *BlobTarget {
@@ -524,7 +585,7 @@ type HeadBlobResponse struct {
 
 func (x *HeadBlobResponse) Reset() {
 	*x = HeadBlobResponse{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -536,7 +597,7 @@ func (x *HeadBlobResponse) String() string {
 func (*HeadBlobResponse) ProtoMessage() {}
 
 func (x *HeadBlobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -549,7 +610,7 @@ func (x *HeadBlobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadBlobResponse.ProtoReflect.Descriptor instead.
 func (*HeadBlobResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{8}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *HeadBlobResponse) GetBlob() *BlobInfo {
@@ -571,7 +632,7 @@ type OpenBlobRequest struct {
 
 func (x *OpenBlobRequest) Reset() {
 	*x = OpenBlobRequest{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -583,7 +644,7 @@ func (x *OpenBlobRequest) String() string {
 func (*OpenBlobRequest) ProtoMessage() {}
 
 func (x *OpenBlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -596,7 +657,7 @@ func (x *OpenBlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenBlobRequest.ProtoReflect.Descriptor instead.
 func (*OpenBlobRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{9}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *OpenBlobRequest) GetTarget() *BlobTarget {
@@ -623,7 +684,7 @@ type OpenBlobResponse struct {
 
 func (x *OpenBlobResponse) Reset() {
 	*x = OpenBlobResponse{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -635,7 +696,7 @@ func (x *OpenBlobResponse) String() string {
 func (*OpenBlobResponse) ProtoMessage() {}
 
 func (x *OpenBlobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -648,7 +709,7 @@ func (x *OpenBlobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenBlobResponse.ProtoReflect.Descriptor instead.
 func (*OpenBlobResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{10}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OpenBlobResponse) GetBlob() *BlobInfo {
@@ -687,7 +748,7 @@ type PutBlobRequest struct {
 
 func (x *PutBlobRequest) Reset() {
 	*x = PutBlobRequest{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +760,7 @@ func (x *PutBlobRequest) String() string {
 func (*PutBlobRequest) ProtoMessage() {}
 
 func (x *PutBlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,7 +773,7 @@ func (x *PutBlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobRequest.ProtoReflect.Descriptor instead.
 func (*PutBlobRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{11}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PutBlobRequest) GetTarget() *BlobTarget {
@@ -787,7 +848,7 @@ type PutBlobResponse struct {
 
 func (x *PutBlobResponse) Reset() {
 	*x = PutBlobResponse{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +860,7 @@ func (x *PutBlobResponse) String() string {
 func (*PutBlobResponse) ProtoMessage() {}
 
 func (x *PutBlobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +873,7 @@ func (x *PutBlobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobResponse.ProtoReflect.Descriptor instead.
 func (*PutBlobResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{12}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PutBlobResponse) GetBlob() *BlobInfo {
@@ -833,7 +894,7 @@ type DeleteBlobRequest struct {
 
 func (x *DeleteBlobRequest) Reset() {
 	*x = DeleteBlobRequest{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +906,7 @@ func (x *DeleteBlobRequest) String() string {
 func (*DeleteBlobRequest) ProtoMessage() {}
 
 func (x *DeleteBlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +919,7 @@ func (x *DeleteBlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBlobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBlobRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{13}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DeleteBlobRequest) GetTarget() *BlobTarget {
@@ -884,7 +945,7 @@ type DeleteBlobResponse struct {
 
 func (x *DeleteBlobResponse) Reset() {
 	*x = DeleteBlobResponse{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -896,7 +957,7 @@ func (x *DeleteBlobResponse) String() string {
 func (*DeleteBlobResponse) ProtoMessage() {}
 
 func (x *DeleteBlobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -909,7 +970,7 @@ func (x *DeleteBlobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBlobResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBlobResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{14}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeleteBlobResponse) GetExisted() bool {
@@ -931,7 +992,7 @@ type PrepareBlobsRequest struct {
 
 func (x *PrepareBlobsRequest) Reset() {
 	*x = PrepareBlobsRequest{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1004,7 @@ func (x *PrepareBlobsRequest) String() string {
 func (*PrepareBlobsRequest) ProtoMessage() {}
 
 func (x *PrepareBlobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1017,7 @@ func (x *PrepareBlobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareBlobsRequest.ProtoReflect.Descriptor instead.
 func (*PrepareBlobsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{15}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PrepareBlobsRequest) GetProviderId() string {
@@ -983,7 +1044,7 @@ type PrepareBlobsResponse struct {
 
 func (x *PrepareBlobsResponse) Reset() {
 	*x = PrepareBlobsResponse{}
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +1056,7 @@ func (x *PrepareBlobsResponse) String() string {
 func (*PrepareBlobsResponse) ProtoMessage() {}
 
 func (x *PrepareBlobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_blob_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_blob_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +1069,7 @@ func (x *PrepareBlobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareBlobsResponse.ProtoReflect.Descriptor instead.
 func (*PrepareBlobsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{16}
+	return file_wasmatrix_v1_blob_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PrepareBlobsResponse) GetEmpty() bool {
@@ -1056,7 +1117,12 @@ const file_wasmatrix_v1_blob_proto_rawDesc = "" +
 	"\n" +
 	"used_bytes\x18\x05 \x01(\x03R\tusedBytes\x12\x1f\n" +
 	"\vquota_bytes\x18\x06 \x01(\x03R\n" +
-	"quotaBytes\"\x18\n" +
+	"quotaBytes\"p\n" +
+	"\tSavedBlob\x12\x1f\n" +
+	"\vprovider_id\x18\x01 \x01(\tR\n" +
+	"providerId\x12\x16\n" +
+	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12*\n" +
+	"\x04blob\x18\x03 \x01(\v2\x16.wasmatrix.v1.BlobInfoR\x04blob\"\x18\n" +
 	"\x16ListBlobBucketsRequest\"M\n" +
 	"\x17ListBlobBucketsResponse\x122\n" +
 	"\abuckets\x18\x01 \x03(\v2\x18.wasmatrix.v1.BlobBucketR\abuckets\"p\n" +
@@ -1129,65 +1195,67 @@ func file_wasmatrix_v1_blob_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_blob_proto_rawDescData
 }
 
-var file_wasmatrix_v1_blob_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_wasmatrix_v1_blob_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_wasmatrix_v1_blob_proto_goTypes = []any{
 	(*BlobTarget)(nil),              // 0: wasmatrix.v1.BlobTarget
 	(*BlobInfo)(nil),                // 1: wasmatrix.v1.BlobInfo
 	(*BlobBucket)(nil),              // 2: wasmatrix.v1.BlobBucket
-	(*ListBlobBucketsRequest)(nil),  // 3: wasmatrix.v1.ListBlobBucketsRequest
-	(*ListBlobBucketsResponse)(nil), // 4: wasmatrix.v1.ListBlobBucketsResponse
-	(*ListBlobsRequest)(nil),        // 5: wasmatrix.v1.ListBlobsRequest
-	(*ListBlobsResponse)(nil),       // 6: wasmatrix.v1.ListBlobsResponse
-	(*HeadBlobRequest)(nil),         // 7: wasmatrix.v1.HeadBlobRequest
-	(*HeadBlobResponse)(nil),        // 8: wasmatrix.v1.HeadBlobResponse
-	(*OpenBlobRequest)(nil),         // 9: wasmatrix.v1.OpenBlobRequest
-	(*OpenBlobResponse)(nil),        // 10: wasmatrix.v1.OpenBlobResponse
-	(*PutBlobRequest)(nil),          // 11: wasmatrix.v1.PutBlobRequest
-	(*PutBlobResponse)(nil),         // 12: wasmatrix.v1.PutBlobResponse
-	(*DeleteBlobRequest)(nil),       // 13: wasmatrix.v1.DeleteBlobRequest
-	(*DeleteBlobResponse)(nil),      // 14: wasmatrix.v1.DeleteBlobResponse
-	(*PrepareBlobsRequest)(nil),     // 15: wasmatrix.v1.PrepareBlobsRequest
-	(*PrepareBlobsResponse)(nil),    // 16: wasmatrix.v1.PrepareBlobsResponse
-	nil,                             // 17: wasmatrix.v1.BlobInfo.MetadataEntry
-	nil,                             // 18: wasmatrix.v1.PutBlobRequest.MetadataEntry
-	(*CapabilityCaller)(nil),        // 19: wasmatrix.v1.CapabilityCaller
-	(*timestamppb.Timestamp)(nil),   // 20: google.protobuf.Timestamp
+	(*SavedBlob)(nil),               // 3: wasmatrix.v1.SavedBlob
+	(*ListBlobBucketsRequest)(nil),  // 4: wasmatrix.v1.ListBlobBucketsRequest
+	(*ListBlobBucketsResponse)(nil), // 5: wasmatrix.v1.ListBlobBucketsResponse
+	(*ListBlobsRequest)(nil),        // 6: wasmatrix.v1.ListBlobsRequest
+	(*ListBlobsResponse)(nil),       // 7: wasmatrix.v1.ListBlobsResponse
+	(*HeadBlobRequest)(nil),         // 8: wasmatrix.v1.HeadBlobRequest
+	(*HeadBlobResponse)(nil),        // 9: wasmatrix.v1.HeadBlobResponse
+	(*OpenBlobRequest)(nil),         // 10: wasmatrix.v1.OpenBlobRequest
+	(*OpenBlobResponse)(nil),        // 11: wasmatrix.v1.OpenBlobResponse
+	(*PutBlobRequest)(nil),          // 12: wasmatrix.v1.PutBlobRequest
+	(*PutBlobResponse)(nil),         // 13: wasmatrix.v1.PutBlobResponse
+	(*DeleteBlobRequest)(nil),       // 14: wasmatrix.v1.DeleteBlobRequest
+	(*DeleteBlobResponse)(nil),      // 15: wasmatrix.v1.DeleteBlobResponse
+	(*PrepareBlobsRequest)(nil),     // 16: wasmatrix.v1.PrepareBlobsRequest
+	(*PrepareBlobsResponse)(nil),    // 17: wasmatrix.v1.PrepareBlobsResponse
+	nil,                             // 18: wasmatrix.v1.BlobInfo.MetadataEntry
+	nil,                             // 19: wasmatrix.v1.PutBlobRequest.MetadataEntry
+	(*CapabilityCaller)(nil),        // 20: wasmatrix.v1.CapabilityCaller
+	(*timestamppb.Timestamp)(nil),   // 21: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_blob_proto_depIdxs = []int32{
-	19, // 0: wasmatrix.v1.BlobTarget.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	17, // 1: wasmatrix.v1.BlobInfo.metadata:type_name -> wasmatrix.v1.BlobInfo.MetadataEntry
-	20, // 2: wasmatrix.v1.BlobInfo.modified_at:type_name -> google.protobuf.Timestamp
-	2,  // 3: wasmatrix.v1.ListBlobBucketsResponse.buckets:type_name -> wasmatrix.v1.BlobBucket
-	0,  // 4: wasmatrix.v1.ListBlobsRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	1,  // 5: wasmatrix.v1.ListBlobsResponse.blobs:type_name -> wasmatrix.v1.BlobInfo
-	0,  // 6: wasmatrix.v1.HeadBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	1,  // 7: wasmatrix.v1.HeadBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
-	0,  // 8: wasmatrix.v1.OpenBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	1,  // 9: wasmatrix.v1.OpenBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
-	0,  // 10: wasmatrix.v1.PutBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	18, // 11: wasmatrix.v1.PutBlobRequest.metadata:type_name -> wasmatrix.v1.PutBlobRequest.MetadataEntry
-	20, // 12: wasmatrix.v1.PutBlobRequest.modified_at:type_name -> google.protobuf.Timestamp
-	1,  // 13: wasmatrix.v1.PutBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
-	0,  // 14: wasmatrix.v1.DeleteBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	3,  // 15: wasmatrix.v1.BlobService.ListBlobBuckets:input_type -> wasmatrix.v1.ListBlobBucketsRequest
-	5,  // 16: wasmatrix.v1.BlobService.ListBlobs:input_type -> wasmatrix.v1.ListBlobsRequest
-	7,  // 17: wasmatrix.v1.BlobService.HeadBlob:input_type -> wasmatrix.v1.HeadBlobRequest
-	9,  // 18: wasmatrix.v1.BlobService.OpenBlob:input_type -> wasmatrix.v1.OpenBlobRequest
-	11, // 19: wasmatrix.v1.BlobService.PutBlob:input_type -> wasmatrix.v1.PutBlobRequest
-	13, // 20: wasmatrix.v1.BlobService.DeleteBlob:input_type -> wasmatrix.v1.DeleteBlobRequest
-	15, // 21: wasmatrix.v1.BlobService.PrepareBlobs:input_type -> wasmatrix.v1.PrepareBlobsRequest
-	4,  // 22: wasmatrix.v1.BlobService.ListBlobBuckets:output_type -> wasmatrix.v1.ListBlobBucketsResponse
-	6,  // 23: wasmatrix.v1.BlobService.ListBlobs:output_type -> wasmatrix.v1.ListBlobsResponse
-	8,  // 24: wasmatrix.v1.BlobService.HeadBlob:output_type -> wasmatrix.v1.HeadBlobResponse
-	10, // 25: wasmatrix.v1.BlobService.OpenBlob:output_type -> wasmatrix.v1.OpenBlobResponse
-	12, // 26: wasmatrix.v1.BlobService.PutBlob:output_type -> wasmatrix.v1.PutBlobResponse
-	14, // 27: wasmatrix.v1.BlobService.DeleteBlob:output_type -> wasmatrix.v1.DeleteBlobResponse
-	16, // 28: wasmatrix.v1.BlobService.PrepareBlobs:output_type -> wasmatrix.v1.PrepareBlobsResponse
-	22, // [22:29] is the sub-list for method output_type
-	15, // [15:22] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	20, // 0: wasmatrix.v1.BlobTarget.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	18, // 1: wasmatrix.v1.BlobInfo.metadata:type_name -> wasmatrix.v1.BlobInfo.MetadataEntry
+	21, // 2: wasmatrix.v1.BlobInfo.modified_at:type_name -> google.protobuf.Timestamp
+	1,  // 3: wasmatrix.v1.SavedBlob.blob:type_name -> wasmatrix.v1.BlobInfo
+	2,  // 4: wasmatrix.v1.ListBlobBucketsResponse.buckets:type_name -> wasmatrix.v1.BlobBucket
+	0,  // 5: wasmatrix.v1.ListBlobsRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	1,  // 6: wasmatrix.v1.ListBlobsResponse.blobs:type_name -> wasmatrix.v1.BlobInfo
+	0,  // 7: wasmatrix.v1.HeadBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	1,  // 8: wasmatrix.v1.HeadBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
+	0,  // 9: wasmatrix.v1.OpenBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	1,  // 10: wasmatrix.v1.OpenBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
+	0,  // 11: wasmatrix.v1.PutBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	19, // 12: wasmatrix.v1.PutBlobRequest.metadata:type_name -> wasmatrix.v1.PutBlobRequest.MetadataEntry
+	21, // 13: wasmatrix.v1.PutBlobRequest.modified_at:type_name -> google.protobuf.Timestamp
+	1,  // 14: wasmatrix.v1.PutBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
+	0,  // 15: wasmatrix.v1.DeleteBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	4,  // 16: wasmatrix.v1.BlobService.ListBlobBuckets:input_type -> wasmatrix.v1.ListBlobBucketsRequest
+	6,  // 17: wasmatrix.v1.BlobService.ListBlobs:input_type -> wasmatrix.v1.ListBlobsRequest
+	8,  // 18: wasmatrix.v1.BlobService.HeadBlob:input_type -> wasmatrix.v1.HeadBlobRequest
+	10, // 19: wasmatrix.v1.BlobService.OpenBlob:input_type -> wasmatrix.v1.OpenBlobRequest
+	12, // 20: wasmatrix.v1.BlobService.PutBlob:input_type -> wasmatrix.v1.PutBlobRequest
+	14, // 21: wasmatrix.v1.BlobService.DeleteBlob:input_type -> wasmatrix.v1.DeleteBlobRequest
+	16, // 22: wasmatrix.v1.BlobService.PrepareBlobs:input_type -> wasmatrix.v1.PrepareBlobsRequest
+	5,  // 23: wasmatrix.v1.BlobService.ListBlobBuckets:output_type -> wasmatrix.v1.ListBlobBucketsResponse
+	7,  // 24: wasmatrix.v1.BlobService.ListBlobs:output_type -> wasmatrix.v1.ListBlobsResponse
+	9,  // 25: wasmatrix.v1.BlobService.HeadBlob:output_type -> wasmatrix.v1.HeadBlobResponse
+	11, // 26: wasmatrix.v1.BlobService.OpenBlob:output_type -> wasmatrix.v1.OpenBlobResponse
+	13, // 27: wasmatrix.v1.BlobService.PutBlob:output_type -> wasmatrix.v1.PutBlobResponse
+	15, // 28: wasmatrix.v1.BlobService.DeleteBlob:output_type -> wasmatrix.v1.DeleteBlobResponse
+	17, // 29: wasmatrix.v1.BlobService.PrepareBlobs:output_type -> wasmatrix.v1.PrepareBlobsResponse
+	23, // [23:30] is the sub-list for method output_type
+	16, // [16:23] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_blob_proto_init() }
@@ -1197,14 +1265,14 @@ func file_wasmatrix_v1_blob_proto_init() {
 	}
 	file_wasmatrix_v1_access_proto_init()
 	file_wasmatrix_v1_capability_proto_init()
-	file_wasmatrix_v1_blob_proto_msgTypes[11].OneofWrappers = []any{}
+	file_wasmatrix_v1_blob_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_blob_proto_rawDesc), len(file_wasmatrix_v1_blob_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -2002,7 +2002,7 @@ func (x *OpenDatabasesResponse) GetQuotaBytes() int64 {
 }
 
 // SnapshotPart is a part of a snapshot file with data. The metadata comes first, then the apps, and
-// the end comes last. A database or a module is followed by its content.
+// the end comes last. A database, a module or a blob is followed by its content.
 type SnapshotPart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Part:
@@ -2015,6 +2015,7 @@ type SnapshotPart struct {
 	//	*SnapshotPart_App
 	//	*SnapshotPart_Module
 	//	*SnapshotPart_Omission
+	//	*SnapshotPart_Blob
 	Part          isSnapshotPart_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2129,6 +2130,15 @@ func (x *SnapshotPart) GetOmission() *Omission {
 	return nil
 }
 
+func (x *SnapshotPart) GetBlob() *SavedBlob {
+	if x != nil {
+		if x, ok := x.Part.(*SnapshotPart_Blob); ok {
+			return x.Blob
+		}
+	}
+	return nil
+}
+
 type isSnapshotPart_Part interface {
 	isSnapshotPart_Part()
 }
@@ -2165,6 +2175,10 @@ type SnapshotPart_Omission struct {
 	Omission *Omission `protobuf:"bytes,8,opt,name=omission,proto3,oneof"`
 }
 
+type SnapshotPart_Blob struct {
+	Blob *SavedBlob `protobuf:"bytes,9,opt,name=blob,proto3,oneof"`
+}
+
 func (*SnapshotPart_Metadata) isSnapshotPart_Part() {}
 
 func (*SnapshotPart_Keys) isSnapshotPart_Part() {}
@@ -2181,11 +2195,13 @@ func (*SnapshotPart_Module) isSnapshotPart_Part() {}
 
 func (*SnapshotPart_Omission) isSnapshotPart_Part() {}
 
+func (*SnapshotPart_Blob) isSnapshotPart_Part() {}
+
 var File_wasmatrix_v1_data_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\n" +
-	"\x17wasmatrix/v1/data.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a\x19wasmatrix/v1/module.proto\x1a\x1bwasmatrix/v1/operator.proto\"\xa2\x03\n" +
+	"\x17wasmatrix/v1/data.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a\x17wasmatrix/v1/blob.proto\x1a\x19wasmatrix/v1/module.proto\x1a\x1bwasmatrix/v1/operator.proto\"\xa2\x03\n" +
 	"\bDatabase\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x12\n" +
@@ -2344,7 +2360,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"replicated\x18\x01 \x01(\bR\n" +
 	"replicated\x12\x1f\n" +
 	"\vquota_bytes\x18\x02 \x01(\x03R\n" +
-	"quotaBytes\"\xf2\x02\n" +
+	"quotaBytes\"\xa1\x03\n" +
 	"\fSnapshotPart\x124\n" +
 	"\bmetadata\x18\x01 \x01(\v2\x16.wasmatrix.v1.SnapshotH\x00R\bmetadata\x12,\n" +
 	"\x04keys\x18\x02 \x01(\v2\x16.wasmatrix.v1.KeyRangeH\x00R\x04keys\x124\n" +
@@ -2353,7 +2369,8 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x03end\x18\x05 \x01(\bH\x00R\x03end\x12*\n" +
 	"\x03app\x18\x06 \x01(\v2\x16.wasmatrix.v1.SavedAppH\x00R\x03app\x12.\n" +
 	"\x06module\x18\a \x01(\v2\x14.wasmatrix.v1.ModuleH\x00R\x06module\x124\n" +
-	"\bomission\x18\b \x01(\v2\x16.wasmatrix.v1.OmissionH\x00R\bomissionB\x06\n" +
+	"\bomission\x18\b \x01(\v2\x16.wasmatrix.v1.OmissionH\x00R\bomission\x12-\n" +
+	"\x04blob\x18\t \x01(\v2\x17.wasmatrix.v1.SavedBlobH\x00R\x04blobB\x06\n" +
 	"\x04part2\x99\t\n" +
 	"\vDataService\x12`\n" +
 	"\rListDatabases\x12\".wasmatrix.v1.ListDatabasesRequest\x1a#.wasmatrix.v1.ListDatabasesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
@@ -2423,6 +2440,7 @@ var file_wasmatrix_v1_data_proto_goTypes = []any{
 	(*SavedApp)(nil),                // 35: wasmatrix.v1.SavedApp
 	(*Module)(nil),                  // 36: wasmatrix.v1.Module
 	(*Omission)(nil),                // 37: wasmatrix.v1.Omission
+	(*SavedBlob)(nil),               // 38: wasmatrix.v1.SavedBlob
 }
 var file_wasmatrix_v1_data_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.Database.slow_statements:type_name -> wasmatrix.v1.SlowStatement
@@ -2452,35 +2470,36 @@ var file_wasmatrix_v1_data_proto_depIdxs = []int32{
 	35, // 24: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
 	36, // 25: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
 	37, // 26: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
-	2,  // 27: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
-	4,  // 28: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
-	8,  // 29: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
-	10, // 30: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
-	12, // 31: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
-	14, // 32: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
-	16, // 33: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
-	18, // 34: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
-	23, // 35: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
-	25, // 36: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
-	27, // 37: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
-	29, // 38: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
-	3,  // 39: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
-	5,  // 40: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
-	9,  // 41: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
-	11, // 42: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
-	13, // 43: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
-	15, // 44: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
-	17, // 45: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
-	19, // 46: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
-	24, // 47: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
-	26, // 48: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
-	28, // 49: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
-	30, // 50: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
-	39, // [39:51] is the sub-list for method output_type
-	27, // [27:39] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	38, // 27: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
+	2,  // 28: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
+	4,  // 29: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
+	8,  // 30: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
+	10, // 31: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
+	12, // 32: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
+	14, // 33: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
+	16, // 34: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
+	18, // 35: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
+	23, // 36: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
+	25, // 37: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
+	27, // 38: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
+	29, // 39: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
+	3,  // 40: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
+	5,  // 41: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
+	9,  // 42: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
+	11, // 43: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
+	13, // 44: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
+	15, // 45: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
+	17, // 46: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
+	19, // 47: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
+	24, // 48: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
+	26, // 49: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
+	28, // 50: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
+	30, // 51: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
+	40, // [40:52] is the sub-list for method output_type
+	28, // [28:40] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_data_proto_init() }
@@ -2489,6 +2508,7 @@ func file_wasmatrix_v1_data_proto_init() {
 		return
 	}
 	file_wasmatrix_v1_access_proto_init()
+	file_wasmatrix_v1_blob_proto_init()
 	file_wasmatrix_v1_module_proto_init()
 	file_wasmatrix_v1_operator_proto_init()
 	file_wasmatrix_v1_data_proto_msgTypes[31].OneofWrappers = []any{
@@ -2500,6 +2520,7 @@ func file_wasmatrix_v1_data_proto_init() {
 		(*SnapshotPart_App)(nil),
 		(*SnapshotPart_Module)(nil),
 		(*SnapshotPart_Omission)(nil),
+		(*SnapshotPart_Blob)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

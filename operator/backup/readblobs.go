@@ -1,0 +1,106 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
+	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// blobReader adds the blobs that the replayed keys name to a snapshot file. One whose content is
+// missing or damaged becomes an omission.
+type blobReader struct {
+	*reader
+
+	to     *snapshotfile.Writer
+	shelf  *shelf // nil before the first blob
+	spool  *os.File
+	buffer []byte
+	// The next blobs, and their contents. They are fetched together, because many are small.
+	batch    []*pb.SavedBlob
+	contents []*stream
+}
+
+func (r *reader) writeBlobs(ctx context.Context, to *snapshotfile.Writer) error {
+	spool, err := os.Create(filepath.Join(r.Dir, "blob"))
+	if err != nil {
+		return err
+	}
+	defer spool.Close()
+	b := &blobReader{reader: r, to: to, spool: spool, buffer: make([]byte, pieceBytes)}
+	if err := r.keys.all(func(k *pb.BackupKey) error { return b.add(ctx, k) }); err != nil {
+		return err
+	}
+	return b.flush(ctx)
+}
+
+func (b *blobReader) add(ctx context.Context, k *pb.BackupKey) error {
+	providerID, isName := strings.CutPrefix(k.GetProviderId(), capability.BlobNames)
+	if !isName {
+		return nil
+	}
+	info, err := blobreplica.Named(string(k.GetName()), k.GetValue())
+	if info == nil {
+		return err
+	}
+	if b.shelf == nil {
+		if b.shelf, err = listShelf(ctx, b.from, blobDir, unusedBlobDir); err != nil {
+			return err
+		}
+	}
+	saved := &pb.SavedBlob{ProviderId: providerID, Bucket: k.GetBucket(), Blob: info}
+	content := b.shelf.stored[hashPrefix+info.GetEtag()]
+	if content == nil {
+		return b.omit(saved, errors.New("the backup lacks its content"))
+	}
+	if b.batch, b.contents = append(b.batch, saved), append(b.contents, content); len(b.batch) < batchKeys {
+		return nil
+	}
+	return b.flush(ctx)
+}
+
+func (b *blobReader) omit(s *pb.SavedBlob, why error) error {
+	return b.to.Omit(fmt.Sprintf("blob %s/%s/%s", s.GetProviderId(), s.GetBucket(), s.GetBlob().GetKey()), why.Error())
+}
+
+func (b *blobReader) flush(ctx context.Context) error {
+	for len(b.batch) > 0 {
+		if err := b.copyUntilDamage(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copyUntilDamage writes the batch up to a damaged content, after which a download can't go on.
+func (b *blobReader) copyUntilDamage(ctx context.Context) error {
+	d := b.from.download(ctx, b.contents...)
+	defer d.stop()
+	for len(b.batch) > 0 {
+		saved := b.batch[0]
+		d.next(b.contents[0])
+		b.batch, b.contents = b.batch[1:], b.contents[1:]
+		size, err := copyChecked(io.NewOffsetWriter(b.spool, 0), d, hashPrefix+saved.GetBlob().GetEtag())
+		if isDamage(err) {
+			return b.omit(saved, err)
+		}
+		if err == nil {
+			err = b.to.Blob(saved)
+		}
+		if err == nil {
+			_, err = io.CopyBuffer(b.to, io.NewSectionReader(b.spool, 0, size), b.buffer)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
