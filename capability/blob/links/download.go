@@ -104,8 +104,8 @@ func isPassive(contentType string) bool {
 	return kind == "image" || kind == "audio" || kind == "video" || media == "text/plain" || media == "application/pdf"
 }
 
-// copied is how many bytes of a blob are sent at once.
-const copied = 128 << 10
+// copied is how many bytes of a blob are sent at once. The voters read pieces of this size.
+const copied = 256 << 10
 
 var buffers = sync.Pool{New: func() any { return new([copied]byte) }}
 
