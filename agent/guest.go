@@ -17,7 +17,7 @@ import (
 )
 
 // This file starts and runs the guests of all instances, and tells how they ended. What they are
-// for is in command.go, schedule.go and handlers.go.
+// for is in command.go, schedule.go, worker.go and handlers.go.
 
 // instantiateTimeout limits one instantiation. It usually takes milliseconds, but a module's start
 // section may never end, and other instances wait for the slot.

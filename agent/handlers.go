@@ -70,7 +70,7 @@ func (hs *handlers) openRequests(i *instance, module *wasm.Module, env map[strin
 		r.site, err = i.openSite()
 	case fact.Redirect:
 		r.site = redirect(spec.GetRedirect())
-	case fact.Handler, fact.Command, fact.Scheduled:
+	case fact.Handler, fact.Command, fact.Scheduled, fact.Worker:
 		r.goesOn, r.env = module.MayGoOn(), i.withBlobToken(env)
 		r.pool, err = hs.guests.tryOut(i, module, r.env)
 	}

@@ -87,6 +87,7 @@ type instance struct {
 
 	requests atomic.Pointer[requests] // nil unless it serves HTTP requests, and before it runs
 	schedule atomic.Pointer[schedule] // nil unless it has one, and before it runs
+	worker   atomic.Pointer[worker]   // nil unless it is one, and before it runs
 
 	rec latest // read at any time, replaced only under mu
 

@@ -20,6 +20,8 @@ type metrics struct {
 
 	succeededRuns, failedRuns, skippedRuns prometheus.Counter // of schedules
 
+	jobs, messages *prometheus.CounterVec // guests of workers, by result
+
 	fetched, fetchFailed, fetchedBytes prometheus.Counter
 	deletedModules, damagedModules     prometheus.Counter
 
@@ -59,6 +61,14 @@ func newMetrics() *metrics {
 		Name: "wasmatrix_instance_scheduled_run_total",
 		Help: "Runs that were due by their schedule on this node, by result.",
 	}, []string{"result"})
+	byResult := func(name, help string, results ...string) *prometheus.CounterVec {
+		c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"result"})
+		for _, result := range results {
+			c.WithLabelValues(result)
+		}
+		all = append(all, c)
+		return c
+	}
 	witness := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name: "wasmatrix_witness_wait_seconds",
 		Help: "Time that requests waited until a majority of voters knew their result.",
@@ -69,6 +79,10 @@ func newMetrics() *metrics {
 	m := &metrics{
 		restarts: counter("wasmatrix_instance_restart_total",
 			"Restarts of instances on this node, by their restart policy or after a restart of the node."),
+		jobs: byResult("wasmatrix_instance_job_total", "Attempts of jobs that have ended on this node, by result.",
+			"succeeded", "failed", "dead", "interrupted"),
+		messages: byResult("wasmatrix_instance_message_total", "Guests for --on-message that have ended on this node, by result.",
+			"succeeded", "failed"),
 		fetch:         start.WithLabelValues("fetch"),
 		compile:       start.WithLabelValues("compile"),
 		instantiate:   start.WithLabelValues("instantiate"),

@@ -148,8 +148,8 @@ func TestCallMetricsExistBeforeTheFirstCall(t *testing.T) {
 		series[f.GetName()] = len(f.GetMetric())
 	}
 	for name, want := range map[string]int{
-		"wasmatrix_capability_invocation_latency_seconds": 21,
-		"wasmatrix_capability_denied_total":               17,
+		"wasmatrix_capability_invocation_latency_seconds": 22,
+		"wasmatrix_capability_denied_total":               18,
 		"wasmatrix_capability_messages_dropped_total":     1,
 	} {
 		if series[name] != want {

@@ -335,6 +335,9 @@ func (a *Agent) stopLocked(id string, moved bool, cause error) admission {
 		i.moved = moved && (i.moved || !errors.Is(context.Cause(i.ctx), errStopped))
 		i.mu.Unlock()
 		i.stop(cause)
+		if w := i.worker.Load(); w != nil && !moved && !letsFinish(cause) { // also if a deploy waits for it already
+			w.hurry()
+		}
 		return admission{instance: i}
 	}
 	rec := a.facts.get(id)

@@ -56,7 +56,7 @@ func (p policy) next(failed bool, ran time.Duration, retries uint32, chance floa
 		retries = 0
 	}
 	wanted := p.kind == pb.PolicyType_POLICY_TYPE_ALWAYS || p.kind == pb.PolicyType_POLICY_TYPE_ON_SCHEDULE ||
-		p.kind == pb.PolicyType_POLICY_TYPE_ON_FAILURE && failed
+		p.kind == pb.PolicyType_POLICY_TYPE_ON_DEMAND || p.kind == pb.PolicyType_POLICY_TYPE_ON_FAILURE && failed
 	if !wanted {
 		return verdict{retries: retries}
 	}

@@ -113,6 +113,8 @@ func (s *supervisor) attempt() end {
 		do = s.answerRequests
 	case fact.Scheduled:
 		do = s.followSchedule
+	case fact.Worker:
+		do = s.work
 	}
 	return do()
 }

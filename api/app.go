@@ -32,6 +32,9 @@ type Component struct {
 	Running  uint32      `json:"running"`
 	HTTP     []HTTPRoute `json:"http"`
 	Schedule string      `json:"schedule"`
+	// The queue or the subject for whose jobs or messages guests run.
+	Queue     string `json:"queue"`
+	OnMessage string `json:"on_message"`
 	// Whether the instances that don't run are commands that have done their work.
 	Completed bool `json:"completed"`
 	// Whether it runs once during each release. Its count is 0 then.
@@ -84,7 +87,7 @@ func FromApp(a *pb.App) App {
 		one := Component{
 			Name: c.GetName(), InstanceName: i.Name, ModuleHash: i.ModuleHash, Count: c.GetCount(), Running: c.GetRunning(),
 			HTTP: i.HTTP, Schedule: i.Schedule, Completed: c.GetCompleted(), ReleaseStep: c.GetSpec().GetReleaseStep(),
-			Image: i.Image,
+			Image: i.Image, Queue: i.Queue, OnMessage: i.OnMessage,
 		}
 		if one.ReleaseStep {
 			one.Count = 0

@@ -80,6 +80,12 @@ type Instance struct {
 	// When a guest runs, such as "30 4 * * *", and what became of that. Empty without a schedule.
 	Schedule      string        `json:"schedule"`
 	ScheduledRuns ScheduledRuns `json:"scheduled_runs"`
+	// The queue or the subject for whose jobs or messages guests run, how many may run at once, and
+	// how often a job is tried.
+	Queue       string `json:"queue"`
+	OnMessage   string `json:"on_message"`
+	Concurrency uint32 `json:"concurrency"`
+	Attempts    uint32 `json:"attempts"`
 	// Resource usage over all restarts and nodes.
 	Usage Usage `json:"usage"`
 	// If its node can't be reached, Status is "unknown". These are the last status that the node has
@@ -195,6 +201,8 @@ func FromInstance(i *pb.Instance) Instance {
 		Schedule:          spec.GetSchedule(),
 		ScheduledRuns:     fromScheduledRuns(i.GetScheduledRuns()),
 		Usage:             fromUsage(i.GetUsage()),
+
+		Queue: spec.GetQueue(), OnMessage: spec.GetOnMessage(), Concurrency: spec.GetConcurrency(), Attempts: spec.GetAttempts(),
 
 		ReportedStatus: StatusName(i.GetStatus()),
 		SilentSeconds:  i.GetSilentFor().AsDuration().Seconds(),

@@ -77,6 +77,7 @@ var figures = []figure{
 	{"blobs/download", blobDownload},
 	{"blobs/upload", blobUpload},
 	{"blobs/memory", blobMemory},
+	{"queues", queues},
 	{"components", components},
 	{"http", httpRequests},
 	{"http-javascript", starlingMonkey},

@@ -125,6 +125,26 @@ func (s *Session) Unsubscribe(id uint32) error {
 	return s.observed(ctx, TypeMessaging, "unsubscribe", capabilityID, began, err)
 }
 
+// EndSubscription stops the delivery for a subscription, and returns its unreceived messages.
+func (s *Session) EndSubscription(id uint32) (left []Message) {
+	s.inbox.mu.Lock()
+	var handle Subscription
+	if sub := s.inbox.subs[id]; sub != nil {
+		handle, sub.handle = sub.handle, nil
+	}
+	s.inbox.mu.Unlock()
+	if handle != nil {
+		_ = handle.Close() // later messages are dropped in any case
+	}
+	for {
+		got, _, err := s.inbox.take(id)
+		if err != nil || got.sub == nil {
+			return left
+		}
+		left = append(left, got.msg)
+	}
+}
+
 // Receive waits for a message of one subscription, or of any if id is 0. It returns Timeout if none
 // arrives in time, and PermissionDenied if the subscription is revoked.
 func (s *Session) Receive(ctx context.Context, id uint32, wait time.Duration) (from uint32, m Message, err error) {

@@ -24,10 +24,17 @@ type connection struct {
 	mu          sync.Mutex // held during a statement; guards the fields below
 	conn        SQLConn    // nil after end
 	transaction transaction
+	last        lastStatement
 
 	stopping sync.Mutex // guards the fields below; a leaf
 	stop     context.CancelFunc
 	ended    error
+}
+
+// lastStatement is what a job that is sent in a transaction takes over from its last statement.
+type lastStatement struct {
+	readOnly bool
+	state    SQLState
 }
 
 // CheckDatabase returns the dialect of a database, or an error unless the instance may read it.
@@ -182,7 +189,11 @@ func (c *connection) run(ctx context.Context, st Statement) (Result, error) {
 	if ended != nil {
 		return Result{InTransaction: c.transaction.open}, ended
 	}
+	if st.State == nil {
+		st.State = &c.last.state
+	}
 	r, err := c.conn.Run(ctx, st)
+	c.last = lastStatement{st.ReadOnly, *st.State}
 	e := FromError(err)
 	if e != nil && e.Status == Interrupted && c.why() != nil {
 		e = FromError(c.why())

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -174,7 +175,7 @@ func inspectApp(ctx context.Context, c *client.Client) error {
 		}
 		rows = append(rows, []string{
 			one.Name, fmt.Sprintf("%d/%d", one.Running, one.Count), one.ModuleHash[:min(len(one.ModuleHash), output.ShortestHash)],
-			view.RouteWords(one.HTTP), one.Schedule,
+			view.RouteWords(one.HTTP), cmp.Or(one.Schedule, api.Work(one.Queue, one.OnMessage)),
 		})
 	}
 	fmt.Fprintln(c.IO.Out)

@@ -24,6 +24,9 @@ func TestReferenceIsUpToDate(t *testing.T) {
 // command must not confirm anything destructive, or change a list: WASMATRIX_QUIET is for tokens.
 // WASMATRIX_NAME is the name of a node, so only agent reads it.
 func flagOnly(command, flag string) bool {
+	if strings.HasPrefix(command, "queue ") && slices.Contains([]string{"all", "dead", "limit", "delay", "key"}, flag) {
+		return true
+	}
 	switch flag {
 	case "yes", "force", "overwrite":
 		return true

@@ -3,6 +3,7 @@ package controlplane
 import (
 	"context"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -45,6 +46,15 @@ func (s *Server) RevokeCapability(ctx context.Context, req *pb.RevokeCapabilityR
 // readyGrants completes the grants of a spec that is about to start. For a first start it also
 // checks that their providers are running somewhere.
 func (k *providerKeeper) readyGrants(ctx context.Context, spec *pb.InstanceSpec, first bool) error {
+	work, err := capability.WorkGrant(spec)
+	if err != nil {
+		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	if work != nil && first {
+		if err := k.readyWork(ctx, work); err != nil {
+			return err
+		}
+	}
 	if len(spec.GetGrants()) == 0 {
 		return nil
 	}
@@ -69,6 +79,20 @@ func (k *providerKeeper) readyGrants(ctx context.Context, spec *pb.InstanceSpec,
 		}
 	}
 	return k.foundReplicasFor(ctx, grants)
+}
+
+// readyWork prepares the provider from which a worker takes its jobs or messages. The worker waits
+// while that is stopped.
+func (k *providerKeeper) readyWork(ctx context.Context, work *pb.Grant) error {
+	switch p, ok := k.fsm.Provider(work.GetCapabilityId()); {
+	case !ok:
+		return rpc.Errorf(rpc.CommunicationFailure, "the cluster has no provider %q yet; upgrade all nodes, or try again",
+			work.GetCapabilityId())
+	case p.GetProviderType() != work.GetProviderType():
+		return rpc.Errorf(rpc.InvalidRequest, "workers need the provider %q to be of type %s, but it has type %s",
+			work.GetCapabilityId(), work.GetProviderType(), p.GetProviderType())
+	}
+	return k.foundReplicasFor(ctx, []*pb.Grant{work})
 }
 
 // changeGrants tells the agent of an instance to change its grants. Meanwhile the instance is not

@@ -205,5 +205,8 @@ func (r *releaseRollout) stop(instances []*pb.Instance) error {
 		defer r.router.withhold(instances)()
 		r.router.sendRoutes(ctx) // nodes that miss it try another instance
 	}
+	if r.release.GetRemoval() && fact.IsWorker(instances[0].GetSpec()) { // jobs may take minutes
+		return r.stopper.stopNow(ctx, instances, 0)
+	}
 	return r.stopper.stopNow(ctx, instances, requestsWithin)
 }

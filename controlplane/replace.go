@@ -50,7 +50,7 @@ func rests(r ledger.Replacement) bool {
 	switch fact.KindOf(r.Next.GetSpec()) {
 	case fact.Command: // one that waits for its restart must not run in both versions
 		return r.Old.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING
-	case fact.Scheduled: // its new version proves nothing by waiting
+	case fact.Scheduled, fact.Worker: // its new version proves nothing by waiting
 		return true
 	case fact.Handler, fact.Static, fact.Redirect:
 	}

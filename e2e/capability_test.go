@@ -80,12 +80,12 @@ func waitProvider(t *testing.T, via *rig.Node, id, state string) {
 func TestFreshClusterHasAProviderOfEachType(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 3)
-	for _, id := range []string{"blob", "http", "kv", "messaging", "sql", "tcp"} {
+	for _, id := range []string{"blob", "http", "kv", "messaging", "queue", "sql", "tcp"} {
 		waitProvider(t, c.Any(), id, "running")
 	}
 	var all []provider
 	c.Any().JSON(&all, "provider", "ls")
-	if len(all) != 6 {
+	if len(all) != 7 {
 		t.Fatalf("the providers are %+v", all)
 	}
 	for args, code := range map[string]string{

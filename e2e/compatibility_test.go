@@ -100,6 +100,7 @@ func worksWithAnOldLeader(t *testing.T, n *rig.Node) {
 	}
 	mustRefuse(t, n, "upgrade all nodes first", "sql", "shop", "SELECT 1")
 	mustRefuse(t, n, "upgrade all nodes first", "secret", "set", "key", "value")
+	mustRefuse(t, n, "upgrade all nodes first", "run", "--queue", "mail", actor(t))
 	mustRefuse(t, n, "upgrade all nodes first", "run", "--secret", "KEY=key", actor(t))
 }
 

@@ -16,6 +16,8 @@ const (
 	Static
 	// Redirect answers HTTP requests with another URL.
 	Redirect
+	// Worker runs a guest for each job of a queue, or each message to a subject.
+	Worker
 )
 
 // KindOf returns the kind of a valid spec.
@@ -29,6 +31,8 @@ func KindOf(s *pb.InstanceSpec) Kind {
 		return Handler
 	case HasSchedule(s):
 		return Scheduled
+	case IsWorker(s):
+		return Worker
 	}
 	return Command
 }
@@ -61,6 +65,8 @@ func (k Kind) Traits() Traits {
 		return Traits{Routed: true, Files: true, Feature: StaticFiles, Plural: "static files"}
 	case Redirect:
 		return Traits{Routed: true, Feature: RouteRules, Plural: "redirects"}
+	case Worker:
+		return Traits{Guests: true, Feature: Workers, Plural: "queues and --on-message"}
 	}
 	return Traits{}
 }

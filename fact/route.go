@@ -32,9 +32,9 @@ var hostNamePattern = regexp.MustCompile(`^(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(
 func ServesHTTP(s *pb.InstanceSpec) bool { return TraitsOf(s).Routed }
 
 // ReservedMemory returns how much memory a live instance reserves on its node, in bytes. Guests
-// that serve requests share what the others leave.
+// for requests, jobs and messages share what the others leave.
 func ReservedMemory(s *pb.InstanceSpec) uint64 {
-	if ServesHTTP(s) {
+	if ServesHTTP(s) || IsWorker(s) {
 		return 0
 	}
 	return s.GetMemoryLimitBytes()

@@ -70,6 +70,9 @@ func WithDefaults(s *pb.InstanceSpec) *pb.InstanceSpec {
 	if s.RestartPolicy == nil {
 		s.RestartPolicy = &pb.RestartPolicy{}
 	}
+	if IsWorker(s) {
+		withWorkerDefaults(s)
+	}
 	if HasSchedule(s) && s.RestartPolicy.PolicyType == pb.PolicyType_POLICY_TYPE_UNSPECIFIED {
 		s.RestartPolicy.PolicyType = pb.PolicyType_POLICY_TYPE_ON_SCHEDULE
 	}
@@ -120,8 +123,8 @@ func ValidateSpec(s *pb.InstanceSpec) error {
 		return err
 	}
 	for _, validate := range []func(*pb.InstanceSpec) error{
-		validateComputing, validateFiles, validateStatic, validateHTTP, validateRouteRules, validateSchedule, validateSecrets,
-		validateStep, validateUpdate, validateSpin,
+		validateComputing, validateFiles, validateWorker, validateStatic, validateHTTP, validateRouteRules, validateSchedule,
+		validateSecrets, validateStep, validateUpdate, validateSpin,
 	} {
 		if err := validate(s); err != nil {
 			return err
@@ -231,7 +234,7 @@ func validateComputing(s *pb.InstanceSpec) error {
 func validatePolicy(p *pb.RestartPolicy) error {
 	switch p.GetPolicyType() {
 	case pb.PolicyType_POLICY_TYPE_NEVER, pb.PolicyType_POLICY_TYPE_ALWAYS, pb.PolicyType_POLICY_TYPE_ON_FAILURE,
-		pb.PolicyType_POLICY_TYPE_ON_SCHEDULE:
+		pb.PolicyType_POLICY_TYPE_ON_SCHEDULE, pb.PolicyType_POLICY_TYPE_ON_DEMAND:
 	default:
 		return fmt.Errorf("restart policy %q: want never, always or on-failure", p.GetPolicyType())
 	}

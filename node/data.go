@@ -18,6 +18,7 @@ func (n *node) dataService() *data.Service {
 	cfg := data.Config{
 		NodeName: n.cfg.NodeName, DataDir: n.cfg.DataDir, Cluster: n.cluster, Control: n.control, Keys: keys{n.replicas},
 		Databases: databases{n.databases}, Blobs: blobs{n}, Providers: n.providers, Peers: n.peers, Log: n.cfg.Log,
+		Queues: n.providers.Queues(),
 	}
 	if n.access != nil {
 		cfg.Audit = n.audit.Record

@@ -39,6 +39,7 @@ type testNode struct {
 	t       *testing.T
 	client  pb.ControlPlaneServiceClient
 	modules pb.ModuleServiceClient
+	data    pb.DataServiceClient
 	url     string
 	ingress string // its address
 }
@@ -80,7 +81,7 @@ func startNode(t *testing.T, changes ...func(*Config)) *testNode {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = conn.Close() })
-		return &testNode{t, pb.NewControlPlaneServiceClient(conn), pb.NewModuleServiceClient(conn),
+		return &testNode{t, pb.NewControlPlaneServiceClient(conn), pb.NewModuleServiceClient(conn), pb.NewDataServiceClient(conn),
 			"http://" + info.HTTPAddr + "/metrics", info.Ingress}
 	case err := <-ended:
 		ended <- err
@@ -226,8 +227,15 @@ func TestNodeMetrics(t *testing.T) {
 	n.run(n.push(guest.C(t, filepath.Join("..", "examples", "counter", "c", "main.c"))), "counting", 1)
 	n.run(n.push(guest.C(t, filepath.Join("testdata", "table.c"))), "creating", 1)
 	n.answer(n.push(guest.C(t, filepath.Join("..", "e2e", "testdata", "cgi.c"))))
+	job := &pb.SendJobRequest{Name: "creating", Id: uuid.NewString()}
+	if err := rpc.Retry(t.Context(), func(ctx context.Context) error {
+		_, err := n.data.SendJob(ctx, job)
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
 	n.acceptWebSocket(n.push(guest.C(t, filepath.Join("testdata", "websocket.c"), "-mexec-model=reactor")))
-	text, families := n.settled("wasmatrix_ingress_websocket_closed_total")
+	text, families := n.settled("wasmatrix_ingress_websocket_closed_total", "wasmatrix_queue_jobs")
 	n.stop("web")
 	n.stop("live")
 
@@ -368,7 +376,7 @@ var chapters = []struct {
 	}},
 	{"Instances", []string{"instance", "memory_", "cpu_", "guest"}},
 	{"Modules and compiled code", []string{"module", "compile"}},
-	{"Capabilities and providers", []string{"capability_", "provider_", "kv_", "sql_", "blob_", "messaging_"}},
+	{"Capabilities and providers", []string{"capability_", "provider_", "kv_", "sql_", "queue_", "blob_", "messaging_"}},
 	{"Raft", []string{"raft_"}},
 	{"Gossip", []string{"gossip_"}},
 	{"Reports and events", []string{"report", "witness_", "event"}},

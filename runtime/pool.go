@@ -17,9 +17,9 @@ const idleTime = 10 * time.Second
 // maxIdleStack is the largest call stack of an idle guest in bytes. QuickJS needs 70 KiB.
 const maxIdleStack = 256 << 10
 
-// Pool provides the guests that answer the HTTP requests of one instance. Each request gets a fresh
-// guest: either a new one, or one that was restored to its state before the first request. With
-// [Spec].Reuse, a guest answers one request after another until one fails.
+// Pool provides the guests that answer the HTTP requests of one instance, or run its jobs. Each
+// request gets a fresh guest: either a new one, or one that was restored to its state before the
+// first request. With [Spec].Reuse, a guest answers one request after another until one fails.
 type Pool struct {
 	engine   *Engine
 	module   *Module
@@ -41,7 +41,7 @@ func (e *Engine) NewPool(ctx context.Context, m *Module, s Spec) (*Pool, error) 
 	if s.Reuse && m.SpeaksCGI() {
 		return nil, invalid("a command answers one request and ends, so its guests can't be reused: run it without --http-reuse")
 	}
-	start := &startup{cgi: m.SpeaksCGI()}
+	start := &startup{cgi: m.SpeaksCGI() || s.Request == nil}
 	s.starting = start.note
 	s.uninitialized = s.Reuse && m.server // its init functions may need a request's capabilities
 	first, err := e.Instantiate(ctx, m, s)

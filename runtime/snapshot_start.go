@@ -18,7 +18,7 @@ import (
 // Go's runtime always asks for the time and for a seed of its own generators. They get new seeds
 // for each request. The seeds of hash tables stay the same, as in any server.
 type startup struct {
-	cgi    bool   // the environment describes the request
+	cgi    bool   // the environment describes the request or the job
 	unsafe string // the first function that no guest may call
 	inGo   string // the first function that only Go's runtime may call
 	seeded bool   // it has asked for random numbers

@@ -31,6 +31,7 @@ var access = map[string]string{
 	"/v1/instances/{id}/logs": users, "/v1/providers": users, "/v1/routes": users, "/v1/history": users,
 	"/blobs": users, "/v1/blobs": users,
 	"/v1/events": users, "/apps": users, "/apps/": users, "/v1/apps": users, "/databases": users, "/v1/databases": users,
+	"/queues": users, "/v1/queues": users,
 }
 
 func TestEveryRouteHasItsCallers(t *testing.T) {

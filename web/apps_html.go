@@ -62,6 +62,8 @@ func componentRow(c api.Component) g.Node {
 	label, trigger := "routes", ""
 	if c.Schedule != "" {
 		label = "schedule"
+	} else if trigger = api.Work(c.Queue, c.OnMessage); trigger != "" {
+		label = "runs for"
 	}
 	for _, r := range c.HTTP {
 		trigger += r.Host + r.Path + " "

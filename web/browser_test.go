@@ -192,6 +192,7 @@ func (c *plainCluster) crash(words string) {
 // eachView contains a path for every view.
 var eachView = []string{
 	"/", "/instances", "/instances/01a2-000003", "/nodes", "/nodes/a", "/providers", "/routes", "/events", "/databases", "/blobs",
+	"/queues", "/queues?name=shop%2Fmail",
 }
 
 func TestUpdatesKeepFocusScrollAndSelection(t *testing.T) {

@@ -116,6 +116,7 @@ func scheduleTerms(i api.Instance) g.Node {
 func specTerms(i api.Instance) g.Node {
 	words := g.Map(i.Args, func(word string) g.Node { return mix(classed("word", foreign(word)), " ") })
 	return g.Group{
+		g.If(i.Concurrency > 0, term("runs for", foreign(api.Work(i.Queue, i.OnMessage)), ", ", count(i.Concurrency), " at once")),
 		term("restarts", i.Restarts),
 		term("generation", i.Generation),
 		term("restart policy", restartPolicy(i.RestartPolicy)),

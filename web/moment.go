@@ -25,6 +25,8 @@ type moment struct {
 	members   once[[]api.Member]
 	providers once[[]api.Provider]
 	databases onces[chosenDatabases]
+	queues    once[[]api.Queue]
+	jobs      onces[jobList]
 	routes    once[[]api.Route]
 	history   once[api.History]
 	events    onces[[]api.Event]

@@ -62,6 +62,7 @@ func loadAttention(m *moment, _ question) (attention, error) {
 	more := append(judgeApps(apps), judgeBlobs(m)...)
 	if len(status.Copies) > 0 { // earlier leaders record the question as an attempt without permission
 		more = append(more, judgeDatabases(m)...)
+		more = append(more, judgeQueues(m)...)
 	}
 	return judge(m.withoutOldFailures(status, apps), members, providers, routes, more...), err
 }

@@ -15,7 +15,9 @@ const logo = `<svg viewBox="0 0 24 24" aria-hidden="true">` +
 
 func showFrame(f *frame) g.Node {
 	now := f.Now.Format(time.RFC3339Nano)
-	addresses := []string{"status", "apps", "members", "instances", "providers", "databases", "routes", "history", "events"}
+	addresses := []string{
+		"status", "apps", "members", "instances", "providers", "databases", "queues", "routes", "history", "events",
+	}
 	return h.Doctype(h.HTML(h.Lang("en"),
 		h.Head(
 			h.Meta(h.Charset("utf-8")),
@@ -55,6 +57,7 @@ func showTabs(current string) g.Node {
 		tab("/providers", "Providers", "providers"),
 		tab("/databases", "Databases", "databases"),
 		tab("/blobs", "Blobs", "blobs"),
+		tab("/queues", "Queues", "queues"),
 		tab("/routes", "Routes", "routes"),
 		tab("/events", "Events", "events"))
 }

@@ -226,6 +226,7 @@ func (s *Server) routes() map[string]http.Handler {
 		"/v1/providers":           s.bounded(s.providers),
 		"/v1/blobs":               s.bounded(s.blobBuckets),
 		"/v1/databases":           s.bounded(s.databases),
+		"/v1/queues":              s.bounded(s.queues),
 		"/v1/routes":              s.bounded(s.httpRoutes),
 		"/v1/apps":                s.bounded(s.apps),
 		"/v1/history":             s.bounded(s.history),

@@ -82,6 +82,7 @@ func views() map[string]*view {
 			summary, partOf("databases", loadDatabases, showDatabases), partOf("slow", loadSlow, showSlow),
 		}},
 		"/blobs":  {"blobs", "Blobs", []part{summary, partOf("buckets", loadBuckets, showBuckets)}},
+		"/queues": {"queues", "Queues", []part{summary, partOf("queues", loadQueues, showQueues), partOf("jobs", loadJobs, showJobs)}},
 		"/events": {"events", "Events", []part{summary, partOf("events", loadEvents, showEvents)}},
 		"/routes": {"routes", "Routes", []part{
 			summary, partOf("routes", loadRoutes, showRoutes), partOf("certificates", loadCertificates, showCertificates),

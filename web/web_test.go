@@ -164,6 +164,7 @@ func TestJSONMatchesTheGoldenFiles(t *testing.T) {
 		"/v1/instances/i1":              "instance",
 		"/v1/providers":                 "providers",
 		"/v1/databases":                 "databases",
+		"/v1/queues":                    "queues",
 		"/v1/routes":                    "routes",
 		"/v1/history":                   "history",
 	} {

@@ -102,7 +102,7 @@ func count[N int | uint32 | uint64](n N) string {
 // restartPolicy describes a restart policy.
 func restartPolicy(p api.RestartPolicy) string {
 	words := strings.ReplaceAll(p.PolicyType, "_", "-")
-	if p.PolicyType == "never" || p.PolicyType == "on_schedule" {
+	if p.PolicyType == "never" || p.PolicyType == "on_schedule" || p.PolicyType == "on_demand" {
 		return words
 	}
 	if p.MaxRetries > 0 {

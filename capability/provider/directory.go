@@ -40,14 +40,20 @@ func (h *Host) elsewhere(e *entry) error {
 }
 
 // leads reports whether this node leads the Raft group that stores the data of a provider.
-func (h *Host) leads(e *entry) (self bool) {
+func (h *Host) leads(e *entry) bool {
+	_, self := h.leaderOf(e)
+	return self
+}
+
+// leaderOf returns the leader of that group, or "" if this node doesn't know it.
+func (h *Host) leaderOf(e *entry) (nodeID string, self bool) {
 	switch {
 	case e.keys && h.cfg.Keys != nil:
-		_, self = h.cfg.Keys.Leader()
+		return h.cfg.Keys.Leader()
 	case e.databases && h.cfg.Databases != nil:
-		_, self = h.cfg.Databases.Leader()
+		return h.cfg.Databases.Leader()
 	}
-	return self
+	return "", false
 }
 
 // find returns the provider for a call if it exists, has the right type and is not stopped.

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/queue"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/internal/keptfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -84,6 +85,7 @@ type Host struct {
 	end   context.CancelFunc
 
 	dropped prometheus.Counter // messages that another node didn't receive fast enough
+	queues  *queue.Queues
 
 	// The id of the node that leads the replicated keys, as seen in calls; nil if unknown.
 	leader atomic.Pointer[string]
@@ -121,13 +123,18 @@ func New(cfg Config, peers *rpc.Peers) *Host {
 		Help: "Messages dropped because the node of the guest received them too slowly.",
 	})}
 	h.life, h.end = context.WithCancel(context.Background())
+	h.queues = queue.New(cfg.Databases, h.queueLimits)
 	return h
 }
 
 // Start runs the providers of the table that is stored on disk.
 func (h *Host) Start() error {
 	if h.cfg.Registerer != nil {
-		if err := errors.Join(h.cfg.Registerer.Register(h.dropped), h.cfg.Registerer.Register(newCollector(h))); err != nil {
+		err := errors.Join(h.cfg.Registerer.Register(h.dropped), h.cfg.Registerer.Register(newCollector(h)))
+		if h.cfg.Databases != nil {
+			err = errors.Join(err, h.cfg.Registerer.Register(h.queues))
+		}
+		if err != nil {
 			return fmt.Errorf("register provider metrics: %w", err)
 		}
 	}
@@ -154,6 +161,7 @@ func (h *Host) Start() error {
 // Close stops all providers and waits for them. Later calls fail.
 func (h *Host) Close() {
 	h.end()
+	h.queues.Close()
 	h.setting.Lock()
 	defer h.setting.Unlock()
 	h.mu.Lock()

@@ -109,15 +109,15 @@ func (h *Host) invoke(
 	)
 }
 
-// refusal converts an error for the other node. If the keys are replicated and another node leads
-// them, it adds that node's id.
+// refusal converts an error for the other node. If the provider's data is replicated and another
+// node leads its group, it adds that node's id.
 func (h *Host) refusal(err error, c capability.Call) *rpc.Error {
 	wire := toWire(err)
 	e, _ := h.find(c, c.Grant.GetProviderType())
-	if e == nil || !e.keys || h.cfg.Keys == nil || capability.FromError(err).Status != capability.Unavailable {
+	if e == nil || capability.FromError(err).Status != capability.Unavailable {
 		return wire
 	}
-	if leader, self := h.cfg.Keys.Leader(); leader != "" && !self {
+	if leader, self := h.leaderOf(e); leader != "" && !self {
 		wire = wire.With(detailLeader, leader)
 	}
 	return wire

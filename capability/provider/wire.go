@@ -15,7 +15,7 @@ import (
 const (
 	detailStatus = "capability_status" // the [capability.Status]
 	detailReason = "http_reason"       // the [capability.Reason]
-	detailLeader = "replica_leader"    // id of the node that leads the replicated keys
+	detailLeader = "replica_leader"    // id of the node that leads the replicated keys or databases
 )
 
 // wireCodes has the API error code of each status.

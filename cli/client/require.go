@@ -15,6 +15,8 @@ import (
 func (c *Client) RequireFor(ctx context.Context, specs ...*pb.InstanceSpec) error {
 	var feature, plural string
 	switch {
+	case slices.ContainsFunc(specs, fact.IsWorker):
+		feature, plural = fact.Workers, fact.Worker.Traits().Plural
 	case slices.ContainsFunc(specs, fact.IsSpin):
 		feature, plural = fact.Spin, "Spin apps"
 	case slices.ContainsFunc(specs, fact.HasExactRoutes):

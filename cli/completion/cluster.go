@@ -202,6 +202,16 @@ func (a asker) databases(providerID string) proposals {
 	})
 }
 
+func (a asker) queues() proposals {
+	return a.from(func(ctx context.Context, conn *grpc.ClientConn) (p proposals) {
+		resp, _ := pb.NewDataServiceClient(conn).ListQueues(ctx, &pb.ListQueuesRequest{}) // without an answer, there are none
+		for _, q := range resp.GetQueues() {
+			p.words = append(p.words, proposal{q.GetName(), output.Count(int(q.GetWaiting()), "waiting job")})
+		}
+		return p
+	})
+}
+
 func (a asker) routes() proposals {
 	return a.from(func(ctx context.Context, conn *grpc.ClientConn) (p proposals) {
 		resp, err := pb.NewControlPlaneServiceClient(conn).ListRoutes(ctx, &pb.ListRoutesRequest{})

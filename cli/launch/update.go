@@ -40,6 +40,7 @@ func Update(ctx context.Context, c *client.Client, name string, words []string) 
 	u := &pb.Update{Name: name, Count: uint32(c.Int("count")), Spec: req.Spec, Fields: &fieldmaskpb.FieldMask{}}
 	for _, flag := range spec.ChangingFlags(c.Context) {
 		u.Fields.Paths = append(u.Fields.Paths, spec.FieldsOf[flag])
+		u.Fields.Paths = append(u.Fields.Paths, spec.WorkerFields(flag, req.Spec)...)
 		if flag == "schedule" { // it comes with a restart policy of its own
 			u.Fields.Paths = append(u.Fields.Paths, "restart_policy")
 		}

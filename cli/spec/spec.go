@@ -53,7 +53,7 @@ func Flags() []cli.Flag {
 			Name: "capability", EnvVars: flags.Env("capability"),
 			Usage: "grant permissions for a provider, as `ID=PERM[,PERM...]`; repeatable; see wasmatrix capability grant --help",
 		},
-	}, filesFlags(), httpFlags(), ruleFlags(), staticFlags(), []cli.Flag{scheduleFlag()}, limitFlags())
+	}, filesFlags(), httpFlags(), ruleFlags(), staticFlags(), []cli.Flag{scheduleFlag()}, workerFlags(), limitFlags())
 }
 
 // Request describes the instances to start.
@@ -131,7 +131,9 @@ func Read(c *cli.Context, command string, words []string) (*Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, read := range []func(*cli.Context, *pb.InstanceSpec) error{readLimits, readRoutes, readRules, readSchedule, readSecrets} {
+	for _, read := range []func(*cli.Context, *pb.InstanceSpec) error{
+		readLimits, readRoutes, readRules, readSchedule, readWorker, readSecrets,
+	} {
 		if err := read(c, spec); err != nil {
 			return nil, err
 		}

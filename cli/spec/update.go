@@ -30,6 +30,10 @@ var FieldsOf = map[string]string{
 	"warm":         "warm",
 	"run-timeout":  "run_timeout",
 	"schedule":     "schedule",
+	"queue":        "queue",
+	"on-message":   "on_message",
+	"concurrency":  "concurrency",
+	"attempts":     "attempts",
 
 	"header":     "headers",
 	"redirect":   "redirect",

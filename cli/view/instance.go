@@ -112,6 +112,7 @@ func InstanceFields(w io.Writer, i api.Instance) error {
 		{Name: "started", Value: output.Moment(i.StartedAt)},
 		{Name: "finished", Value: output.Moment(i.FinishedAt)},
 		{Name: "next restart", Value: output.Moment(i.RestartAt)},
+		{Name: "runs for", Value: workWords(i)},
 		{Name: "schedule", Value: i.Schedule},
 		{Name: "next run", Value: nextRunAt(i)},
 		{Name: "last run", Value: output.Moment(i.ScheduledRuns.LastStartedAt)},
@@ -223,12 +224,25 @@ func GrantWords(grants []api.Capability) string {
 // Policy describes a restart policy.
 func Policy(p api.RestartPolicy) string {
 	words := strings.ReplaceAll(p.PolicyType, "_", "-")
-	if p.PolicyType == "never" || p.PolicyType == "on_schedule" {
+	if p.PolicyType == "never" || p.PolicyType == "on_schedule" || p.PolicyType == "on_demand" {
 		return words
 	}
 	words += fmt.Sprintf(", first after %s", time.Duration(p.BackoffSeconds*float64(time.Second)))
 	if p.MaxRetries > 0 {
 		words += fmt.Sprintf(", at most %d in a row", p.MaxRetries)
+	}
+	return words
+}
+
+// workWords describes the jobs or messages that start the guests of an instance.
+func workWords(i api.Instance) string {
+	words := api.Work(i.Queue, i.OnMessage)
+	if words != "" {
+		words += fmt.Sprintf(", %d at once", i.Concurrency)
+	}
+	if i.Queue != "" {
+		backoff := time.Duration(i.RestartPolicy.BackoffSeconds * float64(time.Second))
+		words += fmt.Sprintf(", %s, backoff from %s", output.Count(int(i.Attempts), "attempt"), backoff)
 	}
 	return words
 }

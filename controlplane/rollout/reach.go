@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -43,6 +44,8 @@ type Step struct {
 	Unproven int
 	// How many old instances the leader is about to stop, because others have replaced them.
 	Finishing int
+	// JobsWithin is how long old workers may take to finish their jobs.
+	JobsWithin time.Duration
 	// OnTrial is set if a new command runs. It may still fail right after its start.
 	OnTrial bool
 	// A new instance that has failed. The other fields don't matter then.
@@ -56,7 +59,7 @@ func (s Step) Unready() int {
 
 // Reach returns what to do next to reach a goal. named are all known records with its name.
 func Reach(g Goal, named []*pb.Instance) Step {
-	var s Step
+	s := Step{JobsWithin: JobsWithin(named)}
 	var right, wrong []line
 	for _, l := range lines(named) {
 		switch {
@@ -90,6 +93,16 @@ func Reach(g Goal, named []*pb.Instance) Step {
 	}
 	s.Starts = g.starts(s.keep(wrong, missing), missing, named)
 	return s
+}
+
+// JobsWithin returns how long the live instances among some may take to finish their jobs.
+func JobsWithin(named []*pb.Instance) (longest time.Duration) {
+	for _, i := range named {
+		if fact.Live(i.GetStatus()) {
+			longest = max(longest, fact.JobsWithin(i.GetSpec()))
+		}
+	}
+	return longest
 }
 
 // isAtWork reports whether stopping an instance would interrupt work that nothing does again.

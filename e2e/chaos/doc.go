@@ -10,7 +10,8 @@
 // Meanwhile, guests on all nodes transfer money in a replicated database. After each round, all
 // copies of it must be the same, and [CheckBooks] compares them with what the guests were told.
 // During and after the faults, the database is also restored to random moments of the whole storm.
-// [CheckCopy] compares each result with what was acknowledged by then.
+// [CheckCopy] compares each result with what was acknowledged by then. Other guests send jobs,
+// also in transactions, and [CheckLetters] compares those with the ones that have run.
 //
 // On three hosts, rounds may instead have two overlapping faults that also destroy data
 // (overlap.go, harm.go). Then each [Clerk] stores keys, blobs, secrets, tokens or releases, and

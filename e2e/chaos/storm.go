@@ -34,6 +34,8 @@ type Storm struct {
 	// Without any, the storm uses no database.
 	Teller    string
 	Customers int
+	// Path of the guest that sends and runs jobs (post.go), in a storm with customers.
+	Courier string
 	// Path of the guest that stores keys (keys.go), for a storm with overlapping faults. Such a storm
 	// needs customers, and has neither HTTP traffic nor schedules.
 	Keys string
@@ -103,6 +105,12 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 	if err := r.formed(ctx); err != nil {
 		t.Fatalf("before the storm: %v", err)
 	}
+	if s.Customers > 0 {
+		r.post = &post{run: r}
+		if err := r.post.open(ctx); err != nil {
+			t.Fatalf("before the storm: %v", err)
+		}
+	}
 	play := r.round
 	if s.Shape.Overlaps() {
 		play, r.nemesis.overlaps = r.overlappingRound, true
@@ -150,6 +158,7 @@ type run struct {
 	load    *load
 	traffic *traffic
 	bank    *bank // nil without customers
+	post    *post // the same
 	clerks  []*Clerk
 	// Violations of earlier rounds.
 	found []Violation
@@ -180,6 +189,7 @@ func (r *run) round(ctx context.Context, round Round) error {
 	loaded, end := context.WithCancel(ctx)
 	var clients sync.WaitGroup
 	clients.Go(func() { r.load.during(loaded, round.Number) })
+	clients.Go(func() { r.post.during(loaded, round.Number) })
 	clients.Go(func() { r.load.keepUpdating(loaded, round.Number, groups) })
 	err = r.nemesis.strike(ctx, round)
 	r.field.history.Add(Event{What: Healed})
@@ -222,12 +232,12 @@ func (r *run) round(ctx context.Context, round Round) error {
 	return nil
 }
 
-// audit returns the new violations of the bank.
+// audit returns the new violations of the bank and the queue.
 func (r *run) audit(ctx context.Context, round int) (found []Violation) {
 	if r.bank == nil {
 		return nil
 	}
-	for _, v := range r.bank.audit(ctx, r.SettlesWithin) {
+	for _, v := range append(r.post.audit(ctx), r.bank.audit(ctx, r.SettlesWithin)...) {
 		if v.Round = round; v.Instance == "" || !slices.ContainsFunc(r.found, v.same) {
 			found = append(found, v)
 		}

@@ -167,6 +167,7 @@ func storm(t *testing.T, s Storm) {
 	s.Handler = guest.C(t, filepath.Join("testdata", "record.c"))
 	s.Job, s.Servers = guest.C(t, filepath.Join("testdata", "job.c")), cmp.Or(s.Servers, 2)
 	s.Teller = guest.C(t, filepath.Join("testdata", "teller.c"))
+	s.Courier = guest.C(t, filepath.Join("testdata", "courier.c"))
 	if s.Shape.Overlaps() {
 		s.Keys = guest.C(t, filepath.Join("testdata", "keys.c"))
 	}

@@ -96,7 +96,7 @@ func (n *Node) commandTo(ctx context.Context, args []string, flags ...string) *e
 
 // commandLength returns how many words make up the command's name. Flags come after them.
 func commandLength(args []string) int {
-	groups := []string{"app", "backup", "node", "module", "operator", "raft", "snapshot", "capability", "provider", "token"}
+	groups := []string{"app", "backup", "node", "module", "operator", "raft", "snapshot", "capability", "provider", "queue", "token"}
 	n := 1
 	for n < len(args) && n < 3 && slices.Contains(groups, args[n-1]) {
 		n++

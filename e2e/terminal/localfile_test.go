@@ -10,6 +10,6 @@ func TestErrorsOfLocalFilesNameTheFile(t *testing.T) {
 		line{typed: "wasmatrix operator debug --duration 0s --file .", shows: "error: . is a directory", code: 1},
 		line{typed: "wasmatrix operator snapshot restore actor.wasm", shows: "error: actor.wasm is not a valid snapshot", code: 1},
 		line{typed: "wasmatrix ps >/dev/full", shows: "error: write /dev/stdout: no space left … (RESOURCE_EXHAUSTED)", code: 1},
-		line{typed: "wasmatrix operator snapshot save s && ls", shows: "3 nodes and 6 providers … s"},
+		line{typed: "wasmatrix operator snapshot save s && ls", shows: "3 nodes and 7 providers … s"},
 	)
 }

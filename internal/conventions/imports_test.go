@@ -23,7 +23,7 @@ var rules = map[string]rule{
 		"cli/dev", "cli/events", "cli/exit", "cli/flags", "cli/launch", "cli/localfile", "cli/logs", "cli/man", "cli/output",
 		"cli/snapshot", "cli/spec", "cli/sqlshell", "cli/statuspage", "cli/top", "cli/upload", "cli/usage", "cli/view", "api",
 		"appfile", "capability", "fact", "logging", "rpc", "rpc/identity", "runtime/patch", "tracing", "internal/textfile", "proto",
-		"cli/gobuild", "cli/oci", "cli/scaffold", "cli/toolchain", "cli/bucket", "capability/blob"},
+		"cli/gobuild", "cli/oci", "cli/queue", "cli/scaffold", "cli/toolchain", "cli/bucket", "capability/blob"},
 		"it declares the commands, and no package below it knows the list"},
 	"cli/agent": {[]string{"cli/destination", "cli/exit", "cli/flags", "cli/output", "cli/snapshot", "cli/usage", "logging",
 		"node", "rpc", "rpc/identity"}, "it configures and runs a node"},
@@ -57,6 +57,8 @@ var rules = map[string]rule{
 	"cli/localfile": {[]string{"cli/exit", "cli/output", "rpc", "internal/atomicfile"}, "it handles files, whatever they contain"},
 	"cli/logs": {[]string{"cli/client", "cli/flags", "cli/output", "cli/usage", "api", "fact", "rpc", "proto"},
 		"it reads output, and starts or stops nothing"},
+	"cli/queue": {[]string{"cli/client", "cli/localfile", "cli/output", "cli/usage", "api", "capability", "fact", "rpc", "proto"},
+		"it is a client of queues"},
 	"cli/man": {[]string{"cli/flags", "cli/usage"}, "it reads the command tree"},
 	"cli/migrations": {[]string{"cli/client", "cli/output", "appfile", "capability", "rpc", "internal/sqltext", "internal/textfile",
 		"proto"}, "it reads files, and the nodes apply them"},
@@ -202,6 +204,9 @@ var rules = map[string]rule{
 	"capability/blob/links": {
 		[]string{"capability", "capability/blob/stream"}, "it answers requests with a session, whoever has routed them",
 	},
+	"capability/queue": {
+		[]string{"capability", "capability/sql/replica", "proto"}, "it stores and hands out jobs, and runs no guest",
+	},
 	"capability/sql/pages": {nil, "it stores blocks, whatever they mean"},
 	"capability/sql/history": {
 		[]string{"capability/sql/pages", "proto", "internal/atomicfile"}, "it keeps changes of blocks, whatever they mean",
@@ -216,7 +221,7 @@ var rules = map[string]rule{
 		"the replicated databases are a Raft group of their own, apart from the metadata",
 	},
 	"capability/sql/sqltest": {
-		[]string{"capability", "capability/sql/replica", "cluster/raftgroup", "rpc", "proto"},
+		[]string{"capability", "capability/queue", "capability/sql/replica", "cluster/raftgroup", "rpc", "proto"},
 		"it assembles one voter for tests",
 	},
 	"capability/messaging/mesh": {
@@ -229,7 +234,7 @@ var rules = map[string]rule{
 	},
 	"capability/provider": {
 		[]string{"capability", "capability/sql/replica", "rpc", "tracing", "proto", "internal/keptfile",
-			"capability/blob"},
+			"capability/blob", "capability/queue"},
 		"it runs backends and finds those on other nodes, whoever calls them",
 	},
 

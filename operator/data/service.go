@@ -27,6 +27,7 @@ type Config struct {
 	Keys      Keys
 	Databases Databases
 	Blobs     Blobs
+	Queues    Queues
 	Providers capability.Directory
 	Peers     *rpc.Peers
 	// Audit records that a user has changed something; nil for nothing.

@@ -89,6 +89,8 @@ WASMATRIX_IMPORT(msg_dropped) int32_t wasmatrix_msg_dropped(void);
 WASMATRIX_IMPORT(tcp_connect) int32_t wasmatrix_tcp_connect(const char *capability, uint32_t capability_len, const char *address, uint32_t address_len);
 WASMATRIX_IMPORT(tcp_status) int32_t wasmatrix_tcp_status(int32_t descriptor);
 
+WASMATRIX_IMPORT(queue_send) int32_t wasmatrix_queue_send(const char *capability, uint32_t capability_len, const char *queue, uint32_t queue_len, const void *data, uint32_t data_len, const char *key, uint32_t key_len, int64_t delay_ms, int64_t connection);
+
 WASMATRIX_IMPORT(sql_dialect) int32_t wasmatrix_sql_dialect(const char *capability, uint32_t capability_len, const char *database, uint32_t database_len);
 WASMATRIX_IMPORT(sql_run) int32_t wasmatrix_sql_run(uint32_t connection, const char *capability, uint32_t capability_len, const char *database, uint32_t database_len, const char *statement, uint32_t statement_len, const void *args, uint32_t args_len, const void *names, uint32_t names_len, uint32_t flags, int64_t timeout_ms);
 WASMATRIX_IMPORT(sql_error_code) int32_t wasmatrix_sql_error_code(void);
@@ -299,6 +301,20 @@ static inline int32_t wm_sql_in_transaction(wm_sql db) { return wasmatrix_sql_in
 
 // wm_sql_close closes a connection, and rolls back its transaction.
 static inline int32_t wm_sql_close(wm_sql db) { return wasmatrix_sql_close(db.number); }
+
+// Queues.
+
+// wm_queue is a queue of jobs.
+typedef struct {
+  const char *capability, *name;
+} wm_queue;
+
+// wm_queue_send adds a job. Read its id with wm_error. key may be NULL. If in isn't NULL, the job is
+// part of the open transaction of that connection.
+static inline int32_t wm_queue_send(wm_queue q, const void *data, size_t size, const char *key, int64_t delay_ms, const wm_sql *in) {
+  int32_t n = wasmatrix_queue_send(WM_TEXT(q.capability), WM_TEXT(q.name), data, (uint32_t)size, WM_TEXT(key), delay_ms, in ? (int64_t)in->number : -1);
+  return n < 0 ? n : WM_OK;
+}
 
 // HTTP.
 

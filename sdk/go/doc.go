@@ -1,4 +1,4 @@
-// Package wasmatrix lets a guest written in Go use key-value stores, blobs and messaging. Package
+// Package wasmatrix lets a guest written in Go use keys, blobs, queues and messaging. Package
 // wasmhttp makes HTTP requests, and package wasmsql is a driver for databases.
 //
 //	kv := wasmatrix.KV("kv")

@@ -77,6 +77,9 @@ func covers(i *pb.Instance, nodeID string, c *pb.CapabilityCaller) bool {
 	if c.GetApp() != "" && c.GetApp() != i.GetSpec().GetApp() { // nodes of the first release send none
 		return false
 	}
+	if work, _ := capability.WorkGrant(i.GetSpec()); work != nil && proto.Equal(work, c.GetGrant()) {
+		return true
+	}
 	// Fewer permissions could allow more: http:domain restricts http:request.
 	return slices.ContainsFunc(i.GetGrants(), func(granted *pb.Grant) bool { return proto.Equal(granted, c.GetGrant()) })
 }

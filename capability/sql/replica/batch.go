@@ -136,6 +136,7 @@ func (d *database) replicate(b *batch) {
 			<-d.turn
 		}
 		close(b.done)
+		d.wakeWatchers()
 		b = next
 	}
 }

@@ -106,7 +106,10 @@ func (c *Conn) Run(
 	}
 	c.txn.ctx, c.txn.limits, c.txn.readOnly = ctx, l, s.ReadOnly
 	if c.computed = 0; s.State != nil {
-		c.state = *s.State
+		undone := c.sql.Conn != nil && c.state.LastInsertID != s.State.LastInsertID // as after a job was sent
+		if c.state = *s.State; undone {
+			c.sql.Use(&c.txn, &c.state)
+		}
 	}
 	r, err = c.run(ctx, call, s)
 	c.txn.ctx, c.idle = nil, time.Now()

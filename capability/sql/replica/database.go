@@ -31,6 +31,9 @@ type database struct {
 	ended  chan struct{}
 	ending sync.Once
 
+	watching sync.Mutex    // guards watched
+	watched  chan struct{} // of [Conn.NextCommit]; nil if nobody waits
+
 	mu     sync.Mutex // guards the fields below
 	writer *Conn      // has the turn; nil if no guest does
 	// The state after the last transaction, which may not be replicated yet.
@@ -65,6 +68,7 @@ func (d *database) end() {
 	d.ending.Do(func() {
 		close(d.ended)
 		d.pool.close()
+		d.wakeWatchers()
 	})
 }
 

@@ -107,8 +107,8 @@ func (c *Conn) configure() error {
 		}))
 }
 
-// Use gives the connection to a guest, whose statements update the state. It must be outside of a
-// transaction.
+// Use gives the connection to a guest, whose statements update the state. A transaction must stay
+// with its guest.
 func (c *Conn) Use(source Source, state *capability.SQLState) {
 	c.source, c.state = source, state
 	c.db.SetLastInsertRowID(state.LastInsertID)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/queue"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -20,6 +21,16 @@ func Open(t testing.TB) capability.SQL {
 	t.Helper()
 	return databases{Group(t)}
 }
+
+// Queues returns the queues in databases that [Open] has returned. They last until the test ends.
+func Queues(t testing.TB, in capability.SQL) capability.Queues {
+	t.Helper()
+	queues := queue.New(in.(databases).group, func() replica.Limits { return limits })
+	t.Cleanup(queues.Close)
+	return queues.Provider(queue.Quota{ProviderID: capability.TypeQueue, Bytes: capability.DefaultQueueQuota})
+}
+
+var limits = replica.Limits{Quota: capability.DefaultDatabaseQuota, Patience: capability.DefaultTimeout}
 
 // Group returns a group that this node leads alone. It lasts until the test ends.
 func Group(t testing.TB) *replica.Group {
@@ -75,7 +86,6 @@ type conn struct{ *replica.Conn }
 func (c conn) Run(ctx context.Context, s capability.Statement) (capability.Result, error) {
 	var call replica.Call
 	rand.Read(call.ID[:])
-	limits := replica.Limits{Quota: capability.DefaultDatabaseQuota, Patience: capability.DefaultTimeout}
 	r, _, err := c.Conn.Run(ctx, call, s, limits)
 	return r, err
 }

@@ -109,6 +109,9 @@ type InvokeCapabilityRequest struct {
 	//	*InvokeCapabilityRequest_KvList
 	//	*InvokeCapabilityRequest_Publish
 	//	*InvokeCapabilityRequest_Request
+	//	*InvokeCapabilityRequest_SendJob
+	//	*InvokeCapabilityRequest_ClaimJobs
+	//	*InvokeCapabilityRequest_ReportJobs
 	Operation     isInvokeCapabilityRequest_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -228,6 +231,33 @@ func (x *InvokeCapabilityRequest) GetRequest() *MessagingRequest {
 	return nil
 }
 
+func (x *InvokeCapabilityRequest) GetSendJob() *SendJobRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*InvokeCapabilityRequest_SendJob); ok {
+			return x.SendJob
+		}
+	}
+	return nil
+}
+
+func (x *InvokeCapabilityRequest) GetClaimJobs() *ClaimJobs {
+	if x != nil {
+		if x, ok := x.Operation.(*InvokeCapabilityRequest_ClaimJobs); ok {
+			return x.ClaimJobs
+		}
+	}
+	return nil
+}
+
+func (x *InvokeCapabilityRequest) GetReportJobs() *ReportJobs {
+	if x != nil {
+		if x, ok := x.Operation.(*InvokeCapabilityRequest_ReportJobs); ok {
+			return x.ReportJobs
+		}
+	}
+	return nil
+}
+
 type isInvokeCapabilityRequest_Operation interface {
 	isInvokeCapabilityRequest_Operation()
 }
@@ -260,6 +290,18 @@ type InvokeCapabilityRequest_Request struct {
 	Request *MessagingRequest `protobuf:"bytes,9,opt,name=request,proto3,oneof"`
 }
 
+type InvokeCapabilityRequest_SendJob struct {
+	SendJob *SendJobRequest `protobuf:"bytes,19,opt,name=send_job,json=sendJob,proto3,oneof"`
+}
+
+type InvokeCapabilityRequest_ClaimJobs struct {
+	ClaimJobs *ClaimJobs `protobuf:"bytes,20,opt,name=claim_jobs,json=claimJobs,proto3,oneof"`
+}
+
+type InvokeCapabilityRequest_ReportJobs struct {
+	ReportJobs *ReportJobs `protobuf:"bytes,21,opt,name=report_jobs,json=reportJobs,proto3,oneof"`
+}
+
 func (*InvokeCapabilityRequest_KvGet) isInvokeCapabilityRequest_Operation() {}
 
 func (*InvokeCapabilityRequest_KvSet) isInvokeCapabilityRequest_Operation() {}
@@ -274,6 +316,12 @@ func (*InvokeCapabilityRequest_Publish) isInvokeCapabilityRequest_Operation() {}
 
 func (*InvokeCapabilityRequest_Request) isInvokeCapabilityRequest_Operation() {}
 
+func (*InvokeCapabilityRequest_SendJob) isInvokeCapabilityRequest_Operation() {}
+
+func (*InvokeCapabilityRequest_ClaimJobs) isInvokeCapabilityRequest_Operation() {}
+
+func (*InvokeCapabilityRequest_ReportJobs) isInvokeCapabilityRequest_Operation() {}
+
 type InvokeCapabilityResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Result:
@@ -285,6 +333,9 @@ type InvokeCapabilityResponse struct {
 	//	*InvokeCapabilityResponse_KvKeys
 	//	*InvokeCapabilityResponse_Published
 	//	*InvokeCapabilityResponse_Reply
+	//	*InvokeCapabilityResponse_SentJob
+	//	*InvokeCapabilityResponse_ClaimedJobs
+	//	*InvokeCapabilityResponse_ReportedJobs
 	Result        isInvokeCapabilityResponse_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -390,6 +441,33 @@ func (x *InvokeCapabilityResponse) GetReply() *CapabilityMessage {
 	return nil
 }
 
+func (x *InvokeCapabilityResponse) GetSentJob() *SendJobResponse {
+	if x != nil {
+		if x, ok := x.Result.(*InvokeCapabilityResponse_SentJob); ok {
+			return x.SentJob
+		}
+	}
+	return nil
+}
+
+func (x *InvokeCapabilityResponse) GetClaimedJobs() *ClaimedJobs {
+	if x != nil {
+		if x, ok := x.Result.(*InvokeCapabilityResponse_ClaimedJobs); ok {
+			return x.ClaimedJobs
+		}
+	}
+	return nil
+}
+
+func (x *InvokeCapabilityResponse) GetReportedJobs() *ReportedJobs {
+	if x != nil {
+		if x, ok := x.Result.(*InvokeCapabilityResponse_ReportedJobs); ok {
+			return x.ReportedJobs
+		}
+	}
+	return nil
+}
+
 type isInvokeCapabilityResponse_Result interface {
 	isInvokeCapabilityResponse_Result()
 }
@@ -422,6 +500,18 @@ type InvokeCapabilityResponse_Reply struct {
 	Reply *CapabilityMessage `protobuf:"bytes,7,opt,name=reply,proto3,oneof"`
 }
 
+type InvokeCapabilityResponse_SentJob struct {
+	SentJob *SendJobResponse `protobuf:"bytes,17,opt,name=sent_job,json=sentJob,proto3,oneof"`
+}
+
+type InvokeCapabilityResponse_ClaimedJobs struct {
+	ClaimedJobs *ClaimedJobs `protobuf:"bytes,18,opt,name=claimed_jobs,json=claimedJobs,proto3,oneof"`
+}
+
+type InvokeCapabilityResponse_ReportedJobs struct {
+	ReportedJobs *ReportedJobs `protobuf:"bytes,19,opt,name=reported_jobs,json=reportedJobs,proto3,oneof"`
+}
+
 func (*InvokeCapabilityResponse_KvEntry) isInvokeCapabilityResponse_Result() {}
 
 func (*InvokeCapabilityResponse_KvWritten) isInvokeCapabilityResponse_Result() {}
@@ -435,6 +525,12 @@ func (*InvokeCapabilityResponse_KvKeys) isInvokeCapabilityResponse_Result() {}
 func (*InvokeCapabilityResponse_Published) isInvokeCapabilityResponse_Result() {}
 
 func (*InvokeCapabilityResponse_Reply) isInvokeCapabilityResponse_Result() {}
+
+func (*InvokeCapabilityResponse_SentJob) isInvokeCapabilityResponse_Result() {}
+
+func (*InvokeCapabilityResponse_ClaimedJobs) isInvokeCapabilityResponse_Result() {}
+
+func (*InvokeCapabilityResponse_ReportedJobs) isInvokeCapabilityResponse_Result() {}
 
 // KVGet reads a key.
 type KVGet struct {
@@ -1958,13 +2054,13 @@ var File_wasmatrix_v1_capability_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_capability_proto_rawDesc = "" +
 	"\n" +
-	"\x1dwasmatrix/v1/capability.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18wasmatrix/v1/types.proto\"\x84\x01\n" +
+	"\x1dwasmatrix/v1/capability.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18wasmatrix/v1/queue.proto\x1a\x18wasmatrix/v1/types.proto\"\x84\x01\n" +
 	"\x10CapabilityCaller\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12)\n" +
 	"\x05grant\x18\x03 \x01(\v2\x13.wasmatrix.v1.GrantR\x05grant\x12\x10\n" +
-	"\x03app\x18\x04 \x01(\tR\x03app\"\xf3\x03\n" +
+	"\x03app\x18\x04 \x01(\tR\x03app\"\xa5\x05\n" +
 	"\x17InvokeCapabilityRequest\x126\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1e.wasmatrix.v1.CapabilityCallerR\x06caller\x12\x17\n" +
 	"\acall_id\x18\x02 \x01(\fR\x06callId\x12,\n" +
@@ -1974,8 +2070,13 @@ const file_wasmatrix_v1_capability_proto_rawDesc = "" +
 	"\fkv_increment\x18\x06 \x01(\v2\x19.wasmatrix.v1.KVIncrementH\x00R\vkvIncrement\x12/\n" +
 	"\akv_list\x18\a \x01(\v2\x14.wasmatrix.v1.KVListH\x00R\x06kvList\x12:\n" +
 	"\apublish\x18\b \x01(\v2\x1e.wasmatrix.v1.MessagingPublishH\x00R\apublish\x12:\n" +
-	"\arequest\x18\t \x01(\v2\x1e.wasmatrix.v1.MessagingRequestH\x00R\arequestB\v\n" +
-	"\toperation\"\xb5\x03\n" +
+	"\arequest\x18\t \x01(\v2\x1e.wasmatrix.v1.MessagingRequestH\x00R\arequest\x129\n" +
+	"\bsend_job\x18\x13 \x01(\v2\x1c.wasmatrix.v1.SendJobRequestH\x00R\asendJob\x128\n" +
+	"\n" +
+	"claim_jobs\x18\x14 \x01(\v2\x17.wasmatrix.v1.ClaimJobsH\x00R\tclaimJobs\x12;\n" +
+	"\vreport_jobs\x18\x15 \x01(\v2\x18.wasmatrix.v1.ReportJobsH\x00R\n" +
+	"reportJobsB\v\n" +
+	"\toperation\"\xf4\x04\n" +
 	"\x18InvokeCapabilityResponse\x122\n" +
 	"\bkv_entry\x18\x01 \x01(\v2\x15.wasmatrix.v1.KVEntryH\x00R\akvEntry\x128\n" +
 	"\n" +
@@ -1985,7 +2086,10 @@ const file_wasmatrix_v1_capability_proto_rawDesc = "" +
 	"\x0ekv_incremented\x18\x04 \x01(\v2\x1b.wasmatrix.v1.KVIncrementedH\x00R\rkvIncremented\x12/\n" +
 	"\akv_keys\x18\x05 \x01(\v2\x14.wasmatrix.v1.KVKeysH\x00R\x06kvKeys\x127\n" +
 	"\tpublished\x18\x06 \x01(\v2\x17.wasmatrix.v1.PublishedH\x00R\tpublished\x127\n" +
-	"\x05reply\x18\a \x01(\v2\x1f.wasmatrix.v1.CapabilityMessageH\x00R\x05replyB\b\n" +
+	"\x05reply\x18\a \x01(\v2\x1f.wasmatrix.v1.CapabilityMessageH\x00R\x05reply\x12:\n" +
+	"\bsent_job\x18\x11 \x01(\v2\x1d.wasmatrix.v1.SendJobResponseH\x00R\asentJob\x12>\n" +
+	"\fclaimed_jobs\x18\x12 \x01(\v2\x19.wasmatrix.v1.ClaimedJobsH\x00R\vclaimedJobs\x12A\n" +
+	"\rreported_jobs\x18\x13 \x01(\v2\x1a.wasmatrix.v1.ReportedJobsH\x00R\freportedJobsB\b\n" +
 	"\x06result\"V\n" +
 	"\x05KVGet\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
@@ -2145,9 +2249,15 @@ var file_wasmatrix_v1_capability_proto_goTypes = []any{
 	nil,                                 // 28: wasmatrix.v1.SetProvidersRequest.PlacesEntry
 	nil,                                 // 29: wasmatrix.v1.SetProvidersResponse.FailuresEntry
 	(*Grant)(nil),                       // 30: wasmatrix.v1.Grant
-	(*durationpb.Duration)(nil),         // 31: google.protobuf.Duration
-	(*Fence)(nil),                       // 32: wasmatrix.v1.Fence
-	(*Provider)(nil),                    // 33: wasmatrix.v1.Provider
+	(*SendJobRequest)(nil),              // 31: wasmatrix.v1.SendJobRequest
+	(*ClaimJobs)(nil),                   // 32: wasmatrix.v1.ClaimJobs
+	(*ReportJobs)(nil),                  // 33: wasmatrix.v1.ReportJobs
+	(*SendJobResponse)(nil),             // 34: wasmatrix.v1.SendJobResponse
+	(*ClaimedJobs)(nil),                 // 35: wasmatrix.v1.ClaimedJobs
+	(*ReportedJobs)(nil),                // 36: wasmatrix.v1.ReportedJobs
+	(*durationpb.Duration)(nil),         // 37: google.protobuf.Duration
+	(*Fence)(nil),                       // 38: wasmatrix.v1.Fence
+	(*Provider)(nil),                    // 39: wasmatrix.v1.Provider
 }
 var file_wasmatrix_v1_capability_proto_depIdxs = []int32{
 	30, // 0: wasmatrix.v1.CapabilityCaller.grant:type_name -> wasmatrix.v1.Grant
@@ -2159,42 +2269,48 @@ var file_wasmatrix_v1_capability_proto_depIdxs = []int32{
 	11, // 6: wasmatrix.v1.InvokeCapabilityRequest.kv_list:type_name -> wasmatrix.v1.KVList
 	13, // 7: wasmatrix.v1.InvokeCapabilityRequest.publish:type_name -> wasmatrix.v1.MessagingPublish
 	15, // 8: wasmatrix.v1.InvokeCapabilityRequest.request:type_name -> wasmatrix.v1.MessagingRequest
-	4,  // 9: wasmatrix.v1.InvokeCapabilityResponse.kv_entry:type_name -> wasmatrix.v1.KVEntry
-	6,  // 10: wasmatrix.v1.InvokeCapabilityResponse.kv_written:type_name -> wasmatrix.v1.KVWritten
-	8,  // 11: wasmatrix.v1.InvokeCapabilityResponse.kv_deleted:type_name -> wasmatrix.v1.KVDeleted
-	10, // 12: wasmatrix.v1.InvokeCapabilityResponse.kv_incremented:type_name -> wasmatrix.v1.KVIncremented
-	12, // 13: wasmatrix.v1.InvokeCapabilityResponse.kv_keys:type_name -> wasmatrix.v1.KVKeys
-	14, // 14: wasmatrix.v1.InvokeCapabilityResponse.published:type_name -> wasmatrix.v1.Published
-	16, // 15: wasmatrix.v1.InvokeCapabilityResponse.reply:type_name -> wasmatrix.v1.CapabilityMessage
-	31, // 16: wasmatrix.v1.KVSet.ttl:type_name -> google.protobuf.Duration
-	31, // 17: wasmatrix.v1.MessagingRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 18: wasmatrix.v1.SubscribeCapabilityRequest.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	16, // 19: wasmatrix.v1.SubscribeCapabilityResponse.message:type_name -> wasmatrix.v1.CapabilityMessage
-	0,  // 20: wasmatrix.v1.ExchangeHTTPRequest.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	21, // 21: wasmatrix.v1.ExchangeHTTPRequest.head:type_name -> wasmatrix.v1.HTTPHead
-	22, // 22: wasmatrix.v1.ExchangeHTTPRequest.trailers:type_name -> wasmatrix.v1.HTTPField
-	21, // 23: wasmatrix.v1.ExchangeHTTPResponse.head:type_name -> wasmatrix.v1.HTTPHead
-	22, // 24: wasmatrix.v1.ExchangeHTTPResponse.trailers:type_name -> wasmatrix.v1.HTTPField
-	31, // 25: wasmatrix.v1.HTTPHead.timeout:type_name -> google.protobuf.Duration
-	31, // 26: wasmatrix.v1.HTTPHead.connect_timeout:type_name -> google.protobuf.Duration
-	31, // 27: wasmatrix.v1.HTTPHead.first_byte_timeout:type_name -> google.protobuf.Duration
-	31, // 28: wasmatrix.v1.HTTPHead.between_bytes_timeout:type_name -> google.protobuf.Duration
-	22, // 29: wasmatrix.v1.HTTPHead.fields:type_name -> wasmatrix.v1.HTTPField
-	32, // 30: wasmatrix.v1.SetProvidersRequest.fence:type_name -> wasmatrix.v1.Fence
-	33, // 31: wasmatrix.v1.SetProvidersRequest.providers:type_name -> wasmatrix.v1.Provider
-	28, // 32: wasmatrix.v1.SetProvidersRequest.places:type_name -> wasmatrix.v1.SetProvidersRequest.PlacesEntry
-	26, // 33: wasmatrix.v1.SetProvidersRequest.replicas:type_name -> wasmatrix.v1.ReplicaGroup
-	26, // 34: wasmatrix.v1.SetProvidersRequest.databases:type_name -> wasmatrix.v1.ReplicaGroup
-	25, // 35: wasmatrix.v1.ProviderPlaces.nodes:type_name -> wasmatrix.v1.ProviderPlace
-	25, // 36: wasmatrix.v1.ReplicaGroup.voters:type_name -> wasmatrix.v1.ProviderPlace
-	25, // 37: wasmatrix.v1.ReplicaGroup.standbys:type_name -> wasmatrix.v1.ProviderPlace
-	29, // 38: wasmatrix.v1.SetProvidersResponse.failures:type_name -> wasmatrix.v1.SetProvidersResponse.FailuresEntry
-	24, // 39: wasmatrix.v1.SetProvidersRequest.PlacesEntry.value:type_name -> wasmatrix.v1.ProviderPlaces
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	31, // 9: wasmatrix.v1.InvokeCapabilityRequest.send_job:type_name -> wasmatrix.v1.SendJobRequest
+	32, // 10: wasmatrix.v1.InvokeCapabilityRequest.claim_jobs:type_name -> wasmatrix.v1.ClaimJobs
+	33, // 11: wasmatrix.v1.InvokeCapabilityRequest.report_jobs:type_name -> wasmatrix.v1.ReportJobs
+	4,  // 12: wasmatrix.v1.InvokeCapabilityResponse.kv_entry:type_name -> wasmatrix.v1.KVEntry
+	6,  // 13: wasmatrix.v1.InvokeCapabilityResponse.kv_written:type_name -> wasmatrix.v1.KVWritten
+	8,  // 14: wasmatrix.v1.InvokeCapabilityResponse.kv_deleted:type_name -> wasmatrix.v1.KVDeleted
+	10, // 15: wasmatrix.v1.InvokeCapabilityResponse.kv_incremented:type_name -> wasmatrix.v1.KVIncremented
+	12, // 16: wasmatrix.v1.InvokeCapabilityResponse.kv_keys:type_name -> wasmatrix.v1.KVKeys
+	14, // 17: wasmatrix.v1.InvokeCapabilityResponse.published:type_name -> wasmatrix.v1.Published
+	16, // 18: wasmatrix.v1.InvokeCapabilityResponse.reply:type_name -> wasmatrix.v1.CapabilityMessage
+	34, // 19: wasmatrix.v1.InvokeCapabilityResponse.sent_job:type_name -> wasmatrix.v1.SendJobResponse
+	35, // 20: wasmatrix.v1.InvokeCapabilityResponse.claimed_jobs:type_name -> wasmatrix.v1.ClaimedJobs
+	36, // 21: wasmatrix.v1.InvokeCapabilityResponse.reported_jobs:type_name -> wasmatrix.v1.ReportedJobs
+	37, // 22: wasmatrix.v1.KVSet.ttl:type_name -> google.protobuf.Duration
+	37, // 23: wasmatrix.v1.MessagingRequest.timeout:type_name -> google.protobuf.Duration
+	0,  // 24: wasmatrix.v1.SubscribeCapabilityRequest.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	16, // 25: wasmatrix.v1.SubscribeCapabilityResponse.message:type_name -> wasmatrix.v1.CapabilityMessage
+	0,  // 26: wasmatrix.v1.ExchangeHTTPRequest.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	21, // 27: wasmatrix.v1.ExchangeHTTPRequest.head:type_name -> wasmatrix.v1.HTTPHead
+	22, // 28: wasmatrix.v1.ExchangeHTTPRequest.trailers:type_name -> wasmatrix.v1.HTTPField
+	21, // 29: wasmatrix.v1.ExchangeHTTPResponse.head:type_name -> wasmatrix.v1.HTTPHead
+	22, // 30: wasmatrix.v1.ExchangeHTTPResponse.trailers:type_name -> wasmatrix.v1.HTTPField
+	37, // 31: wasmatrix.v1.HTTPHead.timeout:type_name -> google.protobuf.Duration
+	37, // 32: wasmatrix.v1.HTTPHead.connect_timeout:type_name -> google.protobuf.Duration
+	37, // 33: wasmatrix.v1.HTTPHead.first_byte_timeout:type_name -> google.protobuf.Duration
+	37, // 34: wasmatrix.v1.HTTPHead.between_bytes_timeout:type_name -> google.protobuf.Duration
+	22, // 35: wasmatrix.v1.HTTPHead.fields:type_name -> wasmatrix.v1.HTTPField
+	38, // 36: wasmatrix.v1.SetProvidersRequest.fence:type_name -> wasmatrix.v1.Fence
+	39, // 37: wasmatrix.v1.SetProvidersRequest.providers:type_name -> wasmatrix.v1.Provider
+	28, // 38: wasmatrix.v1.SetProvidersRequest.places:type_name -> wasmatrix.v1.SetProvidersRequest.PlacesEntry
+	26, // 39: wasmatrix.v1.SetProvidersRequest.replicas:type_name -> wasmatrix.v1.ReplicaGroup
+	26, // 40: wasmatrix.v1.SetProvidersRequest.databases:type_name -> wasmatrix.v1.ReplicaGroup
+	25, // 41: wasmatrix.v1.ProviderPlaces.nodes:type_name -> wasmatrix.v1.ProviderPlace
+	25, // 42: wasmatrix.v1.ReplicaGroup.voters:type_name -> wasmatrix.v1.ProviderPlace
+	25, // 43: wasmatrix.v1.ReplicaGroup.standbys:type_name -> wasmatrix.v1.ProviderPlace
+	29, // 44: wasmatrix.v1.SetProvidersResponse.failures:type_name -> wasmatrix.v1.SetProvidersResponse.FailuresEntry
+	24, // 45: wasmatrix.v1.SetProvidersRequest.PlacesEntry.value:type_name -> wasmatrix.v1.ProviderPlaces
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_capability_proto_init() }
@@ -2202,6 +2318,7 @@ func file_wasmatrix_v1_capability_proto_init() {
 	if File_wasmatrix_v1_capability_proto != nil {
 		return
 	}
+	file_wasmatrix_v1_queue_proto_init()
 	file_wasmatrix_v1_types_proto_init()
 	file_wasmatrix_v1_capability_proto_msgTypes[1].OneofWrappers = []any{
 		(*InvokeCapabilityRequest_KvGet)(nil),
@@ -2211,6 +2328,9 @@ func file_wasmatrix_v1_capability_proto_init() {
 		(*InvokeCapabilityRequest_KvList)(nil),
 		(*InvokeCapabilityRequest_Publish)(nil),
 		(*InvokeCapabilityRequest_Request)(nil),
+		(*InvokeCapabilityRequest_SendJob)(nil),
+		(*InvokeCapabilityRequest_ClaimJobs)(nil),
+		(*InvokeCapabilityRequest_ReportJobs)(nil),
 	}
 	file_wasmatrix_v1_capability_proto_msgTypes[2].OneofWrappers = []any{
 		(*InvokeCapabilityResponse_KvEntry)(nil),
@@ -2220,6 +2340,9 @@ func file_wasmatrix_v1_capability_proto_init() {
 		(*InvokeCapabilityResponse_KvKeys)(nil),
 		(*InvokeCapabilityResponse_Published)(nil),
 		(*InvokeCapabilityResponse_Reply)(nil),
+		(*InvokeCapabilityResponse_SentJob)(nil),
+		(*InvokeCapabilityResponse_ClaimedJobs)(nil),
+		(*InvokeCapabilityResponse_ReportedJobs)(nil),
 	}
 	file_wasmatrix_v1_capability_proto_msgTypes[5].OneofWrappers = []any{}
 	file_wasmatrix_v1_capability_proto_msgTypes[7].OneofWrappers = []any{}

@@ -2201,7 +2201,7 @@ var File_wasmatrix_v1_data_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\n" +
-	"\x17wasmatrix/v1/data.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a\x17wasmatrix/v1/blob.proto\x1a\x19wasmatrix/v1/module.proto\x1a\x1bwasmatrix/v1/operator.proto\"\xa2\x03\n" +
+	"\x17wasmatrix/v1/data.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a\x17wasmatrix/v1/blob.proto\x1a\x19wasmatrix/v1/module.proto\x1a\x1bwasmatrix/v1/operator.proto\x1a\x18wasmatrix/v1/queue.proto\"\xa2\x03\n" +
 	"\bDatabase\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x12\n" +
@@ -2371,7 +2371,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x06module\x18\a \x01(\v2\x14.wasmatrix.v1.ModuleH\x00R\x06module\x124\n" +
 	"\bomission\x18\b \x01(\v2\x16.wasmatrix.v1.OmissionH\x00R\bomission\x12-\n" +
 	"\x04blob\x18\t \x01(\v2\x17.wasmatrix.v1.SavedBlobH\x00R\x04blobB\x06\n" +
-	"\x04part2\x99\t\n" +
+	"\x04part2\xec\v\n" +
 	"\vDataService\x12`\n" +
 	"\rListDatabases\x12\".wasmatrix.v1.ListDatabasesRequest\x1a#.wasmatrix.v1.ListDatabasesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
 	"\vUseDatabase\x12 .wasmatrix.v1.UseDatabaseRequest\x1a!.wasmatrix.v1.UseDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03(\x010\x01\x12b\n" +
@@ -2380,7 +2380,13 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\fDumpDatabase\x12!.wasmatrix.v1.DumpDatabaseRequest\x1a\".wasmatrix.v1.DumpDatabaseResponse\"\x05\xa2\xbb\x18\x01\x030\x01\x12^\n" +
 	"\fLoadDatabase\x12!.wasmatrix.v1.LoadDatabaseRequest\x1a\".wasmatrix.v1.LoadDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03(\x01\x12e\n" +
 	"\x0fRestoreDatabase\x12$.wasmatrix.v1.RestoreDatabaseRequest\x1a%.wasmatrix.v1.RestoreDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03\x12b\n" +
-	"\x0eDeleteDatabase\x12#.wasmatrix.v1.DeleteDatabaseRequest\x1a$.wasmatrix.v1.DeleteDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03\x12X\n" +
+	"\x0eDeleteDatabase\x12#.wasmatrix.v1.DeleteDatabaseRequest\x1a$.wasmatrix.v1.DeleteDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03\x12W\n" +
+	"\n" +
+	"ListQueues\x12\x1f.wasmatrix.v1.ListQueuesRequest\x1a .wasmatrix.v1.ListQueuesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12Q\n" +
+	"\bListJobs\x12\x1d.wasmatrix.v1.ListJobsRequest\x1a\x1e.wasmatrix.v1.ListJobsResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12M\n" +
+	"\aSendJob\x12\x1c.wasmatrix.v1.SendJobRequest\x1a\x1d.wasmatrix.v1.SendJobResponse\"\x05\xa2\xbb\x18\x01\x03\x12V\n" +
+	"\n" +
+	"ChangeJobs\x12\x1f.wasmatrix.v1.ChangeJobsRequest\x1a .wasmatrix.v1.ChangeJobsResponse\"\x05\xa2\xbb\x18\x01\x03\x12X\n" +
 	"\n" +
 	"ExportKeys\x12\x1f.wasmatrix.v1.ExportKeysRequest\x1a .wasmatrix.v1.ExportKeysResponse\"\x05\xa2\xbb\x18\x01\x040\x01\x12\\\n" +
 	"\fCheckBuckets\x12!.wasmatrix.v1.CheckBucketsRequest\x1a\".wasmatrix.v1.CheckBucketsResponse\"\x05\xa2\xbb\x18\x01\x04\x12Y\n" +
@@ -2441,6 +2447,14 @@ var file_wasmatrix_v1_data_proto_goTypes = []any{
 	(*Module)(nil),                  // 36: wasmatrix.v1.Module
 	(*Omission)(nil),                // 37: wasmatrix.v1.Omission
 	(*SavedBlob)(nil),               // 38: wasmatrix.v1.SavedBlob
+	(*ListQueuesRequest)(nil),       // 39: wasmatrix.v1.ListQueuesRequest
+	(*ListJobsRequest)(nil),         // 40: wasmatrix.v1.ListJobsRequest
+	(*SendJobRequest)(nil),          // 41: wasmatrix.v1.SendJobRequest
+	(*ChangeJobsRequest)(nil),       // 42: wasmatrix.v1.ChangeJobsRequest
+	(*ListQueuesResponse)(nil),      // 43: wasmatrix.v1.ListQueuesResponse
+	(*ListJobsResponse)(nil),        // 44: wasmatrix.v1.ListJobsResponse
+	(*SendJobResponse)(nil),         // 45: wasmatrix.v1.SendJobResponse
+	(*ChangeJobsResponse)(nil),      // 46: wasmatrix.v1.ChangeJobsResponse
 }
 var file_wasmatrix_v1_data_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.Database.slow_statements:type_name -> wasmatrix.v1.SlowStatement
@@ -2479,24 +2493,32 @@ var file_wasmatrix_v1_data_proto_depIdxs = []int32{
 	14, // 33: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
 	16, // 34: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
 	18, // 35: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
-	23, // 36: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
-	25, // 37: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
-	27, // 38: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
-	29, // 39: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
-	3,  // 40: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
-	5,  // 41: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
-	9,  // 42: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
-	11, // 43: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
-	13, // 44: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
-	15, // 45: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
-	17, // 46: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
-	19, // 47: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
-	24, // 48: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
-	26, // 49: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
-	28, // 50: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
-	30, // 51: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
-	40, // [40:52] is the sub-list for method output_type
-	28, // [28:40] is the sub-list for method input_type
+	39, // 36: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
+	40, // 37: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
+	41, // 38: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
+	42, // 39: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
+	23, // 40: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
+	25, // 41: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
+	27, // 42: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
+	29, // 43: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
+	3,  // 44: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
+	5,  // 45: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
+	9,  // 46: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
+	11, // 47: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
+	13, // 48: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
+	15, // 49: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
+	17, // 50: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
+	19, // 51: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
+	43, // 52: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
+	44, // 53: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
+	45, // 54: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
+	46, // 55: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
+	24, // 56: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
+	26, // 57: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
+	28, // 58: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
+	30, // 59: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
+	44, // [44:60] is the sub-list for method output_type
+	28, // [28:44] is the sub-list for method input_type
 	28, // [28:28] is the sub-list for extension type_name
 	28, // [28:28] is the sub-list for extension extendee
 	0,  // [0:28] is the sub-list for field type_name
@@ -2511,6 +2533,7 @@ func file_wasmatrix_v1_data_proto_init() {
 	file_wasmatrix_v1_blob_proto_init()
 	file_wasmatrix_v1_module_proto_init()
 	file_wasmatrix_v1_operator_proto_init()
+	file_wasmatrix_v1_queue_proto_init()
 	file_wasmatrix_v1_data_proto_msgTypes[31].OneofWrappers = []any{
 		(*SnapshotPart_Metadata)(nil),
 		(*SnapshotPart_Keys)(nil),

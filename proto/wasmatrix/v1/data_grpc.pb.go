@@ -27,6 +27,10 @@ const (
 	DataService_LoadDatabase_FullMethodName    = "/wasmatrix.v1.DataService/LoadDatabase"
 	DataService_RestoreDatabase_FullMethodName = "/wasmatrix.v1.DataService/RestoreDatabase"
 	DataService_DeleteDatabase_FullMethodName  = "/wasmatrix.v1.DataService/DeleteDatabase"
+	DataService_ListQueues_FullMethodName      = "/wasmatrix.v1.DataService/ListQueues"
+	DataService_ListJobs_FullMethodName        = "/wasmatrix.v1.DataService/ListJobs"
+	DataService_SendJob_FullMethodName         = "/wasmatrix.v1.DataService/SendJob"
+	DataService_ChangeJobs_FullMethodName      = "/wasmatrix.v1.DataService/ChangeJobs"
 	DataService_ExportKeys_FullMethodName      = "/wasmatrix.v1.DataService/ExportKeys"
 	DataService_CheckBuckets_FullMethodName    = "/wasmatrix.v1.DataService/CheckBuckets"
 	DataService_RestoreKeys_FullMethodName     = "/wasmatrix.v1.DataService/RestoreKeys"
@@ -59,6 +63,14 @@ type DataServiceClient interface {
 	RestoreDatabase(ctx context.Context, in *RestoreDatabaseRequest, opts ...grpc.CallOption) (*RestoreDatabaseResponse, error)
 	// DeleteDatabase deletes a replicated database, if it exists.
 	DeleteDatabase(ctx context.Context, in *DeleteDatabaseRequest, opts ...grpc.CallOption) (*DeleteDatabaseResponse, error)
+	// ListQueues returns the queues that have had jobs or have workers.
+	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
+	// ListJobs returns the first jobs of a queue.
+	ListJobs(ctx context.Context, in *ListJobsRequest, opts ...grpc.CallOption) (*ListJobsResponse, error)
+	// SendJob adds a job to a queue.
+	SendJob(ctx context.Context, in *SendJobRequest, opts ...grpc.CallOption) (*SendJobResponse, error)
+	// ChangeJobs retries or purges jobs.
+	ChangeJobs(ctx context.Context, in *ChangeJobsRequest, opts ...grpc.CallOption) (*ChangeJobsResponse, error)
 	// ExportKeys returns the replicated keys of all providers, as they were at one moment.
 	ExportKeys(ctx context.Context, in *ExportKeysRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportKeysResponse], error)
 	// CheckBuckets returns those of some buckets whose keys a restore would overwrite.
@@ -172,6 +184,46 @@ func (c *dataServiceClient) DeleteDatabase(ctx context.Context, in *DeleteDataba
 	return out, nil
 }
 
+func (c *dataServiceClient) ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListQueuesResponse)
+	err := c.cc.Invoke(ctx, DataService_ListQueues_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *dataServiceClient) ListJobs(ctx context.Context, in *ListJobsRequest, opts ...grpc.CallOption) (*ListJobsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListJobsResponse)
+	err := c.cc.Invoke(ctx, DataService_ListJobs_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *dataServiceClient) SendJob(ctx context.Context, in *SendJobRequest, opts ...grpc.CallOption) (*SendJobResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SendJobResponse)
+	err := c.cc.Invoke(ctx, DataService_SendJob_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *dataServiceClient) ChangeJobs(ctx context.Context, in *ChangeJobsRequest, opts ...grpc.CallOption) (*ChangeJobsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangeJobsResponse)
+	err := c.cc.Invoke(ctx, DataService_ChangeJobs_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *dataServiceClient) ExportKeys(ctx context.Context, in *ExportKeysRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportKeysResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &DataService_ServiceDesc.Streams[3], DataService_ExportKeys_FullMethodName, cOpts...)
@@ -247,6 +299,14 @@ type DataServiceServer interface {
 	RestoreDatabase(context.Context, *RestoreDatabaseRequest) (*RestoreDatabaseResponse, error)
 	// DeleteDatabase deletes a replicated database, if it exists.
 	DeleteDatabase(context.Context, *DeleteDatabaseRequest) (*DeleteDatabaseResponse, error)
+	// ListQueues returns the queues that have had jobs or have workers.
+	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)
+	// ListJobs returns the first jobs of a queue.
+	ListJobs(context.Context, *ListJobsRequest) (*ListJobsResponse, error)
+	// SendJob adds a job to a queue.
+	SendJob(context.Context, *SendJobRequest) (*SendJobResponse, error)
+	// ChangeJobs retries or purges jobs.
+	ChangeJobs(context.Context, *ChangeJobsRequest) (*ChangeJobsResponse, error)
 	// ExportKeys returns the replicated keys of all providers, as they were at one moment.
 	ExportKeys(*ExportKeysRequest, grpc.ServerStreamingServer[ExportKeysResponse]) error
 	// CheckBuckets returns those of some buckets whose keys a restore would overwrite.
@@ -288,6 +348,18 @@ func (UnimplementedDataServiceServer) RestoreDatabase(context.Context, *RestoreD
 }
 func (UnimplementedDataServiceServer) DeleteDatabase(context.Context, *DeleteDatabaseRequest) (*DeleteDatabaseResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteDatabase not implemented")
+}
+func (UnimplementedDataServiceServer) ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListQueues not implemented")
+}
+func (UnimplementedDataServiceServer) ListJobs(context.Context, *ListJobsRequest) (*ListJobsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListJobs not implemented")
+}
+func (UnimplementedDataServiceServer) SendJob(context.Context, *SendJobRequest) (*SendJobResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SendJob not implemented")
+}
+func (UnimplementedDataServiceServer) ChangeJobs(context.Context, *ChangeJobsRequest) (*ChangeJobsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ChangeJobs not implemented")
 }
 func (UnimplementedDataServiceServer) ExportKeys(*ExportKeysRequest, grpc.ServerStreamingServer[ExportKeysResponse]) error {
 	return status.Error(codes.Unimplemented, "method ExportKeys not implemented")
@@ -437,6 +509,78 @@ func _DataService_DeleteDatabase_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DataService_ListQueues_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListQueuesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DataServiceServer).ListQueues(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DataService_ListQueues_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DataServiceServer).ListQueues(ctx, req.(*ListQueuesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DataService_ListJobs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListJobsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DataServiceServer).ListJobs(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DataService_ListJobs_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DataServiceServer).ListJobs(ctx, req.(*ListJobsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DataService_SendJob_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SendJobRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DataServiceServer).SendJob(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DataService_SendJob_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DataServiceServer).SendJob(ctx, req.(*SendJobRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DataService_ChangeJobs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangeJobsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DataServiceServer).ChangeJobs(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DataService_ChangeJobs_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DataServiceServer).ChangeJobs(ctx, req.(*ChangeJobsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _DataService_ExportKeys_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(ExportKeysRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -528,6 +672,22 @@ var DataService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DeleteDatabase",
 			Handler:    _DataService_DeleteDatabase_Handler,
+		},
+		{
+			MethodName: "ListQueues",
+			Handler:    _DataService_ListQueues_Handler,
+		},
+		{
+			MethodName: "ListJobs",
+			Handler:    _DataService_ListJobs_Handler,
+		},
+		{
+			MethodName: "SendJob",
+			Handler:    _DataService_SendJob_Handler,
+		},
+		{
+			MethodName: "ChangeJobs",
+			Handler:    _DataService_ChangeJobs_Handler,
 		},
 		{
 			MethodName: "CheckBuckets",

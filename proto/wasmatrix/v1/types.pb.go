@@ -108,16 +108,20 @@ const (
 	// The instance has a schedule, which decides when a guest runs. Nodes that don't know schedules
 	// refuse this policy, so they can't run the guest at another time.
 	PolicyType_POLICY_TYPE_ON_SCHEDULE PolicyType = 4
+	// Jobs or messages decide when a guest runs. Nodes that don't know them refuse this policy, so they
+	// can't run the guest as a command.
+	PolicyType_POLICY_TYPE_ON_DEMAND PolicyType = 14
 )
 
 // Enum value maps for PolicyType.
 var (
 	PolicyType_name = map[int32]string{
-		0: "POLICY_TYPE_UNSPECIFIED",
-		1: "POLICY_TYPE_NEVER",
-		2: "POLICY_TYPE_ALWAYS",
-		3: "POLICY_TYPE_ON_FAILURE",
-		4: "POLICY_TYPE_ON_SCHEDULE",
+		0:  "POLICY_TYPE_UNSPECIFIED",
+		1:  "POLICY_TYPE_NEVER",
+		2:  "POLICY_TYPE_ALWAYS",
+		3:  "POLICY_TYPE_ON_FAILURE",
+		4:  "POLICY_TYPE_ON_SCHEDULE",
+		14: "POLICY_TYPE_ON_DEMAND",
 	}
 	PolicyType_value = map[string]int32{
 		"POLICY_TYPE_UNSPECIFIED": 0,
@@ -125,6 +129,7 @@ var (
 		"POLICY_TYPE_ALWAYS":      2,
 		"POLICY_TYPE_ON_FAILURE":  3,
 		"POLICY_TYPE_ON_SCHEDULE": 4,
+		"POLICY_TYPE_ON_DEMAND":   14,
 	}
 )
 
@@ -619,7 +624,18 @@ type InstanceSpec struct {
 	ReleaseStep bool `protobuf:"varint,34,opt,name=release_step,json=releaseStep,proto3" json:"release_step,omitempty"`
 	// Where the module came from, if it was pulled from a registry. Nodes only store it. An update that
 	// changes module_hash changes it, too.
-	Origin        *Origin `protobuf:"bytes,35,opt,name=origin,proto3" json:"origin,omitempty"`
+	Origin *Origin `protobuf:"bytes,35,opt,name=origin,proto3" json:"origin,omitempty"`
+	// A fresh guest runs for each job of this queue: APP/NAME, or NAME in the instance's own app. It needs
+	// the restart policy POLICY_TYPE_ON_DEMAND, whose backoff applies to the attempts of a job. fuel and
+	// run_timeout apply to each guest.
+	Queue string `protobuf:"bytes,45,opt,name=queue,proto3" json:"queue,omitempty"`
+	// Like queue, for each message to this subject.
+	OnMessage string `protobuf:"bytes,46,opt,name=on_message,json=onMessage,proto3" json:"on_message,omitempty"`
+	// How many jobs of the queue may run at once in the cluster, or how many guests for messages in each
+	// instance. The default is 10.
+	Concurrency uint32 `protobuf:"varint,47,opt,name=concurrency,proto3" json:"concurrency,omitempty"`
+	// After how many failures a job is dead. The default is 10.
+	Attempts      uint32 `protobuf:"varint,48,opt,name=attempts,proto3" json:"attempts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -897,6 +913,34 @@ func (x *InstanceSpec) GetOrigin() *Origin {
 		return x.Origin
 	}
 	return nil
+}
+
+func (x *InstanceSpec) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *InstanceSpec) GetOnMessage() string {
+	if x != nil {
+		return x.OnMessage
+	}
+	return ""
+}
+
+func (x *InstanceSpec) GetConcurrency() uint32 {
+	if x != nil {
+		return x.Concurrency
+	}
+	return 0
+}
+
+func (x *InstanceSpec) GetAttempts() uint32 {
+	if x != nil {
+		return x.Attempts
+	}
+	return 0
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3093,7 +3137,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x8a\r\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xfd\r\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3136,7 +3180,12 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\n" +
 	"rate_limit\x18! \x01(\tR\trateLimit\x12!\n" +
 	"\frelease_step\x18\" \x01(\bR\vreleaseStep\x12,\n" +
-	"\x06origin\x18# \x01(\v2\x14.wasmatrix.v1.OriginR\x06origin\x1a6\n" +
+	"\x06origin\x18# \x01(\v2\x14.wasmatrix.v1.OriginR\x06origin\x12\x14\n" +
+	"\x05queue\x18- \x01(\tR\x05queue\x12\x1d\n" +
+	"\n" +
+	"on_message\x18. \x01(\tR\tonMessage\x12 \n" +
+	"\vconcurrency\x18/ \x01(\rR\vconcurrency\x12\x1a\n" +
+	"\battempts\x180 \x01(\rR\battempts\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -3404,14 +3453,15 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x17INSTANCE_STATUS_CRASHED\x10\x04\x12\x1e\n" +
 	"\x1aINSTANCE_STATUS_RESTARTING\x10\x05\x12\x18\n" +
 	"\x14INSTANCE_STATUS_LOST\x10\x06\x12\x1b\n" +
-	"\x17INSTANCE_STATUS_UNKNOWN\x10\a*\x91\x01\n" +
+	"\x17INSTANCE_STATUS_UNKNOWN\x10\a*\xac\x01\n" +
 	"\n" +
 	"PolicyType\x12\x1b\n" +
 	"\x17POLICY_TYPE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11POLICY_TYPE_NEVER\x10\x01\x12\x16\n" +
 	"\x12POLICY_TYPE_ALWAYS\x10\x02\x12\x1a\n" +
 	"\x16POLICY_TYPE_ON_FAILURE\x10\x03\x12\x1b\n" +
-	"\x17POLICY_TYPE_ON_SCHEDULE\x10\x04*Y\n" +
+	"\x17POLICY_TYPE_ON_SCHEDULE\x10\x04\x12\x19\n" +
+	"\x15POLICY_TYPE_ON_DEMAND\x10\x0e*Y\n" +
 	"\vOnPartition\x12\x1c\n" +
 	"\x18ON_PARTITION_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11ON_PARTITION_KEEP\x10\x01\x12\x15\n" +

@@ -14,6 +14,6 @@ func Interfaces() world.Interfaces {
 	return world.Interfaces{Types: types, Functions: []world.Functions{
 		stdioFunctions, timeFunctions, pollFunctions, streamFunctions, fileStreamFunctions, socketFunctions, lookupFunctions,
 		requestFunctions, responseFunctions, serverFunctions, incomingFunctions, candidateFunctions,
-		keyValueFunctions, configFunctions, messagingFunctions, blobStoreFunctions, blobValueFunctions,
+		keyValueFunctions, configFunctions, messagingFunctions, blobStoreFunctions, blobValueFunctions, queueFunctions,
 	}}
 }

@@ -50,6 +50,8 @@
 @external("wasmatrix", "tcp_connect") export declare function tcp_connect(capability: usize, capability_len: u32, address: usize, address_len: u32): i32;
 @external("wasmatrix", "tcp_status") export declare function tcp_status(descriptor: i32): i32;
 
+@external("wasmatrix", "queue_send") export declare function queue_send(capability: usize, capability_len: u32, queue: usize, queue_len: u32, data: usize, data_len: u32, key: usize, key_len: u32, delay_ms: i64, connection: i64): i32;
+
 @external("wasmatrix", "sql_dialect") export declare function sql_dialect(capability: usize, capability_len: u32, database: usize, database_len: u32): i32;
 @external("wasmatrix", "sql_run") export declare function sql_run(connection: u32, capability: usize, capability_len: u32, database: usize, database_len: u32, statement: usize, statement_len: u32, args: usize, args_len: u32, names: usize, names_len: u32, flags: u32, timeout_ms: i64): i32;
 @external("wasmatrix", "sql_error_code") export declare function sql_error_code(): i32;

@@ -1,5 +1,5 @@
 // Package wasmatrixtest lets go test run the code of a guest without a cluster, with real
-// databases, keys and messages, and with blobs in memory.
+// databases, keys, queues and messages, and with blobs in memory.
 //
 //	func TestVisit(t *testing.T) {
 //		env := wasmatrixtest.Start(t, wasmatrixtest.Config{Migrations: "migrations"})

@@ -24,19 +24,20 @@ import (
 // Config describes the instance that a test stands for. The zero value is valid.
 type Config struct {
 	// Grants are written as for wasmatrix run --capability, such as "sql=sql:read". Each id gets a
-	// provider. The default grants the providers sql, kv, blob and messaging, with all permissions
-	// except those for other databases and buckets.
+	// provider. The default grants the providers sql, kv, blob, queue and messaging, with all
+	// permissions except those for other databases, buckets and queues.
 	Grants []string
 	// Migrations is a directory with SQL files, as in an app file. They are applied to the instance's
 	// own database at the provider sql, or else at the only one of that type.
 	Migrations string
-	// Name is the name of the instance, and so of its own database and bucket. The default is "test".
+	// Name is the name of the instance and its app, and so of its own database and bucket. The
+	// default is "test".
 	Name string
 }
 
 var defaultGrants = []string{
 	"sql=sql:read,sql:write", "kv=kv:read,kv:write,kv:delete", "messaging=msg:publish,msg:subscribe",
-	"blob=blob:read,blob:write,blob:delete",
+	"blob=blob:read,blob:write,blob:delete", "queue=queue:send",
 }
 
 // Env holds the databases, keys and messages of one test.
@@ -72,6 +73,7 @@ func Start(t testing.TB, cfg Config) *Env {
 		t.Fatalf("wasmatrixtest: %v", err)
 	}
 	caller := capability.Caller{Name: cmp.Or(cfg.Name, "test")}
+	caller.App = caller.Name
 	if err := capability.ValidateBucket(caller.Name); err != nil {
 		t.Fatalf("wasmatrixtest: the name is also that of a bucket: %v", err)
 	}

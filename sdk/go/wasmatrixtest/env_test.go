@@ -246,7 +246,7 @@ func TestMistakesAreExplained(t *testing.T) {
 	for want, mistake := range map[string]func(*failing){
 		"want ID=PERMISSION":      start(Config{Grants: []string{"sql"}}),
 		"use one of kv:read":      start(Config{Grants: []string{"kv=kv:reed"}}),
-		"kv:, blob: or msg:":      start(Config{Grants: []string{"http=http:request"}}),
+		"queue: or msg:":          start(Config{Grants: []string{"http=http:request"}}),
 		"invalid bucket":          start(Config{Name: "my shop"}),
 		"migrations need":         start(Config{Grants: onlyKeys.Grants, Migrations: broken}),
 		"1_a.sql:2: ":             start(Config{Grants: onlySQL.Grants, Migrations: broken}),

@@ -29,6 +29,7 @@ var kinds = []kind{
 	{capability.TypeKV, []string{"kv:read", "kv:write", "kv:delete", "kv:bucket:*"}, openKeys},
 	{capability.TypeBlob, []string{"blob:read", "blob:write", "blob:delete", "blob:bucket:*"}, openBlobs},
 	{capability.TypeMessaging, []string{"msg:publish", "msg:subscribe"}, openMessages},
+	{capability.TypeQueue, []string{"queue:send", "queue:send:*"}, nil}, // see [providers.openQueues]
 }
 
 // kindOf returns the kind that has a permission, or false.
@@ -50,7 +51,7 @@ func parseGrants(texts []string) (grants []*capability.Grant, err error) {
 		}
 		k, ok := kindOf(g.GetPermissions()[0])
 		if !ok {
-			return nil, fmt.Errorf("grant %q: only permissions that begin with sql:, kv:, blob: or msg: work in tests", text)
+			return nil, fmt.Errorf("grant %q: only permissions that begin with sql:, kv:, blob:, queue: or msg: work in tests", text)
 		}
 		g.ProviderType = k.providerType
 		grants = append(grants, g)
@@ -76,12 +77,17 @@ func openProviders(t testing.TB, grants []*capability.Grant) providers {
 	all := providers{}
 	for _, g := range grants {
 		k, _ := kindOf(g.GetPermissions()[0]) // parseGrants has found it
+		if k.open == nil {
+			all[g.GetCapabilityId()] = provider{kind: k}
+			continue
+		}
 		engine, err := k.open(t, g.GetCapabilityId())
 		if err != nil {
 			t.Fatalf("wasmatrixtest: open provider %q: %v", g.GetCapabilityId(), err)
 		}
 		all[g.GetCapabilityId()] = provider{k, engine}
 	}
+	all.openQueues(t)
 	return all
 }
 

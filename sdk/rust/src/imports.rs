@@ -55,6 +55,8 @@ extern "C" {
     pub fn tcp_connect(capability: *const u8, capability_len: u32, address: *const u8, address_len: u32) -> i32;
     pub fn tcp_status(descriptor: i32) -> i32;
 
+    pub fn queue_send(capability: *const u8, capability_len: u32, queue: *const u8, queue_len: u32, data: *const u8, data_len: u32, key: *const u8, key_len: u32, delay_ms: i64, connection: i64) -> i32;
+
     pub fn sql_dialect(capability: *const u8, capability_len: u32, database: *const u8, database_len: u32) -> i32;
     pub fn sql_run(connection: u32, capability: *const u8, capability_len: u32, database: *const u8, database_len: u32, statement: *const u8, statement_len: u32, args: *const u8, args_len: u32, names: *const u8, names_len: u32, flags: u32, timeout_ms: i64) -> i32;
     pub fn sql_error_code() -> i32;

@@ -28,6 +28,7 @@ mod http;
 mod imports;
 mod kv;
 mod messaging;
+pub mod queue;
 pub mod serve;
 pub mod sql;
 #[cfg(all(target_os = "wasi", not(target_env = "p2")))]

@@ -19,7 +19,7 @@ use crate::Result;
 /// A connection to a database. Dropping it rolls back its transaction.
 #[derive(Debug)]
 pub struct Connection {
-    number: u32,
+    pub(crate) number: u32,
     capability: String,
     database: String,
     timeout_ms: i64,

@@ -28,6 +28,8 @@ type Host interface {
 	SQLRun(connection uint32, capability, database, statement string, args, names []byte, flags uint32, timeout int64) Answer
 	SQLInTransaction(connection uint32) bool
 	SQLClose(connection uint32)
+
+	QueueSend(capability, queue string, data []byte, key string, delay, connection int64) Answer
 }
 
 // Answer is the outcome of a call.

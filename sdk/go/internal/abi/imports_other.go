@@ -121,6 +121,13 @@ func SQLClose(connection uint32) int32 {
 	return 0
 }
 
+// QueueSend is queue_send.
+func QueueSend(capability, queue string, data unsafe.Pointer, size uint32, key string, delay, connection int64) int32 {
+	return call(func(h Host) Answer {
+		return h.QueueSend(capability, queue, bytesAt(data, size), key, delay, connection)
+	})
+}
+
 // HTTPOpen is http_open.
 func HTTPOpen(_, _, _ string, _ unsafe.Pointer, _ uint32, _, _ int64) int32 { return unavailable() }
 

@@ -133,6 +133,9 @@ func TCPConnect(capability, address string) int32
 //go:wasmimport wasmatrix tcp_status
 func TCPStatus(descriptor int32) int32
 
+//go:wasmimport wasmatrix queue_send
+func QueueSend(capability, queue string, data unsafe.Pointer, size uint32, key string, delay, connection int64) int32
+
 //go:wasmimport wasmatrix sql_dialect
 func SQLDialect(capability, database string) int32
 

@@ -1,0 +1,241 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/agent/budget"
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	wasm "github.com/wasmatrix/wasmatrix/runtime"
+)
+
+// workAgain is the pause after a worker could not reach its queue or subject.
+const workAgain = 250 * time.Millisecond
+
+// worker runs a fresh guest for each job or message of an instance. jobs.go and messages.go say
+// where they come from. The guests share the node's memory with those that answer HTTP requests.
+type worker struct {
+	*instance
+
+	agent   *Agent
+	spec    *pb.InstanceSpec
+	pool    *wasm.Pool
+	session *capability.Session // with the grant of the spec's queue or subject
+	memory  budget.Account
+
+	// life ends when the guests must end. They get some time after the instance is stopped.
+	life    context.Context //nolint:containedctx // the guests outlast the call that starts them
+	running sync.WaitGroup
+	hurried <-chan struct{} // closed by hurry, or when the agent ends
+	hurry   func()          // ends the wait for running jobs
+
+	failing string // the last error of the source that the log has; only the supervisor uses it
+}
+
+// work runs the guests of a worker until the instance is stopped, or must pause.
+func (s *supervisor) work() end {
+	if !s.agent.contact.await(s.instance) {
+		return end{}
+	}
+	ctx, over := s.agent.contact.during(s.instance)
+	defer over()
+	w, err := s.openWorker(ctx)
+	if err != nil {
+		return s.holds(ctx, s.notBegun(err))
+	}
+	defer w.pool.Close()
+	defer w.session.Close()
+	defer s.agent.guests.calls.forget(s.id)
+	defer s.out.flush()
+
+	life, interrupt := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer interrupt(nil)
+	hurried, hurry := context.WithCancel(s.agent.life)
+	defer hurry()
+	w.life, w.hurried, w.hurry = life, hurried.Done(), hurry
+	s.worker.Store(w)
+	go w.limit(ctx, interrupt) // ends with life
+	announce := func() { s.announce(running(s.rec.Load(), s.restarts)) }
+	if w.spec.GetQueue() != "" {
+		announce()
+		w.takeJobs(ctx)
+	} else {
+		w.takeMessages(ctx, announce)
+	}
+	if s.ctx.Err() == nil {
+		return s.holds(ctx, end{began: true, err: context.Cause(ctx)})
+	}
+	return end{began: true}
+}
+
+// openWorker returns an error if the module can't run, long before the first job needs it.
+func (s *supervisor) openWorker(ctx context.Context) (*worker, error) {
+	g, spec := s.agent.guests, s.rec.Load().GetSpec()
+	grant, err := capability.WorkGrant(spec)
+	if err != nil {
+		return nil, err
+	}
+	w := &worker{instance: s.instance, agent: s.agent, spec: spec}
+	err = g.launch(ctx, s.instance, func(ctx context.Context) (err error) {
+		w.pool, err = g.engine.NewPool(ctx, s.module, s.guestSpec(wasm.Spec{}))
+		return err
+	})
+	caller := capability.Caller{InstanceID: s.id, Name: spec.GetName(), App: spec.GetApp()}
+	w.session = capability.NewSession(caller, []*capability.Grant{grant}, g.providers, g.calls)
+	return w, err
+}
+
+// limit interrupts the guests some time after ctx has ended. A deploy, an update or a drain lets
+// them finish.
+func (w *worker) limit(ctx context.Context, interrupt context.CancelCauseFunc) {
+	select {
+	case <-ctx.Done():
+	case <-w.life.Done():
+		return
+	}
+	if w.ctx.Err() == nil { // the instance must not run twice
+		interrupt(context.Cause(ctx))
+		return
+	}
+	if letsFinish(context.Cause(w.ctx)) {
+		select {
+		case <-time.After(fact.JobsWithin(w.spec)):
+		case <-w.hurried:
+		case <-w.life.Done():
+		}
+	}
+	pause(w.life, lastRequests)
+	interrupt(errClosed)
+}
+
+// letsFinish reports whether an instance was stopped by an order that lets its work finish.
+func letsFinish(cause error) bool {
+	order, ok := errors.AsType[*stopRequest](cause)
+	return ok && order.finishWithin > 0
+}
+
+// failed says in the instance's log why it gets no work, once for each reason. Then it pauses.
+func (w *worker) failed(ctx context.Context, doing string, err error) {
+	if ctx.Err() == nil && err.Error() != w.failing {
+		w.failing = err.Error()
+		w.out.remark("can't %s; retrying: %s", doing, clip(w.failing))
+	}
+	pause(ctx, workAgain)
+}
+
+// task is what one guest of a worker does.
+type task struct {
+	id        string // marks its lines in the log; may be empty
+	input     []byte
+	variables map[string]string
+
+	ctx    context.Context //nolint:containedctx // ends when the guest must end
+	cancel context.CancelCauseFunc
+}
+
+func (w *worker) newTask(id string, input []byte, variables map[string]string) *task {
+	t := &task{id: id, input: input, variables: variables}
+	t.ctx, t.cancel = context.WithCancelCause(w.life)
+	return t
+}
+
+// Responding implements [budget.Guest].
+func (*task) Responding() (since time.Time, ok bool) { return since, false }
+
+// End implements [budget.Guest].
+func (t *task) End(cause error) { t.cancel(cause) }
+
+// start waits for memory, and runs a guest in the background. It passes the guest's end to done.
+// If the node has no memory, it returns an error and doesn't call done.
+func (w *worker) start(t *task, done func(end)) error {
+	claim, err := w.agent.handlers.memory.Admit(t.ctx, &w.memory, w.spec.GetMemoryLimitBytes(), t)
+	if err != nil {
+		defer t.cancel(nil)
+		return causeOr(t.ctx, errNoMemory)
+	}
+	w.running.Go(func() {
+		defer t.cancel(nil)
+		e := w.run(t, claim)
+		claim.Release()
+		done(e)
+	})
+	return nil
+}
+
+var errNoMemory = errors.New("the node is short of memory: raise --max-memory, or lower --concurrency")
+
+// run runs the guest of a task. A failure includes what the guest has printed about it.
+func (w *worker) run(t *task, memory wasm.Budget) end {
+	g := w.agent.guests
+	session := g.openSession(w.instance)
+	defer g.closeSession(w.instance, session)
+	stdout, stderr := wholeLines{to: writer{w.out, streamStdout, t.id}}, wholeLines{to: writer{w.out, streamStderr, t.id}}
+	defer stdout.close()
+	defer stderr.close()
+	var words lastWords
+	env := map[string]string{}
+	maps.Copy(env, w.env())
+	maps.Copy(env, t.variables)
+	s := w.guestSpec(wasm.Spec{
+		Session: session, Stdin: bytes.NewReader(t.input), Stdout: &stdout, Stderr: io.MultiWriter(&stderr, &words), Env: env,
+		Budget: memory,
+	})
+	ctx, clock := withTimeLimit(t.ctx, w.spec)
+	defer clock.stop()
+	guest := w.pool.Reuse(ctx, s)
+	if guest == nil {
+		err := g.instantiate(ctx, w.instance, func(ctx context.Context) (err error) {
+			guest, err = w.pool.Instantiate(ctx, s)
+			return err
+		})
+		if err != nil {
+			return w.notBegun(err)
+		}
+	}
+	clock.start()
+	g.begin(w.instance, guest)
+	e := g.run(ctx, w.instance, guest)
+	if line := words.String(); e.failed() && !e.interrupted() && line != "" {
+		e.why = w.shown(e.why + ": " + line)
+	}
+	return e
+}
+
+// lastWords keeps the line of standard error that best explains a failure. That is the last one,
+// unless a panic has been followed by its stack.
+type lastWords struct {
+	line, kept []byte
+}
+
+// Write implements [io.Writer].
+func (l *lastWords) Write(p []byte) (int, error) {
+	for part := range bytes.Lines(p) {
+		l.line = append(l.line, part[:min(len(part), longestHeld-len(l.line))]...)
+		if part[len(part)-1] == '\n' {
+			l.endLine()
+		}
+	}
+	return len(p), nil
+}
+
+func (l *lastWords) endLine() {
+	line := bytes.TrimSpace(l.line)
+	advice := bytes.HasPrefix(line, []byte("note: run with ")) // Rust adds it to the message of a panic
+	if len(line) > 0 && !advice && !bytes.HasPrefix(l.kept, []byte("panic: ")) {
+		l.kept = append(l.kept[:0], line...)
+	}
+	l.line = l.line[:0]
+}
+
+func (l *lastWords) String() string {
+	l.endLine()
+	return strings.ReplaceAll(string(l.kept), "\x00", "")
+}

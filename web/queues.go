@@ -1,0 +1,102 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+const (
+	// shownJobs limits the jobs of each state on a page, and shownQueues the queues that it warns of.
+	shownJobs   = 50
+	shownQueues = 20
+	// unservedAfter is how long a job may wait in a queue without workers before that is a concern.
+	unservedAfter = time.Minute
+)
+
+// queueList is one page of queues.
+type queueList struct {
+	pages
+
+	Queues []api.Queue
+}
+
+// jobList holds the first jobs of the queue that a page is about. Name is "" if there is none.
+type jobList struct {
+	Name string
+	Jobs []api.Job
+}
+
+func (s *Server) listQueues(ctx context.Context, timeout time.Duration) ([]api.Queue, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	resp, err := s.cfg.Data.ListQueues(ctx, &pb.ListQueuesRequest{})
+	if rpc.UnknownMethod(err) { // a cluster gets queues after all its nodes were upgraded
+		err = nil
+	}
+	return api.FromQueues(resp.GetQueues()), err
+}
+
+func (s *Server) queues(w http.ResponseWriter, r *http.Request) {
+	all, err := s.listQueues(r.Context(), callTimeout)
+	if err != nil {
+		s.fail(w, r, err)
+		return
+	}
+	writeJSON(w, http.StatusOK, all)
+}
+
+// Queues returns all queues.
+func (m *moment) Queues() ([]api.Queue, error) {
+	return m.queues.get(func() ([]api.Queue, error) {
+		all, err := m.s.listQueues(m.ctx, probeTimeout)
+		return all, m.s.explain(err)
+	})
+}
+
+func queuePath(name string) string { return "/queues?name=" + url.QueryEscape(name) }
+
+// judgeQueues returns the queues with dead jobs, or with jobs that nobody takes. Their own page
+// says why they can't be listed.
+func judgeQueues(m *moment) (all []concern) {
+	queues, _ := m.Queues()
+	for _, q := range queues {
+		if q.Dead > 0 {
+			all = append(all, concern{"warn", fmt.Sprintf("Dead jobs in queue %s: %d", q.Name, q.Dead), queuePath(q.Name)})
+		}
+		if q.Workers == 0 && q.Running == 0 && q.LagSeconds > unservedAfter.Seconds() {
+			all = append(all, concern{"warn", fmt.Sprintf("Queue %s has jobs, but no worker", q.Name), queuePath(q.Name)})
+		}
+	}
+	return all[:min(len(all), shownQueues)]
+}
+
+func loadQueues(m *moment, q question) (queueList, error) {
+	all, err := m.Queues()
+	if name := chosenName(q); name != "" {
+		all = slices.DeleteFunc(slices.Clone(all), func(one api.Queue) bool { return one.Name != name })
+	}
+	from := min((q.page()-1)*perPage, len(all))
+	return queueList{pages: q.pages(len(all)), Queues: all[from:min(from+perPage, len(all))]}, err
+}
+
+func loadJobs(m *moment, q question) (jobList, error) {
+	all, err := m.Queues()
+	name := chosenName(q)
+	if !slices.ContainsFunc(all, func(one api.Queue) bool { return one.Name == name }) {
+		return jobList{}, err
+	}
+	return m.jobs.get(name, func() (jobList, error) {
+		ctx, cancel := context.WithTimeout(m.ctx, probeTimeout)
+		defer cancel()
+		resp, err := m.s.cfg.Data.ListJobs(ctx, &pb.ListJobsRequest{Name: name, Limit: shownJobs})
+		return jobList{name, api.FromJobs(resp.GetJobs())}, m.s.explain(err)
+	})
+}
