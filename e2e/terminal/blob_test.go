@@ -5,7 +5,7 @@ import "testing"
 func TestBlobsAsPeopleTypeThem(t *testing.T) {
 	t.Parallel()
 	newUser(t).types(
-		line{typed: "echo hello | wasmatrix blob put typed notes/a -", shows: "stored notes/a … 6 B … text/plain"},
+		line{typed: "echo hello | wasmatrix blob put typed notes/a -", shows: "stored notes/a … 6B … text/plain"},
 		line{typed: "wasmatrix blob put typed b.wasm actor.wasm", shows: "application/wasm"},
 		line{typed: "wasmatrix blob ls", shows: "BUCKET … typed … blob … 2 … 16"},
 		line{typed: "wasmatrix blob ls typed --prefix notes/", shows: "KEY … notes/a"},
