@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Checks the format and the types of the templates of `wasmatrix init`. The first run installs the linters into bin/.lint.
+# Checks the format and the types of the templates of `wasmatrix init`, and of the page of examples/photos.
+# The first run installs the linters into bin/.lint.
 # Checks that need a build are part of the templates' tests in e2e: go vet, and for Rust, rustfmt and clippy.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -20,6 +21,8 @@ unformatted=$("$(go env GOROOT)/bin/gofmt" -d "$templates/go")
 [[ -z $unformatted ]] || { echo "$unformatted" >&2 && exit 1; }
 
 tsc --noEmit --allowJs --checkJs --strict --noUnusedLocals --target es2022 "$templates"/notes/public/*.js
+tsc --noEmit --allowJs --checkJs --strict --noUnusedLocals --target es2022 examples/photos/public/app.js
+(cd examples/photos && biome lint --error-on-warnings public/app.js)
 (cd "$templates" && biome lint --error-on-warnings notes/public/*.js)
 
 # No cache may appear in the templates: the binary would embed it.
