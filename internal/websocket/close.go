@@ -23,8 +23,8 @@ func (c *Conn) tick() {
 		return
 	}
 	c.mu.Lock()
-	over := c.code != 0 || c.ctx.Err() != nil
-	if !over {
+	over := c.code != 0 && !time.Now().Before(c.closeBy) // a close frame may have overtaken a ping
+	if c.code == 0 && c.ctx.Err() == nil {
 		c.own = Frame(OpPing, c.token)
 		c.timer.Reset(pingEvery)
 	}
@@ -62,7 +62,7 @@ func (c *Conn) fail(violation error, why Closing) {
 // closingLocked notes a close frame. The first one starts the time for closing.
 func (c *Conn) closingLocked(code Code) {
 	if c.code == 0 {
-		c.code = cmp.Or(code, NoCode)
+		c.code, c.closeBy = cmp.Or(code, NoCode), time.Now().Add(closeWithin)
 		c.timer.Reset(closeWithin)
 	}
 }

@@ -51,8 +51,9 @@ type Conn struct {
 
 	mu          sync.Mutex // guards the fields below
 	timer       *time.Timer
-	own         []byte // a frame of ours that waits for the end of the guest's
-	code        Code   // of the first close frame, or 0
+	closeBy     time.Time // set with code
+	own         []byte    // a frame of ours that waits for the end of the guest's
+	code        Code      // of the first close frame, or 0
 	violation   error
 	sendsNoMore bool // a close frame is in own, or has been sent
 	received    bool // a close frame
