@@ -37,7 +37,9 @@ func webSockets(b *bench) {
 	var room chatRoom
 	defer room.close()
 	began := time.Now()
-	room.join(url+"/chat", wantedWebSockets)
+	for range 3 { // like browsers, clients return if they have waited too long for a guest
+		room.join(url+"/chat", wantedWebSockets-len(room.conns))
+	}
 	b.add(row{what: "1,000 WebSockets opened at once", result: show(time.Since(began), "")})
 	b.add(row{
 		what: "idle WebSockets on a node with 1,600 MiB", result: strconv.Itoa(len(room.conns)),
