@@ -99,7 +99,7 @@ func (w *response) fail(err error) {
 		w.Header().Set("Retry-After", maintenanceRetry)
 	}
 	w.WriteHeader(status)
-	_, _ = io.WriteString(w, text+"\n") // the client may be gone
+	_, _ = io.WriteString(w, text+"\n") //nolint:gosec,nolintlint // plain text, or our own page; the client may be gone
 }
 
 // Header implements [http.ResponseWriter].

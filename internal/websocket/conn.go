@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -176,7 +177,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 	defer c.writing.Unlock()
 	rest := p
 	if len(c.held) > 0 {
-		rest, c.held = append(c.held, p...), nil
+		rest, c.held = slices.Concat(c.held, p), nil
 	}
 	for len(rest) > 0 {
 		if c.out.left == 0 && !c.sendOwn() {

@@ -29,6 +29,7 @@ type client struct {
 }
 
 func connect(t *testing.T) (*Conn, *client) {
+	t.Helper()
 	ours, theirs := net.Pipe()
 	c := NewConn(ours, nil, false)
 	t.Cleanup(c.cut)

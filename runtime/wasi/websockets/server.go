@@ -115,7 +115,10 @@ func receive(c world.Call) {
 		return
 	}
 	ws.messageFirst = !ws.messageFirst
-	for !(ws.messageFirst && ws.fromProvider(c) || ws.fromClient(c) || ws.fromProvider(c)) {
+	for {
+		if ws.messageFirst && ws.fromProvider(c) || ws.fromClient(c) || ws.fromProvider(c) {
+			return
+		}
 		left := timeout - time.Since(began)
 		if left <= 0 {
 			setEvent(c, timeoutEvent)
