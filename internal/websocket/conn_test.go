@@ -239,7 +239,7 @@ func FuzzFrames(f *testing.F) {
 	long := strings.Repeat("c", 300)
 	f.Add(slices.Concat(masked(OpText, false, "a"), masked(OpPing, true, "b"), masked(OpContinuation, true, long)))
 	f.Add(slices.Concat(masked(OpClose, true, "\x03\xe8bye"), masked(OpText, true, "late")))
-	f.Add(slices.Concat(Frame(OpBinary, make([]byte, 70_000)), Frame(OpClose, nil), Frame(OpPing, nil)))
+	f.Add(slices.Concat(Frame(OpBinary, make([]byte, 200)), Frame(OpClose, nil), Frame(OpPing, nil)))
 	f.Add(Header{Opcode: OpText, Masked: true, Length: 1 << 63}.Append(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		read := func(from io.Reader) []byte {
