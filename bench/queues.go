@@ -28,9 +28,11 @@ func queues(b *bench) {
 	rig.Wait(b, "three copies", patience, func() error { return c.Any().CLI("operator", "verify").Err() })
 	report(b, "from `send` to the start of the job, p50", q.wait(), 10*time.Millisecond, "")
 	report(b, "the same in River on one PostgreSQL server", riverWait, 0, "")
-	rate := q.rate()
-	b.reportLeast("empty jobs per second, sent and finished", rate, 2000)
+	cpu, before := q.cpuTime(), q.finished()
+	b.reportLeast("empty jobs per second, sent and finished", q.rate(), 2000)
+	cpu = time.Duration(float64(q.cpuTime()-cpu) / (q.finished() - before))
 	report(b, "the same in River", int(riverRate), 0, "")
+	report(b, "CPU time of all nodes for a job", cpu, 0, "")
 
 	// Workers that catch up are faster than those that wait for senders, so both runs have a backlog.
 	few := q.rateBehind(backlog / 10)
@@ -106,6 +108,13 @@ func (q jobQueue) finished() (sum float64) {
 			q.b.Fatal(err)
 		}
 		sum += count
+	}
+	return sum
+}
+
+func (q jobQueue) cpuTime() (sum time.Duration) {
+	for _, n := range q.c.Nodes() {
+		sum += q.b.cpuTime(n)
 	}
 	return sum
 }

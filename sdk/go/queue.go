@@ -79,6 +79,6 @@ func withInput(variable, missing string, do func([]byte) error) {
 	}
 	if err != nil {
 		_, _ = os.Stderr.WriteString(err.Error() + "\n") // the exit code tells of the failure in any case
-		os.Exit(1) //nolint:forbidigo // this is the guest's main
+		os.Exit(1)                                       //nolint:forbidigo // this is the guest's main
 	}
 }
