@@ -68,8 +68,8 @@ type namedStream struct {
 
 func (s *namedStream) RecvMsg(m any) error {
 	err := s.ServerStream.RecvMsg(m)
-	if err == nil {
-		s.first.CompareAndSwap(nil, m)
+	if err == nil && s.first.Load() == nil { // later ones may be received into another type
+		s.first.Store(m)
 	}
 	return err
 }

@@ -117,7 +117,7 @@ func (c *Client) Put(
 	}
 	var stream pb.BlobService_PutBlobClient
 	end, err := c.begin(ctx, func(ctx context.Context, node pb.BlobServiceClient) (err error) {
-		if stream, err = node.PutBlob(ctx); err == nil {
+		if stream, err = node.PutBlob(ctx, Reusing); err == nil {
 			_, err = Exchange(stream, first)
 		}
 		return err

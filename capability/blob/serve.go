@@ -29,6 +29,7 @@ func ServePut(to capability.Blobs, first *pb.PutBlobRequest, stream pb.BlobServi
 // putBody is the content in the requests of PutBlob. Its first read asks the client for them.
 type putBody struct {
 	stream      pb.BlobService_PutBlobServer
+	receiver    Receiver
 	rest        []byte
 	asked, last bool
 }
@@ -41,11 +42,12 @@ func (b *putBody) Read(p []byte) (int, error) {
 		}
 	}
 	for len(b.rest) == 0 && !b.last {
-		req, err := b.stream.Recv()
+		req := &pb.PutBlobRequest{}
+		data, err := b.receiver.Receive(b.stream, req)
 		if err != nil {
 			return 0, broken(err)
 		}
-		b.rest, b.last = req.GetData(), req.GetLast()
+		b.rest, b.last = data, req.GetLast()
 	}
 	n := copy(p, b.rest)
 	if b.rest = b.rest[n:]; len(b.rest) == 0 && b.last {

@@ -45,11 +45,12 @@ func (s service) WriteBlobContent(stream pb.BlobReplicaService_WriteBlobContentS
 		return blob.ToWire(err)
 	}
 	defer to.close()
-	for len(req.GetSha256()) == 0 {
-		if err := to.write(req.GetData()); err != nil {
+	var receiver blob.Receiver
+	for data := req.GetData(); len(req.GetSha256()) == 0; {
+		if err := to.write(data); err != nil {
 			return blob.ToWire(err)
 		}
-		if req, err = stream.Recv(); err != nil {
+		if data, err = receiver.Receive(stream, req); err != nil {
 			return err
 		}
 	}

@@ -29,7 +29,7 @@ func (e *Engine) sinkOn(ctx context.Context, n Node, size int64) (sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	stream, err := client.WriteBlobContent(ctx)
+	stream, err := client.WriteBlobContent(ctx, blob.Reusing)
 	return &remoteSink{n, stream, size}, err
 }
 
