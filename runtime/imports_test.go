@@ -357,8 +357,8 @@ func TestSessionDecides(t *testing.T) {
 			"request_head", "request_read", "request_trailers",
 			"response_begin", "response_write", "response_trailers":
 			want = int64(capability.InvalidRequest) // it has no open request
-		case "sql_error_code", "sql_in_transaction", "sql_close":
-			want = 0 // it has no connection
+		case "sql_error_code", "sql_in_transaction", "sql_close", "blob_close":
+			want = 0 // it has nothing open
 		}
 		if got, err := alone.raw(f.name, make([]uint64, len(f.params))...); err != nil || got != want {
 			t.Errorf("%s without a session: %d, %v", f.name, got, err)

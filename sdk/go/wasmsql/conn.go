@@ -56,8 +56,8 @@ func (c *conn) ExecContext(ctx context.Context, query string, args []driver.Name
 
 // QueryContext implements [driver.QueryerContext].
 func (c *conn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
-	if query == sendJob {
-		return c.sendJob(args)
+	if send := jobSender.Load(); send != nil && query == sendJob {
+		return (*send)(c, args)
 	}
 	b, err := c.run(ctx, query, args, math.MaxInt32)
 	if err != nil {

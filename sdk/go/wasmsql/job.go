@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"io"
+	"sync/atomic"
 
 	wasmatrix "github.com/wasmatrix/wasmatrix/sdk/go"
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
@@ -14,12 +15,18 @@ import (
 // package sql hides. The driver handles it itself.
 const sendJob = "SEND JOB -- wasmsql.SendJob needs a transaction of the driver wasmatrix"
 
+// jobSender is set by [SendJob]. So a program without jobs doesn't import the function for them,
+// and runs on nodes that lack it.
+var jobSender atomic.Pointer[func(*conn, []driver.NamedValue) (driver.Rows, error)]
+
 // SendJob adds a job to a queue as part of a transaction, and returns its id. The job exists only
 // if the transaction commits. That must be in the replicated database of the queue's app, which is
 // sql.Open("wasmatrix", "sql") for the instance's own app.
 func SendJob(
 	ctx context.Context, tx *sql.Tx, q wasmatrix.Jobs, data []byte, options ...wasmatrix.JobOption,
 ) (id string, err error) {
+	send := (*conn).sendJob
+	jobSender.Store(&send)
 	var o abi.JobOptions
 	for _, option := range options {
 		option(&o)
