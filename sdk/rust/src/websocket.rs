@@ -74,7 +74,7 @@ impl WebSocket {
     /// the cookies of its user. Their requests get status 403, and the guest ends.
     pub fn accept(request: &Request) -> io::Result<WebSocket> {
         let host = request.header("Origin").map(|origin| origin.split_once("://").map_or(origin, |(_, host)| host));
-        if host.is_some_and(|host| !host.eq_ignore_ascii_case(&request.host)) {
+        if matches!(host, Some(host) if !host.eq_ignore_ascii_case(&request.host)) {
             return refuse(403, "the request for a WebSocket comes from a page of another host\n");
         }
         WebSocket::accept_any(&[])
