@@ -212,28 +212,14 @@ func TestFuelBudgetSurvivesACrashOfTheNode(t *testing.T) {
 	wantSpent(t, after.waitFor(id, crashed), 1)
 }
 
-func TestLimitsAreRejectedForModulesThatCannotBeMetered(t *testing.T) {
+func TestLimitsApplyToModulesWithOverlongEncodings(t *testing.T) {
 	h := newHost(t, "n1", nil, nil)
-	hash := h.push(oddlySpelled)
-	h.mustStart(spec(hash), newID())
-	for want, limit := range map[string]func(*pb.InstanceSpec){
-		"--cpu-hard": func(s *pb.InstanceSpec) { s.CpuMillicores, s.CpuHard = 100, true },
-		"--fuel":     func(s *pb.InstanceSpec) { s.Fuel = 1 },
-	} {
-		id, s := newID(), spec(hash)
-		limit(s)
-		_, err := h.start(s, id, 1)
-		wantCode(t, err, rpc.InvalidRequest)
-		if !strings.Contains(err.Error(), "can't be metered (section 10: function 0: block type 0xc0: ") ||
-			!strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", want, err)
-		}
-		h.wantNotStarted(id, err)
-	}
+	s := spec(h.push(oddlySpelled))
+	s.CpuMillicores, s.CpuHard, s.Fuel = 100, true, 1000
+	h.mustStart(s, newID())
 }
 
-// oddlySpelled is a module that can't be metered, because the type of an unreachable block has a
-// redundant byte.
+// oddlySpelled is a module in which the type of a block has a redundant byte.
 var oddlySpelled = []byte("\x00asm\x01\x00\x00\x00" +
 	"\x01\x04\x01\x60\x00\x00" + // one type, func()
 	"\x03\x03\x02\x00\x00" + // two functions of it

@@ -58,18 +58,18 @@ func (c *cached) complete(t *testing.T) bool {
 		t.Fatal(err)
 	}
 	defer func() { _ = e.Close(context.Background()) }()
-	_, _, err = e.compileHere(onlyCached(t.Context()), "module", c.load, false)
+	_, err = e.compileHere(onlyCached(t.Context()), c.load, false)
 	if err != nil && !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 	return err == nil
 }
 
-func (c *cached) kept(t *testing.T) (path string, content []byte) {
+func (c *cached) file(t *testing.T, prefix string) (path string, content []byte) {
 	t.Helper()
-	found, err := filepath.Glob(filepath.Join(c.dir, codecache.DirPrefix+"*", "*"))
+	found, err := filepath.Glob(filepath.Join(c.dir, prefix+"*", "*"))
 	if err != nil || len(found) != 1 {
-		t.Fatalf("rewritten modules on disk: %v (%v)", found, err)
+		t.Fatalf("files on disk: %v (%v)", found, err)
 	}
 	if content, err = os.ReadFile(found[0]); err != nil {
 		t.Fatal(err)
@@ -103,41 +103,62 @@ func TestRewrittenModuleIsLoadedFromCache(t *testing.T) {
 	}
 }
 
-func TestDamagedRewrittenModuleIsReplaced(t *testing.T) {
-	c := newCached(t)
-	if _, _, err := c.start(t); err != nil {
+// Once, a flipped bit in the address of a function crashed the node at each start. Other damage to
+// compiled code made the module run without metering.
+func TestDamagedFilesOfTheCacheAreReplaced(t *testing.T) {
+	for _, prefix := range []string{codecache.DirPrefix, "wazero-"} {
+		c := newCached(t)
+		c.mustRun(t)
+		path, whole := c.file(t, prefix)
+		flipped := func(at int) []byte {
+			damaged := bytes.Clone(whole)
+			damaged[at] ^= 1
+			return damaged
+		}
+		for name, damaged := range map[string][]byte{
+			"empty": {}, "two bytes": whole[:2], "truncated": whole[:len(whole)-1], "longer": append(bytes.Clone(whole), 0),
+			"zeros":                       make([]byte, len(whole)),
+			"first bit flipped":           flipped(0),
+			"a bit of an address flipped": flipped(42),
+			"a bit in the middle flipped": flipped(len(whole) / 2),
+			"last bit flipped":            flipped(len(whole) - 1),
+		} {
+			if err := os.WriteFile(path, damaged, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			c.log.Reset()
+			if c.complete(t) || !strings.Contains(c.log.String(), "is damaged") {
+				t.Errorf("%s, %s: the file was used; the log has %q", prefix, name, c.log.String())
+			}
+			if c.mustRun(t); !c.complete(t) {
+				t.Errorf("%s, %s: the file was not replaced", prefix, name)
+			}
+		}
+	}
+}
+
+func (c *cached) mustRun(t *testing.T) {
+	t.Helper()
+	e, m, err := c.start(t)
+	if err != nil {
 		t.Fatal(err)
 	}
-	path, whole := c.kept(t)
-	flipped := func(at int) []byte {
-		damaged := bytes.Clone(whole)
-		damaged[at] ^= 1
-		return damaged
+	if exit, _ := run(t, e, m, Spec{}, "exit", "7"); exit.Code != 7 {
+		t.Fatalf("it ended with %+v", exit)
 	}
-	for name, damaged := range map[string][]byte{
-		"empty": {}, "a truncated checksum": whole[:10], "truncated": whole[:len(whole)-1], "longer": append(bytes.Clone(whole), 0),
-		"first bit of the checksum flipped": flipped(0),
-		"first bit of the module flipped":   flipped(sha256.Size),
-		"a bit in the middle flipped":       flipped(len(whole) / 2),
-		"last bit flipped":                  flipped(len(whole) - 1),
-	} {
-		if err := os.WriteFile(path, damaged, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		c.log.Reset()
-		if c.complete(t) {
-			t.Errorf("%s: the file was used", name)
-		}
-		if !strings.Contains(c.log.String(), "is damaged") {
-			t.Errorf("%s: unexpected log: %q", name, c.log.String())
-		}
-		if _, _, err := c.start(t); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-		if _, mended := c.kept(t); !bytes.Equal(mended, whole) {
-			t.Errorf("%s: the damaged file was not replaced", name)
-		}
+}
+
+func TestCacheCanBeDeletedWhileTheNodeRuns(t *testing.T) {
+	dir := t.TempDir()
+	e := openEngine(t, dir)
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
 	}
+	m, err := compileBytes(e, tiny(oneFunction, exportStart, emptyCode))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Release()
 }
 
 func TestRewrittenModuleIsNotUsedForAnother(t *testing.T) {
@@ -145,7 +166,7 @@ func TestRewrittenModuleIsNotUsedForAnother(t *testing.T) {
 	if _, _, err := c.start(t); err != nil {
 		t.Fatal(err)
 	}
-	ours, content := c.kept(t)
+	ours, content := c.file(t, codecache.DirPrefix)
 	if err := os.Remove(ours); err != nil {
 		t.Fatal(err)
 	}
@@ -153,7 +174,7 @@ func TestRewrittenModuleIsNotUsedForAnother(t *testing.T) {
 	if _, _, err := c.start(t); err != nil {
 		t.Fatal(err)
 	}
-	another, _ := c.kept(t)
+	another, _ := c.file(t, codecache.DirPrefix)
 	if err := os.WriteFile(another, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +188,7 @@ func TestModuleRunsIfItsRewrittenVersionCannotBeCached(t *testing.T) {
 	if _, _, err := c.start(t); err != nil {
 		t.Fatal(err)
 	}
-	path, _ := c.kept(t)
+	path, _ := c.file(t, codecache.DirPrefix)
 	if err := errors.Join(os.Remove(path), os.MkdirAll(filepath.Join(path, "in the way"), 0o700)); err != nil {
 		t.Fatal(err)
 	}

@@ -94,30 +94,14 @@ func TestFullDiskIsNotBlamedOnTheModule(t *testing.T) {
 	if err != nil || len(stores) != 1 {
 		t.Fatal(stores, err)
 	}
-	if err := os.RemoveAll(stores[0]); err != nil { // writing fails, as on a full disk
+	// Writing fails, as on a full disk.
+	if err := errors.Join(os.RemoveAll(stores[0]), os.WriteFile(stores[0], nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	_, _, err = e.compileHere(t.Context(), "", func(context.Context) ([]byte, error) {
+	_, err = e.compileHere(t.Context(), func(context.Context) ([]byte, error) {
 		return tiny(oneFunction, exportStart, emptyCode), nil
 	}, true)
 	if err == nil || !strings.Contains(err.Error(), "store the compiled code: ") {
 		t.Error(err)
-	}
-}
-
-// The compiler doesn't tell the node why a module can't be metered, so the node finds out itself.
-func TestModulesWithoutMeteringRun(t *testing.T) {
-	e := openEngine(t, t.TempDir())
-	overlong := section(10, 1, 6, 0, 0x02, 0xc0, 0x7f, 0x0b, 0x0b) // a block whose type has two bytes
-	m, err := compileBytes(e, tiny(oneFunction, exportStart, overlong))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer m.Release()
-	if m.metered || m.why == nil {
-		t.Errorf("metered: %t, %v", m.metered, m.why)
-	}
-	if exit, _ := run(t, e, m, Spec{}); exit.Trap != "" {
-		t.Errorf("it ended with %+v", exit)
 	}
 }

@@ -77,13 +77,13 @@ func (e *Engine) compileComponent(ctx context.Context, wasm []byte, anew bool) (
 	if anew {
 		rewriting.Do = meterPart
 	}
-	code, err := plan.Compile(ctx, e.metered, func(module []byte) (*codecache.Module, error) {
+	code, err := plan.Compile(ctx, e.runtime, func(module []byte) (*codecache.Module, error) {
 		return e.code.Compile(ctx, module, rewriting)
 	})
-	if _, explained := errors.AsType[*InvalidModuleError](err); err != nil && !explained && !errors.Is(err, context.Canceled) {
-		err = compileError(err)
+	if err != nil {
+		return nil, explainCompilation(err)
 	}
-	return code, err
+	return code, nil
 }
 
 const componentHint = "build a component for WASI 0.2 or 0.3 that is a command or answers HTTP requests"

@@ -72,7 +72,7 @@ func compileCore(b *testing.B, e *Engine, module []byte) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	code, err := e.metered.CompileModule(b.Context(), metered)
+	code, err := e.runtime.CompileModule(b.Context(), metered)
 	if err != nil {
 		b.Fatal(err)
 	}

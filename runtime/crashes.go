@@ -41,12 +41,11 @@ func (c crashes) path(hash string) string {
 
 // check returns an [*InvalidModuleError] if there were too many crashes.
 func (c crashes) check(hash string) error {
-	before, err := c.read(hash)
-	if err == nil && before.Times >= maxCrashes {
-		err = invalid("compiling the module has failed %d times on this node (%s): change the module, or delete %s to try again",
+	if before := c.read(hash); before.Times >= maxCrashes {
+		return invalid("compiling the module has failed %d times on this node (%s): change the module, or delete %s to try again",
 			before.Times, before.Why, c.path(hash))
 	}
-	return err
+	return nil
 }
 
 // begin counts a crash in advance, in case the node crashes, too. It returns an
@@ -62,19 +61,12 @@ var errNodeStopped = errors.New("the node stopped while it compiled the module")
 
 // count counts a crash.
 func (c crashes) count(hash string, why error) error {
-	before, err := c.read(hash)
-	if err != nil {
-		return err
-	}
-	return c.write(hash, crash{c.program, before.Times + 1, why.Error()})
+	return c.write(hash, crash{c.program, c.read(hash).Times + 1, why.Error()})
 }
 
 // explain records why the compiler crashed.
 func (c crashes) explain(hash string, why error) error {
-	last, err := c.read(hash)
-	if err != nil {
-		return err
-	}
+	last := c.read(hash)
 	last.Why = why.Error()
 	return c.write(hash, last)
 }
@@ -87,26 +79,19 @@ func (c crashes) forget(hash string) error {
 	return nil
 }
 
-// read returns the crashes of this build, if there were any.
-func (c crashes) read(hash string) (crash, error) {
+// read returns the crashes of this build. A missing or damaged file counts as none.
+func (c crashes) read(hash string) (last crash) {
 	raw, err := os.ReadFile(c.path(hash))
-	if errors.Is(err, fs.ErrNotExist) {
-		return crash{Program: c.program}, nil
+	if err != nil || json.Unmarshal(raw, &last) != nil || last.Program != c.program {
+		return crash{Program: c.program}
 	}
-	if err != nil {
-		return crash{}, fmt.Errorf("read earlier crashes of the compiler: %w", err)
-	}
-	var last crash
-	if json.Unmarshal(raw, &last) != nil || last.Program != c.program { // incomplete, or from another build
-		return crash{Program: c.program}, nil //nolint:nilerr // it counts as no crash
-	}
-	return last, nil
+	return last
 }
 
 func (c crashes) write(hash string, last crash) error {
 	raw, err := json.Marshal(last)
 	if err == nil {
-		err = os.WriteFile(c.path(hash), raw, 0o600)
+		err = errors.Join(os.MkdirAll(c.dir, 0o700), os.WriteFile(c.path(hash), raw, 0o600)) // the cache may have been deleted
 	}
 	if err != nil {
 		return fmt.Errorf("prepare to compile the module: %w", err)

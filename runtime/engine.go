@@ -34,8 +34,7 @@ type Config struct {
 	// so that compiling never takes the whole machine.
 	MaxCompiles int
 	// RaiseProcessors raises GOMAXPROCS when the first guest runs, so that guests in tight loops
-	// always leave a processor for the rest of the node. The first guest that can't be metered
-	// raises it further.
+	// always leave a processor for the rest of the node.
 	RaiseProcessors bool
 	Log             *slog.Logger
 	// Registerer receives the metrics. It may be nil.
@@ -53,9 +52,8 @@ const maxChildren = 2
 type Engine struct {
 	log        *slog.Logger
 	cache      wazero.CompilationCache // nil for none
-	code       *codecache.Cache        // of metered modules
-	metered    wazero.Runtime
-	checked    func() (wazero.Runtime, error) // for modules that can't be metered; created by the first call
+	code       *codecache.Cache
+	runtime    wazero.Runtime
 	turns      *turns
 	tally      *tally
 	idle       *idleGuests
@@ -64,18 +62,18 @@ type Engine struct {
 	children   chan struct{}                                // semaphore for child processes that somebody waits for
 	background yielding                                     // the child process of Prepare
 	// childMemory is the maximum memory of each child process in bytes.
-	childMemory int
-	cacheDir    string
-	scratchDir  string
-	diskFull    func() bool
-	crashes     crashes
-	progress    *progress
-	life        context.Context //nolint:containedctx // of child processes, which outlive requests
-	stop        context.CancelFunc
-	work        sync.WaitGroup // running compilations
-	processors  processors
-	metrics     metrics
-	garbage     *time.Timer // see returnGarbage
+	childMemory     int
+	cacheDir        string
+	scratchDir      string
+	diskFull        func() bool
+	crashes         crashes
+	progress        *progress
+	life            context.Context //nolint:containedctx // of child processes, which outlive requests
+	stop            context.CancelFunc
+	work            sync.WaitGroup // running compilations
+	raiseProcessors func()         // called for each guest
+	metrics         metrics
+	garbage         *time.Timer // see returnGarbage
 
 	mu      sync.Mutex // guards the fields below
 	modules map[string]*Module
@@ -103,7 +101,8 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 		tally:       newTally(),
 		idle:        newIdleGuests(),
 		progress:    newProgress(),
-		processors:  processors{fixed: !cfg.RaiseProcessors},
+
+		raiseProcessors: processorRaiser(cfg.RaiseProcessors),
 	}
 	e.life, e.stop = context.WithCancel(context.WithoutCancel(ctx))
 	e.turns = newTurns(goruntime.GOMAXPROCS(0))
@@ -115,25 +114,18 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	}
 	rc := wazero.NewRuntimeConfig().WithCoreFeatures(api.CoreFeaturesV2 | experimental.CoreFeaturesExtendedConst)
 	if cfg.CacheDir != "" {
-		cache, err := wazero.NewCompilationCacheWithDir(cfg.CacheDir) // separate for each version of wazero
-		if err != nil {
-			return nil, fmt.Errorf("open the compilation cache: %w", err)
+		if e.cache, err = codecache.OpenCompiled(cfg.CacheDir, cfg.Log); err != nil {
+			return nil, err //nolint:wrapcheck // it names the cache
 		}
-		e.cache = cache
-		rc = rc.WithCompilationCache(cache)
+		rc = rc.WithCompilationCache(e.cache)
 	}
-	// WithCloseOnContextDone makes guests without metering interruptible. Otherwise they would also
-	// block the garbage collector, and so the whole process.
-	e.checked = sync.OnceValues(func() (wazero.Runtime, error) {
-		return e.newRuntime(context.WithoutCancel(ctx), rc.WithCloseOnContextDone(true))
-	})
-	if e.metered, err = e.newRuntime(ctx, rc); err == nil {
-		err = errors.Join(e.offerRefill(ctx, e.metered), offerScriptCall(ctx, e.metered))
-	}
+	e.runtime = wazero.NewRuntimeWithConfig(ctx, rc)
+	err = errors.Join(preview1.Offer(ctx, e.runtime, findGuest), e.offerImports(ctx, e.runtime),
+		e.offerRefill(ctx, e.runtime), offerScriptCall(ctx, e.runtime))
 	if err != nil {
 		return nil, errors.Join(err, e.Close(ctx))
 	}
-	if e.code, err = codecache.Open(cfg.CacheDir, e.metered, cfg.Log); err != nil {
+	if e.code, err = codecache.Open(cfg.CacheDir, e.runtime, cfg.Log); err != nil {
 		return nil, errors.Join(err, e.Close(ctx))
 	}
 	if e.crashes, err = openCrashes(e.code.Dir()); err != nil {
@@ -144,21 +136,9 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	}
 	e.offered = map[string]map[string]api.FunctionDefinition{}
 	for _, name := range []string{preview1.ModuleName, abiModule} {
-		e.offered[name] = e.metered.Module(name).ExportedFunctionDefinitions()
+		e.offered[name] = e.runtime.Module(name).ExportedFunctionDefinitions()
 	}
 	return e, nil
-}
-
-// newRuntime returns a runtime that provides all guest imports.
-func (e *Engine) newRuntime(ctx context.Context, rc wazero.RuntimeConfig) (wazero.Runtime, error) {
-	r := wazero.NewRuntimeWithConfig(ctx, rc)
-	if err := preview1.Offer(ctx, r, findGuest); err != nil {
-		return nil, errors.Join(err, r.Close(ctx))
-	}
-	if err := e.offerImports(ctx, r); err != nil {
-		return nil, errors.Join(err, r.Close(ctx))
-	}
-	return r, nil
 }
 
 // Close interrupts compilations and releases all resources. No instance may be running.
@@ -167,13 +147,7 @@ func (e *Engine) Close(ctx context.Context) error {
 	e.work.Wait()
 	e.turns.watch.Wait()
 	e.garbage.Stop()
-	var err error
-	if e.metered != nil {
-		err = e.metered.Close(ctx)
-	}
-	if r, failed := e.checked(); failed == nil { // created here if no guest needed it
-		err = errors.Join(err, r.Close(ctx))
-	}
+	err := e.runtime.Close(ctx)
 	if e.cache != nil {
 		err = errors.Join(err, e.cache.Close(ctx))
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+	"github.com/wasmatrix/wasmatrix/runtime/meter"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
@@ -102,15 +103,14 @@ type Spec struct {
 type Instance struct {
 	*sandbox
 
-	name    string
-	metered bool
-	entry   string      // the function of a core module that a run calls
-	run     *abi.Lifted // of the component
-	host    *host
-	work    *work
-	memory  *allocator
-	tally   *tally
-	answer  reply // nil for commands
+	name   string
+	entry  string      // the function of a core module that a run calls
+	run    *abi.Lifted // of the component
+	host   *host
+	work   *work
+	memory *allocator
+	tally  *tally
+	answer reply // nil for commands
 
 	pool    *Pool // takes the sandbox back; may be nil
 	atRest  bool  // the guest has ended by itself, so the sandbox can be restored
@@ -146,14 +146,10 @@ func (e *Engine) Instantiate(ctx context.Context, m *Module, s Spec) (_ *Instanc
 	if err := m.checkKind(s.Request != nil); err != nil {
 		return nil, err
 	}
-	if !m.metered && (s.Cap || s.Fuel > 0) {
-		return nil, invalid("the module can't be metered (%v), so --cpu-hard and --fuel are not available: "+
-			"run it without them", m.why)
-	}
 	if err := checkTexts(s); err != nil {
 		return nil, err
 	}
-	e.processors.spare(spareProcessors)
+	e.raiseProcessors()
 	i, s := e.newInstance(ctx, m, s, &host{engine: e}, e.newWork(m, s))
 	i.sandbox = &sandbox{}
 	work, memory := i.work, i.memory
@@ -162,13 +158,6 @@ func (e *Engine) Instantiate(ctx context.Context, m *Module, s Spec) (_ *Instanc
 			e.tally.end(i)
 		}
 	}()
-	r := e.metered
-	if !m.metered {
-		e.processors.spare(spareUnmetered)
-		if r, err = e.checked(); err != nil {
-			return nil, err
-		}
-	}
 	defer func() {
 		if p := recover(); p != nil { // wazero panics if it gets no memory
 			switch {
@@ -195,11 +184,9 @@ func (e *Engine) Instantiate(ctx context.Context, m *Module, s Spec) (_ *Instanc
 	guest = experimental.WithMemoryAllocator(guest, memory)
 	switch program := m.compiled.(type) {
 	case *scriptCode:
-		err = i.instantiateScript(guest, r, program, s)
+		err = i.instantiateScript(guest, e.runtime, program, s)
 	case *codecache.Module:
-		i.module, err = program.Instantiate(guest, r, instanceConfig, s.restored)
-	case wazero.CompiledModule:
-		i.module, err = r.InstantiateModule(guest, program, instanceConfig)
+		i.module, err = program.Instantiate(guest, e.runtime, instanceConfig, s.restored)
 	case *component.Code:
 		err = i.instantiateComponent(guest, m, program, s)
 	}
@@ -218,7 +205,7 @@ func (e *Engine) Instantiate(ctx context.Context, m *Module, s Spec) (_ *Instanc
 	case errors.As(err, new(*InvalidModuleError)):
 		return nil, err
 	case err != nil:
-		return nil, errors.New(memory.explain(trapText(err, i.metered)))
+		return nil, errors.New(memory.explain(trapText(err)))
 	}
 	return i, nil
 }
@@ -234,7 +221,7 @@ func (i *Instance) Answered() bool { return i.answer != nil && i.answer.Complete
 // new, or belongs to a reused guest.
 func (e *Engine) newInstance(ctx context.Context, m *Module, s Spec, h *host, w *work) (*Instance, Spec) {
 	i := &Instance{
-		name: s.Name, metered: m.metered, entry: m.entry, tally: e.tally, host: h, work: w,
+		name: s.Name, entry: m.entry, tally: e.tally, host: h, work: w,
 		memory: &allocator{limit: s.MemoryLimit, reached: s.OutOfMemory},
 	}
 	if earlier := h.spec.Session; earlier != nil && s.Session != nil {
@@ -271,6 +258,10 @@ var instanceConfig = wazero.NewModuleConfig().
 	WithRandSource(rand.Reader) // unused, but seeding wazero's own source takes a third of the time
 
 func tooLittleMemory(need, limit uint64) error {
+	if need > meter.MaxMemory {
+		return invalid("the module starts with %s of memory, but a guest can have at most 4 GiB less 64 KiB: "+
+			"build it with less initial memory", humanize.IBytes(need))
+	}
 	return invalid("the module starts with %s of memory, more than its limit of %s: use --memory %s or more",
 		humanize.IBytes(need), humanize.IBytes(limit), flagSize(need))
 }
@@ -320,7 +311,7 @@ func (i *Instance) Run(ctx context.Context) (exit Exit) {
 	case err == nil:
 		return Exit{HasCode: true, Code: code}
 	case !errors.As(err, &exited):
-		return Exit{Trap: trapText(err, i.metered)}
+		return Exit{Trap: trapText(err)}
 	case ctx.Err() != nil && (exited.ExitCode() == sys.ExitCodeContextCanceled || exited.ExitCode() == sys.ExitCodeDeadlineExceeded):
 		return Exit{Interrupted: true}
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/tetratelabs/wazero/experimental"
+
+	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
 
 // allocator provides the memories of one instance. Components have several, which share the limit.
@@ -29,9 +31,10 @@ var _ experimental.MemoryAllocator = (*allocator)(nil)
 
 // Allocate reserves a memory.
 func (a *allocator) Allocate(_, most uint64) experimental.LinearMemory {
-	reserved, err := reserve(min(most, a.limit))
+	most = min(most, a.limit, meter.MaxMemory)
+	reserved, err := reserve(most)
 	if err != nil {
-		a.err = fmt.Errorf("reserve %d bytes of memory: %w", min(most, a.limit), err)
+		a.err = fmt.Errorf("reserve %d bytes of memory: %w", most, err)
 	}
 	m := &memory{owner: a, reserved: reserved}
 	a.memories = append(a.memories, m)

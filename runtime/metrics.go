@@ -54,13 +54,13 @@ func (e *Engine) registerMetrics(r prometheus.Registerer, dir string) error {
 			return float64(len(e.modules))
 		}),
 		gauge("wasmatrix_compiled_modules_unmetered",
-			"Compiled modules in memory that can't be metered. Their guests run slower and don't support --cpu-hard and --fuel.",
-			func() float64 { return float64(e.unmetered()) }),
+			"Deprecated: always 0, because all modules are metered.",
+			func() float64 { return 0 }),
 		counter("wasmatrix_guest_cpu_seconds_total",
 			"CPU time used by guests on this node.",
 			func() float64 { return e.Totals().CPU.Seconds() }),
 		counter("wasmatrix_guest_fuel_total",
-			"Fuel used by guests on this node, about one unit per instruction. Guests that can't be metered use none.",
+			"Fuel used by guests on this node, about one unit per instruction.",
 			func() float64 { return float64(e.Totals().Fuel) }),
 		gauge("wasmatrix_guest_memory_bytes",
 			"Linear memory of all guests on this node.",
@@ -81,22 +81,6 @@ func (e *Engine) registerMetrics(r prometheus.Registerer, dir string) error {
 		errs = append(errs, r.Register(c))
 	}
 	return errors.Join(errs...)
-}
-
-// unmetered returns the number of modules in memory that are not metered.
-func (e *Engine) unmetered() (n int) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for _, m := range e.modules {
-		select {
-		case <-m.ready:
-			if m.err == nil && !m.metered {
-				n++
-			}
-		default: // not compiled yet
-		}
-	}
-	return n
 }
 
 // found counts the source of code that was not in memory.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"regexp"
 	"slices"
 	"sync/atomic"
@@ -30,17 +29,14 @@ type Module struct {
 	// What a run of a component calls: as a command, or for an HTTP request. One may be nil.
 	command, handler *abi.Lifted
 
-	metered bool  // package meter has rewritten it; otherwise wazero checks whether the context is canceled
-	why     error // why it can't be metered
-	err     error
+	err error
 	// units is how many units of metering its guests use in a quantum, or 0 before that is known.
 	units atomic.Int64
 
 	users int // guarded by Engine.mu
 }
 
-// program is compiled code: a [codecache.Module], a [wazero.CompiledModule] without metering, a
-// [component.Code] or a [scriptCode].
+// program is compiled code: a [codecache.Module], a [component.Code] or a [scriptCode].
 type program interface {
 	Close(context.Context) error
 }
@@ -53,8 +49,8 @@ func (e *Engine) Compile(ctx context.Context, hash string, load func(context.Con
 	if first {
 		// The compilation continues if the caller gives up, as others may be waiting for it.
 		e.work.Go(func() {
-			m.compiled, m.why, m.err = e.compile(context.WithoutCancel(ctx), hash, load)
-			m.metered, m.entry, m.server = m.why == nil, entryOf(m.compiled), isServer(m.compiled)
+			m.compiled, m.err = e.compile(context.WithoutCancel(ctx), hash, load)
+			m.entry, m.server = entryOf(m.compiled), isServer(m.compiled)
 			if c, ok := m.compiled.(*component.Code); ok && m.err == nil {
 				m.command, m.handler = command(c.Plan), handler(c.Plan)
 			}
@@ -99,10 +95,10 @@ func (e *Engine) acquire(hash string) (m *Module, first bool) {
 	return m, true
 }
 
-// compile returns the compiled module, and why it is not metered, or nil if it is.
+// compile returns the code from the cache, where a child process may have to put it first.
 func (e *Engine) compile(
 	ctx context.Context, hash string, load func(context.Context) ([]byte, error),
-) (compiled program, why, err error) {
+) (compiled program, err error) {
 	defer func() {
 		if p := recover(); p != nil { // a compiler bug must affect only this module
 			e.log.ErrorContext(ctx, "the compiler panicked", "module", hash, "err", p)
@@ -110,22 +106,22 @@ func (e *Engine) compile(
 		}
 	}()
 	if !e.compilesInChild(hash) {
-		return e.compileHere(ctx, hash, load, true)
+		return e.compileHere(ctx, load, true)
 	}
 	here := onlyCached(ctx)
 	loadHere := func(context.Context) ([]byte, error) { return load(ctx) }
-	compiled, why, err = e.compileHere(here, hash, loadHere, false)
+	compiled, err = e.compileHere(here, loadHere, false)
 	if !errors.Is(err, context.Canceled) {
-		return compiled, why, err
+		return compiled, err
 	}
 	if err := e.compileOnce(ctx, hash, load); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	compiled, why, err = e.compileHere(here, hash, loadHere, true)
+	compiled, err = e.compileHere(here, loadHere, true)
 	if errors.Is(err, context.Canceled) {
 		err = errors.New("the compiled code was deleted from the cache before the module could start: start it again")
 	}
-	return compiled, why, err
+	return compiled, err
 }
 
 func (e *Engine) compilesInChild(hash string) bool {
@@ -137,55 +133,47 @@ var keptHash = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 
 // compileHere compiles a module in this process. If ctx is canceled, it returns [context.Canceled]
 // unless the code is in the cache. Only if anew is set, it may also meter the module.
-func (e *Engine) compileHere(
-	ctx context.Context, hash string, load func(context.Context) ([]byte, error), anew bool,
-) (compiled program, why, err error) {
+func (e *Engine) compileHere(ctx context.Context, load func(context.Context) ([]byte, error), anew bool) (program, error) {
 	e.compiling <- struct{}{}
 	defer func() { <-e.compiling }()
 	bytes, err := load(ctx)
 	if err != nil {
-		return nil, nil, fmt.Errorf("load the module: %w", err)
+		return nil, fmt.Errorf("load the module: %w", err)
 	}
 	defer e.returnGarbage(len(bytes))
 	if err := Check(bytes); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if script.Is(bytes) {
-		code, err := e.compileScript(ctx, bytes, anew)
-		return code, nil, err
+		return e.compileScript(ctx, bytes, anew)
 	}
 	if isComponent(bytes) || runsAsComponent(bytes) {
 		c, err := e.compileComponent(ctx, bytes, anew)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		return c, nil, nil
+		return c, nil
 	}
 	rewriting := codecache.Rewriting{Elements: maxElements}
 	if anew {
 		rewriting.Do = e.meter
 	}
-	m, why := e.code.Compile(ctx, bytes, rewriting)
-	if why == nil {
-		if err := e.checkInterface(bytes); err != nil { // the node was downgraded since the module was metered
-			return nil, nil, errors.Join(err, m.Close(ctx))
-		}
-		return m, nil, nil
+	m, err := e.code.Compile(ctx, bytes, rewriting)
+	if err != nil {
+		return nil, explainCompilation(err)
 	}
-	if refused, ok := errors.AsType[*InvalidModuleError](why); ok {
-		return nil, nil, refused
+	if err := e.checkInterface(bytes); err != nil { // the node was downgraded since the module was metered
+		return nil, errors.Join(err, m.Close(ctx))
 	}
-	if unstored, ok := errors.AsType[*fs.PathError](why); ok {
-		return nil, nil, fmt.Errorf("store the compiled code: %w", unstored)
+	return m, nil
+}
+
+// explainCompilation blames the module for an error of the cache, unless it has another cause.
+func explainCompilation(err error) error {
+	if errors.As(err, new(*InvalidModuleError)) || errors.Is(err, codecache.ErrNotStored) || errors.Is(err, context.Canceled) {
+		return err
 	}
-	if errors.Is(why, context.Canceled) {
-		return nil, nil, why
-	}
-	if compiled, err = e.compileChecked(ctx, bytes); err != nil { // its error is about the original module
-		return nil, nil, err
-	}
-	e.log.WarnContext(ctx, "the module can't be metered, so it runs slower", "module", hash, "err", why)
-	return compiled, why, nil
+	return compileError(err)
 }
 
 // meter adds metering to a core module that isn't part of a component. It returns an
@@ -203,21 +191,6 @@ func (e *Engine) meter(module []byte) ([]byte, error) {
 		return nil, invalid("%v: rename them", err)
 	}
 	return metered, err //nolint:wrapcheck // the cache or the caller explains it
-}
-
-func (e *Engine) compileChecked(ctx context.Context, bytes []byte) (wazero.CompiledModule, error) {
-	r, err := e.checked()
-	if err != nil {
-		return nil, err
-	}
-	if bytes, err = meter.Bound(bytes, maxElements); err != nil {
-		return nil, boundError(err)
-	}
-	compiled, err := r.CompileModule(ctx, bytes)
-	if err != nil && !errors.Is(err, context.Canceled) {
-		err = compileError(err)
-	}
-	return compiled, err
 }
 
 // Release releases the module. Its code stays in memory for some time.

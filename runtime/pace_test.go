@@ -77,7 +77,7 @@ func (w *work) spin(ctx context.Context) {
 func TestSlotOfPausingGuestGoesToOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &Engine{turns: newTurns(1)}
-		m := &Module{metered: true}
+		m := &Module{}
 		capped, other := e.newWork(m, Spec{Share: 250, Cap: true}), e.newWork(m, Spec{Share: 50})
 		ctx, stop := context.WithTimeout(t.Context(), 4*time.Second)
 		defer stop()
@@ -99,7 +99,7 @@ func TestSlotOfPausingGuestGoesToOthers(t *testing.T) {
 func TestPauseEndsWithTheRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &Engine{turns: newTurns(1)}
-		w := e.newWork(&Module{metered: true}, Spec{Share: 1, Cap: true}) // it pauses for 100 ms at a time
+		w := e.newWork(&Module{}, Spec{Share: 1, Cap: true}) // it pauses for 100 ms at a time
 		ctx, stop := context.WithCancel(t.Context())
 		var run sync.WaitGroup
 		run.Go(func() { w.spin(ctx) })

@@ -2,7 +2,6 @@ package runtime
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -54,10 +53,6 @@ func (e *Engine) NewPool(ctx context.Context, m *Module, s Spec) (*Pool, error) 
 	defer func() { _ = first.Close(context.WithoutCancel(ctx)) }()
 	p := &Pool{engine: e, module: m, reuse: s.Reuse}
 	if s.Reuse && m.entry != scriptEntry { // scripts take long to load, so they get a snapshot
-		return p, nil
-	}
-	if !m.metered {
-		p.why = fmt.Sprintf("the module can't be metered (%v)", m.why)
 		return p, nil
 	}
 	var generators []int

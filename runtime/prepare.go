@@ -17,7 +17,7 @@ func (e *Engine) Prepare(ctx context.Context, hash string, load func(context.Con
 		}
 		return err
 	}
-	code, _, err := e.compileHere(onlyCached(ctx), hash, func(context.Context) ([]byte, error) { return load(ctx) }, false)
+	code, err := e.compileHere(onlyCached(ctx), func(context.Context) ([]byte, error) { return load(ctx) }, false)
 	if err == nil {
 		return code.Close(ctx)
 	}

@@ -27,7 +27,7 @@ func TestPreparedModuleNeedsNoCompiler(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	code, _, err := e.compileHere(onlyCached(t.Context()), hash, load, false)
+	code, err := e.compileHere(onlyCached(t.Context()), load, false)
 	if err != nil {
 		t.Fatalf("the code is not in the cache: %v", err)
 	}
@@ -58,8 +58,8 @@ func TestPreparationMakesWayForStarts(t *testing.T) {
 	if err := <-done; !errors.Is(err, context.Canceled) {
 		t.Errorf("the preparation ended with %v", err)
 	}
-	if last, err := e.crashes.read(hash); err != nil || last.Times > 0 {
-		t.Errorf("it counts as a crash: %+v, %v", last, err)
+	if last := e.crashes.read(hash); last.Times > 0 {
+		t.Errorf("it counts as a crash: %+v", last)
 	}
 }
 

@@ -11,15 +11,15 @@ func TestProcessorsAreRaisedOnce(t *testing.T) {
 	before := goruntime.GOMAXPROCS(0)
 	defer goruntime.GOMAXPROCS(before)
 	for _, fixed := range []bool{true, false} {
-		p := &processors{fixed: fixed}
+		raise := processorRaiser(!fixed)
 		var all sync.WaitGroup
-		for n := range 6 {
-			all.Go(func() { p.spare(2 - n%3) })
+		for range 6 {
+			all.Go(raise)
 		}
 		all.Wait()
 		want := before
 		if !fixed {
-			want += 2
+			want++
 		}
 		if got := goruntime.GOMAXPROCS(0); got != want {
 			t.Errorf("fixed %v: GOMAXPROCS is %d, want %d", fixed, got, want)
@@ -27,7 +27,7 @@ func TestProcessorsAreRaisedOnce(t *testing.T) {
 	}
 }
 
-// The first guest adds one processor, and the first guest without metering adds more.
+// Only the first guest adds a processor.
 func TestGuestsHaveProcessorsRaised(t *testing.T) {
 	before := goruntime.GOMAXPROCS(0)
 	defer goruntime.GOMAXPROCS(before)
@@ -40,19 +40,14 @@ func TestGuestsHaveProcessorsRaised(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	oddly := section(10, 1, 6, 0, 0x02, 0xc0, 0x7f, 0x0b, 0x0b) // a block type in a non-canonical encoding
-	for _, c := range []struct {
-		code    []byte
-		metered bool
-		spare   int
-	}{{emptyCode, true, spareProcessors}, {oddly, false, spareUnmetered}, {emptyCode, true, spareUnmetered}} {
-		m, err := compileBytes(e, tiny(oneFunction, exportStart, c.code))
+	for range 2 {
+		m, err := compileBytes(e, tiny(oneFunction, exportStart, emptyCode))
 		if err != nil {
 			t.Fatal(err)
 		}
 		run(t, e, m, Spec{})
-		if got := goruntime.GOMAXPROCS(0); m.metered != c.metered || got != before+c.spare {
-			t.Errorf("metered: %v, want %v; GOMAXPROCS is %d, want %d", m.metered, c.metered, got, before+c.spare)
+		if got := goruntime.GOMAXPROCS(0); got != before+spareProcessors {
+			t.Errorf("GOMAXPROCS has gone from %d to %d", before, got)
 		}
 		m.Release()
 	}

@@ -16,10 +16,9 @@ import (
 // garbage collections, the delay of timers, the time to stop all guests, and how evenly they share
 // the cores.
 //
-// It runs with GOMAXPROCS at the number of cores, and with the extra processors for metered guests
-// and for guests that can't be metered (decision 005).
+// It runs with GOMAXPROCS at the number of cores, and with extra processors (decision 005).
 func BenchmarkBesideSpinningGuests(b *testing.B) {
-	for _, spare := range []int{0, spareProcessors, spareUnmetered} {
+	for _, spare := range []int{0, spareProcessors, 16} {
 		b.Run(fmt.Sprintf("spare=%d", spare), func(b *testing.B) { besideSpinningGuests(b, spare) })
 	}
 }

@@ -1,13 +1,10 @@
 package runtime
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
 
 // growing returns a module that grows its table from a given number of elements as far as possible.
@@ -29,20 +26,7 @@ func TestTablesGrowUpToTheLimit(t *testing.T) {
 	}
 	defer m.Release()
 	if exit, _ := run(t, e, m, Spec{}); !exit.HasCode || exit.Code != 0 {
-		t.Errorf("metered: %+v", exit)
-	}
-
-	bounded, err := meter.Bound(growing(20_000), maxElements)
-	if err != nil {
-		t.Fatal(err)
-	}
-	compiled, err := e.compileChecked(t.Context(), bounded)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = compiled.Close(context.Background()) }()
-	if exit, _ := run(t, e, &Module{engine: e, compiled: compiled, entry: startFunction}, Spec{}); !exit.HasCode || exit.Code != 0 {
-		t.Errorf("not metered: %+v", exit)
+		t.Errorf("it ended with %+v", exit)
 	}
 }
 

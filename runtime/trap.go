@@ -18,7 +18,7 @@ var trapWords = map[string]string{
 
 // trapText formats a trap as one line, such as "wasm trap: integer divide by zero in func
 // main.run". wazero's error has the cause in the first line and the innermost frame in the third.
-func trapText(err error, metered bool) string {
+func trapText(err error) string {
 	lines := strings.Split(err.Error(), "\n")
 	cause, isTrap := strings.CutPrefix(strings.TrimSuffix(lines[0], " (recovered by wazero)"), "wasm error: ")
 	if words, ok := trapWords[cause]; ok {
@@ -33,11 +33,7 @@ func trapText(err error, metered bool) string {
 			if inHost := !strings.HasPrefix(frames[0], "\t."); inHost && len(frames) > 1 { // the guest's stack is too large
 				frames = frames[1:]
 			}
-			name := frameName(frames[0])
-			if metered {
-				name = originalName(name)
-			}
-			return cause + " in func " + name
+			return cause + " in func " + originalName(frameName(frames[0]))
 		}
 	}
 	return cause

@@ -11,6 +11,9 @@ import (
 
 	"github.com/ianlancetaylor/demangle"
 
+	"github.com/tetratelabs/wazero"
+	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
+
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
@@ -46,14 +49,13 @@ func TestTrapsNameTheFunctionsOfTheSource(t *testing.T) {
 			if wasm, err = meter.Bound(wasm, maxElements); err != nil {
 				t.Fatal(err)
 			}
-			compiled, err := e.compileChecked(t.Context(), wasm)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = compiled.Close(context.Background()) }()
-			unmetered := &Module{engine: e, compiled: compiled, entry: startFunction}
-			if checked, _ := run(t, e, unmetered, Spec{MemoryLimit: 256 * mib}, "trap"); checked != metered {
-				t.Errorf("%+v with metering, %+v without", metered, checked)
+			r := wazero.NewRuntimeWithConfig(t.Context(), wazero.NewRuntimeConfigInterpreter())
+			defer func() { _ = r.Close(context.Background()) }()
+			wasi_snapshot_preview1.MustInstantiate(t.Context(), r)
+			_, err = r.InstantiateWithConfig(t.Context(), wasm, wazero.NewModuleConfig().WithArgs("guest", "trap"))
+			_, frames, _ := strings.Cut(fmt.Sprint(err), "wasm stack trace:\n")
+			if !strings.HasSuffix(metered.Trap, " in func "+frameName(firstLine(frames))) {
+				t.Errorf("%+v with metering, %v without", metered, err)
 			}
 		})
 	}

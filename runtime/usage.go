@@ -9,7 +9,7 @@ import (
 type Usage struct {
 	// CPU is the time that the guest computed, as wall-clock time. It doesn't include sleeping,
 	// waiting for a slot, or more than the first 50 µs of each call to a provider, except for what
-	// replicated databases compute. For guests without metering, it is the whole time of the run.
+	// replicated databases compute.
 	CPU time.Duration
 	// Fuel is the cost in units of metering, which is the same on every machine. It is 0 without
 	// metering. During a run, it is the value of the last refill.

@@ -48,11 +48,8 @@ func (k *kept) skip(h *host, session *capability.Session) {
 // that guest answer requests, one after another, and then calls [Pool.EndWarming]. It returns an
 // error if the module's guests can't be warmed.
 func (e *Engine) NewWarmingPool(m *Module) (*Pool, error) {
-	switch {
-	case m.SpeaksCGI():
+	if m.SpeaksCGI() {
 		return nil, errors.New("a command ends after one request")
-	case !m.metered:
-		return nil, fmt.Errorf("the module can't be metered (%w)", m.why)
 	}
 	return &Pool{engine: e, module: m, warming: &warming{}}, nil
 }

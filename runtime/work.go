@@ -24,8 +24,7 @@ const (
 	firstUnits, fewestUnits, mostUnits = 10_000, 1_000, 10_000_000
 )
 
-// work schedules the computing of one guest. A guest without metering has a queue of its own, so it
-// never waits. The methods of a nil work do nothing.
+// work schedules the computing of one guest. The methods of a nil work do nothing.
 type work struct {
 	turn  *turn
 	pace  pace
@@ -52,12 +51,8 @@ type work struct {
 
 // newWork returns the work of a new instance of a module.
 func (e *Engine) newWork(m *Module, s Spec) *work {
-	turns := e.turns
-	if !m.metered {
-		turns = newTurns(1)
-	}
 	w := &work{
-		starts: true, most: mostUnits, learned: &m.units, turn: turns.turn(s.Share),
+		starts: true, most: mostUnits, learned: &m.units, turn: e.turns.turn(s.Share),
 		fuel:  fuel{budget: int64(min(s.Fuel, math.MaxInt64))},
 		stack: callStack{most: stackLimit(s.MemoryLimit)},
 	}

@@ -1,6 +1,7 @@
 package codecache
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -23,7 +24,7 @@ type Cache struct {
 }
 
 // key identifies code by its WebAssembly and by the limit for its tables.
-type key [sha256.Size]byte
+type key = [sha256.Size]byte
 
 // code is compiled code that any number of modules use.
 type code struct {
@@ -37,7 +38,7 @@ type code struct {
 // Open opens the cache in a directory, which may be shared with other processes. Without a
 // directory, code is only kept in memory.
 func Open(dir string, r wazero.Runtime, log *slog.Logger) (*Cache, error) {
-	d, err := openDisk(dir, log)
+	d, err := openDisk(dir, DirPrefix, log)
 	return &Cache{runtime: r, disk: d, codes: map[key]*code{}}, err
 }
 
@@ -118,12 +119,7 @@ func (c *code) get(compile func() (wazero.CompiledModule, error)) (_ wazero.Comp
 // compile compiles a module, or loads its code from disk.
 func (c *Cache) compile(ctx context.Context, k key, module []byte, r Rewriting) (wazero.CompiledModule, error) {
 	if rewritten, ok := c.disk.read(k); ok {
-		compiled, err := c.runtime.CompileModule(ctx, rewritten)
-		if err == nil || errors.Is(err, context.Canceled) { // wazero's part of the cache was deleted
-			return compiled, err //nolint:wrapcheck // the caller explains it
-		}
-		c.disk.log.WarnContext(ctx, "the cached metered module does not compile; rewriting the module",
-			"path", c.disk.path(k), "err", err)
+		return c.runtime.CompileModule(ctx, rewritten) //nolint:wrapcheck // the caller explains it
 	}
 	if r.Do == nil {
 		return nil, context.Canceled
@@ -136,7 +132,9 @@ func (c *Cache) compile(ctx context.Context, k key, module []byte, r Rewriting) 
 	if err != nil {
 		return nil, err //nolint:wrapcheck // the caller explains it
 	}
-	c.disk.write(k, rewritten)
+	if err := c.disk.write(k, bytes.NewReader(rewritten)); err != nil {
+		c.disk.log.WarnContext(ctx, "failed to cache the metered module", "path", c.disk.path(k), "err", err)
+	}
 	return compiled, nil
 }
 

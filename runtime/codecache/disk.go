@@ -2,10 +2,12 @@ package codecache
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash"
+	"hash/crc32"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -16,31 +18,33 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/patch"
 )
 
-// DirPrefix is the prefix of directories with rewritten modules. Each version has its own.
+// DirPrefix is the prefix of directories with rewritten modules. They are cached, too, because
+// rewriting a module takes as long as reading its compiled code.
 const DirPrefix = "metered-"
 
-// disk holds rewritten modules next to their compiled code, which wazero stores: rewriting a module
-// takes as long as reading that code.
+// disk is a directory of files that can be made again. Each ends with a checksum, and a damaged
+// one counts as missing.
 type disk struct {
 	dir string // empty without a cache
 	log *slog.Logger
 }
 
-func openDisk(cacheDir string, log *slog.Logger) (disk, error) {
+// openDisk opens the directory for this rewriting, compiler and platform. So a node never runs code
+// from before a correction of the rewriting or the compiler.
+func openDisk(cacheDir, prefix string, log *slog.Logger) (disk, error) {
 	if cacheDir == "" {
 		return disk{log: log}, nil
 	}
-	// The rewriting avoids what wazero computes wrongly on some processors.
-	dir := filepath.Join(cacheDir, fmt.Sprintf("%s%d-%s-wazero-%s", DirPrefix, meter.Version, goruntime.GOARCH, patch.Compiler()))
+	version := fmt.Sprintf("%d-%s-%s-%s", meter.Version, patch.Compiler(), goruntime.GOARCH, goruntime.GOOS)
+	dir := filepath.Join(cacheDir, prefix+version)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return disk{}, fmt.Errorf("open the cache of metered modules: %w", err)
+		return disk{}, fmt.Errorf("open the cache of compiled code: %w", err)
 	}
 	return disk{dir: dir, log: log}, nil
 }
 
-// read returns a rewritten module, if it is in the cache and undamaged. A flipped bit could disable
-// the metering.
-func (d disk) read(k key) (wasm []byte, ok bool) {
+// read returns the content of a file, if it exists and is undamaged.
+func (d disk) read(k key) (content []byte, ok bool) {
 	if d.dir == "" {
 		return nil, false
 	}
@@ -48,33 +52,38 @@ func (d disk) read(k key) (wasm []byte, ok bool) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false
 	}
-	if err == nil && len(raw) >= sha256.Size && bytes.Equal(raw[:sha256.Size], checksum(k, raw[sha256.Size:])) {
-		return raw[sha256.Size:], true
+	if err == nil {
+		end, sum := max(0, len(raw)-crc32.Size), newChecksum(k)
+		if sum.Write(raw[:end]); bytes.Equal(sum.Sum(nil), raw[end:]) {
+			return raw[:end], true
+		}
+		err = errors.New("its checksum is wrong")
 	}
-	d.log.Warn("the cached metered module is damaged; rewriting the module", "path", d.path(k), "err", err)
+	d.log.Warn("a file in the cache of compiled code is damaged; making it again", "path", d.path(k), "err", err)
 	return nil, false
 }
 
-// write stores a rewritten module. It doesn't need fsync, as read detects incomplete files.
-func (d disk) write(k key, wasm []byte) {
+// write replaces a file. Another process may do the same. It doesn't need fsync, as read detects
+// incomplete files.
+//
+//nolint:wrapcheck // the errors name the path
+func (d disk) write(k key, content io.Reader) error {
 	if d.dir == "" {
-		return
+		return nil
 	}
-	err := d.replace(d.path(k), checksum(k, wasm), wasm)
-	if err != nil {
-		d.log.Warn("failed to cache the metered module", "path", d.path(k), "err", err)
+	if err := os.MkdirAll(d.dir, 0o700); err != nil { // people delete caches while nodes run
+		return err
 	}
-}
-
-// replace writes a file. Another process may do the same.
-func (d disk) replace(path string, content ...[]byte) error {
 	f, err := os.CreateTemp(d.dir, "*.tmp")
 	if err != nil {
-		return err //nolint:wrapcheck // it names the path
+		return err
 	}
-	_, err = f.Write(bytes.Join(content, nil))
+	sum := newChecksum(k)
+	if _, err = io.Copy(io.MultiWriter(f, sum), content); err == nil {
+		_, err = f.Write(sum.Sum(nil))
+	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+		err = os.Rename(f.Name(), d.path(k))
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
@@ -82,12 +91,12 @@ func (d disk) replace(path string, content ...[]byte) error {
 	return nil
 }
 
-func (d disk) path(k key) string { return filepath.Join(d.dir, hex.EncodeToString(k[:])+".wasm") }
+func (d disk) path(k key) string { return filepath.Join(d.dir, hex.EncodeToString(k[:])) }
 
-// checksum includes the key, so that a file is not accepted for another module.
-func checksum(k key, wasm []byte) []byte {
-	sum := sha256.New()
+// newChecksum includes the key, so that a file is not accepted for another module. The polynomial
+// differs from that of wazero's checksum inside the content, which would cancel it out.
+func newChecksum(k key) hash.Hash {
+	sum := crc32.NewIEEE()
 	sum.Write(k[:])
-	sum.Write(wasm)
-	return sum.Sum(nil)
+	return sum
 }

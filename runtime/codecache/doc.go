@@ -4,5 +4,7 @@
 // its memory and globals at first. The host writes that into each new guest, so it isn't part of
 // the code. [meter.Split] separates them.
 //
+// All files have checksums. A damaged one is made again.
+//
 // The package knows nothing about limits or the guest's imports.
 package codecache

@@ -31,20 +31,23 @@ type charge struct {
 type edit struct {
 	instruction
 	kind kind
-	n    uint32 // index of the charge, or in others, depending on kind
+	n    uint32 // index of the charge, in others or in the references, depending on kind
 }
 
 type kind byte
 
 const (
-	atEntry  kind = iota // charge for the function
-	atLoop               // charge for the loop
-	endsLoop             // end the loop and the one added around it
-	branches             // adjust the depth of a branch out of loops
-	moved                // adjust the index
-	inPieces             // split a bulk instruction into pieces
-	divided              // compute a remainder by dividing
-	widened              // count the bits of an i32 as those of an i64
+	atEntry   kind = iota // charge for the function
+	atLoop                // charge for the loop
+	endsLoop              // end the loop and the one added around it
+	branches              // adjust the depth of a branch out of loops
+	moved                 // adjust the index
+	inPieces              // split a bulk instruction into pieces
+	divided               // compute a remainder by dividing
+	widened               // count the bits of an i32 as those of an i64
+	cleared               // clear the upper half of the i32 before it
+	referred              // read a reference to a function from a global
+	separated             // end a basic block
 )
 
 // label is a branch target: an open block, or the function itself.
@@ -93,20 +96,17 @@ func (m *module) readFunction(body optimized, params int) (function, error) {
 	f.charges = []charge{{cost: 1}}
 	f.edits = []edit{{instruction: instruction{at: r.at, end: r.at}, kind: atEntry}}
 	open := []label{{}}
+	var block basicBlock
 	for len(open) > 0 {
 		var i instruction
 		if err := r.next(&i); err != nil {
 			return f, err
 		}
-		if m.avoids && isRemainder(i.op) {
-			f.remainders.need(i.op)
-			f.edits = append(f.edits, edit{instruction: i, kind: divided})
-		}
-		if m.avoids && i.op == i32Popcnt {
-			f.edits = append(f.edits, edit{instruction: i, kind: widened})
-		}
 		if err := m.check(&i); err != nil {
 			return f, err
+		}
+		if block.endsBefore(&i) {
+			f.edits = append(f.edits, edit{instruction: instruction{at: i.at, end: i.at}, kind: separated})
 		}
 		if what := i.changes(); what != "" {
 			m.lasting = cmp.Or(m.lasting, what)
@@ -153,7 +153,7 @@ func (m *module) readFunction(body optimized, params int) (function, error) {
 			f.charges[in.charge].leafs = append(f.charges[in.charge].leafs, i.index)
 			f.edits = append(f.edits, edit{instruction: i, kind: moved})
 		case opRefFunc:
-			f.edits = append(f.edits, edit{instruction: i, kind: moved})
+			f.edits = append(f.edits, edit{instruction: i, kind: referred, n: m.references.need(i.index)})
 		case opCallIndirect, opMemoryGrow:
 			f.leaf = false
 		case opMisc:
@@ -168,6 +168,7 @@ func (m *module) readFunction(body optimized, params int) (function, error) {
 				f.edits = append(f.edits, edit{instruction: i, kind: moved})
 			}
 		}
+		m.avoidMistakes(&f, &i)
 	}
 	f.cost = f.charges[0].cost
 	f.leaf = f.leaf && f.cost <= leafMost
@@ -334,6 +335,12 @@ func (f *function) copyCode(to []byte, m *module) []byte {
 			to = f.appendRemainder(to, e.op)
 		case widened:
 			to = append(to, i64Extend, i64Popcnt, opI32WrapI64)
+		case cleared:
+			to = append(to, clearUpperHalf...)
+		case separated:
+			to = append(to, endBasicBlock...)
+		case referred:
+			to = appendU32(append(to, opGlobalGet), m.reference(e.n))
 		}
 	}
 	return append(to, f.raw[at:]...)

@@ -16,8 +16,7 @@ func (e *TooManyElementsError) Error() string {
 	return fmt.Sprintf("its tables start with %d elements, more than the limit of %d", e.Elements, e.Most)
 }
 
-// Bound returns a module that is safe to compile, with or without metering. It returns an error if
-// the module is malformed.
+// Bound returns a module that is safe to compile. It returns an error if the module is malformed.
 //
 // Compilers trust the counts in a module and allocate memory for them, though a few bytes can
 // announce four billion items. So Bound checks that all announced items exist, and limits their

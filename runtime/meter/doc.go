@@ -9,6 +9,10 @@
 //
 // Before that, package optimize rewrites each function to run faster.
 //
+// The rewriting is also a part of the sandbox: it avoids mistakes of wazero (addresses.go,
+// references.go, registers.go, mistakes.go), and rejects encodings that wazero's validator and
+// compiler read differently. So no guest may run without it.
+//
 // Apart from that, the rewritten module behaves like the original. The package adjusts all indices
 // that change: in code, element segments, exports, the start function and names. The guest can't
 // reach the counter: references to types, functions and globals that the original module doesn't

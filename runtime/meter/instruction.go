@@ -1,12 +1,13 @@
 package meter
 
 import (
-	"bytes"
 	"fmt"
+	"slices"
 )
 
 // The instructions that matter for metering. All others are copied (WebAssembly 2.0, section 5.4).
 const (
+	opUnreachable  = 0x00
 	opBlock        = 0x02
 	opLoop         = 0x03
 	opIf           = 0x04
@@ -163,15 +164,23 @@ func (r *reader) memory() uint32 {
 	return 0
 }
 
-// blockType reads the type of a block: none, a value type, or the index of a function type.
+// blockType reads the type of a block: none, a value type, or the index of a function type. Like
+// wazero, it accepts overlong encodings, and the long forms of funcref and externref.
 func (r *reader) blockType() (index uint32, typed bool) {
+	const nullable = 0x63
 	at := r.at
 	t := r.s33()
-	switch {
-	case t >= 0:
+	if t >= 0 {
 		return uint32(t), true
-	case r.err == nil && (r.at > at+1 || r.bytes[at] != blockEmpty && !bytes.Contains(valueTypeBytes, r.bytes[at:at+1])):
-		r.fail(fmt.Errorf("block type %#x: %w", r.bytes[at], errEncoding))
+	}
+	is := func(code byte) bool { return t == int64(code)-0x80 }
+	known := is(blockEmpty) || slices.ContainsFunc(valueTypeBytes, is)
+	if is(nullable) {
+		t = r.s33()
+		known = is(typeFuncref) || is(typeExternref)
+	}
+	if !known {
+		r.fail(fmt.Errorf("block type %#x is not part of WebAssembly 2.0", r.bytes[at]))
 	}
 	return 0, false
 }

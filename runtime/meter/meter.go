@@ -10,7 +10,7 @@ import (
 
 // Version is the version of the rewriting. Code that another version has rewritten must not be
 // reused.
-const Version = 17
+const Version = 18
 
 // A rewritten module imports a function of the type (i64) -> (i64). The argument is the counter,
 // which is negative. The result is the new value of the counter.
@@ -106,7 +106,8 @@ type section struct {
 type module struct {
 	sections []section
 
-	params          []int // the number of parameters of each type
+	params          []int  // the number of parameters of each type
+	returnsI32      []bool // whether each type has one result, an i32
 	importedFuncs   uint32
 	importedGlobals uint32
 	types           []uint32 // the type of each function, imported ones first
@@ -119,6 +120,7 @@ type module struct {
 	pieces          []piece // instructions that are split into pieces
 	pieceAt         map[piece]uint32
 	data            dataMoves
+	references      references
 	avoids          bool // what wazero computes wrongly on arm64
 	ownsMemory      bool // its memory is not imported
 	refersToData    bool // its code refers to data segments
@@ -132,7 +134,7 @@ func parse(raw []byte, passes optimize.Passes, avoids bool) (*module, error) {
 	if !ok {
 		return nil, errHeader
 	}
-	m := &module{pieceAt: map[piece]uint32{}, ownsMemory: true, avoids: avoids, passes: passes}
+	m := &module{pieceAt: map[piece]uint32{}, references: newReferences(), ownsMemory: true, avoids: avoids, passes: passes}
 	last := 0
 	for r := (&reader{bytes: rest}); r.more(); {
 		id := r.byte()
@@ -220,8 +222,10 @@ func (m *module) readTypes(r *reader) error {
 		}
 		params := r.count()
 		r.types(params)
-		r.types(r.count())
+		results := r.count()
+		r.types(results)
 		m.params = append(m.params, int(params))
+		m.returnsI32 = append(m.returnsI32, results == 1 && r.err == nil && r.bytes[r.at-1] == typeI32)
 	}
 	return r.whole()
 }

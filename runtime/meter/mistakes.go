@@ -22,6 +22,19 @@ const (
 	i64Eq     = 0x51
 )
 
+// avoidMistakes adds an edit if wazero would compile an instruction wrongly.
+func (m *module) avoidMistakes(f *function, i *instruction) {
+	switch {
+	case m.mayHaveUpperHalf(i, f.raw):
+		f.edits = append(f.edits, edit{instruction: instruction{at: i.end, end: i.end}, kind: cleared})
+	case m.avoids && isRemainder(i.op):
+		f.remainders.need(i.op)
+		f.edits = append(f.edits, edit{instruction: *i, kind: divided})
+	case m.avoids && i.op == i32Popcnt:
+		f.edits = append(f.edits, edit{instruction: *i, kind: widened})
+	}
+}
+
 // remainders says for which types a function needs the locals dividend and divisor.
 type remainders struct{ i32, i64 bool }
 

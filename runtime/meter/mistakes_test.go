@@ -1,6 +1,7 @@
 package meter
 
 import (
+	"math"
 	"testing"
 
 	"github.com/tetratelabs/wazero"
@@ -70,5 +71,26 @@ func TestBitsOfANegativeByteAreCounted(t *testing.T) {
 	}
 	if got, err := m.ExportedFunction("f").Call(t.Context()); err != nil || got[0] != 28 {
 		t.Errorf("-16 has %v ones, %v; want 28", got, err)
+	}
+}
+
+// Without the rewriting, "condition ? x : negate(x)" is always x on amd64. The compiler loads x
+// into the register where the call had it, and where the unfinished select has its other operand.
+func TestSelectAfterACallKeepsItsOperand(t *testing.T) {
+	const f64Neg, x, condition = 0x9a, 0, 1
+	body := []byte{0, opLocalGet, x, f64Neg, opLocalTee, x, opLocalGet, x, opCall, 1, opLocalGet, condition, opSelect, opEnd}
+	wasm := build([]byte{secType, 2, typeFunc, 2, typeF64, typeI32, 1, typeF64, typeFunc, 1, typeF64, 1, typeF64},
+		[]byte{secFunction, 2, 0, 1}, []byte{secExport, 1, 1, 'f', 0, 0},
+		appendSized(appendSized([]byte{secCode, 2}, body), []byte{0, opLocalGet, 0, f64Neg, opEnd}))
+	r := wazero.NewRuntime(t.Context())
+	defer func() { _ = r.Close(t.Context()) }()
+	refilled(t, r, 1000)
+	m, err := r.Instantiate(t.Context(), rewritten(t, wasm))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := m.ExportedFunction("f").Call(t.Context(), math.Float64bits(11), 0)
+	if err != nil || math.Float64frombits(got[0]) != 11 {
+		t.Errorf("got the bits %#x, %v; want 11", got, err)
 	}
 }

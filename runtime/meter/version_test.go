@@ -12,7 +12,7 @@ import (
 
 // written identifies the output of the current version for all modules of the specification's
 // tests.
-const written = "17 6c7bb3060d9ee93d"
+const written = "18 10efff361164f275"
 
 // Nodes cache rewritten modules by version, and would reuse those of an earlier rewriting.
 func TestChangedRewritingNeedsNewVersion(t *testing.T) {

@@ -71,7 +71,7 @@ func (m *module) section(s section) ([]byte, error) {
 	case secCount:
 		return appendU32(nil, m.data.moved(r.u32())), r.whole()
 	case secCode:
-		return m.code(), nil
+		return m.code(), m.references.check()
 	}
 	return s.body, nil
 }
@@ -104,7 +104,8 @@ func (m *module) rewritten(id byte, body []byte) []byte {
 			n++
 			more = append(more, typeI32, 1, opI32Const, 0, opEnd)
 		}
-		return append(append(appendU32(nil, n+1), rest...), more...)
+		n += uint32(len(m.references.functions))
+		return m.appendReferences(append(append(appendU32(nil, n+1), rest...), more...))
 	case secExport:
 		more := uint32(len(m.mutable)) + 1
 		if m.lasting != "" {
@@ -161,7 +162,7 @@ func (m *module) exports(r *reader) ([]byte, error) {
 		switch kind {
 		case 0:
 			err = m.checkFunction(index)
-			index = m.moved(index)
+			index = m.referTo(index)
 		case 3:
 			err = m.checkGlobal(index)
 		}
@@ -226,7 +227,7 @@ func (m *module) elements(r *reader) ([]byte, error) {
 			if err := m.checkFunction(index); err != nil && r.err == nil {
 				return nil, err
 			}
-			out = appendU32(out, m.moved(index))
+			out = appendU32(out, m.referTo(index))
 		}
 	}
 	return out, r.whole()
@@ -244,7 +245,7 @@ func (m *module) expression(to []byte, r *reader) ([]byte, error) {
 			return nil, err
 		}
 		if i.op == opRefFunc {
-			to = appendU32(append(to, opRefFunc), m.moved(i.index))
+			to = appendU32(append(to, opRefFunc), m.referTo(i.index))
 		} else {
 			to = append(to, r.bytes[i.at:i.end]...)
 		}
