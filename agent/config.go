@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/wasmatrix/wasmatrix/agent/crashlog"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -19,6 +20,8 @@ type Config struct {
 	// JournalDir is the directory of the journal, which lets a restarted agent resume its
 	// instances. Default: no journal.
 	JournalDir string
+	// Crashes tells which guests have crashed this node before. Default: none.
+	Crashes crashlog.Log
 	// MaxInstances is the maximum number of live instances. Default 10,000, which take 600 MiB at
 	// 60 KiB each.
 	MaxInstances int

@@ -138,6 +138,8 @@ func (g *guests) instantiate(ctx context.Context, i *instance, loads bool, creat
 	defer leave()
 	ctx, cancel := context.WithTimeoutCause(ctx, through.limit, through.slow)
 	defer cancel()
+	i.labelGoroutine()
+	defer unlabelGoroutine()
 	if err = create(ctx); err == nil {
 		return nil
 	}
@@ -189,7 +191,9 @@ func (g *guests) begin(i *instance, guest *wasm.Instance) {
 
 // run runs a guest until it ends.
 func (g *guests) run(ctx context.Context, i *instance, guest *wasm.Instance) end {
+	i.labelGoroutine()
 	exit := guest.Run(ctx)
+	unlabelGoroutine()
 	i.spent.end(guest, guest.Usage())
 	e := end{began: true, noAnswer: guest.Explain(i.out.mask.Load().hideQuote(exit.NoAnswer))}
 	switch {

@@ -26,8 +26,9 @@ var (
 
 // order holds what all instances of one start order have in common.
 type order struct {
-	hash    modulestore.Hash
-	sources []*pb.ModuleSource
+	hash     modulestore.Hash
+	sources  []*pb.ModuleSource
+	voterIDs []string
 	// cause has the IDs of the request that carried the order.
 	cause context.Context //nolint:containedctx // the instances outlive the call that carried the order
 	// refused is set once the module has turned out not to run with this spec. The order's other
@@ -71,6 +72,8 @@ type instance struct {
 	images   []*image     // its files; only the supervisor uses them
 	assets   *static.Site // those of a Workers app, or nil; set before any guest starts
 
+	labels context.Context //nolint:containedctx // only holds the labels of goroutines that run its guests
+
 	ctx  context.Context // ends when the instance must end
 	stop context.CancelCauseFunc
 
@@ -107,6 +110,7 @@ func newInstance(life context.Context, rec *pb.Instance, o *order, out *output) 
 		generation: rec.GetGeneration(),
 		order:      o,
 		starting:   context.Background(),
+		labels:     guestOf(rec).Labels(),
 		out:        out,
 		secrets:    newSecrets(rec.GetSpec()),
 		left:       make(chan struct{}),

@@ -31,7 +31,10 @@ func (a *Agent) startInstances(
 	if err := a.awaitAccepted(ctx); err != nil {
 		return nil, err
 	}
-	o := &order{hash: hash, sources: req.GetModuleSources(), cause: tracing.Follow(context.Background(), ctx)}
+	o := &order{
+		hash: hash, sources: req.GetModuleSources(), voterIDs: req.GetFence().GetVoterIds(),
+		cause: tracing.Follow(context.Background(), ctx),
+	}
 	admitted, err := a.admitAll(ctx, req, o)
 	if err != nil {
 		return nil, err

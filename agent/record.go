@@ -58,6 +58,9 @@ func (a *Agent) acceptLocked(spec *pb.InstanceSpec, order *pb.StartOrder) *pb.In
 		rec.Grants, rec.Usage = from.GetGrants(), fact.AtRest(from.GetUsage())
 		rec.Restarts, rec.ScheduledRuns = from.GetRestarts(), cmp.Or(earlierRuns(spec, from), rec.GetScheduledRuns())
 		rec.LastError, rec.StartedAt = clip(from.GetLastError()), from.GetStartedAt()
+		if from.GetNodeId() == "" { // an orderly move ends a row of losses
+			rec.LostNodeIds = from.GetLostNodeIds()
+		}
 		if from.GetCreatedAt() != nil {
 			rec.CreatedAt = from.GetCreatedAt()
 		}
@@ -98,6 +101,7 @@ func revise(rec *pb.Instance) *pb.Instance {
 		ScheduledRuns: rec.ScheduledRuns,
 		SecretState:   rec.SecretState,
 		Proof:         rec.Proof,
+		LostNodeIds:   rec.LostNodeIds,
 	}
 }
 

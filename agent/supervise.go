@@ -48,6 +48,9 @@ func (s *supervisor) supervise() {
 		}
 		s.restarts++
 	}
+	if s.refuseAfterCrashes() {
+		return
+	}
 	err := s.prepare()
 	for s.resumes && err != nil { // it was acknowledged earlier, so a failure is retried
 		if !s.fail(end{why: clip(err.Error())}) {
@@ -71,6 +74,7 @@ func (s *supervisor) supervise() {
 			return
 		}
 	}
+	s.awaitVoters()
 
 	for {
 		e := s.runThroughHolds()

@@ -193,9 +193,8 @@ func (w *lossWatch) judge(sus *suspect, all map[string]*suspect) verdict {
 // side of the cluster was more likely cut off than that they all died. Nodes that the operator
 // revoked or gave up don't count.
 func (w *lossWatch) tooManyVanished(sus *suspect, all map[string]*suspect) bool {
-	revoked := w.fsm.Security().GetRevokedNodeIds()
-	givenUp := func(n *pb.Node) bool { return n.GetGivenUp() || slices.Contains(revoked, n.GetNodeId()) }
-	if n, ok := w.fsm.Node(sus.member.NodeID); ok && givenUp(n) {
+	security := w.fsm.Security()
+	if n, ok := w.fsm.Node(sus.member.NodeID); ok && givenUp(n, security) {
 		return false
 	}
 	nodes := map[string]bool{}
@@ -207,7 +206,7 @@ func (w *lossWatch) tooManyVanished(sus *suspect, all map[string]*suspect) bool 
 	}
 	others, vanished := 0, 0
 	for id, counts := range nodes {
-		if n, ok := w.fsm.Node(id); !counts || ok && (gone(n) || givenUp(n)) {
+		if n, ok := w.fsm.Node(id); !counts || ok && (gone(n) || givenUp(n, security)) {
 			continue
 		}
 		others++
@@ -216,6 +215,11 @@ func (w *lossWatch) tooManyVanished(sus *suspect, all map[string]*suspect) bool 
 		}
 	}
 	return 2*vanished > others
+}
+
+// givenUp reports whether the operator has revoked a node, or founded a quorum without it.
+func givenUp(n *pb.Node, security *pb.Security) bool {
+	return n.GetGivenUp() || slices.Contains(security.GetRevokedNodeIds(), n.GetNodeId())
 }
 
 // missed reports whether a majority of the voters, including this node, has no report stream from a

@@ -3,6 +3,7 @@ package controlplane
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -158,11 +159,49 @@ func (mv *mover) reserveRelocation(i *pb.Instance) *ledger.Call {
 	if fact.StopsOnPartition(i.GetSpec()) && i.GetNodeId() == "" && time.Now().Before(mv.leases.endsBy(mv.leases.over)) {
 		return nil // the lost node may still run it
 	}
+	suspected := mv.checkLosses(i)
 	call, err := mv.plans.Relocate(i, mv.orderable, func(now ledger.Now, count int) ([]ledger.Node, error) {
+		if suspected != nil {
+			return nil, suspected
+		}
 		return placement.Place(mv.modules.markReady(mv.placer.candidates(now, i.GetSpec()), i.GetSpec()), i.GetSpec(), count)
 	})
 	if err != nil && !errors.Is(err, ledger.ErrOver) { // the instance's record has the reason
 		mv.placer.countRefusal(err)
 	}
 	return call
+}
+
+// checkLosses returns an error if an instance must wait, because its guest may have ended the nodes
+// that it had. Nodes don't count once they are back, or an operator has dealt with them.
+func (mv *mover) checkLosses(i *pb.Instance) error {
+	if len(i.GetLostNodeIds()) < 2 {
+		return nil
+	}
+	var down []placement.Loss
+	for _, id := range i.GetLostNodeIds() {
+		n, _ := mv.fsm.Node(id)
+		if n.GetState() == pb.NodeState_NODE_STATE_LOST && !givenUp(n, mv.fsm.Security()) && !mv.replaced(unseen(n)) {
+			down = append(down, placement.Loss{Name: n.GetName(), At: n.GetLostAt().AsTime()})
+		}
+	}
+	alive := 0
+	for _, m := range mv.cluster.Members() {
+		if m.State == "alive" {
+			alive++
+		}
+	}
+	return placement.CheckLosses(down, alive, time.Now())
+}
+
+// warnings names the first instances that wait because they may have ended their nodes.
+func (mv *mover) warnings() (all []string) {
+	for _, i := range mv.ledger.OnNode("") {
+		if err := mv.checkLosses(i); err != nil && fact.Live(i.GetStatus()) {
+			all = append(all, fmt.Sprintf("an instance of %s waits: %v", i.GetSpec().GetName(), err))
+		}
+	}
+	slices.Sort(all)
+	all = slices.Compact(all)
+	return all[:min(len(all), mostNamed)]
 }

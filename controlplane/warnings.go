@@ -13,7 +13,7 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// mostNamed limits how many nodes a warning names.
+// mostNamed limits how many nodes or instances are named.
 const mostNamed = 3
 
 // cutOff is why the instances of a node that can't be reached stay there.
@@ -37,7 +37,7 @@ func (s *Server) warnings(members []*pb.Member) (all []string) {
 	}
 	var proofs []string
 	if l, err := s.leading(); err == nil {
-		proofs = l.notary.warnings()
+		all, proofs = append(all, l.mover.warnings()...), l.notary.warnings()
 	}
 	_, copies := s.cfg.DataCopies()
 	return slices.Concat(all, copies, fullDisks(members), shortOfMemory(members), warnings(members), proofs, s.autoTLSWarnings())

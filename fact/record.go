@@ -113,6 +113,7 @@ func copyOf(i *pb.Instance) *pb.Instance {
 		ScheduledRuns: i.ScheduledRuns,
 		SecretState:   i.SecretState,
 		Proof:         i.Proof,
+		LostNodeIds:   i.LostNodeIds,
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/wasmatrix/wasmatrix/agent"
+	"github.com/wasmatrix/wasmatrix/agent/crashlog"
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
@@ -228,11 +229,17 @@ func (n *node) groupConfig(dir, data string, stream func(addr string) *rpc.RaftS
 	}
 }
 
-func (n *node) openAgent(context.Context) (err error) {
+func (n *node) openAgent(ctx context.Context) (err error) {
 	limits := n.limits(&n.cfg.Tunable)
+	var crashes crashlog.Log
+	if n.cfg.RecordCrashes {
+		if crashes, err = crashlog.Open(filepath.Join(n.cfg.DataDir, "crashes"), n.cfg.Log); err != nil {
+			n.cfg.Log.WarnContext(ctx, "failed to open the reports of crashes; a guest that crashes this node may do so again", "err", err)
+		}
+	}
 	n.agent, err = agent.New(agent.Config{
-		Providers: n.providers,
-		NodeID:    n.id, NodeName: n.cfg.NodeName, JournalDir: filepath.Join(n.cfg.DataDir, "journal"),
+		Providers: n.providers, Crashes: crashes,
+		NodeID: n.id, NodeName: n.cfg.NodeName, JournalDir: filepath.Join(n.cfg.DataDir, "journal"),
 		MaxInstances: limits.Instances, MaxMemory: limits.Memory, MaxCPU: limits.CPU,
 		Process: n.process, Requests: n.requests, OnLeader: n.cluster.SetLeaderHint, Foreign: n.isForeignLeader, Log: n.cfg.Log,
 		Registerer: n.metrics, Tracer: n.traces.Tracer(),

@@ -95,6 +95,9 @@ type Config struct {
 
 	// Whether Go may use more processors than there are cores once guests run.
 	RaiseProcessors bool
+	// Whether crashes of the process are recorded in the data directory. Only one node of a process
+	// can do that.
+	RecordCrashes bool
 	// The etcd that gets a copy of the node and provider lists; without endpoints there is no copy.
 	Etcd mirror.Etcd
 	// The webhooks that receive the cluster's events.

@@ -28,6 +28,10 @@ const (
 	maxLost  = 1000
 	// justLost tells a new loss from an earlier one that a restarted voter reads in its log.
 	justLost = 5 * time.Second
+	// rowEndsAfter is how long a node must survive an instance to end its row of losses.
+	rowEndsAfter = 10 * time.Minute
+	// maxRow limits the nodes in that row.
+	maxRow = 16
 )
 
 // EpochsRaised applies the node epochs of the metadata. A node with a higher epoch than before was
@@ -146,6 +150,7 @@ func orphaned(i *pb.Instance, now time.Time) *pb.Instance {
 		Usage:         fact.AtRest(i.GetUsage()),
 		ScheduledRuns: i.GetScheduledRuns(),
 		Proof:         fact.OrphanedProof(i),
+		LostNodeIds:   lostInARow(i, now),
 		Status:        pb.InstanceStatus_INSTANCE_STATUS_RESTARTING,
 		LastError:     fmt.Sprintf("its node %s was lost", i.GetNodeName()),
 	}
@@ -156,6 +161,15 @@ func orphaned(i *pb.Instance, now time.Time) *pb.Instance {
 		o.LastError += ", and its restart policy is never"
 	}
 	return o
+}
+
+// lostInARow adds an instance's node to those that it has lost in a row.
+func lostInARow(i *pb.Instance, lostAt time.Time) []string {
+	var row []string
+	if lostAt.Sub(i.GetPlacedAt().AsTime()) < rowEndsAfter {
+		row = slices.DeleteFunc(slices.Clone(i.GetLostNodeIds()), func(id string) bool { return id == i.GetNodeId() })
+	}
+	return append(row[max(0, len(row)+1-maxRow):], i.GetNodeId())
 }
 
 // endOfTime is the placement time of records that no agent has made. So any agent's record of the

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -440,5 +441,17 @@ func TestVoterKeepsAJournalThatItCouldCheck(t *testing.T) {
 	g.EpochsRaised([]*pb.Node{{NodeId: "n1", Epoch: 1, LostBootId: "boot", LostSeq: 90}}, func(string) bool { return true }, now)
 	if waiting, _ := g.Waiting(); len(waiting) != 1 {
 		t.Errorf("%v wait for a node, want the instance", waiting)
+	}
+}
+
+func TestRowOfLossesEndsOnANodeThatSurvives(t *testing.T) {
+	for survived, want := range map[time.Duration][]string{time.Minute: {"n2", "n1"}, rowEndsAfter: {"n1"}} {
+		g := New("me")
+		g.EpochsRaised([]*pb.Node{{NodeId: "n1", Epoch: 1}}, silent, now)
+		i := withPolicy(instance("a", "n1", 3, 2, running), pb.PolicyType_POLICY_TYPE_ALWAYS)
+		i.LostNodeIds, i.PlacedAt = []string{"n1", "n2"}, timestamppb.New(now.Add(-survived))
+		if g.Heard(i); !slices.Equal(g.Get("a").GetLostNodeIds(), want) {
+			t.Errorf("after %s, it has lost %v, want %v", survived, g.Get("a").GetLostNodeIds(), want)
+		}
 	}
 }

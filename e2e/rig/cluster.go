@@ -26,6 +26,7 @@ type Cluster struct {
 	nodes   []*Node
 	flags   []string
 	env     []string // additional variables, as NAME=VALUE
+	crashes bool     // see ExpectCrashes
 
 	mu     sync.Mutex                     // guards tokens
 	tokens map[string]*identity.UserToken // by role
@@ -64,6 +65,9 @@ func freeSubnet() string {
 
 // Setenv sets variables, as NAME=VALUE, for nodes and commands that start from now on.
 func (c *Cluster) Setenv(vars ...string) { c.env = append(c.env, vars...) }
+
+// ExpectCrashes keeps the test from failing because a node has crashed.
+func (c *Cluster) ExpectCrashes() { c.crashes = true }
 
 // Form starts a cluster of nodes n1, n2 and so on, and waits until it is formed.
 func (p Product) Form(t T, nodes int, flags ...string) *Cluster {
@@ -214,7 +218,7 @@ func (c *Cluster) end() {
 		n.Kill()
 	}
 	for _, n := range c.nodes {
-		if crash := n.crash(); crash != "" {
+		if crash := n.crash(); crash != "" && !c.crashes {
 			c.t.Errorf("%s: %s", n.Name, crash)
 		}
 	}

@@ -160,7 +160,8 @@ var rules = map[string]rule{
 	},
 	"agent": {
 		[]string{
-			"runtime", "runtime/files", "capability", "agent/budget", "agent/modulestore", "agent/journal", "fact", "fact/vitals",
+			"runtime", "runtime/files", "capability", "agent/budget", "agent/crashlog", "agent/modulestore", "agent/journal",
+			"fact", "fact/vitals",
 			"agent/static", "capability/blob/links", "rpc", "tracing", "proto", "internal/websocket",
 		},
 		"it runs guests whoever leads, so it knows nothing about Raft or gossip",
@@ -168,6 +169,7 @@ var rules = map[string]rule{
 	"agent/static":      {[]string{"fact", "runtime/files"}, "it serves packed files, in a node or for the command line's review"},
 	"agent/budget":      {[]string{"rpc"}, "it counts bytes, and runs no guest"},
 	"agent/journal":     {[]string{"proto"}, "it stores records and doesn't interpret them"},
+	"agent/crashlog":    {nil, "it reads what Go writes when a process crashes"},
 	"agent/modulestore": {nil, "it stores bytes by their hash"},
 
 	"cluster": {

@@ -1228,7 +1228,10 @@ type Instance struct {
 	// Which values of its secrets the instance has. Unset until its node has fetched them.
 	SecretState *SecretState `protobuf:"bytes,30,opt,name=secret_state,json=secretState,proto3" json:"secret_state,omitempty"`
 	// That a leader has sent the instance to its node. Without it, the instance gets no secrets.
-	Proof         *Proof `protobuf:"bytes,32,opt,name=proof,proto3" json:"proof,omitempty"`
+	Proof *Proof `protobuf:"bytes,32,opt,name=proof,proto3" json:"proof,omitempty"`
+	// The nodes that were lost in a row while they had the instance, oldest first. Its guest may be what
+	// ends them, so the instance waits while several of them are down.
+	LostNodeIds   []string `protobuf:"bytes,33,rep,name=lost_node_ids,json=lostNodeIds,proto3" json:"lost_node_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1448,6 +1451,13 @@ func (x *Instance) GetSecretState() *SecretState {
 func (x *Instance) GetProof() *Proof {
 	if x != nil {
 		return x.Proof
+	}
+	return nil
+}
+
+func (x *Instance) GetLostNodeIds() []string {
+	if x != nil {
+		return x.LostNodeIds
 	}
 	return nil
 }
@@ -3213,7 +3223,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x05Grant\x12#\n" +
 	"\rcapability_id\x18\x01 \x01(\tR\fcapabilityId\x12#\n" +
 	"\rprovider_type\x18\x02 \x01(\tR\fproviderType\x12 \n" +
-	"\vpermissions\x18\x03 \x03(\tR\vpermissions\"\xad\t\n" +
+	"\vpermissions\x18\x03 \x03(\tR\vpermissions\"\xd1\t\n" +
 	"\bInstance\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12.\n" +
@@ -3256,7 +3266,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"readyNodes\x12B\n" +
 	"\x0escheduled_runs\x18\x18 \x01(\v2\x1b.wasmatrix.v1.ScheduledRunsR\rscheduledRuns\x12<\n" +
 	"\fsecret_state\x18\x1e \x01(\v2\x19.wasmatrix.v1.SecretStateR\vsecretState\x12)\n" +
-	"\x05proof\x18  \x01(\v2\x13.wasmatrix.v1.ProofR\x05proofB\f\n" +
+	"\x05proof\x18  \x01(\v2\x13.wasmatrix.v1.ProofR\x05proof\x12\"\n" +
+	"\rlost_node_ids\x18! \x03(\tR\vlostNodeIdsB\f\n" +
 	"\n" +
 	"_exit_code\"p\n" +
 	"\x05Proof\x12\x1c\n" +
