@@ -8,8 +8,9 @@
       (drop (memory.grow (i32.const 1)))
       (i32.store8 (i32.const 0) (i32.const -128))
       (i32.store (local.tee $address (i32.load8_s (i32.const 0))) (i32.const 42))
-      (if (i32.load (i32.const 8)) (then (i32.store (i32.const 8) (i32.const 0))))
-      (i32.ne (i32.load (local.get $address)) (i32.const 42))))
+      (local.get $address) ;; behind the block, the compiler computes the address again, without a check
+      (block (br_if 0 (local.get $address)))
+      (i32.ne (i32.load) (i32.const 42))))
   (core instance $main (instantiate $main (with "owner" (instance $owner))))
   (func $run (result (result)) (canon lift (core func $main "run")))
   (instance (export "wasi:cli/run@0.2.0") (export "run" (func $run)))
