@@ -5,7 +5,7 @@ project_name: wasmatrix
 
 before:
   hooks:
-    - env SOURCE_DATE_EPOCH={{ .CommitTimestamp }} make man
+    - env SOURCE_DATE_EPOCH={{ .CommitTimestamp }} make man notices
 
 builds:
   - &build
@@ -43,6 +43,9 @@ archives:
           group: root
           mode: 0644
           mtime: "{{ .CommitDate }}"
+      - src: bin/THIRD_PARTY_NOTICES
+        strip_parent: true
+        info: *file
       - src: "docs/*.md"
         info: *file
       - src: "deploy/{ci,systemd,nomad,container,cloud-init,prometheus,grafana,ansible}/*"
@@ -51,7 +54,7 @@ archives:
         info: *file
       - src: deploy/wasmatrix.yaml
         info: *file
-      - src: cli/completion/*
+      - src: cli/completion/wasmatrix.*
         dst: completions
         strip_parent: true
         info: *file
@@ -104,6 +107,9 @@ nfpms:
         dst: /usr/share/fish/vendor_completions.d/wasmatrix.fish
       - src: wasmatrix.schema.json
         dst: /usr/share/wasmatrix/wasmatrix.schema.json
+      # Minimal systems don't install most of /usr/share/doc.
+      - src: bin/THIRD_PARTY_NOTICES
+        dst: /usr/share/wasmatrix/THIRD_PARTY_NOTICES
       - src: LICENSE
         dst: /usr/share/doc/wasmatrix/copyright
       - src: CHANGELOG.md

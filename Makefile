@@ -47,7 +47,7 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build generate check-generated cldr fmt check-fmt lint vuln tidy check-tidy setup setup-and-compile test test-unit test-e2e test-slow test-stock test-arm64 test-wazero large chaos sim sim-data man package demo screenshots bench fuzz clean
+.PHONY: help build generate check-generated cldr fmt check-fmt lint vuln tidy check-tidy setup setup-and-compile test test-unit test-e2e test-slow test-stock test-arm64 test-wazero large chaos sim sim-data man notices package demo screenshots bench fuzz clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -222,6 +222,9 @@ sim-data: ## run only the schedules of `make sim` that check keys and databases
 man: build ## generate the manual pages in bin/man
 	rm -rf bin/man && bin/wasmatrix man --dir bin/man
 
+notices: ## write the licenses of everything in the binary to bin/THIRD_PARTY_NOTICES
+	mkdir -p bin && CGO_ENABLED=0 GOFLAGS='$(GOFLAGS) -tags=$(TAGS)' go run ./scripts/notices >bin/THIRD_PARTY_NOTICES
+
 # Platforms to build a release for: linux-amd64 or all.
 PLATFORMS ?= linux-amd64
 RELEASER  := CGO_ENABLED=0 go tool -modfile=$(CURDIR)/tools/release/go.mod goreleaser
@@ -233,7 +236,7 @@ package: setup ## build a release without publishing it, and test its archive, p
 	PLATFORMS=$(PLATFORMS) $(RELEASER) release --snapshot --clean
 	$(TESTS_PLAIN) -count=1 ./deploy -dist $(CURDIR)/dist
 
-demo: build ## show a failover in a local cluster of three nodes
+demo: build ## deploy an app on three local nodes, kill the leader, and undo a DELETE
 	@scripts/demo.sh
 
 screenshots: build setup ## renew docs/images from a real cluster; takes six minutes

@@ -33,7 +33,7 @@ func newApp(stdout, stderr io.Writer, build Build) *cli.App {
 			blobCommand(), queueCommand(), moduleCommand(),
 			backupCommand(), operatorCommand(),
 			completionCommand(), completeCommand(), manCommand(build),
-			versionCommand(build),
+			versionCommand(build), licensesCommand(),
 		},
 		Flags:  []cli.Flag{&cli.BoolFlag{Name: "version", Usage: "print the version", DisableDefaultText: true}},
 		Action: atRoot(build),

@@ -59,7 +59,7 @@ func TestNodeRunsWithOnlyTheFilesInTheImage(t *testing.T) {
 			t.Fatal(err)
 		}
 		switch c[0] {
-		case "/image/wasmatrix":
+		case "/image/wasmatrix", "/image/LICENSE", "/image/THIRD_PARTY_NOTICES":
 			unpack(t, archive, to)
 		case "/image/data":
 			if err := errors.Join(os.Mkdir(to, 0o700), os.Chown(to, int(uid), int(gid))); err != nil {
@@ -78,6 +78,7 @@ func TestNodeRunsWithOnlyTheFilesInTheImage(t *testing.T) {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: uid, Gid: gid}}
 		return cmd
 	}
+	printsNotices(t, in(t.Context(), "/wasmatrix", "licenses"), filepath.Join(root, "wasmatrix"))
 	node := in(t.Context(), append(built.entrypoint, "agent", "--name", "scratch")...)
 	var log strings.Builder
 	node.Stdout, node.Stderr = &log, &log
@@ -164,14 +165,14 @@ func execForm(t *testing.T, raw string) []string {
 	return words
 }
 
-// unpack extracts the binary from a release archive.
+// unpack extracts the file with the same name from a release archive.
 func unpack(t *testing.T, archive, to string) {
 	t.Helper()
 	out, err := os.OpenFile(to, os.O_CREATE|os.O_WRONLY, 0o755)
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("tar", "-xzOf", archive, strings.TrimSuffix(filepath.Base(archive), ".tar.gz")+"/wasmatrix")
+	cmd := exec.Command("tar", "-xzOf", archive, strings.TrimSuffix(filepath.Base(archive), ".tar.gz")+"/"+filepath.Base(to))
 	cmd.Stdout = out
 	if err := errors.Join(cmd.Run(), out.Close()); err != nil {
 		t.Fatal(err)

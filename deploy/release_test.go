@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"bytes"
+	"debug/buildinfo"
 	"flag"
 	"net/http"
 	"net/http/httptest"
@@ -34,6 +35,7 @@ func TestInstallScriptInstallsUpgradesAndUninstalls(t *testing.T) {
 		"usr/local/share/fish/vendor_completions.d/wasmatrix.fish",
 		"usr/local/share/man/man1/wasmatrix-*.1",
 		"usr/local/share/man/man1/wasmatrix.1",
+		"usr/local/share/wasmatrix/THIRD_PARTY_NOTICES",
 		"usr/local/share/wasmatrix/installed",
 		"usr/local/share/zsh/site-functions/_wasmatrix",
 	}
@@ -160,6 +162,7 @@ func TestDebianPackageInstallsUpgradesAndKeepsDataUntilPurged(t *testing.T) {
 		"usr/share/fish/vendor_completions.d/wasmatrix.fish",
 		"usr/share/man/man1/wasmatrix-*.1",
 		"usr/share/man/man1/wasmatrix.1",
+		"usr/share/wasmatrix/THIRD_PARTY_NOTICES",
 		"usr/share/wasmatrix/wasmatrix.schema.json",
 		"usr/share/zsh/vendor-completions/_wasmatrix",
 	}
@@ -219,6 +222,13 @@ func TestReleaseHasASBOMAndChecksums(t *testing.T) {
 	}
 }
 
+func TestArchiveHasNoSource(t *testing.T) {
+	names, err := exec.Command("tar", "-tzf", released(t, "*_linux_amd64.tar.gz")).CombinedOutput()
+	if err != nil || bytes.Contains(names, []byte(".go\n")) {
+		t.Errorf("%v\n%s", err, names)
+	}
+}
+
 // released returns the path of a file in the release. It skips the test if there is no release.
 func released(t *testing.T, pattern string) string {
 	t.Helper()
@@ -254,6 +264,25 @@ func runs(t *testing.T, binary string) {
 	said, err := exec.Command(binary, "version").CombinedOutput()
 	if err != nil || !bytes.HasPrefix(said, []byte("wasmatrix v")) || !bytes.Contains(said, []byte("with patched wazero")) {
 		t.Errorf("%s version: %v, %q", binary, err, said)
+	}
+	printsNotices(t, exec.Command(binary, "licenses"), binary)
+}
+
+// printsNotices checks that a command names each module that is linked into a binary.
+func printsNotices(t *testing.T, licenses *exec.Cmd, binary string) {
+	t.Helper()
+	said, err := licenses.CombinedOutput()
+	if err != nil {
+		t.Fatalf("licenses: %v\n%s", err, said)
+	}
+	info, err := buildinfo.ReadFile(binary)
+	if err != nil || len(info.Deps) == 0 {
+		t.Fatalf("%s lists no modules: %v", binary, err)
+	}
+	for _, module := range info.Deps {
+		if !bytes.Contains(said, []byte("\n"+module.Path+"@"+module.Version+"\n")) {
+			t.Errorf("the notices of %s lack %s", binary, module.Path)
+		}
 	}
 }
 

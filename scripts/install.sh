@@ -187,6 +187,7 @@ if [ -d "$content/completions" ]; then
 	put "$content/completions/wasmatrix.fish" 644 "$prefix/share/fish/vendor_completions.d/wasmatrix.fish"
 fi
 put_all 644 "$prefix/share/doc/wasmatrix" "$content/LICENSE" "$content/README.md" "$content/CHANGELOG.md"
+put_all 644 "$prefix/share/wasmatrix" "$content/THIRD_PARTY_NOTICES"
 
 unit=/etc/systemd/system/wasmatrix.service
 if [ "$systemd" = no ] && [ -f "$root$manifest" ] && grep -qx "$unit" "$root$manifest"; then

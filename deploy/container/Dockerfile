@@ -1,5 +1,5 @@
-# Builds a minimal image from source. It contains only the binary, CA certificates and a data
-# directory.
+# Builds a minimal image from source. It contains only the binary, its licenses, CA certificates
+# and a data directory.
 #
 #   docker build -f deploy/container/Dockerfile -t wasmatrix .
 #   docker run --network host -v wasmatrix:/var/lib/wasmatrix wasmatrix \
@@ -15,10 +15,13 @@ ARG VERSION=container
 ARG COMMIT=unknown
 RUN scripts/patch-wazero.sh \
  && CGO_ENABLED=0 go build -trimpath -modfile=bin/.patched/go.mod -tags urfave_cli_no_docs,grpcnotrace -ldflags "-s -w -X main.version=${VERSION} -X main.commit=${COMMIT}" -o /image/wasmatrix . \
+ && make notices && cp LICENSE bin/THIRD_PARTY_NOTICES /image \
  && mkdir -m 0700 -p /image/data
 
 FROM scratch
 COPY --from=build /image/wasmatrix /wasmatrix
+COPY --from=build /image/LICENSE /LICENSE
+COPY --from=build /image/THIRD_PARTY_NOTICES /THIRD_PARTY_NOTICES
 # CA certificates for connections to the ACME authority, etcd, webhooks and HTTP providers.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 # New volumes inherit the owner and mode of this directory.

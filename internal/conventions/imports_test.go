@@ -278,6 +278,7 @@ var rules = map[string]rule{
 
 	"e2e":      {[]string{"*"}, "end-to-end tests and simulations may use anything"},
 	"bench":    {[]string{"*"}, "benchmarks may use anything"},
+	"scripts":  {nil, "its programs help to build releases"},
 	"deploy":   {nil, "its tests read the files that users read"},
 	"examples": {[]string{"sdk"}, "guests are programs of their own"},
 	"sdk":      {nil, "guests are built with it and contain nothing of the server"},
