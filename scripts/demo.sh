@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Demonstrates a failover: starts three real nodes on loopback, runs a few guests, and kills the
-# leader. It fails if anything goes wrong, and cleans up after itself.
+# Deploys an app on three real nodes on loopback, kills the leader, and undoes a DELETE. It fails if
+# anything goes wrong, and cleans up after itself.
 set -euo pipefail
 repo=$(cd "$(dirname "$0")/.." && pwd)
 # Use a separate subnet to avoid conflicts with other clusters on this machine.
@@ -12,7 +12,12 @@ say() { printf '\n\033[1m# %s\033[0m\n' "$*"; }
 show() {
 	local node=$1
 	shift
-	printf '\n$ wasmatrix %s    (on n%s)\n' "${*//$data\//}" "$node"
+	local word typed=
+	for word; do
+		[[ $word == *' '* ]] && word="'$word'"
+		typed+=" $word"
+	done
+	printf 'n%s$ wasmatrix%s\n' "$node" "$typed"
 	wm "$node" "$@"
 }
 die() {
@@ -35,57 +40,85 @@ trap finish EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
+# request NODE METHOD [JSON] prints the answer of the app's API, and fails unless that is a success.
+# Bash sends it, because a new machine may lack curl.
+request() (
+	local body=${3:-} ip answer
+	ip=$(node_ip "$1")
+	exec 3<>"/dev/tcp/$ip/$(node_port "$1" 8080)"
+	printf '%s /api/notes HTTP/1.0\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s' \
+		"$2" "$ip" "${#body}" "$body" >&3
+	answer=$(cat <&3)
+	echo "${answer#*$'\r\n\r\n'}"
+	[[ $answer == HTTP/1.?\ 2* ]]
+)
+
+# The texts of all notes that the app has acknowledged, newest first.
+written=
+
+# add NODE TEXT
+add() {
+	printf 'POST /api/notes through n%s: ' "$1"
+	request "$1" POST "{\"text\": \"$2\"}" || die "n$1 has not stored the note"
+	written=$2${written:+, }$written
+}
+
+# expect NODE TEXTS
+expect() {
+	local answer texts
+	answer=$(request "$1" GET) || die "n$1 answers: $answer"
+	texts=$(field text <<<"$answer" || true)
+	texts=${texts//$'\n'/, }
+	printf 'GET  /api/notes through n%s: %s\n' "$1" "${texts:-no notes}"
+	[[ $texts == "$2" ]] || die "expected ${2:-no notes}"
+}
+
+answers() { request "$1" GET >/dev/null; }
+three_voters() { [[ $(wm 1 members 2>/dev/null | grep -cwE 'leader|voter') -eq 3 ]]; }
+leader_of() { wm "$1" status -o json | field name | sed -n 1p; }
+has_new_leader() { [[ $(leader_of "$1") == n[!$killed] ]]; }
+
 [[ -x $binary ]] || die "$binary doesn't exist; run \`make demo\`"
 began=$SECONDS
 data=$(mktemp -d)
+cd "$data"
 
-say 'Starting three nodes. The first one creates a cluster, the others join it.'
+say 'Start three nodes. The first one creates a cluster, and the others join it.'
 for i in 1 2 3; do start_node "$i"; done
-for guest in hello ticker crashy; do
-	GOOS=wasip1 GOARCH=wasm go build -C "$repo" -o "$data/$guest.wasm" "./examples/$guest"
-done
-for i in 1 2 3; do wait_for 20 "n$i to see three nodes" sees "$i" 3; done
-voters() { [[ $(wm 1 members | grep -cwE 'leader|voter') -eq 3 ]]; }
-wait_for 20 'three voters' voters
+for i in 1 2 3; do wait_for 60 "n$i to see three nodes" sees "$i" 3; done
+wait_for 60 'three voters' three_voters
 show 1 members
 
-say 'Every node accepts commands. These go to three different nodes.'
-show 1 run --name hello --restart never "$data/hello.wasm"
-show 2 run --name ticker --count 3 "$data/ticker.wasm"
-show 3 run --name crashy --restart on-failure --max-retries 2 --backoff 200ms "$data/crashy.wasm"
+say 'Deploy an ordinary Go server with SQLite, a migration and a page. The first build takes a while.'
+echo 'n1$ wasmatrix init notes'
+"$binary" init notes >/dev/null
+show 1 deploy notes
 
-crashed() { [[ $(wm 1 inspect -o json crashy | field status) == crashed ]]; }
-wait_for 20 'crashy to use up its restarts' crashed
-show 2 ps -a
-show 3 logs --tail 3 hello
-crashy=$(wm 3 inspect -o json crashy)
-printf '\ncrashy: %s restarts, then: %s\n' "$(field restarts <<<"$crashy")" "$(field last_error <<<"$crashy")"
-[[ $(field restarts <<<"$crashy") == 2 ]] || die 'expected two restarts of crashy'
-[[ $(wm 1 inspect -o json hello | field status) == stopped ]] || die 'expected hello to exit successfully'
+say 'Write through each node.'
+add 1 'buy milk'
+add 2 'water the plants'
+add 3 'renew the domain'
 
-ids() { wm "$1" ps -a -o json | field instance_id | sort; }
-before=$(ids 1)
-[[ $(wc -l <<<"$before") -eq 5 ]] || die "expected five instances, but ps -a shows: $before"
+leader=$(leader_of 1)
+killed=${leader#n}
+one=$((killed % 3 + 1)) other=$(((killed + 1) % 3 + 1))
+say "Kill the leader, $leader, with kill -9. The others have every note, and accept new ones."
+kill -KILL "${pids[killed]}"
+wait "${pids[killed]}" 2>/dev/null || true
+since=$SECONDS
+wait_for 60 'a new leader' has_new_leader "$one"
+for i in "$one" "$other"; do wait_for 60 "the app to answer through n$i" answers "$i"; done
+echo "After $((SECONDS - since)) s, $(leader_of "$one") leads, and the app answers."
+expect "$one" "$written"
+add "$one" "repair $leader"
+expect "$other" "$written"
 
-leader=$(wm 1 status -o json | field name | head -n 1)
-number=${leader#n}
-ask=$((number % 3 + 1))
-say "Killing the leader, $leader, with kill -9."
-killed=$(date +%s%N)
-kill -KILL "${pids[number]}"
-wait "${pids[number]}" 2>/dev/null || true
-# Starting an instance takes longest after a failover: the new leader must first ask all nodes for
-# their instances.
-wm "$ask" run --name after --timeout 20s "$data/ticker.wasm" >/dev/null
-printf '\nThe next instance was running %d ms after the kill.\n' "$((($(date +%s%N) - killed) / 1000000))"
+say 'Delete all notes by mistake, and undo that.'
+sleep 1 # date has whole seconds, and the moment must come after the last note
+moment=$(date -u +%Y-%m-%dT%H:%M:%SZ)
+show "$one" sql notes 'DELETE FROM notes'
+expect "$other" ''
+show "$one" sql --restore notes --to "$moment" --yes
+expect "$other" "$written"
 
-[[ $(wm "$ask" status -o json | field name | head -n 1) != "$leader" ]] || die "$leader is dead, but still reported as the leader"
-show "$ask" ps -a
-after=$(ids "$ask")
-lost=$(comm -23 <(echo "$before") <(echo "$after"))
-[[ -z $lost ]] || die "these instances disappeared with the leader: $lost"
-dead() { wm "$ask" members | grep -w "$leader" | grep -qw dead; }
-wait_for 20 "$leader to be seen dead" dead
-show "$ask" members
-
-say "The cluster still knows all five instances and accepts commands. Done in $((SECONDS - began)) s."
+say "A host and all rows were gone, and no note is lost. Done in $((SECONDS - began)) s."

@@ -86,6 +86,10 @@ func Action(do func(ctx context.Context, c *Client) error) cli.ActionFunc {
 	return func(cc *cli.Context) (err error) {
 		c := New(cc)
 		c.Timeout = cc.Duration("timeout")
+		// While a command follows output, a repeated note means that something has happened again.
+		if !cc.Bool("follow") && !cc.Bool("attach") {
+			c.IO = c.IO.NotingOnce()
+		}
 		if c.IO.JSON, err = flags.JSONAsked(cc); err != nil {
 			return err
 		}

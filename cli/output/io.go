@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/charmbracelet/x/term"
 )
@@ -15,12 +16,25 @@ type IO struct {
 	Out  io.Writer
 	Err  io.Writer
 	JSON bool // the user has asked for JSON, so a program probably reads both
+
+	noted *sync.Map // the texts of earlier notes; nil if notes may repeat
+}
+
+// NotingOnce returns an IO that prints each note only once.
+func (o IO) NotingOnce() IO {
+	o.noted = new(sync.Map)
+	return o
 }
 
 // Note prints a remark for the user.
 func (o IO) Note(format string, args ...any) {
-	label := ScreenOf(o.Err).Paint(Yellow, "note:")
-	fmt.Fprintf(o.Err, "%s %s\n", label, Clean(fmt.Sprintf(format, args...)))
+	text := Clean(fmt.Sprintf(format, args...))
+	if o.noted != nil {
+		if _, again := o.noted.LoadOrStore(text, true); again {
+			return
+		}
+	}
+	fmt.Fprintf(o.Err, "%s %s\n", ScreenOf(o.Err).Paint(Yellow, "note:"), text)
 }
 
 // Remark is like Note, but doesn't disturb programs that read JSON errors.
