@@ -12,7 +12,7 @@ import (
 // ConvertTimes changes the times in an SQLite database to the format of CURRENT_TIMESTAMP, which
 // guests use from then on. It returns the number of changed rows.
 //
-// Call it when no guest with the SDK of release bf415049 uses the database any more, for example in
+// Call it when no guest with the SDK of version 0.2 uses the database any more, for example in
 // a release step. Calling it again does no harm. With PostgreSQL and MySQL, it does nothing.
 //
 // It converts the times of that SDK in all columns, and those of other drivers in columns that are

@@ -15,7 +15,7 @@ var (
 	sqliteTimes = &timeFormat{"sqlite", "2006-01-02 15:04:05.999999999"}
 	// offsetTimes is the format of mattn/go-sqlite3.
 	offsetTimes = &timeFormat{"offset", "2006-01-02 15:04:05.999999999-07:00"}
-	// rfc3339Times is the only format that the SDK of release bf415049 writes.
+	// rfc3339Times is the only format that the SDK of version 0.2 writes.
 	rfc3339Times = &timeFormat{"rfc3339", "2006-01-02T15:04:05.000000000Z07:00"}
 )
 
