@@ -56,6 +56,9 @@ func (a *allocator) explain(failure string) string {
 	if !a.full || failure == "" {
 		return failure
 	}
+	if a.limit >= meter.MaxMemory {
+		return fmt.Sprintf("it ran out of memory, and no guest can have more than 4 GiB (%s)", failure)
+	}
 	return fmt.Sprintf("it ran out of memory at its limit of %s: raise --memory (%s)", humanize.IBytes(a.limit), failure)
 }
 

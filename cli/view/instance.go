@@ -206,7 +206,7 @@ func UsageFields(i api.Instance) []output.Field {
 		memory = output.Size(u.MemoryBytes) + ", " + memory
 	}
 	all := []output.Field{{Name: "memory used", Value: memory}, {Name: "cpu time", Value: cpu}}
-	if u.Fuel > 0 { // 0 means that it isn't metered
+	if u.Fuel > 0 {
 		all = append(all, output.Field{Name: "fuel used", Value: strconv.FormatUint(u.Fuel, 10)})
 	}
 	return all
