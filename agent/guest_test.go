@@ -1,3 +1,5 @@
+//go:build all
+
 package agent
 
 import (
@@ -19,11 +21,6 @@ import (
 func answering(s *pb.InstanceSpec) *pb.InstanceSpec {
 	s.Http, s.RestartPolicy.PolicyType = []*pb.HTTPRoute{{Path: "/"}}, always
 	return s
-}
-
-func (h *host) get(id string) (*httptest.ResponseRecorder, error) {
-	w := httptest.NewRecorder()
-	return w, h.Serve(id, w, httptest.NewRequestWithContext(h.t.Context(), http.MethodGet, "/", http.NoBody))
 }
 
 const hello = "Content-Type: text/plain\n\nhello"

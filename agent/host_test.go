@@ -8,6 +8,8 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -341,4 +343,9 @@ func (h *host) wantNotStarted(id string, err error) {
 		!strings.Contains(err.Error(), rec.GetLastError()) || rec.GetStartedAt() != nil {
 		h.t.Errorf("the start failed with %q, but its record is %v", err, rec)
 	}
+}
+
+func (h *host) get(id string) (*httptest.ResponseRecorder, error) {
+	w := httptest.NewRecorder()
+	return w, h.Serve(id, w, httptest.NewRequestWithContext(h.t.Context(), http.MethodGet, "/", http.NoBody))
 }

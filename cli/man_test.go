@@ -1,3 +1,5 @@
+//go:build all
+
 package cli
 
 import (
@@ -11,7 +13,7 @@ import (
 func TestManualPagesAreWellFormed(t *testing.T) {
 	mandoc, err := exec.LookPath("mandoc")
 	if err != nil {
-		t.Skip("mandoc is not installed: run scripts/setup.sh")
+		t.Fatal("mandoc is not installed: run make setup")
 	}
 	t.Setenv("SOURCE_DATE_EPOCH", "1772625600")
 	dir := filepath.Join(t.TempDir(), "man1")

@@ -166,7 +166,9 @@ func forget(t *testing.T, nodes []*testNode) {
 
 func TestNodeWithoutMetadataKeepsTheClusterIDInANewQuorum(t *testing.T) {
 	t.Parallel()
-	nodes := founded(t, 4)
+	nodes := founded(t, 3)
+	nodes = append(nodes, start(t, config(t, "n3", gossipAddr(nodes[0].cfg)))) // too late to be a standby
+	waitSettled(t, nodes)
 	voters := leaderOf(t, nodes).seats.configuredVoters()
 	id := nodes[0].ClusterID()
 	var agent *testNode

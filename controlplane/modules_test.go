@@ -1,12 +1,12 @@
+//go:build all
+
 package controlplane
 
 import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,21 +16,14 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"google.golang.org/grpc"
 
-	"github.com/wasmatrix/wasmatrix/agent"
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/cluster"
-	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
-	wasm "github.com/wasmatrix/wasmatrix/runtime"
 )
-
-// keepModules is how long the agents of these tests keep unreferenced modules.
-const keepModules = time.Second
 
 // moduleCluster is a set of real agents, all of them voters. This node leads them without being one
 // of them.
@@ -69,24 +62,6 @@ func (c *moduleCluster) setVoters(ids ...string) {
 	c.changed = make(chan struct{})
 }
 
-// moduleAgent is a real agent on a real server.
-type moduleAgent struct {
-	*agent.Agent
-
-	t      *testing.T
-	id     string
-	dir    string // of its module store
-	addr   string
-	client pb.NodeAgentServiceClient
-}
-
-// noVoters makes agents report to nobody; the leader asks them instead.
-type noVoters struct{}
-
-func (noVoters) Voters() []agent.Voter    { return nil }
-func (noVoters) Changed() <-chan struct{} { return nil }
-func (noVoters) Term() uint64             { return 0 }
-
 // newModuleCluster starts agents, and a leader that constantly checks their modules.
 func newModuleCluster(t *testing.T, names ...string) *moduleCluster {
 	t.Helper()
@@ -119,74 +94,6 @@ func (c *moduleCluster) lead() *Server {
 		}
 	})
 	return s
-}
-
-func newPeers(t *testing.T) *rpc.Peers {
-	t.Helper()
-	peers := rpc.NewPeers(nil)
-	t.Cleanup(func() {
-		if err := peers.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return peers
-}
-
-// dialServed runs the server until the test ends, and returns a connection to it.
-func dialServed(t *testing.T, server *grpc.Server) *grpc.ClientConn {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(l) }()
-	conn, err := rpc.Dial(l.Addr().String(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		server.Stop()
-		if err := errors.Join(<-served, conn.Close()); err != nil {
-			t.Error(err)
-		}
-	})
-	return conn
-}
-
-func newModuleAgent(t *testing.T, name string, peers *rpc.Peers) *moduleAgent {
-	t.Helper()
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		cache = os.TempDir()
-	}
-	engine, err := wasm.New(t.Context(), wasm.Config{CacheDir: filepath.Join(cache, "wasmatrix-test-guests", "compiled")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	store, err := modulestore.Open(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a, err := agent.New(agent.Config{NodeID: name, NodeName: name, KeepModules: keepModules}, engine, store, peers, noVoters{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ran := make(chan error, 1)
-	go func() { ran <- a.Run(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := errors.Join(<-ran, engine.Close(context.Background())); err != nil {
-			t.Error(err)
-		}
-	})
-	server := rpc.NewServer(rpc.ServerConfig{})
-	a.Register(server)
-	conn := dialServed(t, server)
-	addr, _ := strings.CutPrefix(conn.Target(), "passthrough:///")
-	return &moduleAgent{Agent: a, t: t, id: name, dir: dir, addr: addr, client: pb.NewNodeAgentServiceClient(conn)}
 }
 
 func (a *moduleAgent) path(hash string) string {
@@ -231,15 +138,6 @@ func (a *moduleAgent) start(hash string, args ...string) (id string) {
 	return id
 }
 
-// waitEnded waits until an instance has ended.
-func (a *moduleAgent) waitEnded(id string) {
-	a.t.Helper()
-	eventually(a.t, "the end of "+id, func() bool {
-		resp, err := a.client.QueryInstance(a.t.Context(), &pb.NodeAgentServiceQueryInstanceRequest{InstanceId: id})
-		return err == nil && fact.Ended(resp.GetInstance().GetStatus())
-	})
-}
-
 // syncBuffer is a log that can be read while it is written.
 type syncBuffer struct {
 	mu  sync.Mutex // guards buf
@@ -256,20 +154,6 @@ func (b *syncBuffer) count(s string) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return strings.Count(b.buf.String(), s)
-}
-
-// eventually waits until holds returns true.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !holds() {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-		<-tick.C
-	}
 }
 
 // always checks for a while that holds stays true.

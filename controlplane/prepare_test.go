@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -62,17 +61,4 @@ func TestPreparationsSpreadOverLargeClusters(t *testing.T) {
 			t.Errorf("%s prepares %d of 200 modules", n.NodeID, count[n.NodeID])
 		}
 	}
-}
-
-// The round tells the nodes to compile what they have fetched.
-func TestRoundComesEarlyAfterAFetch(t *testing.T) {
-	c := newModuleCluster(t, "n1", "n2")
-	hash := c.agents[0].put(actor(t))
-	c.agents[0].start(hash, "forever")
-	c.round = time.Hour
-	s := c.lead()
-	eventually(t, "a round after the fetch", func() bool {
-		l, err := s.leading()
-		return err == nil && slices.Contains(l.modules.keepsModule(hash), "n2")
-	})
 }

@@ -3,9 +3,6 @@ package deploy
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,21 +13,6 @@ const (
 	rulesFile     = "prometheus/wasmatrix.rules.yml"
 	dashboardFile = "grafana/wasmatrix.json"
 )
-
-func TestPrometheusAcceptsRulesAndConfiguration(t *testing.T) {
-	promtool := program(t, "promtool")
-	for _, args := range [][]string{
-		{"check", "rules", "--lint=all", "--lint-fatal", filepath.Base(rulesFile)},
-		{"check", "config", "--lint=all", "--lint-fatal", "prometheus.yml"},
-		{"test", "rules", "wasmatrix.rules.test.yml"},
-	} {
-		cmd := exec.Command(promtool, args...)
-		cmd.Dir = filepath.Dir(rulesFile)
-		if said, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, said)
-		}
-	}
-}
 
 func TestEveryAlertHasTestAndRunbook(t *testing.T) {
 	rules, tests, page := read(t, rulesFile), read(t, "prometheus/wasmatrix.rules.test.yml"), read(t, "../docs/alerts.md")
@@ -205,30 +187,5 @@ func TestDashboardIsComplete(t *testing.T) {
 	want := []string{"Cluster", "Nodes", "Instances", "Starts", "Requests for guests", "Capabilities", "Raft and gossip", "Runtime"}
 	if !slices.Equal(rows, want) {
 		t.Errorf("the rows are %q, want %q", rows, want)
-	}
-}
-
-// promtool can only check rules, so put each expression into a rule.
-func TestDashboardExpressionsAreValid(t *testing.T) {
-	promtool := program(t, "promtool")
-	type rule struct {
-		Record string `json:"record"`
-		Expr   string `json:"expr"`
-	}
-	var rules []rule
-	for expr := range expressions(t) {
-		rules = append(rules, rule{fmt.Sprintf("dashboard:%d", len(rules)), expr})
-	}
-	groups := []any{map[string]any{"name": "dashboard", "rules": rules}}
-	raw, err := json.Marshal(map[string]any{"groups": groups}) // JSON is valid YAML
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(t.TempDir(), "rules.yml")
-	if err := os.WriteFile(path, raw, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if said, err := exec.Command(promtool, "check", "rules", path).CombinedOutput(); err != nil {
-		t.Errorf("promtool check rules: %v\n%s", err, said)
 	}
 }

@@ -1,3 +1,5 @@
+//go:build all
+
 package deploy
 
 import (
@@ -105,13 +107,4 @@ func executable(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return path
-}
-
-func read(t *testing.T, path string) string {
-	t.Helper()
-	raw, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(raw)
 }

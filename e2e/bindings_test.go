@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -38,7 +40,7 @@ components:
 	if err := os.WriteFile(file, []byte(app), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := product.Form(t, 2)
+	c := product.WithJavaScript(t).Form(t, 2)
 	c.Any().JSON(new(any), "deploy", "--timeout", "2m", file)
 	for _, name := range []string{"d1", "kv", "r2", "cache", "queue", "received"} {
 		want, err := os.ReadFile(filepath.Join(scripts, name+".golden"))

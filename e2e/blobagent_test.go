@@ -1,10 +1,11 @@
+//go:build all
+
 package e2e
 
 import (
 	"bytes"
 	"io"
 	"net/http"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -14,7 +15,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/blobtest"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
-	"github.com/wasmatrix/wasmatrix/internal/guest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -39,7 +39,7 @@ func blobsAs(t *testing.T, n *rig.Node, caller *pb.CapabilityCaller, voters []*r
 
 func TestAgentsUseBlobsOnlyForTheirGuests(t *testing.T) {
 	t.Parallel()
-	c := product.Form(t, 3)
+	c := serving(t, blobGuest(t)).Form(t, 3)
 	waitVoters(t, c, 3)
 	voters := append(c.Followers(), c.Leader())
 	var join struct{ Token string }
@@ -50,7 +50,7 @@ func TestAgentsUseBlobsOnlyForTheirGuests(t *testing.T) {
 	voters[0].JSON(new(any), "provider", "update", "blob", "--set", "timeout=30s")
 	app := voters[0].Run("--name", "app", "--http", "/app", "--constraint", "role=agent",
 		"--capability", "blob=blob:read,blob:write,blob:delete,blob:bucket:*",
-		guest.Go(t, filepath.Join("testdata", "blobs"), "-buildmode=c-shared"))[0]
+		blobGuest(t))[0]
 	photo, browser := blobtest.Content(1, 8<<20), blobClient{t, agent}
 	browser.want(http.StatusOK, http.MethodPut, "/app/files/photo", photo)
 	browser.wantBody(photo[5<<20:], http.StatusPartialContent, "/app/files/photo", "Range", "bytes=5242880-")

@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -69,6 +71,11 @@ func (c blobClient) sign(key, query string) string {
 	return string(url)
 }
 
+func blobGuest(t *testing.T) string {
+	t.Helper()
+	return guest.Go(t, filepath.Join("testdata", "blobs"), "-buildmode=c-shared")
+}
+
 func noiseOf(size int) []byte {
 	b := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
@@ -78,11 +85,11 @@ func noiseOf(size int) []byte {
 func TestGuestsAndBrowsersUseBlobsThroughAnyNode(t *testing.T) {
 	t.Parallel()
 	const grant = "blob=blob:read,blob:write"
-	c := product.Form(t, 3)
+	c := serving(t, blobGuest(t)).Form(t, 3)
 	waitVoters(t, c, 3)
 	n := c.Any()
 	app := n.Run("--name", "app", "--http", "/app", "--memory", "24MiB", "--capability", grant,
-		guest.Go(t, filepath.Join("testdata", "blobs"), "-buildmode=c-shared"))[0]
+		blobGuest(t))[0]
 	here := blobClient{t, c.Get(app.NodeName)}
 	other := here
 	for _, node := range c.Nodes() {
@@ -161,9 +168,9 @@ func TestGuestsInOtherLanguagesAnswerWithBlobs(t *testing.T) {
 
 func TestSignedUploadsExceedTheLimitOfRequests(t *testing.T) {
 	t.Parallel()
-	via := blobClient{t, product.Form(t, 1).Any()}
+	via := blobClient{t, serving(t, blobGuest(t)).Form(t, 1).Any()}
 	via.node.Run("--name", "app", "--http", "/app", "--capability", "blob=blob:read,blob:write",
-		guest.Go(t, filepath.Join("testdata", "blobs"), "-buildmode=c-shared"))
+		blobGuest(t))
 	video := make([]byte, 129<<20)
 	via.want(http.StatusCreated, http.MethodPut, via.sign("video", "method=PUT"), video)
 	_, h := via.want(http.StatusOK, http.MethodHead, "/app/files/video", nil)

@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -80,12 +82,13 @@ func TestBlobsOutliveAKilledNodeAndDamagedFiles(t *testing.T) {
 	first, second := blobtest.Content(1, 3<<20), blobtest.Content(2, 3<<20)
 	killed, others := c.Leader(), c.Followers()
 	storeBlob(t, killed, "first", first)
+	rig.WaitReady(t, c.Nodes()...)
 	killed.Kill()
 	hasBlob(t, others[0], "first", first)
 	storeBlob(t, others[1], "second", second)
 
 	killed.Restart()
-	rig.Wait(t, "the node to be ready", 2*time.Minute, func() error { return isReady(killed) })
+	rig.WaitReady(t, killed)
 	if err := hasBlobCopy(killed, second); err != nil {
 		t.Fatal("the node was ready without the blob that it has missed: ", err)
 	}

@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -117,6 +119,7 @@ func TestGrantsAreCheckedOnEveryCall(t *testing.T) {
 	n := c.Any()
 	n.Run("--name", "counter", "--restart", "always", "--capability", "kv=kv:read,kv:write", caller(t), "--", "count", "n")
 	waitPrinted(t, n, "counter", "increment n = ", 3)
+	rig.WaitReady(t, c.Nodes()...)
 	n.JSON(&[]any{}, "capability", "revoke", "counter", "kv=kv:write")
 	denied := waitPrinted(t, n, "counter", "increment n ! -3 ", 0)
 	if !strings.Contains(denied, "kv:write") {
@@ -170,6 +173,7 @@ func TestCounterSurvivesTheLossOfItsNode(t *testing.T) {
 		"--", "count", "n")[0].InstanceID
 	waitPrinted(t, c.Any(), id, "increment n = ", 20)
 	host := c.Get(c.Any().Inspect(id).NodeName)
+	rig.WaitReady(t, c.Nodes()...)
 	last := lastCount(t, c.Any(), id)
 	host.Kill()
 	asked := c.Any()
@@ -325,6 +329,7 @@ func TestProviderServesGuestsOnOtherNodes(t *testing.T) {
 		caller(t), "--", "via", "dmz", "refetch", site.URL)[0].InstanceID
 	fine := fmt.Sprintf("fetch %s = 200, 200000 bytes", site.URL)
 	waitPrinted(t, n, again, fine, 2)
+	waitVoters(t, c, 3)
 	c.Get("n3").Kill()
 	waitPrinted(t, n, again, fmt.Sprintf("fetch %s ! ", site.URL), 0)
 	waitProvider(t, n, "dmz", "failing")

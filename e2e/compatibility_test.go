@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -9,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -70,14 +73,18 @@ func TestRollingUpgradeAndDowngrade(t *testing.T) {
 	}
 }
 
+// releases maps commits to functions that build them once.
+var releases sync.Map
+
 // buildReleased builds a commit, and returns it with the directory of its source.
 func buildReleased(t *testing.T, commit string) (old rig.Product, source string) {
 	t.Helper()
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		t.Skipf("this copy of the source has no history, so it lacks commit %s: %v", commit, err)
 	}
-	dir := t.TempDir()
-	old, err := rig.BuildRevision(commit, dir)
+	dir := filepath.Join(filepath.Dir(product.Client), commit)
+	build, _ := releases.LoadOrStore(commit, sync.OnceValues(func() (rig.Product, error) { return rig.BuildRevision(commit, dir) }))
+	old, err := build.(func() (rig.Product, error))()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,10 +1,11 @@
+//go:build all
+
 package e2e
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -50,16 +51,6 @@ func waitCopies(t *testing.T, via *rig.Node, want int) (status rig.Status) {
 		return err
 	})
 	return status
-}
-
-func waitReadyz(t *testing.T, nodes ...*rig.Node) {
-	t.Helper()
-	for _, n := range nodes {
-		rig.Wait(t, n.Name+" to be ready", copiesWithin, func() error {
-			code, body, err := n.Get("/readyz")
-			return errors.Join(err, rig.Want(body, code, http.StatusOK))
-		})
-	}
 }
 
 // waitRows waits until the table of withData has these rows.
@@ -144,7 +135,7 @@ func TestNothingIsLostIfADiskDiesWhileAHostIsDown(t *testing.T) {
 		return nil
 	})
 	away.Restart()
-	waitReadyz(t, away)
+	rig.WaitReady(t, away)
 	waitRows(t, away, "first+second")
 	stores(t, away, "get second", "get second = 2")
 	if r := away.CLIAs(leaked, "ps"); r.Code == 0 {
@@ -195,7 +186,7 @@ func TestVoterWithoutItsDataWaitsForTheOthers(t *testing.T) {
 		return errors.Join(err, rig.Want(all, strings.Contains(all, "the databases are unavailable"), true))
 	})
 	away.Restart()
-	waitReadyz(t, founder, away)
+	rig.WaitReady(t, founder, away)
 	waitCopies(t, founder, 3)
 	waitRows(t, founder, "first+second")
 	stores(t, founder, "get first", "get first = 1")
@@ -223,7 +214,7 @@ func TestVerifyFindsAndHealsDamageInAllLogs(t *testing.T) {
 		}
 		return rig.Want(fmt.Sprint(healed), len(healed), 3)
 	})
-	waitReadyz(t, n)
+	rig.WaitReady(t, n)
 	if r := n.CLI("operator", "verify"); r.Code != 0 {
 		t.Error(r.Err(), r.Stdout)
 	}

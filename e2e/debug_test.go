@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -75,6 +77,7 @@ func TestDebugBundleIsCompleteAndHasNoSecrets(t *testing.T) {
 	leader.Run("--name", "guest", "--count", "3", "--env", "TOKEN="+secret, actor(t), "--", "say", secret, "forever")
 	// this fails, and is logged
 	leader.CLI("provider", "start", "kv", "--id", "cache", "--backend", "redis://me:"+secret+"@127.0.0.1:1")
+	waitVoters(t, c, 3)
 	dead := c.Followers()[0]
 	dead.Kill()
 

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build all && linux
 
 package e2e
 
@@ -232,7 +232,7 @@ func TestVoterWithADamagedLogGetsTheMetadataAgain(t *testing.T) {
 	}
 	n.Restart()
 	c.WaitFormed(3)
-	waitReadyz(t, n)
+	rig.WaitReady(t, n)
 	if !strings.Contains(n.Log(), file+" is damaged") {
 		t.Error("the log doesn't name the file")
 	}

@@ -4,6 +4,8 @@
 // it as a user would: with the command line and over HTTP. Tests that simulate network failures or
 // hanging disks need root on Linux, and are skipped elsewhere.
 //
+// All tests have the build tag all. `make test` runs only those in package stories.
+//
 // Most tests run in parallel. Those that assert timing, such as that no election happens, run
 // alone. The Makefile lists these for `make test-slow`, with those that wait for minutes.
 //

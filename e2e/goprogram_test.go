@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -20,7 +22,13 @@ import (
 
 func TestOrdinaryGoServerRunsUnchanged(t *testing.T) {
 	t.Parallel()
-	n := product.Form(t, 1).Any()
+	project, err := filepath.Abs(filepath.Join("testdata", "board"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	seed, server := filepath.Join(project, "cmd", "seed"), filepath.Join(project, "cmd", "server")
+	const grant = "--capability=sql=sql:read,sql:write"
+	n := product.Precompiled(t, "run", grant, seed).Precompiled(t, "run", grant, "--http", "/", server).Form(t, 1).Any()
 	listener, err := net.Listen("tcp", n.IP+":0")
 	if err != nil {
 		t.Fatal(err)
@@ -30,18 +38,13 @@ func TestOrdinaryGoServerRunsUnchanged(t *testing.T) {
 	go outside.Serve(listener) //nolint:errcheck // Close ends it
 	defer outside.Close()
 	address := listener.Addr().String()
-	project, err := filepath.Abs(filepath.Join("testdata", "board"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	const sql = "sql: [sql:read, sql:write]"
-	server := filepath.Join(project, "cmd", "server")
 	file := filepath.Join(t.TempDir(), "wasmatrix.yaml")
 	err = os.WriteFile(file, fmt.Appendf(nil, `app: shop
 components:
   seed: {module: %q, release-step: true, capability: {%s}}
   web: {module: %q, http: /, capability: {%[2]s, http: [http:request, "http:domain:%[4]s"], tcp: ["tcp:connect:%[4]s"]}}
-`, filepath.Join(project, "cmd", "seed"), sql, server, address), 0o600)
+`, seed, sql, server, address), 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +125,7 @@ func TestDevRebuildsAGoProgram(t *testing.T) {
 					t.Errorf("wasmatrix dev: %v, %v\n%s", err, cmd.ProcessState, output)
 				}
 			}()
-			rig.Wait(t, "the program to run", 3*time.Minute, output.has("it is early"))
+			rig.Wait(t, "the program to run", buildPatience, output.has("it is early"))
 			write("words/words.go", "package words\n\nconst Now = later\n")
 			rig.Wait(t, "the mistake to be shown", 3*time.Minute, output.has("words.go:3", "undefined: later"))
 			write("words/words.go", "package words\n\nconst Now = \"it is late\"\n")

@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -121,7 +123,7 @@ export default {
 
 func TestWarmScriptsRepeatNoRandomNumbers(t *testing.T) {
 	t.Parallel()
-	n := product.Form(t, 1).Any()
+	n := product.WithJavaScript(t).Form(t, 1).Any()
 	app := newScriptProject(t).write("app.js", `let pool; // as libraries for ids keep one
 export default {
   fetch: (r) => new Response(r.url.endsWith('/crypto') ? (pool ??= crypto.randomUUID()) : String(Math.random())),
@@ -143,7 +145,7 @@ export default {
 
 func TestOneScriptHandlesRequestsJobsAndSchedules(t *testing.T) {
 	t.Parallel()
-	n, p := product.Form(t, 1).Any(), newScriptProject(t)
+	n, p := product.WithJavaScript(t).Form(t, 1).Any(), newScriptProject(t)
 	p.write("migrations/1.sql", "CREATE TABLE seen (what TEXT PRIMARY KEY)")
 	p.write("index.js", `const note = (env, what) => env.DB.prepare('INSERT OR IGNORE INTO seen VALUES (?)').bind(what).run();
 export default {
@@ -180,7 +182,7 @@ components:
 
 func TestScriptsHandleMessagesFromOtherNodes(t *testing.T) {
 	t.Parallel()
-	c := product.Form(t, 2)
+	c := product.WithJavaScript(t).Form(t, 2)
 	deployJobs(t, c.Any(), "queue: unused")
 	source := newScriptProject(t).write("index.js", `export default {
   queue({ queue, messages: [{ body }] }) {

@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -31,6 +33,16 @@ func buildAndRun(m *testing.M) (int, error) {
 		return 1, err
 	}
 	return m.Run(), nil
+}
+
+// serving returns the product with the compiled code of large handlers.
+func serving(t *testing.T, modules ...string) rig.Product {
+	t.Helper()
+	p := product
+	for _, module := range modules {
+		p = p.Precompiled(t, "run", "--http", "/", module)
+	}
+	return p
 }
 
 // runFailing starts an instance whose guest fails soon. It makes no difference whether the command

@@ -1,12 +1,12 @@
+//go:build all
+
 package e2e
 
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -99,10 +99,7 @@ func mirrored(t *testing.T, etcd *clientv3.Client) map[string]string {
 func startEtcd(t *testing.T) *clientv3.Client {
 	t.Helper()
 	if _, err := exec.LookPath("etcd"); err != nil {
-		if runtime.GOOS == "linux" && os.Geteuid() == 0 {
-			t.Fatal("etcd is not installed: run make setup")
-		}
-		t.Skip("etcd is not installed: run make setup as root")
+		t.Fatal("etcd is not installed: run make setup")
 	}
 	clients, peers := freeport.Addr(t), freeport.Addr(t)
 	cmd := exec.CommandContext(t.Context(), "etcd", "--name", "m", "--data-dir", filepath.Join(t.TempDir(), "etcd"),

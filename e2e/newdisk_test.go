@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -6,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,14 +20,6 @@ import (
 
 const strayAdvice = "empty its data dir, and start it with --join"
 
-func isReady(n *rig.Node) error {
-	code, body, err := n.Get("/readyz")
-	if err == nil && code != http.StatusOK {
-		err = fmt.Errorf("status %d: %s", code, body)
-	}
-	return err
-}
-
 func newDisk(t *testing.T, n *rig.Node) {
 	t.Helper()
 	n.Kill()
@@ -38,7 +31,7 @@ func newDisk(t *testing.T, n *rig.Node) {
 func waitStray(t *testing.T, n *rig.Node) {
 	t.Helper()
 	rig.Wait(t, n.Name+" to say that it belongs elsewhere", time.Minute, func() error {
-		if err := isReady(n); err == nil || !strings.Contains(err.Error(), strayAdvice) {
+		if err := n.Ready(); err == nil || !strings.Contains(err.Error(), strayAdvice) {
 			return errors.Join(errors.New("/readyz has no advice"), err)
 		}
 		return rig.Want("the advice in the log", strings.Contains(n.Log(), strayAdvice), true)
@@ -56,7 +49,7 @@ func TestFirstHostWithANewDiskIsNotReady(t *testing.T) {
 			waitVoters(t, c, 3)
 			first, other := c.Nodes()[0], c.Nodes()[1]
 			query(t, other, "shop", "CREATE TABLE t(a); INSERT INTO t VALUES (1)")
-			waitReadyz(t, c.Nodes()...)
+			rig.WaitReady(t, c.Nodes()...)
 			newDisk(t, first)
 			first.Restart()
 			waitStray(t, first)
@@ -72,7 +65,7 @@ func TestFirstHostWithANewDiskIsNotReady(t *testing.T) {
 
 			newDisk(t, first)
 			first.Start("--join", other.IP)
-			rig.Wait(t, "the advice to work", time.Minute, func() error { return isReady(first) })
+			rig.Wait(t, "the advice to work", time.Minute, first.Ready)
 			rig.Wait(t, "the database", time.Minute, func() error { return first.CLI("sql", "shop", "SELECT 1").Err() })
 			wantRows(t, first, "shop", "SELECT a FROM t", "[[1]]")
 		})
@@ -87,7 +80,7 @@ func TestEmptyClusterIsReadyWhenTheCallsEnd(t *testing.T) {
 	first.Restart()
 	waitStray(t, first)
 	c.Nodes()[1].Kill()
-	rig.Wait(t, "the node to be ready", 2*time.Minute, func() error { return isReady(first) })
+	rig.WaitReady(t, first)
 }
 
 // callAsForeignNode rejects a node's certificate, as the nodes of other clusters do.
@@ -130,20 +123,20 @@ func TestOnlyNodesDisturbOnlyAnEmptyCluster(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := product.Form(t, 1).Any()
-			rig.Wait(t, "the node to be ready", time.Minute, func() error { return isReady(n) })
+			rig.Wait(t, "the node to be ready", time.Minute, n.Ready)
 			for _, addr := range []string{n.Gossip(), n.RPC()} {
 				callAsForeignNode(t, addr, n.IP)        // a port scan
 				callAsForeignNode(t, addr, "wasmatrix") // a user of another cluster
 			}
-			if err := isReady(n); err != nil {
+			if err := n.Ready(); err != nil {
 				t.Errorf("after calls of others than nodes: %v", err)
 			}
 			callAsForeignNode(t, n.Gossip(), "node")
-			if isReady(n) == nil {
+			if n.Ready() == nil {
 				t.Error("the empty cluster is ready")
 			}
 			fill(t, n)
-			rig.Wait(t, "the cluster with data to be ready", 20*time.Second, func() error { return isReady(n) })
+			rig.Wait(t, "the cluster with data to be ready", 20*time.Second, n.Ready)
 		})
 	}
 }

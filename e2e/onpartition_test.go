@@ -1,4 +1,4 @@
-//go:build linux
+//go:build all && linux
 
 package e2e
 
@@ -39,7 +39,8 @@ func TestOnPartitionStop(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
-	c := product.FormOn(t, network.Hosts())
+	// The drain may move a script. It timed out while the next node compiled the engine.
+	c := product.WithJavaScript(t).FormOn(t, network.Hosts())
 	waitVoters(t, c, 3)
 	t.Run("LeaseIsRenewed", func(t *testing.T) { leaseIsRenewed(t, c) })
 	t.Run("ShortCutStopsNothing", func(t *testing.T) { shortCutStopsNothing(t, c, network) })

@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -269,8 +271,14 @@ func TestReturningVotersDontUndoAQuorumRecovery(t *testing.T) {
 // The agent never had the metadata, so the other nodes have to register again.
 func TestAgentRecoversTheQuorumIfNoVoterSurvives(t *testing.T) {
 	t.Parallel()
-	c := product.Form(t, 5)
+	c := product.Form(t, 3)
 	waitVoters(t, c, 3)
+	// These join later, so that they have no log. In a cluster that forms at once, a slow standby
+	// is passed over, and keeps its log.
+	for _, name := range []string{"n4", "n5"} {
+		c.Node(name).Start("--join", c.Any().IP)
+	}
+	c.WaitFormed(5)
 	saved := filepath.Join(t.TempDir(), "snapshot")
 	kept := byID(c.Any().Run("--name", "kept", "--count", "10", "--restart", "always", actor(t), "--", "forever"))
 	c.Any().JSON(&struct{}{}, "operator", "snapshot", "save", saved)

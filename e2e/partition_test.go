@@ -1,4 +1,4 @@
-//go:build linux
+//go:build all && linux
 
 package e2e
 

@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -36,12 +38,11 @@ func TestPhotoBoardWorksThroughTheLossOfAHost(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := product.Form(t, 3)
+	app := filepath.Join(root, "examples", "photos")
+	c := product.Precompiled(t, "deploy", app).Form(t, 3)
+	waitVoters(t, c, 3)
 	doomed, others := c.Leader(), c.Followers()
-	deploy := others[0].Command(t.Context(), "deploy", filepath.Join(root, "examples", "photos"))
-	if said, err := deploy.CombinedOutput(); err != nil {
-		t.Fatalf("deploy: %v\n%s", err, said)
-	}
+	others[0].JSON(new(any), "deploy", "--timeout", "2m", app)
 	chromium := browser.Start(t)
 	signUp := func(n *rig.Node, name string) *browser.Page {
 		page := chromium.Open("http://"+n.IP+":8080/", 800, 600)
@@ -54,6 +55,7 @@ func TestPhotoBoardWorksThroughTheLossOfAHost(t *testing.T) {
 	const name = "<b>Zoë</b>"
 	uploader, viewer := signUp(others[0], name), signUp(others[1], "Max")
 
+	rig.WaitReady(t, c.Nodes()...)
 	if problem := browser.Eval[string](uploader, choosePhoto); problem != "" {
 		t.Fatal(problem)
 	}

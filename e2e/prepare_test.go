@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -13,6 +15,7 @@ import (
 func TestOtherNodesCompileModulesInAdvance(t *testing.T) {
 	// It runs alone, because compilers in the background only get CPU time that nothing else wants.
 	c := product.Form(t, 3)
+	waitVoters(t, c, 3)
 	started := c.Any().Run("--name", "app", actor(t), "--", "forever")[0]
 	var others []string
 	for _, n := range c.Nodes() {

@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -165,7 +167,7 @@ func adoptsDuringAnUpgrade(t *testing.T, old rig.Product) {
 		n.Install(p)
 		takeDown(t, n, graceful)
 		n.Restart()
-		rig.Wait(t, n.Name+" to be ready", 2*time.Minute, func() error { return isReady(n) })
+		rig.WaitReady(t, n)
 		v.WaitFormed(4)
 		waitVoters(t, v.Cluster, 3)
 	}

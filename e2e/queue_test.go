@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -140,6 +142,7 @@ func TestJobOfALostHostRunsElsewhere(t *testing.T) {
 	deployJobs(t, c.Any(), "queue: mail, concurrency: 1")
 	tellSender(t, c.Any(), "send mail hold", "send mail next")
 	awaitRuns(t, c.Any(), "hold:1::0")
+	rig.WaitReady(t, c.Nodes()...)
 	lost := c.Get(c.Any().PS("--name", "shop.worker")[0].NodeName)
 	killed := time.Now()
 	lost.Kill()

@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -33,7 +35,7 @@ components:
 
 func TestScriptsStreamAndCallEachOther(t *testing.T) {
 	t.Parallel()
-	c := product.Form(t, 2)
+	c := product.WithJavaScript(t).Form(t, 2)
 	if err := c.Any().CLI("deploy", scriptApp(t)).Err(); err != nil {
 		t.Fatal(err)
 	}

@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -13,7 +15,7 @@ func TestScriptsRunOnTheUpgradedNodesOfAnOlderCluster(t *testing.T) {
 	released, _ := buildReleased(t, releasedWithData)
 	c := released.Form(t, 1, "--label", "version=old")
 	old, upgraded := c.Any(), c.Node("upgraded")
-	upgraded.Install(product)
+	upgraded.Install(product.WithJavaScript(t))
 	upgraded.Start("--join", old.IP, "--label", "version=new")
 	c.WaitFormed(2)
 	source := newScriptProject(t).write("app.js", `export default {

@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -25,7 +27,7 @@ func need(t *testing.T, program string) string {
 	t.Helper()
 	path, err := exec.LookPath(program)
 	if err != nil {
-		t.Skipf("%s is not installed: run scripts/setup.sh", program)
+		t.Fatalf("%s is not installed: run make setup", program)
 	}
 	return path
 }

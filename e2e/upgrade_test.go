@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -58,7 +60,7 @@ func TestRollingUpgradeKeepsAllData(t *testing.T) {
 		n.Install(upgraded)
 		takeDown(t, n, at != 1)
 		n.Restart()
-		rig.Wait(t, n.Name+" to be ready", 2*time.Minute, func() error { return isReady(n) })
+		rig.WaitReady(t, n)
 		s.WaitFormed(3)
 		waitVoters(t, s.Cluster, 3)
 		s.check(t, "after the upgrade of "+n.Name)

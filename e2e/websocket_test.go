@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -116,12 +118,12 @@ func hostAndOther(c *rig.Cluster, i rig.Instance) (host, other *rig.Node) {
 func TestWebSocketsOfGoLibrariesWorkThroughAnyNodeWithTLS(t *testing.T) {
 	t.Parallel()
 	dir, client := certificate(t) // the client also speaks HTTP/2
-	c := product.Form(t, 2, "--ingress-tls", dir, "--ingress-log", "common")
-	host, other := hostAndOther(c, c.Any().Run("--name", "app", "--http", "/", "--header", "X-Rule=yes", webSocketGuest(t))[0])
 	ordinary, err := filepath.Abs(filepath.Join("testdata", "websockets", "ordinary"))
 	if err != nil {
 		t.Fatal(err)
 	}
+	c := serving(t, webSocketGuest(t), ordinary).Form(t, 2, "--ingress-tls", dir, "--ingress-log", "common")
+	host, other := hostAndOther(c, c.Any().Run("--name", "app", "--http", "/", "--header", "X-Rule=yes", webSocketGuest(t))[0])
 	c.Any().Run("--name", "ordinary", "--http", "/ordinary", "--timeout", "5m", ordinary)
 
 	large := make([]byte, 1<<20)
@@ -168,7 +170,7 @@ func TestWebSocketsOfGoLibrariesWorkThroughAnyNodeWithTLS(t *testing.T) {
 
 func TestWebSocketChatAcrossHostsOutlivesASlowClientAndIsClosedByADeploy(t *testing.T) {
 	t.Parallel()
-	c := product.Form(t, 2)
+	c := serving(t, webSocketGuest(t)).Form(t, 2)
 	one, two, module := c.Nodes()[0], c.Nodes()[1], webSocketGuest(t)
 	started := one.Run("--name", "chat", "--http", "/", "--count", "2", "--capability", chatGrant, module)
 	if started[0].NodeName == started[1].NodeName {
@@ -236,7 +238,7 @@ func TestWebSocketChatAcrossHostsOutlivesASlowClientAndIsClosedByADeploy(t *test
 
 func TestWebSocketsEndWithTheCodeOfTheirCause(t *testing.T) {
 	t.Parallel()
-	c := product.Form(t, 3)
+	c := serving(t, webSocketGuest(t)).Form(t, 3)
 	host, other := hostAndOther(c, c.Any().Run("--name", "app", "--http", "/", "--run-timeout", "3s", webSocketGuest(t))[0])
 	lasting := socketTo(t, other, "/gorilla")
 	for _, n := range []*rig.Node{host, other} {
@@ -277,7 +279,7 @@ func TestWebSocketsEndWithTheCodeOfTheirCause(t *testing.T) {
 
 func TestDrainSendsClientsBehindAProxyToTheNextInstance(t *testing.T) {
 	t.Parallel()
-	c := product.Form(t, 2)
+	c := serving(t, webSocketGuest(t)).Form(t, 2)
 	host, other := hostAndOther(c, c.Any().Run("--name", "app", "--http", "/", webSocketGuest(t))[0])
 	proxy := httptest.NewServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: other.IP + ":8080"}))
 	t.Cleanup(proxy.Close)
@@ -296,7 +298,7 @@ func TestDrainSendsClientsBehindAProxyToTheNextInstance(t *testing.T) {
 
 func TestHandshakesThatCannotWorkGetTheReason(t *testing.T) {
 	t.Parallel()
-	c := product.Form(t, 2)
+	c := serving(t, webSocketGuest(t)).Form(t, 2)
 	host, other := hostAndOther(c, c.Any().Run("--name", "app", "--http", "/", webSocketGuest(t))[0])
 	c.Any().Run("--name", "cgi", "--http", "/cgi", guest.C(t, filepath.Join("testdata", "cgi.c")))
 	for _, n := range []*rig.Node{host, other} {
@@ -338,7 +340,7 @@ func handshake(t *testing.T, path string, whole bool) *http.Request {
 
 func TestWebSocketsThatHaveGrownMakeWayForRequests(t *testing.T) {
 	t.Parallel()
-	n := product.Form(t, 1, "--max-memory", "256MiB").Any()
+	n := product.WithJavaScript(t).Form(t, 1, "--max-memory", "256MiB").Any()
 	source := newScriptProject(t).write("app.js", `const kept = [];
 export default {
   fetch(request) {
@@ -382,7 +384,7 @@ export default {
 
 func TestIdleWebSocketsLeaveMemoryForRequests(t *testing.T) {
 	t.Parallel()
-	n := product.Form(t, 1, "--max-memory", "128MiB").Any()
+	n := serving(t, webSocketGuest(t)).Form(t, 1, "--max-memory", "128MiB").Any()
 	n.Run("--name", "chat", "--http", "/", "--memory", "64MiB", "--capability", chatGrant, webSocketGuest(t))
 	all := []socket{socketTo(t, n, "/chat")}
 	for {

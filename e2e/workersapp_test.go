@@ -1,3 +1,5 @@
+//go:build all
+
 package e2e
 
 import (
@@ -40,7 +42,8 @@ func addToApp(t *testing.T, dir string, files map[string]string) {
 func TestWorkersAppRunsUnchanged(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("long ", 10_000)
-	c, dir := product.Form(t, 3), workersApp(t, map[string]string{"public/long.txt": long, "live.env": "TOKEN=hush\n"})
+	c := product.WithJavaScript(t).Form(t, 3)
+	dir := workersApp(t, map[string]string{"public/long.txt": long, "live.env": "TOKEN=hush\n"})
 	nodes := c.Nodes()
 	deploy := func(flags ...string) rig.Result {
 		return nodes[0].CLI(append(append([]string{"deploy"}, flags...), dir)...)
@@ -108,6 +111,8 @@ func TestWorkersAppRunsUnchanged(t *testing.T) {
 		return rig.Want("data", got, `["first,second",1,"second","second","0 4 1 1 1"]`)
 	}
 	rig.Wait(t, "the job and the cron trigger to run", time.Minute, hasData)
+	waitVoters(t, c, 3)
+	rig.WaitReady(t, c.Nodes()...)
 	nodes[0].Kill()
 	rig.Wait(t, "the other nodes to have the data", time.Minute, hasData)
 }

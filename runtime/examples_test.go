@@ -1,7 +1,8 @@
+//go:build all
+
 package runtime
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net/http/httptest"
@@ -167,8 +168,3 @@ func TestFetcherReachesOnlyItsDomain(t *testing.T) {
 		})
 	}
 }
-
-// bigBody is the size of the response of /big. It takes more than one read.
-const bigBody = 300_000
-
-var big = bytes.Repeat([]byte("wasmatrix "), bigBody/10)

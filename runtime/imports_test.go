@@ -484,3 +484,8 @@ func TestWaitingGuestEndsWithItsRun(t *testing.T) {
 		})
 	}
 }
+
+// bigBody is the size of the response of /big. It takes more than one read.
+const bigBody = 300_000
+
+var big = bytes.Repeat([]byte("wasmatrix "), bigBody/10)

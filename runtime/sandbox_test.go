@@ -2,13 +2,10 @@ package runtime
 
 import (
 	"errors"
-	"path/filepath"
 	goruntime "runtime"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/wasmatrix/wasmatrix/internal/guest"
 )
 
 // Each guest in this file once left its sandbox, or ended its node.
@@ -46,18 +43,6 @@ func TestSandboxHoldsConstantAddressesFrom2GiB(t *testing.T) {
 	mustSucceed(t, startingWith(1<<15+1, constant(1<<31), store, load, trapUnless(42)), Spec{MemoryLimit: 3 << 30})
 }
 
-func TestSandboxHoldsAddressesWithAnUpperHalf(t *testing.T) {
-	e, dir := newEngine(t), guest.Texts(t, filepath.Join("testdata", "components"))
-	for name, want := range map[string]Exit{
-		"upper-half.wasm": {HasCode: true},
-		"last-page.wasm":  {Trap: "wasm trap: out of bounds memory access in func $0"},
-	} {
-		if exit, _ := run(t, e, compile(t, e, filepath.Join(dir, name)), Spec{MemoryLimit: 4 << 30}); exit != want {
-			t.Errorf("%s ended with %+v, want %+v", name, exit, want)
-		}
-	}
-}
-
 // With that page, memory.size was 0, and each access trapped.
 func TestSandboxLacksTheLastPageOf4GiB(t *testing.T) {
 	grow, size, s := []byte{0x41, 1, 0x40, 0}, []byte{0x3f, 0}, Spec{MemoryLimit: 4 << 30}
@@ -71,6 +56,22 @@ func TestSandboxLacksTheLastPageOf4GiB(t *testing.T) {
 	defer m.Release()
 	if _, err := e.Instantiate(t.Context(), m, s); err == nil || !strings.Contains(err.Error(), "at most 4 GiB less 64 KiB") {
 		t.Errorf("a module that starts with 4 GiB: %v", err)
+	}
+}
+
+func TestGuestWithTheLargestMemoryIsNotToldToRaiseIt(t *testing.T) {
+	e := newEngine(t)
+	m, err := compileBytes(e, startingWith(65535, []byte{0x41, 1, 0x40, 0}, trapUnless(65535)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer m.Release()
+	i, err := e.Instantiate(t.Context(), m, Spec{MemoryLimit: 4 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if why := i.Explain(i.Run(t.Context()).Trap); !strings.Contains(why, "no guest can have more than 4 GiB") {
+		t.Errorf("it ended with %q", why)
 	}
 }
 

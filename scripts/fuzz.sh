@@ -7,6 +7,6 @@ time=${1:-10s}
 grep -rlE '^func Fuzz[A-Za-z0-9_]+\(f \*testing\.F\)' --include='*_test.go' . | sort | while read -r file; do
 	grep -oE '^func Fuzz[A-Za-z0-9_]+' "$file" | while read -r _ target; do
 		echo "== $(dirname "$file"): $target"
-		go test -modfile=bin/.patched/go.mod -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 5x "$(dirname "$file")" </dev/null
+		go test -tags all -modfile=bin/.patched/go.mod -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 5x "$(dirname "$file")" </dev/null
 	done
 done

@@ -2,7 +2,7 @@
 # Usage: setup.sh [PROGRAM]...
 #        setup.sh --generate
 #
-# Installs everything that the tests need besides Go, and the given programs. Does nothing if it is already installed.
+# Installs everything that `make test-all` needs besides Go, and the given programs. Does nothing if it is already installed.
 # With --generate, it installs only what `make generate` needs, unless npm is missing.
 #
 #   clang, lld, wasi-libc, rustc, node    build guests in C, Rust and AssemblyScript

@@ -1,8 +1,9 @@
+//go:build all
+
 package kv
 
 import (
 	"context"
-	"os"
 	"testing"
 	"time"
 
@@ -12,15 +13,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/internal/freeport"
 )
-
-// TestMain sets a proxy for HTTPS that doesn't exist. Go reads this setting once per process, and
-// ignores it for loopback addresses.
-func TestMain(m *testing.M) {
-	if err := os.Setenv("HTTPS_PROXY", "http://127.0.0.1:1"); err != nil {
-		panic(err)
-	}
-	os.Exit(m.Run())
-}
 
 func TestEtcdIsReachedWithoutProxy(t *testing.T) {
 	t.Parallel()

@@ -21,17 +21,12 @@ import (
 // patience is how long a server may take to start.
 const patience = 30 * time.Second
 
-// program returns the path of a server that scripts/setup.sh installs. On other systems, the test
-// is skipped if it is missing.
+// program returns the path of a server that scripts/setup.sh installs.
 func program(t *testing.T, name string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
-	switch {
-	case err == nil:
-	case runtime.GOOS == "linux" && os.Getuid() == 0:
+	if err != nil {
 		t.Fatalf("%s is missing: run `make setup`", name)
-	default:
-		t.Skipf("%s is missing", name)
 	}
 	return path
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -35,10 +34,7 @@ type etcdProcess struct {
 func newEtcd(t testing.TB, flags ...string) *etcdProcess {
 	t.Helper()
 	if _, err := exec.LookPath("etcd"); err != nil {
-		if runtime.GOOS == "linux" && os.Geteuid() == 0 {
-			t.Fatal("etcd is not installed: run make setup")
-		}
-		t.Skip("etcd is not installed: run make setup as root")
+		t.Fatal("etcd is not installed: run make setup")
 	}
 	e := &etcdProcess{t: t, addr: freeport.Addr(t), peerAddr: freeport.Addr(t), dir: filepath.Join(t.TempDir(), "etcd"),
 		flags: flags, output: &output{}}

@@ -15,7 +15,7 @@ var tours = [][]string{
 // elsewhere lists the commands that don't run here, and why. The expressions match the page, the
 // section and the command.
 var elsewhere = []struct{ commands, why string }{
-	{`: make (demo|test)\b`, "CI runs it, and make test would run this test"},
+	{`: make (demo|test)\b`, "CI runs it"},
 	{`^README.md, : git clone `, "the hosts start in a copy of this checkout"},
 	{`: make build$`, "it built the binary under test"},
 	{`: nats (request|sub) `, "make setup doesn't install it; TestNATSClientsNeedAToken signs in the same way"},

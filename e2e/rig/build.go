@@ -19,6 +19,8 @@ type Product struct {
 	Client string // for commands
 	// JoinToken lets nodes join; empty for clusters without authentication.
 	JoinToken string
+
+	code string // a directory with compiled guests; see Precompiled
 }
 
 // NewProduct returns a product with one binary for nodes and commands.
@@ -65,8 +67,8 @@ var raceFlags = []string{
 const wazevo = "github.com/tetratelabs/wazero/internal/engine/wazevo"
 
 // PlainFlags are those of `make build`, so that other builds share the cache. They go with
-// CGO_ENABLED=0.
-var PlainFlags = withPatch("-trimpath", "-tags=urfave_cli_no_docs,grpcnotrace")
+// CGO_ENABLED=0. The tag all only adds tests and benchmarks.
+var PlainFlags = withPatch("-trimpath", "-tags=urfave_cli_no_docs,grpcnotrace,all")
 
 // withPatch adds the flag that builds with our patch for wazero, if the caller has that patch.
 func withPatch(flags ...string) []string {
@@ -83,6 +85,9 @@ func BuildClient(dir string) (Product, error) {
 		return Product{}, err
 	}
 	binary := filepath.Join(dir, "wasmatrix")
+	if patch.Name() == "" { // a plain `go test` has just compiled all packages without flags
+		return NewProduct(binary), build(root, binary, "CGO_ENABLED="+os.Getenv("CGO_ENABLED"))
+	}
 	return NewProduct(binary), build(root, binary, "CGO_ENABLED=0", PlainFlags...)
 }
 
@@ -94,7 +99,7 @@ func BuildRevision(revision, dir string) (Product, error) {
 		return Product{}, err
 	}
 	source := filepath.Join(dir, "source")
-	if err := os.Mkdir(source, 0o700); err != nil {
+	if err := os.MkdirAll(source, 0o700); err != nil {
 		return Product{}, err
 	}
 	const extract = `git -C "$1" archive "$2" >"$3/../source.tar" && tar -x -C "$3" -f "$3/../source.tar"`

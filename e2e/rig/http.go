@@ -52,6 +52,23 @@ func (n *Node) Get(path string) (code int, body string, err error) {
 	return resp.StatusCode, string(raw), err
 }
 
+// Ready returns an error unless the node is ready. A voter then has current copies of all data.
+func (n *Node) Ready() error {
+	code, body, err := n.Get("/readyz")
+	if err == nil && code != http.StatusOK {
+		err = fmt.Errorf("status %d: %s", code, body)
+	}
+	return err
+}
+
+// WaitReady waits until the nodes are ready.
+func WaitReady(t T, nodes ...*Node) {
+	t.Helper()
+	for _, n := range nodes {
+		Wait(t, n.Name+" to be ready", 2*time.Minute, n.Ready)
+	}
+}
+
 // GetJSON decodes the answer to a request that must succeed.
 func (n *Node) GetJSON(path string, into any) error {
 	code, body, err := n.Get(path)

@@ -50,6 +50,9 @@ func (n *Node) Start(flags ...string) {
 		n.t.Fatalf("%s is already running", n.Name)
 	}
 	n.flags = flags
+	if err := n.installCode(); err != nil {
+		n.t.Fatal(err)
+	}
 	log, err := os.OpenFile(n.logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		n.t.Fatal(err)

@@ -30,7 +30,7 @@ func BuildGo(ctx context.Context, dir string, flags ...string) (string, error) {
 func BuildC(ctx context.Context, file string, flags ...string) (string, error) {
 	version, err := output(ctx, "clang", "--version")
 	if err != nil {
-		return "", fmt.Errorf("%w: building C guests needs clang, lld and wasi-libc; run make test to install them", err)
+		return "", fmt.Errorf("%w: building C guests needs clang, lld and wasi-libc; run make setup to install them", err)
 	}
 	return cached(version+strings.Join(flags, " "), "c", file, func(_, sdk, out string) error {
 		return run(exec.CommandContext(ctx, "clang", append(
@@ -84,7 +84,7 @@ func findRust(ctx context.Context) (rustc, target string, err error) {
 		}
 	}
 	return "", "", errors.New(
-		"building Rust guests needs rustc with the standard library for wasm32-wasip1; run make test to install them",
+		"building Rust guests needs rustc with the standard library for wasm32-wasip1; run make setup to install them",
 	)
 }
 
@@ -101,7 +101,7 @@ func BuildAssemblyScript(ctx context.Context, file string, flags ...string) (str
 	version, err := os.ReadFile(filepath.Join(modules, "assemblyscript", "package.json"))
 	if err != nil {
 		return "", fmt.Errorf(
-			"%w: building AssemblyScript guests needs node, npm and npm ci in sdk/as; run make test to install them",
+			"%w: building AssemblyScript guests needs node, npm and npm ci in sdk/as; run make setup to install them",
 			err,
 		)
 	}

@@ -75,7 +75,7 @@ func withWasmTools(kind, from string, build func(tool, out string) error) (strin
 	}
 	tools := filepath.Join(repo, "internal", "guest", "testdata", "wasmtools")
 	if _, err := os.Stat(filepath.Join(tools, "node_modules")); err != nil {
-		return "", fmt.Errorf("%w: building components needs node and npm ci in %s; run make test to install them", err, tools)
+		return "", fmt.Errorf("%w: building components needs node and npm ci in %s; run make setup to install them", err, tools)
 	}
 	return cachedWith(kind, tools, from, func(_, _, out string) error { return build(filepath.Join(tools, "tool.mjs"), out) })
 }

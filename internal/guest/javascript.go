@@ -25,7 +25,7 @@ func BuildJavaScript(ctx context.Context, file string) (string, error) {
 	}
 	tools := filepath.Join(repo, "internal", "guest", "testdata", "javascript")
 	if _, err := os.Stat(filepath.Join(tools, "node_modules")); err != nil {
-		return "", fmt.Errorf("%w: building JavaScript guests needs node and npm ci in %s; run make test to install them", err, tools)
+		return "", fmt.Errorf("%w: building JavaScript guests needs node and npm ci in %s; run make setup to install them", err, tools)
 	}
 	return cachedWith("javascript", tools, file, func(_, _, out string) error {
 		return run(exec.CommandContext(ctx, "node", filepath.Join(tools, "build.mjs"), file, out))

@@ -1,10 +1,11 @@
+//go:build all
+
 package component_test
 
 import (
 	"bytes"
 	"context"
 	"errors"
-	"log/slog"
 	"math"
 	"os"
 	"path/filepath"
@@ -16,10 +17,8 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 
 	"github.com/wasmatrix/wasmatrix/internal/guest"
-	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/component"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
-	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
 
 // everything is a type with parts of all kinds.
@@ -104,19 +103,6 @@ func FuzzRun(f *testing.F) {
 			t.Error(err)
 		}
 	})
-}
-
-// compiler compiles core modules without metering.
-func compiler(ctx context.Context, r wazero.Runtime, elements uint32) func(wasm []byte) (*codecache.Module, error) {
-	return func(wasm []byte) (*codecache.Module, error) {
-		c, err := codecache.Open("", r, slog.New(slog.DiscardHandler))
-		if err != nil {
-			return nil, err
-		}
-		return c.Compile(ctx, wasm, codecache.Rewriting{Do: func(module []byte) ([]byte, error) {
-			return meter.Bound(module, elements)
-		}})
-	}
 }
 
 // runAll calls all exported functions until one of them fails.

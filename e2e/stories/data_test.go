@@ -1,0 +1,67 @@
+package stories
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
+)
+
+func TestDatabaseReturnsToAnEarlierMoment(t *testing.T) {
+	t.Parallel()
+	nodes := deployBoard(t, 3).Nodes()
+	for _, n := range nodes {
+		serves(t, n, "/api/store/"+n.Name, "200 stored")
+	}
+	before := time.Now()
+	run(t, nodes[0], "sql", "board", "DELETE FROM posts")
+	serves(t, nodes[1], "/api/posts", "200 []")
+	run(t, nodes[1], "sql", "--restore", "board", "--to", before.Format(time.RFC3339Nano), "--yes")
+	serves(t, nodes[2], "/api/posts", `["n1","n2","n3"]`)
+}
+
+func TestBlobsJobsAndWebSocketsWorkThroughAnyNode(t *testing.T) {
+	t.Parallel()
+	c := deployBoard(t, 3)
+	serves(t, c.Any(), "/api/store/cat", "200 stored")
+	for _, n := range c.Nodes() {
+		serves(t, n, "/api/load/cat", "200 blob cat")
+		serves(t, n, "/api/later/"+n.Name, "200 queued")
+		conn, _, err := websocket.Dial(t.Context(), ingress(n)+"/api/echo", nil)
+		must(t, err)
+		must(t, conn.Write(t.Context(), websocket.MessageText, []byte(n.Name)))
+		_, echo, err := conn.Read(t.Context())
+		must(t, errors.Join(err, contains(string(echo), "echo "+n.Name), conn.CloseNow()))
+	}
+	serves(t, c.Any(), "/api/posts", `["cat","n1","n2","n3"]`)
+}
+
+func TestBackupBringsAnAppToANewHost(t *testing.T) {
+	t.Parallel()
+	old, url := deployBoard(t, 1).Any(), "file://"+t.TempDir()
+	var started struct{ Key string }
+	old.JSON(&started, "backup", "start", url)
+	serves(t, old, "/api/store/cat", "200 stored")
+	stored := time.Now()
+	rig.Wait(t, "the backup", patience, func() error {
+		var b api.Backup
+		err := old.TryJSON(&b, "backup", "status")
+		return errors.Join(err, rig.Want("that it has the post", b.GoodAt != nil && b.GoodAt.After(stored), true))
+	})
+	old.Kill()
+
+	n := product.New(t).Node("new")
+	n.Start("--bootstrap-from", url, "--backup-key", started.Key, "--join-token", "")
+	hasCat(t, n)
+}
+
+// hasCat checks the row, the blob and the key of /api/store/cat.
+func hasCat(t *testing.T, n *rig.Node) {
+	t.Helper()
+	serves(t, n, "/api/posts", `"cat"`)
+	serves(t, n, "/api/load/cat", "200 blob cat by Zoë, new key cat")
+}

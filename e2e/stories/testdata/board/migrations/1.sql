@@ -1,0 +1,1 @@
+CREATE TABLE posts (name TEXT PRIMARY KEY);
