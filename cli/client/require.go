@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"google.golang.org/grpc"
+
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -28,7 +30,7 @@ func (c *Client) RequireFor(ctx context.Context, specs ...*pb.InstanceSpec) erro
 	default:
 		return nil
 	}
-	resp, err := Ask(ctx, c, c.Control.ListMembers, &pb.ListMembersRequest{})
+	resp, err := Ask(ctx, c, c.registeredMembers, &pb.ListMembersRequest{})
 	if err != nil {
 		return err
 	}
@@ -44,6 +46,18 @@ func (c *Client) RequireFor(ctx context.Context, specs ...*pb.InstanceSpec) erro
 		}
 	}
 	return nil
+}
+
+// registeredMembers lists the members. It returns a retryable error until the first node of a new
+// cluster has registered, and so said what it supports.
+func (c *Client) registeredMembers(
+	ctx context.Context, req *pb.ListMembersRequest, opts ...grpc.CallOption,
+) (*pb.ListMembersResponse, error) {
+	resp, err := c.Control.ListMembers(ctx, req, opts...)
+	if err == nil && !slices.ContainsFunc(resp.GetMembers(), func(m *pb.Member) bool { return m.GetLimits() != nil }) {
+		return nil, rpc.Errorf(rpc.NoLeader, "no node has registered with a leader yet; try again, or see wasmatrix status")
+	}
+	return resp, err
 }
 
 // ExplainOldLeader replaces the error of a node that doesn't know a call.
