@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -36,7 +37,7 @@ func (b *buffer) String() string {
 
 func newEngine(tb testing.TB) *Engine {
 	tb.Helper()
-	dir := filepath.Join(os.TempDir(), testCache)
+	dir := filepath.Join(os.TempDir(), "wasmatrix-"+strconv.Itoa(os.Getuid()), testCache)
 	e, err := New(context.Background(), Config{CacheDir: dir})
 	if err != nil {
 		tb.Fatal(err)

@@ -59,16 +59,19 @@ func Build(dir string) (Product, error) {
 // raceFlags are those of `make test`, so that both builds share the cache. The Makefile explains
 // them.
 var raceFlags = []string{
-	"-race", "-gcflags=all=-dwarf=false",
+	"-race", tags, "-gcflags=all=-dwarf=false",
 	"-gcflags=" + wazevo + "/ssa=-race=false -dwarf=false", "-gcflags=" + wazevo + "/backend/...=-race=false -dwarf=false",
 	"-gcflags=github.com/ncruces/go-sqlite3-wasm/...=-race=false -dwarf=false",
 }
 
-const wazevo = "github.com/tetratelabs/wazero/internal/engine/wazevo"
+const (
+	wazevo = "github.com/tetratelabs/wazero/internal/engine/wazevo"
+	tags   = "-tags=urfave_cli_no_docs,grpcnotrace,all"
+)
 
 // PlainFlags are those of `make build`, so that other builds share the cache. They go with
 // CGO_ENABLED=0. The tag all only adds tests and benchmarks.
-var PlainFlags = withPatch("-trimpath", "-tags=urfave_cli_no_docs,grpcnotrace,all")
+var PlainFlags = withPatch("-trimpath", tags)
 
 // withPatch adds the flag that builds with our patch for wazero, if the caller has that patch.
 func withPatch(flags ...string) []string {
