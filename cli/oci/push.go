@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"time"
 
@@ -17,6 +18,8 @@ import (
 	"oras.land/oras-go/v2/content"
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
+	"oras.land/oras-go/v2/registry/remote/errcode"
+	"oras.land/oras-go/v2/registry/remote/retry"
 )
 
 // Artifact is a module to push.
@@ -95,19 +98,36 @@ func (c *Client) push(ctx context.Context, ref Reference, a Artifact, progress P
 }
 
 // pushBlob uploads a blob unless the registry has it. The library can't repeat the upload of a
-// file, so a broken one starts again here.
+// file, so a broken or refused one starts again here.
 func pushBlob(ctx context.Context, to *remote.Repository, blob ocispec.Descriptor, from io.ReaderAt, progress Progress) error {
 	if exists, err := to.Blobs().Exists(ctx, blob); err != nil || exists {
 		return err
 	}
-	var broken *url.Error
-	for range retries + 1 {
+	for attempt := 0; ; attempt++ {
 		sent := &counter{Writer: io.Discard}
 		sent.added = func(int64) { progress(sent.total, blob.Size) }
 		err := to.Blobs().Push(ctx, blob, io.TeeReader(io.NewSectionReader(from, 0, blob.Size), sent))
-		if !errors.As(err, &broken) || ctx.Err() != nil {
+		broken, isBroken := errors.AsType[*url.Error](err)
+		switch {
+		case ctx.Err() != nil:
+			return err
+		case isBroken && attempt == retries:
+			return fmt.Errorf("%w: %w", errBroken, broken.Err)
+		case isBroken:
+			continue
+		case attempt == retries || !isRefusedUpload(err):
 			return err
 		}
+		select {
+		case <-time.After(retry.DefaultBackoff(attempt, nil)):
+		case <-ctx.Done():
+		}
 	}
-	return fmt.Errorf("%w: %w", errBroken, broken.Err)
+}
+
+// isRefusedUpload reports whether a busy registry has refused the content of a blob.
+func isRefusedUpload(err error) bool {
+	e, ok := errors.AsType[*errcode.ErrorResponse](err)
+	return ok && e.Method == http.MethodPut &&
+		(e.StatusCode == http.StatusTooManyRequests || e.StatusCode >= http.StatusInternalServerError)
 }

@@ -313,3 +313,21 @@ func TestUntrustedCertificateIsNoReasonForPlainHTTP(t *testing.T) {
 	defer front.Close()
 	mustFail(t, newClient(t), front.Listener.Addr().String()+"/app:1", rpc.ProviderUnavailable, "name it in SSL_CERT_FILE")
 }
+
+func TestUploadToABusyRegistryIsRepeated(t *testing.T) {
+	t.Parallel()
+	s := ociserver.Start(t, "")
+	var puts atomic.Int32
+	s.Intercept(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && puts.Add(1) <= retries {
+			_, _ = io.Copy(io.Discard, r.Body)
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		s.Registry.ServeHTTP(w, r)
+	})
+	if _, err := push(t, s.Addr+"/app:1", longWasm, nil); err != nil {
+		t.Fatal(err)
+	}
+	mustPull(t, newClient(t), s.Addr+"/app:1", longWasm)
+}
