@@ -88,6 +88,9 @@ func (qs *Queues) withWorkers() map[capability.QueueName]*pb.Queue {
 func (qs *Queues) describe(ctx context.Context, database string, all map[capability.QueueName]*pb.Queue) (bool, error) {
 	db := qs.open(database)
 	defer db.Close()
+	if err := qs.checkTotals(ctx, database, db); err != nil {
+		return false, err
+	}
 	rows, err := db.rows(ctx, describeQueues)
 	for _, r := range rows {
 		q := capability.QueueName{Database: database, Name: r.text(0)}

@@ -361,3 +361,28 @@ func TestNoStatementReadsAllJobsOfAQueue(t *testing.T) {
 		}
 	}
 }
+
+func TestTotalsAreRightWhateverSQLDoes(t *testing.T) {
+	r := newRig(t, time.Hour)
+	run := r.sql()
+	for n, text := range []string{
+		"REPLACE INTO wasmatrix_jobs SELECT * FROM wasmatrix_jobs", "UPDATE wasmatrix_jobs SET data = 'longer'",
+		"DELETE FROM wasmatrix_queues", "DROP TABLE wasmatrix_queues",
+		"INSERT INTO wasmatrix_jobs (id, queue, state, due, sent, data) VALUES (1, 'other', 'dead', 0, 0, '');" +
+			"UPDATE wasmatrix_jobs SET queue = 'mail'; DELETE FROM wasmatrix_jobs WHERE id = 1",
+		"DROP TRIGGER wasmatrix_jobs_added", "SELECT 1",
+	} {
+		r.send(capability.Job{})
+		r.exec(run, text)
+		r.want(fmt.Sprint(n+1, 0, 0))
+	}
+	before := r.transactions()
+	if r.want("7 0 0"); r.transactions() != before {
+		t.Error("a list has written, though the totals were right")
+	}
+	r.exec(run, "DROP TABLE wasmatrix_jobs; DROP TABLE wasmatrix_queues")
+	before = r.transactions()
+	if all, err := r.List(t.Context()); err != nil || len(all) > 0 || r.transactions() != before {
+		t.Errorf("a database without jobs has got tables: %v, %v", all, err)
+	}
+}

@@ -26,8 +26,9 @@ type Queues struct {
 	end  context.CancelFunc
 	work sync.WaitGroup
 
-	without without
-	counted counted
+	without   without
+	nextCheck sync.Map // when the totals of a database with many jobs are compared again, by its name
+	counted   counted
 
 	mu          sync.Mutex // guards dispatchers; comes before their locks
 	dispatchers map[capability.QueueName]*dispatcher

@@ -16,9 +16,8 @@ const overhead = "128"
 
 // schema creates what is missing. Times are milliseconds since 1970, by the leader's clock.
 //
-// Triggers keep the totals, so that neither quotas nor lists count rows, and so that the totals
-// stay right if people change jobs with SQL. Their table comes last: a job can be sent only when
-// everything exists.
+// Triggers keep the totals, so that quotas count no rows. Their table comes last: a job can be sent
+// only when everything exists.
 const schema = `
 CREATE TABLE IF NOT EXISTS wasmatrix_jobs (
   id TEXT NOT NULL UNIQUE,
@@ -51,9 +50,10 @@ CREATE TABLE IF NOT EXISTS wasmatrix_queues (
   name TEXT PRIMARY KEY, jobs INTEGER NOT NULL, dead INTEGER NOT NULL, bytes INTEGER NOT NULL
 ) WITHOUT ROWID;
 DELETE FROM wasmatrix_queues;
-INSERT INTO wasmatrix_queues
-SELECT queue, count(*), sum(state = 'dead'), sum(length(data) + ` + overhead + `) FROM wasmatrix_jobs GROUP BY queue;
-`
+INSERT INTO wasmatrix_queues ` + countJobs + ";"
+
+const countJobs = `SELECT queue, count(*) AS jobs, sum(state = 'dead') AS dead, sum(length(data) + ` + overhead + `) AS bytes
+FROM wasmatrix_jobs GROUP BY queue`
 
 // now is the leader's time, also in a statement that another node has sent.
 const now = `CAST(unixepoch('subsec') * 1000 AS INTEGER)`
