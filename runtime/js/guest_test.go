@@ -85,7 +85,7 @@ func TestFailuresSayWhatAndWhere(t *testing.T) {
 		"microtask": {"queueMicrotask(() => check(5))", succeeded, []string{"Uncaught RangeError: 5 is odd"}},
 		"rejection": {"Promise.resolve(7).then(check)", succeeded, []string{"Uncaught (in promise) RangeError: 7 is odd"}},
 		"waitUntil": {
-			"ctx.waitUntil(new Promise((done) => setTimeout(done, 5, 9)).then(check))", succeeded, []string{"rejected: RangeError: 9"},
+			"ctx.waitUntil(new Promise((done) => setTimeout(done, 5, 9)).then(check))", failed, []string{"rejected: RangeError: 9"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

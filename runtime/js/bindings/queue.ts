@@ -1,9 +1,8 @@
 // Queues, over jobs. Each job gets a guest of its own, so a batch has one message.
 
-import { describe } from '../core/errors';
 import { host } from '../core/host';
 import { bytesOf, isBufferSource } from '../core/idl';
-import { callHandler, triggers } from '../core/run';
+import { callHandler, judgeRun, triggers } from '../core/run';
 import { utf8DecodeWithoutBOM } from '../encoding';
 import { deserialize, serialize } from './serialize';
 
@@ -85,13 +84,9 @@ triggers.queue = async () => {
     verdict ??= 'retry';
   };
   const message = { id, timestamp: new Date(sent), attempts, body: bodyOf(contentType, data), ack, retry };
-  try {
-    await callHandler('queue', { queue, messages: [message], ackAll: ack, retryAll: retry });
-  } catch (error) {
-    if (verdict !== 'ack') throw error;
-    host.print(2, `Uncaught ${describe(error)}`);
-  }
-  // Text has no stack, which would only show our own lines.
-  if (verdict === 'retry') return Promise.reject('Retry: the app has asked for another attempt');
-  return undefined;
+  judgeRun((failure) => {
+    if (verdict === 'retry') return failure ?? 'Retry: the app has asked for another attempt';
+    return verdict === 'ack' ? undefined : failure;
+  });
+  await callHandler('queue', { queue, messages: [message], ackAll: ack, retryAll: retry });
 };

@@ -18,7 +18,15 @@ export const triggers: Partial<Record<Trigger, () => unknown>> = {};
 /** These are called at the end of each run. A reused guest goes on to the next one. */
 export const cleanups: (() => void)[] = [];
 
-let current: { open: number; failure?: string } | undefined;
+/** Returns why a run has failed, if it has. failure is the first error of its handler or of waitUntil. */
+type Judge = (failure: string | undefined) => string | undefined;
+
+let current: { trigger: Trigger; open: number; failure?: string; judge?: Judge } | undefined;
+
+/** Has a function decide about the current run when all its promises have settled. */
+export function judgeRun(judge: Judge): void {
+  current!.judge = judge;
+}
 
 /** Reports whether a handler runs, and not the top level of the app. */
 export function inHandler(): boolean {
@@ -33,7 +41,9 @@ export function waitUntil(promise: unknown): void {
   Promise.resolve(promise).then(
     () => settle(run),
     (error: unknown) => {
-      host.print(2, `a promise of waitUntil was rejected: ${describe(error)}`);
+      const text = `a promise of waitUntil was rejected: ${describe(error)}`;
+      host.print(2, text);
+      if (run.trigger !== 'fetch') run.failure ??= text.split('\n', 1)[0]; // a response doesn't wait for it
       settle(run);
     },
   );
@@ -42,7 +52,7 @@ export function waitUntil(promise: unknown): void {
 function settle(run: NonNullable<typeof current>): void {
   if (--run.open > 0 || run !== current) return;
   for (const cleanup of cleanups) cleanup();
-  host.finish(run.failure);
+  host.finish(run.judge ? run.judge(run.failure) : run.failure);
 }
 
 /** The third argument of handlers. */
@@ -76,7 +86,7 @@ export function callHandler(name: Trigger, event: unknown): unknown {
 
 /** The node calls this to begin a run. */
 export function begin(trigger: Trigger): void {
-  const run: NonNullable<typeof current> = { open: 1 };
+  const run: NonNullable<typeof current> = { trigger, open: 1 };
   current = run;
   const fail = (error: unknown): void => {
     const text = describe(error);
