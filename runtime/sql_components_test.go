@@ -91,7 +91,8 @@ io(the statement has 5242880 bytes; the limit is 4194304: pass large values as a
 		const query = (n) => db.executeAsync(numbers, [v('integer', n)]);
 		const { rows, end } = await all(query(1000n));
 		print(rows.length, rows.at(-1), end, (await all(query(0n))).rows);
-		const [, stream] = await query(5n);
+		const [, stream, result] = await query(5n);
+		await result.read(); // before the rows
 		print(await stream.read(2), await stream.read(9));
 
 		const large = () => db.executeAsync('SELECT zeroblob(30000000)', []);

@@ -256,8 +256,9 @@ func streamRows(c world.Call, to abi.Slot, rows capability.Values, write rowWrit
 			data.Wrote(n)
 		}
 		data.Close()
-		end.SendLater(c.Context, nil, func(to abi.Slot) { to.SetCase(abi.OK) })
 	})
+	// The statement has ended. In Spin, too, a guest can await that without reading a few rows.
+	end.SendLater(c.Context, nil, func(to abi.Slot) { to.SetCase(abi.OK) })
 }
 
 // caseOf returns the number of the case with a name, or -1 if this version of the type lacks it.
