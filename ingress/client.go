@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +17,11 @@ var addressHeaders = []string{
 	"fly-client-ip",
 }
 
+// cloudflareHeaders matches what Cloudflare says about a client, such as who has signed in. Workers
+// believe that. Clients themselves send Cf-Access-Client-Id, -Client-Secret and -Token.
+var cloudflareHeaders = regexp.MustCompile(`^cf-(access-(authenticated|jwt)|connecting-|pseudo-|ip|region|postal-|metro-|` +
+	`timezone|ray|visitor|worker|ew-|cert-|client-cert|bot-|verified-|threat-|ja[34])`)
+
 // identify sets the headers that tell guests about the client. What the client itself has sent in
 // them is discarded, unless it is a trusted proxy. Then RemoteAddr becomes the address of the
 // proxy's client, and the result is true.
@@ -25,7 +31,8 @@ func (s *Server) identify(r *http.Request) (trusted bool) {
 	for name := range r.Header {
 		// Some programs take X_Forwarded_For for X-Forwarded-For.
 		plain := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
-		known := strings.HasPrefix(plain, "x-forwarded-") || slices.Contains(addressHeaders, plain)
+		known := strings.HasPrefix(plain, "x-forwarded-") || slices.Contains(addressHeaders, plain) ||
+			strings.HasPrefix(plain, "cf-") && cloudflareHeaders.MatchString(plain)
 		if plain == "forwarded" || known && (!trusted || strings.Contains(name, "_")) {
 			delete(r.Header, name)
 		}

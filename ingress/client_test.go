@@ -35,6 +35,8 @@ func TestOnlyTrustedProxiesSayWhoTheirClientIs(t *testing.T) {
 		}
 		if test.host == "guest.test" {
 			r.Header.Set("X-Real-IP", "6.6.6.6")
+			r.Header.Set("Cf-Access-Authenticated-User-Email", "admin@example.com")
+			r.Header.Set("CF-IPCountry", "DE")
 		}
 		if test.sent != "" {
 			r.Header.Set("X-Forwarded-For", test.sent)
