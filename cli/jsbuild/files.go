@@ -26,6 +26,9 @@ const (
 	dataRule = "Data"
 )
 
+// maxFile is the size of the largest module. Bundling a file takes many times its size in memory.
+const maxFile = 256 << 20
+
 var defaultRules = []Rule{{textRule, []string{"*.txt", "*.html", "*.sql"}}, {dataRule, []string{"*.bin"}}}
 
 func (r Rule) pattern() *regexp.Regexp {
@@ -55,6 +58,10 @@ func (b *bundler) setUpFiles(build api.PluginBuild) {
 		b.readsSettings(args.Path)
 		path, _ := filepath.Rel(b.Dir, args.Path) // both are absolute
 		path = filepath.ToSlash(path)
+		if info, err := os.Stat(args.Path); err == nil && info.Size() > maxFile {
+			return api.OnLoadResult{}, fmt.Errorf("%s has %d MiB, and a script can import files of up to %d MiB: "+
+				"serve it as a static file, or store it as a blob", path, info.Size()>>20, maxFile>>20)
+		}
 		// wrangler matches the text of the import, so */docs/* includes the project's own docs.
 		n := slices.IndexFunc(patterns, func(p *regexp.Regexp) bool { return p.MatchString(path) || p.MatchString("./"+path) })
 		switch {

@@ -89,6 +89,10 @@ func packDirectory(c *client.Client, dir string, how files.Packing) (_ *File, _ 
 		}
 		c.IO.Note("%s can't follow symbolic links that lead out of %s: %s", who, dir, someOf(out))
 	}
+	if links := packed.IntoHidden; len(links) > 0 {
+		c.IO.Note("these links in %s lead to names that begin with a dot, which are not served; replace them by copies, as "+
+			"`cp -RL` does: %s", dir, someOf(links))
+	}
 	file.Hash = HashPrefix + hex.EncodeToString(sum.Sum(nil))
 	return file, packed, nil
 }

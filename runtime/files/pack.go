@@ -21,6 +21,8 @@ type Packed struct {
 	// Hidden are the [Hidden] files and directories that were left out, and Omitted those of
 	// [Packing.Omit].
 	Hidden, Omitted []string
+	// IntoHidden are the symbolic links that lead to what was left out as hidden.
+	IntoHidden []string
 }
 
 // Packing says what [Packing.Pack] leaves out.
@@ -150,6 +152,8 @@ func (p *packer) add(name string, entry fs.DirEntry, err error) error {
 		}
 		if leadsOut(name, header.Linkname) {
 			p.Outside = append(p.Outside, name)
+		} else if p.how.Public && leadsToHidden(name, header.Linkname) {
+			p.IntoHidden = append(p.IntoHidden, name)
 		}
 		return p.write(header)
 	case 0:
@@ -227,6 +231,8 @@ func leadsOut(name, target string) bool {
 	where := path.Join(path.Dir(name), target)
 	return where == ".." || strings.HasPrefix(where, "../")
 }
+
+func leadsToHidden(name, target string) bool { return Hidden(path.Join("/", path.Dir(name), target)) }
 
 // limited fails if too much is written.
 type limited struct {
