@@ -36,6 +36,10 @@ func flagOnly(command, flag string) bool {
 		return command != "agent"
 	case "to":
 		return command != "operator raft transfer" // the variable is for a node
+	case "baseline", "without-jobs", "spreadsheet": // they change data, so each command must ask for them
+		return true
+	case "app":
+		return command == "token create"
 	case "count":
 		return command == "update" // the variable is for run
 	case "data-dir":

@@ -54,12 +54,17 @@ func sqlCommand() *cli.Command {
 			&cli.BoolFlag{
 				Name: "load", Usage: "create or replace the database from an SQLite file; - is standard input",
 			},
+			&cli.BoolFlag{Name: "without-jobs", Usage: "with --load: leave out the jobs that wait in the file"},
 			&cli.BoolFlag{
 				Name: "import", Usage: "add the rows of a CSV file to a table, which is created if needed; - is standard input",
 			},
 			&cli.StringFlag{
 				Name: "decimal", DefaultText: "as the file shows", EnvVars: flags.Env("decimal"),
 				Usage: "decimal `MARK` of the numbers for --import: point or comma",
+			},
+			&cli.BoolFlag{
+				Name:  "spreadsheet",
+				Usage: "with --output csv: add a byte order mark, and an apostrophe before text that looks like a formula",
 			},
 			&cli.BoolFlag{Name: "restore", Usage: "return the database to what it was at an earlier time"},
 			&cli.StringFlag{
@@ -82,12 +87,16 @@ func sql(ctx context.Context, c *client.Client) error {
 	modes := []string{"list", "dump", "load", "import", "restore", "delete"}
 	chosen := slices.DeleteFunc(modes, func(flag string) bool { return !c.Bool(flag) })
 	name := c.Args().First()
-	for _, only := range [][2]string{{"deleted", "list"}, {"to", "restore"}, {"as", "restore"}, {"from", "restore"}} {
+	for _, only := range [][2]string{
+		{"deleted", "list"}, {"to", "restore"}, {"as", "restore"}, {"from", "restore"}, {"without-jobs", "load"},
+	} {
 		if c.IsSet(only[0]) && !c.Bool(only[1]) {
 			return usage.Errorf(c.Context, "--%s needs --%s", only[0], only[1])
 		}
 	}
 	switch {
+	case c.Bool("spreadsheet") && !sqlshell.WantsCSV(c):
+		return usage.Errorf(c.Context, "--spreadsheet needs --output csv")
 	case len(chosen) > 1:
 		return usage.Errorf(c.Context, "--%s and --%s exclude each other", chosen[0], chosen[1])
 	case c.Bool("list"):
@@ -199,7 +208,9 @@ func loadDatabase(ctx context.Context, c *client.Client) error {
 	defer input.Close()
 	var file *database.File
 	err = client.Interruptible(func(ctx context.Context, _ *client.Client) (err error) { // so that no temporary copy stays
-		file, err = database.Read(name, path, input)
+		if file, err = database.Read(name, path, input); err == nil && c.Bool("without-jobs") && file.Jobs() > 0 {
+			err = file.DropJobs()
+		}
 		return cmp.Or(err, ctx.Err())
 	})(ctx, c)
 	if err != nil {
@@ -208,6 +219,10 @@ func loadDatabase(ctx context.Context, c *client.Client) error {
 	defer file.Close()
 	if file.Doubt != "" {
 		c.IO.Remark("%s", file.Doubt)
+	}
+	if jobs := file.Jobs(); jobs > 0 {
+		c.IO.Remark("%s has %s, which the workers of %s will run; for a copy, add --without-jobs", path,
+			output.Count(jobs, "waiting job"), name)
 	}
 	old, _, err := database.LookUp(ctx, c)
 	if old != nil {

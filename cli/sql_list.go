@@ -62,5 +62,5 @@ func listAsCSV(c *client.Client, all []api.Database) error {
 			Append(capability.Value{Kind: capability.Integer, Int: int64(d.SizeBytes)}).
 			Append(capability.Value{Kind: capability.Integer, Int: int64(d.Transactions)})
 	}
-	return sqlshell.PrintCSV(c.IO.Out, []string{"name", "provider_id", "size_bytes", "transactions"}, rows)
+	return sqlshell.PrintCSV(c.IO.Out, []string{"name", "provider_id", "size_bytes", "transactions"}, rows, sqlshell.CSVStyle(c))
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -105,7 +107,11 @@ func restorationOf(ctx context.Context, c *client.Client) (*restoration, error) 
 }
 
 // confirm asks before the target is replaced by content of a size, as it was at the time.
-func (r *restoration) confirm(c *client.Client, size uint64) error {
+func (r *restoration) confirm(ctx context.Context, c *client.Client, size uint64) error {
+	if r.target != r.name && hasQueues(ctx, c, r.name) {
+		c.IO.Remark("workers of %s would run the jobs that %s had then; to leave them out, restore under a name without workers, "+
+			"and copy that with --dump and --load --without-jobs", r.target, r.name)
+	}
 	if r.old == nil {
 		return nil
 	}
@@ -115,8 +121,16 @@ func (r *restoration) confirm(c *client.Client, size uint64) error {
 	return mayDestroy(c, "replace", r.old, size)
 }
 
+// hasQueues reports whether a database has had jobs, or may have.
+func hasQueues(ctx context.Context, c *client.Client, name string) bool {
+	resp, err := client.Ask(ctx, c, c.Data.ListQueues, &pb.ListQueuesRequest{})
+	return err != nil || slices.ContainsFunc(resp.GetQueues(), func(q *pb.Queue) bool {
+		return strings.HasPrefix(q.GetName()+"/", name+"/")
+	})
+}
+
 func (r *restoration) fromHistory(ctx context.Context, c *client.Client) (resp *pb.RestoreDatabaseResponse, _ error) {
-	if err := r.confirm(c, 0); err != nil {
+	if err := r.confirm(ctx, c, 0); err != nil {
 		return nil, err
 	}
 	progress := c.IO.Progress()
@@ -147,7 +161,7 @@ func (r *restoration) fromSnapshot(ctx context.Context, c *client.Client) (*pb.R
 	defer saved.Close()
 	size := uint64(saved.Size())
 	r.at = saved.TakenAt
-	if err := r.confirm(c, size); err != nil {
+	if err := r.confirm(ctx, c, size); err != nil {
 		return nil, err
 	}
 	resp, err := database.Upload(ctx, c, &pb.LoadDatabaseRequest{
@@ -161,12 +175,7 @@ func (r *restoration) fromSnapshot(ctx context.Context, c *client.Client) (*pb.R
 
 // noteUndo prints the command that brings back what a database had, if there is one.
 func noteUndo(c *client.Client, name string, at *timestamppb.Timestamp) {
-	if at == nil {
-		return
+	if at != nil {
+		c.IO.Remark("to undo this: %s", database.RestoreCommand(c.String("provider"), name, at.AsTime()))
 	}
-	command := "wasmatrix sql --restore " + name
-	if id := c.String("provider"); id != capability.TypeSQL {
-		command += " --provider " + id
-	}
-	c.IO.Remark("to undo this: %s --to %s", command, at.AsTime().Format("2006-01-02T15:04:05.000000Z"))
 }

@@ -112,21 +112,34 @@ func (f *File) addLog(journals []journal) (err error) {
 		return err
 	}
 	defer log.Close()
+	return f.changeCopy(func(path string) error {
+		if err := copyFile(path+logSuffix, log); err != nil {
+			return fmt.Errorf("copy %s to a temporary file: %w", log.Name(), err)
+		}
+		// If neither file has changed, the copies are what a crash would have left.
+		if err := errors.Join(f.before.check(f.content), journals[0].check(log)); err != nil {
+			return err
+		}
+		if err := execIn(path, "PRAGMA wal_checkpoint(TRUNCATE)"); err != nil {
+			return rpc.Errorf(rpc.InvalidRequest, "apply %s to a copy of %s: %w", log.Name(), f.name, err)
+		}
+		return nil
+	})
+}
+
+// changeCopy replaces the content by a temporary copy that a function has changed.
+func (f *File) changeCopy(change func(path string) error) error {
 	dir, err := os.MkdirTemp("", "wasmatrix-load-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // the open copy stays usable; Windows refuses, and cleans the directory itself
 	path := filepath.Join(dir, "copy.db")
-	if err := errors.Join(copyFile(path, f.content), copyFile(path+logSuffix, log)); err != nil {
+	if err := errors.Join(copyFile(path, f.content), f.before.check(f.content)); err != nil {
 		return fmt.Errorf("copy %s to a temporary file: %w", f.name, err)
 	}
-	// If neither file has changed, the copies are what a crash would have left.
-	if err := errors.Join(f.before.check(f.content), journals[0].check(log)); err != nil {
+	if err := errors.Join(change(path), f.Close()); err != nil {
 		return err
-	}
-	if err := checkpoint(path); err != nil {
-		return rpc.Errorf(rpc.InvalidRequest, "apply %s to a copy of %s: %w", log.Name(), f.name, err)
 	}
 	if f.content, err = os.Open(path); err != nil {
 		return err
@@ -149,13 +162,13 @@ func copyFile(path string, from *os.File) error {
 	return errors.Join(err, to.Close())
 }
 
-// checkpoint moves the transactions of a write-ahead log into its database.
-func checkpoint(path string) error {
+// execIn runs a statement in a temporary file.
+func execIn(path, statement string) error {
 	db, err := sqlite3.OpenFlags(path, sqlite3.OPEN_READWRITE)
 	if err != nil {
 		return err
 	}
-	return errors.Join(db.Exec("PRAGMA synchronous = OFF; PRAGMA wal_checkpoint(TRUNCATE)"), db.Close())
+	return errors.Join(db.Exec("PRAGMA synchronous = OFF; "+statement), db.Close())
 }
 
 // Pieces returns the content in pieces that fit into a request. If a program has written to the

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -71,4 +72,13 @@ func (m Moment) Resolve(ctx context.Context, c *client.Client, providerID, name 
 	}
 	return time.Time{}, rpc.Errorf(rpc.InvalidRequest,
 		"app %s has no release %d; `wasmatrix app releases %s` lists those that are kept", m.app, m.release, m.app)
+}
+
+// RestoreCommand returns the command that returns a database to a time.
+func RestoreCommand(providerID, name string, at time.Time) string {
+	command := "wasmatrix sql --restore " + name
+	if providerID != capability.TypeSQL {
+		command += " --provider " + providerID
+	}
+	return command + " --to " + at.UTC().Format("2006-01-02T15:04:05.000000Z")
 }

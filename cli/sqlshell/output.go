@@ -38,7 +38,7 @@ func (s *shell) print(statement string, r *pb.UseDatabaseResponse) (err error) {
 		return output.JSONLine(out, resultOf(r))
 	case len(r.GetColumns()) == 0:
 	case WantsCSV(s.client):
-		err = PrintCSV(out, r.GetColumns(), r.GetRows())
+		err = s.printCSV(r, false)
 	default:
 		err = printRows(out, r.GetColumns(), r.GetRows())
 	}
@@ -58,13 +58,25 @@ func changesRows(statement string, r *pb.UseDatabaseResponse) bool {
 // WantsCSV reports whether --output asks for CSV.
 func WantsCSV(c *client.Client) bool { return c.String("output") == "csv" }
 
+// printCSV prints a result, or a further part of one.
+func (s *shell) printCSV(r *pb.UseDatabaseResponse, continued bool) error {
+	style := CSVStyle(s.client)
+	style.BOM, style.NoHeader, s.printedCSV = style.BOM && !s.printedCSV, continued, true
+	return PrintCSV(s.client.IO.Out, r.GetColumns(), r.GetRows(), style)
+}
+
+// CSVStyle returns what --spreadsheet asks for.
+func CSVStyle(c *client.Client) csvfile.Style {
+	return csvfile.Style{BOM: c.Bool("spreadsheet"), NoFormulas: c.Bool("spreadsheet")}
+}
+
 // PrintCSV prints rows as CSV. A terminal gets escapes for the characters that could control it.
-func PrintCSV(w io.Writer, columns []string, rows capability.Values) error {
+func PrintCSV(w io.Writer, columns []string, rows capability.Values, style csvfile.Style) error {
 	if !output.ScreenOf(w).Terminal {
-		return csvfile.Write(w, columns, rows)
+		return csvfile.Write(w, columns, rows, style)
 	}
 	var b strings.Builder
-	err := csvfile.Write(&b, columns, rows)
+	err := csvfile.Write(&b, columns, rows, style)
 	if err == nil {
 		_, err = io.WriteString(w, escaped(b.String(), "\n\t"))
 	}

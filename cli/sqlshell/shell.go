@@ -33,10 +33,11 @@ const (
 type shell struct {
 	client *client.Client
 
-	database string
-	lines    sqltext.Splitter
-	numbered bool // errors name their line
-	chatty   bool // a person reads the output
+	database   string
+	lines      sqltext.Splitter
+	numbered   bool // errors name their line
+	chatty     bool // a person reads the output
+	printedCSV bool
 
 	stream        pb.DataService_UseDatabaseClient // nil while there is no connection
 	hangUp        context.CancelFunc
@@ -188,7 +189,7 @@ func (s *shell) run(ctx context.Context, batch []sqltext.Statement, show printer
 	if s.interrupts != nil {
 		defer s.passInterrupts()()
 	}
-	for _, one := range batch {
+	for n, one := range batch {
 		resp, err := s.stream.Recv()
 		if errors.Is(err, io.EOF) {
 			err = rpc.Errorf(rpc.CommunicationFailure, "the node has closed the connection")
@@ -197,7 +198,12 @@ func (s *shell) run(ctx context.Context, batch []sqltext.Statement, show printer
 			s.drop()
 			return s.at(one.Line, &lostConnection{err, sent})
 		}
-		if s.inTransaction = resp.GetInTransaction(); resp.GetErrorStatus() != "" {
+		if s.inTransaction = resp.GetInTransaction(); s.needsParts(one.Text, resp) {
+			if err := s.exportInParts(ctx, one); err != nil {
+				return err
+			}
+			return s.run(ctx, batch[n+1:], show)
+		} else if resp.GetErrorStatus() != "" {
 			reason := output.Shorten(output.Clean(resp.GetError()), longestReason) + dumpHint(one.Text)
 			return s.at(one.Line, rpc.Errorf(rpc.Code(resp.GetErrorStatus()), "%s", reason))
 		}

@@ -20,9 +20,10 @@ type table struct {
 type column struct {
 	*csvfile.Conversion
 
-	name  string
-	at    int    // in a row of the file
-	empty string // what stands for an empty field
+	name     string
+	at       int    // in a row of the file
+	empty    string // what stands for an empty field
+	required bool   // it is NOT NULL, and has no default
 }
 
 func identifier(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
@@ -50,7 +51,7 @@ func (t *table) definition() string {
 // columnsQuery returns the query whose rows match takes.
 func (t *table) columnsQuery() string {
 	return fmt.Sprintf(`SELECT name, type, iif("notnull" AND dflt_value NOT NULL, '(' || dflt_value || char(10) || ')', 'NULL'), `+
-		`hidden > 1 FROM pragma_table_xinfo(%s) WHERE hidden <> 1`, csvfile.Quote(t.name))
+		`hidden > 1, "notnull" AND dflt_value IS NULL FROM pragma_table_xinfo(%s) WHERE hidden <> 1`, csvfile.Quote(t.name))
 }
 
 // match finds the columns of a file in an existing table. It leaves out generated columns.
@@ -65,6 +66,9 @@ func (t *table) match(file *csvfile.File, existing [][]capability.Value) error {
 			n = slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(squeezed(name), squeezed(c.Name)) })
 		}
 		switch {
+		case n < 0 && c.Index:
+			types = append(types, "TEXT")
+			file.Notes = append(file.Notes, "the first column has no name, so it was left out; name it to import it")
 		case n < 0:
 			return rpc.Errorf(rpc.InvalidRequest, "line %d: table %q has no column %q; the first row must name some of these: %s",
 				c.Line, t.name, output.Shorten(c.Name, 100), output.Shorten(strings.Join(names, ", "), longestReason))
@@ -74,7 +78,8 @@ func (t *table) match(file *csvfile.File, existing [][]capability.Value) error {
 			types = append(types, "TEXT") // which accepts any field
 		default:
 			types = append(types, string(existing[n][1].Bytes))
-			t.columns = append(t.columns, column{name: names[n], at: at, empty: string(existing[n][2].Bytes)})
+			t.columns = append(t.columns,
+				column{name: names[n], at: at, empty: string(existing[n][2].Bytes), required: existing[n][4].Int != 0})
 		}
 	}
 	if len(t.columns) == 0 {
@@ -116,7 +121,9 @@ func literals(columns []column, row []csvfile.Field) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if all[n] = literal; literal == csvfile.Null {
+		if all[n] = literal; literal == csvfile.Null && c.required && c.HoldsText() && row[c.at].Quoted() {
+			all[n] = "''"
+		} else if literal == csvfile.Null {
 			all[n] = c.empty
 		}
 	}

@@ -10,9 +10,13 @@ type Column struct {
 	Name string
 	Line int // of the name
 
+	// Index is set for a first column without a name, as pandas and R write the numbers of rows.
+	Index bool
+
 	at int // in a row of the file
 
 	texts, blobs, numbers bool
+	others                bool // any field that is no IP address
 	quoted                bool // any field
 	quotedAsText          bool // a field that has no comma
 	// The first fields of their kind; Line is 0 if there is none.
@@ -28,6 +32,7 @@ type Column struct {
 func (c *Column) see(field Field, decimal Mark) {
 	c.quoted = c.quoted || field.quoted
 	c.quotedAsText = c.quotedAsText || field.quoted && !strings.Contains(field.Text, ",")
+	c.others = c.others || strings.TrimSpace(field.Text) != "" && !isAddress(field.Text)
 	var read [Comma + 1]number
 	var fits [Comma + 1]bool
 	for mark := Point; mark <= Comma; mark++ {
@@ -62,7 +67,7 @@ func (c *Column) has(mark Mark) bool { return c.only[mark].Line != 0 }
 
 // onlyNumbers reports whether all fields can be stored as numbers without a loss.
 func (c *Column) onlyNumbers() bool {
-	return c.numbers && !c.texts && !c.blobs && c.code.Line == 0 && (!c.has(Point) || !c.has(Comma))
+	return c.numbers && c.others && !c.texts && !c.blobs && c.code.Line == 0 && (!c.has(Point) || !c.has(Comma))
 }
 
 func (c *Column) errorf(field Field, format string, args ...any) error {

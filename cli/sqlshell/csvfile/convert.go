@@ -136,6 +136,12 @@ func (f *File) markOf(c *Column, all []*Conversion) (Mark, error) {
 		shown(c.ambiguous), point.literal, comma.literal)
 }
 
+// HoldsText reports whether the column of the table is for text.
+func (v *Conversion) HoldsText() bool { return v.kind == asText }
+
+// letterTruths are the booleans of PostgreSQL.
+var letterTruths = map[string]string{"t": "1", "f": "0"}
+
 // Literal returns a field as a value in SQL.
 func (v *Conversion) Literal(field Field) (string, error) {
 	text, marked := field.Text, v.file.isText(field)
@@ -150,6 +156,9 @@ func (v *Conversion) Literal(field Field) (string, error) {
 		return Quote(text), nil
 	}
 	if literal, ok := truth(text); ok && v.truths {
+		return literal, nil
+	}
+	if literal, ok := letterTruths[text]; ok && v.truths {
 		return literal, nil
 	}
 	n, ok := parseNumber(text, cmp.Or(v.mark, Point))

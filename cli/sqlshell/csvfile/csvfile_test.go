@@ -98,6 +98,8 @@ func TestAllWaysToSaveASheetGiveTheSameRows(t *testing.T) {
 
 func TestNewColumnsGetTypesThatLoseNothing(t *testing.T) {
 	for content, want := range map[string]string{
+		",ip\n0,192.168.100.200":        "index INTEGER,ip TEXT / 0,'192.168.100.200'",
+		",a\n,1":                        "a INTEGER / 1",
 		"a\n1\n-20\n":                   "a INTEGER / 1 / -20",
 		"a\n1\n007\n":                   "a TEXT / '1' / '007'",
 		"a\n+4930123\n":                 "a TEXT / '+4930123'",
@@ -129,7 +131,7 @@ func TestExistingColumnsDecideAboutTheirValues(t *testing.T) {
 		{"VARCHAR(5)", "007\n1,5", "'007' / '1,5'"},
 		{"INT", "007\n\"12\"\nTRUE", "007 / 12 / 1"},
 		{"DECIMAL(8,2)", "1.234,50\n−3", "1234.50 / -3"},
-		{"BOOLEAN", "false\nt", "0 / 't'"},
+		{"BOOLEAN", "false\nt", "0 / 1"},
 		{"DATE", "01.02.2024\n17", "'01.02.2024' / 17"},
 		{"", "1,5\n2", "1.5 / 2"},
 		{"", "1.5\n\"2\"\n007\nx''", "1.5 / '2' / '007' / x''"},
@@ -207,7 +209,7 @@ func TestWrittenValuesAreReadAgain(t *testing.T) {
 			}
 		}
 		var file strings.Builder
-		if err := Write(&file, []string{"a", "b", "c"}[:len(types)], rows); err != nil {
+		if err := Write(&file, []string{"a", "b", "c"}[:len(types)], rows, Style{}); err != nil {
 			t.Fatal(err)
 		}
 		got, err := literals(file.String(), Unknown, types)

@@ -63,6 +63,9 @@ func Open(content io.ReaderAt, size int64, decimal Mark) (_ *File, err error) {
 			c.see(field, decimal)
 		}
 	}
+	if c := f.Columns[0]; c.Index && !c.numbers && !c.texts && !c.blobs {
+		f.Columns = f.Columns[1:]
+	}
 	return f, nil
 }
 
@@ -120,6 +123,13 @@ func (f *File) nameColumns(header []Field) error {
 		}
 		f.seeQuotes(h)
 		f.Columns = append(f.Columns, c)
+	}
+	if first := f.Columns[0]; first.at == 1 && len(f.Columns) == len(header)-1 {
+		index := &Column{Name: "index", Line: first.Line, Index: true}
+		for slices.ContainsFunc(f.Columns, func(c *Column) bool { return strings.EqualFold(c.Name, index.Name) }) {
+			index.Name += "_"
+		}
+		f.Columns = slices.Insert(f.Columns, 0, index)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package csvfile
 
 import (
+	"net/netip"
 	"strconv"
 	"strings"
 )
@@ -132,4 +133,10 @@ func truth(text string) (literal string, ok bool) {
 		return "1", true
 	}
 	return "0", strings.EqualFold(text, "false")
+}
+
+// isAddress reports whether a text is an IPv4 address, which can look like a number with thousands.
+func isAddress(text string) bool {
+	_, err := netip.ParseAddr(strings.TrimSpace(text))
+	return err == nil
 }

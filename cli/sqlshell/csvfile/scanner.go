@@ -20,6 +20,9 @@ type Field struct {
 	quoted bool
 }
 
+// Quoted reports whether the field is in quotes.
+func (f Field) Quoted() bool { return f.quoted }
+
 // scanner splits UTF-8 text into rows. Lines end with LF, CRLF or CR.
 type scanner struct {
 	in        *bufio.Reader

@@ -12,8 +12,16 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 )
 
+// Style says how rows are written.
+type Style struct {
+	BOM bool // a byte order mark comes first, by which Excel recognizes UTF-8
+	// NoFormulas puts an apostrophe before text that a spreadsheet would run.
+	NoFormulas bool
+	NoHeader   bool // the rows continue earlier ones
+}
+
 // Write writes a header and rows, with commas between the fields.
-func Write(w io.Writer, columns []string, rows capability.Values) error {
+func Write(w io.Writer, columns []string, rows capability.Values, style Style) error {
 	out, n := bufio.NewWriter(w), 0
 	write := func(field string) {
 		end := ","
@@ -22,10 +30,24 @@ func Write(w io.Writer, columns []string, rows capability.Values) error {
 		}
 		_, _ = out.WriteString(field + end) // Flush returns the error
 	}
-	for _, name := range columns {
-		write(textField(name))
+	harmless := func(text string) string {
+		if style.NoFormulas && strings.IndexAny(strings.TrimLeft(text, " "), "=+-@\t\r\n＝＋－＠") == 0 {
+			return "'" + text
+		}
+		return text
+	}
+	if style.BOM {
+		_, _ = out.WriteString(byteOrder) // as above
+	}
+	if !style.NoHeader {
+		for _, name := range columns {
+			write(textField(harmless(name)))
+		}
 	}
 	for v := range rows.All() {
+		if style.NoFormulas && v.Kind == capability.Text && utf8.Valid(v.Bytes) {
+			v.Bytes = []byte(harmless(string(v.Bytes)))
+		}
 		write(fieldOf(v))
 	}
 	return out.Flush()
