@@ -38,7 +38,7 @@ func (g *guests) openSession(i *instance) *capability.Session {
 	i.access.mu.Lock()
 	defer i.access.mu.Unlock()
 	rec := i.rec.Load()
-	caller := capability.Caller{InstanceID: i.id, Name: rec.GetSpec().GetName(), App: rec.GetSpec().GetApp()}
+	caller := capability.CallerOf(i.id, rec.GetSpec())
 	session := capability.NewSession(caller, rec.GetGrants(), g.providers, g.calls.of(i))
 	i.access.sessions = append(i.access.sessions, session)
 	return session

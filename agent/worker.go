@@ -85,7 +85,7 @@ func (s *supervisor) openWorker(ctx context.Context) (*worker, error) {
 	}
 	w := &worker{instance: s.instance, agent: s.agent, spec: spec}
 	w.pool, err = g.newPool(ctx, s.instance, s.module, wasm.Spec{})
-	caller := capability.Caller{InstanceID: s.id, Name: spec.GetName(), App: spec.GetApp()}
+	caller := capability.CallerOf(s.id, spec)
 	w.session = capability.NewSession(caller, []*capability.Grant{grant}, g.providers, g.calls)
 	return w, err
 }

@@ -30,6 +30,8 @@ type Options struct {
 	Lookup func(name string) (value string, ok bool)
 	// Similar returns the name that is probably meant by an unknown word, or "".
 	Similar func(word string, names []string) string
+	// Boolean converts the words for true and false.
+	Boolean func(word string) (string, error)
 }
 
 // foreign maps the keys of Compose, Fly and Spin to ours.
@@ -88,10 +90,12 @@ func (p *parser) file(root *yaml.Node) *File {
 			f.Components = p.components(e)
 		case key == "migrations":
 			f.Migrations = Value{Setting: key, Words: p.words(Setting{Name: key}, e), Place: p.place(e.value)}
+		case key == "private-subjects":
+			f.PrivateSubjects = slices.Contains(p.words(Setting{Name: key, Read: p.Boolean}, e), "true")
 		case key == "$schema", strings.HasPrefix(key, "x-"): // for editors, and for anchors
 		default:
-			p.unknown(e.key, []string{"app", "components", "migrations"},
-				"only app, components and migrations are at the top; settings belong to a component")
+			p.unknown(e.key, []string{"app", "components", "migrations", "private-subjects"},
+				"only app, components, migrations and private-subjects are at the top; settings belong to a component")
 		}
 	}
 	switch {

@@ -37,6 +37,9 @@ func Schema(settings []Setting) ([]byte, error) {
 				"description": "a directory with SQL files, which a deploy applies to the app's database first",
 				"allOf":       []object{ref("value")},
 			},
+			"private-subjects": object{
+				"description": "true keeps the messages of the components within the app", "allOf": []object{ref("value")},
+			},
 			"components": object{
 				"description": "the parts of the app; their instances are named APP.COMPONENT",
 				"type":        "object", "minProperties": 1, "maxProperties": fact.MaxComponents,

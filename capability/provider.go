@@ -1,12 +1,23 @@
 package capability
 
-import "reflect"
+import (
+	"reflect"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
 
 // Caller is the instance that makes a call.
 type Caller struct {
 	InstanceID string
 	Name       string // shared by all its replicas
 	App        string // of which it is a component; empty for none
+	// PrivateSubjects keeps its messages within the app.
+	PrivateSubjects bool
+}
+
+// CallerOf returns the caller for an instance.
+func CallerOf(instanceID string, spec *pb.InstanceSpec) Caller {
+	return Caller{InstanceID: instanceID, Name: spec.GetName(), App: spec.GetApp(), PrivateSubjects: spec.GetPrivateSubjects()}
 }
 
 // Call is a caller and the grant that allows its call.

@@ -1,6 +1,7 @@
 package capability
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -84,4 +85,32 @@ func covers(outer, inner string) bool {
 		}
 		outer, inner = oRest, iRest
 	}
+}
+
+// SubjectsOverlap reports whether two patterns of permissions allow a common subject.
+func SubjectsOverlap(a, b string) bool {
+	if Reserved(a) != Reserved(b) {
+		return false
+	}
+	left, right := strings.Split(a, "."), strings.Split(b, ".")
+	for n := range min(len(left), len(right)) {
+		if left[n] == ">" || right[n] == ">" {
+			return true
+		} else if left[n] != right[n] && left[n] != "*" && right[n] != "*" {
+			return false
+		}
+	}
+	return len(left) == len(right)
+}
+
+// PrivatePrefix comes before a private subject, with the name of its app and a dot. The result is
+// reserved, so no wildcard of another app matches it.
+const PrivatePrefix = "$APP."
+
+// SubjectPrefix returns what the provider puts before a subject of the caller, or "".
+func (c *Caller) SubjectPrefix(subject string) string {
+	if !c.PrivateSubjects || Reserved(subject) {
+		return ""
+	}
+	return PrivatePrefix + cmp.Or(c.App, c.Name) + "."
 }

@@ -44,6 +44,10 @@ func deployCommand() *cli.Command {
 				Usage: "with --plan, exit with 3 if there are differences",
 			},
 			&cli.BoolFlag{Name: "build", EnvVars: flags.Env("build"), Usage: "run the build commands first"},
+			&cli.StringSliceFlag{
+				Name: "baseline", Usage: "record the migrations up to `FILE` as done, without running them; one for each database",
+			},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "don't ask before changing or taking over data"},
 		}, slices.Concat(deploy.VariableFlags(), deploy.WorkerFlags())...)...),
 		Action: client.Action(client.Interruptible(deployApp)),
 	}

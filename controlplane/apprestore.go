@@ -93,7 +93,7 @@ func (a *appService) restored(
 	next := &pb.Release{
 		ReleaseId: req.GetReleaseId(), App: req.GetApp(), Components: current.GetComponents(), RollbackTo: current.GetNumber(),
 		RestoredFrom: current.GetReleaseId(), DeployedBy: userOf(ctx, "a restore"), StartedAt: timestamppb.Now(),
-		State: pb.UpdateState_UPDATE_STATE_RUNNING,
+		State: pb.UpdateState_UPDATE_STATE_RUNNING, Provenance: current.GetProvenance(),
 	}
 	if err := a.complete(saved, next); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
@@ -21,6 +22,8 @@ const (
 	releaseWait = 500 * time.Millisecond
 	// maxDeployer is the maximum length of the name that a caller without a token gives.
 	maxDeployer = 128
+	// maxProvenance is the maximum size of what a deploy records about itself, in bytes.
+	maxProvenance = 64 << 10
 )
 
 // appService stores and lists the releases of apps. Package deployer carries them out.
@@ -90,10 +93,14 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 		}
 	}
 	if !h.PlanProven(next, a.server.apps.records, l.notary.proven) {
-		return &pb.StartReleaseResponse{Release: release.Shown(h.Current()), Unchanged: true}, nil
+		err := a.keepProvenance(l, h.Current(), req.GetProvenance())
+		return &pb.StartReleaseResponse{Release: release.Shown(h.Current()), Unchanged: true}, err
 	}
 	if err := l.rollouts.fit(next); err != nil {
 		return nil, l.placer.unplaced(err)
+	}
+	if err := a.stageSecrets(l.ctx, req); err != nil {
+		return nil, err
 	}
 	cmd, err := raftfsm.PutRelease(next)
 	if err != nil {
@@ -101,6 +108,19 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 	}
 	// The token is held until the result is known, so that no other release gets the same number.
 	return &pb.StartReleaseResponse{Release: release.Shown(next)}, s.cluster.Apply(l.ctx, cmd)
+}
+
+// keepProvenance records the provenance of a deploy that has changed nothing else.
+func (a *appService) keepProvenance(l *lead, current *pb.Release, provenance *pb.Provenance) error {
+	if current == nil || provenance == nil || proto.Equal(current.GetProvenance(), provenance) {
+		return nil
+	}
+	current.Provenance = provenance
+	cmd, err := raftfsm.PutRelease(current)
+	if err != nil {
+		return err
+	}
+	return a.server.cluster.Apply(l.ctx, cmd)
 }
 
 // informed returns the leadership once this leader knows all instances.
@@ -123,7 +143,7 @@ func (a *appService) requested(ctx context.Context, h release.History, req *pb.S
 	next := &pb.Release{
 		ReleaseId: req.GetReleaseId(), App: req.GetApp(), Components: req.GetComponents(), Removal: req.GetRemoval(),
 		DeployedBy: userOf(ctx, req.GetDeployedBy()), StartedAt: timestamppb.Now(), State: pb.UpdateState_UPDATE_STATE_RUNNING,
-		MigratedAfter: req.GetMigratedAfter(),
+		MigratedAfter: req.GetMigratedAfter(), Provenance: req.GetProvenance(),
 		ModuleNodeIds: slices.DeleteFunc(uniqueStrings(req.GetModuleNodeIds()), func(id string) bool {
 			return !a.server.orderable(id)
 		}),
@@ -133,6 +153,8 @@ func (a *appService) requested(ctx context.Context, h release.History, req *pb.S
 		return nil, rpc.Errorf(rpc.InvalidRequest, "release id %q is invalid: want a UUID in lower case", req.GetReleaseId())
 	case rollback && deploy, req.GetRemoval() && (rollback || deploy):
 		return nil, rpc.Errorf(rpc.InvalidRequest, "set only one of components, rollback_to and removal")
+	case proto.Size(req.GetProvenance()) > maxProvenance:
+		return nil, rpc.Errorf(rpc.InvalidRequest, "the bindings, routes and the name of the project exceed %d KiB", maxProvenance>>10)
 	case req.GetRemoval():
 		return next, nil
 	case rollback:
@@ -147,7 +169,7 @@ func (a *appService) requested(ctx context.Context, h release.History, req *pb.S
 		if err := a.checkStored(ctx, h, target); err != nil {
 			return nil, err
 		}
-		next.Components, next.RollbackTo = target.GetComponents(), target.GetNumber()
+		next.Components, next.RollbackTo, next.Provenance = target.GetComponents(), target.GetNumber(), target.GetProvenance()
 	}
 	return next, a.complete(h, next)
 }
@@ -223,7 +245,9 @@ func (a *appService) ListApps(ctx context.Context, req *pb.ListAppsRequest) (*pb
 			c.Completed = c.GetRunning() < c.GetCount() && release.HasCompleted(c, from.ledger.List(c.GetSpec().GetName(), ""))
 		}
 		for _, r := range h {
-			r.Components = nil
+			if r.Components = nil; r != cmp.Or(h.Current(), h[0]) {
+				r.Provenance = nil
+			}
 			app.Releases = append(app.Releases, release.Shown(r))
 		}
 		resp.Apps = append(resp.Apps, app)

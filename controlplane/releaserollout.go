@@ -75,6 +75,9 @@ func (r *releaseRollout) Fail(component string, why *pb.StartFailure) (undo bool
 func (r *releaseRollout) End(state pb.UpdateState, notUndone map[string]*pb.StartFailure) {
 	defer r.forgetControl(r.release)
 	r.router.announceRoutes(r.ctx)
+	if !r.endSecrets(state) {
+		return
+	}
 	rel, history := r.release, r.apps.history(r.release.GetApp())
 	if rel.GetRemoval() && state == pb.UpdateState_UPDATE_STATE_SUCCEEDED {
 		ended := raftfsm.PutSetting(raftfsm.SettingMaintenance(rel.GetApp()), "")

@@ -43,11 +43,8 @@ type secretService struct {
 // SetSecret implements the RPC of that name.
 func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest) (*pb.SetSecretResponse, error) {
 	s, name := c.server, req.GetName()
-	if err := fact.ValidateSecret(name, req.GetValue()); err != nil {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
-	}
-	if !fact.ValidID(req.GetVersion()) {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "the version of secret %s is invalid: want a UUID in lower case", name)
+	if err := validSecret(req); err != nil {
+		return nil, err
 	}
 	done, err := c.beginChange(ctx)
 	if err != nil {
@@ -70,13 +67,8 @@ func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest)
 		}
 	}
 	all[name] = &pb.Secret{Name: name, Value: req.GetValue(), Version: req.GetVersion(), ChangedAt: timestamppb.Now()}
-	size := 0
-	for _, secret := range all {
-		size += proto.Size(secret)
-	}
-	if size > allSecretBytes {
-		return nil, rpc.Errorf(rpc.ResourceExhausted, "the secrets would exceed %d MiB: remove some with `wasmatrix secret rm`",
-			allSecretBytes>>20)
+	if err := secretsFit(all); err != nil {
+		return nil, err
 	}
 	cmd, err := raftfsm.PutSecret(all[name])
 	if err != nil {
@@ -87,6 +79,28 @@ func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest)
 	}
 	s.clusterEvent(ctx, "secret.set", "", name, nil)
 	return &pb.SetSecretResponse{Changed: true}, nil
+}
+
+func validSecret(req *pb.SetSecretRequest) error {
+	if err := fact.ValidateSecret(req.GetName(), req.GetValue()); err != nil {
+		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	if !fact.ValidID(req.GetVersion()) {
+		return rpc.Errorf(rpc.InvalidRequest, "the version of secret %s is invalid: want a UUID in lower case", req.GetName())
+	}
+	return nil
+}
+
+func secretsFit(all map[string]*pb.Secret) error {
+	size := 0
+	for _, secret := range all {
+		size += proto.Size(secret)
+	}
+	if size > allSecretBytes {
+		return rpc.Errorf(rpc.ResourceExhausted, "the secrets would exceed %d MiB: remove some with `wasmatrix secret rm`",
+			allSecretBytes>>20)
+	}
+	return nil
 }
 
 // beginChange waits until no other change is in progress. The caller must call done.
@@ -158,7 +172,7 @@ func (c *secretService) FetchSecrets(ctx context.Context, req *pb.FetchSecretsRe
 	if err != nil {
 		return nil, err
 	}
-	secrets, err := c.server.secretsOf(i.GetSpec())
+	secrets, err := c.secretsOf(i.GetSpec())
 	return &pb.FetchSecretsResponse{Secrets: secrets}, err
 }
 
@@ -216,10 +230,15 @@ func (b *base) checkSecrets(specs ...*pb.InstanceSpec) error {
 }
 
 // secretsOf returns the secrets that a spec names, by name.
-func (b *base) secretsOf(spec *pb.InstanceSpec) (map[string]*pb.Secret, error) {
-	all := map[string]*pb.Secret{}
+func (c *secretService) secretsOf(spec *pb.InstanceSpec) (map[string]*pb.Secret, error) {
+	all, staged := map[string]*pb.Secret{}, c.server.apps.stagedFor(spec)
 	for _, name := range fact.SecretsOf(spec) {
-		all[name] = b.fsm.Secret(name)
+		all[name] = c.server.fsm.Secret(name)
+	}
+	for _, s := range staged {
+		if all[s.GetName()] != nil {
+			all[s.GetName()] = s
+		}
 	}
 	if err := fact.MissingSecrets([]*pb.InstanceSpec{spec}, func(name string) bool { return all[name] != nil }); err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
@@ -271,7 +290,7 @@ func (r renewer) renewAll(name string) {
 	s, ctx := r.server, r.lead.ctx
 	for ; ctx.Err() == nil; pause(ctx, firstLook) { // the changed record is on its way
 		i := renewal.NewView(s.fsm.Secrets(), s.ledger.List(name, "")).Next(s.orderable)[name]
-		if i == nil {
+		if i == nil || s.apps.stagedFor(i.GetSpec()) != nil { // it is ahead of the stored values
 			return
 		}
 		if err := r.renew(i); err != nil && ctx.Err() == nil {

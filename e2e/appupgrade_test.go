@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -144,4 +145,50 @@ func hasPost(t *testing.T, n *rig.Node, name any) {
 func waitPosts(t *testing.T, n *rig.Node, part string) {
 	t.Helper()
 	rig.Wait(t, "the posts", 2*time.Minute, func() error { return answerHas(n, "/api/posts", part) })
+}
+
+// Version 0.3 has published a private Worker, run its undo script, and recorded no ids of its data.
+func TestRollingUpgradeKeepsWhatTheDeploysOfAWorkerHaveDone(t *testing.T) {
+	t.Parallel()
+	old, _ := buildReleased(t, releasedWithScripts)
+	c, dir := old.Form(t, 1), t.TempDir()
+	n, secrets := c.Any(), "--env-file="+filepath.Join(dir, "live.env")
+	binds := func(binding, settings string) {
+		addToApp(t, dir, map[string]string{"wrangler.json": `{"name": "shop", "main": "a.js", "workers_dev": false,
+			"wasmatrix": {"count": 1` + settings + `}, "d1_databases": [{"binding": "` + binding + `", "database_name": "shop"}]}`})
+	}
+	addToApp(t, dir, map[string]string{
+		"a.js": "export default { fetch: async (r, env) => " +
+			"new Response(await (env.DB ?? env.MAIN).prepare('SELECT group_concat(x) AS x FROM t').first('x') + env.KEY) }",
+		"live.env":                "KEY=,a#b",
+		"migrations/1_t_down.sql": "DROP TABLE IF EXISTS t", "migrations/1_t_up.sql": "CREATE TABLE t AS SELECT 'old' AS x",
+	})
+	binds("DB", "")
+	n.JSON(new(any), "deploy", "--timeout", "2m", secrets, dir)
+
+	n.Install(rig.Product{Node: old.Node, Client: product.Client})
+	addToApp(t, dir, map[string]string{"migrations/2.sql": "UPDATE t SET x = 'mixed'"})
+	n.JSON(new(any), "deploy", "--timeout", "2m", secrets, dir)
+	if r := n.CLI("token", "create", "--app", "shop"); !strings.Contains(r.Stderr, "upgrade all nodes") {
+		t.Errorf("an old leader has created a token for an app: %v", r.Err())
+	}
+
+	n.Kill()
+	n.Install(product)
+	n.Restart()
+	c.WaitFormed(1)
+	waitServes(t, n, "/", "mixed,a#b")
+	binds("MAIN", "")
+	r := n.CLI("deploy", "--timeout", "2m", secrets, dir)
+	if r.Code != 1 || !strings.Contains(r.Stderr, "if the binding was renamed") {
+		t.Errorf("a deploy that would hide the database: %v", r.Err())
+	}
+	binds("MAIN", `, "data": {"MAIN": "shop"}`)
+	addToApp(t, dir, map[string]string{"migrations/3.sql": "INSERT INTO t VALUES ('new')"})
+	for range 2 {
+		if r := n.CLI("deploy", "--timeout", "2m", secrets, dir); r.Code != 0 || !strings.Contains(r.Stderr, "keeps its route") {
+			t.Errorf("exit code %d: %s", r.Code, r.Stderr)
+		}
+		waitServes(t, n, "/", "mixed,new,a#b")
+	}
 }

@@ -21,6 +21,9 @@ const (
 // ReleaseSteps is what nodes that know the steps of releases list among their capabilities.
 const ReleaseSteps = "release-steps"
 
+// PrivateSubjects is the same for the private subjects of apps.
+const PrivateSubjects = "private-subjects"
+
 // AppNamePattern matches the names of apps and of components. They have no dots, because a dot
 // joins them.
 const AppNamePattern = `^[a-zA-Z0-9]([a-zA-Z0-9_-]{0,29}[a-zA-Z0-9])?$`

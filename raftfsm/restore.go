@@ -16,7 +16,8 @@ import (
 func (f *FSM) Backup() *pb.Metadata {
 	m := f.Metadata()
 	maps.DeleteFunc(m.GetSettings(), func(key, _ string) bool {
-		return strings.HasPrefix(key, releasePrefix) || key == settingBootstrap || key == settingBackup
+		return strings.HasPrefix(key, releasePrefix) || strings.HasPrefix(key, stagedPrefix) ||
+			key == settingBootstrap || key == settingBackup
 	})
 	return m
 }
@@ -29,7 +30,7 @@ func KeepCurrent(now, saved *pb.Metadata) {
 	isMark := func(key, _ string) bool {
 		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix) || strings.HasPrefix(key, releasePrefix) ||
 			strings.HasPrefix(key, removedPrefix) || key == SettingLeastVoters || key == SettingReplicas || key == SettingDatabases ||
-			key == SettingAdopted || key == settingBackup
+			key == SettingAdopted || key == settingBackup || strings.HasPrefix(key, stagedPrefix)
 	}
 	maps.DeleteFunc(saved.GetSettings(), isMark)
 	for key, value := range now.GetSettings() {

@@ -53,3 +53,28 @@ func readSecret(value string) *pb.Secret {
 	}
 	return s
 }
+
+// Staged secrets are no part of their release, because older versions would show them with it.
+const stagedPrefix = "staged-secrets/"
+
+// PutStagedSecrets returns the command that replaces the staged secrets of an app.
+func PutStagedSecrets(s *pb.StagedSecrets) (*pb.Command, error) {
+	if len(s.GetSecrets()) == 0 {
+		return putSetting(stagedPrefix+s.GetApp(), ""), nil
+	}
+	raw, err := proto.Marshal(s)
+	if err != nil {
+		return nil, fmt.Errorf("store the secrets of %s: %w", s.GetApp(), err)
+	}
+	return putSetting(stagedPrefix+s.GetApp(), base64.StdEncoding.EncodeToString(raw)), nil
+}
+
+// StagedSecrets returns the staged secrets of an app, or nil.
+func (f *FSM) StagedSecrets(app string) *pb.StagedSecrets {
+	s := &pb.StagedSecrets{}
+	raw, err := base64.StdEncoding.DecodeString(f.Setting(stagedPrefix + app))
+	if len(raw) == 0 || err != nil || proto.Unmarshal(raw, s) != nil { // only PutStagedSecrets writes it
+		return nil
+	}
+	return s
+}

@@ -1,7 +1,7 @@
 package wrangler
 
 import (
-	"regexp"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -12,37 +12,21 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
-// Data is named after its binding, because the ids and names in published files are placeholders.
-
-// ownDatabase is the binding that gets the app's own database.
-const ownDatabase = "DB"
-
-// migrationsKey leaves out the migrations of all databases.
-const migrationsKey = "migrations"
-
-// Database is a D1 database that may have migrations.
-type Database struct {
-	Name  string
-	Dir   string // of the migrations
-	Named bool   // the file names the directory, so it must exist
-	Place appfile.Place
-}
-
 func (t *translator) readBindings() {
 	t.settings.Bindings = []script.Binding{}
 	t.grant(t.config.Get("main").Place, capability.TypeHTTP, "http:request")
 	t.readDatabases()
-	for n, bucket := range t.stores("kv_namespaces", script.KV, "id", "preview_id") {
-		t.grant(n.Place, capability.TypeKV, "kv:read", "kv:write", "kv:delete", "kv:bucket:"+bucket)
+	for _, s := range t.stores("kv_namespaces", script.KV, "kv:bucket:", "id", "preview_id") {
+		t.grant(s.Place, capability.TypeKV, "kv:read", "kv:write", "kv:delete", "kv:bucket:"+s.name)
 	}
-	for n, bucket := range t.stores("r2_buckets", script.R2, "bucket_name", "preview_bucket_name", "jurisdiction", "local_dev") {
-		t.grant(n.Place, capability.TypeBlob, "blob:read", "blob:write", "blob:delete", "blob:bucket:"+bucket)
+	for _, s := range t.stores("r2_buckets", script.R2, "blob:bucket:", "bucket_name", "preview_bucket_name", "jurisdiction",
+		"local_dev") {
+		t.grant(s.Place, capability.TypeBlob, "blob:read", "blob:write", "blob:delete", "blob:bucket:"+s.name)
 	}
 	t.table(t.config.Get("queues"), "producers", "consumers")
 	for _, n := range t.list(t.config.Get("queues").Get("producers")) {
 		if name, ok := t.binding(n, "queue", "delivery_delay"); ok {
-			t.bind(name, script.Queue, t.queue(n))
-			t.grant(n.Place, capability.TypeQueue, "queue:send")
+			t.bindProducer(name, n)
 		}
 		if delay, _ := t.number(n.Get("delivery_delay"), 0, maxDelay); delay > 0 {
 			t.note(n.Get("delivery_delay").Place, "delivery_delay has no effect; pass delaySeconds to send")
@@ -56,6 +40,9 @@ func (t *translator) readBindings() {
 		case t.text(n.Get("entrypoint")) != "" && n.Get("entrypoint").Text != "default":
 			t.lack(name, n.Place, "bindings to named entrypoints")
 		default:
+			if props := n.Get("props"); !isEmpty(props) {
+				t.note(props.Place, "props has no effect: ctx.props is empty")
+			}
 			t.bind(name, script.Service, Component)
 			t.grant(n.Place, capability.TypeHTTP, capability.HTTPComponent+Component)
 		}
@@ -71,59 +58,27 @@ func (t *translator) readBindings() {
 	}
 }
 
-func (t *translator) readDatabases() {
-	usual := true // only one database gets the usual directory
-	for n, name := range t.stores("d1_databases", script.D1, "database_name", "database_id", "preview_database_id", "jurisdiction",
-		"migrations_dir", "migrations_table", "migrations_pattern", "database_internal_env") {
-		permissions := []string{"sql:read", "sql:write"}
-		if name != t.File.App {
-			permissions = append(permissions, "sql:database:"+name)
-		}
-		t.grant(n.Place, capability.TypeSQL, permissions...)
-		switch dir := n.Get("migrations_dir"); {
-		case t.leftOut(migrationsKey):
-		case t.text(dir) != "":
-			t.Databases = append(t.Databases, Database{Name: name, Dir: dir.Text, Named: true, Place: dir.Place})
-		case usual:
-			t.Databases, usual = append(t.Databases, Database{Name: name, Dir: "migrations", Place: n.Place}), false
+// bindProducer binds a queue of the app, or the one that the key wasmatrix assigns.
+func (t *translator) bindProducer(binding string, n *tree.Node) {
+	queue, permission := t.queue(n), "queue:send"
+	q, err := capability.ParseQueue(t.File.App, cmp.Or(t.assigned(binding), queue))
+	if t.assigned(binding) != "" {
+		if queue, permission = q.Full(), capability.QueueSendTo+q.Full(); err != nil {
+			t.Reject(n.Place, "the data of %.40s: %s", binding, err)
 		}
 	}
-	named := slices.ContainsFunc(t.Databases, func(d Database) bool { return d.Named && strings.Trim(d.Dir, "./") == "migrations" })
-	t.Databases = slices.DeleteFunc(t.Databases, func(d Database) bool { return named && !d.Named })
+	t.bind(binding, script.Queue, queue)
+	t.grant(n.Place, capability.TypeQueue, permission)
+	t.Producers[binding] = q
 }
 
-// realName matches the ids and names that are no placeholders, such as "" or <YOUR_ID>.
-var realName = map[string]*regexp.Regexp{
-	"id":            regexp.MustCompile(`^[0-9a-f]{32}$`),
-	"bucket_name":   regexp.MustCompile(`^[a-z0-9-]+$`),
-	"database_name": regexp.MustCompile(`^[a-z0-9_-]+$`),
-}
-
-// stores binds the databases or buckets of a key, and yields each with its name in the cluster.
-// Bindings for which Cloudflare has the same id share one.
-func (t *translator) stores(key string, kind script.Kind, id string, more ...string) func(func(*tree.Node, string) bool) {
-	return func(yield func(*tree.Node, string) bool) {
-		byID := map[string]string{}
-		for _, n := range t.list(t.config.Get(key)) {
-			name, ok := t.binding(n, append(more, id)...)
-			if !ok {
-				continue
-			}
-			given := t.text(n.Get(id))
-			if target, shared := byID[given]; shared {
-				t.bind(name, kind, target)
-				continue
-			}
-			target := t.File.App + "." + appfile.FitName(name)
-			if kind == script.D1 && name == ownDatabase {
-				target = t.File.App
-			}
-			if realName[id].MatchString(given) && strings.Trim(given, "x0-") != "" {
-				byID[given] = target
-			}
-			if t.bind(name, kind, target); !yield(n, target) {
-				return
-			}
+// checkAssigned rejects the entries of wasmatrix.data that name no binding.
+func (t *translator) checkAssigned() {
+	for _, e := range t.entries(t.config.Get("wasmatrix").Get("data")) {
+		if !slices.Contains(t.Without, e.Key) && !slices.ContainsFunc(t.settings.Bindings, func(b script.Binding) bool {
+			return b.Name == e.Key && slices.Contains([]script.Kind{script.D1, script.KV, script.R2, script.Queue}, b.Kind)
+		}) {
+			t.Reject(e.Place, "data: the app has no binding %.40q for D1, KV, R2 or a queue", e.Key)
 		}
 	}
 }

@@ -18,23 +18,6 @@ var Names = []string{"wrangler.json", "wrangler.jsonc", "wrangler.toml"}
 // Redirect is the file in which a build tool names the configuration that it has written.
 const Redirect = ".wrangler/deploy/config.json"
 
-// The keys at the top of a configuration, or of an environment. See also lacking.
-var (
-	// inherited keys apply to all environments that don't have their own.
-	inherited = strings.Fields(`name main compatibility_date compatibility_flags node_compat route routes tsconfig jsx_factory
-		jsx_fragment triggers rules build assets version_metadata alias site wasm_modules text_blobs data_blobs addresses
-		pages_build_output_dir wasmatrix`)
-	// own keys apply only where they stand.
-	own = strings.Fields(`define vars secrets d1_databases kv_namespaces r2_buckets queues services`)
-	// ignored keys only concern Cloudflare, or how wrangler uploads code. Build tools write the last
-	// ones.
-	ignored = strings.Fields(`$schema env account_id zone_id workers_dev preview_urls previews observability logpush logfwdr
-		placement limits usage_model cache access compliance_region keep_vars send_metrics dependencies_instrumentation dev
-		first_party_worker upload_source_maps minify keep_names no_bundle find_additional_modules preserve_file_names base_dir
-		python_modules migrations exports cloudchamber type webpack_config
-		configPath userConfigPath topLevelName definedEnvironments targetEnvironment legacy_env`)
-)
-
 // parse reads the syntax of a configuration.
 func parse(name string, text []byte) (*tree.Node, error) {
 	start := appfile.Place{File: name, Line: 1, Column: 1}
@@ -109,17 +92,28 @@ func (t *translator) environment(root *tree.Node) *tree.Node {
 		}
 		return root
 	case chosen == nil:
-		t.Reject(root.Place, "there is no environment %.40q; the file has %.200s", name, cmp.Or(strings.Join(names, ", "), "none"))
+		t.Reject(root.Place, `there is no environment %.40q, which %s chooses; the file has %.200s, and --environment "" chooses `+
+			"its top level", name, cmp.Or(t.EnvironmentBy, "--environment"), cmp.Or(strings.Join(names, ", "), "none"))
 		return root
 	}
-	t.checkKeys(chosen)
+	if t.checkKeys(chosen); t.EnvironmentBy != "" {
+		t.note(chosen.Place, "%s chooses the environment %.40s", t.EnvironmentBy, name)
+	}
 	merged := &tree.Node{Kind: tree.Table, Place: chosen.Place}
 	for _, e := range root.Items {
 		switch replaced := chosen.Get(e.Key) != nil || isRoutes(e.Key) && cmp.Or(chosen.Get("route"), chosen.Get("routes")) != nil; {
-		case replaced:
+		case replaced, e.Key == "env":
 		case e.Key == "name":
 			merged.Set(&tree.Node{Kind: e.Kind, Key: e.Key, Text: e.Text + "-" + name, Place: e.Place})
-		case slices.Contains(inherited, e.Key):
+		case e.Key == "wasmatrix" && e.Get("data") != nil: // it would give a stage the data of production
+			settings := &tree.Node{Kind: e.Kind, Key: e.Key, Place: e.Place}
+			for _, setting := range e.Items {
+				if setting.Key != "data" {
+					settings.Set(setting)
+				}
+			}
+			merged.Set(settings)
+		case slices.Contains(inherited, e.Key), withoutEffect[e.Key] != "":
 			merged.Set(e)
 		case slices.Contains(own, e.Key) && len(e.Items) > 0:
 			t.note(e.Place, "environments don't inherit %s; if %.40s needs them, repeat them there", e.Key, name)
@@ -136,10 +130,9 @@ func isRoutes(key string) bool { return key == "route" || key == "routes" }
 // checkKeys notes the unknown keys of a configuration or an environment. Those with bindings are
 // reported later.
 func (t *translator) checkKeys(n *tree.Node) {
-	known := slices.Concat(inherited, own, ignored)
 	for _, e := range t.entries(n) {
-		if _, isLacking := lacking[e.Key]; !isLacking && !slices.Contains(known, e.Key) && !isEmpty(e) && len(bindingsIn(e)) == 0 {
-			t.unknown(e, known)
+		if _, isLacking := lacking[e.Key]; !isLacking && !slices.Contains(knownKeys, e.Key) && !isEmpty(e) && len(bindingsIn(e)) == 0 {
+			t.unknown(e, knownKeys)
 		}
 	}
 }

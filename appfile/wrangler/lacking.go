@@ -45,10 +45,9 @@ func (t *translator) lack(name string, at appfile.Place, what string) {
 
 // rejectLacking names all that wasmatrix doesn't support, and how to leave it out.
 func (t *translator) rejectLacking() {
-	known := slices.Concat(inherited, own, ignored)
 	for _, e := range t.config.Items {
 		what, isLacking := lacking[e.Key]
-		if isEmpty(e) || !isLacking && slices.Contains(known, e.Key) || e.Key == "unsafe" && isEmpty(e.Get("bindings")) {
+		if isEmpty(e) || !isLacking && slices.Contains(knownKeys, e.Key) || e.Key == "unsafe" && isEmpty(e.Get("bindings")) {
 			continue
 		}
 		bindings := bindingsIn(e)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/appfile/tree"
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
@@ -34,12 +35,28 @@ type Options struct {
 	Similar  func(word string, names []string) string
 	// Environment is a key of the table env, or "" for the top level.
 	Environment string
+	// EnvironmentBy names the variable that has chosen it, if one has.
+	EnvironmentBy string
+	// Getenv returns an environment variable. It is required.
+	Getenv func(name string) string
+	// Local replaces the routes of the file with /, for development.
+	Local bool
+	// NoFetch says that the script has no handler for requests.
+	NoFetch bool
+	Earlier Earlier
 	// Without names bindings and other parts to leave out.
 	Without []string
 	// Routes replace those of the file.
 	Routes []string
 	// Variables are added to those of the file, or replace them.
 	Variables map[string]string
+}
+
+// Earlier describes the last release of the app. It is empty for a new app.
+type Earlier struct {
+	Stores      map[string]string // as in its translation; nil if it has recorded none
+	Permissions []string          // of all its components
+	KeepsRoute  bool              // version 0.3 has given it the route /
 }
 
 // Translation is a Worker as an app file, and what such a file can't say. Its paths are relative to
@@ -55,9 +72,20 @@ type Translation struct {
 	BuildDir string
 	// Secrets are the names of the variables that secrets must provide, with their places.
 	Secrets map[string]appfile.Place
-	// LeftOut has the names of Options.Without that the file has.
-	LeftOut []string
-	Notes   []appfile.Problem // about what the user may not expect
+	// Stores is the record of the names of databases and buckets, for the next translation.
+	Stores map[string]string
+	// Bound has a binding for each database and bucket, by the permission that names it.
+	Bound map[string]string
+	// Producers has the queues that the app sends to, by binding.
+	Producers map[string]capability.QueueName
+	// OtherRoutes are those that replace wrangler's, from the options or the key wasmatrix.
+	OtherRoutes []string
+	// UsualRoute and KeptRoute say why the app has the route / without asking for it.
+	UsualRoute, KeptRoute bool
+	// Unwanted has the names of Options.Without and of the key wasmatrix, and LeftOut those of them
+	// that the file has.
+	Unwanted, LeftOut []string
+	Notes             []appfile.Problem // about what the user may not expect
 }
 
 // Bundle says how the source becomes a script.
@@ -99,6 +127,11 @@ func Translate(name string, text []byte, opts Options) (*Translation, error) {
 		return nil, err
 	}
 	t.File, t.Scripts = &appfile.File{App: appfile.FitName(t.need(t.config, "name"))}, map[string]script.Settings{}
+	if name := strings.TrimSpace(t.Getenv(nameVariable)); name != "" && appfile.FitName(name) != t.File.App {
+		t.File.App = appfile.FitName(name)
+		t.note(t.config.Place, "$%s names the app %s", nameVariable, t.File.App)
+	}
+	t.Stores, t.Bound, t.Producers = map[string]string{}, map[string]string{}, map[string]capability.QueueName{}
 	t.flags = t.texts(t.config.Get("compatibility_flags"))
 	t.readTool()
 	t.readBuild()
@@ -116,6 +149,12 @@ func Translate(name string, text []byte, opts Options) (*Translation, error) {
 	case t.config.Get("assets") == nil:
 		t.Reject(t.config.Place, "the file has neither main nor assets, so nothing would run; name the script in main")
 	}
+	if len(t.File.Components)+len(t.Problems)+len(t.missing) == 0 {
+		t.Reject(cmp.Or(t.config.Get("workers_dev"), t.config).Place,
+			"the Worker has no route, cron trigger or consumer, so nothing would run; --route publishes it")
+	}
+	t.checkAssigned()
+	t.noteWithoutEffect()
 	t.rejectLacking()
 	if err := t.Err(); err != nil {
 		return nil, err
@@ -137,17 +176,29 @@ var (
 )
 
 func (t *translator) readTool() {
-	n, known := t.config.Get("wasmatrix"), slices.Concat(routeSettings, requestSettings, guestSettings)
+	n := t.config.Get("wasmatrix")
+	known := slices.Concat(routeSettings, requestSettings, guestSettings, []string{"route", "without", "data"})
 	for _, e := range t.entries(n) {
 		if !slices.Contains(known, e.Key) && len(t.Problems) < appfile.MaxProblems {
 			t.Reject(e.Place, "unknown key %.40q in wasmatrix%s", e.Key, t.suggest(e.Key, known))
 		}
 	}
 	for _, s := range t.Settings {
-		if given := n.Get(s.Name); given != nil {
+		given := n.Get(s.Name)
+		if route := n.Get("route"); s.Name == "http" && route != nil {
+			if given != nil {
+				t.Reject(route.Place, "route and http mean the same; remove one of them")
+			}
+			given = route
+		}
+		if given != nil {
 			t.tool = append(t.tool, appfile.Value{Setting: s.Name, Words: given.Words(s, &t.Report), Place: given.Place})
 		}
 	}
+	for _, names := range n.Get("without").OneOrMore() {
+		t.Without = slices.Concat(t.Without, strings.Fields(strings.ReplaceAll(t.text(names), ",", " ")))
+	}
+	t.Unwanted = slices.Compact(slices.Sorted(slices.Values(t.Without)))
 }
 
 func (t *translator) readBuild() {
@@ -173,6 +224,7 @@ func (t *translator) readScript(main *tree.Node) {
 	t.shared.Add("module", main.Place, main.Text)
 	t.shared.Add("memory", main.Place, memory)
 	t.settings.Node = t.config.Get("node_compat").Is(tree.Bool) && t.config.Get("node_compat").Text == "true" ||
+		t.since(nodeSince) && !slices.Contains(t.flags, "no_nodejs_compat") ||
 		slices.ContainsFunc(t.flags, func(flag string) bool { return flag == "nodejs_compat" || flag == "nodejs_compat_v2" })
 	t.Bundle = Bundle{
 		Define: t.pairs(t.config.Get("define")), Alias: t.pairs(t.config.Get("alias")), TSConfig: t.text(t.config.Get("tsconfig")),
@@ -223,7 +275,14 @@ func (t *translator) addHandler() {
 	c := t.component(Component, t.config.Get("main").Place)
 	c.Add("count", c.Place, count)
 	c.Add("run-timeout", c.Place, responseTime)
-	t.addRoutes(&c, true)
+	if !t.addRoutes(&c, true) {
+		for _, b := range t.settings.Bindings {
+			if b.Kind == script.Service {
+				t.note(t.names[b.Name], "requests to %.40s fail unless the app has a route", b.Name)
+			}
+		}
+		return
+	}
 	t.complete(c, slices.Concat(routeSettings, requestSettings, guestSettings))
 	t.Scripts[c.Name] = t.settings
 }
@@ -233,8 +292,9 @@ func (t *translator) addSite() {
 	c := t.component(Component, t.Assets.Place)
 	c.Add("static", c.Place, t.Assets.Dir)
 	c.Add("count", c.Place, count)
-	t.addRoutes(&c, false)
-	t.complete(c, routeSettings)
+	if t.addRoutes(&c, false) {
+		t.complete(c, routeSettings)
+	}
 }
 
 // component returns a component with the settings that all have.
@@ -271,9 +331,6 @@ type Assets struct {
 	Bound   bool // the script has a binding for them
 }
 
-// navigationSince is the compatibility date from which the assets answer browsers that open a page.
-const navigationSince = "2025-04-01"
-
 func (t *translator) readAssets() {
 	n := t.config.Get("assets")
 	if !t.is(n, tree.Table) {
@@ -291,7 +348,7 @@ func (t *translator) readAssets() {
 		BasePath:         strings.TrimSuffix(path.Clean("/"+t.text(n.Get("base_path"))), "/"),
 		Navigation:       slices.Contains(t.flags, "assets_navigation_prefers_asset_serving"),
 	}
-	if date := t.config.Get("compatibility_date"); date != nil && date.Text >= navigationSince {
+	if t.since(navigationSince) {
 		routing.Navigation = !slices.Contains(t.flags, "assets_navigation_has_no_effect")
 	}
 	switch first, directly := n.Get("run_worker_first"), n.Get("experimental_serve_directly"); {

@@ -22,6 +22,9 @@ func translate(text string, opts Options) (*Translation, error) {
 		{Name: "count", Read: same}, {Name: "memory", Read: same}, {Name: "http", Kind: appfile.List, Read: same},
 		{Name: "capability", Kind: appfile.PairLists},
 	}
+	if opts.Getenv == nil {
+		opts.Getenv = func(string) string { return "" }
+	}
 	opts.Similar = func(word string, names []string) string {
 		if slices.Contains(names, word+"s") {
 			return word + "s"
@@ -46,7 +49,7 @@ func describe(t *Translation) (lines []string) {
 			fmt.Sprintf("%s node %t, cron %q", c.Name, s.Node, s.Cron))
 	}
 	for _, d := range t.Databases {
-		lines = append(lines, "migrate "+d.Name+" with "+d.Dir)
+		lines = append(lines, "migrate "+d.Name+" with "+d.Dir, "pattern "+d.Pattern+", table "+d.Table)
 	}
 	if t.Assets != nil {
 		lines = append(lines, fmt.Sprint("assets ", t.Assets.Dir, " ", t.Assets.Routing))
@@ -59,6 +62,8 @@ func describe(t *Translation) (lines []string) {
 	}
 	return lines
 }
+
+const hourly = `triggers.crons = ["0 * * * *"]`
 
 const environments = start + `route = "example.com/*"
 vars = {A = "top"}
@@ -145,6 +150,28 @@ var translations = []struct {
 	{"written by a build", `{"name": "shop", "main": "index.js", "durable_objects": {"bindings": []}, "unsafe": {}, "future": [],
 		"definedEnvironments": [], "triggers": {}, "site": null, "queues": {"producers": [], "consumers": []}}`, Options{},
 		[]string{"!note"}},
+	{"migrations", start + `d1_databases = [{binding = "DB", migrations_dir = "./db/", migrations_pattern = "db/*/a.sql",
+		migrations_table = "applied"}]`, Options{}, []string{"pattern */a.sql, table applied"}},
+	{"private", start + "workers_dev = false\n[env.live]\n" + hourly, Options{Environment: "live"}, []string{"!worker http"}},
+	{"no handler", start + hourly, Options{NoFetch: true}, []string{"!worker http", "!note"}},
+	{"published by 0.3", start + "workers_dev = false", Options{Earlier: Earlier{KeepsRoute: true}}, []string{
+		"worker http: /",
+		"note w.toml:3:1: workers_dev is false, but the app keeps its route / for all hosts; a deploy with --without worker ends that",
+	}},
+	{"node by date", start + `compatibility_date = "2026-08-04"`, Options{}, []string{`worker node true, cron ""`}},
+	{"no node", start + "compatibility_date = '2026-08-04'\ncompatibility_flags = ['no_nodejs_compat']", Options{},
+		[]string{"!node true", "!note"}},
+	{"without effect", start + "cache.enabled = true\nlogpush = false\ncompatibility_flags = ['url_original']", Options{}, []string{
+		"note w.toml:3:1: cache has no effect: each request reaches the script", "!logpush",
+		"note w.toml:5:24: the flag url_original has no effect: all scripts get the same APIs",
+	}},
+	{"variables of wrangler", start, Options{Getenv: func(string) string { return "node" }}, []string{
+		"app node", "note w.toml:1:1: $WRANGLER_BUILD_PLATFORM has no effect: packages are resolved as for a browser",
+	}},
+	{"flags in the file", start + "ai.binding = 'AI'\nwasmatrix = {without = 'AI, B', route = 'a.com/'}", Options{},
+		[]string{"worker http: a.com/"}},
+	{"stages inherit no data", start + "wasmatrix = {count = 1, data.DB = 'live'}\nenv.test.d1_databases = [{binding = 'DB'}]",
+		Options{Environment: "test"}, []string{"worker bindings: [{DB d1 shop-test}]", "worker count: 1"}},
 	{"unknown keys", start + "var = {A = \"1\"}", Options{},
 		[]string{`note w.toml:3:1: unknown key "var" is ignored; did you mean "vars"?`}},
 	{"our settings", start + "triggers.crons = [\"0 * * * *\"]\nwasmatrix = {memory = \"1GiB\", count = 5, http = \"a.com/\"}",

@@ -1,6 +1,7 @@
 package wrangler
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -20,15 +21,24 @@ const (
 	maxDelay = 24 * 60 * 60
 )
 
-// addRoutes gives a component its routes. Without any, it answers for all hosts.
-func (t *translator) addRoutes(c *appfile.Component, exact bool) {
-	if len(t.Routes) > 0 {
+// addRoutes gives a component its routes, and reports whether it has any.
+func (t *translator) addRoutes(c *appfile.Component, exact bool) bool {
+	if t.leftOut(Component) {
+		return false
+	}
+	if t.OtherRoutes = t.Routes; len(t.Routes) > 0 {
 		c.Add("http", c.Place, t.Routes...)
-		return
+		return true
+	}
+	if t.Local {
+		t.UsualRoute = true
+		c.Add("http", c.Place, "/")
+		return !t.NoFetch
 	}
 	if n := slices.IndexFunc(t.tool, func(v appfile.Value) bool { return v.Setting == "http" }); n >= 0 {
+		t.OtherRoutes = t.tool[n].Words
 		c.Add("http", t.tool[n].Place, t.tool[n].Words...)
-		return
+		return true
 	}
 	for _, n := range slices.Concat(t.config.Get("route").OneOrMore(), t.list(t.config.Get("routes"))) {
 		pattern, whole := n.Text, false
@@ -49,9 +59,28 @@ func (t *translator) addRoutes(c *appfile.Component, exact bool) {
 			}
 		}
 	}
-	if c.Get("http").Words == nil {
+	return c.Get("http").Words != nil || t.addUsualRoute(c)
+}
+
+// addUsualRoute lets a Worker without routes answer for all hosts, in place of its address at
+// workers.dev. It reports whether the Worker gets that route.
+func (t *translator) addUsualRoute(c *appfile.Component) bool {
+	why, at := "the script has no handler fetch", c.Place
+	switch n := t.config.Get("workers_dev"); {
+	case isFalse(n):
+		why, at = "workers_dev is false", n.Place
+	case !t.NoFetch:
+		t.UsualRoute = true
 		c.Add("http", c.Place, "/")
+		return true
 	}
+	if t.KeptRoute = t.Earlier.KeepsRoute; t.KeptRoute {
+		t.note(at, "%s, but the app keeps its route / for all hosts; a deploy with --without %s ends that", why, Component)
+		c.Add("http", c.Place, "/")
+	} else if !t.NoFetch {
+		t.note(at, "%s, so the app has no route; --route gives it one", why)
+	}
+	return t.KeptRoute
 }
 
 // convertRoute returns our routes for one of Cloudflare. whole says that it is a custom domain, and
@@ -151,6 +180,9 @@ func (t *translator) addConsumers() {
 		}
 		if delay, _ := t.number(n.Get("retry_delay"), 0, maxDelay); delay > 0 {
 			c.Add("backoff", n.Get("retry_delay").Place, fmt.Sprint(min(delay, int(fact.MaxBackoff.Seconds())), "s"))
+		}
+		if size, _ := strconv.Atoi(cmp.Or(n.Get("max_batch_size"), n).Text); size > 1 {
+			t.note(n.Get("max_batch_size").Place, "max_batch_size and max_batch_timeout have no effect: a batch has one message")
 		}
 		if dead := n.Get("dead_letter_queue"); t.text(dead) != "" {
 			t.note(dead.Place, "dead_letter_queue has no effect: dead jobs stay in %.64s until `wasmatrix queue retry` or `purge`", queue)

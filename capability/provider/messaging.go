@@ -3,6 +3,7 @@ package provider
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -42,7 +43,7 @@ func (e Engines) messaging(ctx context.Context, d Definition) (Engine, error) {
 }
 
 func localMessages(h *Host, e *entry, c capability.Call) (any, error) {
-	m, err := boundedMessagingOf(e)
+	m, err := boundedMessagingOf(e, c.Caller)
 	if err != nil {
 		return nil, err
 	}
@@ -50,24 +51,31 @@ func localMessages(h *Host, e *entry, c capability.Call) (any, error) {
 }
 
 // boundedMessagingOf returns the engine of a provider that this node runs.
-func boundedMessagingOf(e *entry) (boundedMessaging, error) {
+func boundedMessagingOf(e *entry, caller *capability.Caller) (boundedMessaging, error) {
 	engine, err := e.serving()
 	if err != nil {
 		return boundedMessaging{}, err
 	}
-	return boundedMessaging{engine.Calls.(capability.Messaging), bounded{e.def.Settings.Timeout, e.here.ctx}}, nil
+	return boundedMessaging{engine.Calls.(capability.Messaging), bounded{e.def.Settings.Timeout, e.here.ctx}, caller}, nil
 }
 
-// boundedMessaging applies the timeout to each call except Request, which has its own.
+// boundedMessaging applies the timeout to each call except Request, which has its own. It puts
+// the prefix before private subjects.
 type boundedMessaging struct {
 	capability.Messaging
 	bounded
+
+	caller *capability.Caller
+}
+
+func (b boundedMessaging) Request(ctx context.Context, subject string, data []byte) (capability.Message, error) {
+	return b.Messaging.Request(ctx, b.caller.SubjectPrefix(subject)+subject, data)
 }
 
 func (b boundedMessaging) Publish(ctx context.Context, subject string, data []byte) (err error) {
 	ctx, end := b.begin(ctx)
 	defer end(&err)
-	return b.Messaging.Publish(ctx, subject, data)
+	return b.Messaging.Publish(ctx, b.caller.SubjectPrefix(subject)+subject, data)
 }
 
 func (b boundedMessaging) Reply(ctx context.Context, to string, data []byte) (err error) {
@@ -81,7 +89,11 @@ func (b boundedMessaging) Subscribe(
 ) (_ capability.Subscription, err error) {
 	ctx, end := b.begin(ctx)
 	defer end(&err)
-	return b.Messaging.Subscribe(ctx, subject, queue, deliver)
+	prefix := b.caller.SubjectPrefix(subject)
+	return b.Messaging.Subscribe(ctx, prefix+subject, queue, func(m capability.Message) {
+		m.Subject = strings.TrimPrefix(m.Subject, prefix)
+		deliver(m)
+	})
 }
 
 // remoteMessaging calls a provider of type messaging on other nodes.

@@ -399,3 +399,36 @@ func FuzzInvoke(f *testing.F) {
 		}
 	})
 }
+
+func TestPrivateSubjectsStayWithinTheirApp(t *testing.T) {
+	a, b := newSite(t, "a", nil), newSite(t, "b", nil)
+	setAll(1, []*pb.Provider{running("news", "messaging", "embedded:")}, []*site{b}, a, b)
+	open := func(on *site, app string) *capability.Session {
+		grant := &pb.Grant{
+			CapabilityId: "news", ProviderType: "messaging", Permissions: []string{"msg:publish:jobs.1", "msg:subscribe"},
+		}
+		spec := &pb.InstanceSpec{Name: app + ".api", App: app, PrivateSubjects: app != "public"}
+		s := capability.NewSession(capability.CallerOf("1", spec), []*pb.Grant{grant}, on, quiet{})
+		t.Cleanup(s.Close)
+		if _, err := s.Subscribe(t.Context(), "news", ">", true); err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	apps := map[string][]*capability.Session{}
+	for _, app := range []string{"live", "staging", "public"} {
+		apps[app] = []*capability.Session{open(a, app), open(b, app)}
+	}
+	for sender := range 2 { // a stray message would come before the next one of the app itself
+		for app, sessions := range apps {
+			if err := sessions[sender].Publish(t.Context(), "news", "jobs.1", []byte(app)); err != nil {
+				t.Fatal(err)
+			}
+			for _, s := range sessions {
+				if _, m, err := s.Receive(t.Context(), 0, time.Minute); err != nil || string(m.Data) != app || m.Subject != "jobs.1" {
+					t.Fatalf("%s has got %q on %s: %v", app, m.Data, m.Subject, err)
+				}
+			}
+		}
+	}
+}

@@ -89,7 +89,7 @@ func (h *Host) again(
 	var m capability.Messaging = &remoteMessaging{h.remote(e, c)}
 	var over <-chan struct{}
 	if e.here != nil {
-		if m, err = boundedMessagingOf(e); err != nil {
+		if m, err = boundedMessagingOf(e, c.Caller); err != nil {
 			return nil, nil
 		}
 		over = e.here.ctx.Done()

@@ -66,7 +66,10 @@ func unsent(err error) bool {
 
 // callerOf returns the wire message of a caller.
 func callerOf(c capability.Call) *pb.CapabilityCaller {
-	return &pb.CapabilityCaller{InstanceId: c.Caller.InstanceID, Name: c.Caller.Name, App: c.Caller.App, Grant: c.Grant}
+	return &pb.CapabilityCaller{
+		InstanceId: c.Caller.InstanceID, Name: c.Caller.Name, App: c.Caller.App, Grant: c.Grant,
+		PrivateSubjects: c.Caller.PrivateSubjects,
+	}
 }
 
 // callOf returns the call that a wire message describes.
@@ -74,6 +77,8 @@ func callOf(c *pb.CapabilityCaller) (capability.Call, error) {
 	if c.GetInstanceId() == "" || c.GetName() == "" || c.GetGrant() == nil {
 		return capability.Call{}, capability.Errorf(capability.InvalidRequest, "the call has no caller or grant")
 	}
-	caller := &capability.Caller{InstanceID: c.GetInstanceId(), Name: c.GetName(), App: c.GetApp()}
+	caller := &capability.Caller{
+		InstanceID: c.GetInstanceId(), Name: c.GetName(), App: c.GetApp(), PrivateSubjects: c.GetPrivateSubjects(),
+	}
 	return capability.Call{Caller: caller, Grant: c.GetGrant()}, nil
 }

@@ -80,25 +80,63 @@ func (a *Source) givenSecrets() []appSecret {
 	return slices.DeleteFunc(slices.Clone(a.secrets), func(s appSecret) bool { return s.value == "" })
 }
 
-// storeSecrets stores the values of secret variables. It changes nothing for a release that the
-// cluster would refuse.
-func (r *Resolved) storeSecrets(ctx context.Context, c *client.Client) error {
+// releaseWithSecrets carries out a release with the values of its secret variables. If it fails,
+// the secrets stay as they were.
+func (r *Resolved) releaseWithSecrets(
+	ctx context.Context, c *client.Client, req *pb.StartReleaseRequest,
+) (release *pb.Release, changed bool, err error) {
 	given := r.source.givenSecrets()
-	if len(given) == 0 {
-		return nil
-	}
-	if err := r.checkFit(ctx, c); err != nil {
-		return err
-	}
 	for _, s := range given {
-		req := &pb.SetSecretRequest{Name: s.name, Value: s.value, Version: uuid.NewString()}
-		resp, err := client.Ask(ctx, c, c.Secrets.SetSecret, req)
+		req.Secrets = append(req.Secrets, &pb.SetSecretRequest{Name: s.name, Value: s.value, Version: uuid.NewString()})
+	}
+	created, err := r.createSecrets(ctx, c, req.GetSecrets())
+	if err == nil {
+		release, changed, err = CarryOutRelease(ctx, c, req)
+	}
+	if err != nil {
+		if rpc.FromError(err).Details[Unsettled] == "" {
+			removeSecrets(ctx, c, created)
+		}
+		return nil, false, err
+	}
+	// The leader has stored them, unless no component has changed or it has an earlier version.
+	for n, s := range req.GetSecrets() {
+		resp, err := client.Ask(ctx, c, c.Secrets.SetSecret, s)
 		if err != nil {
-			return fmt.Errorf("set the secret %s: %w", s.name, err)
+			return nil, false, rpc.Errorf(rpc.CodeOf(err), "set the secret %s: %w; deploy again", s.GetName(), err).With(Unsettled, "true")
 		}
 		if resp.GetChanged() {
-			c.IO.Remark("stored the variable %s as the secret %s", s.variable, s.name)
+			c.IO.Remark("stored the variable %s as the secret %s", given[n].variable, s.GetName())
 		}
 	}
-	return nil
+	return release, changed, nil
+}
+
+// createSecrets stores those secrets that the cluster lacks, which no instance can be using. It
+// returns their names.
+func (r *Resolved) createSecrets(
+	ctx context.Context, c *client.Client, all []*pb.SetSecretRequest,
+) (created []string, err error) {
+	absent, err := r.source.absentSecrets(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range all {
+		if !slices.ContainsFunc(absent, func(a appSecret) bool { return a.name == s.GetName() }) {
+			continue
+		}
+		if _, err := client.Ask(ctx, c, c.Secrets.SetSecret, s); err != nil {
+			return created, fmt.Errorf("set the secret %s: %w", s.GetName(), err)
+		}
+		created = append(created, s.GetName())
+	}
+	return created, nil
+}
+
+func removeSecrets(ctx context.Context, c *client.Client, names []string) {
+	for _, name := range names {
+		if _, err := client.Ask(ctx, c, c.Secrets.RemoveSecret, &pb.RemoveSecretRequest{Name: name}); err != nil {
+			c.IO.Remark("the new secret %s stays: %s", name, err)
+		}
+	}
 }

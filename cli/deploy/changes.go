@@ -55,7 +55,7 @@ func changeLines(out output.Screen, r *pb.Release) string {
 
 // difference describes how a field of a spec changes. before is nil if the release has ended.
 func difference(path string, before, after *pb.InstanceSpec) string {
-	name := path
+	name := strings.Replace(path, "private_subjects", "private-subjects", 1)
 	for flag, field := range spec.FieldsOf {
 		if key, ok := strings.CutPrefix(path, field+"."); ok {
 			name = flag + " " + key

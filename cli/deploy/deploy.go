@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/migrations"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -14,28 +15,41 @@ import (
 // Outcome is the result of a deploy.
 type Outcome struct {
 	// Release is the new release, or else the current one.
-	Release *pb.Release
-	Changed bool     // there is a new release
-	Ran     []string // the names of the migrations that have run
+	Release  *pb.Release
+	Changed  bool     // there is a new release
+	Ran      []string // the names of the migrations that have run
+	Undo     []string // the commands that undo them
+	Cautions []string
 }
 
 // Deploy uploads an app, applies its migrations, and has the cluster carry out a release.
 func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err error) {
-	r.noteRenamedApp(ctx, c)
-	holders, err := r.upload(ctx, c)
+	work, err := r.planMigrations(ctx, c)
 	if err != nil {
 		return o, err
 	}
-	if err := r.storeSecrets(ctx, c); err != nil {
-		return o, r.explain(err)
+	if o.Cautions, err = r.confirm(ctx, c, r.cautions(c, work)); err != nil {
+		return o, err
 	}
-	req := &pb.StartReleaseRequest{App: r.source.App, Components: r.Components, ModuleNodeIds: holders}
-	if o.Ran, req.MigratedAfter, err = r.migrate(ctx, c); err != nil {
-		return o, r.explain(err)
+	req := &pb.StartReleaseRequest{App: r.source.App, Components: r.Components, Provenance: r.provenance}
+	if req.ModuleNodeIds, err = r.upload(ctx, c); err != nil {
+		return o, err
 	}
-	o.Release, o.Changed, err = CarryOutRelease(ctx, c, req)
-	if err != nil && len(o.Ran) > 0 {
+	o.Ran, err = r.migrate(ctx, c, work)
+	req.MigratedAfter, o.Undo = undoOf(work)
+	if !r.source.isDev() || slices.ContainsFunc(work, func(w *migrations.Work) bool { return w.Risk() != "" }) {
+		for _, command := range o.Undo {
+			c.IO.Remark("to undo the migrations, and all writes since: %s", command)
+		}
+	}
+	if err == nil {
+		o.Release, o.Changed, err = r.releaseWithSecrets(ctx, c, req)
+	}
+	if err == nil {
+		settleMigrations(ctx, c, work)
+	} else if len(o.Undo) > 0 {
 		c.IO.Remark("the migrations that have run stay in the database")
+		err = rpc.FromError(err).With("undo", strings.Join(o.Undo, " && "))
 	}
 	return o, r.explain(err)
 }

@@ -6,63 +6,49 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/migrations"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // databaseFiles are the migrations of one database.
 type databaseFiles struct {
+	migrations.Set
+
 	database string
-	files    []migrations.File
 }
 
 // readMigrations reads the migrations of all databases. Only Workers apps can have several.
-func (r *Resolved) readMigrations() (problems appfile.Problems) {
+func (r *Resolved) readMigrations(c *client.Client) (problems appfile.Problems) {
+	read := func(database string, dir migrations.Directory) {
+		set, wrong := migrations.Read(dir)
+		for _, note := range set.Notes {
+			c.IO.Remark("%s", note)
+		}
+		if problems = append(problems, wrong...); len(set.Files) > 0 {
+			r.migrations = append(r.migrations, databaseFiles{set, database})
+		}
+	}
 	a := r.source
 	if dir := a.Migrations; dir.Words != nil {
-		files, wrong := migrations.Read(a.Local(dir.Words[0]), dir.Place)
-		r.migrations, problems = append(r.migrations, databaseFiles{a.App, files}), wrong
+		read(a.App, migrations.Directory{Path: a.Local(dir.Words[0]), Place: dir.Place})
 	}
 	for _, d := range a.migrationDirs() {
-		files, wrong := migrations.Read(d.Dir, d.Place)
-		for n := range files {
-			files[n].AllowSyntaxOfD1()
-		}
-		r.migrations, problems = append(r.migrations, databaseFiles{d.Name, files}), append(problems, wrong...)
+		read(d.Name, migrations.Directory{Path: d.Dir, Place: d.Place, D1: true, Pattern: d.Pattern, Table: d.Table})
 	}
-	r.migrations = slices.DeleteFunc(r.migrations, func(d databaseFiles) bool { return len(d.files) == 0 })
 	return problems
 }
 
-// migrate applies the migrations that the app's databases lack, and returns a time just before
-// them. It changes nothing for a release that the cluster would refuse.
-func (r *Resolved) migrate(ctx context.Context, c *client.Client) (ran []string, before *timestamppb.Timestamp, err error) {
-	all, err := r.planMigrations(ctx, c)
-	if err != nil || len(all) == 0 {
-		return nil, nil, err
-	}
-	if err := r.checkFit(ctx, c); err != nil {
-		return nil, nil, err
-	}
-	if before, err = all[0].Now(ctx, c); err != nil {
-		return nil, nil, err
-	}
-	for _, work := range all {
-		more, err := work.Apply(ctx, c)
-		if ran = append(ran, more...); err != nil {
-			return ran, before, err
-		}
-	}
-	return ran, before, nil
-}
-
-// planMigrations returns the work for each database that has some.
-func (r *Resolved) planMigrations(ctx context.Context, c *client.Client) (all []migrations.Work, err error) {
+// planMigrations returns the work for each database.
+func (r *Resolved) planMigrations(ctx context.Context, c *client.Client) (all []*migrations.Work, err error) {
 	providers := r.providersOf(capability.TypeSQL)
 	if len(providers) == 0 || slices.Contains(providers, capability.TypeSQL) {
 		providers = []string{capability.TypeSQL}
@@ -74,14 +60,117 @@ func (r *Resolved) planMigrations(ctx context.Context, c *client.Client) (all []
 				"run them in a component with release-step: true", strings.Join(providers, " and ")),
 		}})
 	}
+	baselines, err := r.baselines(c)
+	if err != nil {
+		return nil, err
+	}
 	for _, d := range r.migrations {
-		work, err := migrations.Plan(ctx, c, providers[0], d.database, d.files)
+		work, err := r.planDatabase(ctx, c, providers[0], d)
 		if err != nil {
 			return nil, err
 		}
-		if !work.IsEmpty() {
-			all = append(all, work)
+		work.Baseline(baselines[d.database])
+		for _, f := range work.Pending {
+			if f.Doubt != nil {
+				return nil, rpc.Errorf(rpc.InvalidRequest, "%w", f.Doubt)
+			}
+		}
+		all = append(all, work)
+	}
+	return all, nil
+}
+
+// baselines returns the names of the migrations that --baseline gives, by database.
+func (r *Resolved) baselines(c *client.Client) (map[string]string, error) {
+	all := map[string]string{}
+	for _, given := range c.StringSlice("baseline") {
+		found := 0
+		for _, d := range r.migrations {
+			if name := d.Find(given); name != "" {
+				all[d.database], found = name, found+1
+			}
+		}
+		if found != 1 {
+			return nil, usage.Errorf(c.Context, "--baseline %s: %d databases have such a migration; give the path of its file",
+				given, found)
 		}
 	}
 	return all, nil
+}
+
+func (r *Resolved) planDatabase(
+	ctx context.Context, c *client.Client, provider string, d databaseFiles,
+) (*migrations.Work, error) {
+	work, refusal := migrations.Plan(ctx, c, provider, d.database, d.Set)
+	if refusal == nil || rpc.CodeOf(refusal) != rpc.InvalidRequest {
+		return work, refusal
+	}
+	switch rewound, err := r.source.Drafts.Rewind(ctx, c, provider, d.database, d.Set); {
+	case err != nil:
+		return nil, err
+	case !rewound:
+		return nil, refusal
+	}
+	return migrations.Plan(ctx, c, provider, d.database, d.Set)
+}
+
+// migrate applies the migrations that the app's databases lack. It changes nothing for a release
+// that the cluster would refuse.
+func (r *Resolved) migrate(ctx context.Context, c *client.Client, all []*migrations.Work) (ran []string, err error) {
+	due := slices.ContainsFunc(all, func(w *migrations.Work) bool { return !w.IsEmpty() })
+	if due {
+		if err := r.checkFit(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	for _, w := range all {
+		// The cluster finishes the release of a command that has died.
+		finished := w.Began != nil && slices.ContainsFunc(r.deployed().GetReleases(), func(old *pb.Release) bool {
+			return old.GetState() == pb.UpdateState_UPDATE_STATE_SUCCEEDED && proto.Equal(old.GetMigratedAfter(), w.Began)
+		})
+		if finished || w.Began == nil && len(w.Pending) > 0 {
+			w.Began = nil
+			if err := w.Settle(ctx, c); err != nil {
+				return nil, fmt.Errorf("prepare database %s for migrations: %w", w.Database, err)
+			}
+		}
+	}
+	if !due {
+		return nil, nil
+	}
+	now, err := all[0].Now(ctx, c)
+	for _, w := range all {
+		if err == nil {
+			var more []string
+			more, err = w.Apply(ctx, c, now, r.source.Drafts)
+			ran = append(ran, more...)
+		}
+	}
+	return ran, err
+}
+
+// undoOf returns a time before all migrations of a deploy, and the commands that undo them.
+func undoOf(all []*migrations.Work) (before *timestamppb.Timestamp, commands []string) {
+	for _, w := range all {
+		if w.Began == nil {
+			continue
+		}
+		commands = append(commands, database.RestoreCommand(w.Provider, w.Database, w.Began.AsTime()))
+		if before == nil || w.Began.AsTime().Before(before.AsTime()) {
+			before = w.Began
+		}
+	}
+	return before, commands
+}
+
+// settleMigrations records that a deploy has succeeded. The app runs, so a failure is only a note.
+func settleMigrations(ctx context.Context, c *client.Client, all []*migrations.Work) {
+	for _, w := range all {
+		if w.Began == nil {
+			continue
+		}
+		if err := w.Settle(ctx, c); err != nil {
+			c.IO.Remark("database %s may count the next deploy as a part of this one: %s", w.Database, err)
+		}
+	}
 }

@@ -24,6 +24,8 @@ type planned struct {
 	// The names of the migrations and of the release steps that would run.
 	Migrations []string `json:"migrations"`
 	Steps      []string `json:"steps"`
+	// What the user may not want, such as access to the data of another app.
+	Cautions []string `json:"cautions,omitempty"`
 	// Only Spin and Workers apps have these, because their files don't show them: the permissions by
 	// component and provider, and the names of the secrets that would be stored.
 	Grants  map[string]map[string][]string `json:"grants,omitempty"`
@@ -32,7 +34,6 @@ type planned struct {
 
 // Plan prints what a deploy would change. It returns an error if that doesn't fit.
 func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
-	r.noteRenamedApp(ctx, c)
 	resp, err := r.planRelease(ctx, c)
 	if err != nil {
 		return r.explain(err)
@@ -43,12 +44,14 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 	}
 	pending := []string{}
 	for _, work := range all {
-		pending = append(pending, work.Pending...)
+		for _, f := range work.Pending {
+			pending = append(pending, f.GetName())
+		}
 	}
 	next := resp.GetRelease()
 	p := planned{
 		App: r.source.App, Changed: next != nil || len(pending) > 0, Changes: api.FromRelease(next).Changes,
-		Fits: resp.GetMisfit() == "", Migrations: pending, Steps: []string{},
+		Fits: resp.GetMisfit() == "", Migrations: pending, Steps: []string{}, Cautions: announce(c, r.cautions(c, all)),
 	}
 	for _, step := range next.GetSteps() {
 		p.Steps = append(p.Steps, step.GetComponent())

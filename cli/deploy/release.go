@@ -36,6 +36,10 @@ type released struct {
 	URLs    []string `json:"urls"`
 	// The names of the migrations that have run.
 	Migrations []string `json:"migrations"`
+	// The commands that undo them, together with those of earlier tries.
+	Undo []string `json:"undo,omitempty"`
+	// As in the plan.
+	Cautions []string `json:"cautions,omitempty"`
 }
 
 // Release has the cluster carry out a rollback or a removal, and prints the result. If the node at
@@ -62,8 +66,9 @@ func (o Outcome) Print(ctx context.Context, c *client.Client) error {
 	r := o.Release
 	urls := launch.URLsOf(ctx, c, RoutesOf(r), "")
 	if c.IO.JSON {
-		return output.JSON(c.IO.Out,
-			released{api.FromRelease(r), o.Changed || len(o.Ran) > 0, append([]string{}, urls...), append([]string{}, o.Ran...)})
+		return output.JSON(c.IO.Out, released{
+			api.FromRelease(r), o.Changed || len(o.Ran) > 0, append([]string{}, urls...), append([]string{}, o.Ran...), o.Undo, o.Cautions,
+		})
 	}
 	result := fmt.Sprintf("Release %d of %s is running.", r.GetNumber(), r.GetApp())
 	switch {

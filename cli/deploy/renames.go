@@ -1,11 +1,9 @@
 package deploy
 
 import (
-	"context"
 	"slices"
 	"strings"
 
-	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -38,7 +36,7 @@ func noteRenamedComponents(c *client.Client, r *pb.Release) {
 
 // noteRenamedApp warns if a new app with data looks like another one with a new name. It is only
 // advice, so it ignores errors: the release reports them.
-func (r *Resolved) noteRenamedApp(ctx context.Context, c *client.Client) {
+func (r *Resolved) noteRenamedApp(c *client.Client) {
 	name, databases := r.source.App, r.providersOf(capability.TypeSQL)
 	if len(databases)+len(r.providersOf(capability.TypeKV)) == 0 || c.IO.JSON {
 		return
@@ -46,25 +44,24 @@ func (r *Resolved) noteRenamedApp(ctx context.Context, c *client.Client) {
 	if r.source.worker != nil { // the components of all Workers apps have the same names
 		return
 	}
-	apps, err := c.FetchApps(ctx, "")
-	if err != nil || slices.ContainsFunc(apps, func(app api.App) bool { return app.Name == name }) {
+	if r.deployed() != nil {
 		return
 	}
 	var old []string
-	for _, app := range apps {
-		if !slices.ContainsFunc(app.Components, func(had api.Component) bool {
-			return !slices.ContainsFunc(r.Components, func(has *pb.Component) bool { return has.GetName() == had.Name })
+	for _, app := range r.apps {
+		if !slices.ContainsFunc(app.GetComponents(), func(had *pb.Component) bool {
+			return !slices.ContainsFunc(r.Components, func(has *pb.Component) bool { return has.GetName() == had.GetName() })
 		}) {
-			old = append(old, app.Name)
+			old = append(old, app.GetName())
 		}
 	}
 	if len(databases) > 0 { // the old app may have been removed, to free its routes
-		resp, _ := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{})
-		for _, d := range resp.GetDatabases() {
+		all, _ := r.databases()
+		for _, d := range all {
 			if d.GetName() == name {
 				return
 			}
-			if !slices.ContainsFunc(apps, func(app api.App) bool { return app.Name == d.GetName() }) {
+			if !slices.ContainsFunc(r.apps, func(app *pb.App) bool { return app.GetName() == d.GetName() }) {
 				old = append(old, d.GetName())
 			}
 		}

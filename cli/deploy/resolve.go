@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/cli/client"
@@ -31,6 +32,10 @@ type Resolved struct {
 	pulledDir  string            // has that content
 	secrets    map[string]string // the names of a Worker's secrets, by variable
 	assets     string            // the hash of its assets, or ""
+
+	provenance *pb.Provenance
+	apps       []*pb.App                      // all that the cluster has
+	databases  func() ([]*pb.Database, error) // likewise; it asks the cluster once
 }
 
 // Resolve checks the components of an app, and reads their modules and files. The caller must
@@ -43,6 +48,9 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 		}
 	}()
 	a.noteSpin(c)
+	for _, note := range a.notes {
+		c.IO.Remark("%s", note)
+	}
 	add := r.add
 	switch {
 	case a.image != nil:
@@ -88,7 +96,7 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 			return nil, err
 		}
 	}
-	problems = append(problems, r.readMigrations()...)
+	problems = append(problems, r.readMigrations(c)...)
 	if len(problems) > 0 {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", problems)
 	}
@@ -103,7 +111,25 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 	for _, component := range r.Components {
 		specs = append(specs, component.GetSpec())
 	}
+	if a.worker == nil { // mistakes in the file are reported without a cluster
+		if err := r.askCluster(ctx, c); err != nil {
+			return nil, err
+		}
+	}
 	return r, c.RequireFor(ctx, specs...)
+}
+
+// askCluster fetches what the app is compared with.
+func (r *Resolved) askCluster(ctx context.Context, c *client.Client) error {
+	resp, err := client.Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{})
+	if r.apps, r.provenance = resp.GetApps(), (&pb.Provenance{}); !r.source.isDev() {
+		r.provenance.Project = strings.ToValidUTF8(r.source.project(ctx), "?")
+	}
+	r.databases = sync.OnceValues(func() ([]*pb.Database, error) {
+		resp, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{})
+		return resp.GetDatabases(), err
+	})
+	return client.ExplainOldLeader(err)
 }
 
 // explain turns an error of the cluster into a mistake of the app file, if it names a setting.
@@ -144,6 +170,10 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 			r.modules[key] = file
 		}
 		req.Spec.ModuleHash = r.modules[key].Hash
+		if handler := r.handlerOf(one); handler != "" && r.builder.LacksHandler(ctx, c, program, handler) {
+			return rpc.Errorf(rpc.InvalidRequest, "%s has no handler %s, so each run would fail; add it to the default export: "+
+				"export default { %[2]s(event, env, ctx) { … } }", program.Path, handler)
+		}
 	default:
 		if r.modules[req.Module] == nil {
 			file, err := upload.OpenModule(req.Module)
@@ -159,6 +189,20 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 		r.Components, r.packed = append(r.Components, one.message()), append(r.packed, packed...)
 	}
 	return err
+}
+
+// handlerOf returns the handler that the script of a component needs, or "".
+func (r *Resolved) handlerOf(one appComponent) string {
+	switch spec, w := one.request.Spec, r.source.worker; {
+	case one.message().GetCount() == 0:
+	case fact.IsWorker(spec):
+		return "queue"
+	case fact.HasSchedule(spec):
+		return "scheduled"
+	case fact.ServesHTTP(spec) && (w == nil || w.Assets == nil && !w.KeptRoute):
+		return "fetch"
+	}
+	return ""
 }
 
 // upload makes sure that the cluster stores the modules and files. It returns nodes that have them.

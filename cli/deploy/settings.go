@@ -123,7 +123,7 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 		return c, err
 	}
 	req.Timeless = true // another checkout of the same files changes nothing
-	req.Spec.Name = fact.ComponentName(a.App, from.Name)
+	req.Spec.Name, req.Spec.PrivateSubjects = fact.ComponentName(a.App, from.Name), a.PrivateSubjects
 	if req.Private = a.Private; req.Module != "" || req.Static != "" {
 		req.Spec.ModuleHash = upload.HashPrefix + strings.Repeat("0", 64) // until the module is read
 	}

@@ -3,6 +3,7 @@ package deploy
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
+	"github.com/wasmatrix/wasmatrix/cli/migrations"
 	"github.com/wasmatrix/wasmatrix/cli/oci"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
@@ -42,11 +44,17 @@ type Source struct {
 	Scripts map[string]jsbuild.Options
 	// Inputs are further files that the settings come from. Some may not exist.
 	Inputs []string
+	// Drafts is set only by dev.
+	Drafts migrations.Drafts
 
-	secrets []appSecret
-	worker  *worker           // nil unless it is a Workers app
-	spin    *spin.Translation // nil unless it is a Spin app
-	image   *spinImage        // nil unless that app is in a registry
+	notes      []string          // about the files with variables
+	fromFiles  map[string]string // the variables of --env-file
+	ambiguous  map[string]string // those that dotenv reads in another way, with our own reading
+	overridden []string          // those of them that have another value in the environment
+	secrets    []appSecret
+	worker     *worker           // nil unless it is a Workers app
+	spin       *spin.Translation // nil unless it is a Spin app
+	image      *spinImage        // nil unless that app is in a registry
 }
 
 // VariableFlags returns the flags that set the variables of an app file.
@@ -86,8 +94,12 @@ func Read(c *cli.Context, path string) (*Source, error) {
 	if err != nil {
 		return nil, usage.Errorf(c, "read the app file: %s%s", err, oci.Hint(path))
 	}
-	a := &Source{dir: filepath.Dir(path)}
-	set, err := a.readVariables(c)
+	a := &Source{dir: filepath.Dir(path), ambiguous: map[string]string{}}
+	parse := appfile.ParseEnv
+	if isWrangler(path, text) {
+		parse = a.parseDotEnv
+	}
+	set, err := a.readVariables(c, parse)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +113,7 @@ func Read(c *cli.Context, path string) (*Source, error) {
 	default:
 		a.Private = []string{path}
 		a.File, err = appfile.Parse(path, text, appfile.Options{
-			Settings: Settings(), Similar: usage.Similar,
+			Settings: Settings(), Similar: usage.Similar, Boolean: flags.Boolean,
 			Lookup: func(name string) (string, bool) {
 				delete(set, name)
 				return a.Variable(name)
@@ -119,42 +131,50 @@ func Read(c *cli.Context, path string) (*Source, error) {
 // IsTranslated reports whether the app has the file of another tool: Spin or wrangler.
 func (a *Source) IsTranslated() bool { return a.spin != nil || a.worker != nil }
 
+func (a *Source) isDev() bool { return a.Drafts != nil }
+
+func (a *Source) notef(format string, args ...any) {
+	if note := fmt.Sprintf(format, args...); !slices.Contains(a.notes, note) {
+		a.notes = append(a.notes, note)
+	}
+}
+
+// envParser reads a file with variables.
+type envParser = func(name string, text []byte) (map[string]string, error)
+
 // readVariables reads the variables of a command, and returns those of --set.
-func (a *Source) readVariables(c *cli.Context) (set map[string]string, err error) {
+func (a *Source) readVariables(c *cli.Context, parse envParser) (set map[string]string, err error) {
 	if set, err = flags.Pairs(c, "set", c.StringSlice("set")); err != nil {
 		return nil, err
 	}
-	if a.Variables, err = readEnvFiles(c); err != nil {
-		return nil, err
-	}
-	maps.Copy(a.Variables, set)
-	return set, nil
-}
-
-// readEnvFiles returns the variables of --env-file that the environment lacks.
-func readEnvFiles(c *cli.Context) (map[string]string, error) {
-	all, err := parseEnvFiles(c.StringSlice("env-file"))
+	a.fromFiles, err = parseEnvFiles(c.StringSlice("env-file"), parse)
 	if unread, ok := errors.AsType[*fs.PathError](err); ok {
 		return nil, usage.Errorf(c, "--env-file: %s", unread)
 	} else if err != nil {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
-	maps.DeleteFunc(all, func(name, _ string) bool {
-		_, set := os.LookupEnv(name)
-		return set
-	})
-	return all, nil
+	a.Variables = map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(a.fromFiles)) {
+		_, isSet := set[name]
+		if value, inShell := os.LookupEnv(name); !inShell {
+			a.Variables[name] = a.fromFiles[name]
+		} else if value != a.fromFiles[name] && !isSet {
+			a.overridden = append(a.overridden, name)
+		}
+	}
+	maps.Copy(a.Variables, set)
+	return set, nil
 }
 
 // parseEnvFiles returns the variables of some files. Later files win.
-func parseEnvFiles(paths []string) (map[string]string, error) {
+func parseEnvFiles(paths []string, parse envParser) (map[string]string, error) {
 	all := map[string]string{}
 	for _, path := range paths {
 		text, err := textfile.Read(path)
 		if err != nil {
 			return nil, err
 		}
-		some, err := appfile.ParseEnv(path, text)
+		some, err := parse(path, text)
 		if err != nil {
 			return nil, err
 		}

@@ -30,15 +30,18 @@ import (
 type worker struct {
 	*wrangler.Translation
 
-	project string   // the directory with the configuration that people edit
-	without []string // the names of --without
+	project string // the directory with the configuration that people edit
+	options wrangler.Options
+	path    string
+	text    []byte
 }
 
 // WorkerFlags returns the flags for the apps of Cloudflare Workers.
 func WorkerFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
-			Name: "environment", EnvVars: flags.Env("environment"), Usage: "use the environment `NAME` of wrangler's file",
+			Name: "environment", EnvVars: flags.Env("environment"), DefaultText: "$" + wrangler.EnvironmentVariable,
+			Usage: "use the environment `NAME` of wrangler's file",
 		},
 		&cli.StringSliceFlag{
 			Name: "without", EnvVars: flags.Env("without"),
@@ -75,7 +78,7 @@ func isRedirect(path string) bool {
 
 // readWorker reads wrangler's configuration. set has the variables of --set.
 func (a *Source) readWorker(c *cli.Context, path string, text []byte, set map[string]string) (err error) {
-	w := &worker{project: a.dir, without: flags.SplitCommas(c.StringSlice("without"))}
+	w := &worker{project: a.dir}
 	if isRedirect(path) {
 		redirect := path
 		if path, err = wrangler.FollowRedirect(redirect, text); err != nil {
@@ -88,36 +91,45 @@ func (a *Source) readWorker(c *cli.Context, path string, text []byte, set map[st
 	}
 	a.Private, a.Inputs = []string{path}, []string{path}
 	opts := wrangler.Options{
-		Settings: Settings(), Similar: usage.Similar, Environment: c.String("environment"), Without: w.without,
-		Routes: c.StringSlice("route"), Variables: map[string]string{},
+		Settings: Settings(), Similar: usage.Similar, Without: flags.SplitCommas(c.StringSlice("without")), Getenv: os.Getenv,
+		Routes: c.StringSlice("route"), Local: c.Command.Name == "dev", Variables: map[string]string{},
+		Earlier: wrangler.Earlier{KeepsRoute: true}, // so that the builds and secrets are known before the cluster is asked
 	}
-	secrets, err := parseEnvFiles(c.StringSlice("env-file"))
-	if err != nil {
+	if opts.Environment, opts.EnvironmentBy, err = a.environmentOf(c, w.project); err != nil {
 		return err
 	}
-	for name := range secrets {
+	secrets := map[string]string{}
+	for name := range a.fromFiles {
 		secrets[name], _ = a.Variable(name)
 	}
-	if c.Command.Name == "dev" { // its variables need no protection, and so they can be empty or go away
+	if opts.Local { // its variables need no protection, and so they can be empty or go away
 		if opts.Variables, err = a.readDevVars(w.project, opts.Environment); err != nil {
 			return err
 		}
 		maps.Copy(opts.Variables, secrets)
 		secrets = nil
-		if len(opts.Routes) == 0 {
-			opts.Routes = []string{"/"}
-		}
 	}
 	maps.Copy(opts.Variables, set)
-	maps.DeleteFunc(secrets, func(name, value string) bool {
-		_, isSet := set[name]
-		return isSet || value == "" || slices.Contains(w.without, name)
-	})
-	clear(set)
-	if w.Translation, err = wrangler.Translate(path, text, opts); err != nil {
+	a.worker, w.options, w.path, w.text = w, opts, path, text
+	if err := a.translate(); err != nil {
 		return err
 	}
-	a.File, a.worker, a.Scripts = w.File, w, map[string]jsbuild.Options{}
+	maps.DeleteFunc(secrets, func(name, value string) bool {
+		_, isSet := set[name]
+		return isSet || value == "" || slices.Contains(w.Unwanted, name)
+	})
+	clear(set)
+	return a.declareSecrets(secrets)
+}
+
+// translate makes an app file of a Worker's configuration, with the current options.
+func (a *Source) translate() error {
+	w := a.worker
+	translation, err := wrangler.Translate(w.path, w.text, w.options)
+	if err != nil {
+		return err
+	}
+	w.Translation, a.File, a.Scripts = translation, translation.File, map[string]jsbuild.Options{}
 	for name, settings := range w.Scripts {
 		options := jsbuild.Options{
 			Dir: a.dir, Define: w.Bundle.Define, Alias: w.Bundle.Alias, TSConfig: w.Bundle.TSConfig,
@@ -128,59 +140,50 @@ func (a *Source) readWorker(c *cli.Context, path string, text []byte, set map[st
 		}
 		a.Scripts[name] = options
 	}
-	return a.declareSecrets(secrets)
+	return nil
 }
 
-// readDevVars reads the local variables of a project, from the files that wrangler dev reads.
-func (a *Source) readDevVars(project, environment string) (map[string]string, error) {
-	choices := [][]string{{".dev.vars"}, {".env", ".env.local"}}
-	if environment != "" {
-		choices[1] = append(choices[1], ".env."+environment, ".env."+environment+".local")
-		choices = slices.Insert(choices, 0, []string{".dev.vars." + environment})
+// adaptWorker translates a Worker again, now that its last release and its handlers are known.
+func (r *Resolved) adaptWorker(ctx context.Context, c *client.Client) error {
+	if err := r.askCluster(ctx, c); err != nil {
+		return err
 	}
-	for _, names := range choices {
-		var found []string
-		for _, name := range names {
-			path := filepath.Join(project, name)
-			a.Inputs = append(a.Inputs, path)
-			if info, err := os.Stat(path); err == nil && !info.IsDir() {
-				found = append(found, path)
-			}
-		}
-		if len(found) > 0 {
-			return parseEnvFiles(found)
+	a, w, was := r.source, r.source.worker, r.earlierProvenance()
+	atRoot := r.deployed().GetCurrent() > 0 && slices.ContainsFunc(r.deployed().GetComponents(), func(c *pb.Component) bool {
+		return slices.ContainsFunc(c.GetSpec().GetHttp(), func(route *pb.HTTPRoute) bool { return fact.RouteText(route) == "/" })
+	})
+	w.options.Earlier = wrangler.Earlier{
+		Stores: was.GetStores(), Permissions: permissionsOf(r.deployed().GetComponents()),
+		KeepsRoute: atRoot && (was == nil || was.GetKeptRoute()),
+	}
+	if first := a.Components[0]; w.UsualRoute && w.Assets == nil && len(a.Components) > 1 {
+		program := upload.Program{Path: a.Local(first.Text("module")), Script: a.Scripts[first.Name]}
+		w.options.NoFetch = r.builder.LacksHandler(ctx, c, program, "fetch")
+	}
+	if err := a.translate(); err != nil {
+		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	is := r.provenance
+	is.Without, is.Routes, is.Stores, is.KeptRoute = w.Unwanted, w.OtherRoutes, w.Stores, w.KeptRoute
+	if was.GetKeptSyntax() || was == nil && r.deployed().GetCurrent() > 0 {
+		is.KeptSyntax = a.keepSyntax(c.IO)
+	}
+	for id, name := range was.GetStores() { // a binding that is left out may return
+		if w.Stores[id] == "" && len(w.Stores) < keptStores {
+			w.Stores[id] = name
 		}
 	}
-	return map[string]string{}, nil
+	return nil
 }
 
-// declareSecrets lists the secrets that a Worker needs, and those that the deploy stores.
-func (a *Source) declareSecrets(given map[string]string) error {
-	if len(a.Scripts) == 0 {
-		return nil
-	}
-	var report appfile.Report
-	places := maps.Clone(a.worker.Secrets)
-	for variable := range given {
-		if _, required := places[variable]; !required {
-			places[variable] = appfile.Place{File: "--env-file"}
-		}
-	}
-	for _, variable := range slices.Sorted(maps.Keys(places)) {
-		s := appSecret{name: a.App + "." + variable, value: given[variable], variable: variable, place: places[variable]}
-		if s.advice = "add it to an --env-file"; !fact.ValidName(s.name) {
-			report.Reject(s.place, "%.80s can't be the name of a secret; want up to 64 letters, digits, dots, dashes or underscores, "+
-				"with a letter or digit at the end", s.name)
-		} else if err := fact.ValidateSecret(s.name, s.value); s.value != "" && err != nil {
-			report.Reject(s.place, "%s", err)
-		}
-		a.secrets = append(a.secrets, s)
-	}
-	return report.Err()
-}
+// keptStores is up to which size the record of a Worker's data keeps the ids of former bindings.
+const keptStores = 200
 
 // prepareWorker finds what all components of a Worker share: its secrets and its assets.
 func (r *Resolved) prepareWorker(ctx context.Context, c *client.Client) error {
+	if err := r.adaptWorker(ctx, c); err != nil {
+		return err
+	}
 	a, w := r.source, r.source.worker
 	for _, note := range w.Notes {
 		c.IO.Note("%s", note)
@@ -198,7 +201,7 @@ func (r *Resolved) prepareWorker(ctx context.Context, c *client.Client) error {
 			r.secrets[variable] = s.GetName()
 		}
 	}
-	for _, name := range w.without {
+	for _, name := range w.Unwanted {
 		if r.secrets[name] == "" && !slices.Contains(w.LeftOut, name) {
 			c.IO.Remark("--without %s: the app has no such binding or secret", name)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/launch"
+	"github.com/wasmatrix/wasmatrix/cli/migrations"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
@@ -41,6 +42,7 @@ type devApp struct {
 
 	app       *deploy.Source // the last valid content of the file
 	files     scanner
+	drafts    migrations.Drafts
 	built     map[string]contents // by build command: its sources when it last succeeded
 	routes    []*pb.HTTPRoute     // those whose URLs were printed
 	lacks     string              // a secret that the last reload has missed
@@ -75,7 +77,7 @@ func newDevApp(c *client.Client) (*devApp, error) {
 		}
 	}
 	app, err := deploy.Read(c.Context, path)
-	return &devApp{client: c, path: path, app: app, files: scanner{}, built: map[string]contents{}}, err
+	return &devApp{client: c, path: path, app: app, files: scanner{}, drafts: migrations.Drafts{}, built: map[string]contents{}}, err
 }
 
 // start runs the app and prints its output, until ctx ends.
@@ -156,7 +158,7 @@ func (d *devApp) readFile(ctx context.Context) error {
 		clear(d.built)
 	}
 	app.Private, app.Builder = append(app.Private, keptData(d.client.Context)...), d.programs.builder()
-	d.app = app
+	d.app, app.Drafts = app, d.drafts
 	return nil
 }
 

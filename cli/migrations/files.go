@@ -1,133 +1,121 @@
 package migrations
 
 import (
-	"cmp"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// maxFiles limits the migrations of an app, because one call lists them all.
-const maxFiles = 10_000
+// Directory describes where the migrations of a database are.
+type Directory struct {
+	Path  string
+	Place appfile.Place // where the app file names it
+	// D1 says that wrangler's rules apply. Strings may be in double quotes then, and DELETE and
+	// UPDATE may have a LIMIT.
+	D1 bool
+	// Pattern, which is relative to Path, and Table are wrangler's settings. Both may be empty.
+	Pattern, Table string
+}
+
+// Set holds the migrations of a directory.
+type Set struct {
+	Files []File   // in order
+	Notes []string // about other files with SQL
+
+	skipped []string // the names of those, and of undo scripts
+}
 
 // File is a migration on this machine.
 type File struct {
 	*pb.Migration
 
-	path       string
-	statements []*pb.MigrationStatement
+	Statements []*pb.MigrationStatement
+	// Doubt is set if the file may be an undo script, or have one. It must not run then.
+	Doubt error
+
+	path string
 }
 
-// Read returns the migrations in a directory, in order. named is where the app file names it.
-func Read(dir string, named appfile.Place) (all []File, problems appfile.Problems) {
-	names, err := list(dir)
-	var times map[string]int64
+// Read returns the migrations that their own tool would run.
+func Read(d Directory) (set Set, problems appfile.Problems) {
+	names, err := d.list()
+	var journal []journalEntry
 	if err == nil {
-		times, err = drizzleTimes(dir)
+		journal, err = d.journal()
 	}
 	if err != nil {
-		return nil, appfile.Problems{{Place: named, Message: "migrations: " + err.Error()}}
+		return set, appfile.Problems{{Place: d.Place, Message: "migrations: " + err.Error()}}
 	}
-	for _, name := range names {
-		f := File{path: filepath.Join(dir, name)}
-		f.Migration = &pb.Migration{Name: name, Version: versionOf(name), DrizzleTime: times[strings.TrimSuffix(name, ".sql")]}
-		if line, err := f.read(); err != nil {
-			problems = append(problems, appfile.Problem{Place: appfile.Place{File: f.path, Line: line, Column: 1}, Message: err.Error()})
-		}
-		all = append(all, f)
-	}
-	return all, problems
-}
-
-// AllowSyntaxOfD1 lets the file have strings in double quotes, and LIMIT in DELETE and UPDATE.
-func (f *File) AllowSyntaxOfD1() {
-	f.statements = slices.Insert(f.statements, 0, &pb.MigrationStatement{Text: capability.LenientSyntax})
-}
-
-// list returns the names of the migrations in order. Numbers count by their value, so 10 follows 9.
-func list(dir string) (names []string, err error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
-	}
-	for _, entry := range entries {
-		name := entry.Name()
-		nested := name + "/migration.sql" // of Drizzle 1.0 and Prisma
-		switch _, err := os.Stat(filepath.Join(dir, nested)); {
-		case name[0] == '.', strings.HasSuffix(strings.ToLower(name), ".down.sql"):
-		case err == nil:
-			names = append(names, nested)
-		case strings.EqualFold(filepath.Ext(name), ".sql"):
-			names = append(names, name)
-		case filepath.Ext(name) == ".go" && versionOf(name) > 0 && !strings.HasSuffix(name, "_test.go"):
-			return nil, fmt.Errorf("%s is a migration in Go; run goose in a component with release-step: true instead", name)
-		}
-	}
-	if len(names) > maxFiles {
-		return nil, fmt.Errorf("%s has %d files: at most %d", dir, len(names), maxFiles)
-	}
-	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(a, b)) })
-	return names, nil
-}
-
-// order returns a name whose numbers all have the same length.
-func order(name string) string {
-	return number.ReplaceAllStringFunc(name, func(digits string) string { return fmt.Sprintf("%020s", digits) })
-}
-
-var number = regexp.MustCompile(`\d+`)
-
-// versionOf returns the number at the beginning of a name, or 0.
-func versionOf(name string) int64 {
-	version, err := strconv.ParseInt(strings.TrimSuffix(name, strings.TrimLeft(name, "0123456789")), 10, 64)
-	if err != nil {
-		return 0
-	}
-	return version
-}
-
-// drizzleTimes returns the times in Drizzle's journal, by the names of files without their ending.
-func drizzleTimes(dir string) (map[string]int64, error) {
-	path := filepath.Join(dir, "meta", "_journal.json")
-	text, err := textfile.Read(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	var journal struct {
-		Entries []struct {
-			Tag  string
-			When int64
-		}
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &journal)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("Drizzle's journal %s: %w", path, err) //nolint:staticcheck // it is a name
+	chosen := set.choose(d, names, d.layoutOf(names, journal))
+	if len(chosen) > maxFiles {
+		return set, appfile.Problems{{Place: d.Place, Message: fmt.Sprintf("migrations: %s has %d files: at most %d",
+			d.Path, len(chosen), maxFiles)}}
 	}
 	times := map[string]int64{}
-	for _, entry := range journal.Entries {
-		times[entry.Tag] = entry.When
+	for _, entry := range journal {
+		times[entry.Tag+".sql"] = entry.When
 	}
-	return times, nil
+	for _, name := range chosen {
+		f := File{path: filepath.Join(d.Path, name)}
+		f.Migration = &pb.Migration{Name: name, Version: versionOf(name), DrizzleTime: times[name], D1Table: d.Table}
+		if line, err := f.read(times[name] == 0 && mayBeUndo(name, names)); err != nil {
+			problems = append(problems, f.problem(line, err.Error())...)
+		}
+		if d.D1 && len(f.Statements) > 0 {
+			f.Statements = slices.Insert(f.Statements, 0, &pb.MigrationStatement{Text: capability.LenientSyntax})
+		}
+		set.Files = append(set.Files, f)
+	}
+	return set, problems
 }
 
-// read reads the content of a file. With an error, it returns the line of the mistake.
-func (f *File) read() (line int, err error) {
+// choose returns the names of the migrations in order, and notes the other files.
+func (s *Set) choose(d Directory, names []string, l layout) (chosen []string) {
+	var others []string
+	for _, name := range names {
+		switch {
+		case isUndo(name, names):
+			s.skipped = append(s.skipped, strings.ToValidUTF8(name, "?"))
+		case l.runs(name):
+			chosen = append(chosen, name)
+		default:
+			s.skipped, others = append(s.skipped, strings.ToValidUTF8(name, "?")), append(others, name)
+		}
+	}
+	if len(others) > 0 {
+		s.Notes = append(s.Notes, fmt.Sprintf("these files of %s don't run, because %s: %s", d.Path, l.rule,
+			output.Shorten(strings.Join(others, ", "), 300)))
+	} else if len(chosen) == 0 && d.Pattern != "" {
+		s.Notes = append(s.Notes, fmt.Sprintf("no migration in %s matches %s", d.Path, d.Pattern))
+	}
+	slices.SortFunc(chosen, l.compare)
+	return chosen
+}
+
+// Find returns the name of the migration that a user means with a name or a path, or "".
+func (s *Set) Find(given string) string {
+	absolute, _ := filepath.Abs(given) // without a working directory, only names match
+	for _, f := range s.Files {
+		if path, err := filepath.Abs(f.path); f.GetName() == given || err == nil && path == absolute {
+			return f.GetName()
+		}
+	}
+	return ""
+}
+
+// read reads the content of a file, whose name may be that of an undo script. With an error, it
+// returns the line of the mistake.
+func (f *File) read(doubtfulName bool) (line int, err error) {
 	raw, err := textfile.Read(f.path)
 	if err != nil {
 		return 1, err
@@ -137,8 +125,26 @@ func (f *File) read() (line int, err error) {
 		before, _, _ := strings.Cut(strings.ToValidUTF8(text, "\x00"), "\x00")
 		return 1 + strings.Count(before, "\n"), errors.New("this is not UTF-8; save the file as UTF-8")
 	}
-	f.Checksum = fmt.Sprintf("%x", sha256.Sum256([]byte(strings.TrimSpace(text))))
+	unmarked := notUndoLine.ReplaceAllString(text, "")
+	f.Checksum = fmt.Sprintf("%x", sha256.Sum256([]byte(strings.TrimSpace(unmarked))))
 	f.DrizzleHash = fmt.Sprintf("%x", sha256.Sum256(raw))
-	f.statements, line, err = split(text)
-	return line, err
+	var parts sections
+	if f.Statements, line, err = parts.split(text); err != nil || unmarked != text {
+		return line, err
+	}
+	const otherwise = "; if it must run, add the first line `" + notUndo + "`"
+	for _, s := range f.Statements {
+		switch {
+		case f.Doubt != nil:
+		case doubtfulName && !parts.hasUp && takesBack(s):
+			f.Doubt = f.problem(1, "by its name, this may be an undo script; if it is, let its name end with .down.sql"+otherwise)
+		case parts.doubt > 0 && int(s.GetLine()) > parts.doubt && takesBack(s):
+			f.Doubt = f.problem(parts.doubt, "an undo script may begin here; if it does, use the headings `-- Up` and `-- Down`"+otherwise)
+		}
+	}
+	return 0, nil
+}
+
+func (f *File) problem(line int, message string) appfile.Problems {
+	return appfile.Problems{{Place: appfile.Place{File: f.path, Line: line, Column: 1}, Message: message}}
 }

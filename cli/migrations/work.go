@@ -1,79 +1,157 @@
 package migrations
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // Work is what a database lacks.
 type Work struct {
-	// Pending has the names of the migrations that have not run.
-	Pending []string
+	Provider, Database string
+	// Pending are the migrations that have not run. Files without statements wait for their content.
+	Pending []File
+	// Began is a time before the first migration of this deploy, which may have had earlier tries.
+	// It is nil until there is one.
+	Began *timestamppb.Timestamp
 
-	adopted            []string // the names of those that another tool has run
-	provider, database string
-	files              []File
+	adopted    []File   // those that have run elsewhere
+	unrecorded []string // tables with rows, if the database has no record of migrations
 }
 
-// Plan asks the cluster which of the files a database lacks. It returns an error if one has changed
+// Plan asks the cluster which migrations a database lacks. It returns an error if one has changed
 // since it ran.
-func Plan(ctx context.Context, c *client.Client, provider, database string, files []File) (Work, error) {
-	req := &pb.PlanMigrationsRequest{ProviderId: provider, Database: database}
-	for _, f := range files {
+func Plan(ctx context.Context, c *client.Client, provider, database string, set Set) (*Work, error) {
+	req := &pb.PlanMigrationsRequest{ProviderId: provider, Database: database, Skipped: set.skipped}
+	for _, f := range set.Files {
 		req.Migrations = append(req.Migrations, f.Migration)
 	}
+	eachChange(set.Files, func(table, _ string) {
+		if !slices.Contains(req.GetChangedTables(), table) {
+			req.ChangedTables = append(req.ChangedTables, table)
+		}
+	})
 	resp, err := client.Ask(ctx, c, c.Data.PlanMigrations, req)
-	return Work{resp.GetPending(), resp.GetAdopted(), provider, database, files}, client.ExplainOldLeader(err)
+	if err != nil {
+		return nil, client.ExplainOldLeader(err)
+	}
+	w := &Work{Provider: provider, Database: database, Began: resp.GetDeployBegan(), unrecorded: resp.GetUnrecordedTables()}
+	for _, f := range set.Files {
+		if slices.Contains(resp.GetAdopted(), f.GetName()) {
+			w.adopted = append(w.adopted, f)
+		} else if slices.Contains(resp.GetPending(), f.GetName()) && len(f.Statements) > 0 {
+			w.Pending = append(w.Pending, f)
+		}
+	}
+	if !resp.GetChecked() && len(w.Pending) > 0 && len(resp.GetPending()) == len(set.Files) {
+		if w.Pending[0].GetD1Table() != "" {
+			return nil, rpc.Errorf(rpc.InvalidRequest, "the version of a node does not support migrations_table: upgrade all nodes first")
+		}
+		w.unrecorded = req.GetChangedTables() // an earlier version can't tell which have rows
+	}
+	if ran := resp.GetSkippedButRecorded(); len(ran) > 0 {
+		c.IO.Remark("these files are skipped, but an earlier deploy has recorded them as migrations of %s; check that they "+
+			"did no harm, and move them out of the directory: %s", database, output.Shorten(strings.Join(ran, ", "), 300))
+	}
+	return w, nil
 }
 
-// IsEmpty reports whether there is nothing to do.
-func (w Work) IsEmpty() bool { return len(w.Pending)+len(w.adopted) == 0 }
+// eachChange calls found for each statement that deletes or changes rows, with its place, and the
+// name that its table has before all files.
+func eachChange(files []File, found func(table, place string)) {
+	formerly := map[string]string{}
+	for _, f := range files {
+		for _, s := range f.Statements {
+			switch e := sqltext.EffectOf(s.GetText()); {
+			case e.NewName != "":
+				formerly[e.NewName] = cmp.Or(formerly[e.Table], e.Table)
+			case e.Table != "":
+				found(cmp.Or(formerly[e.Table], e.Table), fmt.Sprint(f.path, ":", s.GetLine()))
+			}
+		}
+	}
+}
+
+// Baseline has the pending migrations up to one with a name recorded, and not run.
+func (w *Work) Baseline(name string) {
+	if n := slices.IndexFunc(w.Pending, func(f File) bool { return f.GetName() == name }); n >= 0 {
+		w.adopted, w.Pending, w.unrecorded = append(w.adopted, w.Pending[:n+1]...), w.Pending[n+1:], nil
+	}
+}
+
+// Risk describes the first statement that may change rows of a database without a record of
+// migrations. It returns "" if there is none.
+func (w *Work) Risk() (text string) {
+	eachChange(w.Pending, func(table, place string) {
+		if text == "" && slices.Contains(w.unrecorded, table) {
+			text = fmt.Sprintf("database %s has no record of migrations, so all of them would run, and %s deletes or changes "+
+				"rows of %s", w.Database, place, table)
+		}
+	})
+	return text
+}
+
+// IsEmpty reports whether there is nothing to run or record.
+func (w *Work) IsEmpty() bool { return len(w.Pending)+len(w.adopted) == 0 }
+
+// Settle records that no deploy of the database is unfinished. It creates a missing database, so
+// that its history reaches back before the first migration.
+func (w *Work) Settle(ctx context.Context, c *client.Client) error {
+	err := c.Persist(ctx, func(ctx context.Context) error {
+		_, err := c.Data.SettleMigrations(ctx, &pb.SettleMigrationsRequest{ProviderId: w.Provider, Database: w.Database})
+		return err
+	})
+	if rpc.UnknownMethod(err) { // an earlier version records no unfinished deploys
+		return nil
+	}
+	return err
+}
 
 // Now returns the time by the clock of the database's history, or nil if there is no history.
-func (w Work) Now(ctx context.Context, c *client.Client) (*timestamppb.Timestamp, error) {
-	resp, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{Name: w.database})
+func (w *Work) Now(ctx context.Context, c *client.Client) (*timestamppb.Timestamp, error) {
+	resp, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{Name: w.Database})
 	return resp.GetNow(), err
 }
 
 // Apply records the adopted migrations, and then runs the pending ones until one fails. It returns
-// the names of those that have run.
-func (w Work) Apply(ctx context.Context, c *client.Client) (ran []string, err error) {
-	for _, f := range w.files {
-		if slices.Contains(w.adopted, f.GetName()) {
-			if err := w.send(ctx, c, f, &pb.ApplyMigrationRequest{Adopt: true}); err != nil {
-				return nil, err
-			}
+// the names of those that have run. now is a time before the call. drafts may be nil.
+func (w *Work) Apply(ctx context.Context, c *client.Client, now *timestamppb.Timestamp, drafts Drafts) (ran []string, err error) {
+	for _, f := range w.adopted {
+		if err := w.send(ctx, c, f, &pb.ApplyMigrationRequest{Adopt: true}); err != nil {
+			return nil, err
 		}
 	}
 	if len(w.adopted) > 0 {
 		c.IO.Remark("another tool has run %d of the migrations, so they don't run again", len(w.adopted))
 	}
-	for _, f := range w.files {
-		if !slices.Contains(w.Pending, f.GetName()) {
-			continue
-		}
+	began := cmp.Or(w.Began, now)
+	for _, f := range w.Pending {
 		if !c.IO.JSON {
 			fmt.Fprintln(c.IO.Out, "> migration", output.Clean(f.GetName()))
 		}
-		if err := w.send(ctx, c, f, &pb.ApplyMigrationRequest{Statements: f.statements}); err != nil {
+		if err := w.send(ctx, c, f, &pb.ApplyMigrationRequest{Statements: f.Statements, DeployBegan: began}); err != nil {
 			return ran, err
 		}
-		ran = append(ran, f.GetName())
+		if ran, w.Began = append(ran, f.GetName()), began; drafts != nil {
+			drafts[w.Database] = append(drafts[w.Database], draft{f.Migration, now})
+		}
 	}
 	return ran, nil
 }
 
 // send makes the call for one file. A migration has no time limit.
-func (w Work) send(ctx context.Context, c *client.Client, f File, req *pb.ApplyMigrationRequest) error {
-	req.ProviderId, req.Database, req.Migration = w.provider, w.database, f.Migration
+func (w *Work) send(ctx context.Context, c *client.Client, f File, req *pb.ApplyMigrationRequest) error {
+	req.ProviderId, req.Database, req.Migration = w.Provider, w.Database, f.Migration
 	var resp *pb.ApplyMigrationResponse
 	err := c.Persist(ctx, func(ctx context.Context) (err error) {
 		resp, err = c.Data.ApplyMigration(ctx, req)
@@ -91,6 +169,9 @@ func (w Work) send(ctx context.Context, c *client.Client, f File, req *pb.ApplyM
 	case resp.GetError() != "":
 		return rpc.Errorf(rpc.InvalidRequest, "migration %s failed and was rolled back, and nothing was replaced: %s",
 			place, output.Shorten(resp.GetError(), 1000)).With("migration", f.GetName())
+	}
+	for _, note := range resp.GetNotes() {
+		c.IO.Remark("%s: %s", f.path, note)
 	}
 	return nil
 }

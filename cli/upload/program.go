@@ -79,9 +79,19 @@ func (b *Builder) Open(ctx context.Context, c *client.Client, p Program) (_ *Fil
 	return file, err
 }
 
-// bundle writes the module of a script. Components that differ only in their bindings or schedules
-// share one bundle.
-func (b *Builder) bundle(ctx context.Context, c *client.Client, p Program, target string) error {
+// LacksHandler reports whether a program is a script that surely has no handler with a name. Open
+// reports why a script can't be bundled.
+func (b *Builder) LacksHandler(ctx context.Context, c *client.Client, p Program, handler string) bool {
+	if p.Path = filepath.Clean(p.Path); !jsbuild.Is(p.Path) {
+		return false
+	}
+	s, err := b.bundled(ctx, c, p)
+	return err == nil && jsbuild.LacksHandler(s.Source, handler)
+}
+
+// bundled bundles a script. Components that differ only in their bindings or schedules share one
+// bundle.
+func (b *Builder) bundled(ctx context.Context, c *client.Client, p Program) (*script.Script, error) {
 	options := p.Script
 	options.Entry, options.Development, options.Reads = p.Path, b.Development, b.Reads
 	options.Settings = script.Settings{Node: p.Script.Settings.Node}
@@ -90,7 +100,7 @@ func (b *Builder) bundle(ctx context.Context, c *client.Client, p Program, targe
 		fmt.Fprintf(c.IO.Err, "bundling %s\n", output.Clean(p.Path))
 		result, err := jsbuild.Build(ctx, options)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, note := range result.Notes {
 			c.IO.Note("%s", note)
@@ -100,7 +110,16 @@ func (b *Builder) bundle(ctx context.Context, c *client.Client, p Program, targe
 		}
 		b.bundles[key] = result.Script
 	}
-	s, settings := *b.bundles[key], p.Script.Settings
+	return b.bundles[key], nil
+}
+
+// bundle writes the module of a script.
+func (b *Builder) bundle(ctx context.Context, c *client.Client, p Program, target string) error {
+	shared, err := b.bundled(ctx, c, p)
+	if err != nil {
+		return err
+	}
+	s, settings := *shared, p.Script.Settings
 	settings.Modules, settings.Node, settings.Listeners = s.Settings.Modules, s.Settings.Node, s.Settings.Listeners
 	s.Settings = settings
 	s.ResolveVersion()

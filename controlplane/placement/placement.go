@@ -194,6 +194,8 @@ func lacks(c Candidate, spec *pb.InstanceSpec) string {
 		return "headers, passwords and rate limits of routes"
 	case fact.IsSpin(spec) && !slices.Contains(c.Capabilities, fact.Spin):
 		return "Spin apps"
+	case spec.GetPrivateSubjects() && !slices.Contains(c.Capabilities, fact.PrivateSubjects):
+		return "private subjects"
 	}
 	return ""
 }

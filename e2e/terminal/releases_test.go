@@ -4,6 +4,7 @@ package terminal
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -181,4 +182,23 @@ func TestDevKeepsItsData(t *testing.T) {
 		}
 	}
 	u.types(line{typed: "wasmatrix dev --data-dir " + u.node.DataDir, shows: "belongs to a node", code: 2})
+}
+
+func TestDeployAsksBeforeItTakesTheDataOfOthers(t *testing.T) {
+	t.Parallel()
+	u := newUser(t)
+	u.writes("wasmatrix.yaml", `app: greedy
+components:
+  api: {module: actor.wasm, args: forever, capability: {blob: ["blob:bucket:*"]}}
+`)
+	for _, c := range []struct{ keys, want string }{
+		{"\x03", "all other apps"}, {"n\r", "nothing was changed"}, {"y\r", "Release 1"},
+	} {
+		x := u.starts("exec wasmatrix deploy")
+		enter(x, "Deploy greedy? [y/N]", c.keys)
+		if code := x.Exited(); (code == 0) != (c.keys == "y\r") || !strings.Contains(x.Screen(), c.want) {
+			t.Errorf("%q: exit code %d\n%s", c.keys, code, x.Screen())
+		}
+	}
+	u.starts("wasmatrix deploy").Shows("runs like this already")
 }

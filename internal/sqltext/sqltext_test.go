@@ -49,7 +49,9 @@ func TestScriptsAreSplitAtTheEndsOfStatements(t *testing.T) {
 
 func TestRedactedStatementsHaveNoValues(t *testing.T) {
 	for text, want := range map[string]string{
-		"  SELECT a1,\n\t\"b c\" FROM t -- secret\nWHERE p = 'it''s' ": `SELECT a1, "b c" FROM t WHERE p = ?`,
+		"  SELECT a1,\n\t\"b c\" FROM t -- secret\nWHERE p = 'it''s' ": `SELECT a1, ? FROM t WHERE p = ?`,
+		`UPDATE "t" SET p = "secret" WHERE "t"."a" IN ("secr`:          `UPDATE "t" SET p = ? WHERE "t"."a" IN (?`,
+		`SELECT 1 FROM "t" WHERE p IS DISTINCT FROM "secret"`:          `SELECT ? FROM "t" WHERE p IS DISTINCT FROM ?`,
 		"VALUES(12, -1.5e+10, .5, 0xFF, 1_000, x'00ff', NULL)":         "VALUES(?, -?, ?, ?, ?, ?, NULL)",
 		"SELECT ?1, :a, $b, t.c/*secret*/FROM t":                       "SELECT ?1, :a, $b, t.c FROM t",
 		"SELECT 'cut off in a secr":                                    "SELECT ?",
@@ -65,6 +67,7 @@ func FuzzSplitter(f *testing.F) {
 	f.Add("a 'b;\n'; /* c */ create trigger begin d; end; $$ e")
 	f.Fuzz(func(t *testing.T, script string) {
 		Redact(script)
+		EffectOf(script)
 		for _, dialect := range []string{"", postgres, mysql} {
 			s := Splitter{Dialect: dialect}
 			for line := range strings.SplitSeq(script, "\n") {
@@ -86,4 +89,25 @@ func FuzzParseLimited(f *testing.F) {
 			t.Errorf("%q has become %q, with the size %d", text, l.Rewrite("id"), l.Size)
 		}
 	})
+}
+
+func TestEffectNamesTheTableWhoseRowsChange(t *testing.T) {
+	for want, texts := range map[Effect][]string{
+		{Table: "t"}: {
+			`delete from main."T"`, "DROP TABLE IF EXISTS [t];", "UPDATE OR IGNORE t SET a = 1", "INSERT OR REPLACE INTO t VALUES (1)",
+			"WITH a(x) AS (SELECT 1) UPDATE t SET a = 1", "INSERT INTO t(a) VALUES (1) ON CONFLICT DO UPDATE SET a = 2",
+			"ALTER TABLE `t` DROP a",
+		},
+		{Table: "t", NewName: "u"}: {"ALTER TABLE t RENAME TO u"},
+		{}: {
+			"INSERT INTO t SELECT 'update'", "ALTER TABLE t ADD a REFERENCES u ON UPDATE CASCADE", "DROP INDEX t", "UPDATE OR", "",
+			"CREATE TRIGGER a AFTER INSERT ON t BEGIN DELETE FROM t; END", "WITH a AS (SELECT 1) SELECT replace(1, 2, 3)",
+		},
+	} {
+		for _, text := range texts {
+			if got := EffectOf(text); got != want {
+				t.Errorf("%s: %+v, want %+v", text, got, want)
+			}
+		}
+	}
 }

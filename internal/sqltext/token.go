@@ -2,6 +2,7 @@ package sqltext
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -99,7 +100,19 @@ func inWord(c byte) bool {
 
 // Redact returns a statement of SQLite on one line, without comments, and with a question mark in
 // place of each value. The text may be cut off anywhere.
-func Redact(text string) string {
+//
+// With lenient syntax, SQLite takes an unknown name in double quotes for a value. So those stay
+// only where no value can be: beside a dot, and after words such as FROM.
+func Redact(text string) string { return redact(text, true) }
+
+// Shape is like [Redact], but keeps all that is in double quotes.
+func Shape(text string) string { return redact(text, false) }
+
+// beforeName has the tokens that only a name can follow, except in IS DISTINCT FROM.
+var beforeName = []string{".", "from", "into", "join", "table", "update"}
+
+func redact(text string, doubleQuoted bool) string {
+	var before, last string
 	var b strings.Builder
 	for gap := false; text != ""; {
 		t := first(text, "")
@@ -112,9 +125,11 @@ func Redact(text string) string {
 		if gap {
 			b.WriteByte(' ')
 		}
-		if gap = false; t.kind == literal {
+		isName := slices.Contains(beforeName, last) && before != "distinct" || strings.HasPrefix(text, ".")
+		if gap = false; t.kind == literal || doubleQuoted && piece[0] == '"' && !isName {
 			piece = "?"
 		}
+		before, last = last, strings.ToLower(piece)
 		b.WriteString(piece)
 	}
 	return strings.ToValidUTF8(b.String(), "\uFFFD")

@@ -11,11 +11,12 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// PlanMigrations implements the RPC. Viewers learn only which of their own names have run.
+// PlanMigrations implements the RPC. Viewers learn only which of their own names have run, and
+// which of the tables that they name have rows.
 func (s *Service) PlanMigrations(ctx context.Context, req *pb.PlanMigrationsRequest) (*pb.PlanMigrationsResponse, error) {
 	resp := &pb.PlanMigrationsResponse{}
 	err := s.migrating(ctx, req, func(run migrate.Run) (err error) {
-		resp.Pending, resp.Adopted, err = migrate.Plan(run, req.GetMigrations())
+		resp, err = migrate.Plan(run, req)
 		return err
 	}, func(ctx context.Context, next pb.DataServiceClient) (err error) {
 		resp, err = next.PlanMigrations(ctx, req)
@@ -30,8 +31,8 @@ func (s *Service) ApplyMigration(ctx context.Context, req *pb.ApplyMigrationRequ
 		return nil, rpc.Errorf(rpc.InvalidRequest, "a migration needs a name and a checksum")
 	}
 	resp := &pb.ApplyMigrationResponse{}
-	err := s.migrating(ctx, req, func(run migrate.Run) error {
-		err := migrate.Apply(run, req)
+	err := s.migrating(ctx, req, func(run migrate.Run) (err error) {
+		resp.Notes, err = migrate.Apply(run, req)
 		if failed, ok := errors.AsType[*migrate.Failure](err); ok {
 			resp.Error, resp.Line = strings.ToValidUTF8(failed.Message, "\uFFFD"), failed.Line
 			return nil
@@ -42,6 +43,15 @@ func (s *Service) ApplyMigration(ctx context.Context, req *pb.ApplyMigrationRequ
 		return err
 	})
 	return resp, err
+}
+
+// SettleMigrations implements the RPC.
+func (s *Service) SettleMigrations(ctx context.Context, req *pb.SettleMigrationsRequest) (*pb.SettleMigrationsResponse, error) {
+	err := s.migrating(ctx, req, migrate.Settle, func(ctx context.Context, next pb.DataServiceClient) error {
+		_, err := next.SettleMigrations(ctx, req)
+		return err
+	})
+	return &pb.SettleMigrationsResponse{}, err
 }
 
 // migrating serves a call about migrations on the leader of the databases, so that a transaction

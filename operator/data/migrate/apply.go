@@ -2,10 +2,8 @@ package migrate
 
 import (
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -13,45 +11,39 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-const createTable = "CREATE TABLE IF NOT EXISTS " + table + ` (
-  name TEXT PRIMARY KEY,
-  version INTEGER NOT NULL,
-  checksum TEXT NOT NULL,
-  applied_at TEXT NOT NULL DEFAULT (strftime('%Y-%m-%dT%H:%M:%SZ', 'now'))
-)`
-
 // Apply runs a migration and records it, unless it is recorded already. If it returns an error, the
 // caller must close the connection, which rolls the transaction back.
 //
 // SQLite changes most things of a table by copying it, and dropping the old one. That would delete
 // the rows that refer to it. So such a migration runs without foreign keys, and is checked at its
 // end.
-func Apply(run Run, req *pb.ApplyMigrationRequest) error {
+func Apply(run Run, req *pb.ApplyMigrationRequest) (notes []string, err error) {
 	m, script := req.GetMigration(), newScript(req.GetStatements())
 	var broken map[string]int // references that were broken before
+	var triggers [][]string
 	if script.rebuilds() {
 		if err := run.do("PRAGMA foreign_keys = OFF"); err != nil {
-			return err
+			return nil, err
 		}
-		var err error
 		if broken, err = brokenReferences(run); err != nil && !isRefusal(err) { // the migration may repair an invalid schema
-			return err
+			return nil, err
+		}
+		if triggers, err = run.rows(listTriggers); err != nil {
+			return nil, err
 		}
 	}
-	if err := run.do("BEGIN IMMEDIATE", createTable); err != nil {
-		return asFailure(err, 0)
+	if err := begin(run); err != nil {
+		return nil, asFailure(err, 0)
 	}
 	switch sums, err := run.column("SELECT checksum FROM "+table+" WHERE name = ?", m.GetName()); {
 	case err != nil:
-		return asFailure(err, 0)
+		return nil, asFailure(err, 0)
 	case len(sums) > 0 && sums[0] != m.GetChecksum():
-		return changed(m)
+		return nil, changed(m)
 	case len(sums) > 0:
-		return run.do("ROLLBACK")
+		return nil, run.do("ROLLBACK")
 	}
-	_, err := run.rows("INSERT INTO "+table+" (name, version, checksum) VALUES (?, ?, ?)",
-		m.GetName(), strconv.FormatInt(m.GetVersion(), 10), m.GetChecksum())
-	if err == nil && !req.GetAdopt() {
+	if err = record(run, m, req.GetDeployBegan()); err == nil && !req.GetAdopt() {
 		if err = script.run(run); err == nil {
 			err = recordInTools(run, m)
 		}
@@ -60,9 +52,12 @@ func Apply(run Run, req *pb.ApplyMigrationRequest) error {
 		err = checkReferences(run, broken)
 	}
 	if err == nil {
+		notes, err = script.lostTriggers(run, triggers)
+	}
+	if err == nil {
 		err = run.do("COMMIT")
 	}
-	return asFailure(err, 0)
+	return notes, asFailure(err, 0)
 }
 
 // isRefusal reports whether the database has refused a statement, and would do so again.
@@ -75,32 +70,6 @@ func isRefusal(err error) bool {
 func asFailure(err error, line uint32) error {
 	if isRefusal(err) {
 		return &Failure{Message: capability.FromError(err).Message, Line: line}
-	}
-	return err
-}
-
-// brokenReferences counts the rows whose parent is missing, by their table and the parent's.
-func brokenReferences(run Run) (map[string]int, error) {
-	rows, err := run.rows(`SELECT "table" || ' would refer to missing rows of ' || parent, count(*)
-		FROM pragma_foreign_key_check GROUP BY 1`)
-	if err != nil {
-		return nil, err
-	}
-	counts := map[string]int{}
-	for _, row := range rows {
-		counts[row[0]], _ = strconv.Atoi(row[1]) // it is a count
-	}
-	return counts, nil
-}
-
-// checkReferences returns a [Failure] if the migration has broken references.
-func checkReferences(run Run, before map[string]int) error {
-	now, err := brokenReferences(run)
-	for what, count := range now {
-		if count > before[what] {
-			return &Failure{Message: fmt.Sprintf("%d rows of %s; a migration that drops or rebuilds a table doesn't cascade, "+
-				"so copy all rows, or delete those that refer to the missing ones", count-before[what], what)}
-		}
 	}
 	return err
 }
@@ -121,7 +90,7 @@ func newScript(statements []*pb.MigrationStatement) (s script) {
 	for _, one := range statements {
 		shape := ""
 		if word, _ := capability.Keyword(one.GetText()); slices.Contains([]string{"ALTER", "CREATE", "DROP", "PRAGMA"}, word) {
-			shape = strings.Replace(unquote.Replace(strings.ToLower(sqltext.Redact(one.GetText()))), " if not exists ", " ", 1)
+			shape = strings.Replace(unquote.Replace(strings.ToLower(sqltext.Shape(one.GetText()))), " if not exists ", " ", 1)
 		}
 		s.shapes = append(s.shapes, shape)
 	}
@@ -149,16 +118,20 @@ func (s script) setsAside(n int) bool {
 
 func (s script) run(run Run) error {
 	for n, one := range s.statements {
-		texts := []string{one.GetText()}
-		switch {
+		var err error
+		switch renamed := renames.FindStringSubmatch(s.shapes[n]); {
 		case capability.EndsTransaction(one.GetText()):
 			return &Failure{Message: "a migration is one transaction, so it can't end it", Line: one.GetLine()}
 		case foreignKeys.MatchString(s.shapes[n]): // it can't change during a transaction
 			continue
 		case s.setsAside(n): // references must keep naming the table, and not follow it to its new name
-			texts = []string{"PRAGMA legacy_alter_table = ON", one.GetText(), "PRAGMA legacy_alter_table = OFF"}
+			err = run.do("PRAGMA legacy_alter_table = ON", one.GetText(), "PRAGMA legacy_alter_table = OFF")
+		case renamed != nil && s.rebuilds():
+			err = replaceTable(run, one.GetText(), renamed[1], renamed[2])
+		default:
+			err = run.do(one.GetText())
 		}
-		if err := run.do(texts...); err != nil {
+		if err != nil {
 			return asFailure(err, one.GetLine())
 		}
 	}

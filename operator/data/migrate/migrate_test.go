@@ -61,17 +61,27 @@ func file(name string) *pb.Migration {
 
 // apply applies a migration with a statement in each line.
 func (d database) apply(name, script string) error {
+	_, err := d.notes(name, script)
+	return err
+}
+
+// notes is like apply, and returns the notes.
+func (d database) notes(name, script string) (notes []string, err error) {
 	req := &pb.ApplyMigrationRequest{Migration: file(name), Adopt: script == ""}
 	for line := range strings.Lines(script) {
 		req.Statements = append(req.Statements, &pb.MigrationStatement{Text: line, Line: uint32(len(req.GetStatements()) + 1)})
 	}
-	return d.with(func(run Run) error { return Apply(run, req) })
+	err = d.with(func(run Run) (err error) {
+		notes, err = Apply(run, req)
+		return err
+	})
+	return notes, err
 }
 
 func (d database) plan(files ...*pb.Migration) (text string) {
 	if err := d.with(func(run Run) error {
-		pending, adopted, err := Plan(run, files)
-		text = fmt.Sprint(pending, adopted)
+		resp, err := Plan(run, &pb.PlanMigrationsRequest{Migrations: files})
+		text = fmt.Sprint(resp.GetPending(), resp.GetAdopted())
 		return err
 	}); err != nil {
 		return err.Error()
@@ -230,4 +240,70 @@ func TestLenientSyntaxLastsForOneMigration(t *testing.T) {
 	if err := d.apply("2_strict.sql", `UPDATE users SET name = "title";`); err == nil {
 		t.Error("the pragma has outlasted its migration")
 	}
+}
+
+func TestToolsKnowMigrationsByTheirOwnKeys(t *testing.T) {
+	for name, c := range map[string]struct{ setup, ran, next string }{
+		"version 0": {"schema_migrations AS SELECT 0 AS version, 0 AS dirty", "000_a.up.sql", "001_b.up.sql"},
+		"Diesel":    {"__diesel_schema_migrations AS SELECT '20260105' AS version", "2026-01-05_a/up.sql", "2026-01-06_b/up.sql"},
+		"Prisma": {
+			"_prisma_migrations (id, checksum, migration_name, finished_at, rolled_back_at); " +
+				"INSERT INTO _prisma_migrations VALUES (1, '', '1_a', 5, NULL), (2, '', '2_b', NULL, 6)",
+			"1_a/migration.sql", "2_b/migration.sql",
+		},
+		"Drizzle's baseline": {"__drizzle_migrations AS SELECT 'x' AS hash, 1500 AS created_at", "1_a", "2_b"},
+		"sql-migrate":        {"gorp_migrations AS SELECT '1_a' AS id, 0 AS applied_at", "1_a", "2_b"},
+		"sqlx":               {"_sqlx_migrations AS SELECT 1 AS version, 1 AS success", "1_a", "2_b"},
+		"Flyway":             {"flyway_schema_history AS SELECT 'V1__a' AS script, 1 AS success", "V1__a", "V2__b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := open(t, "CREATE TABLE "+c.setup)
+			if got := d.plan(file(c.ran), file(c.next)); got != "["+c.next+"] ["+c.ran+"]" {
+				t.Errorf("the plan is %s", got)
+			}
+			if err := d.apply(c.next, "SELECT 1"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestFilesOfOneYearAreDifferentMigrations(t *testing.T) {
+	d := open(t, "CREATE TABLE schema_migrations (version)")
+	if err := d.apply("2026_01_05_a", "SELECT 1"); err != nil {
+		t.Fatal(err)
+	}
+	if got := d.plan(file("2026_03_09_b")); got != "[2026_03_09_b] []" {
+		t.Errorf("the plan is %s", got)
+	}
+}
+
+func TestRecordOfAnEarlierVersionStaysWithItsUndoScripts(t *testing.T) {
+	d := open(t, createTable+"; INSERT INTO "+table+" (name, version, checksum) VALUES ('1_down', 1, 'x')")
+	var resp *pb.PlanMigrationsResponse
+	err := d.with(func(run Run) (err error) {
+		resp, err = Plan(run, &pb.PlanMigrationsRequest{Migrations: []*pb.Migration{file("1_up")}, Skipped: []string{"1_down"}})
+		return err
+	})
+	err = errors.Join(err, d.apply("1_up", "SELECT 1"))
+	if err != nil || fmt.Sprint(resp.GetPending(), resp.GetSkippedButRecorded()) != "[1_up] [1_down]" {
+		t.Errorf("got %v, %v", resp, err)
+	}
+	d.want("SELECT name FROM "+table, "[[1_down] [1_up]]")
+}
+
+func TestRebuildKeepsViewsAndNamesLostTriggers(t *testing.T) {
+	d := open(t, family+`; CREATE VIEW names AS SELECT name FROM users;
+		CREATE TRIGGER audit AFTER INSERT ON users BEGIN SELECT 1; END; CREATE TRIGGER old AFTER INSERT ON users BEGIN SELECT 1; END;
+		CREATE TRIGGER touch AFTER INSERT ON photos BEGIN UPDATE users SET id = id; END`)
+	const script = "DROP TRIGGER old;\nCREATE TABLE new (id INTEGER PRIMARY KEY CHECK (new.id > 0), %s)\n" +
+		"INSERT INTO new SELECT * FROM users\nDROP TABLE users\nALTER TABLE new RENAME TO users"
+	if err := d.apply("1_a", fmt.Sprintf(script, "title")); !strings.Contains(fmt.Sprint(err), "view names: no such column") {
+		t.Errorf("a rebuild that breaks a view: %v", err)
+	}
+	notes, err := d.notes("1_a", fmt.Sprintf(script, "name"))
+	if err != nil || len(notes) != 1 || !strings.Contains(notes[0], "audit") {
+		t.Errorf("got %q, %v", notes, err)
+	}
+	d.want("SELECT * FROM names UNION ALL SELECT name FROM sqlite_schema WHERE type = 'trigger'", "[[a] [b] [touch]]")
 }

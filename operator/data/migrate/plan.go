@@ -2,15 +2,14 @@ package migrate
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
-
-// table records the migrations that have run.
-const table = "wasmatrix_migrations"
 
 // Run runs a statement. All calls use one connection.
 type Run func(capability.Statement) (capability.Result, error)
@@ -62,6 +61,9 @@ func (run Run) columnsOf(name string) ([]string, error) {
 	return run.column("SELECT name FROM pragma_table_info(?)", name)
 }
 
+// quote returns a name for use in a statement.
+func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+
 // Failure is an error that another attempt would not help. Nothing was changed.
 type Failure struct {
 	Message string
@@ -75,52 +77,77 @@ func changed(m *pb.Migration) error {
 		m.GetName())}
 }
 
-// Plan returns the names of the migrations that have not run, and of those that only another tool
-// has recorded. It returns a [Failure] if a migration has changed or was renamed since it ran.
-func Plan(run Run, files []*pb.Migration) (pending, adopted []string, err error) {
+// Plan returns the migrations that have not run, and those that only another tool has recorded. It
+// returns a [Failure] if a migration has changed or was renamed since it ran.
+func Plan(run Run, req *pb.PlanMigrationsRequest) (*pb.PlanMigrationsResponse, error) {
 	if err := run.do("BEGIN"); err != nil { // all tables are read as of one moment
-		return nil, nil, err
-	}
-	recorded, err := readRecorded(run)
-	if err != nil {
-		return nil, nil, err
-	}
-	ranElsewhere, err := readTools(run, recorded)
-	if err != nil {
-		return nil, nil, err
-	}
-	gone := slices.DeleteFunc(slices.Clone(recorded), func(old *pb.Migration) bool { return find(files, old.GetName()) != nil })
-	for _, m := range files {
-		old := find(recorded, m.GetName())
-		renamed := slices.IndexFunc(gone, func(old *pb.Migration) bool {
-			return old.GetChecksum() == m.GetChecksum() || m.GetVersion() > 0 && old.GetVersion() == m.GetVersion()
-		})
-		switch {
-		case old != nil && old.GetChecksum() != m.GetChecksum():
-			return nil, nil, changed(m)
-		case old != nil:
-		case renamed >= 0:
-			return nil, nil, &Failure{Message: fmt.Sprintf("migration %s has the number or the content of %s, which has run and is "+
-				"missing now; restore that file with its name", m.GetName(), gone[renamed].GetName())}
-		case ranElsewhere(m):
-			adopted = append(adopted, m.GetName())
-		default:
-			pending = append(pending, m.GetName())
-		}
-	}
-	return pending, adopted, run.do("ROLLBACK")
-}
-
-func readRecorded(run Run) (all []*pb.Migration, err error) {
-	if columns, err := run.columnsOf(table); len(columns) == 0 {
 		return nil, err
 	}
-	rows, err := run.rows("SELECT name, checksum, version FROM " + table)
-	for _, row := range rows {
-		version, _ := strconv.ParseInt(row[2], 10, 64) // 0 if somebody has changed it
-		all = append(all, &pb.Migration{Name: row[0], Checksum: row[1], Version: version})
+	recorded, began, err := readRecorded(run)
+	if err != nil {
+		return nil, err
 	}
-	return all, err
+	resp, files := &pb.PlanMigrationsResponse{Checked: true, DeployBegan: began}, req.GetMigrations()
+	var ours, gone []*pb.Migration
+	for _, old := range recorded {
+		if m := find(files, old.GetName()); m != nil {
+			ours = append(ours, m)
+		} else if slices.Contains(req.GetSkipped(), old.GetName()) {
+			resp.SkippedButRecorded = append(resp.SkippedButRecorded, old.GetName())
+		} else {
+			ours, gone = append(ours, old), append(gone, old)
+		}
+	}
+	elsewhere, err := ranElsewhere(run, files, ours)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range files {
+		if old := find(recorded, m.GetName()); old != nil && old.GetChecksum() != m.GetChecksum() {
+			return nil, changed(m)
+		} else if old != nil {
+			continue
+		}
+		switch renamed := slices.IndexFunc(gone, func(old *pb.Migration) bool { return isRenamed(old, m) }); {
+		case renamed >= 0:
+			return nil, &Failure{Message: fmt.Sprintf("migration %s has the number or the content of %s, which has run and is "+
+				"missing now; restore that file with its name", m.GetName(), gone[renamed].GetName())}
+		case elsewhere[m]:
+			resp.Adopted = append(resp.Adopted, m.GetName())
+		default:
+			resp.Pending = append(resp.Pending, m.GetName())
+		}
+	}
+	if len(recorded)+len(resp.GetAdopted()) == 0 {
+		if resp.UnrecordedTables, err = withRows(run, req.GetChangedTables()); err != nil {
+			return nil, err
+		}
+	}
+	return resp, run.do("ROLLBACK")
+}
+
+// moreNumbers matches what follows the first number of a name that begins with a date or a version.
+var moreNumbers = regexp.MustCompile(`^\d+((?:[-_.T]\d+)*)(?:[-_./ Z]|$)|`)
+
+func isRenamed(old, m *pb.Migration) bool {
+	return old.GetChecksum() == m.GetChecksum() || m.GetVersion() > 0 && old.GetVersion() == m.GetVersion() &&
+		moreNumbers.FindStringSubmatch(old.GetName())[1] == moreNumbers.FindStringSubmatch(m.GetName())[1]
+}
+
+// withRows returns those of some tables that exist and have rows. Their names are in lower case.
+func withRows(run Run, tables []string) (filled []string, err error) {
+	existing, err := run.column("SELECT name FROM sqlite_schema WHERE type = 'table'")
+	for _, name := range existing {
+		if !slices.Contains(tables, strings.ToLower(name)) {
+			continue
+		}
+		if rows, err := run.rows("SELECT 1 FROM " + quote(name) + " LIMIT 1"); err != nil {
+			return nil, err
+		} else if len(rows) > 0 {
+			filled = append(filled, strings.ToLower(name))
+		}
+	}
+	return filled, err
 }
 
 func find(all []*pb.Migration, name string) *pb.Migration {

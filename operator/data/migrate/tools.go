@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -18,52 +19,86 @@ type tool struct {
 	ran string
 	// key returns how the tool knows a migration, or "" if it can't.
 	key func(*pb.Migration) string
-	// record adds a migration. ?1 is its key, ?2 and ?3 are Drizzle's hash and time.
+	// record adds a migration. ?1 is its key, ?2 the SHA-256 hash of its file, and ?3 Drizzle's
+	// time. It is empty if the tool would need a checksum of another kind.
 	record string
-	// latest is set if the table has only the highest version that has run.
+	// latest is set if the tool runs nothing whose key is below the highest number that has run.
 	latest bool
+	// failed selects what the tool has begun and not finished. It may be empty.
+	failed string
+}
+
+// byDigits returns the number at the beginning of a name, as it is written.
+func byDigits(m *pb.Migration) string {
+	return strings.TrimSuffix(m.GetName(), strings.TrimLeft(m.GetName(), "0123456789"))
 }
 
 func byVersion(m *pb.Migration) string {
-	if m.GetVersion() == 0 {
+	if m.GetVersion() == 0 && (byDigits(m) == "" || strings.Trim(byDigits(m), "0") != "") {
 		return ""
 	}
 	return strconv.FormatInt(m.GetVersion(), 10)
+}
+
+func byDirectory(m *pb.Migration) string { return strings.TrimSuffix(path.Dir(m.GetName()), ".") }
+
+func byDiesel(m *pb.Migration) string {
+	version, _, _ := strings.Cut(byDirectory(m), "_")
+	return strings.ReplaceAll(version, "-", "")
 }
 
 var tools = []tool{
 	{
 		table: "goose_db_version", columns: []string{"version_id", "is_applied"}, key: byVersion,
 		// Old versions of goose add a row for a migration that they undo.
-		ran: "SELECT version_id FROM goose_db_version WHERE is_applied " +
+		ran: "SELECT version_id FROM goose_db_version WHERE is_applied AND version_id > 0 " +
 			"AND id IN (SELECT max(id) FROM goose_db_version GROUP BY version_id)",
 		record: "INSERT INTO goose_db_version (version_id, is_applied) VALUES (CAST(?1 AS INTEGER), 1)",
 	},
 	{ // golang-migrate
 		table: "schema_migrations", columns: []string{"version", "dirty"}, key: byVersion, latest: true,
-		ran: "SELECT iif(dirty, 'dirty ', '') || version FROM schema_migrations",
+		ran:    "SELECT version FROM schema_migrations",
+		failed: "SELECT 'the dirty version ' || version FROM schema_migrations WHERE dirty",
 		record: "INSERT OR REPLACE INTO schema_migrations (rowid, version, dirty) " +
 			"SELECT coalesce(min(rowid), 1), max(coalesce(max(version), 0), CAST(?1 AS INTEGER)), 0 FROM schema_migrations",
 	},
 	{ // dbmate
-		table: "schema_migrations", columns: []string{"version"},
-		key:    func(m *pb.Migration) string { version, _, _ := strings.Cut(m.GetName(), "_"); return version },
+		table: "schema_migrations", columns: []string{"version"}, key: byDigits,
 		ran:    "SELECT version FROM schema_migrations",
 		record: "INSERT OR IGNORE INTO schema_migrations (version) VALUES (?1)",
 	},
+	{ // sql-migrate
+		table: "gorp_migrations", columns: []string{"id", "applied_at"}, key: (*pb.Migration).GetName,
+		ran:    "SELECT id FROM gorp_migrations",
+		record: "INSERT OR IGNORE INTO gorp_migrations (id, applied_at) VALUES (?1, datetime())",
+	},
 	{
-		table: "d1_migrations", columns: []string{"name"}, key: (*pb.Migration).GetName,
-		ran:    "SELECT name FROM d1_migrations",
-		record: "INSERT OR IGNORE INTO d1_migrations (name) VALUES (?1)",
+		table: "__diesel_schema_migrations", columns: []string{"version"}, key: byDiesel,
+		ran:    "SELECT version FROM __diesel_schema_migrations",
+		record: "INSERT OR IGNORE INTO __diesel_schema_migrations (version) VALUES (?1)",
+	},
+	{
+		table: "_prisma_migrations", columns: []string{"migration_name", "finished_at", "rolled_back_at"}, key: byDirectory,
+		ran:    "SELECT migration_name FROM _prisma_migrations WHERE finished_at NOT NULL AND rolled_back_at IS NULL",
+		failed: "SELECT 'the failed ' || migration_name FROM _prisma_migrations WHERE finished_at IS NULL AND rolled_back_at IS NULL",
+		record: "INSERT INTO _prisma_migrations (id, migration_name, checksum, finished_at) " +
+			"VALUES (lower(hex(randomblob(16))), ?1, ?2, unixepoch() * 1000)",
+	},
+	{
+		table: "_sqlx_migrations", columns: []string{"version", "success"}, key: byVersion,
+		ran: "SELECT version FROM _sqlx_migrations WHERE success",
+	},
+	{
+		table: "flyway_schema_history", columns: []string{"script", "success"}, key: (*pb.Migration).GetName,
+		ran: "SELECT script FROM flyway_schema_history WHERE success",
 	},
 	{ // Drizzle 1.0
-		table: "__drizzle_migrations", columns: []string{"hash", "name"},
-		key:    func(m *pb.Migration) string { return strings.TrimSuffix(path.Dir(m.GetName()), ".") },
+		table: "__drizzle_migrations", columns: []string{"hash", "name"}, key: byDirectory,
 		ran:    "SELECT name FROM __drizzle_migrations",
 		record: "INSERT INTO __drizzle_migrations (name, hash, created_at) VALUES (?1, ?2, unixepoch() * 1000)",
 	},
 	{
-		table: "__drizzle_migrations", columns: []string{"hash", "created_at"}, key: byDrizzle,
+		table: "__drizzle_migrations", columns: []string{"hash", "created_at"}, key: byDrizzle, latest: true,
 		ran:    "SELECT CAST(created_at AS INTEGER) FROM __drizzle_migrations UNION ALL SELECT hash FROM __drizzle_migrations",
 		record: "INSERT INTO __drizzle_migrations (hash, created_at) VALUES (?2, coalesce(nullif(?3, '0'), unixepoch() * 1000))",
 	},
@@ -77,9 +112,18 @@ func byDrizzle(m *pb.Migration) string {
 	return strconv.FormatInt(m.GetDrizzleTime(), 10)
 }
 
-// usedTools returns the tools whose tables the database has.
-func usedTools(run Run) (used []tool, err error) {
-	for _, t := range tools {
+// wrangler returns the tool whose table has the name that a migration gives.
+func wrangler(m *pb.Migration) tool {
+	name := cmp.Or(m.GetD1Table(), "d1_migrations")
+	return tool{
+		table: name, columns: []string{"name"}, key: (*pb.Migration).GetName,
+		ran: "SELECT name FROM " + quote(name), record: "INSERT OR IGNORE INTO " + quote(name) + " (name) VALUES (?1)",
+	}
+}
+
+// usedTools returns the tools whose tables the database of a migration has.
+func usedTools(run Run, m *pb.Migration) (used []tool, err error) {
+	for _, t := range append(slices.Clip(tools), wrangler(m)) {
 		columns, err := run.columnsOf(t.table)
 		if err != nil {
 			return nil, err
@@ -92,50 +136,66 @@ func usedTools(run Run) (used []tool, err error) {
 	return used, nil
 }
 
-// readTools returns a function that reports whether another tool has run a migration.
-func readTools(run Run, recorded []*pb.Migration) (ran func(*pb.Migration) bool, err error) {
-	used, err := usedTools(run)
-	if err != nil {
-		return nil, err
+// ranElsewhere returns the files that another tool has run. ours are the recorded migrations.
+func ranElsewhere(run Run, files, ours []*pb.Migration) (map[*pb.Migration]bool, error) {
+	ran := map[*pb.Migration]bool{}
+	if len(files) == 0 {
+		return ran, nil
 	}
-	keys, highest, ours := make([][]string, len(used)), int64(0), int64(0)
-	for n, t := range used {
-		if keys[n], err = run.column(t.ran); err != nil {
+	used, err := usedTools(run, files[0])
+	for _, t := range used {
+		keys, err := t.read(run)
+		if err != nil {
 			return nil, err
 		}
-		if !t.latest || len(keys[n]) == 0 {
-			continue
+		// A file from another branch may have the number of one that has run here, or a lower one.
+		var taken []string
+		for _, m := range ours {
+			taken = append(taken, t.key(m))
 		}
-		if highest, err = strconv.ParseInt(keys[n][0], 10, 64); err != nil {
-			return nil, &Failure{Message: fmt.Sprintf("golang-migrate has left the database at the %.40s, so it is unknown what has run; "+
-				"repair the schema, and correct the table schema_migrations with `wasmatrix sql`",
-				strings.Replace(keys[n][0], " ", " version ", 1))}
+		from, to := highest(taken...), highest(keys...)
+		for _, m := range files {
+			key := t.key(m)
+			listed := key != "" && slices.Contains(keys, key) && !slices.Contains(taken, key)
+			ran[m] = ran[m] || listed || t.latest && from < highest(key) && highest(key) <= to
 		}
 	}
-	for _, m := range recorded {
-		ours = max(ours, m.GetVersion())
-	}
-	return func(m *pb.Migration) bool {
-		for n, t := range used {
-			// A file from another branch may have a lower number than those that have run here.
-			below := t.latest && m.GetVersion() > ours && m.GetVersion() <= highest
-			if key := t.key(m); key != "" && (below || !t.latest && slices.Contains(keys[n], key)) {
-				return true
-			}
+	return ran, err
+}
+
+// read returns the keys of what has run.
+func (t tool) read(run Run) ([]string, error) {
+	if t.failed != "" {
+		if failed, err := run.column(t.failed); err != nil {
+			return nil, err
+		} else if len(failed) > 0 {
+			return nil, &Failure{Message: fmt.Sprintf("another tool has left the database at %.100s, so it is unknown what has run; "+
+				"repair the schema, and correct the table %s with `wasmatrix sql`", failed[0], t.table)}
 		}
-		return false
-	}, nil
+	}
+	return run.column(t.ran)
+}
+
+// highest returns the highest number among keys, or -1.
+func highest(keys ...string) int64 {
+	most := int64(-1)
+	for _, key := range keys {
+		if n, err := strconv.ParseInt(key, 10, 64); err == nil {
+			most = max(most, n)
+		}
+	}
+	return most
 }
 
 // recordInTools adds a migration to the tables of other tools.
 func recordInTools(run Run, m *pb.Migration) error {
-	used, err := usedTools(run)
+	used, err := usedTools(run, m)
 	for _, t := range used {
 		args := []string{t.key(m), m.GetDrizzleHash(), strconv.FormatInt(m.GetDrizzleTime(), 10)}
 		for len(args) > 0 && !strings.Contains(t.record, fmt.Sprint("?", len(args))) {
 			args = args[:len(args)-1]
 		}
-		if t.key(m) != "" && err == nil {
+		if t.key(m) != "" && t.record != "" && err == nil {
 			_, err = run.rows(t.record, args...)
 		}
 	}

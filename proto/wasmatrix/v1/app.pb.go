@@ -72,7 +72,7 @@ func (x Change_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Change_Kind.Descriptor instead.
 func (Change_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{4, 0}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{6, 0}
 }
 
 // Component is a part of an app: instances with the name APP.COMPONENT and the same settings.
@@ -199,6 +199,8 @@ type Release struct {
 	RestoredFrom string `protobuf:"bytes,21,opt,name=restored_from,json=restoredFrom,proto3" json:"restored_from,omitempty"`
 	// A time just before the first of its migrations, which run before it starts. Not set if it has none.
 	MigratedAfter *timestamppb.Timestamp `protobuf:"bytes,22,opt,name=migrated_after,json=migratedAfter,proto3" json:"migrated_after,omitempty"`
+	// Not set by the command lines of version 0.3 and before.
+	Provenance    *Provenance `protobuf:"bytes,23,opt,name=provenance,proto3" json:"provenance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -387,6 +389,164 @@ func (x *Release) GetMigratedAfter() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Release) GetProvenance() *Provenance {
+	if x != nil {
+		return x.Provenance
+	}
+	return nil
+}
+
+// Provenance is what a deploy records for the next one. The cluster doesn't interpret it.
+type Provenance struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The repository, directory or image that the app comes from.
+	Project string `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
+	// The other fields are for Workers apps. These are the values of --without and --route.
+	Without []string `protobuf:"bytes,2,rep,name=without,proto3" json:"without,omitempty"`
+	Routes  []string `protobuf:"bytes,3,rep,name=routes,proto3" json:"routes,omitempty"`
+	// The names of databases and buckets, by their bindings and by their ids at Cloudflare.
+	Stores map[string]string `protobuf:"bytes,4,rep,name=stores,proto3" json:"stores,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The app has the route / only because version 0.3 gave it that.
+	KeptRoute bool `protobuf:"varint,5,opt,name=kept_route,json=keptRoute,proto3" json:"kept_route,omitempty"`
+	// Likewise, its --env-file is not read as dotenv does.
+	KeptSyntax    bool `protobuf:"varint,6,opt,name=kept_syntax,json=keptSyntax,proto3" json:"kept_syntax,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Provenance) Reset() {
+	*x = Provenance{}
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Provenance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Provenance) ProtoMessage() {}
+
+func (x *Provenance) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Provenance.ProtoReflect.Descriptor instead.
+func (*Provenance) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Provenance) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
+}
+
+func (x *Provenance) GetWithout() []string {
+	if x != nil {
+		return x.Without
+	}
+	return nil
+}
+
+func (x *Provenance) GetRoutes() []string {
+	if x != nil {
+		return x.Routes
+	}
+	return nil
+}
+
+func (x *Provenance) GetStores() map[string]string {
+	if x != nil {
+		return x.Stores
+	}
+	return nil
+}
+
+func (x *Provenance) GetKeptRoute() bool {
+	if x != nil {
+		return x.KeptRoute
+	}
+	return false
+}
+
+func (x *Provenance) GetKeptSyntax() bool {
+	if x != nil {
+		return x.KeptSyntax
+	}
+	return false
+}
+
+// StagedSecrets are the values that a release in progress has brought.
+type StagedSecrets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	ReleaseId     string                 `protobuf:"bytes,2,opt,name=release_id,json=releaseId,proto3" json:"release_id,omitempty"`
+	Secrets       []*Secret              `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StagedSecrets) Reset() {
+	*x = StagedSecrets{}
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StagedSecrets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StagedSecrets) ProtoMessage() {}
+
+func (x *StagedSecrets) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StagedSecrets.ProtoReflect.Descriptor instead.
+func (*StagedSecrets) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *StagedSecrets) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *StagedSecrets) GetReleaseId() string {
+	if x != nil {
+		return x.ReleaseId
+	}
+	return ""
+}
+
+func (x *StagedSecrets) GetSecrets() []*Secret {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
 // Step is the run of a component with release_step.
 type Step struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -401,7 +561,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +573,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +586,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{2}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Step) GetComponent() string {
@@ -470,7 +630,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -482,7 +642,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -495,7 +655,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{3}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Task) GetComponent() string {
@@ -536,7 +696,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -548,7 +708,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -561,7 +721,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{4}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Change) GetComponent() string {
@@ -624,7 +784,7 @@ type App struct {
 
 func (x *App) Reset() {
 	*x = App{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -636,7 +796,7 @@ func (x *App) String() string {
 func (*App) ProtoMessage() {}
 
 func (x *App) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -649,7 +809,7 @@ func (x *App) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use App.ProtoReflect.Descriptor instead.
 func (*App) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{5}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *App) GetName() string {
@@ -698,7 +858,7 @@ type PlanReleaseRequest struct {
 
 func (x *PlanReleaseRequest) Reset() {
 	*x = PlanReleaseRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -710,7 +870,7 @@ func (x *PlanReleaseRequest) String() string {
 func (*PlanReleaseRequest) ProtoMessage() {}
 
 func (x *PlanReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -723,7 +883,7 @@ func (x *PlanReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanReleaseRequest.ProtoReflect.Descriptor instead.
 func (*PlanReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{6}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PlanReleaseRequest) GetApp() string {
@@ -753,7 +913,7 @@ type PlanReleaseResponse struct {
 
 func (x *PlanReleaseResponse) Reset() {
 	*x = PlanReleaseResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -765,7 +925,7 @@ func (x *PlanReleaseResponse) String() string {
 func (*PlanReleaseResponse) ProtoMessage() {}
 
 func (x *PlanReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -778,7 +938,7 @@ func (x *PlanReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanReleaseResponse.ProtoReflect.Descriptor instead.
 func (*PlanReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{7}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PlanReleaseResponse) GetRelease() *Release {
@@ -807,13 +967,18 @@ type StartReleaseRequest struct {
 	DeployedBy    string                 `protobuf:"bytes,6,opt,name=deployed_by,json=deployedBy,proto3" json:"deployed_by,omitempty"`
 	ModuleNodeIds []string               `protobuf:"bytes,7,rep,name=module_node_ids,json=moduleNodeIds,proto3" json:"module_node_ids,omitempty"`
 	MigratedAfter *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=migrated_after,json=migratedAfter,proto3" json:"migrated_after,omitempty"`
+	// If nothing changes, it replaces that of the current release.
+	Provenance *Provenance `protobuf:"bytes,9,opt,name=provenance,proto3" json:"provenance,omitempty"`
+	// New values of secrets that exist. The instances of the release get them at once, and all others
+	// when it has succeeded. They are ignored if no release begins.
+	Secrets       []*SetSecretRequest `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StartReleaseRequest) Reset() {
 	*x = StartReleaseRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +990,7 @@ func (x *StartReleaseRequest) String() string {
 func (*StartReleaseRequest) ProtoMessage() {}
 
 func (x *StartReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +1003,7 @@ func (x *StartReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartReleaseRequest.ProtoReflect.Descriptor instead.
 func (*StartReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{8}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StartReleaseRequest) GetReleaseId() string {
@@ -897,6 +1062,20 @@ func (x *StartReleaseRequest) GetMigratedAfter() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *StartReleaseRequest) GetProvenance() *Provenance {
+	if x != nil {
+		return x.Provenance
+	}
+	return nil
+}
+
+func (x *StartReleaseRequest) GetSecrets() []*SetSecretRequest {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
 // StartReleaseResponse describes a release that has begun.
 type StartReleaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -912,7 +1091,7 @@ type StartReleaseResponse struct {
 
 func (x *StartReleaseResponse) Reset() {
 	*x = StartReleaseResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +1103,7 @@ func (x *StartReleaseResponse) String() string {
 func (*StartReleaseResponse) ProtoMessage() {}
 
 func (x *StartReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +1116,7 @@ func (x *StartReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartReleaseResponse.ProtoReflect.Descriptor instead.
 func (*StartReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{9}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StartReleaseResponse) GetRelease() *Release {
@@ -975,7 +1154,7 @@ type RestoreAppRequest struct {
 
 func (x *RestoreAppRequest) Reset() {
 	*x = RestoreAppRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -987,7 +1166,7 @@ func (x *RestoreAppRequest) String() string {
 func (*RestoreAppRequest) ProtoMessage() {}
 
 func (x *RestoreAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1000,7 +1179,7 @@ func (x *RestoreAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreAppRequest.ProtoReflect.Descriptor instead.
 func (*RestoreAppRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{10}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RestoreAppRequest) GetReleaseId() string {
@@ -1037,7 +1216,7 @@ type RestoreAppResponse struct {
 
 func (x *RestoreAppResponse) Reset() {
 	*x = RestoreAppResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1228,7 @@ func (x *RestoreAppResponse) String() string {
 func (*RestoreAppResponse) ProtoMessage() {}
 
 func (x *RestoreAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1241,7 @@ func (x *RestoreAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreAppResponse.ProtoReflect.Descriptor instead.
 func (*RestoreAppResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{11}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RestoreAppResponse) GetKept() bool {
@@ -1090,7 +1269,7 @@ type WaitReleaseRequest struct {
 
 func (x *WaitReleaseRequest) Reset() {
 	*x = WaitReleaseRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1281,7 @@ func (x *WaitReleaseRequest) String() string {
 func (*WaitReleaseRequest) ProtoMessage() {}
 
 func (x *WaitReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1294,7 @@ func (x *WaitReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitReleaseRequest.ProtoReflect.Descriptor instead.
 func (*WaitReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{12}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WaitReleaseRequest) GetApp() string {
@@ -1148,7 +1327,7 @@ type WaitReleaseResponse struct {
 
 func (x *WaitReleaseResponse) Reset() {
 	*x = WaitReleaseResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1160,7 +1339,7 @@ func (x *WaitReleaseResponse) String() string {
 func (*WaitReleaseResponse) ProtoMessage() {}
 
 func (x *WaitReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1173,7 +1352,7 @@ func (x *WaitReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitReleaseResponse.ProtoReflect.Descriptor instead.
 func (*WaitReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{13}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WaitReleaseResponse) GetRelease() *Release {
@@ -1217,7 +1396,7 @@ type CancelReleaseRequest struct {
 
 func (x *CancelReleaseRequest) Reset() {
 	*x = CancelReleaseRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1229,7 +1408,7 @@ func (x *CancelReleaseRequest) String() string {
 func (*CancelReleaseRequest) ProtoMessage() {}
 
 func (x *CancelReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1242,7 +1421,7 @@ func (x *CancelReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelReleaseRequest.ProtoReflect.Descriptor instead.
 func (*CancelReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{14}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CancelReleaseRequest) GetApp() string {
@@ -1277,7 +1456,7 @@ type CancelReleaseResponse struct {
 
 func (x *CancelReleaseResponse) Reset() {
 	*x = CancelReleaseResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1468,7 @@ func (x *CancelReleaseResponse) String() string {
 func (*CancelReleaseResponse) ProtoMessage() {}
 
 func (x *CancelReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1481,7 @@ func (x *CancelReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelReleaseResponse.ProtoReflect.Descriptor instead.
 func (*CancelReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{15}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CancelReleaseResponse) GetRelease() *Release {
@@ -1323,7 +1502,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1335,7 +1514,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1348,7 +1527,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{16}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SetMaintenanceRequest) GetApp() string {
@@ -1374,7 +1553,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1386,7 +1565,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1399,7 +1578,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{17}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{19}
 }
 
 // ListAppsRequest selects apps.
@@ -1413,7 +1592,7 @@ type ListAppsRequest struct {
 
 func (x *ListAppsRequest) Reset() {
 	*x = ListAppsRequest{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1604,7 @@ func (x *ListAppsRequest) String() string {
 func (*ListAppsRequest) ProtoMessage() {}
 
 func (x *ListAppsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1617,7 @@ func (x *ListAppsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppsRequest.ProtoReflect.Descriptor instead.
 func (*ListAppsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{18}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListAppsRequest) GetName() string {
@@ -1460,7 +1639,7 @@ type ListAppsResponse struct {
 
 func (x *ListAppsResponse) Reset() {
 	*x = ListAppsResponse{}
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1472,7 +1651,7 @@ func (x *ListAppsResponse) String() string {
 func (*ListAppsResponse) ProtoMessage() {}
 
 func (x *ListAppsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_app_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1485,7 +1664,7 @@ func (x *ListAppsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppsResponse.ProtoReflect.Descriptor instead.
 func (*ListAppsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{19}
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListAppsResponse) GetApps() []*App {
@@ -1506,13 +1685,13 @@ var File_wasmatrix_v1_app_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\n" +
-	"\x16wasmatrix/v1/app.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\x9d\x01\n" +
+	"\x16wasmatrix/v1/app.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x19wasmatrix/v1/secret.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\x9d\x01\n" +
 	"\tComponent\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x04spec\x18\x02 \x01(\v2\x1a.wasmatrix.v1.InstanceSpecR\x04spec\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\rR\x05count\x12\x18\n" +
 	"\arunning\x18\x04 \x01(\rR\arunning\x12\x1c\n" +
-	"\tcompleted\x18\x05 \x01(\bR\tcompleted\"\xfe\x06\n" +
+	"\tcompleted\x18\x05 \x01(\bR\tcompleted\"\xb8\a\n" +
 	"\aRelease\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +
@@ -1544,7 +1723,28 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\rsuperseded_by\x18\x13 \x01(\tR\fsupersededBy\x12(\n" +
 	"\x05tasks\x18\x14 \x03(\v2\x12.wasmatrix.v1.TaskR\x05tasks\x12#\n" +
 	"\rrestored_from\x18\x15 \x01(\tR\frestoredFrom\x12A\n" +
-	"\x0emigrated_after\x18\x16 \x01(\v2\x1a.google.protobuf.TimestampR\rmigratedAfter\"\x9a\x01\n" +
+	"\x0emigrated_after\x18\x16 \x01(\v2\x1a.google.protobuf.TimestampR\rmigratedAfter\x128\n" +
+	"\n" +
+	"provenance\x18\x17 \x01(\v2\x18.wasmatrix.v1.ProvenanceR\n" +
+	"provenance\"\x91\x02\n" +
+	"\n" +
+	"Provenance\x12\x18\n" +
+	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
+	"\awithout\x18\x02 \x03(\tR\awithout\x12\x16\n" +
+	"\x06routes\x18\x03 \x03(\tR\x06routes\x12<\n" +
+	"\x06stores\x18\x04 \x03(\v2$.wasmatrix.v1.Provenance.StoresEntryR\x06stores\x12\x1d\n" +
+	"\n" +
+	"kept_route\x18\x05 \x01(\bR\tkeptRoute\x12\x1f\n" +
+	"\vkept_syntax\x18\x06 \x01(\bR\n" +
+	"keptSyntax\x1a9\n" +
+	"\vStoresEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"p\n" +
+	"\rStagedSecrets\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x1d\n" +
+	"\n" +
+	"release_id\x18\x02 \x01(\tR\treleaseId\x12.\n" +
+	"\asecrets\x18\x03 \x03(\v2\x14.wasmatrix.v1.SecretR\asecrets\"\x9a\x01\n" +
 	"\x04Step\x12\x1c\n" +
 	"\tcomponent\x18\x01 \x01(\tR\tcomponent\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -1585,7 +1785,7 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"components\"^\n" +
 	"\x13PlanReleaseResponse\x12/\n" +
 	"\arelease\x18\x01 \x01(\v2\x15.wasmatrix.v1.ReleaseR\arelease\x12\x16\n" +
-	"\x06misfit\x18\x02 \x01(\tR\x06misfit\"\xdb\x02\n" +
+	"\x06misfit\x18\x02 \x01(\tR\x06misfit\"\xcf\x03\n" +
 	"\x13StartReleaseRequest\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +
@@ -1599,7 +1799,12 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\vdeployed_by\x18\x06 \x01(\tR\n" +
 	"deployedBy\x12&\n" +
 	"\x0fmodule_node_ids\x18\a \x03(\tR\rmoduleNodeIds\x12A\n" +
-	"\x0emigrated_after\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\rmigratedAfterB\x0e\n" +
+	"\x0emigrated_after\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\rmigratedAfter\x128\n" +
+	"\n" +
+	"provenance\x18\t \x01(\v2\x18.wasmatrix.v1.ProvenanceR\n" +
+	"provenance\x128\n" +
+	"\asecrets\x18\n" +
+	" \x03(\v2\x1e.wasmatrix.v1.SetSecretRequestR\asecretsB\x0e\n" +
 	"\f_rollback_to\"y\n" +
 	"\x14StartReleaseResponse\x12/\n" +
 	"\arelease\x18\x01 \x01(\v2\x15.wasmatrix.v1.ReleaseR\arelease\x12\x1c\n" +
@@ -1664,84 +1869,94 @@ func file_wasmatrix_v1_app_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_app_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wasmatrix_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_wasmatrix_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_wasmatrix_v1_app_proto_goTypes = []any{
 	(Change_Kind)(0),               // 0: wasmatrix.v1.Change.Kind
 	(*Component)(nil),              // 1: wasmatrix.v1.Component
 	(*Release)(nil),                // 2: wasmatrix.v1.Release
-	(*Step)(nil),                   // 3: wasmatrix.v1.Step
-	(*Task)(nil),                   // 4: wasmatrix.v1.Task
-	(*Change)(nil),                 // 5: wasmatrix.v1.Change
-	(*App)(nil),                    // 6: wasmatrix.v1.App
-	(*PlanReleaseRequest)(nil),     // 7: wasmatrix.v1.PlanReleaseRequest
-	(*PlanReleaseResponse)(nil),    // 8: wasmatrix.v1.PlanReleaseResponse
-	(*StartReleaseRequest)(nil),    // 9: wasmatrix.v1.StartReleaseRequest
-	(*StartReleaseResponse)(nil),   // 10: wasmatrix.v1.StartReleaseResponse
-	(*RestoreAppRequest)(nil),      // 11: wasmatrix.v1.RestoreAppRequest
-	(*RestoreAppResponse)(nil),     // 12: wasmatrix.v1.RestoreAppResponse
-	(*WaitReleaseRequest)(nil),     // 13: wasmatrix.v1.WaitReleaseRequest
-	(*WaitReleaseResponse)(nil),    // 14: wasmatrix.v1.WaitReleaseResponse
-	(*CancelReleaseRequest)(nil),   // 15: wasmatrix.v1.CancelReleaseRequest
-	(*CancelReleaseResponse)(nil),  // 16: wasmatrix.v1.CancelReleaseResponse
-	(*SetMaintenanceRequest)(nil),  // 17: wasmatrix.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil), // 18: wasmatrix.v1.SetMaintenanceResponse
-	(*ListAppsRequest)(nil),        // 19: wasmatrix.v1.ListAppsRequest
-	(*ListAppsResponse)(nil),       // 20: wasmatrix.v1.ListAppsResponse
-	(*InstanceSpec)(nil),           // 21: wasmatrix.v1.InstanceSpec
-	(*timestamppb.Timestamp)(nil),  // 22: google.protobuf.Timestamp
-	(UpdateState)(0),               // 23: wasmatrix.v1.UpdateState
-	(*StartFailure)(nil),           // 24: wasmatrix.v1.StartFailure
-	(*Instance)(nil),               // 25: wasmatrix.v1.Instance
-	(*Preparation)(nil),            // 26: wasmatrix.v1.Preparation
-	(*Copy)(nil),                   // 27: wasmatrix.v1.Copy
+	(*Provenance)(nil),             // 3: wasmatrix.v1.Provenance
+	(*StagedSecrets)(nil),          // 4: wasmatrix.v1.StagedSecrets
+	(*Step)(nil),                   // 5: wasmatrix.v1.Step
+	(*Task)(nil),                   // 6: wasmatrix.v1.Task
+	(*Change)(nil),                 // 7: wasmatrix.v1.Change
+	(*App)(nil),                    // 8: wasmatrix.v1.App
+	(*PlanReleaseRequest)(nil),     // 9: wasmatrix.v1.PlanReleaseRequest
+	(*PlanReleaseResponse)(nil),    // 10: wasmatrix.v1.PlanReleaseResponse
+	(*StartReleaseRequest)(nil),    // 11: wasmatrix.v1.StartReleaseRequest
+	(*StartReleaseResponse)(nil),   // 12: wasmatrix.v1.StartReleaseResponse
+	(*RestoreAppRequest)(nil),      // 13: wasmatrix.v1.RestoreAppRequest
+	(*RestoreAppResponse)(nil),     // 14: wasmatrix.v1.RestoreAppResponse
+	(*WaitReleaseRequest)(nil),     // 15: wasmatrix.v1.WaitReleaseRequest
+	(*WaitReleaseResponse)(nil),    // 16: wasmatrix.v1.WaitReleaseResponse
+	(*CancelReleaseRequest)(nil),   // 17: wasmatrix.v1.CancelReleaseRequest
+	(*CancelReleaseResponse)(nil),  // 18: wasmatrix.v1.CancelReleaseResponse
+	(*SetMaintenanceRequest)(nil),  // 19: wasmatrix.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil), // 20: wasmatrix.v1.SetMaintenanceResponse
+	(*ListAppsRequest)(nil),        // 21: wasmatrix.v1.ListAppsRequest
+	(*ListAppsResponse)(nil),       // 22: wasmatrix.v1.ListAppsResponse
+	nil,                            // 23: wasmatrix.v1.Provenance.StoresEntry
+	(*InstanceSpec)(nil),           // 24: wasmatrix.v1.InstanceSpec
+	(*timestamppb.Timestamp)(nil),  // 25: google.protobuf.Timestamp
+	(UpdateState)(0),               // 26: wasmatrix.v1.UpdateState
+	(*StartFailure)(nil),           // 27: wasmatrix.v1.StartFailure
+	(*Secret)(nil),                 // 28: wasmatrix.v1.Secret
+	(*SetSecretRequest)(nil),       // 29: wasmatrix.v1.SetSecretRequest
+	(*Instance)(nil),               // 30: wasmatrix.v1.Instance
+	(*Preparation)(nil),            // 31: wasmatrix.v1.Preparation
+	(*Copy)(nil),                   // 32: wasmatrix.v1.Copy
 }
 var file_wasmatrix_v1_app_proto_depIdxs = []int32{
-	21, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
+	24, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
 	1,  // 1: wasmatrix.v1.Release.components:type_name -> wasmatrix.v1.Component
-	5,  // 2: wasmatrix.v1.Release.changes:type_name -> wasmatrix.v1.Change
-	22, // 3: wasmatrix.v1.Release.started_at:type_name -> google.protobuf.Timestamp
-	22, // 4: wasmatrix.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	23, // 5: wasmatrix.v1.Release.state:type_name -> wasmatrix.v1.UpdateState
-	24, // 6: wasmatrix.v1.Release.failure:type_name -> wasmatrix.v1.StartFailure
-	3,  // 7: wasmatrix.v1.Release.steps:type_name -> wasmatrix.v1.Step
-	4,  // 8: wasmatrix.v1.Release.tasks:type_name -> wasmatrix.v1.Task
-	22, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
-	22, // 10: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
-	0,  // 11: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
-	21, // 12: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
-	1,  // 13: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
-	2,  // 14: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
-	1,  // 15: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	2,  // 16: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	1,  // 17: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	22, // 18: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
-	2,  // 19: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	2,  // 20: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
-	2,  // 21: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	25, // 22: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
-	26, // 23: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	2,  // 24: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	6,  // 25: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
-	27, // 26: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
-	7,  // 27: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
-	9,  // 28: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
-	11, // 29: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
-	13, // 30: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
-	15, // 31: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
-	17, // 32: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
-	19, // 33: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
-	8,  // 34: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
-	10, // 35: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
-	12, // 36: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
-	14, // 37: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
-	16, // 38: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
-	18, // 39: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
-	20, // 40: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
-	34, // [34:41] is the sub-list for method output_type
-	27, // [27:34] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	7,  // 2: wasmatrix.v1.Release.changes:type_name -> wasmatrix.v1.Change
+	25, // 3: wasmatrix.v1.Release.started_at:type_name -> google.protobuf.Timestamp
+	25, // 4: wasmatrix.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	26, // 5: wasmatrix.v1.Release.state:type_name -> wasmatrix.v1.UpdateState
+	27, // 6: wasmatrix.v1.Release.failure:type_name -> wasmatrix.v1.StartFailure
+	5,  // 7: wasmatrix.v1.Release.steps:type_name -> wasmatrix.v1.Step
+	6,  // 8: wasmatrix.v1.Release.tasks:type_name -> wasmatrix.v1.Task
+	25, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
+	3,  // 10: wasmatrix.v1.Release.provenance:type_name -> wasmatrix.v1.Provenance
+	23, // 11: wasmatrix.v1.Provenance.stores:type_name -> wasmatrix.v1.Provenance.StoresEntry
+	28, // 12: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
+	25, // 13: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
+	0,  // 14: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
+	24, // 15: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
+	1,  // 16: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
+	2,  // 17: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
+	1,  // 18: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	2,  // 19: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	1,  // 20: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	25, // 21: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
+	3,  // 22: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
+	29, // 23: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
+	2,  // 24: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	2,  // 25: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
+	2,  // 26: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	30, // 27: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
+	31, // 28: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	2,  // 29: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	8,  // 30: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
+	32, // 31: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
+	9,  // 32: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
+	11, // 33: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
+	13, // 34: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
+	15, // 35: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
+	17, // 36: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
+	19, // 37: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
+	21, // 38: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
+	10, // 39: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
+	12, // 40: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
+	14, // 41: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
+	16, // 42: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
+	18, // 43: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
+	20, // 44: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
+	22, // 45: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
+	39, // [39:46] is the sub-list for method output_type
+	32, // [32:39] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_app_proto_init() }
@@ -1751,16 +1966,17 @@ func file_wasmatrix_v1_app_proto_init() {
 	}
 	file_wasmatrix_v1_access_proto_init()
 	file_wasmatrix_v1_control_plane_proto_init()
+	file_wasmatrix_v1_secret_proto_init()
 	file_wasmatrix_v1_types_proto_init()
 	file_wasmatrix_v1_update_proto_init()
-	file_wasmatrix_v1_app_proto_msgTypes[8].OneofWrappers = []any{}
+	file_wasmatrix_v1_app_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_app_proto_rawDesc), len(file_wasmatrix_v1_app_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

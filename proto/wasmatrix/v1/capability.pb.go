@@ -31,9 +31,11 @@ type CapabilityCaller struct {
 	// The grant that allows the call. The node that runs the provider checks it again.
 	Grant *Grant `protobuf:"bytes,3,opt,name=grant,proto3" json:"grant,omitempty"`
 	// The instance's app, which is also the name of its own database; empty for none.
-	App           string `protobuf:"bytes,4,opt,name=app,proto3" json:"app,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	App string `protobuf:"bytes,4,opt,name=app,proto3" json:"app,omitempty"`
+	// As in InstanceSpec.
+	PrivateSubjects bool `protobuf:"varint,5,opt,name=private_subjects,json=privateSubjects,proto3" json:"private_subjects,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CapabilityCaller) Reset() {
@@ -92,6 +94,13 @@ func (x *CapabilityCaller) GetApp() string {
 		return x.App
 	}
 	return ""
+}
+
+func (x *CapabilityCaller) GetPrivateSubjects() bool {
+	if x != nil {
+		return x.PrivateSubjects
+	}
+	return false
 }
 
 type InvokeCapabilityRequest struct {
@@ -2063,13 +2072,14 @@ var File_wasmatrix_v1_capability_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_capability_proto_rawDesc = "" +
 	"\n" +
-	"\x1dwasmatrix/v1/capability.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18wasmatrix/v1/queue.proto\x1a\x18wasmatrix/v1/types.proto\"\x84\x01\n" +
+	"\x1dwasmatrix/v1/capability.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18wasmatrix/v1/queue.proto\x1a\x18wasmatrix/v1/types.proto\"\xaf\x01\n" +
 	"\x10CapabilityCaller\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12)\n" +
 	"\x05grant\x18\x03 \x01(\v2\x13.wasmatrix.v1.GrantR\x05grant\x12\x10\n" +
-	"\x03app\x18\x04 \x01(\tR\x03app\"\xa5\x05\n" +
+	"\x03app\x18\x04 \x01(\tR\x03app\x12)\n" +
+	"\x10private_subjects\x18\x05 \x01(\bR\x0fprivateSubjects\"\xa5\x05\n" +
 	"\x17InvokeCapabilityRequest\x126\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1e.wasmatrix.v1.CapabilityCallerR\x06caller\x12\x17\n" +
 	"\acall_id\x18\x02 \x01(\fR\x06callId\x12,\n" +

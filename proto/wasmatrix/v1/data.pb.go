@@ -550,8 +550,10 @@ type Migration struct {
 	// The number at the beginning of the name; 0 if there is none.
 	Version int64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	// How Drizzle knows it: by the SHA-256 hash of the file, and by its time in the journal.
-	DrizzleHash   string `protobuf:"bytes,4,opt,name=drizzle_hash,json=drizzleHash,proto3" json:"drizzle_hash,omitempty"`
-	DrizzleTime   int64  `protobuf:"varint,5,opt,name=drizzle_time,json=drizzleTime,proto3" json:"drizzle_time,omitempty"`
+	DrizzleHash string `protobuf:"bytes,4,opt,name=drizzle_hash,json=drizzleHash,proto3" json:"drizzle_hash,omitempty"`
+	DrizzleTime int64  `protobuf:"varint,5,opt,name=drizzle_time,json=drizzleTime,proto3" json:"drizzle_time,omitempty"`
+	// The table in which wrangler records it, if that is not d1_migrations.
+	D1Table       string `protobuf:"bytes,6,opt,name=d1_table,json=d1Table,proto3" json:"d1_table,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -621,6 +623,13 @@ func (x *Migration) GetDrizzleTime() int64 {
 	return 0
 }
 
+func (x *Migration) GetD1Table() string {
+	if x != nil {
+		return x.D1Table
+	}
+	return ""
+}
+
 // MigrationStatement is a statement of a migration.
 type MigrationStatement struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -680,7 +689,11 @@ type PlanMigrationsRequest struct {
 	ProviderId string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
 	Database   string                 `protobuf:"bytes,2,opt,name=database,proto3" json:"database,omitempty"`
 	// All migrations of the app, in order.
-	Migrations    []*Migration `protobuf:"bytes,3,rep,name=migrations,proto3" json:"migrations,omitempty"`
+	Migrations []*Migration `protobuf:"bytes,3,rep,name=migrations,proto3" json:"migrations,omitempty"`
+	// The names of the other files with SQL, such as undo scripts.
+	Skipped []string `protobuf:"bytes,4,rep,name=skipped,proto3" json:"skipped,omitempty"`
+	// The tables whose rows the migrations delete or change, in lower case.
+	ChangedTables []string `protobuf:"bytes,5,rep,name=changed_tables,json=changedTables,proto3" json:"changed_tables,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -736,12 +749,33 @@ func (x *PlanMigrationsRequest) GetMigrations() []*Migration {
 	return nil
 }
 
+func (x *PlanMigrationsRequest) GetSkipped() []string {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
+func (x *PlanMigrationsRequest) GetChangedTables() []string {
+	if x != nil {
+		return x.ChangedTables
+	}
+	return nil
+}
+
 type PlanMigrationsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The names of the migrations that have not run.
 	Pending []string `protobuf:"bytes,1,rep,name=pending,proto3" json:"pending,omitempty"`
 	// The names of those that another tool has run, and that the cluster has not recorded yet.
-	Adopted       []string `protobuf:"bytes,2,rep,name=adopted,proto3" json:"adopted,omitempty"`
+	Adopted []string `protobuf:"bytes,2,rep,name=adopted,proto3" json:"adopted,omitempty"`
+	// Set by all versions that know the fields below.
+	Checked bool `protobuf:"varint,3,opt,name=checked,proto3" json:"checked,omitempty"`
+	// Those of changed_tables that have rows, if no migration is recorded or adopted.
+	UnrecordedTables   []string `protobuf:"bytes,4,rep,name=unrecorded_tables,json=unrecordedTables,proto3" json:"unrecorded_tables,omitempty"`
+	SkippedButRecorded []string `protobuf:"bytes,5,rep,name=skipped_but_recorded,json=skippedButRecorded,proto3" json:"skipped_but_recorded,omitempty"`
+	// The earliest deploy_began of the migrations since SettleMigrations.
+	DeployBegan   *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=deploy_began,json=deployBegan,proto3" json:"deploy_began,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -790,6 +824,34 @@ func (x *PlanMigrationsResponse) GetAdopted() []string {
 	return nil
 }
 
+func (x *PlanMigrationsResponse) GetChecked() bool {
+	if x != nil {
+		return x.Checked
+	}
+	return false
+}
+
+func (x *PlanMigrationsResponse) GetUnrecordedTables() []string {
+	if x != nil {
+		return x.UnrecordedTables
+	}
+	return nil
+}
+
+func (x *PlanMigrationsResponse) GetSkippedButRecorded() []string {
+	if x != nil {
+		return x.SkippedButRecorded
+	}
+	return nil
+}
+
+func (x *PlanMigrationsResponse) GetDeployBegan() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DeployBegan
+	}
+	return nil
+}
+
 type ApplyMigrationRequest struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	ProviderId string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
@@ -797,7 +859,9 @@ type ApplyMigrationRequest struct {
 	Migration  *Migration             `protobuf:"bytes,3,opt,name=migration,proto3" json:"migration,omitempty"`
 	Statements []*MigrationStatement  `protobuf:"bytes,4,rep,name=statements,proto3" json:"statements,omitempty"`
 	// Only record the migration, because another tool has run it.
-	Adopt         bool `protobuf:"varint,5,opt,name=adopt,proto3" json:"adopt,omitempty"`
+	Adopt bool `protobuf:"varint,5,opt,name=adopt,proto3" json:"adopt,omitempty"`
+	// A time before the first migration of this deploy, in any of its tries.
+	DeployBegan   *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=deploy_began,json=deployBegan,proto3" json:"deploy_began,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -867,12 +931,21 @@ func (x *ApplyMigrationRequest) GetAdopt() bool {
 	return false
 }
 
+func (x *ApplyMigrationRequest) GetDeployBegan() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DeployBegan
+	}
+	return nil
+}
+
 type ApplyMigrationResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Why nothing was changed; empty if the migration is recorded now.
 	Error string `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	// The line of the statement that has failed; 0 if no single statement is the cause.
-	Line          uint32 `protobuf:"varint,2,opt,name=line,proto3" json:"line,omitempty"`
+	Line uint32 `protobuf:"varint,2,opt,name=line,proto3" json:"line,omitempty"`
+	// What the migration has done that its author may not expect.
+	Notes         []string `protobuf:"bytes,3,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -921,6 +994,101 @@ func (x *ApplyMigrationResponse) GetLine() uint32 {
 	return 0
 }
 
+func (x *ApplyMigrationResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+type SettleMigrationsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ProviderId    string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Database      string                 `protobuf:"bytes,2,opt,name=database,proto3" json:"database,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettleMigrationsRequest) Reset() {
+	*x = SettleMigrationsRequest{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettleMigrationsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettleMigrationsRequest) ProtoMessage() {}
+
+func (x *SettleMigrationsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettleMigrationsRequest.ProtoReflect.Descriptor instead.
+func (*SettleMigrationsRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *SettleMigrationsRequest) GetProviderId() string {
+	if x != nil {
+		return x.ProviderId
+	}
+	return ""
+}
+
+func (x *SettleMigrationsRequest) GetDatabase() string {
+	if x != nil {
+		return x.Database
+	}
+	return ""
+}
+
+type SettleMigrationsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettleMigrationsResponse) Reset() {
+	*x = SettleMigrationsResponse{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettleMigrationsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettleMigrationsResponse) ProtoMessage() {}
+
+func (x *SettleMigrationsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettleMigrationsResponse.ProtoReflect.Descriptor instead.
+func (*SettleMigrationsResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{13}
+}
+
 type DumpDatabaseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ProviderId    string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
@@ -931,7 +1099,7 @@ type DumpDatabaseRequest struct {
 
 func (x *DumpDatabaseRequest) Reset() {
 	*x = DumpDatabaseRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1111,7 @@ func (x *DumpDatabaseRequest) String() string {
 func (*DumpDatabaseRequest) ProtoMessage() {}
 
 func (x *DumpDatabaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1124,7 @@ func (x *DumpDatabaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DumpDatabaseRequest.ProtoReflect.Descriptor instead.
 func (*DumpDatabaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{12}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DumpDatabaseRequest) GetProviderId() string {
@@ -984,7 +1152,7 @@ type DumpDatabaseResponse struct {
 
 func (x *DumpDatabaseResponse) Reset() {
 	*x = DumpDatabaseResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -996,7 +1164,7 @@ func (x *DumpDatabaseResponse) String() string {
 func (*DumpDatabaseResponse) ProtoMessage() {}
 
 func (x *DumpDatabaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1009,7 +1177,7 @@ func (x *DumpDatabaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DumpDatabaseResponse.ProtoReflect.Descriptor instead.
 func (*DumpDatabaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{13}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DumpDatabaseResponse) GetSizeBytes() uint64 {
@@ -1047,7 +1215,7 @@ type LoadDatabaseRequest struct {
 
 func (x *LoadDatabaseRequest) Reset() {
 	*x = LoadDatabaseRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1227,7 @@ func (x *LoadDatabaseRequest) String() string {
 func (*LoadDatabaseRequest) ProtoMessage() {}
 
 func (x *LoadDatabaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1240,7 @@ func (x *LoadDatabaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadDatabaseRequest.ProtoReflect.Descriptor instead.
 func (*LoadDatabaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{14}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LoadDatabaseRequest) GetProviderId() string {
@@ -1143,7 +1311,7 @@ type LoadDatabaseResponse struct {
 
 func (x *LoadDatabaseResponse) Reset() {
 	*x = LoadDatabaseResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1155,7 +1323,7 @@ func (x *LoadDatabaseResponse) String() string {
 func (*LoadDatabaseResponse) ProtoMessage() {}
 
 func (x *LoadDatabaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1168,7 +1336,7 @@ func (x *LoadDatabaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadDatabaseResponse.ProtoReflect.Descriptor instead.
 func (*LoadDatabaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{15}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LoadDatabaseResponse) GetKept() bool {
@@ -1203,7 +1371,7 @@ type RestoreDatabaseRequest struct {
 
 func (x *RestoreDatabaseRequest) Reset() {
 	*x = RestoreDatabaseRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1215,7 +1383,7 @@ func (x *RestoreDatabaseRequest) String() string {
 func (*RestoreDatabaseRequest) ProtoMessage() {}
 
 func (x *RestoreDatabaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1228,7 +1396,7 @@ func (x *RestoreDatabaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreDatabaseRequest.ProtoReflect.Descriptor instead.
 func (*RestoreDatabaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{16}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RestoreDatabaseRequest) GetProviderId() string {
@@ -1287,7 +1455,7 @@ type RestoreDatabaseResponse struct {
 
 func (x *RestoreDatabaseResponse) Reset() {
 	*x = RestoreDatabaseResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1467,7 @@ func (x *RestoreDatabaseResponse) String() string {
 func (*RestoreDatabaseResponse) ProtoMessage() {}
 
 func (x *RestoreDatabaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1480,7 @@ func (x *RestoreDatabaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreDatabaseResponse.ProtoReflect.Descriptor instead.
 func (*RestoreDatabaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{17}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RestoreDatabaseResponse) GetKept() bool {
@@ -1346,7 +1514,7 @@ type DeleteDatabaseRequest struct {
 
 func (x *DeleteDatabaseRequest) Reset() {
 	*x = DeleteDatabaseRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1526,7 @@ func (x *DeleteDatabaseRequest) String() string {
 func (*DeleteDatabaseRequest) ProtoMessage() {}
 
 func (x *DeleteDatabaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1539,7 @@ func (x *DeleteDatabaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDatabaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDatabaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{18}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DeleteDatabaseRequest) GetProviderId() string {
@@ -1398,7 +1566,7 @@ type DeleteDatabaseResponse struct {
 
 func (x *DeleteDatabaseResponse) Reset() {
 	*x = DeleteDatabaseResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1410,7 +1578,7 @@ func (x *DeleteDatabaseResponse) String() string {
 func (*DeleteDatabaseResponse) ProtoMessage() {}
 
 func (x *DeleteDatabaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1423,7 +1591,7 @@ func (x *DeleteDatabaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDatabaseResponse.ProtoReflect.Descriptor instead.
 func (*DeleteDatabaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{19}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DeleteDatabaseResponse) GetUndoAt() *timestamppb.Timestamp {
@@ -1444,7 +1612,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1456,7 +1624,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1469,7 +1637,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{20}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Bucket) GetProviderId() string {
@@ -1501,7 +1669,7 @@ type KeyRange struct {
 
 func (x *KeyRange) Reset() {
 	*x = KeyRange{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[21]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1513,7 +1681,7 @@ func (x *KeyRange) String() string {
 func (*KeyRange) ProtoMessage() {}
 
 func (x *KeyRange) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[21]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1526,7 +1694,7 @@ func (x *KeyRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRange.ProtoReflect.Descriptor instead.
 func (*KeyRange) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{21}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *KeyRange) GetBucket() *Bucket {
@@ -1570,7 +1738,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[22]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1582,7 +1750,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[22]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1763,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{22}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StoredKey) GetKey() string {
@@ -1627,7 +1795,7 @@ type ExportKeysRequest struct {
 
 func (x *ExportKeysRequest) Reset() {
 	*x = ExportKeysRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[23]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1639,7 +1807,7 @@ func (x *ExportKeysRequest) String() string {
 func (*ExportKeysRequest) ProtoMessage() {}
 
 func (x *ExportKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[23]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1652,7 +1820,7 @@ func (x *ExportKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeysRequest.ProtoReflect.Descriptor instead.
 func (*ExportKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{23}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{25}
 }
 
 type ExportKeysResponse struct {
@@ -1665,7 +1833,7 @@ type ExportKeysResponse struct {
 
 func (x *ExportKeysResponse) Reset() {
 	*x = ExportKeysResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[24]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1677,7 +1845,7 @@ func (x *ExportKeysResponse) String() string {
 func (*ExportKeysResponse) ProtoMessage() {}
 
 func (x *ExportKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[24]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1690,7 +1858,7 @@ func (x *ExportKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeysResponse.ProtoReflect.Descriptor instead.
 func (*ExportKeysResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{24}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ExportKeysResponse) GetRange() *KeyRange {
@@ -1711,7 +1879,7 @@ type CheckBucketsRequest struct {
 
 func (x *CheckBucketsRequest) Reset() {
 	*x = CheckBucketsRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[25]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1723,7 +1891,7 @@ func (x *CheckBucketsRequest) String() string {
 func (*CheckBucketsRequest) ProtoMessage() {}
 
 func (x *CheckBucketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[25]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1736,7 +1904,7 @@ func (x *CheckBucketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBucketsRequest.ProtoReflect.Descriptor instead.
 func (*CheckBucketsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{25}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CheckBucketsRequest) GetBuckets() []*Bucket {
@@ -1762,7 +1930,7 @@ type CheckBucketsResponse struct {
 
 func (x *CheckBucketsResponse) Reset() {
 	*x = CheckBucketsResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[26]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1774,7 +1942,7 @@ func (x *CheckBucketsResponse) String() string {
 func (*CheckBucketsResponse) ProtoMessage() {}
 
 func (x *CheckBucketsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[26]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1787,7 +1955,7 @@ func (x *CheckBucketsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBucketsResponse.ProtoReflect.Descriptor instead.
 func (*CheckBucketsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{26}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CheckBucketsResponse) GetInUse() []*Bucket {
@@ -1809,7 +1977,7 @@ type RestoreKeysRequest struct {
 
 func (x *RestoreKeysRequest) Reset() {
 	*x = RestoreKeysRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +1989,7 @@ func (x *RestoreKeysRequest) String() string {
 func (*RestoreKeysRequest) ProtoMessage() {}
 
 func (x *RestoreKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +2002,7 @@ func (x *RestoreKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeysRequest.ProtoReflect.Descriptor instead.
 func (*RestoreKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{27}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RestoreKeysRequest) GetRange() *KeyRange {
@@ -1868,7 +2036,7 @@ type RestoreKeysResponse struct {
 
 func (x *RestoreKeysResponse) Reset() {
 	*x = RestoreKeysResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1880,7 +2048,7 @@ func (x *RestoreKeysResponse) String() string {
 func (*RestoreKeysResponse) ProtoMessage() {}
 
 func (x *RestoreKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1893,7 +2061,7 @@ func (x *RestoreKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeysResponse.ProtoReflect.Descriptor instead.
 func (*RestoreKeysResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{28}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RestoreKeysResponse) GetExpired() uint32 {
@@ -1912,7 +2080,7 @@ type OpenDatabasesRequest struct {
 
 func (x *OpenDatabasesRequest) Reset() {
 	*x = OpenDatabasesRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1924,7 +2092,7 @@ func (x *OpenDatabasesRequest) String() string {
 func (*OpenDatabasesRequest) ProtoMessage() {}
 
 func (x *OpenDatabasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1937,7 +2105,7 @@ func (x *OpenDatabasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabasesRequest.ProtoReflect.Descriptor instead.
 func (*OpenDatabasesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{29}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *OpenDatabasesRequest) GetProviderId() string {
@@ -1959,7 +2127,7 @@ type OpenDatabasesResponse struct {
 
 func (x *OpenDatabasesResponse) Reset() {
 	*x = OpenDatabasesResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2139,7 @@ func (x *OpenDatabasesResponse) String() string {
 func (*OpenDatabasesResponse) ProtoMessage() {}
 
 func (x *OpenDatabasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2152,7 @@ func (x *OpenDatabasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabasesResponse.ProtoReflect.Descriptor instead.
 func (*OpenDatabasesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{30}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *OpenDatabasesResponse) GetReplicated() bool {
@@ -2023,7 +2191,7 @@ type SnapshotPart struct {
 
 func (x *SnapshotPart) Reset() {
 	*x = SnapshotPart{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2035,7 +2203,7 @@ func (x *SnapshotPart) String() string {
 func (*SnapshotPart) ProtoMessage() {}
 
 func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2048,7 +2216,7 @@ func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPart.ProtoReflect.Descriptor instead.
 func (*SnapshotPart) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{31}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SnapshotPart) GetPart() isSnapshotPart_Part {
@@ -2251,26 +2419,33 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\achanges\x18\x05 \x01(\x03R\achanges\x12%\n" +
 	"\x0ein_transaction\x18\x06 \x01(\bR\rinTransaction\x12\x14\n" +
 	"\x05error\x18\a \x01(\tR\x05error\x12!\n" +
-	"\ferror_status\x18\b \x01(\tR\verrorStatus\"\x9b\x01\n" +
+	"\ferror_status\x18\b \x01(\tR\verrorStatus\"\xb6\x01\n" +
 	"\tMigration\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bchecksum\x18\x02 \x01(\tR\bchecksum\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x03R\aversion\x12!\n" +
 	"\fdrizzle_hash\x18\x04 \x01(\tR\vdrizzleHash\x12!\n" +
-	"\fdrizzle_time\x18\x05 \x01(\x03R\vdrizzleTime\"A\n" +
+	"\fdrizzle_time\x18\x05 \x01(\x03R\vdrizzleTime\x12\x19\n" +
+	"\bd1_table\x18\x06 \x01(\tR\ad1Table\"A\n" +
 	"\x12MigrationStatement\x12\x17\n" +
 	"\x04text\x18\x01 \x01(\tB\x03\x80\x01\x01R\x04text\x12\x12\n" +
-	"\x04line\x18\x02 \x01(\rR\x04line\"\x8d\x01\n" +
+	"\x04line\x18\x02 \x01(\rR\x04line\"\xce\x01\n" +
 	"\x15PlanMigrationsRequest\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\tR\bdatabase\x127\n" +
 	"\n" +
 	"migrations\x18\x03 \x03(\v2\x17.wasmatrix.v1.MigrationR\n" +
-	"migrations\"L\n" +
+	"migrations\x12\x18\n" +
+	"\askipped\x18\x04 \x03(\tR\askipped\x12%\n" +
+	"\x0echanged_tables\x18\x05 \x03(\tR\rchangedTables\"\x84\x02\n" +
 	"\x16PlanMigrationsResponse\x12\x18\n" +
 	"\apending\x18\x01 \x03(\tR\apending\x12\x18\n" +
-	"\aadopted\x18\x02 \x03(\tR\aadopted\"\xe3\x01\n" +
+	"\aadopted\x18\x02 \x03(\tR\aadopted\x12\x18\n" +
+	"\achecked\x18\x03 \x01(\bR\achecked\x12+\n" +
+	"\x11unrecorded_tables\x18\x04 \x03(\tR\x10unrecordedTables\x120\n" +
+	"\x14skipped_but_recorded\x18\x05 \x03(\tR\x12skippedButRecorded\x12=\n" +
+	"\fdeploy_began\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vdeployBegan\"\xa2\x02\n" +
 	"\x15ApplyMigrationRequest\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
@@ -2279,10 +2454,17 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\n" +
 	"statements\x18\x04 \x03(\v2 .wasmatrix.v1.MigrationStatementR\n" +
 	"statements\x12\x14\n" +
-	"\x05adopt\x18\x05 \x01(\bR\x05adopt\"B\n" +
+	"\x05adopt\x18\x05 \x01(\bR\x05adopt\x12=\n" +
+	"\fdeploy_began\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vdeployBegan\"X\n" +
 	"\x16ApplyMigrationResponse\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x12\n" +
-	"\x04line\x18\x02 \x01(\rR\x04line\"R\n" +
+	"\x04line\x18\x02 \x01(\rR\x04line\x12\x14\n" +
+	"\x05notes\x18\x03 \x03(\tR\x05notes\"V\n" +
+	"\x17SettleMigrationsRequest\x12\x1f\n" +
+	"\vprovider_id\x18\x01 \x01(\tR\n" +
+	"providerId\x12\x1a\n" +
+	"\bdatabase\x18\x02 \x01(\tR\bdatabase\"\x1a\n" +
+	"\x18SettleMigrationsResponse\"R\n" +
 	"\x13DumpDatabaseRequest\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
@@ -2371,12 +2553,13 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x06module\x18\a \x01(\v2\x14.wasmatrix.v1.ModuleH\x00R\x06module\x124\n" +
 	"\bomission\x18\b \x01(\v2\x16.wasmatrix.v1.OmissionH\x00R\bomission\x12-\n" +
 	"\x04blob\x18\t \x01(\v2\x17.wasmatrix.v1.SavedBlobH\x00R\x04blobB\x06\n" +
-	"\x04part2\xec\v\n" +
+	"\x04part2\xd6\f\n" +
 	"\vDataService\x12`\n" +
 	"\rListDatabases\x12\".wasmatrix.v1.ListDatabasesRequest\x1a#.wasmatrix.v1.ListDatabasesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
 	"\vUseDatabase\x12 .wasmatrix.v1.UseDatabaseRequest\x1a!.wasmatrix.v1.UseDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03(\x010\x01\x12b\n" +
 	"\x0ePlanMigrations\x12#.wasmatrix.v1.PlanMigrationsRequest\x1a$.wasmatrix.v1.PlanMigrationsResponse\"\x05\xa2\xbb\x18\x01\x02\x12b\n" +
-	"\x0eApplyMigration\x12#.wasmatrix.v1.ApplyMigrationRequest\x1a$.wasmatrix.v1.ApplyMigrationResponse\"\x05\xa2\xbb\x18\x01\x03\x12^\n" +
+	"\x0eApplyMigration\x12#.wasmatrix.v1.ApplyMigrationRequest\x1a$.wasmatrix.v1.ApplyMigrationResponse\"\x05\xa2\xbb\x18\x01\x03\x12h\n" +
+	"\x10SettleMigrations\x12%.wasmatrix.v1.SettleMigrationsRequest\x1a&.wasmatrix.v1.SettleMigrationsResponse\"\x05\xa2\xbb\x18\x01\x03\x12^\n" +
 	"\fDumpDatabase\x12!.wasmatrix.v1.DumpDatabaseRequest\x1a\".wasmatrix.v1.DumpDatabaseResponse\"\x05\xa2\xbb\x18\x01\x030\x01\x12^\n" +
 	"\fLoadDatabase\x12!.wasmatrix.v1.LoadDatabaseRequest\x1a\".wasmatrix.v1.LoadDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03(\x01\x12e\n" +
 	"\x0fRestoreDatabase\x12$.wasmatrix.v1.RestoreDatabaseRequest\x1a%.wasmatrix.v1.RestoreDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03\x12b\n" +
@@ -2406,122 +2589,128 @@ func file_wasmatrix_v1_data_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_data_proto_rawDescData
 }
 
-var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_wasmatrix_v1_data_proto_goTypes = []any{
-	(*Database)(nil),                // 0: wasmatrix.v1.Database
-	(*SlowStatement)(nil),           // 1: wasmatrix.v1.SlowStatement
-	(*ListDatabasesRequest)(nil),    // 2: wasmatrix.v1.ListDatabasesRequest
-	(*ListDatabasesResponse)(nil),   // 3: wasmatrix.v1.ListDatabasesResponse
-	(*UseDatabaseRequest)(nil),      // 4: wasmatrix.v1.UseDatabaseRequest
-	(*UseDatabaseResponse)(nil),     // 5: wasmatrix.v1.UseDatabaseResponse
-	(*Migration)(nil),               // 6: wasmatrix.v1.Migration
-	(*MigrationStatement)(nil),      // 7: wasmatrix.v1.MigrationStatement
-	(*PlanMigrationsRequest)(nil),   // 8: wasmatrix.v1.PlanMigrationsRequest
-	(*PlanMigrationsResponse)(nil),  // 9: wasmatrix.v1.PlanMigrationsResponse
-	(*ApplyMigrationRequest)(nil),   // 10: wasmatrix.v1.ApplyMigrationRequest
-	(*ApplyMigrationResponse)(nil),  // 11: wasmatrix.v1.ApplyMigrationResponse
-	(*DumpDatabaseRequest)(nil),     // 12: wasmatrix.v1.DumpDatabaseRequest
-	(*DumpDatabaseResponse)(nil),    // 13: wasmatrix.v1.DumpDatabaseResponse
-	(*LoadDatabaseRequest)(nil),     // 14: wasmatrix.v1.LoadDatabaseRequest
-	(*LoadDatabaseResponse)(nil),    // 15: wasmatrix.v1.LoadDatabaseResponse
-	(*RestoreDatabaseRequest)(nil),  // 16: wasmatrix.v1.RestoreDatabaseRequest
-	(*RestoreDatabaseResponse)(nil), // 17: wasmatrix.v1.RestoreDatabaseResponse
-	(*DeleteDatabaseRequest)(nil),   // 18: wasmatrix.v1.DeleteDatabaseRequest
-	(*DeleteDatabaseResponse)(nil),  // 19: wasmatrix.v1.DeleteDatabaseResponse
-	(*Bucket)(nil),                  // 20: wasmatrix.v1.Bucket
-	(*KeyRange)(nil),                // 21: wasmatrix.v1.KeyRange
-	(*StoredKey)(nil),               // 22: wasmatrix.v1.StoredKey
-	(*ExportKeysRequest)(nil),       // 23: wasmatrix.v1.ExportKeysRequest
-	(*ExportKeysResponse)(nil),      // 24: wasmatrix.v1.ExportKeysResponse
-	(*CheckBucketsRequest)(nil),     // 25: wasmatrix.v1.CheckBucketsRequest
-	(*CheckBucketsResponse)(nil),    // 26: wasmatrix.v1.CheckBucketsResponse
-	(*RestoreKeysRequest)(nil),      // 27: wasmatrix.v1.RestoreKeysRequest
-	(*RestoreKeysResponse)(nil),     // 28: wasmatrix.v1.RestoreKeysResponse
-	(*OpenDatabasesRequest)(nil),    // 29: wasmatrix.v1.OpenDatabasesRequest
-	(*OpenDatabasesResponse)(nil),   // 30: wasmatrix.v1.OpenDatabasesResponse
-	(*SnapshotPart)(nil),            // 31: wasmatrix.v1.SnapshotPart
-	(*timestamppb.Timestamp)(nil),   // 32: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 33: google.protobuf.Duration
-	(*Snapshot)(nil),                // 34: wasmatrix.v1.Snapshot
-	(*SavedApp)(nil),                // 35: wasmatrix.v1.SavedApp
-	(*Module)(nil),                  // 36: wasmatrix.v1.Module
-	(*Omission)(nil),                // 37: wasmatrix.v1.Omission
-	(*SavedBlob)(nil),               // 38: wasmatrix.v1.SavedBlob
-	(*ListQueuesRequest)(nil),       // 39: wasmatrix.v1.ListQueuesRequest
-	(*ListJobsRequest)(nil),         // 40: wasmatrix.v1.ListJobsRequest
-	(*SendJobRequest)(nil),          // 41: wasmatrix.v1.SendJobRequest
-	(*ChangeJobsRequest)(nil),       // 42: wasmatrix.v1.ChangeJobsRequest
-	(*ListQueuesResponse)(nil),      // 43: wasmatrix.v1.ListQueuesResponse
-	(*ListJobsResponse)(nil),        // 44: wasmatrix.v1.ListJobsResponse
-	(*SendJobResponse)(nil),         // 45: wasmatrix.v1.SendJobResponse
-	(*ChangeJobsResponse)(nil),      // 46: wasmatrix.v1.ChangeJobsResponse
+	(*Database)(nil),                 // 0: wasmatrix.v1.Database
+	(*SlowStatement)(nil),            // 1: wasmatrix.v1.SlowStatement
+	(*ListDatabasesRequest)(nil),     // 2: wasmatrix.v1.ListDatabasesRequest
+	(*ListDatabasesResponse)(nil),    // 3: wasmatrix.v1.ListDatabasesResponse
+	(*UseDatabaseRequest)(nil),       // 4: wasmatrix.v1.UseDatabaseRequest
+	(*UseDatabaseResponse)(nil),      // 5: wasmatrix.v1.UseDatabaseResponse
+	(*Migration)(nil),                // 6: wasmatrix.v1.Migration
+	(*MigrationStatement)(nil),       // 7: wasmatrix.v1.MigrationStatement
+	(*PlanMigrationsRequest)(nil),    // 8: wasmatrix.v1.PlanMigrationsRequest
+	(*PlanMigrationsResponse)(nil),   // 9: wasmatrix.v1.PlanMigrationsResponse
+	(*ApplyMigrationRequest)(nil),    // 10: wasmatrix.v1.ApplyMigrationRequest
+	(*ApplyMigrationResponse)(nil),   // 11: wasmatrix.v1.ApplyMigrationResponse
+	(*SettleMigrationsRequest)(nil),  // 12: wasmatrix.v1.SettleMigrationsRequest
+	(*SettleMigrationsResponse)(nil), // 13: wasmatrix.v1.SettleMigrationsResponse
+	(*DumpDatabaseRequest)(nil),      // 14: wasmatrix.v1.DumpDatabaseRequest
+	(*DumpDatabaseResponse)(nil),     // 15: wasmatrix.v1.DumpDatabaseResponse
+	(*LoadDatabaseRequest)(nil),      // 16: wasmatrix.v1.LoadDatabaseRequest
+	(*LoadDatabaseResponse)(nil),     // 17: wasmatrix.v1.LoadDatabaseResponse
+	(*RestoreDatabaseRequest)(nil),   // 18: wasmatrix.v1.RestoreDatabaseRequest
+	(*RestoreDatabaseResponse)(nil),  // 19: wasmatrix.v1.RestoreDatabaseResponse
+	(*DeleteDatabaseRequest)(nil),    // 20: wasmatrix.v1.DeleteDatabaseRequest
+	(*DeleteDatabaseResponse)(nil),   // 21: wasmatrix.v1.DeleteDatabaseResponse
+	(*Bucket)(nil),                   // 22: wasmatrix.v1.Bucket
+	(*KeyRange)(nil),                 // 23: wasmatrix.v1.KeyRange
+	(*StoredKey)(nil),                // 24: wasmatrix.v1.StoredKey
+	(*ExportKeysRequest)(nil),        // 25: wasmatrix.v1.ExportKeysRequest
+	(*ExportKeysResponse)(nil),       // 26: wasmatrix.v1.ExportKeysResponse
+	(*CheckBucketsRequest)(nil),      // 27: wasmatrix.v1.CheckBucketsRequest
+	(*CheckBucketsResponse)(nil),     // 28: wasmatrix.v1.CheckBucketsResponse
+	(*RestoreKeysRequest)(nil),       // 29: wasmatrix.v1.RestoreKeysRequest
+	(*RestoreKeysResponse)(nil),      // 30: wasmatrix.v1.RestoreKeysResponse
+	(*OpenDatabasesRequest)(nil),     // 31: wasmatrix.v1.OpenDatabasesRequest
+	(*OpenDatabasesResponse)(nil),    // 32: wasmatrix.v1.OpenDatabasesResponse
+	(*SnapshotPart)(nil),             // 33: wasmatrix.v1.SnapshotPart
+	(*timestamppb.Timestamp)(nil),    // 34: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),      // 35: google.protobuf.Duration
+	(*Snapshot)(nil),                 // 36: wasmatrix.v1.Snapshot
+	(*SavedApp)(nil),                 // 37: wasmatrix.v1.SavedApp
+	(*Module)(nil),                   // 38: wasmatrix.v1.Module
+	(*Omission)(nil),                 // 39: wasmatrix.v1.Omission
+	(*SavedBlob)(nil),                // 40: wasmatrix.v1.SavedBlob
+	(*ListQueuesRequest)(nil),        // 41: wasmatrix.v1.ListQueuesRequest
+	(*ListJobsRequest)(nil),          // 42: wasmatrix.v1.ListJobsRequest
+	(*SendJobRequest)(nil),           // 43: wasmatrix.v1.SendJobRequest
+	(*ChangeJobsRequest)(nil),        // 44: wasmatrix.v1.ChangeJobsRequest
+	(*ListQueuesResponse)(nil),       // 45: wasmatrix.v1.ListQueuesResponse
+	(*ListJobsResponse)(nil),         // 46: wasmatrix.v1.ListJobsResponse
+	(*SendJobResponse)(nil),          // 47: wasmatrix.v1.SendJobResponse
+	(*ChangeJobsResponse)(nil),       // 48: wasmatrix.v1.ChangeJobsResponse
 }
 var file_wasmatrix_v1_data_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.Database.slow_statements:type_name -> wasmatrix.v1.SlowStatement
-	32, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
-	32, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
-	33, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
-	32, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
+	34, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
+	34, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
+	35, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
+	34, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
 	0,  // 5: wasmatrix.v1.ListDatabasesResponse.databases:type_name -> wasmatrix.v1.Database
-	32, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	34, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
 	6,  // 7: wasmatrix.v1.PlanMigrationsRequest.migrations:type_name -> wasmatrix.v1.Migration
-	6,  // 8: wasmatrix.v1.ApplyMigrationRequest.migration:type_name -> wasmatrix.v1.Migration
-	7,  // 9: wasmatrix.v1.ApplyMigrationRequest.statements:type_name -> wasmatrix.v1.MigrationStatement
-	32, // 10: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	32, // 11: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
-	32, // 12: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	32, // 13: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	20, // 14: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
-	22, // 15: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
-	32, // 16: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
-	21, // 17: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
-	20, // 18: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
-	20, // 19: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
-	21, // 20: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
-	34, // 21: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
-	21, // 22: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
-	0,  // 23: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
-	35, // 24: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
-	36, // 25: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
-	37, // 26: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
-	38, // 27: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
-	2,  // 28: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
-	4,  // 29: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
-	8,  // 30: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
-	10, // 31: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
-	12, // 32: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
-	14, // 33: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
-	16, // 34: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
-	18, // 35: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
-	39, // 36: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
-	40, // 37: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
-	41, // 38: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
-	42, // 39: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
-	23, // 40: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
-	25, // 41: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
-	27, // 42: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
-	29, // 43: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
-	3,  // 44: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
-	5,  // 45: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
-	9,  // 46: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
-	11, // 47: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
-	13, // 48: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
-	15, // 49: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
-	17, // 50: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
-	19, // 51: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
-	43, // 52: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
-	44, // 53: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
-	45, // 54: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
-	46, // 55: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
-	24, // 56: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
-	26, // 57: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
-	28, // 58: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
-	30, // 59: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
-	44, // [44:60] is the sub-list for method output_type
-	28, // [28:44] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	34, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
+	6,  // 9: wasmatrix.v1.ApplyMigrationRequest.migration:type_name -> wasmatrix.v1.Migration
+	7,  // 10: wasmatrix.v1.ApplyMigrationRequest.statements:type_name -> wasmatrix.v1.MigrationStatement
+	34, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
+	34, // 12: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	34, // 13: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
+	34, // 14: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	34, // 15: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	22, // 16: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
+	24, // 17: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
+	34, // 18: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
+	23, // 19: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
+	22, // 20: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
+	22, // 21: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
+	23, // 22: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
+	36, // 23: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
+	23, // 24: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
+	0,  // 25: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
+	37, // 26: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
+	38, // 27: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
+	39, // 28: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
+	40, // 29: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
+	2,  // 30: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
+	4,  // 31: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
+	8,  // 32: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
+	10, // 33: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
+	12, // 34: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
+	14, // 35: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
+	16, // 36: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
+	18, // 37: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
+	20, // 38: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
+	41, // 39: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
+	42, // 40: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
+	43, // 41: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
+	44, // 42: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
+	25, // 43: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
+	27, // 44: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
+	29, // 45: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
+	31, // 46: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
+	3,  // 47: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
+	5,  // 48: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
+	9,  // 49: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
+	11, // 50: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
+	13, // 51: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
+	15, // 52: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
+	17, // 53: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
+	19, // 54: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
+	21, // 55: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
+	45, // 56: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
+	46, // 57: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
+	47, // 58: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
+	48, // 59: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
+	26, // 60: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
+	28, // 61: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
+	30, // 62: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
+	32, // 63: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
+	47, // [47:64] is the sub-list for method output_type
+	30, // [30:47] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_data_proto_init() }
@@ -2534,7 +2723,7 @@ func file_wasmatrix_v1_data_proto_init() {
 	file_wasmatrix_v1_module_proto_init()
 	file_wasmatrix_v1_operator_proto_init()
 	file_wasmatrix_v1_queue_proto_init()
-	file_wasmatrix_v1_data_proto_msgTypes[31].OneofWrappers = []any{
+	file_wasmatrix_v1_data_proto_msgTypes[33].OneofWrappers = []any{
 		(*SnapshotPart_Metadata)(nil),
 		(*SnapshotPart_Keys)(nil),
 		(*SnapshotPart_Database)(nil),
@@ -2551,7 +2740,7 @@ func file_wasmatrix_v1_data_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_data_proto_rawDesc), len(file_wasmatrix_v1_data_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   32,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,22 +19,23 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	DataService_ListDatabases_FullMethodName   = "/wasmatrix.v1.DataService/ListDatabases"
-	DataService_UseDatabase_FullMethodName     = "/wasmatrix.v1.DataService/UseDatabase"
-	DataService_PlanMigrations_FullMethodName  = "/wasmatrix.v1.DataService/PlanMigrations"
-	DataService_ApplyMigration_FullMethodName  = "/wasmatrix.v1.DataService/ApplyMigration"
-	DataService_DumpDatabase_FullMethodName    = "/wasmatrix.v1.DataService/DumpDatabase"
-	DataService_LoadDatabase_FullMethodName    = "/wasmatrix.v1.DataService/LoadDatabase"
-	DataService_RestoreDatabase_FullMethodName = "/wasmatrix.v1.DataService/RestoreDatabase"
-	DataService_DeleteDatabase_FullMethodName  = "/wasmatrix.v1.DataService/DeleteDatabase"
-	DataService_ListQueues_FullMethodName      = "/wasmatrix.v1.DataService/ListQueues"
-	DataService_ListJobs_FullMethodName        = "/wasmatrix.v1.DataService/ListJobs"
-	DataService_SendJob_FullMethodName         = "/wasmatrix.v1.DataService/SendJob"
-	DataService_ChangeJobs_FullMethodName      = "/wasmatrix.v1.DataService/ChangeJobs"
-	DataService_ExportKeys_FullMethodName      = "/wasmatrix.v1.DataService/ExportKeys"
-	DataService_CheckBuckets_FullMethodName    = "/wasmatrix.v1.DataService/CheckBuckets"
-	DataService_RestoreKeys_FullMethodName     = "/wasmatrix.v1.DataService/RestoreKeys"
-	DataService_OpenDatabases_FullMethodName   = "/wasmatrix.v1.DataService/OpenDatabases"
+	DataService_ListDatabases_FullMethodName    = "/wasmatrix.v1.DataService/ListDatabases"
+	DataService_UseDatabase_FullMethodName      = "/wasmatrix.v1.DataService/UseDatabase"
+	DataService_PlanMigrations_FullMethodName   = "/wasmatrix.v1.DataService/PlanMigrations"
+	DataService_ApplyMigration_FullMethodName   = "/wasmatrix.v1.DataService/ApplyMigration"
+	DataService_SettleMigrations_FullMethodName = "/wasmatrix.v1.DataService/SettleMigrations"
+	DataService_DumpDatabase_FullMethodName     = "/wasmatrix.v1.DataService/DumpDatabase"
+	DataService_LoadDatabase_FullMethodName     = "/wasmatrix.v1.DataService/LoadDatabase"
+	DataService_RestoreDatabase_FullMethodName  = "/wasmatrix.v1.DataService/RestoreDatabase"
+	DataService_DeleteDatabase_FullMethodName   = "/wasmatrix.v1.DataService/DeleteDatabase"
+	DataService_ListQueues_FullMethodName       = "/wasmatrix.v1.DataService/ListQueues"
+	DataService_ListJobs_FullMethodName         = "/wasmatrix.v1.DataService/ListJobs"
+	DataService_SendJob_FullMethodName          = "/wasmatrix.v1.DataService/SendJob"
+	DataService_ChangeJobs_FullMethodName       = "/wasmatrix.v1.DataService/ChangeJobs"
+	DataService_ExportKeys_FullMethodName       = "/wasmatrix.v1.DataService/ExportKeys"
+	DataService_CheckBuckets_FullMethodName     = "/wasmatrix.v1.DataService/CheckBuckets"
+	DataService_RestoreKeys_FullMethodName      = "/wasmatrix.v1.DataService/RestoreKeys"
+	DataService_OpenDatabases_FullMethodName    = "/wasmatrix.v1.DataService/OpenDatabases"
 )
 
 // DataServiceClient is the client API for DataService service.
@@ -55,6 +56,9 @@ type DataServiceClient interface {
 	// ApplyMigration runs a migration and records that, in one transaction. It does nothing if the
 	// migration is recorded already.
 	ApplyMigration(ctx context.Context, in *ApplyMigrationRequest, opts ...grpc.CallOption) (*ApplyMigrationResponse, error)
+	// SettleMigrations records that the deploys of all migrations so far have ended. It creates a
+	// missing database.
+	SettleMigrations(ctx context.Context, in *SettleMigrationsRequest, opts ...grpc.CallOption) (*SettleMigrationsResponse, error)
 	// DumpDatabase returns a replicated database as an SQLite file, as it was at one moment.
 	DumpDatabase(ctx context.Context, in *DumpDatabaseRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DumpDatabaseResponse], error)
 	// LoadDatabase creates or replaces a replicated database from an SQLite file, in one step.
@@ -126,6 +130,16 @@ func (c *dataServiceClient) ApplyMigration(ctx context.Context, in *ApplyMigrati
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ApplyMigrationResponse)
 	err := c.cc.Invoke(ctx, DataService_ApplyMigration_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *dataServiceClient) SettleMigrations(ctx context.Context, in *SettleMigrationsRequest, opts ...grpc.CallOption) (*SettleMigrationsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SettleMigrationsResponse)
+	err := c.cc.Invoke(ctx, DataService_SettleMigrations_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -291,6 +305,9 @@ type DataServiceServer interface {
 	// ApplyMigration runs a migration and records that, in one transaction. It does nothing if the
 	// migration is recorded already.
 	ApplyMigration(context.Context, *ApplyMigrationRequest) (*ApplyMigrationResponse, error)
+	// SettleMigrations records that the deploys of all migrations so far have ended. It creates a
+	// missing database.
+	SettleMigrations(context.Context, *SettleMigrationsRequest) (*SettleMigrationsResponse, error)
 	// DumpDatabase returns a replicated database as an SQLite file, as it was at one moment.
 	DumpDatabase(*DumpDatabaseRequest, grpc.ServerStreamingServer[DumpDatabaseResponse]) error
 	// LoadDatabase creates or replaces a replicated database from an SQLite file, in one step.
@@ -336,6 +353,9 @@ func (UnimplementedDataServiceServer) PlanMigrations(context.Context, *PlanMigra
 }
 func (UnimplementedDataServiceServer) ApplyMigration(context.Context, *ApplyMigrationRequest) (*ApplyMigrationResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ApplyMigration not implemented")
+}
+func (UnimplementedDataServiceServer) SettleMigrations(context.Context, *SettleMigrationsRequest) (*SettleMigrationsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SettleMigrations not implemented")
 }
 func (UnimplementedDataServiceServer) DumpDatabase(*DumpDatabaseRequest, grpc.ServerStreamingServer[DumpDatabaseResponse]) error {
 	return status.Error(codes.Unimplemented, "method DumpDatabase not implemented")
@@ -451,6 +471,24 @@ func _DataService_ApplyMigration_Handler(srv interface{}, ctx context.Context, d
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(DataServiceServer).ApplyMigration(ctx, req.(*ApplyMigrationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DataService_SettleMigrations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SettleMigrationsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DataServiceServer).SettleMigrations(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DataService_SettleMigrations_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DataServiceServer).SettleMigrations(ctx, req.(*SettleMigrationsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -664,6 +702,10 @@ var DataService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ApplyMigration",
 			Handler:    _DataService_ApplyMigration_Handler,
+		},
+		{
+			MethodName: "SettleMigrations",
+			Handler:    _DataService_SettleMigrations_Handler,
 		},
 		{
 			MethodName: "RestoreDatabase",

@@ -635,9 +635,11 @@ type InstanceSpec struct {
 	// instance. The default is 10.
 	Concurrency uint32 `protobuf:"varint,47,opt,name=concurrency,proto3" json:"concurrency,omitempty"`
 	// After how many failures a job is dead. The default is 10.
-	Attempts      uint32 `protobuf:"varint,48,opt,name=attempts,proto3" json:"attempts,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Attempts uint32 `protobuf:"varint,48,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	// Its messages reach only instances of the same app that have this setting, and come only from them.
+	PrivateSubjects bool `protobuf:"varint,49,opt,name=private_subjects,json=privateSubjects,proto3" json:"private_subjects,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *InstanceSpec) Reset() {
@@ -941,6 +943,13 @@ func (x *InstanceSpec) GetAttempts() uint32 {
 		return x.Attempts
 	}
 	return 0
+}
+
+func (x *InstanceSpec) GetPrivateSubjects() bool {
+	if x != nil {
+		return x.PrivateSubjects
+	}
+	return false
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3147,7 +3156,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xfd\r\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xa8\x0e\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3195,7 +3204,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\n" +
 	"on_message\x18. \x01(\tR\tonMessage\x12 \n" +
 	"\vconcurrency\x18/ \x01(\rR\vconcurrency\x12\x1a\n" +
-	"\battempts\x180 \x01(\rR\battempts\x1a6\n" +
+	"\battempts\x180 \x01(\rR\battempts\x12)\n" +
+	"\x10private_subjects\x181 \x01(\bR\x0fprivateSubjects\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

@@ -20,7 +20,7 @@ func (e *Env) migrate(dir string) error {
 	if err != nil {
 		return err
 	}
-	files, problems := migrations.Read(dir, appfile.Place{})
+	set, problems := migrations.Read(migrations.Directory{Path: dir})
 	switch {
 	case len(problems) == 0:
 	case problems[0].Place == appfile.Place{}: // of the directory
@@ -30,8 +30,11 @@ func (e *Env) migrate(dir string) error {
 	}
 	c := capability.Connection{CapabilityID: ofTester + id} // the driver's numbers begin with 1
 	run := func(s capability.Statement) (capability.Result, error) { return e.host.tester.Run(e.t.Context(), c, s) }
-	for _, f := range files {
-		err := migrate.Apply(run, &pb.ApplyMigrationRequest{Migration: f.Migration, Statements: f.Statements()})
+	for _, f := range set.Files {
+		if f.Doubt != nil {
+			return f.Doubt
+		}
+		_, err := migrate.Apply(run, &pb.ApplyMigrationRequest{Migration: f.Migration, Statements: f.Statements})
 		e.host.tester.Disconnect(c.Number)
 		if err != nil {
 			place := filepath.Join(dir, f.GetName())

@@ -1,0 +1,120 @@
+package wrangler
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/appfile/tree"
+)
+
+// Each key of wrangler's schema is read, harmless, without effect, or lacking. A test compares
+// these lists with the schema.
+
+// The keys that are read at the top of a configuration, or of an environment.
+var (
+	// inherited keys apply to all environments that don't have their own.
+	inherited = strings.Fields(`name main compatibility_date compatibility_flags node_compat route routes workers_dev tsconfig
+		jsx_factory jsx_fragment triggers rules build assets version_metadata alias site wasm_modules text_blobs data_blobs
+		addresses pages_build_output_dir wasmatrix`)
+	// own keys apply only where they stand.
+	own = strings.Fields(`env define vars secrets d1_databases kv_namespaces r2_buckets queues services`)
+)
+
+// harmless has the keys that don't change what an app does, by the reason for that.
+var harmless = map[string]string{
+	"they are about the account, or where Cloudflare runs the app": `account_id zone_id usage_model placement compliance_region
+		first_party_worker`,
+	"they are for editors, or for wrangler itself":    `$schema dev send_metrics dependencies_instrumentation`,
+	"a deploy creates no previews":                    `preview_urls previews`,
+	"nodes always keep logs, metrics and source maps": `observability upload_source_maps`,
+	"the code stays the same": `minify keep_names no_bundle preserve_file_names base_dir type
+		webpack_config`,
+	"they only describe what is reported as lacking": `python_modules migrations cloudchamber`,
+	"build tools write them about their own procedure": `configPath userConfigPath topLevelName definedEnvironments
+		targetEnvironment legacy_env`,
+}
+
+// withoutEffect says what happens instead, for the keys that a deploy names unless they are off.
+var withoutEffect = map[string]string{
+	"access":                  "nothing checks who sends a request; basic-auth in the key wasmatrix sets a password",
+	"cache":                   "each request reaches the script",
+	"exports":                 "only the default export runs",
+	"find_additional_modules": "the bundle has only the files that imports name",
+	"keep_vars":               "each deploy replaces all variables, and keeps the secrets",
+	"limits":                  "cpu, fuel and run-timeout in the key wasmatrix set limits",
+	"logfwdr":                 "its bindings are undefined",
+	"federated_credentials":   "requests get no credentials",
+	"logpush":                 "`wasmatrix logs` has the output",
+}
+
+// variablesWithoutEffect are the environment variables of wrangler that change an app, and that a
+// deploy only names.
+var variablesWithoutEffect = map[string]string{
+	"CLOUDFLARE_INCLUDE_PROCESS_ENV": "pass variables with --set or --env-file",
+	"WRANGLER_BUILD_CONDITIONS":      "packages are resolved with workerd, worker and browser",
+	"WRANGLER_BUILD_PLATFORM":        "packages are resolved as for a browser",
+}
+
+// The environment variables of wrangler that count.
+const (
+	EnvironmentVariable = "CLOUDFLARE_ENV"
+	DotEnvVariable      = "CLOUDFLARE_LOAD_DEV_VARS_FROM_DOT_ENV"
+	nameVariable        = "WRANGLER_CI_OVERRIDE_NAME"
+)
+
+// knownKeys are all keys but the lacking ones.
+var knownKeys = slices.Concat(inherited, own, slices.Sorted(maps.Keys(withoutEffect)),
+	strings.Fields(strings.Join(slices.Sorted(maps.Values(harmless)), " ")))
+
+// Compatibility dates that change something here.
+const (
+	standardSince   = "2022-10-31" // URL follows the standard, as FormData and fetch have before
+	navigationSince = "2025-04-01" // the assets answer browsers that open a page
+	nodeSince       = "2026-08-04" // nodejs_compat is the default
+)
+
+// knownFlags are the compatibility flags that count, or that ask for what scripts always get.
+var knownFlags = strings.Fields(`nodejs_compat nodejs_compat_v2 no_nodejs_compat no_nodejs_compat_v2 nodejs_als
+	nodejs_compat_populate_process_env assets_navigation_prefers_asset_serving assets_navigation_has_no_effect
+	global_fetch_strictly_public url_standard streams_enable_constructors transformstream_enable_standard_constructor
+	formdata_parser_supports_files`)
+
+// since reports whether the compatibility date is a certain one, or later.
+func (t *translator) since(date string) bool {
+	n := t.config.Get("compatibility_date")
+	return n != nil && n.Text >= date
+}
+
+// noteWithoutEffect names the keys, flags and variables that would change the app at Cloudflare.
+func (t *translator) noteWithoutEffect() {
+	for _, e := range t.config.Items {
+		off := isEmpty(e) || isFalse(e) || isFalse(e.Get("enabled"))
+		if instead := withoutEffect[e.Key]; instead != "" && !off {
+			t.note(e.Place, "%s has no effect: %s", e.Key, instead)
+		}
+	}
+	for _, e := range t.entries(t.config.Get("unsafe")) {
+		if e.Key != "bindings" && !isEmpty(e) {
+			t.note(e.Place, "unsafe.%.40s has no effect", e.Key)
+		}
+	}
+	if len(t.Scripts) == 0 {
+		return
+	}
+	for _, flag := range t.list(t.config.Get("compatibility_flags")) {
+		if !slices.Contains(knownFlags, flag.Text) {
+			t.note(flag.Place, "the flag %.60s has no effect: all scripts get the same APIs", flag.Text)
+		}
+	}
+	if n := t.config.Get("compatibility_date"); !isEmpty(n) && !t.since(standardSince) {
+		t.note(n.Place, "URL and other APIs follow today's standards, and not Cloudflare's behavior of %.10s", n.Text)
+	}
+	for _, name := range slices.Sorted(maps.Keys(variablesWithoutEffect)) {
+		if value := t.Getenv(name); value != "" && value != "false" {
+			t.note(t.config.Place, "$%s has no effect: %s", name, variablesWithoutEffect[name])
+		}
+	}
+}
+
+func isFalse(n *tree.Node) bool { return n != nil && strings.EqualFold(n.Text, "false") }

@@ -1,0 +1,85 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/migrations"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// caution is something that a deploy would do, and that its user may not want.
+type caution struct {
+	text  string
+	level level
+}
+
+// level says what a deploy does about a caution.
+type level int
+
+const (
+	noted    level = iota // it goes on
+	asked                 // it asks on a terminal, and goes on in a script
+	required              // it asks on a terminal, and needs --yes in a script
+)
+
+// cautions compares a release with the last one, and with the other apps.
+func (r *Resolved) cautions(c *client.Client, work []*migrations.Work) []caution {
+	all := r.queuesWithoutWorker()
+	if !r.source.isDev() { // the cluster of dev has only this app
+		foreign, foreignErr := r.foreignAccess()
+		stranded, strandedErr := r.stranded()
+		left, leftErr := r.leftBehind()
+		all = slices.Concat(r.reviewProvenance(c), left, foreign, r.sharedSubjects(), stranded, all)
+		if err := cmp.Or(foreignErr, strandedErr, leftErr); err != nil { // a deploy must work while the databases don't
+			all = append(all, caution{"it is unknown whose databases the app gets or leaves: " + err.Error(), asked})
+		}
+		r.noteRenamedApp(c)
+	}
+	if names := r.source.overridden; len(names) > 0 {
+		all = append(all, caution{"the environment overrides these variables of --env-file; unset them to use the file: " +
+			strings.Join(names, ", "), asked})
+	}
+	for _, w := range work {
+		if risk := w.Risk(); risk != "" {
+			all = append(all, caution{risk + "; if some have run already, name the last of them with `deploy --baseline FILE`", required})
+		}
+	}
+	return all
+}
+
+// announce prints cautions, and returns their texts for output in JSON.
+func announce(c *client.Client, all []caution) (texts []string) {
+	for _, one := range all {
+		c.IO.Remark("%s", one.text)
+		texts = append(texts, one.text)
+	}
+	return texts
+}
+
+// confirm announces cautions, and returns an error unless the deploy may go on.
+func (r *Resolved) confirm(ctx context.Context, c *client.Client, all []caution) (texts []string, err error) {
+	agreed := c.Bool("yes") || r.source.isDev()
+	n := slices.IndexFunc(all, func(one caution) bool { return one.level == required })
+	if n >= 0 && !agreed && !c.IO.Interactive() {
+		announce(c, slices.Concat(all[:n], all[n+1:]))
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s. Nothing was changed; --yes deploys all the same", all[n].text)
+	}
+	texts = announce(c, all)
+	if agreed || !c.IO.Interactive() || !slices.ContainsFunc(all, func(one caution) bool { return one.level != noted }) {
+		return texts, nil
+	}
+	answer := make(chan bool, 1)
+	go func() { answer <- c.IO.Agrees("Deploy " + r.source.App + "?") }() // Ctrl-C can't end a read, but ends the process
+	select {
+	case agreed = <-answer:
+	case <-ctx.Done():
+	}
+	if !agreed {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "nothing was changed")
+	}
+	return texts, nil
+}

@@ -1,0 +1,102 @@
+package deploy
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// stranded names the app's queues, databases and buckets that the release would no longer use.
+func (r *Resolved) stranded() (all []caution, err error) {
+	app, w := r.source.App, r.source.worker
+	before, after := usedBy(app, r.deployed().GetComponents()), usedBy(app, r.Components)
+	own := access{toDatabase, app}
+	if w != nil && w.Bound[own.String()] == "" && slices.Contains(before, own) { // any binding of D1 grants it
+		after = slices.DeleteFunc(after, func(a access) bool { return a == own })
+		if bound, err := r.wasBound(); err != nil {
+			return nil, err
+		} else if !bound {
+			after = append(after, own)
+		}
+	}
+	for _, old := range before {
+		added := slices.IndexFunc(after, func(a access) bool {
+			return w != nil && a.kind == old.kind && w.Bound[a.String()] != "" && (a == own || !slices.Contains(before, a))
+		})
+		what := map[string]string{toDatabase: "database ", toKeys: "the keys in ", toBlobs: "the blobs in "}[old.kind]
+		switch {
+		case slices.ContainsFunc(after, func(a access) bool { return a.kind == old.kind && a.covers(old.name) }):
+		case old.kind == toWork && !slices.Contains(r.workedQueues(), old.name):
+			all = append(all, caution{text: "queue " + old.name + " loses its last worker, so its jobs wait; see `wasmatrix queue ls`"})
+		case what == "" || !old.within(app):
+		case added < 0:
+			all = append(all, caution{text: fmt.Sprintf("%s no longer uses %s%s; the data stays in the cluster", app, what, old.name)})
+		default:
+			one := caution{text: fmt.Sprintf(`%s no longer uses %s%s; if the binding was renamed, add "data": {%q: %[3]q} to the key `+
+				"wasmatrix", app, what, old.name, w.Bound[after[added].String()])}
+			if r.earlierProvenance() == nil && after[added] != own { // no record says whether both have the same id
+				one.level = required
+			}
+			all = append(all, one)
+		}
+	}
+	return all, nil
+}
+
+// usedBy is like accessOf, and adds the app's own database.
+func usedBy(app string, components []*pb.Component) []access {
+	all := accessOf(app, components)
+	if slices.Contains(permissionsOf(components), "sql:read") {
+		all = append(all, access{toDatabase, app})
+	}
+	return all
+}
+
+// wasBound reports whether the last release of a Worker may have had a binding for its own
+// database.
+func (r *Resolved) wasBound() (bool, error) {
+	if was := r.earlierProvenance(); was != nil {
+		return slices.Contains(slices.Collect(maps.Values(was.GetStores())), r.source.App), nil
+	}
+	all, err := r.databases()
+	return slices.ContainsFunc(all, func(d *pb.Database) bool { return d.GetName() == r.source.App }), err
+}
+
+// workedQueues returns the full names of the queues for which any app has a worker after the
+// release.
+func (r *Resolved) workedQueues() (names []string) {
+	all := accessOf(r.source.App, r.Components)
+	for _, other := range r.apps {
+		if other.GetName() != r.source.App {
+			all = append(all, accessOf(other.GetName(), other.GetComponents())...)
+		}
+	}
+	for _, a := range all {
+		if a.kind == toWork {
+			names = append(names, a.name)
+		}
+	}
+	return names
+}
+
+// queuesWithoutWorker names the queues to which a Worker would send jobs that nothing runs.
+func (r *Resolved) queuesWithoutWorker() (all []caution) {
+	if r.source.worker == nil {
+		return nil
+	}
+	worked, producers := r.workedQueues(), r.source.worker.Producers
+	for _, binding := range slices.Sorted(maps.Keys(producers)) {
+		q, other := producers[binding], "APP/"+producers[binding].Name
+		if n := slices.IndexFunc(worked, func(name string) bool { return path.Base(name) == q.Name }); n >= 0 {
+			other = worked[n]
+		}
+		if !slices.Contains(worked, q.Full()) {
+			all = append(all, caution{text: fmt.Sprintf(`nothing consumes the queue %s, so its jobs wait; to send them to another `+
+				`Worker, add "data": {%q: %q} to the key wasmatrix`, q.Full(), binding, other)})
+		}
+	}
+	return all
+}

@@ -1,0 +1,105 @@
+//go:build all
+
+package stories
+
+import (
+	"net/http"
+	"testing"
+)
+
+func TestFailedDeployKeepsTheSecrets(t *testing.T) {
+	p := newProject(t)
+	const deploy = "wasmatrix deploy --env-file live.env"
+	version := func(needed, variables string) {
+		p.has("a.js", "export default { fetch(r, env) { if (env.KEY != '"+needed+"') throw 0; return new Response(env.KEY) } }",
+			"live.env", variables)
+	}
+	p.has("wrangler.json", `{"name": "shop", "main": "a.js", "wasmatrix": {"count": 1}}`)
+	version("old", "KEY=old")
+	p.types("KEY=mine "+deploy+" --plan", 0, "the environment overrides … KEY")
+	p.types(deploy, 0, "stored the variable KEY")
+	version("other", "KEY=new\nMORE=1")
+	p.types(deploy, 1, "was undone")
+	p.types("wasmatrix secret ls | grep -c shop", 0, "^1\n")
+	p.node.Kill() // so that the instance fetches what is stored
+	p.node.Restart()
+	serves(t, p.node, "/", "200 old")
+
+	version("new", "KEY=new") // each version works only with its own value
+	p.types(deploy, 0, "stored the variable KEY … is running")
+	must(t, contains(answer(http.Get(ingress(p.node))), "200 new"))
+	p.node.Kill()
+	p.node.Restart()
+	serves(t, p.node, "/", "200 new")
+}
+
+func TestWorkersKeepTheirStagesAndTheirData(t *testing.T) {
+	p := newProject(t)
+	binds := func(binding, bucket string) {
+		p.has("wrangler.json", `{"name": "shop", "main": "a.js", "wasmatrix": {"count": 1},
+			"r2_buckets": [{"binding": "`+binding+`", "bucket_name": "`+bucket+`"}], "env": {"staging": {"route": "staging.test/*"}}}`)
+	}
+	p.has("a.js", "export default { fetch: async (r, env) => new Response((await env.NEW?.get('a'))?.body) }")
+	binds("OLD", "<NAME>")
+	p.types("CLOUDFLARE_ENV=staging wasmatrix deploy", 0, "Release 1 of shop-staging")
+	p.types("echo CLOUDFLARE_ENV=test >.env; wasmatrix deploy", 2, `no environment "test", which CLOUDFLARE_ENV in .env`)
+	p.types(`wasmatrix deploy --environment "" && rm .env && echo kept | wasmatrix blob put shop.OLD a -`, 0, "Release 1 of shop ")
+	binds("OLD", "files")
+	p.types("wasmatrix deploy", 0, "runs like this already")
+	binds("NEW", "files")
+	p.types("wasmatrix deploy --without NEW", 0, "--without differs … no longer uses the blobs in shop.OLD")
+	p.types("wasmatrix deploy", 0, "which had NEW")
+	serves(t, p.node, "/", "200 kept")
+	p.types("mkdir copy && cp a.js wrangler.json copy && wasmatrix deploy --plan copy", 0, "the directory copy would replace it")
+}
+
+func TestJobsOfOneWorkerReachAnother(t *testing.T) {
+	p := newProject(t)
+	const producer = `{"name": "api", "main": "api.js", "queues": {"producers": [{"binding": "MAIL", "queue": "mail"}]}`
+	p.has("mail.json", `{"name": "mailer", "main": "mail.js", "queues": {"consumers": [{"queue": "mail"}]}}`,
+		"mail.js", "export default { scheduled() {} }", "api.json", producer+"}",
+		"api.js", "export default { async fetch(r, env) { await env.MAIL.send('hi'); return new Response('sent') } }")
+	p.types("wasmatrix deploy mail.json", 2, "mail.js has no handler queue")
+	p.has("mail.js", `export default { queue({ messages: [m] }, env, ctx) {
+		ctx.waitUntil(scheduler.wait(1).then(() => { if (m.attempts == 1) throw 0; console.log('second attempt') })) } }`)
+	p.types("wasmatrix deploy mail.json", 0, `\+ queue-mail\nRelease 1 of mailer is running.\n$`)
+	advice := p.types("wasmatrix deploy --plan api.json", 0, `"data": {"MAIL": "mailer/mail"}`)
+	p.has("api.json", producer+`, "wasmatrix": {`+advice+"}}")
+	p.types("wasmatrix deploy api.json", 0, "api gets what belongs to mailer, through queue:send:mailer/mail")
+	serves(t, p.node, "/", "200 sent")
+	prints(t, p.node, "second attempt", "logs", "mailer")
+	p.has("mail.json", `{"name": "mailer", "main": "api.js", "route": "mail.test/*"}`)
+	p.types("wasmatrix deploy --plan mail.json", 0, "queue mailer/mail loses its last worker")
+}
+
+func TestDeployNamesWhatStagesShare(t *testing.T) {
+	p := newProject(t)
+	p.has("a.js", "export default { queue() {} }", "wasmatrix.yaml", `app: $APP
+private-subjects: ${PRIVATE:-no}
+components:
+  ship: {module: a.js, on-message: orders.*, secret: {KEY: key},
+    capability: {messaging: "msg:publish:orders.paid", sql: "sql:read"}}`)
+	p.types("wasmatrix secret set key 1 && APP=live wasmatrix deploy && wasmatrix queue send live/mail invoice", 0, "")
+	p.types("wasmatrix sql --dump live copy.db && wasmatrix sql --load staging copy.db", 0, "1 waiting job … --without-jobs")
+	p.types("wasmatrix sql --load --yes --without-jobs staging copy.db && wasmatrix queue ls", 0, `live/mail +1  … staging/mail +0 `)
+	p.types("APP=staging wasmatrix deploy", 0,
+		"a database that exists: staging … belongs to live, through secret: key … share the messages of orders.paid")
+	p.types("APP=staging PRIVATE=Yes wasmatrix deploy", 0, "secret: key\n~ ship\n +private-subjects")
+}
+
+func TestLinksIntoHiddenDirectoriesAreNamed(t *testing.T) {
+	p := newProject(t)
+	p.hasPage()
+	p.has("sql/README", "", "public/.pnpm/chart/chart.js", "")
+	p.types("ln -s .pnpm/chart public/chart && wasmatrix deploy --plan", 0, "these links in … : chart\n")
+}
+
+func TestWhatWasImportedCanBeExported(t *testing.T) {
+	p := newProject(t)
+	p.has("in.csv", `"","name","note","active"`+"\n"+`"0","=1+1","",t`)
+	p.types("wasmatrix sql shop 'CREATE TABLE t (name, note TEXT NOT NULL, active BOOLEAN)' && wasmatrix sql --import shop t in.csv",
+		0, "the first column has no name")
+	p.types("wasmatrix sql -o csv --spreadsheet shop 'SELECT *, -1 AS n FROM t'", 0, "^\ufeffname,note,active,n\n'=1.1,\"\",1,-1\n$")
+	p.types(`wasmatrix sql -o csv shop "SELECT value, printf('%.*c', iif(value > 40, 1, 1000000), 'x') FROM generate_series(1, 999)
+		ORDER BY 1 DESC; SELECT 0 AS n" | cut -d, -f1 >got; { echo value; seq 999 -1 1; echo n; echo 0; } | cmp - got`, 0, "^$")
+}
