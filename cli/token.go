@@ -43,6 +43,7 @@ func tokenCommand() *cli.Command {
 						Name: "role", Value: "operator", EnvVars: flags.Env("role"), Usage: "`ROLE` of the user: viewer, operator or admin",
 					},
 					&cli.StringFlag{Name: "name", DefaultText: "random", Usage: "`NAME` of the user, unique in the cluster"},
+					&cli.StringSliceFlag{Name: "app", Usage: "limit the token to the app `NAME`, which may end with *; repeatable"},
 					&cli.GenericFlag{
 						Name: "ttl", Value: flags.Duration(0), DefaultText: "no expiry", EnvVars: flags.Env("ttl"),
 						Usage: "let the token expire after this `TIME`",
@@ -70,6 +71,9 @@ func createToken(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	req := &pb.CreateTokenRequest{Name: cmp.Or(c.String("name"), "user-"+strings.ToLower(rand.Text()[:8])), Role: c.String("role")}
+	for _, given := range c.StringSlice("app") { // an empty name is an error, and doesn't mean all apps
+		req.Apps = append(req.Apps, strings.Split(strings.ReplaceAll(given, ", ", ","), ",")...)
+	}
 	if ttl := c.Duration("ttl"); ttl != 0 {
 		req.ExpiresAt = timestamppb.New(time.Now().Add(ttl))
 	}
@@ -79,6 +83,11 @@ func createToken(ctx context.Context, c *client.Client) error {
 	resp, err := c.Access.CreateToken(ctx, req)
 	if err != nil {
 		return explainInsecure(err)
+	}
+	if len(resp.GetUser().GetApps()) < len(req.GetApps()) {
+		_, err := c.Access.RevokeToken(ctx, &pb.RevokeTokenRequest{Name: req.GetName()})
+		return errors.Join(
+			rpc.Errorf(rpc.InvalidRequest, "the version of the leader does not support --app: upgrade all nodes first"), err)
 	}
 	if c.IO.JSON {
 		shown := userOf(resp.GetUser())
@@ -96,13 +105,14 @@ func createToken(ctx context.Context, c *client.Client) error {
 type user struct {
 	Name      string     `json:"name"`
 	Role      string     `json:"role"`
+	Apps      []string   `json:"apps,omitempty"`
 	Token     string     `json:"token,omitempty"`
 	CreatedAt time.Time  `json:"created_at"`
 	ExpiresAt *time.Time `json:"expires_at"`
 }
 
 func userOf(u *pb.User) user {
-	shown := user{Name: u.GetName(), Role: u.GetRole(), CreatedAt: u.GetCreatedAt().AsTime()}
+	shown := user{Name: u.GetName(), Role: u.GetRole(), Apps: u.GetApps(), CreatedAt: u.GetCreatedAt().AsTime()}
 	if u.GetExpiresAt() != nil {
 		at := u.GetExpiresAt().AsTime()
 		shown.ExpiresAt = &at
@@ -126,6 +136,9 @@ func listTokens(ctx context.Context, c *client.Client) error {
 		expires := "never"
 		if one.ExpiresAt != nil {
 			expires = one.ExpiresAt.Format(time.RFC3339)
+		}
+		if len(one.Apps) > 0 {
+			one.Role += " of " + strings.Join(one.Apps, ", ")
 		}
 		rows = append(rows, []string{one.Name, one.Role, one.CreatedAt.Format(time.RFC3339), expires})
 	}

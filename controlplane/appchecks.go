@@ -10,6 +10,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -19,12 +20,15 @@ import (
 
 // complete checks the components of the next release, sorts them, and gives them the specs that
 // their instances will have.
-func (a *appService) complete(h release.History, next *pb.Release) error {
+func (a *appService) complete(ctx context.Context, h release.History, next *pb.Release) error {
 	if err := fact.ValidateApp(next.GetApp(), next.GetComponents()); err != nil {
 		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
-	own := h.Components(next)
-	others := slices.DeleteFunc(a.server.ledger.Routed(), func(i *pb.Instance) bool {
+	own, routed := h.Components(next), a.server.ledger.Routed()
+	if err := scope.Of(ctx).CheckRelease(next, h.Current(), routed); err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(routed, func(i *pb.Instance) bool {
 		app, component, _ := strings.Cut(i.GetSpec().GetName(), ".")
 		return app == next.GetApp() && slices.Contains(own, component)
 	})

@@ -95,7 +95,7 @@ func (a *appService) restored(
 		RestoredFrom: current.GetReleaseId(), DeployedBy: userOf(ctx, "a restore"), StartedAt: timestamppb.Now(),
 		State: pb.UpdateState_UPDATE_STATE_RUNNING, Provenance: current.GetProvenance(),
 	}
-	if err := a.complete(saved, next); err != nil {
+	if err := a.complete(ctx, saved, next); err != nil {
 		return nil, err
 	}
 	saved.PlanProven(next, a.server.apps.records, l.notary.proven)

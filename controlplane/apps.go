@@ -40,7 +40,7 @@ func (a *appService) PlanRelease(ctx context.Context, req *pb.PlanReleaseRequest
 		return nil, err
 	}
 	next, h := &pb.Release{App: req.GetApp(), Components: req.GetComponents()}, a.server.apps.history(req.GetApp())
-	if err := a.complete(h, next); err != nil {
+	if err := a.complete(ctx, h, next); err != nil {
 		return nil, err
 	}
 	resp := &pb.PlanReleaseResponse{}
@@ -171,7 +171,7 @@ func (a *appService) requested(ctx context.Context, h release.History, req *pb.S
 		}
 		next.Components, next.RollbackTo, next.Provenance = target.GetComponents(), target.GetNumber(), target.GetProvenance()
 	}
-	return next, a.complete(h, next)
+	return next, a.complete(ctx, h, next)
 }
 
 // userOf returns the name of the caller's token, or else the name that the caller has given.

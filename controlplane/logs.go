@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -32,6 +33,9 @@ func (s *Server) FollowLogs(req *pb.FollowLogsRequest, stream pb.ControlPlaneSer
 		return err
 	}
 	i := found.GetInstance()
+	if err := scope.Of(ctx).CheckInstance(i); err != nil {
+		return err
+	}
 	if i.GetNodeId() == "" {
 		m, ok := s.keeperOf(ctx, i.GetInstanceId())
 		if !ok {

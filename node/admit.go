@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/access"
+	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -83,7 +84,7 @@ func (n *node) callers() *rpc.Access {
 	}
 	return &rpc.Access{
 		Self: n.identity.Current().Node, Session: n.access.Session, Revoked: n.identity.IsRevoked, Audit: n.audit.Record,
-		Refused: n.access.Denied,
+		Refused: n.access.Denied, Scope: scope.Calls{},
 	}
 }
 
@@ -93,7 +94,7 @@ func (n *node) webSession() func(ctx context.Context, token, addr string) (conte
 		return nil
 	}
 	return func(ctx context.Context, token, addr string) (context.Context, error) {
-		session, _, err := n.access.Session(ctx, token)
+		session, _, err := n.access.ClusterSession(ctx, token)
 		if err != nil && token != "" && rpc.CodeOf(err) != rpc.NoLeader { // browsers come without a token first
 			n.access.Denied(ctx, rpc.Audited{Method: "HTTP", Addr: addr, Err: err})
 		}

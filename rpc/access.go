@@ -88,6 +88,8 @@ type Access struct {
 	// is none. The context that it returns ends with ctx, or when the token is no longer valid; then
 	// its cause is an [Error].
 	Session func(ctx context.Context, token string) (context.Context, *pb.User, error)
+	// Scope is required if Session can return users with apps.
+	Scope Scope
 	// Revoked reports whether a node's certificates are no longer valid. It also ends the use of
 	// connections that are already open.
 	Revoked func(nodeID string) bool
@@ -164,14 +166,17 @@ func (g *gate) check(ctx context.Context, call *tap.Info) (context.Context, erro
 	default:
 		err = Errorf(PermissionDenied, "%s may not call %s; allowed: %s", c, method, describe(allowed))
 	}
-	refused := Audited{Caller: c, Method: method, Addr: AddrOf(ctx), Err: err}
-	if g.cfg.Audit != nil && (c.User != nil || c.Node != nil) { // strangers could flood the log
-		g.cfg.Audit(ctx, refused)
-	}
-	if g.cfg.Refused != nil && CodeOf(err) != NoLeader { // otherwise nobody knows yet who calls
-		g.cfg.Refused(ctx, refused)
-	}
+	g.cfg.reportRefusal(ctx, Audited{Caller: c, Method: method, Addr: AddrOf(ctx), Err: err})
 	return nil, FromError(err).GRPCStatus().Err()
+}
+
+func (a *Access) reportRefusal(ctx context.Context, call Audited) {
+	if a.Audit != nil && (call.Caller.User != nil || call.Caller.Node != nil) { // strangers could flood the log
+		a.Audit(ctx, call)
+	}
+	if a.Refused != nil && CodeOf(call.Err) != NoLeader { // without a leader, nobody knows yet who calls
+		a.Refused(ctx, call)
+	}
 }
 
 func describe(allowed []pb.Caller) string {

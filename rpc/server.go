@@ -88,8 +88,8 @@ func NewServer(cfg ServerConfig) *grpc.Server {
 }
 
 // Interceptors returns the interceptors of every call to a node. In this order, they add metrics
-// and traces, handle panics, forward to the leader, and report changes. A simulation uses them
-// without a gRPC server.
+// and traces, handle panics, forward to the leader, check the scope, and report changes. A
+// simulation uses them without a gRPC server.
 func Interceptors(cfg ServerConfig) ([]grpc.UnaryServerInterceptor, []grpc.StreamServerInterceptor) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -100,6 +100,9 @@ func Interceptors(cfg ServerConfig) ([]grpc.UnaryServerInterceptor, []grpc.Strea
 	if cfg.Leader != nil {
 		f := newForwarder(cfg.Leader, cfg.Peers)
 		unary, stream = append(unary, f.unary), append(stream, f.stream)
+	}
+	if cfg.Access != nil {
+		unary, stream = append(unary, cfg.Access.scopeUnary), append(stream, cfg.Access.scopeStream)
 	}
 	if cfg.Access != nil && cfg.Access.Audit != nil {
 		a := newAuditor(cfg.Access.Audit)

@@ -3,6 +3,7 @@ package access
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -240,10 +242,13 @@ func (s *Server) CreateToken(ctx context.Context, req *pb.CreateTokenRequest) (*
 	if at := req.GetExpiresAt(); at != nil && !at.AsTime().After(time.Now()) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "the token would expire at once")
 	}
+	if err := scope.Apps(req.GetApps()).Validate(req.GetRole()); err != nil {
+		return nil, err
+	}
 	token := identity.NewUserToken(s.identity.Current().Fingerprint())
-	hash := token.Hash()
 	user := &pb.User{
-		Name: req.GetName(), Role: req.GetRole(), Hash: hash[:], CreatedAt: timestamppb.Now(), ExpiresAt: req.GetExpiresAt(),
+		Name: req.GetName(), Role: req.GetRole(), Apps: req.GetApps(), Hash: storedHash(token.Hash(), req.GetApps()),
+		CreatedAt: timestamppb.Now(), ExpiresAt: req.GetExpiresAt(),
 	}
 	err := s.change(ctx, func(security *pb.Security) error {
 		if slices.ContainsFunc(security.GetUsers(), func(u *pb.User) bool { return u.GetName() == user.GetName() }) {
@@ -285,6 +290,15 @@ func (s *Server) RevokeToken(ctx context.Context, req *pb.RevokeTokenRequest) (*
 	}
 	s.announceChange(ctx, eventTokenRevoked, "", req.GetName(), map[string]string{})
 	return &pb.RevokeTokenResponse{}, nil
+}
+
+// storedHash returns by what a token is recognized. Earlier versions would ignore its apps, so they
+// must not recognize a token that has some.
+func storedHash(hash [sha256.Size]byte, apps []string) []byte {
+	if len(apps) > 0 {
+		return append(hash[:], "apps"...)
+	}
+	return hash[:]
 }
 
 func withoutHash(user *pb.User) *pb.User {
@@ -331,7 +345,7 @@ func (s *Server) User(text string) (*pb.User, error) {
 	}
 	hash := token.Hash()
 	for _, user := range security.GetUsers() {
-		if string(user.GetHash()) != string(hash[:]) {
+		if string(user.GetHash()) != string(storedHash(hash, user.GetApps())) {
 			continue
 		}
 		if at := user.GetExpiresAt(); at != nil && !time.Now().Before(at.AsTime()) {

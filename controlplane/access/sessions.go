@@ -81,10 +81,20 @@ func (s *Server) endSessions(ctx context.Context) {
 	}
 }
 
-// MessageSession is like Session, but returns an error unless the user may exchange messages with
-// guests. Messages can make guests work, so the user must also be allowed to run some.
-func (s *Server) MessageSession(ctx context.Context, token string) (context.Context, error) {
+// ClusterSession is like Session, but returns an error if the token is only for some apps.
+func (s *Server) ClusterSession(ctx context.Context, token string) (context.Context, *pb.User, error) {
 	ctx, user, err := s.Session(ctx, token)
+	if len(user.GetApps()) > 0 {
+		err = rpc.Errorf(rpc.PermissionDenied, "the token %q is only for some apps; this needs one for the whole cluster",
+			user.GetName())
+	}
+	return ctx, user, err
+}
+
+// MessageSession is like ClusterSession, but returns an error unless the user may exchange messages
+// with guests. Messages can make guests work, so the user must also be allowed to run some.
+func (s *Server) MessageSession(ctx context.Context, token string) (context.Context, error) {
+	ctx, user, err := s.ClusterSession(ctx, token)
 	if err == nil && rpc.RoleOf(user.GetRole()) < pb.Caller_CALLER_OPERATOR {
 		err = rpc.Errorf(rpc.PermissionDenied, "user %q with role %s may not exchange messages; this needs the role operator",
 			user.GetName(), user.GetRole())

@@ -1,0 +1,96 @@
+package scope
+
+import (
+	"cmp"
+	"slices"
+
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// Calls implements [rpc.Scope].
+type Calls struct{}
+
+// Request returns an error unless a user with apps may send a message.
+func (Calls) Request(user *pb.User, message any) error {
+	apps := Apps(user.GetApps())
+	switch req := message.(type) {
+	case *pb.ListAppsRequest, *pb.ListSecretsRequest, *pb.ListDatabasesRequest, *pb.ListQueuesRequest, *pb.ListInstancesRequest,
+		*pb.QueryInstanceRequest, *pb.ListMembersRequest, *pb.GetClusterStatusRequest, *pb.ListProvidersRequest: // see Response
+		return nil
+	case *pb.FollowLogsRequest: // its handler finds the instance, and checks that
+		return nil
+	case *pb.StatModuleRequest, *pb.PushModuleRequest, *healthpb.HealthCheckRequest:
+		return nil
+	case *pb.PlanReleaseRequest, *pb.WaitReleaseRequest, *pb.CancelReleaseRequest, *pb.SetMaintenanceRequest:
+		return apps.Check("the app", req.(interface{ GetApp() string }).GetApp())
+	case *pb.StartReleaseRequest:
+		err := apps.Check("the app", req.GetApp())
+		for _, s := range req.GetSecrets() {
+			err = cmp.Or(err, apps.Check("the secret", s.GetName()))
+		}
+		return err
+	case *pb.SetSecretRequest, *pb.RemoveSecretRequest:
+		return apps.Check("the secret", req.(interface{ GetName() string }).GetName())
+	case *pb.PlanMigrationsRequest, *pb.ApplyMigrationRequest, *pb.SettleMigrationsRequest, *pb.DumpDatabaseRequest,
+		*pb.DeleteDatabaseRequest:
+		return apps.checkDatabase(req.(database))
+	case *pb.RestoreDatabaseRequest:
+		return cmp.Or(apps.checkDatabase(req), apps.Check("the database", cmp.Or(req.GetTarget(), req.GetDatabase())))
+	case *pb.UseDatabaseRequest:
+		if req.GetProviderId()+req.GetDatabase() == "" { // only the first message names the database, and must do so
+			return nil
+		}
+		return apps.checkDatabase(req)
+	}
+	return apps.refusal("can only deploy, and use the secrets, databases and logs")
+}
+
+type database interface {
+	GetProviderId() string
+	GetDatabase() string
+}
+
+// checkDatabase allows only the default provider: on a server, one database may lead to others.
+func (apps Apps) checkDatabase(req database) error {
+	if req.GetProviderId() != capability.TypeSQL {
+		return apps.refusal("can't use the provider %.80q", req.GetProviderId())
+	}
+	return apps.Check("the database", req.GetDatabase())
+}
+
+// Response removes from a response what a user with apps may not see, or returns an error.
+func (Calls) Response(user *pb.User, message any) error {
+	apps := Apps(user.GetApps())
+	switch resp := message.(type) {
+	case *pb.ListAppsResponse:
+		resp.Apps = owned(apps, resp.GetApps(), (*pb.App).GetName)
+	case *pb.ListSecretsResponse:
+		resp.Secrets = owned(apps, resp.GetSecrets(), (*pb.SecretStatus).GetName)
+	case *pb.ListQueuesResponse:
+		resp.Queues = owned(apps, resp.GetQueues(), (*pb.Queue).GetName)
+	case *pb.ListDatabasesResponse:
+		resp.Databases = owned(apps, resp.GetDatabases(), (*pb.Database).GetName)
+		resp.Total = uint32(len(resp.GetDatabases()))
+	case *pb.ListInstancesResponse:
+		resp.Instances = owned(apps, resp.GetInstances(), func(i *pb.Instance) string { return i.GetSpec().GetApp() })
+		resp.Total = uint32(len(resp.GetInstances()))
+	case *pb.ListProvidersResponse: // `sql` asks for its provider
+		resp.Providers = slices.DeleteFunc(resp.GetProviders(), func(p *pb.ProviderStatus) bool {
+			return p.GetProvider().GetProviderId() != capability.TypeSQL
+		})
+	case *pb.QueryInstanceResponse:
+		return apps.CheckInstance(resp.GetInstance())
+	case *pb.ListMembersResponse:
+		resp.Warnings = nil // they may be about any app
+	case *pb.GetClusterStatusResponse:
+		resp.Warnings, resp.Backup = nil, nil
+	}
+	return nil
+}
+
+func owned[T any](apps Apps, all []T, name func(T) string) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !apps.Own(name(one)) })
+}
