@@ -235,6 +235,10 @@ func (a *appService) ListApps(ctx context.Context, req *pb.ListAppsRequest) (*pb
 		if req.GetName() != "" && req.GetName() != newest.GetApp() {
 			continue
 		}
+		if req.GetBrief() {
+			resp.Apps = append(resp.Apps, a.brief(newest))
+			continue
+		}
 		h := a.server.apps.history(newest.GetApp())
 		app := &pb.App{
 			Name: newest.GetApp(), Current: h.Current().GetNumber(), Maintenance: s.inMaintenance(newest.GetApp()),
@@ -245,14 +249,25 @@ func (a *appService) ListApps(ctx context.Context, req *pb.ListAppsRequest) (*pb
 			c.Completed = c.GetRunning() < c.GetCount() && release.HasCompleted(c, from.ledger.List(c.GetSpec().GetName(), ""))
 		}
 		for _, r := range h {
-			if r.Components = nil; r != cmp.Or(h.Current(), h[0]) {
-				r.Provenance = nil
-			}
+			r.Components, r.Provenance = nil, nil
 			app.Releases = append(app.Releases, release.Shown(r))
 		}
 		resp.Apps = append(resp.Apps, app)
 	}
 	return resp, nil
+}
+
+// brief describes an app by its current release. Each deploy asks for that of all apps, so it reads
+// older releases only if the newest one has not succeeded.
+func (a *appService) brief(newest *pb.Release) *pb.App {
+	current := release.History{newest}.Current()
+	if current == nil {
+		current = a.server.apps.history(newest.GetApp()).Current()
+	}
+	r := release.Shown(cmp.Or(current, newest))
+	app := &pb.App{Name: r.GetApp(), Current: current.GetNumber(), Components: r.GetComponents(), Releases: []*pb.Release{r}}
+	r.Components, r.Changes = nil, nil
+	return app
 }
 
 func countRunning(from *source, name string) (running uint32) {

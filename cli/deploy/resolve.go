@@ -121,7 +121,7 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 
 // askCluster fetches what the app is compared with.
 func (r *Resolved) askCluster(ctx context.Context, c *client.Client) error {
-	resp, err := client.Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{})
+	resp, err := client.Ask(ctx, c, c.Apps.ListApps, &pb.ListAppsRequest{Brief: true})
 	if r.apps, r.provenance = resp.GetApps(), (&pb.Provenance{}); !r.source.isDev() {
 		r.provenance.Project = strings.ToValidUTF8(r.source.project(ctx), "?")
 	}

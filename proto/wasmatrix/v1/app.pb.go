@@ -199,7 +199,7 @@ type Release struct {
 	RestoredFrom string `protobuf:"bytes,21,opt,name=restored_from,json=restoredFrom,proto3" json:"restored_from,omitempty"`
 	// A time just before the first of its migrations, which run before it starts. Not set if it has none.
 	MigratedAfter *timestamppb.Timestamp `protobuf:"bytes,22,opt,name=migrated_after,json=migratedAfter,proto3" json:"migrated_after,omitempty"`
-	// Not set by the command lines of version 0.3 and before.
+	// Not set by the command lines of version 0.3 and before. Only brief lists have it.
 	Provenance    *Provenance `protobuf:"bytes,23,opt,name=provenance,proto3" json:"provenance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1585,7 +1585,9 @@ func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
 type ListAppsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty for all apps.
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// List only the release whose components an app has, without its changes, and count no instances.
+	Brief         bool `protobuf:"varint,2,opt,name=brief,proto3" json:"brief,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1625,6 +1627,13 @@ func (x *ListAppsRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *ListAppsRequest) GetBrief() bool {
+	if x != nil {
+		return x.Brief
+	}
+	return false
 }
 
 // ListAppsResponse lists apps, sorted by name. It is empty if no app has the requested name.
@@ -1838,9 +1847,10 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x15SetMaintenanceRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x0e\n" +
 	"\x02on\x18\x02 \x01(\bR\x02on\"\x18\n" +
-	"\x16SetMaintenanceResponse\"%\n" +
+	"\x16SetMaintenanceResponse\";\n" +
 	"\x0fListAppsRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"a\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05brief\x18\x02 \x01(\bR\x05brief\"a\n" +
 	"\x10ListAppsResponse\x12%\n" +
 	"\x04apps\x18\x01 \x03(\v2\x11.wasmatrix.v1.AppR\x04apps\x12&\n" +
 	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy2\xb0\x05\n" +
