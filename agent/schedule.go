@@ -45,7 +45,7 @@ type schedule struct {
 func (s *supervisor) followSchedule() end {
 	times, err := fact.ParseSchedule(s.rec.Load().GetSpec().GetSchedule())
 	if err == nil {
-		err = s.agent.guests.tryOutCommand(s.instance, s.module)
+		err = s.agent.guests.tryOutCommand(s.instance, s.module, s.trial("scheduled"))
 	}
 	if err != nil {
 		return s.notBegun(err)
@@ -60,9 +60,9 @@ func (s *supervisor) followSchedule() end {
 }
 
 // tryOutCommand returns an error if the module can't run, long before its first run is due.
-func (g *guests) tryOutCommand(i *instance, module *wasm.Module) error {
+func (g *guests) tryOutCommand(i *instance, module *wasm.Module, s wasm.Spec) error {
 	return g.launch(i.ctx, i, module, func(ctx context.Context) error {
-		guest, err := g.engine.Instantiate(ctx, module, i.guestSpec(wasm.Spec{}))
+		guest, err := g.engine.Instantiate(ctx, module, i.guestSpec(s))
 		if err != nil {
 			return err
 		}

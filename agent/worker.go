@@ -84,10 +84,19 @@ func (s *supervisor) openWorker(ctx context.Context) (*worker, error) {
 		return nil, err
 	}
 	w := &worker{instance: s.instance, agent: s.agent, spec: spec}
-	w.pool, err = g.newPool(ctx, s.instance, s.module, wasm.Spec{})
+	w.pool, err = g.newPool(ctx, s.instance, s.module, s.trial("queue"))
 	caller := capability.CallerOf(s.id, spec)
 	w.session = capability.NewSession(caller, []*capability.Grant{grant}, g.providers, g.calls)
 	return w, err
+}
+
+// trial returns the spec of the guest that shows whether a module can run. A script must have its
+// handler only when a deploy starts it: what has run before must come back.
+func (s *supervisor) trial(handler string) wasm.Spec {
+	if s.rec.Load().GetSpec().GetTryFirst() && s.isStarting() && !s.relocated {
+		return wasm.Spec{Handler: handler}
+	}
+	return wasm.Spec{}
 }
 
 // limit interrupts the guests some time after ctx has ended. A deploy, an update or a drain lets

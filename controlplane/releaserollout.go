@@ -167,6 +167,8 @@ func (g componentGoal) Send(ctx context.Context, o rollout.Orders) (failure *pb.
 			}
 			if !g.goal.Undo && fact.ServesHTTP(g.goal.Spec) && len(start.Spec.GetReplaces()) > 0 {
 				start.Spec.TryFirst = answers()
+			} else if fact.IsWorker(g.goal.Spec) || fact.HasSchedule(g.goal.Spec) {
+				start.Spec.TryFirst = !g.goal.Undo && g.release.GetRollbackTo() == 0
 			}
 		}
 		failure, _ = g.startAll(ctx, o.Starts, g.release.GetModuleNodeIds())

@@ -88,6 +88,8 @@ type Spec struct {
 	Links *links.Links
 	// Components lets a script call the other components of its app. It may be nil.
 	Components native.Components
+	// Handler is one that a script must have when it has loaded, such as "queue". It may be empty.
+	Handler string
 
 	// starting is called for each function of the host that the guest calls. It may be nil.
 	starting func(function string, args []uint64)

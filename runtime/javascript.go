@@ -85,7 +85,7 @@ func (i *Instance) instantiateScript(ctx context.Context, r wazero.Runtime, code
 	run := i.newScriptRun(ctx)
 	run.BeforeSnapshot = true
 	run.Session, run.Request, run.Response, run.Stdin = nil, nil, nil, nil
-	if err = i.script.Load(&run.Run, run); err != nil {
+	if err = i.script.Load(&run.Run, run, s.Handler); err != nil {
 		_ = i.module.Close(context.WithoutCancel(ctx)) // it has no files to close
 	}
 	if thrown, ok := errors.AsType[*js.ScriptError](err); ok {

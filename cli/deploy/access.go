@@ -2,11 +2,13 @@ package deploy
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -124,25 +126,37 @@ func (r *Resolved) ownersOf(a access) (owners []string, err error) {
 	return slices.DeleteFunc(slices.Compact(owners), func(name string) bool { return name == r.source.App || name == "" }), err
 }
 
-// leftBehind names the databases that a new app would inherit through its name.
-func (r *Resolved) leftBehind() ([]caution, error) {
-	app := r.source.App
-	works := slices.ContainsFunc(r.Components, func(c *pb.Component) bool { return c.GetSpec().GetQueue() != "" })
-	if r.deployed() != nil || len(r.providersOf(capability.TypeSQL))+len(r.migrations) == 0 && !works {
+// leftBehind names the databases and blobs that a new app would inherit through its name.
+func (r *Resolved) leftBehind(ctx context.Context, c *client.Client) (all []caution, err error) {
+	if r.deployed() != nil {
 		return nil, nil
 	}
-	databases, err := r.databases()
+	app := r.source.App
 	var names []string
-	for _, d := range databases {
-		if (access{name: d.GetName()}).within(app) {
-			names = append(names, d.GetName())
+	add := func(kind, name string) {
+		if (access{name: name}).within(app) {
+			names = append(names, kind+name)
 		}
 	}
-	if len(names) == 0 {
-		return nil, err
+	works := slices.ContainsFunc(r.Components, func(c *pb.Component) bool { return c.GetSpec().GetQueue() != "" })
+	if works || len(r.providersOf(capability.TypeSQL))+len(r.migrations) > 0 {
+		var databases []*pb.Database
+		databases, err = r.databases()
+		for _, d := range databases {
+			add("database ", d.GetName())
+		}
 	}
-	return []caution{{fmt.Sprintf("%s is a new app, but gets the rows and jobs of a database that exists: %.200s", app,
-		strings.Join(names, ", ")), asked}}, nil
+	if err == nil && len(r.providersOf(capability.TypeBlob)) > 0 {
+		var resp *pb.ListBlobBucketsResponse
+		resp, err = client.Ask(ctx, c, c.Blobs.ListBlobBuckets, &pb.ListBlobBucketsRequest{})
+		for _, b := range resp.GetBuckets() {
+			add("the blobs in ", b.GetName())
+		}
+	}
+	if len(names) > 0 {
+		all = []caution{{fmt.Sprintf("%s is a new app, but gets data that exists: %.200s", app, strings.Join(names, ", ")), asked}}
+	}
+	return all, err
 }
 
 // sharedSubjects names the other apps whose guests would get the app's messages, or send it theirs.

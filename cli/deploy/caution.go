@@ -27,15 +27,15 @@ const (
 )
 
 // cautions compares a release with the last one, and with the other apps.
-func (r *Resolved) cautions(c *client.Client, work []*migrations.Work) []caution {
+func (r *Resolved) cautions(ctx context.Context, c *client.Client, work []*migrations.Work) []caution {
 	all := r.queuesWithoutWorker()
 	if !r.source.isDev() { // the cluster of dev has only this app
 		foreign, foreignErr := r.foreignAccess()
 		stranded, strandedErr := r.stranded()
-		left, leftErr := r.leftBehind()
+		left, leftErr := r.leftBehind(ctx, c)
 		all = slices.Concat(r.reviewProvenance(c), left, foreign, r.sharedSubjects(), stranded, all)
 		if err := cmp.Or(foreignErr, strandedErr, leftErr); err != nil { // a deploy must work while the databases don't
-			all = append(all, caution{"it is unknown whose databases the app gets or leaves: " + err.Error(), asked})
+			all = append(all, caution{"it is unknown whose data the app gets or leaves: " + err.Error(), asked})
 		}
 		r.noteRenamedApp(c)
 	}

@@ -28,7 +28,7 @@ func (r *Resolved) Deploy(ctx context.Context, c *client.Client) (o Outcome, err
 	if err != nil {
 		return o, err
 	}
-	if o.Cautions, err = r.confirm(ctx, c, r.cautions(c, work)); err != nil {
+	if o.Cautions, err = r.confirm(ctx, c, r.cautions(ctx, c, work)); err != nil {
 		return o, err
 	}
 	req := &pb.StartReleaseRequest{App: r.source.App, Components: r.Components, Provenance: r.provenance}

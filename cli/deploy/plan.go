@@ -51,7 +51,7 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 	next := resp.GetRelease()
 	p := planned{
 		App: r.source.App, Changed: next != nil || len(pending) > 0, Changes: api.FromRelease(next).Changes,
-		Fits: resp.GetMisfit() == "", Migrations: pending, Steps: []string{}, Cautions: announce(c, r.cautions(c, all)),
+		Fits: resp.GetMisfit() == "", Migrations: pending, Steps: []string{}, Cautions: announce(c, r.cautions(ctx, c, all)),
 	}
 	for _, step := range next.GetSteps() {
 		p.Steps = append(p.Steps, step.GetComponent())

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -12,7 +13,7 @@ import (
 // stranded names the app's queues, databases and buckets that the release would no longer use.
 func (r *Resolved) stranded() (all []caution, err error) {
 	app, w := r.source.App, r.source.worker
-	before, after := usedBy(app, r.deployed().GetComponents()), usedBy(app, r.Components)
+	before, after := r.usedBy(r.deployed().GetComponents()), r.usedBy(r.Components)
 	own := access{toDatabase, app}
 	if w != nil && w.Bound[own.String()] == "" && slices.Contains(before, own) { // any binding of D1 grants it
 		after = slices.DeleteFunc(after, func(a access) bool { return a == own })
@@ -46,11 +47,22 @@ func (r *Resolved) stranded() (all []caution, err error) {
 	return all, nil
 }
 
-// usedBy is like accessOf, and adds the app's own database.
-func usedBy(app string, components []*pb.Component) []access {
+// usedBy is like accessOf, and adds the data that components of the app use without naming it.
+func (r *Resolved) usedBy(components []*pb.Component) []access {
+	app := r.source.App
 	all := accessOf(app, components)
-	if slices.Contains(permissionsOf(components), "sql:read") {
-		all = append(all, access{toDatabase, app})
+	for _, c := range components {
+		own := []access{{toDatabase, app}}
+		if !r.source.IsTranslated() { // Spin and Workers apps name all their buckets
+			own = append(own, access{toBlobs, app}, access{toKeys, c.GetSpec().GetName()})
+		}
+		for _, a := range own {
+			providerType, _, _ := strings.Cut(a.kind, ":")
+			granted := slices.ContainsFunc(c.GetSpec().GetGrants(), func(g *pb.Grant) bool { return isOfType(g, providerType) })
+			if granted && !slices.Contains(all, a) {
+				all = append(all, a)
+			}
+		}
 	}
 	return all
 }

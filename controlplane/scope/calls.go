@@ -18,7 +18,8 @@ func (Calls) Request(user *pb.User, message any) error {
 	apps := Apps(user.GetApps())
 	switch req := message.(type) {
 	case *pb.ListAppsRequest, *pb.ListSecretsRequest, *pb.ListDatabasesRequest, *pb.ListQueuesRequest, *pb.ListInstancesRequest,
-		*pb.QueryInstanceRequest, *pb.ListMembersRequest, *pb.GetClusterStatusRequest, *pb.ListProvidersRequest: // see Response
+		*pb.QueryInstanceRequest, *pb.ListMembersRequest, *pb.GetClusterStatusRequest, *pb.ListProvidersRequest,
+		*pb.ListBlobBucketsRequest: // see Response
 		return nil
 	case *pb.FollowLogsRequest: // its handler finds the instance, and checks that
 		return nil
@@ -71,6 +72,8 @@ func (Calls) Response(user *pb.User, message any) error {
 		resp.Secrets = owned(apps, resp.GetSecrets(), (*pb.SecretStatus).GetName)
 	case *pb.ListQueuesResponse:
 		resp.Queues = owned(apps, resp.GetQueues(), (*pb.Queue).GetName)
+	case *pb.ListBlobBucketsResponse:
+		resp.Buckets = owned(apps, resp.GetBuckets(), (*pb.BlobBucket).GetName)
 	case *pb.ListDatabasesResponse:
 		resp.Databases = owned(apps, resp.GetDatabases(), (*pb.Database).GetName)
 		resp.Total = uint32(len(resp.GetDatabases()))

@@ -33,6 +33,25 @@ func TestFailedDeployKeepsTheSecrets(t *testing.T) {
 	serves(t, p.node, "/", "200 new")
 }
 
+func TestReleaseStoresItsSecretsWithoutItsCommand(t *testing.T) {
+	p := newProject(t)
+	p.has("wrangler.json", `{"name": "shop", "main": "a.js", "r2_buckets": [{"binding": "B"}], "wasmatrix": {"http-check": "/"}}`,
+		"a.js", "export default { fetch: (r, env) => new Response('1 ' + env.KEY) }", "live.env", "KEY=old")
+	p.types("wasmatrix deploy --env-file live.env", 0, "")
+	p.has("live.env", "KEY=new", "a.js", `export default { async fetch(r, env) {
+		console.log('checked'); return new Response('2 ' + env.KEY, { status: await env.B.head('ready') ? 200 : 503 }) } }`)
+	deploy := p.command("exec wasmatrix deploy --env-file live.env")
+	must(t, deploy.Start())
+	prints(t, p.node, "checked", "logs", "shop")
+	must(t, deploy.Process.Kill())
+	_ = deploy.Wait() // it was killed
+	must(t, contains(answer(http.Get(ingress(p.node))), "200 1 old"))
+	p.types("echo | wasmatrix blob put shop.B ready - && wasmatrix deploy", 0, "already .release 2")
+	p.node.Kill()
+	p.node.Restart()
+	serves(t, p.node, "/", "200 2 new")
+}
+
 func TestWorkersKeepTheirStagesAndTheirData(t *testing.T) {
 	p := newProject(t)
 	binds := func(binding, bucket string) {
@@ -51,6 +70,7 @@ func TestWorkersKeepTheirStagesAndTheirData(t *testing.T) {
 	p.types("wasmatrix deploy", 0, "which had NEW")
 	serves(t, p.node, "/", "200 kept")
 	p.types("mkdir copy && cp a.js wrangler.json copy && wasmatrix deploy --plan copy", 0, "the directory copy would replace it")
+	p.types("wasmatrix app rm shop && wasmatrix deploy --plan", 0, "data that exists: the blobs in shop.OLD")
 }
 
 func TestJobsOfOneWorkerReachAnother(t *testing.T) {
@@ -60,9 +80,11 @@ func TestJobsOfOneWorkerReachAnother(t *testing.T) {
 		"mail.js", "export default { scheduled() {} }", "api.json", producer+"}",
 		"api.js", "export default { async fetch(r, env) { await env.MAIL.send('hi'); return new Response('sent') } }")
 	p.types("wasmatrix deploy mail.json", 2, "mail.js has no handler queue")
+	p.has("mail.js", "export default Object.freeze({ scheduled() { console.log('queue') } })")
+	p.types("wasmatrix deploy mail.json", 1, "was undone … no handler queue")
 	p.has("mail.js", `export default { queue({ messages: [m] }, env, ctx) {
 		ctx.waitUntil(scheduler.wait(1).then(() => { if (m.attempts == 1) throw 0; console.log('second attempt') })) } }`)
-	p.types("wasmatrix deploy mail.json", 0, `\+ queue-mail\nRelease 1 of mailer is running.\n$`)
+	p.types("wasmatrix deploy mail.json", 0, `\+ queue-mail\nRelease 2 of mailer is running.\n$`)
 	advice := p.types("wasmatrix deploy --plan api.json", 0, `"data": {"MAIL": "mailer/mail"}`)
 	p.has("api.json", producer+`, "wasmatrix": {`+advice+"}}")
 	p.types("wasmatrix deploy api.json", 0, "api gets what belongs to mailer, through queue:send:mailer/mail")
@@ -83,7 +105,7 @@ components:
 	p.types("wasmatrix sql --dump live copy.db && wasmatrix sql --load staging copy.db", 0, "1 waiting job … --without-jobs")
 	p.types("wasmatrix sql --load --yes --without-jobs staging copy.db && wasmatrix queue ls", 0, `live/mail +1  … staging/mail +0 `)
 	p.types("APP=staging wasmatrix deploy", 0,
-		"a database that exists: staging … belongs to live, through secret: key … share the messages of orders.paid")
+		"data that exists: database staging … belongs to live, through secret: key … share the messages of orders.paid")
 	p.types("APP=staging PRIVATE=Yes wasmatrix deploy", 0, "secret: key\n~ ship\n +private-subjects")
 }
 

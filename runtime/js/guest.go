@@ -45,8 +45,9 @@ func (g *Guest) Called(stack []uint64) { g.engine.Called(stack) }
 func (g *Guest) ForgetFunctions() { g.engine.ForgetFunctions() }
 
 // Load starts the engine, and evaluates the library and the app. Like [Guest.Handle], it returns a
-// [*ScriptError], or the error with which the guest has trapped or was interrupted.
-func (g *Guest) Load(r *native.Run, s Scheduler) error {
+// [*ScriptError], or the error with which the guest has trapped or was interrupted. The app must
+// have a handler with the given name, unless that is empty.
+func (g *Guest) Load(r *native.Run, s Scheduler, handler string) error {
 	r.Loading = true
 	return g.run(r, s, func(l *loop) error {
 		e := g.engine
@@ -62,7 +63,7 @@ func (g *Guest) Load(r *native.Run, s Scheduler) error {
 			return l.caught()
 		}
 		exports := e.Exports(module)
-		if err := l.tell("load", evaluated, exports); err != nil {
+		if err := l.tell("load", evaluated, exports, e.From(handler)); err != nil {
 			return err
 		}
 		return l.finish()

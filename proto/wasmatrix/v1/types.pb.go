@@ -597,7 +597,8 @@ type InstanceSpec struct {
 	// A path that must answer with a status of 2xx or 3xx before a new instance gets HTTP requests.
 	HttpCheck string `protobuf:"bytes,22,opt,name=http_check,json=httpCheck,proto3" json:"http_check,omitempty"`
 	// Without http_check, the guest must be able to answer a GET request for its route first. The leader
-	// sets it for updates, if the version before could do that.
+	// sets it for updates, if the version before could do that. A script with a queue, a subject or a
+	// schedule must have its handler; the leader sets that for deploys.
 	TryFirst bool `protobuf:"varint,23,opt,name=try_first,json=tryFirst,proto3" json:"try_first,omitempty"`
 	// module_hash is a packed directory, whose files answer the HTTP requests. No guest runs.
 	Static bool `protobuf:"varint,24,opt,name=static,proto3" json:"static,omitempty"`

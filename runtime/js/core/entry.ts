@@ -2,7 +2,7 @@
 
 import { describe } from './errors';
 import { host } from './host';
-import { app } from './run';
+import { app, missingHandler, type Trigger } from './run';
 
 export { describe, report, unhandled } from './errors';
 export { withoutSets } from './regexp';
@@ -22,11 +22,11 @@ export function newError(name: string, message: string, code: string): Error {
 }
 
 /** Finishes the first run when the app's module has been evaluated. */
-export function load(evaluated: Promise<void>, exports: Record<string, unknown>): void {
+export function load(evaluated: Promise<void>, exports: Record<string, unknown>, needed: Trigger | ''): void {
   evaluated.then(
     () => {
       app.exports = exports;
-      host.finish();
+      host.finish(needed === '' ? undefined : missingHandler(needed));
     },
     (error: unknown) => host.finish(describe(error)),
   );

@@ -70,16 +70,35 @@ export class ExecutionContext {
 type Handlers = Record<string, unknown>;
 type HandlerClass = new (ctx: ExecutionContext, env: unknown) => Handlers;
 
-/** Calls a handler of the app's default export, which is an object or a class. */
-export function callHandler(name: Trigger, event: unknown): unknown {
+/** Returns the app's default export, or a new instance if that is a class. */
+function handlersFor(name: Trigger, ctx: ExecutionContext): Handlers | undefined {
   const exported = (app.listeners ?? app.exports.default) as Handlers | HandlerClass | undefined;
-  const ctx = new ExecutionContext();
   const isClass = typeof exported === 'function' && !(name in exported);
-  const handlers = isClass ? new exported(ctx, env) : (exported as Handlers | undefined);
+  return isClass ? new exported(ctx, env) : (exported as Handlers | undefined);
+}
+
+function noHandler(name: Trigger, advice = ''): string {
+  return `the app has no handler ${name}: ${advice}add export default { ${name}(event, env, ctx) { … } }`;
+}
+
+/** Returns an error's text if the app, which has just loaded, lacks a handler. */
+export function missingHandler(name: Trigger): string | undefined {
+  if ((app.exports.default as { prototype?: Handlers } | undefined)?.prototype?.[name]) return undefined;
+  try {
+    return typeof handlersFor(name, new ExecutionContext())?.[name] === 'function' ? undefined : noHandler(name);
+  } catch {
+    return undefined; // a constructor may need a run
+  }
+}
+
+/** Calls a handler of the app. */
+export function callHandler(name: Trigger, event: unknown): unknown {
+  const ctx = new ExecutionContext();
+  const handlers = handlersFor(name, ctx);
   const handler = handlers?.[name];
   if (typeof handler !== 'function') {
     const route = name === 'scheduled' && handlers?.fetch && !host.schedule() ? 'give it a route, such as --http /, or ' : '';
-    throw new TypeError(`the app has no handler ${name}: ${route}add export default { ${name}(event, env, ctx) { … } }`);
+    throw new TypeError(noHandler(name, route));
   }
   return handler.call(handlers, event, env, ctx);
 }
