@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
+	"github.com/wasmatrix/wasmatrix/runtime/patch"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
@@ -141,9 +142,19 @@ type scriptRun struct {
 // then throws a RangeError first.
 const scriptStackMargin = 1 << 20
 
+// stockScriptStack replaces mostStack without our patch, because frames are much larger then.
+const stockScriptStack = 48 << 20
+
+func scriptStackLimit(memory uint64) int {
+	if patch.Name() == "" {
+		return int(min(max(memory, leastStack), stockScriptStack)) + scriptStackMargin
+	}
+	return stackLimit(memory) + scriptStackMargin
+}
+
 func (i *Instance) newScriptRun(ctx context.Context) *scriptRun {
 	h, s := i.host, &i.host.spec
-	h.script, h.work.stack.most = i.script, stackLimit(s.MemoryLimit)+scriptStackMargin
+	h.script, h.work.stack.most = i.script, scriptStackLimit(s.MemoryLimit)
 	r := &scriptRun{host: h, ctx: ctx, Run: native.Run{
 		Ctx: ctx, Env: s.Env, Session: s.Session, Links: s.Links, Request: s.Request, Response: s.Response,
 		Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr, MemoryLimit: int(min(s.MemoryLimit, math.MaxInt32)),

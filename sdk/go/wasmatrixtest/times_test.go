@@ -5,7 +5,9 @@ package wasmatrixtest
 import (
 	"database/sql"
 	"fmt"
+	"go/build"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -191,7 +193,11 @@ func TestTimesOfOtherDriversAreRead(t *testing.T) {
 		optional sql.NullInt64
 		at       sql.NullTime
 	)
-	err := db.QueryRow("UPDATE t SET at = 1740830400; SELECT at, t.at, at FROM t").Scan(&number, &optional, &at)
+	numbers := "at, t.at"
+	if !slices.Contains(build.Default.ReleaseTags, "go1.27") { // earlier drivers don't see what they scan into
+		numbers = "at + 0, t.at + 0"
+	}
+	err := db.QueryRow("UPDATE t SET at = 1740830400; SELECT "+numbers+", at FROM t").Scan(&number, &optional, &at)
 	if err != nil || number != noon.Unix() || optional.Int64 != number || !at.Time.Equal(noon) {
 		t.Errorf("got %v, %v, %v and error %v", number, optional, at, err)
 	}
