@@ -44,6 +44,7 @@ func TestEachToolChoosesAndOrdersItsFiles(t *testing.T) {
 		{files: "1_a.sql=--migrate:up schema.sql", runs: "1_a.sql", noted: "schema.sql"},
 		{files: "R__v.sql V1_1__b.sql V1__a.sql U1__a.sql", runs: "V1__a.sql V1_1__b.sql R__v.sql"},
 		{files: "2026-01-05_a/up.sql 2026-01-05_a/down.sql reset.sql", runs: "2026-01-05_a/up.sql", noted: "reset.sql"},
+		{files: "2026-01-05-120000_b/up.sql 20170105120000_a/up.sql", runs: "20170105120000_a/up.sql 2026-01-05-120000_b/up.sql"},
 		{files: "1_a.sql 1_z.sql 2_b.sql " + journal, runs: "1_z.sql 1_a.sql", noted: "2_b.sql"},
 		{files: "1_a_up.sql 1_a_down.sql 2-b.sql 2-b-UNDO.sql 2-b.rollback.sql", runs: "1_a_up.sql 2-b.sql"},
 		{files: "1.do.a.sql 1.undo.a.sql 2_b.sql 2_down.sql rollback_2_b.sql down/2_b.sql", runs: "1.do.a.sql 2_b.sql"},

@@ -100,7 +100,7 @@ func (d Directory) layoutOf(names []string, journal []journalEntry) layout {
 		}
 	}
 	if slices.ContainsFunc(names, matching("*/{migration,up}.sql")) && !slices.ContainsFunc(names, matching("[0-9]*")) {
-		return layout{matching("*/{migration,up}.sql"), "Drizzle, Prisma and Diesel run one file of each directory", byNumbers}
+		return layout{matching("*/{migration,up}.sql"), "Drizzle, Prisma and Diesel run one file of each directory", asDiesel}
 	}
 	return layout{usualName.MatchString, "only migration.sql or up.sql runs in a subdirectory", byNumbers}
 }
@@ -140,6 +140,17 @@ func asFlyway(a, b string) int {
 		return strings.ReplaceAll(strings.TrimPrefix(before, "V"), "_", ".")
 	}
 	return cmp.Or(byNumbers(version(a), version(b)), cmp.Compare(a, b))
+}
+
+// asDiesel ignores the dashes in a version, so 2024-01-05-120000 follows 20170105120000.
+func asDiesel(a, b string) int {
+	plain := func(name string) string {
+		if path.Base(name) != "up.sql" {
+			return name
+		}
+		return strings.Replace(name, "-", "", 3)
+	}
+	return cmp.Or(byNumbers(plain(a), plain(b)), cmp.Compare(a, b))
 }
 
 func digitsOf(name string) string {
