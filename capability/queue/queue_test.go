@@ -386,3 +386,11 @@ func TestTotalsAreRightWhateverSQLDoes(t *testing.T) {
 		t.Errorf("a database without jobs has got tables: %v, %v", all, err)
 	}
 }
+
+func TestWrongTotalsRefuseNoJob(t *testing.T) {
+	r := newRig(t, time.Hour)
+	r.send(capability.Job{})
+	r.exec(r.sql(), "UPDATE wasmatrix_queues SET bytes = 1 << 60")
+	r.send(capability.Job{})
+	r.want("2 0 0")
+}

@@ -73,10 +73,18 @@ func (p provider) Send(ctx context.Context, q capability.QueueName, j capability
 		r, _, err := db.Run(ctx, replica.Call{ID: id}, st, limits)
 		return r, err
 	}
-	return insert(run, func() error {
+	create := func() error {
 		_, _, err := db.Run(ctx, newCall(), statement("BEGIN IMMEDIATE;"+schema+"COMMIT"), limits)
 		return err
-	}, q, j, p.quota)
+	}
+	sent, err := insert(run, create, q, j, p.quota)
+	if err == nil || capability.FromError(err).Status != capability.Exhausted {
+		return sent, err
+	}
+	if err := p.checkTotals(ctx, q.Database, db); err != nil {
+		return "", err
+	}
+	return insert(run, create, q, j, p.quota)
 }
 
 // SendWith implements [capability.Queues].

@@ -8,7 +8,7 @@ import (
 )
 
 // Triggers keep the totals. But REPLACE deletes rows without them, rebuilding the table drops them,
-// and people can edit both tables. So lists compare the totals with the jobs, and repair them.
+// and people can edit both tables. So lists and refused jobs compare the totals, and repair them.
 
 const (
 	// fewJobs is up to how many jobs each list compares.
