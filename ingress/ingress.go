@@ -85,8 +85,9 @@ type Server struct {
 	table   atomic.Pointer[table] // nil until a leader has sent one
 	known   chan struct{}         // closed when there is a table
 
-	automatic  Automatic // nil without ACME
-	webSockets webSockets
+	automatic      Automatic // nil without ACME
+	webSockets     webSockets
+	warnedOfAccess atomic.Bool
 
 	mu sync.Mutex // held while the table is replaced
 }
