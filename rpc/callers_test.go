@@ -109,7 +109,7 @@ var callers = map[string]string{
 	"DataService/SendJob":          "operator admin voter",
 	"DataService/ChangeJobs":       "operator admin voter",
 	"DataService/ExportKeys":       "admin voter",
-	"DataService/CheckBuckets":     "admin voter",
+	"DataService/CheckBuckets":     "viewer operator admin voter",
 	"DataService/RestoreKeys":      "admin voter",
 	"DataService/OpenDatabases":    "voter",
 

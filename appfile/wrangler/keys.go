@@ -67,25 +67,6 @@ const (
 var knownKeys = slices.Concat(inherited, own, slices.Sorted(maps.Keys(withoutEffect)),
 	strings.Fields(strings.Join(slices.Sorted(maps.Values(harmless)), " ")))
 
-// Compatibility dates that change something here.
-const (
-	standardSince   = "2022-10-31" // URL follows the standard, as FormData and fetch have before
-	navigationSince = "2025-04-01" // the assets answer browsers that open a page
-	nodeSince       = "2026-08-04" // nodejs_compat is the default
-)
-
-// knownFlags are the compatibility flags that count, or that ask for what scripts always get.
-var knownFlags = strings.Fields(`nodejs_compat nodejs_compat_v2 no_nodejs_compat no_nodejs_compat_v2 nodejs_als
-	nodejs_compat_populate_process_env assets_navigation_prefers_asset_serving assets_navigation_has_no_effect
-	global_fetch_strictly_public url_standard streams_enable_constructors transformstream_enable_standard_constructor
-	formdata_parser_supports_files`)
-
-// since reports whether the compatibility date is a certain one, or later.
-func (t *translator) since(date string) bool {
-	n := t.config.Get("compatibility_date")
-	return n != nil && n.Text >= date
-}
-
 // noteWithoutEffect names the keys, flags and variables that would change the app at Cloudflare.
 func (t *translator) noteWithoutEffect() {
 	for _, e := range t.config.Items {
@@ -102,14 +83,7 @@ func (t *translator) noteWithoutEffect() {
 	if len(t.Scripts) == 0 {
 		return
 	}
-	for _, flag := range t.list(t.config.Get("compatibility_flags")) {
-		if !slices.Contains(knownFlags, flag.Text) {
-			t.note(flag.Place, "the flag %.60s has no effect: all scripts get the same APIs", flag.Text)
-		}
-	}
-	if n := t.config.Get("compatibility_date"); !isEmpty(n) && !t.since(standardSince) {
-		t.note(n.Place, "URL and other APIs follow today's standards, and not Cloudflare's behavior of %.10s", n.Text)
-	}
+	t.noteFlags()
 	for _, name := range slices.Sorted(maps.Keys(variablesWithoutEffect)) {
 		if value := t.Getenv(name); value != "" && value != "false" {
 			t.note(t.config.Place, "$%s has no effect: %s", name, variablesWithoutEffect[name])

@@ -223,9 +223,6 @@ func (t *translator) readScript(main *tree.Node) {
 	}
 	t.shared.Add("module", main.Place, main.Text)
 	t.shared.Add("memory", main.Place, memory)
-	t.settings.Node = t.config.Get("node_compat").Is(tree.Bool) && t.config.Get("node_compat").Text == "true" ||
-		t.since(nodeSince) && !slices.Contains(t.flags, "no_nodejs_compat") ||
-		slices.ContainsFunc(t.flags, func(flag string) bool { return flag == "nodejs_compat" || flag == "nodejs_compat_v2" })
 	t.Bundle = Bundle{
 		Define: t.pairs(t.config.Get("define")), Alias: t.pairs(t.config.Get("alias")), TSConfig: t.text(t.config.Get("tsconfig")),
 		JSXFactory: t.text(t.config.Get("jsx_factory")), JSXFragment: t.text(t.config.Get("jsx_fragment")),
@@ -236,6 +233,7 @@ func (t *translator) readScript(main *tree.Node) {
 	}
 	t.readBindings()
 	t.readVariables()
+	t.readFlags()
 }
 
 // readVariables passes text in the environment, and other values in the script's settings.
@@ -346,10 +344,7 @@ func (t *translator) readAssets() {
 		HTMLHandling:     cmp.Or(t.text(n.Get("html_handling")), fact.HTMLHandlings[0]),
 		NotFoundHandling: cmp.Or(t.text(n.Get("not_found_handling")), fact.NotFoundHandlings[0]),
 		BasePath:         strings.TrimSuffix(path.Clean("/"+t.text(n.Get("base_path"))), "/"),
-		Navigation:       slices.Contains(t.flags, "assets_navigation_prefers_asset_serving"),
-	}
-	if t.since(navigationSince) {
-		routing.Navigation = !slices.Contains(t.flags, "assets_navigation_has_no_effect")
+		Navigation:       t.applies(navigation),
 	}
 	switch first, directly := n.Get("run_worker_first"), n.Get("experimental_serve_directly"); {
 	case first.Is(tree.List):

@@ -126,7 +126,7 @@ func (r *Resolved) ownersOf(a access) (owners []string, err error) {
 	return slices.DeleteFunc(slices.Compact(owners), func(name string) bool { return name == r.source.App || name == "" }), err
 }
 
-// leftBehind names the databases and blobs that a new app would inherit through its name.
+// leftBehind names the databases, keys and blobs that a new app would inherit through its name.
 func (r *Resolved) leftBehind(ctx context.Context, c *client.Client) (all []caution, err error) {
 	if r.deployed() != nil {
 		return nil, nil
@@ -153,10 +153,30 @@ func (r *Resolved) leftBehind(ctx context.Context, c *client.Client) (all []caut
 			add("the blobs in ", b.GetName())
 		}
 	}
+	if buckets := r.keyBuckets(); err == nil && len(buckets) > 0 {
+		var resp *pb.CheckBucketsResponse
+		resp, err = client.Ask(ctx, c, c.Data.CheckBuckets, &pb.CheckBucketsRequest{Buckets: buckets})
+		for _, b := range resp.GetInUse() {
+			add("the keys in ", b.GetName())
+		}
+	}
 	if len(names) > 0 {
 		all = []caution{{fmt.Sprintf("%s is a new app, but gets data that exists: %.200s", app, strings.Join(names, ", ")), asked}}
 	}
 	return all, err
+}
+
+// keyBuckets returns the app's own bucket of keys, and those that its grants name.
+func (r *Resolved) keyBuckets() (all []*pb.Bucket) {
+	for _, id := range r.providersOf(capability.TypeKV) {
+		all = append(all, &pb.Bucket{ProviderId: id, Name: r.source.App})
+		for _, a := range accessOf(r.source.App, r.Components) {
+			if a.kind == toKeys && a.name != r.source.App && !strings.HasSuffix(a.name, "*") {
+				all = append(all, &pb.Bucket{ProviderId: id, Name: a.name})
+			}
+		}
+	}
+	return all
 }
 
 // sharedSubjects names the other apps whose guests would get the app's messages, or send it theirs.

@@ -19,7 +19,7 @@ func (Calls) Request(user *pb.User, message any) error {
 	switch req := message.(type) {
 	case *pb.ListAppsRequest, *pb.ListSecretsRequest, *pb.ListDatabasesRequest, *pb.ListQueuesRequest, *pb.ListInstancesRequest,
 		*pb.QueryInstanceRequest, *pb.ListMembersRequest, *pb.GetClusterStatusRequest, *pb.ListProvidersRequest,
-		*pb.ListBlobBucketsRequest: // see Response
+		*pb.ListBlobBucketsRequest, *pb.CheckBucketsRequest: // see Response
 		return nil
 	case *pb.FollowLogsRequest: // its handler finds the instance, and checks that
 		return nil
@@ -72,6 +72,8 @@ func (Calls) Response(user *pb.User, message any) error {
 		resp.Secrets = owned(apps, resp.GetSecrets(), (*pb.SecretStatus).GetName)
 	case *pb.ListQueuesResponse:
 		resp.Queues = owned(apps, resp.GetQueues(), (*pb.Queue).GetName)
+	case *pb.CheckBucketsResponse:
+		resp.InUse = owned(apps, resp.GetInUse(), (*pb.Bucket).GetName)
 	case *pb.ListBlobBucketsResponse:
 		resp.Buckets = owned(apps, resp.GetBuckets(), (*pb.BlobBucket).GetName)
 	case *pb.ListDatabasesResponse:

@@ -41,12 +41,16 @@ var byUpdate = method{
 	},
 }
 
+// stagedSecret gets the hash of the module with each release.
+const stagedSecret = "shop.module"
+
 var byRelease = method{
 	ask: func(ctx context.Context, via conn, id, module string, count uint32) error {
 		spec := &pb.InstanceSpec{Name: rolledOut, ModuleHash: module,
 			RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS}}
 		_, err := pb.NewAppServiceClient(via).StartRelease(ctx, &pb.StartReleaseRequest{
 			ReleaseId: id, App: "shop", Components: []*pb.Component{{Name: "worker", Spec: spec, Count: count}},
+			Secrets: []*pb.SetSecretRequest{{Name: stagedSecret, Value: module, Version: id}},
 		})
 		return err
 	},
@@ -118,6 +122,9 @@ func TestNextLeaderContinuesUpdatesAndReleases(t *testing.T) {
 						via = s.sim.nodes[1]
 					}
 					first, id := newID(s.random), newID(s.random)
+					_, err = pb.NewSecretServiceClient(s.sim.ask(via)).SetSecret(s.t.Context(),
+						&pb.SetSecretRequest{Name: stagedSecret, Value: "none", Version: newID(s.random)})
+					s.must(err)
 					s.must(byRelease.ask(s.t.Context(), s.sim.ask(via), first, s.sim.module, 3))
 					s.reaches(via, byRelease, first, succeeded)
 
@@ -134,6 +141,9 @@ func TestNextLeaderContinuesUpdatesAndReleases(t *testing.T) {
 					want := map[string]int{next: int(c.count)}
 					if c.want == failed {
 						want = map[string]int{s.sim.module: 3}
+					}
+					if got := via.current().life.fsm.Secrets()[stagedSecret].GetValue(); name == "release" && want[got] == 0 {
+						t.Errorf("the secret is %s, want %v", got, want)
 					}
 					if got := s.modules(via, rolledOut); !maps.Equal(got, want) || (why != "") != (c.want == failed) {
 						t.Errorf("the modules of the instances are %v, want %v; the error is %q", got, want, why)

@@ -94,6 +94,26 @@ func TestJobsOfOneWorkerReachAnother(t *testing.T) {
 	p.types("wasmatrix deploy --plan mail.json", 0, "queue mailer/mail loses its last worker")
 }
 
+func TestCompatibilityDateChangesTheAPIs(t *testing.T) {
+	p := newProject(t)
+	p.has("a.js", `export default {
+		async fetch(r, env) {
+			await env.KEYS.put('a', '1'); await env.MAIL.send(new Date)
+			return new Response(typeof setTimeout(() => {}) + ' ' + new WebSocketPair()[0].binaryType) },
+		queue: ({ messages: [m] }) => console.log('a job of type', typeof m.body) }`)
+	for _, c := range [][3]string{{"2024-03-17", "number arraybuffer", "object"}, {"2026-03-17", "object blob", "string"}} {
+		p.has("wrangler.json", `{"name": "shop", "main": "a.js", "compatibility_date": "`+c[0]+`", "wasmatrix": {"count": 1},
+			"compatibility_flags": ["nodejs_compat"], "kv_namespaces": [{"binding": "KEYS"}],
+			"queues": {"producers": [{"binding": "MAIL", "queue": "mail"}], "consumers": [{"queue": "mail"}]}}`)
+		p.types("wasmatrix deploy", 0, "")
+		serves(t, p.node, "/", "200 "+c[1])
+		prints(t, p.node, "a job of type "+c[2], "logs", "shop")
+	}
+	p.has("a.js", "export default Object.freeze({ queue() { console.log('fetch') } })")
+	p.types("wasmatrix deploy", 1, "no handler fetch")
+	p.types("wasmatrix app rm shop && wasmatrix deploy --plan", 0, "data that exists: database shop, the keys in shop.KEYS")
+}
+
 func TestDeployNamesWhatStagesShare(t *testing.T) {
 	p := newProject(t)
 	p.has("a.js", "export default { queue() {} }", "wasmatrix.yaml", `app: $APP

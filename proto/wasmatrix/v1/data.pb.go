@@ -2572,7 +2572,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"ChangeJobs\x12\x1f.wasmatrix.v1.ChangeJobsRequest\x1a .wasmatrix.v1.ChangeJobsResponse\"\x05\xa2\xbb\x18\x01\x03\x12X\n" +
 	"\n" +
 	"ExportKeys\x12\x1f.wasmatrix.v1.ExportKeysRequest\x1a .wasmatrix.v1.ExportKeysResponse\"\x05\xa2\xbb\x18\x01\x040\x01\x12\\\n" +
-	"\fCheckBuckets\x12!.wasmatrix.v1.CheckBucketsRequest\x1a\".wasmatrix.v1.CheckBucketsResponse\"\x05\xa2\xbb\x18\x01\x04\x12Y\n" +
+	"\fCheckBuckets\x12!.wasmatrix.v1.CheckBucketsRequest\x1a\".wasmatrix.v1.CheckBucketsResponse\"\x05\xa2\xbb\x18\x01\x02\x12Y\n" +
 	"\vRestoreKeys\x12 .wasmatrix.v1.RestoreKeysRequest\x1a!.wasmatrix.v1.RestoreKeysResponse\"\x05\xa2\xbb\x18\x01\x04\x12c\n" +
 	"\rOpenDatabases\x12\".wasmatrix.v1.OpenDatabasesRequest\x1a#.wasmatrix.v1.OpenDatabasesResponse\"\t\xa2\xbb\x18\x01\x06\xa8\xbb\x18\x01B\xad\x01\n" +
 	"\x10com.wasmatrix.v1B\tDataProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"

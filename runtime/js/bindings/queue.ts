@@ -9,6 +9,8 @@ import { deserialize, serialize } from './serialize';
 type Job = [queue: string, id: string, attempts: number, sent: number, contentType: string, data: Uint8Array];
 type Fields = [content: string | Uint8Array, contentType: string, delaySeconds: number];
 
+const usualType = host.settings().clonedJobs ? 'v8' : 'json';
+
 declare module '../core/host' {
   interface Host {
     queueSend(queue: string, messages: Fields[number][]): number;
@@ -27,7 +29,7 @@ const maxBatch = 100;
 
 function fieldsOf(body: unknown, contentType: string | undefined, delay: number | undefined): Fields {
   if (body === undefined) throw new TypeError('Message body cannot be undefined');
-  const type = `${contentType ?? 'json'}`.toLowerCase();
+  const type = `${contentType ?? usualType}`.toLowerCase();
   return [contentOf(body, type), type, Number(delay ?? 0)];
 }
 

@@ -26,6 +26,9 @@ export interface Host {
 export interface Settings {
   modules?: string[];
   node?: boolean;
+  nodeTimers?: boolean;
+  blobMessages?: boolean;
+  clonedJobs?: boolean;
   listeners?: boolean;
   bindings?: { name: string; kind: string; target?: string }[];
   cron?: string;

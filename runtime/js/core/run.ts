@@ -59,6 +59,12 @@ function settle(run: NonNullable<typeof current>): void {
 export class ExecutionContext {
   readonly props = {};
 
+  /** It stays undefined, because packages test for it. */
+  get exports(): undefined {
+    host.print(2, 'wasmatrix lacks ctx.exports; import the class or the function, and call it');
+    return undefined;
+  }
+
   waitUntil(promise: unknown): void {
     waitUntil(promise);
   }

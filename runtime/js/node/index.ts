@@ -30,7 +30,7 @@ const modules: Record<string, (() => unknown) | undefined> = {
 
 for (const [name, load] of Object.entries(modules)) offerModule(name, load!);
 
-const { node, modules: used = [] } = host.settings();
+const { node, nodeTimers, modules: used = [] } = host.settings();
 
 /** Returns a module for process.getBuiltinModule. */
 export function builtIn(name: string): unknown {
@@ -44,6 +44,11 @@ if (node) {
   for (const [name, value] of Object.entries(globals)) {
     Object.defineProperty(globalThis, name, { value, writable: true, configurable: true });
   }
+}
+
+if (nodeTimers) {
+  const { promises: _, ...timers } = require('./timers').default as Record<string, unknown>;
+  Object.assign(globalThis, timers);
 }
 
 // What is evaluated now is in the snapshot, even if the app asks for it only in a request.

@@ -7,6 +7,12 @@ type Settings struct {
 	Modules []string `json:"modules,omitzero"`
 	// Node says that the app has the flag nodejs_compat.
 	Node bool `json:"node,omitzero"`
+	// NodeTimers says that the global timers are those of Node.js, which return objects.
+	NodeTimers bool `json:"nodeTimers,omitzero"`
+	// BlobMessages says that the default binaryType of a WebSocket is "blob".
+	BlobMessages bool `json:"blobMessages,omitzero"`
+	// ClonedJobs says that the default contentType of a job is "v8".
+	ClonedJobs bool `json:"clonedJobs,omitzero"`
 	// Listeners says that the app has no default export, and calls addEventListener instead.
 	Listeners bool `json:"listeners,omitzero"`
 	// Bindings are the properties of env, besides variables and secrets. If Bindings is nil, env

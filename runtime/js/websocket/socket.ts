@@ -1,6 +1,7 @@
 // The two ends of a WebSocketPair. One of them is usually returned in a response, and then stands
 // for the client.
 
+import { host } from '../core/host';
 import { bytesOf, internal, isBufferSource, required, usvString } from '../core/idl';
 import { utf8Encode } from '../encoding';
 import { CloseEvent, defineHandlers, ErrorEvent, EventTarget, fire, MessageEvent } from '../events';
@@ -9,6 +10,8 @@ import { blobBytes, blobFrom, isBlob } from '../http';
 export type Closing = [code: number, reason: string];
 /** What one end sends to the other. */
 export type Frame = string | Uint8Array | Closing;
+
+const usualBinaryType: string = host.settings().blobMessages ? 'blob' : 'arraybuffer';
 
 const noCode = 1005;
 const abnormal = 1006;
@@ -33,7 +36,7 @@ export class WebSocket extends EventTarget {
   #receiver: ((frame: Frame) => void) | undefined;
   #accepted = false;
   #state = OPEN;
-  #binaryType = 'arraybuffer';
+  #binaryType = usualBinaryType;
 
   static {
     newPair = () => {
