@@ -29,7 +29,7 @@ const (
 
 // check waits until the instance answers its check path. Without one, an instance that replaces
 // another may have to show that it can answer a request: otherwise all would fail from then on.
-func (hs *handlers) check(i *instance, r *requests, tryFirst bool, within time.Duration) error {
+func (hs *handlers) check(ctx context.Context, i *instance, r *requests, tryFirst bool, within time.Duration) error {
 	spec := i.rec.Load().GetSpec()
 	if spec.GetHttpCheck() == "" {
 		if !tryFirst {
@@ -44,12 +44,12 @@ func (hs *handlers) check(i *instance, r *requests, tryFirst bool, within time.D
 	i.checking.Store(true)
 	defer i.checking.Store(false)
 	for began := time.Now(); ; {
-		status, err := hs.try(i, r, spec.GetHttpCheck())
+		status, err := hs.ask(ctx, i, r, http.MethodGet, spec.GetHttpCheck())
 		switch {
 		case err == nil && status >= 200 && status < 400:
 			return nil
-		case i.ctx.Err() != nil:
-			return context.Cause(i.ctx)
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
 		case err == nil:
 			err = fmt.Errorf("status %d", status)
 		}
@@ -57,7 +57,7 @@ func (hs *handlers) check(i *instance, r *requests, tryFirst bool, within time.D
 			return rpc.Errorf(rpc.InvalidRequest, "GET %s (--http-check) did not answer with a status of 2xx or 3xx within %s: %w",
 				spec.GetHttpCheck(), within, err)
 		}
-		pause(i.ctx, checkEvery)
+		pause(ctx, checkEvery)
 	}
 }
 
@@ -67,7 +67,7 @@ func (hs *handlers) tryServer(i *instance, r *requests) error {
 	if r.pool == nil || !r.module.IsServer() || i.rec.Load().GetSpec().GetHttpCheck() != "" {
 		return nil
 	}
-	if _, err := hs.ask(i, r, http.MethodOptions, "*"); rpc.CodeOf(err) == rpc.Internal {
+	if _, err := hs.ask(i.ctx, i, r, http.MethodOptions, "*"); rpc.CodeOf(err) == rpc.Internal {
 		return rpc.Errorf(rpc.InvalidRequest, "the server doesn't start: %w", err)
 	}
 	return nil // it may only have been too slow, or too busy
@@ -98,11 +98,11 @@ func (s *agentService) TryInstance(_ context.Context, req *pb.TryInstanceRequest
 
 // try sends the instance a request, and returns the status of its response.
 func (hs *handlers) try(i *instance, r *requests, path string) (status int, err error) {
-	return hs.ask(i, r, http.MethodGet, path)
+	return hs.ask(i.ctx, i, r, http.MethodGet, path)
 }
 
-func (hs *handlers) ask(i *instance, r *requests, method, path string) (status int, err error) {
-	ctx, cancel := context.WithTimeout(i.ctx, tryWithin)
+func (hs *handlers) ask(ctx context.Context, i *instance, r *requests, method, path string) (status int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, tryWithin)
 	defer cancel()
 	withoutQuery, _, _ := strings.Cut(path, "?")
 	route := routeFor(i.rec.Load().GetSpec(), withoutQuery)

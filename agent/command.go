@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
@@ -14,7 +15,11 @@ import (
 // runOnce runs one guest until it ends. If the instance must not run twice, it first waits for
 // contact with the leader.
 func (s *supervisor) runOnce() end {
-	if !s.agent.contact.await(s.instance) {
+	await := s.agent.contact.await
+	if fact.TakesOver(s.rec.Load().GetSpec()) { // another version may be running
+		await = s.agent.contact.awaitFresh
+	}
+	if !await(s.instance) {
 		return end{}
 	}
 	fuel, some := s.fuelLeft()
@@ -32,8 +37,11 @@ func (g *guests) runCommand(i *instance, module *wasm.Module, fuel uint64, begun
 	ctx, trying, tried := i.secrets.during(ctx)
 	timed, clock := withTimeLimit(ctx, i.rec.Load().GetSpec())
 	defer clock.stop()
-	session := g.openSession(i)
 	defer g.calls.forget(i.id)
+	if i.rec.Load().GetSpec().GetProcess() {
+		return tried(i.holds(ctx, g.runProcess(timed, clock, i, module, fuel, func() { begun(); trying() })))
+	}
+	session := g.openSession(i)
 	defer g.closeSession(i, session)
 	guest, err := g.launchCommand(timed, clock, i, module, session, fuel)
 	if err != nil {

@@ -21,7 +21,7 @@ var (
 	// errNoContact ends a run when the node has lost contact with the leader.
 	errNoContact = errors.New("the node lost contact with the leader, and this instance must not run twice (on_partition stop)")
 	// errHeld ends the run of an instance that is about to start on another node.
-	errHeld = errors.New("the instance is about to start on another node and must not run twice (on_partition stop)")
+	errHeld = errors.New("the instance is about to move or to be replaced, and must not run twice (on_partition stop)")
 )
 
 // contact tracks how long the leader's last grant is valid, and which instances depend on it.
@@ -40,7 +40,8 @@ type contact struct {
 // run is a run of a guest that needs contact.
 type run struct {
 	end  context.CancelCauseFunc
-	done chan struct{} // closed when the run has ended
+	kill context.CancelCauseFunc // of a process, which takes its time after end; may be nil
+	done chan struct{}           // closed when the run has ended
 }
 
 // clearance is the permission that an instance waits for before it may run.
@@ -147,6 +148,19 @@ func (c *contact) during(i *instance) (context.Context, func()) {
 	}
 }
 
+// lasts returns a context for the current run that ends only if the node loses contact.
+func (c *contact) lasts(i *instance) (context.Context, context.CancelCauseFunc) {
+	ctx, kill := context.WithCancelCause(context.WithoutCancel(i.ctx))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r := c.runs[i]; r != nil {
+		if r.kill = kill; !c.mayRunLocked(i) {
+			kill(errNoContact)
+		}
+	}
+	return ctx, kill
+}
+
 // hold ends the current run of an instance and waits until it has ended. The next run needs the
 // leader's clearance.
 func (c *contact) hold(ctx context.Context, i *instance) error {
@@ -222,7 +236,9 @@ func (c *contact) lapseLocked() {
 	c.until = time.Time{}
 	c.lapses++
 	for _, r := range c.runs {
-		r.end(errNoContact)
+		if r.end(errNoContact); r.kill != nil {
+			r.kill(errNoContact)
+		}
 	}
 }
 

@@ -1,9 +1,11 @@
 package agent
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +31,7 @@ type exchange struct {
 	guest    atomic.Pointer[wasm.Instance] // nil until it runs
 	outlasts atomic.Bool                   // see OutlastClient
 	answered atomic.Bool                   // the response has begun
+	streams  atomic.Bool                   // it is an event stream of a process
 	began    time.Time                     // when it did; set before answered
 
 	blobStatus int // of a response that names a blob, and is held back; otherwise 0
@@ -109,6 +112,11 @@ func (x *exchange) WriteHeader(status int) {
 		x.answered.Store(true)
 	}
 	x.ResponseWriter.WriteHeader(status)
+	if x.among.process != nil && strings.HasPrefix(x.Header().Get("Content-Type"), "text/event-stream") {
+		if x.streams.Store(true); !x.among.isOpen() {
+			x.cancel(errStreamEnds)
+		}
+	}
 }
 
 // Write implements [http.ResponseWriter].
@@ -162,6 +170,10 @@ type wholeLines struct {
 
 // Write implements [io.Writer].
 func (l *wholeLines) Write(p []byte) (int, error) {
+	if note, ok := bytes.CutPrefix(p, []byte("wasmatrix: note: ")); ok && len(p) < longestHeld { // each guest of a pool has it
+		l.to.out.remarkOnce("%s", bytes.TrimSpace(note))
+		return len(p), nil
+	}
 	l.held = append(l.held, p...)
 	n := len(l.held)
 	for n > 0 && l.held[n-1] != '\n' {

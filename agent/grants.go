@@ -34,11 +34,15 @@ type access struct {
 }
 
 // openSession opens the session of a run that is about to begin.
-func (g *guests) openSession(i *instance) *capability.Session {
+func (g *guests) openSession(i *instance) *capability.Session { return g.openSessionFor(i, 0) }
+
+// openSessionFor is like openSession, with a [capability.Caller.Writer].
+func (g *guests) openSessionFor(i *instance, writer uint32) *capability.Session {
 	i.access.mu.Lock()
 	defer i.access.mu.Unlock()
 	rec := i.rec.Load()
 	caller := capability.CallerOf(i.id, rec.GetSpec())
+	caller.Writer = writer
 	session := capability.NewSession(caller, rec.GetGrants(), g.providers, g.calls.of(i))
 	i.access.sessions = append(i.access.sessions, session)
 	return session

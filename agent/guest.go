@@ -18,7 +18,7 @@ import (
 )
 
 // This file starts and runs the guests of all instances, and tells how they ended. What they are
-// for is in command.go, schedule.go, worker.go and handlers.go.
+// for is in command.go, process.go, schedule.go, worker.go and handlers.go.
 
 // instantiateTimeout limits one instantiation. It usually takes milliseconds, but a module's start
 // section may never end, and other instances wait for the slot.
@@ -39,6 +39,7 @@ type guests struct {
 	providers Providers
 	metrics   *metrics
 	contact   *contact
+	handlers  *handlers // for processes
 
 	calls  *calls
 	counts counts
@@ -112,9 +113,20 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 	}
 	s.MemoryLimit, s.Fuel = spec.GetMemoryLimitBytes(), spec.GetFuel()
 	s.OutOfMemory, s.Links, s.Components = i.outOfMemory, i.links, &i.components
+	if spec.GetProcess() || s.Request != nil && i.pooled {
+		s.LosesFile = i.losesFile
+	}
 	s.Share, s.Cap = int(spec.GetCpuMillicores()), spec.GetCpuHard()
 	s.Files, s.Scratch, s.Reuse = i.mounts(), fact.ScratchLimit(spec), s.Reuse || spec.GetHttpReuse()
 	return s
+}
+
+// losesFile says in the log that a Go server expects a disk.
+func (i *instance) losesFile(name string) {
+	if !i.lostFile.Swap(true) {
+		i.out.remark("the program has written %q, which is lost when its guest ends; "+
+			"files last with `process: true`, below the path of `volume`", i.shown(name))
+	}
 }
 
 // outOfMemory says in the log that a guest has reached its limit, before the guest's own messages.

@@ -25,14 +25,16 @@ type handlers struct {
 }
 
 func newHandlers(a *Agent) *handlers {
-	return &handlers{
+	a.guests.handlers = &handlers{
 		self: a.self, engine: a.engine, guests: a.guests, life: a.life, memory: budget.New(a.memoryForRequests, a.engine.LimitIdle),
 	}
+	return a.guests.handlers
 }
 
 // answerRequests makes an instance available for HTTP requests until it is stopped. No guest runs
 // while there are none.
 func (s *supervisor) answerRequests() end {
+	s.pooled = s.module != nil && s.module.IsServer()
 	r, err := s.agent.handlers.openRequests(s.instance, s.module, s.env())
 	if err != nil {
 		return s.notBegun(err)
@@ -42,7 +44,7 @@ func (s *supervisor) answerRequests() end {
 			err = s.agent.handlers.tryServer(s.instance, r)
 		}
 		if err == nil {
-			err = s.agent.handlers.check(s.instance, r, s.rec.Load().GetSpec().GetTryFirst() && !s.relocated, checkWithin)
+			err = s.agent.handlers.check(s.ctx, s.instance, r, s.rec.Load().GetSpec().GetTryFirst() && !s.relocated, checkWithin)
 		}
 		if err != nil {
 			s.agent.handlers.finishRequests(r, 0) // a guest may go on after its response
@@ -70,7 +72,7 @@ func (hs *handlers) openRequests(i *instance, module *wasm.Module, env map[strin
 		r.site, err = i.openSite()
 	case fact.Redirect:
 		r.site = redirect(spec.GetRedirect())
-	case fact.Handler, fact.Command, fact.Scheduled, fact.Worker:
+	case fact.Handler, fact.Command, fact.Scheduled, fact.Worker, fact.Process:
 		r.goesOn, r.env = module.MayGoOn(), i.withBlobToken(env)
 		r.pool, err = hs.guests.tryOut(i, module, r.env)
 	}
@@ -156,7 +158,7 @@ func (hs *handlers) serve(i *instance, r *requests, w http.ResponseWriter, reque
 		http.NotFound(w, request)
 		return nil
 	}
-	if request.ContentLength < 0 && r.module.SpeaksCGI() {
+	if request.ContentLength < 0 && r.process == nil && r.module.SpeaksCGI() {
 		return rpc.Errorf(rpc.InvalidRequest, "a request with a long body needs the header Content-Length")
 	}
 	x := r.begin(w, request)
@@ -175,6 +177,9 @@ func (hs *handlers) serve(i *instance, r *requests, w http.ResponseWriter, reque
 // serveGuest returns when the guest of an exchange has finished its response, and ends the
 // exchange.
 func (hs *handlers) serveGuest(i *instance, r *requests, x *exchange) error {
+	if r.process != nil {
+		return hs.serveProcess(i, r, x)
+	}
 	claim, err := hs.memory.Admit(x.ctx, &r.memory, i.rec.Load().GetSpec().GetMemoryLimitBytes(), x)
 	if err != nil {
 		r.end(x)

@@ -67,6 +67,8 @@ type instance struct {
 	resumes    bool // it already ran before the agent restarted
 	relocated  bool // it ran on another node before
 
+	pooled   bool         // its module is a Go server; set before any guest starts
+	lostFile atomic.Bool  // the log says that files are lost
 	prepared atomic.Bool  // the module is compiled
 	checking atomic.Bool  // it waits for its check path to answer
 	images   []*image     // its files; only the supervisor uses them

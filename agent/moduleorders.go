@@ -57,8 +57,8 @@ func (s *moduleService) EnsureModule(ctx context.Context, req *pb.EnsureModuleRe
 	if err := a.modules.fetcher.fetch(ctx, hash, req.GetSources()); err != nil {
 		return nil, a.self.diskError(err)
 	}
-	if req.GetLoad() {
-		if err := a.modules.preparer.load(ctx, hash); err != nil {
+	if req.GetLoad() || req.GetCompile() {
+		if err := a.modules.preparer.load(ctx, hash, req.GetCompile()); err != nil {
 			return nil, err
 		}
 	}

@@ -29,7 +29,8 @@ type output struct {
 
 	mu      sync.Mutex // guards the fields below
 	ring    ring
-	partial [2][]byte // by stream: the beginning of an incomplete line
+	said    map[string]time.Time // by remarkOnce
+	partial [2][]byte            // by stream: the beginning of an incomplete line
 	bucket  bucket
 	dropped int           // bytes dropped since the last line about it
 	wake    chan struct{} // closed at the next change; nil if nobody waits
@@ -110,6 +111,24 @@ func (o *output) flush() {
 
 // remark keeps a line from the agent.
 func (o *output) remark(format string, args ...any) { o.remarkFor("", format, args...) }
+
+// remarkOnce is like remark, but leaves out what it has said in the last ten minutes.
+func (o *output) remarkOnce(format string, args ...any) {
+	const remembered, most = 10 * time.Minute, 64
+	text := o.mask.Load().hide(fmt.Sprintf(format, args...))
+	o.mu.Lock()
+	if o.said == nil || len(o.said) == most {
+		o.said = map[string]time.Time{}
+	}
+	news := time.Since(o.said[text]) > remembered
+	if news {
+		o.said[text] = time.Now()
+	}
+	o.mu.Unlock()
+	if news {
+		o.remark("%s", text)
+	}
+}
 
 // remarkFor is like remark for the HTTP request with an id.
 func (o *output) remarkFor(request, format string, args ...any) {

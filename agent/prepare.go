@@ -114,11 +114,11 @@ func (p *preparer) prepare(ctx context.Context, h modulestore.Hash) error {
 }
 
 // load reads the code of a prepared module into memory, where it stays for some time.
-func (p *preparer) load(ctx context.Context, h modulestore.Hash) error {
+func (p *preparer) load(ctx context.Context, h modulestore.Hash, compile bool) error {
 	p.mu.Lock()
 	_, ready := p.ready[h]
 	p.mu.Unlock()
-	if !ready {
+	if !ready && !compile {
 		return nil
 	}
 	m, err := p.modules.engine.Compile(ctx, string(h), func(context.Context) ([]byte, error) { return p.modules.store.Read(h) })

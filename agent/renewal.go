@@ -33,7 +33,7 @@ type trial struct {
 func (i *instance) offer(t *trial) {
 	s, spec := i.secrets, i.rec.Load().GetSpec()
 	alike := maps.Equal(t.before.variables, t.next.variables) // a failed change was taken back
-	if fact.ServesHTTP(spec) && !alike {
+	if fact.ServesHTTP(spec) && !spec.GetProcess() && !alike {
 		select {
 		case s.offered <- t:
 		case <-i.ctx.Done():
@@ -158,7 +158,7 @@ func (hs *handlers) replaceGuests(i *instance, old *requests, env *environment) 
 		return err
 	}
 	tryFirst := i.rec.Load().GetSpec().GetHttpCheck() == "" && hs.tryRoute(i, old) == nil
-	if err := hs.check(i, r, tryFirst, recheckWithin); err != nil {
+	if err := hs.check(i.ctx, i, r, tryFirst, recheckWithin); err != nil {
 		hs.finishRequests(r, 0)
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
 
 // lastRequests is how long the requests of a stopped instance may take to finish, unless the order
@@ -31,17 +32,18 @@ var (
 
 // requests are the HTTP requests that an instance is answering. Each has a guest of its own.
 type requests struct {
-	module *wasm.Module
-	pool   *wasm.Pool
-	env    map[string]string // of all guests of the pool
-	site   site              // answers instead of module and pool; nil if there are guests
-	assets *static.Site      // answers some requests before the guests; nil unless it is a Workers app
-	spin   []fact.SpinRoute  // nil unless the instance is a component of a Spin app
-	out    *output
-	goesOn bool          // guests may go on after their response
-	limit  time.Duration // until the response must begin; 0 for no limit
-	after  time.Duration // how long a guest may go on after its response
-	memory budget.Account
+	module  *wasm.Module
+	pool    *wasm.Pool
+	process *live.Guest       // answers instead of pool; nil unless the instance is a process
+	env     map[string]string // of all guests of the pool
+	site    site              // answers instead of module and pool; nil if there are guests
+	assets  *static.Site      // answers some requests before the guests; nil unless it is a Workers app
+	spin    []fact.SpinRoute  // nil unless the instance is a component of a Spin app
+	out     *output
+	goesOn  bool          // guests may go on after their response
+	limit   time.Duration // until the response must begin; 0 for no limit
+	after   time.Duration // how long a guest may go on after its response
+	memory  budget.Account
 
 	mu     sync.Mutex // guards the fields below
 	open   bool
@@ -126,7 +128,7 @@ func (r *requests) interruptLate() {
 	defer r.mu.Unlock()
 	next := time.Duration(math.MaxInt64)
 	for x := range r.active {
-		if x.webSocket != nil {
+		if x.webSocket != nil && r.process == nil {
 			next = min(next, x.interruptSpinningLocked(r.limit))
 			continue
 		}

@@ -111,7 +111,7 @@ func (s *supervisor) supervise() {
 func (s *supervisor) attempt() end {
 	var do func() end
 	switch fact.KindOf(s.rec.Load().GetSpec()) {
-	case fact.Command:
+	case fact.Command, fact.Process:
 		do = s.runOnce
 	case fact.Handler, fact.Static, fact.Redirect:
 		do = s.answerRequests

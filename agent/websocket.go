@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
@@ -43,6 +44,9 @@ func (x *exchange) Upgrade() (*websocket.Conn, error) {
 	return conn, nil
 }
 
+// Accept implements [live.Response].
+func (x *exchange) Accept() (io.ReadWriteCloser, error) { return x.Upgrade() }
+
 func (x *exchange) upgrade() (*websocket.Conn, error) {
 	to, ok := x.ResponseWriter.(wasm.Upgrader)
 	if !ok {
@@ -52,8 +56,10 @@ func (x *exchange) upgrade() (*websocket.Conn, error) {
 	if !x.among.isOpen() {
 		return nil, rpc.Errorf(rpc.InstanceNotFound, "the instance is stopping, and takes no more WebSockets")
 	}
-	if err := x.claim.Stay(); err != nil {
-		return nil, err //nolint:wrapcheck // it has its code and the whole reason
+	if x.claim != nil { // a process has memory of its own
+		if err := x.claim.Stay(); err != nil {
+			return nil, err //nolint:wrapcheck // it has its code and the whole reason
+		}
 	}
 	return to.Upgrade() //nolint:wrapcheck // likewise
 }

@@ -13,11 +13,17 @@ type Caller struct {
 	App        string // of which it is a component; empty for none
 	// PrivateSubjects keeps its messages within the app.
 	PrivateSubjects bool
+	Process         bool
+	// Writer identifies the run of a process that writes alone. It is 0 for other guests.
+	Writer uint32
 }
 
 // CallerOf returns the caller for an instance.
 func CallerOf(instanceID string, spec *pb.InstanceSpec) Caller {
-	return Caller{InstanceID: instanceID, Name: spec.GetName(), App: spec.GetApp(), PrivateSubjects: spec.GetPrivateSubjects()}
+	return Caller{
+		InstanceID: instanceID, Name: spec.GetName(), App: spec.GetApp(), PrivateSubjects: spec.GetPrivateSubjects(),
+		Process: spec.GetProcess(),
+	}
 }
 
 // Call is a caller and the grant that allows its call.

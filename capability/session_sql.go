@@ -112,6 +112,9 @@ func mayQuery(c *Caller, rights *Rights, capabilityID, name string) (*Right, err
 	} else if err := ValidateDatabase(name); err != nil {
 		return nil, err
 	}
+	if capabilityID == TypeSQL && c.hasFile(name) {
+		own = name
+	}
 	return right, right.Database(own, name)
 }
 
@@ -124,10 +127,13 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 		return nil, err
 	}
 	st.ReadOnly, st.Grant = st.ReadOnly || !right.has(SQLWrite), right.Grant
-	c := s.connections[id.Number]
+	c, most := s.connections[id.Number], MaxConnections
+	if s.caller.Process {
+		most = MaxProcessConnections
+	}
 	switch {
-	case c == nil && len(s.connections) >= MaxConnections:
-		return nil, Errorf(Exhausted, "the guest has %d open connections to databases, which is the limit; close some", MaxConnections)
+	case c == nil && len(s.connections) >= most:
+		return nil, Errorf(Exhausted, "the guest has %d open connections to databases, which is the limit; close some", most)
 	case c != nil && c.Connection != id:
 		return nil, Errorf(InvalidRequest, "connection %d belongs to another database; close it first", id.Number)
 	case c != nil && c.why() == nil:

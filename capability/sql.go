@@ -16,6 +16,8 @@ const (
 	MaxArguments   = 16 << 20 // bytes of its encoded arguments
 	MaxRows        = 32 << 20 // bytes of the encoded rows of a result
 	MaxConnections = 32       // open connections of one guest
+	// MaxProcessConnections is the same for a process. Go opens one for each waiting goroutine.
+	MaxProcessConnections = 1024
 )
 
 // UnknownOutcome begins the message of a statement that may have been committed.
@@ -78,6 +80,18 @@ type Statement struct {
 	// State belongs to the connection, and the statement updates it. The caller keeps it for as long
 	// as its guest knows the connection. If it is nil, the state ends with the [SQLConn].
 	State *SQLState
+	// Functions run in the guest. Only SQLite calls them.
+	Functions Functions
+}
+
+// Functions are the scalar functions of a guest.
+type Functions struct {
+	// Declared has a line for each: its quoted name, its number of arguments or -1, and whether it
+	// is deterministic, as in `"regexp" 2 true`.
+	Declared string
+	// Call gets such a line and the arguments. It returns the result, and after that a message if the
+	// function has failed.
+	Call func(context.Context, Values) (Values, error)
 }
 
 // SQLState is what a connection to a replicated database remembers of its statements. The guest's
@@ -177,7 +191,7 @@ func CheckStatement(c Call, rights *Rights, database string, s *Statement) error
 
 // validate returns an error if a statement is malformed or exceeds a limit.
 func (s *Statement) validate() error {
-	size := len(s.Text)
+	size := len(s.Text) + len(s.Functions.Declared)
 	for _, name := range s.Names {
 		size += len(name) + 1
 	}

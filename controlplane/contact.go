@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/singleflight"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
@@ -56,7 +57,7 @@ func (s *Server) RenewContact(ctx context.Context, req *pb.RenewContactRequest) 
 	}
 	resp := &pb.RenewContactResponse{Fence: l.fenceFor(req.GetNodeId()), ValidFor: durationpb.New(contactFor)}
 	if !l.recovery.recovering() && l.leases.allHeard() {
-		resp.Cleared, resp.Superseded = l.leases.judgeWaiting(req)
+		resp.Cleared, resp.Superseded = l.leases.judgeWaiting(req, l.orders)
 	}
 	return resp, nil
 }
@@ -66,17 +67,34 @@ type leases struct {
 	*term
 
 	recovery *recovery
+	holding  singleflight.Group // by instance id
 
 	mu      sync.Mutex          // guards granted
 	granted map[grant]time.Time // when this leader last granted each lease
 }
 
 // judgeWaiting decides about the instances that wait on a node for permission to run.
-func (ls *leases) judgeWaiting(req *pb.RenewContactRequest) (cleared, superseded []string) {
+func (ls *leases) judgeWaiting(req *pb.RenewContactRequest, od *orders) (cleared, superseded []string) {
 	return ls.plans.Judge(ledger.Waits{NodeID: req.GetNodeId(), Generations: req.GetWaiting(),
+		Hold: func(i *pb.Instance) { ls.hold(i, od) },
 		Ended: func(nodeID string, epoch uint64) bool {
 			return ls.hasLeft(nodeID) || ls.over(grant{nodeID, epoch}) && !time.Now().Before(ls.endsBy(ls.over))
 		}}, time.Now())
+}
+
+// hold ends the guest of a process in the background. Its successor keeps asking, so a failure is
+// retried.
+func (ls *leases) hold(i *pb.Instance, od *orders) {
+	ls.holding.DoChan(i.GetInstanceId(), func() (any, error) {
+		ctx, cancel := context.WithTimeout(ls.ctx, requestsWithin)
+		defer cancel()
+		sent := time.Now()
+		err := od.orderHold(ctx, i)
+		if err == nil {
+			ls.plans.Held(i, sent)
+		}
+		return nil, err
+	})
 }
 
 // grant identifies the holder of a lease: a node during one of its epochs.

@@ -128,6 +128,9 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error)
 	}
 	i, reserved := call.From, call.Reserved()
 	if fact.StopsOnPartition(i.GetSpec()) { // start there, then stop here would run it twice
+		if fact.TakesOver(i.GetSpec()) {
+			mv.compileOn(ctx, reserved.GetNodeId(), i)
+		}
 		if err := mv.orders.orderHold(ctx, i); err != nil {
 			mv.plans.Refused(call, &pb.StartFailure{InstanceId: i.GetInstanceId(), ErrorCode: string(rpc.CodeOf(err)),
 				Message: "it could not be stopped on its present node first: " + rpc.FromError(err).Message})
@@ -163,4 +166,20 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error)
 			"reason": "drain"}),
 	})
 	return call.Instance, nil
+}
+
+// compileOn has a node compile the module of a process while that still serves. If that fails, the
+// start there says why.
+func (mv *mover) compileOn(ctx context.Context, nodeID string, i *pb.Instance) {
+	m, _ := mv.member(nodeID)
+	conn, err := mv.peers.Conn(m.NodeID, m.RPCAddr)
+	if err == nil {
+		_, err = pb.NewModuleServiceClient(conn).EnsureModule(ctx, &pb.EnsureModuleRequest{
+			Fence: mv.fence, ModuleHash: i.GetSpec().GetModuleHash(), Compile: true,
+			Sources: mv.modules.moduleSources(i.GetSpec(), []string{i.GetNodeId()}),
+		})
+	}
+	if err != nil {
+		mv.cfg.Log.WarnContext(ctx, "a node did not compile a module before a move", "peer", m.Name, "err", err)
+	}
 }

@@ -52,7 +52,7 @@ func rests(r ledger.Replacement) bool {
 		return r.Old.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING
 	case fact.Scheduled, fact.Worker: // its new version proves nothing by waiting
 		return true
-	case fact.Handler, fact.Static, fact.Redirect:
+	case fact.Handler, fact.Static, fact.Redirect, fact.Process:
 	}
 	return false
 }

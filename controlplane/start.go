@@ -162,6 +162,14 @@ func (st *starter) reserveStarts(req *pb.StartInstanceRequest,
 				return nil, err
 			}
 		}
+		if fact.WritesAlone(spec) && len(spec.GetReplaces()) == 0 {
+			others := slices.DeleteFunc(now.Named(spec.GetName()), func(i *pb.Instance) bool {
+				return !fact.Live(i.GetStatus()) || slices.Contains(req.GetInstanceIds(), i.GetInstanceId())
+			})
+			if err := fact.ValidateCopies(spec, len(others)+len(req.GetInstanceIds())); err != nil {
+				return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+			}
+		}
 		if fact.ServesHTTP(spec) {
 			if err := st.apps.checkRoutes(now.Routed(), spec); err != nil {
 				return nil, err

@@ -18,6 +18,8 @@ const (
 	Redirect
 	// Worker runs a guest for each job of a queue, or each message to a subject.
 	Worker
+	// Process is one guest that runs all the time, and gets all HTTP requests.
+	Process
 )
 
 // KindOf returns the kind of a valid spec.
@@ -27,6 +29,8 @@ func KindOf(s *pb.InstanceSpec) Kind {
 		return Redirect
 	case routed && s.GetStatic():
 		return Static
+	case routed && s.GetProcess():
+		return Process
 	case routed:
 		return Handler
 	case HasSchedule(s):
@@ -39,7 +43,7 @@ func KindOf(s *pb.InstanceSpec) Kind {
 
 // Traits describes a kind.
 type Traits struct {
-	// Routed instances get HTTP requests. They are proven once they run, and reserve no memory.
+	// Routed instances get HTTP requests. They are proven once they run.
 	Routed bool
 	// Resident instances have one guest for as long as they run. A new version is on trial until that
 	// guest has run for a moment.
@@ -59,6 +63,8 @@ func (k Kind) Traits() Traits {
 		return Traits{Guests: true, Resident: true}
 	case Handler:
 		return Traits{Guests: true, Routed: true}
+	case Process:
+		return Traits{Guests: true, Routed: true, Resident: true}
 	case Scheduled:
 		return Traits{Guests: true, Feature: Schedules, Plural: "schedules"}
 	case Static:

@@ -27,14 +27,13 @@ const AutoTLS = "acme"
 
 var hostNamePattern = regexp.MustCompile(`^(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
 
-// ServesHTTP reports whether the instances of a spec serve HTTP requests. Then no guest runs while
-// there are no requests.
+// ServesHTTP reports whether the instances of a spec serve HTTP requests.
 func ServesHTTP(s *pb.InstanceSpec) bool { return TraitsOf(s).Routed }
 
 // ReservedMemory returns how much memory a live instance reserves on its node, in bytes. Guests
 // for requests, jobs and messages share what the others leave.
 func ReservedMemory(s *pb.InstanceSpec) uint64 {
-	if ServesHTTP(s) || IsWorker(s) {
+	if ServesHTTP(s) && !s.GetProcess() || IsWorker(s) {
 		return 0
 	}
 	return s.GetMemoryLimitBytes()
@@ -84,7 +83,7 @@ func withHTTPDefaults(s *pb.InstanceSpec) {
 	if s.GetRestartPolicy().GetPolicyType() == pb.PolicyType_POLICY_TYPE_UNSPECIFIED {
 		s.RestartPolicy = &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS}
 	}
-	if s.RunTimeout == nil {
+	if s.RunTimeout == nil && !s.GetProcess() {
 		s.RunTimeout = durationpb.New(DefaultResponseTime)
 	}
 }
@@ -124,7 +123,7 @@ func validateHTTP(s *pb.InstanceSpec) error {
 	if s.GetRestartPolicy().GetPolicyType() != pb.PolicyType_POLICY_TYPE_ALWAYS {
 		return fmt.Errorf("instances that serve HTTP requests have no restart policy, because the cluster starts guests for requests")
 	}
-	if StopsOnPartition(s) {
+	if StopsOnPartition(s) && !s.GetProcess() {
 		return fmt.Errorf("instances that serve HTTP requests always keep running on partition")
 	}
 	return nil

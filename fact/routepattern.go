@@ -79,7 +79,7 @@ func looseness(r *pb.HTTPRoute) (ranks []int) {
 }
 
 func validateExactRoutes(s *pb.InstanceSpec) error {
-	if HasExactRoutes(s) && KindOf(s) != Handler {
+	if HasExactRoutes(s) && !TraitsOf(s).Guests {
 		return errors.New("only guests can have routes with =; static files and redirects include the paths below their route")
 	}
 	for _, r := range s.GetHttp() {

@@ -2,12 +2,10 @@ package fact
 
 import (
 	"fmt"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
@@ -64,6 +62,9 @@ func WithDefaults(s *pb.InstanceSpec) *pb.InstanceSpec {
 		return nil // ValidateSpec returns the error
 	}
 	s = proto.CloneOf(s)
+	if s.GetProcess() {
+		withProcessDefaults(s)
+	}
 	if ServesHTTP(s) {
 		withHTTPDefaults(s)
 	}
@@ -124,7 +125,7 @@ func ValidateSpec(s *pb.InstanceSpec) error {
 	}
 	for _, validate := range []func(*pb.InstanceSpec) error{
 		validateComputing, validateFiles, validateWorker, validateStatic, validateHTTP, validateRouteRules, validateSchedule,
-		validateSecrets, validateStep, validateUpdate, validateSpin,
+		validateSecrets, validateStep, validateUpdate, validateSpin, validateProcess,
 	} {
 		if err := validate(s); err != nil {
 			return err
@@ -146,8 +147,8 @@ func validateUpdate(s *pb.InstanceSpec) error {
 			return fmt.Errorf("replaced instance %q: want a UUID in lower case", id)
 		}
 	}
-	// A schedule can: its runs wait until the old instance has ended.
-	if len(s.GetReplaces()) > 0 && StopsOnPartition(s) && !HasSchedule(s) {
+	// A schedule or a process can: its runs wait until the old instance has ended.
+	if len(s.GetReplaces()) > 0 && StopsOnPartition(s) && !HasSchedule(s) && !TakesOver(s) {
 		return fmt.Errorf("an instance that must not run twice (on partition: stop) can't replace others while they run")
 	}
 	if s.GetPrevious() == nil {
@@ -171,8 +172,7 @@ func validateFiles(s *pb.InstanceSpec) error {
 			return fmt.Errorf("files %q: want sha256: and 64 lower-case hex digits", m.GetFilesHash())
 		}
 		where := m.GetPath()
-		if len(where) > MaxPath || !path.IsAbs(where) || path.Clean(where) != where || strings.ContainsRune(where, 0) ||
-			!utf8.ValidString(where) {
+		if !validMount(where) {
 			return fmt.Errorf("path %q for files: want an absolute path without . and .., and at most %d bytes", where, MaxPath)
 		}
 	}

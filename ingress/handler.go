@@ -36,6 +36,8 @@ const (
 	routesWithin = 5 * time.Second
 	// newRoutesWithin is how long requests wait for new routes if all instances have moved away.
 	newRoutesWithin = time.Second
+	// processWithin is how long requests wait for a process, and processAgain how often they try it.
+	processWithin, processAgain = time.Minute, 100 * time.Millisecond
 )
 
 // ServeHTTP implements [http.Handler].
@@ -179,6 +181,9 @@ func removeHop(h http.Header) {
 // pass lets an instance answer a request. If none runs where this node last knew them, one may be
 // about to start elsewhere. So it waits for new routes.
 func (s *Server) pass(to *route, w *response, r *http.Request) error {
+	if to.process {
+		return s.passToProcess(to, w, r)
+	}
 	before := s.table.Load()
 	err := s.tryInstances(to, w, r)
 	if !isAbsent(err) || w.begun {
@@ -195,6 +200,26 @@ func (s *Server) pass(to *route, w *response, r *http.Request) error {
 		err = s.tryInstances(to, w, r)
 	}
 	return err
+}
+
+// passToProcess holds a request while its process is replaced, restarted or moved.
+func (s *Server) passToProcess(to *route, w *response, r *http.Request) error {
+	for began := time.Now(); ; repeat(w, r) {
+		before := s.table.Load()
+		if before.routes[to.text] == nil {
+			return errNoRoute
+		}
+		err := s.tryInstances(to, w, r)
+		if again := isAbsent(err) || errors.Is(err, errUnsent) || lost(err, r); !again || w.begun || time.Since(began) > processWithin {
+			return err
+		}
+		select {
+		case <-before.outdated:
+		case <-time.After(processAgain):
+		case <-r.Context().Done():
+			return err
+		}
+	}
 }
 
 // isAbsent reports whether a request failed because there was no instance where it should be.

@@ -37,6 +37,7 @@ type route struct {
 	headers     map[string]string // of all responses
 	limiter     *limiter          // nil without a rate limit
 	maintenance bool
+	process     bool // requests wait while it has no instance
 }
 
 // target is an instance.
@@ -53,7 +54,7 @@ func newTable(req *pb.SetRoutesRequest, before *table) *table {
 	}
 	for _, r := range req.GetRoutes() {
 		one := &route{text: fact.RouteText(r.GetRoute()), prefix: fact.RoutePrefix(r.GetRoute()), route: r.GetRoute()}
-		one.traffic, one.maintenance = before.trafficOf(one.text), r.GetMaintenance()
+		one.traffic, one.maintenance, one.process = before.trafficOf(one.text), r.GetMaintenance(), r.GetProcess()
 		one.headers, one.limiter = r.GetHeaders(), limiterFor(r.GetRateLimit(), before.route(one.text))
 		for _, to := range r.GetTargets() {
 			known := t.targets[to.GetInstanceId()]

@@ -114,7 +114,7 @@ func (n *node) openIdentity(ctx context.Context) (err error) {
 		GossipAddr: n.addr(n.cfg.GossipPort), RpcAddr: n.addr(n.cfg.RPCPort), HttpAddr: n.addr(n.cfg.HTTPPort),
 		State: pb.NodeState_NODE_STATE_ACTIVE,
 		Capabilities: append(capability.Types(), fact.Schedules, fact.StaticFiles, fact.Secrets, fact.RouteRules, fact.ReleaseSteps,
-			fact.ExactRoutes, fact.Proofs, fact.Spin, fact.Workers, fact.PrivateSubjects),
+			fact.ExactRoutes, fact.Proofs, fact.Spin, fact.Workers, fact.PrivateSubjects, fact.Processes),
 	}
 	return nil
 }

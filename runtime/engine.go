@@ -156,3 +156,6 @@ func (e *Engine) Close(ctx context.Context) error {
 	}
 	return nil
 }
+
+// ScratchDir returns the directory for the temporary files of guests.
+func (e *Engine) ScratchDir() string { return e.scratchDir }

@@ -124,6 +124,7 @@ type host struct {
 	// handling is the request that the guest answers, or nil.
 	handling *handling
 	script   *js.Guest // nil unless the guest runs a script
+	process  *process  // nil unless it is one
 
 	// The current call.
 	memory   api.Memory    // nil if the guest has none
@@ -146,7 +147,7 @@ type host struct {
 
 // hostCall adapts a host function to wazero.
 func (e *Engine) hostCall(f hostFunction) func(context.Context, api.Module, []uint64) {
-	keeps, waits := f.effect.keepsResult, f.effect.waits
+	ofProcess := inBackground(f)
 	return func(ctx context.Context, m api.Module, stack []uint64) {
 		h, ok := ctx.Value(hostKey{}).(*host)
 		if !ok { // not called by Instance.Run
@@ -158,6 +159,11 @@ func (e *Engine) hostCall(f hostFunction) func(context.Context, api.Module, []ui
 		if h.spec.starting != nil {
 			h.spec.starting(f.name, stack[:len(f.params)])
 		}
+		f := &f
+		if h.process != nil {
+			f = &ofProcess
+		}
+		keeps, waits := f.effect.keepsResult, f.effect.waits
 		h.args, h.refused, h.computed = stack[:len(f.params)], nil, 0
 		if !keeps {
 			h.result, h.number = nil, 0
@@ -165,7 +171,7 @@ func (e *Engine) hostCall(f hostFunction) func(context.Context, api.Module, []ui
 		if waits {
 			h.work.beginCall()
 		}
-		value, err := e.guarded(ctx, f, h)
+		value, err := e.guarded(ctx, *f, h)
 		if waits {
 			h.work.endCall(ctx)
 			h.work.charge(ctx, h.computed)
@@ -212,6 +218,10 @@ func memoryOf(m api.Module) (memory api.Memory) {
 
 // close ends all open requests. The session is closed by its creator.
 func (h *host) close() {
+	if h.process != nil {
+		h.process.close()
+		h.process = nil
+	}
 	for _, x := range h.exchanges {
 		x.close()
 	}

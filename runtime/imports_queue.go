@@ -23,6 +23,9 @@ func queueSend(ctx context.Context, h *host) (int64, error) {
 		h.refuse(invalidArgument("connection %d: want the number of one, or -1 for none", connection))
 	}
 	s, err := h.ready()
+	if err == nil {
+		err = awaitClosedFiles(ctx, h)
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -37,6 +38,8 @@ type queries struct {
 
 	code         string   // the database's code for the last statement, if that has failed
 	transactions []uint32 // the connections that are in one
+
+	functions capability.Functions // of a process
 
 	states []connectionState // the last one was used last; they outlast the session
 }
@@ -98,9 +101,23 @@ func (h *host) takeStatement() (st capability.Statement) {
 	return st
 }
 
+// sessionFor is like [host.ready], for the databases of a provider.
+func sessionFor(h *host, capabilityID string) (*capability.Session, error) {
+	if p := h.spec.Process; p != nil && capabilityID == capability.MemoryProvider {
+		return p.Memory, h.refused
+	}
+	return h.ready()
+}
+
+// mayCommit reports whether a text may store changes. In doubt, it may.
+func mayCommit(text string) bool {
+	word, rest := capability.Keyword(text)
+	return word != "SELECT" && word != "ROLLBACK" && word != "PRAGMA" || strings.Contains(strings.TrimRight(rest, "; \t\r\n"), ";")
+}
+
 func sqlDialect(ctx context.Context, h *host) (int64, error) {
 	id, database := h.takeDatabase()
-	s, err := h.ready()
+	s, err := sessionFor(h, id)
 	if err != nil {
 		return 0, err
 	}
@@ -121,7 +138,10 @@ func sqlRun(ctx context.Context, h *host) (int64, error) {
 		h.refuse(invalidArgument("timeout %s: want 0 for none, or more", limit))
 	}
 	st.ReadOnly, h.sql.code = flags&sqlReadOnly != 0, ""
-	s, err := h.ready()
+	s, err := sessionFor(h, c.CapabilityID)
+	if st.Functions = h.sql.functions; err == nil && h.spec.Process != nil && mayCommit(st.Text) {
+		err = awaitClosedFiles(ctx, h)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -169,6 +189,9 @@ func sqlClose(_ context.Context, h *host) (int64, error) {
 	connection := h.take()
 	if s := h.spec.Session; s != nil {
 		s.Disconnect(connection)
+	}
+	if p := h.spec.Process; p != nil {
+		p.Memory.Disconnect(connection)
 	}
 	h.sql.note(connection, false)
 	h.sql.states = slices.DeleteFunc(h.sql.states, func(s connectionState) bool { return s.Number == connection })

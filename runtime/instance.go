@@ -88,6 +88,11 @@ type Spec struct {
 	Links *links.Links
 	// Components lets a script call the other components of its app. It may be nil.
 	Components native.Components
+	// Process is nil unless the guest runs as one.
+	Process *Process
+	// LosesFile is called when the guest changes a file outside of /tmp that ends with it. It may be
+	// nil.
+	LosesFile func(name string)
 	// Handler is one that a script must have when it has loaded, such as "queue". It may be empty.
 	Handler string
 

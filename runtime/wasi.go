@@ -32,10 +32,14 @@ func checkTexts(s Spec) error {
 // openFiles returns the guest's files, which close closes. A reused guest keeps them.
 func (h *host) openFiles() *files.FS {
 	if h.files == nil {
-		h.files = files.New(files.Config{
+		cfg := files.Config{
 			Mounts: h.spec.Files, Limit: int64(min(h.spec.Scratch, math.MaxInt64)), Dir: h.engine.scratchDir,
-			DiskFull: h.engine.diskFull, Yield: func() { h.work.yield(h.ctx) },
-		})
+			DiskFull: h.engine.diskFull, Yield: func() { h.work.yield(h.ctx) }, Loses: h.spec.LosesFile,
+		}
+		if h.spec.Process != nil {
+			cfg.Disk, cfg.Block = h.spec.Process.Disk, func(do func()) { h.work.block(h.ctx, do) }
+		}
+		h.files = files.New(cfg)
 	}
 	return h.files
 }

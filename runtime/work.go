@@ -41,6 +41,8 @@ type work struct {
 	starts bool
 	// pausing is called when the guest has computed for a quantum, and before it waits. It may be nil.
 	pausing func()
+	// preempt is called at each refill of a process. It may be nil.
+	preempt func(computed time.Duration)
 
 	most     int64         // the maximum units per refill
 	units    int64         // units of the last refill
@@ -92,6 +94,9 @@ func (w *work) refill(ctx context.Context, m api.Module, left int64) int64 {
 	}
 	w.stack.check()
 	computed := w.turn.cpu.read()
+	if w.preempt != nil {
+		w.preempt(computed)
+	}
 	first := w.units == 0 // the guest has not computed yet; most requests need no second refill
 	if took := computed - w.refilled; first || took <= 0 {
 		w.units = min(cmp.Or(w.learned.Load(), firstUnits), w.most)
@@ -258,6 +263,14 @@ func (w *work) charge(ctx context.Context, computed time.Duration) {
 	w.turn.charge(computed)
 	w.refilled += computed
 	w.yield(ctx)
+}
+
+// chargeLater is like charge for a call in the background. The guest waits at its next refill.
+func (w *work) chargeLater(computed time.Duration) {
+	if w.runs && computed > 0 {
+		w.turn.charge(computed)
+		w.refilled += computed
+	}
 }
 
 // block runs a function that may block. It ends the guest if its run is over then.

@@ -4,5 +4,5 @@ import "embed"
 
 // Go has the packages that connect the standard library with a node.
 //
-//go:embed go/*.go go/internal go/wasmhttp go/wasmnet go/wasmsql
+//go:embed go/*.go go/internal go/wasmhttp go/wasmnet go/wasmprocess go/wasmsql
 var Go embed.FS

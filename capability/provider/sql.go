@@ -274,7 +274,8 @@ func (h *Host) localLink(e *entry, caller *capability.Caller, name string) (link
 	switch {
 	case e.databases && h.cfg.Databases != nil:
 		if _, self := h.cfg.Databases.Leader(); self {
-			return replicaLink{h.cfg.Databases.Connect(e.def.ID, name), own}, nil
+			fence := replica.Fence{Database: capability.VolumeOf(caller.Name), Writer: caller.Writer}
+			return replicaLink{h.cfg.Databases.Connect(e.def.ID, name), own, fence}, nil
 		}
 	case e.here != nil:
 		<-e.here.tried
@@ -294,13 +295,16 @@ type replicaLink struct {
 	*replica.Conn
 
 	owner string
+	fence replica.Fence
 }
 
 func (l replicaLink) run(ctx context.Context, e *entry, call replica.Call, s capability.Statement) answer {
 	if !e.databases {
 		return answer{err: errChanged, again: true}
 	}
-	r, hasState, err := l.Run(ctx, call, s, limitsOf(e, l.owner))
+	limits := limitsOf(e, l.owner)
+	limits.Fence = l.fence
+	r, hasState, err := l.Run(ctx, call, s, limits)
 	return answer{Result: r, hasState: hasState, err: capability.FromError(err), again: errors.Is(err, replica.ErrAgain)}
 }
 

@@ -24,11 +24,13 @@ type served struct {
 	rights   *capability.Rights // of the caller's grant
 	database string             // empty for the instance's own
 	link     link               // nil until it is needed
+	stream   grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQLResponse]
+	late     chan error // gets the end of an answer that a statement has given up; else nil
 }
 
 // RunSQL serves a connection of a guest on another node until the stream ends.
 func (h *Host) RunSQL(stream grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQLResponse]) error {
-	s := &served{host: h}
+	s := &served{host: h, stream: stream}
 	defer s.close()
 	for {
 		c, err := receiveCall(stream)
@@ -38,7 +40,12 @@ func (h *Host) RunSQL(stream grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQ
 		if err != nil {
 			return err
 		}
-		if err := stream.Send(s.run(stream.Context(), c)); err != nil && stream.Context().Err() == nil {
+		resp := s.run(stream.Context(), c)
+		if s.late != nil {
+			<-s.late
+			s.late = nil
+		}
+		if err := stream.Send(resp); err != nil && stream.Context().Err() == nil {
 			return err
 		}
 	}
@@ -72,6 +79,7 @@ func (s *served) close() {
 func (s *served) run(ctx context.Context, c *pb.SQLCall) *pb.RunSQLResponse {
 	st := capability.Statement{
 		Text: string(c.GetText()), Args: c.GetArguments(), ReadOnly: c.GetReadOnly(), State: capability.SQLStateOf(c.GetState()),
+		Functions: capability.Functions{Declared: c.GetFunctions(), Call: s.ask},
 	}
 	for _, name := range c.GetNames() {
 		st.Names = append(st.Names, string(name))
@@ -98,6 +106,29 @@ func (s *served) run(ctx context.Context, c *pb.SQLCall) *pb.RunSQLResponse {
 		resp.State = st.State.Message()
 	}
 	return resp
+}
+
+// ask calls a function of the guest. A frozen node must not keep the database locked.
+func (s *served) ask(ctx context.Context, question capability.Values) (capability.Values, error) {
+	if s.late != nil {
+		return nil, context.DeadlineExceeded
+	}
+	var answer *pb.SQLCall
+	done := make(chan error, 1)
+	go func() {
+		err := s.stream.Send(&pb.RunSQLResponse{Question: question})
+		if err == nil {
+			answer, err = receiveCall(s.stream)
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return answer.GetArguments(), err
+	case <-ctx.Done():
+		s.late = done
+		return nil, ctx.Err()
+	}
 }
 
 // admit checks a statement like those of local guests, and opens the link. It returns the provider

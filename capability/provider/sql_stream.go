@@ -52,6 +52,12 @@ func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 	if err == nil && resp.GetFailure() == nil {
 		resp, sent, err = l.exchange(l.encode(call, s))
 	}
+	for err == nil && resp.GetQuestion() != nil && s.Functions.Call != nil {
+		var result capability.Values
+		if result, err = s.Functions.Call(l.life, resp.GetQuestion()); err == nil {
+			resp, _, err = l.exchange(&pb.SQLCall{CallId: call.ID[:], Arguments: result})
+		}
+	}
 	if err != nil {
 		h.sqlLeader.Store(nil)
 		failure, answered := fromWire(err)
@@ -129,7 +135,7 @@ func (l *streamLink) replaced(call capability.Call) bool {
 func (l *streamLink) encode(call replica.Call, s capability.Statement) *pb.SQLCall {
 	c := &pb.SQLCall{
 		Text: []byte(s.Text), Arguments: s.Args, ReadOnly: s.ReadOnly, CallId: call.ID[:], Attempt: call.Attempt, OnlyAsk: call.OnlyAsk,
-		State: s.State.Message(),
+		State: s.State.Message(), Functions: s.Functions.Declared,
 	}
 	for _, name := range s.Names {
 		c.Names = append(c.Names, []byte(name))

@@ -68,7 +68,7 @@ func unsent(err error) bool {
 func callerOf(c capability.Call) *pb.CapabilityCaller {
 	return &pb.CapabilityCaller{
 		InstanceId: c.Caller.InstanceID, Name: c.Caller.Name, App: c.Caller.App, Grant: c.Grant,
-		PrivateSubjects: c.Caller.PrivateSubjects,
+		PrivateSubjects: c.Caller.PrivateSubjects, Process: c.Caller.Process, Writer: c.Caller.Writer,
 	}
 }
 
@@ -79,6 +79,7 @@ func callOf(c *pb.CapabilityCaller) (capability.Call, error) {
 	}
 	caller := &capability.Caller{
 		InstanceID: c.GetInstanceId(), Name: c.GetName(), App: c.GetApp(), PrivateSubjects: c.GetPrivateSubjects(),
+		Process: c.GetProcess(), Writer: c.GetWriter(),
 	}
 	return capability.Call{Caller: caller, Grant: c.GetGrant()}, nil
 }

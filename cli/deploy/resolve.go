@@ -159,7 +159,7 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 			return err
 		}
 	case upload.IsProgram(req.Module):
-		program := upload.ProgramFor(filepath.Clean(req.Module), len(req.Spec.GetHttp()) > 0)
+		program := upload.ProgramFor(filepath.Clean(req.Module), req.Spec)
 		program.Script = r.source.Scripts[one.Name]
 		key := fmt.Sprint(program) // a server and a release step may come from one directory
 		if r.modules[key] == nil {

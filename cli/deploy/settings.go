@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -133,7 +134,8 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 			return c, errors.New("a release step runs once to its end, so it has no --http, --schedule or --restart")
 		}
 	}
-	return appComponent{from, req, uint32(count)}, fact.ValidateSpec(fact.WithDefaults(req.Spec))
+	whole := fact.WithDefaults(req.Spec)
+	return appComponent{from, req, uint32(count)}, cmp.Or(fact.ValidateSpec(whole), fact.ValidateCopies(whole, count))
 }
 
 // flagsOf returns the settings of a component as flags. Unlike a command line, they don't depend on

@@ -257,7 +257,7 @@ func (d *devModule) open(ctx context.Context, req *spec.Request) (*upload.File, 
 	if !d.isProgram() {
 		return upload.OpenModule(d.path)
 	}
-	program := upload.ProgramFor(req.Module, len(req.Spec.GetHttp()) > 0)
+	program := upload.ProgramFor(req.Module, req.Spec)
 	if program.Kind == gobuild.Command && req.Spec.GetSchedule() == "" {
 		program.Kind = gobuild.Detect
 	}

@@ -3,6 +3,7 @@ package gobuild
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,13 +29,12 @@ var alternatives = []struct {
 	{
 		[]string{"go.etcd.io/bbolt", "github.com/boltdb/bolt", "github.com/dgraph-io/badger", "github.com/cockroachdb/pebble",
 			"github.com/syndtr/goleveldb"},
-		"guests have no disk that lasts; keep the data in SQLite or in the capability kv",
+		"guests can't map files into memory; keep the data in SQLite or in the capability kv",
 	},
 	{
 		[]string{"modernc.org/libc", "zombiezen.com/go/sqlite", "crawshaw.io/sqlite", "github.com/tursodatabase/go-libsql"},
 		"use SQLite through database/sql, with modernc.org/sqlite, mattn/go-sqlite3 or ncruces/go-sqlite3",
 	},
-	{[]string{"github.com/valyala/fasthttp", "github.com/valyala/tcplisten"}, "only servers that use net/http get requests"},
 }
 
 // explain returns the output of a failed build, and for each package that can't be built for WASI,
@@ -44,17 +44,15 @@ func explain(p *program, output string) string {
 	if len(lines) > mostLines {
 		lines = append(lines[:mostLines], fmt.Sprintf("… and %d more lines", len(lines)-mostLines))
 	}
-	failed := failedPackage.FindAllStringSubmatchIndex(output, -1)
+	failed := errorsByPackage(output)
 	var advice []string
-	for n, match := range failed {
-		end := len(output)
-		if n+1 < len(failed) {
-			end = failed[n+1][0]
-		}
-		name := string(failedPackage.ExpandString(nil, "$1$2", output, match))
+	for _, name := range slices.Sorted(maps.Keys(failed)) {
 		if pkg := p.find(name); pkg != nil {
-			advice = append(advice, adviseOn(p, pkg, output[match[0]:end])...)
+			advice = append(advice, adviseOn(p, pkg, failed[name])...)
 		}
+	}
+	if strings.Contains(output, sdkPath+"/wasmprocess") {
+		advice = append(advice, "a process needs a newer SDK: run `go get "+sdkPath+"@latest`")
 	}
 	for _, d := range drivers {
 		if len(failed) == 0 && strings.Contains(output, "package "+d.module+"/") {
@@ -67,8 +65,17 @@ func explain(p *program, output string) string {
 	return strings.Join(slices.Concat(lines, advice), "\n")
 }
 
-const driverAdvice = "SQLite runs on the nodes, so its drivers have only database/sql and their errors: " +
-	"no hooks, extensions or functions in Go"
+// errorsByPackage splits the output of a failed build.
+func errorsByPackage(output string) map[string]string {
+	all, end := map[string]string{}, len(output)
+	for _, match := range slices.Backward(failedPackage.FindAllStringSubmatchIndex(output, -1)) {
+		all[string(failedPackage.ExpandString(nil, "$1$2", output, match))], end = output[match[0]:end], match[0]
+	}
+	return all
+}
+
+const driverAdvice = "SQLite runs on the nodes, so its drivers have only database/sql, their errors, hooks for new connections " +
+	"and scalar functions"
 
 // adviseOn returns advice for the errors of one package, unless they are the program's own
 // mistakes.
@@ -84,10 +91,12 @@ func adviseOn(p *program, pkg *listed, errors string) []string {
 	case advice != "":
 	case lacksInDriver.MatchString(errors):
 		advice = driverAdvice
-	case pkg.isOwn() && !needsSystem.MatchString(errors), pkg.Module == nil:
+	case pkg.Module == nil:
+		advice = "this version of Go is too new for this wasmatrix; update it, or set GOTOOLCHAIN"
+	case pkg.isOwn() && !needsSystem.MatchString(errors):
 		return nil
 	case pkg.isOwn():
-		advice = "WASI has no cgo, processes, signals or file locks; keep such code in files with `//go:build !wasip1`"
+		advice = "WASI has no cgo, and lacks some types of Linux; keep such code in files with `//go:build !wasip1`"
 	default:
 		advice = fmt.Sprintf("a newer version may support it: try `go get %s@latest`, or %s", pkg.Module.Path, exclude)
 	}

@@ -2,11 +2,13 @@ package gobuild
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -18,7 +20,8 @@ type Kind int
 const (
 	Detect  Kind = iota // a Server if the program can start an http.Server, and else a Command
 	Command             // main runs to its end
-	Server              // the program answers HTTP requests
+	Server              // the program answers HTTP requests, in a pool
+	Process             // main runs as on a host, and gets the requests if there are any
 )
 
 // ErrCompile is in the errors that go on with lines of the compiler's output.
@@ -52,43 +55,101 @@ func Build(ctx context.Context, dir string, kind Kind, target string) (err error
 	if err := replaceDrivers(ctx, tool, files); err != nil {
 		return err
 	}
-	p, err := listProgram(ctx, tool, files)
+	var more []string
+	if kind == Process {
+		more = []string{"net"} // its glue needs that
+	}
+	p, err := listProgram(ctx, tool, files, more...)
 	if err != nil {
 		return err
 	}
 	if kind == Detect && !p.imports("net/http") {
 		kind = Command
 	}
-	if err := compile(ctx, tool, files, p, kind != Command, target); err != nil || kind != Detect || p.handles {
+	if err := compile(ctx, tool, files, p, cmp.Or(kind, Server), target); err != nil || kind != Detect || p.handles {
 		return err
 	}
 	module, err := os.ReadFile(target)
 	if err != nil || bytes.Contains(module, []byte(serveFunction)) {
 		return err
 	}
-	return compile(ctx, tool, files, p, false, target)
+	return compile(ctx, tool, files, p, Command, target)
 }
 
 // serveFunction is in the table of a module's functions unless the linker has found it unused.
 const serveFunction = "net/http.(*Server).Serve\x00"
 
-func compile(ctx context.Context, tool *toolchain, drivers overlay, p *program, serves bool, target string) error {
-	if p.handles && !serves {
+// compile runs the compiler until it succeeds, or no port is left to try.
+func compile(ctx context.Context, tool *toolchain, drivers overlay, p *program, kind Kind, target string) error {
+	switch {
+	case p.handles && kind == Command:
 		return invalid("%s calls wasmhttp.Handle, so it only answers requests: give it a route, such as --http /", tool.shown)
-	}
-	files := drivers.clone()
-	if err := errors.Join(hookStdlib(tool, files, p), addGlue(tool, files, p, serves)); err != nil {
-		return err
+	case p.handles && kind == Process:
+		return invalid("%s calls wasmhttp.Handle, but a process has its own server: call http.ListenAndServe in main", tool.shown)
 	}
 	args := []string{"-o", target, "-trimpath", "-buildvcs=false"} // the same source gives the same hash
-	if serves {
+	if kind == Server {
 		args = append(args, "-buildmode=c-shared")
 	}
-	_, err := tool.runWith(ctx, files, "build", append(args, ".")...)
-	if failure, ok := errors.AsType[*failure](err); ok {
-		return invalid("%s %w:\n%s", tool.shown, ErrCompile, explain(p, failure.output))
+	a := attempt{tool: tool, program: p, kind: kind, ports: ports{stubs: kind == Process, system: map[string]int{}}, preempts: true}
+	unported := map[string]string{} // the errors of each package with its own files
+	for {
+		files := drivers.clone()
+		if err := a.prepare(ctx, files); err != nil {
+			return err
+		}
+		_, err := tool.runWith(ctx, files, "build", append(args, ".")...)
+		failure, ok := errors.AsType[*failure](err)
+		if !ok {
+			return err
+		}
+		failed, output := errorsByPackage(failure.output), failure.output
+		for name, text := range failed {
+			if a.ports.system[name] == 0 {
+				unported[name] = text
+			}
+			output = strings.Replace(output, text, strings.TrimSpace(unported[name])+"\n", 1)
+		}
+		if failed["runtime"] != "" && a.preempts {
+			a.preempts = false
+		} else if !a.ports.next(p, failed) {
+			return invalid("%s %w:\n%s", tool.shown, ErrCompile, explain(p, strings.TrimSpace(output)))
+		}
 	}
-	return err
+}
+
+// attempt is one run of the compiler.
+type attempt struct {
+	tool     *toolchain
+	program  *program
+	kind     Kind
+	ports    ports
+	preempts bool
+}
+
+// prepare completes the overlay.
+func (a *attempt) prepare(ctx context.Context, files overlay) error {
+	tool, p := a.tool, a.program
+	err := a.ports.apply(tool, files, p)
+	if err == nil && len(a.ports.system) > 0 { // other files have other imports
+		now, err := listProgram(ctx, tool, files)
+		if err != nil {
+			return err
+		}
+		p.add(now)
+	}
+	if a.ports.stubs {
+		err = errors.Join(err, addStubs(tool, files, p))
+	}
+	if a.kind == Process {
+		err = errors.Join(err, hookStdlib(files, p, processHooks), addToStdlib(files, p, a.preempts))
+	} else {
+		err = errors.Join(err, hookStdlib(files, p, hooks))
+	}
+	if err != nil {
+		return tool.failed(err)
+	}
+	return addGlue(tool, files, p, a.kind)
 }
 
 // HasGoFiles reports whether a directory has source in Go.

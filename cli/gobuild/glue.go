@@ -84,7 +84,8 @@ func init() { wasmatrixServer.Main = main }
 
 // addGlue adds our packages to the main module. All of the user's packages import them, so that the
 // hooks are set before their init functions run.
-func addGlue(tool *toolchain, files overlay, p *program, serves bool) error {
+func addGlue(tool *toolchain, files overlay, p *program, kind Kind) error {
+	serves, process := kind == Server, kind == Process
 	imports := importsFor(tool, p.hasSDK)
 	_, sdkDir := tool.added("sdk")
 	_, guestDir := tool.added("guest")
@@ -94,7 +95,7 @@ func addGlue(tool *toolchain, files overlay, p *program, serves bool) error {
 	}
 	runsMain := serves && !p.handles
 	if runsMain && !p.imports("net/http") {
-		return invalid("%s has a route, but no http.Server: only servers that use net/http get requests", tool.shown)
+		return invalid("%s has a route, but no http.Server: other servers need `process: true`", tool.shown)
 	}
 	gluePath, glueDir := tool.added("glue")
 	files[filepath.Join(glueDir, "glue.go")] = "package glue\n"
@@ -103,10 +104,14 @@ func addGlue(tool *toolchain, files overlay, p *program, serves bool) error {
 		needed       bool
 	}{
 		{"time.go", timeGlue, p.imports("time") && !p.handles},
-		{"net.go", netGlue, p.imports("net")},
+		{"net.go", netGlue, p.imports("net") && !process},
 		{"client.go", clientGlue, p.imports("net/http")},
 		{"server.go", serverGlue, runsMain},
-		{"command.go", commandGlue, p.imports("net/http") && !serves},
+		{"command.go", commandGlue, p.imports("net/http") && kind == Command},
+		{"process.go", processGlue, process},
+		{"signal.go", signalGlue, process && p.imports("os/signal")},
+		{"roots.go", rootsGlue, process && p.imports("crypto/x509")},
+		{"sqlite.go", sqliteGlue, process && p.imports("database/sql")},
 	} {
 		if part.needed {
 			files[filepath.Join(glueDir, part.name)] = imports.Replace(part.source)

@@ -17,6 +17,9 @@ import (
 // content hides a file.
 type overlay map[string]string
 
+// sameAs begins content that is only the path of another file.
+const sameAs = "\x00"
+
 func (o overlay) clone() overlay { return maps.Clone(o) }
 
 // write stores the files in a new directory below scratch, and returns the value for -overlay.
@@ -27,7 +30,8 @@ func (o overlay) write(scratch string) (index string, err error) {
 	}
 	replace := map[string]string{}
 	for name, content := range o {
-		if replace[name] = ""; content == "" {
+		if other, ok := strings.CutPrefix(content, sameAs); ok || content == "" {
+			replace[name] = other
 			continue
 		}
 		replace[name] = filepath.Join(dir, strconv.Itoa(len(replace))+"-"+filepath.Base(name))

@@ -28,14 +28,15 @@ type listed struct {
 	ImportPath, Name, Dir string
 	GoFiles, Imports      []string
 	Module                *struct {
-		Path, Version string
-		Main          bool
+		Path, Version, Dir string
+		Main               bool
 	}
 }
 
-// listProgram lists the packages of a program. It leaves errors in them to the build.
-func listProgram(ctx context.Context, tool *toolchain, files overlay) (*program, error) {
-	text, err := tool.runWith(ctx, files, "list", "-e", "-deps", "-json=ImportPath,Name,Dir,GoFiles,Imports,Module", ".")
+// listProgram lists the packages of a program, and some more. It leaves errors to the build.
+func listProgram(ctx context.Context, tool *toolchain, files overlay, more ...string) (*program, error) {
+	flags := []string{"-e", "-deps", "-json=ImportPath,Name,Dir,GoFiles,Imports,Module"}
+	text, err := tool.runWith(ctx, files, "list", slices.Concat(flags, more, []string{"."})...)
 	if err != nil {
 		return nil, tool.failed(err)
 	}
@@ -57,6 +58,15 @@ func listProgram(ctx context.Context, tool *toolchain, files overlay) (*program,
 			tool.shown, name)
 	}
 	return p, nil
+}
+
+// add adds the packages of another list that the program lacks.
+func (p *program) add(other *program) {
+	for _, pkg := range other.packages {
+		if !p.imports(pkg.ImportPath) {
+			p.packages = slices.Insert(p.packages, 0, pkg)
+		}
+	}
 }
 
 func (p *program) main() *listed { return p.packages[len(p.packages)-1] }

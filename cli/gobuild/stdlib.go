@@ -1,6 +1,7 @@
 package gobuild
 
 import (
+	"cmp"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -11,8 +12,8 @@ import (
 	"strings"
 )
 
-// A hook is a statement at the beginning of a function of the standard library. It depends only on
-// the function's exported signature, which Go promises to keep.
+// A hook is a statement at the beginning of a function of the standard library. Without a
+// function, it adds fields to the receiver's struct.
 type hook struct {
 	pkg, receiver, function string
 	// statement has $0 for the receiver, and $1 and so on for the parameters.
@@ -21,24 +22,30 @@ type hook struct {
 	variable string
 }
 
+var (
+	listenHook = hook{
+		"net", "ListenConfig", "Listen",
+		"if WasmatrixListen != nil { $3 = WasmatrixListen($2, $3) }",
+		"var WasmatrixListen func(string, string) string",
+	}
+	clientHook = hook{
+		"net/http", "Transport", "RoundTrip",
+		"if WasmatrixRoundTrip != nil { if r, err := WasmatrixRoundTrip($0, $1); r != nil || err != nil { return r, err } }",
+		"var WasmatrixRoundTrip func(*Transport, *Request) (*Response, error)",
+	}
+)
+
+// hooks are for pools and commands. They depend only on exported signatures, which Go promises to
+// keep.
 var hooks = []hook{
+	listenHook, clientHook,
 	{
 		"net", "Dialer", "DialContext",
 		"if WasmatrixDial != nil { if c, err := WasmatrixDial($1, $0, $2, $3); c != nil || err != nil { return c, err } }",
 		"var WasmatrixDial func(context.Context, *Dialer, string, string) (Conn, error)",
 	},
-	{
-		"net", "ListenConfig", "Listen",
-		"if WasmatrixListen != nil { $3 = WasmatrixListen($2, $3) }",
-		"var WasmatrixListen func(string, string) string",
-	},
 	{ // The node looks up a host when a guest connects to it, but pgx first does so itself.
 		"net", "Resolver", "LookupHost", `if $2 != "" { return []string{$2}, nil }`, "",
-	},
-	{
-		"net/http", "Transport", "RoundTrip",
-		"if WasmatrixRoundTrip != nil { if r, err := WasmatrixRoundTrip($0, $1); r != nil || err != nil { return r, err } }",
-		"var WasmatrixRoundTrip func(*Transport, *Request) (*Response, error)",
 	},
 	{
 		"net/http", "Server", "Serve",
@@ -51,11 +58,11 @@ var hooks = []hook{
 }
 
 // hookStdlib adds the hooks of the packages that a program contains.
-func hookStdlib(tool *toolchain, files overlay, p *program) error {
+func hookStdlib(files overlay, p *program, hooks []hook) error {
 	for _, h := range hooks {
 		if pkg := p.find(h.pkg); pkg != nil {
 			if err := h.addTo(pkg, files); err != nil {
-				return tool.failed(err)
+				return err
 			}
 		}
 	}
@@ -73,7 +80,11 @@ func (h hook) addTo(pkg *listed, files overlay) error {
 			}
 			source = string(raw)
 		}
-		if !strings.Contains(source, " "+h.function+"(") {
+		if begin := "\ntype " + h.receiver + " struct {"; h.function == "" && strings.Contains(source, begin) {
+			files[name] = strings.Replace(source, begin, begin+h.statement+";", 1)
+			return nil
+		}
+		if h.function == "" || !strings.Contains(source, " "+h.function+"(") {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, source, parser.SkipObjectResolution)
@@ -88,7 +99,7 @@ func (h hook) addTo(pkg *listed, files overlay) error {
 			}
 		}
 	}
-	return fmt.Errorf("can't find %s.%s in this version of Go; update wasmatrix", h.pkg, h.function)
+	return fmt.Errorf("can't find %s.%s in this version of Go; update wasmatrix", h.pkg, cmp.Or(h.function, h.receiver))
 }
 
 func (h hook) matches(f *ast.FuncDecl) bool {

@@ -29,6 +29,7 @@ type toolchain struct {
 	env     []string
 
 	goroot     string
+	cache      string // of modules
 	modulePath string // of the main module
 	moduleDir  string
 	manifest   string // go.work if there is one, and else go.mod
@@ -65,10 +66,15 @@ func findGo(ctx context.Context, dir, scratch string) (*toolchain, error) {
 		t.manifest = env.GOWORK
 	}
 	t.vendor = vendorOf(t.manifest, strings.Fields(env.GOFLAGS))
-	if below, err := filepath.Rel(env.GOMODCACHE, env.GOROOT); err == nil && filepath.IsLocal(below) {
+	if t.cache = env.GOMODCACHE; t.inCache(env.GOROOT) {
 		return t, t.linkGoroot()
 	}
 	return t, nil
+}
+
+func (t *toolchain) inCache(dir string) bool {
+	below, err := filepath.Rel(t.cache, dir)
+	return err == nil && filepath.IsLocal(below)
 }
 
 func vendorOf(manifest string, flags []string) string {

@@ -61,8 +61,8 @@ func Update(ctx context.Context, c *client.Client, name string, words []string) 
 	if err := c.RequireFor(ctx, req.Spec); err != nil {
 		return err
 	}
-	if gobuild.Is(req.Module) && !slices.Contains(u.GetFields().GetPaths(), spec.FieldsOf["http"]) {
-		if req.KeepsRoutes, err = hasRoutes(ctx, c, name); err != nil {
+	if gobuild.Is(req.Module) {
+		if req.Updated, err = kindAfter(ctx, c, name, req.Spec); err != nil {
 			return err
 		}
 	}
@@ -74,13 +74,18 @@ func Update(ctx context.Context, c *client.Client, name string, words []string) 
 	return CarryOutUpdate(ctx, c, u)
 }
 
-// hasRoutes reports whether the instances with a name serve HTTP requests.
-func hasRoutes(ctx context.Context, c *client.Client, name string) (bool, error) {
+// kindAfter returns whether the instances with a name are a process, and routes if they will have
+// some after a change.
+func kindAfter(ctx context.Context, c *client.Client, name string, change *pb.InstanceSpec) (*pb.InstanceSpec, error) {
 	list, err := c.FetchInstances(ctx, &pb.ListInstancesRequest{Name: name})
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	return slices.ContainsFunc(list.Instances, func(i *pb.Instance) bool { return len(i.GetSpec().GetHttp()) > 0 }), nil
+	kind := &pb.InstanceSpec{Http: slices.Clone(change.GetHttp())}
+	for _, i := range list.Instances {
+		kind.Http, kind.Process = append(kind.Http, i.GetSpec().GetHttp()...), kind.GetProcess() || i.GetSpec().GetProcess()
+	}
+	return kind, nil
 }
 
 // CarryOutUpdate has the cluster carry out an update, and prints the new instances. --timeout

@@ -54,7 +54,7 @@ func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 		return nil
 	}
 	for _, flag := range []string{"restart", "max-retries", "backoff", "on-partition"} {
-		if c.IsSet(flag) {
+		if c.IsSet(flag) && (flag != "on-partition" || !c.Bool("process")) {
 			return usage.Errorf(c, "--%s can't be used with --http, because the cluster starts guests for requests", flag)
 		}
 	}

@@ -53,7 +53,8 @@ func Flags() []cli.Flag {
 			Name: "capability", EnvVars: flags.Env("capability"),
 			Usage: "grant permissions for a provider, as `ID=PERM[,PERM...]`; repeatable; see wasmatrix capability grant --help",
 		},
-	}, filesFlags(), httpFlags(), ruleFlags(), staticFlags(), []cli.Flag{scheduleFlag()}, workerFlags(), limitFlags())
+	}, processFlags(), filesFlags(), httpFlags(), ruleFlags(), staticFlags(), []cli.Flag{scheduleFlag()},
+		workerFlags(), limitFlags())
 }
 
 // Request describes the instances to start.
@@ -63,11 +64,11 @@ type Request struct {
 	IDs    []string
 	// Directories are packed into the spec's files.
 	Directories []Directory
-	Static      string   // the directory that is packed in place of a module, or ""
-	Private     []string // files and directories that must not be served, if Static contains them
-	Timeless    bool     // directories are packed without the times of their files
-	KeepsRoutes bool     // it updates instances that have routes, and doesn't name any
-	Asked       bool     // the cluster was asked to start the instances
+	Static      string           // the directory that is packed in place of a module, or ""
+	Private     []string         // files and directories that must not be served, if Static contains them
+	Timeless    bool             // directories are packed without the times of their files
+	Updated     *pb.InstanceSpec // decides how a program is built for an update; else nil
+	Asked       bool             // the cluster was asked to start the instances
 }
 
 // ForRun converts the flags and arguments of run or dev into a request.
@@ -132,7 +133,7 @@ func Read(c *cli.Context, command string, words []string) (*Request, error) {
 		return nil, err
 	}
 	for _, read := range []func(*cli.Context, *pb.InstanceSpec) error{
-		readLimits, readRoutes, readRules, readSchedule, readWorker, readSecrets,
+		readLimits, readRoutes, readRules, readSchedule, readWorker, readSecrets, readProcess,
 	} {
 		if err := read(c, spec); err != nil {
 			return nil, err

@@ -25,6 +25,8 @@ var FieldsOf = map[string]string{
 	"cpu-hard":     "cpu_hard",
 	"fuel":         "fuel",
 	"http":         "http",
+	"volume":       "volume",
+	"volume-size":  "volume_bytes",
 	"http-reuse":   "http_reuse",
 	"http-check":   "http_check",
 	"warm":         "warm",

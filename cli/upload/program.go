@@ -12,6 +12,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
@@ -33,9 +35,12 @@ func IsCompileError(err error) bool {
 	return errors.Is(err, gobuild.ErrCompile) || errors.Is(err, jsbuild.ErrCompile)
 }
 
-// ProgramFor returns the program of instances with or without routes.
-func ProgramFor(path string, routes bool) Program {
-	if routes {
+// ProgramFor returns the program of instances with some settings.
+func ProgramFor(path string, s *pb.InstanceSpec) Program {
+	switch {
+	case s.GetProcess():
+		return Program{Path: path, Kind: gobuild.Process}
+	case len(s.GetHttp()) > 0:
 		return Program{Path: path, Kind: gobuild.Server}
 	}
 	return Program{Path: path, Kind: gobuild.Command}
@@ -54,7 +59,9 @@ type Builder struct {
 
 // Open builds a program, and opens its module.
 func (b *Builder) Open(ctx context.Context, c *client.Client, p Program) (_ *File, err error) {
-	p.Path = filepath.Clean(p.Path)
+	if p.Path = filepath.Clean(p.Path); p.Kind == gobuild.Process && jsbuild.Is(p.Path) {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is a script, and only Go programs can be a process; remove that setting", p.Path)
+	}
 	dir := b.Keep
 	if dir == "" {
 		if dir, err = os.MkdirTemp("", "wasmatrix-module-"); err != nil {

@@ -67,7 +67,7 @@ func openRequested(ctx context.Context, c *client.Client, req *spec.Request) (*F
 	case oci.Is(req.Module):
 		return Pull(ctx, c, req.Module)
 	case IsProgram(req.Module):
-		return new(Builder).Open(ctx, c, ProgramFor(req.Module, req.KeepsRoutes || len(req.Spec.GetHttp()) > 0))
+		return new(Builder).Open(ctx, c, ProgramFor(req.Module, cmp.Or(req.Updated, req.Spec)))
 	}
 	return OpenModule(req.Module)
 }

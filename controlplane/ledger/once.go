@@ -20,6 +20,8 @@ type Waits struct {
 	Generations map[string]uint64
 	// Ended reports whether a node can't run anything that it accepted in this epoch.
 	Ended func(nodeID string, epoch uint64) bool
+	// Hold begins to end the guest of a process that another one waits for. It must not block.
+	Hold func(*pb.Instance)
 }
 
 // held is a copy of an instance that has asked this leader for permission to run.
@@ -54,6 +56,7 @@ func (t *Term) Judge(w Waits, now time.Time) (cleared, superseded []string) {
 				superseded = append(superseded, id)
 			}
 		case known.GetNodeId() != w.NodeID || e.call() != nil && e.call().reserved.GetNodeId() != w.NodeID:
+		case t.awaitsRival(known, w, now):
 		case !slices.ContainsFunc(e.others(), func(i *pb.Instance) bool { return t.mayRun(i, w) }):
 			cleared = append(cleared, id)
 			delete(t.held, asks)
@@ -80,7 +83,7 @@ func runs(i *pb.Instance) bool { return i.GetStatus() == pb.InstanceStatus_INSTA
 // mayRun reports whether another node may run a copy of an instance. It doesn't if it has asked for
 // permission itself.
 func (t *Term) mayRun(i *pb.Instance, w Waits) bool {
-	_, waits := t.held[held{i.GetInstanceId(), i.GetNodeId(), i.GetGeneration()}]
+	_, waits := t.held[heldOf(i)]
 	return i.GetNodeId() != w.NodeID && !waits && !w.Ended(i.GetNodeId(), i.GetNodeEpoch())
 }
 

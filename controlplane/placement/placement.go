@@ -196,6 +196,8 @@ func lacks(c Candidate, spec *pb.InstanceSpec) string {
 		return "Spin apps"
 	case spec.GetPrivateSubjects() && !slices.Contains(c.Capabilities, fact.PrivateSubjects):
 		return "private subjects"
+	case spec.GetProcess() && !slices.Contains(c.Capabilities, fact.Processes):
+		return "processes"
 	}
 	return ""
 }

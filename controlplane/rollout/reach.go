@@ -112,8 +112,11 @@ func isAtWork(i *pb.Instance) bool {
 }
 
 // mayOverlap reports whether a new instance may start before the old one has ended. The runs of a
-// schedule that must not run twice wait for that by themselves.
+// schedule that must not run twice wait for that by themselves, and so does a process.
 func mayOverlap(old, next *pb.InstanceSpec) bool {
+	if fact.TakesOver(next) {
+		return fact.TakesOver(old) || !fact.StopsOnPartition(old)
+	}
 	if fact.StopsOnPartition(next) {
 		return fact.HasSchedule(old) && fact.HasSchedule(next)
 	}

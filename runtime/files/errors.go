@@ -20,5 +20,9 @@ const (
 	ErrTooLarge     Error = "file too large"
 	ErrNoSpace      Error = "no space left: the guest has reached its --scratch limit, or the node's disk is full"
 	ErrTooManyOpen  Error = "too many open files"
+	ErrBusy         Error = "the file is in use"
+	ErrReadOnly     Error = "the file is read-only"
+	ErrOtherDevice  Error = "one path is in the volume, and the other is not"
+	ErrPlainFile    Error = "SQLite can't open a plain file; `wasmatrix volume put` turns one into a replicated database"
 	ErrIO           Error = "input/output error of the node"
 )

@@ -23,6 +23,9 @@ func (f *FS) hold(n *node) *File {
 func (h *File) Close() {
 	h.fs.open--
 	h.node.open--
+	if h.node.stored != 0 {
+		h.fs.disk.Volume.Closed(h.node.stored)
+	}
 	h.fs.release(h.node)
 	h.node.detach()
 }
@@ -42,7 +45,12 @@ func (n *node) info() Info {
 }
 
 // Read reads from a position of a regular file. It returns fewer bytes only at the end of the file.
-func (h *File) Read(b []byte, at int64) (int, error) {
+func (h *File) Read(b []byte, at int64) (_ int, err error) {
+	if d := h.node.database; d != nil && !d.copied {
+		if err := h.fs.copyDatabase(h.node); err != nil {
+			return 0, err
+		}
+	}
 	switch c := &h.node.data; {
 	case h.node.kind != Regular:
 		return 0, ErrIsDirectory
@@ -52,7 +60,12 @@ func (h *File) Read(b []byte, at int64) (int, error) {
 		return 0, nil
 	default:
 		b = b[:min(int64(len(b)), c.size-at)]
-		if err := h.fs.read(c, b, at); err != nil {
+		if h.node.stored == 0 {
+			err = h.fs.read(c, b, at)
+		} else {
+			err = h.readStored(b, at)
+		}
+		if err != nil {
 			return 0, err
 		}
 		return len(b), nil
@@ -71,10 +84,12 @@ func (h *File) Write(b []byte, at int64) (int, error) {
 	case len(b) == 0:
 		return 0, nil
 	}
-	if err := h.fs.change(h.node); err != nil {
+	if err := h.change(); err != nil {
 		return 0, err
 	}
-	h.node.touch()
+	if h.node.stored != 0 {
+		return h.writeStored(b, at)
+	}
 	return h.fs.write(&h.node.data, b, at)
 }
 
@@ -83,11 +98,29 @@ func (h *File) SetSize(size int64) error {
 	if h.node.kind != Regular {
 		return ErrIsDirectory
 	}
-	if err := h.fs.change(h.node); err != nil {
+	if err := h.change(); err != nil {
 		return err
 	}
-	h.node.touch()
+	if h.node.stored != 0 && size >= 0 && size <= MaxLimit {
+		return h.resizeStored(size)
+	}
 	return h.fs.resize(h.node, size)
+}
+
+// change prepares a change of a regular file's content.
+func (h *File) change() error {
+	f, n := h.fs, h.node
+	if err := f.mayChange(n.parent, n); err != nil {
+		return err
+	}
+	if !n.changed {
+		f.noteLoss(n.parent, n.name)
+	}
+	if err := f.change(n); err != nil {
+		return err
+	}
+	n.touch()
+	return nil
 }
 
 // SetTimes changes the times of last access and modification, in nanoseconds since 1970. It ignores
@@ -104,7 +137,9 @@ func (f *FS) setTimes(n *node, accessed, modified int64) error {
 		n.times.accessed = accessed
 	}
 	if modified != Unchanged {
-		n.times.modified = modified
+		if n.times.modified = modified; n.stored != 0 {
+			f.disk.Volume.Touch(n.stored, modified)
+		}
 	}
 	n.times.changed = time.Now().UnixNano()
 	return nil
@@ -147,7 +182,7 @@ func (h *File) Open(path string, how How) (*File, error) {
 		return nil, ErrInvalid
 	case n == nil:
 		n = f.create(Regular)
-		if err := f.add(at.dir, at.name, n); err != nil {
+		if err := f.addNew(at, n); err != nil {
 			return nil, err
 		}
 		return f.hold(n), nil
@@ -160,8 +195,19 @@ func (h *File) Open(path string, how How) (*File, error) {
 	case n.kind == Directory && (how.Truncate || how.Create && !how.Directory):
 		return nil, ErrIsDirectory
 	}
-	file := f.hold(at.node)
-	if how.Truncate && file.node.data.size > 0 {
+	return f.holdExisting(at.node, how.Truncate)
+}
+
+func (f *FS) holdExisting(n *node, truncate bool) (*File, error) {
+	if err := f.measure(n); err != nil {
+		return nil, err
+	}
+	if n.database != nil {
+		n = new(*n)
+		n.links, n.database = 0, &database{path: n.database.path}
+	}
+	file := f.hold(n)
+	if truncate && file.node.data.size > 0 {
 		if err := file.SetSize(0); err != nil {
 			file.Close()
 			return nil, err
@@ -176,7 +222,8 @@ func (h *File) Lookup(path string, follow bool) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return at.node.info(), nil
+	err = h.fs.measure(at.node)
+	return at.node.info(), err
 }
 
 // SetTimesAt is like SetTimes for the file at a path.
@@ -197,7 +244,7 @@ func (h *File) Mkdir(path string) error {
 	if at.node != nil {
 		return ErrExist
 	}
-	return h.fs.add(at.dir, at.name, h.fs.create(Directory))
+	return h.fs.addNew(at, h.fs.create(Directory))
 }
 
 // Symlink creates a symbolic link to a relative path.
@@ -222,7 +269,7 @@ func (h *File) Symlink(target, path string) error {
 	}
 	link := h.fs.create(Link)
 	link.target = target
-	if err := h.fs.add(at.dir, at.name, link); err != nil {
+	if err := h.fs.addNew(at, link); err != nil {
 		h.fs.refund(targetCost * int64(len(target)))
 		return err
 	}
@@ -250,6 +297,12 @@ func (h *File) Remove(path string) error {
 	if at.node.kind == Directory {
 		return ErrIsDirectory
 	}
+	if at.node.database != nil {
+		return h.fs.removeDatabase(at)
+	}
+	if err := h.fs.mayChange(at.dir, at.node); err != nil {
+		return err
+	}
 	return h.fs.remove(at.dir, at.name, at.node)
 }
 
@@ -265,6 +318,9 @@ func (h *File) RemoveDirectory(path string) error {
 		return ErrInvalid
 	case !h.fs.isEmpty(at.node):
 		return ErrNotEmpty
+	}
+	if err := h.fs.mayChange(at.dir, at.node); err != nil {
+		return err
 	}
 	return h.fs.remove(at.dir, at.name, at.node)
 }
@@ -287,10 +343,13 @@ func (h *File) Link(path string, to *File, as string) error {
 	case from.node.kind == Directory:
 		return ErrNotPermitted
 	}
+	if err := h.fs.mayMove(from, at); err != nil {
+		return err
+	}
 	if err := h.fs.change(from.node); err != nil {
 		return err
 	}
-	return h.fs.add(at.dir, at.name, from.node)
+	return h.fs.addNew(at, from.node)
 }
 
 // Rename moves a file to the path as in the directory to. It replaces a file or an empty directory
@@ -322,7 +381,16 @@ func (h *File) Rename(path string, to *File, as string) error {
 	case at.node == from.node:
 		return nil
 	}
-	if h.fs.used+renameCost > h.fs.limit { // it must not fail halfway
+	return h.move(from, at)
+}
+
+func (h *File) move(from, at location) error {
+	if err := h.fs.mayMove(from, at); err != nil {
+		return err
+	}
+	defer h.fs.together()()
+	isDirectory := from.node.kind == Directory
+	if (from.node.stored == 0 || at.dir.stored == 0) && h.fs.used+renameCost > h.fs.limit { // it must not fail halfway
 		return ErrNoSpace
 	}
 	if at.node != nil {

@@ -33,6 +33,11 @@ type Config struct {
 	// Yield is called now and then during long operations. It may panic to end the guest. It may be
 	// nil.
 	Yield func()
+	Disk  Disk
+	// Block runs a function that may wait for the disk. Loses is told the name of the first file outside
+	// of /tmp whose change ends with the guest. Both may be nil.
+	Block func(func())
+	Loses func(name string)
 }
 
 // Mount places an image at an absolute path.
@@ -51,13 +56,16 @@ type FS struct {
 	created uint64 // inodes
 	scratch scratch
 	yield   func()
+	disk    Disk
+	block   func(func())
+	loses   func(name string)
 }
 
 // New returns a file system. It has a directory /tmp.
 func New(cfg Config) *FS {
 	f := &FS{
 		limit: min(cfg.Limit, MaxLimit), scratch: scratch{dir: cfg.Dir, full: cfg.DiskFull}, yield: cfg.Yield,
-		root: &node{kind: Directory, inode: 1, links: 1, changed: true},
+		root: &node{kind: Directory, inode: 1, links: 1, changed: true}, disk: cfg.Disk, block: cfg.Block, loses: cfg.Loses,
 	}
 	if f.yield == nil {
 		f.yield = func() {}
@@ -71,6 +79,15 @@ func New(cfg Config) *FS {
 	}
 	now := time.Now().UnixNano()
 	f.root.times = times{now, now, now}
+	if f.block == nil {
+		f.block = func(do func()) { do() }
+	}
+	if f.disk.Volume != nil {
+		f.mount()
+	}
+	if f.disk.Databases != nil {
+		f.showDatabases()
+	}
 	return f
 }
 

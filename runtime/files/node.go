@@ -25,6 +25,10 @@ type node struct {
 	dir    directory
 	data   content
 	target string // of a link
+
+	stored   uint64    // its number in the volume, or 0
+	database *database // nil for other files
+	pins     int32     // how many databases and volumes a directory contains
 }
 
 type times struct{ accessed, modified, changed int64 }
@@ -169,19 +173,38 @@ func (f *FS) add(dir *node, as string, n *node) error {
 	if err := f.change(dir); err != nil {
 		return err
 	}
-	if err := f.charge(entryCost); err != nil {
+	if n.database == nil && f.lasts(dir) {
+		f.store(dir, as, n)
+	} else if err := f.charge(entryCost); err != nil {
 		return err
+	} else if n.kind == Regular && n.database == nil {
+		f.noteLoss(dir, as)
 	}
-	d := &dir.dir
-	d.last++
-	d.set(as, name{node: n, addition: d.last})
-	d.added = append(d.added, addition{d.last, as, n})
-	n.links++
-	if n.kind == Directory {
-		n.parent = dir
-	}
+	dir.adopt(as, n)
 	dir.touch()
 	return nil
+}
+
+// addNew is like add for a further name, which needs room.
+func (f *FS) addNew(at location, n *node) error {
+	if f.lasts(at.dir) {
+		if err := f.disk.Volume.Room(); err != nil {
+			return err
+		}
+	}
+	return f.add(at.dir, at.name, n)
+}
+
+// adopt enters a name into a directory.
+func (n *node) adopt(as string, child *node) {
+	d := &n.dir
+	d.last++
+	d.set(as, name{node: child, addition: d.last})
+	d.added = append(d.added, addition{d.last, as, child})
+	child.links++
+	if child.kind == Directory {
+		child.parent = n
+	}
 }
 
 // remove removes a name from a directory.
@@ -197,7 +220,11 @@ func (f *FS) remove(dir *node, as string, n *node) error {
 			d.added = slices.DeleteFunc(d.added, func(a addition) bool { return a.node == nil })
 			d.dropped = 0
 		}
-		f.refund(entryCost)
+		if n.stored != 0 {
+			f.disk.Volume.Unlink(dir.stored, as)
+		} else {
+			f.refund(entryCost)
+		}
 	} else {
 		if err := f.charge(entryCost); err != nil { // hiding a packed file takes memory
 			return err
@@ -221,7 +248,9 @@ func (f *FS) release(n *node) {
 	if n.links > 0 || n.open > 0 {
 		return
 	}
-	f.truncate(n, 0)
+	if f.truncate(n, 0); n.stored != 0 {
+		f.disk.Volume.Release(n.stored)
+	}
 	switch {
 	case len(n.packed) == 0 && n.kind == Link:
 		f.refund(targetCost * int64(len(n.target)))

@@ -4,6 +4,7 @@ import (
 	"io"
 	"io/fs"
 	"math"
+	"runtime"
 
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
 )
@@ -67,6 +68,7 @@ func (r *BlobReader) Read(p []byte) (int, error) {
 	}
 	to, size := abi.Data(p[:min(len(p), math.MaxInt32)])
 	n, err := abi.Called(abi.BlobRead(r.handle, to, size))
+	runtime.KeepAlive(p) // a process gets the bytes after the call
 	if err == nil && n == 0 {
 		err = io.ErrUnexpectedEOF
 	}

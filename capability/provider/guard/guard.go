@@ -71,7 +71,7 @@ func (g *Guard) Allow(ctx context.Context, c *pb.CapabilityCaller) error {
 
 // covers reports whether an instance runs on a node, and has the names and the grant of a call.
 func covers(i *pb.Instance, nodeID string, c *pb.CapabilityCaller) bool {
-	if i.GetNodeId() != nodeID || i.GetSpec().GetName() != c.GetName() {
+	if i.GetNodeId() != nodeID || i.GetSpec().GetName() != c.GetName() || c.GetProcess() && !i.GetSpec().GetProcess() {
 		return false
 	}
 	if c.GetApp() != "" && c.GetApp() != i.GetSpec().GetApp() { // nodes of the first release send none
@@ -80,6 +80,8 @@ func covers(i *pb.Instance, nodeID string, c *pb.CapabilityCaller) bool {
 	if work, _ := capability.WorkGrant(i.GetSpec()); work != nil && proto.Equal(work, c.GetGrant()) {
 		return true
 	}
+	caller := capability.CallerOf(i.GetInstanceId(), i.GetSpec())
+	grants := append(caller.DiskGrants(), i.GetGrants()...)
 	// Fewer permissions could allow more: http:domain restricts http:request.
-	return slices.ContainsFunc(i.GetGrants(), func(granted *pb.Grant) bool { return proto.Equal(granted, c.GetGrant()) })
+	return slices.ContainsFunc(grants, func(granted *pb.Grant) bool { return proto.Equal(granted, c.GetGrant()) })
 }

@@ -22,6 +22,7 @@ type Limits struct {
 	// number if that is 0.
 	Owner        string
 	MaxDatabases int
+	Fence        Fence
 }
 
 // Conn is a guest's connection to a database, on the leader. It takes one of SQLite's connections
@@ -30,13 +31,14 @@ type Conn struct {
 	group *Group
 	key   key
 
-	mu       sync.Mutex // held during a call; guards the fields below
-	db       *database  // nil before the first call
-	sql      pooled     // without a Conn while it has none
-	state    capability.SQLState
-	txn      transaction
-	computed time.Duration // in this call
-	idle     time.Time     // since when
+	mu        sync.Mutex // held during a call; guards the fields below
+	db        *database  // nil before the first call
+	sql       pooled     // without a Conn while it has none
+	state     capability.SQLState
+	txn       transaction
+	functions capability.Functions
+	computed  time.Duration // in this call
+	idle      time.Time     // since when
 	// The guest doesn't know yet that its transaction was rolled back, or that it has lost its state.
 	evicted, lost bool
 }
@@ -104,7 +106,7 @@ func (c *Conn) Run(
 			return r, false, err
 		}
 	}
-	c.txn.ctx, c.txn.limits, c.txn.readOnly = ctx, l, s.ReadOnly
+	c.txn.ctx, c.txn.limits, c.txn.readOnly, c.functions = ctx, l, s.ReadOnly, s.Functions
 	if c.computed = 0; s.State != nil {
 		undone := c.sql.Conn != nil && c.state.LastInsertID != s.State.LastInsertID // as after a job was sent
 		if c.state = *s.State; undone {
@@ -163,6 +165,12 @@ func (c *Conn) run(ctx context.Context, call Call, s capability.Statement) (r ca
 		c.drop()
 		return r, err
 	}
+	if c.txn.hasTurn {
+		if err := c.txn.checkFence(); err != nil {
+			c.drop()
+			return r, err
+		}
+	}
 	args, committed := sqlite.ArgumentsOf(&s), false
 	for text := s.Text; text != "" && err == nil; {
 		var changes *pages.Changes
@@ -220,10 +228,13 @@ func (c *Conn) runFirst(
 			}
 		}
 		c.txn.epoch = c.db.file.State().Epoch
-		if c.sql, err = c.db.pool.take(ctx, &c.txn, c.txn.epoch, c.state.Settings); err != nil {
+		if c.sql, err = c.db.pool.take(ctx, &c.txn, c.txn.epoch, c.state.Settings, c.functions.Declared); err != nil {
 			return "", nil, err
 		}
 		c.sql.Use(&c.txn, &c.state)
+	}
+	if err := c.sql.SetFunctions(ctx, c.functions); err != nil {
+		return "", nil, err
 	}
 	stmt, tail, err := c.sql.Prepare(ctx, text)
 	if stmt == nil {

@@ -43,7 +43,7 @@ func newPool(dir string, cores sqlite.Cores) *pool {
 }
 
 // take returns a connection, preferably one with the settings. It must be given back.
-func (p *pool) take(ctx context.Context, source sqlite.Source, epoch uint64, settings string) (pooled, error) {
+func (p *pool) take(ctx context.Context, source sqlite.Source, epoch uint64, settings, functions string) (pooled, error) {
 	select {
 	case p.busy <- struct{}{}:
 	default:
@@ -57,7 +57,7 @@ func (p *pool) take(ctx context.Context, source sqlite.Source, epoch uint64, set
 		}
 	}
 	for c := p.pop(settings); c.Conn != nil; c = p.pop(settings) {
-		if c.epoch == epoch {
+		if c.epoch == epoch && (c.Declared() == "" || c.Declared() == functions) {
 			return c, nil
 		}
 		c.Close()

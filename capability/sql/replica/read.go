@@ -33,7 +33,7 @@ func (g *Group) Read(
 		return r, ErrElsewhere
 	}
 	defer q.view.Close()
-	conn, err := from.take(ctx, q, q.view.State.Epoch, s.State.Settings)
+	conn, err := from.take(ctx, q, q.view.State.Epoch, s.State.Settings, s.Functions.Declared)
 	if err == nil {
 		state := *s.State
 		conn.Use(q, &state)
@@ -68,6 +68,9 @@ type query struct {
 }
 
 func (q *query) run(ctx context.Context, conn *sqlite.Conn, s capability.Statement, r *capability.Result) error {
+	if err := conn.SetFunctions(ctx, s.Functions); err != nil {
+		return err
+	}
 	args := sqlite.ArgumentsOf(&s)
 	for text := s.Text; text != ""; {
 		if !isQuery(text) { // before it is prepared, which is when pragmas take effect

@@ -41,7 +41,12 @@ func (t *transaction) takeTurn() error {
 		return nil
 	}
 	err := t.conn.db.takeTurn(t.ctx, t.conn, t.limits.Patience)
-	t.hasTurn, t.checked = err == nil, 0
+	if t.hasTurn, t.checked = err == nil, 0; err != nil {
+		return err
+	}
+	if err = t.checkFence(); err != nil {
+		t.endTurn()
+	}
 	return err
 }
 

@@ -48,6 +48,7 @@ type Conn struct {
 	lenient  bool                 // one of these settings
 
 	references references
+	functions  capability.Functions
 
 	main      *pages.Changes // nil outside of a transaction
 	committed bool           // SQLite has committed main
@@ -102,6 +103,7 @@ func (c *Conn) configure() error {
 		c.db.CreateFunction("load_extension", -1, sqlite3.DIRECTONLY, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
 			ctx.ResultError(errors.New("extensions can't be loaded; FTS5, JSON, R*Tree and the math functions are built in"))
 		}),
+		c.db.CreateFunction("wasmatrix_file", 1, sqlite3.DIRECTONLY, c.readFile),
 		// SQLite's own function would tell about the statements of earlier guests.
 		c.db.CreateFunction("total_changes", 0, sqlite3.INNOCUOUS, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
 			ctx.ResultInt64(c.state.TotalChanges + c.db.TotalChanges() - c.total)

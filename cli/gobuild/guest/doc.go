@@ -2,6 +2,7 @@
 // in guests only:
 //
 //   - network, client and server connect packages net and net/http with the node.
+//   - process does so for a process. The files in _std are added to the standard library for it.
 //   - mattn, modernc and ncruces stand in for these SQLite drivers. They share package sqlite.
 //
 // They use only the public API of the SDK, because a program may bring its own version of it.

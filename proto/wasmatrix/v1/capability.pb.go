@@ -34,8 +34,11 @@ type CapabilityCaller struct {
 	App string `protobuf:"bytes,4,opt,name=app,proto3" json:"app,omitempty"`
 	// As in InstanceSpec.
 	PrivateSubjects bool `protobuf:"varint,5,opt,name=private_subjects,json=privateSubjects,proto3" json:"private_subjects,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	Process         bool `protobuf:"varint,6,opt,name=process,proto3" json:"process,omitempty"`
+	// Identifies the run of a process that writes alone, or is 0.
+	Writer        uint32 `protobuf:"varint,7,opt,name=writer,proto3" json:"writer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CapabilityCaller) Reset() {
@@ -101,6 +104,20 @@ func (x *CapabilityCaller) GetPrivateSubjects() bool {
 		return x.PrivateSubjects
 	}
 	return false
+}
+
+func (x *CapabilityCaller) GetProcess() bool {
+	if x != nil {
+		return x.Process
+	}
+	return false
+}
+
+func (x *CapabilityCaller) GetWriter() uint32 {
+	if x != nil {
+		return x.Writer
+	}
+	return 0
 }
 
 type InvokeCapabilityRequest struct {
@@ -2072,14 +2089,16 @@ var File_wasmatrix_v1_capability_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_capability_proto_rawDesc = "" +
 	"\n" +
-	"\x1dwasmatrix/v1/capability.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18wasmatrix/v1/queue.proto\x1a\x18wasmatrix/v1/types.proto\"\xaf\x01\n" +
+	"\x1dwasmatrix/v1/capability.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18wasmatrix/v1/queue.proto\x1a\x18wasmatrix/v1/types.proto\"\xe1\x01\n" +
 	"\x10CapabilityCaller\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12)\n" +
 	"\x05grant\x18\x03 \x01(\v2\x13.wasmatrix.v1.GrantR\x05grant\x12\x10\n" +
 	"\x03app\x18\x04 \x01(\tR\x03app\x12)\n" +
-	"\x10private_subjects\x18\x05 \x01(\bR\x0fprivateSubjects\"\xa5\x05\n" +
+	"\x10private_subjects\x18\x05 \x01(\bR\x0fprivateSubjects\x12\x18\n" +
+	"\aprocess\x18\x06 \x01(\bR\aprocess\x12\x16\n" +
+	"\x06writer\x18\a \x01(\rR\x06writer\"\xa5\x05\n" +
 	"\x17InvokeCapabilityRequest\x126\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1e.wasmatrix.v1.CapabilityCallerR\x06caller\x12\x17\n" +
 	"\acall_id\x18\x02 \x01(\fR\x06callId\x12,\n" +

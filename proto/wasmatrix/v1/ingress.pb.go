@@ -129,7 +129,9 @@ type Route struct {
 	Headers   map[string]string `protobuf:"bytes,4,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	RateLimit string            `protobuf:"bytes,5,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
 	// Its app is in maintenance, so no instance gets requests.
-	Maintenance   bool `protobuf:"varint,6,opt,name=maintenance,proto3" json:"maintenance,omitempty"`
+	Maintenance bool `protobuf:"varint,6,opt,name=maintenance,proto3" json:"maintenance,omitempty"`
+	// A process serves it, so requests wait while that is replaced, restarted or moved.
+	Process       bool `protobuf:"varint,7,opt,name=process,proto3" json:"process,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -206,6 +208,13 @@ func (x *Route) GetMaintenance() bool {
 	return false
 }
 
+func (x *Route) GetProcess() bool {
+	if x != nil {
+		return x.Process
+	}
+	return false
+}
+
 // RouteTarget is an instance that serves a route.
 type RouteTarget struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -276,7 +285,7 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12+\n" +
 	"\x06routes\x18\x02 \x03(\v2\x13.wasmatrix.v1.RouteR\x06routes\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\"\x13\n" +
-	"\x11SetRoutesResponse\"\xb8\x02\n" +
+	"\x11SetRoutesResponse\"\xd2\x02\n" +
 	"\x05Route\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x123\n" +
@@ -284,7 +293,8 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\aheaders\x18\x04 \x03(\v2 .wasmatrix.v1.Route.HeadersEntryR\aheaders\x12\x1d\n" +
 	"\n" +
 	"rate_limit\x18\x05 \x01(\tR\trateLimit\x12 \n" +
-	"\vmaintenance\x18\x06 \x01(\bR\vmaintenance\x1a:\n" +
+	"\vmaintenance\x18\x06 \x01(\bR\vmaintenance\x12\x18\n" +
+	"\aprocess\x18\a \x01(\bR\aprocess\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"b\n" +

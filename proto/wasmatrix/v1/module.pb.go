@@ -649,7 +649,9 @@ type EnsureModuleRequest struct {
 	Sources []*ModuleSource `protobuf:"bytes,3,rep,name=sources,proto3" json:"sources,omitempty"`
 	// The node may soon take over an instance of the module. If it has compiled the module in advance,
 	// it loads the code into memory.
-	Load          bool `protobuf:"varint,4,opt,name=load,proto3" json:"load,omitempty"`
+	Load bool `protobuf:"varint,4,opt,name=load,proto3" json:"load,omitempty"`
+	// The node compiles the module before it answers.
+	Compile       bool `protobuf:"varint,5,opt,name=compile,proto3" json:"compile,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -708,6 +710,13 @@ func (x *EnsureModuleRequest) GetSources() []*ModuleSource {
 func (x *EnsureModuleRequest) GetLoad() bool {
 	if x != nil {
 		return x.Load
+	}
+	return false
+}
+
+func (x *EnsureModuleRequest) GetCompile() bool {
+	if x != nil {
+		return x.Compile
 	}
 	return false
 }
@@ -1225,13 +1234,14 @@ const file_wasmatrix_v1_module_proto_rawDesc = "" +
 	"\x0eprepare_hashes\x18\x04 \x03(\tR\rprepareHashes\"n\n" +
 	"\x13KeepModulesResponse\x12.\n" +
 	"\amodules\x18\x01 \x03(\v2\x14.wasmatrix.v1.ModuleR\amodules\x12'\n" +
-	"\x0fprepared_hashes\x18\x02 \x03(\tR\x0epreparedHashes\"\xab\x01\n" +
+	"\x0fprepared_hashes\x18\x02 \x03(\tR\x0epreparedHashes\"\xc5\x01\n" +
 	"\x13EnsureModuleRequest\x12)\n" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
 	"moduleHash\x124\n" +
 	"\asources\x18\x03 \x03(\v2\x1a.wasmatrix.v1.ModuleSourceR\asources\x12\x12\n" +
-	"\x04load\x18\x04 \x01(\bR\x04load\"\x16\n" +
+	"\x04load\x18\x04 \x01(\bR\x04load\x12\x18\n" +
+	"\acompile\x18\x05 \x01(\bR\acompile\"\x16\n" +
 	"\x14EnsureModuleResponse\"_\n" +
 	"\x11DropModuleRequest\x12)\n" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12\x1f\n" +

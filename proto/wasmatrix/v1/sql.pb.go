@@ -222,7 +222,9 @@ type SQLCall struct {
 	// Only find out whether an earlier attempt was committed.
 	OnlyAsk bool `protobuf:"varint,10,opt,name=only_ask,json=onlyAsk,proto3" json:"only_ask,omitempty"`
 	// Not set by nodes of data format 2. The stream then keeps it.
-	State         *SQLState `protobuf:"bytes,11,opt,name=state,proto3" json:"state,omitempty"`
+	State *SQLState `protobuf:"bytes,11,opt,name=state,proto3" json:"state,omitempty"`
+	// The functions of the guest, as in capability.Functions.
+	Functions     string `protobuf:"bytes,12,opt,name=functions,proto3" json:"functions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -334,6 +336,13 @@ func (x *SQLCall) GetState() *SQLState {
 	return nil
 }
 
+func (x *SQLCall) GetFunctions() string {
+	if x != nil {
+		return x.Functions
+	}
+	return ""
+}
+
 // SQLState is what a connection to a replicated database remembers of its statements.
 type SQLState struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -432,7 +441,10 @@ type RunSQLResponse struct {
 	// After the statement; set if the call had one, except by nodes of data format 2.
 	State *SQLState `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
 	// The CPU time of the statement.
-	Computed      *durationpb.Duration `protobuf:"bytes,6,opt,name=computed,proto3" json:"computed,omitempty"`
+	Computed *durationpb.Duration `protobuf:"bytes,6,opt,name=computed,proto3" json:"computed,omitempty"`
+	// If this is set, the statement calls a function of the guest, and goes on. The next SQLCall has
+	// the result as its arguments.
+	Question      []byte `protobuf:"bytes,7,opt,name=question,proto3" json:"question,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -505,6 +517,13 @@ func (x *RunSQLResponse) GetState() *SQLState {
 func (x *RunSQLResponse) GetComputed() *durationpb.Duration {
 	if x != nil {
 		return x.Computed
+	}
+	return nil
+}
+
+func (x *RunSQLResponse) GetQuestion() []byte {
+	if x != nil {
+		return x.Question
 	}
 	return nil
 }
@@ -1575,7 +1594,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x16wasmatrix/v1/sql.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1dwasmatrix/v1/capability.proto\x1a\x1awasmatrix/v1/history.proto\"7\n" +
 	"\rRunSQLRequest\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\fR\x04call\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\xeb\x02\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\x89\x03\n" +
 	"\aSQLCall\x126\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1e.wasmatrix.v1.CapabilityCallerR\x06caller\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\tR\bdatabase\x12\x12\n" +
@@ -1588,21 +1607,23 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x03age\x18\t \x01(\v2\x19.google.protobuf.DurationR\x03age\x12\x19\n" +
 	"\bonly_ask\x18\n" +
 	" \x01(\bR\aonlyAsk\x12,\n" +
-	"\x05state\x18\v \x01(\v2\x16.wasmatrix.v1.SQLStateR\x05state\"\xb7\x01\n" +
+	"\x05state\x18\v \x01(\v2\x16.wasmatrix.v1.SQLStateR\x05state\x12\x1c\n" +
+	"\tfunctions\x18\f \x01(\tR\tfunctions\"\xb7\x01\n" +
 	"\bSQLState\x12$\n" +
 	"\x0elast_insert_id\x18\x01 \x01(\x03R\flastInsertId\x12\x18\n" +
 	"\achanges\x18\x02 \x01(\x03R\achanges\x12#\n" +
 	"\rtotal_changes\x18\x03 \x01(\x03R\ftotalChanges\x12\x18\n" +
 	"\acommits\x18\x04 \x01(\rR\acommits\x12\x1a\n" +
 	"\bsettings\x18\x05 \x01(\tR\bsettings\x12\x10\n" +
-	"\x03wal\x18\x06 \x01(\bR\x03wal\"\xa1\x02\n" +
+	"\x03wal\x18\x06 \x01(\bR\x03wal\"\xbd\x02\n" +
 	"\x0eRunSQLResponse\x122\n" +
 	"\aoutcome\x18\x01 \x01(\v2\x18.wasmatrix.v1.SQLOutcomeR\aoutcome\x12%\n" +
 	"\x0ein_transaction\x18\x02 \x01(\bR\rinTransaction\x12\x1b\n" +
 	"\thas_state\x18\x03 \x01(\bR\bhasState\x122\n" +
 	"\afailure\x18\x04 \x01(\v2\x18.wasmatrix.v1.SQLFailureR\afailure\x12,\n" +
 	"\x05state\x18\x05 \x01(\v2\x16.wasmatrix.v1.SQLStateR\x05state\x125\n" +
-	"\bcomputed\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bcomputed\"\xa6\x01\n" +
+	"\bcomputed\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bcomputed\x12\x1a\n" +
+	"\bquestion\x18\a \x01(\fR\bquestion\"\xa6\x01\n" +
 	"\n" +
 	"SQLOutcome\x12!\n" +
 	"\fcolumn_names\x18\x01 \x03(\fR\vcolumnNames\x12!\n" +

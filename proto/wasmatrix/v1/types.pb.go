@@ -639,8 +639,13 @@ type InstanceSpec struct {
 	Attempts uint32 `protobuf:"varint,48,opt,name=attempts,proto3" json:"attempts,omitempty"`
 	// Its messages reach only instances of the same app that have this setting, and come only from them.
 	PrivateSubjects bool `protobuf:"varint,49,opt,name=private_subjects,json=privateSubjects,proto3" json:"private_subjects,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The guest runs as a program does on a host. With routes, it runs all the time, and gets all requests.
+	Process bool `protobuf:"varint,50,opt,name=process,proto3" json:"process,omitempty"`
+	// The directory of a process whose files are replicated, and its quota. The default is 10 GiB.
+	Volume        string `protobuf:"bytes,51,opt,name=volume,proto3" json:"volume,omitempty"`
+	VolumeBytes   uint64 `protobuf:"varint,52,opt,name=volume_bytes,json=volumeBytes,proto3" json:"volume_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InstanceSpec) Reset() {
@@ -951,6 +956,27 @@ func (x *InstanceSpec) GetPrivateSubjects() bool {
 		return x.PrivateSubjects
 	}
 	return false
+}
+
+func (x *InstanceSpec) GetProcess() bool {
+	if x != nil {
+		return x.Process
+	}
+	return false
+}
+
+func (x *InstanceSpec) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *InstanceSpec) GetVolumeBytes() uint64 {
+	if x != nil {
+		return x.VolumeBytes
+	}
+	return 0
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3157,7 +3183,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xa8\x0e\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xfd\x0e\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3206,7 +3232,10 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"on_message\x18. \x01(\tR\tonMessage\x12 \n" +
 	"\vconcurrency\x18/ \x01(\rR\vconcurrency\x12\x1a\n" +
 	"\battempts\x180 \x01(\rR\battempts\x12)\n" +
-	"\x10private_subjects\x181 \x01(\bR\x0fprivateSubjects\x1a6\n" +
+	"\x10private_subjects\x181 \x01(\bR\x0fprivateSubjects\x12\x18\n" +
+	"\aprocess\x182 \x01(\bR\aprocess\x12\x16\n" +
+	"\x06volume\x183 \x01(\tR\x06volume\x12!\n" +
+	"\fvolume_bytes\x184 \x01(\x04R\vvolumeBytes\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

@@ -155,10 +155,12 @@ func advise(c *call) error {
 	return nil
 }
 
-// sync has nothing to do: no file outlives the guest.
 func sync(c *call) error {
-	_, err := c.get(c.number(0))
-	return err
+	d, err := c.get(c.number(0))
+	if err != nil || d.file == nil {
+		return err
+	}
+	return d.file.Sync(c.ctx)
 }
 
 func setTimes(c *call) error {

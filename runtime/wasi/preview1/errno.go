@@ -16,6 +16,7 @@ const (
 	errAccess        errno = 2
 	errAgain         errno = 6
 	errBadDescriptor errno = 8
+	errBusy          errno = 10
 	errAborted       errno = 13
 	errRefused       errno = 14
 	errReset         errno = 15
@@ -38,8 +39,10 @@ const (
 	errNotSupported  errno = 58
 	errNotPermitted  errno = 63
 	errBrokenPipe    errno = 64
+	errReadOnly      errno = 69
 	errNotSeekable   errno = 70
 	errTimedOut      errno = 73
+	errOtherDevice   errno = 75
 )
 
 func (e errno) Error() string { return "WASI error " + strconv.Itoa(int(e)) }
@@ -49,7 +52,8 @@ var fileErrors = map[files.Error]errno{
 	files.ErrIsDirectory: errIsDirectory, files.ErrNotEmpty: errNotEmpty, files.ErrLoop: errLoop,
 	files.ErrNameTooLong: errNameTooLong, files.ErrNotUTF8: errNotUTF8, files.ErrInvalid: errInvalid,
 	files.ErrNotPermitted: errNotPermitted, files.ErrTooLarge: errTooLarge, files.ErrNoSpace: errNoSpace,
-	files.ErrTooManyOpen: errTooManyOpen, files.ErrIO: errIO,
+	files.ErrTooManyOpen: errTooManyOpen, files.ErrIO: errIO, files.ErrBusy: errBusy, files.ErrReadOnly: errReadOnly,
+	files.ErrOtherDevice: errOtherDevice,
 }
 
 // codeOf returns what the guest gets for an error.

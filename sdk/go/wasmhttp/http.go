@@ -1,10 +1,12 @@
 package wasmhttp
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"maps"
 	"net/http"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -76,7 +78,7 @@ func (t Transport) open(r *http.Request) (*exchange, error) {
 		length = -1
 	}
 	var limit int64
-	if deadline, ok := r.Context().Deadline(); ok {
+	if deadline, ok := r.Context().Deadline(); ok && abi.Await == nil {
 		limit = max(1, abi.Milliseconds(time.Until(deadline)))
 	}
 	method := r.Method
@@ -111,7 +113,7 @@ func (x *exchange) write(r *http.Request) error {
 		if n > 0 {
 			abi.Calling.Lock()
 			at, size := abi.Data(part[:n])
-			taken, failed := abi.Called(abi.HTTPWrite(x.request, at, size))
+			taken, failed := x.called(abi.HTTPWrite(x.request, at, size))
 			abi.Calling.Unlock()
 			if failed != nil {
 				return failed
@@ -147,7 +149,7 @@ func (x *exchange) writeTrailers(r *http.Request) error {
 func (x *exchange) send() (*http.Response, error) {
 	abi.Calling.Lock()
 	defer abi.Calling.Unlock()
-	status, err := abi.Called(abi.HTTPSend(x.request))
+	status, err := x.called(abi.HTTPSend(x.request))
 	if err != nil {
 		return nil, err
 	}
@@ -164,6 +166,15 @@ func (x *exchange) send() (*http.Response, error) {
 		resp.ContentLength = n
 	}
 	return resp, nil
+}
+
+// called is like abi.Called. In a process, the request's context interrupts the call.
+func (x *exchange) called(value int32) (int32, error) {
+	n, err := abi.Called(abi.Finished(value, x.cancel, nil))
+	if err != nil && value == abi.Pending {
+		err = cmp.Or(x.canceled(), err)
+	}
+	return n, err
 }
 
 func (x *exchange) canceled() error {
@@ -186,7 +197,8 @@ func (x *exchange) Read(p []byte) (int, error) {
 	abi.Calling.Lock()
 	defer abi.Calling.Unlock()
 	at, size := abi.Data(p)
-	n, err := abi.Called(abi.HTTPRead(x.request, at, size))
+	n, err := x.called(abi.HTTPRead(x.request, at, size))
+	runtime.KeepAlive(p) // a process gets the bytes after the call
 	if err != nil || n > 0 {
 		return int(n), err
 	}

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"database/sql/driver"
+	"errors"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/sdk/go/internal/abi"
@@ -23,6 +25,12 @@ type conn struct {
 	known  *knownTimes // nil unless it is SQLite
 	held   *finding    // from the first time in a transaction to its end
 
+	raw       bool                                                  // values are read as they are stored
+	functions map[string]func([]driver.Value) (driver.Value, error) // by their line in declared
+	declared  string
+	answer    func([]byte) []byte // nil without functions
+
+	open  bool   // the last statement has left a transaction open
 	inTx  bool   // from BeginTx until Commit or Rollback
 	flags uint32 // of the statements in that transaction
 	args  []byte // the last encoded arguments, for their memory
@@ -65,7 +73,9 @@ func (c *conn) QueryContext(ctx context.Context, query string, args []driver.Nam
 	}
 	b = b[resultBytes:]
 	if c.lastColumns == nil || !bytes.HasPrefix(b, c.lastColumns.encoded) {
-		c.lastColumns = newColumns(b, c.dialect)
+		if c.lastColumns = newColumns(b, c.dialect); c.raw {
+			clear(c.lastColumns.kinds)
+		}
 	}
 	b = b[len(c.lastColumns.encoded):]
 	return &rows{columns: c.lastColumns, all: b, unread: b}, nil
@@ -80,6 +90,7 @@ func (c *conn) Ping(ctx context.Context) error {
 // Close implements [driver.Conn].
 func (c *conn) Close() error {
 	abi.SQLClose(c.number)
+	c.open = false
 	c.writer.settle()
 	return nil
 }
@@ -92,6 +103,11 @@ func (c *conn) run(ctx context.Context, query string, args []driver.NamedValue, 
 	if c.inTx && !inTransaction(c.number) { // the statement would be committed on its own
 		return nil, errorf(abi.ErrConflict,
 			"the transaction has ended before Commit or Rollback: by one of its statements, or with the request that began it")
+	}
+	if c.open && !inTransaction(c.number) {
+		if answered, err := c.afterRequest(query); answered {
+			return make(values, resultBytes+1+8), err
+		}
 	}
 	format, err := c.timeFormat(ctx, query, args)
 	if err != nil {
@@ -114,6 +130,19 @@ func (c *conn) run(ctx context.Context, query string, args []driver.NamedValue, 
 		defer c.writer.ran(c.number)
 	}
 	return c.call(ctx, query, encoded, names, most)
+}
+
+// afterRequest answers the statements of a transaction that has ended with its request. They would
+// be committed one by one.
+func (c *conn) afterRequest(query string) (answered bool, _ error) {
+	word, rest := firstWord(query)
+	rollback := among(word, "ROLLBACK") && !among("TO", strings.Fields(rest)...)
+	c.open = !rollback && !among(word, "BEGIN", "START", "COMMIT", "END")
+	if rollback || among(word, "BEGIN", "START") {
+		return rollback, nil
+	}
+	return true, errorf(abi.ErrConflict,
+		"the transaction was rolled back at the end of the request that began it; run ROLLBACK, or set `process: true`")
 }
 
 // query runs one of the driver's own statements, and returns the values of all its rows.
@@ -151,12 +180,14 @@ func (c *conn) call(ctx context.Context, query string, args, names []byte, most 
 	argsAt, argsSize := abi.Data(args)
 	namesAt, namesSize := abi.Data(names)
 	size := abi.SQLRun(c.number, c.capability, c.database, query, argsAt, argsSize, namesAt, namesSize, c.flags, timeout)
-	if size >= 0 {
+	size = abi.Finished(size, ctx.Done(), c.answer)
+	if c.open = inTransaction(c.number); size >= 0 {
 		return abi.ResultUpTo(min(size, most)), nil
 	}
 	e := failure(size)
 	e.Code = string(abi.ResultUpTo(abi.SQLErrorCode()))
 	e.late = limited && !time.Now().Before(deadline)
+	e.canceled = errors.Is(ctx.Err(), context.Canceled)
 	return nil, e
 }
 

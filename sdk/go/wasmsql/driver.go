@@ -44,7 +44,9 @@ func (Driver) Open(name string) (driver.Conn, error) {
 		return nil, errorf(abi.ErrInvalidRequest,
 			`sql.Open needs the id of a provider, such as "sql" or "sql/DATABASE"; the provider has the address of the database`)
 	}
-	if hasOption {
+	if c.raw = option == "times=raw"; c.raw { // for the drivers of a process, which convert times themselves
+		c.chosen = sqliteTimes
+	} else if hasOption {
 		format, ok := strings.CutPrefix(strings.ToLower(option), "times=")
 		if c.chosen = formatNamed(format); !ok || c.chosen == nil {
 			return nil, errorf(abi.ErrInvalidRequest,
@@ -58,7 +60,7 @@ func (Driver) Open(name string) (driver.Conn, error) {
 	}
 	lastNumber++
 	c.number, c.dialect = lastNumber, string(abi.Result())
-	if c.dialect == sqlite {
+	if c.dialect == sqlite && !c.raw {
 		if databases[c.address] == nil {
 			databases[c.address] = &shared{writer: writer{turn: make(chan struct{}, 1)}}
 		}

@@ -21,7 +21,8 @@ type Error struct {
 	// It is empty unless the error comes from the database.
 	Code string
 
-	late bool // the deadline of the statement's context has passed
+	late     bool // the deadline of the statement's context has passed
+	canceled bool
 }
 
 func (e *Error) Error() string { return e.Message }
@@ -32,6 +33,9 @@ func (e *Error) Unwrap() []error {
 	causes := []error{&abi.Error{Status: e.Status, Message: e.Message}}
 	if e.late {
 		causes = append(causes, context.DeadlineExceeded)
+	}
+	if e.canceled {
+		causes = append(causes, context.Canceled)
 	}
 	return causes
 }

@@ -25,6 +25,7 @@ const (
 var (
 	isOld     = matches("????-??-??T??:??:??.?????????Z")
 	hasT      = matches("????-??-??T??:??*[0-9Z]")
+	hasSpace  = matches("????-??-?? ??:??*")
 	hasOffset = matches("????-??-?? ??:??:??*[+-]??:??")
 )
 
@@ -155,8 +156,8 @@ func (c *conn) recordedFormat(ctx context.Context) (*timeFormat, error) {
 	return format, err
 }
 
-// search returns the format that suits the rows of a database. Older guests may have written to
-// any column of any row, so it reads all of them unless it finds a T.
+// search returns the format that suits the rows of a database. Columns of times come first, since
+// others may have any text of users. But older guests may have written to any column of any row.
 func (c *conn) search(ctx context.Context) (*timeFormat, error) {
 	_, tables, err := c.schema(ctx, allTables)
 	if err != nil {
@@ -166,9 +167,12 @@ func (c *conn) search(ctx context.Context) (*timeFormat, error) {
 		query  func(table) string
 		format *timeFormat
 	}{
-		{func(t table) string { return t.newRow(t.columns, hasT) }, rfc3339Times},
-		{func(t table) string { return t.anyRow(t.columns, hasT) }, rfc3339Times},
+		{func(t table) string { return t.newRow(t.times, hasT) }, rfc3339Times},
+		{func(t table) string { return t.anyRow(t.times, hasT) }, rfc3339Times},
 		{func(t table) string { return t.newRow(t.times, hasOffset) }, offsetTimes},
+		{func(t table) string { return t.anyRow(t.columns, isOld) }, rfc3339Times},
+		{func(t table) string { return t.newRow(t.times, hasSpace) }, sqliteTimes},
+		{func(t table) string { return t.anyRow(t.columns, hasT) }, rfc3339Times},
 	} {
 		if found, err := c.firstWith(ctx, tables, step.query); err != nil || found != "" {
 			return step.format, err

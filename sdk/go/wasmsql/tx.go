@@ -74,7 +74,7 @@ func (t tx) Commit() error {
 // Rollback implements [driver.Tx].
 func (t tx) Rollback() error {
 	c := t.conn
-	c.inTx, c.flags = false, 0
+	c.inTx, c.open, c.flags = false, false, 0
 	if !inTransaction(c.number) {
 		c.writer.settle()
 		return nil
@@ -85,3 +85,6 @@ func (t tx) Rollback() error {
 	}
 	return err
 }
+
+// InTransaction reports whether the last statement has left a transaction open.
+func (c *conn) InTransaction() bool { return c.open }

@@ -3,21 +3,69 @@ package sqlite3
 import (
 	"database/sql"
 	"database/sql/driver"
+	"errors"
+	"net/url"
+	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/sqlite"
 )
 
 func init() { sql.Register("sqlite3", &SQLiteDriver{}) }
 
-// SQLiteDriver opens the instance's database.
-type SQLiteDriver struct{}
+// SQLiteDriver opens the instance's databases.
+type SQLiteDriver struct {
+	// ConnectHook is called for each new connection. It may be nil.
+	ConnectHook func(*SQLiteConn) error
+}
+
+// SQLiteTimestampFormats are the formats of times. The driver writes the first one.
+var SQLiteTimestampFormats = slices.Clone(sqlite.Layouts)
 
 // Open implements [driver.Driver].
-func (*SQLiteDriver) Open(name string) (driver.Conn, error) {
-	return sqlite.Open(name, func(code int, cause error) error {
+func (d *SQLiteDriver) Open(name string) (driver.Conn, error) {
+	opened, err := sqlite.Driver{Configure: configure, Translate: func(code int, cause error) error {
 		return Error{Code: ErrNo(code & 0xff), ExtendedCode: ErrNoExtended(code), cause: cause}
-	})
+	}}.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	c := &SQLiteConn{opened}
+	if d.ConnectHook != nil {
+		if err := d.ConnectHook(c); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+	}
+	return c, nil
+}
+
+func configure(options url.Values, s *sqlite.Settings) (err error) {
+	s.Read, s.WriteTime = read, func(t time.Time) driver.Value { return t.Format(SQLiteTimestampFormats[0]) }
+	if zone := options.Get("_loc"); strings.EqualFold(zone, "auto") {
+		s.Zone = time.Local
+	} else if zone != "" {
+		s.Zone, err = time.LoadLocation(zone)
+	}
+	return err
+}
+
+func read(stored driver.Value, declared string) driver.Value {
+	switch v := stored.(type) {
+	case int64:
+		if sqlite.IsTime(declared) {
+			return sqlite.Unix(v)
+		} else if declared == "BOOLEAN" {
+			return v > 0
+		}
+	case string:
+		if sqlite.IsTime(declared) {
+			t, _ := sqlite.ParseTime(v, SQLiteTimestampFormats, time.UTC) // other texts become the zero time
+			return t
+		}
+	}
+	return stored
 }
 
 // Error is a statement that SQLite has rejected.

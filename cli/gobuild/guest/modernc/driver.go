@@ -3,19 +3,40 @@ package sqlite
 import (
 	"database/sql"
 	"database/sql/driver"
+	"errors"
 	"fmt"
 
 	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/sqlite"
 )
 
-func init() { sql.Register("sqlite", &Driver{}) }
+var registered = &Driver{}
 
-// Driver opens the instance's database.
-type Driver struct{}
+func init() { sql.Register("sqlite", registered) }
+
+// Driver opens the instance's databases.
+type Driver struct {
+	hooks     []ConnectionHookFn
+	functions []function
+}
 
 // Open implements [driver.Driver].
-func (*Driver) Open(name string) (driver.Conn, error) {
-	return sqlite.Open(name, func(code int, cause error) error { return &Error{code, cause} })
+func (d *Driver) Open(name string) (driver.Conn, error) {
+	translate := func(code int, cause error) error { return &Error{code, cause} }
+	c, err := sqlite.Driver{Configure: configure, Translate: translate}.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range d.functions {
+		if err := c.AddFunction(f.name, int(f.NArgs), f.Deterministic, f.call); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+	}
+	for _, hook := range d.hooks {
+		if err := hook(c, name); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+	}
+	return c, nil
 }
 
 // Error is a statement that SQLite has rejected.

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/remark"
 	"github.com/wasmatrix/wasmatrix/sdk/go/wasmnet"
 )
 
@@ -13,6 +15,9 @@ const (
 	provider = wasmnet.Dialer("tcp")
 	loopback = "127.0.0.1"
 )
+
+// InProcess is set in a process. There, Go's own dialer runs in place of [Dial].
+var InProcess bool
 
 // inMemory marks the context of a connection that package net makes itself.
 type inMemory struct{}
@@ -22,9 +27,51 @@ func Dial(ctx context.Context, d *net.Dialer, network, address string) (net.Conn
 	switch {
 	case strings.HasPrefix(network, "udp"):
 		return nil, &net.OpError{Op: "dial", Net: network, Err: errors.New("guests of wasmatrix have no UDP")}
-	case !strings.HasPrefix(network, "tcp"), ctx.Value(inMemory{}) != nil:
+	case !strings.HasPrefix(network, "tcp"), OnlyOwn(ctx):
 		return nil, nil
 	}
+	at, unresolved := netip.ParseAddrPort(strings.Replace(address, "localhost:", loopback+":", 1))
+	var err error
+	if unresolved == nil {
+		err = control(ctx, d, at)
+	}
+	if trial := TrialOf(ctx); trial != nil {
+		if trial.Refusal = err; unresolved != nil && (d.Control != nil || d.ControlContext != nil) {
+			remark.Once("in a pool, Dialer.Control doesn't see the addresses of the hosts of HTTP requests, only the node's own rules " +
+				"check them; set `process: true`")
+		}
+		return nil, ErrTrial
+	}
+	if err != nil {
+		return nil, err
+	}
+	conn, err := connect(ctx, d, address)
+	if err == nil && unresolved != nil { // only now is the address known, but nothing was sent yet
+		if err := control(ctx, d, conn.RemoteAddr().(*net.TCPAddr).AddrPort()); err != nil {
+			return nil, errors.Join(err, conn.Close())
+		}
+	}
+	return conn, err
+}
+
+// control asks the dialer whether it allows an address.
+func control(ctx context.Context, d *net.Dialer, at netip.AddrPort) (err error) {
+	network := "tcp6"
+	if at = netip.AddrPortFrom(at.Addr().Unmap(), at.Port()); at.Addr().Is4() {
+		network = "tcp4"
+	}
+	if d.ControlContext != nil {
+		err = d.ControlContext(ctx, network, at.String(), RawConn{})
+	} else if d.Control != nil {
+		err = d.Control(network, at.String(), RawConn{})
+	}
+	if err != nil {
+		return &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(at), Err: err}
+	}
+	return nil
+}
+
+func connect(ctx context.Context, d *net.Dialer, address string) (net.Conn, error) {
 	if own := DialOwn(ctx, address); own != nil {
 		return own, nil
 	}
@@ -39,6 +86,9 @@ func Dial(ctx context.Context, d *net.Dialer, network, address string) (net.Conn
 	}
 	return provider.DialContext(ctx, "tcp", address)
 }
+
+// OnlyOwn reports whether a connection may only go to the program itself.
+func OnlyOwn(ctx context.Context) bool { return ctx.Value(inMemory{}) != nil }
 
 // DialOwn returns a connection if the program itself listens at an address, and else nil.
 func DialOwn(ctx context.Context, address string) net.Conn {

@@ -11,14 +11,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/network"
 	"github.com/wasmatrix/wasmatrix/sdk/go/wasmhttp"
 )
 
 const (
-	// defaultPort is the value of PORT unless the instance sets it. Many servers need the variable.
-	defaultPort = "8080"
-	// profilerPort is where programs serve net/http/pprof by convention.
-	profilerPort = "6060"
 	// settle is how long a server on another port than PORT waits for more servers.
 	settle = 5 * time.Millisecond
 	// patience is how long main may run without a server before the log says so.
@@ -53,9 +50,7 @@ var _ = reuse
 
 // Prepare makes the guest answer requests. It runs before the program's packages are initialized.
 func Prepare() {
-	if os.Getenv("PORT") == "" {
-		_ = os.Setenv("PORT", defaultPort) // fails only for invalid names
-	}
+	network.SetPort()
 	wasmhttp.Handle(http.HandlerFunc(serveHTTP))
 }
 
@@ -70,20 +65,12 @@ func Serve(s *http.Server, l net.Listener) {
 		return
 	}
 	slices.SortStableFunc(servers, func(a, b *server) int { return cmp.Compare(a.rank(), b.rank()) })
-	if servers[0].port != os.Getenv("PORT") && servers[1].port != profilerPort {
+	if servers[0].rank() != network.Chosen && servers[1].rank() != network.Profiler {
 		remark("the program has several servers, and the one on port %s gets the requests; set PORT to choose another", servers[0].port)
 	}
 }
 
-func (s *server) rank() int {
-	switch s.port {
-	case os.Getenv("PORT"):
-		return 0
-	case profilerPort:
-		return 2
-	}
-	return 1
-}
+func (s *server) rank() int { return network.Rank(s.port) }
 
 // baseContext returns the context that net/http would give to a connection.
 func baseContext(s *http.Server, l net.Listener) context.Context {
@@ -122,13 +109,14 @@ func chosen() *server {
 
 // start runs main until it has a server.
 func start() {
+	time.AfterFunc(100*365*24*time.Hour, func() {}) // without a timer, Go takes a quiet event stream for a deadlock
 	go func() {
 		Main()
 		remark("main has returned; a program with a route must keep its http.Server running")
 		os.Exit(1)
 	}()
 	slow := time.AfterFunc(patience, func() {
-		remark("main has not started an http.Server within %s; servers without net/http, such as fasthttp, get no requests", patience)
+		remark("main has not started an http.Server within %s; servers without net/http, such as fasthttp, need --process", patience)
 	})
 	defer slow.Stop()
 	if <-started; chosen().rank() > 0 {

@@ -2,77 +2,129 @@ package sqlite
 
 import (
 	"context"
-	"database/sql/driver"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
+	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/remark"
+	wasmatrix "github.com/wasmatrix/wasmatrix/sdk/go"
 	"github.com/wasmatrix/wasmatrix/sdk/go/wasmsql"
 )
 
-// provider is the id of the capability.
-const provider = "sql"
+// The ids of the capability, and of a process's databases in memory.
+const provider, inMemory = "sql", "(memory)"
 
-// Translate returns the error that a driver has for an extended result code of SQLite.
-type Translate func(code int, cause error) error
+// Locate returns the database for the file at an absolute path. It is nil unless the program is a
+// process. In a pool, all files are the app's database, with the defaults of version 0.3.
+var Locate func(path string, create bool) (string, error)
 
-// Open returns a connection for a data source name of one of the usual drivers.
-func Open(name string, translate Translate) (driver.Conn, error) {
-	pragmas, err := pragmasOf(name)
-	if err != nil {
-		return nil, err
+// Driver describes one of the usual drivers.
+type Driver struct {
+	// Translate returns the error that the driver has for an extended result code of SQLite.
+	Translate func(code int, cause error) error
+	// Configure reads the options of a data source name.
+	Configure func(url.Values, *Settings) error
+	// Strict drivers enforce foreign keys by default, and take no text in double quotes.
+	Strict bool
+}
+
+// Open returns a connection for a data source name.
+func (d Driver) Open(name string) (*Conn, error) {
+	file, query, _ := strings.Cut(name, "?")
+	options, err := url.ParseQuery(query)
+	c := &Conn{driver: d}
+	if err == nil {
+		err = c.settings.read(d, options)
 	}
-	opened, err := wasmsql.Driver{}.Open(provider)
 	if err != nil {
-		return nil, fmt.Errorf("open the app's database, which needs `capability: {sql: [sql:read, sql:write]}`: %w", err)
+		return nil, fmt.Errorf("the options of the database %s: %w", file, err)
 	}
-	c := conn{opened.(wholeConn), translate}
-	for _, pragma := range pragmas {
-		if _, err := c.ExecContext(context.Background(), "PRAGMA "+pragma, nil); err != nil {
-			return nil, errors.Join(fmt.Errorf("PRAGMA %s: %w", pragma, err), c.Close())
-		}
+	address, err := addressOf(file, options)
+	if errors.Is(err, wasmatrix.ErrUnknownGrant) {
+		return nil, needsGrant(err)
+	} else if err != nil {
+		return nil, d.Translate(cantOpen, fmt.Errorf("unable to open database file: %w", err))
+	}
+	opened, err := wasmsql.Driver{}.Open(address)
+	if err != nil {
+		return nil, needsGrant(err)
+	}
+	c.wholeConn = opened.(wholeConn)
+	if err := c.prepare(context.Background()); err != nil {
+		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
 }
 
-// switches are the options of mattn's driver that change what statements do, with their pragmas.
-// The others tune files and locks, which guests don't have.
-var switches = map[string]string{
-	"_foreign_keys": "foreign_keys", "_fk": "foreign_keys",
-	"_recursive_triggers": "recursive_triggers", "_rt": "recursive_triggers",
-	"_case_sensitive_like": "case_sensitive_like", "_cslike": "case_sensitive_like",
-	"_ignore_check_constraints": "ignore_check_constraints", "_query_only": "query_only",
+func needsGrant(err error) error {
+	return fmt.Errorf("open the app's database, which needs `capability: {sql: [sql:read, sql:write]}`: %w", err)
 }
 
-// pragmasOf returns the settings that a data source name asks for.
-func pragmasOf(name string) (pragmas []string, err error) {
-	file, query, _ := strings.Cut(name, "?")
-	options, err := url.ParseQuery(query)
-	if err != nil {
-		return nil, fmt.Errorf("the options of the database %s: %w", file, err)
-	}
-	if strings.TrimPrefix(file, "file:") == ":memory:" || options.Get("mode") == "memory" || options.Get("vfs") == "memdb" {
-		return nil, errors.New("guests of wasmatrix have no databases in memory; give any file name to open the app's database")
-	}
-	for option, pragma := range switches {
-		if value := options.Get(option); value != "" {
-			pragmas = append(pragmas, pragma+" = '"+strings.ReplaceAll(value, "'", "''")+"'")
+var (
+	private   atomic.Uint64          // numbers the databases that have one connection
+	firstFile atomic.Pointer[string] // of a pool
+)
+
+// addressOf returns the name of a file's database for package wasmsql.
+func addressOf(file string, options url.Values) (string, error) {
+	const raw = "?times=raw"
+	path, isURI := pathOf(file)
+	memory := path == ":memory:" || options.Get("mode") == "memory" || options.Get("vfs") == "memdb"
+	switch {
+	case Locate == nil && memory:
+		return "", errors.New("a pool has no databases in memory; set `process: true`, or give any file name to open the app's database")
+	case Locate == nil:
+		if firstFile.CompareAndSwap(nil, &path); filepath.Clean("/"+*firstFile.Load()) != filepath.Clean("/"+path) {
+			remark.Once("%s and all other SQLite files are one database; with `process: true`, each is its own", *firstFile.Load())
 		}
+		return provider, nil
+	case memory && isURI && (options.Get("cache") == "shared" || options.Get("vfs") == "memdb" && strings.HasPrefix(path, "/")):
+		return fmt.Sprintf("%s/%x%s", inMemory, sha256.Sum224([]byte(path)), raw), nil
+	case memory, path == "":
+		return fmt.Sprintf("%s/%d%s", inMemory, private.Add(1), raw), nil
 	}
-	if options.Get("mode") == "ro" {
-		pragmas = append(pragmas, "query_only = 1")
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return "", err
 	}
-	return append(pragmas, options["_pragma"]...), nil
+	name, err := Locate(path, !isURI || options.Get("mode") == "" || options.Get("mode") == "rwc")
+	return provider + "/" + name + raw, err
 }
 
-// apply translates the errors that come from SQLite itself.
-func (translate Translate) apply(err error) error {
-	if failed, ok := errors.AsType[*wasmsql.Error](err); ok {
-		if code, invalid := strconv.Atoi(failed.Code); invalid == nil {
-			return translate(code, err)
+func pathOf(file string) (path string, isURI bool) {
+	if path, isURI = strings.CutPrefix(file, "file:"); isURI {
+		if plain, err := url.PathUnescape(path); err == nil {
+			path = plain
+		}
+		path = strings.TrimPrefix(path, "//localhost")
+	}
+	return path, isURI
+}
+
+// Result codes of SQLite.
+const failed, busy, cantOpen = 1, 5, 14
+
+// translate returns the driver's errors for those that SQLite would have, too.
+func (d Driver) translate(err error) error {
+	if e, ok := errors.AsType[*wasmsql.Error](err); ok {
+		if code, invalid := strconv.Atoi(e.Code); invalid == nil {
+			return d.Translate(code, err)
+		}
+		if Locate != nil && errors.Is(err, wasmatrix.ErrConflict) { // programs look for these words, and retry
+			return d.Translate(busy, fmt.Errorf("database is locked: %w", err))
 		}
 	}
 	return err
+}
+
+// isEmpty reports whether there is no file with content at a path.
+func isEmpty(path string) bool {
+	info, err := os.Stat(path)
+	return err != nil || info.Size() == 0
 }

@@ -44,12 +44,32 @@ func (e *Error) Timeout() bool { return e.Status == ErrTimeout.Status }
 var Calling sync.Mutex
 
 // Arrival returns a channel that is closed when another message may have arrived. It is nil unless
-// the guest has a WebSocket. Calling guards it, and must be held during its calls.
+// the guest is a process or has a WebSocket. Calling guards it, and must be held during its calls.
 var Arrival func() <-chan struct{}
 
-// Called converts the return value of a call to an error if it is negative.
+// These values of a process's calls are no errors.
+const Pending, Asking = -100, -101
+
+// These two are nil unless the guest is a process, so that other guests don't import their calls.
+var (
+	// Await returns the value of the pending call, which is the last one. It unlocks Calling meanwhile.
+	// cancel interrupts the call, and answer runs the functions of a statement. Both may be nil.
+	Await func(cancel <-chan struct{}, answer func([]byte) []byte) int32
+	// SQLFunctions declares the functions of a connection.
+	SQLFunctions func(connection uint32, declared string) int32
+)
+
+// Finished returns the value of a call, after [Await] if it is pending.
+func Finished(value int32, cancel <-chan struct{}, answer func([]byte) []byte) int32 {
+	if value == Pending {
+		return Await(cancel, answer)
+	}
+	return value
+}
+
+// Called waits for the value of a call, and converts it to an error if it is negative.
 func Called(value int32) (int32, error) {
-	if value >= 0 {
+	if value = Finished(value, nil, nil); value >= 0 {
 		return value, nil
 	}
 	message := string(Result())

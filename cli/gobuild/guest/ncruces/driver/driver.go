@@ -3,6 +3,10 @@ package driver
 import (
 	"database/sql"
 	"database/sql/driver"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
 
 	sqlite3 "github.com/wasmatrix/wasmatrix/cli/gobuild/guest/ncruces"
 	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/sqlite"
@@ -20,5 +24,43 @@ type SQLite struct{}
 
 // Open implements [driver.Driver].
 func (*SQLite) Open(dataSource string) (driver.Conn, error) {
-	return sqlite.Open(dataSource, sqlite3.NewError)
+	c, err := sqlite.Driver{Configure: configure, Translate: sqlite3.NewError, Strict: true}.Open(dataSource)
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func configure(options url.Values, s *sqlite.Settings) error {
+	format, fromNumber := options.Get("_timefmt"), sqlite.Unix
+	switch toNumber, from := sqlite.Unit(strings.TrimPrefix(format, "unixepoch")); {
+	case format == "" || format == "auto" || format == "rfc3339":
+		s.WriteTime = func(t time.Time) driver.Value { return t.Format(time.RFC3339Nano) }
+	case format == "sqlite":
+		s.WriteTime = func(t time.Time) driver.Value { return t.UTC().Format(time.DateTime) }
+	case toNumber != nil:
+		s.WriteTime, fromNumber = func(t time.Time) driver.Value { return toNumber(t) }, from
+	default:
+		return fmt.Errorf("_timefmt=%s: wasmatrix has auto, rfc3339, sqlite, and unixepoch with _milli, _micro or _nano", format)
+	}
+	s.ChoosesTimes = format != ""
+	s.Read = func(stored driver.Value, declared string) driver.Value { return read(stored, declared, fromNumber) }
+	return nil
+}
+
+func read(stored driver.Value, declared string, fromNumber func(int64) time.Time) driver.Value {
+	isTime := sqlite.IsTime(declared) || declared == "TIME"
+	switch v := stored.(type) {
+	case int64:
+		if isTime {
+			return fromNumber(v).UTC()
+		}
+	case string:
+		if isTime || len(v) > len(time.DateTime) && v[len(time.DateOnly)] == 'T' {
+			if t, ok := sqlite.ParseTime(v, sqlite.Layouts, time.UTC); ok && (isTime || t.Format(time.RFC3339Nano) == v) {
+				return t
+			}
+		}
+	}
+	return stored
 }

@@ -1,0 +1,188 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/volume"
+)
+
+const (
+	// diskEvery is how often a process checks that it still has its volume.
+	diskEvery = time.Second
+	// Blobs of deleted files stay for garbageFor, for those who are copying the volume. Blobs without a
+	// row stay for orphansFor, so that a restore of the rows can be undone.
+	garbageFor, orphansFor = time.Minute, 7 * 24 * time.Hour
+)
+
+// disk is what one run of a process stores: its volume and its SQLite files.
+type disk struct {
+	files.Disk
+
+	guests *guests
+	of     *instance
+	guest  *capability.Session // with the instance's grants
+	own    *capability.Session // for the tables that the guest doesn't see
+	writer volume.Writer       // 0 unless the process writes alone
+	volume *volume.Volume      // may be nil
+
+	stop  context.CancelFunc
+	parts sync.WaitGroup
+}
+
+// The connections of a disk. Guests count theirs from 1.
+const (
+	reading = math.MaxUint32 - iota
+	writing
+	checking
+	collecting
+	cataloging
+)
+
+// openDisk takes over the data of a process. It retries while the data can't be reached, until ctx
+// ends. Calls of the guest end with life. lost is called if the process must give its data up.
+func (g *guests) openDisk(ctx, life context.Context, i *instance, lost context.CancelCauseFunc) (*disk, error) {
+	spec := i.rec.Load().GetSpec()
+	d, caller := &disk{guests: g, of: i}, capability.CallerOf(i.id, spec)
+	d.Path, d.Explain = spec.GetVolume(), i.out.remarkOnce
+	d.own = capability.NewSession(caller, caller.DiskGrants(), g.providers, g.calls.of(i))
+	if dialect, err := d.own.CheckDatabase(ctx, capability.TypeSQL, ""); fact.WritesAlone(spec) &&
+		(err != nil || dialect == capability.SQLite) {
+		d.writer = volume.NewWriter()
+	}
+	d.guest = g.openSessionFor(i, uint32(d.writer))
+	work, stop := context.WithCancel(context.WithoutCancel(ctx))
+	d.stop = stop
+	for err := d.open(ctx, life); err != nil; err = d.open(ctx, life) {
+		if ctx.Err() == nil {
+			i.out.remarkOnce("the process waits for its data: %s", err)
+		}
+		hopeless := capability.FromError(err).Status == capability.InvalidRequest
+		if hopeless || !pause(ctx, diskEvery/4) {
+			d.close()
+			return nil, rpc.Errorf(rpc.InvalidRequest, "open the data of the process: %v", err)
+		}
+	}
+	if d.volume != nil {
+		d.Volume = d.volume
+		d.parts.Go(func() { lost(d.volume.Run(work)) })
+		d.parts.Go(func() { d.collect(work) })
+	}
+	if d.writer != 0 {
+		d.parts.Go(func() { lost(d.watch(work)) })
+	}
+	return d, nil
+}
+
+func (d *disk) open(ctx, life context.Context) (err error) {
+	spec, caller := d.of.rec.Load().GetSpec(), d.own.Caller()
+	if d.Path == "" && d.guest.GrantOf(capability.TypeSQL).GetCapabilityId() != capability.TypeSQL {
+		return nil
+	}
+	switch dialect, err := d.own.CheckDatabase(ctx, capability.TypeSQL, ""); {
+	case err != nil:
+		return err
+	case dialect != capability.SQLite && d.Path == "" && d.writer == 0:
+		return nil
+	case dialect != capability.SQLite:
+		return capability.Errorf(capability.InvalidRequest, "it needs the provider sql with its default backend")
+	}
+	if d.writer != 0 {
+		if err := d.writer.Take(ctx, d.tables(checking)); err != nil {
+			return err
+		}
+	}
+	if d.Databases, err = volume.OpenCatalog(life, caller.Database(), d.connect, d.Explain); err != nil || d.Path == "" {
+		return err
+	}
+	d.volume, err = volume.Open(life, volume.Config{
+		Read: d.tables(reading), Write: d.tables(writing), Blobs: d.own.Blobs(capability.TypeBlob),
+		Bucket: capability.VolumeOf(caller.Name), Writer: d.writer, Quota: int64(spec.GetVolumeBytes()), Explain: d.Explain,
+	})
+	return err
+}
+
+// tables returns a connection to the volume's database.
+func (d *disk) tables(number uint32) volume.Run {
+	return runOn(d.own, number, capability.VolumeOf(d.own.Caller().Name))
+}
+
+// connect implements [volume.Connect]. The guest's own grants decide whether it may read a file of
+// SQLite, and whether it may add or remove one.
+func (d *disk) connect(database string) (volume.Run, func()) {
+	if caller := d.own.Caller(); database != capability.CatalogOf(caller.Database()) {
+		return runOn(d.guest, cataloging, database), func() { d.guest.Disconnect(cataloging) }
+	}
+	return func(ctx context.Context, st capability.Statement) (capability.Result, error) {
+		g := d.guest.GrantOf(capability.TypeSQL)
+		st.ReadOnly = g.GetCapabilityId() != capability.TypeSQL || !slices.Contains(g.GetPermissions(), capability.SQLWrite)
+		return runOn(d.own, cataloging, database)(ctx, st)
+	}, func() { d.own.Disconnect(cataloging) }
+}
+
+func runOn(s *capability.Session, number uint32, database string) volume.Run {
+	return func(ctx context.Context, st capability.Statement) (capability.Result, error) {
+		return s.Run(ctx, capability.Connection{Number: number, CapabilityID: capability.TypeSQL, Database: database}, st)
+	}
+}
+
+// watch returns why the process must give its data up, or nil when ctx ends.
+func (d *disk) watch(ctx context.Context) error {
+	for pause(ctx, diskEvery) {
+		var batch int64
+		if d.volume != nil {
+			batch = d.volume.Batch()
+		}
+		if err := d.writer.Check(ctx, d.tables(checking), batch); yieldsVolume(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// yieldsVolume reports whether a process has stopped for another writer, which is no failure.
+func yieldsVolume(cause error) bool {
+	return errors.Is(cause, volume.ErrReserved) || errors.Is(cause, volume.ErrTaken)
+}
+
+// collect deletes unused blobs until ctx ends.
+func (d *disk) collect(ctx context.Context) {
+	run := d.tables(collecting)
+	for rounds := 0; pause(ctx, 5*diskEvery); rounds++ {
+		err := d.volume.Collect(ctx, run, garbageFor)
+		if time.Duration(rounds)*5*diskEvery == orphansFor {
+			err = errors.Join(err, d.volume.FindOrphans(ctx, run, time.Now().Add(-orphansFor)))
+		}
+		if err != nil && ctx.Err() == nil {
+			d.Explain("can't free the space of deleted files; retrying: %s", err)
+		}
+	}
+}
+
+// close stores what the guest has written, also if it has crashed.
+func (d *disk) close() {
+	d.guests.closeSession(d.of, d.guest)
+	defer d.own.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), lastRequests)
+	defer cancel()
+	if d.Volume != nil {
+		if err := d.Volume.Sync(ctx); err != nil {
+			d.of.out.remark("the last changes of the volume, which the process had not synced, may be lost: %s", err)
+		}
+	}
+	d.stop()
+	d.parts.Wait()
+	if d.writer != 0 {
+		ctx, cancel := context.WithTimeout(ctx, diskEvery)
+		defer cancel()
+		_ = d.writer.Leave(ctx, d.tables(checking)) // it only shortens the wait of `volume put`
+	}
+}

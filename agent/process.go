@@ -1,0 +1,238 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability/sql/memory"
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	wasm "github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/runtime/live"
+)
+
+const (
+	// listenWithin is how long a process may take until it accepts connections. It may migrate first.
+	listenWithin = 5 * time.Minute
+	// exitWithin is how long a process has after SIGTERM, as in Docker. Before that, its requests have
+	// as long to finish.
+	exitWithin = 10 * time.Second
+	// A process is restarted after it has failed this many checks in a row, within hangsAfter.
+	failedChecks, hangsAfter = 3, 30 * time.Second
+)
+
+var errNotListening = rpc.Errorf(rpc.InvalidRequest, "it has not listened on a TCP port within %s", listenWithin)
+
+// process is one run of a guest with --process.
+type process struct {
+	*instance
+
+	handlers *handlers
+	guest    *live.Guest
+	running  *wasm.Instance
+	served   *requests     // nil without routes
+	ended    chan struct{} // closed when the guest has ended
+	// asked ends when the process must stop. It gets time for that, unless kill is called.
+	asked     context.Context //nolint:containedctx // of the run
+	ask, kill context.CancelCauseFunc
+}
+
+// runProcess runs a process until it ends. begun is called when it serves. It has time to stop
+// after ctx has ended, but not after the node has lost contact with the leader.
+func (g *guests) runProcess(ctx context.Context, clock *clock, i *instance, module *wasm.Module, fuel uint64, begun func()) end {
+	if !module.IsProcess() {
+		return i.notBegun(rpc.Errorf(rpc.InvalidRequest, "--process needs the directory of a Go program, and not a finished module"))
+	}
+	p := &process{instance: i, handlers: g.handlers, guest: live.New(), ended: make(chan struct{})}
+	life, kill := g.contact.lasts(i)
+	defer kill(nil)
+	p.asked, p.ask = context.WithCancelCause(ctx)
+	defer p.ask(nil)
+	p.kill = kill
+	d, err := g.openDisk(p.asked, life, i, p.ask)
+	if err != nil {
+		return i.notBegun(causeOr(ctx, err))
+	}
+	defer d.close()
+	s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: d.guest, Env: p.environment()})
+	s.Fuel, s.Process = fuel, &wasm.Process{Guest: p.guest, Disk: d.Disk,
+		Memory: memory.NewSession(d.guest.Caller(), g.calls.of(i), g.engine.ScratchDir(), int64(s.MemoryLimit))}
+	defer s.Process.Memory.Close()
+	if err := g.launch(ctx, i, module, func(ctx context.Context) (err error) {
+		p.running, err = g.engine.Instantiate(ctx, module, s)
+		return err
+	}); err != nil {
+		return i.notBegun(err)
+	}
+	if fact.ServesHTTP(i.rec.Load().GetSpec()) {
+		p.served = newRequests(i, module, s.Env)
+		p.served.process = p.guest
+	} else {
+		clock.start()
+	}
+	return p.run(life, g, begun)
+}
+
+// environment tells Go's garbage collector the limit. It would ask for twice the live memory.
+func (p *process) environment() map[string]string {
+	rec := p.rec.Load()
+	env := map[string]string{"GOMEMLIMIT": strconv.FormatUint(rec.GetSpec().GetMemoryLimitBytes()/4*3, 10), "HOME": "/"}
+	maps.Copy(env, withDueTime(p.withBlobToken(p.env()), rec))
+	return env
+}
+
+func (p *process) run(life context.Context, g *guests, begun func()) (e end) {
+	var parts sync.WaitGroup
+	var interrupted error
+	began := time.Now()
+	g.begin(p.instance, p.running)
+	parts.Go(func() {
+		e = g.run(life, p.instance, p.running)
+		interrupted = context.Cause(p.asked)
+		p.ask(errClosed)
+		close(p.ended)
+		p.guest.Close()
+	})
+	// After a move or a crash, there is no old version to fall back on. So its policy restarts it.
+	first := p.served != nil && p.isStarting() && !p.relocated
+	if !first {
+		begun()
+	}
+	refused := p.awaitServer(first)
+	if refused != nil {
+		p.ask(refused)
+	} else {
+		p.requests.Store(p.served)
+		parts.Go(p.watch)
+		if first {
+			begun()
+		}
+	}
+	<-p.asked.Done()
+	p.terminate()
+	parts.Wait()
+	p.out.flush()
+	if e.ran = time.Since(began); interrupted != nil {
+		e.exited, e.err, e.why = false, interrupted, clip(interrupted.Error())
+		e.held = yieldsVolume(interrupted)
+	}
+	if first && refused != nil {
+		e.began, e.err = false, cmp.Or[error](interrupted,
+			rpc.Errorf(rpc.InvalidRequest, "the server doesn't start: %s", cmp.Or(e.why, "main has returned")))
+	}
+	return e
+}
+
+// awaitServer waits until a process with routes accepts connections, and passes its check.
+func (p *process) awaitServer(first bool) error {
+	if p.served == nil {
+		return nil
+	}
+	p.checking.Store(true)
+	defer p.checking.Store(false)
+	slow := time.AfterFunc(exitWithin, func() { p.out.remark("requests wait, because the program doesn't listen on a TCP port yet") })
+	defer slow.Stop()
+	select {
+	case <-p.guest.Listening():
+		slow.Stop()
+	case <-p.asked.Done():
+		return context.Cause(p.asked)
+	case <-time.After(listenWithin):
+		return errNotListening
+	}
+	err := p.handlers.check(p.asked, p.instance, p.served, first && p.rec.Load().GetSpec().GetTryFirst(), checkWithin)
+	return causeOr(p.asked, err)
+}
+
+// watch ends a server that hangs: one goroutine keeps the others from running, or its check fails.
+func (p *process) watch() {
+	if p.served == nil {
+		return
+	}
+	within, path := cmp.Or(min(p.served.limit, hangsAfter), hangsAfter), p.rec.Load().GetSpec().GetHttpCheck()
+	var computed time.Duration
+	for spins, fails := 0, 0; pause(p.asked, max(within/failedChecks, time.Second)); {
+		before := computed
+		if computed = p.running.Usage().CPU; p.guest.Responds() {
+			spins = 0
+		} else if computed > before { // and has not waited for its share or its disk
+			spins++
+		}
+		if spins == failedChecks {
+			p.kill(fmt.Errorf("it hangs: a loop without calls has kept all other goroutines waiting for %s", within))
+		}
+		if path == "" {
+			continue
+		}
+		if status, err := p.handlers.ask(p.asked, p.instance, p.served, http.MethodGet, path); err == nil && status < 400 {
+			fails = 0
+		} else if fails++; fails == failedChecks {
+			p.ask(fmt.Errorf("it hangs: GET %s (--http-check) has failed %d times in a row", path, fails))
+		}
+	}
+}
+
+// terminate lets the requests finish, sends SIGTERM, and waits for the end of the guest. Meanwhile,
+// the ingress holds new requests.
+func (p *process) terminate() {
+	if p.served != nil {
+		p.requests.Store(nil)
+		p.served.close()
+		p.served.endStreams()
+		p.handlers.finishRequests(p.served, exitWithin)
+	}
+	p.guest.Post(live.Terminate, 0)
+	select {
+	case <-p.ended:
+	case <-time.After(exitWithin):
+		p.out.remark("the process was killed, because it has not exited within %s after SIGTERM", exitWithin)
+		p.kill(errClosed)
+	}
+}
+
+// serveProcess passes the request of an exchange to a process, and ends the exchange.
+func (hs *handlers) serveProcess(i *instance, r *requests, x *exchange) error {
+	defer r.end(x)
+	r.start(x)
+	err := r.process.Serve(x.ctx, x, x.request)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, live.ErrUnseen):
+		return hs.noRequests(i)
+	case errors.Is(x.over(), errStreamEnds):
+		return nil
+	case x.over() != nil:
+		err = rpc.Errorf(failureCode(x.over()), "%w", x.over())
+	default:
+		err = rpc.Errorf(rpc.Internal, "the process failed: %s", i.shown(err.Error()))
+	}
+	if x.request.Context().Err() == nil {
+		x.remark(err.Error())
+	}
+	return err
+}
+
+var errStreamEnds = errors.New("its process stops")
+
+// endStreams ends the WebSockets and event streams of a process. They never end by themselves, and
+// their clients connect again.
+func (r *requests) endStreams() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for x := range r.active {
+		if x.webSocket != nil {
+			x.webSocket.End(instanceStops)
+		}
+		if x.webSocket != nil || x.streams.Load() {
+			x.cancel(errStreamEnds)
+		}
+	}
+}

@@ -1,0 +1,24 @@
+package runtime
+
+import "unsafe"
+
+// wasmatrixDue is set by the node while goroutines compute.
+var wasmatrixDue bool
+
+// WasmatrixPreemption returns what the node needs to preempt goroutines.
+func WasmatrixPreemption() (running, due unsafe.Pointer) {
+	var _ [16]byte = [unsafe.Offsetof(g{}.stackguard0)]byte{}
+	var _ [1313]byte = [^uint64(stackPreempt)]byte{}
+	return unsafe.Pointer(&m0.curg), unsafe.Pointer(&wasmatrixDue)
+}
+
+// wasmatrixPoll wakes the goroutines whose descriptors are ready. Without a monitor thread, Go does
+// that only when no goroutine can run.
+func wasmatrixPoll() {
+	if wasmatrixDue = false; !netpollinited() {
+		return
+	}
+	ready, delta := netpoll(0)
+	injectglist(&ready)
+	netpollAdjustWaiters(delta)
+}

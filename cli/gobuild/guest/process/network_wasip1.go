@@ -1,0 +1,92 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/network"
+	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/remark"
+	wasmatrix "github.com/wasmatrix/wasmatrix/sdk/go"
+	"github.com/wasmatrix/wasmatrix/sdk/go/wasmnet"
+	"github.com/wasmatrix/wasmatrix/sdk/go/wasmprocess"
+)
+
+// A transport with a dialer of its own looks its host up for each request, so results are kept. The
+// node remembers the addresses of that many hosts.
+const keptFor, keptHosts = 10 * time.Second, 32
+
+var (
+	lookups sync.Mutex
+	found   []lookup // the newest last
+)
+
+type lookup struct {
+	host  string
+	addrs []net.IPAddr
+	at    time.Time
+}
+
+// find returns the newest lookup that fits.
+func find(fits func(lookup) bool) lookup {
+	lookups.Lock()
+	defer lookups.Unlock()
+	for _, l := range slices.Backward(found) {
+		if fits(l) {
+			return l
+		}
+	}
+	return lookup{}
+}
+
+// Lookup returns the addresses of a host, for a network such as tcp or ip4.
+func Lookup(ctx context.Context, family, host string) ([]net.IPAddr, error) {
+	l := find(func(l lookup) bool { return l.host == host })
+	if time.Since(l.at) > keptFor {
+		addrs, err := wasmprocess.LookupIP(ctx, host)
+		if isRefusal(err) {
+			remark.Once("%s", err)
+		}
+		if err != nil {
+			return nil, &net.DNSError{
+				UnwrapErr: cmp.Or(ctx.Err(), err), Err: err.Error(), Name: host, IsNotFound: errors.Is(err, wasmatrix.ErrNotFound),
+			}
+		}
+		l = lookup{host, addrs, time.Now()}
+		lookups.Lock()
+		found = append(found[max(0, len(found)+1-keptHosts):], l)
+		lookups.Unlock()
+	}
+	return slices.DeleteFunc(slices.Clone(l.addrs), func(a net.IPAddr) bool {
+		return family == "ip4" && a.IP.To4() == nil || family == "ip6" && a.IP.To4() != nil
+	}), nil
+}
+
+// Connect opens a connection that the program's dialer has allowed.
+func Connect(ctx context.Context, to *net.TCPAddr) (net.Conn, error) {
+	if network.OnlyOwn(ctx) {
+		return nil, syscall.ECONNREFUSED
+	}
+	if trial := network.TrialOf(ctx); trial != nil {
+		return trial.Pretend(to), nil
+	}
+	c, err := wasmnet.Dialer("tcp").DialContext(ctx, "tcp", to.String())
+	if isRefusal(err) {
+		host := find(func(l lookup) bool {
+			return slices.ContainsFunc(l.addrs, func(a net.IPAddr) bool { return a.IP.Equal(to.IP) })
+		}).host
+		remark.Once(`a connection was refused; it needs the capability tcp: ["tcp:connect:%s"]`,
+			net.JoinHostPort(cmp.Or(host, to.IP.String()), strconv.Itoa(to.Port)))
+	}
+	return c, err
+}
+
+func isRefusal(err error) bool {
+	return errors.Is(err, wasmatrix.ErrPermissionDenied) || errors.Is(err, wasmatrix.ErrUnknownGrant)
+}

@@ -1,0 +1,2 @@
+// Package remark writes into the log what differs from a run outside of wasmatrix.
+package remark

@@ -1,0 +1,172 @@
+package sqlite
+
+import (
+	"context"
+	"database/sql/driver"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/remark"
+)
+
+// Settings are what a data source name asks for.
+type Settings struct {
+	// WriteTime returns how a time is stored. Read converts a stored value, by the declared type of its
+	// column in upper case.
+	WriteTime func(time.Time) driver.Value
+	Read      func(v driver.Value, declared string) driver.Value
+	// Zone is that of the times that are read, or nil for the stored one.
+	Zone *time.Location
+	// ChoosesTimes is set if an option says how times are written. A pool follows only that.
+	ChoosesTimes bool
+
+	pragmas []string
+	begin   string
+}
+
+// switches are the options that change what statements do, with their pragmas. The others tune
+// files and locks, which the cluster looks after.
+var switches = map[string]string{
+	"_foreign_keys": "foreign_keys", "_fk": "foreign_keys",
+	"_recursive_triggers": "recursive_triggers", "_rt": "recursive_triggers",
+	"_case_sensitive_like": "case_sensitive_like", "_cslike": "case_sensitive_like",
+	"_ignore_check_constraints": "ignore_check_constraints", "_query_only": "query_only",
+}
+
+// ofProcesses are further switches, which pools have always ignored.
+var ofProcesses = map[string]string{
+	"_journal_mode": "journal_mode", "_journal": "journal_mode", "_secure_delete": "secure_delete", "_dqs": "lenient_syntax",
+	"_auto_vacuum": "auto_vacuum", "_vacuum": "auto_vacuum", "_defer_foreign_keys": "defer_foreign_keys",
+	"_defer_fk": "defer_foreign_keys",
+}
+
+func (s *Settings) read(d Driver, options url.Values) error {
+	if Locate != nil {
+		if err := s.readOfProcess(d, options); err != nil {
+			return err
+		}
+	}
+	s.addSwitches(switches, options)
+	s.pragmas = append(s.pragmas, options["_pragma"]...)
+	if options.Get("mode") == "ro" {
+		s.pragmas = append(s.pragmas, "query_only = 1")
+	}
+	if Locate == nil && !d.Strict && !strings.Contains(strings.ToLower(strings.Join(s.pragmas, "")), "foreign_keys") {
+		remark.Once("unlike its SQLite driver, a pool enforces foreign keys, takes no text in double quotes, and writes times in UTC; " +
+			"`process: true` has the driver's defaults")
+	}
+	err := d.Configure(options, s)
+	if err != nil && Locate == nil {
+		remark.Once("an option of the database is ignored: %s", err)
+		s.ChoosesTimes, err = false, nil
+	}
+	return err
+}
+
+func (s *Settings) readOfProcess(d Driver, options url.Values) error {
+	for _, option := range []string{"_auth", "_auth_user", "_key", "_pragma_key", "key", "hexkey", "textkey", "vfs"} {
+		if value := options.Get(option); options.Has(option) && value != "memdb" && !strings.HasPrefix(value, "unix") {
+			return fmt.Errorf("replicated databases don't have the option %s; remove it", option)
+		}
+	}
+	lock := strings.ToLower(options.Get("_txlock"))
+	if !slices.Contains([]string{"", "deferred", "immediate", "exclusive"}, lock) {
+		return fmt.Errorf("_txlock=%s: want deferred, immediate or exclusive", lock)
+	}
+	if s.begin = "BEGIN " + lock; !d.Strict {
+		s.pragmas = []string{"foreign_keys = 0", "lenient_syntax = 1"}
+	}
+	s.addSwitches(ofProcesses, options)
+	return nil
+}
+
+func (s *Settings) addSwitches(pragmas map[string]string, options url.Values) {
+	for _, option := range slices.Sorted(maps.Keys(pragmas)) {
+		if value := options.Get(option); value != "" {
+			s.pragmas = append(s.pragmas, pragmas[option]+" = '"+strings.ReplaceAll(value, "'", "''")+"'")
+		}
+	}
+}
+
+// prepare applies the settings to a new connection.
+func (c *Conn) prepare(ctx context.Context) error {
+	s := &c.settings
+	var text string
+	for _, pragma := range s.pragmas {
+		text += "PRAGMA " + pragma + ";"
+	}
+	if Locate == nil {
+		if s.Read = nil; !s.ChoosesTimes {
+			s.WriteTime = nil
+		}
+	}
+	if text == "" && s.WriteTime == nil {
+		return nil
+	}
+	recorded, err := c.value(ctx, text+"SELECT count(*) FROM sqlite_schema WHERE name = 'wasmatrix_times'")
+	switch {
+	case err != nil:
+		return fmt.Errorf("apply the options of the database: %w", err)
+	case recorded == int64(0) || s.WriteTime == nil:
+	case Locate == nil:
+		s.WriteTime = nil
+		remark.Once("the options for writing times are ignored, because the database has times in the format of its view " +
+			"wasmatrix_times; convert them, and drop that view")
+	default:
+		remark.Once("a pool has written times in the format of the view wasmatrix_times, and this process writes them as its " +
+			"driver does; convert the old ones if statements compare them, and drop that view")
+	}
+	return nil
+}
+
+// IsTime reports whether the drivers take a declared type for that of times.
+func IsTime(declared string) bool {
+	return declared == "DATE" || declared == "DATETIME" || declared == "TIMESTAMP"
+}
+
+// Layouts are the formats of times that the drivers read. Most write the first one.
+var Layouts = []string{
+	time.DateTime + ".999999999-07:00", "2006-01-02T15:04:05.999999999-07:00", time.DateTime, "2006-01-02T15:04:05",
+	"2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly,
+}
+
+// ParseTime reads a time in one of some formats. zone applies if the text has none.
+func ParseTime(text string, layouts []string, zone *time.Location) (_ time.Time, ok bool) {
+	if rest, utc := strings.CutSuffix(text, "Z"); utc {
+		text, zone = rest, time.UTC
+	}
+	for _, layout := range layouts {
+		if t, err := time.ParseInLocation(layout, text, zone); err == nil {
+			return t, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// Unix returns the time of a number of seconds, or of milliseconds if it is too large for that.
+func Unix(n int64) time.Time {
+	if max(n, -n) > 1e12 {
+		return time.UnixMilli(n).UTC()
+	}
+	return time.Unix(n, 0).UTC()
+}
+
+// Unit returns the functions that write and read times as numbers, for the ending of an option's
+// value. They are nil for an unknown one.
+func Unit(ending string) (write func(time.Time) int64, read func(int64) time.Time) {
+	switch ending {
+	case "":
+		return time.Time.Unix, func(n int64) time.Time { return time.Unix(n, 0) }
+	case "_milli":
+		return time.Time.UnixMilli, time.UnixMilli
+	case "_micro":
+		return time.Time.UnixMicro, time.UnixMicro
+	case "_nano":
+		return time.Time.UnixNano, func(n int64) time.Time { return time.Unix(0, n) }
+	}
+	return nil, nil
+}

@@ -1,0 +1,157 @@
+package gobuild
+
+import (
+	"go/build"
+	"go/build/constraint"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/modfile"
+)
+
+// Many packages have files for a list of systems that lacks WASI. If such a package fails, it gets
+// the files of another system. Those for browsers usually say that something is unsupported.
+var systems = [][2]string{{"js", "wasm"}, linux, {"plan9", "amd64"}}
+
+// linux has an architecture for which few packages have assembly.
+var linux = [2]string{"linux", "riscv64"}
+
+// mayBePorted matches the errors that other files could mend.
+var mayBePorted = regexp.MustCompile(`undefined|unknown field|build constraints exclude|missing method`)
+
+// ports holds what a build changes in packages that don't compile for WASI.
+type ports struct {
+	stubs  bool           // see stubs.go
+	system map[string]int // by import path: the index of its system, plus 1
+}
+
+// next chooses what to try after the errors of some packages. It reports false if one of them has
+// nothing left.
+func (ps *ports) next(p *program, failed map[string]string) bool {
+	for _, errors := range failed {
+		if !ps.stubs && needsSystem.MatchString(errors) {
+			ps.stubs = true
+			return true
+		}
+	}
+	for name, errors := range failed {
+		pkg := p.find(name)
+		if pkg == nil || pkg.Module == nil || ps.system[name] == 0 && !mayBePorted.MatchString(errors) {
+			return false
+		}
+		n := slices.IndexFunc(systems[ps.system[name]:], func(system [2]string) bool {
+			other := filesFor(pkg.Dir, system)
+			return len(other.GoFiles) > 0 && !slices.Contains(other.Imports, "syscall/js") &&
+				!slices.Equal(other.GoFiles, filesFor(pkg.Dir, wasi).GoFiles)
+		})
+		if n < 0 {
+			return false
+		}
+		ps.system[name], ps.stubs = ps.system[name]+n+1, true
+	}
+	return len(failed) > 0
+}
+
+var wasi = [2]string{"wasip1", "wasm"}
+
+// filesFor describes the package in a directory for a system.
+func filesFor(dir string, system [2]string) *build.Package {
+	c := build.Default
+	c.GOOS, c.GOARCH, c.CgoEnabled, c.ToolTags = system[0], system[1], false, nil
+	pkg, _ := c.ImportDir(dir, 0) // it has no files then, or the compiler reports the error
+	return pkg
+}
+
+// apply gives the ported packages their files. They get new names, because names, too, choose
+// systems.
+func (ps *ports) apply(tool *toolchain, files overlay, p *program) error {
+	for name, n := range ps.system {
+		pkg := p.find(name)
+		if pkg == nil { // another port has removed its import
+			continue
+		}
+		dir, err := editable(tool, files, pkg)
+		if err != nil {
+			return err
+		}
+		had, wanted := filesFor(pkg.Dir, wasi).GoFiles, filesFor(pkg.Dir, systems[n-1]).GoFiles
+		for _, file := range slices.Concat(had, wanted) {
+			switch {
+			case !slices.Contains(wanted, file):
+				files[filepath.Join(dir, file)] = ""
+			case !slices.Contains(had, file):
+				source, err := os.ReadFile(filepath.Join(pkg.Dir, file))
+				if err != nil {
+					return err
+				}
+				files[filepath.Join(dir, strings.ReplaceAll(file, "_", "-"))] = withoutConstraints(string(source))
+			}
+		}
+	}
+	return nil
+}
+
+func withoutConstraints(source string) string {
+	lines := strings.Split(source, "\n")
+	for n, line := range lines {
+		if strings.HasPrefix(line, "package ") {
+			break
+		}
+		if constraint.IsGoBuild(line) || constraint.IsPlusBuild(line) {
+			lines[n] = ""
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// editable returns the directory in which the overlay can change a package. It can't in the module
+// cache, so such a module is replaced by a view of itself.
+func editable(tool *toolchain, files overlay, pkg *listed) (string, error) {
+	if !tool.inCache(pkg.Dir) {
+		return pkg.Dir, nil
+	}
+	_, view := tool.added(path.Join("ports", pkg.Module.Path))
+	view += "-" // the views of a/b and a/b/c must not be nested
+	dir, manifest := view+strings.TrimPrefix(pkg.Dir, pkg.Module.Dir), filepath.Join(view, "go.mod")
+	if files[manifest] != "" {
+		return dir, nil
+	}
+	files[manifest] = "module " + pkg.Module.Path + "\n"
+	if err := filepath.WalkDir(pkg.Module.Dir, func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			files[view+strings.TrimPrefix(name, pkg.Module.Dir)] = sameAs + name
+		}
+		return err
+	}); err != nil {
+		return "", err
+	}
+	return dir, replaceModule(tool, files, pkg.Module.Path, view)
+}
+
+// replaceModule edits the overlay's go.mod or go.work.
+func replaceModule(tool *toolchain, files overlay, module, dir string) error {
+	relative, err := filepath.Rel(filepath.Dir(tool.manifest), dir)
+	if err != nil {
+		return err
+	}
+	text, to := []byte(files[tool.manifest]), "./"+filepath.ToSlash(relative)
+	if filepath.Ext(tool.manifest) == ".work" {
+		work, err := modfile.ParseWork(tool.manifest, text, nil)
+		if err == nil {
+			err = work.AddReplace(module, "", to, "")
+			files[tool.manifest] = string(modfile.Format(work.Syntax))
+		}
+		return err
+	}
+	mod, err := modfile.Parse(tool.manifest, text, nil)
+	if err == nil {
+		err = mod.AddReplace(module, "", to, "")
+		files[tool.manifest] = string(modfile.Format(mod.Syntax))
+	}
+	return err
+}

@@ -1,0 +1,153 @@
+package gobuild
+
+import (
+	"io/fs"
+	"path/filepath"
+
+	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest"
+)
+
+// processHooks connect package net, signals, syncs and root certificates with the node. Unlike
+// those of a pool, most depend on names that Go may change. Then the build fails, and says so.
+var processHooks = append([]hook{
+	listenHook, clientHook,
+	{"net", "netFD", "", "wasmatrix Conn; wasmatrixKnown bool", ""},
+	{"net", "netFD", "accept", "$0.wasmatrixAccepts()", ""},
+	delegate("Read", "n, err := c.Read($1); return n, wasmatrixCause(err)"),
+	delegate("Write", "n, err := c.Write($1); return n, wasmatrixCause(err)"),
+	delegate("Close", "runtime.SetFinalizer($0, nil); return wasmatrixCause(c.Close())"),
+	delegate("closeRead", "return nil"),
+	delegate("closeWrite", "return c.(interface{ CloseWrite() error }).CloseWrite()"),
+	delegate("SetDeadline", "return c.SetDeadline($1)"),
+	delegate("SetReadDeadline", "return c.SetReadDeadline($1)"),
+	delegate("SetWriteDeadline", "return c.SetWriteDeadline($1)"),
+	{
+		"net", "", "socket",
+		"if $8 != nil && $3 != syscall.AF_UNIX && WasmatrixConnect != nil && $1.Value(wasmatrixOwn{}) == nil " +
+			"{ return wasmatrixSocket($1, $8, $9) }; $9 = nil", "",
+	},
+	{"net", "Resolver", "lookupIP", "if WasmatrixLookup != nil { return WasmatrixLookup($1, $2, $3) }", ""},
+	{"net", "Resolver", "lookupHost", `if WasmatrixLookup != nil { return wasmatrixHosts(WasmatrixLookup($1, "ip", $2)) }`, ""},
+	{
+		"os/signal", "", "Notify", "if $1 != nil { WasmatrixSignals($1, true, $2); return }",
+		"var WasmatrixSignals = func(chan<- os.Signal, bool, []os.Signal) {}",
+	},
+	{"os/signal", "", "Stop", "if $1 != nil { WasmatrixSignals($1, false, nil) }", ""},
+	{"os/signal", "", "Reset", "WasmatrixSignals(nil, false, $1)", ""},
+	{"os/signal", "", "Ignore", "WasmatrixSignals(nil, true, $1)", ""},
+	{"os", "", "Executable", `if len(Args) > 0 { return "/" + Args[0], nil }`, ""},
+	{"syscall", "", "Fsync", "if WasmatrixSync != nil { return WasmatrixSync() }", "var WasmatrixSync func() error"},
+	{
+		"crypto/x509", "", "loadSystemRoots", "if WasmatrixRoots != nil { return WasmatrixRoots() }",
+		"var WasmatrixRoots func() (*CertPool, error)",
+	},
+}, socketOptions()...)
+
+// delegate passes a method of Go's sockets on to the node's connection c.
+func delegate(method, statement string) hook {
+	return hook{"net", "netFD", method, "if c := $0.wasmatrix; c != nil { " + statement + " }", ""}
+}
+
+// socketOptions succeed without an effect. The node has the sockets, and keeps them alive.
+func socketOptions() (all []hook) {
+	for receiver, methods := range map[string][]string{
+		"TCPConn": {"SetKeepAlive", "SetKeepAlivePeriod", "SetKeepAliveConfig", "SetLinger", "SetNoDelay"},
+		"conn":    {"SetReadBuffer", "SetWriteBuffer"},
+	} {
+		for _, method := range methods {
+			all = append(all, hook{"net", receiver, method, "if $0.ok() { return nil }", ""})
+		}
+	}
+	return all
+}
+
+var schedulerHook = hook{"runtime", "", "findRunnable", "if wasmatrixDue { wasmatrixPoll() }", ""}
+
+// withoutPreemption is for versions of Go whose scheduler doesn't fit.
+const withoutPreemption = `package runtime
+
+import "unsafe"
+
+func WasmatrixPreemption() (running, due unsafe.Pointer) { return nil, nil }
+`
+
+// addToStdlib adds the files that the hooks of a process call.
+func addToStdlib(files overlay, p *program, preempts bool) error {
+	for _, pkg := range []string{"net", "runtime"} {
+		source, err := fs.ReadFile(guest.Source, "_std/"+pkg+".go")
+		if err != nil {
+			return err
+		}
+		files[filepath.Join(p.find(pkg).Dir, addedFile)] = string(source)
+	}
+	if runtime := p.find("runtime"); !preempts || schedulerHook.addTo(runtime, files) != nil {
+		files[filepath.Join(runtime.Dir, addedFile)] = withoutPreemption
+	}
+	return nil
+}
+
+// The files of package glue for a process.
+const (
+	processGlue = `package glue
+
+import (
+	"net"
+	"runtime"
+	"syscall"
+
+	"` + guestPath + `/network"
+	"` + guestPath + `/process"
+)
+
+func init() {
+	net.WasmatrixListen, net.WasmatrixRawConn, network.InProcess = network.Listen, network.RawConn{}, true
+	net.WasmatrixAccepts, net.WasmatrixConnect, net.WasmatrixLookup = process.Accepts, process.Connect, process.Lookup
+	syscall.WasmatrixSync = process.Sync
+	process.Start(runtime.WasmatrixPreemption())
+}
+`
+	signalGlue = `package glue
+
+import (
+	"os/signal"
+
+	"` + guestPath + `/process"
+)
+
+func init() { signal.WasmatrixSignals = process.Signals }
+`
+	rootsGlue = `package glue
+
+import (
+	"crypto/x509"
+	"os"
+
+	"` + sdkPath + `/wasmprocess"
+)
+
+func init() {
+	if os.Getenv("SSL_CERT_FILE")+os.Getenv("SSL_CERT_DIR") != "" {
+		return
+	}
+	x509.WasmatrixRoots = func() (*x509.CertPool, error) {
+		all, err := wasmprocess.RootCertificates()
+		pool := x509.NewCertPool()
+		for _, der := range all {
+			if c, err := x509.ParseCertificate(der); err == nil {
+				pool.AddCert(c)
+			}
+		}
+		return pool, err
+	}
+}
+`
+	sqliteGlue = `package glue
+
+import (
+	"` + guestPath + `/sqlite"
+	"` + sdkPath + `/wasmprocess"
+)
+
+func init() { sqlite.Locate = wasmprocess.Database }
+`
+)

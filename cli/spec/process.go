@@ -1,0 +1,52 @@
+package spec
+
+import (
+	"path"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+func processFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.BoolFlag{
+			Name: "process", EnvVars: flags.Env("process"),
+			Usage: "run a Go program as on a host: once, all the time, with all requests; it gets 512MiB of memory by default",
+		},
+		&cli.StringFlag{
+			Name: "volume", EnvVars: flags.Env("volume"),
+			Usage: "replicate the directory `PATH` of a process, so that its files last; / keeps everything but /tmp",
+		},
+		&cli.StringFlag{Name: "volume-size", Value: "10GiB", EnvVars: flags.Env("volume-size"), Usage: "quota of the volume, a `SIZE`"},
+	}
+}
+
+// readProcess copies the settings of a process into a spec. The cluster has other defaults for it
+// than the flags.
+func readProcess(c *cli.Context, spec *pb.InstanceSpec) (err error) {
+	if c.String("volume") != "" {
+		spec.Volume = path.Clean(c.String("volume"))
+	}
+	if c.IsSet("volume-size") {
+		if spec.GetVolume() == "" && c.Command.Name != "update" {
+			return usage.Errorf(c, "--volume-size needs a --volume")
+		}
+		spec.VolumeBytes, err = flags.Size(c, "volume-size")
+	}
+	if spec.Process = c.Bool("process"); !spec.GetProcess() {
+		return err
+	}
+	if !c.IsSet("memory") {
+		spec.MemoryLimitBytes = 0
+	}
+	if !c.IsSet("scratch") {
+		spec.ScratchLimitBytes = nil
+	}
+	if !c.IsSet("on-partition") {
+		spec.OnPartition = pb.OnPartition_ON_PARTITION_UNSPECIFIED
+	}
+	return err
+}

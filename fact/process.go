@@ -1,0 +1,102 @@
+package fact
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// Processes is the feature of nodes that run processes and volumes.
+const Processes = "processes"
+
+// The defaults and limits of processes, in bytes.
+const (
+	ProcessMemory  = 512 << 20
+	ProcessScratch = 1 << 30
+	DefaultVolume  = 10 << 30
+	MaxVolume      = 1 << 40
+	// maxProcessName leaves room for the endings of its databases.
+	maxProcessName = 48
+)
+
+// Lasts reports whether a spec is for a process that runs all the time, unlike a step or a task.
+func Lasts(s *pb.InstanceSpec) bool { return s.GetProcess() && TraitsOf(s).Resident && !RunsOnce(s) }
+
+// TakesOver reports whether a new instance of a spec compiles its module, and then waits until the
+// leader has stopped the guest of the old one.
+func TakesOver(s *pb.InstanceSpec) bool { return Lasts(s) && StopsOnPartition(s) }
+
+// WritesAlone reports whether a process has data that only one copy may change.
+func WritesAlone(s *pb.InstanceSpec) bool {
+	return Lasts(s) && (s.GetVolume() != "" || slices.ContainsFunc(s.GetGrants(), func(g *pb.Grant) bool {
+		return g.GetCapabilityId() == "sql" && slices.Contains(g.GetPermissions(), "sql:write")
+	}))
+}
+
+// ValidateCopies returns an error if so many instances of a spec must not run at once.
+func ValidateCopies(s *pb.InstanceSpec, count int) error {
+	if count > 1 && WritesAlone(s) {
+		return fmt.Errorf("%s would have %d copies, but a process with a volume or with sql:write runs once; "+
+			"it moves to another host if its own fails", s.GetName(), count)
+	}
+	return nil
+}
+
+func withProcessDefaults(s *pb.InstanceSpec) {
+	if s.GetMemoryLimitBytes() == 0 {
+		s.MemoryLimitBytes = ProcessMemory
+	}
+	if s.ScratchLimitBytes == nil {
+		s.ScratchLimitBytes = new(uint64(ProcessScratch))
+	}
+	if s.GetVolume() != "" && s.GetVolumeBytes() == 0 {
+		s.VolumeBytes = DefaultVolume
+	}
+	if Lasts(s) && s.GetOnPartition() == pb.OnPartition_ON_PARTITION_UNSPECIFIED {
+		s.OnPartition = pb.OnPartition_ON_PARTITION_STOP
+	}
+}
+
+func validateProcess(s *pb.InstanceSpec) error {
+	switch {
+	case !s.GetProcess():
+	case !TraitsOf(s).Guests || IsWorker(s):
+		return errors.New("--process runs a program from its start, so it can't have --static, --redirect, --queue or --on-message")
+	case s.GetHttpReuse() || len(s.GetWarm()) > 0:
+		return errors.New("a process gets all requests, so it has no --http-reuse or --warm")
+	case len(s.GetName()) > maxProcessName:
+		return fmt.Errorf("name %q: a process may have %d characters, as its databases are named after it", s.GetName(), maxProcessName)
+	case WritesAlone(s) && !StopsOnPartition(s):
+		return errors.New("a process with a volume or with sql:write must not run twice: set --on-partition stop")
+	}
+	return validateVolume(s)
+}
+
+func validateVolume(s *pb.InstanceSpec) error {
+	switch where := s.GetVolume(); {
+	case where == "":
+	case !s.GetProcess():
+		return errors.New("only a process has a --volume: add --process")
+	case !Lasts(s):
+		return errors.New("a --volume is for a process that runs all the time, and not for a step, a schedule or --restart never")
+	case !validMount(where):
+		return fmt.Errorf("--volume %q: want an absolute path such as /data, or / for all files", where)
+	case strings.Contains(where, ":"):
+		return fmt.Errorf("--volume %q: give only the path in the guest; `wasmatrix volume put` copies files there", where)
+	case strings.HasPrefix(where+"/", "/tmp/"):
+		return fmt.Errorf("--volume %q: /tmp never lasts; choose another directory", where)
+	case s.GetVolumeBytes() > MaxVolume:
+		return fmt.Errorf("--volume-size of %d bytes: want at most 1TiB", s.GetVolumeBytes())
+	}
+	return nil
+}
+
+func validMount(where string) bool {
+	return len(where) <= MaxPath && path.IsAbs(where) && path.Clean(where) == where && !strings.ContainsRune(where, 0) &&
+		utf8.ValidString(where)
+}

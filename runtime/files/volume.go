@@ -1,0 +1,213 @@
+package files
+
+import (
+	"context"
+	"strings"
+)
+
+// Disk has the files of a process that last. The zero value has none.
+type Disk struct {
+	// Volume is mounted at Path. It may be nil.
+	Volume Volume
+	Path   string
+	// Databases may be nil.
+	Databases Databases
+	// Explain is told why an operation has failed, if its error code doesn't say that.
+	Explain func(format string, args ...any)
+}
+
+// VolumeRoot is the number of a volume's top directory.
+const VolumeRoot = 1
+
+// Volume stores a tree of files, by their numbers. The file system has the names in memory, and
+// reports each change. Only Read, Write, Resize and the two syncs may wait.
+type Volume interface {
+	// Names returns the names that it had when it was opened, by their directory. It is called once.
+	Names() map[uint64][]Stored
+	// Together keeps the following changes from being stored in part, until end is called.
+	Together() (end func())
+	// Room returns an error unless another name fits.
+	Room() error
+	Create(kind Kind, target string) uint64
+	Link(dir uint64, name string, file uint64)
+	Unlink(dir uint64, name string)
+	// Release deletes a file that has no name, and is not open.
+	Release(file uint64)
+	Touch(file uint64, modified int64)
+
+	// Read fills b, which doesn't reach beyond the end of the file.
+	Read(file uint64, b []byte, at int64) error
+	Write(file uint64, b []byte, at int64) (int, error)
+	Resize(file uint64, size int64) error
+	// Closed notes that the guest has closed a file.
+	Closed(file uint64)
+
+	// Sync waits until all changes are stored, and SyncClosed until names and closed files are. Any
+	// goroutine may call them.
+	Sync(context.Context) error
+	SyncClosed(context.Context) error
+}
+
+// Stored is a name in a volume, with its file.
+type Stored struct {
+	Name, Target   string
+	File           uint64
+	Kind           Kind
+	Size, Modified int64
+}
+
+// mount adds the files of the volume. Packed directories are merged with its own, and packed files
+// cover its own, as mounts do in Docker.
+func (f *FS) mount() {
+	top := f.root
+	if f.disk.Path != "/" {
+		empty := Image{root: &entry{kind: Directory}}
+		top.packed = append([]*entry{empty.at(f.disk.Path)}, top.packed...)
+		for name := range strings.SplitSeq(f.disk.Path[1:], "/") {
+			top = top.child(name)
+		}
+	}
+	top.stored, top.changed = VolumeRoot, true
+	top.attach()
+	top.pin(1)
+	names, nodes := f.disk.Volume.Names(), map[uint64]*node{VolumeRoot: top}
+	for dirs := []*node{top}; len(dirs) > 0; dirs = dirs[1:] {
+		dir := dirs[0]
+		for _, s := range names[dir.stored] {
+			n, known := dir.child(s.Name), nodes[s.File]
+			switch {
+			case checkName(s.Name) != nil, known != nil && known.kind == Directory: // somebody has edited the tables
+				f.disk.Explain("the volume has the invalid name %q, which is left out", s.Name)
+				continue
+			case n != nil && (n.kind != Directory || s.Kind != Directory || f.isTmp(n)):
+				f.disk.Explain("%q of the volume is hidden, because --files or /tmp has the same path", s.Name)
+				continue
+			case n != nil:
+				n.changed = true
+				n.attach()
+			case known != nil:
+				n = known
+				dir.adopt(s.Name, n)
+			default:
+				n = f.create(s.Kind)
+				n.data.size, n.target, f.used = s.Size, s.Target, f.used+targetCost*int64(len(s.Target))
+				dir.adopt(s.Name, n)
+			}
+			n.stored, n.times, nodes[s.File] = s.File, times{s.Modified, s.Modified, s.Modified}, n
+			if n.kind == Directory {
+				dirs = append(dirs, n)
+			}
+		}
+	}
+}
+
+// pin keeps a directory and those above it from being renamed or removed, or ends that.
+func (n *node) pin(change int32) {
+	for ; n.parent != n; n = n.parent {
+		n.pins += change
+	}
+}
+
+func (f *FS) isTmp(n *node) bool { return n.parent == f.root && n.name == "tmp" }
+
+// place returns the volume's directory, /tmp or the root: the first one at or above a directory.
+func (f *FS) place(dir *node) *node {
+	for depth := 1; dir.stored == 0 && !f.isTmp(dir) && dir.parent != dir; depth++ {
+		if dir = dir.parent; depth%1024 == 0 {
+			f.yield()
+		}
+	}
+	return dir
+}
+
+// lasts reports whether a directory is in the volume.
+func (f *FS) lasts(dir *node) bool { return f.disk.Volume != nil && f.place(dir).stored != 0 }
+
+// together returns the end of an operation that the volume stores as a whole.
+func (f *FS) together() (end func()) {
+	if f.disk.Volume == nil {
+		return func() {}
+	}
+	return f.disk.Volume.Together()
+}
+
+// store gives a file a name in the volume. A packed directory enters the volume with its first one.
+func (f *FS) store(dir *node, as string, n *node) {
+	if dir.stored == 0 {
+		dir.changed = true
+		dir.attach()
+		f.store(dir.parent, dir.name, dir)
+	}
+	if n.stored == 0 {
+		n.stored = f.disk.Volume.Create(n.kind, n.target)
+	}
+	f.disk.Volume.Link(dir.stored, as, n.stored)
+}
+
+// mayChange returns an error if a file in a directory must stay as it is. Its change would be lost.
+func (f *FS) mayChange(dir, n *node) error {
+	switch {
+	case n.database != nil:
+		return f.refuse(ErrBusy, "%s is a replicated database, so only SQL can change it, and it can't be renamed; "+
+			"`wasmatrix volume put` replaces it", n.database.path)
+	case n.pins > 0:
+		return f.refuse(ErrBusy, "a directory that contains the volume or a database can't be renamed or removed")
+	case len(n.packed) > 0 && f.lasts(dir):
+		return f.refuse(ErrReadOnly, "%q comes from --files, so it is read-only in the volume; "+
+			"copy it there with `wasmatrix volume put` instead", n.name)
+	}
+	return nil
+}
+
+// mayMove returns an error unless a file may get a name in another directory.
+func (f *FS) mayMove(from, to location) error {
+	switch {
+	case f.lasts(from.dir) != f.lasts(to.dir):
+		return f.refuse(ErrOtherDevice, "a file can't be renamed into the volume or out of it; set TMPDIR to a directory in the volume")
+	case to.node != nil:
+		if err := f.mayChange(to.dir, to.node); err != nil {
+			return err
+		}
+	}
+	return f.mayChange(from.dir, from.node)
+}
+
+func (f *FS) refuse(err Error, format string, args ...any) error {
+	f.disk.Explain(format, args...)
+	return err
+}
+
+// noteLoss reports the first file outside of /tmp whose change ends with the guest.
+func (f *FS) noteLoss(dir *node, name string) {
+	if f.loses != nil && !f.isTmp(f.place(dir)) {
+		f.loses(name)
+		f.loses = nil
+	}
+}
+
+// Sync waits until the volume has stored all changes, if the file is in it.
+func (h *File) Sync(ctx context.Context) (err error) {
+	if h.node.stored != 0 {
+		h.fs.block(func() { err = h.fs.disk.Volume.Sync(ctx) })
+	}
+	return err
+}
+
+func (h *File) readStored(b []byte, at int64) (err error) {
+	h.fs.block(func() { err = h.fs.disk.Volume.Read(h.node.stored, b, at) })
+	return err
+}
+
+func (h *File) writeStored(b []byte, at int64) (n int, err error) {
+	if h.fs.block(func() { n, err = h.fs.disk.Volume.Write(h.node.stored, b, at) }); n > 0 {
+		h.node.data.size = max(h.node.data.size, at+int64(n))
+	}
+	return n, err
+}
+
+func (h *File) resizeStored(size int64) (err error) {
+	if h.fs.block(func() { err = h.fs.disk.Volume.Resize(h.node.stored, size) }); err == nil {
+		h.node.data.size = size
+	}
+	return err
+}

@@ -1,0 +1,240 @@
+package runtime
+
+import (
+	"context"
+	"encoding/pem"
+	"errors"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/tetratelabs/wazero"
+	"github.com/tetratelabs/wazero/api"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/live"
+	"github.com/wasmatrix/wasmatrix/runtime/sockets"
+)
+
+var _ = offerFunctions([]hostFunction{
+	{openFunction, params(numberArg, numberArg), i32, processOpen, isCall},
+	{"process_events", textArg, i32, ofProcess(processEvents), isRead},
+	{"process_listen", nil, i32, ofProcess(processListen), isRead},
+	{"conn_peer", params(numberArg, textArg), i32, withConn(connPeer), isRead},
+	{"conn_read", params(numberArg, textArg), i32, withConn((*live.Conn).Receive), isRead},
+	{"conn_write", params(numberArg, textArg), i32, withConn((*live.Conn).Send), isRead},
+	{"conn_close", params(numberArg, numberArg), i32, ofProcess(connClose), isRead},
+	{"call_finish", numberArg, i32, ofProcess(callFinish), isConstant},
+	{"call_answer", params(numberArg, textArg), i32, ofProcess(callAnswer), isConstant},
+	{"call_cancel", numberArg, i32, ofProcess(callCancel), isRead},
+	{"net_lookup", textArg, i32, netLookup, isCall},
+	{"root_certificates", nil, i32, ofProcess(rootCertificates), isCall},
+	{"volume_sync", nil, i32, volumeSync, isCall},
+	{"sql_file", params(textArg, numberArg), i32, ofProcess(sqlFile), isCall},
+	{"sql_functions", params(numberArg, textArg), i32, sqlFunctions, isCall},
+})
+
+const openFunction = "process_open"
+
+// These results are no errors. The guest waits for an event, or answers a question.
+const pending, asking = -100, -101
+
+// Process has what a guest needs to run as a process.
+type Process struct {
+	*live.Guest
+
+	Disk files.Disk
+	// Memory has the guest's databases in memory, under the id [capability.MemoryProvider].
+	Memory *capability.Session
+}
+
+// IsProcess reports whether the module was built to run as a process.
+func (m *Module) IsProcess() bool {
+	core, ok := m.compiled.(wazero.CompiledModule)
+	return ok && slices.ContainsFunc(core.ImportedFunctions(), func(f api.FunctionDefinition) bool {
+		module, name, _ := f.Import()
+		return module == abiModule && name == openFunction
+	})
+}
+
+// process is the host's state of a process that has begun.
+type process struct {
+	backgroundCalls
+
+	bell *sockets.Socket // is readable while there may be events
+}
+
+var errNoProcess = invalidArgument("this call is for a process, after " + openFunction + ": run the module with --process")
+
+func processOpen(_ context.Context, h *host) (int64, error) {
+	current, due := h.take(), h.take()
+	session, err := h.ready()
+	if err != nil {
+		return 0, err
+	}
+	if h.spec.Process == nil || h.process != nil {
+		return 0, errNoProcess
+	}
+	wasi, guest := h.preview1(), h.spec.Process.Guest
+	bell, ring := h.sockets.Bell(wasi.Notifier())
+	h.process = &process{bell: bell}
+	h.process.open(h)
+	guest.Open(ring)
+	session.WatchMessages(func() { guest.Post(live.Message, 0) })
+	if current != 0 && h.memory != nil {
+		h.work.preempt = preemptGo(h.memory, current, due)
+	}
+	return int64(wasi.AddSocket(bell)), nil
+}
+
+// preemptGo returns a function that does what Go's monitor thread does on other systems. It sets
+// the stack guard of the running goroutine, so that its next call enters the scheduler. current is
+// the address of a pointer to that goroutine, and due that of a flag which asks for a poll.
+func preemptGo(memory api.Memory, current, due uint32) func(computed time.Duration) {
+	const slice, guardOffset, stackPreempt = 2 * time.Millisecond, 16, math.MaxUint64 - 1313
+	var last time.Duration
+	return func(computed time.Duration) {
+		if computed-last < slice {
+			return
+		}
+		last = computed
+		memory.WriteByte(due, 1)
+		if goroutine, _ := memory.ReadUint32Le(current); goroutine != 0 { // 0 while the scheduler runs
+			memory.WriteUint64Le(goroutine+guardOffset, stackPreempt)
+		}
+	}
+}
+
+// ofProcess restricts a function to processes.
+func ofProcess(do func(context.Context, *host) (int64, error)) func(context.Context, *host) (int64, error) {
+	return func(ctx context.Context, h *host) (int64, error) {
+		if h.process == nil {
+			return 0, errNoProcess
+		}
+		return do(ctx, h)
+	}
+}
+
+func processEvents(_ context.Context, h *host) (int64, error) {
+	to := h.bytes("the buffer for events", math.MaxInt32)
+	var rung [1]byte
+	_, err := h.process.bell.Read(rung[:])
+	return int64(h.spec.Process.Take(to)), errors.Join(h.refused, err)
+}
+
+func processListen(_ context.Context, h *host) (int64, error) {
+	h.spec.Process.Listen()
+	return 0, nil
+}
+
+var errConnClosed = capability.Errorf(capability.Unavailable, "%w", live.ErrClosed)
+
+// withConn adapts a function that takes a connection and a buffer.
+func withConn(do func(*live.Conn, []byte) (int, error)) func(context.Context, *host) (int64, error) {
+	return ofProcess(func(_ context.Context, h *host) (int64, error) {
+		c, b := h.spec.Process.Conn(h.take()), h.bytes("the buffer", math.MaxInt32)
+		if c == nil {
+			h.refuse(errConnClosed)
+		}
+		if h.refused != nil {
+			return 0, h.refused
+		}
+		switch n, err := do(c, b); {
+		case err == nil:
+			return int64(n), nil
+		case errors.Is(err, live.ErrPending):
+			return pending, nil
+		}
+		return 0, errConnClosed
+	})
+}
+
+func connPeer(c *live.Conn, to []byte) (int, error) { return copy(to, c.Peer), nil }
+
+func connClose(_ context.Context, h *host) (int64, error) {
+	if c := h.spec.Process.Conn(h.take()); c != nil {
+		c.Shut(h.take() != 0)
+	}
+	return 0, nil
+}
+
+func netLookup(ctx context.Context, h *host) (int64, error) {
+	name := h.text("the host")
+	s, err := h.ready()
+	if err != nil {
+		return 0, err
+	}
+	addrs, err := s.Resolve(ctx, name)
+	for _, a := range addrs {
+		h.result = appendItem(h.result, a.Unmap().AsSlice())
+	}
+	return int64(len(addrs)), err
+}
+
+// rootCertificates returns the host's bundle. Package x509 can't list the roots that it trusts.
+func rootCertificates(_ context.Context, h *host) (int64, error) {
+	for _, name := range []string{
+		os.Getenv("SSL_CERT_FILE"), "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+		"/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
+	} {
+		if bundle, err := os.ReadFile(name); err == nil {
+			h.result = certificatesIn(bundle)
+			return int64(len(h.result)), nil
+		}
+	}
+	return 0, capability.Errorf(capability.NotFound,
+		"this host has no root certificates; install its package ca-certificates, or set SSL_CERT_FILE for the node")
+}
+
+// certificatesIn returns a list of the certificates in a file, which may also have keys.
+func certificatesIn(bundle []byte) (all []byte) {
+	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			all = appendItem(all, block.Bytes)
+		}
+	}
+	return all
+}
+
+func volumeSync(ctx context.Context, h *host) (int64, error) {
+	if p := h.spec.Process; p != nil && p.Disk.Volume != nil {
+		return 0, p.Disk.Volume.Sync(ctx)
+	}
+	return 0, nil
+}
+
+// awaitClosedFiles waits until the files that a process has closed are stored. A row or a job may
+// name them.
+func awaitClosedFiles(ctx context.Context, h *host) error {
+	if p := h.spec.Process; p != nil && p.Disk.Volume != nil {
+		return p.Disk.Volume.SyncClosed(ctx)
+	}
+	return nil
+}
+
+func sqlFile(ctx context.Context, h *host) (int64, error) {
+	path, create := h.text("the path"), h.take() != 0
+	s, err := h.ready()
+	if err == nil {
+		_, err = s.CheckDatabase(ctx, capability.TypeSQL, "")
+	}
+	if err != nil {
+		return 0, err
+	}
+	name, err := h.openFiles().OpenDatabase(path, create)
+	if errors.As(err, new(files.Error)) {
+		return 0, capability.Errorf(capability.NotFound, "%s: %w", path, err)
+	}
+	h.result = []byte(name)
+	return int64(len(name)), err
+}
+
+func sqlFunctions(_ context.Context, h *host) (int64, error) {
+	if h.take(); h.sql.functions.Call == nil {
+		return 0, errNoProcess
+	}
+	h.sql.functions.Declared = h.text("the list of functions")
+	return 0, h.refused
+}

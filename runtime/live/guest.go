@@ -1,0 +1,152 @@
+package live
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"sync"
+)
+
+// Event is what a guest is told. The numbers are part of the guest ABI.
+type Event uint32
+
+// The events. The first three come with the number of a connection or a call.
+const (
+	Connected Event = 1 + iota
+	Ready           // a read or a write that had to wait may go on
+	Finished
+	Message // one may have arrived for a subscription
+	Terminate
+	probe // shows whether the guest takes its events
+)
+
+// eventSize is the size of an event with its number.
+const eventSize = 8
+
+var (
+	// ErrPending tells the guest to wait for an event.
+	ErrPending = errors.New("the call is pending")
+	// ErrClosed means that the other end has closed a connection, or that the guest has ended.
+	ErrClosed = errors.New("the connection is closed")
+)
+
+// Guest is one run of a live guest. It is safe for concurrent use.
+type Guest struct {
+	listening chan struct{}
+	listen    sync.Once
+
+	mu     sync.Mutex // guards the fields below, and the state of all connections
+	ring   func()     // wakes the guest
+	events []event
+	queued map[event]bool
+	conns  map[uint32]*Conn // that the guest has not closed; nil after its end
+	last   uint32
+	idle   []*client // the last one was used last
+}
+
+type event struct {
+	Event
+
+	number uint32
+}
+
+// New returns a guest that has not begun.
+func New() *Guest {
+	return &Guest{listening: make(chan struct{}), ring: func() {}, queued: map[event]bool{}, conns: map[uint32]*Conn{}}
+}
+
+// Open sets the function that wakes the guest when it has events.
+func (g *Guest) Open(ring func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.ring = ring
+}
+
+// Listen notes that the guest accepts connections.
+func (g *Guest) Listen() { g.listen.Do(func() { close(g.listening) }) }
+
+// Listening returns a channel that is closed when the guest accepts connections.
+func (g *Guest) Listening() <-chan struct{} { return g.listening }
+
+// Post adds an event, unless an equal one is in the queue.
+func (g *Guest) Post(what Event, number uint32) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.postLocked(what, number)
+}
+
+func (g *Guest) postLocked(what Event, number uint32) {
+	e := event{what, number}
+	if g.queued[e] {
+		return
+	}
+	g.queued[e] = true
+	if g.events = append(g.events, e); len(g.events) == 1 {
+		g.ring()
+	}
+}
+
+// Take moves events into a buffer, and returns their size. The guest must repeat that until the
+// buffer isn't filled.
+func (g *Guest) Take(to []byte) int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	n := min(len(g.events), len(to)/eventSize)
+	for at, e := range g.events[:n] {
+		binary.LittleEndian.PutUint64(to[at*eventSize:], uint64(e.number)<<32|uint64(e.Event))
+		delete(g.queued, e)
+	}
+	g.events = append(g.events[:0], g.events[n:]...)
+	return n * eventSize
+}
+
+// Waiting returns how many events the guest has not taken.
+func (g *Guest) Waiting() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.events)
+}
+
+// Responds reports whether the guest has taken its events since the previous call.
+func (g *Guest) Responds() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	defer g.postLocked(probe, 0)
+	return !g.queued[event{Event: probe}]
+}
+
+// maxConns limits the connections that a guest has not closed.
+const maxConns = 1 << 16
+
+// dial opens a connection for the client at an address.
+func (g *Guest) dial(peer string) (*Conn, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.conns == nil || len(g.conns) >= maxConns {
+		return nil, ErrClosed
+	}
+	for taken := true; taken; taken = g.conns[g.last] != nil {
+		g.last = g.last%math.MaxInt32 + 1
+	}
+	c := &Conn{guest: g, number: g.last, Peer: peer, changed: sync.Cond{L: &g.mu}}
+	g.conns[c.number] = c
+	g.postLocked(Connected, c.number)
+	return c, nil
+}
+
+// Conn returns the connection with a number, or nil if the guest has closed it.
+func (g *Guest) Conn(number uint32) *Conn {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.conns[number]
+}
+
+// Close notes that the guest has ended. Clients still get what it has written.
+func (g *Guest) Close() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, c := range g.conns {
+		c.shutLocked(true)
+	}
+	g.conns, g.idle = nil, nil
+}

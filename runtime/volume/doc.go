@@ -1,0 +1,10 @@
+// Package volume stores the files of a process in a replicated database and a bucket of blobs. So
+// they are copied, healed and backed up like all other data.
+//
+// Names and small contents are rows, and each mebibyte of a large file is a blob. The process's
+// node collects changes in memory, and stores all of them in one transaction. So after a crash, a
+// volume is as it was at one moment. One writer has it at a time: see writer.go.
+//
+// SQLite's files are not in the volume. Each is a database of its own, which a [Catalog] finds.
+// Package files decides what paths mean.
+package volume

@@ -1,0 +1,267 @@
+package volume
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"math"
+	"math/bits"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+)
+
+const (
+	// gatherFor is how long changes wait for more, and retryAfter the pause after a failure.
+	gatherFor, retryAfter = 200 * time.Millisecond, 500 * time.Millisecond
+	// patience is how long failures last before the guest gets errors. An election takes less.
+	patience = 15 * time.Second
+	// mostPages is how many changed pages of a chunk become rows. With more, the chunk becomes a blob.
+	mostPages = 2
+	// How many changes one statement has, and how many blobs are sent at once.
+	rowsAtOnce, blobsAtOnce = 256, 8
+)
+
+// change is a row for the view changes.
+type change [6]any
+
+// batch has all changes of a volume at one moment.
+type batch struct {
+	changes
+
+	upTo   uint64
+	rows   []change
+	blobs  map[string][]byte
+	cuts   map[*file]int64
+	chunks []*chunk
+}
+
+// Run stores changes until ctx ends, or until it returns [ErrTaken].
+func (v *Volume) Run(ctx context.Context) error {
+	var unused []change // the blobs of failed batches
+	for number := int64(1); v.gather(ctx); number++ {
+		b := v.begin(number)
+		if b == nil {
+			continue
+		}
+		b.rows = append(b.rows, unused...)
+		err := v.store(ctx, b)
+		if err != nil && strings.Contains(err.Error(), notTheWriter) {
+			err = ErrTaken
+		}
+		switch v.end(b, number, err); {
+		case err == nil:
+			unused = nil
+			continue
+		case errors.Is(err, ErrTaken):
+			return err
+		case ctx.Err() != nil:
+			return nil
+		}
+		for key := range b.blobs {
+			unused = append(unused, change{"garbage", 0, key})
+		}
+		v.cfg.Explain("can't store the changes of the volume; retrying: %s", err)
+		select {
+		case <-time.After(retryAfter << min(len(unused)/16, 6)): // each attempt takes room in the bucket
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// gather waits until a batch is due. It reports false if ctx ends.
+func (v *Volume) gather(ctx context.Context) bool {
+	select {
+	case <-v.wake:
+	case <-ctx.Done():
+	}
+	select {
+	case <-v.hurry:
+	case <-time.After(gatherFor):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// begin returns the next batch, or nil if all is stored.
+func (v *Volume) begin(number int64) *batch {
+	defer v.Together()()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.stored == v.changed {
+		return nil
+	}
+	b := &batch{changes: v.unstored, upTo: v.changed, blobs: map[string][]byte{}, cuts: map[*file]int64{}}
+	v.unstored = noChanges()
+	b.add("batch", int(v.cfg.Writer), number, v.batch) // refuses an attempt that arrives after the next one
+	for n, file := range b.names {
+		b.add("name", n.dir, n.text, file)
+	}
+	for f := range b.files { // first, because it makes room
+		if b.cuts[f], f.cut = f.cut, end; b.cuts[f] != end {
+			b.add("cut", f.number, b.cuts[f], end)
+		}
+	}
+	for f := range b.files {
+		if f.released {
+			b.add("release", f.number)
+			continue
+		}
+		b.add("file", f.number, int(f.kind), f.size, f.modified, f.target)
+		for _, c := range f.chunks {
+			if c.pages != 0 || c.whole {
+				b.addChunk(c, v.cfg.Writer)
+			}
+		}
+	}
+	return b
+}
+
+func (b *batch) add(values ...any) {
+	var row change
+	copy(row[:], values)
+	b.rows = append(b.rows, row)
+}
+
+// addChunk adds the changes of a chunk. One that is filled bit by bit becomes a blob at its end, so
+// an append writes each byte twice.
+func (b *batch) addChunk(c *chunk, w Writer) {
+	pages, number := c.pages, c.file.number
+	if c.whole {
+		pages = math.MaxUint64 >> (64 - (len(c.data)+pageSize-1)/pageSize)
+	}
+	asBlob := bits.OnesCount64(pages) > mostPages || len(c.data) == chunkSize && pages>>63 == 1
+	if asBlob || c.whole {
+		b.add("cut", number, c.at, c.at+chunkSize)
+	}
+	if asBlob {
+		key := w.prefix() + rand.Text()
+		b.blobs[key], pages = slices.Clone(c.data), 0
+		b.add("content", number, c.at, 0, key)
+	}
+	for ; pages != 0; pages &= pages - 1 {
+		from := bits.TrailingZeros64(pages) * pageSize
+		b.add("content", number, c.at+int64(from), 1, slices.Clone(c.data[from:min(from+pageSize, len(c.data))]))
+	}
+	c.pages, c.whole, c.storing, b.chunks = 0, false, true, append(b.chunks, c)
+}
+
+// prefix begins the keys of the writer's blobs.
+func (w Writer) prefix() string { return fmt.Sprintf("%08x/", uint32(w)) }
+
+// store writes the blobs, and then the rows that name them.
+func (v *Volume) store(ctx context.Context, b *batch) error {
+	sending, sendCtx := errgroup.WithContext(ctx)
+	sending.SetLimit(blobsAtOnce)
+	for key, data := range b.blobs {
+		sending.Go(func() error {
+			_, err := v.cfg.Blobs.Put(sendCtx, v.cfg.Bucket, key, bytes.NewReader(data), capability.PutOptions{Size: new(int64(len(data)))})
+			return err
+		})
+	}
+	if err := sending.Wait(); err != nil {
+		return err
+	}
+	write := func() error {
+		for rows := range slices.Chunk(b.rows, rowsAtOnce) {
+			var args []any
+			for _, row := range rows {
+				args = append(args, row[:]...)
+			}
+			text := "INSERT INTO changes VALUES " + strings.Repeat(",(?,?,?,?,?,?)", len(rows))[1:]
+			if _, err := v.cfg.Write.rows(ctx, text, args...); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if len(b.rows) <= rowsAtOnce {
+		return write()
+	}
+	return v.cfg.Write.within(ctx, "BEGIN IMMEDIATE", write)
+}
+
+// end takes the result of a batch. A failed one may have been stored, so the next one replaces all
+// that it had.
+func (v *Volume) end(b *batch, number int64, err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, c := range b.chunks {
+		if c.storing, c.whole = false, c.whole || err != nil; c.file.chunks[c.at] == c {
+			v.cache.file(c)
+		}
+	}
+	if v.failure == nil {
+		v.failing = time.Now()
+	}
+	close(v.attempted)
+	if v.failure, v.attempted = err, make(chan struct{}); err == nil {
+		v.stored, v.batch = b.upTo, number
+		for f := range b.files {
+			f.valid = f.cut
+		}
+		return
+	}
+	for f := range b.files {
+		f.cut, v.unstored.files[f] = min(f.cut, b.cuts[f]), true
+	}
+	for n, file := range b.names {
+		if _, newer := v.unstored.names[n]; !newer {
+			v.unstored.names[n] = file
+		}
+	}
+	signal(v.wake)
+}
+
+// Batch returns the number of the last stored batch, for [Writer.Check].
+func (v *Volume) Batch() int64 {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.batch
+}
+
+// Sync implements [files.Volume].
+func (v *Volume) Sync(ctx context.Context) error { return v.syncUpTo(ctx, &v.changed) }
+
+// SyncClosed implements [files.Volume].
+func (v *Volume) SyncClosed(ctx context.Context) error { return v.syncUpTo(ctx, &v.closed) }
+
+func (v *Volume) syncUpTo(ctx context.Context, change *uint64) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	wanted := *change
+	return v.awaitLocked(ctx, func() bool { return v.stored >= wanted })
+}
+
+// awaitLocked has batches stored until a condition holds. It releases the lock meanwhile.
+func (v *Volume) awaitLocked(ctx context.Context, done func() bool) error {
+	for !done() {
+		if v.givenUpLocked() {
+			return capability.Errorf(capability.Unavailable, "the files of the volume aren't stored: %v", v.failure)
+		}
+		if ctx.Err() != nil {
+			return capability.FromError(ctx.Err())
+		}
+		attempted := v.attempted
+		signal(v.hurry)
+		v.mu.Unlock()
+		select {
+		case <-attempted:
+		case <-ctx.Done():
+		}
+		v.mu.Lock()
+	}
+	return nil
+}
+
+// givenUpLocked reports whether it is no use to wait for the next attempt.
+func (v *Volume) givenUpLocked() bool {
+	return v.failure != nil && (errors.Is(v.failure, ErrTaken) || time.Since(v.failing) > patience)
+}

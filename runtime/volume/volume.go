@@ -1,0 +1,229 @@
+package volume
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+)
+
+// maxNames limits the names in a volume. Each takes about a kibibyte of the node's memory.
+const maxNames = 1_000_000
+
+// Config configures a volume.
+type Config struct {
+	// Read and Write are two connections to its database. A volume that is only read needs no Write.
+	Read, Write Run
+	Blobs       capability.Blobs
+	Bucket      string
+	// Writer must have taken the volume.
+	Writer Writer
+	Quota  int64 // bytes
+	// Explain is told about failures. The guest gets only their codes.
+	Explain func(format string, args ...any)
+}
+
+// Volume implements [files.Volume]. Its changes are stored while [Volume.Run] runs.
+type Volume struct {
+	cfg     Config
+	life    context.Context //nolint:containedctx // calls for files have none
+	initial map[uint64][]files.Stored
+	// They have a value when something has changed, and when somebody waits for that.
+	wake, hurry chan struct{}
+
+	together sync.Mutex // taken before mu
+
+	mu       sync.Mutex // guards the fields below, and all files
+	files    map[uint64]*file
+	last     uint64
+	used     int64 // bytes
+	names    int
+	unstored changes
+	cache    cache
+
+	// Changes are numbered: the last one, the last one that a commit must wait for, and the last
+	// stored one.
+	changed, closed, stored uint64
+	batch                   int64         // the last stored one
+	failure                 error         // of the last attempt to store changes
+	failing                 time.Time     // since when
+	attempted               chan struct{} // closed at the end of the next attempt
+}
+
+// changes has what differs from the tables.
+type changes struct {
+	files map[*file]bool
+	names map[name]uint64 // 0 for a name that was removed
+}
+
+type name struct {
+	dir  uint64
+	text string
+}
+
+type file struct {
+	number         uint64
+	kind           files.Kind
+	size, modified int64
+	target         string
+	released       bool
+	changed        uint64 // the number of its last change
+
+	chunks map[int64]*chunk // those in memory, by their offset
+	// The tables may have outdated contents from the offset valid on. The next batch deletes them
+	// from the offset cut on.
+	valid, cut int64
+}
+
+// end is an offset after all files.
+const end int64 = math.MaxInt64
+
+// Open reads the names of a volume. Reads and writes fail after ctx has ended.
+func Open(ctx context.Context, cfg Config) (*Volume, error) {
+	v := &Volume{
+		cfg: cfg, life: ctx, initial: map[uint64][]files.Stored{}, files: map[uint64]*file{}, last: files.VolumeRoot,
+		wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1), attempted: make(chan struct{}), unstored: noChanges(),
+	}
+	exists, err := cfg.Read.has(ctx, "names")
+	for from := (name{}); exists && err == nil; {
+		from, exists, err = v.readNames(ctx, from)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the names in %s: %w", cfg.Bucket, err)
+	}
+	return v, nil
+}
+
+func noChanges() changes { return changes{map[*file]bool{}, map[name]uint64{}} }
+
+func (v *Volume) readNames(ctx context.Context, after name) (last name, more bool, _ error) {
+	const page = 5000
+	rows, err := v.cfg.Read.rows(ctx, `SELECT dir, name, file, kind, size, modified, target FROM names JOIN files USING (file)
+		WHERE (dir, name) > (?, ?) AND kind BETWEEN 0 AND 2 AND size >= 0 AND file > 1 ORDER BY dir, name LIMIT ?`,
+		after.dir, after.text, page)
+	for _, r := range rows {
+		last = name{uint64(r[0].Int), string(r[1].Bytes)}
+		s := files.Stored{
+			Name: last.text, File: uint64(r[2].Int), Kind: files.Kind(r[3].Int), Size: r[4].Int, Modified: r[5].Int,
+			Target: string(r[6].Bytes),
+		}
+		if v.files[s.File] == nil {
+			v.files[s.File] = &file{number: s.File, kind: s.Kind, size: s.Size, modified: s.Modified, target: s.Target, valid: end, cut: end}
+			v.used += s.Size
+		}
+		v.initial[last.dir], v.last, v.names = append(v.initial[last.dir], s), max(v.last, s.File), v.names+1
+	}
+	if v.names > 2*maxNames {
+		return last, false, fmt.Errorf("there are more than %d", maxNames)
+	}
+	return last, len(rows) == page, err
+}
+
+// Names implements [files.Volume].
+func (v *Volume) Names() (all map[uint64][]files.Stored) {
+	all, v.initial = v.initial, nil
+	return all
+}
+
+// Together implements [files.Volume].
+func (v *Volume) Together() (end func()) {
+	v.together.Lock()
+	return v.together.Unlock
+}
+
+// Room implements [files.Volume].
+func (v *Volume) Room() error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if max(v.names, len(v.unstored.names), len(v.unstored.files)) >= maxNames {
+		v.cfg.Explain("the volume has %d files and directories, which is the limit", maxNames)
+		return files.ErrNoSpace
+	}
+	return nil
+}
+
+// Create implements [files.Volume].
+func (v *Volume) Create(kind files.Kind, target string) uint64 {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.last++
+	v.files[v.last] = &file{number: v.last, kind: kind, target: target, cut: end}
+	v.touchLocked(v.files[v.last])
+	return v.last
+}
+
+// Link implements [files.Volume].
+func (v *Volume) Link(dir uint64, text string, file uint64) { v.setName(name{dir, text}, file, 1) }
+
+// Unlink implements [files.Volume].
+func (v *Volume) Unlink(dir uint64, text string) { v.setName(name{dir, text}, 0, -1) }
+
+func (v *Volume) setName(n name, file uint64, more int) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.unstored.names[n], v.names = file, v.names+more
+	v.touchLocked(v.files[n.dir])
+	v.closed = v.changed
+}
+
+// Release implements [files.Volume].
+func (v *Volume) Release(number uint64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	f := v.files[number]
+	v.cutLocked(f, 0)
+	v.used, f.released = v.used-f.size, true
+	v.touchLocked(f)
+	delete(v.files, number)
+}
+
+// Touch implements [files.Volume].
+func (v *Volume) Touch(number uint64, modified int64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if f := v.files[number]; f != nil {
+		v.touchLocked(f)
+		f.modified = modified
+	}
+}
+
+// Closed implements [files.Volume].
+func (v *Volume) Closed(number uint64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if f := v.files[number]; f != nil {
+		v.closed = max(v.closed, f.changed)
+	}
+}
+
+// touchLocked notes a change. f is nil for the top directory.
+func (v *Volume) touchLocked(f *file) {
+	if v.changed++; f != nil {
+		f.modified, f.changed, v.unstored.files[f] = time.Now().UnixNano(), v.changed, true
+	}
+	signal(v.wake)
+}
+
+// growLocked changes the size of a file, within the quota.
+func (v *Volume) growLocked(f *file, size int64) error {
+	if size > f.size && v.used+size-f.size > v.cfg.Quota {
+		v.cfg.Explain("the volume has reached its quota of %s; delete files, or raise --volume-size", humanize.IBytes(uint64(v.cfg.Quota)))
+		return files.ErrNoSpace
+	}
+	v.used, f.size = v.used+size-f.size, size
+	v.touchLocked(f)
+	return nil
+}
+
+func signal(to chan<- struct{}) {
+	select {
+	case to <- struct{}{}:
+	default:
+	}
+}
