@@ -40,6 +40,10 @@ type Instance struct {
 	// Packed directories in its file system, and how much it may write.
 	Files             []Files `json:"files"`
 	ScratchLimitBytes uint64  `json:"scratch_limit_bytes"`
+	// Whether it runs as a process, the path of its volume or "", and the quota of that.
+	Process     bool   `json:"process"`
+	Volume      string `json:"volume"`
+	VolumeBytes uint64 `json:"volume_bytes"`
 	// The HTTP requests that it serves.
 	HTTP []HTTPRoute `json:"http"`
 	// Whether a guest answers one request after another.
@@ -176,6 +180,9 @@ func FromInstance(i *pb.Instance) Instance {
 		Files:             fromFiles(spec.GetFiles()),
 		ScratchLimitBytes: spec.GetScratchLimitBytes(),
 		HTTP:              fromHTTP(spec.GetHttp()),
+		Process:           spec.GetProcess(),
+		Volume:            spec.GetVolume(),
+		VolumeBytes:       spec.GetVolumeBytes(),
 		HTTPReuse:         spec.GetHttpReuse(),
 		HTTPCheck:         spec.GetHttpCheck(),
 		Warm:              append([]string{}, spec.GetWarm()...),

@@ -40,6 +40,7 @@ var figures = []figure{
 	{"work/engines", workInEngines},
 	{"streams", eventStreams},
 	{"websockets", webSockets},
+	{"process", processes},
 	{"binary", binarySize},
 	{"idle", idleNodes},
 	{"start", startCached},

@@ -90,7 +90,7 @@ func workInPlainGo(b *bench) {
 	plain := filepath.Join(b.TempDir(), "plain.wasm")
 	flags := os.Getenv("GOFLAGS")
 	err := errors.Join(os.Setenv("GOFLAGS", flags+" -tags=plain"),
-		gobuild.Build(context.Background(), source, gobuild.Server, plain), os.Setenv("GOFLAGS", flags))
+		gobuild.Build(context.Background(), source, gobuild.Server, plain, nil), os.Setenv("GOFLAGS", flags))
 	if err != nil {
 		b.Fatal(err)
 	}

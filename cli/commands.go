@@ -30,7 +30,7 @@ func newApp(stdout, stderr io.Writer, build Build) *cli.App {
 			membersCommand(), statusCommand(), topCommand(), uiCommand(), nodeCommand(),
 			joinTokenCommand(), tokenCommand(), loginCommand(), logoutCommand(),
 			capabilityCommand(), providerCommand(), secretCommand(), sqlCommand(),
-			blobCommand(), queueCommand(), moduleCommand(),
+			blobCommand(), volumeCommand(), queueCommand(), moduleCommand(),
 			backupCommand(), operatorCommand(),
 			completionCommand(), completeCommand(), manCommand(build),
 			versionCommand(build), licensesCommand(),

@@ -27,7 +27,8 @@ func initCommand() *cli.Command {
 			"this directory. The template static has only pages and a test. The app gets the\n" +
 			"name of the directory, and `wasmatrix dev` runs it.\n\n" +
 			"No file is overwritten. An existing README.md or .gitignore is kept; if another\n" +
-			"file of the app exists, nothing is created.",
+			"file of the app exists, nothing is created.\n\n" +
+			"In a Go project, it writes only the app file, which runs the program as a process.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{
 				Name: "template", Aliases: []string{"t"}, Value: scaffold.Templates[0].Name, EnvVars: flags.Env("template"),
@@ -49,6 +50,9 @@ func initApp(c *cli.Context) error {
 	ctx, release := exit.UntilEnded(c.Context)
 	defer release()
 	dir := filepath.Clean(c.Args().First())
+	if !c.IsSet("template") && scaffold.IsGoProject(dir) {
+		return adoptProject(c, dir)
+	}
 	app, err := template.Create(ctx, dir)
 	if err != nil {
 		return err
@@ -63,6 +67,19 @@ func initApp(c *cli.Context) error {
 	}
 	for _, advice := range toolchain.Missing(ctx, dir, template.Needs) {
 		user.Note("%s", advice)
+	}
+	return nil
+}
+
+func adoptProject(c *cli.Context, dir string) error {
+	app, programs, err := scaffold.Adopt(dir)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(c.App.Writer, "Wrote %s for the app %s. Check its arguments and grants, and run `wasmatrix dev` or `wasmatrix deploy`.\n",
+		output.Clean(filepath.Join(dir, "wasmatrix.yaml")), app)
+	if len(programs) > 1 {
+		output.IO{Err: c.App.ErrWriter}.Note("its module is %s; the project also has %.200s", programs[0], strings.Join(programs[1:], ", "))
 	}
 	return nil
 }

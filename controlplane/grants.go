@@ -55,6 +55,11 @@ func (k *providerKeeper) readyGrants(ctx context.Context, spec *pb.InstanceSpec,
 			return err
 		}
 	}
+	if caller := capability.CallerOf("", spec); first && spec.GetVolume() != "" {
+		if err := k.foundReplicasFor(ctx, caller.DiskGrants()); err != nil {
+			return err
+		}
+	}
 	if len(spec.GetGrants()) == 0 {
 		return nil
 	}

@@ -121,6 +121,8 @@ func specTerms(i api.Instance) g.Node {
 		term("generation", i.Generation),
 		term("restart policy", restartPolicy(i.RestartPolicy)),
 		term("on partition", either(i.OnPartition == "stop", "stop", "keep running")),
+		g.If(i.Volume != "", term("volume", foreign(i.Volume), ", up to ", size(i.VolumeBytes), ", in the database and the bucket ",
+			foreign(i.Name+".volume"))),
 		term("durability", i.Durability),
 		g.If(i.CPUMillicores > 0, term("CPU share", millicores(i.CPUMillicores), " cores", g.If(i.CPUHard, g.Text(" (hard limit)")))),
 		g.If(i.RunTimeoutSeconds != 0, term("run timeout", computed(i.RunTimeoutSeconds))),

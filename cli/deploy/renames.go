@@ -61,7 +61,8 @@ func (r *Resolved) noteRenamedApp(c *client.Client) {
 			if d.GetName() == name {
 				return
 			}
-			if !slices.ContainsFunc(r.apps, func(app *pb.App) bool { return app.GetName() == d.GetName() }) {
+			if !strings.Contains(d.GetName(), ".") && // no app has such a name
+				!slices.ContainsFunc(r.apps, func(app *pb.App) bool { return app.GetName() == d.GetName() }) {
 				old = append(old, d.GetName())
 			}
 		}

@@ -170,6 +170,10 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 			r.modules[key] = file
 		}
 		req.Spec.ModuleHash = r.modules[key].Hash
+		if one.Text("process") == "" && r.modules[key].IsPool {
+			c.IO.Remark("%s runs as a pool: several guests share no memory, keep no files, and pause between requests. "+
+				"`process: true` runs it as on a host, and `process: false` ends this note", one.Name)
+		}
 		if handler := r.handlerOf(one); handler != "" && r.builder.LacksHandler(ctx, c, program, handler) {
 			return rpc.Errorf(rpc.InvalidRequest, "%s has no handler %s, so each run would fail; add it to the default export: "+
 				"export default { %[2]s(event, env, ctx) { … } }", program.Path, handler)

@@ -34,8 +34,9 @@ func Is(module string) bool {
 }
 
 // Build compiles the program in a directory to a module. If the file target is up to date, it is
-// kept. Errors that the user can correct have the code INVALID_REQUEST.
-func Build(ctx context.Context, dir string, kind Kind, target string) (err error) {
+// kept. Errors that the user can correct have the code INVALID_REQUEST. progress is called for each
+// package that is not in Go's cache. It may be nil.
+func Build(ctx context.Context, dir string, kind Kind, target string, progress func(done, all int, name string)) (err error) {
 	if !HasGoFiles(dir) {
 		return invalid("%s is a directory without Go files: give a .wasm file, or the directory of a Go program", dir)
 	}
@@ -63,6 +64,12 @@ func Build(ctx context.Context, dir string, kind Kind, target string) (err error
 	if err != nil {
 		return err
 	}
+	if done := 0; progress != nil {
+		tool.compiling = func(name string) {
+			done++
+			progress(done, max(done, len(p.packages)), name)
+		}
+	}
 	if kind == Detect && !p.imports("net/http") {
 		kind = Command
 	}
@@ -87,7 +94,7 @@ func compile(ctx context.Context, tool *toolchain, drivers overlay, p *program, 
 	case p.handles && kind == Process:
 		return invalid("%s calls wasmhttp.Handle, but a process has its own server: call http.ListenAndServe in main", tool.shown)
 	}
-	args := []string{"-o", target, "-trimpath", "-buildvcs=false"} // the same source gives the same hash
+	args := []string{"-v", "-o", target, "-trimpath", "-buildvcs=false"} // the same source gives the same hash
 	if kind == Server {
 		args = append(args, "-buildmode=c-shared")
 	}
@@ -150,6 +157,12 @@ func (a *attempt) prepare(ctx context.Context, files overlay) error {
 		return tool.failed(err)
 	}
 	return addGlue(tool, files, p, a.kind)
+}
+
+// IsPool reports whether a module that was just built runs main in each of its guests.
+func IsPool(target string) bool {
+	module, _ := os.ReadFile(target) // its upload reports that
+	return bytes.Contains(module, []byte("wasmatrix_http_server"))
 }
 
 // HasGoFiles reports whether a directory has source in Go.

@@ -62,7 +62,7 @@ func contentOf(t *testing.T, dir string) map[string]string {
 func build(t *testing.T, dir string, kind Kind) []byte {
 	t.Helper()
 	target := filepath.Join(t.TempDir(), "out.wasm")
-	if err := Build(t.Context(), dir, kind, target); err != nil {
+	if err := Build(t.Context(), dir, kind, target, nil); err != nil {
 		t.Fatal(err)
 	}
 	module, err := os.ReadFile(target)
@@ -178,7 +178,7 @@ func TestFailuresSayWhatToDo(t *testing.T) {
 			Command, []string{"SQLite runs on the nodes"},
 		},
 	} {
-		err := Build(t.Context(), project(t, c.files), c.kind, filepath.Join(t.TempDir(), "out.wasm"))
+		err := Build(t.Context(), project(t, c.files), c.kind, filepath.Join(t.TempDir(), "out.wasm"), nil)
 		for _, want := range c.want {
 			if rpc.CodeOf(err) != rpc.InvalidRequest || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v, want %q", name, err, want)
@@ -189,7 +189,7 @@ func TestFailuresSayWhatToDo(t *testing.T) {
 
 func TestMissingGoIsNamed(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	err := Build(t.Context(), project(t, map[string]string{"main.go": command}), Command, "out.wasm")
+	err := Build(t.Context(), project(t, map[string]string{"main.go": command}), Command, "out.wasm", nil)
 	if err == nil || !strings.Contains(err.Error(), "https://go.dev/dl") {
 		t.Errorf("got %v", err)
 	}

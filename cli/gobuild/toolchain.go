@@ -1,7 +1,6 @@
 package gobuild
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,10 +22,11 @@ const oldestGo = "go1.26"
 
 // toolchain is the go command, as it runs in a program's directory.
 type toolchain struct {
-	shown   string // the directory, as the user has named it
-	scratch string // a temporary directory
-	command string
-	env     []string
+	shown     string // the directory, as the user has named it
+	scratch   string // a temporary directory
+	command   string
+	env       []string
+	compiling func(importPath string) // may be nil
 
 	goroot     string
 	cache      string // of modules
@@ -132,7 +132,7 @@ func (t *toolchain) runWith(ctx context.Context, files overlay, verb string, arg
 // run returns the output of the go command, or a [*failure].
 func (t *toolchain) run(ctx context.Context, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, t.command, args...) //nolint:gosec // it is the user's own go command
-	var stderr bytes.Buffer
+	stderr := messages{compiling: t.compiling}
 	cmd.Dir, cmd.Stderr, cmd.WaitDelay = t.shown, &stderr, time.Second
 	cmd.Env = append(cmd.Environ(), t.env...)
 	out, err := cmd.Output()
@@ -140,10 +140,29 @@ func (t *toolchain) run(ctx context.Context, args ...string) ([]byte, error) {
 		return nil, context.Cause(ctx)
 	}
 	if _, exited := errors.AsType[*exec.ExitError](err); exited {
-		lines := slices.DeleteFunc(slices.Collect(strings.Lines(stderr.String())), func(line string) bool {
-			return strings.HasPrefix(line, "go: downloading ")
-		})
-		return nil, &failure{strings.TrimSpace(strings.Join(lines, ""))}
+		return nil, &failure{strings.TrimSpace(stderr.errors.String() + stderr.partial)}
 	}
 	return out, err
+}
+
+// messages separates the errors of the go command from its progress.
+type messages struct {
+	compiling func(string)
+	partial   string
+	errors    strings.Builder
+}
+
+func (m *messages) Write(b []byte) (int, error) {
+	lines := strings.Split(m.partial+string(b), "\n")
+	m.partial = lines[len(lines)-1]
+	for _, line := range lines[:len(lines)-1] {
+		switch {
+		case strings.HasPrefix(line, "go: downloading "):
+		case strings.ContainsAny(line, " \t:"):
+			m.errors.WriteString(line + "\n")
+		case m.compiling != nil:
+			m.compiling(line)
+		}
+	}
+	return len(b), nil
 }

@@ -42,6 +42,8 @@ func IsHash(s string) bool { return hashPattern.MatchString(s) }
 
 // File is a module on the local disk, or a packed directory.
 type File struct {
+	IsPool bool // it is a Go server that was built without --process
+
 	*os.File
 
 	Hash  string

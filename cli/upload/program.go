@@ -74,14 +74,18 @@ func (b *Builder) Open(ctx context.Context, c *client.Client, p Program) (_ *Fil
 		err = b.bundle(ctx, c, p, target)
 	} else {
 		fmt.Fprintf(c.IO.Err, "building %s with Go\n", output.Clean(p.Path))
-		err = gobuild.Build(ctx, p.Path, p.Kind, target)
+		progress := c.IO.Progress()
+		err = gobuild.Build(ctx, p.Path, p.Kind, target, func(done, all int, name string) {
+			progress.Show("compiled %d of about %d packages: %s", done, all, name)
+		})
+		progress.End()
 	}
 	if err != nil {
 		return nil, err
 	}
 	file, err := OpenModule(target)
 	if err == nil {
-		file.Shown = NameFor(p.Path)
+		file.Shown, file.IsPool = NameFor(p.Path), !jsbuild.Is(p.Path) && p.Kind == gobuild.Server && gobuild.IsPool(target)
 	}
 	return file, err
 }

@@ -149,6 +149,10 @@ func guestWords(i api.Instance) string {
 		return "none: it serves static files, and " + i.StaticFallback + " for unknown paths"
 	case i.Static:
 		return "none: it serves static files"
+	case i.Volume != "":
+		return "one process, with a volume of up to " + output.Size(i.VolumeBytes) + " at " + i.Volume
+	case i.Process:
+		return "one process"
 	case i.HTTPReuse:
 		return "used for many requests"
 	case i.NotRestored != "":

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 // gauge returns a metric of a node, or -1 if it has none of this name.
@@ -103,7 +104,7 @@ func guestsOf(n *rig.Node) int {
 				return -1
 			}
 		case len(fields) > 1 && fields[0] == "VmFlags:" && strings.Contains(lines.Text(), " nr "):
-			guests += size << 10 / guestMemory // neighbors are one mapping
+			guests += size << 10 % fact.ProcessMemory / guestMemory // neighbors are one mapping
 		}
 	}
 	if lines.Err() != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,7 +48,11 @@ func (r *run) hireClerks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.clerks = append(r.clerks, scripts...)
+	files, err := r.processClerks()
+	if err != nil {
+		return err
+	}
+	r.clerks = slices.Concat(r.clerks, scripts, files)
 	r.clerks = append(r.clerks, &Clerk{Name: "token", Shelf: tokens{r.field, map[string]identity.UserToken{}},
 		Nodes: len(nodes), Keep: 5, Pause: 500 * time.Millisecond})
 	r.clerks = append(r.clerks, MetadataClerks(conns, pushed.Hash, pushed.Hash, 50*time.Millisecond)...)

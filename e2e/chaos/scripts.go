@@ -10,10 +10,11 @@ import (
 // scriptName is the name of the instances of testdata/shelves.js, and so of their data.
 const scriptName = "shelves"
 
-// scriptShelf is a shelf that a script keeps with one of its bindings: d1, kv or r2.
+// scriptShelf is a shelf that a script keeps with one of its bindings: d1, kv or r2. The process
+// takes the same orders.
 type scriptShelf struct {
-	field *field
-	store string
+	field       *field
+	name, store string
 }
 
 // scriptClerks starts the script, and returns a clerk for each of its bindings.
@@ -32,8 +33,26 @@ func (r *run) scriptClerks(ctx context.Context) (clerks []*Clerk, err error) {
 	}
 	r.field.history.Add(Event{What: Grouped, Instance: scriptName, Size: len(nodes)})
 	for _, store := range []string{"d1", "kv", "r2"} {
-		clerks = append(clerks, &Clerk{Name: store, Shelf: scriptShelf{r.field, store}, Nodes: len(nodes), Keep: 8,
+		clerks = append(clerks, &Clerk{Name: store, Shelf: scriptShelf{r.field, scriptName, store}, Nodes: len(nodes), Keep: 8,
 			Pause: 400 * time.Millisecond, ReadsAlways: true})
+	}
+	return clerks, nil
+}
+
+// processClerks starts the process, if the storm has one, and returns clerks for its volume.
+func (r *run) processClerks() (clerks []*Clerk, _ error) {
+	const name = "volume"
+	if r.Process == "" {
+		return nil, nil
+	}
+	if _, err := r.field.nodes[0].TryRun("--name", name, "--process", "--volume", "/", "--http", "/"+name,
+		"--env", "VERSION=0", "--timeout", "5m", "--capability", "sql=sql:read,sql:write", r.Process); err != nil {
+		return nil, err
+	}
+	r.field.history.Add(Event{What: Grouped, Instance: name, Size: 1})
+	for _, store := range []string{"synced", "named"} {
+		clerks = append(clerks, &Clerk{Name: store, Shelf: scriptShelf{r.field, name, store}, Nodes: len(r.field.nodes), Keep: 8,
+			Pause: 300 * time.Millisecond, ReadsAlways: true})
 	}
 	return clerks, nil
 }
@@ -67,5 +86,5 @@ func (s scriptShelf) ask(ctx context.Context, via int, verb string, items ...Ite
 	for _, item := range items {
 		fmt.Fprintln(&orders, s.store, verb, item.Name, item.Value)
 	}
-	return s.field.post(ctx, s.field.nodes[via], "/"+scriptName, orders.String(), len(items))
+	return s.field.post(ctx, s.field.nodes[via], "/"+s.name, orders.String(), len(items))
 }

@@ -41,6 +41,8 @@ type Storm struct {
 	Keys string
 	// Path of the script that uses D1, KV and R2 in such a storm (scripts.go).
 	Script string
+	// Directory of a Go server that keeps files in a volume then, or "".
+	Process string
 	// Whether such a storm first makes the voters take snapshots, which takes about a minute.
 	Snapshots bool
 	// The longest pause of a customer between two requests; 0 for 300 ms.

@@ -104,8 +104,13 @@ func TestStormOfOverlappingFaults(t *testing.T) {
 			t.Skipf("-chaos.faults needs one of %v, and one that destroys data", Outages)
 		}
 	}
+	process, err := filepath.Abs(filepath.Join("..", "testdata", "process"))
+	if err != nil {
+		t.Fatal(err)
+	}
 	storm(t, Storm{
-		Shape: shape, Snapshots: true, Clients: 1, Customers: 1, CommandTimeout: 5 * time.Second, Aftermath: time.Second,
+		Process: process,
+		Shape:   shape, Snapshots: true, Clients: 1, Customers: 1, CommandTimeout: 5 * time.Second, Aftermath: time.Second,
 		FormsWithin: time.Minute, SettlesWithin: time.Minute, Watch: 2 * pulseEvery,
 	})
 }

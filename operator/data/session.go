@@ -85,6 +85,7 @@ type connection struct {
 type batch struct {
 	ctx        context.Context
 	statements []string
+	arguments  capability.Values
 }
 
 func (c *connection) serve(ctx context.Context) error {
@@ -124,7 +125,7 @@ func (c *connection) receive(ctx context.Context, to chan<- batch) error {
 		}
 		running, cancel := context.WithCancel(ctx)
 		select {
-		case to <- batch{running, req.GetStatements()}:
+		case to <- batch{running, req.GetStatements(), req.GetArguments()}:
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		}
@@ -138,7 +139,7 @@ func (c *connection) receive(ctx context.Context, to chan<- batch) error {
 // run answers statements until one fails.
 func (c *connection) run(b batch) error {
 	for _, text := range b.statements {
-		r, err := c.Run(b.ctx, c.id, capability.Statement{Text: text})
+		r, err := c.Run(b.ctx, c.id, capability.Statement{Text: text, Args: b.arguments})
 		resp := &pb.UseDatabaseResponse{Rows: slices.Clone(r.Rows), Changes: r.Changes, InTransaction: r.InTransaction}
 		for _, column := range r.Columns {
 			resp.Columns = append(resp.Columns, strings.ToValidUTF8(column.Name, "\uFFFD"))

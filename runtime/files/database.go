@@ -31,11 +31,7 @@ type database struct {
 func (f *FS) showDatabases() {
 	root := &File{f, f.root}
 	for _, name := range f.disk.Databases.Paths() {
-		for n, c := range name {
-			if c == '/' && n > 0 {
-				_ = root.Mkdir(name[1:n]) // most exist, and the next step reports the rest
-			}
-		}
+		_ = root.MkdirAll("." + path.Dir(name)) // the next step reports that
 		if _, err := f.OpenDatabase(name, false); err != nil {
 			f.disk.Explain("the database %s has no file: %s", name, err)
 		}

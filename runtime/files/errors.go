@@ -18,7 +18,7 @@ const (
 	ErrInvalid      Error = "invalid argument"
 	ErrNotPermitted Error = "not permitted" // for example, a path that leaves the directory
 	ErrTooLarge     Error = "file too large"
-	ErrNoSpace      Error = "no space left: the guest has reached its --scratch limit, or the node's disk is full"
+	ErrNoSpace      Error = "no space left: the guest has reached its --scratch or --volume-size limit, or the node's disk is full"
 	ErrTooManyOpen  Error = "too many open files"
 	ErrBusy         Error = "the file is in use"
 	ErrReadOnly     Error = "the file is read-only"

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"errors"
 	"strings"
 	"time"
 )
@@ -245,6 +246,19 @@ func (h *File) Mkdir(path string) error {
 		return ErrExist
 	}
 	return h.fs.addNew(at, h.fs.create(Directory))
+}
+
+// MkdirAll creates a directory and those above it, unless they exist.
+func (h *File) MkdirAll(path string) error {
+	for n, c := range path + "/" {
+		if c != '/' {
+			continue
+		}
+		if err := h.Mkdir(path[:n]); err != nil && !errors.Is(err, ErrExist) {
+			return err
+		}
+	}
+	return nil
 }
 
 // Symlink creates a symbolic link to a relative path.

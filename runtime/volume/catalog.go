@@ -48,9 +48,11 @@ func (c *Catalog) read() error {
 		before := len(known)
 		for _, r := range rows {
 			after = string(r[0].Bytes)
-			known[after] = string(r[1].Bytes)
+			if known[after] = string(r[1].Bytes); !strings.HasPrefix(known[after]+".", c.app+".") {
+				err = fmt.Errorf("it names %.80q, which belongs to another app", known[after])
+			}
 		}
-		more = len(known) == before+page
+		more = err == nil && len(known) == before+page
 	}
 	if err != nil {
 		return fmt.Errorf("read %s: %w", capability.CatalogOf(c.app), err)
@@ -61,6 +63,9 @@ func (c *Catalog) read() error {
 
 // Paths implements [files.Databases].
 func (c *Catalog) Paths() []string { return slices.Sorted(maps.Keys(c.known)) }
+
+// Name returns the database of a known file, or "".
+func (c *Catalog) Name(file string) string { return c.known[file] }
 
 var notInNames = regexp.MustCompile(`[^A-Za-z0-9_-]+`)
 

@@ -25,7 +25,7 @@ const (
 	// mostPages is how many changed pages of a chunk become rows. With more, the chunk becomes a blob.
 	mostPages = 2
 	// How many changes one statement has, and how many blobs are sent at once.
-	rowsAtOnce, blobsAtOnce = 256, 8
+	rowsAtOnce, blobsAtOnce = 128, 8
 )
 
 // change is a row for the view changes.

@@ -373,7 +373,9 @@ type UseDatabaseRequest struct {
 	// The next statements may be sent after the last response.
 	Statements []string `protobuf:"bytes,3,rep,name=statements,proto3" json:"statements,omitempty"`
 	// Ends the statements of the previous request, if they still run. It gets no response of its own.
-	Interrupt     bool `protobuf:"varint,4,opt,name=interrupt,proto3" json:"interrupt,omitempty"`
+	Interrupt bool `protobuf:"varint,4,opt,name=interrupt,proto3" json:"interrupt,omitempty"`
+	// The values for the parameters of each statement, encoded like rows.
+	Arguments     []byte `protobuf:"bytes,5,opt,name=arguments,proto3" json:"arguments,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -434,6 +436,13 @@ func (x *UseDatabaseRequest) GetInterrupt() bool {
 		return x.Interrupt
 	}
 	return false
+}
+
+func (x *UseDatabaseRequest) GetArguments() []byte {
+	if x != nil {
+		return x.Arguments
+	}
+	return nil
 }
 
 type UseDatabaseResponse struct {
@@ -2400,7 +2409,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x15ListDatabasesResponse\x124\n" +
 	"\tdatabases\x18\x01 \x03(\v2\x16.wasmatrix.v1.DatabaseR\tdatabases\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x12,\n" +
-	"\x03now\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"\x94\x01\n" +
+	"\x03now\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"\xb7\x01\n" +
 	"\x12UseDatabaseRequest\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
@@ -2408,7 +2417,8 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\n" +
 	"statements\x18\x03 \x03(\tB\x03\x80\x01\x01R\n" +
 	"statements\x12\x1c\n" +
-	"\tinterrupt\x18\x04 \x01(\bR\tinterrupt\"\xfc\x01\n" +
+	"\tinterrupt\x18\x04 \x01(\bR\tinterrupt\x12!\n" +
+	"\targuments\x18\x05 \x01(\fB\x03\x80\x01\x01R\targuments\"\xfc\x01\n" +
 	"\x13UseDatabaseResponse\x12\x18\n" +
 	"\adialect\x18\x01 \x01(\tR\adialect\x12\x1e\n" +
 	"\n" +

@@ -9,6 +9,7 @@ migrations: migrations
 components:
   api:
     module: . # a directory with a Go program, which dev and deploy build
+    process: false # a pool of guests, since all state is in the database; true runs it once, as on a host
     args: [-migrate=false] # the cluster applies the migrations
     http: /api # the component answers this path and those below it
     count: 2 # instances, which the cluster spreads over its hosts

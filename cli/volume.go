@@ -1,0 +1,95 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/cli/volumes"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+func volumeCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "volume",
+		Usage:     "list and copy the files of a process",
+		ArgsUsage: "COMMAND",
+		Subcommands: []*cli.Command{
+			{
+				Name: "ls", Usage: "list a directory of a volume", ArgsUsage: "APP.COMPONENT [PATH]",
+				Description: "PATH is as the process sees it. A relative one begins at the volume.",
+				Flags:       client.Flags(), Action: client.Action(listVolume),
+			},
+			{
+				Name: "get", Usage: "copy a file or a directory from a volume", ArgsUsage: "APP.COMPONENT PATH TARGET",
+				Description: "The process keeps running. Its databases become files of SQLite. TARGET is a new\n" +
+					"path, or a directory that gets the copy. Nothing is overwritten.",
+				Flags: client.Flags(), Action: client.Action(client.Interruptible(getVolume)),
+			},
+			{
+				Name: "put", Usage: "copy a file or a directory into a volume", ArgsUsage: "APP.COMPONENT SOURCE PATH",
+				Description: "PATH gets the content of a directory. Files with the same names are replaced, and\n" +
+					"others stay. Files of SQLite become databases. The process stops meanwhile.\n\n" +
+					"    wasmatrix volume put notes.web ./pb_data /pb_data",
+				Flags:  client.Flags(&cli.BoolFlag{Name: "yes", Usage: "replace databases without asking"}),
+				Action: client.Action(putVolume),
+			},
+		},
+	}
+}
+
+func listVolume(ctx context.Context, c *client.Client) error {
+	if _, err := usage.Exactly(c.Context, "APP.COMPONENT", "PATH"); err != nil && c.NArg() != 1 {
+		return err
+	}
+	all, err := volumes.List(ctx, c, c.Args().First(), c.Args().Get(1))
+	if err != nil {
+		return err
+	}
+	if c.IO.JSON {
+		return output.JSON(c.IO.Out, all)
+	}
+	var rows [][]string
+	for _, e := range all {
+		rows = append(rows, []string{
+			e.Path, strings.TrimSpace(e.Type + " " + e.Database), output.Size(uint64(e.SizeBytes)), output.ToSecond(&e.Modified),
+		})
+	}
+	return output.Table(c.IO.Out, []output.Column{{Heading: "PATH"}, {Heading: "TYPE"}, {Heading: "SIZE"}, {Heading: "MODIFIED"}}, rows)
+}
+
+func getVolume(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "APP.COMPONENT", "PATH", "TARGET")
+	if err != nil {
+		return err
+	}
+	copied, err := volumes.Get(ctx, c, args[0], args[1], args[2])
+	return reportCopy(c, copied, err)
+}
+
+func putVolume(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "APP.COMPONENT", "SOURCE", "PATH")
+	if err != nil {
+		return err
+	}
+	copied, err := volumes.Put(ctx, c, args[0], args[1], args[2], func(old *pb.Database, size uint64) error {
+		return mayDestroy(c, "replace", old, size)
+	})
+	return reportCopy(c, copied, err)
+}
+
+func reportCopy(c *client.Client, copied *volumes.Copied, err error) error {
+	switch {
+	case err != nil:
+	case c.IO.JSON:
+		err = output.JSON(c.IO.Out, copied)
+	default:
+		_, err = fmt.Fprintln(c.IO.Out, copied)
+	}
+	return err
+}

@@ -1,0 +1,140 @@
+package volumes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+)
+
+// Entry describes a file of a process.
+type Entry struct {
+	Path      string    `json:"path"`
+	Type      string    `json:"type"` // file, directory, link or database
+	SizeBytes int64     `json:"size_bytes"`
+	Modified  time.Time `json:"modified_at"`
+	Database  string    `json:"database"` // its name, for `wasmatrix sql`
+}
+
+func readDisk(ctx context.Context, c *client.Client, name string) (*disk, error) {
+	d, err := findDisk(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	return d, d.mount(ctx, 0)
+}
+
+// List describes the files in a directory of a process, or one file.
+func List(ctx context.Context, c *client.Client, name, dir string) ([]Entry, error) {
+	d, err := readDisk(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	dir = d.resolve(dir)
+	names, err := d.names(dir)
+	if errors.Is(err, files.ErrNotDirectory) {
+		names, err = []string{""}, nil
+	}
+	all := []Entry{}
+	for _, name := range names {
+		info, failed := d.root.Lookup(path.Join(dir, name), false)
+		e := Entry{
+			Path: path.Join("/", dir, name), SizeBytes: info.Size, Modified: time.Unix(0, info.Modified).UTC(),
+			Type: [...]string{files.Regular: "file", files.Directory: "directory", files.Link: "link"}[info.Kind],
+		}
+		if e.Database = d.catalog.Name(e.Path); e.Database != "" {
+			e.Type = "database"
+		}
+		all, err = append(all, e), cmp.Or(err, failed)
+	}
+	return all, d.failed(dir, err)
+}
+
+// Get copies a file or a directory of a process to a new local path, which appears when it is
+// complete. If that is a directory, the copy is put into it.
+func Get(ctx context.Context, c *client.Client, name, from, to string) (_ *Copied, err error) {
+	d, err := readDisk(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, d.fs.Close()) }()
+	from, to = d.resolve(from), filepath.Clean(to)
+	if info, err := os.Stat(to); err == nil && info.IsDir() {
+		to = filepath.Join(to, path.Base(from))
+	}
+	if _, err := os.Lstat(to); err == nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%s exists; choose a new path", to)
+	}
+	if err := database.CheckTarget(to); err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp(filepath.Dir(to), ".wasmatrix-")
+	if err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "create %s: %w", to, err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	local, err := os.OpenRoot(dir) // the guest has chosen the names and the links
+	if err != nil {
+		return nil, err
+	}
+	g := getter{d, local, &Copied{progress: c.IO.Progress()}}
+	defer g.copied.progress.End()
+	if err := cmp.Or(g.copy(from, "copy"), local.Close()); err != nil {
+		return nil, err
+	}
+	return g.copied, os.Rename(filepath.Join(dir, "copy"), to)
+}
+
+type getter struct {
+	*disk
+
+	local  *os.Root
+	copied *Copied
+}
+
+func (g getter) copy(from, to string) error {
+	info, err := g.root.Lookup(from, false)
+	switch {
+	case err != nil:
+	case info.Kind == files.Link:
+		target, err := g.root.ReadLink(from)
+		return cmp.Or(err, g.local.Symlink(target, to))
+	case info.Kind == files.Regular:
+		err = g.copyFile(from, to)
+	default:
+		var names []string
+		names, err = g.names(from)
+		err = cmp.Or(err, g.local.Mkdir(to, 0o700))
+		for n := 0; n < len(names) && err == nil; n++ {
+			err = g.copy(path.Join(from, names[n]), filepath.Join(to, names[n]))
+		}
+	}
+	if err != nil {
+		return g.failed(from, err)
+	}
+	return g.local.Chtimes(to, time.Time{}, time.Unix(0, info.Modified))
+}
+
+func (g getter) copyFile(from, to string) error {
+	source, err := g.root.Open(from, files.How{})
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	target, err := g.local.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	g.copied.Files++
+	_, err = io.Copy(io.MultiWriter(target, g.copied), &stream{file: source})
+	return cmp.Or(err, target.Close())
+}

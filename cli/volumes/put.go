@@ -1,0 +1,252 @@
+package volumes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/database"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/volume"
+)
+
+// stopsWithin is longer than a process takes to stop. One that has died never says that it has.
+const stopsWithin = 30 * time.Second
+
+// item is a local file, and its path in the guest.
+type item struct {
+	fs.FileInfo
+
+	from, to   string
+	isDatabase bool
+}
+
+// Put copies a local file, or the content of a directory, to a path of a process. The process stops
+// meanwhile. mayReplace is asked first about each database that would be replaced.
+func Put(ctx context.Context, c *client.Client, name, from, to string, mayReplace func(*pb.Database, uint64) error) (*Copied, error) {
+	d, err := findDisk(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	items, err := d.plan(ctx, from, to)
+	if err == nil {
+		err = d.confirm(ctx, items, mayReplace)
+	}
+	if err != nil {
+		return nil, err
+	}
+	copied := &Copied{progress: c.IO.Progress()}
+	defer copied.progress.End()
+	return copied, d.alone(ctx, func(ctx context.Context) error {
+		for _, it := range items {
+			if err := cmp.Or(d.failed(it.to, d.put(ctx, it, copied)), ctx.Err()); err != nil {
+				return fmt.Errorf("copy %s: %w; the volume may have a part of the files, so run the command again", it.from, err)
+			}
+		}
+		return nil
+	})
+}
+
+// plan lists what to copy. Databases come last, since their rows may name the files.
+func (d *disk) plan(ctx context.Context, from, given string) ([]item, error) {
+	if err := d.mount(ctx, 0); err != nil {
+		return nil, err
+	}
+	to := d.resolve(given)
+	there, _ := d.root.Lookup(to, true) // it needn't exist
+	if info, err := os.Stat(from); err == nil && !info.IsDir() && (there.Kind == files.Directory || strings.HasSuffix(given, "/")) {
+		to = path.Join(to, filepath.Base(from))
+	}
+	var items, databases []item
+	top, err := filepath.EvalSymlinks(from)
+	if err == nil {
+		err = filepath.Walk(top, func(name string, info fs.FileInfo, err error) error {
+			below, _ := filepath.Rel(top, name) // it is below
+			it := item{FileInfo: info, from: name, to: path.Join(to, filepath.ToSlash(below))}
+			switch {
+			case err != nil, slices.ContainsFunc(databases, it.belongsTo):
+				return err
+			case info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0:
+				d.client.IO.Remark("%s is left out, because it is no file, directory or link", name)
+				return nil
+			}
+			if it.isDatabase, err = d.check(it); it.isDatabase {
+				databases = append(databases, it)
+			} else {
+				items = append(items, it)
+			}
+			return err
+		})
+	}
+	if err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w; nothing was copied", err)
+	}
+	return append(items, databases...), nil
+}
+
+// belongsTo reports whether a file is a journal of a database. Loading that includes it.
+func (it item) belongsTo(database item) bool {
+	ending, ok := strings.CutPrefix(it.from, database.from)
+	return ok && slices.Contains([]string{"-wal", "-shm", "-journal"}, ending)
+}
+
+// check returns an error if an item can't be copied, and reports whether it is a file of SQLite.
+func (d *disk) check(it item) (isDatabase bool, _ error) {
+	if it.Mode().IsRegular() {
+		f, err := os.Open(it.from)
+		if err != nil {
+			return false, err
+		}
+		defer f.Close()
+		if magic, err := io.ReadAll(io.LimitReader(f, int64(len(database.SQLiteMagic)))); string(magic) == database.SQLiteMagic {
+			return true, err
+		}
+	}
+	if target, _ := os.Readlink(it.from); filepath.IsAbs(target) {
+		return false, fmt.Errorf("%s links to the absolute path %s; make the link relative", it.from, target)
+	}
+	if at := "/" + it.to + "/"; strings.HasPrefix(at, "/tmp/") || !strings.HasPrefix(at, strings.TrimSuffix(d.spec.GetVolume(), "/")+"/") {
+		return false, fmt.Errorf("%s is not in the volume, which is %s", path.Clean(at), d.spec.GetVolume())
+	}
+	return false, nil
+}
+
+func (d *disk) confirm(ctx context.Context, items []item, mayReplace func(*pb.Database, uint64) error) error {
+	all, err := database.List(ctx, d.client)
+	first := len(d.catalog.Paths()) == 0
+	for _, it := range items {
+		if !it.isDatabase || err != nil {
+			continue
+		}
+		name := d.catalog.Name("/" + it.to)
+		if first {
+			name, first = d.app, false
+		}
+		if old := database.Find(all, capability.TypeSQL, name); old != nil {
+			err = mayReplace(old, uint64(it.Size()))
+			d.replaceable = append(d.replaceable, name)
+		}
+	}
+	return err
+}
+
+// alone has the process stop, and lets a function change its volume.
+func (d *disk) alone(ctx context.Context, change func(context.Context) error) (err error) {
+	const pause = 500 * time.Millisecond
+	writer, run := volume.NewWriter(), d.connect(ctx, capability.VolumeOf(d.spec.GetName()))
+	d.client.IO.Remark("%s stops until the copy is done", d.spec.GetName())
+	for began := time.Now(); ; <-time.After(pause) {
+		if left, err := writer.Reserve(ctx, run); err != nil {
+			return err
+		} else if left || time.Since(began) > stopsWithin {
+			break
+		}
+	}
+	defer func() { err = cmp.Or(err, writer.Leave(ctx, run)) }()
+	if err := writer.Take(ctx, run); err != nil {
+		return err
+	}
+	var parts sync.WaitGroup
+	defer parts.Wait()
+	held, lost := context.WithCancelCause(ctx)
+	defer lost(nil)
+	parts.Go(func() {
+		for ; held.Err() == nil; <-time.After(pause) {
+			if _, err := writer.Reserve(held, run); err != nil {
+				lost(err)
+			}
+		}
+	})
+	if err := d.mount(held, writer); err != nil {
+		return err
+	}
+	parts.Go(func() { lost(d.volume.Run(held)) })
+	return cmp.Or(change(held), d.volume.Sync(held))
+}
+
+func (d *disk) put(ctx context.Context, it item, copied *Copied) (err error) {
+	if it.IsDir() {
+		return d.root.MkdirAll(it.to)
+	}
+	if err := d.root.MkdirAll(path.Dir(it.to)); err != nil {
+		return err
+	}
+	copied.Files++
+	partial := path.Join(path.Dir(it.to), ".wasmatrix-partial")
+	_ = d.root.Remove(partial) // an interrupted command may have left it
+	switch target, _ := os.Readlink(it.from); {
+	case it.isDatabase:
+		return d.putDatabase(ctx, it, copied)
+	case target != "":
+		err = d.root.Symlink(filepath.ToSlash(target), partial)
+	default:
+		err = d.putFile(it, partial, copied)
+	}
+	if err == nil {
+		err = d.root.Rename(partial, d.root, it.to)
+	}
+	_ = d.root.Remove(partial) // it is there only after a failure
+	return err
+}
+
+func (d *disk) putFile(it item, to string, copied *Copied) error {
+	source, err := os.Open(it.from)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	target, err := d.root.Open(to, files.How{Create: true})
+	if err != nil {
+		return err
+	}
+	defer target.Close()
+	_, err = io.Copy(io.MultiWriter(&stream{file: target}, copied), source)
+	return cmp.Or(err, target.SetTimes(files.Unchanged, it.ModTime().UnixNano()))
+}
+
+func (d *disk) putDatabase(ctx context.Context, it item, copied *Copied) error {
+	source, err := os.Open(it.from)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	file, err := database.Read(cmp.Or(d.catalog.Name("/"+it.to), d.app), it.from, source)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if file.Doubt != "" {
+		d.client.IO.Remark("%s", file.Doubt)
+	}
+	name, err := d.catalog.Open("/"+it.to, true)
+	if err = cmp.Or(err, d.volume.Sync(ctx)); err != nil {
+		return err
+	}
+	resp, err := database.Upload(ctx, d.client, &pb.LoadDatabaseRequest{
+		ProviderId: capability.TypeSQL, Database: name, SizeBytes: uint64(file.Size), Replace: slices.Contains(d.replaceable, name),
+	}, file.Pieces)
+	if resp.GetKept() {
+		err = rpc.Errorf(rpc.InvalidRequest, "the database %s exists already", name)
+	}
+	if copied.SizeBytes += file.Size; err != nil {
+		return err
+	}
+	if _, err = d.fs.OpenDatabase(it.to, false); errors.Is(err, files.ErrPlainFile) {
+		return d.root.Remove(it.to)
+	}
+	return err
+}
