@@ -18,8 +18,8 @@ import (
 const (
 	// diskEvery is how often a process checks that it still has its volume.
 	diskEvery = time.Second
-	// Blobs of deleted files stay for garbageFor, for those who are copying the volume. Blobs without a
-	// row stay for orphansFor, so that a restore of the rows can be undone.
+	// Blobs of deleted files stay for garbageFor, for those who are copying the volume. Blobs without
+	// a row stay for orphansFor, so that a restore of the rows can be undone.
 	garbageFor, orphansFor = time.Minute, 7 * 24 * time.Hour
 )
 

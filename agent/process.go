@@ -21,8 +21,8 @@ import (
 const (
 	// listenWithin is how long a process may take until it accepts connections. It may migrate first.
 	listenWithin = 5 * time.Minute
-	// exitWithin is how long a process has after SIGTERM, as in Docker. Before that, its requests have
-	// as long to finish.
+	// exitWithin is how long a process has after SIGTERM, as in Docker. Before that, its requests
+	// have as long to finish.
 	exitWithin = 10 * time.Second
 	// A process is restarted after it has failed this many checks in a row, within hangsAfter.
 	failedChecks, hangsAfter = 3, 30 * time.Second
@@ -137,7 +137,8 @@ func (p *process) awaitServer(first bool) error {
 	}
 	p.checking.Store(true)
 	defer p.checking.Store(false)
-	slow := time.AfterFunc(exitWithin, func() { p.out.remark("requests wait, because the program doesn't listen on a TCP port yet") })
+	slow := time.AfterFunc(exitWithin,
+		func() { p.out.remark("requests wait, because the program doesn't listen on a TCP port yet") })
 	defer slow.Stop()
 	select {
 	case <-p.guest.Listening():

@@ -66,8 +66,8 @@ func (s *supervisor) supervise() {
 		defer s.module.Release()
 	}
 	s.prepared.Store(true)
-	// Once a moved instance runs, voters forget its earlier record, so it must not be given up then. A
-	// step that has begun must be known after a crash, or it could begin again.
+	// Once a moved instance runs, voters forget its earlier record, so it must not be given up then.
+	// A step that has begun must be known after a crash, or it could begin again.
 	if s.relocated || s.rec.Load().GetSpec().GetReleaseStep() {
 		if err := s.agent.recorder.durable(s.ctx); err != nil {
 			s.abandon(err)

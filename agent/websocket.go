@@ -15,8 +15,8 @@ import (
 const (
 	// afterWebSocket is how long a guest may go on after its WebSocket has ended.
 	afterWebSocket = 5 * time.Second
-	// lastWebSockets is the longest time over which a stopped instance closes its WebSockets. Releases
-	// wait for that.
+	// lastWebSockets is the longest time over which a stopped instance closes its WebSockets.
+	// Releases wait for that.
 	lastWebSockets = 5 * time.Second
 	// spinCheck is the shortest time between two checks whether a guest with a WebSocket spins.
 	spinCheck = 100 * time.Millisecond

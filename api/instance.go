@@ -52,7 +52,8 @@ type Instance struct {
 	// The paths that warm its guests, and why they are not warm; empty if they are.
 	Warm    []string `json:"warm"`
 	NotWarm string   `json:"not_warm"`
-	// Whether ModuleHash is a packed directory whose files are served, and its page for unknown paths.
+	// Whether ModuleHash is a packed directory whose files are served, and its page for unknown
+	// paths.
 	Static         bool   `json:"static"`
 	StaticFallback string `json:"static_fallback"`
 	// The rules of its routes: headers of all responses, the URL to which it redirects, the secret

@@ -38,7 +38,8 @@ func processes(b *bench) {
 			own, pooled = append(own, cpuPerRequest(b, node, process+path)), append(pooled, cpuPerRequest(b, other, pool+path))
 		}
 		a, c := quantile(own, 0.5), quantile(pooled, 0.5)
-		report(b, fmt.Sprintf("CPU for %s: %s, compared to the pool's %s", path, show(a, ""), show(c, "")), a.Seconds()/c.Seconds(), 1.2, "times")
+		report(b, fmt.Sprintf("CPU for %s: %s, compared to the pool's %s", path, show(a, ""), show(c, "")),
+			a.Seconds()/c.Seconds(), 1.2, "times")
 		b.add(row{what: "requests per second for " + path, result: fmt.Sprintf("%.0f; native: %.0f",
 			askFor(b, time.Second, process+path, workConns).rate, askFor(b, time.Second, native+path, workConns).rate)})
 	}
@@ -51,7 +52,8 @@ func processes(b *bench) {
 	c := ready.Form(b, 3)
 	b.threeVoters(c)
 	process = run(c.Any(), "--process", "--volume", "/")
-	file, insert := askFor(b, 2*time.Second, process+"/sync?v=text", 1).p50, askFor(b, 2*time.Second, process+"/insert?v=text", 1).p50
+	file, insert := askFor(b, 2*time.Second, process+"/sync?v=text", 1).p50,
+		askFor(b, 2*time.Second, process+"/insert?v=text", 1).p50
 	report(b, fmt.Sprintf("a synced small file: %s, compared to an insert's %s", show(file, ""), show(insert, "")),
 		file.Seconds()/insert.Seconds(), 2, "times")
 	replaceUnderLoad(b, c.Any(), process)
@@ -114,7 +116,8 @@ func idleSockets(b *bench, n *rig.Node, server string) {
 			room.conns = append(room.conns, c)
 		}
 	}
-	report(b, "memory (PSS) of the node per idle WebSocket, with 10,000", float64(memoryOf(b, n)-before)/(clients*each)/1024, 100, "KiB")
+	report(b, "memory (PSS) of the node per idle WebSocket, with 10,000",
+		float64(memoryOf(b, n)-before)/(clients*each)/1024, 100, "KiB")
 }
 
 func replaceUnderLoad(b *bench, n *rig.Node, server string) {

@@ -25,7 +25,8 @@ func newApp(stdout, stderr io.Writer, build Build) *cli.App {
 		ErrWriter:   stderr,
 		Commands: []*cli.Command{
 			agentCommand(build), initCommand(), devCommand(build), deployCommand(), appCommand(),
-			runCommand(), updateCommand(), rollbackCommand(), psCommand(), routesCommand(), inspectCommand(), stopCommand(), logsCommand(),
+			runCommand(), updateCommand(), rollbackCommand(), psCommand(), routesCommand(), inspectCommand(), stopCommand(),
+			logsCommand(),
 			triggerCommand(), eventsCommand(),
 			membersCommand(), statusCommand(), topCommand(), uiCommand(), nodeCommand(),
 			joinTokenCommand(), tokenCommand(), loginCommand(), logoutCommand(),

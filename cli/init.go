@@ -76,10 +76,11 @@ func adoptProject(c *cli.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.App.Writer, "Wrote %s for the app %s. Check its arguments and grants, and run `wasmatrix dev` or `wasmatrix deploy`.\n",
+	fmt.Fprintf(c.App.Writer, "Wrote %s for the app %s. Check its arguments and grants, and run `wasmatrix dev`.\n",
 		output.Clean(filepath.Join(dir, "wasmatrix.yaml")), app)
 	if len(programs) > 1 {
-		output.IO{Err: c.App.ErrWriter}.Note("its module is %s; the project also has %.200s", programs[0], strings.Join(programs[1:], ", "))
+		output.IO{Err: c.App.ErrWriter}.Note("its module is %s; the project also has %.200s", programs[0],
+			strings.Join(programs[1:], ", "))
 	}
 	return nil
 }

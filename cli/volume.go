@@ -60,7 +60,8 @@ func listVolume(ctx context.Context, c *client.Client) error {
 			e.Path, strings.TrimSpace(e.Type + " " + e.Database), output.Size(uint64(e.SizeBytes)), output.ToSecond(&e.Modified),
 		})
 	}
-	return output.Table(c.IO.Out, []output.Column{{Heading: "PATH"}, {Heading: "TYPE"}, {Heading: "SIZE"}, {Heading: "MODIFIED"}}, rows)
+	columns := []output.Column{{Heading: "PATH"}, {Heading: "TYPE"}, {Heading: "SIZE"}, {Heading: "MODIFIED"}}
+	return output.Table(c.IO.Out, columns, rows)
 }
 
 func getVolume(ctx context.Context, c *client.Client) error {

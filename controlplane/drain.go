@@ -152,7 +152,8 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error)
 		if fact.ServesHTTP(i.GetSpec()) {
 			mv.router.announceRoutes(ctx)
 		}
-		if _, err := mv.orders.orderStop(ctx, m, []*pb.Instance{i}, stopOrder{moved: true, finishWithin: requestsWithin}); err != nil {
+		if _, err := mv.orders.orderStop(ctx, m, []*pb.Instance{i}, stopOrder{moved: true,
+			finishWithin: requestsWithin}); err != nil {
 			mv.cfg.Log.WarnContext(ctx, "could not stop a moved instance on its previous node yet; retrying",
 				"instance_id", i.GetInstanceId(), "peer", m.Name, "err", err)
 		} else {

@@ -86,7 +86,8 @@ func (rp *replacer) finishUpdate(replaced []ledger.Replacement, stops []*pb.Inst
 	if slices.ContainsFunc(replaced, func(r ledger.Replacement) bool { return !fact.ServesHTTP(r.Next.GetSpec()) }) {
 		pause(rp.ctx, proven)
 	}
-	for until := time.Now().Add(routedWithin); rp.router.sendRoutes(rp.ctx) > 0 && rp.ctx.Err() == nil && time.Now().Before(until); {
+	for until := time.Now().Add(routedWithin); rp.router.sendRoutes(rp.ctx) > 0 && rp.ctx.Err() == nil &&
+		time.Now().Before(until); {
 		pause(rp.ctx, routeAgain)
 	}
 	var unsure error

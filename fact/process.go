@@ -70,7 +70,8 @@ func validateProcess(s *pb.InstanceSpec) error {
 	case s.GetHttpReuse() || len(s.GetWarm()) > 0:
 		return errors.New("a process gets all requests, so it has no --http-reuse or --warm")
 	case len(s.GetName()) > maxProcessName:
-		return fmt.Errorf("name %q: a process may have %d characters, as its databases are named after it", s.GetName(), maxProcessName)
+		return fmt.Errorf("name %q: a process may have %d characters, as its databases are named after it", s.GetName(),
+			maxProcessName)
 	case WritesAlone(s) && !StopsOnPartition(s):
 		return errors.New("a process with a volume or with sql:write must not run twice: set --on-partition stop")
 	}

@@ -30,7 +30,7 @@ func (s *Server) identify(r *http.Request) (trusted bool) {
 	trusted = len(s.cfg.TrustedProxies) > 0 && s.trusts(addrOf(r.RemoteAddr))
 	if !trusted && r.Header["Cf-Access-Jwt-Assertion"] != nil && !s.warnedOfAccess.Swap(true) {
 		s.cfg.Log.Warn("dropped the headers of Cloudflare Access; if the sender is your proxy, add it to --ingress-trusted-proxy",
-			"sender", r.RemoteAddr)
+			"addr", r.RemoteAddr)
 	}
 	for name := range r.Header {
 		// Some programs take X_Forwarded_For for X-Forwarded-For.

@@ -47,6 +47,8 @@ const (
 	nodeConns = 1024
 	// nodeSilence is how long a node may take to acknowledge a request, before it counts as lost.
 	nodeSilence = 5 * time.Second
+	// lossCheck is how often a long request checks that its node is still there.
+	lossCheck = time.Second
 	// nodeConnIdle is how long a connection is kept for further requests.
 	nodeConnIdle = 30 * time.Second
 	// copied is how many bytes of a response are read at once.
@@ -65,8 +67,8 @@ type nodeKey struct{}
 
 // transports are for requests to other nodes.
 type transports struct {
-	// short is for requests whose whole body is known, and long for others and for WebSockets. A guest
-	// may pause before it reads more of those, which looks like a lost node.
+	// short is for requests whose whole body is known, and long for others and for WebSockets. A
+	// guest may pause before it reads more of those, which looks like a lost node.
 	short, long *http.Transport
 }
 
@@ -96,6 +98,7 @@ func newTransport(links *rpc.RaftStream, open *rpc.Limit, silence time.Duration)
 func (s *Server) forward(to *target, w *response, r *http.Request) error {
 	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), nodeKey{}, to.nodeID))
 	defer cancel()
+	defer time.AfterFunc(lossCheck, func() { s.awaitLoss(ctx, to); cancel() }).Stop()
 	out, over := passOn(to, r).WithContext(ctx), s.nodes.short
 	if w.redirects > 0 {
 		out.Header.Set(redirectsHeader, strconv.Itoa(w.redirects))
@@ -131,6 +134,7 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 		return readError(resp.Header.Get(errorHeader))
 	}
 	if resp.StatusCode == http.StatusSwitchingProtocols {
+		defer context.AfterFunc(ctx, func() { _ = resp.Body.Close() })() // the transport has let go of it
 		return relay(w, resp, link)
 	}
 	maps.Copy(w.Header(), resp.Header)
@@ -147,6 +151,21 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 		w.Header()[http.TrailerPrefix+name] = values
 	}
 	return nil
+}
+
+// awaitLoss returns when ctx ends, or when the node of an instance is dead and no route leads
+// there. The kernel of a frozen node keeps its connections open.
+func (s *Server) awaitLoss(ctx context.Context, to *target) {
+	for tick := time.Tick(lossCheck); ; {
+		if now := s.table.Load().target(to.instanceID); (now == nil || now.nodeID != to.nodeID) && !s.cfg.Alive(to.nodeID) {
+			return
+		}
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 var buffers = sync.Pool{New: func() any { return new([copied]byte) }}

@@ -210,7 +210,8 @@ func (s *Server) passToProcess(to *route, w *response, r *http.Request) error {
 			return errNoRoute
 		}
 		err := s.tryInstances(to, w, r)
-		if again := isAbsent(err) || errors.Is(err, errUnsent) || lost(err, r); !again || w.begun || time.Since(began) > processWithin {
+		if again := isAbsent(err) || errors.Is(err, errUnsent) || lost(err, r); !again || w.begun ||
+			time.Since(began) > processWithin {
 			return err
 		}
 		select {

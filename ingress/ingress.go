@@ -54,8 +54,8 @@ type Config struct {
 	Alive func(nodeID string) bool
 	// IsNode reports whether an address belongs to a node of the cluster.
 	IsNode func(netip.Addr) bool
-	// Certificates is a directory with pairs of NAME.crt and NAME.key. If it is set, the server speaks
-	// HTTPS.
+	// Certificates is a directory with pairs of NAME.crt and NAME.key. If it is set, the server
+	// speaks HTTPS.
 	Certificates string
 	// TrustedProxies may say in X-Forwarded-* headers who their client is.
 	TrustedProxies []netip.Prefix

@@ -234,7 +234,8 @@ func (n *node) openAgent(ctx context.Context) (err error) {
 	var crashes crashlog.Log
 	if n.cfg.RecordCrashes {
 		if crashes, err = crashlog.Open(filepath.Join(n.cfg.DataDir, "crashes"), n.cfg.Log); err != nil {
-			n.cfg.Log.WarnContext(ctx, "failed to open the reports of crashes; a guest that crashes this node may do so again", "err", err)
+			n.cfg.Log.WarnContext(ctx, "failed to open the reports of crashes; a guest that crashes this node may do so again",
+				"err", err)
 		}
 	}
 	n.agent, err = agent.New(agent.Config{

@@ -24,7 +24,11 @@ func TestDeclarationsMatchHostFunctions(t *testing.T) {
 		t.Run(file, func(t *testing.T) {
 			pattern := regexp.MustCompile(declaration)
 			declared := map[string]string{}
-			for _, m := range pattern.FindAllStringSubmatch(readFile(t, file), -1) {
+			text := readFile(t, file)
+			if strings.HasSuffix(file, ".go") {
+				text += readFile(t, "../sdk/go/wasmprocess/imports_wasip1.go")
+			}
+			for _, m := range pattern.FindAllStringSubmatch(text, -1) {
 				part := func(name string) string { return m[pattern.SubexpIndex(name)] }
 				declared[part("name")] = signature(part("params"), part("result"), strings.HasSuffix(file, ".go"))
 			}
@@ -35,7 +39,7 @@ func TestDeclarationsMatchHostFunctions(t *testing.T) {
 				}
 				offered := fmt.Sprint(params, width(f.result == i64))
 				got, ok := declared[f.name]
-				if !ok && f.name == "abi_version" && !strings.HasSuffix(file, ".md") {
+				if !ok && (f.name == "abi_version" || isOfProcess(f)) && !strings.HasSuffix(file, ".md") {
 					continue // SDKs don't need it
 				}
 				if got != offered {

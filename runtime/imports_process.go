@@ -18,7 +18,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
-var _ = offerFunctions([]hostFunction{
+var _ = offerFunctions(processFunctions)
+
+var processFunctions = []hostFunction{
 	{openFunction, params(numberArg, numberArg), i32, processOpen, isCall},
 	{"process_events", textArg, i32, ofProcess(processEvents), isRead},
 	{"process_listen", nil, i32, ofProcess(processListen), isRead},
@@ -34,7 +36,7 @@ var _ = offerFunctions([]hostFunction{
 	{"volume_sync", nil, i32, volumeSync, isCall},
 	{"sql_file", params(textArg, numberArg), i32, ofProcess(sqlFile), isCall},
 	{"sql_functions", params(numberArg, textArg), i32, sqlFunctions, isCall},
-})
+}
 
 const openFunction = "process_open"
 

@@ -348,7 +348,7 @@ func TestSessionDecides(t *testing.T) {
 	e := newEngine(t)
 	alone := newCallee(t, e, nil)
 	for _, f := range hostFunctions() {
-		if strings.HasPrefix(f.name, "result_") || f.name == "abi_version" || f.name == "http_close" {
+		if strings.HasPrefix(f.name, "result_") || f.name == "abi_version" || f.name == "http_close" || isOfProcess(f) {
 			continue
 		}
 		want := int64(capability.UnknownGrant)

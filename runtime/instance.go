@@ -319,7 +319,8 @@ func (i *Instance) Run(ctx context.Context) (exit Exit) {
 		return Exit{HasCode: true, Code: code}
 	case !errors.As(err, &exited):
 		return Exit{Trap: trapText(err)}
-	case ctx.Err() != nil && (exited.ExitCode() == sys.ExitCodeContextCanceled || exited.ExitCode() == sys.ExitCodeDeadlineExceeded):
+	case ctx.Err() != nil && (exited.ExitCode() == sys.ExitCodeContextCanceled ||
+		exited.ExitCode() == sys.ExitCodeDeadlineExceeded):
 		return Exit{Interrupted: true}
 	}
 	return Exit{HasCode: true, Code: int32(exited.ExitCode())}

@@ -293,7 +293,7 @@ func TestNoSlotIsLostOrUsedTwice(t *testing.T) {
 					random := rand.New(rand.NewPCG(seed, n))
 					for range 5 {
 						ctx, stop := context.WithTimeout(t.Context(), time.Duration(random.IntN(20))*time.Millisecond)
-						live(ctx, s, random)
+						playLife(ctx, s, random)
 						stop()
 					}
 				})
@@ -317,8 +317,8 @@ func TestNoSlotIsLostOrUsedTwice(t *testing.T) {
 	}
 }
 
-// live simulates a guest that computes, makes calls and rests at random until ctx is canceled.
-func live(ctx context.Context, s *turns, random *rand.Rand) {
+// playLife simulates a guest that computes, makes calls and rests at random until ctx is canceled.
+func playLife(ctx context.Context, s *turns, random *rand.Rand) {
 	turn := s.turn(0)
 	if turn.enter(ctx) != nil {
 		return

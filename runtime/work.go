@@ -39,7 +39,8 @@ type work struct {
 	// The guest is being instantiated. Its start section, which few modules have, takes a slot only
 	// if it runs for long.
 	starts bool
-	// pausing is called when the guest has computed for a quantum, and before it waits. It may be nil.
+	// pausing is called when the guest has computed for a quantum, and before it waits. It may be
+	// nil.
 	pausing func()
 	// preempt is called at each refill of a process. It may be nil.
 	preempt func(computed time.Duration)

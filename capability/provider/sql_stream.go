@@ -65,7 +65,8 @@ func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 			failure = capability.FromError(cause)
 		}
 		if sent && !answered {
-			return answer{err: capability.Errorf(capability.Timeout, "the connection to another node was lost: %w", failure), again: true}
+			return answer{err: capability.Errorf(capability.Timeout, "the connection to another node was lost: %w", failure),
+				again: true}
 		}
 		return answer{err: capability.Errorf(capability.Unavailable, "%w", failure), again: true}
 	}
@@ -134,8 +135,9 @@ func (l *streamLink) replaced(call capability.Call) bool {
 
 func (l *streamLink) encode(call replica.Call, s capability.Statement) *pb.SQLCall {
 	c := &pb.SQLCall{
-		Text: []byte(s.Text), Arguments: s.Args, ReadOnly: s.ReadOnly, CallId: call.ID[:], Attempt: call.Attempt, OnlyAsk: call.OnlyAsk,
-		State: s.State.Message(), Functions: s.Functions.Declared,
+		Text: []byte(s.Text), Arguments: s.Args, ReadOnly: s.ReadOnly, CallId: call.ID[:], Attempt: call.Attempt,
+		OnlyAsk: call.OnlyAsk,
+		State:   s.State.Message(), Functions: s.Functions.Declared,
 	}
 	for _, name := range s.Names {
 		c.Names = append(c.Names, []byte(name))

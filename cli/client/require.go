@@ -44,7 +44,8 @@ func (c *Client) RequireFor(ctx context.Context, specs ...*pb.InstanceSpec) erro
 		return rpc.Errorf(rpc.InvalidRequest, "the version of the leader does not support %s: upgrade all nodes first", plural)
 	}
 	for _, m := range members {
-		if registered := len(m.GetCapabilities()) > 0; registered && !supports(m) && m.GetState() != "left" && m.GetState() != "dead" {
+		if registered := len(m.GetCapabilities()) > 0; registered && !supports(m) && m.GetState() != "left" &&
+			m.GetState() != "dead" {
 			return rpc.Errorf(rpc.InvalidRequest, "the version of node %s does not support %s: upgrade all nodes first", m.GetName(),
 				plural)
 		}

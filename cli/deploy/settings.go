@@ -130,7 +130,8 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 	}
 	if req.Spec.ReleaseStep = from.Text("release-step") == "true"; req.Spec.GetReleaseStep() {
 		req.Spec.RestartPolicy = &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_NEVER}
-		if flags.IsSet("restart") && flags.String("restart") != "never" || req.Spec.GetSchedule() != "" || len(req.Spec.GetHttp()) > 0 {
+		if flags.IsSet("restart") && flags.String("restart") != "never" || req.Spec.GetSchedule() != "" ||
+			len(req.Spec.GetHttp()) > 0 {
 			return c, errors.New("a release step runs once to its end, so it has no --http, --schedule or --restart")
 		}
 	}

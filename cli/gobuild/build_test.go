@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -149,14 +150,14 @@ func TestFailuresSayWhatToDo(t *testing.T) {
 			[]string{"main.go:3:15: undefined: typo"},
 		},
 		"own system call": {
-			map[string]string{"go.mod": goMod, "main.go": "package main\n\nimport \"syscall\"\n\nfunc main() { syscall.Flock(0, 0) }\n"},
+			map[string]string{"go.mod": goMod, "main.go": "package main\n\nimport \"syscall\"\n\nfunc main() { syscall.Kqueue() }\n"},
 			Command, []string{"package example.com/app can't be built for wasip1", "//go:build !wasip1"},
 		},
 		"system call of a dependency": {
 			map[string]string{
 				"go.mod": withLock, "main.go": importing("example.com/app/store"), "lock/go.mod": "module example.com/lock\n",
 				"store/store.go": "package store\n\nimport _ \"example.com/lock\"\n",
-				"lock/lock.go":   "package lock\n\nimport \"syscall\"\n\nvar Lock = syscall.Flock\n",
+				"lock/lock.go":   "package lock\n\nimport \"syscall\"\n\nvar Lock = syscall.Kqueue\n",
 			},
 			Command,
 			[]string{"package example.com/lock can't be built for wasip1 (imported by example.com/app/store, from example.com/app)",
@@ -169,9 +170,10 @@ func TestFailuresSayWhatToDo(t *testing.T) {
 			},
 			Command, []string{"package example.com/lock can't be built for wasip1 (imported by example.com/app)"},
 		},
-		"hook of a driver": {
-			map[string]string{"go.mod": requiresDriver, "main.go": strings.Replace(usesDriver, "ErrConstraintUnique", "SQLiteConn", 1)},
-			Command, []string{"undefined: sqlite3.SQLiteConn", "SQLite runs on the nodes"},
+		"backup of a driver": {
+			map[string]string{"go.mod": requiresDriver,
+				"main.go": strings.Replace(usesDriver, "ErrConstraintUnique", "SQLiteBackup", 1)},
+			Command, []string{"undefined: sqlite3.SQLiteBackup", "SQLite runs on the nodes"},
 		},
 		"other package of a driver": {
 			map[string]string{"go.mod": requiresDriver, "main.go": importing("github.com/mattn/go-sqlite3/upgrade")},
@@ -192,5 +194,26 @@ func TestMissingGoIsNamed(t *testing.T) {
 	err := Build(t.Context(), project(t, map[string]string{"main.go": command}), Command, "out.wasm", nil)
 	if err == nil || !strings.Contains(err.Error(), "https://go.dev/dl") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestProgramForOtherSystemsBuilds(t *testing.T) {
+	t.Parallel()
+	ours, err := os.ReadFile("../../go.mod")
+	sums, unread := os.ReadFile("../../go.sum")
+	if err != nil || unread != nil {
+		t.Fatal(err, unread)
+	}
+	module := build(t, project(t, map[string]string{
+		"go.mod": "module example.com/app\ngo 1.26.0\nrequire " + regexp.MustCompile(`golang.org/x/sys \S+`).FindString(string(ours)),
+		"go.sum": string(sums),
+		"main.go": `package main; import ("syscall"; "example.com/app/disk")
+			func main() { println(disk.Free(), syscall.Exec, syscall.Flock(0, syscall.LOCK_EX), &syscall.SysProcAttr{Setpgid: true}) }`,
+		"disk/disk_windows.go": "package disk",
+		"disk/unix.go": "//go:build linux || darwin\n\n" + `package disk; import "golang.org/x/sys/unix"
+			func Free() string { if unix.Statfs("/", new(unix.Statfs_t)) == unix.ENOSYS { return "nobody knows" }; return "" }`,
+	}), Command)
+	if !bytes.Contains(module, []byte("nobody knows")) {
+		t.Error("the module lacks the file for Linux")
 	}
 }

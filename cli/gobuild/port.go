@@ -1,7 +1,7 @@
 package gobuild
 
 import (
-	"go/build"
+	packages "go/build"
 	"go/build/constraint"
 	"io/fs"
 	"os"
@@ -60,8 +60,8 @@ func (ps *ports) next(p *program, failed map[string]string) bool {
 var wasi = [2]string{"wasip1", "wasm"}
 
 // filesFor describes the package in a directory for a system.
-func filesFor(dir string, system [2]string) *build.Package {
-	c := build.Default
+func filesFor(dir string, system [2]string) *packages.Package {
+	c := packages.Default
 	c.GOOS, c.GOARCH, c.CgoEnabled, c.ToolTags = system[0], system[1], false, nil
 	pkg, _ := c.ImportDir(dir, 0) // it has no files then, or the compiler reports the error
 	return pkg
@@ -89,7 +89,7 @@ func (ps *ports) apply(tool *toolchain, files overlay, p *program) error {
 				if err != nil {
 					return err
 				}
-				files[filepath.Join(dir, strings.ReplaceAll(file, "_", "-"))] = withoutConstraints(string(source))
+				files[filepath.Join(dir, "port-"+strings.ReplaceAll(file, "_", "-"))] = withoutConstraints(string(source))
 			}
 		}
 	}

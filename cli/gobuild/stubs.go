@@ -58,6 +58,8 @@ func stubsFor(dir string) (string, error) {
 	if s.WriteString("package " + filepath.Base(dir) + "\n\nimport \"unsafe\"\n"); filepath.Base(dir) == "unix" {
 		s.syscall = "syscall."
 		s.WriteString("import (\"syscall\"; \"time\")\nvar _ time.Time\nvar Stdin, Stdout, Stderr = 0, 1, 2\n")
+	} else {
+		s.WriteString("import \"sync\"\nvar ForkLock sync.RWMutex\n")
 	}
 	s.WriteString("var _ unsafe.Pointer\n")
 	for _, system := range [][2]string{wasi, linux} {
@@ -118,7 +120,8 @@ func (s *stubs) adapt(d ast.Decl) bool {
 
 // sharedCodes are the errors and signals that programs compare with those of package os.
 var sharedCodes = strings.Fields(`EACCES EAGAIN EBADF EBUSY ECONNABORTED ECONNREFUSED ECONNRESET EEXIST EINTR EINVAL EIO EISDIR
-	ENOENT ENOSPC ENOSYS ENOTDIR ENOTEMPTY ENOTSUP EPERM EPIPE EROFS ETIMEDOUT EWOULDBLOCK EXDEV SIGHUP SIGINT SIGKILL SIGQUIT SIGTERM`)
+	ENOENT ENOSPC ENOSYS ENOTDIR ENOTEMPTY ENOTSUP EPERM EPIPE EROFS ETIMEDOUT EWOULDBLOCK EXDEV
+	SIGHUP SIGINT SIGKILL SIGQUIT SIGTERM`)
 
 // adaptConstant keeps the numbers of Linux's errors and signals apart from those of WASI.
 func (s *stubs) adaptConstant(c *ast.ValueSpec) {

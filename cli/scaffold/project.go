@@ -52,14 +52,16 @@ func Adopt(dir string) (app string, programs []string, err error) {
 		return "", nil, err
 	}
 	if len(p.programs) == 0 {
-		return "", nil, rpc.Errorf(rpc.InvalidRequest, "%s has a go.mod, but no package main; for a new app, give a new directory", dir)
+		return "", nil, rpc.Errorf(rpc.InvalidRequest,
+			"%s has a go.mod, but no package main; for a new app, give a new directory", dir)
 	}
 	app = appName(filepath.Base(dir))
 	rank := func(program string) int { // the highest one is most likely the server
 		return slices.Index([]string{"api", "web", "server", app, "."}, path.Base(program))
 	}
 	slices.SortStableFunc(p.programs, func(a, b string) int { return rank(b) - rank(a) })
-	file, err := os.OpenFile(filepath.Join(dir, "wasmatrix.yaml"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) //nolint:gosec // it is source
+	name := filepath.Join(dir, "wasmatrix.yaml")
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) //nolint:gosec // it is source
 	if errors.Is(err, fs.ErrExist) {
 		return "", nil, rpc.Errorf(rpc.InvalidRequest, "%s already has wasmatrix.yaml; for a new app, give a new directory", dir)
 	} else if err != nil {

@@ -20,7 +20,8 @@ func processFlags() []cli.Flag {
 			Name: "volume", EnvVars: flags.Env("volume"),
 			Usage: "replicate the directory `PATH` of a process, so that its files last; / keeps everything but /tmp",
 		},
-		&cli.StringFlag{Name: "volume-size", Value: "10GiB", EnvVars: flags.Env("volume-size"), Usage: "quota of the volume, a `SIZE`"},
+		&cli.StringFlag{Name: "volume-size", Value: "10GiB", EnvVars: flags.Env("volume-size"),
+			Usage: "quota of the volume, a `SIZE`"},
 	}
 }
 

@@ -44,7 +44,8 @@ func Flags() []cli.Flag {
 			Usage: "set the environment variable `K=V` for the guest; K=@FILE reads the value from a file; repeatable",
 		},
 		secretFlag(),
-		&cli.StringFlag{Name: "memory", Value: "64MiB", Usage: "memory limit of each instance, a `SIZE`", EnvVars: flags.Env("memory")},
+		&cli.StringFlag{Name: "memory", Value: "64MiB", Usage: "memory limit of each instance, a `SIZE`",
+			EnvVars: flags.Env("memory")},
 		&cli.StringSliceFlag{
 			Name: "constraint", EnvVars: flags.Env("constraint"),
 			Usage: "run only on nodes with the label `K=V`; repeatable or comma-separated",

@@ -60,7 +60,8 @@ type Builder struct {
 // Open builds a program, and opens its module.
 func (b *Builder) Open(ctx context.Context, c *client.Client, p Program) (_ *File, err error) {
 	if p.Path = filepath.Clean(p.Path); p.Kind == gobuild.Process && jsbuild.Is(p.Path) {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is a script, and only Go programs can be a process; remove that setting", p.Path)
+		return nil, rpc.Errorf(rpc.InvalidRequest,
+			"%s is a script, and only Go programs can be a process; remove that setting", p.Path)
 	}
 	dir := b.Keep
 	if dir == "" {

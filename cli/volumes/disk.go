@@ -82,7 +82,8 @@ func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	cfg := volume.Config{
 		Read: d.connect(ctx, name), Write: d.connect(ctx, name), Bucket: name, Writer: writer, Explain: c.IO.Remark,
 		Quota: int64(d.spec.GetVolumeBytes()), Blobs: &blob.Client{
-			ProviderID: capability.TypeBlob, Timeout: c.Timeout, Nodes: func() []pb.BlobServiceClient { return []pb.BlobServiceClient{c.Blobs} },
+			ProviderID: capability.TypeBlob, Timeout: c.Timeout,
+			Nodes: func() []pb.BlobServiceClient { return []pb.BlobServiceClient{c.Blobs} },
 		},
 	}
 	if writer == 0 {
@@ -95,7 +96,8 @@ func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 		return err
 	}
 	d.fs = files.New(files.Config{
-		Limit: files.MaxLimit, Disk: files.Disk{Volume: d.volume, Path: d.spec.GetVolume(), Databases: d.catalog, Explain: c.IO.Remark},
+		Limit: files.MaxLimit, Disk: files.Disk{Volume: d.volume, Path: d.spec.GetVolume(), Databases: d.catalog,
+			Explain: c.IO.Remark},
 	})
 	d.root = d.fs.Root()
 	return nil

@@ -37,7 +37,9 @@ type item struct {
 
 // Put copies a local file, or the content of a directory, to a path of a process. The process stops
 // meanwhile. mayReplace is asked first about each database that would be replaced.
-func Put(ctx context.Context, c *client.Client, name, from, to string, mayReplace func(*pb.Database, uint64) error) (*Copied, error) {
+func Put(
+	ctx context.Context, c *client.Client, name, from, to string, mayReplace func(*pb.Database, uint64) error,
+) (*Copied, error) {
 	d, err := findDisk(ctx, c, name)
 	if err != nil {
 		return nil, err
@@ -119,7 +121,8 @@ func (d *disk) check(it item) (isDatabase bool, _ error) {
 	if target, _ := os.Readlink(it.from); filepath.IsAbs(target) {
 		return false, fmt.Errorf("%s links to the absolute path %s; make the link relative", it.from, target)
 	}
-	if at := "/" + it.to + "/"; strings.HasPrefix(at, "/tmp/") || !strings.HasPrefix(at, strings.TrimSuffix(d.spec.GetVolume(), "/")+"/") {
+	if at := "/" + it.to + "/"; strings.HasPrefix(at, "/tmp/") ||
+		!strings.HasPrefix(at, strings.TrimSuffix(d.spec.GetVolume(), "/")+"/") {
 		return false, fmt.Errorf("%s is not in the volume, which is %s", path.Clean(at), d.spec.GetVolume())
 	}
 	return false, nil

@@ -9,7 +9,8 @@ import (
 )
 
 // A process asks for permission before each run. A new version does so when it is compiled. The
-// leader then holds the old one, and clears the new one. If that fails, it clears the old one again.
+// leader then holds the old one, and clears the new one. If that fails, it clears the old one
+// again.
 
 // awaitsRival reports whether a process must wait for another one with its name.
 func (t *Term) awaitsRival(i *pb.Instance, w Waits, now time.Time) (waits bool) {

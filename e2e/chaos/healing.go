@@ -127,7 +127,8 @@ func (r *run) overlappingRound(ctx context.Context, round Round) error {
 		return violations(found)
 	}
 	r.field.logf("  faults for %s, all data was read %s later, and all copies were good after another %s",
-		ended.Sub(began).Round(time.Millisecond), served.Sub(ended).Round(time.Millisecond), healed.Sub(served).Round(time.Millisecond))
+		ended.Sub(began).Round(time.Millisecond), served.Sub(ended).Round(time.Millisecond),
+		healed.Sub(served).Round(time.Millisecond))
 	return nil
 }
 

@@ -84,7 +84,8 @@ func (s scene) reaches(n *node, by method, id string, want pb.UpdateState) strin
 // modules counts the live instances with a name by their module.
 func (s scene) modules(via *node, name string) map[string]int {
 	s.t.Helper()
-	stream, err := pb.NewControlPlaneServiceClient(s.sim.ask(via)).ListInstances(s.t.Context(), &pb.ListInstancesRequest{Name: name})
+	stream, err := pb.NewControlPlaneServiceClient(s.sim.ask(via)).ListInstances(s.t.Context(),
+		&pb.ListInstancesRequest{Name: name})
 	s.must(err)
 	counts := map[string]int{}
 	s.must(pages(stream.Recv, func(p *pb.ListInstancesResponse) {

@@ -123,7 +123,8 @@ components:
     capability: {messaging: "msg:publish:orders.paid", sql: "sql:read"}}`)
 	p.types("wasmatrix secret set key 1 && APP=live wasmatrix deploy && wasmatrix queue send live/mail invoice", 0, "")
 	p.types("wasmatrix sql --dump live copy.db && wasmatrix sql --load staging copy.db", 0, "1 waiting job … --without-jobs")
-	p.types("wasmatrix sql --load --yes --without-jobs staging copy.db && wasmatrix queue ls", 0, `live/mail +1  … staging/mail +0 `)
+	p.types("wasmatrix sql --load --yes --without-jobs staging copy.db && wasmatrix queue ls", 0,
+		`live/mail +1  … staging/mail +0 `)
 	p.types("APP=staging wasmatrix deploy", 0,
 		"data that exists: database staging … belongs to live, through secret: key … share the messages of orders.paid")
 	p.types("APP=staging PRIVATE=Yes wasmatrix deploy", 0, "secret: key\n~ ship\n +private-subjects")
@@ -141,7 +142,8 @@ func TestWhatWasImportedCanBeExported(t *testing.T) {
 	p.has("in.csv", `"","name","note","active"`+"\n"+`"0","=1+1","",t`)
 	p.types("wasmatrix sql shop 'CREATE TABLE t (name, note TEXT NOT NULL, active BOOLEAN)' && wasmatrix sql --import shop t in.csv",
 		0, "the first column has no name")
-	p.types("wasmatrix sql -o csv --spreadsheet shop 'SELECT *, -1 AS n FROM t'", 0, "^\ufeffname,note,active,n\n'=1.1,\"\",1,-1\n$")
+	p.types("wasmatrix sql -o csv --spreadsheet shop 'SELECT *, -1 AS n FROM t'", 0,
+		"^\ufeffname,note,active,n\n'=1.1,\"\",1,-1\n$")
 	p.types(`wasmatrix sql -o csv shop "SELECT value, printf('%.*c', iif(value > 40, 1, 1000000), 'x') FROM generate_series(1, 999)
 		ORDER BY 1 DESC; SELECT 0 AS n" | cut -d, -f1 >got; { echo value; seq 999 -1 1; echo n; echo 0; } | cmp - got`, 0, "^$")
 }

@@ -53,7 +53,7 @@ func TestGoServerIsAProcess(t *testing.T) {
 	s.project = project{t, s.cluster.Any(), t.TempDir()}
 	s.has("wasmatrix.yaml", fmt.Sprintf(`app: shop
 components:
-  web: {module: %q, process: true, volume: /, volume-size: 8MiB, http: /, env: {VERSION: $V}, count: "${COUNT:-1}", memory: 128MiB,
+  web: {module: %q, process: true, volume: /, volume-size: 8MiB, http: /, env: {VERSION: $V}, count: "${COUNT:-1}",
     capability: {sql: [sql:read, sql:write], http: [http:request, "http:domain:%s"], tcp: "tcp:connect:%[2]s"}}`,
 		source, s.other.Listener.Addr()))
 	s.types("V=1 COUNT=2 wasmatrix deploy", 2, "a process with a volume or with sql:write runs once")
@@ -157,7 +157,8 @@ func (s *processStory) usesSQLite(*testing.T) {
 
 func (s *processStory) movesFiles(t *testing.T) {
 	large := strings.Repeat(rand.Text(), 100_000)
-	must(t, contains(answer(http.Post(ingress(s.node)+"/files/large", "", io.MultiReader(strings.NewReader(large)))), "2600000 <nil>"))
+	must(t, contains(answer(http.Post(ingress(s.node)+"/files/large", "", io.MultiReader(strings.NewReader(large)))),
+		"2600000 <nil>"))
 	s.has("large", large)
 	s.types("wasmatrix volume get shop.web / out && cmp large out/large && mv out/copy out/main.db && mv out/large out/moved", 0, "4 files")
 	s.types("wasmatrix volume get shop.web large .", 1, "large exists")

@@ -23,7 +23,7 @@ var rules = map[string]rule{
 		"cli/dev", "cli/events", "cli/exit", "cli/flags", "cli/launch", "cli/localfile", "cli/logs", "cli/man", "cli/output",
 		"cli/snapshot", "cli/spec", "cli/sqlshell", "cli/statuspage", "cli/top", "cli/upload", "cli/usage", "cli/view", "api",
 		"appfile", "capability", "fact", "logging", "rpc", "rpc/identity", "runtime/patch", "tracing", "internal/textfile", "proto",
-		"cli/oci", "cli/queue", "cli/scaffold", "cli/toolchain", "cli/bucket", "capability/blob"},
+		"cli/oci", "cli/queue", "cli/scaffold", "cli/toolchain", "cli/bucket", "cli/volumes", "capability/blob"},
 		"it declares the commands, and no package below it knows the list"},
 	"cli/agent": {[]string{"cli/destination", "cli/exit", "cli/flags", "cli/output", "cli/snapshot", "cli/usage", "logging",
 		"node", "rpc", "rpc/identity"}, "it configures and runs a node"},
@@ -38,7 +38,8 @@ var rules = map[string]rule{
 	"cli/debug": {[]string{"cli/client", "cli/events", "cli/localfile", "cli/output", "cli/usage", "cli/view", "api", "logging",
 		"rpc", "proto"}, "it collects what nodes answer"},
 	"cli/deploy": {[]string{"cli/client", "cli/exit", "cli/flags", "cli/launch", "cli/logs", "cli/migrations", "cli/output",
-		"cli/spec", "cli/upload", "cli/usage", "cli/view", "api", "appfile", "capability", "fact", "rpc", "internal/textfile", "proto",
+		"cli/spec", "cli/upload", "cli/usage", "cli/view", "api", "appfile", "capability", "fact", "rpc", "internal/textfile",
+		"proto",
 		"cli/gobuild", "cli/jsbuild", "cli/oci", "cli/toolchain", "appfile/spin", "appfile/wrangler", "cli/database"},
 		"it is a client of releases"},
 	"cli/destination": {[]string{"cli/flags", "rpc", "rpc/identity", "internal/atomicfile", "proto"},
@@ -59,6 +60,8 @@ var rules = map[string]rule{
 	"cli/localfile": {[]string{"cli/exit", "cli/output", "rpc", "internal/atomicfile"}, "it handles files, whatever they contain"},
 	"cli/logs": {[]string{"cli/client", "cli/flags", "cli/output", "cli/usage", "api", "fact", "rpc", "proto"},
 		"it reads output, and starts or stops nothing"},
+	"cli/volumes": {[]string{"cli/client", "cli/database", "cli/output", "capability", "capability/blob", "rpc", "proto",
+		"runtime/files", "runtime/volume"}, "it opens volumes as a node does"},
 	"cli/queue": {[]string{"cli/client", "cli/localfile", "cli/output", "cli/usage", "api", "capability", "fact", "rpc", "proto"},
 		"it is a client of queues"},
 	"cli/man": {[]string{"cli/flags", "cli/usage"}, "it reads the command tree"},
@@ -105,7 +108,8 @@ var rules = map[string]rule{
 	},
 	"operator/backup": {
 		[]string{"capability/kv/replica", "capability/sql/history", "capability/sql/replica", "cluster", "controlplane/release",
-			"fact", "operator/backup/store", "operator/snapshotfile", "raftfsm", "rpc", "proto", "capability", "capability/blob/replica"},
+			"fact", "operator/backup/store", "operator/snapshotfile", "raftfsm", "rpc", "proto", "capability",
+			"capability/blob/replica"},
 		"it copies the data of the leader's node to a storage, and reads it back",
 	},
 	"operator/backup/store":           {[]string{"internal/atomicfile", "proto"}, "it knows nothing about what it stores"},
@@ -162,7 +166,7 @@ var rules = map[string]rule{
 	"agent": {
 		[]string{
 			"runtime", "runtime/files", "capability", "agent/budget", "agent/crashlog", "agent/modulestore", "agent/journal",
-			"fact", "fact/vitals",
+			"fact", "fact/vitals", "runtime/live", "runtime/volume", "capability/sql/memory",
 			"agent/static", "capability/blob/links", "rpc", "tracing", "proto", "internal/websocket",
 		},
 		"it runs guests whoever leads, so it knows nothing about Raft or gossip",
@@ -201,7 +205,8 @@ var rules = map[string]rule{
 	"capability/blob":         {[]string{"capability", "rpc", "proto"}, "it carries blobs, wherever they are stored"},
 	"capability/blob/content": {[]string{"capability/blob", "cluster/damage", "internal/atomicfile"}, "it stores files by hash"},
 	"capability/blob/replica": {
-		[]string{"capability", "capability/blob", "capability/blob/content", "capability/kv/replica", "cluster/damage", "rpc", "proto"},
+		[]string{"capability", "capability/blob", "capability/blob/content", "capability/kv/replica", "cluster/damage", "rpc",
+			"proto"},
 		"its names are replicated keys, and it learns of nodes only through functions",
 	},
 	"capability/kv/replica": {
@@ -229,6 +234,7 @@ var rules = map[string]rule{
 			"cluster/raftgroup", "proto", "internal/atomicfile"},
 		"the replicated databases are a Raft group of their own, apart from the metadata",
 	},
+	"capability/sql/memory": {[]string{"capability", "capability/sql/pages", "capability/sql/sqlite"}, "it replicates nothing"},
 	"capability/sql/sqltest": {
 		[]string{"capability", "capability/queue", "capability/sql/replica", "cluster/raftgroup", "rpc", "proto"},
 		"it assembles one voter for tests",
@@ -248,7 +254,9 @@ var rules = map[string]rule{
 	},
 
 	"runtime/js/script": {nil, "it is a file format"},
-	"runtime": {[]string{"runtime/js/script",
+	"runtime/live":      {nil, "it knows no WebAssembly"},
+	"runtime/volume":    {[]string{"capability", "runtime/files"}, "the command line uses it, too"},
+	"runtime": {[]string{"runtime/js/script", "runtime/live",
 		"runtime/files", "runtime/patch", "capability", "capability/blob/links", "capability/blob/stream",
 		"internal/sqltext", "internal/websocket"},
 		"it runs one guest and knows nothing about the cluster"},

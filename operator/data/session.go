@@ -171,7 +171,8 @@ func onlyReads(text string) bool {
 func (c *connection) changed(ctx context.Context) {
 	if caller, ok := rpc.CallerOf(ctx); ok && c.audit != nil {
 		c.audit(ctx, rpc.Audited{
-			Caller: caller, Method: "ChangeDatabase", Target: fmt.Sprintf("provider_id=%s database=%s", c.id.CapabilityID, c.id.Database),
+			Caller: caller, Method: "ChangeDatabase",
+			Target: fmt.Sprintf("provider_id=%s database=%s", c.id.CapabilityID, c.id.Database),
 		})
 		c.audit = nil
 	}

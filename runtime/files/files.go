@@ -34,8 +34,8 @@ type Config struct {
 	// nil.
 	Yield func()
 	Disk  Disk
-	// Block runs a function that may wait for the disk. Loses is told the name of the first file outside
-	// of /tmp whose change ends with the guest. Both may be nil.
+	// Block runs a function that may wait for the disk. Loses is told the name of the first file
+	// outside of /tmp whose change ends with the guest. Both may be nil.
 	Block func(func())
 	Loses func(name string)
 }

@@ -163,7 +163,8 @@ func (f *FS) mayChange(dir, n *node) error {
 func (f *FS) mayMove(from, to location) error {
 	switch {
 	case f.lasts(from.dir) != f.lasts(to.dir):
-		return f.refuse(ErrOtherDevice, "a file can't be renamed into the volume or out of it; set TMPDIR to a directory in the volume")
+		return f.refuse(ErrOtherDevice,
+			"a file can't be renamed into the volume or out of it; set TMPDIR to a directory in the volume")
 	case to.node != nil:
 		if err := f.mayChange(to.dir, to.node); err != nil {
 			return err

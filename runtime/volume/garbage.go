@@ -37,7 +37,8 @@ func (v *Volume) FindOrphans(ctx context.Context, run Run, before time.Time) err
 			}
 		}
 		if more = next; len(keys) > 0 {
-			_, err = run.rows(ctx, "INSERT OR IGNORE INTO garbage (blob) SELECT column1 FROM (VALUES "+strings.Repeat(",(?)", len(keys))[1:]+
+			_, err = run.rows(ctx, "INSERT OR IGNORE INTO garbage (blob) SELECT column1 FROM (VALUES "+
+				strings.Repeat(",(?)", len(keys))[1:]+
 				") WHERE NOT EXISTS (SELECT 1 FROM contents WHERE NOT is_page AND data = column1)", keys...)
 		}
 		if err != nil {

@@ -22,7 +22,8 @@ const (
 	gatherFor, retryAfter = 200 * time.Millisecond, 500 * time.Millisecond
 	// patience is how long failures last before the guest gets errors. An election takes less.
 	patience = 15 * time.Second
-	// mostPages is how many changed pages of a chunk become rows. With more, the chunk becomes a blob.
+	// mostPages is how many changed pages of a chunk become rows. With more, the chunk becomes a
+	// blob.
 	mostPages = 2
 	// How many changes one statement has, and how many blobs are sent at once.
 	rowsAtOnce, blobsAtOnce = 128, 8
@@ -162,7 +163,8 @@ func (v *Volume) store(ctx context.Context, b *batch) error {
 	sending.SetLimit(blobsAtOnce)
 	for key, data := range b.blobs {
 		sending.Go(func() error {
-			_, err := v.cfg.Blobs.Put(sendCtx, v.cfg.Bucket, key, bytes.NewReader(data), capability.PutOptions{Size: new(int64(len(data)))})
+			_, err := v.cfg.Blobs.Put(sendCtx, v.cfg.Bucket, key, bytes.NewReader(data),
+				capability.PutOptions{Size: new(int64(len(data)))})
 			return err
 		})
 	}

@@ -114,7 +114,9 @@ func (v *Volume) readNames(ctx context.Context, after name) (last name, more boo
 			Target: string(r[6].Bytes),
 		}
 		if v.files[s.File] == nil {
-			v.files[s.File] = &file{number: s.File, kind: s.Kind, size: s.Size, modified: s.Modified, target: s.Target, valid: end, cut: end}
+			v.files[s.File] = &file{
+				number: s.File, kind: s.Kind, size: s.Size, modified: s.Modified, target: s.Target, valid: end, cut: end,
+			}
 			v.used += s.Size
 		}
 		v.initial[last.dir], v.last, v.names = append(v.initial[last.dir], s), max(v.last, s.File), v.names+1
@@ -213,7 +215,8 @@ func (v *Volume) touchLocked(f *file) {
 // growLocked changes the size of a file, within the quota.
 func (v *Volume) growLocked(f *file, size int64) error {
 	if size > f.size && v.used+size-f.size > v.cfg.Quota {
-		v.cfg.Explain("the volume has reached its quota of %s; delete files, or raise --volume-size", humanize.IBytes(uint64(v.cfg.Quota)))
+		v.cfg.Explain("the volume has reached its quota of %s; delete files, or raise --volume-size",
+			humanize.IBytes(uint64(v.cfg.Quota)))
 		return files.ErrNoSpace
 	}
 	v.used, f.size = v.used+size-f.size, size

@@ -34,7 +34,8 @@ func (c *Conn) SetFunctions(ctx context.Context, f capability.Functions) error {
 			}
 			if err != nil || c.db.CreateFunction(name, arguments, flags, c.callGuest(strings.TrimSpace(line))) != nil {
 				c.broken = true
-				return c.fail(capability.Errorf(capability.InvalidRequest, "SQLite doesn't accept the function %.80s", line), sqlite3.ERROR)
+				return c.fail(capability.Errorf(capability.InvalidRequest, "SQLite doesn't accept the function %.80s", line),
+					sqlite3.ERROR)
 			}
 		}
 		return nil

@@ -86,7 +86,9 @@ func fetch(w http.ResponseWriter, r *http.Request) {
 		return nil
 	}}
 	client := http.Client{Transport: &http.Transport{DialContext: dialer.DialContext}}
-	resp, err := client.Do(must(http.NewRequestWithContext(r.Context(), http.MethodGet, r.FormValue("v"), nil)))
+	request := must(http.NewRequestWithContext(r.Context(), http.MethodGet, r.FormValue("v"), nil))
+	request.Header.Set("Connection", "close") // as Miniflux does
+	resp, err := client.Do(request)
 	if err != nil {
 		fmt.Fprint(w, err)
 		return

@@ -17,8 +17,8 @@ import (
 type Error struct {
 	Status  abi.Status
 	Message string
-	// Code is SQLite's extended result code in decimal, PostgreSQL's SQLSTATE or MySQL's error number.
-	// It is empty unless the error comes from the database.
+	// Code is SQLite's extended result code in decimal, PostgreSQL's SQLSTATE or MySQL's error
+	// number. It is empty unless the error comes from the database.
 	Code string
 
 	late     bool // the deadline of the statement's context has passed

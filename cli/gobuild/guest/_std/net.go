@@ -46,7 +46,9 @@ func (fd *netFD) wasmatrixAccepts() {
 // wasmatrixOwn marks the context of a connection to the program itself.
 type wasmatrixOwn struct{}
 
-func wasmatrixSocket(ctx context.Context, to sockaddr, control func(context.Context, string, string, syscall.RawConn) error) (*netFD, error) {
+func wasmatrixSocket(
+	ctx context.Context, to sockaddr, control func(context.Context, string, string, syscall.RawConn) error,
+) (*netFD, error) {
 	at, ok := to.(*TCPAddr)
 	if !ok {
 		return nil, errors.New("guests of wasmatrix have no UDP, and can look up only the addresses of hosts")

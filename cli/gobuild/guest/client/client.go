@@ -25,12 +25,24 @@ func RoundTrip(t *http.Transport, r *http.Request) (*http.Response, error) {
 	}
 	direct, err := askDialer(t, r)
 	if direct {
-		return provider.RoundTrip(r)
+		return provider.RoundTrip(forNode(r))
 	}
 	if err != nil && r.Body != nil {
 		_ = r.Body.Close() // required by RoundTripper
 	}
 	return nil, err
+}
+
+// forNode removes the headers for the connection, which the node would refuse.
+func forNode(r *http.Request) *http.Request {
+	for _, name := range []string{"Connection", "Keep-Alive", "Proxy-Connection", "Transfer-Encoding"} {
+		if r.Header[name] != nil {
+			r = r.WithContext(r.Context())
+			r.Header = r.Header.Clone()
+			delete(r.Header, name)
+		}
+	}
+	return r
 }
 
 // askDialer reports whether the transport's own dialer would connect to the host of a request. It

@@ -39,7 +39,8 @@ func Start(running, due unsafe.Pointer) {
 	} else if zone != time.UTC {
 		time.Local = zone //nolint:reassign // Go ignores TZ on wasip1
 	}
-	if err := wasmprocess.Start(wasmprocess.Config{Running: running, Due: due, Connected: connected, Terminate: terminate}); err != nil {
+	if err := wasmprocess.Start(wasmprocess.Config{Running: running, Due: due, Connected: connected,
+		Terminate: terminate}); err != nil {
 		fmt.Fprintln(os.Stderr, "wasmatrix:", err)
 		os.Exit(1)
 	}

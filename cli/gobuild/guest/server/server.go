@@ -66,7 +66,8 @@ func Serve(s *http.Server, l net.Listener) {
 	}
 	slices.SortStableFunc(servers, func(a, b *server) int { return cmp.Compare(a.rank(), b.rank()) })
 	if servers[0].rank() != network.Chosen && servers[1].rank() != network.Profiler {
-		remark("the program has several servers, and the one on port %s gets the requests; set PORT to choose another", servers[0].port)
+		remark("the program has several servers, and the one on port %s gets the requests; set PORT to choose another",
+			servers[0].port)
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 
 // Settings are what a data source name asks for.
 type Settings struct {
-	// WriteTime returns how a time is stored. Read converts a stored value, by the declared type of its
-	// column in upper case.
+	// WriteTime returns how a time is stored. Read converts a stored value, by the declared type of
+	// its column in upper case.
 	WriteTime func(time.Time) driver.Value
 	Read      func(v driver.Value, declared string) driver.Value
 	// Zone is that of the times that are read, or nil for the stored one.
@@ -56,7 +56,7 @@ func (s *Settings) read(d Driver, options url.Values) error {
 		s.pragmas = append(s.pragmas, "query_only = 1")
 	}
 	if Locate == nil && !d.Strict && !strings.Contains(strings.ToLower(strings.Join(s.pragmas, "")), "foreign_keys") {
-		remark.Once("unlike its SQLite driver, a pool enforces foreign keys, takes no text in double quotes, and writes times in UTC; " +
+		remark.Once("unlike its driver, a pool enforces foreign keys, takes no text in double quotes, and writes times in UTC; " +
 			"`process: true` has the driver's defaults")
 	}
 	err := d.Configure(options, s)

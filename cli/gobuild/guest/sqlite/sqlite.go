@@ -78,7 +78,7 @@ func addressOf(file string, options url.Values) (string, error) {
 	memory := path == ":memory:" || options.Get("mode") == "memory" || options.Get("vfs") == "memdb"
 	switch {
 	case Locate == nil && memory:
-		return "", errors.New("a pool has no databases in memory; set `process: true`, or give any file name to open the app's database")
+		return "", errors.New("a pool has no databases in memory; set `process: true`, or give a file name to open the app's database")
 	case Locate == nil:
 		if firstFile.CompareAndSwap(nil, &path); filepath.Clean("/"+*firstFile.Load()) != filepath.Clean("/"+path) {
 			remark.Once("%s and all other SQLite files are one database; with `process: true`, each is its own", *firstFile.Load())

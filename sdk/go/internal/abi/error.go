@@ -52,8 +52,9 @@ const Pending, Asking = -100, -101
 
 // These two are nil unless the guest is a process, so that other guests don't import their calls.
 var (
-	// Await returns the value of the pending call, which is the last one. It unlocks Calling meanwhile.
-	// cancel interrupts the call, and answer runs the functions of a statement. Both may be nil.
+	// Await returns the value of the pending call, which is the last one. It unlocks Calling
+	// meanwhile. cancel interrupts the call, and answer runs the functions of a statement. Both may
+	// be nil.
 	Await func(cancel <-chan struct{}, answer func([]byte) []byte) int32
 	// SQLFunctions declares the functions of a connection.
 	SQLFunctions func(connection uint32, declared string) int32

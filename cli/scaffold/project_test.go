@@ -1,0 +1,35 @@
+package scaffold
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+func TestGoProjectGetsAnAppFileForItsServer(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "shop")
+	if err := os.CopyFS(dir, fstest.MapFS{
+		"generate.go":       {Data: []byte("//go:build ignore\n\npackage main")},
+		"empty.go":          {},
+		"cmd/admin/main.go": {Data: []byte("package main")},
+		"cmd/shop/main.go":  {Data: []byte(`package main; import "net/smtp"; var c = Command{Use: "serve"}`)},
+		"vendor/a/main.go":  {Data: []byte(`package main; import "github.com/lib/pq"`)},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if _, programs, err := Adopt(dir); strings.Join(programs, " ") != "./cmd/shop ./cmd/admin" {
+		t.Fatalf("got %v, %v", programs, err)
+	}
+	text, _ := os.ReadFile(filepath.Join(dir, "wasmatrix.yaml"))
+	for _, want := range []string{`module: "./cmd/shop"`, "args: [serve]", "process: true", "volume: /",
+		`["tcp:connect:HOST:587"]`} {
+		if !strings.Contains(string(text), want) {
+			t.Errorf("the file lacks %s:\n%s", want, text)
+		}
+	}
+	if _, _, err := Adopt(dir); err == nil {
+		t.Error("the file was overwritten")
+	}
+}
