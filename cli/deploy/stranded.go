@@ -112,3 +112,23 @@ func (r *Resolved) queuesWithoutWorker() (all []caution) {
 	}
 	return all
 }
+
+// changedVolumes names the volumes that the release leaves behind, or mounts elsewhere.
+func (r *Resolved) changedVolumes() (all []caution) {
+	paths := map[string]string{}
+	for _, c := range r.Components {
+		paths[c.GetName()] = c.GetSpec().GetVolume()
+	}
+	for _, c := range r.deployed().GetComponents() {
+		switch name, was := c.GetSpec().GetName(), c.GetSpec().GetVolume(); {
+		case was == "" || was == paths[c.GetName()]:
+		case paths[c.GetName()] == "":
+			all = append(all, caution{fmt.Sprintf("%s no longer uses its volume; the files stay for a component of that name",
+				name), asked})
+		default:
+			all = append(all, caution{fmt.Sprintf("the files of %s move from %s to %s, but its SQLite files keep their paths; "+
+				"`wasmatrix volume get` and `put` move those", name, was, paths[c.GetName()]), asked})
+		}
+	}
+	return all
+}

@@ -115,7 +115,7 @@ func compile(ctx context.Context, tool *toolchain, drivers overlay, p *program, 
 			if a.ports.system[name] == 0 {
 				unported[name] = text
 			}
-			output = strings.Replace(output, text, strings.TrimSpace(unported[name])+"\n", 1)
+			output = strings.Replace(output, text, strings.TrimSpace(cmp.Or(unported[name], text))+"\n", 1)
 		}
 		if failed["runtime"] != "" && a.preempts {
 			a.preempts = false

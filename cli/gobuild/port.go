@@ -39,22 +39,45 @@ func (ps *ports) next(p *program, failed map[string]string) bool {
 			return true
 		}
 	}
+	moved := map[*listed]bool{}
+	advance := func(pkg *listed) bool {
+		moved[pkg] = moved[pkg] || ps.advance(pkg)
+		return moved[pkg]
+	}
 	for name, errors := range failed {
 		pkg := p.find(name)
-		if pkg == nil || pkg.Module == nil || ps.system[name] == 0 && !mayBePorted.MatchString(errors) {
+		if pkg == nil || ps.system[name] == 0 && !mayBePorted.MatchString(errors) {
 			return false
 		}
-		n := slices.IndexFunc(systems[ps.system[name]:], func(system [2]string) bool {
-			other := filesFor(pkg.Dir, system)
-			return len(other.GoFiles) > 0 && !slices.Contains(other.Imports, "syscall/js") &&
-				!slices.Equal(other.GoFiles, filesFor(pkg.Dir, wasi).GoFiles)
-		})
-		if n < 0 {
+		if !slices.ContainsFunc(append(lackingNames(p, pkg, errors), pkg), advance) {
 			return false
 		}
-		ps.system[name], ps.stubs = ps.system[name]+n+1, true
 	}
 	return len(failed) > 0
+}
+
+// lackingNames returns the imports of a package that compile, but without names that it needs.
+func lackingNames(p *program, pkg *listed, errors string) (all []*listed) {
+	for _, name := range pkg.Imports {
+		if other := p.find(name); other != nil && name != unixPath && strings.Contains(errors, "undefined: "+other.Name+".") {
+			all = append(all, other)
+		}
+	}
+	return all
+}
+
+// advance gives a package the next system for which it has other files, if there is one.
+func (ps *ports) advance(pkg *listed) bool {
+	n := slices.IndexFunc(systems[ps.system[pkg.ImportPath]:], func(system [2]string) bool {
+		other := filesFor(pkg.Dir, system)
+		return pkg.Module != nil && len(other.GoFiles) > 0 && !slices.Contains(other.Imports, "syscall/js") &&
+			!slices.Equal(other.GoFiles, filesFor(pkg.Dir, wasi).GoFiles)
+	})
+	if n >= 0 {
+		ps.system[pkg.ImportPath] += n + 1
+		ps.stubs = true
+	}
+	return n >= 0
 }
 
 var wasi = [2]string{"wasip1", "wasm"}

@@ -65,7 +65,7 @@ components:
 		{"clients of all nodes meet", s.clientsMeet}, {"no goroutine holds up the others", s.goroutinesGoOn},
 		{"the network works within the grants", s.usesNetwork}, {"SQLite is as with the real driver", s.usesSQLite},
 		{"a directory moves in and out", s.movesFiles}, {"deploys and drains lose no request", s.isReplaced},
-		{"it survives its host", s.survives}, {"it is restarted if it hangs", s.hangs},
+		{"it survives its host", s.survives}, {"it gets new secrets", s.getsSecrets}, {"it is restarted if it hangs", s.hangs},
 	} {
 		if !t.Run(step.name, func(t *testing.T) {
 			host := s.host(t)
@@ -160,7 +160,8 @@ func (s *processStory) movesFiles(t *testing.T) {
 	must(t, contains(answer(http.Post(ingress(s.node)+"/files/large", "", io.MultiReader(strings.NewReader(large)))),
 		"2600000 <nil>"))
 	s.has("large", large)
-	s.types("wasmatrix volume get shop.web / out && cmp large out/large && mv out/copy out/main.db && mv out/large out/moved", 0, "4 files")
+	s.types("wasmatrix volume get shop.web / out && cmp large out/large", 0, "4 files")
+	s.types("mv out/copy out/main.db && mv out/large out/moved", 0, "")
 	s.types("wasmatrix volume get shop.web large .", 1, "large exists")
 	s.types("wasmatrix volume put shop.web out /", 1, `would replace database "shop" … --yes`)
 	s.types("wasmatrix volume put shop.web out /tmp", 1, "is not in the volume")
@@ -169,6 +170,7 @@ func (s *processStory) movesFiles(t *testing.T) {
 	s.answers("/files/in/main.db", "", "+01:00ada")
 	s.types("cat large large >twice && wasmatrix volume put shop.web twice /", 1, "quota of 8.0 MiB")
 	s.answers("/files/twice", "", "404")
+	s.types("sed 's|volume: /|&data|' wasmatrix.yaml >moved.yaml && V=1 wasmatrix deploy --plan moved.yaml", 0, "keep their paths")
 }
 
 func (s *processStory) isReplaced(t *testing.T) {
@@ -213,6 +215,13 @@ func (s *processStory) survives(t *testing.T) {
 	frozen.Continue()
 	serves(t, frozen, "/files/synced", "200 after")
 	s.types("wasmatrix volume get shop.web large again && cmp large again", 0, "")
+}
+
+func (s *processStory) getsSecrets(t *testing.T) {
+	s.types("wasmatrix secret set v three && wasmatrix update --env A=1 --secret VERSION=v shop.web", 0, "")
+	s.types("wasmatrix secret set v four", 0, "")
+	serves(t, s.node, "/", "200 four")
+	s.answers("/files/stopped", "", "200 three")
 }
 
 func (s *processStory) hangs(t *testing.T) {
