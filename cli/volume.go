@@ -26,13 +26,13 @@ func volumeCommand() *cli.Command {
 				Flags:       client.Flags(), Action: client.Action(listVolume),
 			},
 			{
-				Name: "get", Usage: "copy a file or a directory from a volume", ArgsUsage: "APP.COMPONENT PATH TARGET",
-				Description: "The process keeps running. Its databases become files of SQLite. TARGET is a new\n" +
+				Name: "get", Usage: "copy a file or a directory from a volume", ArgsUsage: "APP.COMPONENT PATH FILE",
+				Description: "The process keeps running. Its databases become files of SQLite. FILE is a new\n" +
 					"path, or a directory that gets the copy. Nothing is overwritten.",
 				Flags: client.Flags(), Action: client.Action(client.Interruptible(getVolume)),
 			},
 			{
-				Name: "put", Usage: "copy a file or a directory into a volume", ArgsUsage: "APP.COMPONENT SOURCE PATH",
+				Name: "put", Usage: "copy a file or a directory into a volume", ArgsUsage: "APP.COMPONENT FILE PATH",
 				Description: "PATH gets the content of a directory. Files with the same names are replaced, and\n" +
 					"others stay. Files of SQLite become databases. The process stops meanwhile.\n\n" +
 					"    wasmatrix volume put notes.web ./pb_data /pb_data",
@@ -65,7 +65,7 @@ func listVolume(ctx context.Context, c *client.Client) error {
 }
 
 func getVolume(ctx context.Context, c *client.Client) error {
-	args, err := usage.Exactly(c.Context, "APP.COMPONENT", "PATH", "TARGET")
+	args, err := usage.Exactly(c.Context, "APP.COMPONENT", "PATH", "FILE")
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func getVolume(ctx context.Context, c *client.Client) error {
 }
 
 func putVolume(ctx context.Context, c *client.Client) error {
-	args, err := usage.Exactly(c.Context, "APP.COMPONENT", "SOURCE", "PATH")
+	args, err := usage.Exactly(c.Context, "APP.COMPONENT", "FILE", "PATH")
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ func (s *Server) RenewContact(ctx context.Context, req *pb.RenewContactRequest) 
 	}
 	resp := &pb.RenewContactResponse{Fence: l.fenceFor(req.GetNodeId()), ValidFor: durationpb.New(contactFor)}
 	if !l.recovery.recovering() && l.leases.allHeard() {
-		resp.Cleared, resp.Superseded = l.leases.judgeWaiting(req, l.orders)
+		resp.Cleared, resp.Superseded = l.leases.judgeWaiting(req)
 	}
 	return resp, nil
 }
@@ -67,6 +67,7 @@ type leases struct {
 	*term
 
 	recovery *recovery
+	orders   *orders
 	holding  singleflight.Group // by instance id
 
 	mu      sync.Mutex          // guards granted
@@ -74,9 +75,9 @@ type leases struct {
 }
 
 // judgeWaiting decides about the instances that wait on a node for permission to run.
-func (ls *leases) judgeWaiting(req *pb.RenewContactRequest, od *orders) (cleared, superseded []string) {
+func (ls *leases) judgeWaiting(req *pb.RenewContactRequest) (cleared, superseded []string) {
 	return ls.plans.Judge(ledger.Waits{NodeID: req.GetNodeId(), Generations: req.GetWaiting(),
-		Hold: func(i *pb.Instance) { ls.hold(i, od) },
+		Hold: ls.hold,
 		Ended: func(nodeID string, epoch uint64) bool {
 			return ls.hasLeft(nodeID) || ls.over(grant{nodeID, epoch}) && !time.Now().Before(ls.endsBy(ls.over))
 		}}, time.Now())
@@ -84,12 +85,12 @@ func (ls *leases) judgeWaiting(req *pb.RenewContactRequest, od *orders) (cleared
 
 // hold ends the guest of a process in the background. Its successor keeps asking, so a failure is
 // retried.
-func (ls *leases) hold(i *pb.Instance, od *orders) {
+func (ls *leases) hold(i *pb.Instance) {
 	ls.holding.DoChan(i.GetInstanceId(), func() (any, error) {
 		ctx, cancel := context.WithTimeout(ls.ctx, requestsWithin)
 		defer cancel()
 		sent := time.Now()
-		err := od.orderHold(ctx, i)
+		err := ls.orders.orderHold(ctx, i)
 		if err == nil {
 			ls.plans.Held(i, sent)
 		}

@@ -42,7 +42,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 	l.notary = newNotary(t, l.recovery)
 	t.plans.Sign = l.notary.sign
 	l.members = &memberWatch{term: t, seen: map[string]string{}}
-	l.leases = &leases{term: t, recovery: l.recovery, granted: map[grant]time.Time{}}
+	l.leases = &leases{term: t, recovery: l.recovery, orders: l.orders, granted: map[grant]time.Time{}}
 	l.placer = &placer{term: t, notary: l.notary, recovery: l.recovery}
 	l.modules = &moduleKeeper{term: t, inventory: s.inventory, placer: l.placer, recovery: l.recovery}
 	l.router = &router{term: t, recovery: l.recovery, more: make(chan struct{}, 1), sent: map[string]*pb.SetRoutesRequest{}}

@@ -29,7 +29,8 @@ func (s *Server) identify(r *http.Request) (trusted bool) {
 	removeHop(r.Header) // first, or else the client could remove what follows
 	trusted = len(s.cfg.TrustedProxies) > 0 && s.trusts(addrOf(r.RemoteAddr))
 	if !trusted && r.Header["Cf-Access-Jwt-Assertion"] != nil && !s.warnedOfAccess.Swap(true) {
-		s.cfg.Log.Warn("dropped the headers of Cloudflare Access; if the sender is your proxy, add it to --ingress-trusted-proxy",
+		s.cfg.Log.WarnContext(r.Context(),
+			"dropped the headers of Cloudflare Access; if the sender is your proxy, add it to --ingress-trusted-proxy",
 			"addr", r.RemoteAddr)
 	}
 	for name := range r.Header {

@@ -181,7 +181,7 @@ func rootCertificates(_ context.Context, h *host) (int64, error) {
 		os.Getenv("SSL_CERT_FILE"), "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
 		"/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
 	} {
-		if bundle, err := os.ReadFile(name); err == nil {
+		if bundle, err := os.ReadFile(name); err == nil { //nolint:gosec // the operator has set it
 			h.result = certificatesIn(bundle)
 			return int64(len(h.result)), nil
 		}

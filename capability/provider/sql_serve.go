@@ -42,7 +42,9 @@ func (h *Host) RunSQL(stream grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQ
 		}
 		resp := s.run(stream.Context(), c)
 		if s.late != nil {
-			<-s.late
+			if err := <-s.late; err != nil {
+				return err
+			}
 			s.late = nil
 		}
 		if err := stream.Send(resp); err != nil && stream.Context().Err() == nil {

@@ -28,9 +28,6 @@ func processFlags() []cli.Flag {
 // readProcess copies the settings of a process into a spec. The cluster has other defaults for it
 // than the flags.
 func readProcess(c *cli.Context, spec *pb.InstanceSpec) (err error) {
-	if c.Command.Name == "update" && c.IsSet("process") {
-		return usage.Errorf(c, "an update can't change --process; deploy an app file, or stop the instances and run them again")
-	}
 	if c.String("volume") != "" {
 		spec.Volume = path.Clean(c.String("volume"))
 	}

@@ -84,7 +84,8 @@ func dataBytes(n *rig.Node) int64 {
 
 // guestsOf counts the guests in a node's process, except those that serve HTTP requests. Their
 // memories all have the same size, and are the only large mappings without reserved swap space
-// ("nr"). It returns -1 if they can't be counted: the race detector has such mappings, too.
+// ("nr"). It returns -1 if they can't be counted: a process and the race detector have such
+// mappings.
 func guestsOf(n *rig.Node) int {
 	if rig.Race {
 		return -1
@@ -104,7 +105,10 @@ func guestsOf(n *rig.Node) int {
 				return -1
 			}
 		case len(fields) > 1 && fields[0] == "VmFlags:" && strings.Contains(lines.Text(), " nr "):
-			guests += size << 10 % fact.ProcessMemory / guestMemory // neighbors are one mapping
+			if size<<10 > fact.ProcessMemory*3/4 {
+				return -1
+			}
+			guests += size << 10 / guestMemory // neighbors are one mapping
 		}
 	}
 	if lines.Err() != nil {

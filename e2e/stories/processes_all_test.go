@@ -60,7 +60,7 @@ components:
 	s.types("V=1 wasmatrix deploy", 0, "")
 	for _, step := range []struct {
 		name string
-		run  func(*testing.T)
+		run  func()
 	}{
 		{"clients of all nodes meet", s.clientsMeet}, {"no goroutine holds up the others", s.goroutinesGoOn},
 		{"the network works within the grants", s.usesNetwork}, {"SQLite is as with the real driver", s.usesSQLite},
@@ -70,7 +70,7 @@ components:
 		if !t.Run(step.name, func(t *testing.T) {
 			host := s.host(t)
 			s.t, s.node = t, s.cluster.Nodes()[(slices.Index(s.cluster.Nodes(), host)+1)%3]
-			step.run(t)
+			step.run()
 		}) {
 			s.t = t
 			t.Fatal(s.types("wasmatrix logs shop | tail -20", 0, " … "))
@@ -105,22 +105,24 @@ func (s *processStory) leaving(path, value string) (leave func()) {
 	return leave
 }
 
-func (s *processStory) clientsMeet(t *testing.T) {
+func (s *processStory) clientsMeet() {
+	t := s.t
 	serves(t, s.node, "/", "200 1")
 	events, err := http.Get(ingress(s.host(t)) + "/events")
 	must(t, err)
-	socket, _, err := websocket.Dial(t.Context(), ingress(s.node)+"/socket", nil) //nolint:bodyclose // Dial does that
+	socket, _, err := websocket.Dial(t.Context(), ingress(s.node)+"/socket", nil)
 	must(t, err)
 	s.answers("/panic", "", "502")
 	s.answers("/publish", "news", "200 2")
 	line, err := bufio.NewReader(events.Body).ReadString('\n')
 	must(t, err)
 	_, message, err := socket.Read(t.Context())
-	must(t, errors.Join(err, contains(line+string(message), "news\nnews"), events.Body.Close(), socket.CloseNow()))
+	must(t, errors.Join(err, contains(line+"and "+string(message), "news\nand news"), events.Body.Close(), socket.CloseNow()))
 	serves(t, s.node, "/publish", "200 0")
 }
 
-func (s *processStory) goroutinesGoOn(t *testing.T) {
+func (s *processStory) goroutinesGoOn() {
+	t := s.t
 	leaveStatement := s.leaving("/sql", "SELECT count(*) FROM generate_series(1, 1e15)")
 	leaveRequest := s.leaving("/fetch", s.other.URL+"/wait")
 	<-s.waits
@@ -132,7 +134,8 @@ func (s *processStory) goroutinesGoOn(t *testing.T) {
 	prints(t, s.node, "canceled: true", "logs", "shop")
 }
 
-func (s *processStory) usesNetwork(t *testing.T) {
+func (s *processStory) usesNetwork() {
+	t := s.t
 	s.answers("/fetch", s.other.URL, "200 reached")
 	s.answers("/fetch", "http://localhost:3000/json", "milk")
 	s.answers("/fetch", "http://localhost:1/", "the dialer refuses 127.0.0.1:1")
@@ -147,7 +150,7 @@ func (s *processStory) usesNetwork(t *testing.T) {
 // natively is what the program answers for /drivers with the real driver.
 const natively = "2026-03-01 08:00:00 +0900 JST 2026-03-01 00:00:00+01:00 true 8192 error parsing regexp"
 
-func (s *processStory) usesSQLite(*testing.T) {
+func (s *processStory) usesSQLite() {
 	for _, name := range []string{"other.db", ":memory:", ":memory:"} {
 		s.answers("/drivers", name, natively)
 	}
@@ -155,7 +158,8 @@ func (s *processStory) usesSQLite(*testing.T) {
 	s.types("wasmatrix sql shop.other.db 'SELECT owner FROM notes'", 0, "ada")
 }
 
-func (s *processStory) movesFiles(t *testing.T) {
+func (s *processStory) movesFiles() {
+	t := s.t
 	large := strings.Repeat(rand.Text(), 100_000)
 	must(t, contains(answer(http.Post(ingress(s.node)+"/files/large", "", io.MultiReader(strings.NewReader(large)))),
 		"2600000 <nil>"))
@@ -168,12 +172,13 @@ func (s *processStory) movesFiles(t *testing.T) {
 	s.types("wasmatrix volume put shop.web out /in && wasmatrix volume ls shop.web in", 0, "/in/main.db +database shop.main.db")
 	s.answers("/files/in/moved", "", large)
 	s.answers("/files/in/main.db", "", "+01:00ada")
-	s.types("cat large large >twice && wasmatrix volume put shop.web twice /", 1, "quota of 8.0 MiB")
+	s.types("cat large ./large >twice && wasmatrix volume put shop.web twice /", 1, "quota of 8.0 MiB")
 	s.answers("/files/twice", "", "404")
 	s.types("sed 's|volume: /|&data|' wasmatrix.yaml >moved.yaml && V=1 wasmatrix deploy --plan moved.yaml", 0, "keep their paths")
 }
 
-func (s *processStory) isReplaced(t *testing.T) {
+func (s *processStory) isReplaced() {
+	t := s.t
 	events, err := http.Get(ingress(s.node) + "/events")
 	must(t, err)
 	defer events.Body.Close()
@@ -205,7 +210,8 @@ func (s *processStory) isReplaced(t *testing.T) {
 	s.answers("/query", "", fmt.Sprint("200 ", stored.Load()))
 }
 
-func (s *processStory) survives(t *testing.T) {
+func (s *processStory) survives() {
+	t := s.t
 	rig.WaitReady(t, s.cluster.Nodes()...)
 	s.answers("/sync", "before", "200 synced")
 	frozen := s.host(t)
@@ -217,14 +223,16 @@ func (s *processStory) survives(t *testing.T) {
 	s.types("wasmatrix volume get shop.web large again && cmp large again", 0, "")
 }
 
-func (s *processStory) getsSecrets(t *testing.T) {
+func (s *processStory) getsSecrets() {
+	t := s.t
 	s.types("wasmatrix secret set v three && wasmatrix update --env A=1 --secret VERSION=v shop.web", 0, "")
 	s.types("wasmatrix secret set v four", 0, "")
 	serves(t, s.node, "/", "200 four")
 	s.answers("/files/stopped", "", "200 three")
 }
 
-func (s *processStory) hangs(t *testing.T) {
+func (s *processStory) hangs() {
+	t := s.t
 	s.types("wasmatrix update --run-timeout 3s shop.web", 0, "")
 	s.answers("/hang", "", "50")
 	prints(t, s.node, "it hangs", "ps")

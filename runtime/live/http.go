@@ -107,7 +107,7 @@ func (c *client) serve(ctx context.Context, w Response, r *http.Request, head []
 	if _, err := c.Write(head); err == nil && long {
 		sending.Go(func() { c.sendBody(r) })
 	}
-	resp, err := c.readHead(r)
+	resp, err := c.readHead(r) //nolint:bodyclose // Close would read all of it
 	switch {
 	case err != nil && !long && ctx.Err() == nil && c.progress() == before:
 		return ErrUnseen

@@ -55,7 +55,9 @@ func TestRequestIsRepeatedOnlyIfTheGuestHasReadNothing(t *testing.T) {
 		g := New()
 		first, kept := begin(t, g, nil), accept(g)
 		answer(t, kept, "HTTP/1.1 103 Early Hints\r\n\r\n"+empty)
-		<-first.ended
+		if err := <-first.ended; err != nil {
+			t.Fatal(err)
+		}
 		second := begin(t, g, strings.NewReader("order"))
 		kept.Shut(true) // as after an IdleTimeout
 		kept = accept(g)
@@ -76,7 +78,9 @@ func TestSurplusResponseReachesNoOtherRequest(t *testing.T) {
 		g := New()
 		first := begin(t, g, nil)
 		answer(t, accept(g), empty+empty)
-		<-first.ended
+		if err := <-first.ended; err != nil {
+			t.Fatal(err)
+		}
 		if second := begin(t, g, nil); len(second.ended) > 0 || accept(g) == nil {
 			t.Error("the second request has no connection of its own")
 		}

@@ -63,7 +63,7 @@ func (v *Volume) Run(ctx context.Context) error {
 		case errors.Is(err, ErrTaken):
 			return err
 		case ctx.Err() != nil:
-			return nil
+			continue
 		}
 		for key := range b.blobs {
 			unused = append(unused, change{"garbage", 0, key})

@@ -278,3 +278,17 @@ func TestWaitingForTheTurnEnds(t *testing.T) {
 	end()
 	must(u.begin("TestB", time.Minute))
 }
+
+func TestRestOfATransactionFailsAfterItsRequest(t *testing.T) {
+	env := Start(t, onlySQL)
+	db := seeded(t, env, "shop", "CREATE TABLE t (n)")
+	db.SetMaxOpenConns(1)
+	wasmhttp.Handle(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { must(db.Exec("BEGIN; INSERT INTO t VALUES (1)")) }))
+	env.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil))
+	for _, text := range []string{"INSERT INTO t VALUES (2)", "COMMIT"} {
+		if _, err := db.Exec(text); !errors.Is(err, wasmatrix.ErrConflict) {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	wantValue(t, db, "0", "SELECT count(*) FROM t")
+}

@@ -67,6 +67,15 @@ func TestTimesCompareWithTheRowsOfTheirDatabase(t *testing.T) {
 	}
 }
 
+// A user's note once chose the format, and a cleanup then deleted live sessions.
+func TestTextOfUsersChoosesNoFormat(t *testing.T) {
+	env := Start(t, onlySQL)
+	for name, evening := range map[string]string{"sqlite": "2025-03-01 18:00:00", "mattn": "2025-03-01 18:00:00+00:00"} {
+		db := seeded(t, env, name, "CREATE TABLE t (at DATETIME, note); INSERT INTO t VALUES ('"+evening+"', '2025-05-05T10:00:00Z')")
+		wantValue(t, db, "0", "SELECT count(*) FROM t WHERE at < ?", noon)
+	}
+}
+
 func TestOldTimesAreFoundAnywhere(t *testing.T) {
 	env := Start(t, onlySQL)
 	var wide []string

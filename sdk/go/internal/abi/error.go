@@ -48,7 +48,10 @@ var Calling sync.Mutex
 var Arrival func() <-chan struct{}
 
 // These values of a process's calls are no errors.
-const Pending, Asking = -100, -101
+const (
+	Pending = -100
+	Asking  = -101
+)
 
 // These two are nil unless the guest is a process, so that other guests don't import their calls.
 var (
