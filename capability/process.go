@@ -1,11 +1,6 @@
 package capability
 
 import (
-	"context"
-	"errors"
-	"net"
-	"net/netip"
-	"slices"
 	"strings"
 )
 
@@ -45,47 +40,4 @@ func (c *Caller) DiskGrants() []*Grant {
 			BlobRead, BlobWrite, BlobDelete, blobBucket + VolumeOf(c.Name),
 		}},
 	}
-}
-
-// Resolve is like [Session.Lookup] with the provider tcp, but also allows localhost and the hosts
-// of HTTP requests. Programs look those up to refuse private addresses.
-func (s *Session) Resolve(ctx context.Context, host string) (addrs []netip.Addr, err error) {
-	rights := s.rights.Load()
-	if right, err := rights.Of(TypeTCP, TypeTCP); err == nil && right.Lookup(host) == nil {
-		return s.Lookup(ctx, TypeTCP, host)
-	}
-	if canonical(host) == "localhost" {
-		return []netip.Addr{netip.MustParseAddr("127.0.0.1")}, nil
-	}
-	if err := checkHost(host); err != nil {
-		return nil, err
-	}
-	ctx, began := s.begin(ctx, TypeTCP, "lookup")
-	if right, denied := rights.Of(TypeHTTP, TypeHTTP); denied == nil && right.mayAsk(canonical(host)) {
-		addrs, err = lookUp(ctx, host)
-	} else {
-		err = Errorf(PermissionDenied, "no grant allows %s; it needs %s%[1]s:PORT, or %[3]s with %s%[1]s",
-			host, tcpConnect, HTTPAsk, httpHost)
-	}
-	return addrs, s.observed(ctx, TypeTCP, "lookup", TypeTCP, began, err)
-}
-
-// mayAsk reports whether HTTP requests may go to some port of a host.
-func (r *Right) mayAsk(host string) bool {
-	return r.has(HTTPAsk) && (!r.has(httpHost) || slices.ContainsFunc(r.arguments(httpHost), func(a any) bool {
-		p, _ := a.(hostPattern)
-		return p.matches(host, p.port)
-	}))
-}
-
-func lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
-	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
-	defer cancel()
-	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if failed, ok := errors.AsType[*net.DNSError](err); ok && failed.IsNotFound {
-		return nil, Errorf(NotFound, "%w", err)
-	} else if err != nil {
-		return nil, Errorf(Unavailable, "%w", err)
-	}
-	return addrs[:min(len(addrs), maxAddresses)], nil
 }

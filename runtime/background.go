@@ -29,8 +29,8 @@ var layouts = map[string]string{
 	"http_open": "rrrrnn+", "http_options": "hnnnn", "http_write": "hr", "http_write_trailers": "hr", "http_send": "h",
 	"http_read": "hw", "http_read_trailers": "h", "http_close": "h-",
 
-	"msg_publish": "rrr", "msg_request": "rrrn", "queue_send": "rrrrnn", "net_lookup": "r", "volume_sync": " ",
-	"sql_run": "crrrrrnn", "sql_functions": "cr", "sql_close": "c-",
+	"msg_publish": "rrr", "msg_request": "rrrn", "queue_send": "rrrrnn", "net_lookup": "r", "net_records": "rr",
+	"volume_sync": " ", "sql_run": "crrrrrnn", "sql_functions": "cr", "sql_close": "c-",
 }
 
 // The limits of a process.

@@ -5,6 +5,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"math"
+	"net"
 	"os"
 	"slices"
 	"time"
@@ -32,6 +33,7 @@ var processFunctions = []hostFunction{
 	{"call_answer", params(numberArg, textArg), i32, ofProcess(callAnswer), isConstant},
 	{"call_cancel", numberArg, i32, ofProcess(callCancel), isRead},
 	{"net_lookup", textArg, i32, netLookup, isCall},
+	{"net_records", params(textArg, textArg), i32, netRecords, isCall},
 	{"root_certificates", nil, i32, ofProcess(rootCertificates), isCall},
 	{"volume_sync", nil, i32, volumeSync, isCall},
 	{"sql_file", params(textArg, numberArg), i32, ofProcess(sqlFile), isCall},
@@ -173,6 +175,22 @@ func netLookup(ctx context.Context, h *host) (int64, error) {
 		h.result = appendItem(h.result, a.Unmap().AsSlice())
 	}
 	return int64(len(addrs)), err
+}
+
+func netRecords(ctx context.Context, h *host) (int64, error) {
+	kind, name := h.text("the type"), h.text("the name")
+	s, err := h.ready()
+	if err != nil {
+		return 0, err
+	}
+	records, err := s.Records(ctx, net.DefaultResolver, kind, name)
+	if err != nil {
+		return 0, err
+	}
+	for _, r := range records {
+		h.result = appendItem(h.result, r)
+	}
+	return int64(len(records)), nil
 }
 
 // rootCertificates returns the host's bundle. Package x509 can't list the roots that it trusts.

@@ -32,3 +32,17 @@ func TestBucketsAreListedAndNearlyFullOnesAreAConcern(t *testing.T) {
 		}
 	}
 }
+
+func TestPageOfAnAppShowsHowFullItsVolumeIs(t *testing.T) {
+	c := withApp(busyCluster(60))
+	spec := c.instances[3].GetSpec()
+	spec.Volume, spec.VolumeBytes = "/data", 7<<20
+	c.providers = append(c.providers, &pb.ProviderStatus{Provider: &pb.Provider{ProviderId: "blob", ProviderType: "blob"}})
+	c.buckets = []*pb.BlobBucket{{Name: "shop", SizeBytes: 1 << 20}, {Name: spec.GetName() + ".volume", SizeBytes: 6 << 20}}
+	_, body := get(t, serve(t, c)+"/apps/shop")
+	for _, text := range []string{"Volumes", "/data", "6.0 MiB", "7.0 MiB"} {
+		if !strings.Contains(body, text) {
+			t.Errorf("the page has no %q: %s", text, body)
+		}
+	}
+}

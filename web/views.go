@@ -61,7 +61,7 @@ func views() map[string]*view {
 		"/apps": {"apps", "Apps", []part{summary, apps}},
 		"/apps/": {"app", "App", []part{
 			summary, partOf("app", loadApp, showApp), partOf("traffic", loadAppTraffic, showTraffic),
-			partOf("app-routes", loadApp, showAppRoutes),
+			partOf("app-routes", loadApp, showAppRoutes), partOf("volumes", loadVolumes, showVolumes),
 			partOf("app-log", loadAppLog, showAppLog), partOf("app-instances", loadAppInstances, showAppInstances),
 			partOf("releases", loadApp, showReleases),
 		}},

@@ -26,8 +26,14 @@ var processHooks = append([]hook{
 		"if $8 != nil && $3 != syscall.AF_UNIX && WasmatrixConnect != nil && $1.Value(wasmatrixOwn{}) == nil " +
 			"{ return wasmatrixSocket($1, $8, $9) }; $9 = nil", "",
 	},
-	{"net", "Resolver", "lookupIP", "if WasmatrixLookup != nil { return WasmatrixLookup($1, $2, $3) }", ""},
-	{"net", "Resolver", "lookupHost", `if WasmatrixLookup != nil { return wasmatrixHosts(WasmatrixLookup($1, "ip", $2)) }`, ""},
+	lookupHook("lookupIP", "WasmatrixLookup($1, $2, $3)"),
+	lookupHook("lookupHost", `wasmatrixHosts(WasmatrixLookup($1, "ip", $2))`),
+	lookupHook("lookupTXT", `WasmatrixRecords($1, "TXT", $2)`),
+	lookupHook("lookupAddr", `WasmatrixRecords($1, "PTR", $2)`),
+	lookupHook("lookupCNAME", `wasmatrixCNAME(WasmatrixRecords($1, "CNAME", $2))`),
+	lookupHook("lookupNS", `wasmatrixNS(WasmatrixRecords($1, "NS", $2))`),
+	lookupHook("lookupMX", `wasmatrixMX(WasmatrixRecords($1, "MX", $2))`),
+	lookupHook("lookupSRV", "wasmatrixSRV($1, $2, $3, $4)"),
 	{
 		"os/signal", "", "Notify", "if $1 != nil { WasmatrixSignals($1, true, $2); return }",
 		"var WasmatrixSignals = func(chan<- os.Signal, bool, []os.Signal) {}",
@@ -46,6 +52,11 @@ var processHooks = append([]hook{
 // delegate passes a method of Go's sockets on to the node's connection c.
 func delegate(method, statement string) hook {
 	return hook{"net", "netFD", method, "if c := $0.wasmatrix; c != nil { " + statement + " }", ""}
+}
+
+// lookupHook replaces the result of a method of Go's resolver.
+func lookupHook(method, result string) hook {
+	return hook{"net", "Resolver", method, "if WasmatrixLookup != nil { return " + result + " }", ""}
 }
 
 // socketOptions succeed without an effect. The node has the sockets, and keeps them alive.
@@ -102,7 +113,7 @@ import (
 func init() {
 	net.WasmatrixListen, net.WasmatrixRawConn, network.InProcess = network.Listen, network.RawConn{}, true
 	net.WasmatrixAccepts, net.WasmatrixConnect, net.WasmatrixLookup = process.Accepts, process.Connect, process.Lookup
-	syscall.WasmatrixSync = process.Sync
+	net.WasmatrixRecords, syscall.WasmatrixSync = process.Records, process.Sync
 	process.Start(runtime.WasmatrixPreemption())
 }
 `

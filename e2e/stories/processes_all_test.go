@@ -142,6 +142,8 @@ func (s *processStory) usesNetwork() {
 	s.answers("/dial", s.other.Listener.Addr().String(), "reached")
 	s.answers("/dial", "localhost:1", "lacks permission")
 	s.answers("/dial", "mail.invalid:587", "no grant allows")
+	s.answers("/names", "127.0.0.1", "localhost")
+	s.answers("/mx", "example.invalid", "no grant allows example.invalid")
 	prints(t, s.node, "tcp:connect:localhost:1", "logs", "shop")
 	prints(t, s.node, "tcp:connect:mail.invalid:PORT", "logs", "shop")
 	s.answers("/exec", "", "ot implemented")

@@ -35,6 +35,8 @@ func addChecks() {
 	on("/compute", compute)
 	on("/exec", func(string) any { return syscall.Exec("/bin/true", nil, nil) })
 	on("/drivers", drivers)
+	on("/names", func(address string) any { return fmt.Sprint(net.LookupAddr(address)) })
+	on("/mx", func(domain string) any { return fmt.Sprint(net.LookupMX(domain)) })
 	on("/dial", func(address string) any {
 		c, err := net.Dial("tcp", address)
 		if err != nil {

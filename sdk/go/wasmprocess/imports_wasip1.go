@@ -37,6 +37,9 @@ func callCancel(number uint32) int32
 //go:wasmimport wasmatrix net_lookup
 func netLookup(host string) int32
 
+//go:wasmimport wasmatrix net_records
+func netRecords(kind, name string) int32
+
 //go:wasmimport wasmatrix root_certificates
 func rootCertificates() int32
 

@@ -140,6 +140,15 @@ func LookupIP(ctx context.Context, host string) (addrs []net.IPAddr, _ error) {
 	return addrs, err
 }
 
+// LookupRecords returns the DNS records of a type such as MX, with the fields of a zone file.
+func LookupRecords(ctx context.Context, kind, name string) (records []string, _ error) {
+	found, err := result(func() int32 { return abi.Finished(netRecords(kind, name), ctx.Done(), nil) })
+	for _, r := range abi.Items(found) {
+		records = append(records, string(r))
+	}
+	return records, err
+}
+
 // RootCertificates returns the certificates that the node's host trusts, in DER.
 func RootCertificates() ([][]byte, error) {
 	found, err := result(func() int32 { return rootCertificates() })

@@ -12,6 +12,7 @@ var (
 	WasmatrixAccepts func(port int, give func(Conn) bool)
 	WasmatrixConnect func(context.Context, *TCPAddr) (Conn, error)
 	WasmatrixLookup  func(ctx context.Context, network, host string) ([]IPAddr, error)
+	WasmatrixRecords func(ctx context.Context, kind, name string) ([]string, error)
 	WasmatrixRawConn syscall.RawConn
 )
 
@@ -51,7 +52,7 @@ func wasmatrixSocket(
 ) (*netFD, error) {
 	at, ok := to.(*TCPAddr)
 	if !ok {
-		return nil, errors.New("guests of wasmatrix have no UDP, and can look up only the addresses of hosts")
+		return nil, errors.New("guests of wasmatrix have no UDP")
 	}
 	if control != nil {
 		network := "tcp4"
@@ -89,4 +90,47 @@ func wasmatrixHosts(addrs []IPAddr, err error) (hosts []string, _ error) {
 		hosts = append(hosts, a.String())
 	}
 	return hosts, err
+}
+
+func wasmatrixCNAME(records []string, err error) (string, error) {
+	if err != nil {
+		return "", err
+	}
+	return records[0], nil
+}
+
+func wasmatrixNS(records []string, err error) (all []*NS, _ error) {
+	for _, r := range records {
+		all = append(all, &NS{Host: r})
+	}
+	return all, err
+}
+
+func wasmatrixMX(records []string, err error) (all []*MX, _ error) {
+	for _, r := range records {
+		mx := new(MX)
+		mx.Host, all = wasmatrixFields(r, &mx.Pref), append(all, mx)
+	}
+	return all, err
+}
+
+func wasmatrixSRV(ctx context.Context, service, proto, name string) (_ string, all []*SRV, _ error) {
+	if service+proto != "" {
+		name = "_" + service + "._" + proto + "." + name
+	}
+	records, err := WasmatrixRecords(ctx, "SRV", name)
+	for _, r := range records {
+		srv := new(SRV)
+		srv.Target, all = wasmatrixFields(r, &srv.Priority, &srv.Weight, &srv.Port), append(all, srv)
+	}
+	return absDomainName(name), all, err
+}
+
+// wasmatrixFields reads the numbers at the start of a record, and returns the host after them.
+func wasmatrixFields(record string, numbers ...*uint16) string {
+	for _, to := range numbers {
+		n, digits, _ := dtoi(record)
+		*to, record = uint16(n), record[digits+1:]
+	}
+	return record
 }

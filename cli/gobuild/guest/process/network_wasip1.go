@@ -50,13 +50,8 @@ func Lookup(ctx context.Context, family, host string) ([]net.IPAddr, error) {
 	l := find(func(l lookup) bool { return l.host == host })
 	if time.Since(l.at) > keptFor {
 		addrs, err := wasmprocess.LookupIP(ctx, host)
-		if isRefusal(err) {
-			remark.Once("%s", err)
-		}
 		if err != nil {
-			return nil, &net.DNSError{
-				UnwrapErr: cmp.Or(ctx.Err(), err), Err: err.Error(), Name: host, IsNotFound: errors.Is(err, wasmatrix.ErrNotFound),
-			}
+			return nil, lookupError(ctx, host, err)
 		}
 		l = lookup{host, addrs, time.Now()}
 		lookups.Lock()
@@ -66,6 +61,24 @@ func Lookup(ctx context.Context, family, host string) ([]net.IPAddr, error) {
 	return slices.DeleteFunc(slices.Clone(l.addrs), func(a net.IPAddr) bool {
 		return family == "ip4" && a.IP.To4() == nil || family == "ip6" && a.IP.To4() != nil
 	}), nil
+}
+
+// Records returns the DNS records of another type than addresses.
+func Records(ctx context.Context, kind, name string) ([]string, error) {
+	records, err := wasmprocess.LookupRecords(ctx, kind, name)
+	if err != nil {
+		return nil, lookupError(ctx, name, err)
+	}
+	return records, nil
+}
+
+func lookupError(ctx context.Context, name string, err error) error {
+	if isRefusal(err) {
+		remark.Once("%s", err)
+	}
+	return &net.DNSError{
+		UnwrapErr: cmp.Or(ctx.Err(), err), Err: err.Error(), Name: name, IsNotFound: errors.Is(err, wasmatrix.ErrNotFound),
+	}
 }
 
 // Connect opens a connection that the program's dialer has allowed.

@@ -55,8 +55,11 @@ func read(stored driver.Value, declared string, fromNumber func(int64) time.Time
 		if isTime {
 			return fromNumber(v).UTC()
 		}
+		if declared == "BOOLEAN" && (v == 0 || v == 1) {
+			return v == 1
+		}
 	case string:
-		if isTime || len(v) > len(time.DateTime) && v[len(time.DateOnly)] == 'T' {
+		if isTime || declared != "TEXT" && len(v) > len(time.DateTime) && v[len(time.DateOnly)] == 'T' {
 			if t, ok := sqlite.ParseTime(v, sqlite.Layouts, time.UTC); ok && (isTime || t.Format(time.RFC3339Nano) == v) {
 				return t
 			}
