@@ -63,6 +63,8 @@ linters:
         - pattern: ^log\.(Print|Fatal|Panic)(f|ln)?$
           pkg: ^log$
           msg: log with log/slog, and return errors
+        - pattern: ^os\.File\.Sync$
+          msg: sync with package atomicfile, so that a simulated disk sees it
         - pattern: ^os\.Exit$
           msg: only main may exit the process
     gocritic:
@@ -136,8 +138,8 @@ linters:
       # The stand-ins for SQLite drivers have the names of the originals, and register themselves as those do.
       - path: ^cli/gobuild/guest/(mattn|modernc|ncruces)/
         linters: [gochecknoinits, revive, staticcheck]
-      # Command-line programs, including guests, print output and exit with a code.
-      - path: ^(main\.go|cli/|bench/|examples/|.*/testdata/)
+      # Command-line programs, including guests, print output and exit with a code. Package atomicfile syncs.
+      - path: ^(main\.go|cli/|bench/|examples/|internal/atomicfile/|.*/testdata/)
         linters: [forbidigo]
 
 formatters:

@@ -140,7 +140,7 @@ func (k *seatKeeper) prepare(q Quorum, old *seat, givenUp []string, settings map
 	if err == nil {
 		err = s.bolt.SetUint64([]byte("CurrentTerm"), q.firstTerm(known)) // Raft's own key
 	}
-	return errors.Join(err, s.bolt.Close(), atomicfile.SyncDir(k.cfg.DataDir))
+	return errors.Join(err, s.bolt.Close(), atomicfile.SyncPath(k.cfg.DataDir))
 }
 
 func (k *seatKeeper) writeFirst(s stores, fsm *raftfsm.FSM, index, term uint64) error {

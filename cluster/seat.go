@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
@@ -87,7 +87,7 @@ func (k *seatKeeper) close() error {
 func (k *seatKeeper) current() *seat { return k.seat.Load() }
 
 func (k *seatKeeper) openStores(dir string) (s stores, err error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir); err != nil {
 		return s, err
 	}
 	if s.bolt, err = raftlink.Open(raftboltdb.Options{Path: filepath.Join(dir, logFile)}); err != nil {

@@ -50,7 +50,7 @@ func (n *node) copySnapshot(ctx context.Context) (*pb.Security, error) {
 	defer file.Close()
 	size, err := io.Copy(file, n.cfg.Snapshot)
 	if err == nil {
-		err = errors.Join(file.Sync(), atomicfile.SyncDir(n.cfg.DataDir))
+		err = errors.Join(atomicfile.Sync(file), atomicfile.SyncPath(n.cfg.DataDir))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--bootstrap-from: copy the snapshot: %w", err)
@@ -68,7 +68,7 @@ func (n *node) dropSnapshot() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return errors.Join(err, atomicfile.SyncDir(n.cfg.DataDir))
+	return errors.Join(err, atomicfile.SyncPath(n.cfg.DataDir))
 }
 
 // bootstrapping reports whether the copy has yet to be restored.

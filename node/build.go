@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	goruntime "runtime"
 	"strconv"
@@ -30,6 +29,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/notify"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/operator"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -85,7 +85,7 @@ func build(ctx context.Context, cfg Config) (n *node, err error) {
 
 // openDataDir reserves the data directory for this process.
 func (n *node) openDataDir(context.Context) (err error) {
-	if err := os.MkdirAll(n.cfg.DataDir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(n.cfg.DataDir); err != nil {
 		return fmt.Errorf("create --data-dir: %w", err)
 	}
 	if err := makePrivate(n.cfg.DataDir, n.cfg.Log); err != nil {

@@ -272,7 +272,7 @@ func FuzzApply(f *testing.F) {
 
 func FuzzRestore(f *testing.F) {
 	f.Add(persist(f, New()))
-	f.Add([]byte(snapshotMagic))
+	f.Add([]byte(snapshotFormat.Magic))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		fsm := New()
 		if err := fsm.Restore(io.NopCloser(bytes.NewReader(data))); err == nil {

@@ -1,29 +1,21 @@
 package raftfsm
 
 import (
-	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"maps"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// A snapshot consists of the magic string with the format's version, the length and the CRC-32
-// (Castagnoli) of the body, both big-endian, and the body: a Metadata message.
-const (
-	snapshotMagic = "wasmatrix-meta-1"
-	snapshotLimit = 256 << 20 // bytes; far more than thousands of nodes need
-)
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+// snapshotFormat has a Metadata message as its body. The limit is far more than clusters need.
+var snapshotFormat = atomicfile.Envelope{Magic: "wasmatrix-meta-1", Limit: 256 << 20}
 
 // Snapshot returns a copy of the current state.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) { return snapshot{f.Metadata()}, nil }
@@ -91,36 +83,13 @@ func (snapshot) Release() {}
 
 func encode(m *pb.Metadata) ([]byte, error) {
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
-	if err != nil {
-		return nil, err
-	}
-	raw := []byte(snapshotMagic)
-	raw = binary.BigEndian.AppendUint32(raw, uint32(len(body)))
-	raw = binary.BigEndian.AppendUint32(raw, crc32.Checksum(body, castagnoli))
-	return append(raw, body...), nil
+	return snapshotFormat.Seal(body), err
 }
 
 func decode(r io.Reader) (*pb.Metadata, error) {
-	head := make([]byte, len(snapshotMagic)+8)
-	if _, err := io.ReadFull(r, head); err != nil {
-		return nil, fmt.Errorf("read the header: %w", err)
-	}
-	if !bytes.HasPrefix(head, []byte(snapshotMagic)) {
-		return nil, errors.New("not a snapshot, or one of another version")
-	}
-	size := binary.BigEndian.Uint32(head[len(snapshotMagic):])
-	if size > snapshotLimit {
-		return nil, fmt.Errorf("the header announces a body of %d bytes, the limit is %d", size, snapshotLimit)
-	}
-	body, err := io.ReadAll(io.LimitReader(r, int64(size)))
+	body, err := snapshotFormat.Open(r)
 	if err != nil {
-		return nil, fmt.Errorf("read the body: %w", err)
-	}
-	if len(body) != int(size) {
-		return nil, fmt.Errorf("the body is cut off after %d of %d bytes", len(body), size)
-	}
-	if want, got := binary.BigEndian.Uint32(head[len(snapshotMagic)+4:]), crc32.Checksum(body, castagnoli); want != got {
-		return nil, fmt.Errorf("the body's checksum is %08x, not %08x", got, want)
+		return nil, err
 	}
 	m := &pb.Metadata{}
 	if err := proto.Unmarshal(body, m); err != nil {

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 const (
@@ -59,7 +61,7 @@ func (g Guest) Labels() context.Context {
 // error, the log has all reports that could be read.
 func Open(dir string, log *slog.Logger) (Log, error) {
 	l := Log{byGuest: map[Guest][]report{}}
-	err := errors.Join(os.MkdirAll(dir, 0o700), keepPending(dir, log))
+	err := errors.Join(atomicfile.MkdirAll(dir), keepPending(dir, log))
 	if err == nil {
 		err = capture(filepath.Join(dir, pending))
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -61,17 +62,13 @@ func TestPropertyPowerCutLosesNoAcknowledgedEntry(t *testing.T) {
 			CompactAbove: rapid.Int64Range(1, 5000).Draw(t, "compact above"),
 			Retry:        time.Microsecond,
 		}
-		path := filepath.Join(cfg.Dir, fileName)
 		h := &history{promised: map[string]*pb.Instance{}, later: map[string][]*pb.Instance{}}
 		revision := uint64(0)
 		for range rapid.IntRange(1, 3).Draw(t, "crashes") {
-			disk := newBadDisk()
-			if info, err := os.Stat(path); err == nil {
-				disk.synced[path] = info.Size()
-			}
-			step, end := 0, rapid.IntRange(0, 60).Draw(t, "operations before the crash")
-			errs := rapid.SliceOf(rapid.IntRange(0, 60)).Draw(t, "operations that fail")
-			disk.fails = func(string, string) error {
+			disk := disktest.New(t, cfg.Dir)
+			step, end := 0, rapid.IntRange(0, 25).Draw(t, "syncs before the crash")
+			errs := rapid.SliceOf(rapid.IntRange(0, 25)).Draw(t, "syncs that fail")
+			disk.BeforeSync(func(string) error {
 				step++
 				switch {
 				case step > end:
@@ -80,11 +77,9 @@ func TestPropertyPowerCutLosesNoAcknowledgedEntry(t *testing.T) {
 					return syscall.EIO
 				}
 				return nil
-			}
-			cfg.disk = disk
+			})
 			j, found := open(t, cfg)
 			h.check(t, found)
-			damaged := len(found.Damage) > 0 // until the file is replaced
 			stop := run(j)
 			for range rapid.IntRange(0, 20).Draw(t, "entries") {
 				id := rapid.SampledFrom(crashIDs).Draw(t, "id")
@@ -102,17 +97,13 @@ func TestPropertyPowerCutLosesNoAcknowledgedEntry(t *testing.T) {
 					h.keep()
 				}
 			}
-			disk.set(func(string, string) error { return errCrash })
+			disk.BeforeSync(always(errCrash))
 			if err := stop(); err != nil && !errors.Is(err, errCrash) {
 				t.Fatal(err)
 			}
-			intact := disk.cutPower(t, path)
+			cfg.Dir = tempDir()
+			disk.AfterPowerFailure(cfg.Dir, rapid.Uint64().Draw(t, "losses"))
 			_, found = open(t, cfg)
-			for _, d := range found.Damage {
-				if d.Offset < intact && !damaged {
-					t.Fatalf("%v, though %d bytes were synced", d, intact)
-				}
-			}
 			h.check(t, found)
 		}
 	})
@@ -142,7 +133,7 @@ func TestLeftOverTemporaryFileIsIgnored(t *testing.T) {
 }
 
 func TestCompactionLimitsTheFileSize(t *testing.T) {
-	cfg := Config{Dir: t.TempDir(), disk: unsynced{}}
+	cfg := Config{Dir: disktest.WithoutSyncs(t)}
 	j, _, _ := start(t, cfg)
 	path := filepath.Join(cfg.Dir, fileName)
 	limit := int64(1 << 20)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"log/slog"
 	"maps"
 	"os"
@@ -13,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -206,7 +207,7 @@ func TestIntactButInvalidFrameIsDamage(t *testing.T) {
 
 func TestUnknownVersionIsRejected(t *testing.T) {
 	h := binary.LittleEndian.AppendUint32([]byte(magic), version+1)
-	h = binary.LittleEndian.AppendUint32(h, crc32.Checksum(h, castagnoli))
+	h = binary.LittleEndian.AppendUint32(h, atomicfile.Checksum(0, h))
 	s := newSample(t)
 	cfg := written(t, append(h, s.data[headerSize:]...))
 	_, _, err := Open(cfg)
@@ -322,7 +323,7 @@ func FuzzOpen(f *testing.F) {
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		cfg := written(t, data)
-		cfg.disk = unsynced{}
+		disktest.Intercept(t, cfg.Dir, func(*os.File) error { return nil })
 		j, first, err := Open(cfg)
 		if err != nil {
 			return
@@ -339,17 +340,3 @@ func FuzzOpen(f *testing.F) {
 		}
 	})
 }
-
-// unsynced is the real disk without syncs.
-type unsynced struct{ osDisk }
-
-type unsyncedFile struct{ file }
-
-func (d unsynced) Create(path string) (file, error) {
-	f, err := d.osDisk.Create(path)
-	return unsyncedFile{f}, err
-}
-
-func (unsynced) SyncDir(string) error { return nil }
-
-func (unsyncedFile) Sync() error { return nil }

@@ -3,7 +3,6 @@ package journal
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,49 +12,6 @@ import (
 	"syscall"
 	"time"
 )
-
-// disk is what the writer needs of the file system. Tests have implementations that fail, hang or
-// stop halfway.
-type disk interface {
-	Create(path string) (file, error)
-	Rename(from, to string) error
-	Link(from, to string) error
-	Remove(path string) error
-	SyncDir(dir string) error
-}
-
-// file is a file open for writing.
-type file interface {
-	io.WriteCloser
-	Sync() error
-}
-
-// osDisk is the real file system.
-type osDisk struct{}
-
-func (osDisk) Create(path string) (file, error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return nil, err // a nil *os.File would not be a nil file
-	}
-	return f, nil
-}
-
-func (osDisk) Rename(from, to string) error { return os.Rename(from, to) }
-func (osDisk) Link(from, to string) error   { return os.Link(from, to) }
-func (osDisk) Remove(path string) error     { return os.Remove(path) }
-
-func (osDisk) SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
-
-// ignore marks errors that don't matter, because another error already makes the caller give up the
-// file.
-func ignore(error) {}
 
 // diskError returns an error that says what failed, where, and what to do about it.
 func diskError(op, path string, err error) error {
@@ -99,14 +55,14 @@ func (w *writer) keepAside() {
 	if n := len(times); n > 0 {
 		now = max(now, times[n-1]+1) // unique, even if the clock was set back
 	}
-	if err := w.disk.Link(j.path, damagedPath(j.path, now)); err != nil {
+	if err := os.Link(j.path, damagedPath(j.path, now)); err != nil {
 		j.log.Warn("could not keep the damaged journal aside", "path", j.path, "err", err)
 		return
 	}
 	j.log.Info("kept the damaged journal aside", "path", damagedPath(j.path, now))
 	times = append(times, now)
 	for _, at := range times[:max(0, len(times)-maxDamaged)] {
-		if err := w.disk.Remove(damagedPath(j.path, at)); err != nil {
+		if err := os.Remove(damagedPath(j.path, at)); err != nil {
 			j.log.Warn("could not remove an old damaged journal", "err", err)
 		}
 	}

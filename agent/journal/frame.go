@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -50,11 +50,9 @@ const (
 	kindMeta     kind = 'm'
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 func header() []byte {
 	h := binary.LittleEndian.AppendUint32([]byte(magic), version)
-	return binary.LittleEndian.AppendUint32(h, crc32.Checksum(h, castagnoli))
+	return binary.LittleEndian.AppendUint32(h, atomicfile.Checksum(0, h))
 }
 
 // parseHeader returns why data has no valid header, or an empty string. It returns an error only
@@ -64,7 +62,7 @@ func parseHeader(data []byte) (why string, err error) {
 		return fmt.Sprintf("the file's header is cut off after %d of %d bytes", len(data), headerSize), nil
 	}
 	sum := headerSize - 4
-	if binary.LittleEndian.Uint32(data[sum:]) != crc32.Checksum(data[:sum], castagnoli) || string(data[:len(magic)]) != magic {
+	if binary.LittleEndian.Uint32(data[sum:]) != atomicfile.Checksum(0, data[:sum]) || string(data[:len(magic)]) != magic {
 		return "the file's header is damaged", nil
 	}
 	if v := binary.LittleEndian.Uint32(data[len(magic):]); v != version {
@@ -117,7 +115,7 @@ func seal(frame []byte) ([]byte, error) {
 }
 
 func checksum(length, payload []byte) uint32 {
-	return crc32.Update(crc32.Checksum(length, castagnoli), castagnoli, payload)
+	return atomicfile.Checksum(atomicfile.Checksum(0, length), payload)
 }
 
 // frameAt returns the frame at the beginning of data, or the reason why there is none.
@@ -147,21 +145,17 @@ func frameAt(data []byte) (frame []byte, why string) {
 	return data[:frameHeaderSize+size], ""
 }
 
-// nextFrame returns the offset of the first intact frame at or after from, or the length of data if
-// there is none.
-func nextFrame(data []byte, from int) int {
-	for from <= len(data) {
-		i := bytes.Index(data[from:], []byte(marker))
-		if i < 0 {
-			break
-		}
-		from += i
-		if _, why := frameAt(data[from:]); why == "" {
-			return from
-		}
-		from++
-	}
-	return len(data)
+// frames is the [atomicfile.Codec] of the journal. Each frame counts by itself, so a reader
+// continues after damage.
+type frames struct{}
+
+func (frames) Record(rest []byte) int {
+	frame, _ := frameAt(rest)
+	return len(frame)
+}
+
+func (f frames) Resumes(rest []byte) bool {
+	return bytes.HasPrefix(rest, []byte(marker)) && f.Record(rest) > 0
 }
 
 // parseMeta parses the payload of a meta frame, without its kind.

@@ -41,8 +41,6 @@ type Config struct {
 	Log *slog.Logger
 	// Registerer registers the metrics. Default: none.
 	Registerer prometheus.Registerer
-
-	disk disk
 }
 
 // Validate returns an error if the configuration is invalid.
@@ -69,9 +67,6 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
-	}
-	if c.disk == nil {
-		c.disk = osDisk{}
 	}
 	return c
 }

@@ -8,12 +8,12 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"syscall"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -29,9 +29,7 @@ type Damage struct {
 	Offset int64
 	Bytes  int64
 	Reason string
-	// Torn is set if nothing intact follows. A power cut leaves the last write like that. Nobody
-	// has been told that those entries are on disk.
-	Torn bool
+	Torn   bool // see [atomicfile.Part]
 }
 
 func (d Damage) String() string {
@@ -51,7 +49,7 @@ func Open(cfg Config) (*Journal, Recovered, error) {
 	if err := j.registerMetrics(); err != nil {
 		return nil, Recovered{}, fmt.Errorf("register the journal metrics: %w", err)
 	}
-	if err := makeDir(j.cfg.Dir); err != nil {
+	if err := atomicfile.MkdirAll(j.cfg.Dir); err != nil {
 		return nil, Recovered{}, fmt.Errorf("create the journal directory: %w", err)
 	}
 	data, err := j.read()
@@ -147,29 +145,25 @@ func decode(data []byte) (*contents, error) {
 	if err != nil {
 		return nil, err
 	}
-	at := headerSize
+	from := headerSize
 	if why != "" {
-		at = c.skip(data, 0, why)
+		from = 0
 	}
-	for at < len(data) {
-		frame, why := frameAt(data[at:])
-		if why != "" {
-			at = c.skip(data, at, why)
-			continue
+	if from == 0 && (len(data) == 0 || frames{}.Resumes(data)) { // nothing is left of the header
+		c.damage = append(c.damage, Damage{Reason: why, Torn: len(data) == 0})
+	}
+	for part := range atomicfile.Scan(data, from, frames{}) {
+		if part.Intact {
+			if err = c.apply(data[part.From:part.To]); err == nil {
+				continue
+			}
+			why = err.Error()
+		} else if part.From > 0 {
+			_, why = frameAt(data[part.From:])
 		}
-		if err := c.apply(frame); err != nil {
-			c.damage = append(c.damage, Damage{Offset: int64(at), Bytes: int64(len(frame)), Reason: err.Error()})
-		}
-		at += len(frame)
+		c.damage = append(c.damage, Damage{int64(part.From), int64(part.To - part.From), why, part.Torn})
 	}
 	return c, nil
-}
-
-// skip records damage and returns the offset of the next intact frame.
-func (c *contents) skip(data []byte, at int, why string) int {
-	next := nextFrame(data, at)
-	c.damage = append(c.damage, Damage{int64(at), int64(next - at), why, next == len(data)})
-	return next
 }
 
 // apply applies an intact frame.
@@ -217,15 +211,4 @@ func (c *contents) recovered() Recovered {
 		}
 	}
 	return r
-}
-
-// makeDir creates a directory and syncs its parent, so that it survives a power cut.
-func makeDir(dir string) error {
-	if _, err := os.Stat(dir); err == nil {
-		return nil
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	return osDisk{}.SyncDir(filepath.Dir(dir))
 }

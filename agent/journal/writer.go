@@ -2,10 +2,16 @@ package journal
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // maxGrowth is how many times larger than its live entries the file may become before a compaction.
@@ -40,7 +46,7 @@ func (j *Journal) Run(ctx context.Context) error {
 
 // write runs in the only goroutine that accesses the disk.
 func (j *Journal) write(ctx context.Context) error {
-	w := &writer{journal: j, disk: j.cfg.disk}
+	w := &writer{journal: j}
 	defer w.drop()
 	var pause time.Duration
 	for {
@@ -71,10 +77,9 @@ func (j *Journal) write(ctx context.Context) error {
 // writer writes the file.
 type writer struct {
 	journal *Journal
-	disk    disk
-	file    file  // nil if the next batch must go to a new file
-	size    int64 // size of the file
-	patient int64 // no compaction below this size, because one has failed
+	file    *atomicfile.Log // nil if the next batch must go to a new file
+	size    int64           // size of the file
+	patient int64           // no compaction below this size, because one has failed
 }
 
 // commit writes and syncs all waiting entries.
@@ -171,22 +176,15 @@ func (w *writer) put(b batch) error {
 	return w.append(b.changes)
 }
 
-// append adds frames to the file. After an error it gives up the file: the kernel may have dropped
-// the unwritten pages, and the next sync would succeed without them (fsyncgate, 2018).
+// append adds frames to the file. After an error it gives up the file, which lacks them.
 func (w *writer) append(frames [][]byte) error {
-	data := slices.Concat(frames...)
-	if len(data) == 0 {
+	if len(frames) == 0 {
 		return nil
 	}
-	_, err := w.file.Write(data)
-	if err == nil {
-		err = w.sync(w.file)
-	}
-	if err != nil {
+	if err := w.store(w.file, frames); err != nil {
 		w.drop()
 		return diskError("write", w.journal.path, err)
 	}
-	w.size += int64(len(data))
 	return nil
 }
 
@@ -194,57 +192,41 @@ func (w *writer) append(frames [][]byte) error {
 // old file stays intact and in use.
 func (w *writer) replace(frames [][]byte) error {
 	j := w.journal
-	data := slices.Concat(append([][]byte{header()}, frames...)...)
 	path := j.path + ".new"
-	fresh, err := w.create(path, data)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return diskError("write", path, err)
+	}
+	fresh := &atomicfile.Log{File: f}
+	if err := w.store(fresh, append([][]byte{header()}, frames...)); err != nil {
+		return errors.Join(diskError("write", path, err), atomicfile.Discard(f))
 	}
 	if j.evidence {
 		w.keepAside()
 		j.evidence = false
 	}
 	w.drop()
-	if err = w.disk.Rename(path, j.path); err == nil {
-		err = w.disk.SyncDir(j.cfg.Dir)
+	if err := atomicfile.Rename(path, j.path); err != nil {
+		return errors.Join(diskError("replace", j.path, err), f.Close())
 	}
-	if err != nil {
-		ignore(fresh.Close())
-		return diskError("replace", j.path, err)
-	}
-	w.file, w.size, w.patient = fresh, int64(len(data)), 0
+	w.file, w.patient = fresh, 0
 	j.metrics.compactions.Inc()
 	return nil
 }
 
-// create creates a file with this content. After an error it removes the file to free its space.
-func (w *writer) create(path string, data []byte) (file, error) {
-	f, err := w.disk.Create(path)
-	if err != nil {
-		return nil, err
+func (w *writer) store(to *atomicfile.Log, frames [][]byte) error {
+	defer prometheus.NewTimer(w.journal.metrics.sync).ObserveDuration()
+	err := to.Append(slices.Concat(frames...))
+	if err == nil {
+		w.size = to.Size()
 	}
-	if _, err = f.Write(data); err == nil {
-		err = w.sync(f)
-	}
-	if err != nil {
-		ignore(f.Close())
-		ignore(w.disk.Remove(path))
-		return nil, err
-	}
-	return f, nil
-}
-
-func (w *writer) sync(f file) error {
-	began := time.Now()
-	err := f.Sync()
-	w.journal.metrics.sync.Observe(time.Since(began).Seconds())
 	return err
 }
 
 // drop closes the file and stops using it.
 func (w *writer) drop() {
 	if w.file != nil {
-		ignore(w.file.Close())
+		_ = w.file.File.Close() // what counts of it is synced
 		w.file = nil
 	}
 }

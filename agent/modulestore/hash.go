@@ -5,23 +5,18 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
-const (
-	prefix    = "sha256:"
-	hexDigits = 2 * sha256.Size
-)
+const prefix = "sha256:"
 
 // Hash identifies a module: "sha256:" and 64 lower-case hex digits.
 type Hash string
 
 // ParseHash parses a hash.
 func ParseHash(s string) (Hash, error) {
-	digits, ok := strings.CutPrefix(s, prefix)
-	if !ok || len(digits) != hexDigits || strings.ToLower(digits) != digits {
-		return "", fmt.Errorf("module hash %q: want sha256: and 64 lower-case hex digits", s)
-	}
-	if _, err := hex.DecodeString(digits); err != nil {
+	if digits, ok := strings.CutPrefix(s, prefix); !ok || !atomicfile.IsHash(digits) {
 		return "", fmt.Errorf("module hash %q: want sha256: and 64 lower-case hex digits", s)
 	}
 	return Hash(s), nil

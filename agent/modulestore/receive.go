@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // Incoming is a module that is being received. The caller must end it with Commit, Discard or
@@ -30,7 +31,7 @@ func (s *Store) Receive(h Hash, size int64) (*Incoming, error) {
 	if size < 0 || size > MaxSize {
 		return nil, fmt.Errorf("module %s has %d bytes: the maximum is %d", h.Short(), size, MaxSize)
 	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil { // somebody may have deleted it while the node runs
+	if err := atomicfile.MkdirAll(s.files.Dir); err != nil { // somebody may have deleted it while the node runs
 		return nil, fmt.Errorf("create the module store: %w", err)
 	}
 	in, err := s.openPart(h, size, !s.claim(h))
@@ -59,9 +60,9 @@ func (s *Store) release(h Hash) {
 func (s *Store) openPart(h Hash, size int64, second bool) (_ *Incoming, err error) {
 	in := &Incoming{store: s, hash: h, size: size, sum: sha256.New(), second: second}
 	if second {
-		in.part, err = os.CreateTemp(s.dir, h.digits()+".*"+partSuffix)
+		in.part, err = s.files.Create(h.digits() + ".*" + partSuffix)
 	} else {
-		in.part, err = os.OpenFile(filepath.Join(s.dir, h.digits()+partSuffix), os.O_RDWR|os.O_CREATE, 0o600)
+		in.part, err = os.OpenFile(filepath.Join(s.files.Dir, h.digits()+partSuffix), os.O_RDWR|os.O_CREATE, 0o600)
 	}
 	if err != nil {
 		in.releasePart()
@@ -141,14 +142,7 @@ func (in *Incoming) Commit() error {
 	}
 	defer in.releasePart()
 	in.ended = true
-	err := errors.Join(in.part.Sync(), in.part.Close())
-	if err == nil {
-		err = os.Rename(in.part.Name(), in.store.path(in.hash))
-	}
-	if err == nil {
-		err = syncDir(in.store.dir)
-	}
-	if err != nil {
+	if err := errors.Join(in.store.files.Place(in.part, in.hash.digits()), in.part.Close()); err != nil {
 		return fmt.Errorf("module %s: %w", in.hash.Short(), err)
 	}
 	in.store.look()
@@ -164,21 +158,14 @@ func (in *Incoming) Close() error {
 	defer in.releasePart()
 	err := in.part.Close()
 	if in.second {
-		err = errors.Join(err, ignoreMissing(os.Remove(in.part.Name())))
+		err = errors.Join(err, atomicfile.Remove(in.part.Name()))
 	}
 	return err
 }
 
 // Discard ends the transfer and deletes the bytes.
 func (in *Incoming) Discard() error {
-	return errors.Join(ignoreMissing(os.Remove(in.part.Name())), in.Close())
-}
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+	return errors.Join(atomicfile.Remove(in.part.Name()), in.Close())
 }
 
 // releasePart lets the next transfer use the module's part file.
@@ -186,13 +173,4 @@ func (in *Incoming) releasePart() {
 	if !in.second {
 		in.store.release(in.hash)
 	}
-}
-
-// syncDir makes a rename durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

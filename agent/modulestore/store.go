@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // MaxSize is the maximum size of a module, in bytes.
@@ -38,7 +40,7 @@ func (e *DamagedError) Error() string {
 
 // Store is a directory of modules. Its methods are safe for concurrent use.
 type Store struct {
-	dir string
+	files atomicfile.Contents
 
 	mu        sync.Mutex        // guards the fields below
 	receiving map[Hash]struct{} // modules whose part file is in use
@@ -60,7 +62,7 @@ type Info struct {
 
 // Open opens the store in a directory, and creates the directory if necessary.
 func Open(dir string) (*Store, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("create the module store: %w", err)
 	}
 	seconds, err := filepath.Glob(filepath.Join(dir, "*.*"+partSuffix)) // left by a process that died
@@ -72,7 +74,7 @@ func Open(dir string) (*Store, error) {
 			return nil, fmt.Errorf("clean the module store: %w", err)
 		}
 	}
-	s := &Store{dir: dir, receiving: map[Hash]struct{}{}}
+	s := &Store{files: atomicfile.Contents{Dir: dir, Suffix: moduleSuffix}, receiving: map[Hash]struct{}{}}
 	_, err = s.List()
 	return s, err
 }
@@ -86,7 +88,7 @@ func (s *Store) Usage() Usage {
 
 // Sweep deletes what is left of transfers that were interrupted more than a day ago.
 func (s *Store) Sweep(now time.Time) error {
-	entries, err := os.ReadDir(s.dir)
+	entries, err := os.ReadDir(s.files.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("sweep the module store: %w", err)
 	}
@@ -103,7 +105,7 @@ func (s *Store) Sweep(now time.Time) error {
 			continue
 		}
 		if info, err := e.Info(); err == nil && now.Sub(info.ModTime()) > partFor {
-			errs = append(errs, ignoreMissing(os.Remove(filepath.Join(s.dir, e.Name()))))
+			errs = append(errs, atomicfile.Remove(filepath.Join(s.files.Dir, e.Name())))
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -154,16 +156,13 @@ func (s *Store) Read(h Hash) ([]byte, error) {
 }
 
 // OpenVerified opens a module after verifying it, like Read.
-func (s *Store) OpenVerified(h Hash) (_ *os.File, size int64, err error) {
-	f, err := os.Open(s.path(h))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, fmt.Errorf("module %s: %w", h.Short(), ErrNotFound)
-	}
+func (s *Store) OpenVerified(h Hash) (*os.File, int64, error) {
+	f, size, err := s.Open(h)
 	if err != nil {
-		return nil, 0, fmt.Errorf("module %s: %w", h.Short(), err)
+		return nil, 0, err
 	}
 	sum := sha256.New()
-	if size, err = io.Copy(sum, f); err != nil {
+	if _, err = io.Copy(sum, f); err != nil {
 		return nil, 0, errors.Join(fmt.Errorf("module %s: %w", h.Short(), err), f.Close())
 	}
 	if ofDigest([sha256.Size]byte(sum.Sum(nil))) != h {
@@ -175,7 +174,7 @@ func (s *Store) OpenVerified(h Hash) (_ *os.File, size int64, err error) {
 // Remove deletes a module. Open readers are not affected. Removing a missing module is not an
 // error.
 func (s *Store) Remove(h Hash) error {
-	if err := ignoreMissing(os.Remove(s.path(h))); err != nil {
+	if err := atomicfile.Remove(s.path(h)); err != nil {
 		return fmt.Errorf("module %s: %w", h.Short(), err)
 	}
 	s.look()
@@ -186,22 +185,14 @@ func (s *Store) Remove(h Hash) error {
 func (s *Store) look() { _, _ = s.List() }
 
 // List returns the stored modules, ordered by hash. If the directory is missing, there are none.
-func (s *Store) List() ([]Info, error) {
-	entries, err := os.ReadDir(s.dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+func (s *Store) List() (all []Info, _ error) {
+	names, err := s.files.List()
+	if err != nil {
 		return nil, fmt.Errorf("list the module store: %w", err)
 	}
-	var all []Info
-	for _, e := range entries {
-		digits, ok := strings.CutSuffix(e.Name(), moduleSuffix)
-		if !ok {
-			continue
-		}
-		h, err := ParseHash(prefix + digits)
-		if err != nil {
-			continue // not our file
-		}
-		info, err := e.Info()
+	for _, digits := range names {
+		h := Hash(prefix + digits)
+		info, err := os.Stat(s.path(h))
 		if errors.Is(err, fs.ErrNotExist) { // just removed
 			continue
 		}
@@ -220,4 +211,4 @@ func (s *Store) List() ([]Info, error) {
 	return all, nil
 }
 
-func (s *Store) path(h Hash) string { return filepath.Join(s.dir, h.digits()+moduleSuffix) }
+func (s *Store) path(h Hash) string { return s.files.Path(h.digits()) }

@@ -40,7 +40,7 @@ func TestInterruptedTransferIsResumedAndVerified(t *testing.T) {
 	if _, ok := s.Has(h); ok {
 		t.Fatal("a part counts as a module")
 	}
-	reopened, err := Open(s.dir) // as after a crash
+	reopened, err := Open(s.files.Dir) // as after a crash
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestInterruptedTransferIsDeletedAfterADay(t *testing.T) {
 		if err := s.Sweep(time.Now().Add(age)); err != nil {
 			t.Fatal(err)
 		}
-		left, err := filepath.Glob(filepath.Join(s.dir, "*"+partSuffix))
+		left, err := filepath.Glob(filepath.Join(s.files.Dir, "*"+partSuffix))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -165,7 +165,7 @@ func TestRemovedModuleCanBeStoredAgain(t *testing.T) {
 func TestStoreRecreatesItsDirectory(t *testing.T) {
 	s, module := openStore(t), []byte("the true module")
 	h := Sum(module)
-	if err := os.RemoveAll(s.dir); err != nil {
+	if err := os.RemoveAll(s.files.Dir); err != nil {
 		t.Fatal(err)
 	}
 	if list, err := s.List(); err != nil || len(list) != 0 {
@@ -207,7 +207,7 @@ func TestConcurrentTransfersOfOneModuleSucceed(t *testing.T) {
 	if _, err := s.Read(h); err != nil {
 		t.Fatal(err)
 	}
-	entries, err := os.ReadDir(s.dir)
+	entries, err := os.ReadDir(s.files.Dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,7 +222,7 @@ func FuzzParseHash(f *testing.F) {
 	f.Add("sha256:")
 	f.Fuzz(func(t *testing.T, s string) {
 		h, err := ParseHash(s)
-		if err == nil && (string(h) != s || len(h.digits()) != hexDigits) {
+		if err == nil && (string(h) != s || len(h.digits()) != 64) {
 			t.Fatalf("%q became %q", s, h)
 		}
 	})

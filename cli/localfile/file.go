@@ -84,14 +84,10 @@ func (f *File) Keep() error {
 	if f.path == "" {
 		return f.Close()
 	}
-	err := errors.Join(f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), f.path)
+	if err := errors.Join(atomicfile.Place(f.File, f.path), f.Close()); err != nil {
+		return fmt.Errorf("write %s: %w", f.given, err)
 	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", f.given, errors.Join(err, os.Remove(f.Name())))
-	}
-	return atomicfile.SyncDir(filepath.Dir(f.path))
+	return nil
 }
 
 // Discard removes the file unless Keep was called.

@@ -13,6 +13,7 @@ import (
 	"oras.land/oras-go/v2/content"
 
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // keepUnused is how long the cache keeps a file after its last use.
@@ -32,12 +33,14 @@ func cacheOf(dir string, ref Reference) cache {
 	return cache(filepath.Join(dir, digest.FromString(ref.Name()).Encoded()[:32]))
 }
 
+func (c cache) files() *atomicfile.Contents { return &atomicfile.Contents{Dir: string(c)} }
+
 // open returns the file with a valid digest, or nil if it is missing or damaged.
 func (c cache) open(sum digest.Digest) *os.File {
 	if c == "" {
 		return nil
 	}
-	f, err := os.Open(filepath.Join(string(c), sum.Encoded()))
+	f, err := os.Open(c.files().Path(sum.Encoded()))
 	if err != nil {
 		return nil
 	}
@@ -58,7 +61,7 @@ func (c cache) fill(sum digest.Digest, write func(*os.File) error) (*os.File, er
 	if err = write(f); err == nil {
 		err = verify(f, sum)
 	}
-	if kept && (err != nil || os.Rename(f.Name(), filepath.Join(string(c), sum.Encoded())) != nil) {
+	if kept && (err != nil || c.files().Place(f, sum.Encoded()) != nil) {
 		_ = os.Remove(f.Name())
 	}
 	if err != nil {
@@ -69,8 +72,8 @@ func (c cache) fill(sum digest.Digest, write func(*os.File) error) (*os.File, er
 
 // create returns an empty file, and reports whether it is in the cache.
 func (c cache) create() (f *os.File, kept bool, err error) {
-	if c != "" && os.MkdirAll(string(c), 0o700) == nil {
-		if f, err := os.CreateTemp(string(c), "partial-"); err == nil {
+	if c != "" {
+		if f, err := c.files().Create("partial-"); err == nil {
 			return f, true, nil
 		}
 	}

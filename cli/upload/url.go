@@ -11,11 +11,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -33,11 +33,11 @@ func FromURL(ctx context.Context, c *client.Client, address, hash string) (*File
 	if err != nil {
 		dir = os.TempDir()
 	}
-	cached := filepath.Join(dir, "wasmatrix-downloads", strings.TrimPrefix(hash, HashPrefix)+".wasm")
-	file, err := openIfHash(cached, hash)
+	cache := &atomicfile.Contents{Dir: filepath.Join(dir, "wasmatrix-downloads"), Suffix: ".wasm"}
+	file, err := openIfHash(cache.Path(hash[len(HashPrefix):]), hash)
 	if err != nil {
 		shown := (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String() // the rest may have a password
-		if file, err = download(ctx, c, u, cached, hash); err != nil {
+		if file, err = download(ctx, c, u, cache, hash); err != nil {
 			code := rpc.CommunicationFailure
 			if e, ok := errors.AsType[*rpc.Error](err); ok {
 				code = e.Code
@@ -58,27 +58,25 @@ func openIfHash(name, hash string) (*File, error) {
 	return file, err
 }
 
-// download stores what is at a URL in a file, if it has a hash.
-func download(ctx context.Context, c *client.Client, from *url.URL, to, hash string) (*File, error) {
-	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
-		return nil, err
-	}
-	spool, err := os.CreateTemp(filepath.Dir(to), "partial-*")
+// download stores what is at a URL in the cache, if it has a hash.
+func download(ctx context.Context, c *client.Client, from *url.URL, cache *atomicfile.Contents, hash string) (*File, error) {
+	spool, err := cache.Create("partial-*")
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = os.Remove(spool.Name()) }() // it is gone if all went well
-	if err := errors.Join(receive(ctx, c, from, spool), spool.Close()); err != nil {
+	defer func() { _ = atomicfile.Discard(spool) }() // it has another name if all went well
+	if err := receive(ctx, c, from, spool); err != nil {
 		return nil, err
 	}
 	file, err := openIfHash(spool.Name(), hash)
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(file.Close(), os.Rename(spool.Name(), to)); err != nil {
+	digits := hash[len(HashPrefix):]
+	if err := errors.Join(file.Close(), cache.Place(spool, digits)); err != nil {
 		return nil, err
 	}
-	return openIfHash(to, hash)
+	return openIfHash(cache.Path(digits), hash)
 }
 
 func receive(ctx context.Context, c *client.Client, from *url.URL, to io.Writer) error {

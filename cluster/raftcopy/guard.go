@@ -186,7 +186,7 @@ func (g *Guard) SetAside(f raftlink.Founding, cause error, paths ...string) erro
 	if err := g.change(f, func(m *Mark) { m.Abstains = true }); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(g.cfg.AsideDir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(g.cfg.AsideDir); err != nil {
 		return err
 	}
 	for _, path := range paths {
@@ -197,7 +197,7 @@ func (g *Guard) SetAside(f raftlink.Founding, cause error, paths ...string) erro
 		} else if err = os.Rename(path, aside); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		if err = errors.Join(err, atomicfile.SyncDir(filepath.Dir(path))); err != nil {
+		if err = errors.Join(err, atomicfile.SyncPath(filepath.Dir(path))); err != nil {
 			return fmt.Errorf("set a damaged copy aside: %w", err)
 		}
 	}

@@ -87,7 +87,7 @@ func writePlace(dir string, p place) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir); err != nil {
 		return err
 	}
 	return atomicfile.Write(placePath(dir), raw)

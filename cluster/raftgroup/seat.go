@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // Seat is this node's part in one founding of the group: the log on disk, the state, and the Raft
@@ -55,7 +55,7 @@ type Seat[S State] struct {
 // openSeat opens the log and starts Raft.
 func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error) {
 	dir := filepath.Join(g.cfg.Dir, p.Dir)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir); err != nil {
 		return nil, err
 	}
 	s = &Seat[S]{

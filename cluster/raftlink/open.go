@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"syscall"
 	"time"
@@ -16,6 +17,7 @@ import (
 	bbolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 const (
@@ -57,7 +59,7 @@ func open(options raftboltdb.Options) (*Bolt, error) {
 		return b.checkEntries(found)
 	})
 	if err == nil {
-		err = b.sealOld(found)
+		err = errors.Join(b.sealOld(found), atomicfile.SyncPath(filepath.Dir(options.Path))) // bbolt syncs no name
 	}
 	if err != nil {
 		return nil, errors.Join(err, b.Close())

@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // A seal is a mark and a CRC-32C. It ends the extensions of each stored entry, and each stored
@@ -21,13 +23,11 @@ const (
 	sealSize = len(sealMark) + crc32.Size
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // seal returns content with a seal, which also covers the context.
 func seal(content []byte, context ...[]byte) []byte {
-	sum := crc32.Checksum(content, castagnoli)
+	sum := atomicfile.Checksum(0, content)
 	for _, part := range context {
-		sum = crc32.Update(sum, castagnoli, part)
+		sum = atomicfile.Checksum(sum, part)
 	}
 	return binary.BigEndian.AppendUint32(slices.Concat(content, []byte(sealMark)), sum)
 }

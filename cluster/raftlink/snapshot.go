@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"hash/crc64"
 	"io"
 	"io/fs"
@@ -70,7 +69,7 @@ func (s *snapshot) load() error {
 	return atomicfile.Write(filepath.Join(s.dir, sumFile), s.sum)
 }
 
-func sumOfMeta(raw []byte) []byte { return fmt.Appendf(nil, "%08x\n", crc32.Checksum(raw, castagnoli)) }
+func sumOfMeta(raw []byte) []byte { return fmt.Appendf(nil, "%08x\n", atomicfile.Checksum(0, raw)) }
 
 // checkMeta returns an error unless the metadata and its checksum are what load has seen.
 func (s *snapshot) checkMeta() error {
@@ -119,10 +118,7 @@ func (s *snapshot) verify(ctx context.Context, pace damage.Pace) error {
 // removeSnapshots deletes snapshots, so that a crash leaves no half of one.
 func removeSnapshots(all ...*snapshot) error {
 	for _, s := range all {
-		err := os.Rename(s.dir, s.dir+unfinished)
-		if err == nil {
-			err = atomicfile.SyncDir(filepath.Dir(s.dir))
-		}
+		err := atomicfile.Rename(s.dir, s.dir+unfinished)
 		if err == nil {
 			err = os.RemoveAll(s.dir + unfinished)
 		}

@@ -4,9 +4,8 @@
 // segments, which are files with consecutive entries. Each entry is a record with checksums
 // (record.go). The newest segment may end with zeros, which later writes replace.
 //
-// A write begins only after the one before is on disk. So a power failure can tear only the last
-// write, in any of its sectors, and [Open] cuts that off. A bad record that a later write follows
-// is damage, and Open refuses the log. Each read checks its record, and [Log.Verify] checks all.
+// [Open] cuts off a torn end, and refuses a log with other damage. Each read checks its record, and
+// [Log.Verify] checks all.
 //
 // The package doesn't store Raft's term and vote, and doesn't repeat writes that fail.
 package raftlog

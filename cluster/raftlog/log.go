@@ -13,16 +13,11 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
-const (
-	// segmentSize is the size from which the next write begins a new segment.
-	segmentSize = 4 << 20
-	// A small write that makes a file longer adds this many zeros. The next writes replace them, so
-	// their syncs needn't store a new length, and take half as long.
-	padding    = 256 << 10
-	smallWrite = padding / 4
-)
+// segmentSize is the size from which the next write begins a new segment.
+const segmentSize = 4 << 20
 
 func damaged(path string, index uint64) error {
 	return damage.Errorf(path, "it has no intact entry %d", index)
@@ -32,12 +27,11 @@ func damaged(path string, index uint64) error {
 type Log struct {
 	dir         string
 	segmentSize int64
-	sync        func(*os.File) error // tests observe it
 
-	writing sync.Mutex // held during a change, around mu; guards the two fields below
-	// What deletions and failed writes have left on disk. It is cleared before the next write.
-	unused []*segment // in the order in which they must be deleted
-	untidy bool       // the newest segment may have more than zeros after its records, or lack a sync
+	writing sync.Mutex // held during a change, around mu; guards unused, and the files
+	// unused is what deletions and failed writes have left on disk. It is deleted in this order,
+	// before the next write.
+	unused []*segment
 
 	mu       sync.RWMutex // guards the fields below, which only change under writing
 	segments []*segment   // oldest first; none is empty
@@ -49,17 +43,16 @@ var _ raft.LogStore = (*Log)(nil)
 
 // Open opens the log in a directory, and creates that if necessary. It reads all entries, and
 // returns a [*damage.Error] if one is damaged or missing.
-func Open(dir string) (*Log, error) { return open(dir, segmentSize, syncData) }
+func Open(dir string) (*Log, error) { return open(dir, segmentSize) }
 
-func open(dir string, size int64, sync func(*os.File) error) (*Log, error) {
-	// A killed process may have left writes without a sync, which Raft is going to rely on.
-	l := &Log{dir: dir, segmentSize: size, sync: sync, untidy: true}
-	err := os.MkdirAll(dir, 0o700)
+func open(dir string, size int64) (*Log, error) {
+	l := &Log{dir: dir, segmentSize: size}
+	err := atomicfile.MkdirAll(dir)
 	if err == nil {
 		err = l.load()
 	}
-	if err == nil {
-		err = errors.Join(l.syncDir(filepath.Dir(dir)), l.syncDir(dir), l.tidy())
+	if err == nil { // a killed process may have left changes without a sync
+		err = errors.Join(atomicfile.SyncPath(filepath.Dir(dir)), atomicfile.SyncPath(dir), l.tidy())
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
@@ -173,7 +166,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	if err != nil {
 		return err
 	}
-	if err = l.syncDir(l.dir); err == nil {
+	if err = atomicfile.SyncPath(l.dir); err == nil {
 		err = l.extend(s, entries)
 	}
 	if err != nil {
@@ -193,17 +186,8 @@ func (l *Log) extend(s *segment, entries []*raft.Log) error {
 		raw = s.salt.appendRecord(raw, e, at == 0)
 		ends = append(ends, s.size()+int64(len(raw)))
 	}
-	end := s.size() + int64(len(raw))
-	if end > s.length && len(raw) < smallWrite { // a full segment must end with a record
-		raw = append(raw, make([]byte, max(0, min(padding, l.segmentSize-end)))...)
-	}
-	s.length = max(s.length, s.size()+int64(len(raw)))
-	_, err := s.file.WriteAt(raw, s.size())
-	if err == nil {
-		err = l.sync(s.file)
-	}
-	if err != nil {
-		l.untidy = true
+	s.PadUpTo = l.segmentSize // a full segment must end with a record
+	if err := s.Append(raw); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -250,7 +234,8 @@ func (l *Log) dropFrom(index uint64) {
 	if index > l.first {
 		kept = l.holding(index-1) + 1
 		s := l.segments[kept-1]
-		s.ends, l.untidy = s.ends[:index-s.first], true
+		s.ends = s.ends[:index-s.first]
+		s.Cut(s.size())
 	} else {
 		l.first = 0
 	}
@@ -264,30 +249,18 @@ func (l *Log) dropFrom(index uint64) {
 // leaves no gap.
 func (l *Log) tidy() error {
 	for ; len(l.unused) > 0; l.unused = l.unused[1:] {
-		if err := errors.Join(l.unused[0].remove(), l.syncDir(l.dir)); err != nil {
+		if err := errors.Join(l.unused[0].remove(), atomicfile.SyncPath(l.dir)); err != nil {
 			return err
 		}
 	}
-	if n := len(l.segments); l.untidy && n > 0 {
+	if n := len(l.segments); n > 0 && l.segments[n-1].Untidy() {
 		s := l.segments[n-1]
-		if err := s.checkFile(true); err != nil { // Truncate would fill a file that is cut off with zeros
+		if err := s.checkFile(true); err != nil { // Tidy would fill a file that is cut off with zeros
 			return err
 		}
-		s.length = s.size()
-		if err := errors.Join(s.file.Truncate(s.size()), l.sync(s.file)); err != nil {
-			return err
-		}
+		return s.Tidy()
 	}
-	l.untidy = false
 	return nil
-}
-
-func (l *Log) syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(l.sync(d), d.Close())
 }
 
 // Close closes the files.
@@ -297,10 +270,10 @@ func (l *Log) Close() (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segments {
-		err = errors.Join(err, s.file.Close())
+		err = errors.Join(err, s.File.Close())
 	}
 	for _, s := range l.unused {
-		_ = s.file.Close() // its content isn't needed
+		_ = s.File.Close() // its content isn't needed
 	}
 	l.segments, l.unused, l.closed = nil, nil, true
 	return err

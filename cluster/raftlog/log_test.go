@@ -17,6 +17,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile/disktest"
 )
 
 // failer is a [*testing.T] or a [*rapid.T].
@@ -83,64 +84,12 @@ func (all files) writeTo(t failer, dir string) {
 	}
 }
 
-// disk knows what a power failure may leave of a directory. Its syncs sometimes fail.
-type disk struct {
-	t      *rapid.T
-	dir    string
-	named  []string // at the last sync of the directory
-	synced files
-	before func() // is called before each sync
-}
-
 var errDisk = errors.New("the disk failed")
-
-func (d *disk) sync(f *os.File) error {
-	d.before()
-	switch now := readFiles(d.t, d.dir); {
-	case rapid.IntRange(0, 9).Draw(d.t, "fails") == 9:
-		return errDisk
-	case f.Name() == d.dir:
-		d.named = slices.Collect(maps.Keys(now))
-	case filepath.Dir(f.Name()) == d.dir:
-		d.synced[filepath.Base(f.Name())] = now[filepath.Base(f.Name())]
-	}
-	return nil
-}
-
-// afterPowerFailure keeps or loses each name, length and sector that wasn't synced.
-func (d *disk) afterPowerFailure() files {
-	const sector = 32
-	random := rapid.Uint64().Draw(d.t, "losses")
-	lost := func() bool {
-		random = random*6364136223846793005 + 1442695040888963407
-		return random>>63 == 0
-	}
-	now, left := readFiles(d.t, d.dir), files{}
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(d.named), maps.Keys(now))))) {
-		raw, exists := now[name]
-		old := d.synced[name]
-		if exists != slices.Contains(d.named, name) && lost() {
-			continue
-		}
-		mixed := make([]byte, len(raw))
-		if !exists || lost() {
-			mixed = make([]byte, len(old))
-		}
-		copy(mixed, old)
-		for at := 0; at < min(len(raw), len(mixed)); at += sector {
-			if !lost() {
-				copy(mixed[at:], raw[at:min(len(raw), at+sector)])
-			}
-		}
-		left[name] = mixed
-	}
-	return left
-}
 
 // Before each sync and after each call, a copy of the log loses its power. It must have all entries
 // that the call keeps, and none that an earlier call has deleted from the end.
 func TestPowerFailuresLoseNoStoredEntry(t *testing.T) {
-	root := t.TempDir()
+	tempDir, left := t.TempDir, disktest.WithoutSyncs(t)
 	rapid.Check(t, func(t *rapid.T) {
 		var (
 			l          *Log
@@ -157,10 +106,10 @@ func TestPowerFailuresLoseNoStoredEntry(t *testing.T) {
 			}
 			return all[0].Index
 		}
-		d := &disk{t: t, dir: filepath.Join(root, "log"), synced: files{}}
-		d.before = func() {
-			d.afterPowerFailure().writeTo(t, filepath.Join(root, "copy"))
-			crashed, err := open(filepath.Join(root, "copy"), 200, func(*os.File) error { return nil })
+		disk := disktest.New(t, tempDir())
+		cutPower := func() {
+			disk.AfterPowerFailure(left, rapid.Uint64().Draw(t, "losses"))
+			crashed, err := open(filepath.Join(left, "log"), 200)
 			must(t, err)
 			got := content(t, crashed)
 			must(t, crashed.Close())
@@ -178,6 +127,12 @@ func TestPowerFailuresLoseNoStoredEntry(t *testing.T) {
 				}
 			}
 		}
+		disk.BeforeSync(func(string) error {
+			if cutPower(); rapid.IntRange(0, 9).Draw(t, "fails") == 9 {
+				return errDisk
+			}
+			return nil
+		})
 		call := func(do func() error) {
 			err := do()
 			for errors.Is(err, errDisk) {
@@ -185,13 +140,12 @@ func TestPowerFailuresLoseNoStoredEntry(t *testing.T) {
 			}
 			must(t, err)
 			was = wants
-			d.before()
+			cutPower()
 		}
 		reopen := func() (err error) {
-			l, err = open(d.dir, 200, d.sync)
+			l, err = open(filepath.Join(disk.Dir, "log"), 200)
 			return err
 		}
-		files{}.writeTo(t, d.dir)
 		call(reopen)
 		defer func() { must(t, l.Close()) }()
 		some := func(least int) int { return rapid.IntRange(min(least, len(was)), len(was)).Draw(t, "entries") }
@@ -244,9 +198,8 @@ func TestPowerFailuresLoseNoStoredEntry(t *testing.T) {
 
 // Only damage to the last write looks like a power failure.
 func TestDamageIsNoticed(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "log")
-	noSync := func(*os.File) error { return nil }
-	l, err := open(dir, 200, noSync)
+	dir := filepath.Join(disktest.WithoutSyncs(t), "log")
+	l, err := open(dir, 200)
 	must(t, err)
 	for from := uint64(1); from < 12; from += 2 {
 		must(t, l.StoreLogs(entries(from, 1, 3, 9)))
@@ -256,7 +209,7 @@ func TestDamageIsNoticed(t *testing.T) {
 	names := slices.Sorted(maps.Keys(intact))
 	refused := func(what string, all files) {
 		all.writeTo(t, dir)
-		if _, err := open(dir, 200, noSync); !damage.Is(err) {
+		if _, err := open(dir, 200); !damage.Is(err) {
 			t.Fatalf("%s: %v", what, err)
 		}
 	}
@@ -275,14 +228,14 @@ func TestDamageIsNoticed(t *testing.T) {
 // The process may be killed before its sync, or go on with a shorter write after an error.
 func TestWritesWithoutASyncAreSyncedOrRemoved(t *testing.T) {
 	dir, fails, synced := t.TempDir(), false, ""
-	sync := func(f *os.File) error {
+	disktest.Intercept(t, dir, func(f *os.File) error {
 		if fails {
 			return errDisk
 		}
 		synced = f.Name()
 		return nil
-	}
-	l, err := open(dir, 200, sync)
+	})
+	l, err := open(dir, 200)
 	must(t, err)
 	fail := func(index uint64) {
 		fails = true
@@ -296,16 +249,16 @@ func TestWritesWithoutASyncAreSyncedOrRemoved(t *testing.T) {
 	must(t, errors.Join(l.StoreLogs(entries(2, 2, 100)), l.StoreLogs(entries(3, 2, 5))))
 	fail(4)
 	must(t, l.Close())
-	l, err = open(dir, 200, sync)
+	l, err = open(dir, 200)
 	must(t, err)
 	defer l.Close()
-	if got := content(t, l); len(got) != 4 || synced != l.segments[1].file.Name() {
+	if got := content(t, l); len(got) != 4 || synced != l.segments[1].File.Name() {
 		t.Errorf("%d entries, and the last sync was of %q", len(got), synced)
 	}
 }
 
 func TestFewSmallWritesChangeTheLengthOfAFile(t *testing.T) {
-	l, err := open(t.TempDir(), segmentSize, func(*os.File) error { return nil })
+	l, err := open(disktest.WithoutSyncs(t), segmentSize)
 	must(t, err)
 	defer l.Close()
 	lengths := map[int64]bool{}
@@ -314,7 +267,7 @@ func TestFewSmallWritesChangeTheLengthOfAFile(t *testing.T) {
 			must(t, l.StoreLogs(entries(index-1, 2, 500)))
 		}
 		must(t, l.StoreLogs(entries(index, 2, 500)))
-		info, err := l.segments[0].file.Stat()
+		info, err := l.segments[0].File.Stat()
 		must(t, err)
 		lengths[info.Size()] = true
 	}
@@ -330,7 +283,7 @@ func TestDataOfGuestsIsNeverTakenForARecord(t *testing.T) {
 	forged := &raft.Log{Index: 2, Data: salt(0).appendRecord(nil, &raft.Log{Index: 3}, true)}
 	must(t, errors.Join(l.StoreLogs(entries(1, 1, 5)), l.StoreLog(forged)))
 	s := l.segments[0]
-	_, err = s.file.WriteAt(make([]byte, headerSize), s.offset(2))
+	_, err = s.File.WriteAt(make([]byte, headerSize), s.offset(2))
 	must(t, errors.Join(err, l.Close()))
 	l, err = Open(dir)
 	must(t, err)
@@ -344,8 +297,8 @@ func TestDataOfGuestsIsNeverTakenForARecord(t *testing.T) {
 }
 
 func TestEntriesAreReadWhileOthersComeAndGo(t *testing.T) {
-	dir := t.TempDir()
-	l, err := open(dir, 500, func(*os.File) error { return nil })
+	dir := disktest.WithoutSyncs(t)
+	l, err := open(dir, 500)
 	must(t, err)
 	defer l.Close()
 	const count = 2000
@@ -382,6 +335,6 @@ func FuzzRecords(f *testing.F) {
 		if size := salt(7).readRecord(raw, 1, e); size > 0 && size != headerSize+len(e.Extensions)+len(e.Data) {
 			t.Errorf("a record of %d bytes has %+v", size, e)
 		}
-		salt(7).hasLaterWrite(raw, 0)
+		(&segment{salt: 7}).Resumes(raw)
 	})
 }

@@ -2,10 +2,11 @@ package raftlog
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // These are the offsets of a record's fields. Numbers are little-endian. The extensions and the
@@ -24,15 +25,12 @@ const (
 	headerSize   = 42
 )
 
-var (
-	le         = binary.LittleEndian
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-)
+var le = binary.LittleEndian
 
 // salt is the random number of a segment.
 type salt uint32
 
-func (s salt) sum(b []byte) uint32 { return crc32.Update(uint32(s), castagnoli, b) }
+func (s salt) sum(b []byte) uint32 { return atomicfile.Checksum(uint32(s), b) }
 
 // appendRecord appends the record of an entry.
 func (s salt) appendRecord(to []byte, e *raft.Log, begins bool) []byte {
@@ -78,14 +76,4 @@ func (s salt) readRecord(b []byte, index uint64, e *raft.Log) (size int) {
 		e.AppendedAt = time.Unix(0, int64(at))
 	}
 	return int(end)
-}
-
-// hasLaterWrite reports whether a write begins anywhere in b with an entry after an index.
-func (s salt) hasLaterWrite(b []byte, index uint64) bool {
-	for ; len(b) >= headerSize; b = b[1:] {
-		if b[atBegins] == 1 && le.Uint64(b[atIndex:]) > index && s.hasHeader(b) {
-			return true
-		}
-	}
-	return false
 }

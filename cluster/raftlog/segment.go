@@ -2,7 +2,6 @@ package raftlog
 
 import (
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // segmentName is the name of a segment, with the index of its first entry and its salt.
@@ -18,11 +18,11 @@ const segmentName = "%020d-%08x.log"
 
 // segment is a file with consecutive entries.
 type segment struct {
-	file   *os.File
-	salt   salt
-	first  uint64
-	ends   []int64 // of each record
-	length int64   // of the newest file, with the zeros after its records
+	atomicfile.Log
+
+	salt  salt
+	first uint64
+	ends  []int64 // of each record
 }
 
 func createSegment(dir string, first uint64) (*segment, error) {
@@ -30,7 +30,7 @@ func createSegment(dir string, first uint64) (*segment, error) {
 	rand.Read(random[:])
 	s := &segment{first: first, salt: salt(le.Uint32(random[:]))}
 	var err error
-	s.file, err = os.OpenFile(filepath.Join(dir, fmt.Sprintf(segmentName, first, s.salt)), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	s.File, err = os.OpenFile(filepath.Join(dir, fmt.Sprintf(segmentName, first, s.salt)), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	return s, err
 }
 
@@ -45,22 +45,28 @@ func parseName(name string) *segment {
 
 // open finds the records in a file. Only the newest segment may end with a torn write.
 func (s *segment) open(path string, newest bool) error {
-	rest, err := os.ReadFile(path)
+	content, err := os.ReadFile(path)
 	if err != nil {
 		return raftlink.ReadError(path, err)
 	}
-	for len(rest) > 0 {
-		size := s.salt.readRecord(rest, s.next(), new(raft.Log))
-		if size == 0 {
-			break
+	for part := range atomicfile.Scan(content, 0, s) {
+		if part.Intact {
+			s.ends = append(s.ends, int64(part.To))
+		} else if !part.Torn || !newest {
+			return damaged(path, s.next())
 		}
-		s.ends, rest = append(s.ends, s.size()+int64(size)), rest[size:]
 	}
-	if len(rest) > 0 && (!newest || s.salt.hasLaterWrite(rest, s.next())) {
-		return damaged(path, s.next())
-	}
-	s.file, err = os.OpenFile(path, os.O_RDWR, 0)
+	s.Cut(s.size())
+	s.File, err = os.OpenFile(path, os.O_RDWR, 0)
 	return err
+}
+
+// Record implements [atomicfile.Codec].
+func (s *segment) Record(b []byte) int { return s.salt.readRecord(b, s.next(), new(raft.Log)) }
+
+// Resumes implements [atomicfile.Codec].
+func (s *segment) Resumes(b []byte) bool {
+	return len(b) >= headerSize && b[atBegins] == 1 && le.Uint64(b[atIndex:]) > s.next() && s.salt.hasHeader(b)
 }
 
 // next returns the index after the last entry.
@@ -78,13 +84,13 @@ func (s *segment) offset(index uint64) int64 {
 // read checks the entries from an index up to another one, and leaves the last of them in e.
 func (s *segment) read(from, next uint64, e *raft.Log) error {
 	raw := make([]byte, s.offset(next)-s.offset(from))
-	if _, err := s.file.ReadAt(raw, s.offset(from)); err != nil {
-		return fmt.Errorf("read entry %d: %w", from, raftlink.ReadError(s.file.Name(), err))
+	if _, err := s.File.ReadAt(raw, s.offset(from)); err != nil {
+		return fmt.Errorf("read entry %d: %w", from, raftlink.ReadError(s.File.Name(), err))
 	}
 	for index := from; index < next; index++ {
 		size := s.salt.readRecord(raw, index, e)
 		if size == 0 {
-			return damaged(s.file.Name(), index)
+			return damaged(s.File.Name(), index)
 		}
 		raw = raw[size:]
 	}
@@ -93,18 +99,15 @@ func (s *segment) read(from, next uint64, e *raft.Log) error {
 
 // checkFile returns an error if the file was deleted or replaced, or has a wrong length.
 func (s *segment) checkFile(newest bool) error {
-	size, err := raftlink.InPlace(s.file)
+	size, err := raftlink.InPlace(s.File)
 	if err == nil && (size < s.size() || size > s.size() && !newest) {
-		return damage.Errorf(s.file.Name(), "it has %d bytes instead of %d", size, s.size())
+		return damage.Errorf(s.File.Name(), "it has %d bytes instead of %d", size, s.size())
 	}
 	return err
 }
 
 // remove deletes the file. It can be repeated after an error.
 func (s *segment) remove() error {
-	_ = s.file.Close() // its content isn't needed; Windows can't delete open files
-	if err := os.Remove(s.file.Name()); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
+	_ = s.File.Close() // its content isn't needed; Windows can't delete open files
+	return atomicfile.Remove(s.File.Name())
 }

@@ -17,16 +17,16 @@ func TestDamageOfAnOpenLogIsNoticed(t *testing.T) {
 		harm          func(*segment) error
 		reads, writes bool // notice it, too
 	}{
-		"changed": {func(s *segment) error { _, err := s.file.WriteAt([]byte{0xff}, s.size()-1); return err }, true, false},
-		"cut off": {func(s *segment) error { return s.file.Truncate(s.size() - 1) }, true, true},
-		"deleted": {func(s *segment) error { return os.Remove(s.file.Name()) }, false, true},
+		"changed": {func(s *segment) error { _, err := s.File.WriteAt([]byte{0xff}, s.size()-1); return err }, true, false},
+		"cut off": {func(s *segment) error { return s.File.Truncate(s.size() - 1) }, true, true},
+		"deleted": {func(s *segment) error { return os.Remove(s.File.Name()) }, false, true},
 		"replaced": {func(s *segment) error {
-			raw, err := os.ReadFile(s.file.Name())
-			return errors.Join(err, os.Remove(s.file.Name()), os.WriteFile(s.file.Name(), raw, 0o600))
+			raw, err := os.ReadFile(s.File.Name())
+			return errors.Join(err, os.Remove(s.File.Name()), os.WriteFile(s.File.Name(), raw, 0o600))
 		}, false, true},
 	} {
 		for at := range 3 {
-			l, err := open(t.TempDir(), 200, func(*os.File) error { return nil })
+			l, err := open(t.TempDir(), 200)
 			must(t, err)
 			for from := uint64(1); from < 10; from += 2 {
 				must(t, l.StoreLogs(entries(from, 1, 3, 9)))
@@ -44,7 +44,7 @@ func TestDamageOfAnOpenLogIsNoticed(t *testing.T) {
 }
 
 func TestCompactionIsNotTakenForDamage(t *testing.T) {
-	l, err := open(t.TempDir(), 500, func(*os.File) error { return nil })
+	l, err := open(t.TempDir(), 500)
 	must(t, err)
 	defer l.Close()
 	var done atomic.Bool

@@ -26,7 +26,7 @@ type disk struct {
 // load returns the certificates by their host. It skips damaged files: the issuer sends them again.
 func (d *disk) load() (map[string]*pair, error) {
 	d.unsaved = map[string][]byte{}
-	if err := os.MkdirAll(d.dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(d.dir); err != nil {
 		return nil, err
 	}
 	entries, err := os.ReadDir(d.dir)

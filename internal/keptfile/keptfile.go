@@ -3,7 +3,6 @@ package keptfile
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -22,7 +21,7 @@ const (
 )
 
 // ErrDamaged means that a file doesn't contain what was written to it.
-var ErrDamaged = errors.New("the file is damaged")
+var ErrDamaged = atomicfile.ErrDamaged
 
 // Write replaces the file at path, or creates it.
 func Write(path string, m proto.Message) error {
@@ -55,7 +54,7 @@ func Read(path string, m proto.Message) error {
 }
 
 func header(body []byte) []byte {
-	return binary.BigEndian.AppendUint32([]byte(headerTag+magic), crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
+	return binary.BigEndian.AppendUint32([]byte(headerTag+magic), atomicfile.Checksum(0, body))
 }
 
 // withoutHeader reports whether a version without checksums has written a file. The magic word

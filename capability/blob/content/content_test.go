@@ -117,7 +117,7 @@ func TestStartDeletesUnfinishedUploads(t *testing.T) {
 	w, err := s.Create()
 	must(t, err)
 	defer w.file.Close()
-	_, err = Open(s.dir)
+	_, err = Open(s.files.Dir)
 	must(t, err)
 	if _, err := os.Stat(w.file.Name()); !os.IsNotExist(err) {
 		t.Errorf("got %v", err)

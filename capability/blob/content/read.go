@@ -8,6 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // sumSize is the length of a checksum in a file.
@@ -58,7 +59,7 @@ func (f *File) FillPiece(n int64, into *blob.Buffer) (int, error) {
 	switch {
 	case err != nil:
 		return 0, damage.Errorf(f.file.Name(), "it is cut off or unreadable at byte %d: %s", n*blob.PieceSize, err.Error())
-	case seal(Checksum(0, data), f.hash, n) != binary.BigEndian.Uint32(sum):
+	case seal(atomicfile.Checksum(0, data), f.hash, n) != binary.BigEndian.Uint32(sum):
 		return 0, damage.Errorf(f.file.Name(), "the piece at byte %d fails its checksum", n*blob.PieceSize)
 	}
 	return length, nil

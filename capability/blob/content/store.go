@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
@@ -33,77 +31,41 @@ func (h Hash) Compare(other Hash) int { return bytes.Compare(h[:], other[:]) }
 
 // Store is a directory with contents. It is created for the first one.
 type Store struct {
-	dir string
+	files atomicfile.Contents
 
-	mu     sync.Mutex         // guards unused; held while a file gets or loses its name
+	mu     sync.Mutex         // guards unused; held while a file is deleted
 	unused map[Hash]time.Time // since when; see [Store.Sweep]
 }
 
 // Open returns the store in a directory, and deletes what uploads have left unfinished.
 func Open(dir string) (*Store, error) {
-	s := &Store{dir: dir, unused: map[Hash]time.Time{}}
-	if err := os.RemoveAll(s.temporary()); err != nil {
+	s := &Store{files: atomicfile.Contents{Dir: dir, Spread: true}, unused: map[Hash]time.Time{}}
+	if err := os.RemoveAll(filepath.Join(dir, temporary)); err != nil {
 		return nil, fmt.Errorf("delete unfinished uploads of blobs: %w", err)
 	}
 	return s, nil
 }
 
-func (s *Store) temporary() string { return filepath.Join(s.dir, "tmp") }
+// temporary is the directory of the uploads in progress.
+const temporary = "tmp"
 
 // Path returns the file of a content.
-func (s *Store) Path(h Hash) string {
-	name := h.String()
-	return filepath.Join(s.dir, name[:2], name)
-}
+func (s *Store) Path(h Hash) string { return s.files.Path(h.String()) }
 
-// place gives a synced file its name. It replaces an earlier copy, which may be damaged.
-func (s *Store) place(from string, h Hash) error {
-	to := s.Path(h)
-	if err := s.makeDir(filepath.Dir(to)); err != nil {
-		return err
-	}
+// place gives a file its name. No sweep that has begun before may delete it.
+func (s *Store) place(f *os.File, h Hash) error {
 	s.mu.Lock()
 	delete(s.unused, h)
-	err := os.Rename(from, to)
 	s.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	return atomicfile.SyncDir(filepath.Dir(to))
-}
-
-// makeDir creates a directory in the store, durably.
-func (s *Store) makeDir(path string) error {
-	s.mu.Lock() // nobody may use it before it is synced
-	defer s.mu.Unlock()
-	if _, err := os.Stat(path); err == nil {
-		return nil
-	}
-	if err := os.MkdirAll(path, 0o700); err != nil {
-		return err
-	}
-	return errors.Join(atomicfile.SyncDir(s.dir), atomicfile.SyncDir(filepath.Dir(s.dir)))
+	return s.files.Place(f, h.String())
 }
 
 // List returns the hashes of all files, sorted.
 func (s *Store) List() (all []Hash, _ error) {
-	dirs, err := os.ReadDir(s.dir)
-	for _, d := range dirs {
-		if len(d.Name()) != 2 || !d.IsDir() {
-			continue
-		}
-		files, err := os.ReadDir(filepath.Join(s.dir, d.Name()))
-		if err != nil {
-			return nil, err
-		}
-		for _, f := range files {
-			if h, ok := ParseHash(f.Name()); ok && f.Name()[:2] == d.Name() {
-				all = append(all, h)
-			}
-		}
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+	names, err := s.files.List()
+	for _, digits := range names {
+		h, _ := ParseHash(digits)
+		all = append(all, h)
 	}
 	return all, err
 }
@@ -147,7 +109,7 @@ func (s *Store) delete(h Hash, before time.Time) (gone bool, _ error) {
 		return false, nil
 	}
 	held, _ = os.Open(s.Path(h))
-	if err := os.Remove(s.Path(h)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := atomicfile.Remove(s.Path(h)); err != nil {
 		return false, err
 	}
 	delete(s.unused, h)

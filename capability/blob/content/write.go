@@ -3,24 +3,19 @@ package content
 import (
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"os"
 
 	"github.com/wasmatrix/wasmatrix/capability/blob"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // flushEvery is after how many bytes the kernel is asked to begin writing them. The sync at the end
 // is short then, also for a large content.
 const flushEvery = 4 << 20
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// Checksum continues the CRC-32C of some data, which begins with 0.
-func Checksum(sum uint32, data []byte) uint32 { return crc32.Update(sum, castagnoli, data) }
-
 // seal binds the checksum of a piece to its place.
 func seal(sum uint32, h Hash, piece int64) uint32 {
-	return Checksum(sum, binary.BigEndian.AppendUint64(h[:], uint64(piece)))
+	return atomicfile.Checksum(sum, binary.BigEndian.AppendUint64(h[:], uint64(piece)))
 }
 
 // Writer writes a new content. It must be closed.
@@ -33,10 +28,7 @@ type Writer struct {
 
 // Create begins a content.
 func (s *Store) Create() (*Writer, error) {
-	if err := os.MkdirAll(s.temporary(), 0o700); err != nil {
-		return nil, err
-	}
-	file, err := os.CreateTemp(s.temporary(), "")
+	file, err := s.files.Create(temporary + "/*")
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +44,7 @@ func (w *Writer) Write(data []byte) (int, error) {
 			w.sums = append(w.sums, 0)
 		}
 		n, sum := min(len(rest), blob.PieceSize-used), &w.sums[len(w.sums)-1]
-		*sum, rest, w.size = Checksum(*sum, rest[:n]), rest[n:], w.size+int64(n)
+		*sum, rest, w.size = atomicfile.Checksum(*sum, rest[:n]), rest[n:], w.size+int64(n)
 	}
 	if w.size-w.flushed >= flushEvery {
 		beginFlush(w.file, w.flushed, w.size-w.flushed)
@@ -70,15 +62,9 @@ func (w *Writer) Place(h Hash) error {
 	if _, err := w.file.Write(sums); err != nil {
 		return err
 	}
-	if err := w.file.Sync(); err != nil {
-		return err
-	}
-	if err := w.store.place(w.file.Name(), h); err != nil {
-		return err
-	}
 	file := w.file
 	w.file = nil
-	return file.Close()
+	return errors.Join(w.store.place(file, h), file.Close())
 }
 
 // Close deletes the content, unless it was placed.
@@ -86,5 +72,5 @@ func (w *Writer) Close() error {
 	if w.file == nil {
 		return nil
 	}
-	return errors.Join(w.file.Close(), os.Remove(w.file.Name()))
+	return atomicfile.Discard(w.file)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -69,7 +70,7 @@ func (s *fileSink) write(data []byte) error {
 			return capability.Errorf(capability.Exhausted, "%w", err)
 		}
 	}
-	s.checksum = content.Checksum(s.checksum, data)
+	s.checksum = atomicfile.Checksum(s.checksum, data)
 	_, err := s.file.Write(data)
 	return diskError(err)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -88,7 +89,7 @@ func (u *upload) stream(ctx context.Context, body io.Reader, out *fanout) (check
 		if err == nil {
 			err = out.send(c)
 			hash.Write(c.data) // while the holders write it
-			checksum = content.Checksum(checksum, c.data)
+			checksum = atomicfile.Checksum(checksum, c.data)
 		}
 		ended = c.last
 		if c.release(); err != nil {

@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // blockFile stores blocks in a file that is never synced, and never read by another process. The
@@ -40,8 +40,6 @@ type block struct {
 }
 
 var (
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 	errClosed = errors.New("the store was closed")
 )
 
@@ -57,7 +55,7 @@ func createBlockFile(dir string) (*blockFile, error) {
 
 // write stores one or more encoded entries as a block with one user.
 func (f *blockFile) write(content []byte) (*block, error) {
-	b := &block{size: int32(len(content)), sum: crc32.Checksum(content, castagnoli), users: 1}
+	b := &block{size: int32(len(content)), sum: atomicfile.Checksum(0, content), users: 1}
 	for e := range entriesOf(content) {
 		if b.entries++; b.entries == 1 {
 			b.first = string(e.path)
@@ -96,7 +94,7 @@ func (f *blockFile) read(b *block, buffer []byte) ([]byte, error) {
 		return nil, damage.Errorf(f.file.Name(), "the file ends before the block at page %d does", b.pages[0])
 	case err != nil:
 		return nil, &damage.Error{Path: f.file.Name(), Cause: err}
-	case crc32.Checksum(content, castagnoli) != b.sum:
+	case atomicfile.Checksum(0, content) != b.sum:
 		return nil, damage.Errorf(f.file.Name(), "the block at page %d fails its checksum", b.pages[0])
 	}
 	return content, nil

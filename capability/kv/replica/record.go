@@ -2,11 +2,11 @@ package replica
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"iter"
 	"math"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // record is what the store knows about a key.
@@ -107,7 +107,7 @@ func digestOf(content []byte) (sum uint64) {
 	for e := range entriesOf(content) {
 		// A CRC is linear. Without mixing, the sum could miss that two keys have swapped their values.
 		const odd = 0x9e3779b97f4a7c15
-		h := uint64(crc32.Checksum(e.encoded, castagnoli)) * odd
+		h := uint64(atomicfile.Checksum(0, e.encoded)) * odd
 		sum += (h ^ h>>32) * odd
 	}
 	return sum

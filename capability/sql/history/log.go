@@ -142,24 +142,16 @@ func (l *Log) Sync() {
 	l.unsynced = nil
 	l.mu.Unlock()
 	for _, s := range unsynced {
-		if err := syncFile(l.path(s.HistorySegment)); err != nil {
+		if err := atomicfile.SyncPath(l.path(s.HistorySegment)); err != nil {
 			l.discard(s, "sync", err)
 		}
 	}
 	if len(unsynced) == 0 {
 		return
 	}
-	if err := errors.Join(atomicfile.SyncDir(l.cfg.Dir), atomicfile.SyncDir(filepath.Dir(l.cfg.Dir))); err != nil {
+	if err := errors.Join(atomicfile.SyncPath(l.cfg.Dir), atomicfile.SyncPath(filepath.Dir(l.cfg.Dir))); err != nil {
 		l.cfg.Log.Warn("could not sync the history of the databases", "err", err)
 	}
-}
-
-func syncFile(path string) error {
-	file, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	return errors.Join(file.Sync(), file.Close())
 }
 
 // Tidy deletes the changes that are too old, or for which there is no room.
@@ -219,7 +211,7 @@ func (l *Log) lose(doing string, why error) {
 func (l *Log) path(s *pb.HistorySegment) string { return filepath.Join(l.cfg.Dir, fileName(s)) }
 
 func (l *Log) remove(name string) {
-	if err := os.Remove(filepath.Join(l.cfg.Dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := atomicfile.Remove(filepath.Join(l.cfg.Dir, name)); err != nil {
 		l.cfg.Log.Warn("could not delete a part of the history of the databases", "err", err)
 	}
 }

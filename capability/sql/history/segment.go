@@ -2,34 +2,28 @@ package history
 
 import (
 	"bytes"
-	"encoding/binary"
-	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
 
 	"github.com/klauspost/compress/s2"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const (
-	// A segment's file has this text, the length and the checksum of its description, the
-	// description, and the records as one block of S2.
-	segmentMagic = "wmhist\x01"
-	segmentHead  = len(segmentMagic) + 8
 	// segmentBytes is the size of the records at which a segment is written.
 	segmentBytes = 4 << 20
 	// mostBytes is more than any part of a segment or a piece has.
 	mostBytes = 4 * segmentBytes
 )
 
-var (
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	errDamaged = errors.New("it doesn't match its checksum")
-)
+// segmentHead has the description of a segment. Its records follow in the file as one block of S2.
+var segmentHead = atomicfile.Envelope{Magic: "wmhist\x01", Limit: mostBytes}
+
+var errDamaged = atomicfile.ErrDamaged
 
 // segment is a part of the history in a file.
 type segment struct {
@@ -94,39 +88,19 @@ func beganBy(commit *pb.ChangeCommit, index uint64) bool {
 // encode returns the content of the segment's file.
 func (d *draft) encode() ([]byte, error) {
 	body := s2.Encode(nil, d.records)
-	d.about.Checksum = crc32.Checksum(body, castagnoli)
+	d.about.Checksum = atomicfile.Checksum(0, body)
 	about, err := proto.Marshal(d.about)
-	head := binary.BigEndian.AppendUint32([]byte(segmentMagic), uint32(len(about)))
-	head = binary.BigEndian.AppendUint32(head, crc32.Checksum(about, castagnoli))
-	return bytes.Join([][]byte{head, about, body}, nil), err
+	return append(segmentHead.Seal(about), body...), err
 }
 
 // readAbout reads the description at the beginning of a segment.
 func readAbout(from io.Reader) (*pb.HistorySegment, error) {
-	head := make([]byte, segmentHead)
-	if err := readFull(from, head); err != nil {
-		return nil, err
+	about := &pb.HistorySegment{}
+	raw, err := segmentHead.Open(from)
+	if err == nil && proto.Unmarshal(raw, about) != nil {
+		err = errDamaged
 	}
-	size := binary.BigEndian.Uint32(head[len(segmentMagic):])
-	if !bytes.HasPrefix(head, []byte(segmentMagic)) || size > mostBytes {
-		return nil, errDamaged
-	}
-	raw, about := make([]byte, size), &pb.HistorySegment{}
-	if err := readFull(from, raw); err != nil {
-		return nil, err
-	}
-	if crc32.Checksum(raw, castagnoli) != binary.BigEndian.Uint32(head[segmentHead-4:]) || proto.Unmarshal(raw, about) != nil {
-		return nil, errDamaged
-	}
-	return about, nil
-}
-
-func readFull(from io.Reader, to []byte) error {
-	_, err := io.ReadFull(from, to)
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errDamaged
-	}
-	return err
+	return about, err
 }
 
 // openSegment reads the description in a file.
@@ -154,7 +128,7 @@ func decodeSegment(raw []byte) (*pb.HistorySegment, records, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if crc32.Checksum(from.Bytes(), castagnoli) != about.GetChecksum() {
+	if atomicfile.Checksum(0, from.Bytes()) != about.GetChecksum() {
 		return nil, nil, errDamaged
 	}
 	all, err := decompress(nil, from.Bytes())

@@ -2,20 +2,18 @@ package pages
 
 import (
 	"errors"
-	"hash/crc32"
 	"io"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // Unknown is the checksum of a block whose content isn't known. No block matches it.
 const Unknown = 0
 
-var (
-	castagnoli    = crc32.MakeTable(crc32.Castagnoli)
-	emptyChecksum = Checksum(emptyBlock[:])
-)
+var emptyChecksum = Checksum(emptyBlock[:])
 
 // Checksum returns the checksum of a block. The last block of a file is padded with zeros.
-func Checksum(block []byte) uint32 { return max(crc32.Checksum(block, castagnoli), Unknown+1) }
+func Checksum(block []byte) uint32 { return max(atomicfile.Checksum(0, block), Unknown+1) }
 
 // weight returns what a block adds to [State.Sum]. It mixes the bits as SplitMix64 does, so that
 // changes of different blocks don't cancel each other out.

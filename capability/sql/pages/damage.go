@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // DamageError says why a file can't be read.
@@ -178,7 +180,7 @@ func (f *File) relinkLocked() error {
 			_, err = to.WriteAt(whole, int64(n)*BlockSize)
 		}
 	}
-	if err := errors.Join(err, to.Truncate(f.now.Size), to.Sync()); err != nil {
+	if err := errors.Join(err, to.Truncate(f.now.Size), atomicfile.Sync(to)); err != nil {
 		return errors.Join(err, to.Close())
 	}
 	return f.disk.swap(to)

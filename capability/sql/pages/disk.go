@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // Disk is a file in a [Dir], which is opened when it is used. It is safe for concurrent use.
@@ -135,7 +137,7 @@ func (d *Disk) sync() {
 	if file == nil {
 		return
 	}
-	if err := file.Sync(); !errors.Is(err, os.ErrClosed) { // it was replaced by a synced file, or isn't needed
+	if err := atomicfile.Sync(file); !errors.Is(err, os.ErrClosed) { // it was replaced by a synced file, or isn't needed
 		d.dir.record(err)
 	}
 }

@@ -38,7 +38,7 @@ const (
 // openFSM opens the last snapshot.
 func openFSM(o raftgroup.Opening, log *slog.Logger) (*fsm, error) {
 	dir := filepath.Join(o.Dir, "files")
-	if err := errors.Join(os.MkdirAll(dir, 0o700), atomicfile.SyncDir(o.Dir)); err != nil {
+	if err := errors.Join(os.MkdirAll(dir, 0o700), atomicfile.SyncPath(o.Dir)); err != nil {
 		return nil, err
 	}
 	snapshots, err := openSnapshots(filepath.Join(o.Dir, "manifest"), dir, o.Log)
@@ -258,7 +258,7 @@ func (s *stored) keep(d *pb.StoredDatabase, at pages.State) {
 // Persist syncs the files that were written, writes the manifest, and deletes the files that only
 // the last one named.
 func (c *checkpoint) Persist(to raft.SnapshotSink) error {
-	if err := errors.Join(c.files.Sync(), atomicfile.SyncDir(c.fsm.dir)); err != nil {
+	if err := errors.Join(c.files.Sync(), atomicfile.SyncPath(c.fsm.dir)); err != nil {
 		if !errors.Is(err, os.ErrClosed) { // after a failed sync, the kernel may have dropped the data
 			c.fsm.fail(err)
 		}

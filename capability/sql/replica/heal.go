@@ -111,7 +111,7 @@ func (h *healer) heal(ctx context.Context, k key, s *stored, why *pages.DamageEr
 		return false, err
 	}
 	if good, err := s.file.Recover(); good || err != nil {
-		return good, errors.Join(err, atomicfile.SyncDir(f.dir))
+		return good, errors.Join(err, atomicfile.SyncPath(f.dir))
 	}
 	still := s.file.Bad() // a transaction may have written the block meanwhile
 	if slices.ContainsFunc(lost, func(n uint32) bool { return still[n] == bad[n] }) {

@@ -229,7 +229,7 @@ func receive(r io.Reader, dir string) (_ *pb.DatabaseManifest, err error) {
 		}
 	}
 	m.Origin = rand.Text()
-	return m, errors.Join(binary.Read(r, binary.BigEndian, &m.Reach), to.dir.Sync(), atomicfile.SyncDir(dir))
+	return m, errors.Join(binary.Read(r, binary.BigEndian, &m.Reach), to.dir.Sync(), atomicfile.SyncPath(dir))
 }
 
 // validate returns an error unless a key can be part of a file's name.

@@ -25,7 +25,7 @@ func (d directory) path(name string) string { return filepath.Join(string(d), na
 func (d directory) Put(ctx context.Context, name string, content []byte) error {
 	_, err := abandonable(ctx, timeFor(len(content)), func() (none struct{}, _ error) {
 		dir := filepath.Dir(d.path(name))
-		if err := makeDir(dir); err != nil {
+		if err := atomicfile.MkdirAll(dir); err != nil {
 			return none, err
 		}
 		if err := checkSpace(dir); err != nil {
@@ -34,20 +34,6 @@ func (d directory) Put(ctx context.Context, name string, content []byte) error {
 		return none, atomicfile.Write(d.path(name), content)
 	})
 	return d.explain("write", name, err)
-}
-
-// makeDir creates a directory and its parents, so that they survive a power failure.
-func makeDir(dir string) error {
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := makeDir(filepath.Dir(dir)); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return atomicfile.SyncDir(filepath.Dir(dir))
 }
 
 func (d directory) Get(ctx context.Context, name string) ([]byte, error) {

@@ -1,4 +1,4 @@
-package raftlog
+package atomicfile
 
 import (
 	"errors"
@@ -10,10 +10,14 @@ import (
 // The other tests replace the sync. Linux can't sync a pipe, which shows that it was asked.
 func TestSyncReachesTheKernelAndReturnsItsError(t *testing.T) {
 	r, w, err := os.Pipe()
-	must(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	defer r.Close()
 	defer w.Close()
-	if err := syncData(w); !errors.Is(err, syscall.EINVAL) {
-		t.Errorf("the sync of a pipe returns %v", err)
+	for _, err := range []error{Sync(w), (&Log{File: w}).sync()} {
+		if !errors.Is(err, syscall.EINVAL) {
+			t.Errorf("the sync of a pipe returns %v", err)
+		}
 	}
 }

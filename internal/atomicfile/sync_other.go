@@ -1,6 +1,6 @@
 //go:build !linux
 
-package raftlog
+package atomicfile
 
 import "os"
 

@@ -1,4 +1,4 @@
-package raftlog
+package atomicfile
 
 import (
 	"errors"
@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// syncData stores the content and the length of a file or directory. It leaves out the time of the
-// last change, for which the file system would have to write its journal.
+// syncData stores the content and the length of a file. It leaves out the time of the last change,
+// for which the file system would have to write its journal.
 func syncData(f *os.File) error {
 	for {
 		switch err := syscall.Fdatasync(int(f.Fd())); {
