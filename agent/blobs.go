@@ -12,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -40,7 +41,7 @@ func (a *Agent) newLinks(instanceID string) *links.Links {
 			}
 			code := rpc.CodeOf(err)
 			temporary := rpc.Retryable(err) || code == rpc.Timeout || code == rpc.InstanceNotFound
-			if !temporary || !pause(ctx, fetchSecretsAgain) {
+			if !temporary || !retry.Pause(ctx, fetchSecretsAgain) {
 				return nil, capability.Errorf(capability.Unavailable, "fetch the key for signed URLs from the leader: %s",
 					rpc.FromError(err).Message)
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -57,7 +58,7 @@ func (hs *handlers) check(ctx context.Context, i *instance, r *requests, tryFirs
 			return rpc.Errorf(rpc.InvalidRequest, "GET %s (--http-check) did not answer with a status of 2xx or 3xx within %s: %w",
 				spec.GetHttpCheck(), within, err)
 		}
-		pause(ctx, checkEvery)
+		retry.Pause(ctx, checkEvery)
 	}
 }
 

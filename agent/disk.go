@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/volume"
@@ -66,7 +67,7 @@ func (g *guests) openDisk(ctx, life context.Context, i *instance, lost context.C
 			i.out.remarkOnce("the process waits for its data: %s", err)
 		}
 		hopeless := capability.FromError(err).Status == capability.InvalidRequest
-		if hopeless || !pause(ctx, diskEvery/4) {
+		if hopeless || !retry.Pause(ctx, diskEvery/4) {
 			d.close()
 			return nil, rpc.Errorf(rpc.InvalidRequest, "open the data of the process: %v", err)
 		}
@@ -136,7 +137,7 @@ func runOn(s *capability.Session, number uint32, database string) volume.Run {
 
 // watch returns why the process must give its data up, or nil when ctx ends.
 func (d *disk) watch(ctx context.Context) error {
-	for pause(ctx, diskEvery) {
+	for retry.Pause(ctx, diskEvery) {
 		var batch int64
 		if d.volume != nil {
 			batch = d.volume.Batch()
@@ -156,7 +157,7 @@ func yieldsVolume(cause error) bool {
 // collect deletes unused blobs until ctx ends.
 func (d *disk) collect(ctx context.Context) {
 	run := d.tables(collecting)
-	for rounds := 0; pause(ctx, 5*diskEvery); rounds++ {
+	for rounds := 0; retry.Pause(ctx, 5*diskEvery); rounds++ {
 		err := d.volume.Collect(ctx, run, garbageFor)
 		if time.Duration(rounds)*5*diskEvery == orphansFor {
 			err = errors.Join(err, d.volume.FindOrphans(ctx, run, time.Now().Add(-orphansFor)))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/tracing"
@@ -166,7 +167,6 @@ func (f *fetcher) sourcesOf(fl *flight) []Voter {
 // fetchFromAny tries the sources in turn until the module is complete. After an interrupted
 // transfer, the next source continues where it broke off.
 func (f *fetcher) fetchFromAny(ctx context.Context, fl *flight) error {
-	wait := firstFetchPause
 	for round := 1; ; round++ {
 		var errs []error
 		var progress int64
@@ -190,15 +190,14 @@ func (f *fetcher) fetchFromAny(ctx context.Context, fl *flight) error {
 			errs = append(errs, fmt.Errorf("%s: %w", s.Addr, err))
 		}
 		if progress > 0 {
-			round, wait = 1, firstFetchPause
+			round = 1
 		}
 		if without == len(sources) || round == fetchRounds {
 			return unobtainable(fl.hash, sources, errors.Join(errs...))
 		}
-		if !pause(ctx, wait) {
+		if !retry.Pause(ctx, retry.Backoff{First: firstFetchPause, Most: time.Minute}.Delay(round-1)) {
 			return context.Cause(ctx)
 		}
-		wait *= 2
 	}
 }
 

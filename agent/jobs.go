@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -125,11 +126,7 @@ func (j *jobs) outcomeOf(job *pb.Job, e end) *pb.JobOutcome {
 // jobBackoff returns the delay after a number of failures. chance, between 0 and 1, determines the
 // jitter.
 func jobBackoff(first time.Duration, failures uint32, chance float64) time.Duration {
-	wait := first
-	for ; failures > 1 && wait < maxJobBackoff; failures-- {
-		wait *= 2
-	}
-	wait = min(wait, maxJobBackoff)
+	wait := retry.Backoff{First: first, Most: maxJobBackoff}.Delay(int(failures) - 1)
 	return wait - time.Duration(float64(wait)*jitterShare*chance)
 }
 
@@ -182,7 +179,7 @@ func (j *jobs) keepReporting(ctx context.Context, finished <-chan struct{}) {
 			last = true
 		}
 		for j.report(ctx) != nil { // the claims fail for the same reason, and the log says so
-			if !pause(ctx, workAgain) {
+			if !retry.Pause(ctx, workAgain) {
 				return
 			}
 		}

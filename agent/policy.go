@@ -3,6 +3,7 @@ package agent
 import (
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -74,9 +75,5 @@ func (p policy) next(failed bool, ran time.Duration, retries uint32, chance floa
 // wait returns the backoff after the given number of consecutive restarts, without jitter. It
 // doubles each time, up to maxBackoff.
 func (p policy) wait(retries uint32) time.Duration {
-	wait := p.backoff
-	for ; retries > 0 && wait < maxBackoff; retries-- {
-		wait *= 2
-	}
-	return min(wait, maxBackoff)
+	return retry.Backoff{First: p.backoff, Most: maxBackoff}.Delay(int(retries))
 }

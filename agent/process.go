@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/memory"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
@@ -159,7 +160,7 @@ func (p *process) watch() {
 	}
 	within, path := cmp.Or(min(p.served.limit, hangsAfter), hangsAfter), p.rec.Load().GetSpec().GetHttpCheck()
 	var computed time.Duration
-	for spins, fails := 0, 0; pause(p.asked, max(within/failedChecks, time.Second)); {
+	for spins, fails := 0, 0; retry.Pause(p.asked, max(within/failedChecks, time.Second)); {
 		before := computed
 		if computed = p.running.Usage().CPU; p.guest.Responds() {
 			spins = 0

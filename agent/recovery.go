@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent/journal"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -198,7 +199,7 @@ func (s *supervisor) fail(e end) bool {
 		return false
 	}
 	s.publish(rec, s.event(eventCrashed, rec, e.details(rec, v)))
-	if !pause(s.ctx, v.after) {
+	if !retry.Pause(s.ctx, v.after) {
 		s.finishStopped(end{})
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // When a secret changes, an instance keeps its id and its spec, and only its guests are replaced.
@@ -106,7 +107,7 @@ func (s *secrets) decide(t *trial, failure string) bool {
 // guest failed. It reports false if the instance must end.
 func (i *instance) backOff(d time.Duration) bool {
 	if i.secrets == nil {
-		return pause(i.ctx, d)
+		return retry.Pause(i.ctx, d)
 	}
 	select {
 	case <-time.After(d):

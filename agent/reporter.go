@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/fact/vitals"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -28,8 +28,8 @@ const (
 	// A broken stream is reopened after a pause that doubles each time. Half of the pause is
 	// random, so that a thousand agents don't connect to a new voter at the same time. A voter that
 	// was briefly away is found after at most the same time again.
-	firstRedial = 100 * time.Millisecond
-	lastRedial  = 5 * time.Second
+	firstRedial = 75 * time.Millisecond
+	lastRedial  = 3750 * time.Millisecond
 	// flushTimeout is how long an orderly exit waits for the voters to acknowledge the last
 	// changes.
 	flushTimeout = time.Second
@@ -150,7 +150,7 @@ func (r *reports) startReportStream(ctx context.Context, v Voter) *reportStream 
 
 // run reports until ctx ends, and reconnects after errors.
 func (s *reportStream) run(ctx context.Context) {
-	redial := firstRedial
+	redial := retry.Backoff{First: firstRedial, Most: lastRedial, Jitter: 1.0 / 3}
 	for failures := 0; ; {
 		greeted, err := s.report(ctx)
 		s.note(false, 0)
@@ -159,7 +159,7 @@ func (s *reportStream) run(ctx context.Context) {
 		}
 		s.reports.metrics.broken.Inc()
 		if greeted {
-			redial, failures = firstRedial, 0
+			failures = 0
 		}
 		if failures++; failures == 3 { // warn once, and not for a restart or a change of voters
 			s.reports.log.WarnContext(ctx, "voter is not accepting reports; retrying",
@@ -167,10 +167,9 @@ func (s *reportStream) run(ctx context.Context) {
 		} else {
 			s.reports.log.DebugContext(ctx, "report stream broke", "peer_id", s.voter.NodeID, "addr", s.voter.Addr, "err", err)
 		}
-		if !pause(ctx, redial/2+rand.N(redial/2)) { //nolint:gosec // jitter is no secret
+		if !retry.Pause(ctx, redial.Delay(failures-1)) {
 			return
 		}
-		redial = min(2*redial, lastRedial)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -35,7 +36,7 @@ func (s *schedule) claim() (at time.Time, decision *pb.ClaimRunResponse, ok bool
 		if !told && s.ctx.Err() == nil {
 			s.agent.log.Info("a scheduled run waits for the voters", "instance_id", s.id, "err", err)
 		}
-		if !pause(s.ctx, claimAgain) {
+		if !retry.Pause(s.ctx, claimAgain) {
 			break
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -75,7 +76,7 @@ func (s *supervisor) awaitSecrets() error {
 		}
 		code := rpc.CodeOf(err)
 		temporary := rpc.Retryable(err) || code == rpc.Timeout || code == rpc.InstanceNotFound
-		if !temporary || !pause(s.ctx, fetchSecretsAgain) {
+		if !temporary || !retry.Pause(s.ctx, fetchSecretsAgain) {
 			return fmt.Errorf("fetch secrets: %w", err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -47,7 +48,7 @@ func (rc *recorder) numberJournal(ctx context.Context) error {
 		seq, n := rc.facts.position(), rc.version.newest.Add(1)
 		written := rc.noteNumber(metaVersion, n)
 		for written.Wait(ctx) != nil { // the journal logs the error
-			if !pause(ctx, versionEvery) {
+			if !retry.Pause(ctx, versionEvery) {
 				return nil
 			}
 		}
@@ -59,7 +60,7 @@ func (rc *recorder) numberJournal(ctx context.Context) error {
 				return nil
 			}
 		}
-		if !pause(ctx, versionEvery) {
+		if !retry.Pause(ctx, versionEvery) {
 			return nil
 		}
 	}

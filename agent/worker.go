@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/agent/budget"
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 )
@@ -118,7 +119,7 @@ func (w *worker) limit(ctx context.Context, interrupt context.CancelCauseFunc) {
 		case <-w.life.Done():
 		}
 	}
-	pause(w.life, lastRequests)
+	retry.Pause(w.life, lastRequests)
 	interrupt(errClosed)
 }
 
@@ -134,7 +135,7 @@ func (w *worker) failed(ctx context.Context, doing string, err error) {
 		w.failing = err.Error()
 		w.out.remark("can't %s; retrying: %s", doing, clip(w.failing))
 	}
-	pause(ctx, workAgain)
+	retry.Pause(ctx, workAgain)
 }
 
 // task is what one guest of a worker does.

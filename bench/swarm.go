@@ -20,6 +20,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -306,10 +307,7 @@ func (s *swarm) report(ctx context.Context, agents []*simulated, to *rig.Node) e
 		streams.Go(func() {
 			for ctx.Err() == nil {
 				_ = s.reportOnce(ctx, a, conn, to) // the node may be down
-				select {
-				case <-time.After(500 * time.Millisecond):
-				case <-ctx.Done():
-				}
+				retry.Pause(ctx, 500*time.Millisecond)
 			}
 		})
 	}

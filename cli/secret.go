@@ -23,6 +23,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -190,9 +191,7 @@ func awaitRenewal(ctx context.Context, c *client.Client, name string) (*pb.Secre
 				"the cluster goes on with that, see `wasmatrix secret ls`", name, pending, status.GetInstances())
 		}
 		progress.Show("%d of %d instances have the new value", status.GetInstances()-status.GetOutdated(), status.GetInstances())
-		select {
-		case <-time.After(secretLook):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, secretLook) {
 			return nil, ctx.Err()
 		}
 	}

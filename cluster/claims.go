@@ -91,7 +91,7 @@ func (c *claimChecker) rest(ctx context.Context, from *seat) {
 // confirm asks the node that a claim is about. It reports whether this node has learned something.
 func (c *claimChecker) confirm(said claim) (news bool) {
 	addr := raftlink.Address(said.nodeID, c.roster.addrOf(said.nodeID))
-	is, err := c.seats.current().gate.Ask(raftlink.Founding(said.quorum), string(addr), answerTimeout)
+	is, err := c.seats.current().copy.Gate.Ask(raftlink.Founding(said.quorum), string(addr), answerTimeout)
 	if err != nil {
 		c.cfg.Log.Debug("could not confirm what gossip says about a node", "peer_id", said.nodeID,
 			"generation", said.quorum.Generation, "founder", said.quorum.Founder, "term", said.term, "err", err)

@@ -100,7 +100,7 @@ func returnWithoutVote(t *testing.T, ahead uint64) {
 	if back.Votes() {
 		t.Error("it trusts its old log, in which it is a voter")
 	}
-	time.Sleep(4 * back.cfg.timing().election) // long enough for it to call several elections
+	time.Sleep(4 * back.cfg.timing().Election) // long enough for it to call several elections
 	if now := leader.Leadership(); !now.Self || now.Term != term {
 		t.Fatalf("the leader was disturbed: %+v, it led in term %d", now, term)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
@@ -128,22 +129,17 @@ func (c Config) Validate() error {
 // timing holds the durations that TimingMultiplier scales. The Raft timeouts were chosen by
 // measurement: docs/decisions/002-timeouts.md.
 type timing struct {
+	// A tenth to a fifth of LeaderPace must be longer than beat, and shorter than Heartbeat.
+	raftcopy.Timing
+
 	probeInterval, probeTimeout time.Duration
 	// How often gossip passes on news about other nodes. News about this node is sent at once. Not
 	// scaled by TimingMultiplier: it costs least if it coincides with the probes.
-	gossipInterval      time.Duration
-	heartbeat, election time.Duration
-	lease, commit       time.Duration
+	gossipInterval time.Duration
 	// Interval between the leader's heartbeats, which go to all voters at once.
 	beat time.Duration
-	// The leader's own heartbeat timeout. Unless beat did so before, Raft sends a heartbeat after a
-	// tenth to a fifth of it. That must be longer than beat and shorter than the followers'
-	// timeout.
-	leaderPace time.Duration
 	// How long another voter may take to say how far its log is.
 	ask time.Duration
-	// How long a write to the log may take before this node's Raft connections are cut.
-	diskHang time.Duration
 	// How long a node must be alive before it becomes a voter, and how long a dead voter that the
 	// cluster can do without keeps its vote.
 	settle time.Duration
@@ -152,17 +148,15 @@ type timing struct {
 func (c Config) timing() timing {
 	x := func(d time.Duration) time.Duration { return time.Duration(float64(d) * c.TimingMultiplier) }
 	t := timing{
+		Timing: raftcopy.Timing{
+			Heartbeat: x(500 * time.Millisecond), Election: x(500 * time.Millisecond), Lease: x(500 * time.Millisecond),
+			Commit: x(2 * time.Second), LeaderPace: x(1500 * time.Millisecond), Request: 5 * time.Second, DiskHang: x(5 * time.Second),
+		},
 		probeInterval:  x(500 * time.Millisecond),
 		probeTimeout:   x(200 * time.Millisecond),
 		gossipInterval: 250 * time.Millisecond,
-		heartbeat:      x(500 * time.Millisecond),
-		election:       x(500 * time.Millisecond),
-		lease:          x(500 * time.Millisecond),
-		commit:         x(2 * time.Second),
 		beat:           x(125 * time.Millisecond),
-		leaderPace:     x(1500 * time.Millisecond),
 		ask:            x(time.Second),
-		diskHang:       x(5 * time.Second),
 		settle:         x(2 * time.Second),
 	}
 	if c.GossipProfile == ProfileLocal {

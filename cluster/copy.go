@@ -2,11 +2,8 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
@@ -50,14 +47,6 @@ func (s *seat) read(ctx context.Context, pace damage.Pace) error {
 		return err
 	}
 	return s.snapshots.Verify(ctx, pace)
-}
-
-func (s *seat) rewrite(ctx context.Context) error {
-	err := s.reconfigure(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = 0 })
-	if err == nil {
-		err = s.wait(ctx, s.raft.Snapshot())
-	}
-	return errors.Join(err, s.reconfigure(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailingLogs }))
 }
 
 // replaceable reports whether other nodes may have what this node's copy has.

@@ -124,7 +124,7 @@ func TestVoterThatLostItsLogDoesNotElectAStaleLeader(t *testing.T) {
 		if stale.Leadership().Self {
 			t.Fatal("the stale node leads")
 		}
-		if since := time.Since(stale.voters.opened); since < 6*stale.cfg.withDefaults().timing().election {
+		if since := time.Since(stale.voters.opened); since < 6*stale.cfg.withDefaults().timing().Election {
 			return "it has had " + since.String()
 		}
 		return ""
@@ -155,7 +155,7 @@ func TestHostWithANewDiskDoesNotVoteForItsFormerNode(t *testing.T) {
 		if stale.Leadership().Self {
 			t.Fatal("the stale node leads")
 		}
-		if since := time.Since(stale.voters.opened); since < 6*stale.cfg.withDefaults().timing().election {
+		if since := time.Since(stale.voters.opened); since < 6*stale.cfg.withDefaults().timing().Election {
 			return "it has had " + since.String()
 		}
 		return ""
@@ -251,4 +251,29 @@ func TestVoterStaysWhileTheOthersDoNotAnswer(t *testing.T) {
 		return ""
 	})
 	set(t, []*testNode{leader, live}, "still works")
+}
+
+// A voter kept its newest entries beside a snapshot that it received, committed or not. As a
+// leader, it would have sent them to others.
+func TestReceivedSnapshotReplacesTheWholeLog(t *testing.T) {
+	t.Parallel()
+	nodes := current(t, 3)
+	late := without(nodes, leaderOf(t, nodes))[0]
+	others := without(nodes, late)
+	late.kill()
+	had := late.RaftState().LastIndex
+	set(t, others, "one")
+	set(t, others, "two")
+	for _, n := range others {
+		waitValue(t, "two", n)
+		if err := n.seats.current().copy.Snapshot(t.Context(), 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	late = start(t, again(late.cfg))
+	set(t, others, "three")
+	waitValue(t, "three", late)
+	if first, err := late.seats.current().bolt.FirstIndex(); err != nil || first <= had {
+		t.Errorf("its log begins with entry %d, and ended with %d: %v", first, had, err)
+	}
 }

@@ -1,15 +1,12 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log"
-	"log/slog"
 	"net"
 	"net/netip"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -62,7 +59,7 @@ func (g *gossip) start() error {
 	m.Delegate, m.Ping = g, g.udp
 	m.Events, m.Conflict = g.roster, g.roster
 	m.Merge, m.Alive = g.admission, g.admission
-	m.Logger = log.New(lineLog{g.cfg.Log, "gossip", g.heard}, "", 0)
+	m.Logger = log.New(raftlink.LineLog{Log: g.cfg.Log, Component: "gossip", Hear: g.heard}, "", 0)
 	ports, err := listenGossip(m, t, g.security, g.cfg.Hold)
 	if err != nil {
 		return fmt.Errorf("gossip on %s: %w", net.JoinHostPort(g.cfg.Bind, strconv.Itoa(g.cfg.GossipPort)), err)
@@ -96,24 +93,3 @@ func (g *gossip) NotifyMsg([]byte)                {}
 func (g *gossip) GetBroadcasts(int, int) [][]byte { return nil }
 func (g *gossip) LocalState(bool) []byte          { return nil }
 func (g *gossip) MergeRemoteState([]byte, bool)   {}
-
-// lineLog forwards the log lines of a library to a structured log, most of them at debug level.
-// This package logs itself what matters to operators.
-type lineLog struct {
-	log  *slog.Logger
-	part string
-	hear func(line string) // sees each line; may be nil
-}
-
-func (l lineLog) Write(line []byte) (int, error) {
-	text := strings.TrimSpace(string(line))
-	if l.hear != nil {
-		l.hear(text)
-	}
-	level := raftlink.LevelOf(text)
-	if _, rest, ok := strings.Cut(text, "] "); ok {
-		text = strings.TrimSpace(rest)
-	}
-	l.log.Log(context.Background(), level, text, "component", l.part) //nolint:sloglint // the library writes the message
-	return len(line), nil
-}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 const (
@@ -38,10 +38,7 @@ type joiner struct {
 //
 // It returns early only if a seed rejects this node for a reason that retrying won't fix.
 func (j *joiner) run(ctx context.Context) error {
-	wait := &backoff.ExponentialBackOff{
-		InitialInterval: joinAgainSoon, MaxInterval: joinAgainLate, Multiplier: 1.6, RandomizationFactor: 0.3,
-	}
-	wait.Reset()
+	wait := &retry.Backoff{First: joinAgainSoon, Most: joinAgainLate, Jitter: 0.3}
 	alone := true
 	if !j.waitNamed(ctx) {
 		return nil
@@ -65,7 +62,7 @@ func (j *joiner) run(ctx context.Context) error {
 }
 
 // pause waits until it is time to dial again. It returns false if ctx ends first.
-func (j *joiner) pause(ctx context.Context, wait *backoff.ExponentialBackOff) bool {
+func (j *joiner) pause(ctx context.Context, wait *retry.Backoff) bool {
 	for {
 		timer := time.NewTimer(wait.NextBackOff())
 		select {

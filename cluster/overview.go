@@ -71,7 +71,7 @@ func (o *overview) lostVote(told hint, leader *member) bool {
 	}
 	// Failed elections may have raised this node's term above that of a leader who never learns of it.
 	leads := told.Term >= r.CurrentTerm() || leader.meta.GetLeaderId() == told.NodeID
-	return leads && time.Since(r.LastContact()) > removedAfter*o.cfg.timing().election
+	return leads && time.Since(r.LastContact()) > removedAfter*o.cfg.timing().Election
 }
 
 // Votes reports whether this node is a voter, and so has up-to-date metadata.

@@ -3,10 +3,8 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
 
@@ -20,8 +18,6 @@ const (
 	snapshotThreshold = 512
 	snapshotInterval  = 30 * time.Second
 	snapshotsKept     = 2
-	// Timeout of one request between voters.
-	raftIOTimeout = 5 * time.Second
 	// How long a command may wait until the Raft loop accepts it.
 	enqueueTimeout = 5 * time.Second
 )
@@ -56,38 +52,14 @@ func (k *seatKeeper) idInLog(log raft.LogStore) (string, error) {
 	return "", nil
 }
 
-func (k *seatKeeper) raftConfig(t timing) *raft.Config {
-	r := raft.DefaultConfig()
-	r.LocalID = raft.ServerID(k.cfg.NodeID)
-	r.HeartbeatTimeout, r.ElectionTimeout = t.heartbeat, t.election
-	r.LeaderLeaseTimeout, r.CommitTimeout = t.lease, t.commit
+func (k *seatKeeper) raftConfig() *raft.Config {
+	r := k.cfg.timing().RaftConfig(k.cfg.NodeID, k.raftLog())
 	r.TrailingLogs, r.SnapshotThreshold, r.SnapshotInterval = trailingLogs, snapshotThreshold, snapshotInterval
-	r.ShutdownOnRemove = false // a removed node may become a voter again
-	r.Logger = k.raftLogger()
 	return r
 }
 
-// addresses provides Raft with the current addresses from gossip instead of those in the log.
-type addresses struct {
-	roster *roster
-	seats  *seatKeeper
-}
-
-// ServerAddr returns the Raft address of a voter. Gossip may not have seen it since this node has
-// started. Then the address in the log is tried.
-func (a addresses) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
-	if addr := a.roster.addrOf(string(id)); addr != "" {
-		return raftlink.Address(string(id), addr), nil
-	}
-	if s := a.seats.current(); s != nil {
-		f := s.raft.GetConfiguration()
-		for _, server := range f.Configuration().Servers {
-			if server.ID == id && f.Error() == nil {
-				return raftlink.Address(string(id), strings.TrimPrefix(string(server.Address), string(id)+"@")), nil
-			}
-		}
-	}
-	return "", fmt.Errorf("the address of node %s is not known", id)
+func (k *seatKeeper) raftLog() raftlink.LineLog {
+	return raftlink.LineLog{Log: k.cfg.Log, Component: "raft"}
 }
 
 // raftLeader returns the leader and its term from Raft, as of one moment. If the term changed
@@ -131,7 +103,7 @@ func (k *seatKeeper) apply(ctx context.Context, cmd *pb.Command) error {
 	}
 	began, s := time.Now(), k.current()
 	f := s.raft.Apply(raw, enqueueTimeout)
-	if err := s.wait(ctx, f); err != nil {
+	if err := s.copy.Wait(ctx, f); err != nil {
 		return fmt.Errorf("write to the log: %w", err)
 	}
 	k.metrics.apply.Observe(time.Since(began).Seconds())
@@ -155,7 +127,7 @@ func (c *Cluster) Barrier(ctx context.Context) error { return c.seats.barrier(ct
 // barrier implements [Cluster.Barrier].
 func (k *seatKeeper) barrier(ctx context.Context) error {
 	s := k.current()
-	return s.wait(ctx, s.raft.Barrier(enqueueTimeout))
+	return s.copy.Wait(ctx, s.raft.Barrier(enqueueTimeout))
 }
 
 // Term returns this node's Raft term. The node has voted in no later one.
@@ -164,9 +136,5 @@ func (c *Cluster) Term() uint64 { return c.seats.raft().CurrentTerm() }
 // VerifyLeader asks a majority of the voters whether this node still leads.
 func (c *Cluster) VerifyLeader(ctx context.Context) error {
 	s := c.seats.current()
-	return s.wait(ctx, s.raft.VerifyLeader())
-}
-
-func (k *seatKeeper) raftLogger() hclog.Logger {
-	return hclog.New(&hclog.LoggerOptions{Level: hclog.Info, DisableTime: true, Output: lineLog{log: k.cfg.Log, part: "raft"}})
+	return s.copy.Wait(ctx, s.raft.VerifyLeader())
 }

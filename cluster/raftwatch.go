@@ -78,10 +78,8 @@ func (w *raftWatch) follow(ctx context.Context, ticking time.Time) error {
 	}
 }
 
-// keepPace sets Raft's heartbeat timeout for this node's role. A follower waits that long before it
-// stands for election. A leader only derives its heartbeat interval from it.
+// keepPace adjusts the heartbeats to this node's role.
 func (w *raftWatch) keepPace() {
-	t := w.cfg.timing()
 	leads := w.seats.raft().State() == raft.Leader
 	if beats := leads && w.seats.othersVote(); beats != w.beating {
 		w.beating = beats
@@ -91,15 +89,7 @@ func (w *raftWatch) keepPace() {
 		}
 		w.beats <- beats
 	}
-	err := w.seats.current().reconfigure(func(rc *raft.ReloadableConfig) {
-		rc.HeartbeatTimeout, rc.ElectionTimeout = t.heartbeat, t.election
-		if leads {
-			rc.HeartbeatTimeout, rc.ElectionTimeout = t.leaderPace, max(t.leaderPace, t.election)
-		}
-	})
-	if err != nil {
-		w.cfg.Log.Error("could not change raft's timeouts; it keeps the old ones", "err", err)
-	}
+	w.seats.current().copy.KeepPace()
 }
 
 // announce wakes those who wait on Changed, and publishes this node's metadata through gossip if it

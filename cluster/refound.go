@@ -78,7 +78,7 @@ func (k *seatKeeper) foundQuorum(givenUp []string, settings func(Quorum) map[str
 	}
 	q := Quorum{Generation: k.roster.nextGeneration(), Founder: k.cfg.NodeID}
 	k.cfg.Log.Warn("founding a new quorum on request", "generation", q.Generation, "given_up", givenUp)
-	err := old.stop()
+	err := old.copy.Stop()
 	if err == nil {
 		err = k.prepare(q, old, givenUp, settings(q))
 	}
@@ -213,7 +213,7 @@ func command(fsm *raftfsm.FSM, cmd *pb.Command) error {
 // RemoveVoter removes a voter. Only the leader can do that.
 func (c *Cluster) RemoveVoter(ctx context.Context, nodeID string) error {
 	s := c.seats.current()
-	return s.wait(ctx, s.raft.RemoveServer(raft.ServerID(nodeID), 0, enqueueTimeout))
+	return s.copy.Wait(ctx, s.raft.RemoveServer(raft.ServerID(nodeID), 0, enqueueTimeout))
 }
 
 // TransferLeadershipTo hands leadership to the given voter.

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -24,13 +23,8 @@ type seat struct {
 	stores
 
 	quorum Quorum
-	gate   *raftlink.Gate
 	raft   *raft.Raft
 	copy   *raftcopy.Seat
-	done   chan struct{} // closed before Raft is stopped
-	end    func()        // closes done
-
-	configuring sync.Mutex // held while Raft's settings change
 }
 
 // logFile is the name of Raft's log in its quorum's directory.
@@ -93,54 +87,37 @@ func (k *seatKeeper) openStores(dir string) (s stores, err error) {
 	if s.bolt, err = raftlink.Open(raftboltdb.Options{Path: filepath.Join(dir, logFile)}); err != nil {
 		return s, err
 	}
-	s.snapshots, err = raftlink.OpenSnapshots(dir, snapshotsKept, k.raftLogger())
+	s.snapshots, err = raftlink.OpenSnapshots(dir, snapshotsKept, k.raftLog().Logger())
 	if err != nil {
 		return s, errors.Join(fmt.Errorf("open the snapshots: %w", err), s.bolt.Close())
 	}
 	return s, nil
 }
 
-// openSeat opens the log and starts Raft. Without any state, Raft waits until the cluster is
-// founded or the node is added.
+// openSeat opens the log and starts Raft.
 func (k *seatKeeper) openSeat(q Quorum) (*seat, error) {
 	dir := q.dir(k.cfg.DataDir)
 	opened, err := k.openStores(dir)
 	if err != nil {
 		return nil, err
 	}
-	if err := k.guard.Compare(raftlink.Founding(q), dir, opened.bolt, opened.snapshots); err != nil {
-		return nil, errors.Join(err, opened.bolt.Close())
-	}
 	has, err := raft.HasExistingState(opened.bolt, opened.bolt, opened.snapshots)
-	if err != nil {
+	snapshots := datedSnapshots{opened.snapshots, k.metrics}
+	if err = errors.Join(err, snapshots.look()); err != nil {
 		return nil, errors.Join(fmt.Errorf("read the log: %w", err), opened.bolt.Close())
 	}
-	stream := k.openStream()
+	s, stream, founding := &seat{stores: opened, quorum: q}, k.openStream(), raftlink.Founding(q)
 	k.diskFails.Store(false)
-	s := &seat{stores: opened, quorum: q, gate: raftlink.NewGate(stream, raftlink.Founding(q), k.cfg.Log)}
-	s.done = make(chan struct{})
-	s.end = sync.OnceFunc(func() { close(s.done) })
-	t := k.cfg.timing()
-	s.copy = k.guard.NewSeat(raftcopy.Parts{
-		Founding: raftlink.Founding(q), Gate: s.gate, Addr: k.roster.addrOf, Read: s.read, Rewrite: s.rewrite, Done: s.done,
+	s.copy, err = k.guard.Start(raftcopy.Parts{
+		Founding: founding, Dir: dir, Timing: k.cfg.timing().Timing, Config: k.raftConfig(), Log: k.cfg.Log.With("component", "raft"),
+		Store: s.bolt, Snapshots: snapshots, State: k.fsm, Read: s.read,
+		Stream: stream, Gate: raftlink.NewGate(stream, founding, k.cfg.Log), Addr: k.roster.addrOf,
+		Wrote: func(took time.Duration) { k.metrics.wrote(filepath.Join(dir, logFile), took) }, Cut: k.cut,
 	})
-	transport := raftlink.NewTransport(&raft.NetworkTransportConfig{
-		Stream: s.gate, Timeout: raftIOTimeout, Logger: k.raftLogger(), ServerAddressProvider: addresses{k.roster, k},
-	}, s.copy.Member())
-	path := filepath.Join(dir, logFile)
-	store := &raftlink.Watchdog{
-		Store: s.copy.Watch(s.bolt), Limit: t.diskHang, Stream: stream, Log: k.cfg.Log.With("component", "raft"), Done: s.done,
-		Wrote: func(took time.Duration) { k.metrics.wrote(path, took) }, Cut: k.cut,
-	}
-	snapshots := datedSnapshots{s.snapshots, k.metrics}
-	if err = snapshots.look(); err == nil {
-		s.raft, err = raft.NewRaft(k.raftConfig(t), k.fsm, store, s.copy.Votes(store), s.copy.WatchSnapshots(snapshots), transport)
-	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("start raft: %w", s.copy.Explain(err)), transport.Close(), s.bolt.Close())
+		return nil, errors.Join(err, s.bolt.Close())
 	}
-	s.copy.Start(s.raft)
-	s.gate.Answer(s.raft)
+	s.raft, has = s.copy.Raft, has || k.guard.Mark().Term > 0 // the mark has given a lost copy its term
 	if has || q != (Quorum{}) {
 		k.id.markFounded()
 	}
@@ -167,29 +144,8 @@ func (k *seatKeeper) cut(cut bool) {
 	k.news.raise()
 }
 
-// stop stops Raft. Its state on disk remains readable.
-func (s *seat) stop() error {
-	s.end()
-	defer s.copy.Wait()
-	return s.raft.Shutdown().Error()
-}
-
-// wait waits for a future of the seat's Raft until ctx ends or that Raft stops.
-func (s *seat) wait(ctx context.Context, f raft.Future) error { return raftlink.Wait(ctx, f, s.done) }
-
-// reconfigure changes settings of the running Raft.
-func (s *seat) reconfigure(change func(*raft.ReloadableConfig)) error {
-	s.configuring.Lock()
-	defer s.configuring.Unlock()
-	rc := s.raft.ReloadableConfig()
-	if change(&rc); rc == s.raft.ReloadableConfig() {
-		return nil
-	}
-	return s.raft.ReloadConfig(rc)
-}
-
 // close stops Raft and closes its log. A second call does nothing.
-func (s *seat) close() error { return errors.Join(s.stop(), s.bolt.Close()) }
+func (s *seat) close() error { return errors.Join(s.copy.Stop(), s.bolt.Close()) }
 
 func (s *seat) shut() bool { return s.raft.State() == raft.Shutdown }
 

@@ -136,13 +136,13 @@ func (k *voterKeeper) takeStep(step voterChange) error {
 	switch {
 	case step.Promote != "":
 		k.cfg.Log.Info("adding a voter", "peer_id", step.Promote)
-		return s.wait(ctx, r.AddVoter(raft.ServerID(step.Promote), addr(step.Promote), 0, enqueueTimeout))
+		return s.copy.Wait(ctx, r.AddVoter(raft.ServerID(step.Promote), addr(step.Promote), 0, enqueueTimeout))
 	case step.Standby != "":
 		k.cfg.Log.Info("adding a standby, which keeps a copy while there is only one voter", "peer_id", step.Standby)
-		return s.wait(ctx, r.AddNonvoter(raft.ServerID(step.Standby), addr(step.Standby), 0, enqueueTimeout))
+		return s.copy.Wait(ctx, r.AddNonvoter(raft.ServerID(step.Standby), addr(step.Standby), 0, enqueueTimeout))
 	case step.Demote != "":
 		k.cfg.Log.Info("removing a voter or standby", "peer_id", step.Demote)
-		return s.wait(ctx, r.RemoveServer(raft.ServerID(step.Demote), 0, enqueueTimeout))
+		return s.copy.Wait(ctx, r.RemoveServer(raft.ServerID(step.Demote), 0, enqueueTimeout))
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func (k *voterKeeper) allAnswer(ids []string) bool {
 func (k *voterKeeper) answers(nodeID string) error {
 	addr := k.roster.addrOf(nodeID)
 	s := k.seats.current()
-	if _, err := s.gate.Ask(raftlink.Founding(s.quorum), addr, answerTimeout); err != nil {
+	if _, err := s.copy.Gate.Ask(raftlink.Founding(s.quorum), addr, answerTimeout); err != nil {
 		return fmt.Errorf("reach raft at %s (TCP): %w", addr, err)
 	}
 	return nil

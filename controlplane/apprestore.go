@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -114,7 +115,7 @@ func (r *releaseRollout) awaitRoom() {
 		if !r.control.cramped.Swap(true) {
 			r.log.Warn("a restored app waits until the nodes have room for it; add hosts, or deploy it with other settings", "err", err)
 		}
-		pause(r.control.ctx, roomLook)
+		retry.Pause(r.control.ctx, roomLook)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
@@ -23,12 +24,12 @@ func (k *providerKeeper) foundReplicasForAutoTLS() {
 			if err := k.registry.putGroup(k.ctx, raftfsm.SettingReplicas); err != nil {
 				k.cfg.Log.Debug("could not create the Raft group of the replicated keys yet; retrying", "err", err)
 			}
-			pause(k.ctx, providerAgain)
+			retry.Pause(k.ctx, providerAgain)
 			continue
 		}
 		select {
 		case <-changed:
-			pause(k.ctx, burst)
+			retry.Pause(k.ctx, burst)
 		case <-k.ctx.Done():
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -193,7 +194,7 @@ func (k *copyKeeper) followEpochs(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		pause(ctx, burst-time.Since(began))
+		retry.Pause(ctx, burst-time.Since(began))
 	}
 }
 

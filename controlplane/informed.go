@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -162,7 +163,7 @@ func (r *recovery) mayDecide() bool {
 		if r.knowsEnough() && r.leadsStill(r.ctx) == nil {
 			return true
 		}
-		pause(r.ctx, firstLook)
+		retry.Pause(r.ctx, firstLook)
 	}
 	return false
 }
@@ -178,7 +179,7 @@ func (r *recovery) knowsEnough() bool {
 func (r *recovery) awaitNodes() {
 	silent := func(n *pb.Node) bool { return !gone(n) && !r.hasAnswered(n.GetNodeId()) && !r.longAbsent(n) }
 	for r.ctx.Err() == nil && time.Since(r.began) < unseenWithin && slices.ContainsFunc(r.fsm.Nodes(), silent) {
-		pause(r.ctx, firstLook)
+		retry.Pause(r.ctx, firstLook)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/internal/keptfile"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -117,7 +118,7 @@ func (k *copyKeeper) keepCopies(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		pause(ctx, burst-time.Since(began))
+		retry.Pause(ctx, burst-time.Since(began))
 	}
 }
 

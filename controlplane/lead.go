@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -129,7 +130,7 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	l := s.newLead(ctx, term, began)
 	defer l.plans.End()
 	for l.notary.admitVoter(ctx, s.cfg.NodeID) != nil { // before this node registers its new version
-		if pause(ctx, adoptLook); ctx.Err() != nil {
+		if !retry.Pause(ctx, adoptLook) {
 			return
 		}
 	}

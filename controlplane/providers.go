@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -263,9 +264,7 @@ func (k *providerKeeper) providerStatus(p *pb.Provider) *pb.ProviderStatus {
 // while this node leads.
 func (k *providerKeeper) keepProviders() {
 	for !k.seedProviders() || !k.keepReplicas() {
-		select {
-		case <-time.After(providerAgain):
-		case <-k.ctx.Done():
+		if !retry.Pause(k.ctx, providerAgain) {
 			return
 		}
 	}
@@ -288,7 +287,7 @@ func (k *providerKeeper) keepProviders() {
 			return
 		}
 		round.Stop()
-		pause(k.ctx, burst-time.Since(began))
+		retry.Pause(k.ctx, burst-time.Since(began))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -174,7 +175,7 @@ func (g componentGoal) Send(ctx context.Context, o rollout.Orders) (failure *pb.
 		failure, _ = g.startAll(ctx, o.Starts, g.release.GetModuleNodeIds())
 	}
 	if failure != nil {
-		pause(ctx, sendAgain)
+		retry.Pause(ctx, sendAgain)
 	}
 	return failure
 }

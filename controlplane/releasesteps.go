@@ -9,6 +9,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/deployer"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -63,7 +64,7 @@ type stepRun struct {
 // await starts the step if necessary, and waits for its end.
 func (s *stepRun) await() *pb.StartFailure {
 	var last *pb.StartFailure // of the latest order
-	for ; s.MayDecide(); pause(s.ctx, stepLook) {
+	for ; s.MayDecide(); retry.Pause(s.ctx, stepLook) {
 		i := s.ledger.Get(s.step.GetInstanceId())
 		s.seen = s.seen || i != nil
 		switch {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -71,7 +72,7 @@ func (rp *replacer) beginFinish(work *sync.WaitGroup, replaced []ledger.Replacem
 		err := rp.finishUpdate(replaced, stops, proven)
 		if err != nil && rp.ctx.Err() == nil {
 			rp.cfg.Log.Warn("could not finish an update; retrying", "instances", len(stops), "err", err)
-			pause(rp.ctx, routeAgain)
+			retry.Pause(rp.ctx, routeAgain)
 		}
 		rp.plans.StopsEnded(stops)
 		if err != nil {
@@ -84,11 +85,11 @@ func (rp *replacer) beginFinish(work *sync.WaitGroup, replaced []ledger.Replacem
 // requests, and only stop if the new ones still run.
 func (rp *replacer) finishUpdate(replaced []ledger.Replacement, stops []*pb.Instance, proven time.Duration) error {
 	if slices.ContainsFunc(replaced, func(r ledger.Replacement) bool { return !fact.ServesHTTP(r.Next.GetSpec()) }) {
-		pause(rp.ctx, proven)
+		retry.Pause(rp.ctx, proven)
 	}
 	for until := time.Now().Add(routedWithin); rp.router.sendRoutes(rp.ctx) > 0 && rp.ctx.Err() == nil &&
 		time.Now().Before(until); {
-		pause(rp.ctx, routeAgain)
+		retry.Pause(rp.ctx, routeAgain)
 	}
 	var unsure error
 	keep := map[string]bool{}

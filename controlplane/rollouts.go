@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -81,7 +82,7 @@ func (ro *rollouts) Preparing(starting []*pb.Instance) bool {
 // store applies the command that put returns for an update or a release, and retries until that
 // works. It returns false if the leadership ends first.
 func store[R any](t *term, log *slog.Logger, put func(R) (*pb.Command, error), r R) bool {
-	for ; t.ctx.Err() == nil; pause(t.ctx, time.Second) {
+	for ; t.ctx.Err() == nil; retry.Pause(t.ctx, time.Second) {
 		cmd, err := put(r)
 		if err == nil {
 			err = t.cluster.Apply(t.ctx, cmd)

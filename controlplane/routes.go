@@ -15,6 +15,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -109,7 +110,7 @@ func (rt *router) keepRoutes(then func(*sync.WaitGroup)) {
 			return
 		}
 		round.Stop()
-		pause(rt.ctx, burst-time.Since(began))
+		retry.Pause(rt.ctx, burst-time.Since(began))
 	}
 }
 

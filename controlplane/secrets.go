@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/controlplane/renewal"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -288,14 +289,14 @@ func (r renewer) run() {
 // renewAll renews the instances of a name, one after the other.
 func (r renewer) renewAll(name string) {
 	s, ctx := r.server, r.lead.ctx
-	for ; ctx.Err() == nil; pause(ctx, firstLook) { // the changed record is on its way
+	for ; ctx.Err() == nil; retry.Pause(ctx, firstLook) { // the changed record is on its way
 		i := renewal.NewView(s.fsm.Secrets(), s.ledger.List(name, "")).Next(s.orderable)[name]
 		if i == nil || s.apps.stagedFor(i.GetSpec()) != nil { // it is ahead of the stored values
 			return
 		}
 		if err := r.renew(i); err != nil && ctx.Err() == nil {
 			s.cfg.Log.Warn("an instance has not taken a changed secret yet; retrying", "instance_id", i.GetInstanceId(), "err", err)
-			pause(ctx, renewalLook)
+			retry.Pause(ctx, renewalLook)
 		}
 	}
 }

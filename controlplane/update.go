@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -50,7 +51,7 @@ func (s *Server) UpdateInstances(ctx context.Context, req *pb.UpdateInstancesReq
 		if deadline, some := ctx.Deadline(); finishing == 0 || some && time.Until(deadline) < answerBefore {
 			break
 		}
-		if pause(ctx, look); ctx.Err() != nil {
+		if !retry.Pause(ctx, look) {
 			return nil, l.stillUpdating(name)
 		}
 	}

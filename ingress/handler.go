@@ -73,6 +73,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if answer.begun {
 			panic(http.ErrAbortHandler) // the client must notice that the response is incomplete
 		}
+		if answer.bodyTooLarge.Load() { // without a length, that shows only when a guest reads it
+			err = errTooLarge
+		}
 		answer.fail(err)
 	}
 	completed = true

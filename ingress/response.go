@@ -48,6 +48,7 @@ type response struct {
 	rules map[string]string // the headers of the route
 
 	bodyRead     atomic.Bool // up to its end
+	bodyTooLarge atomic.Bool
 	writeStopped atomic.Bool
 	sending      atomic.Bool // the guest's response
 	interrupted  atomic.Bool // writes were stopped while the client was waiting
@@ -322,6 +323,7 @@ func (b *body) Read(p []byte) (int, error) {
 	n, err := b.from.Read(p)
 	if err != nil {
 		b.response.bodyRead.Store(errors.Is(err, io.EOF))
+		b.response.bodyTooLarge.Store(errors.Is(bodyError(err), errTooLarge))
 		// The server now waits for the end of the connection, which may take longer.
 		_ = b.response.control.SetReadDeadline(time.Time{})
 	}

@@ -6,10 +6,10 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -68,18 +68,14 @@ func (n *node) register(ctx context.Context) error {
 type registrations struct {
 	due     time.Time // when to register next
 	failing time.Time // since when it has failed without a warning, or zero
-	backoff *backoff.ExponentialBackOff
+	backoff *retry.Backoff
 	quorum  cluster.Quorum // with which the node registered
 	leader  string         // the current leader's id, or ""
 	asked   string         // the leader at the last attempt
 }
 
 func newRegistrations() *registrations {
-	r := &registrations{backoff: &backoff.ExponentialBackOff{
-		InitialInterval: registerSoon, MaxInterval: registerLate, Multiplier: 2, RandomizationFactor: 0.5,
-	}}
-	r.backoff.Reset()
-	return r
+	return &registrations{backoff: &retry.Backoff{First: registerSoon, Most: registerLate, Jitter: 0.5}}
 }
 
 // follow plans an earlier attempt if there is a new quorum, which may not know the nodes, or if

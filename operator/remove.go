@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -99,9 +100,7 @@ func (s *Service) awaitData(ctx context.Context, m cluster.Member) error {
 		if waiting == "" {
 			return nil
 		}
-		select {
-		case <-time.After(censusSoon):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, censusSoon) {
 			return rpc.Errorf(rpc.Timeout, "the %s have not moved off node %s yet: %w", waiting, m.Name, ctx.Err())
 		}
 	}
@@ -171,10 +170,7 @@ func (s *Service) keepRevoking(ctx context.Context) {
 	for {
 		select {
 		case nodeID := <-s.revokeSoon:
-			select {
-			case <-time.After(time.Second):
-			case <-ctx.Done():
-			}
+			retry.Pause(ctx, time.Second)
 			if err := s.revoke(ctx, nodeID); err != nil {
 				s.cfg.Log.WarnContext(ctx, "could not revoke a removed node; run `wasmatrix node revoke`", "peer_id", nodeID, "err", err)
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -27,9 +28,7 @@ const (
 // keepVerifying reads this node's copies in the background.
 func (s *Service) keepVerifying(ctx context.Context) {
 	for rest := verifyFirst/2 + rand.N(verifyFirst/2); ; rest = verifyEvery { //nolint:gosec // not a secret
-		select {
-		case <-time.After(rest):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, rest) {
 			return
 		}
 		for _, c := range s.verify(ctx, damage.Background) {

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/resolver/manual"
 	"google.golang.org/grpc/status"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
@@ -157,12 +158,7 @@ func Retry(ctx context.Context, op func(context.Context) error) error {
 			err = &backoff.RetryAfterError{Duration: after}
 		}
 		return struct{}{}, err
-	}, backoff.WithBackOff(&backoff.ExponentialBackOff{
-		InitialInterval:     retryStart,
-		RandomizationFactor: retryJitter,
-		Multiplier:          2,
-		MaxInterval:         retryMax,
-	}), backoff.WithMaxElapsedTime(0))
+	}, backoff.WithBackOff(&retry.Backoff{First: retryStart, Most: retryMax, Jitter: retryJitter}), backoff.WithMaxElapsedTime(0))
 	if err == nil {
 		return nil
 	}

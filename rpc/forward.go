@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -13,16 +12,12 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // forwardedHeader marks a call that was forwarded by another node.
 const forwardedHeader = "x-wasmatrix-forwarded"
-
-// leaderCheck is how often an open forwarded call checks whether its target is still the leader. A
-// leader that was paused or lost power may stay silent for as long as the call may last, while the
-// cluster has a new leader after about a second.
-const leaderCheck = 250 * time.Millisecond
 
 var errLeaderChanged = errors.New("it is no longer the leader")
 
@@ -171,34 +166,17 @@ func (f *forwarder) whileLeading(ctx context.Context, method string, to target) 
 		header = append(header, copyHeader, "1")
 	}
 	ctx, cancel := context.WithCancelCause(metadata.AppendToOutgoingContext(ctx, header...))
-	ended := make(chan struct{})
-	// A timer is cheaper than a goroutine: most calls end before the first check.
-	watch := time.AfterFunc(leaderCheck, func() {
-		defer close(ended)
-		tick := time.NewTicker(leaderCheck)
-		defer tick.Stop()
-		for ctx.Err() == nil {
-			_, now, self, led := f.leader.Leader()
-			changed := led && (self || now != to.addr)
-			if !changed && replaceable {
-				_, _, _, changed = f.leader.CopyHolder()
-			}
-			if changed {
-				cancel(errLeaderChanged)
-				return
-			}
-			select {
-			case <-ctx.Done():
-			case <-tick.C:
-			}
+	stop := retry.Watch(func() {
+		_, now, self, led := f.leader.Leader()
+		changed := led && (self || now != to.addr)
+		if !changed && replaceable {
+			_, _, _, changed = f.leader.CopyHolder()
+		}
+		if changed {
+			cancel(errLeaderChanged)
 		}
 	})
-	return ctx, func() {
-		cancel(nil)
-		if !watch.Stop() {
-			<-ended
-		}
-	}
+	return ctx, func() { stop(); cancel(nil) }
 }
 
 // forwardError returns the error of a call to the leader. Errors from the leader itself are

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
@@ -163,7 +164,7 @@ func (p *Port) Run(ctx context.Context) error {
 	defer p.Close()
 	defer context.AfterFunc(ctx, func() { _ = p.Close() })()
 
-	backoff := acceptBackoff
+	again := retry.Backoff{First: acceptBackoff, Most: acceptBackoffMax}
 	for {
 		conn, err := p.ln.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -172,16 +173,16 @@ func (p *Port) Run(ctx context.Context) error {
 		if err != nil {
 			// Accept fails because of a single connection, or a lack of file descriptors or memory.
 			// Both are temporary.
+			backoff := again.NextBackOff()
 			p.log.WarnContext(ctx, "could not accept a connection on the rpc port; retrying",
 				"addr", p.Addr().String(), "err", err, "retry_in", backoff)
 			select {
 			case <-time.After(backoff):
 			case <-p.grpc.done:
 			}
-			backoff = min(2*backoff, acceptBackoffMax)
 			continue
 		}
-		backoff = acceptBackoff
+		again.Reset()
 		p.work.Go(func() { p.decide(conn) })
 	}
 }

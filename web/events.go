@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -108,9 +109,7 @@ func (s *Server) follow(ctx context.Context, from cursor, batches chan<- []*pb.E
 		if ctx.Err() != nil || !rpc.Retryable(err) {
 			return err
 		}
-		select {
-		case <-time.After(followAgainAfter):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, followAgainAfter) {
 			return ctx.Err()
 		}
 	}

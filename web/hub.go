@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -158,9 +159,7 @@ func (h *hub) follow(ctx context.Context, fresh chan<- []*pb.Event) {
 			return
 		}
 		h.s.cfg.Log.DebugContext(ctx, "event stream of the status page broke; reconnecting", "err", rpc.FromError(err).Message)
-		select {
-		case <-time.After(reconnectAfter):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, reconnectAfter) {
 			return
 		}
 	}
@@ -179,9 +178,7 @@ func (h *hub) followLeaders(ctx context.Context, from *cursor, fresh chan<- []*p
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		select {
-		case <-time.After(followAgainAfter):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, followAgainAfter) {
 			return ctx.Err()
 		}
 	}

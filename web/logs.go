@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -136,10 +137,7 @@ func (s *Server) followLog(ctx context.Context, ref string, news chan<- logNews)
 		if rpc.CodeOf(err) == rpc.InstanceNotFound {
 			return // the record piece shows the error
 		}
-		select {
-		case <-time.After(followLogAgain):
-		case <-ctx.Done():
-		}
+		retry.Pause(ctx, followLogAgain)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // maxGrowth is how many times larger than its live entries the file may become before a compaction.
@@ -48,7 +49,7 @@ func (j *Journal) Run(ctx context.Context) error {
 func (j *Journal) write(ctx context.Context) error {
 	w := &writer{journal: j}
 	defer w.drop()
-	var pause time.Duration
+	again := retry.Backoff{First: j.cfg.Retry, Most: longestRetry}
 	for {
 		last := ctx.Err() != nil
 		err := w.commit(last)
@@ -56,7 +57,7 @@ func (j *Journal) write(ctx context.Context) error {
 			return err
 		}
 		if err == nil {
-			pause = 0
+			again.Reset()
 			runtime.Gosched() // let the callers that waited go on before the next write
 			select {
 			case <-ctx.Done():
@@ -64,13 +65,7 @@ func (j *Journal) write(ctx context.Context) error {
 			}
 			continue
 		}
-		pause = min(max(2*pause, j.cfg.Retry), longestRetry)
-		retry := time.NewTimer(pause)
-		select {
-		case <-ctx.Done():
-		case <-retry.C:
-		}
-		retry.Stop()
+		again.Wait(ctx)
 	}
 }
 

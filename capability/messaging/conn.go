@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/url"
 	"strconv"
@@ -16,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // ConnConfig configures a connection. Exactly one of Dial and Backend is set.
@@ -78,8 +78,7 @@ var errLost = errors.New("the connection was lost")
 
 // redialAfter returns the pause before the nth attempt to reconnect.
 func redialAfter(n int) time.Duration {
-	d := min(firstRedial<<min(n-1, 10), lastRedial)
-	return d/2 + rand.N(d/2) //nolint:gosec // jitter is no secret
+	return retry.Backoff{First: firstRedial, Most: lastRedial, Jitter: 1.0 / 3}.Delay(n-1) * 3 / 4
 }
 
 // Open returns a connection. With a backend, it returns after the first attempt to connect or when

@@ -18,7 +18,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/queue"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	"github.com/wasmatrix/wasmatrix/internal/keptfile"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -87,10 +89,7 @@ type Host struct {
 	dropped prometheus.Counter // messages that another node didn't receive fast enough
 	queues  *queue.Queues
 
-	// The id of the node that leads the replicated keys, as seen in calls; nil if unknown.
-	leader atomic.Pointer[string]
-	// The same for the replicated databases.
-	sqlLeader atomic.Pointer[string]
+	keysLeader, databasesLeader raftgroup.Locator
 	// takesState is the last node that has answered a statement with the state of its connection.
 	takesState atomic.Pointer[string]
 
@@ -123,6 +122,12 @@ func New(cfg Config, peers *rpc.Peers) *Host {
 		Help: "Messages dropped because the node of the guest received them too slowly.",
 	})}
 	h.life, h.end = context.WithCancel(context.Background())
+	if cfg.Keys != nil {
+		h.keysLeader.Leader = cfg.Keys.Leader
+	}
+	if cfg.Databases != nil {
+		h.databasesLeader.Leader = cfg.Databases.Leader
+	}
 	h.queues = queue.New(cfg.Databases, h.queueLimits)
 	return h
 }
@@ -364,7 +369,7 @@ func (r *runner) run() {
 	defer close(r.ended)
 	tried := sync.OnceFunc(func() { close(r.tried) })
 	defer tried()
-	for wait := reopenFirst; ; wait = min(2*wait, reopenMost) {
+	for again := (retry.Backoff{First: reopenFirst, Most: reopenMost}); ; {
 		ctx, cancel := context.WithTimeout(r.ctx, openTimeout)
 		engine, err := r.open(ctx, r.def)
 		cancel()
@@ -387,9 +392,7 @@ func (r *runner) run() {
 				"provider_type", r.def.Type, "backend", r.def.Settings.Backend.String(), "err", err)
 		}
 		tried()
-		select {
-		case <-time.After(wait):
-		case <-r.ctx.Done():
+		if !again.Wait(r.ctx) {
 			return
 		}
 	}

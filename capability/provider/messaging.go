@@ -12,6 +12,8 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/messaging"
+	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -190,10 +192,7 @@ func (s *remoteSubscription) keep(
 				return
 			}
 		}
-		select {
-		case <-time.After(retryDelay):
-		case <-ctx.Done():
-		}
+		retry.Pause(ctx, raftgroup.RetryDelay)
 	}
 }
 

@@ -1,10 +1,9 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -89,96 +88,46 @@ func (r queues) lead(
 	limited, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	req.Caller = callerOf(r.call)
+	var (
+		resp *pb.InvokeCapabilityResponse
+		last *capability.Error
+	)
 	status := capability.Unavailable
-	for tried := 0; ; tried++ {
-		resp, again, err := r.attempt(limited, req)
-		e := capability.FromError(err)
-		switch {
-		case e == nil:
-			return resp, nil
-		case e.Status == capability.Timeout:
+	final := r.host.databasesLeader.Ask(limited, r.voters, func(ctx context.Context, nodeID string) (again bool, leader string) {
+		if resp, last, again, leader = r.attempt(ctx, nodeID, req); last != nil && last.Status == capability.Timeout {
 			status = capability.Timeout
-		case !again && status != capability.Timeout:
-			return nil, e
 		}
-		if again && tried > 0 { // the first answer has usually named the leader
-			select {
-			case <-time.After(retryDelay):
-			case <-limited.Done():
-			}
-		}
-		if ctx.Err() != nil {
-			return nil, capability.FromError(ctx.Err())
-		}
-		if !again || limited.Err() != nil {
-			return nil, capability.Errorf(status, "%w", e)
-		}
+		return again, leader
+	})
+	switch {
+	case final && last == nil:
+		return resp, nil
+	case final && status != capability.Timeout:
+		return nil, last
+	case ctx.Err() != nil:
+		return nil, capability.FromError(ctx.Err())
 	}
+	return nil, capability.Errorf(status, "%w", cmp.Or(last, r.unreachable()))
 }
 
-// attempt makes a call on the node that probably leads. again reports whether it may succeed on
-// another.
+// attempt makes a call on a node. See [raftgroup.Attempt] for the last results.
 func (r queues) attempt(
-	ctx context.Context, req *pb.InvokeCapabilityRequest,
-) (_ *pb.InvokeCapabilityResponse, again bool, _ error) {
-	h := r.host
-	if h.leads(r.entry) {
+	ctx context.Context, nodeID string, req *pb.InvokeCapabilityRequest,
+) (_ *pb.InvokeCapabilityResponse, _ *capability.Error, again bool, leader string) {
+	if h := r.host; h.leads(r.entry) && nodeID == h.cfg.NodeID {
 		resp, err := h.invoke(ctx, r.call, req)
-		return resp, errors.Is(err, replica.ErrAgain) || err != nil && !h.leads(r.entry), err
+		return resp, capability.FromError(err), errors.Is(err, replica.ErrAgain) || err != nil && !h.leads(r.entry), ""
 	}
-	leader := h.databasesLeader()
-	peers := slices.DeleteFunc(r.current().peers(leader), func(p peer) bool { return p.id == h.cfg.NodeID })
-	if len(peers) == 0 {
-		return nil, true, capability.Errorf(capability.Unavailable, "no reachable node serves provider %q", r.def.ID)
-	}
-	to := peers[0]
-	if to.id != leader {
-		to = peers[rand.N(len(peers))] //nolint:gosec // any node will do
-	}
-	ctx, cancel := h.whileLeading(ctx, to.id)
-	defer cancel()
-	resp, err := to.InvokeCapability(ctx, req)
+	resp, err := r.current().invokeOn(ctx, nodeID, req)
 	if err == nil {
-		if to.id != leader {
-			h.sqlLeader.Store(&to.id)
-		}
-		return resp, false, nil
+		return resp, nil, false, ""
 	}
 	e, answered := fromWire(err)
-	switch hint := rpc.FromError(err).Details[detailLeader]; {
-	case hint != "":
-		h.sqlLeader.Store(&hint)
-	case answered && e.Status != capability.Unavailable && e.Status != capability.Timeout:
-		return nil, false, e
-	default:
-		h.sqlLeader.Store(nil)
-	}
 	if !answered && !unsent(err) {
 		e = capability.Errorf(capability.Timeout, "the leader of the databases has not answered: %w", e)
 	}
-	return nil, true, e
-}
-
-// whileLeading returns a context that ends when this node knows that another one than nodeID leads
-// the databases. gRPC takes much longer to give up a node that is frozen or cut off.
-func (h *Host) whileLeading(ctx context.Context, nodeID string) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	var watch func()
-	watch = func() {
-		if leader, _ := h.cfg.Databases.Leader(); leader != "" && leader != nodeID {
-			cancel()
-		} else if ctx.Err() == nil {
-			time.AfterFunc(watchEvery, watch)
-		}
-	}
-	if h.cfg.Databases == nil {
-		return ctx, cancel
-	}
-	first := time.AfterFunc(watchEvery, watch)
-	return ctx, func() {
-		first.Stop()
-		cancel()
-	}
+	leader = rpc.FromError(err).Details[detailLeader]
+	return nil, e, leader != "" || !answered || e.Status == capability.Unavailable || e.Status == capability.Timeout, leader
 }
 
 func serveQueues(ctx context.Context, in *invocation) (known bool, err error) {

@@ -1,24 +1,22 @@
 package provider
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"hash/fnv"
 	"slices"
-	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-const (
-	// retryDelay is the delay before a retry when none of the nodes could serve a call.
-	retryDelay = 50 * time.Millisecond
-	// callIDBytes is the length of a call id.
-	callIDBytes = 16
-)
+// callIDBytes is the length of a call id.
+const callIDBytes = 16
 
 // remote calls a provider on other nodes for one instance. Each type adds its operations.
 type remote struct {
@@ -62,32 +60,30 @@ func (r *remote) peers(first string) []peer {
 	return peers
 }
 
-// keysLeader returns the node that probably leads the replicated keys, or "". A node with a replica
-// knows the leader; others remember what they were told.
-func (h *Host) keysLeader() string {
-	if h.cfg.Keys != nil {
-		if id, _ := h.cfg.Keys.Leader(); id != "" {
-			return id
-		}
+// nodes returns the ids of the peers.
+func (r *remote) nodes() (ids []string) {
+	for _, p := range r.peers("") {
+		ids = append(ids, p.id)
 	}
-	if leader := h.leader.Load(); leader != nil {
-		return *leader
-	}
-	return ""
+	return ids
 }
 
-// rememberLeader remembers the node that leads the replicated keys.
-func (h *Host) rememberLeader(id string) {
-	if leader := h.leader.Load(); leader == nil || *leader != id {
-		h.leader.Store(&id)
+// voters is like nodes, for a replicated provider. They may change during a call.
+func (r *remote) voters() []string { return r.current().nodes() }
+
+// invokeOn makes one attempt on a node.
+func (r *remote) invokeOn(
+	ctx context.Context, nodeID string, req *pb.InvokeCapabilityRequest,
+) (*pb.InvokeCapabilityResponse, error) {
+	peers := r.peers(nodeID)
+	if len(peers) == 0 {
+		return nil, toWire(r.unreachable())
 	}
+	return peers[0].InvokeCapability(ctx, req)
 }
 
-// forgetLeader forgets the remembered leader of the replicated keys if it is the given node.
-func (h *Host) forgetLeader(id string) {
-	if leader := h.leader.Load(); leader != nil && *leader == id {
-		h.leader.CompareAndSwap(leader, nil)
-	}
+func (r *remote) unreachable() *capability.Error {
+	return capability.Errorf(capability.Unavailable, "no reachable node runs provider %q", r.def.ID)
 }
 
 // invoke makes a call within the provider's timeout.
@@ -105,54 +101,44 @@ func (r *remote) invokeWithin(
 	ctx context.Context, req *pb.InvokeCapabilityRequest, repeatable bool,
 ) (*pb.InvokeCapabilityResponse, error) {
 	req.Caller = callerOf(r.call)
-	leader := ""
+	leader, nodes := new(raftgroup.Locator), r.nodes
 	if r.keys {
 		repeatable, req.CallId = true, r.callID // the replicas recognize a repetition by its id
-		leader = r.host.keysLeader()
+		leader, nodes = &r.host.keysLeader, r.voters
 	}
-	var last *capability.Error
-	for {
-		asked := leader
-		for _, peer := range r.peers(asked) {
-			resp, err := peer.InvokeCapability(ctx, req)
-			if err == nil {
-				if r.keys {
-					r.host.rememberLeader(peer.id)
-				}
-				return resp, nil
-			}
-			e, answered := fromWire(err)
-			if r.keys && ctx.Err() == nil && (!answered || e.Status == capability.Unavailable) {
-				r.host.forgetLeader(peer.id) // it is unreachable or doesn't lead
-			}
-			switch {
-			case ctx.Err() != nil && last != nil:
-				return nil, last
-			case answered && (e.Status != capability.Unavailable || !r.keys && len(r.places) == 1):
-				return nil, e
-			case !answered && !repeatable && !unsent(err):
-				return nil, capability.Errorf(capability.Timeout,
-					"a node that runs provider %q was lost during the call, which may have been carried out: %w", r.def.ID, e)
-			}
-			last = e
-			if hint := rpc.FromError(err).Details[detailLeader]; hint != "" && hint != asked {
-				leader = hint
-				r.host.rememberLeader(hint)
-				break
-			}
+	var (
+		resp *pb.InvokeCapabilityResponse
+		last *capability.Error
+	)
+	leader.Ask(ctx, nodes, func(attempt context.Context, nodeID string) (again bool, _ string) {
+		to := r
+		if r.keys {
+			to = r.current()
 		}
-		if leader != asked && ctx.Err() == nil {
-			continue
+		var err error
+		if resp, err = to.invokeOn(attempt, nodeID, req); err == nil {
+			return false, ""
 		}
-		if last == nil {
-			last = capability.Errorf(capability.Unavailable, "no reachable node runs provider %q", r.def.ID)
+		switch e, answered := fromWire(err); {
+		case ctx.Err() != nil && last != nil:
+			again = true
+		case answered:
+			last, again = e, e.Status == capability.Unavailable && (r.keys || len(r.places) > 1)
+		case repeatable || unsent(err):
+			last, again = e, true
+		default:
+			last = capability.Errorf(capability.Timeout,
+				"a node that runs provider %q was lost during the call, which may have been carried out: %w", r.def.ID, e)
 		}
-		select {
-		case <-time.After(retryDelay):
-		case <-ctx.Done():
-			return nil, last
-		}
+		return again, rpc.FromError(err).Details[detailLeader]
+	})
+	if resp != nil {
+		return resp, nil
 	}
+	if last == nil && errors.Is(ctx.Err(), context.Canceled) {
+		return nil, capability.FromError(ctx.Err())
+	}
+	return nil, cmp.Or(last, r.unreachable())
 }
 
 // current returns the provider with the nodes that run it now.

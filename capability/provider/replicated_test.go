@@ -122,16 +122,16 @@ func TestLeaderOfReplicatedKeysIsRemembered(t *testing.T) {
 	a.Set(table)
 	s := a.session("cache", "kv", "kv:read", "kv:write")
 
-	a.leader.Store(&follower.id)
+	a.keysLeader.Remember(follower.id)
 	_, err := s.Set(t.Context(), "cache", "", "k", []byte("v"), capability.SetOptions{})
 	wantStatus(t, err, capability.OK)
-	if got := a.keysLeader(); got != leader.id {
+	if got := a.keysLeader.Likely(); got != leader.id {
 		t.Fatalf("%s leads, but %q is remembered", leader.id, got)
 	}
 
 	_, err = s.Get(t.Context(), "cache", "", "missing")
 	wantStatus(t, err, capability.NotFound)
-	if got := a.keysLeader(); got != leader.id {
+	if got := a.keysLeader.Likely(); got != leader.id {
 		t.Fatalf("after NOT_FOUND from leader %s, %q is remembered", leader.id, got)
 	}
 
@@ -139,7 +139,7 @@ func TestLeaderOfReplicatedKeysIsRemembered(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	_, err = s.Get(ctx, "cache", "", "k")
-	if got := a.keysLeader(); got == leader.id {
+	if got := a.keysLeader.Likely(); got == leader.id {
 		t.Fatalf("leader %s is unreachable (%v), but still remembered", leader.id, err)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/external"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // A connection chooses its node for each statement, so local and remote are alike.
@@ -163,9 +165,7 @@ func (c *sqlConn) repeat(ctx context.Context, e *entry, call replica.Call, s cap
 			return answer{err: c.failure(ctx, last.err, unsure)}
 		}
 		if call.Attempt > 0 && (last.leader == "" || call.Attempt%4 == 0) { // nodes may name each other
-			select {
-			case <-time.After(retryDelay):
-			case <-ctx.Done():
+			if !retry.Pause(ctx, raftgroup.RetryDelay) {
 				continue
 			}
 		}
@@ -241,7 +241,7 @@ func (c *sqlConn) open(e *entry, leader string) (link, error) {
 		return l, err
 	}
 	if e.databases && leader == "" {
-		leader = c.host.databasesLeader()
+		leader = c.host.databasesLeader.Likely()
 	}
 	others := c.host.remote(e, c.call)
 	peers := slices.DeleteFunc(others.peers(leader), func(p peer) bool { return p.id == c.host.cfg.NodeID })
@@ -253,19 +253,6 @@ func (c *sqlConn) open(e *entry, leader string) (link, error) {
 		to = peers[c.tried%len(peers)]
 	}
 	return &streamLink{conn: c, to: to}, nil
-}
-
-// databasesLeader returns the node that probably leads the replicated databases, or "".
-func (h *Host) databasesLeader() string {
-	if h.cfg.Databases != nil {
-		if id, _ := h.cfg.Databases.Leader(); id != "" {
-			return id
-		}
-	}
-	if id := h.sqlLeader.Load(); id != nil {
-		return *id
-	}
-	return ""
 }
 
 // localLink returns a link if this node serves the provider, otherwise nil.

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -22,9 +21,6 @@ const (
 	// callPart is the largest part of a call in one message, and maxCall more than a valid call has.
 	callPart = 1 << 20
 	maxCall  = capability.MaxStatement + capability.MaxArguments + 2*callPart
-	// watchEvery is how often a call that waits checks whether its node still serves the provider.
-	// gRPC takes much longer to give up a node that is frozen or cut off.
-	watchEvery = 250 * time.Millisecond
 )
 
 // streamLink is a connection on another node.
@@ -46,7 +42,11 @@ func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 		l.life, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	}
 	defer context.AfterFunc(ctx, func() { l.end(ctx.Err()) })()
-	defer l.watch()()
+	defer retry.Watch(func() {
+		if l.replaced() {
+			l.end(errMoved)
+		}
+	})()
 	resp, err := l.repeatSettings(s)
 	sent := false
 	if err == nil && resp.GetFailure() == nil {
@@ -59,7 +59,7 @@ func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 		}
 	}
 	if err != nil {
-		h.sqlLeader.Store(nil)
+		h.databasesLeader.Forget(l.to.id)
 		failure, answered := fromWire(err)
 		if cause := context.Cause(l.life); cause != nil {
 			failure = capability.FromError(cause)
@@ -79,12 +79,12 @@ func (l *streamLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 		s.State.TotalChanges += resp.GetOutcome().GetChanges()
 	}
 	a := answerOf(resp)
-	switch known := h.sqlLeader.Load(); {
+	switch {
 	case !e.databases:
 	case a.again:
-		h.sqlLeader.Store(nil)
-	case known == nil || *known != l.to.id:
-		h.sqlLeader.Store(&l.to.id)
+		h.databasesLeader.Forget(l.to.id)
+	default:
+		h.databasesLeader.Remember(l.to.id)
 	}
 	return a
 }
@@ -102,35 +102,11 @@ func (l *streamLink) repeatSettings(s capability.Statement) (*pb.RunSQLResponse,
 	return resp, err
 }
 
-// watch ends the stream when its node has been replaced, until the returned function is called.
-func (l *streamLink) watch() (stop func()) {
-	var timer atomic.Pointer[time.Timer]
-	call := l.conn.call
-	timer.Store(time.AfterFunc(watchEvery, func() {
-		switch t := timer.Load(); {
-		case t == nil:
-		case l.replaced(call):
-			l.end(errMoved)
-		default:
-			t.Reset(watchEvery)
-		}
-	}))
-	return func() { timer.Swap(nil).Stop() }
-}
-
-func (l *streamLink) replaced(call capability.Call) bool {
+func (l *streamLink) replaced() bool {
 	h := l.conn.host
-	e, err := h.find(call, capability.TypeSQL)
-	if err != nil {
-		return true
-	}
-	if e.databases && h.cfg.Databases != nil {
-		if leader, _ := h.cfg.Databases.Leader(); leader != "" {
-			return leader != l.to.id
-		}
-	}
+	e, err := h.find(l.conn.call, capability.TypeSQL)
 	// Other providers name only some of their nodes.
-	return e.databases && !slices.ContainsFunc(e.places, func(p *pb.ProviderPlace) bool { return p.GetNodeId() == l.to.id })
+	return err != nil || e.databases && h.databasesLeader.Replaced(l.to.id, new(h.remote(e, l.conn.call)).nodes())
 }
 
 func (l *streamLink) encode(call replica.Call, s capability.Statement) *pb.SQLCall {

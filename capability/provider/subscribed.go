@@ -2,9 +2,10 @@ package provider
 
 import (
 	"context"
-	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // localMessaging calls a messaging provider on this node for one instance.
@@ -69,10 +70,7 @@ func (h *Host) keep(
 			if sub, over = h.again(c, subscribe); sub != nil {
 				break
 			}
-			select {
-			case <-time.After(retryDelay):
-			case <-life.Done():
-			}
+			retry.Pause(life, raftgroup.RetryDelay)
 		}
 	}
 }

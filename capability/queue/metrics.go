@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -77,9 +78,7 @@ func (qs *Queues) keepCounting() {
 		if unwanted {
 			return
 		}
-		select {
-		case <-time.After(countEvery):
-		case <-qs.life.Done():
+		if !retry.Pause(qs.life, countEvery) {
 			return
 		}
 	}

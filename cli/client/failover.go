@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -105,7 +106,7 @@ func (f *failover) run(ctx context.Context) {
 		silent := rpc.CodeOf(err) == rpc.CommunicationFailure || rpc.CodeOf(err) == rpc.Timeout
 		if silent || time.Since(served) > leaderAwaited {
 			f.change(ctx)
-			Pause(ctx, FollowWaitMost)
+			retry.Pause(ctx, FollowWaitMost)
 			continue
 		}
 		if time.Since(listed) > nodesListed && f.list(ctx, conn) {

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -32,7 +33,7 @@ const longAttempts = 3
 // Persist is like [Ask], for calls that take as long as their data needs. It gives up after an
 // outage of --timeout.
 func (c *Client) Persist(ctx context.Context, attempt func(context.Context) error) error {
-	for long, well := 0, time.Now(); ; Pause(ctx, followWaitFirst) {
+	for long, well := 0, time.Now(); ; retry.Pause(ctx, followWaitFirst) {
 		began := time.Now()
 		err := attempt(ctx)
 		if time.Since(began) > c.Timeout {
@@ -54,7 +55,7 @@ const (
 // reports whether anything came. once returns nil when nothing more will come. If the stream
 // breaks, Follow opens it again and gives up after an outage of --timeout.
 func (c *Client) Follow(ctx context.Context, once func(context.Context) (came bool, err error)) error {
-	wait, well := followWaitFirst, time.Now()
+	wait, well := retry.Backoff{First: followWaitFirst, Most: FollowWaitMost}, time.Now()
 	for {
 		began := time.Now()
 		came, err := once(ctx)
@@ -63,28 +64,11 @@ func (c *Client) Follow(ctx context.Context, once func(context.Context) (came bo
 		}
 		// A stream that was open for a long time was working, even if nothing came.
 		if came || time.Since(began) > c.Timeout {
-			wait, well = followWaitFirst, time.Now()
+			wait.Reset()
+			well = time.Now()
 		}
-		if time.Since(well) > c.Timeout {
+		if time.Since(well) > c.Timeout || !wait.Wait(ctx) {
 			return err
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return err
-		}
-		wait = min(2*wait, FollowWaitMost)
-	}
-}
-
-// Pause waits for a time, or until ctx ends.
-func Pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/launch"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -142,7 +143,7 @@ func localUser() string {
 
 // startRelease requests a release until nobody else changes the app.
 func startRelease(ctx context.Context, c *client.Client, req *pb.StartReleaseRequest) (*pb.StartReleaseResponse, error) {
-	for told := ""; ; client.Pause(ctx, busyAgain) {
+	for told := ""; ; retry.Pause(ctx, busyAgain) {
 		resp, err := client.Ask(ctx, c, c.Apps.StartRelease, req)
 		switch busy := resp.GetBusy(); {
 		case err != nil && (rpc.Retryable(err) || rpc.CodeOf(err) == rpc.Timeout):

@@ -7,6 +7,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -17,7 +18,7 @@ func showComponents(ctx context.Context, c *client.Client, names []string) error
 	printer.AddComponents(names)
 	var outputs sync.WaitGroup
 	defer outputs.Wait()
-	for followed := map[string]bool{}; ; client.Pause(ctx, devSettle) {
+	for followed := map[string]bool{}; ; retry.Pause(ctx, devSettle) {
 		list, err := c.FetchInstances(ctx, &pb.ListInstancesRequest{All: true})
 		switch {
 		case ctx.Err() != nil:

@@ -8,12 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/upload"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 const (
@@ -128,6 +128,6 @@ func awaitChange(ctx context.Context, seen contents, scan func() contents, ready
 			pause = max(pause, devSettle)
 		}
 		last = now
-		client.Pause(ctx, pause)
+		retry.Pause(ctx, pause)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -47,7 +48,7 @@ func (b Bootstrap) Run(ctx context.Context, command *cli.Context) {
 			return
 		}
 		b.Log.WarnContext(ctx, "could not restore the snapshot; retrying, unless you delete its copy", "path", b.Path, "err", err)
-		client.Pause(ctx, bootstrapAgain)
+		retry.Pause(ctx, bootstrapAgain)
 	}
 }
 

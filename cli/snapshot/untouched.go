@@ -12,6 +12,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -28,7 +29,7 @@ const bootstrapLook = 200 * time.Millisecond
 func (r *restoration) awaitBootstrap(ctx context.Context) (*pb.Bootstrap, error) {
 	progress := r.client.IO.Progress()
 	defer progress.End()
-	for req := (&pb.TrackBootstrapRequest{TakenAt: r.file.Snapshot.GetTakenAt()}); ; client.Pause(ctx, bootstrapLook) {
+	for req := (&pb.TrackBootstrapRequest{TakenAt: r.file.Snapshot.GetTakenAt()}); ; retry.Pause(ctx, bootstrapLook) {
 		resp, err := client.Ask(ctx, r.client, r.client.Operator.TrackBootstrap, req)
 		if err != nil || resp.GetBusy() == "" {
 			return resp.GetBootstrap(), err

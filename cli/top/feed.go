@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/events"
 	"github.com/wasmatrix/wasmatrix/cli/logs"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -196,9 +197,6 @@ func (f *feed) logs(id string) (stop func()) {
 func (f *feed) keepOpen(ctx context.Context, stream func(context.Context) error) {
 	for ctx.Err() == nil {
 		_ = stream(ctx) // the snapshots report outages
-		select {
-		case <-ctx.Done():
-		case <-time.After(client.FollowWaitMost):
-		}
+		retry.Pause(ctx, client.FollowWaitMost)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 const (
@@ -70,7 +71,7 @@ func (s *Seat) hasLog(ctx context.Context) error {
 		if term == theirs.Term && index >= theirs.LastIndex {
 			return nil
 		}
-		if !pause(ctx, lookAgain) {
+		if !retry.Pause(ctx, lookAgain) {
 			return fmt.Errorf("it has %d of %d entries", min(index, theirs.LastIndex-1), theirs.LastIndex)
 		}
 	}

@@ -1,4 +1,4 @@
-// Package raftcopy looks after one node's copy of a Raft group. The metadata, the keys and the
+// Package raftcopy runs Raft on one node's copy of a group. The metadata, the keys and the
 // databases each have one, so they all behave alike towards operators.
 //
 // Raft assumes that a voter never forgets an entry or a vote. A voter that did could elect a leader
@@ -9,5 +9,5 @@
 // A [Seat] is the copy while Raft runs on it. It checks that the copy is current, hands leadership
 // over, and decides when a damaged copy can be replaced without costing the quorum.
 //
-// The package doesn't open or close Raft, and doesn't choose the members.
+// The package doesn't open the stores, and doesn't choose the members.
 package raftcopy

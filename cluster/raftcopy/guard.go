@@ -115,9 +115,9 @@ func (g *Guard) Founded(f raftlink.Founding, dir string, voters []string) error 
 // keyTerm is Raft's own key for its term.
 var keyTerm = []byte("CurrentTerm")
 
-// Compare compares a copy with the mark, before Raft starts. If the copy lacks something, the node
+// compare compares a copy with the mark, before Raft starts. If the copy lacks something, the node
 // abstains. It returns a [*damage.Error] if Raft can't start with the copy.
-func (g *Guard) Compare(f raftlink.Founding, dir string, store raftlink.Store, snapshots raft.SnapshotStore) error {
+func (g *Guard) compare(f raftlink.Founding, dir string, store raftlink.Store, snapshots raft.SnapshotStore) error {
 	if err := raftlink.CheckWhole(dir, store, snapshots); err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (s *Seat) HandOver(ctx context.Context, fit func(nodeID string) bool) error
 			continue
 		}
 		transfer := s.Raft.LeadershipTransferToServer(raft.ServerID(id), raftlink.Address(id, s.Addr(id)))
-		err = raftlink.Wait(ctx, transfer, s.Done)
+		err = raftlink.Wait(ctx, transfer, s.done)
 		if err == nil || ctx.Err() != nil || s.Raft.State() != raft.Leader {
 			break
 		}

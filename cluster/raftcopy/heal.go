@@ -10,13 +10,14 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // Verify reads all files of the copy. What is damaged enters the guard's list, and is healed.
 func (s *Seat) Verify(ctx context.Context, pace damage.Pace) error {
 	err := s.Read(ctx, pace)
 	select {
-	case <-s.Done: // the files were closed meanwhile, and maybe moved
+	case <-s.done: // the files were closed meanwhile, and maybe moved
 		if s.guard.Unusable() {
 			return nil
 		}
@@ -84,7 +85,7 @@ func (s *Seat) mend(ctx context.Context, cause error) bool {
 			}
 		}
 		// Two voters that have found damage at the same time must not both count on the other one.
-		if !pause(ctx, rand.N(s.guard.cfg.AskTimeout)) { //nolint:gosec // not a secret
+		if !retry.Pause(ctx, rand.N(s.guard.cfg.AskTimeout)) { //nolint:gosec // not a secret
 			return false
 		}
 		if s.othersSuffice() {
@@ -109,7 +110,7 @@ func (s *Seat) rewrite(ctx context.Context) bool {
 		return false
 	}
 	for range 2 { // so many snapshots are kept
-		if s.Rewrite(ctx) != nil {
+		if errors.Join(s.Snapshot(ctx, 0), s.keepTrailing(s.Config.TrailingLogs)) != nil {
 			return false
 		}
 		select {
@@ -120,7 +121,7 @@ func (s *Seat) rewrite(ctx context.Context) bool {
 			return true
 		}
 		// The snapshots of one millisecond have the same name.
-		if !pause(ctx, time.Millisecond) {
+		if !retry.Pause(ctx, time.Millisecond) {
 			return false
 		}
 	}

@@ -2,8 +2,10 @@ package raftcopy
 
 import (
 	"context"
-	"slices"
-	"strconv"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,41 +16,115 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
-// Parts holds what a seat needs from its owner.
+// Timing holds the timeouts of a group.
+type Timing struct {
+	Heartbeat, Election, Lease, Commit time.Duration
+	// LeaderPace is the leader's own heartbeat timeout. Raft sends one every tenth to fifth of it.
+	LeaderPace time.Duration
+	// Request limits one request between members.
+	Request time.Duration
+	// DiskHang is how long a write to the log may take before this node's connections are cut.
+	DiskHang time.Duration
+}
+
+// RaftConfig returns the settings that all groups share.
+func (t Timing) RaftConfig(nodeID string, log raftlink.LineLog) *raft.Config {
+	r := raft.DefaultConfig()
+	r.LocalID, r.Logger, r.NoLegacyTelemetry = raft.ServerID(nodeID), log.Logger(), true
+	r.HeartbeatTimeout, r.ElectionTimeout, r.LeaderLeaseTimeout, r.CommitTimeout = t.Heartbeat, t.Election, t.Lease, t.Commit
+	r.ShutdownOnRemove = false // a removed node may be added again
+	return r
+}
+
+// Parts holds what a seat needs from its owner, who opens and closes the stores.
 type Parts struct {
 	Founding raftlink.Founding
-	Gate     *raftlink.Gate
-	// Addr returns a node's address, or "" if it is not known.
-	Addr func(nodeID string) string
+	Dir      string
+	Timing   Timing
+	Config   *raft.Config
+	Log      *slog.Logger
+
+	Store      raftlink.Store
+	CachedLogs int // how many of the newest entries stay in memory
+	Snapshots  raft.SnapshotStore
+	State      raft.FSM
 	// Read reads all files of the copy. It returns a [*damage.Error] if the copy must be replaced.
 	Read func(context.Context, damage.Pace) error
-	// Rewrite takes a snapshot, and deletes all entries before it from the log.
-	Rewrite func(context.Context) error
-	// Done is closed before Raft is stopped.
-	Done <-chan struct{}
+
+	Stream raftlink.StreamLayer
+	Gate   *raftlink.Gate // around Stream
+	// Addr returns a node's address from gossip, or "" if it is not known.
+	Addr func(nodeID string) string
+
+	// Wrote and Cut are the optional hooks of [raftlink.Watchdog].
+	Wrote func(took time.Duration)
+	Cut   func(cut bool)
 }
 
 // Seat is a copy on which Raft runs.
 type Seat struct {
 	Parts
 
-	Raft *raft.Raft // nil before Start
+	Raft *raft.Raft
 
 	guard     *Guard
 	running   atomic.Bool
 	suspected chan error // damage with which Raft can go on
 	unfit     chan error
+	done      chan struct{} // closed before Raft is stopped
+	gone      chan struct{} // closed when it has stopped
+	stop      sync.Once
 	work      sync.WaitGroup
+
+	configuring sync.Mutex // held while Raft's settings change
 }
 
-// NewSeat returns a seat, whose stores Raft can then be started with.
-func (g *Guard) NewSeat(p Parts) *Seat {
-	return &Seat{Parts: p, guard: g, suspected: make(chan error, 1), unfit: make(chan error, 1)}
+// Start starts Raft, and looks after the copy until [Seat.Stop]. Without any state, Raft waits
+// until the group is founded or the node is added. After an error, the gate is closed.
+func (g *Guard) Start(p Parts) (*Seat, error) {
+	s := g.newSeat(p)
+	err := g.compare(p.Founding, p.Dir, p.Store, p.Snapshots)
+	if err == nil {
+		err = s.startRaft()
+	}
+	if err != nil {
+		return nil, errors.Join(err, p.Gate.Close())
+	}
+	s.running.Store(true)
+	ctx, cancel := context.WithCancel(context.Background())
+	s.work.Go(func() { <-s.done; cancel() })
+	for _, keep := range []func(context.Context){s.keepMark, s.catchUp, s.greet, s.heal} {
+		s.work.Go(func() { keep(ctx) })
+	}
+	p.Gate.Answer(s.Raft)
+	return s, nil
 }
 
-// Member returns what the seat's transport needs to know.
-func (s *Seat) Member() raftlink.Member {
-	return raftlink.Member{NodeID: s.guard.cfg.NodeID, Abstains: s.guard.Abstains, Raft: s.started, Done: s.Done}
+func (g *Guard) newSeat(p Parts) *Seat {
+	return &Seat{
+		Parts: p, guard: g, suspected: make(chan error, 1), unfit: make(chan error, 1),
+		done: make(chan struct{}), gone: make(chan struct{}),
+	}
+}
+
+func (s *Seat) startRaft() (err error) {
+	store := &raftlink.Watchdog{
+		Store: watched{s.Store, s}, Limit: s.Timing.DiskHang, Stream: s.Stream, Log: s.Log, Done: s.done, Wrote: s.Wrote, Cut: s.Cut,
+	}
+	var log raft.LogStore = withoutGaps{store}
+	if s.CachedLogs > 0 {
+		if log, err = raft.NewLogCache(s.CachedLogs, log); err != nil {
+			return err
+		}
+	}
+	transport := raftlink.NewTransport(&raft.NetworkTransportConfig{
+		Stream: s.Gate, Timeout: s.Timing.Request, Logger: s.Config.Logger, ServerAddressProvider: s, MsgpackUseNewTimeFormat: true,
+	}, raftlink.Member{NodeID: s.guard.cfg.NodeID, Abstains: s.guard.Abstains, Raft: s.started, Done: s.done})
+	if s.Raft, err = raft.NewRaft(s.Config, s.State, log, votes{store, s.guard}, snapshots{s.Snapshots, s}, transport); err != nil {
+		close(s.done)
+		return errors.Join(fmt.Errorf("start raft: %w", s.explain(err)), s.Gate.Close(), transport.Close())
+	}
+	return nil
 }
 
 func (s *Seat) started() *raft.Raft {
@@ -58,143 +134,70 @@ func (s *Seat) started() *raft.Raft {
 	return s.Raft
 }
 
-// Start looks after the copy until Done is closed.
-func (s *Seat) Start(r *raft.Raft) {
-	s.Raft = r
-	s.running.Store(true)
-	ctx, cancel := context.WithCancel(context.Background())
-	s.work.Go(func() { <-s.Done; cancel() })
-	s.work.Go(func() { s.keepMark(ctx) })
-	s.work.Go(func() { s.catchUp(ctx) })
-	s.work.Go(func() { s.greet(ctx) })
-	s.work.Go(func() { s.heal(ctx) })
+// ServerAddr gives Raft the current address of a member. Gossip may not have seen it since this
+// node has started. Then the address in the log is tried.
+func (s *Seat) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
+	addr := s.Addr(string(id))
+	if r := s.started(); addr == "" && r != nil {
+		recorded := raftlink.RecordedAddr(r.GetConfiguration().Configuration().Servers, string(id), "")
+		addr = strings.TrimPrefix(string(recorded), string(id)+"@")
+	}
+	if addr == "" {
+		return "", fmt.Errorf("the address of node %s is not known", id)
+	}
+	return raftlink.Address(string(id), addr), nil
 }
 
-// Wait waits for what Start has started. Done must be closed.
-func (s *Seat) Wait() { s.work.Wait() }
+// Wait waits for a Raft future until ctx ends or Raft stops.
+func (s *Seat) Wait(ctx context.Context, f raft.Future) error { return raftlink.Wait(ctx, f, s.gone) }
 
-const (
-	// markEvery is how often the mark follows the log. Each change costs two syncs.
-	markEvery = 5 * time.Second
-	// markSoon applies after a change of the leader or the members, which means a new term or new
-	// voters.
-	markSoon = 500 * time.Millisecond
-)
-
-// keepMark records how far the log is. A node outside of the group has no leader, and needs no
-// timer.
-func (s *Seat) keepMark(ctx context.Context) {
-	changed := s.observe(func(data any) bool {
-		switch data.(type) {
-		case raft.LeaderObservation, raft.PeerObservation:
-			return true
+// KeepPace sets Raft's heartbeat timeout for this node's role. A follower waits that long before it
+// stands for election. A leader only derives its heartbeat interval from it.
+func (s *Seat) KeepPace() {
+	err := s.Reconfigure(func(rc *raft.ReloadableConfig) {
+		rc.HeartbeatTimeout, rc.ElectionTimeout = s.Timing.Heartbeat, s.Timing.Election
+		if s.Raft.State() == raft.Leader {
+			rc.HeartbeatTimeout, rc.ElectionTimeout = s.Timing.LeaderPace, max(s.Timing.LeaderPace, s.Timing.Election)
 		}
-		return false
 	})
-	defer s.record(ctx)
-	for due := time.After(markSoon); ; {
-		select {
-		case <-changed:
-			due = time.After(markSoon)
-		case <-due:
-			s.record(ctx)
-			if due = nil; s.leader() != "" {
-				due = time.After(markEvery)
-			}
-		case <-ctx.Done():
-			return
-		}
+	if err != nil {
+		s.Log.Error("could not change raft's timeouts; it keeps the old ones", "err", err)
 	}
 }
 
-func (s *Seat) record(ctx context.Context) {
-	err := s.guard.change(s.Founding, func(m *Mark) {
-		if m.Abstains || s.Raft.LastIndex() == 0 {
-			return
-		}
-		m.Term, m.Index = s.Raft.CurrentTerm(), max(m.Index, s.Raft.CommitIndex(), 1)
-		m.Voters = slices.Sorted(slices.Values(raftlink.Voters(s.Raft)))
+// Reconfigure changes settings of the running Raft.
+func (s *Seat) Reconfigure(change func(*raft.ReloadableConfig)) error {
+	s.configuring.Lock()
+	defer s.configuring.Unlock()
+	rc := s.Raft.ReloadableConfig()
+	if change(&rc); rc == s.Raft.ReloadableConfig() {
+		return nil
+	}
+	return s.Raft.ReloadConfig(rc)
+}
+
+// Snapshot takes a snapshot, and keeps so many entries before it in the log.
+func (s *Seat) Snapshot(ctx context.Context, trailing uint64) error {
+	if err := s.keepTrailing(trailing); err != nil {
+		return err
+	}
+	return s.Wait(ctx, s.Raft.Snapshot())
+}
+
+func (s *Seat) keepTrailing(entries uint64) error {
+	return s.Reconfigure(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = entries })
+}
+
+// Stop stops Raft and its transport. A second call does nothing.
+func (s *Seat) Stop() (err error) {
+	s.stop.Do(func() {
+		close(s.done)
+		err = errors.Join(s.Gate.Close(), s.Raft.Shutdown().Error()) // in this order: Raft waits for requests in flight
+		close(s.gone)
+		s.work.Wait()
 	})
-	if err != nil { // the log's own writes report a bad disk
-		s.guard.cfg.Log.DebugContext(ctx, "could not write the mark of a copy; retrying", "err", err)
-	}
+	return err
 }
 
-// observe returns a channel that has a value after Raft has made such an observation. The observer
-// ends with its Raft.
-func (s *Seat) observe(wanted func(data any) bool) <-chan raft.Observation {
-	seen := make(chan raft.Observation, 1)
-	s.Raft.RegisterObserver(raft.NewObserver(seen, false, func(o *raft.Observation) bool { return wanted(o.Data) }))
-	return seen
-}
-
-// greet writes to the log when a follower has returned. Heartbeats don't carry the log's end, so
-// the follower of an idle group would get nothing for up to ten seconds.
-func (s *Seat) greet(ctx context.Context) {
-	returned := s.observe(func(data any) bool { _, is := data.(raft.ResumedHeartbeatObservation); return is })
-	for {
-		select {
-		case <-returned:
-		case <-ctx.Done():
-			return
-		}
-		for range 2 { // the first one may only find out that the old connection is broken
-			if raftlink.Wait(ctx, s.Raft.Barrier(s.guard.cfg.AskTimeout), s.Done) != nil {
-				break // the next leader writes an entry anyway
-			}
-		}
-	}
-}
-
-func (s *Seat) leader() string {
-	_, id := s.Raft.LeaderWithID()
-	return string(id)
-}
-
-// lastEntry returns the index and the term of the newest entry.
-func (s *Seat) lastEntry() (index, term uint64) {
-	stats := s.Raft.Stats()
-	number := func(key string) uint64 {
-		n, _ := strconv.ParseUint(stats[key], 10, 64) // 0 if it is missing
-		return n
-	}
-	return max(number("last_log_index"), number("last_snapshot_index")), max(number("last_log_term"), number("last_snapshot_term"))
-}
-
-// Ask returns another member's standing.
-func (s *Seat) Ask(nodeID string) (raftlink.Standing, error) {
-	return s.Gate.Ask(s.Founding, string(raftlink.Address(nodeID, s.Addr(nodeID))), s.guard.cfg.AskTimeout)
-}
-
-// askVoters returns the standings of the other voters that answer, by node id.
-func (s *Seat) askVoters() map[string]raftlink.Standing {
-	var (
-		mu    sync.Mutex // guards all
-		all   = map[string]raftlink.Standing{}
-		asked sync.WaitGroup
-	)
-	for _, id := range raftlink.Voters(s.Raft) {
-		if id == s.guard.cfg.NodeID {
-			continue
-		}
-		asked.Go(func() {
-			if they, err := s.Ask(id); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				all[id] = they
-			}
-		})
-	}
-	asked.Wait()
-	return all
-}
-
-// pause waits, and reports whether ctx has not ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+// Gone returns a channel that is closed when Raft has stopped.
+func (s *Seat) Gone() <-chan struct{} { return s.gone }

@@ -11,10 +11,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
-// Watch returns a store that ends the seat when it comes across damage. It belongs below the
+// watched is a store that ends the seat when it comes across damage. It belongs below the
 // watchdog, which would repeat a write to a damaged file without end.
-func (s *Seat) Watch(store raftlink.Store) raftlink.Store { return watched{store, s} }
-
 type watched struct {
 	raftlink.Store
 
@@ -33,7 +31,7 @@ func (w watched) GetLog(index uint64, l *raft.Log) error {
 		return err
 	}
 	if damage.Is(w.check(err)) && w.seat.running.Load() {
-		<-w.seat.Done
+		<-w.seat.done
 		runtime.Goexit()
 	}
 	return err
@@ -72,10 +70,8 @@ func (w watched) check(err error) error {
 	return err
 }
 
-// Votes returns a store that refuses votes while the node abstains. The transport can't stop a node
+// votes is a store that refuses votes while the node abstains. The transport can't stop a node
 // that votes for itself, because an old entry names it as the only voter.
-func (s *Seat) Votes(store raft.StableStore) raft.StableStore { return votes{store, s.guard} }
-
 type votes struct {
 	raft.StableStore
 
@@ -89,11 +85,7 @@ func (v votes) SetUint64(key []byte, value uint64) error {
 	return v.StableStore.SetUint64(key, value)
 }
 
-// WatchSnapshots returns a store that reports the damage that it comes across.
-func (s *Seat) WatchSnapshots(store raft.SnapshotStore) raft.SnapshotStore {
-	return snapshots{store, s}
-}
-
+// snapshots is a store that reports the damage that it comes across.
 type snapshots struct {
 	raft.SnapshotStore
 
@@ -108,9 +100,9 @@ func (s snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return meta, content, err
 }
 
-// Explain returns the error of starting Raft together with the damage that caused it, if any. Raft
+// explain returns the error of starting Raft together with the damage that caused it, if any. Raft
 // keeps only the text of its stores' errors.
-func (s *Seat) Explain(err error) error {
+func (s *Seat) explain(err error) error {
 	select {
 	case cause := <-s.unfit:
 		return errors.Join(cause, err)
@@ -120,3 +112,10 @@ func (s *Seat) Explain(err error) error {
 		return err
 	}
 }
+
+// withoutGaps makes Raft delete the whole log when it receives a snapshot. Otherwise it keeps the
+// newest entries, which may never have been committed, and may send them to others later.
+type withoutGaps struct{ raft.LogStore }
+
+// IsMonotonic implements [raft.MonotonicLogStore].
+func (withoutGaps) IsMonotonic() bool { return true }

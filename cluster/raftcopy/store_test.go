@@ -31,41 +31,49 @@ func (r *rotting) GetLog(index uint64, l *raft.Log) error {
 
 type stateless struct{}
 
-func (stateless) Apply(*raft.Log) any                 { return nil }
-func (stateless) Snapshot() (raft.FSMSnapshot, error) { return nil, raft.ErrNothingNewToSnapshot }
-func (stateless) Restore(r io.ReadCloser) error       { return r.Close() }
+func (stateless) Apply(*raft.Log) any                  { return nil }
+func (stateless) Snapshot() (raft.FSMSnapshot, error)  { return stateless{}, nil }
+func (stateless) Persist(sink raft.SnapshotSink) error { return sink.Close() }
+func (stateless) Release()                             {}
+func (stateless) Restore(r io.ReadCloser) error        { return r.Close() }
+
+// leading returns the seat of a single voter. Nothing looks after its copy.
+func leading(t *testing.T) (*Seat, *rotting) {
+	t.Helper()
+	g, err := New(Config{MarkPath: filepath.Join(t.TempDir(), "mark"), Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, store := g.newSeat(Parts{Config: raft.DefaultConfig()}), &rotting{InmemStore: raft.NewInmemStore()}
+	cfg, snapshots := s.Config, raft.NewInmemSnapshotStore()
+	cfg.LocalID, cfg.Logger = "n1", hclog.NewNullLogger()
+	addr, transport := raft.NewInmemTransport("")
+	alone := raft.Configuration{Servers: []raft.Server{{ID: cfg.LocalID, Address: addr}}}
+	if err := raft.BootstrapCluster(cfg, store, store, snapshots, transport, alone); err != nil {
+		t.Fatal(err)
+	}
+	if s.Raft, err = raft.NewRaft(cfg, stateless{}, watched{store, s}, store, snapshots, transport); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		close(s.done)
+		if err := s.Raft.Shutdown().Error(); err != nil {
+			t.Error(err)
+		}
+	})
+	s.running.Store(true)
+	<-s.Raft.LeaderCh()
+	if err := s.Raft.Barrier(0).Error(); err != nil {
+		t.Fatal(err)
+	}
+	return s, store
+}
 
 // A leader reads its oldest entry every ten seconds, for a metric. If that was damaged, a single
 // node closed its copy and could not open it again, although its state was intact.
 func TestDamageOfTheOldestEntryLeavesTheCopyOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, err := New(Config{MarkPath: filepath.Join(t.TempDir(), "mark"), Log: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		done := make(chan struct{})
-		defer close(done)
-		s, store := g.NewSeat(Parts{Done: done}), &rotting{InmemStore: raft.NewInmemStore()}
-		cfg, snapshots := raft.DefaultConfig(), raft.NewInmemSnapshotStore()
-		cfg.LocalID, cfg.Logger = "n1", hclog.NewNullLogger()
-		addr, transport := raft.NewInmemTransport("")
-		alone := raft.Configuration{Servers: []raft.Server{{ID: cfg.LocalID, Address: addr}}}
-		if err := raft.BootstrapCluster(cfg, store, store, snapshots, transport, alone); err != nil {
-			t.Fatal(err)
-		}
-		if s.Raft, err = raft.NewRaft(cfg, stateless{}, s.Watch(store), store, snapshots, transport); err != nil {
-			t.Fatal(err)
-		}
-		defer func() {
-			if err := s.Raft.Shutdown().Error(); err != nil {
-				t.Error(err)
-			}
-		}()
-		s.running.Store(true)
-		<-s.Raft.LeaderCh()
-		if err := s.Raft.Barrier(0).Error(); err != nil {
-			t.Fatal(err)
-		}
+		s, store := leading(t)
 		store.rotten.Store(true)
 		time.Sleep(time.Minute) // of the bubble
 		if len(s.unfit) > 0 || len(s.suspected) == 0 {

@@ -14,7 +14,7 @@ var ErrNoCalls = raftlink.ErrNoCalls
 // Call sends a request to another replica, and returns what its [Kind.Answer] returns. Calls bypass
 // the log, so they need neither a leader nor a quorum.
 func (g *Group[S]) Call(ctx context.Context, s *Seat[S], nodeID string, request []byte) ([]byte, error) {
-	return s.gate.Call(ctx, string(raftlink.Address(nodeID, g.addrOf(nodeID))), g.timing.io/2, request)
+	return s.gate.Call(ctx, string(raftlink.Address(nodeID, g.addrOf(nodeID))), g.timing.Request/2, request)
 }
 
 // OpenLine returns a lasting connection to the [Kind.Serve] of another replica. One that has none

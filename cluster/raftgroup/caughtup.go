@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 const (
@@ -110,9 +111,7 @@ func until(ctx context.Context, attempt func() error) error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-time.After(catchUpLook):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, catchUpLook) {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 )
 
@@ -78,16 +79,10 @@ func (c Config) Validate() error {
 // timing holds the durations that TimingMultiplier scales. They were chosen by measurement:
 // docs/decisions/007-replicated-keys.md.
 type timing struct {
-	heartbeat, election time.Duration
-	lease, commit       time.Duration
-	// The leader's own heartbeat timeout. Raft sends a heartbeat every tenth to fifth of it.
-	leaderPace time.Duration
-	// Timeout of one request between replicas.
-	io time.Duration
+	raftcopy.Timing
+
 	// How long a replica may take to answer in which term it is.
 	ask time.Duration
-	// How long a write to the log may take before this node's Raft connections are cut.
-	diskHang time.Duration
 	// How long the writes of a new group wait for all its voters.
 	gather time.Duration
 	// How often the leader checks the group's members.
@@ -100,17 +95,14 @@ type timing struct {
 func (c Config) timing() timing {
 	x := func(d time.Duration) time.Duration { return time.Duration(float64(d) * c.TimingMultiplier) }
 	return timing{
-		heartbeat:  x(time.Second),
-		election:   x(time.Second),
-		lease:      x(time.Second),
-		commit:     x(5 * time.Second),
-		leaderPace: x(2500 * time.Millisecond),
-		io:         x(10 * time.Second),
-		ask:        x(time.Second),
-		diskHang:   x(5 * time.Second),
-		gather:     x(2 * time.Second),
-		look:       x(time.Second),
-		standby:    x(time.Minute),
+		Timing: raftcopy.Timing{
+			Heartbeat: x(time.Second), Election: x(time.Second), Lease: x(time.Second), Commit: x(5 * time.Second),
+			LeaderPace: x(2500 * time.Millisecond), Request: x(10 * time.Second), DiskHang: x(5 * time.Second),
+		},
+		ask:     x(time.Second),
+		gather:  x(2 * time.Second),
+		look:    x(time.Second),
+		standby: x(time.Minute),
 	}
 }
 

@@ -167,7 +167,7 @@ func (g *Group[S]) askVoters(s *Seat[S], term uint64) error {
 			}
 			select {
 			case <-time.After(pause):
-			case <-s.gone:
+			case <-s.Gone():
 				return g.NotLeader()
 			}
 		}

@@ -186,7 +186,11 @@ func (g *Group[S]) WhyLeaderless() string {
 // disk.
 func (g *Group[S]) Gathered(s *Seat[S]) error {
 	wanted, voters := len(g.Wanted().GetVoters()), len(raftlink.Voters(s.Raft))
-	if voters < wanted && (voters == 1 || time.Since(s.founded) < g.timing.gather) {
+	patience := g.timing.gather
+	if voters == 2 {
+		patience += 3 * g.timing.ask // each step waits for the answer of an absent node
+	}
+	if voters < wanted && (voters == 1 || time.Since(s.founded) < patience) {
 		return fmt.Errorf("%s are starting: %d of %d replicas are ready", g.kind.Name, voters, wanted)
 	}
 	return nil

@@ -42,7 +42,7 @@ func (g *Group[S]) keepLeadership(ctx context.Context) {
 				s.Raft.RegisterObserver(observer)
 				watched = s.Raft
 			}
-			g.keepPace(s)
+			s.copy.KeepPace()
 			g.makeReady(ctx, s)
 			look = time.After(g.timing.look) // observations are dropped when the channel is full
 		}
@@ -55,31 +55,6 @@ func (g *Group[S]) keepLeadership(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// keepPace sets Raft's heartbeat timeout for this node's role. A follower waits that long before it
-// stands for election. A leader only derives its heartbeat interval from it.
-func (g *Group[S]) keepPace(s *Seat[S]) {
-	err := s.reconfigure(func(rc *raft.ReloadableConfig) {
-		rc.HeartbeatTimeout, rc.ElectionTimeout = g.timing.heartbeat, g.timing.election
-		if s.Raft.State() == raft.Leader {
-			rc.HeartbeatTimeout, rc.ElectionTimeout = g.timing.leaderPace, max(g.timing.leaderPace, g.timing.election)
-		}
-	})
-	if err != nil {
-		g.cfg.Log.Error("could not change raft's timeouts; it keeps the old ones", "err", err)
-	}
-}
-
-// reconfigure changes settings of the running Raft.
-func (s *Seat[S]) reconfigure(change func(*raft.ReloadableConfig)) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	rc := s.Raft.ReloadableConfig()
-	if change(&rc); rc == s.Raft.ReloadableConfig() {
-		return nil
-	}
-	return s.Raft.ReloadConfig(rc)
 }
 
 // makeReady waits until a new leader has applied all earlier writes, and the lease of the old one
@@ -224,6 +199,9 @@ func (g *Group[S]) takeStep(ctx context.Context, s *Seat[S], step change) error 
 	case step.Promote != "":
 		g.cfg.Log.InfoContext(ctx, "a replica has caught up and becomes a voter", "peer_id", step.Promote)
 		return s.Wait(ctx, s.Raft.AddVoter(raft.ServerID(step.Promote), addr(step.Promote), 0, EnqueueTimeout))
+	case step.Reserve != "":
+		g.cfg.Log.InfoContext(ctx, "an absent replica becomes a voter, and gets the data when it returns", "peer_id", step.Reserve)
+		return s.Wait(ctx, s.Raft.AddVoter(raft.ServerID(step.Reserve), addr(step.Reserve), 0, EnqueueTimeout))
 	case step.Demote != "":
 		g.cfg.Log.InfoContext(ctx, "a replica loses its vote, and keeps a copy while there is only one voter", "peer_id", step.Demote)
 		return s.Wait(ctx, s.Raft.DemoteVoter(raft.ServerID(step.Demote), 0, EnqueueTimeout))
@@ -248,7 +226,7 @@ func (g *Group[S]) keepLog(ctx context.Context) {
 		}
 		select {
 		case trailing := <-due:
-			err := s.snapshot(ctx, trailing)
+			err := s.copy.Snapshot(ctx, trailing)
 			if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && ctx.Err() == nil {
 				g.cfg.Log.WarnContext(ctx, "could not take a snapshot of the group; its log keeps growing", "err", err)
 			}
@@ -257,12 +235,4 @@ func (g *Group[S]) keepLog(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// snapshot takes a snapshot, and keeps so many entries before it in the log.
-func (s *Seat[S]) snapshot(ctx context.Context, trailing uint64) error {
-	if err := s.reconfigure(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailing }); err != nil {
-		return err
-	}
-	return s.Wait(ctx, s.Raft.Snapshot())
 }

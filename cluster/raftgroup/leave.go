@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // leaveAgain is the delay between two looks at a group that this node is leaving. A follower's
@@ -61,12 +62,10 @@ func (g *Group[S]) Leave(ctx context.Context) error {
 		}
 		if g.mayMove(s) {
 			possible = time.Now()
-		} else if time.Since(possible) > 3*g.timing.election {
+		} else if time.Since(possible) > 3*g.timing.Election {
 			return errors.New("the group has no leader, or no other voter answers")
 		}
-		select {
-		case <-time.After(leaveAgain):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, leaveAgain) {
 			return ctx.Err()
 		}
 	}

@@ -21,6 +21,7 @@ type memberView struct {
 type change struct {
 	Add      string // as a non-voter, to catch up
 	Promote  string // to voter
+	Reserve  string // a vote for a node that is absent
 	Demote   string // to non-voter
 	Remove   string
 	HandOver string // transfer leadership, because the leader should not be in the group
@@ -32,11 +33,14 @@ type change struct {
 // New members come first, and catch up before they become voters. A voter is added or removed only
 // if the up-to-date voters remain a majority. A working voter is removed only after all reachable
 // new members have joined. A missing voter keeps its vote until another node has taken it.
+//
+// An absent node gets its vote if that doesn't raise the majority. Two voters stop for good when
+// one loses its disk. With the vote of the third, the other one continues when the third returns.
 func planMembers(members []memberView) change {
 	members = slices.Clone(members)
 	slices.SortFunc(members, func(a, b memberView) int { return cmp.Compare(a.ID, b.ID) })
 	var voters, wanted, live, coming int
-	var add, promote, idle, dead, spare, heir string
+	var add, promote, absent, idle, dead, spare, heir string
 	leaves := false
 	for _, m := range members {
 		up := m.Self || m.UpToDate
@@ -60,6 +64,8 @@ func planMembers(members []memberView) change {
 			if m.UpToDate {
 				promote = cmp.Or(promote, m.ID)
 			}
+		case m.Wanted && !m.Voter:
+			absent = cmp.Or(absent, m.ID)
 		case m.Wanted && m.Voter && !m.Self && up:
 			heir = cmp.Or(heir, m.ID)
 		case m.Wanted || !m.Member:
@@ -89,6 +95,8 @@ func planMembers(members []memberView) change {
 		return change{Add: add}
 	case promote != "" && safe(voters+1, live+1):
 		return change{Promote: promote}
+	case absent != "" && coming == 0 && voters < wanted && voters%2 == 0 && safe(voters+1, live):
+		return change{Reserve: absent}
 	case idle != "":
 		return change{Remove: idle}
 	case dead != "" && voters > wanted && safe(voters-1, live):

@@ -29,6 +29,7 @@ func TestStepsTowardsTheWantedMembers(t *testing.T) {
 		{"nothing to do", []memberView{self, voter("b"), voter("c")}, change{}},
 		{"a new member", []memberView{self, {ID: "b", Wanted: true, Answers: true}}, change{Add: "b"}},
 		{"a new member is unreachable", []memberView{self, {ID: "b", Wanted: true}}, change{}},
+		{"the third of three is absent", []memberView{self, voter("b"), {ID: "c", Wanted: true}}, change{Reserve: "c"}},
 		{"a member is catching up", []memberView{self, {ID: "b", Wanted: true, Member: true, Answers: true}}, change{}},
 		{"a member has caught up", []memberView{self, caughtUp("b")}, change{Promote: "b"}},
 		{
@@ -123,15 +124,15 @@ func TestStepsKeepAQuorumAndEnd(t *testing.T) {
 				return
 			}
 			at := slices.IndexFunc(members, func(m memberView) bool {
-				return slices.Contains([]string{step.Add, step.Promote, step.Demote, step.Remove, step.HandOver}, m.ID)
+				return slices.Contains([]string{step.Add, step.Promote, step.Reserve, step.Demote, step.Remove, step.HandOver}, m.ID)
 			})
 			m := &members[at]
 			switch {
 			case step.Add != "":
 				m.Member = true
 				m.UpToDate = rapid.Bool().Draw(t, "catches up")
-			case step.Promote != "":
-				m.Voter = true
+			case step.Promote != "", step.Reserve != "":
+				m.Member, m.Voter = true, true
 			case step.Demote != "":
 				if m.Self || m.Wanted {
 					t.Fatalf("%s lost its vote", m.ID)

@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
@@ -33,10 +30,7 @@ type Seat[S State] struct {
 	copy      *raftcopy.Seat
 	gate      *raftlink.Gate
 	store     *store
-	transport *raftlink.Transport
 	ready     atomic.Uint64 // the term in which this node leads and has applied all earlier writes
-	done      chan struct{} // closed before Raft is stopped
-	gone      chan struct{} // closed when Raft has stopped
 	founded   time.Time     // when this node founded the group, if this seat did
 	confirmer confirmer
 	handing   chan struct{} // has a token while the leadership is handed over
@@ -60,7 +54,7 @@ func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error
 	}
 	s = &Seat[S]{
 		place: p, asked: map[string]*raftlink.Asker{}, answered: map[string]time.Time{},
-		done: make(chan struct{}), gone: make(chan struct{}), handing: make(chan struct{}, 1),
+		handing: make(chan struct{}, 1),
 	}
 	defer func() {
 		if err != nil {
@@ -80,37 +74,25 @@ func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error
 	if s.State, s.Snapshots, err = g.openState(s, false); err != nil {
 		return s, err
 	}
-	if err := g.guard.Compare(p.Founding, dir, s.store, s.Snapshots); err != nil {
-		return s, err
-	}
-	s.copy = g.guard.NewSeat(raftcopy.Parts{
-		Founding: p.Founding, Gate: s.gate, Addr: g.addrOf, Done: s.done,
-		Read:    func(ctx context.Context, pace damage.Pace) error { return g.read(ctx, s, pace) },
-		Rewrite: func(ctx context.Context) error { return s.snapshot(ctx, 0) },
+	started := make(chan struct{})
+	s.copy, err = g.guard.Start(raftcopy.Parts{
+		Founding: p.Founding, Dir: dir, Timing: g.timing.Timing, Config: g.raftConfig(), Log: g.cfg.Log.With("component", "replica"),
+		Store: s.store, CachedLogs: cachedLogs, Snapshots: s.Snapshots, State: s.State, Stream: stream, Gate: s.gate, Addr: g.addrOf,
+		Read: func(ctx context.Context, pace damage.Pace) error {
+			<-started // the kind uses s.Raft
+			return g.read(ctx, s, pace)
+		},
 	})
-	s.transport = raftlink.NewTransport(&raft.NetworkTransportConfig{
-		Stream: s.gate, Timeout: g.timing.io, Logger: g.logger(),
-		ServerAddressProvider: addresses(g.addrOf), MsgpackUseNewTimeFormat: true,
-	}, s.copy.Member())
-	store := &raftlink.Watchdog{
-		Store: s.copy.Watch(s.store), Limit: g.timing.diskHang, Stream: stream, Done: s.done,
-		Log: g.cfg.Log.With("component", "replica"),
-	}
-	log, err := raft.NewLogCache(cachedLogs, withoutGaps{store})
 	if err != nil {
 		return s, err
 	}
-	s.Raft, err = raft.NewRaft(g.raftConfig(), s.State, log, s.copy.Votes(store), s.copy.WatchSnapshots(s.Snapshots), s.transport)
-	if err != nil {
-		return s, fmt.Errorf("start raft: %w", s.copy.Explain(err))
-	}
-	s.copy.Start(s.Raft)
-	s.gate.Answer(s.Raft)
+	s.Raft = s.copy.Raft
+	close(started)
 	g.takeCalls(s)
 	if slices.Equal(raftlink.Voters(s.Raft), []string{g.cfg.NodeID}) {
-		// The only voter needn't wait for a leader. Raft stands for election at once when keepPace
+		// The only voter needn't wait for a leader. Raft stands for election at once when KeepPace
 		// shortens this timeout again.
-		return s, s.reconfigure(func(rc *raft.ReloadableConfig) { rc.HeartbeatTimeout++; rc.ElectionTimeout++ })
+		return s, s.copy.Reconfigure(func(rc *raft.ReloadableConfig) { rc.HeartbeatTimeout++; rc.ElectionTimeout++ })
 	}
 	return s, nil
 }
@@ -118,7 +100,7 @@ func (g *Group[S]) openSeat(ctx context.Context, p place) (s *Seat[S], err error
 func (g *Group[S]) openState(s *Seat[S], recovering bool) (S, raft.SnapshotStore, error) {
 	dir := filepath.Join(g.cfg.Dir, s.Dir)
 	snapshots := func(keep int) (raft.SnapshotStore, error) {
-		store, err := raftlink.OpenSnapshots(dir, keep, g.logger())
+		store, err := raftlink.OpenSnapshots(dir, keep, g.raftLog().Logger())
 		if err != nil {
 			return nil, fmt.Errorf("open the snapshots: %w", err)
 		}
@@ -208,20 +190,11 @@ func (s *Seat[S]) close() error {
 	asked := s.asked
 	s.asked = nil
 	s.mu.Unlock()
-	close(s.done)
 	var err error
-	if s.gate != nil {
-		err = s.gate.Close() // first, because Raft waits for requests in flight
-	}
-	if s.Raft != nil {
-		err = errors.Join(err, s.Raft.Shutdown().Error())
-	}
-	close(s.gone)
 	if s.copy != nil {
-		s.copy.Wait()
-	}
-	if s.transport != nil {
-		err = errors.Join(err, s.transport.Close())
+		err = s.copy.Stop()
+	} else if s.gate != nil {
+		err = s.gate.Close()
 	}
 	for _, a := range asked {
 		a.Close()
@@ -243,12 +216,10 @@ const (
 )
 
 // Gone returns a channel that is closed when Raft has stopped.
-func (s *Seat[S]) Gone() <-chan struct{} { return s.gone }
+func (s *Seat[S]) Gone() <-chan struct{} { return s.copy.Gone() }
 
 // Wait waits for a Raft future until ctx ends or Raft stops.
-func (s *Seat[S]) Wait(ctx context.Context, f raft.Future) error {
-	return raftlink.Wait(ctx, f, s.gone)
-}
+func (s *Seat[S]) Wait(ctx context.Context, f raft.Future) error { return s.copy.Wait(ctx, f) }
 
 // askerOf returns the connection for questions to a peer, or nil if the seat is closed.
 func (s *Seat[S]) askerOf(key string) *raftlink.Asker {
@@ -280,27 +251,10 @@ func (s *Seat[S]) Leads() bool {
 }
 
 func (g *Group[S]) raftConfig() *raft.Config {
-	r := raft.DefaultConfig()
-	r.LocalID = raft.ServerID(g.cfg.NodeID)
-	r.HeartbeatTimeout, r.ElectionTimeout = g.timing.heartbeat, g.timing.election
-	r.LeaderLeaseTimeout, r.CommitTimeout = g.timing.lease, g.timing.commit
+	r := g.timing.RaftConfig(g.cfg.NodeID, g.raftLog())
 	r.NoSnapshotRestoreOnStart = g.kind.Durable
 	r.SnapshotThreshold = 1 << 62 // keepLog takes snapshots, based on size
-	r.ShutdownOnRemove = false    // a removed node may be added again
-	r.NoLegacyTelemetry = true
-	r.Logger = g.logger()
 	return r
-}
-
-// addresses provides Raft with the current addresses from gossip instead of those in the log.
-type addresses func(nodeID string) string
-
-// ServerAddr returns a node's Raft address.
-func (a addresses) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
-	if addr := a(string(id)); addr != "" {
-		return raftlink.Address(string(id), addr), nil
-	}
-	return "", fmt.Errorf("the address of node %s is not known", id)
 }
 
 // addrOf returns a node's address from gossip, or else from the metadata's leader.
@@ -315,21 +269,6 @@ func (g *Group[S]) addrOf(nodeID string) string {
 	return ""
 }
 
-func (g *Group[S]) logger() hclog.Logger {
-	return hclog.New(&hclog.LoggerOptions{Level: hclog.Info, DisableTime: true, Output: lineLog{g.cfg.Log}})
-}
-
-// lineLog forwards Raft's log lines to a structured log, most of them at debug level. This package
-// logs itself what matters to operators.
-type lineLog struct{ log *slog.Logger }
-
-// Write forwards one line.
-func (l lineLog) Write(line []byte) (int, error) {
-	text := strings.TrimSpace(string(line))
-	level := raftlink.LevelOf(text)
-	if _, rest, ok := strings.Cut(text, "] "); ok {
-		text = strings.TrimSpace(rest)
-	}
-	l.log.Log(context.Background(), level, text, "component", "replica") //nolint:sloglint // the library writes the message
-	return len(line), nil
+func (g *Group[S]) raftLog() raftlink.LineLog {
+	return raftlink.LineLog{Log: g.cfg.Log, Component: "replica"}
 }

@@ -60,10 +60,3 @@ func (s *store) Close() (err error) {
 	}
 	return err
 }
-
-// withoutGaps makes Raft delete the whole log when it receives a snapshot. Otherwise it keeps the
-// newest entries, which may never have been committed, and may send them to others later.
-type withoutGaps struct{ raft.LogStore }
-
-// IsMonotonic implements [raft.MonotonicLogStore].
-func (withoutGaps) IsMonotonic() bool { return true }

@@ -2,8 +2,6 @@ package raftlink
 
 import (
 	"io"
-	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
@@ -108,19 +106,4 @@ func (t *Transport) returns(id raft.ServerID, term uint64) bool {
 			return false
 		}
 	}
-}
-
-// LevelOf returns the level at which to log a line of Raft's own log. Raft reports each failed
-// attempt to reach a voter as an error, and a voter may be absent for days.
-func LevelOf(line string) slog.Level {
-	repeated := []string{"failed to heartbeat", "failed to appendEntries", "failed to make requestVote", ErrAbstains.Error()}
-	for _, text := range repeated {
-		if strings.Contains(line, text) {
-			return slog.LevelDebug
-		}
-	}
-	if strings.HasPrefix(line, "[ERR") {
-		return slog.LevelInfo
-	}
-	return slog.LevelDebug
 }

@@ -28,14 +28,14 @@ func members(r *raft.Raft, suffrage raft.ServerSuffrage) (ids []string) {
 // RecordedAddr returns the address of a node for Raft's configuration.
 //
 // A member keeps its address: Raft dials the one from gossip anyway, and has a data race when it
-// changes. Raft also refuses duplicates. A member that has moved, or whose host was installed
-// again, may still have the address of a new node.
+// changes. Raft also refuses empty addresses and duplicates. A member that has moved, or whose host
+// was installed again, may still have the address of a new node.
 func RecordedAddr(members []raft.Server, nodeID, addr string) raft.ServerAddress {
 	if n := slices.IndexFunc(members, func(m raft.Server) bool { return string(m.ID) == nodeID }); n >= 0 {
 		return members[n].Address
 	}
-	if slices.ContainsFunc(members, func(m raft.Server) bool { return string(m.Address) == addr }) {
-		return Address(nodeID, addr) // nodes of the first release can't dial it, but they ask gossip first
+	if addr == "" || slices.ContainsFunc(members, func(m raft.Server) bool { return string(m.Address) == addr }) {
+		return raft.ServerAddress(nodeID + idEnd + addr) // nodes of the first release can't dial it, but they ask gossip first
 	}
 	return raft.ServerAddress(addr)
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -189,9 +190,7 @@ func (a *Applicant) ask(ctx context.Context, known *identity.Identity) (id *iden
 			}
 			a.Log.WarnContext(ctx, "waiting to be admitted to the cluster; retrying", "err", errors.Join(errs...))
 		}
-		select {
-		case <-time.After(askPause):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, askPause) {
 			return nil, "", ctx.Err()
 		}
 	}

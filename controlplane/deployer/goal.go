@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -85,10 +86,7 @@ func reach(ctx context.Context, l Leader, goals map[string]Goal, undo bool) map[
 				longest = longestBatchPause
 			}
 		}
-		select {
-		case <-time.After(min(shortestPause+idle/8, longest)):
-		case <-ctx.Done():
-		}
+		retry.Pause(ctx, min(shortestPause+idle/8, longest))
 	}
 	return failures
 }

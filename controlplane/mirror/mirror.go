@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
@@ -88,8 +88,7 @@ func New(cfg Config, c Cluster, metadata *raftfsm.FSM) (*Mirror, error) {
 // Run maintains the copy until ctx ends. Failures of etcd don't end it.
 func (m *Mirror) Run(ctx context.Context) error {
 	defer m.leave()
-	again := backoff.NewExponentialBackOff()
-	again.InitialInterval, again.MaxInterval = againAfter, againAtMost
+	again := &retry.Backoff{First: againAfter, Most: againAtMost, Jitter: 0.5}
 	for {
 		// Get the channels before the round, so that changes during the round start another one.
 		leadership, metadata := m.cluster.Changed(), m.metadata.Changed()

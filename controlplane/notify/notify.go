@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/messaging"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 const (
@@ -117,9 +118,7 @@ func (n *Notifier) listen(ctx context.Context, messages *messaging.Conn) bool {
 			return true
 		}
 		n.cfg.Log.DebugContext(ctx, "the node's messaging server does not answer yet; retrying", "err", err)
-		select {
-		case <-time.After(retryEvery):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, retryEvery) {
 			return false
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/wasmatrix/wasmatrix/controlplane"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -88,8 +89,7 @@ func (r *receiver) tell(ctx context.Context, clusterID string, e *pb.Event) bool
 		r.drop(1, err)
 		return true
 	}
-	again := backoff.NewExponentialBackOff()
-	again.InitialInterval, again.MaxInterval = r.pace.again, r.pace.againAtMost
+	again := &retry.Backoff{First: r.pace.again, Most: r.pace.againAtMost, Jitter: 0.5}
 	_, err = backoff.Retry(ctx, func() (struct{}, error) {
 		err := r.deliver(ctx, delivery{e.GetType(), body})
 		if err != nil && ctx.Err() == nil {

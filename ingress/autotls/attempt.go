@@ -12,6 +12,7 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -159,7 +160,8 @@ func (a *attempt) complete(ctx context.Context, o acme.Order) (err error) {
 			o, err = a.client.GetOrder(ctx, a.account, o)
 		}
 		if err == nil && o.Status == was {
-			err = pause(ctx, pollEvery)
+			retry.Pause(ctx, pollEvery)
+			err = ctx.Err()
 		}
 		if err != nil {
 			return err
@@ -353,14 +355,4 @@ func (a *attempt) save(ctx context.Context) error {
 		a.term.put(a.record)
 	}
 	return err
-}
-
-// pause waits for some time, or returns the error of ctx.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

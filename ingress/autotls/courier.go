@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -82,7 +83,7 @@ func (c *courier) await(ctx context.Context) (missed string) {
 		if at < 0 {
 			return ""
 		}
-		if pause(ctx, 50*time.Millisecond) != nil {
+		if !retry.Pause(ctx, 50*time.Millisecond) {
 			return nodes[at].Name
 		}
 	}
@@ -108,7 +109,7 @@ func (c *courier) run(ctx context.Context) {
 				serving.Go(func() { c.serve(one, n) })
 			}
 		}
-		_ = pause(ctx, sendEvery/2) // the loop notices the end of ctx
+		retry.Pause(ctx, sendEvery/2) // the loop notices the end of ctx
 	}
 }
 

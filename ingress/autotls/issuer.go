@@ -13,6 +13,7 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -44,13 +45,13 @@ func NewIssuer(cfg Config) *Issuer {
 // Run works whenever this node leads the replicated keys, until ctx ends.
 func (i *Issuer) Run(ctx context.Context) error {
 	defer i.http.CloseIdleConnections()
-	for pause(ctx, leadCheck) == nil {
+	for retry.Pause(ctx, leadCheck) {
 		if !i.cfg.Leads() {
 			continue
 		}
 		if err := i.lead(ctx); err != nil && ctx.Err() == nil && i.cfg.Leads() {
 			i.cfg.Log.WarnContext(ctx, "could not look after the certificates for HTTPS; retrying", "err", err)
-			_ = pause(ctx, 4*leadCheck) // the loop notices the end of ctx
+			retry.Pause(ctx, 4*leadCheck) // the loop notices the end of ctx
 		}
 	}
 	return nil

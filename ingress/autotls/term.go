@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -61,7 +62,7 @@ func (t *term) run(ctx context.Context) error {
 	work.Go(func() error { t.courier.run(ctx); return nil })
 	work.Go(func() error { t.keepClock(ctx); return nil })
 	work.Go(func() error {
-		for pause(ctx, leadCheck) == nil {
+		for retry.Pause(ctx, leadCheck) {
 			if !t.cfg.Leads() {
 				return errDeposed
 			}
@@ -98,7 +99,7 @@ func (t *term) keepClock(ctx context.Context) {
 			}
 			t.again()
 		}
-		if pause(ctx, clockEvery) != nil {
+		if !retry.Pause(ctx, clockEvery) {
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -98,9 +99,9 @@ func (b *blobs) await(late <-chan time.Time) error {
 	case e.failure != nil && b.failure == nil:
 		b.failure, b.pause = e.failure, 0 // the blob may just have been deleted
 	case e.failure != nil && e.shelf == nil: // of the storage
-		b.failure, b.pause = e.failure, min(max(2*b.pause, interval), longestPause)
+		b.failure, b.pause = e.failure, retry.Backoff{First: interval, Most: longestPause}.After(b.pause)
 	case e.failure != nil && e.whole: // each attempt sends a content up to its damage
-		b.failure, b.pause = e.failure, min(max(2*b.pause, interval), choreAgain)
+		b.failure, b.pause = e.failure, retry.Backoff{First: interval, Most: choreAgain}.After(b.pause)
 	case e.whole:
 		b.failure, b.pause = nil, tidyEvery
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -63,7 +64,7 @@ func (l lacking) after(failed replica.Lacking, now time.Time) lacking {
 	if len(failed) == 0 {
 		return lacking{}
 	}
-	return lacking{failed, min(max(2*l.pause, interval/2), choreAgain), now}
+	return lacking{failed, retry.Backoff{First: interval / 2, Most: choreAgain}.After(l.pause), now}
 }
 
 func (u *upload) databases(pack []byte) error {

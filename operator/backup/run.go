@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -122,7 +123,8 @@ func (s *Service) keep(ctx context.Context, j job) {
 		s.remember(ctx, j, p.good)
 		s.report(p)
 		s.logChange(ctx, previous, p.failure)
-		if pause = min(2*pause, longestPause); w.next != next || w.shelf != nil || time.Since(p.good) < lateAfter {
+		pause = retry.Backoff{Most: longestPause}.After(pause)
+		if w.next != next || w.shelf != nil || time.Since(p.good) < lateAfter {
 			pause = interval
 		}
 		select {

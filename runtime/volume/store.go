@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 const (
@@ -69,10 +70,8 @@ func (v *Volume) Run(ctx context.Context) error {
 			unused = append(unused, change{"garbage", 0, key})
 		}
 		v.cfg.Explain("can't store the changes of the volume; retrying: %s", err)
-		select {
-		case <-time.After(retryAfter << min(len(unused)/16, 6)): // each attempt takes room in the bucket
-		case <-ctx.Done():
-		}
+		// Each attempt takes room in the bucket.
+		retry.Pause(ctx, retry.Backoff{First: retryAfter, Most: 64 * retryAfter}.Delay(len(unused)/16))
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -11,37 +10,26 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// retryDelay is the pause after a round in which no node could serve a call.
-const retryDelay = 50 * time.Millisecond
-
-// pause waits for a time, and reports whether ctx still lasts.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 // ask has the leader of the keys carry out an operation on names, within a timeout.
-func (e *Engine) ask(caller context.Context, timeout time.Duration, req *request) (*response, error) {
+func (e *Engine) ask(caller context.Context, timeout time.Duration, req *request) (resp *response, err error) {
 	ctx, cancel := context.WithTimeout(caller, timeout)
 	defer cancel()
 	why := "this node knows no voters that store blobs"
-	for again := true; again; again = pause(ctx, retryDelay) {
-		for _, n := range e.leaders() {
-			resp, failed, final := e.askNode(ctx, n, timeout/2, req)
-			switch {
-			case failed == nil:
-				e.leader.Store(&n.ID)
-				return resp, nil
-			case ctx.Err() != nil:
-			case final:
-				return nil, failed
-			default:
-				why = "node " + n.Name + ": " + failed.Message
-			}
+	if e.leader.Ask(ctx, e.candidates, func(ctx context.Context, nodeID string) (again bool, _ string) {
+		n := e.voter(nodeID)
+		switch answer, failed, final := e.askNode(ctx, n, timeout/2, req); {
+		case failed == nil:
+			resp = answer
+		case ctx.Err() != nil:
+			again = true
+		case final:
+			err = failed
+		default:
+			again, why = true, "node "+n.Name+": "+failed.Message
 		}
+		return again, ""
+	}) {
+		return resp, err
 	}
 	if caller.Err() != nil {
 		return nil, capability.FromError(caller.Err())
@@ -50,23 +38,24 @@ func (e *Engine) ask(caller context.Context, timeout time.Duration, req *request
 		"the names of blobs are not available, and a write may have been carried out: %s", cmp.Or(e.cfg.Keys.WhyLeaderless(), why)))
 }
 
-// leaders returns the nodes that may lead the keys, the likeliest first.
-func (e *Engine) leaders() (all []Node) {
-	known, self := e.cfg.Keys.Leader()
-	if self {
-		return []Node{e.cfg.Node(known)}
-	}
-	if last := e.leader.Load(); known == "" && last != nil {
-		known = *last
-	}
+// candidates returns the nodes that may lead the keys.
+func (e *Engine) candidates() (ids []string) {
 	for _, h := range e.holders() {
-		if h.ID == known {
-			all = slices.Insert(all, 0, h.Node)
-		} else if h.votes && h.Alive {
-			all = append(all, h.Node)
+		if h.votes && h.Alive || h.ID == e.leader.Likely() {
+			ids = append(ids, h.ID)
 		}
 	}
-	return all
+	return ids
+}
+
+// voter describes a node. The group may know its address before gossip does.
+func (e *Engine) voter(nodeID string) Node {
+	for _, h := range e.holders() {
+		if h.ID == nodeID {
+			return h.Node
+		}
+	}
+	return e.cfg.Node(nodeID)
 }
 
 // askNode asks one node. final is false if another one, or a later attempt, may succeed.

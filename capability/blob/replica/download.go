@@ -13,6 +13,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -92,7 +94,7 @@ func (d *download) find(use func() error) error {
 		switch why := strings.Join(reasons, "; "); {
 		case !unsure && len(reasons) > 0:
 			return capability.Errorf(capability.Internal, "%w; store the blob again, or restore it from a backup (%s)", errNoCopy, why)
-		case !pause(d.ctx, retryDelay):
+		case !retry.Pause(d.ctx, raftgroup.RetryDelay):
 			return capability.FromError(d.ctx.Err())
 		case time.Now().After(deadline):
 			return capability.Errorf(capability.Unavailable, "no reachable node has the content of the blob (%s)", why)

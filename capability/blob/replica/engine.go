@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"log/slog"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
 	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -48,8 +48,7 @@ type Engine struct {
 	names    *names
 	keeper   *keeper
 	metrics  metrics
-
-	leader atomic.Pointer[string] // the node that has served names last
+	leader   raftgroup.Locator // of the keys
 }
 
 // New returns an engine. It can be used at once, but heals and deletes nothing before Run.
@@ -60,7 +59,7 @@ func New(cfg Config) (*Engine, error) {
 		return nil, err
 	}
 	e := &Engine{cfg: cfg, contents: contents, names: newNames(cfg.Keys), metrics: newMetrics()}
-	e.keeper = newKeeper(e)
+	e.keeper, e.leader.Leader = newKeeper(e), cfg.Keys.Leader
 	return e, nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
 	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -82,7 +83,7 @@ func (t *trouble) add(text string) {
 // Run heals and deletes this node's contents until ctx ends.
 func (e *Engine) Run(ctx context.Context) error {
 	k := e.keeper
-	for rest := time.Duration(0); pause(ctx, rest); {
+	for rest := time.Duration(0); retry.Pause(ctx, rest); {
 		rest = e.scaled(leastRest)
 		switch last := k.report(); {
 		case !e.holds():

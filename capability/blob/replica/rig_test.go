@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -161,7 +162,7 @@ func (c *cluster) follow(voters, standbys []*node) {
 func (c *cluster) await(what string, done func() bool) {
 	c.t.Helper()
 	for deadline := time.Now().Add(patience); !done(); {
-		if time.Now().After(deadline) || !pause(c.t.Context(), 10*time.Millisecond) {
+		if time.Now().After(deadline) || !retry.Pause(c.t.Context(), 10*time.Millisecond) {
 			c.t.Fatalf("waited in vain for %s", what)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 func TestMembersFollowTheWantedGroup(t *testing.T) {
@@ -346,4 +347,20 @@ func TestLeaderWithANearlyFullDiskHandsOverToOneWithSpace(t *testing.T) {
 		return ""
 	})
 	put(t, anywhere{c, "kv", capability.DefaultQuota}, "key", "value")
+}
+
+// Such a group had two voters, and stayed down for good.
+func TestGroupFoundedWithoutItsThirdVoterSurvivesALostDisk(t *testing.T) {
+	t.Parallel()
+	for _, lost := range []string{"n0", "n1"} {
+		c := newCluster(t, 2)
+		kv, wanted := anywhere{c, "kv", capability.DefaultQuota}, c.group(1, "n0", c.all()...)
+		wanted.Voters = append(wanted.Voters, &pb.ProviderPlace{NodeId: "absent"})
+		c.follow(wanted)
+		put(t, kv, "k", "kept")
+		c.kill(c.node(lost))
+		c.start("absent", t.TempDir()).Follow(wanted)
+		wantValue(t, kv, "k", "kept")
+		put(t, kv, "k", "newer")
+	}
 }

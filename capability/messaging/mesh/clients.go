@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/capability/messaging"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -95,10 +96,7 @@ func (c *Clients) accept(ctx context.Context, work *sync.WaitGroup, ln net.Liste
 		}
 		if err != nil { // too few file descriptors, for example
 			c.log.WarnContext(ctx, "could not accept a NATS client; retrying", "err", err)
-			select {
-			case <-time.After(time.Second):
-			case <-ctx.Done():
-			}
+			retry.Pause(ctx, time.Second)
 			continue
 		}
 		work.Go(func() {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability/messaging"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -98,10 +99,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 			}
 			if err := role(ctx); err != nil && ctx.Err() == nil {
 				m.log.WarnContext(ctx, "messaging failed on this node; retrying", "err", err)
-				select {
-				case <-time.After(serverRetry):
-				case <-ctx.Done():
-				}
+				retry.Pause(ctx, serverRetry)
 			}
 		}
 		return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // link is a connection from the node to the server.
@@ -95,13 +96,13 @@ func (l *link) interrupt(done <-chan struct{}) {
 	canceling, stop := context.WithTimeout(context.Background(), grace)
 	defer stop()
 	// The request is repeated: it may fail, and servers ignore it if it overtakes its statement.
-	for wait := 50 * time.Millisecond; canceling.Err() == nil; wait *= 2 {
+	for again := (retry.Backoff{First: 50 * time.Millisecond, Most: grace}); canceling.Err() == nil; {
 		_ = l.cancel(canceling)
 		select {
 		case <-done:
 			return
 		case <-canceling.Done():
-		case <-time.After(wait):
+		case <-time.After(again.NextBackOff()):
 		}
 	}
 	terminating, stop := context.WithTimeout(context.Background(), grace)

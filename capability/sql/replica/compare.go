@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -33,7 +34,7 @@ const (
 func (g *Group) keepComparing(ctx context.Context, s *seat) {
 	f := s.State
 	for pause := time.Duration(0); f.compare.wait(ctx, pause); {
-		pause = min(max(2*pause, time.Second), compareAgain)
+		pause = retry.Backoff{First: time.Second, Most: compareAgain}.After(pause)
 		if !await(ctx, s, 0) {
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -40,14 +41,15 @@ func (g *Group) keepHealing(ctx context.Context, s *seat) {
 	h, f := &healer{Group: g, seat: s}, s.State
 	for pause := time.Duration(0); f.heal.wait(ctx, pause); {
 		if !f.catchUp(s) {
-			pause = min(max(2*pause, firstPause), time.Second)
+			pause = retry.Backoff{First: firstPause, Most: time.Second}.After(pause)
 			continue
 		}
 		done, err := h.healAll(ctx)
 		if err != nil && ctx.Err() == nil {
 			f.log.WarnContext(ctx, "could not heal a database; retrying", "err", err)
 		}
-		if pause = min(max(2*pause, firstPause), longestPause); done && err == nil {
+		pause = retry.Backoff{First: firstPause, Most: longestPause}.After(pause)
+		if done && err == nil {
 			pause = 0
 		}
 	}

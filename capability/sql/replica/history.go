@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -57,7 +58,8 @@ func (g *Group) keepHistory(ctx context.Context, s *seat) {
 		case <-refill.C:
 		}
 		tried = s.State.history.Load().Holes(time.Now())
-		if pause = min(max(2*pause, time.Second), tidyEvery); g.fillHoles(ctx, s) == nil {
+		pause = retry.Backoff{First: time.Second, Most: tidyEvery}.After(pause)
+		if g.fillHoles(ctx, s) == nil {
 			pause = 0
 			refill.Reset(refillEvery)
 		} else {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -111,13 +112,8 @@ func publish(s *seat) {
 // until waits until a condition is met, and reports whether that happened in time.
 func until(ctx context.Context, patience time.Duration, met func() bool) bool {
 	deadline := time.Now().Add(patience)
-	for pause := time.Millisecond; !met(); pause = min(2*pause, 100*time.Millisecond) {
-		if time.Now().After(deadline) {
-			return false
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+	for again := (retry.Backoff{First: time.Millisecond, Most: 100 * time.Millisecond}); !met(); {
+		if time.Now().After(deadline) || !again.Wait(ctx) {
 			return false
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	sql "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -85,12 +86,12 @@ func (h *host) start(ctx context.Context) (err error) {
 		})
 		n.tasks.Go(func() { h.sim.announce(n.ctx, n.member(group)) })
 		n.tasks.Go(func() {
-			for pause(n.ctx, rand.N(40*second)) {
+			for retry.Pause(n.ctx, rand.N(40*second)) {
 				_, _ = n.member(group).Verify(n.ctx, damage.Now) // it may fail during a fault
 			}
 		})
 		n.tasks.Go(func() {
-			for pause(n.ctx, rand.N(20*second)) {
+			for retry.Pause(n.ctx, rand.N(20*second)) {
 				n.compact(group)
 			}
 		})

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
+
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // slots is the number of keys or rows of a series.
@@ -44,7 +46,7 @@ func (s *series) value(number int64) []byte {
 
 // keepWriting writes until ctx ends.
 func (s *series) keepWriting(ctx context.Context) {
-	for number := int64(0); pause(ctx, rand.N(2*second)); number++ {
+	for number := int64(0); retry.Pause(ctx, rand.N(2*second)); number++ {
 		if err := s.onLeader(ctx, s.store.write(number, s.value(number))); err != nil {
 			s.sim.violate("write %d of %s: %w", number, s.name, err)
 			return
@@ -55,7 +57,7 @@ func (s *series) keepWriting(ctx context.Context) {
 
 // keepReading reads until ctx ends. Every other read is of the newest write.
 func (s *series) keepReading(ctx context.Context) {
-	for pause(ctx, rand.N(2*second)) {
+	for retry.Pause(ctx, rand.N(2*second)) {
 		if done := s.done.Load(); done > 0 {
 			s.check(ctx, (done-1-rand.Int64N(2)*rand.Int64N(min(done, slots)))%slots)
 			s.checkFollowers(ctx)
@@ -82,7 +84,7 @@ func (s *series) check(ctx context.Context, slot int64) {
 func (s *series) checkFollowers(ctx context.Context) {
 	d, is := s.store.(database)
 	for range 5 {
-		if !is || !pause(ctx, second/20) {
+		if !is || !retry.Pause(ctx, second/20) {
 			return
 		}
 		for _, h := range s.sim.hosts {
@@ -129,7 +131,7 @@ func (s *series) onLeader(ctx context.Context, c call) error {
 				return fmt.Errorf("on %s: %w", h.nodeID(), err)
 			}
 		}
-		if !pause(ctx, second/5) {
+		if !retry.Pause(ctx, second/5) {
 			return context.Cause(ctx)
 		}
 	}

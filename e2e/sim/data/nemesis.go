@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/wasmatrix/wasmatrix/e2e/chaos"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // play injects the faults of a round, and ends them.
@@ -31,11 +32,11 @@ func (s *sim) play(ctx context.Context, r round) (err error) {
 		err = errors.Join(err, ends[n]())
 	}
 	begin(0)
-	pause(ctx, r.alone)
+	retry.Pause(ctx, r.alone)
 	begin(1)
-	pause(ctx, r.both)
+	retry.Pause(ctx, r.both)
 	end(r.endsFirst)
-	pause(ctx, r.remaining)
+	retry.Pause(ctx, r.remaining)
 	end(1 - r.endsFirst)
 	return err
 }

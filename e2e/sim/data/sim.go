@@ -17,6 +17,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -187,7 +188,7 @@ func (s *sim) until(ctx context.Context, unmet func(context.Context) error) erro
 		if err != nil && time.Now().After(deadline) {
 			return fmt.Errorf("after %s without a fault: %w", patience, err)
 		}
-		if err == nil || !pause(ctx, second/2) {
+		if err == nil || !retry.Pause(ctx, second/2) {
 			return context.Cause(ctx)
 		}
 	}
@@ -223,7 +224,7 @@ func (*sim) marked(_ context.Context, h *host, group string, _ member) error {
 // node that starts hears that only after it has opened its files.
 func (s *sim) announce(ctx context.Context, m member) {
 	var told []string
-	for pause(ctx, rand.N(2*second)) {
+	for retry.Pause(ctx, rand.N(2*second)) {
 		if voters := s.voters(); !slices.Equal(voters, told) {
 			wanted := &pb.ReplicaGroup{Generation: 1, FounderId: s.founder}
 			for _, id := range voters {
@@ -260,16 +261,6 @@ func (s *sim) note(format string, args ...any) {
 
 // violate ends the run with an error, unless it has ended.
 func (s *sim) violate(format string, args ...any) { s.end(fmt.Errorf(format, args...)) }
-
-// pause waits, and reports whether ctx has not ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
-}
 
 // stacksWith returns the stacks of the goroutines that have a label. Other runs share the process.
 func stacksWith(label string) string {
