@@ -67,7 +67,7 @@ func blobCommand() *cli.Command {
 }
 
 // blobArguments returns the arguments BUCKET, KEY and further ones, and opens the bucket.
-func blobArguments(c *client.Client, further ...string) (b bucket.Bucket, args []string, err error) {
+func blobArguments(c *client.Client, further ...string) (b blob.Bucket, args []string, err error) {
 	if args, err = usage.Exactly(c.Context, append([]string{"BUCKET", "KEY"}, further...)...); err != nil {
 		return b, nil, err
 	}

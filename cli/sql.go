@@ -21,6 +21,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/sqlshell"
 	"github.com/wasmatrix/wasmatrix/cli/sqlshell/csvfile"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -145,7 +146,7 @@ func mayDestroy(c *client.Client, verb string, d *pb.Database, size uint64) erro
 // reportDatabase prints what has happened to the database of the command line.
 func reportDatabase(c *client.Client, w io.Writer, size uint64, format string, args ...any) error {
 	if c.IO.JSON {
-		return output.JSON(w, database.Info{ProviderID: c.String("provider"), Name: c.Args().First(), SizeBytes: size})
+		return output.JSON(w, restore.Info{ProviderID: c.String("provider"), Name: c.Args().First(), SizeBytes: size})
 	}
 	_, err := fmt.Fprintf(w, "%s (%s)\n", output.Clean(fmt.Sprintf(format, args...)), output.Size(size))
 	return err

@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -29,7 +30,7 @@ type restoration struct {
 
 // restored is the result of `sql --restore`.
 type restored struct {
-	database.Info
+	restore.Info
 
 	// The time of the content.
 	At time.Time `json:"at"`
@@ -42,11 +43,11 @@ func restoreDatabase(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	restore := r.fromHistory
+	carryOut := r.fromHistory
 	if c.IsSet("from") {
-		restore = r.fromSnapshot
+		carryOut = r.fromSnapshot
 	}
-	resp, err := restore(ctx, c)
+	resp, err := carryOut(ctx, c)
 	switch {
 	case err != nil:
 		return err
@@ -57,7 +58,7 @@ func restoreDatabase(ctx context.Context, c *client.Client) error {
 	}
 	defer noteUndo(c, r.target, resp.GetUndoAt())
 	if c.IO.JSON {
-		result := restored{Info: database.Info{ProviderID: r.provider, Name: r.target, SizeBytes: resp.GetSizeBytes()}, At: r.at.UTC()}
+		result := restored{Info: restore.Info{ProviderID: r.provider, Name: r.target, SizeBytes: resp.GetSizeBytes()}, At: r.at.UTC()}
 		if resp.GetUndoAt() != nil {
 			result.UndoAt = new(resp.GetUndoAt().AsTime())
 		}

@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"log/slog"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
@@ -31,8 +30,7 @@ func (c threeVoters) Leadership() cluster.Leadership { return cluster.Leadership
 
 // beside returns another voter of the cluster of s.
 func beside(s *Server, id string, c Cluster, copiesPath string) *Server {
-	return New(Config{NodeID: id, NodeName: id, CopiesPath: copiesPath, Log: slog.New(slog.DiscardHandler)},
-		c, s.fsm, s.peers, discardEvents{})
+	return surrounded(Config{NodeID: id, NodeName: id, CopiesPath: copiesPath}, c, s.fsm)
 }
 
 // connect makes all calls of one server reach another one.
@@ -41,7 +39,7 @@ func connect(t *testing.T, from, to *Server) {
 	server := grpc.NewServer()
 	to.Register(server)
 	conn := dialServed(t, server)
-	from.peers = rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return conn, nil })
+	surroundingsOf(from).dial = func(string, string) (rpc.Conn, error) { return conn, nil }
 }
 
 func hearOfN3(s *Server, seq uint64) {
@@ -55,8 +53,8 @@ func TestVoterStoresItsCopyBeforeItConfirmsALoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _, c := leads(t)
 		c.members[3].State = "dead"
-		s.cfg.CopiesPath = filepath.Join(t.TempDir(), "copies")
-		s.peers = rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return nil, context.Canceled })
+		s.copies.copiesPath = filepath.Join(t.TempDir(), "copies")
+		surroundingsOf(s).dial = func(string, string) (rpc.Conn, error) { return nil, context.Canceled }
 		go s.copies.keepCopies(t.Context())
 		synctest.Wait()
 		hearOfN3(s, 7)
@@ -64,7 +62,7 @@ func TestVoterStoresItsCopyBeforeItConfirmsALoss(t *testing.T) {
 		if err != nil || !missing(seen) {
 			t.Fatalf("the voter answers %v, %v", seen, err)
 		}
-		restarted := beside(s, "me", c, s.cfg.CopiesPath)
+		restarted := beside(s, "me", c, s.copies.copiesPath)
 		restarted.copies.readCopies()
 		if restarted.ledger.Get("i") == nil {
 			t.Error("after a crash, the voter has forgotten the instance")
@@ -156,13 +154,13 @@ func TestCopyOfAnOutdatedJournalDoesNotReplaceANewerOne(t *testing.T) {
 func TestFileOfCopiesStaysRecentWhileInstancesWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _, _ := leads(t)
-		s.cfg.CopiesPath = filepath.Join(t.TempDir(), "copies")
+		s.copies.copiesPath = filepath.Join(t.TempDir(), "copies")
 		s.ledger.VoterListed([]*pb.Instance{instance("waits", "", 2, 0, running)})
 		go s.copies.keepCopies(t.Context())
 		go s.copies.keepOrphans(t.Context(), s.settled)
 		time.Sleep(2 * outdatedAfter) // simulated
 		kept := &pb.KeptCopies{}
-		err := keptfile.Read(s.cfg.CopiesPath, kept)
+		err := keptfile.Read(s.copies.copiesPath, kept)
 		age := kept.GetSilentFor()[""]
 		if err != nil || age == nil || age.AsDuration()+time.Since(kept.GetWrittenAt().AsTime()) > outdatedAfter/2 {
 			t.Errorf("the file has %v, %v", kept, err)
@@ -175,7 +173,7 @@ func TestAbsentVoterDelaysUpdatesOnlyAfterTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l, c := leads(t)
 		c.members = []cluster.Member{c.members[0], c.members[1], c.members[3]}
-		s.cluster = threeVoters{c, "me"}
+		surroundingsOf(s).Cluster = threeVoters{c, "me"}
 		delete(l.recovery.answered, "n2")
 		l.recovery.noteCopiesOf("n1")
 		if l.recovery.knowsEnough() {

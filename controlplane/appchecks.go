@@ -48,7 +48,7 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 		all = append(all, &pb.Component{Name: c.GetName(), Spec: spec, Count: c.GetCount()})
 		specs = append(specs, spec)
 	}
-	if err := a.server.checkSecrets(specs...); err != nil {
+	if err := checkSecrets(a.server.fsm, specs...); err != nil {
 		return err
 	}
 	next.Steps = release.Steps(next)

@@ -6,14 +6,18 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 // appIndex answers questions about apps from the metadata.
 type appIndex struct {
-	*base
+	fsm    *raftfsm.FSM
+	ledger *ledger.Ledger
+	usage  *usageReader
 }
 
 // checkRoutes is like checkClaims, but lets a release pass a route from one component to another.
@@ -76,7 +80,7 @@ func (x *appIndex) preparing(ctx context.Context, starting []*pb.Instance) (*pb.
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	for _, i := range starting {
-		if _, preparation := x.now(ctx, i); preparation != nil {
+		if _, preparation := x.usage.now(ctx, i); preparation != nil {
 			return i, preparation
 		}
 	}

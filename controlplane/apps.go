@@ -241,7 +241,7 @@ func (a *appService) ListApps(ctx context.Context, req *pb.ListAppsRequest) (*pb
 		}
 		h := a.server.apps.history(newest.GetApp())
 		app := &pb.App{
-			Name: newest.GetApp(), Current: h.Current().GetNumber(), Maintenance: s.inMaintenance(newest.GetApp()),
+			Name: newest.GetApp(), Current: h.Current().GetNumber(), Maintenance: inMaintenance(s.fsm, newest.GetApp()),
 			Components: release.Shown(cmp.Or(h.Current(), newest)).GetComponents(),
 		}
 		for _, c := range app.GetComponents() {

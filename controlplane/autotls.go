@@ -18,19 +18,19 @@ func hasAutoTLS(n *pb.Node) bool {
 // foundReplicasForAutoTLS creates the Raft group of the replicated keys as soon as a node wants
 // certificates, which are stored there.
 func (k *providerKeeper) foundReplicasForAutoTLS() {
-	for k.ctx.Err() == nil && k.registry.replicas() == nil {
+	for k.term.ctx.Err() == nil && k.registry.replicas() == nil {
 		changed := k.fsm.Changed()
 		if slices.ContainsFunc(k.fsm.Nodes(), hasAutoTLS) {
-			if err := k.registry.putGroup(k.ctx, raftfsm.SettingReplicas); err != nil {
-				k.cfg.Log.Debug("could not create the Raft group of the replicated keys yet; retrying", "err", err)
+			if err := k.registry.putGroup(k.term.ctx, raftfsm.SettingReplicas); err != nil {
+				k.log.Debug("could not create the Raft group of the replicated keys yet; retrying", "err", err)
 			}
-			retry.Pause(k.ctx, providerAgain)
+			retry.Pause(k.term.ctx, providerAgain)
 			continue
 		}
 		select {
 		case <-changed:
-			retry.Pause(k.ctx, burst)
-		case <-k.ctx.Done():
+			retry.Pause(k.term.ctx, burst)
+		case <-k.term.ctx.Done():
 		}
 	}
 }

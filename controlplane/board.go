@@ -36,7 +36,7 @@ func (b *board) node(nodeID string) *pb.NodeVitals {
 
 // Vitals returns the latest load figures of a node, or nil if this node isn't a voter or has no
 // recent report.
-func (b *base) Vitals(nodeID string) *pb.NodeVitals { return b.board.node(nodeID) }
+func (s *Server) Vitals(nodeID string) *pb.NodeVitals { return s.board.node(nodeID) }
 
 // provider returns how often guests called a provider in the last minute.
 func (b *board) provider(id string) *pb.CallRates {

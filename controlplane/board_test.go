@@ -20,7 +20,7 @@ import (
 func keepsBoard(t *testing.T, c Cluster) (s *Server, reportFor func(time.Duration)) {
 	t.Helper()
 	s, _, _ = leads(t)
-	s.cluster = c
+	surroundingsOf(s).Cluster = c
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {

@@ -107,7 +107,7 @@ func (k *moduleKeeper) dropEverywhere(ctx context.Context, hash string) *pb.Remo
 	var mu sync.Mutex // guards resp
 	resp := &pb.RemoveModuleResponse{ModuleHash: hash}
 	failed := k.inventory.askModules(ctx, func(ctx context.Context, m cluster.Member, c pb.ModuleServiceClient) error {
-		dropped, err := c.DropModule(ctx, &pb.DropModuleRequest{Fence: k.fence, ModuleHash: hash})
+		dropped, err := c.DropModule(ctx, &pb.DropModuleRequest{Fence: k.term.fence, ModuleHash: hash})
 		if err == nil && dropped.GetDropped() {
 			mu.Lock()
 			defer mu.Unlock()
@@ -121,7 +121,7 @@ func (k *moduleKeeper) dropEverywhere(ctx context.Context, hash string) *pb.Remo
 		resp.Failures = append(resp.Failures,
 			&pb.RemoveFailure{NodeName: f.node.Name, ErrorCode: string(e.Code), Message: e.Message})
 	}
-	k.cfg.Log.InfoContext(ctx, "removed a module on request", "module", hash, "peers", resp.NodeNames, "failed", len(failed))
+	k.log.InfoContext(ctx, "removed a module on request", "module", hash, "peers", resp.NodeNames, "failed", len(failed))
 	return resp
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -64,8 +65,10 @@ func (s *Server) RenewContact(ctx context.Context, req *pb.RenewContactRequest) 
 
 // leases holds the leases that this leader has granted, and tells when they are over.
 type leases struct {
-	*term
-
+	term     *term
+	nodes    *directory
+	fsm      *raftfsm.FSM
+	plans    *ledger.Term
 	recovery *recovery
 	orders   *orders
 	holding  singleflight.Group // by instance id
@@ -79,7 +82,7 @@ func (ls *leases) judgeWaiting(req *pb.RenewContactRequest) (cleared, superseded
 	return ls.plans.Judge(ledger.Waits{NodeID: req.GetNodeId(), Generations: req.GetWaiting(),
 		Hold: ls.hold,
 		Ended: func(nodeID string, epoch uint64) bool {
-			return ls.hasLeft(nodeID) || ls.over(grant{nodeID, epoch}) && !time.Now().Before(ls.endsBy(ls.over))
+			return ls.nodes.hasLeft(nodeID) || ls.over(grant{nodeID, epoch}) && !time.Now().Before(ls.endsBy(ls.over))
 		}}, time.Now())
 }
 
@@ -87,7 +90,7 @@ func (ls *leases) judgeWaiting(req *pb.RenewContactRequest) (cleared, superseded
 // retried.
 func (ls *leases) hold(i *pb.Instance) {
 	ls.holding.DoChan(i.GetInstanceId(), func() (any, error) {
-		ctx, cancel := context.WithTimeout(ls.ctx, requestsWithin)
+		ctx, cancel := context.WithTimeout(ls.term.ctx, requestsWithin)
 		defer cancel()
 		sent := time.Now()
 		err := ls.orders.orderHold(ctx, i)
@@ -121,7 +124,7 @@ func (ls *leases) grant(to grant, may func() bool) bool {
 func (ls *leases) endsBy(over func(grant) bool) time.Time {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	last := ls.began
+	last := ls.term.began
 	if at := ls.lastGrantLocked(over); at.After(last) {
 		last = at
 	}
@@ -147,7 +150,7 @@ func (ls *leases) over(to grant) bool {
 // allHeard reports whether this leader knows of every instance that runs under a lease: either each
 // node has reported, or the leases of earlier leaders have expired.
 func (ls *leases) allHeard() bool {
-	return time.Since(ls.began) > contactFor+contactMargin || len(ls.recovery.silentNodes()) == 0
+	return time.Since(ls.term.began) > contactFor+contactMargin || len(ls.recovery.silentNodes()) == 0
 }
 
 // waitEnded delays the first start or move of an instance that must not run twice. An earlier

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -16,13 +17,23 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // copyKeeper looks after this voter's copies of other nodes' records: it exchanges them with other
 // voters, and stores those of silent nodes.
 type copyKeeper struct {
-	*base
+	nodes      *directory
+	cluster    Cluster
+	fsm        *raftfsm.FSM
+	peers      *rpc.Peers
+	started    time.Time
+	ledger     *ledger.Ledger
+	reporters  *reporters
+	usages     *usages
+	log        *slog.Logger
+	copiesPath string
 
 	// held while a voter's copy is compared with this node's and taken over; lock it before the ledger
 	copying    sync.Mutex
@@ -130,16 +141,16 @@ func (k *copyKeeper) catchUp(ctx context.Context, req *pb.CheckNodeRequest) erro
 	if k.reporters.reporting(id) || !k.isNews(id, positionOf(req), req.GetSilentFor().AsDuration()) {
 		return nil
 	}
-	leader, ok := k.lastKnown(k.cluster.Leadership().NodeID)
+	leader, ok := k.nodes.lastKnown(k.cluster.Leadership().NodeID)
 	if !ok {
-		return rpc.Errorf(rpc.NoLeader, "node %s knows no leader to ask for its copy of node %s", k.cfg.NodeName, id)
+		return rpc.Errorf(rpc.NoLeader, "node %s knows no leader to ask for its copy of node %s", k.nodes.selfName, id)
 	}
 	if _, err := k.pullCopiesWith(ctx, leader, []string{id}, k.takeCopy); err != nil {
 		return fmt.Errorf("ask node %s for its copy of node %s: %w", leader.Name, id, err)
 	}
 	if k.isNews(id, positionOf(req), req.GetSilentFor().AsDuration()) {
 		return rpc.Errorf(rpc.NoLeader, "node %s follows node %s, which lacks the newest copy of node %s",
-			k.cfg.NodeName, leader.Name, id)
+			k.nodes.selfName, leader.Name, id)
 	}
 	return nil
 }
@@ -200,7 +211,7 @@ func (k *copyKeeper) followEpochs(ctx context.Context) {
 
 // pullFrom fetches one agent's list, unless the ledger is up to date.
 func (k *copyKeeper) pullFrom(ctx context.Context, fence *pb.Fence, m cluster.Member) error {
-	agent, err := k.agent(m)
+	agent, err := k.nodes.agent(m)
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,8 @@ func TestLeaderAsksVotersThatGossipSeesLate(t *testing.T) {
 	server := grpc.NewServer()
 	voter.Register(server)
 	conn := dialServed(t, server)
-	s.cluster, s.peers = late, rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return conn, nil })
+	surroundingsOf(s).Cluster = late
+	surroundingsOf(s).dial = func(string, string) (rpc.Conn, error) { return conn, nil }
 
 	delete(l.recovery.answered, "n3")
 	if l.recovery.askVoters() || s.ledger.Get("i") != nil {
@@ -74,20 +75,20 @@ func (twoVoters) Voters() []string { return []string{"me", "n1"} }
 func TestNodeIsMissedOnlyWhenMostVotersHaveItsNewestCopy(t *testing.T) {
 	s, l, c := leads(t)
 	c.members[3].State = "dead"
-	s.cluster = twoVoters{c}
+	surroundingsOf(s).Cluster = twoVoters{c}
 	noRoute := errors.New("no route to the host")
-	voter := New(Config{NodeID: "n1", NodeName: "n1", Log: slog.New(slog.DiscardHandler)}, s.cluster, s.fsm,
-		rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return nil, noRoute }), discardEvents{})
+	voter := beside(s, "n1", s.cluster, "")
+	surroundingsOf(voter).dial = func(string, string) (rpc.Conn, error) { return nil, noRoute }
 	reach := func(from, to *Server) {
 		server := grpc.NewServer()
 		to.Register(server)
 		conn := dialServed(t, server)
-		from.peers = rpc.NewPeersOver(func(nodeID, _ string) (rpc.Conn, error) {
+		surroundingsOf(from).dial = func(nodeID, _ string) (rpc.Conn, error) {
 			if nodeID != to.cfg.NodeID {
 				return nil, noRoute
 			}
 			return conn, nil
-		})
+		}
 	}
 	hear := func(s *Server, seq uint64) {
 		s.reporters.copied("n3", 0)

@@ -37,11 +37,11 @@ func (s *Server) DrainNode(ctx context.Context, req *pb.DrainNodeRequest) (*pb.D
 	state, mark := pb.NodeState_NODE_STATE_DRAINING, raftfsm.SettingDrained(nodeID)
 	switch {
 	case req.GetResume():
-		state, err = pb.NodeState_NODE_STATE_ACTIVE, s.putSetting(ctx, mark, "")
+		state, err = pb.NodeState_NODE_STATE_ACTIVE, putSetting(ctx, s.cluster, mark, "")
 	case req.GetLeave():
 		state = pb.NodeState_NODE_STATE_LEFT
 	case req.GetUntilResumed():
-		err = s.putSetting(ctx, mark, "yes")
+		err = putSetting(ctx, s.cluster, mark, "yes")
 	}
 	if err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func (mv *mover) moveAll(ctx context.Context, nodeID string) *pb.DrainNodeRespon
 // one. It returns nil if there is nothing left to move. If the leader dies in between, the next
 // leader finds the instance twice and stops the lower generation.
 func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error) {
-	if err := mv.waitStarted(ctx, i.GetInstanceId()); err != nil {
+	if err := mv.term.waitStarted(ctx, i.GetInstanceId()); err != nil {
 		return nil, err
 	}
 	if i.GetSpec().GetRestartPolicy().GetPolicyType() == pb.PolicyType_POLICY_TYPE_NEVER {
@@ -118,7 +118,7 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error)
 	call, err := mv.plans.Move(i.GetInstanceId(), from, mv.placer.choose(i.GetSpec()))
 	switch {
 	case errors.Is(err, ledger.ErrOver):
-		return nil, mv.notLeading()
+		return nil, mv.nodes.notLeading()
 	case errors.Is(err, ledger.ErrUnsure):
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "%w; drain the node again", err)
 	case err != nil:
@@ -137,7 +137,7 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error)
 			return nil, err
 		}
 	}
-	now, _ := mv.now(ctx, i)
+	now, _ := mv.usage.now(ctx, i)
 	order := &pb.StartOrder{InstanceId: i.GetInstanceId(), Generation: reserved.GetGeneration(), Proof: reserved.GetProof(),
 		MovedFrom: now}
 	out := mv.orders.orderStart(ctx, reserved.GetNodeId(), i.GetSpec(), []*pb.StartOrder{order},
@@ -147,14 +147,14 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error)
 		mv.metrics.relocationsFailed.Inc()
 		return nil, rpc.Errorf(rpc.Code(call.Failure.GetErrorCode()), "%s", call.Failure.GetMessage())
 	}
-	if m, ok := mv.member(from); ok && mv.ledger.Holds(call.Instance) {
+	if m, ok := mv.nodes.member(from); ok && mv.ledger.Holds(call.Instance) {
 		// otherwise it has ended, or its new node is lost: see duplicates.go
 		if fact.ServesHTTP(i.GetSpec()) {
 			mv.router.announceRoutes(ctx)
 		}
 		if _, err := mv.orders.orderStop(ctx, m, []*pb.Instance{i}, stopOrder{moved: true,
 			finishWithin: requestsWithin}); err != nil {
-			mv.cfg.Log.WarnContext(ctx, "could not stop a moved instance on its previous node yet; retrying",
+			mv.log.WarnContext(ctx, "could not stop a moved instance on its previous node yet; retrying",
 				"instance_id", i.GetInstanceId(), "peer", m.Name, "err", err)
 		} else {
 			mv.ledger.DuplicateStopped(i)
@@ -172,15 +172,15 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error)
 // compileOn has a node compile the module of a process while that still serves. If that fails, the
 // start there says why.
 func (mv *mover) compileOn(ctx context.Context, nodeID string, i *pb.Instance) {
-	m, _ := mv.member(nodeID)
+	m, _ := mv.nodes.member(nodeID)
 	conn, err := mv.peers.Conn(m.NodeID, m.RPCAddr)
 	if err == nil {
 		_, err = pb.NewModuleServiceClient(conn).EnsureModule(ctx, &pb.EnsureModuleRequest{
-			Fence: mv.fence, ModuleHash: i.GetSpec().GetModuleHash(), Compile: true,
+			Fence: mv.term.fence, ModuleHash: i.GetSpec().GetModuleHash(), Compile: true,
 			Sources: mv.modules.moduleSources(i.GetSpec(), []string{i.GetNodeId()}),
 		})
 	}
 	if err != nil {
-		mv.cfg.Log.WarnContext(ctx, "a node did not compile a module before a move", "peer", m.Name, "err", err)
+		mv.log.WarnContext(ctx, "a node did not compile a module before a move", "peer", m.Name, "err", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // stopDuplicates stops duplicates, while this node leads. If several nodes run the same instance,
 // [fact.Merge] decides which copy wins; the others are duplicates.
 func (mv *mover) stopDuplicates() {
-	if mv.recovery.waitRecovered(mv.ctx) != nil { // before that, the winning copy may be unknown
+	if mv.recovery.waitRecovered(mv.term.ctx) != nil { // before that, the winning copy may be unknown
 		return
 	}
 	for {
@@ -32,7 +32,7 @@ func (mv *mover) stopDuplicates() {
 		select {
 		case <-changed:
 		case <-again:
-		case <-mv.ctx.Done():
+		case <-mv.term.ctx.Done():
 			return
 		}
 	}
@@ -61,14 +61,14 @@ func (mv *mover) sureDuplicates(ripe []ledger.Duplicate) (sure []*pb.Instance) {
 		wg sync.WaitGroup
 	)
 	for nodeID, some := range running {
-		m, ok := mv.member(nodeID)
+		m, ok := mv.nodes.member(nodeID)
 		if !ok || !reachable(m) {
 			continue // it may have given up the copy, and could not report that
 		}
 		wg.Go(func() {
-			vouched, err := mv.orders.vouchedFor(mv.ctx, m, some)
+			vouched, err := mv.orders.vouchedFor(mv.term.ctx, m, some)
 			if err != nil {
-				mv.cfg.Log.Debug("instances run twice, but the winning copies are not confirmed yet; retrying",
+				mv.log.Debug("instances run twice, but the winning copies are not confirmed yet; retrying",
 					"peer", m.Name, "err", err)
 				return
 			}
@@ -84,17 +84,17 @@ func (mv *mover) sureDuplicates(ripe []ledger.Duplicate) (sure []*pb.Instance) {
 }
 
 func (mv *mover) stopDuplicatesOn(nodeID string, duplicates []*pb.Instance) {
-	m, ok := mv.member(nodeID)
+	m, ok := mv.nodes.member(nodeID)
 	if !ok || !reachable(m) {
 		return // it is told when it comes back
 	}
-	if _, err := mv.orders.orderStop(mv.ctx, m, duplicates, stopOrder{moved: true}); err != nil {
-		mv.cfg.Log.Warn("could not stop an instance that now runs on another node; retrying", "peer", m.Name, "err", err)
+	if _, err := mv.orders.orderStop(mv.term.ctx, m, duplicates, stopOrder{moved: true}); err != nil {
+		mv.log.Warn("could not stop an instance that now runs on another node; retrying", "peer", m.Name, "err", err)
 		return
 	}
 	for _, i := range duplicates {
 		mv.ledger.DuplicateStopped(i)
 		mv.metrics.doubles.Inc()
-		mv.cfg.Log.Info("stopped an instance that now runs on another node", "instance_id", i.GetInstanceId(), "peer", m.Name)
+		mv.log.Info("stopped an instance that now runs on another node", "instance_id", i.GetInstanceId(), "peer", m.Name)
 	}
 }

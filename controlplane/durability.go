@@ -33,13 +33,13 @@ func (od *orders) confirm(ctx context.Context, known []*pb.Instance) error {
 	}
 	var g errgroup.Group
 	for nodeID, some := range ofNode {
-		if m, ok := od.member(nodeID); ok && reachable(m) {
+		if m, ok := od.nodes.member(nodeID); ok && reachable(m) {
 			g.Go(func() error { return od.confirmOn(ctx, m, some) })
 		}
 	}
 	err := g.Wait()
-	if err != nil && od.ctx.Err() != nil { // the leadership ended during the call
-		return od.notLeading()
+	if err != nil && od.term.ctx.Err() != nil { // the leadership ended during the call
+		return od.nodes.notLeading()
 	}
 	return err
 }
@@ -62,7 +62,7 @@ func (od *orders) confirmOn(ctx context.Context, m cluster.Member, known []*pb.I
 // instances, on its disk, and a majority of the voters has them too.
 func (od *orders) vouchedFor(ctx context.Context, m cluster.Member,
 	known []*pb.Instance) (sure []*pb.Instance, err error) {
-	agent, err := od.agent(m)
+	agent, err := od.nodes.agent(m)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (t *term) leadsStill(ctx context.Context) error {
 	if !t.inItsTerm(ctx) {
 		return rpc.Errorf(rpc.NoLeader,
 			"node %s may no longer be the leader: "+
-				"a majority of the voters does not answer it or follows a newer leader; try again", t.cfg.NodeName)
+				"a majority of the voters does not answer it or follows a newer leader; try again", t.nodes.selfName)
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (t *term) leadsStill(ctx context.Context) error {
 // would check.
 func (t *term) answeredInTerm(calls map[string]*ledger.Call) bool {
 	term := t.fence.GetTerm()
-	return mostAnsweredIn(term, t.cfg.NodeID, t.cluster.Voters(), calls) && t.cluster.Term() == term
+	return mostAnsweredIn(term, t.nodes.selfID, t.cluster.Voters(), calls) && t.cluster.Term() == term
 }
 
 // mostAnsweredIn reports whether, for each instance, this node and the node that started it form a
@@ -135,10 +135,14 @@ func mostAnsweredIn(term uint64, self string, voters []string, calls map[string]
 	return true
 }
 
+func (od *orders) durable(all []*pb.Instance) []*pb.Instance {
+	return durable(od.local, od.nodes.selfID, all)
+}
+
 // durable marks the records of this node's own instances that another voter has.
-func (b *base) durable(all []*pb.Instance) []*pb.Instance {
+func durable(local LocalAgent, selfID string, all []*pb.Instance) []*pb.Instance {
 	for n, i := range all {
-		if i.GetNodeId() == b.cfg.NodeID && i.GetRevision() > 0 && b.local.Witnessed(i.GetInstanceId()) {
+		if i.GetNodeId() == selfID && i.GetRevision() > 0 && local.Witnessed(i.GetInstanceId()) {
 			all[n] = proto.CloneOf(i)
 			all[n].Durability = pb.Durability_DURABILITY_WITNESSED
 		}

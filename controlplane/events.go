@@ -1,12 +1,14 @@
 package controlplane
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
 // keepEvents is how many events a voter keeps; the oldest are dropped first.
@@ -139,4 +141,10 @@ func (s *Server) WatchEvents(req *pb.WatchEventsRequest, stream pb.ControlPlaneS
 			return s.notLeading()
 		}
 	}
+}
+
+// clusterEvent records an event of the cluster, with the trace of the request that caused it, if
+// any.
+func clusterEvent(ctx context.Context, local LocalAgent, kind, nodeID, name string, details map[string]string) {
+	local.RecordEvent(&pb.Event{Type: kind, NodeId: nodeID, Name: name, Details: tracing.Details(ctx, details)})
 }

@@ -42,7 +42,7 @@ func (c *changingCluster) change(voters ...string) {
 func TestOrderIsConfirmedByTheVotersOfNow(t *testing.T) {
 	s, l, members := leads(t)
 	c := &changingCluster{simulatedCluster: members, voters: []string{"me", "n1", "n2"}, changed: make(chan struct{})}
-	s.cluster = c
+	surroundingsOf(s).Cluster = c
 	var asked [][]string
 	answer, err := witnessed(t.Context(), l.term, "n1", func(ctx context.Context, fence *pb.Fence) (string, error) {
 		asked = append(asked, fence.GetVoterIds())

@@ -157,5 +157,5 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 	if err := l.leadsStill(ctx); err != nil {
 		return nil, err
 	}
-	return s.durable([]*pb.Instance{resp.GetInstance()})[0], nil
+	return durable(s.local, s.selfID, []*pb.Instance{resp.GetInstance()})[0], nil
 }

@@ -40,11 +40,11 @@ func (r *recovery) collectCopies() <-chan struct{} {
 // than an election to see a voter again, and it may be the only one that knows what ran on a lost
 // node.
 func (r *recovery) collectLateCopies() {
-	if r.waitRecovered(r.ctx) != nil {
+	if r.waitRecovered(r.term.ctx) != nil {
 		return
 	}
 	// Later, the copies could contain instances that were stopped and forgotten meanwhile.
-	for time.Since(r.began) < ledger.KeepLost {
+	for time.Since(r.term.began) < ledger.KeepLost {
 		changed := r.cluster.Changed()
 		if r.askVoters() {
 			close(r.allCopied)
@@ -53,7 +53,7 @@ func (r *recovery) collectLateCopies() {
 		select {
 		case <-changed:
 		case <-time.After(copiesTimeout):
-		case <-r.ctx.Done():
+		case <-r.term.ctx.Done():
 			return
 		}
 	}
@@ -62,7 +62,7 @@ func (r *recovery) collectLateCopies() {
 // askVoters asks the reachable voters that have not sent their copies to this leader yet. It
 // reports whether all voters have.
 func (r *recovery) askVoters() bool {
-	ctx, cancel := context.WithTimeout(r.ctx, copiesTimeout)
+	ctx, cancel := context.WithTimeout(r.term.ctx, copiesTimeout)
 	defer cancel()
 	silent := append(r.silentNodes(), r.copies.leftWithInstances()...)
 	var (
@@ -70,17 +70,17 @@ func (r *recovery) askVoters() bool {
 		missing atomic.Bool
 	)
 	for _, id := range r.cluster.Voters() {
-		if id == r.cfg.NodeID || r.hasCopiesOf(id) {
+		if id == r.nodes.selfID || r.hasCopiesOf(id) {
 			continue
 		}
-		m, ok := r.member(id)
+		m, ok := r.nodes.member(id)
 		if !ok || !reachable(m) {
 			missing.Store(true)
 			continue
 		}
 		g.Go(func() error {
 			if _, err := r.copies.pullCopies(ctx, m, silent); err != nil { // until it answers, other copies are used
-				r.cfg.Log.Debug("a voter did not send its copies of silent nodes; retrying", "peer", m.Name, "err", err)
+				r.log.Debug("a voter did not send its copies of silent nodes; retrying", "peer", m.Name, "err", err)
 				missing.Store(true)
 				return nil
 			}
@@ -159,18 +159,18 @@ func (r *recovery) isUnseen(n *pb.Node) bool {
 // of new updates first, and of its successor later. With its outdated records, it would start other
 // instances than the successor.
 func (r *recovery) mayDecide() bool {
-	for r.ctx.Err() == nil {
-		if r.knowsEnough() && r.leadsStill(r.ctx) == nil {
+	for r.term.ctx.Err() == nil {
+		if r.knowsEnough() && r.term.leadsStill(r.term.ctx) == nil {
 			return true
 		}
-		retry.Pause(r.ctx, firstLook)
+		retry.Pause(r.term.ctx, firstLook)
 	}
 	return false
 }
 
 // knowsEnough reports whether this leader knows all instances, or has waited long enough for that.
 func (r *recovery) knowsEnough() bool {
-	return time.Since(r.began) > unseenWithin || r.knowsAll() && r.hasMostCopies() &&
+	return time.Since(r.term.began) > unseenWithin || r.knowsAll() && r.hasMostCopies() &&
 		!slices.ContainsFunc(r.fsm.Nodes(), func(n *pb.Node) bool { return r.isUnseen(n) && !r.longAbsent(n) })
 }
 
@@ -178,15 +178,15 @@ func (r *recovery) knowsEnough() bool {
 // leader may have started instances on a node that failed before it could report them.
 func (r *recovery) awaitNodes() {
 	silent := func(n *pb.Node) bool { return !gone(n) && !r.hasAnswered(n.GetNodeId()) && !r.longAbsent(n) }
-	for r.ctx.Err() == nil && time.Since(r.began) < unseenWithin && slices.ContainsFunc(r.fsm.Nodes(), silent) {
-		retry.Pause(r.ctx, firstLook)
+	for r.term.ctx.Err() == nil && time.Since(r.term.began) < unseenWithin && slices.ContainsFunc(r.fsm.Nodes(), silent) {
+		retry.Pause(r.term.ctx, firstLook)
 	}
 }
 
 // longAbsent reports whether gossip has not seen a node for as long as a leader waits for one.
 // A voter may be absent for days, and must not delay updates after each election.
 func (r *recovery) longAbsent(n *pb.Node) bool {
-	_, seen := r.member(n.GetNodeId())
+	_, seen := r.nodes.member(n.GetNodeId())
 	return !seen && time.Since(r.started) > unseenWithin
 }
 
@@ -200,9 +200,13 @@ func (r *recovery) hasMostCopies() bool {
 	}
 	voters, have := r.cluster.Voters(), 0
 	for _, id := range voters {
-		if id == r.cfg.NodeID || r.hasCopiesOf(id) {
+		if id == r.nodes.selfID || r.hasCopiesOf(id) {
 			have++
 		}
 	}
 	return have > len(voters)/2
+}
+
+func anyUnknown(l *ledger.Ledger, ids []string) bool {
+	return slices.ContainsFunc(ids, func(id string) bool { return l.Get(id) == nil })
 }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -17,9 +18,10 @@ import (
 
 // inventory finds out which modules are used, and which nodes hold them.
 type inventory struct {
-	*base
-
-	apps *appIndex
+	cluster Cluster
+	peers   *rpc.Peers
+	ledger  *ledger.Ledger
+	apps    *appIndex
 }
 
 // moduleUse describes which instances use a module.

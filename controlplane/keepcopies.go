@@ -71,7 +71,7 @@ func (f *copiesFile) position(nodeID string) (_ ledger.Position, written <-chan 
 func (k *copyKeeper) awaitStored(ctx context.Context, nodeID string) {
 	ctx, cancel := context.WithTimeout(ctx, storePatience)
 	defer cancel()
-	for k.cfg.CopiesPath != "" {
+	for k.copiesPath != "" {
 		stored, written := k.copiesFile.position(nodeID)
 		if stored == k.ledger.Position(nodeID) {
 			return
@@ -87,7 +87,7 @@ func (k *copyKeeper) awaitStored(ctx context.Context, nodeID string) {
 
 // keepCopies keeps the file up to date while this node is a voter, and deletes it otherwise.
 func (k *copyKeeper) keepCopies(ctx context.Context) {
-	if k.cfg.CopiesPath == "" {
+	if k.copiesPath == "" {
 		return
 	}
 	var (
@@ -104,8 +104,8 @@ func (k *copyKeeper) keepCopies(ctx context.Context) {
 		if due || !slices.EqualFunc(copies, written, equalCopies) || len(copies) > 0 && time.Since(wroteAt) > outdatedAfter/3 {
 			err := k.writeCopies(copies)
 			if err != nil && !warned {
-				k.cfg.Log.WarnContext(ctx, "can't store which instances of lost nodes wait for another node; "+
-					"a restart may forget them; retrying", "path", k.cfg.CopiesPath, "err", err)
+				k.log.WarnContext(ctx, "can't store which instances of lost nodes wait for another node; "+
+					"a restart may forget them; retrying", "path", k.copiesPath, "err", err)
 			}
 			written, wroteAt, due, warned = copies, began, err != nil, err != nil
 		}
@@ -128,16 +128,16 @@ func (k *copyKeeper) keepCopies(ctx context.Context) {
 func (k *copyKeeper) keepLastCopies(ctx context.Context) {
 	voters, staying := k.cluster.Voters(), 0
 	for _, id := range voters {
-		if m, _ := k.member(id); id != k.cfg.NodeID && reachable(m) {
+		if m, _ := k.nodes.member(id); id != k.nodes.selfID && reachable(m) {
 			staying++
 		}
 	}
-	if self, _ := k.member(k.cfg.NodeID); self.State != "left" || len(voters) < 3 || staying > len(voters)/2 {
+	if self, _ := k.nodes.member(k.nodes.selfID); self.State != "left" || len(voters) < 3 || staying > len(voters)/2 {
 		return
 	}
 	copies, _ := k.copiesOf(func(string) bool { return true })
 	if err := k.writeCopies(copies); err != nil {
-		k.cfg.Log.WarnContext(ctx, "can't store which instances the other nodes run", "path", k.cfg.CopiesPath, "err", err)
+		k.log.WarnContext(ctx, "can't store which instances the other nodes run", "path", k.copiesPath, "err", err)
 	}
 }
 
@@ -150,7 +150,7 @@ func (k *copyKeeper) silentCopies() ([]*pb.ListCopiesResponse, map[string]ledger
 // positions include nodes without instances.
 func (k *copyKeeper) copiesOf(wanted func(id string) bool) (copies []*pb.ListCopiesResponse,
 	positions map[string]ledger.Position) {
-	if !slices.Contains(k.cluster.Voters(), k.cfg.NodeID) {
+	if !slices.Contains(k.cluster.Voters(), k.nodes.selfID) {
 		return nil, nil
 	}
 	positions = map[string]ledger.Position{}
@@ -165,7 +165,7 @@ func (k *copyKeeper) copiesOf(wanted func(id string) bool) (copies []*pb.ListCop
 		copies = append(copies, head)
 	}
 	for _, n := range k.fsm.Nodes() {
-		if id := n.GetNodeId(); id != k.cfg.NodeID && wanted(id) {
+		if id := n.GetNodeId(); id != k.nodes.selfID && wanted(id) {
 			positions[id] = k.ledger.Position(id)
 			keep(k.copyOf(id))
 		}
@@ -178,7 +178,7 @@ func equalCopies(a, b *pb.ListCopiesResponse) bool { return proto.Equal(a, b) }
 
 func (k *copyKeeper) writeCopies(copies []*pb.ListCopiesResponse) error {
 	if len(copies) == 0 {
-		err := os.Remove(k.cfg.CopiesPath)
+		err := os.Remove(k.copiesPath)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
@@ -193,22 +193,22 @@ func (k *copyKeeper) writeCopies(copies []*pb.ListCopiesResponse) error {
 	if age := k.orphansAge.get(); age != nil {
 		kept.SilentFor[""] = age
 	}
-	return keptfile.Write(k.cfg.CopiesPath, kept)
+	return keptfile.Write(k.copiesPath, kept)
 }
 
 // readCopies continues with the copies in the file. A damaged file is ignored, since the other
 // voters may have the same copies.
 func (k *copyKeeper) readCopies() {
-	if k.cfg.CopiesPath == "" {
+	if k.copiesPath == "" {
 		return
 	}
 	kept := &pb.KeptCopies{}
-	err := keptfile.Read(k.cfg.CopiesPath, kept)
+	err := keptfile.Read(k.copiesPath, kept)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
 	if err != nil {
-		k.cfg.Log.Warn("can't read which instances of lost nodes wait for another node; relying on the other voters",
+		k.log.Warn("can't read which instances of lost nodes wait for another node; relying on the other voters",
 			"err", err)
 		return
 	}

@@ -16,7 +16,7 @@ func TestOnlyVoterRemembersLostInstancesAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "copies")
 		s, _, c := leads(t)
-		s.cfg.CopiesPath = path
+		s.copies.copiesPath = path
 		for id, node := range map[string]string{"waits": "n1", "silent": "n2", "answers": "n3"} {
 			s.reporters.begin(node)
 			s.ledger.NodeListed(node, ledger.Position{BootID: "boot", Seq: 7}, []*pb.Instance{instance(id, node, 1, 1, running)})
@@ -58,8 +58,8 @@ func TestOnlyVoterRemembersLostInstancesAfterARestart(t *testing.T) {
 
 func TestDamagedCopiesAreIgnored(t *testing.T) {
 	s, _, _ := leads(t)
-	s.cfg.CopiesPath = filepath.Join(t.TempDir(), "copies")
-	if err := os.WriteFile(s.cfg.CopiesPath, []byte("no message"), 0o600); err != nil {
+	s.copies.copiesPath = filepath.Join(t.TempDir(), "copies")
+	if err := os.WriteFile(s.copies.copiesPath, []byte("no message"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s.copies.readCopies()

@@ -43,7 +43,7 @@ func (k *copyKeeper) keepOrphans(ctx context.Context, settled func() bool) {
 		}
 		theirs, err := k.leadersOrphans(ctx)
 		if err != nil {
-			k.cfg.Log.DebugContext(ctx, "the leader did not list the instances that no node has; retrying", "err", err)
+			k.log.DebugContext(ctx, "the leader did not list the instances that no node has; retrying", "err", err)
 		}
 		if err != nil || !theirs.settled {
 			clear(doubted)
@@ -58,8 +58,8 @@ func (k *copyKeeper) keepOrphans(ctx context.Context, settled func() bool) {
 // result is not settled if this node leads or is not a voter.
 func (k *copyKeeper) leadersOrphans(ctx context.Context) (orphanList, error) {
 	leader := k.cluster.Leadership()
-	m, known := k.member(leader.NodeID)
-	if leader.Self || !known || !slices.Contains(k.cluster.Voters(), k.cfg.NodeID) {
+	m, known := k.nodes.member(leader.NodeID)
+	if leader.Self || !known || !slices.Contains(k.cluster.Voters(), k.nodes.selfID) {
 		return orphanList{}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, copiesTimeout)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -25,7 +27,13 @@ const tellAfter = reportsEvery + time.Second
 
 // vacancy is the time without a leader, as this node sees it.
 type vacancy struct {
-	*base
+	nodes     *directory
+	cluster   Cluster
+	fsm       *raftfsm.FSM
+	local     LocalAgent
+	events    *EventLog
+	reporters *reporters
+	log       *slog.Logger
 
 	mu    sync.Mutex // guards the fields below
 	since time.Time
@@ -58,7 +66,7 @@ func (v *vacancy) leaderless() (time.Duration, <-chan struct{}) { return v.look(
 // which notices a death late, but the leader's agent then stops reporting at once.
 func (v *vacancy) led() bool {
 	leader := v.cluster.Leadership()
-	if leader.Hinted && v.votes() {
+	if leader.Hinted && v.nodes.votes() {
 		return v.reporters.reporting(leader.NodeID)
 	}
 	return leader.NodeID != ""
@@ -68,9 +76,9 @@ func (v *vacancy) led() bool {
 // without a leader goes by the agents' reports, because gossip notices a death late.
 func (v *vacancy) hears() func(cluster.Member) bool {
 	_, over := v.leaderless()
-	byReports := over != nil && v.votes()
+	byReports := over != nil && v.nodes.votes()
 	return func(m cluster.Member) bool {
-		return m.NodeID == v.cfg.NodeID || v.reporters.reporting(m.NodeID) || !byReports && reachable(m)
+		return m.NodeID == v.nodes.selfID || v.reporters.reporting(m.NodeID) || !byReports && reachable(m)
 	}
 }
 
@@ -101,12 +109,12 @@ func (v *vacancy) watchLeader(ctx context.Context) {
 // does that.
 func (v *vacancy) leaderLost() {
 	holders := v.copyHolders()
-	if len(holders) > 0 && holders[0].NodeID != v.cfg.NodeID || v.cluster.ClusterID() == "" {
+	if len(holders) > 0 && holders[0].NodeID != v.nodes.selfID || v.cluster.ClusterID() == "" {
 		return
 	}
 	reason, _ := v.whyLeaderless()
 	e := &pb.Event{
-		Type: "leader.lost", NodeId: v.cfg.NodeID, Name: v.cfg.NodeName, Details: map[string]string{"reason": reason},
+		Type: "leader.lost", NodeId: v.nodes.selfID, Name: v.nodes.selfName, Details: map[string]string{"reason": reason},
 	}
 	v.local.RecordEvent(e)
 	v.events.Add([]*pb.Event{e}) // without a vote, this node gets no reports
@@ -147,7 +155,7 @@ func (v *vacancy) whyLeaderless() (reason, advice string) {
 			silent = append(silent, m.Name)
 		}
 	}
-	return explainVacancy(len(voters), silent, v.cfg.NodeName)
+	return explainVacancy(len(voters), silent, v.nodes.selfName)
 }
 
 // NoLeader returns the error for a call that needs the leader while there is none.
@@ -211,14 +219,14 @@ func (v *vacancy) registered() []*pb.Node {
 	nodes := v.fsm.Nodes()
 	unknown := func(id string) bool { _, known := v.fsm.Node(id); return !known }
 	switch _, over := v.leaderless(); {
-	case over != nil && !v.votes():
+	case over != nil && !v.nodes.votes():
 		return nil
 	case over == nil || !slices.ContainsFunc(v.cluster.Voters(), unknown):
 		return nodes
 	}
 	all, err := v.cluster.LastKnown()
 	if err != nil {
-		v.cfg.Log.Warn("could not read the names of nodes from the raft log; some may be missing or outdated", "err", err)
+		v.log.Warn("could not read the names of nodes from the raft log; some may be missing or outdated", "err", err)
 		return nodes
 	}
 	return all

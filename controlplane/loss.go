@@ -3,8 +3,10 @@ package controlplane
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -12,8 +14,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -34,18 +38,26 @@ const (
 
 // lossWatch decides which nodes are lost.
 type lossWatch struct {
-	*term
-
-	copies   *copyKeeper
-	modules  *moduleKeeper
-	recovery *recovery
+	term      *term
+	nodes     *directory
+	cluster   Cluster
+	fsm       *raftfsm.FSM
+	local     LocalAgent
+	lossGrace *atomic.Int64
+	ledger    *ledger.Ledger
+	reporters *reporters
+	metrics   *metrics
+	log       *slog.Logger
+	copies    *copyKeeper
+	modules   *moduleKeeper
+	recovery  *recovery
 }
 
 // watchLosses declares nodes lost, while this node leads. A node is lost if gossip considers it
 // dead, a majority of the voters including this one has no report stream from it and can't reach
 // it, and that is still so after the grace period.
 func (w *lossWatch) watchLosses() {
-	if w.recovery.waitRecovered(w.ctx) != nil {
+	if w.recovery.waitRecovered(w.term.ctx) != nil {
 		return
 	}
 	var (
@@ -72,10 +84,10 @@ func (w *lossWatch) watchLosses() {
 			case tooMany:
 				if _, told := warned[id]; !told {
 					warned[id] = struct{}{}
-					w.cfg.Log.Warn("this node and most others lost contact with each other at the same time, so "+
+					w.log.Warn("this node and most others lost contact with each other at the same time, so "+
 						"this side may be the one that is cut off; nothing is started elsewhere until some nodes are back",
 						"peer", sus.member.Name)
-					w.clusterEvent(w.ctx, "node.unreachable", id, sus.member.Name, map[string]string{"reason": cutOff})
+					clusterEvent(w.term.ctx, w.local, "node.unreachable", id, sus.member.Name, map[string]string{"reason": cutOff})
 				}
 			case unsure:
 				if !sus.confirmed.IsZero() && !sus.expected {
@@ -93,7 +105,7 @@ func (w *lossWatch) watchLosses() {
 		select {
 		case <-changed:
 		case <-again:
-		case <-w.ctx.Done():
+		case <-w.term.ctx.Done():
 			return
 		}
 	}
@@ -120,7 +132,7 @@ func (w *lossWatch) follow(suspects map[string]*suspect, now time.Time) {
 		if !ok && w.ledger.Position(id).BootID != "" {
 			m = unseen(n)
 		}
-		if m.State != "dead" || id == w.cfg.NodeID || gone(n) {
+		if m.State != "dead" || id == w.nodes.selfID || gone(n) {
 			continue
 		}
 		dead[id] = struct{}{}
@@ -169,7 +181,7 @@ func (w *lossWatch) judgeAll(suspects map[string]*suspect) map[string]verdict {
 func (w *lossWatch) judge(sus *suspect, all map[string]*suspect) verdict {
 	missed, err := w.missed(sus.member.NodeID)
 	if err != nil {
-		w.cfg.Log.Warn("a node is dead, but a voter with newer records of it did not send them; retrying",
+		w.log.Warn("a node is dead, but a voter with newer records of it did not send them; retrying",
 			"peer", sus.member.Name, "err", err)
 	}
 	if !missed || err != nil {
@@ -202,7 +214,7 @@ func (w *lossWatch) tooManyVanished(sus *suspect, all map[string]*suspect) bool 
 		nodes[id] = true
 	}
 	for _, m := range w.cluster.Members() {
-		nodes[m.NodeID] = m.State != "left" && m.NodeID != w.cfg.NodeID
+		nodes[m.NodeID] = m.State != "left" && m.NodeID != w.nodes.selfID
 	}
 	others, vanished := 0, 0
 	for id, counts := range nodes {
@@ -229,7 +241,7 @@ func givenUp(n *pb.Node, security *pb.Security) bool {
 // those asked has them, and this node fetches them. In turn, they fetch this node's copy: once the
 // node is declared lost, older ones don't count, and this leader may fail in the next moment.
 func (w *lossWatch) missed(nodeID string) (bool, error) {
-	ours := w.copies.checkNode(w.ctx, nodeID)
+	ours := w.copies.checkNode(w.term.ctx, nodeID)
 	if !missing(ours) {
 		return false, nil
 	}
@@ -241,22 +253,22 @@ func (w *lossWatch) missed(nodeID string) (bool, error) {
 		mu sync.Mutex // guards votes
 	)
 	for _, id := range voters {
-		if id == w.cfg.NodeID {
+		if id == w.nodes.selfID {
 			mu.Lock()
 			votes++
 			mu.Unlock()
 			continue
 		}
-		m, ok := w.member(id)
+		m, ok := w.nodes.member(id)
 		if !ok || !reachable(m) {
 			continue
 		}
 		g.Go(func() error {
-			ctx, cancel := context.WithTimeout(w.ctx, 2*callTimeout) // the voter makes a call of its own
+			ctx, cancel := context.WithTimeout(w.term.ctx, 2*callTimeout) // the voter makes a call of its own
 			defer cancel()
-			seen, err := w.askAbout(ctx, m, req)
+			seen, err := w.nodes.askAbout(ctx, m, req)
 			if err != nil {
-				w.cfg.Log.Debug("a voter did not report whether it can reach a node", "peer", m.Name, "about", nodeID, "err", err)
+				w.log.Debug("a voter did not report whether it can reach a node", "peer", m.Name, "about", nodeID, "err", err)
 				return nil // so it has no vote
 			}
 			if !missing(seen) {
@@ -294,7 +306,7 @@ func (s *Server) CheckNode(ctx context.Context, req *pb.CheckNodeRequest) (*pb.C
 }
 
 func (k *copyKeeper) checkNode(ctx context.Context, nodeID string) *pb.CheckNodeResponse {
-	m, _ := k.lastKnown(nodeID)
+	m, _ := k.nodes.lastKnown(nodeID)
 	at := k.ledger.Position(nodeID)
 	seen := &pb.CheckNodeResponse{Alive: reachable(m), Reporting: k.reporters.reporting(nodeID), BootId: at.BootID, Seq: at.Seq}
 	seen.JournalVersion = k.ledger.JournalVersion(nodeID)
@@ -314,13 +326,13 @@ func (k *copyKeeper) checkNode(ctx context.Context, nodeID string) *pb.CheckNode
 // an answer. So does a timeout that this process noticed late: then it lacked CPU itself, and the
 // agent may have answered in time.
 func (k *copyKeeper) answers(ctx context.Context, m cluster.Member) bool {
-	if k.replaced(m) {
+	if k.nodes.replaced(m) {
 		return false
 	}
 	deadline := time.Now().Add(callTimeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	agent, err := k.agent(m)
+	agent, err := k.nodes.agent(m)
 	if err != nil {
 		return false
 	}
@@ -336,8 +348,8 @@ func (w *lossWatch) declareLost(m cluster.Member) bool {
 	if !ok || gone(n) {
 		return true
 	}
-	if err := w.cluster.VerifyLeader(w.ctx); err != nil {
-		w.cfg.Log.Warn("a node is lost, but this node may no longer be the leader; checking again", "peer", m.Name, "err", err)
+	if err := w.cluster.VerifyLeader(w.term.ctx); err != nil {
+		w.log.Warn("a node is lost, but this node may no longer be the leader; checking again", "peer", m.Name, "err", err)
 		return false
 	}
 	ran := slices.DeleteFunc(w.ledger.OnNode(m.NodeID), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
@@ -345,15 +357,15 @@ func (w *lossWatch) declareLost(m cluster.Member) bool {
 	cmd := &pb.Command{Op: &pb.Command_RaiseNodeEpoch{RaiseNodeEpoch: &pb.RaiseNodeEpoch{
 		NodeId: m.NodeID, FromEpoch: n.GetEpoch(), BootId: known.BootID, Seq: known.Seq, At: timestamppb.Now(),
 	}}}
-	if err := w.cluster.Apply(w.ctx, cmd); err != nil {
-		w.cfg.Log.Warn("a node is lost, but that could not be written to the Raft log; retrying", "peer", m.Name, "err", err)
+	if err := w.cluster.Apply(w.term.ctx, cmd); err != nil {
+		w.log.Warn("a node is lost, but that could not be written to the Raft log; retrying", "peer", m.Name, "err", err)
 		return false
 	}
 	w.ledger.EpochsRaised(w.fsm.Nodes(), w.reporters.reporting, time.Now()) // followEpochs may have done it already
-	w.cfg.Log.Warn("a node was lost; its instances are started elsewhere", "peer", m.Name, "peer_id", m.NodeID,
+	w.log.Warn("a node was lost; its instances are started elsewhere", "peer", m.Name, "peer_id", m.NodeID,
 		"instances", len(ran))
 	w.metrics.losses.Inc()
-	w.clusterEvent(w.ctx, "node.lost", m.NodeID, m.Name, nil)
+	clusterEvent(w.term.ctx, w.local, "node.lost", m.NodeID, m.Name, nil)
 	for _, i := range ran {
 		if i.GetSpec().GetRestartPolicy().GetPolicyType() == pb.PolicyType_POLICY_TYPE_NEVER {
 			w.local.RecordEvent(&pb.Event{

@@ -1,13 +1,20 @@
 package controlplane
 
 import (
+	"log/slog"
+
 	"github.com/wasmatrix/wasmatrix/cluster"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
 // memberWatch follows what gossip says about the members.
 type memberWatch struct {
-	*term
+	term    *term
+	cluster Cluster
+	fsm     *raftfsm.FSM
+	local   LocalAgent
+	log     *slog.Logger
 
 	seen map[string]string // by node id, the last state
 }
@@ -31,7 +38,7 @@ func (w *memberWatch) watchMembers() {
 		first = false
 		select {
 		case <-changed:
-		case <-w.ctx.Done():
+		case <-w.term.ctx.Done():
 			return
 		}
 	}
@@ -43,7 +50,7 @@ func (w *memberWatch) memberChanged(m cluster.Member, wasThere, first bool) {
 	switch m.State {
 	case "alive":
 		if !wasThere {
-			w.clusterEvent(w.ctx, "node.joined", m.NodeID, m.Name, map[string]string{"rpc_addr": m.RPCAddr})
+			clusterEvent(w.term.ctx, w.local, "node.joined", m.NodeID, m.Name, map[string]string{"rpc_addr": m.RPCAddr})
 			// A node that restarts quickly may register before gossip has announced its return. Then
 			// the case below has overwritten its state.
 			if n, ok := w.fsm.Node(m.NodeID); ok && n.GetState() == pb.NodeState_NODE_STATE_LEFT {
@@ -55,14 +62,14 @@ func (w *memberWatch) memberChanged(m cluster.Member, wasThere, first bool) {
 			w.setNodeState(m, pb.NodeState_NODE_STATE_LEFT)
 		}
 		if !first {
-			w.clusterEvent(w.ctx, "node.left", m.NodeID, m.Name, nil)
+			clusterEvent(w.term.ctx, w.local, "node.left", m.NodeID, m.Name, nil)
 		}
 	}
 }
 
 func (w *memberWatch) setNodeState(m cluster.Member, state pb.NodeState) {
 	set := &pb.SetNodeState{NodeId: m.NodeID, State: state}
-	if err := w.cluster.Apply(w.ctx, &pb.Command{Op: &pb.Command_SetNodeState{SetNodeState: set}}); err != nil {
-		w.cfg.Log.Warn("could not record in the Raft log that a node left or returned", "peer", m.Name, "err", err)
+	if err := w.cluster.Apply(w.term.ctx, &pb.Command{Op: &pb.Command_SetNodeState{SetNodeState: set}}); err != nil {
+		w.log.Warn("could not record in the Raft log that a node left or returned", "peer", m.Name, "err", err)
 	}
 }

@@ -33,7 +33,7 @@ func (c localLog) Apply(_ context.Context, cmd *pb.Command) error {
 // Otherwise it would get no instances until it registers again, which takes up to 45 s.
 func TestNodeThatRegistersBeforeGossipAnnouncesItIsActive(t *testing.T) {
 	s, l, c := leads(t)
-	s.cluster = localLog{c, s.fsm}
+	surroundingsOf(s).Cluster = localLog{c, s.fsm}
 	m := c.members[1]
 	m.State = "left" // gossip is late: the node has registered again
 	l.members.memberChanged(m, true, false)
@@ -47,7 +47,7 @@ func TestNodeThatRegistersBeforeGossipAnnouncesItIsActive(t *testing.T) {
 // Its old node's instances were lost: the metadata forgot the node before anybody declared it lost.
 func TestHostThatLostItsDataReplacesItsOldNode(t *testing.T) {
 	s, l, c := leads(t)
-	s.cluster = localLog{c, s.fsm}
+	surroundingsOf(s).Cluster = localLog{c, s.fsm}
 	old := &c.members[1]
 	old.Name, old.RPCAddr = "b3", newModuleAgent(t, "b3", s.peers).addr
 	write(t, s.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{
@@ -75,7 +75,7 @@ func TestHostThatLostItsDataReplacesItsOldNode(t *testing.T) {
 	back := *old
 	back.NodeID, back.State = id, "alive"
 	c.members = append(c.members, back)
-	s.cluster = localLog{c, s.fsm}
+	surroundingsOf(s).Cluster = localLog{c, s.fsm}
 	l.recovery.answered[id] = struct{}{}
 	if err := register(old.RPCAddr); err != nil {
 		t.Fatalf("the old node is dead: %v", err)

@@ -3,15 +3,19 @@ package controlplane
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 const (
@@ -45,8 +49,15 @@ type moduleRepairs struct {
 
 // moduleKeeper makes sure that nodes hold and compile the modules that they may need.
 type moduleKeeper struct {
-	*term
-
+	term      *term
+	nodes     *directory
+	cluster   Cluster
+	peers     *rpc.Peers
+	lossGrace *atomic.Int64
+	ledger    *ledger.Ledger
+	metrics   *metrics
+	log       *slog.Logger
+	interval  time.Duration // of its rounds
 	inventory *inventory
 	placer    *placer
 	recovery  *recovery
@@ -64,7 +75,7 @@ type moduleKeeper struct {
 // need, while this node leads. It also tells all nodes which modules are referenced, so that they
 // can delete the others.
 func (k *moduleKeeper) maintainModules() {
-	if k.recovery.waitRecovered(k.ctx) != nil {
+	if k.recovery.waitRecovered(k.term.ctx) != nil {
 		return
 	}
 	care := &moduleRepairs{
@@ -85,7 +96,7 @@ func (k *moduleKeeper) maintainModules() {
 // waitForRound waits for the next round, which comes early if the voters change or nodes have
 // fetched modules. It returns false when the leadership ends.
 func (k *moduleKeeper) waitForRound(changed, fetched <-chan struct{}, voters []string) bool {
-	again := time.NewTimer(k.cfg.ModuleRound)
+	again := time.NewTimer(k.interval)
 	defer again.Stop()
 	var settled <-chan time.Time
 	for {
@@ -103,14 +114,14 @@ func (k *moduleKeeper) waitForRound(changed, fetched <-chan struct{}, voters []s
 			return true
 		case <-again.C:
 			return true
-		case <-k.ctx.Done():
+		case <-k.term.ctx.Done():
 			return false
 		}
 	}
 }
 
 func (k *moduleKeeper) reachableVoters() []string {
-	voters := slices.DeleteFunc(slices.Clone(k.cluster.Voters()), func(id string) bool { return !k.orderable(id) })
+	voters := slices.DeleteFunc(slices.Clone(k.cluster.Voters()), func(id string) bool { return !k.nodes.orderable(id) })
 	slices.Sort(voters)
 	return voters
 }
@@ -121,13 +132,13 @@ func (k *moduleKeeper) moduleRound(care *moduleRepairs, voters []string) {
 	complete := k.recovery.knowsAll() // check this first: then the ledger already has everything it covers
 	uses := k.inventory.moduleUses()
 	referenced, prepare := slices.Sorted(maps.Keys(uses)), k.prepare(voters, uses)
-	held := k.inventory.askHoldings(k.ctx, func(ctx context.Context, m cluster.Member, c pb.ModuleServiceClient) (stock, error) {
+	held := k.inventory.askHoldings(k.term.ctx, func(ctx context.Context, m cluster.Member, c pb.ModuleServiceClient) (stock, error) {
 		resp, err := c.KeepModules(ctx, &pb.KeepModulesRequest{
-			Fence: k.fence, ModuleHashes: referenced, Complete: complete, PrepareHashes: prepare[m.NodeID],
+			Fence: k.term.fence, ModuleHashes: referenced, Complete: complete, PrepareHashes: prepare[m.NodeID],
 		})
 		return stock{resp.GetModules(), resp.GetPreparedHashes()}, err
 	})
-	if k.ctx.Err() != nil {
+	if k.term.ctx.Err() != nil {
 		return
 	}
 	k.mu.Lock()
@@ -147,7 +158,7 @@ func (k *moduleKeeper) moduleRound(care *moduleRepairs, voters []string) {
 			wanted[id] = struct{}{}
 		}
 		for id := range wanted {
-			m, ok := k.member(id)
+			m, ok := k.nodes.member(id)
 			holds := slices.ContainsFunc(holders, func(h cluster.Member) bool { return h.NodeID == id })
 			if ok && reachable(m) && !held.isSilent(id) && !holds {
 				k.repair(care, m, hash, holders)
@@ -171,7 +182,7 @@ func (k *moduleKeeper) warnOfLost(care *moduleRepairs, uses map[string]*moduleUs
 		}
 		care.lost[hash] = struct{}{}
 		_, who := k.inventory.whoReferences(hash, func(i *pb.Instance) bool { return use.live == 0 || fact.Live(i.GetStatus()) })
-		k.cfg.Log.Warn("no reachable node has a module that instances need; push it again with wasmatrix module push",
+		k.log.Warn("no reachable node has a module that instances need; push it again with wasmatrix module push",
 			"module", hash, "instances", use.live, "referenced_by", who)
 	}
 }
@@ -191,7 +202,7 @@ func (k *moduleKeeper) repair(care *moduleRepairs, m cluster.Member, hash string
 		case care.turns <- struct{}{}:
 			err = k.ensureModule(m, hash, holders)
 			<-care.turns
-		case <-k.ctx.Done():
+		case <-k.term.ctx.Done():
 		}
 		care.mu.Lock()
 		_, failedBefore := care.failing[key]
@@ -203,16 +214,16 @@ func (k *moduleKeeper) repair(care *moduleRepairs, m cluster.Member, hash string
 			care.fetched <- struct{}{}
 		}
 		care.mu.Unlock()
-		if err != nil && k.ctx.Err() == nil {
+		if err != nil && k.term.ctx.Err() == nil {
 			k.metrics.repairsFailed.Inc()
 		}
 		switch {
-		case k.ctx.Err() != nil:
+		case k.term.ctx.Err() != nil:
 		case err == nil:
 			k.metrics.repairs.Inc()
-			k.cfg.Log.Info("a node fetched a module that it was missing", "module", hash, "peer", m.Name)
+			k.log.Info("a node fetched a module that it was missing", "module", hash, "peer", m.Name)
 		case !failedBefore:
-			k.cfg.Log.Warn("a node could not fetch a module that it is missing; retrying", "module", hash,
+			k.log.Warn("a node could not fetch a module that it is missing; retrying", "module", hash,
 				"peer", m.Name, "err", err)
 		}
 	})
@@ -227,10 +238,10 @@ func (k *moduleKeeper) ensureModule(m cluster.Member, hash string, holders []clu
 	for _, n := range rand.Perm(len(holders)) { //nolint:gosec // only so that not all fetch from the same
 		sources = append(sources, &pb.ModuleSource{NodeId: holders[n].NodeID, RpcAddr: holders[n].RPCAddr})
 	}
-	ctx, cancel := context.WithTimeoutCause(k.ctx, repairTimeout, errors.New("the node took too long to fetch the module"))
+	ctx, cancel := context.WithTimeoutCause(k.term.ctx, repairTimeout, errors.New("the node took too long to fetch the module"))
 	defer cancel()
 	_, err = pb.NewModuleServiceClient(conn).EnsureModule(ctx,
-		&pb.EnsureModuleRequest{Fence: k.fence, ModuleHash: hash, Sources: sources})
+		&pb.EnsureModuleRequest{Fence: k.term.fence, ModuleHash: hash, Sources: sources})
 	return err
 }
 
@@ -262,7 +273,7 @@ func (k *moduleKeeper) moduleSources(spec *pb.InstanceSpec, named []string) []*p
 		holders = append(holders, k.keepsModule(hash)...)
 	}
 	for _, id := range uniqueStrings(holders) {
-		if m, ok := k.member(id); ok && reachable(m) {
+		if m, ok := k.nodes.member(id); ok && reachable(m) {
 			sources = append(sources, &pb.ModuleSource{NodeId: id, RpcAddr: m.RPCAddr})
 		}
 	}

@@ -38,7 +38,7 @@ func (st *starter) nextAfterRefusal(ctx context.Context, call *ledger.Call, out 
 	if err != nil {
 		return nil // the agent's error is more helpful
 	}
-	st.cfg.Log.WarnContext(ctx, "an agent rejected a start or can't be reached; retrying", "instance_id", i.GetInstanceId(),
+	st.log.WarnContext(ctx, "an agent rejected a start or can't be reached; retrying", "instance_id", i.GetInstanceId(),
 		"peer", i.GetNodeName(), "next", next.GetNodeName(), "err", reason)
 	call.Repeated = !neverReceived(call, out.err)
 	return next

@@ -38,7 +38,7 @@ func (refusingConn) Close() error { return nil }
 func TestStartEndsIfAgentsRefuseEveryGeneration(t *testing.T) {
 	s, _, c := leads(t)
 	var orders atomic.Int64
-	s.peers = rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return refusingConn{orders: &orders}, nil })
+	surroundingsOf(s).dial = func(string, string) (rpc.Conn, error) { return refusingConn{orders: &orders}, nil }
 	for n := range c.members {
 		c.members[n].RPCAddr = "10.0.0.1:7401"
 	}

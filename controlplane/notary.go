@@ -3,6 +3,7 @@ package controlplane
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -28,8 +29,11 @@ const adoptLook = time.Second
 
 // notary signs the orders of one leadership, and checks the proofs of records.
 type notary struct {
-	*term
-
+	term     *term
+	cluster  Cluster
+	fsm      *raftfsm.FSM
+	ledger   *ledger.Ledger
+	log      *slog.Logger
 	recovery *recovery
 
 	rules   atomic.Pointer[proofRules]
@@ -43,12 +47,6 @@ type proofRules struct {
 	setting string
 }
 
-func newNotary(t *term, r *recovery) *notary {
-	n := &notary{term: t, recovery: r}
-	n.follow()
-	return n
-}
-
 // follow brings the rules up to date with the metadata.
 func (n *notary) follow() {
 	setting := n.fsm.Setting(raftfsm.SettingAdopted)
@@ -57,7 +55,7 @@ func (n *notary) follow() {
 	}
 	adopted, err := raftfsm.ReadAdopted(setting)
 	if err != nil {
-		n.cfg.Log.Error("could not read which instances older versions have started; start those with secrets again", "err", err)
+		n.log.Error("could not read which instances older versions have started; start those with secrets again", "err", err)
 	}
 	n.rules.Store(&proofRules{fact.NewSigner(n.fsm.Security().GetAuthorityKey(), adopted), setting})
 }
@@ -103,14 +101,14 @@ func noProof(i *pb.Instance) string {
 
 // run begins to ask for proofs as soon as that is possible. It returns when the leadership ends.
 func (n *notary) run() {
-	if n.recovery.waitRecovered(n.ctx) != nil {
+	if n.recovery.waitRecovered(n.term.ctx) != nil {
 		return
 	}
 	present := map[string]time.Time{} // by id, when an older node was last in the cluster
-	for n.ctx.Err() == nil {
+	for n.term.ctx.Err() == nil {
 		changed := n.fsm.Changed()
-		if err := n.adopt(present); err != nil && n.ctx.Err() == nil {
-			n.cfg.Log.Warn("could not begin to ask for the proofs of instances; retrying", "err", err)
+		if err := n.adopt(present); err != nil && n.term.ctx.Err() == nil {
+			n.log.Warn("could not begin to ask for the proofs of instances; retrying", "err", err)
 		}
 		var again <-chan time.Time
 		if !n.asks() {
@@ -119,7 +117,7 @@ func (n *notary) run() {
 		select {
 		case <-changed:
 		case <-again:
-		case <-n.ctx.Done():
+		case <-n.term.ctx.Done():
 		}
 	}
 }
@@ -144,7 +142,7 @@ func (n *notary) adopt(present map[string]time.Time) error {
 		return nil
 	}
 	defer n.follow()
-	return n.cluster.Apply(n.ctx, raftfsm.PutAdopted(n.rules.Load().Adopt(n.ledger.Copies())))
+	return n.cluster.Apply(n.term.ctx, raftfsm.PutAdopted(n.rules.Load().Adopt(n.ledger.Copies())))
 }
 
 // olderNodes returns the nodes whose version lacks proofs, and that may run instances again.
@@ -174,7 +172,7 @@ func (n *notary) admitVoter(ctx context.Context, nodeID string) error {
 		return nil
 	}
 	defer n.follow()
-	return n.putSetting(ctx, raftfsm.SettingAdopted, "")
+	return putSetting(ctx, n.cluster, raftfsm.SettingAdopted, "")
 }
 
 // isVoterItself reports whether a call comes directly from a node that may vote.

@@ -43,7 +43,7 @@ type notarized struct {
 func leadsWithOlder(t *testing.T, older ...string) notarized {
 	t.Helper()
 	s, l, c := leads(t)
-	s.cluster = storingCluster{c, func(cmd *pb.Command) { write(t, s.fsm, cmd) }}
+	surroundingsOf(s).Cluster = storingCluster{c, func(cmd *pb.Command) { write(t, s.fsm, cmd) }}
 	secret, err := raftfsm.PutSecret(&pb.Secret{Name: "key", Value: "value"})
 	if err != nil {
 		t.Fatal(err)
@@ -82,7 +82,7 @@ func (n notarized) reports(nodeID string, signed bool) *pb.Instance {
 	if signed {
 		i.Proof = n.notary.sign(i, nil)
 	}
-	n.ledger.Heard(i)
+	n.s.ledger.Heard(i)
 	return i
 }
 
@@ -100,13 +100,13 @@ func (n notarized) reserve(start rollout.Start) (*ledger.Call, error) {
 func TestOnlyWhatFollowsFromAProvenRecordGetsSecrets(t *testing.T) {
 	const updateID = "0190a000-0000-7000-8000-000000000002"
 	next := func(n notarized, u *pb.Update, start int) (*ledger.Call, error) {
-		return n.reserve(rollout.Next(u, n.ledger.All()).Starts[start])
+		return n.reserve(rollout.Next(u, n.s.ledger.All()).Starts[start])
 	}
 	for way, follow := range map[string]func(notarized) (*ledger.Call, error){
 		"drain": func(n notarized) (*ledger.Call, error) { return n.plans.Move(onceID, "n1", onNode("n2")) },
 		"loss": func(n notarized) (*ledger.Call, error) {
 			lose(n.t, n.s, "n1")
-			return n.plans.Relocate(n.ledger.Get(onceID), n.orderable, onNode("n2"))
+			return n.plans.Relocate(n.s.ledger.Get(onceID), n.s.orderable, onNode("n2"))
 		},
 		"refusal": func(n notarized) (*ledger.Call, error) {
 			call, err := n.plans.Move(onceID, "n1", onNode("n2"))
@@ -120,7 +120,7 @@ func TestOnlyWhatFollowsFromAProvenRecordGetsSecrets(t *testing.T) {
 		},
 		"more instances": func(n notarized) (*ledger.Call, error) { return next(n, &pb.Update{UpdateId: updateID, Count: 2}, 0) },
 		"undo": func(n notarized) (*ledger.Call, error) {
-			starts, _ := rollout.Undo(&pb.Update{UpdateId: onceID}, n.ledger.All())
+			starts, _ := rollout.Undo(&pb.Update{UpdateId: onceID}, n.s.ledger.All())
 			return n.reserve(starts[0])
 		},
 	} {
@@ -145,7 +145,7 @@ func TestOnlyWhatFollowsFromAProvenRecordGetsSecrets(t *testing.T) {
 func TestUpdateWithoutSecretsGivesNoProofToAMadeUpInstance(t *testing.T) {
 	n := leadsWithOlder(t)
 	n.reports("n1", false).Spec.Secrets = nil
-	call, err := n.reserve(rollout.Next(&pb.Update{UpdateId: onceID, Count: 2}, n.ledger.All()).Starts[0])
+	call, err := n.reserve(rollout.Next(&pb.Update{UpdateId: onceID, Count: 2}, n.s.ledger.All()).Starts[0])
 	if err != nil || n.notary.proven(call.Reserved()) {
 		t.Errorf("the start is %v, %v", call, err)
 	}
@@ -177,13 +177,13 @@ func TestNodeGetsNoSecretsForAnInstanceThatHasMovedOrStopped(t *testing.T) {
 	}
 	moved := proto.CloneOf(call.Reserved())
 	moved.Revision, moved.Status = 1, running
-	n.ledger.Heard(moved, first)
+	n.s.ledger.Heard(moved, first)
 	if err := n.fetch(onceID, "n1"); rpc.CodeOf(err) != rpc.InstanceNotFound {
 		t.Errorf("after the move: %v", err)
 	}
 	stopped := proto.CloneOf(moved)
 	stopped.Revision, stopped.Status = 2, pb.InstanceStatus_INSTANCE_STATUS_STOPPED
-	n.ledger.Heard(stopped)
+	n.s.ledger.Heard(stopped)
 	if err := n.fetch(onceID, "n2"); rpc.CodeOf(err) != rpc.InstanceNotFound {
 		t.Errorf("after the stop: %v", err)
 	}
@@ -201,12 +201,12 @@ func TestProofsAreNeededOnceOlderNodesAreGoneForAnHour(t *testing.T) {
 		if time.Sleep(ledger.KeepLost - time.Second); n.look(present) {
 			t.Fatal("the older node may only be restarting")
 		}
-		if time.Sleep(time.Second); !n.look(present) || len(n.notary.warnings()) > 0 || !n.notary.proven(n.ledger.Get(onceID)) {
+		if time.Sleep(time.Second); !n.look(present) || len(n.notary.warnings()) > 0 || !n.notary.proven(n.s.ledger.Get(onceID)) {
 			t.Fatal("the leader doesn't ask for proofs, or hasn't adopted the instance")
 		}
 		n.install("n1", false)
-		if _, err := n.plans.Relocate(n.ledger.Get(onceID), n.orderable,
-			n.placer.choose(n.ledger.Get(onceID).GetSpec(), "me", "n2", "n3")); err == nil || !n.look(present) {
+		if _, err := n.plans.Relocate(n.s.ledger.Get(onceID), n.s.orderable,
+			n.placer.choose(n.s.ledger.Get(onceID).GetSpec(), "me", "n2", "n3")); err == nil || !n.look(present) {
 			t.Errorf("after its return, asks is %t, and a start there returns %v", n.notary.asks(), err)
 		}
 	})

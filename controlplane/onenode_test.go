@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -34,7 +33,7 @@ func leads(t *testing.T) (*Server, *lead, simulatedCluster) {
 		}}}})
 		c.members = append(c.members, cluster.Member{NodeID: id, Name: id, State: "alive"})
 	}
-	s := New(Config{NodeID: "me", NodeName: "me", Log: slog.New(slog.DiscardHandler)}, c, fsm, rpc.NewPeers(nil), discardEvents{})
+	s := surrounded(Config{NodeID: "me", NodeName: "me"}, c, fsm)
 	l := s.newLead(t.Context(), 1, time.Now())
 	close(l.recovery.recovered)
 	for _, m := range c.members {

@@ -15,7 +15,11 @@ import (
 
 // orders sends orders about instances to agents, and enters their answers into the ledger.
 type orders struct {
-	*term
+	term   *term
+	nodes  *directory
+	local  LocalAgent
+	ledger *ledger.Ledger
+	plans  *ledger.Term
 }
 
 // startOutcome is the result of one order to one agent.
@@ -41,11 +45,11 @@ func (o startOutcome) failure(id string) *rpc.Error {
 // orderStart orders an agent to start instances.
 func (od *orders) orderStart(ctx context.Context, nodeID string, spec *pb.InstanceSpec,
 	orders []*pb.StartOrder, sources []*pb.ModuleSource) startOutcome {
-	m, ok := od.member(nodeID)
+	m, ok := od.nodes.member(nodeID)
 	if !ok {
 		return startOutcome{err: rpc.Errorf(rpc.CommunicationFailure, "node %s is no longer a member", nodeID)}
 	}
-	agent, err := od.agent(m)
+	agent, err := od.nodes.agent(m)
 	if err != nil {
 		return startOutcome{err: err}
 	}
@@ -90,8 +94,8 @@ func (od *orders) settle(call *ledger.Call, out startOutcome) {
 		od.plans.Unanswered(call, fail(rpc.Internal, "node "+name+" did not report the result"), time.Now())
 	default:
 		e := rpc.FromError(out.err)
-		if od.ctx.Err() != nil { // the leadership ended during the call
-			e = rpc.FromError(od.notLeading())
+		if od.term.ctx.Err() != nil { // the leadership ended during the call
+			e = rpc.FromError(od.nodes.notLeading())
 		}
 		failure := fail(e.Code, "node "+name+": "+e.Message)
 		if outcomeUnknown(e.Code) && !neverReceived(call, out.err) || fact.StopsOnPartition(reserved.GetSpec()) {
@@ -120,7 +124,7 @@ type stopOrder struct {
 // later orders to start it; without moved, these instances are returned.
 func (od *orders) orderStop(ctx context.Context, m cluster.Member, instances []*pb.Instance,
 	how stopOrder) (unknown []*pb.Instance, err error) {
-	agent, err := od.agent(m)
+	agent, err := od.nodes.agent(m)
 	if err != nil {
 		return nil, err
 	}
@@ -162,16 +166,16 @@ func (od *orders) orderStop(ctx context.Context, m cluster.Member, instances []*
 // start elsewhere. The agent keeps it on hold, and resumes it if this leader says that the other
 // start failed.
 func (od *orders) orderHold(ctx context.Context, i *pb.Instance) error {
-	m, ok := od.member(i.GetNodeId())
+	m, ok := od.nodes.member(i.GetNodeId())
 	if !ok || !reachable(m) {
 		return rpc.Errorf(rpc.CommunicationFailure, "node %s can't be reached", i.GetNodeName())
 	}
-	agent, err := od.agent(m)
+	agent, err := od.nodes.agent(m)
 	if err != nil {
 		return err
 	}
 	_, err = agent.StopInstance(ctx, &pb.NodeAgentServiceStopInstanceRequest{
-		Fence: od.fenceFor(m.NodeID), InstanceIds: []string{i.GetInstanceId()}, Hold: true,
+		Fence: od.term.fenceFor(m.NodeID), InstanceIds: []string{i.GetInstanceId()}, Hold: true,
 	})
 	return err
 }

@@ -40,12 +40,12 @@ func (rg *registrar) replaceOutdated(ctx context.Context, nodeID string, journal
 	if err := rg.recovery.waitRecovered(ctx); err != nil {
 		return err
 	}
-	m, _ := rg.lastKnown(nodeID)
+	m, _ := rg.nodes.lastKnown(nodeID)
 	n, registered := rg.fsm.Node(nodeID)
 	if known := rg.ledger.Position(nodeID); !registered || n.GetLostBootId() == known.BootID && n.GetLostSeq() == known.Seq {
 		return nil // the node repeats its registration
 	}
-	rg.cfg.Log.WarnContext(ctx, "a node returned with older data than before, probably from a backup or a snapshot; "+
+	rg.log.WarnContext(ctx, "a node returned with older data than before, probably from a backup or a snapshot; "+
 		"the cluster's newer records replace it", "peer", m.Name)
 	if !rg.losses.declareLost(m) {
 		return rpc.Errorf(rpc.CommunicationFailure, "node %s has older data than the cluster knows of; try again", m.Name)
@@ -117,13 +117,13 @@ func (k *copyKeeper) latestJournal(ctx context.Context, nodeID string) (voter cl
 		mu     sync.Mutex // guards the results
 	)
 	for _, id := range k.cluster.Voters() {
-		m, _ := k.lastKnown(id)
+		m, _ := k.nodes.lastKnown(id)
 		// Gossip may need longer than an election to see a voter.
-		if id == k.cfg.NodeID || id == nodeID || !reachable(m) && time.Since(k.started) > unseenWithin {
+		if id == k.nodes.selfID || id == nodeID || !reachable(m) && time.Since(k.started) > unseenWithin {
 			continue
 		}
 		asking.Go(func() {
-			seen, err := k.askAbout(ctx, m, &pb.CheckNodeRequest{NodeId: nodeID})
+			seen, err := k.nodes.askAbout(ctx, m, &pb.CheckNodeRequest{NodeId: nodeID})
 			mu.Lock()
 			defer mu.Unlock()
 			all = all && (err == nil || !reachable(m))

@@ -15,8 +15,8 @@ import (
 func TestJournalWaitsForALiveVoterThatHasNotAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l, c := leads(t)
-		s.cluster = threeVoters{c, "me"}
-		s.peers = rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return nil, context.Canceled })
+		surroundingsOf(s).Cluster = threeVoters{c, "me"}
+		surroundingsOf(s).dial = func(string, string) (rpc.Conn, error) { return nil, context.Canceled }
 		waits := func(nodeID string) bool {
 			return l.registrar.replaceOutdated(t.Context(), nodeID, &pb.JournalState{Version: 3, Recovered: true}) != nil
 		}

@@ -9,13 +9,17 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // placer describes the nodes to [placement.Place], and explains its refusals.
 type placer struct {
-	*term
-
+	nodes    *directory
+	cluster  Cluster
+	fsm      *raftfsm.FSM
+	board    *board
+	metrics  *metrics
 	notary   *notary
 	recovery *recovery
 }
@@ -70,11 +74,11 @@ func (p *placer) candidates(now ledger.Now, spec *pb.InstanceSpec) []placement.C
 			MaxMemory:    n.GetLimits().GetMaxMemoryBytes(),
 			MaxCPU:       uint64(n.GetLimits().GetMaxCpuMillicores()),
 			SameName:     spread[n.GetNodeId()],
-			BadDisk:      p.Vitals(n.GetNodeId()).GetDiskProblem() != "",
+			BadDisk:      p.board.node(n.GetNodeId()).GetDiskProblem() != "",
 		}
 		m, known := members[n.GetNodeId()]
 		switch {
-		case p.isDraining(n):
+		case p.nodes.isDraining(n):
 			c.Refusal = "it is draining"
 		case !known || m.State != "alive":
 			c.Refusal = "it is not alive"

@@ -104,15 +104,15 @@ func (k *moduleKeeper) expectLoss(nodeID string) {
 	live := slices.DeleteFunc(k.ledger.OnNode(nodeID), func(i *pb.Instance) bool { return !fact.Live(i.GetStatus()) })
 	var nodes []placement.Candidate
 	k.ledger.Look(func(now ledger.Now) { nodes = k.placer.candidates(now, nil) })
-	ctx, cancel := context.WithTimeout(k.ctx, time.Duration(k.lossGrace.Load()))
+	ctx, cancel := context.WithTimeout(k.term.ctx, time.Duration(k.lossGrace.Load()))
 	defer cancel()
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for id, modules := range byNode(preparations(live, nodes, k.cluster.Voters())) {
-		m, _ := k.member(id)
+		m, _ := k.nodes.member(id)
 		calls.Go(func() {
 			if err := k.loadModules(ctx, m, modules[:min(mostLoaded, len(modules))]); err != nil {
-				k.cfg.Log.Debug("a node did not load modules in advance", "peer", m.Name, "err", err)
+				k.log.Debug("a node did not load modules in advance", "peer", m.Name, "err", err)
 			}
 		})
 	}
@@ -124,7 +124,7 @@ func (k *moduleKeeper) loadModules(ctx context.Context, m cluster.Member, module
 		return err
 	}
 	for _, hash := range modules {
-		req := &pb.EnsureModuleRequest{Fence: k.fence, ModuleHash: hash, Load: true}
+		req := &pb.EnsureModuleRequest{Fence: k.term.fence, ModuleHash: hash, Load: true}
 		if _, err := pb.NewModuleServiceClient(conn).EnsureModule(ctx, req); err != nil {
 			return err
 		}

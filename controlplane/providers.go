@@ -3,6 +3,7 @@ package controlplane
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -81,7 +83,7 @@ func (p *providerService) StartProvider(ctx context.Context, req *pb.StartProvid
 	if err != nil {
 		return nil, err
 	}
-	s.clusterEvent(ctx, "provider.started", s.cfg.NodeID, now.GetProviderId(),
+	clusterEvent(ctx, s.local, "provider.started", s.cfg.NodeID, now.GetProviderId(),
 		map[string]string{"provider_type": now.GetProviderType()})
 	return &pb.StartProviderResponse{Provider: status}, nil
 }
@@ -106,7 +108,7 @@ func (p *providerService) StopProvider(ctx context.Context, req *pb.StopProvider
 	if err != nil {
 		return nil, err
 	}
-	s.clusterEvent(ctx, "provider.stopped", s.cfg.NodeID, now.GetProviderId(),
+	clusterEvent(ctx, s.local, "provider.stopped", s.cfg.NodeID, now.GetProviderId(),
 		map[string]string{"provider_type": now.GetProviderType()})
 	return &pb.StopProviderResponse{Provider: status}, nil
 }
@@ -170,8 +172,13 @@ func (p *providerService) ListProviders(_ context.Context, req *pb.ListProviders
 
 // providerKeeper changes providers, and keeps the provider table of all nodes up to date.
 type providerKeeper struct {
-	*term
-
+	term     *term
+	nodes    *directory
+	cluster  Cluster
+	fsm      *raftfsm.FSM
+	board    *board
+	log      *slog.Logger
+	version  string
 	registry *providerRegistry
 
 	moreProviders chan struct{} // has a token when all nodes should be sent the table immediately
@@ -210,8 +217,8 @@ func (k *providerKeeper) putProvider(ctx context.Context, p *pb.Provider) (*pb.P
 		}
 	}
 	p.Revision++
-	p.Version = k.cfg.Version
-	ctx, cancel := k.whileLeading(ctx)
+	p.Version = k.version
+	ctx, cancel := k.term.whileLeading(ctx)
 	defer cancel()
 	if err := k.cluster.Apply(ctx,
 		&pb.Command{Op: &pb.Command_PutProvider{PutProvider: &pb.PutProvider{Provider: p}}}); err != nil {
@@ -243,7 +250,7 @@ func (k *providerKeeper) providerStatus(p *pb.Provider) *pb.ProviderStatus {
 		return status
 	}
 	if err != nil { // written by a newer version
-		status.Failures[k.cfg.NodeName] = err.Error()
+		status.Failures[k.nodes.selfName] = err.Error()
 	}
 	places := k.registry.placesOf(p)
 	status.Nodes = namesOf(places)
@@ -264,7 +271,7 @@ func (k *providerKeeper) providerStatus(p *pb.Provider) *pb.ProviderStatus {
 // while this node leads.
 func (k *providerKeeper) keepProviders() {
 	for !k.seedProviders() || !k.keepReplicas() {
-		if !retry.Pause(k.ctx, providerAgain) {
+		if !retry.Pause(k.term.ctx, providerAgain) {
 			return
 		}
 	}
@@ -273,7 +280,7 @@ func (k *providerKeeper) keepProviders() {
 		began, changed, members := time.Now(), k.fsm.Changed(), k.cluster.Changed()
 		round := time.NewTimer(providerRound)
 		seeded := k.seedProviders()
-		if failed := k.sendTable(k.ctx, sent); failed > 0 || !seeded {
+		if failed := k.sendTable(k.term.ctx, sent); failed > 0 || !seeded {
 			round.Reset(providerAgain)
 		}
 		select {
@@ -282,12 +289,12 @@ func (k *providerKeeper) keepProviders() {
 		case <-k.moreProviders:
 		case <-round.C:
 			clear(sent) // ask all nodes for errors again
-		case <-k.ctx.Done():
+		case <-k.term.ctx.Done():
 			round.Stop()
 			return
 		}
 		round.Stop()
-		retry.Pause(k.ctx, burst-time.Since(began))
+		retry.Pause(k.term.ctx, burst-time.Since(began))
 	}
 }
 
@@ -303,14 +310,14 @@ func (k *providerKeeper) seedProviders() bool {
 		}
 		p := &pb.Provider{
 			ProviderId: kind, ProviderType: kind, State: pb.ProviderState_PROVIDER_STATE_RUNNING,
-			Version: k.cfg.Version, Revision: 1,
+			Version: k.version, Revision: 1,
 			Config: map[string]string{capability.ConfigBackend: capability.DefaultBackend(kind)},
 		}
-		if err := k.cluster.Apply(k.ctx,
+		if err := k.cluster.Apply(k.term.ctx,
 			&pb.Command{Op: &pb.Command_PutProvider{PutProvider: &pb.PutProvider{Provider: p}}}); err != nil {
-			k.cfg.Log.Debug("could not write the default providers yet; retrying", "err", err)
+			k.log.Debug("could not write the default providers yet; retrying", "err", err)
 			return false
 		}
 	}
-	return older || k.putSetting(k.ctx, settingSeeded, "1") == nil
+	return older || putSetting(k.term.ctx, k.cluster, settingSeeded, "1") == nil
 }

@@ -127,7 +127,7 @@ func (k *providerKeeper) sendTable(ctx context.Context, sent map[string]*pb.SetP
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				k.cfg.Log.DebugContext(ctx, "could not send the provider table to a node; retrying", "peer", m.Name, "err", err)
+				k.log.DebugContext(ctx, "could not send the provider table to a node; retrying", "peer", m.Name, "err", err)
 				failed++
 			} else if sent != nil {
 				sent[m.NodeID] = part
@@ -141,14 +141,14 @@ func (k *providerKeeper) sendTable(ctx context.Context, sent map[string]*pb.SetP
 
 func (k *providerKeeper) sendTableTo(ctx context.Context, m cluster.Member, table *pb.SetProvidersRequest,
 	version uint64) error {
-	agent, err := k.agent(m)
+	agent, err := k.nodes.agent(m)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	resp, err := agent.SetProviders(ctx, &pb.SetProvidersRequest{
-		Fence: k.fenceFor(m.NodeID), Providers: table.GetProviders(), Places: table.GetPlaces(),
+		Fence: k.term.fenceFor(m.NodeID), Providers: table.GetProviders(), Places: table.GetPlaces(),
 		Replicas: table.GetReplicas(), Databases: table.GetDatabases(), Version: version,
 	})
 	k.mu.Lock()

@@ -34,7 +34,7 @@ func (s *Server) QueryInstance(ctx context.Context, req *pb.QueryInstanceRequest
 	if err != nil {
 		return nil, from.refError(err)
 	}
-	now, preparation := s.now(ctx, s.durable([]*pb.Instance{i})[0])
+	now, preparation := s.usage.now(ctx, durable(s.local, s.selfID, []*pb.Instance{i})[0])
 	now = proto.CloneOf(from.shown(now))
 	if from.lead != nil {
 		now.ReadyNodes = from.lead.modules.readyFor(now)
@@ -83,7 +83,7 @@ func (s *Server) list(from *source, req *pb.ListInstancesRequest, nodeID string)
 		page, total = fact.Select(found, req)
 		s.usages.joinAll(page)
 	}
-	return s.durable(page), total
+	return durable(s.local, s.selfID, page), total
 }
 
 // GetClusterStatus returns an overview of the cluster.

@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"sync"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -28,9 +31,15 @@ const (
 // recovery rebuilds a new leader's view from the agents and the other voters, and tells how
 // complete that view is.
 type recovery struct {
-	*term
-
-	copies *copyKeeper
+	term           *term
+	nodes          *directory
+	cluster        Cluster
+	fsm            *raftfsm.FSM
+	started        time.Time
+	ledger         *ledger.Ledger
+	log            *slog.Logger
+	recoveryWindow time.Duration
+	copies         *copyKeeper
 
 	recovered chan struct{} // closed when recovery is over
 	allCopied chan struct{} // closed when all voters have sent their copies of silent nodes
@@ -42,13 +51,6 @@ type recovery struct {
 	asking   map[string]struct{} // ids of nodes that are being asked now
 }
 
-func newRecovery(t *term, copies *copyKeeper) *recovery {
-	return &recovery{
-		term: t, copies: copies, recovered: make(chan struct{}), allCopied: make(chan struct{}),
-		answered: map[string]struct{}{}, copied: map[string]struct{}{}, gone: map[string]struct{}{}, asking: map[string]struct{}{},
-	}
-}
-
 // collect raises the term at every agent and asks for its instances, until the leadership ends. It
 // starts with all reachable members, then asks those that join, return or failed to answer.
 //
@@ -56,7 +58,7 @@ func newRecovery(t *term, copies *copyKeeper) *recovery {
 // has passed. Before it closes l.recovered, collect asks the other voters for their copies of the
 // nodes that have not answered.
 func (r *recovery) collect() {
-	window := time.NewTimer(r.cfg.RecoveryWindow)
+	window := time.NewTimer(r.recoveryWindow)
 	defer window.Stop()
 	var g errgroup.Group
 	g.SetLimit(collectAtOnce)
@@ -104,7 +106,7 @@ func (r *recovery) collect() {
 			if !asked {
 				copied, asked = r.collectCopies(), true
 			}
-		case <-r.ctx.Done():
+		case <-r.term.ctx.Done():
 			return
 		}
 	}
@@ -177,22 +179,22 @@ func (r *recovery) endAsking(nodeID string) {
 // the agent is not asked again immediately.
 func (r *recovery) ask(m cluster.Member) {
 	defer r.endAsking(m.NodeID)
-	ctx, cancel := context.WithTimeout(r.ctx, collectTimeout)
+	ctx, cancel := context.WithTimeout(r.term.ctx, collectTimeout)
 	defer cancel()
-	err := r.copies.pullFrom(ctx, r.fenceFor(m.NodeID), m)
-	if r.ctx.Err() != nil {
+	err := r.copies.pullFrom(ctx, r.term.fenceFor(m.NodeID), m)
+	if r.term.ctx.Err() != nil {
 		return
 	}
 	r.noteAnswer(m.NodeID, err)
 	if err == nil {
 		return
 	}
-	r.cfg.Log.Debug("an agent did not list its instances; retrying", "peer", m.Name, "addr", m.RPCAddr, "err", err)
+	r.log.Debug("an agent did not list its instances; retrying", "peer", m.Name, "addr", m.RPCAddr, "err", err)
 	pause := time.NewTimer(collectAgain)
 	defer pause.Stop()
 	select {
 	case <-pause.C:
-	case <-r.ctx.Done():
+	case <-r.term.ctx.Done():
 	}
 }
 
@@ -233,7 +235,7 @@ func (r *recovery) waitRecovered(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		return rpc.Errorf(rpc.Timeout, "the new leader is still asking the nodes for their instances; try again: %w", ctx.Err())
-	case <-r.ctx.Done():
+	case <-r.term.ctx.Done():
 		return rpc.Errorf(rpc.NoLeader, "the leader changed; try again")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -148,8 +149,12 @@ func (a *admission) enter() (done func(), wait time.Duration) {
 
 // registrar writes nodes into the metadata, and decides what a returning node keeps.
 type registrar struct {
-	*term
-
+	term     *term
+	nodes    *directory
+	cluster  Cluster
+	fsm      *raftfsm.FSM
+	ledger   *ledger.Ledger
+	log      *slog.Logger
 	copies   *copyKeeper
 	losses   *lossWatch
 	recovery *recovery
@@ -184,10 +189,10 @@ func (rg *registrar) superseded(ctx context.Context, nodeID string, resuming map
 // never heard of. That happens if all voters restart, and declare the node lost with an older copy
 // of its records. The instances then start again like the others of a lost node.
 func (rg *registrar) learnUnknown(ctx context.Context, n *pb.Node, resuming map[string]uint64) error {
-	if n.GetEpoch() == 0 || !rg.anyUnknown(slices.Collect(maps.Keys(resuming))) {
+	if n.GetEpoch() == 0 || !anyUnknown(rg.ledger, slices.Collect(maps.Keys(resuming))) {
 		return nil
 	}
-	if err := rg.copies.pullFrom(ctx, rg.fenceFor(n.GetNodeId()), unseen(n)); err != nil {
+	if err := rg.copies.pullFrom(ctx, rg.term.fenceFor(n.GetNodeId()), unseen(n)); err != nil {
 		return rpc.Errorf(rpc.CommunicationFailure, "ask node %s which instances it has recovered: %w", n.GetName(), err)
 	}
 	return nil
@@ -205,7 +210,7 @@ func (rg *registrar) putNode(ctx context.Context, node *pb.Node) error {
 		if err := rg.freeName(ctx, taken, node); err != nil {
 			return err
 		}
-		rg.cfg.Log.InfoContext(ctx, "a node takes the name of another one, which is gone or has a new name",
+		rg.log.InfoContext(ctx, "a node takes the name of another one, which is gone or has a new name",
 			"peer", node.GetName(), "peer_id", node.GetNodeId(), "replaced_id", taken.NodeID)
 		err = put()
 	}
@@ -218,7 +223,7 @@ func (rg *registrar) putNode(ctx context.Context, node *pb.Node) error {
 // freeName takes a name from the node that has it in the metadata. It returns an error while that
 // node lives under this name, or may do so. Gossip needs seconds to notice that it is gone.
 func (rg *registrar) freeName(ctx context.Context, taken *raftfsm.NameTakenError, node *pb.Node) error {
-	old, _ := rg.lastKnown(taken.NodeID)
+	old, _ := rg.nodes.lastKnown(taken.NodeID)
 	if reachable(old) && old.Name != taken.Name { // it is about to register its new name
 		return rg.dropName(ctx, taken)
 	}

@@ -56,7 +56,7 @@ func TestLeaderAdmitsRegistrationsAtItsOwnRate(t *testing.T) {
 			defer fsm.Unlock()
 			write(t, s.fsm, cmd)
 		}}
-		s.cluster = log
+		surroundingsOf(s).Cluster = log
 		began := time.Now()
 		var (
 			mu    sync.Mutex // guards calls
@@ -134,7 +134,7 @@ func TestNameIsTakenOnlyWhileItsNodeAnswersWithIt(t *testing.T) {
 		s, l, c := leads(t)
 		c.members[1].Name = "web"
 		write(t, s.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: &pb.Node{NodeId: "n1", Name: "web"}}}})
-		s.cluster = lateGossip{simulatedCluster: c, t: t, s: s, names: map[string]string{"n1": answer}}
+		surroundingsOf(s).Cluster = lateGossip{simulatedCluster: c, t: t, s: s, names: map[string]string{"n1": answer}}
 		err := l.registrar.putNode(t.Context(), &pb.Node{NodeId: "n2", Name: "web", RpcAddr: "10.0.0.2:7401"})
 		renamed, _ := s.fsm.Node("n2")
 		if free && (err != nil || renamed.GetName() != "web") || !free && rpc.CodeOf(err) != rpc.InvalidRequest {

@@ -13,7 +13,10 @@ import (
 
 // providerRegistry answers questions about providers and their Raft groups from the metadata.
 type providerRegistry struct {
-	*base
+	nodes    *directory
+	cluster  Cluster
+	fsm      *raftfsm.FSM
+	standbys func() []string
 }
 
 // typed returns the grants with the types of their providers, or an error if one is invalid.
@@ -109,7 +112,7 @@ func (pr *providerRegistry) placesOf(p *pb.Provider) []cluster.Member {
 }
 
 func (pr *providerRegistry) putGroup(ctx context.Context, setting string) error {
-	return pr.putSetting(ctx, setting, raftfsm.FoundingValue(pr.cluster.Quorum().Generation+1, pr.cfg.NodeID))
+	return putSetting(ctx, pr.cluster, setting, raftfsm.FoundingValue(pr.cluster.Quorum().Generation+1, pr.nodes.selfID))
 }
 
 // replicas returns the Raft group of the replicated keys, or nil if there is none yet.
@@ -123,13 +126,13 @@ func (pr *providerRegistry) group(setting string) *pb.ReplicaGroup {
 	}
 	places := func(ids []string) (all []*pb.ProviderPlace) {
 		for _, id := range slices.Sorted(slices.Values(ids)) {
-			m, _ := pr.member(id)
+			m, _ := pr.nodes.member(id)
 			all = append(all, &pb.ProviderPlace{NodeId: id, RpcAddr: m.RPCAddr})
 		}
 		return all
 	}
 	return &pb.ReplicaGroup{
-		Generation: generation, FounderId: founder, Voters: places(pr.cluster.Voters()), Standbys: places(pr.cfg.Standbys()),
+		Generation: generation, FounderId: founder, Voters: places(pr.cluster.Voters()), Standbys: places(pr.standbys()),
 	}
 }
 

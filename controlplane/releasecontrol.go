@@ -71,7 +71,7 @@ func (ro *rollouts) controlOf(r *pb.Release) *releaseControl {
 	c := ro.controls[r.GetReleaseId()]
 	if c == nil {
 		c = &releaseControl{}
-		c.ctx, c.cancel = context.WithCancelCause(ro.ctx)
+		c.ctx, c.cancel = context.WithCancelCause(ro.term.ctx)
 		ro.controls[r.GetReleaseId()] = c
 	}
 	return c
@@ -127,11 +127,11 @@ func (a *appService) SetMaintenance(ctx context.Context, req *pb.SetMaintenanceR
 		return nil, rpc.Errorf(rpc.AppNotFound, "no app has the name %q; list apps with `wasmatrix app ls`", app)
 	case err != nil:
 		return nil, err
-	case s.inMaintenance(app) != req.GetOn():
+	case inMaintenance(s.fsm, app) != req.GetOn():
 		if err := s.cluster.Apply(ctx, raftfsm.PutSetting(raftfsm.SettingMaintenance(app), value)); err != nil {
 			return nil, err
 		}
-		s.clusterEvent(ctx, event, s.cfg.NodeID, app, nil)
+		clusterEvent(ctx, s.local, event, s.cfg.NodeID, app, nil)
 	}
 	if l.router.again(); l.router.sendRoutes(ctx) > 0 {
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "the change is stored, but some nodes have not confirmed it; try again")
@@ -139,6 +139,6 @@ func (a *appService) SetMaintenance(ctx context.Context, req *pb.SetMaintenanceR
 	return &pb.SetMaintenanceResponse{}, nil
 }
 
-func (b *base) inMaintenance(app string) bool {
-	return b.fsm.Setting(raftfsm.SettingMaintenance(app)) != ""
+func inMaintenance(fsm *raftfsm.FSM, app string) bool {
+	return fsm.Setting(raftfsm.SettingMaintenance(app)) != ""
 }

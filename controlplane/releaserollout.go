@@ -75,7 +75,7 @@ func (r *releaseRollout) Fail(component string, why *pb.StartFailure) (undo bool
 // removal deletes all releases of the app instead, and itself last.
 func (r *releaseRollout) End(state pb.UpdateState, notUndone map[string]*pb.StartFailure) {
 	defer r.forgetControl(r.release)
-	r.router.announceRoutes(r.ctx)
+	r.router.announceRoutes(r.term.ctx)
 	if !r.endSecrets(state) {
 		return
 	}
@@ -129,7 +129,7 @@ func (r *releaseRollout) announce(event string) {
 	if rel.GetFailure() != nil {
 		details["component"], details["error"] = rel.GetFailedComponent(), rel.GetFailure().GetMessage()
 	}
-	r.clusterEvent(r.ctx, event, r.cfg.NodeID, rel.GetApp(), details)
+	clusterEvent(r.term.ctx, r.local, event, r.nodes.selfID, rel.GetApp(), details)
 }
 
 // componentGoal gives a component the instances of a release, or those that ran before it.
@@ -195,15 +195,15 @@ func (r *releaseRollout) stop(instances []*pb.Instance) error {
 	if len(instances) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, deployer.Patience)
+	ctx, cancel := context.WithTimeout(r.term.ctx, deployer.Patience)
 	defer cancel()
 	r.plans.StopsBegan(instances)
 	defer r.plans.StopsEnded(instances)
 	for _, i := range instances {
-		if fact.StopsOnPartition(i.GetSpec()) && i.GetNodeId() != "" && !r.orderable(i.GetNodeId()) {
+		if fact.StopsOnPartition(i.GetSpec()) && i.GetNodeId() != "" && !r.nodes.orderable(i.GetNodeId()) {
 			return fmt.Errorf("node %s can't be reached, and may still run an instance that must not run twice", i.GetNodeName())
 		}
-		if err := r.waitStarted(ctx, i.GetInstanceId()); err != nil {
+		if err := r.term.waitStarted(ctx, i.GetInstanceId()); err != nil {
 			return err
 		}
 	}

@@ -62,7 +62,7 @@ func (r *releaseRollout) endSecrets(state pb.UpdateState) bool {
 			if !store(r.term, r.log, raftfsm.PutSecret, s) {
 				return false
 			}
-			r.clusterEvent(r.ctx, "secret.set", "", s.GetName(), nil)
+			clusterEvent(r.term.ctx, r.local, "secret.set", "", s.GetName(), nil)
 		}
 	}
 	return store(r.term, r.log, raftfsm.PutStagedSecrets, &pb.StagedSecrets{App: staged.GetApp()})

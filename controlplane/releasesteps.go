@@ -37,7 +37,7 @@ func (r *releaseRollout) runSteps() (component string, failure *pb.StartFailure)
 			}
 		}
 		failure = run.await()
-		if r.ctx.Err() != nil {
+		if r.term.ctx.Err() != nil {
 			return "", nil
 		}
 		if failure != nil {
@@ -64,7 +64,7 @@ type stepRun struct {
 // await starts the step if necessary, and waits for its end.
 func (s *stepRun) await() *pb.StartFailure {
 	var last *pb.StartFailure // of the latest order
-	for ; s.MayDecide(); retry.Pause(s.ctx, stepLook) {
+	for ; s.MayDecide(); retry.Pause(s.term.ctx, stepLook) {
 		i := s.ledger.Get(s.step.GetInstanceId())
 		s.seen = s.seen || i != nil
 		switch {
@@ -72,7 +72,7 @@ func (s *stepRun) await() *pb.StartFailure {
 			return stepFailure(release.WhyFailed(i))
 		case s.control.canceled() != nil:
 			return s.control.failure()
-		case i.GetRevision() > 0 && s.orderable(i.GetNodeId()):
+		case i.GetRevision() > 0 && s.nodes.orderable(i.GetNodeId()):
 			s.heard = time.Now()
 		case i == nil && (s.seen || s.nodeLostMeanwhile()):
 			return stepFailure(release.UnknownOutcome + ", because a node that may have run it was lost")
@@ -80,7 +80,7 @@ func (s *stepRun) await() *pb.StartFailure {
 			return last
 		case time.Since(s.heard) > deployer.Patience:
 			return stepFailure(release.UnknownOutcome + ", because a node that may run it can't be reached")
-		case i == nil && (!s.inherited || !s.stopper.anyUnseen()), i != nil && s.orderable(i.GetNodeId()):
+		case i == nil && (!s.inherited || !s.stopper.anyUnseen()), i != nil && s.nodes.orderable(i.GetNodeId()):
 			if last = s.startOne(s.control.ctx, release.StepStart(s.release, s.step), s.release.GetModuleNodeIds()); last == nil {
 				s.heard = time.Now()
 			}
@@ -102,7 +102,7 @@ func (s *stepRun) nodeLostMeanwhile() bool {
 // end stops the step if it still runs.
 func (s *stepRun) end() {
 	if i := s.ledger.Get(s.step.GetInstanceId()); live(i) {
-		if err := s.stop([]*pb.Instance{i}); err != nil && s.ctx.Err() == nil {
+		if err := s.stop([]*pb.Instance{i}); err != nil && s.term.ctx.Err() == nil {
 			s.log.Warn("could not stop the step of a failed release", "instance_id", i.GetInstanceId(), "err", err)
 		}
 	}

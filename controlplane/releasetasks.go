@@ -33,7 +33,7 @@ func (ro *rollouts) awaits(r *pb.Release) func(*pb.Instance) bool {
 
 // followTasks records in their releases how tasks end, while this node leads.
 func (ro *rollouts) followTasks() {
-	if ro.recovery.waitRecovered(ro.ctx) != nil {
+	if ro.recovery.waitRecovered(ro.term.ctx) != nil {
 		return
 	}
 	for {
@@ -50,7 +50,7 @@ func (ro *rollouts) followTasks() {
 			case <-again:
 			case <-ro.moreTasks:
 				more = true
-			case <-ro.ctx.Done():
+			case <-ro.term.ctx.Done():
 				return
 			}
 		}
@@ -67,7 +67,7 @@ func (ro *rollouts) settleTasks(app string) (ended bool) {
 	select {
 	case ro.updating <- struct{}{}: // so no release begins that could delete the one that is changed here
 		defer func() { <-ro.updating }()
-	case <-ro.ctx.Done():
+	case <-ro.term.ctx.Done():
 		return false
 	}
 	history := ro.apps.history(app)
@@ -76,11 +76,11 @@ func (ro *rollouts) settleTasks(app string) (ended bool) {
 	}
 	for _, r := range history {
 		failed, changed := release.SettleTasks(r, ro.ledger.Get)
-		if changed && !store(ro.term, ro.cfg.Log, raftfsm.PutRelease, r) {
+		if changed && !store(ro.term, ro.log, raftfsm.PutRelease, r) {
 			return false
 		}
 		for _, task := range failed {
-			ro.clusterEvent(ro.ctx, "app.task_failed", ro.cfg.NodeID, app, map[string]string{
+			clusterEvent(ro.term.ctx, ro.local, "app.task_failed", ro.nodes.selfID, app, map[string]string{
 				"release": fmt.Sprint(r.GetNumber()), "component": task.GetComponent(), "error": task.GetError(),
 			})
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
@@ -53,8 +56,19 @@ func (s *Server) Moving() bool {
 
 // mover moves instances off lost and drained nodes, and stops the copies that are left over.
 type mover struct {
-	*term
-
+	term     *term
+	nodes    *directory
+	cluster  Cluster
+	fsm      *raftfsm.FSM
+	peers    *rpc.Peers
+	local    LocalAgent
+	ledger   *ledger.Ledger
+	plans    *ledger.Term
+	usages   *usages
+	usage    *usageReader
+	metrics  *metrics
+	log      *slog.Logger
+	tracer   trace.Tracer
 	leases   *leases
 	modules  *moduleKeeper
 	orders   *orders
@@ -66,7 +80,7 @@ type mover struct {
 // relocate starts the instances of lost nodes on other nodes, while this node leads. Instances that
 // no node can take wait, with the reason in their record.
 func (mv *mover) relocate() {
-	if mv.recovery.waitRecovered(mv.ctx) != nil {
+	if mv.recovery.waitRecovered(mv.term.ctx) != nil {
 		// before that, an instance may already run on a node that has not been asked
 		return
 	}
@@ -76,7 +90,7 @@ func (mv *mover) relocate() {
 	for {
 		waiting, changed := mv.ledger.Waiting()
 		for _, i := range waiting {
-			if mv.ctx.Err() != nil {
+			if mv.term.ctx.Err() != nil {
 				return
 			}
 			g.Go(func() error { mv.relocateOne(i); return nil })
@@ -88,7 +102,7 @@ func (mv *mover) relocate() {
 		select {
 		case <-changed:
 		case <-again:
-		case <-mv.ctx.Done():
+		case <-mv.term.ctx.Done():
 			return
 		}
 	}
@@ -100,8 +114,8 @@ func (mv *mover) relocateOne(i *pb.Instance) {
 		return
 	}
 	// it belongs to no request, but is traced like one
-	ctx := tracing.WithCorrelationID(mv.ctx, tracing.NewCorrelationID())
-	ctx, span := tracing.Begin(ctx, mv.cfg.Tracer, "relocate instance", trace.SpanKindInternal,
+	ctx := tracing.WithCorrelationID(mv.term.ctx, tracing.NewCorrelationID())
+	ctx, span := tracing.Begin(ctx, mv.tracer, "relocate instance", trace.SpanKindInternal,
 		tracing.InstanceID.String(i.GetInstanceId()), tracing.InstanceName.String(i.GetSpec().GetName()))
 	defer span.End()
 	id, reserved := i.GetInstanceId(), call.Reserved()
@@ -111,7 +125,7 @@ func (mv *mover) relocateOne(i *pb.Instance) {
 	if call.Failure != nil {
 		tracing.Fail(ctx, call.Failure.GetErrorCode(), call.Failure.GetMessage())
 		mv.metrics.relocationsFailed.Inc()
-		mv.cfg.Log.WarnContext(ctx, "could not start an instance of a lost node on another node; retrying",
+		mv.log.WarnContext(ctx, "could not start an instance of a lost node on another node; retrying",
 			"instance_id", id, "name", i.GetSpec().GetName(), "peer", reserved.GetNodeName(), "err", call.Failure.GetMessage())
 		return
 	}
@@ -130,7 +144,7 @@ func (mv *mover) orderRelocation(ctx context.Context, reserved *pb.Instance, ord
 		sources := mv.modules.moduleSources(reserved.GetSpec(), nil)
 		timed, cancel := context.WithTimeout(ctx, relocateTimeout)
 		out := mv.orders.orderStart(timed, reserved.GetNodeId(), reserved.GetSpec(), []*pb.StartOrder{order}, sources)
-		preparing := out.err != nil && timed.Err() != nil && ctx.Err() == nil && mv.orderable(reserved.GetNodeId())
+		preparing := out.err != nil && timed.Err() != nil && ctx.Err() == nil && mv.nodes.orderable(reserved.GetNodeId())
 		cancel()
 		if !preparing || mv.plans.Stopping(reserved.GetInstanceId()) {
 			return out
@@ -148,7 +162,7 @@ func (mv *mover) holdOtherCopy(ctx context.Context, reserved *pb.Instance) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if err := mv.orders.orderHold(ctx, other); err != nil {
-		mv.cfg.Log.WarnContext(ctx, "could not interrupt an earlier copy of an instance; retrying",
+		mv.log.WarnContext(ctx, "could not interrupt an earlier copy of an instance; retrying",
 			"instance_id", other.GetInstanceId(), "peer", other.GetNodeName(), "err", err)
 	}
 }
@@ -160,7 +174,7 @@ func (mv *mover) reserveRelocation(i *pb.Instance) *ledger.Call {
 		return nil // the lost node may still run it
 	}
 	suspected := mv.checkLosses(i)
-	call, err := mv.plans.Relocate(i, mv.orderable, func(now ledger.Now, count int) ([]ledger.Node, error) {
+	call, err := mv.plans.Relocate(i, mv.nodes.orderable, func(now ledger.Now, count int) ([]ledger.Node, error) {
 		if suspected != nil {
 			return nil, suspected
 		}
@@ -181,7 +195,7 @@ func (mv *mover) checkLosses(i *pb.Instance) error {
 	var down []placement.Loss
 	for _, id := range i.GetLostNodeIds() {
 		n, _ := mv.fsm.Node(id)
-		if n.GetState() == pb.NodeState_NODE_STATE_LOST && !givenUp(n, mv.fsm.Security()) && !mv.replaced(unseen(n)) {
+		if n.GetState() == pb.NodeState_NODE_STATE_LOST && !givenUp(n, mv.fsm.Security()) && !mv.nodes.replaced(unseen(n)) {
 			down = append(down, placement.Loss{Name: n.GetName(), At: n.GetLostAt().AsTime()})
 		}
 	}

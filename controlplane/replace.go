@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"cmp"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -28,8 +29,11 @@ const (
 
 // replacer stops the instances that others have replaced.
 type replacer struct {
-	*term
-
+	term     *term
+	nodes    *directory
+	ledger   *ledger.Ledger
+	plans    *ledger.Term
+	log      *slog.Logger
 	orders   *orders
 	recovery *recovery
 	router   *router
@@ -70,9 +74,9 @@ func (rp *replacer) beginFinish(work *sync.WaitGroup, replaced []ledger.Replacem
 	}
 	work.Go(func() {
 		err := rp.finishUpdate(replaced, stops, proven)
-		if err != nil && rp.ctx.Err() == nil {
-			rp.cfg.Log.Warn("could not finish an update; retrying", "instances", len(stops), "err", err)
-			retry.Pause(rp.ctx, routeAgain)
+		if err != nil && rp.term.ctx.Err() == nil {
+			rp.log.Warn("could not finish an update; retrying", "instances", len(stops), "err", err)
+			retry.Pause(rp.term.ctx, routeAgain)
 		}
 		rp.plans.StopsEnded(stops)
 		if err != nil {
@@ -85,11 +89,11 @@ func (rp *replacer) beginFinish(work *sync.WaitGroup, replaced []ledger.Replacem
 // requests, and only stop if the new ones still run.
 func (rp *replacer) finishUpdate(replaced []ledger.Replacement, stops []*pb.Instance, proven time.Duration) error {
 	if slices.ContainsFunc(replaced, func(r ledger.Replacement) bool { return !fact.ServesHTTP(r.Next.GetSpec()) }) {
-		retry.Pause(rp.ctx, proven)
+		retry.Pause(rp.term.ctx, proven)
 	}
-	for until := time.Now().Add(routedWithin); rp.router.sendRoutes(rp.ctx) > 0 && rp.ctx.Err() == nil &&
+	for until := time.Now().Add(routedWithin); rp.router.sendRoutes(rp.term.ctx) > 0 && rp.term.ctx.Err() == nil &&
 		time.Now().Before(until); {
-		retry.Pause(rp.ctx, routeAgain)
+		retry.Pause(rp.term.ctx, routeAgain)
 	}
 	var unsure error
 	keep := map[string]bool{}
@@ -98,7 +102,7 @@ func (rp *replacer) finishUpdate(replaced []ledger.Replacement, stops []*pb.Inst
 			unsure, keep[r.Old.GetInstanceId()] = err, true
 		}
 	}
-	err := rp.stopper.stopNow(rp.ctx, slices.DeleteFunc(slices.Clone(stops), func(i *pb.Instance) bool {
+	err := rp.stopper.stopNow(rp.term.ctx, slices.DeleteFunc(slices.Clone(stops), func(i *pb.Instance) bool {
 		return keep[i.GetInstanceId()]
 	}), requestsWithin)
 	return cmp.Or(err, unsure)
@@ -108,11 +112,11 @@ func (rp *replacer) finishUpdate(replaced []ledger.Replacement, stops []*pb.Inst
 // instance, and it runs.
 func (rp *replacer) confirmRunning(i *pb.Instance) error {
 	now := rp.ledger.Get(i.GetInstanceId())
-	m, known := rp.member(now.GetNodeId())
+	m, known := rp.nodes.member(now.GetNodeId())
 	if now.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING || !known || !reachable(m) {
 		return rpc.Errorf(rpc.CommunicationFailure, "%s no longer runs", describe([]*pb.Instance{i}))
 	}
-	sure, err := rp.orders.vouchedFor(rp.ctx, m, []*pb.Instance{now})
+	sure, err := rp.orders.vouchedFor(rp.term.ctx, m, []*pb.Instance{now})
 	if err == nil && len(sure) == 0 {
 		return rpc.Errorf(rpc.CommunicationFailure, "%s was just given up on node %s", describe([]*pb.Instance{i}), m.Name)
 	}

@@ -20,7 +20,7 @@ var groupSettings = map[capability.Group]string{
 func (k *providerKeeper) keepReplicas() bool {
 	for _, setting := range groupSettings {
 		group := k.registry.group(setting)
-		if group != nil && group.GetGeneration() <= k.cluster.Quorum().Generation && k.registry.putGroup(k.ctx, setting) != nil {
+		if group != nil && group.GetGeneration() <= k.cluster.Quorum().Generation && k.registry.putGroup(k.term.ctx, setting) != nil {
 			return false
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/deployer"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -30,8 +31,16 @@ const (
 
 // rollouts is the [deployer.Leader]. It also has what updates and releases do alike.
 type rollouts struct {
-	*term
-
+	term     *term
+	nodes    *directory
+	cluster  Cluster
+	fsm      *raftfsm.FSM
+	local    LocalAgent
+	ledger   *ledger.Ledger
+	plans    *ledger.Term
+	usage    *usageReader
+	updating chan struct{}
+	log      *slog.Logger
 	apps     *appIndex
 	notary   *notary
 	recovery *recovery
@@ -47,8 +56,8 @@ type rollouts struct {
 
 // run carries out the updates and releases in the metadata while this node leads.
 func (ro *rollouts) run() {
-	if ro.recovery.waitRecovered(ro.ctx) == nil { // before that, instances may be missing
-		deployer.Run(ro.ctx, ro)
+	if ro.recovery.waitRecovered(ro.term.ctx) == nil { // before that, instances may be missing
+		deployer.Run(ro.term.ctx, ro)
 	}
 }
 
@@ -57,15 +66,15 @@ func (ro *rollouts) InProgress() (map[string]deployer.Rollout, <-chan struct{}) 
 	all, changed := map[string]deployer.Rollout{}, ro.fsm.Changed()
 	for _, u := range ro.fsm.Updates() {
 		if !updateEnded(u) {
-			log := ro.cfg.Log.With("name", u.GetName(), "update_id", u.GetUpdateId())
+			log := ro.log.With("name", u.GetName(), "update_id", u.GetUpdateId())
 			all["update "+u.GetName()+" "+u.GetUpdateId()] = &updateRollout{rollouts: ro, update: u, log: log}
 		} else if time.Since(u.GetEndedAt().AsTime()) > keepUpdates {
-			_ = ro.cluster.Apply(ro.ctx, raftfsm.DropUpdate(u.GetName())) // tried again with the next change
+			_ = ro.cluster.Apply(ro.term.ctx, raftfsm.DropUpdate(u.GetName())) // tried again with the next change
 		}
 	}
 	for _, r := range ro.fsm.NewestReleases() {
 		if release.InProgress(r) {
-			log := ro.cfg.Log.With("name", r.GetApp(), "release", r.GetNumber())
+			log := ro.log.With("name", r.GetApp(), "release", r.GetNumber())
 			all["release "+r.GetApp()+" "+r.GetReleaseId()] = &releaseRollout{rollouts: ro, release: r, log: log}
 		}
 	}
@@ -75,7 +84,7 @@ func (ro *rollouts) InProgress() (map[string]deployer.Rollout, <-chan struct{}) 
 func (ro *rollouts) MayDecide() bool { return ro.recovery.mayDecide() }
 
 func (ro *rollouts) Preparing(starting []*pb.Instance) bool {
-	i, _ := ro.apps.preparing(ro.ctx, starting)
+	i, _ := ro.apps.preparing(ro.term.ctx, starting)
 	return i != nil
 }
 
@@ -104,12 +113,12 @@ func (ro *rollouts) canAnswer(named []*pb.Instance) bool {
 	if n < 0 {
 		return false
 	}
-	m, _ := ro.member(named[n].GetNodeId())
-	agent, err := ro.agent(m)
+	m, _ := ro.nodes.member(named[n].GetNodeId())
+	agent, err := ro.nodes.agent(m)
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ro.ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ro.term.ctx, callTimeout)
 	defer cancel()
 	resp, err := agent.TryInstance(ctx, &pb.TryInstanceRequest{InstanceId: named[n].GetInstanceId()})
 	return err == nil && resp.GetAnswers() // otherwise its version may be too old
@@ -168,7 +177,7 @@ func (ro *rollouts) startOne(ctx context.Context, start rollout.Start, holders [
 		}
 		e := rpc.FromError(err)
 		if i := ro.ledger.Get(start.ID); e.Code == rpc.Timeout && i != nil && ctx.Err() == nil {
-			if _, preparation := ro.now(ctx, i); preparation != nil {
+			if _, preparation := ro.usage.now(ctx, i); preparation != nil {
 				continue // the same id finds what this call has begun
 			}
 		}

@@ -3,6 +3,7 @@ package controlplane
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -32,8 +34,12 @@ const (
 
 // router tells the nodes about HTTP routes.
 type router struct {
-	*term
-
+	term     *term
+	nodes    *directory
+	cluster  Cluster
+	peers    *rpc.Peers
+	ledger   *ledger.Ledger
+	log      *slog.Logger
 	recovery *recovery
 
 	more chan struct{} // has a token when the routes should be sent again
@@ -87,7 +93,7 @@ func (rt *router) again() {
 // keepRoutes keeps the HTTP routes of all nodes up to date, while this node leads. After each round
 // it calls then, which may add work that ends with the leadership.
 func (rt *router) keepRoutes(then func(*sync.WaitGroup)) {
-	if rt.recovery.waitRecovered(rt.ctx) != nil { // before that, routes may be missing
+	if rt.recovery.waitRecovered(rt.term.ctx) != nil { // before that, routes may be missing
 		return
 	}
 	var work sync.WaitGroup
@@ -95,7 +101,7 @@ func (rt *router) keepRoutes(then func(*sync.WaitGroup)) {
 	for {
 		began, members := time.Now(), rt.cluster.Changed()
 		round := time.NewTimer(routeRound)
-		if failed := rt.sendRoutes(rt.ctx); failed > 0 {
+		if failed := rt.sendRoutes(rt.term.ctx); failed > 0 {
 			round.Reset(routeAgain)
 		}
 		then(&work)
@@ -105,12 +111,12 @@ func (rt *router) keepRoutes(then func(*sync.WaitGroup)) {
 		case <-rt.more:
 		case <-round.C:
 			rt.forget("")
-		case <-rt.ctx.Done():
+		case <-rt.term.ctx.Done():
 			round.Stop()
 			return
 		}
 		round.Stop()
-		retry.Pause(rt.ctx, burst-time.Since(began))
+		retry.Pause(rt.term.ctx, burst-time.Since(began))
 	}
 }
 
@@ -133,7 +139,7 @@ func (rt *router) sendRoutes(ctx context.Context) (failed int) {
 	rt.mu.Lock()
 	rt.version++
 	routed := slices.DeleteFunc(rt.ledger.Routed(), func(i *pb.Instance) bool { return rt.withheld[i.GetInstanceId()] })
-	table := &pb.SetRoutesRequest{Routes: rt.routes(routed), Version: rt.version}
+	table := &pb.SetRoutesRequest{Routes: rt.nodes.routes(routed), Version: rt.version}
 	rt.mu.Unlock()
 	var g errgroup.Group
 	g.SetLimit(sendAtOnce)
@@ -144,7 +150,7 @@ func (rt *router) sendRoutes(ctx context.Context) (failed int) {
 		}
 		g.Go(func() error {
 			if err := rt.sendRoutesTo(ctx, m, table); err != nil {
-				rt.cfg.Log.DebugContext(ctx, "could not send the HTTP routes to a node; retrying", "peer", m.Name, "err", err)
+				rt.log.DebugContext(ctx, "could not send the HTTP routes to a node; retrying", "peer", m.Name, "err", err)
 				mu.Lock()
 				defer mu.Unlock()
 				failed++
@@ -172,7 +178,7 @@ func (rt *router) sendRoutesTo(ctx context.Context, m cluster.Member, table *pb.
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	_, err = pb.NewIngressServiceClient(conn).SetRoutes(ctx, &pb.SetRoutesRequest{
-		Fence: rt.fenceFor(m.NodeID), Routes: table.GetRoutes(), Version: table.GetVersion(),
+		Fence: rt.term.fenceFor(m.NodeID), Routes: table.GetRoutes(), Version: table.GetVersion(),
 	})
 	if err != nil && status.Code(err) != codes.Unimplemented { // then its version has no ingress
 		return err
@@ -186,17 +192,17 @@ func (rt *router) sendRoutesTo(ctx context.Context, m cluster.Member, table *pb.
 }
 
 // routes returns the HTTP routes of those instances that run or have run.
-func (b *base) routes(routed []*pb.Instance) []*pb.Route {
+func (d *directory) routes(routed []*pb.Instance) []*pb.Route {
 	apps := map[string]string{} // by the name of instances
 	for _, i := range routed {
 		apps[i.GetSpec().GetName()] = cmp.Or(i.GetSpec().GetApp(), apps[i.GetSpec().GetName()])
 	}
 	all := routesOf(routed, func(nodeID string) cluster.Member {
-		m, _ := b.member(nodeID)
+		m, _ := d.member(nodeID)
 		return m
 	})
 	for _, r := range all {
-		r.Maintenance = b.inMaintenance(apps[r.GetName()])
+		r.Maintenance = inMaintenance(d.fsm, apps[r.GetName()])
 	}
 	return all
 }

@@ -78,7 +78,7 @@ func (c *secretService) SetSecret(ctx context.Context, req *pb.SetSecretRequest)
 	if err := s.cluster.Apply(ctx, cmd); err != nil {
 		return nil, err
 	}
-	s.clusterEvent(ctx, "secret.set", "", name, nil)
+	clusterEvent(ctx, s.local, "secret.set", "", name, nil)
 	return &pb.SetSecretResponse{Changed: true}, nil
 }
 
@@ -163,7 +163,7 @@ func (c *secretService) RemoveSecret(ctx context.Context, req *pb.RemoveSecretRe
 	if err := c.server.cluster.Apply(ctx, raftfsm.DropSecret(req.GetName())); err != nil {
 		return nil, err
 	}
-	c.server.clusterEvent(ctx, "secret.removed", "", req.GetName(), nil)
+	clusterEvent(ctx, c.server.local, "secret.removed", "", req.GetName(), nil)
 	return &pb.RemoveSecretResponse{}, nil
 }
 
@@ -214,20 +214,6 @@ func (c *secretService) statuses(ctx context.Context) (map[string]*pb.SecretStat
 		return nil, err
 	}
 	return renewal.NewView(c.server.fsm.Secrets(), c.server.ledger.All()).Statuses(), nil
-}
-
-// checkSecrets returns an error for the user if specs name secrets that don't exist or don't fit.
-func (b *base) checkSecrets(specs ...*pb.InstanceSpec) error {
-	err := fact.MissingSecrets(specs, func(name string) bool { return b.fsm.Secret(name) != nil })
-	for _, spec := range specs {
-		if name := spec.GetBasicAuth(); name != "" && err == nil {
-			err = fact.ValidateLogins(name, b.fsm.Secret(name).GetValue())
-		}
-	}
-	if err != nil {
-		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
-	}
-	return nil
 }
 
 // secretsOf returns the secrets that a spec names, by name.
@@ -311,4 +297,18 @@ func (r renewer) renew(i *pb.Instance) error {
 	defer cancel()
 	_, err = agent.RenewSecrets(ctx, &pb.RenewSecretsRequest{Fence: r.lead.fence, InstanceId: i.GetInstanceId()})
 	return err
+}
+
+// checkSecrets returns an error for the user if specs name secrets that don't exist or don't fit.
+func checkSecrets(fsm *raftfsm.FSM, specs ...*pb.InstanceSpec) error {
+	err := fact.MissingSecrets(specs, func(name string) bool { return fsm.Secret(name) != nil })
+	for _, spec := range specs {
+		if name := spec.GetBasicAuth(); name != "" && err == nil {
+			err = fact.ValidateLogins(name, fsm.Secret(name).GetValue())
+		}
+	}
+	if err != nil {
+		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -126,8 +127,23 @@ type LocalAgent interface {
 // and acts on them while it leads.
 type Server struct {
 	pb.UnimplementedControlPlaneServiceServer
-	*base
+	*directory
 
+	cfg   Config
+	local LocalAgent
+
+	started   time.Time
+	lossGrace atomic.Int64 // a time.Duration; starts with Config.NodeLossGrace
+	ledger    *ledger.Ledger
+	events    *EventLog
+	reporters *reporters
+	board     *board
+	usages    *usages
+	metrics   *metrics
+
+	updating chan struct{} // has a token while an update or a release begins
+
+	usage     *usageReader
 	apps      *appIndex
 	registry  *providerRegistry
 	inventory *inventory
@@ -140,24 +156,23 @@ type Server struct {
 
 // New returns a control plane. It does nothing before Run.
 func New(cfg Config, c Cluster, fsm *raftfsm.FSM, peers *rpc.Peers, local LocalAgent) *Server {
-	b := &base{
-		cfg:     cfg.withDefaults(),
-		cluster: c,
-		fsm:     fsm,
-		peers:   peers,
-		local:   local,
-		started: time.Now(),
-		ledger:  ledger.New(cfg.NodeID),
-		events:  NewEventLog(),
-		board:   newBoard(),
-		usages:  newUsages(),
-		metrics: newMetrics(),
-
-		updating: make(chan struct{}, 1),
+	s := &Server{
+		directory: &directory{cfg.NodeID, cfg.NodeName, c, fsm, peers}, cfg: cfg.withDefaults(), local: local, started: time.Now(),
+		ledger: ledger.New(cfg.NodeID), events: NewEventLog(), reporters: &reporters{}, board: newBoard(), usages: newUsages(),
+		metrics: newMetrics(), updating: make(chan struct{}, 1),
 	}
-	s := &Server{base: b, apps: &appIndex{b}, registry: &providerRegistry{b}, vacancy: &vacancy{base: b}}
-	s.inventory = &inventory{base: b, apps: s.apps}
-	s.copies = &copyKeeper{base: b, copiesFile: newCopiesFile()}
+	s.usage = &usageReader{nodes: s.directory, reporters: s.reporters, usages: s.usages, log: s.cfg.Log}
+	s.apps = &appIndex{fsm: s.fsm, ledger: s.ledger, usage: s.usage}
+	s.registry = &providerRegistry{nodes: s.directory, cluster: s.cluster, fsm: s.fsm, standbys: s.cfg.Standbys}
+	s.vacancy = &vacancy{
+		nodes: s.directory, cluster: s.cluster, fsm: s.fsm, local: s.local, events: s.events, reporters: s.reporters, log: s.cfg.Log,
+	}
+	s.inventory = &inventory{cluster: s.cluster, peers: s.peers, ledger: s.ledger, apps: s.apps}
+	s.copies = &copyKeeper{
+		nodes: s.directory, cluster: s.cluster, fsm: s.fsm, peers: s.peers, started: s.started, ledger: s.ledger,
+		reporters: s.reporters, usages: s.usages, log: s.cfg.Log, copiesPath: s.cfg.CopiesPath,
+		copiesFile: newCopiesFile(),
+	}
 	s.SetNodeLossGrace(s.cfg.NodeLossGrace)
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/tracing"
 )
@@ -27,8 +29,12 @@ func (s *Server) StartInstance(ctx context.Context, req *pb.StartInstanceRequest
 
 // starter starts instances for the first time.
 type starter struct {
-	*term
-
+	term      *term
+	nodes     *directory
+	fsm       *raftfsm.FSM
+	ledger    *ledger.Ledger
+	plans     *ledger.Term
+	log       *slog.Logger
 	apps      *appIndex
 	leases    *leases
 	modules   *moduleKeeper
@@ -53,9 +59,9 @@ func (st *starter) start(ctx context.Context, req *pb.StartInstanceRequest,
 	if fact.TraitsOf(req.GetSpec()).Files {
 		req.Spec.EarlierFiles = fact.EarlierFiles(req.GetSpec(), st.ledger.Routed())
 	}
-	ctx, cancel := st.whileLeading(ctx)
+	ctx, cancel := st.term.whileLeading(ctx)
 	defer cancel()
-	unknown := st.anyUnknown(req.GetInstanceIds())
+	unknown := anyUnknown(st.ledger, req.GetInstanceIds())
 	if err := st.providers.readyGrants(ctx, req.GetSpec(), unknown); err != nil {
 		return nil, err
 	}
@@ -86,7 +92,7 @@ func (st *starter) start(ctx context.Context, req *pb.StartInstanceRequest,
 		select {
 		case <-call.Done():
 		case <-ctx.Done():
-			return nil, st.stillStarting(id, ctx.Err())
+			return nil, st.term.stillStarting(id, ctx.Err())
 		}
 		switch {
 		case call.Failure != nil && retryable(call.Failure):
@@ -104,12 +110,12 @@ func (st *starter) start(ctx context.Context, req *pb.StartInstanceRequest,
 	if err := st.orders.confirm(ctx, known); err != nil {
 		return nil, err
 	}
-	if !st.answeredInTerm(calls) {
-		if err := st.leadsStill(ctx); err != nil {
+	if !st.term.answeredInTerm(calls) {
+		if err := st.term.leadsStill(ctx); err != nil {
 			return nil, err
 		}
 	}
-	st.durable(resp.GetInstances())
+	st.orders.durable(resp.GetInstances())
 	if fact.ServesHTTP(req.GetSpec()) && len(resp.GetInstances()) > 0 {
 		st.router.announceRoutes(ctx) // so that the next request finds the instances on any node
 	}
@@ -151,7 +157,7 @@ func (st *starter) reserveStarts(req *pb.StartInstanceRequest,
 	sources ...*pb.Instance) (calls map[string]*ledger.Call, mine []*ledger.Call, err error) {
 	spec := req.GetSpec()
 	choose := func(now ledger.Now, count int) ([]ledger.Node, error) {
-		if err := cmp.Or(st.checkSecrets(spec), st.notary.checkSources(spec, sources)); err != nil {
+		if err := cmp.Or(checkSecrets(st.fsm, spec), st.notary.checkSources(spec, sources)); err != nil {
 			return nil, err
 		}
 		if len(spec.GetReplaces()) > 0 {
@@ -188,9 +194,9 @@ func (st *starter) reserveStarts(req *pb.StartInstanceRequest,
 		return nodes, nil
 	}
 	calls, mine, err = st.plans.Start(ledger.Start{IDs: req.GetInstanceIds(), Spec: spec, Sources: sources, Choose: choose,
-		Reachable: st.orderable, Left: st.hasLeft, MayRun: mayRunUnreachably}, time.Now())
+		Reachable: st.nodes.orderable, Left: st.nodes.hasLeft, MayRun: mayRunUnreachably}, time.Now())
 	if errors.Is(err, ledger.ErrOver) {
-		return nil, nil, st.notLeading()
+		return nil, nil, st.nodes.notLeading()
 	}
 	return calls, mine, err
 }

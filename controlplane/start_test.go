@@ -18,7 +18,7 @@ import (
 func leadsAfterDeath(t *testing.T) (*Server, *pb.StartInstanceRequest) {
 	t.Helper()
 	s, l, c := leads(t)
-	s.peers = newPeers(t)
+	t.Cleanup(func() { _ = s.peers.Close() })
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func TestStartMovesOnFromANodeThatJustDied(t *testing.T) {
 // The first nodes with the fewest instances are those that can't start any.
 func TestStartMovesOnFromNodesWithBadDisks(t *testing.T) {
 	s, l, c := leads(t)
-	s.peers = newPeers(t)
+	t.Cleanup(func() { _ = s.peers.Close() })
 	delete(l.recovery.answered, "me")
 	agents := map[string]*moduleAgent{}
 	for n, m := range c.members[1:] {

@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -28,14 +29,18 @@ func (s *Server) StopInstance(ctx context.Context, req *pb.StopInstanceRequest) 
 
 // stopper stops instances, wherever they are.
 type stopper struct {
-	*term
-
+	term     *term
+	nodes    *directory
+	fsm      *raftfsm.FSM
+	ledger   *ledger.Ledger
+	plans    *ledger.Term
+	usages   *usages
 	orders   *orders
 	recovery *recovery
 }
 
 func (sp *stopper) stop(ctx context.Context, req *pb.StopInstanceRequest) (*pb.StopInstanceResponse, error) {
-	ctx, cancel := sp.whileLeading(ctx)
+	ctx, cancel := sp.term.whileLeading(ctx)
 	defer cancel()
 	wanted, err := sp.resolveRefs(ctx, req.GetRefs())
 	if err != nil {
@@ -51,7 +56,7 @@ func (sp *stopper) stop(ctx context.Context, req *pb.StopInstanceRequest) (*pb.S
 	var ended, doubtful []*pb.Instance
 	unseen := sp.anyUnseen()
 	for _, i := range wanted {
-		if err := sp.waitStarted(ctx, i.GetInstanceId()); err != nil {
+		if err := sp.term.waitStarted(ctx, i.GetInstanceId()); err != nil {
 			return nil, err
 		}
 		if now := sp.ledger.Get(i.GetInstanceId()); now != nil { // it may have moved or ended meanwhile
@@ -79,11 +84,11 @@ func (sp *stopper) stop(ctx context.Context, req *pb.StopInstanceRequest) (*pb.S
 	if err := sp.orders.confirm(ctx, ended); err != nil {
 		return nil, err
 	}
-	if err := sp.leadsStill(ctx); err != nil {
+	if err := sp.term.leadsStill(ctx); err != nil {
 		return nil, err
 	}
 	resp.Instances, resp.Notes = slices.Concat(ended, taken, stopped), notes
-	sp.durable(resp.GetInstances())
+	sp.orders.durable(resp.GetInstances())
 	return resp, nil
 }
 
@@ -156,7 +161,7 @@ func (sp *stopper) stopOnNodes(ctx context.Context, byNode map[string][]*pb.Inst
 func (sp *stopper) stopOnNode(ctx context.Context, nodeID string, live []*pb.Instance,
 	finishWithin time.Duration) (_ []*pb.Instance, note string, _ *rpc.Error) {
 	name := live[0].GetNodeName()
-	m, ok := sp.member(nodeID)
+	m, ok := sp.nodes.member(nodeID)
 	if !ok || !reachable(m) {
 		taken, err := sp.takeStopped(ctx, live)
 		if err == nil && name != "" {
@@ -166,8 +171,8 @@ func (sp *stopper) stopOnNode(ctx context.Context, nodeID string, live []*pb.Ins
 	}
 	unknown, err := sp.orders.orderStop(ctx, m, live, stopOrder{finishWithin: finishWithin})
 	if err != nil {
-		if sp.ctx.Err() != nil { // the leadership ended during the call
-			err = sp.notLeading()
+		if sp.term.ctx.Err() != nil { // the leadership ended during the call
+			err = sp.nodes.notLeading()
 		}
 		e := rpc.FromError(err)
 		return nil, "", rpc.Errorf(e.Code, "could not stop %s on node %s: %s", describe(live), name, e.Message)
@@ -207,12 +212,12 @@ func (sp *stopper) takeStopped(ctx context.Context, live []*pb.Instance) ([]*pb.
 		later, _ := sp.plans.OrderedLater(i)
 		order := &pb.StartOrder{InstanceId: i.GetInstanceId(), Generation: max(i.GetGeneration(), later) + 1,
 			MovedFrom: sp.usages.join(i), Stopped: true}
-		out := sp.orders.orderStart(ctx, sp.cfg.NodeID, i.GetSpec(), []*pb.StartOrder{order}, nil)
+		out := sp.orders.orderStart(ctx, sp.nodes.selfID, i.GetSpec(), []*pb.StartOrder{order}, nil)
 		rec := out.instances[i.GetInstanceId()]
 		if rec == nil {
 			e := out.failure(i.GetInstanceId())
-			if sp.ctx.Err() != nil {
-				e = rpc.FromError(sp.notLeading())
+			if sp.term.ctx.Err() != nil {
+				e = rpc.FromError(sp.nodes.notLeading())
 			}
 			return taken, rpc.Errorf(e.Code, "could not stop %s: %s", describe([]*pb.Instance{i}), e.Message)
 		}
@@ -237,7 +242,7 @@ func (sp *stopper) stopReplaced(ctx context.Context, wanted []*pb.Instance) erro
 	sp.plans.StopsBegan(old)
 	defer sp.plans.StopsEnded(old)
 	for _, i := range old {
-		if err := sp.waitStarted(ctx, i.GetInstanceId()); err != nil {
+		if err := sp.term.waitStarted(ctx, i.GetInstanceId()); err != nil {
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -11,12 +12,17 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// term is what the parts of one leadership share.
+// term is one leadership: how long it lasts, and what proves it.
 type term struct {
-	*base
+	nodes   *directory
+	cluster Cluster
+	fsm     *raftfsm.FSM
+	peers   *rpc.Peers
+	log     *slog.Logger
 
 	ctx   context.Context // ends with the leadership
 	fence *pb.Fence
@@ -36,7 +42,7 @@ func (t *term) whileLeading(ctx context.Context) (context.Context, context.Cance
 // or whose leader was replaced.
 func (t *term) stillStarting(id string, err error) error {
 	if t.ctx.Err() != nil {
-		return t.notLeading() // with the same ids, the next leader finds the instance
+		return t.nodes.notLeading() // with the same ids, the next leader finds the instance
 	}
 	return rpc.Errorf(rpc.Timeout, "instance %s is still starting: %w", id, err)
 }
@@ -75,7 +81,7 @@ func (t *term) inItsTerm(ctx context.Context) bool {
 		g.Go(func() error {
 			term, err := t.termOf(asking, id)
 			if err != nil && asking.Err() == nil {
-				t.cfg.Log.DebugContext(ctx, "a voter did not report its term", "peer_id", id, "err", err)
+				t.log.DebugContext(ctx, "a voter did not report its term", "peer_id", id, "err", err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -100,12 +106,12 @@ func (t *term) inItsTerm(ctx context.Context) bool {
 
 // termOf asks a voter for its term.
 func (t *term) termOf(ctx context.Context, voterID string) (uint64, error) {
-	if voterID == t.cfg.NodeID {
+	if voterID == t.nodes.selfID {
 		return t.cluster.Term(), nil
 	}
-	m, ok := t.member(voterID)
-	if !ok || !reachable(m) && t.replaced(m) {
-		return 0, rpc.Errorf(rpc.NodeNotFound, "node %s does not know node %q", t.cfg.NodeName, voterID)
+	m, ok := t.nodes.member(voterID)
+	if !ok || !reachable(m) && t.nodes.replaced(m) {
+		return 0, rpc.Errorf(rpc.NodeNotFound, "node %s does not know node %q", t.nodes.selfName, voterID)
 	}
 	conn, err := t.peers.Conn(m.NodeID, m.RPCAddr)
 	if err != nil {
@@ -118,4 +124,8 @@ func (t *term) termOf(ctx context.Context, voterID string) (uint64, error) {
 // CheckTerm returns this node's Raft term.
 func (s *Server) CheckTerm(context.Context, *pb.CheckTermRequest) (*pb.CheckTermResponse, error) {
 	return &pb.CheckTermResponse{Term: s.cluster.Term()}, nil
+}
+
+func putSetting(ctx context.Context, c Cluster, key, value string) error {
+	return c.Apply(ctx, raftfsm.PutSetting(key, value))
 }

@@ -53,13 +53,13 @@ func TestLeaseIsGrantedOnlyWhileMostVotersAreInTheLeadersTerm(t *testing.T) {
 		{terms: [3]uint64{2, older, 2}}, // Raft's own check can't tell
 	} {
 		s, _, c := leads(t)
-		s.peers = newPeers(t)
+		t.Cleanup(func() { _ = s.peers.Close() })
 		voters := []string{"me", "n1", "n2"}
 		for n, in := range test.terms {
 			term := &atomic.Uint64{}
 			term.Store(in)
 			if n == 0 {
-				s.cluster = votingCluster{c, voters, term, test.deposed}
+				surroundingsOf(s).Cluster = votingCluster{c, voters, term, test.deposed}
 				continue
 			}
 			g := rpc.NewServer(rpc.ServerConfig{})

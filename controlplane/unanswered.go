@@ -32,7 +32,7 @@ func (st *starter) giveUpUnanswered() {
 				st.giveUp(id)
 			}
 		case <-st.plans.MoreUnanswered():
-		case <-st.ctx.Done():
+		case <-st.term.ctx.Done():
 			return
 		}
 	}
@@ -45,21 +45,21 @@ func (st *starter) giveUp(id string) {
 		return
 	}
 	i := call.Reserved()
-	ctx, cancel := context.WithTimeout(st.ctx, giveUpTimeout)
+	ctx, cancel := context.WithTimeout(st.term.ctx, giveUpTimeout)
 	defer cancel()
 	var err error = rpc.Errorf(rpc.CommunicationFailure, "node %s can't be reached", i.GetNodeName())
-	if m, ok := st.member(i.GetNodeId()); ok && reachable(m) {
+	if m, ok := st.nodes.member(i.GetNodeId()); ok && reachable(m) {
 		_, err = st.orders.orderStop(ctx, m, []*pb.Instance{i}, stopOrder{moved: true})
 	}
 	failure := &pb.StartFailure{InstanceId: id, ErrorCode: string(rpc.CommunicationFailure),
 		Message: "the node did not answer the first start, which has just been given up; try again"}
 	if err != nil {
-		st.cfg.Log.Warn("could not give up a start that the node did not answer; retrying", "instance_id", id,
+		st.log.Warn("could not give up a start that the node did not answer; retrying", "instance_id", id,
 			"peer", i.GetNodeName(), "err", err)
 		st.plans.Unanswered(call, failure, time.Now())
 		return
 	}
-	st.cfg.Log.Info("gave up a start that the node did not answer", "instance_id", id,
+	st.log.Info("gave up a start that the node did not answer", "instance_id", id,
 		"name", i.GetSpec().GetName(), "peer", i.GetNodeName())
 	st.plans.GivenUp(call, failure)
 }

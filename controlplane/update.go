@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
@@ -55,14 +56,17 @@ func (s *Server) UpdateInstances(ctx context.Context, req *pb.UpdateInstancesReq
 			return nil, l.stillUpdating(name)
 		}
 	}
-	s.durable(resp.GetInstances())
+	durable(s.local, s.selfID, resp.GetInstances())
 	return resp, l.leadsStill(ctx)
 }
 
 // updater checks and stores updates. Package deployer carries them out.
 type updater struct {
-	*term
-
+	term      *term
+	cluster   Cluster
+	fsm       *raftfsm.FSM
+	ledger    *ledger.Ledger
+	updating  chan struct{}
 	apps      *appIndex
 	notary    *notary
 	providers *providerKeeper
@@ -90,7 +94,7 @@ func (up *updater) beginUpdate(ctx context.Context, asked *pb.Update) (*pb.Updat
 	case up.updating <- struct{}{}:
 		defer func() { <-up.updating }()
 	case <-ctx.Done():
-		return nil, up.stillUpdating(u.GetName())
+		return nil, up.term.stillUpdating(u.GetName())
 	}
 	switch known := up.fsm.Update(u.GetName()); {
 	case known.GetUpdateId() == u.GetUpdateId():
@@ -152,7 +156,7 @@ func (up *updater) awaitUpdate(ctx context.Context, u *pb.Update) (*pb.Update, e
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, up.stillUpdating(u.GetName())
+			return nil, up.term.stillUpdating(u.GetName())
 		}
 	}
 }
@@ -160,7 +164,7 @@ func (up *updater) awaitUpdate(ctx context.Context, u *pb.Update) (*pb.Update, e
 // stillUpdating returns the error for a caller who stops waiting, or whose leader was replaced.
 func (t *term) stillUpdating(name string) error {
 	if t.ctx.Err() != nil {
-		return t.notLeading() // with the same id, the next leader finds the update
+		return t.nodes.notLeading() // with the same id, the next leader finds the update
 	}
 	return rpc.Errorf(rpc.Timeout, "%q is still being updated; the cluster goes on with that", name)
 }

@@ -139,7 +139,7 @@ func (g updateUndo) withdraw(stops []*pb.Instance) {
 	g.plans.StopsBegan(stops)
 	defer g.plans.StopsEnded(stops)
 	for _, i := range stops {
-		if g.waitStarted(g.ctx, i.GetInstanceId()) != nil { // the leadership has ended
+		if g.term.waitStarted(g.term.ctx, i.GetInstanceId()) != nil { // the leadership has ended
 			return
 		}
 	}
@@ -149,7 +149,7 @@ func (g updateUndo) withdraw(stops []*pb.Instance) {
 	if len(stops) == 0 {
 		return
 	}
-	if err := g.stopper.stopNow(g.ctx, stops, requestsWithin); err != nil {
-		g.cfg.Log.Warn("could not stop the new instances of an update; retrying", "instances", len(stops), "err", err)
+	if err := g.stopper.stopNow(g.term.ctx, stops, requestsWithin); err != nil {
+		g.log.Warn("could not stop the new instances of an update; retrying", "instances", len(stops), "err", err)
 	}
 }

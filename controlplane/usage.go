@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -137,28 +138,36 @@ func (u *usages) keep(known func(id string) bool) {
 	}
 }
 
+// usageReader gets the usage of single instances.
+type usageReader struct {
+	nodes     *directory
+	reporters *reporters
+	usages    *usages
+	log       *slog.Logger
+}
+
 // now asks the agent of an instance that is running or starting for its current usage and
 // preparation. If the agent doesn't answer at once, it returns the usage that was reported last.
-func (b *base) now(ctx context.Context, i *pb.Instance) (*pb.Instance, *pb.Preparation) {
-	i = b.usages.join(i)
+func (u *usageReader) now(ctx context.Context, i *pb.Instance) (*pb.Instance, *pb.Preparation) {
+	i = u.usages.join(i)
 	asks := i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_RUNNING ||
 		i.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_STARTING
-	if !asks || !b.reporters.reporting(i.GetNodeId()) {
+	if !asks || !u.reporters.reporting(i.GetNodeId()) {
 		return i, nil
 	}
-	m, ok := b.member(i.GetNodeId())
+	m, ok := u.nodes.member(i.GetNodeId())
 	if !ok || !reachable(m) {
 		return i, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askUsageTimeout)
 	defer cancel()
-	agent, err := b.agent(m)
+	agent, err := u.nodes.agent(m)
 	if err != nil {
 		return i, nil
 	}
 	resp, err := agent.QueryInstance(ctx, &pb.NodeAgentServiceQueryInstanceRequest{InstanceId: i.GetInstanceId()})
 	if err != nil {
-		b.cfg.Log.DebugContext(ctx, "agent didn't report an instance's usage in time; using its last report",
+		u.log.DebugContext(ctx, "agent didn't report an instance's usage in time; using its last report",
 			"instance_id", i.GetInstanceId(), "peer", m.Name, "err", err)
 		return i, nil
 	}

@@ -134,12 +134,6 @@ func Merge(a, b *pb.Instance) *pb.Instance {
 	return b
 }
 
-// SamePlacement reports whether two records are about the same instance on the same node in the
-// same generation. Then one is just newer than the other.
-func SamePlacement(a, b *pb.Instance) bool {
-	return a.GetInstanceId() == b.GetInstanceId() && a.GetGeneration() == b.GetGeneration() && a.GetNodeId() == b.GetNodeId()
-}
-
 // compare returns a positive number if a wins over b.
 func compare(a, b *pb.Instance) int {
 	if a == b {

@@ -81,11 +81,21 @@ func (n *node) servesControlPlane(ctx context.Context) error {
 		return rpc.Errorf(rpc.NoLeader, "the new leader %q is still asking the nodes for their instances; try again",
 			status.GetLeaderName())
 	}
-	return cmp.Or(n.stray(ctx), n.operator.Ready(ctx, status))
+	return cmp.Or(n.stray.check(ctx), n.operator.Ready(ctx, status))
 }
 
 // queryInstance returns the leader's record of an instance.
 func (n *node) queryInstance(ctx context.Context, id string) (*pb.Instance, error) {
 	resp, err := n.self.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: id})
 	return resp.GetInstance(), err
+}
+
+// isForeignLeader reports whether an order comes from the leader of another cluster. Without TLS,
+// that leader takes this node for the one that its host used to be.
+func (n *node) isForeignLeader(f *pb.Fence) bool {
+	foreign := f.GetLeaderId() != n.id && n.cluster.Solitary()
+	if foreign {
+		n.cluster.NoteForeignCall(f.GetLeaderAddr())
+	}
+	return foreign
 }

@@ -17,8 +17,8 @@ import (
 )
 
 // secrets returns the node's files with keys and tokens.
-func (n *node) secrets() access.Files {
-	return access.Files{Dir: n.cfg.DataDir, Write: func(path, content string) error {
+func (c Config) secrets() access.Files {
+	return access.Files{Dir: c.DataDir, Write: func(path, content string) error {
 		return atomicfile.Write(path, []byte(content))
 	}}
 }
@@ -32,8 +32,7 @@ func HasIdentity(dataDir string) bool {
 
 // admit returns the node's identity, which another node may have to issue first. Nodes with
 // --insecure have none.
-func (n *node) admit(ctx context.Context, id string) (none access.Admission, _ error) {
-	cfg := n.cfg
+func admit(ctx context.Context, cfg Config, id, ip string) (none access.Admission, _ error) {
 	found := map[string]bool{}
 	for _, name := range []string{access.IdentityFile, access.SecurityFile, access.MarkerFile, "cluster-id"} {
 		_, err := os.Stat(filepath.Join(cfg.DataDir, name))
@@ -57,22 +56,22 @@ func (n *node) admit(ctx context.Context, id string) (none access.Admission, _ e
 			"start the node with --insecure; otherwise restore the file, or choose an empty --data-dir to create a new node",
 			cfg.DataDir, access.IdentityFile)
 	}
-	stop, err := n.answerWaiting(ctx)
+	stop, err := answerWaiting(ctx, cfg)
 	if err != nil {
 		return none, err
 	}
 	defer stop()
-	saved, err := n.keepSnapshot(ctx, secure)
+	saved, err := cfg.snapshotCopy().keep(ctx, secure)
 	if err != nil {
 		return none, err
 	}
 	at := func(ip string) string { return net.JoinHostPort(ip, strconv.Itoa(cfg.GossipPort)) }
 	admission, err := access.Admit(ctx, access.Applicant{
-		NodeID: id, Files: n.secrets(), Join: cfg.Join, Token: cfg.JoinToken, Expect: cfg.BootstrapExpect, Saved: saved,
-		Listen: at(cfg.Bind), Addr: at(n.ip), Explain: cfg.ports().Explain, Log: cfg.Log,
+		NodeID: id, Files: cfg.secrets(), Join: cfg.Join, Token: cfg.JoinToken, Expect: cfg.BootstrapExpect, Saved: saved,
+		Listen: at(cfg.Bind), Addr: at(ip), Explain: cfg.ports().Explain, Log: cfg.Log,
 	})
 	if err == nil && !admission.Founder {
-		err = n.dropSnapshot()
+		err = cfg.snapshotCopy().drop()
 	}
 	return admission, err
 }

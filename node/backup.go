@@ -6,6 +6,9 @@ import (
 	"io"
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
+	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/operator/backup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -13,7 +16,7 @@ import (
 
 // openBackups creates what writes the continuous backup while this node leads.
 func (n *node) openBackups(context.Context) error {
-	from := backupSources{n}
+	from := backupSources{n.cfg.NodeName, n.cfg.Version, n.cluster, n.fsm, n.store, n.replicas, n.databases, n.blobs}
 	n.backups = backup.New(backup.Config{
 		NodeName: n.cfg.NodeName, DataDir: n.cfg.DataDir, Cluster: n.cluster, Metadata: n.fsm, Event: n.agent.RecordEvent,
 		Sources: backup.Sources{
@@ -26,22 +29,30 @@ func (n *node) openBackups(context.Context) error {
 }
 
 // backupSources reads a node's copies for the backup.
-type backupSources struct{ node *node }
+type backupSources struct {
+	nodeName, version string
+
+	cluster  *cluster.Cluster
+	fsm      *raftfsm.FSM
+	store    *modulestore.Store
+	replicas *replica.Group
+	sql      backup.Databases
+	blobs    *blobreplica.Engine
+}
 
 func (b backupSources) snapshot() *pb.Snapshot {
-	n := b.node
-	st := n.cluster.RaftState()
+	st := b.cluster.RaftState()
 	return &pb.Snapshot{
-		Version: 1, ClusterId: n.fsm.ClusterID(), Index: st.AppliedIndex, Term: st.Term, TakenBy: n.cfg.NodeName,
-		BinaryVersion: n.cfg.Version, Metadata: n.fsm.Backup(), Apps: n.fsm.Apps(),
+		Version: 1, ClusterId: b.fsm.ClusterID(), Index: st.AppliedIndex, Term: st.Term, TakenBy: b.nodeName,
+		BinaryVersion: b.version, Metadata: b.fsm.Backup(), Apps: b.fsm.Apps(),
 	}
 }
 
 func (b backupSources) keys(ctx context.Context) (none backup.KeyView, _ error) {
-	if b.node.fsm.Setting(raftfsm.SettingReplicas) == "" {
+	if b.fsm.Setting(raftfsm.SettingReplicas) == "" {
 		return none, nil
 	}
-	view, err := b.node.replicas.View(ctx)
+	view, err := b.replicas.View(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +60,7 @@ func (b backupSources) keys(ctx context.Context) (none backup.KeyView, _ error) 
 }
 
 func (b backupSources) module(hash string) (io.ReadCloser, error) {
-	f, _, err := b.node.store.OpenVerified(modulestore.Hash(hash))
+	f, _, err := b.store.OpenVerified(modulestore.Hash(hash))
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +71,7 @@ func (b backupSources) module(hash string) (io.ReadCloser, error) {
 }
 
 func (b backupSources) blob(ctx context.Context, info *pb.BlobInfo) (io.ReadCloser, error) {
-	content, err := b.node.blobs.OpenContent(ctx, info)
+	content, err := b.blobs.OpenContent(ctx, info)
 	if err != nil {
 		return nil, err
 	}
@@ -68,8 +79,8 @@ func (b backupSources) blob(ctx context.Context, info *pb.BlobInfo) (io.ReadClos
 }
 
 func (b backupSources) databases() backup.Databases {
-	if b.node.fsm.Setting(raftfsm.SettingDatabases) == "" {
+	if b.fsm.Setting(raftfsm.SettingDatabases) == "" {
 		return nil
 	}
-	return b.node.databases
+	return b.sql
 }

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -19,38 +21,47 @@ import (
 // the restore continues after a crash, even if the source or its key is gone by then.
 func BootstrapPath(dataDir string) string { return filepath.Join(dataDir, "bootstrap.snapshot") }
 
-// keepSnapshot returns who may use the cluster of the snapshot, if there is one. Unless the node
+// snapshotCopy is that copy.
+type snapshotCopy struct {
+	dir    string
+	source io.ReadCloser // nil without --bootstrap-from
+	log    *slog.Logger
+}
+
+func (c Config) snapshotCopy() snapshotCopy { return snapshotCopy{c.DataDir, c.Snapshot, c.Log} }
+
+// keep returns who may use the cluster of the snapshot, if there is one. Unless the node
 // has its keys from an earlier start, it replaces the copy that this start may have left.
-func (n *node) keepSnapshot(ctx context.Context, hasKeys bool) (*pb.Security, error) {
-	if n.cfg.Snapshot != nil {
-		defer n.cfg.Snapshot.Close()
+func (c snapshotCopy) keep(ctx context.Context, hasKeys bool) (*pb.Security, error) {
+	if c.source != nil {
+		defer c.source.Close()
 	}
 	if hasKeys {
 		return nil, nil
 	}
-	if err := n.dropSnapshot(); err != nil || n.cfg.Snapshot == nil {
+	if err := c.drop(); err != nil || c.source == nil {
 		return nil, err
 	}
-	saved, err := n.copySnapshot(ctx)
+	saved, err := c.write(ctx)
 	if err != nil {
-		return nil, errors.Join(err, n.dropSnapshot())
+		return nil, errors.Join(err, c.drop())
 	}
 	return saved, nil
 }
 
-// copySnapshot writes and checks the copy.
-func (n *node) copySnapshot(ctx context.Context) (*pb.Security, error) {
-	defer context.AfterFunc(ctx, func() { _ = n.cfg.Snapshot.Close() })() // which ends the copy
-	path := BootstrapPath(n.cfg.DataDir)
-	n.cfg.Log.InfoContext(ctx, "copying the snapshot into the data directory", "path", path)
+// write writes and checks the copy.
+func (c snapshotCopy) write(ctx context.Context) (*pb.Security, error) {
+	defer context.AfterFunc(ctx, func() { _ = c.source.Close() })() // which ends the copy
+	path := BootstrapPath(c.dir)
+	c.log.InfoContext(ctx, "copying the snapshot into the data directory", "path", path)
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("--bootstrap-from: %w", err)
 	}
 	defer file.Close()
-	size, err := io.Copy(file, n.cfg.Snapshot)
+	size, err := io.Copy(file, c.source)
 	if err == nil {
-		err = errors.Join(atomicfile.Sync(file), atomicfile.SyncPath(n.cfg.DataDir))
+		err = errors.Join(atomicfile.Sync(file), atomicfile.SyncPath(c.dir))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--bootstrap-from: copy the snapshot: %w", err)
@@ -62,17 +73,28 @@ func (n *node) copySnapshot(ctx context.Context) (*pb.Security, error) {
 	return f.Snapshot.GetMetadata().GetSecurity(), nil
 }
 
-// dropSnapshot deletes the copy, if there is one.
-func (n *node) dropSnapshot() error {
-	err := os.Remove(BootstrapPath(n.cfg.DataDir))
+// drop deletes the copy, if there is one.
+func (c snapshotCopy) drop() error {
+	err := os.Remove(BootstrapPath(c.dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return errors.Join(err, atomicfile.SyncPath(n.cfg.DataDir))
+	return errors.Join(err, atomicfile.SyncPath(c.dir))
 }
 
-// bootstrapping reports whether the copy has yet to be restored.
-func (n *node) bootstrapping() bool {
-	_, err := os.Stat(BootstrapPath(n.cfg.DataDir))
+// exists reports whether the copy has yet to be restored.
+func (c snapshotCopy) exists() bool {
+	_, err := os.Stat(BootstrapPath(c.dir))
 	return err == nil
+}
+
+// restore restores the copy, if there is one, once the node has joined. It returns when ctx ends.
+func (c snapshotCopy) restore(ctx context.Context, nodeID string, joined <-chan struct{}) error {
+	select {
+	case <-joined:
+		restore.Bootstrap{Path: BootstrapPath(c.dir), NodeID: nodeID, Socket: rpc.SocketPath(c.dir), Log: c.log}.Run(ctx)
+		<-ctx.Done()
+	case <-ctx.Done():
+	}
+	return nil
 }

@@ -52,6 +52,7 @@ const compiledDir = "compiled"
 func build(ctx context.Context, cfg Config) (n *node, err error) {
 	cfg.Log = cfg.Log.With("node", cfg.NodeName)
 	n = &node{cfg: cfg, metrics: prometheus.NewRegistry(), retuned: make(chan struct{}, 1), fsm: raftfsm.New()}
+	n.joined = make(chan struct{})
 	n.cores = goruntime.GOMAXPROCS(0) // before processors are added for guests
 	n.tuned.Store(&cfg.Tunable)
 	defer func() {
@@ -104,7 +105,7 @@ func (n *node) openIdentity(ctx context.Context) (err error) {
 		return err
 	}
 	n.cfg.Join = n.cfg.seeds()
-	if n.admission, err = n.admit(ctx, n.id); err != nil {
+	if n.admission, err = admit(ctx, n.cfg, n.id, n.ip); err != nil {
 		return err
 	}
 	n.identity = n.admission.Identity
@@ -131,6 +132,11 @@ func (n *node) openObservation(ctx context.Context) error {
 // openPort opens the port that gRPC, Raft and the connections between nodes share.
 func (n *node) openPort(context.Context) (err error) {
 	n.port, err = rpc.Listen(net.JoinHostPort(n.cfg.Bind, strconv.Itoa(n.cfg.RPCPort)), n.identity, n.cfg.Log)
+	if err != nil {
+		return err
+	}
+	n.conn, err = n.peers.Conn(n.id, n.addr(n.cfg.RPCPort))
+	n.self = pb.NewControlPlaneServiceClient(n.conn)
 	return err
 }
 
@@ -140,7 +146,7 @@ func (n *node) openRuntime(ctx context.Context) (err error) {
 		return err
 	}
 	n.engine, err = runtime.New(ctx, runtime.Config{
-		CacheDir: n.codeDir(), ScratchDir: filepath.Join(dir, "scratch"),
+		CacheDir: n.cfg.codeDir(), ScratchDir: filepath.Join(dir, "scratch"),
 		DiskFull:        func() bool { return nearlyFull(dir) },
 		RaiseProcessors: n.cfg.RaiseProcessors, Log: n.cfg.Log, Registerer: n.metrics,
 	})
@@ -170,12 +176,11 @@ func (n *node) openCluster(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	n.emptiness.replayed.Store(n.cluster.ClusterID() == "") // there is no log yet
 	if n.identity == nil {
 		return nil
 	}
 	n.port.OnForeignNode(n.cluster.NoteForeignCall)
-	n.access = access.New(n.identity, n.cluster, n.fsm, n.peers, n.secrets(),
+	n.access = access.New(n.identity, n.cluster, n.fsm, n.peers, cfg.secrets(),
 		func(e *pb.Event) { n.agent.RecordEvent(e) }, cfg.Log)
 	n.audit = access.OpenAuditLog(cfg.DataDir)
 	n.port.PassUsersTo(n.access.VoterAddr)
@@ -206,16 +211,20 @@ func (n *node) openProviders(context.Context) (err error) {
 	if n.databases, err = sqlreplica.New(n.groupConfig("databases", "rows", n.port.DatabaseStream)); err != nil {
 		return err
 	}
-	if err := (blobs{n}).open(); err != nil {
+	if err := n.openBlobs(); err != nil {
 		return err
 	}
 	n.providers = provider.New(provider.Config{
-		Allow: guard.New(n.queryInstance).Allow, Blobs: blobs{n}.forGuests,
+		Allow: guard.New(n.queryInstance).Allow, Blobs: n.blobsForGuests,
 		Keys: keys{n.replicas}, Databases: n.databases, Registerer: n.metrics,
 		NodeID: n.id, NodeName: cfg.NodeName, Path: filepath.Join(cfg.DataDir, "providers"), Log: cfg.Log,
 		Open: provider.Engines{NodeName: cfg.NodeName, Messages: n.messages.Dial, IsNode: n.isNode, Log: cfg.Log}.Open,
 	}, n.peers)
 	return nil
+}
+
+func (n *node) disks() disks {
+	return disks{n.cfg.DataDir, n.id, n.cluster, func(id string) *pb.NodeVitals { return n.control.Vitals(id) }}
 }
 
 // groupConfig configures a Raft group with its directory, what guests store in it, and its
@@ -224,7 +233,8 @@ func (n *node) groupConfig(dir, data string, stream func(addr string) *rpc.RaftS
 	return replica.Config{
 		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, dir), TimingMultiplier: n.cfg.TimingMultiplier,
 		OpenStream: func() replica.StreamLayer { return n.cluster.Screen(stream(n.addr(n.cfg.RPCPort))) }, Addr: n.rpcAddr,
-		Full: n.votersFull(data), Spare: n.spare, Cramped: n.cramped, Missing: n.missingVoters, Event: n.damageEvent,
+		Full: n.disks().votersFull(data), Spare: n.disks().spare, Cramped: n.disks().cramped,
+		Missing: func(voters []string) string { return n.control.Missing(voters) }, Event: n.damageEvent,
 		Log: n.cfg.Log, Registerer: n.metrics,
 	}
 }
@@ -252,11 +262,15 @@ func (n *node) openAgent(ctx context.Context) (err error) {
 // openControlPlane creates what works while this node leads.
 func (n *node) openControlPlane(context.Context) (err error) {
 	cfg := n.cfg
+	n.stray = &strayCheck{
+		cluster: n.cluster, fsm: n.fsm, agent: n.agent, replicas: n.replicas, databases: n.databases, insecure: n.identity == nil,
+	}
+	n.stray.replayed.Store(n.cluster.ClusterID() == "") // there is no log yet
 	n.control = controlplane.New(controlplane.Config{
 		NodeID: n.id, NodeName: cfg.NodeName, RPCAddr: n.addr(cfg.RPCPort), Version: cfg.Version, Authenticated: n.identity != nil,
 		NodeLossGrace: cfg.NodeLossGrace, CopiesPath: filepath.Join(cfg.DataDir, "copies"),
 		ClaimsPath: filepath.Join(cfg.DataDir, "claims"), Certificates: n.describeCertificates, Backup: n.backups.Status,
-		Warnings:  func() []string { return append(n.strayWarnings(), n.backups.Warnings()...) },
+		Warnings:  func() []string { return append(n.stray.warnings(), n.backups.Warnings()...) },
 		Restoring: func() error { return n.operator.Restoring() },
 		Standbys:  n.cluster.Standbys, DataCopies: func() ([]*pb.DataCopies, []string) { return n.operator.Copies() },
 		Log: cfg.Log, Registerer: n.metrics, Tracer: n.traces.Tracer(),
@@ -283,7 +297,8 @@ func (n *node) openServer(context.Context) error {
 	operators := operator.Config{
 		Keys: n.replicas, Databases: n.databases, Blobs: n.blobs, Drain: n.control.DrainNode, Event: n.agent.RecordEvent,
 		NodeID: n.id, NodeName: cfg.NodeName, Version: cfg.Version, DataDir: cfg.DataDir, Log: cfg.Log,
-		Logging: cfg.Logging, Sources: n.debugSources(), Stray: n.stray, Bootstrapping: n.bootstrapping,
+		Logging: cfg.Logging, Stray: n.stray.check, Bootstrapping: cfg.snapshotCopy().exists,
+		Sources: bugReport{cfg.Settings, n.metrics, pb.NewNodeAgentServiceClient(n.conn)}.sources(),
 	}
 	if n.access != nil {
 		n.access.Register(n.server)
@@ -303,18 +318,13 @@ func (n *node) openServer(context.Context) error {
 
 // openWeb opens the port for the status page, the JSON API and metrics.
 func (n *node) openWeb(context.Context) error {
-	self, err := n.peers.Conn(n.id, n.addr(n.cfg.RPCPort))
-	if err != nil {
-		return err
-	}
-	n.self = pb.NewControlPlaneServiceClient(self)
 	n.web = web.New(web.Config{
 		Addr:         net.JoinHostPort(n.cfg.Bind, strconv.Itoa(n.cfg.HTTPPort)),
-		Stray:        n.stray,
-		ControlPlane: n.self, Providers: pb.NewProviderServiceClient(self), Apps: pb.NewAppServiceClient(self), Gatherer: n.metrics,
-		Data: pb.NewDataServiceClient(self), Registerer: n.metrics, Tracer: n.traces.Tracer(),
+		Stray:        n.stray.check,
+		ControlPlane: n.self, Providers: pb.NewProviderServiceClient(n.conn), Apps: pb.NewAppServiceClient(n.conn),
+		Gatherer: n.metrics, Data: pb.NewDataServiceClient(n.conn), Registerer: n.metrics, Tracer: n.traces.Tracer(),
 		NodeName: n.cfg.NodeName, Version: n.cfg.Version, Log: n.cfg.Log, Session: n.webSession(), Secure: n.webSecurity(),
-		Current: n.operator.Ready, Blobs: pb.NewBlobServiceClient(self),
+		Current: n.operator.Ready, Blobs: pb.NewBlobServiceClient(n.conn),
 	})
 	return n.web.Listen()
 }

@@ -2,7 +2,11 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/agent"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const (
@@ -17,27 +21,27 @@ const (
 
 // keepContact renews the node's lease from the leader while the agent runs instances that must stop
 // without one.
-func (n *node) keepContact(ctx context.Context) error {
+func keepContact(ctx context.Context, a *agent.Agent, leader pb.ControlPlaneServiceClient, log *slog.Logger) error {
 	for {
 		var next <-chan time.Time
-		if req := n.agent.ContactRequest(); req != nil {
+		if req := a.ContactRequest(); req != nil {
 			sent := time.Now()
 			call, cancel := context.WithTimeout(ctx, contactTimeout)
-			resp, err := n.self.RenewContact(call, req)
+			resp, err := leader.RenewContact(call, req)
 			cancel()
 			if err == nil {
-				err = n.agent.Contact(sent, resp)
+				err = a.Contact(sent, resp)
 			}
 			next = time.After(contactEvery)
 			if err != nil || len(resp.GetCleared()) < len(req.GetWaiting()) {
 				next = time.After(contactAgain)
 			}
 			if err != nil && ctx.Err() == nil {
-				n.cfg.Log.DebugContext(ctx, "could not renew the lease from the leader; retrying", "err", err)
+				log.DebugContext(ctx, "could not renew the lease from the leader; retrying", "err", err)
 			}
 		}
 		select {
-		case <-n.agent.ContactWanted():
+		case <-a.ContactWanted():
 		case <-next:
 		case <-ctx.Done():
 			return nil

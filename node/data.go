@@ -17,8 +17,8 @@ import (
 func (n *node) dataService() *data.Service {
 	cfg := data.Config{
 		NodeName: n.cfg.NodeName, DataDir: n.cfg.DataDir, Cluster: n.cluster, Control: n.control, Keys: keys{n.replicas},
-		Databases: databases{n.databases}, Blobs: blobs{n}, Providers: n.providers, Peers: n.peers, Log: n.cfg.Log,
-		Queues: n.providers.Queues(),
+		Databases: databases{n.databases}, Blobs: blobs{n.blobs, n.providers}, Providers: n.providers, Peers: n.peers,
+		Log: n.cfg.Log, Queues: n.providers.Queues(),
 	}
 	if n.access != nil {
 		cfg.Audit = n.audit.Record
@@ -97,6 +97,3 @@ func undoAt(t time.Time) *timestamppb.Timestamp {
 func (n *node) damageEvent(kind string, details map[string]string) {
 	n.agent.RecordEvent(&pb.Event{Type: kind, NodeId: n.id, Name: n.cfg.NodeName, Details: details})
 }
-
-// missingVoters names the missing voters of the keys or databases, if they have no quorum.
-func (n *node) missingVoters(ids []string) string { return n.control.Missing(ids) }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -28,25 +29,31 @@ const (
 // withheld replaces arguments and environment of guests, unless they are requested.
 const withheld = "WITHHELD"
 
-// debugSources returns what the parts of this node add to a bug report.
-func (n *node) debugSources() []operator.Source {
+// bugReport writes what the parts of this node add to a bug report.
+type bugReport struct {
+	settings func(io.Writer) error
+	metrics  prometheus.Gatherer
+	agent    pb.NodeAgentServiceClient
+}
+
+func (r bugReport) sources() []operator.Source {
 	return []operator.Source{
-		{File: "settings.txt", Write: n.writeSettings},
-		{File: "metrics.txt", Write: n.writeMetrics},
-		{File: "instances.json", Write: n.writeInstances},
-		{File: "guest-output.txt", GuestData: true, Write: n.writeGuestOutput},
+		{File: "settings.txt", Write: r.writeSettings},
+		{File: "metrics.txt", Write: r.writeMetrics},
+		{File: "instances.json", Write: r.writeInstances},
+		{File: "guest-output.txt", GuestData: true, Write: r.writeGuestOutput},
 	}
 }
 
-func (n *node) writeSettings(_ context.Context, w io.Writer, _ bool) error {
-	if n.cfg.Settings == nil {
+func (r bugReport) writeSettings(_ context.Context, w io.Writer, _ bool) error {
+	if r.settings == nil {
 		return errors.New("the node was not started from a command line")
 	}
-	return n.cfg.Settings(w)
+	return r.settings(w)
 }
 
-func (n *node) writeMetrics(_ context.Context, w io.Writer, _ bool) error {
-	families, err := n.metrics.Gather()
+func (r bugReport) writeMetrics(_ context.Context, w io.Writer, _ bool) error {
+	families, err := r.metrics.Gather()
 	for _, family := range families {
 		if _, writeErr := expfmt.MetricFamilyToText(w, family); writeErr != nil {
 			return writeErr
@@ -56,12 +63,8 @@ func (n *node) writeMetrics(_ context.Context, w io.Writer, _ bool) error {
 }
 
 // ownInstances calls each for every record of this node's agent.
-func (n *node) ownInstances(ctx context.Context, each func(*pb.Instance) error) error {
-	conn, err := n.peers.Conn(n.registration.GetNodeId(), n.registration.GetRpcAddr())
-	if err != nil {
-		return err
-	}
-	stream, err := pb.NewNodeAgentServiceClient(conn).ListInstances(ctx, &pb.NodeAgentServiceListInstancesRequest{})
+func (r bugReport) ownInstances(ctx context.Context, each func(*pb.Instance) error) error {
+	stream, err := r.agent.ListInstances(ctx, &pb.NodeAgentServiceListInstancesRequest{})
 	if err != nil {
 		return err
 	}
@@ -82,8 +85,8 @@ func (n *node) ownInstances(ctx context.Context, each func(*pb.Instance) error) 
 }
 
 // writeInstances writes the agent's records, one per line.
-func (n *node) writeInstances(ctx context.Context, w io.Writer, guestData bool) error {
-	return n.ownInstances(ctx, func(rec *pb.Instance) error {
+func (r bugReport) writeInstances(ctx context.Context, w io.Writer, guestData bool) error {
+	return r.ownInstances(ctx, func(rec *pb.Instance) error {
 		if !guestData {
 			rec = withoutGuestData(rec)
 		}
@@ -110,9 +113,9 @@ func withoutGuestData(rec *pb.Instance) *pb.Instance {
 }
 
 // writeGuestOutput writes the last lines of the instances that were placed here most recently.
-func (n *node) writeGuestOutput(ctx context.Context, w io.Writer, _ bool) error {
+func (r bugReport) writeGuestOutput(ctx context.Context, w io.Writer, _ bool) error {
 	newest := map[string]*pb.Instance{}
-	err := n.ownInstances(ctx, func(rec *pb.Instance) error {
+	err := r.ownInstances(ctx, func(rec *pb.Instance) error {
 		newest[rec.GetInstanceId()] = rec
 		return nil
 	})
@@ -122,13 +125,9 @@ func (n *node) writeGuestOutput(ctx context.Context, w io.Writer, _ bool) error 
 	all := slices.SortedFunc(maps.Values(newest), func(a, b *pb.Instance) int {
 		return b.GetPlacedAt().AsTime().Compare(a.GetPlacedAt().AsTime())
 	})
-	conn, err := n.peers.Conn(n.registration.GetNodeId(), n.registration.GetRpcAddr())
-	if err != nil {
-		return err
-	}
 	var errs []error
 	for _, rec := range all[:min(len(all), debugInstances)] {
-		lines, err := lastLines(ctx, pb.NewNodeAgentServiceClient(conn), rec.GetInstanceId())
+		lines, err := lastLines(ctx, r.agent, rec.GetInstanceId())
 		if err != nil {
 			errs = append(errs, fmt.Errorf("instance %s: %w", rec.GetInstanceId(), err))
 		}

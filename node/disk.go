@@ -8,6 +8,8 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cluster"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // Guests can't store more keys or rows unless most voters have more free space than a tenth of
@@ -35,10 +37,17 @@ func littleSpace(dir string) string {
 
 func diskReserve(size uint64) uint64 { return max(leastReserve, min(mostReserve, size/10)) }
 
+// disks knows how much room this node and the other voters have.
+type disks struct {
+	dir, nodeID string
+	cluster     *cluster.Cluster
+	vitals      func(nodeID string) *pb.NodeVitals
+}
+
 // spare returns how large the history of the databases may be, given its size. It gets a tenth of
 // the disk, and gives way before the disk is nearly full.
-func (n *node) spare(used int64) int64 {
-	free, size := diskSpace(n.cfg.DataDir)
+func (d disks) spare(used int64) int64 {
+	free, size := diskSpace(d.dir)
 	if size == 0 {
 		return mostReserve
 	}
@@ -47,13 +56,13 @@ func (n *node) spare(used int64) int64 {
 
 // votersFull returns a function that returns an error unless most voters, which would store the
 // keys or rows of guests, have space for them.
-func (n *node) votersFull(data string) func() error {
+func (d disks) votersFull(data string) func() error {
 	return func() error {
-		voters := n.cluster.Voters()
+		voters := d.cluster.Voters()
 		var full []string
 		for _, id := range voters {
-			if n.cramped(id) {
-				m, _ := n.cluster.Member(id)
+			if d.cramped(id) {
+				m, _ := d.cluster.Member(id)
 				full = append(full, m.Name)
 			}
 		}
@@ -61,7 +70,7 @@ func (n *node) votersFull(data string) func() error {
 			return nil
 		}
 		roomy := slices.DeleteFunc(slices.Clone(voters), func(id string) bool {
-			m, _ := n.cluster.Member(id)
+			m, _ := d.cluster.Member(id)
 			return m.State != "alive" || slices.Contains(full, m.Name)
 		})
 		if len(roomy) > len(voters)/2 {
@@ -75,9 +84,20 @@ func (n *node) votersFull(data string) func() error {
 
 // cramped reports whether the disk of a voter is nearly full. Other voters report that every few
 // seconds.
-func (n *node) cramped(nodeID string) bool {
-	if nodeID == n.id {
-		return nearlyFull(n.cfg.DataDir)
+func (d disks) cramped(nodeID string) bool {
+	if nodeID == d.nodeID {
+		return nearlyFull(d.dir)
 	}
-	return n.control.Vitals(nodeID).GetDiskNearlyFull()
+	return d.vitals(nodeID).GetDiskNearlyFull()
+}
+
+// room returns an error unless the disk has room for more blobs. They leave twice the reserve, so
+// keys and rows can still be written when blobs can't.
+func (d disks) room(bytes int64) error {
+	free, size := diskSpace(d.dir)
+	if reserve := 2 * diskReserve(size); size > 0 && free < reserve+uint64(max(bytes, 0)) {
+		return fmt.Errorf("its disk has %s free, and blobs must leave %s; delete blobs, or enlarge the disk",
+			humanize.IBytes(free), humanize.IBytes(reserve))
+	}
+	return nil
 }

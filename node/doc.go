@@ -4,5 +4,6 @@
 // dependencies. When the node leaves, it moves the instances to other nodes, transfers leadership
 // and vote, and stops the parts in reverse order.
 //
-// This package only connects the parts. What they do is in their own packages.
+// The type node only connects the parts. What concerns several of them, such as leaving or the
+// room on the disk, is a small type here that gets just those.
 package node

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -47,8 +48,7 @@ type node struct {
 	registration *pb.Node                // without the settings in tuned
 	tuned        atomic.Pointer[Tunable] // the current values of the settings that can change
 	retuned      chan struct{}           // has a token when the leader must be told of a change
-
-	emptiness emptiness
+	joined       chan struct{}           // closed when the leader has registered the node
 
 	admission access.Admission
 	identity  *identity.Keeper // nil without authentication
@@ -58,7 +58,9 @@ type node struct {
 	metrics  *prometheus.Registry
 	port     *rpc.Port
 	peers    *rpc.Peers
-	self     pb.ControlPlaneServiceClient // this node's own server, which forwards to the leader
+	conn     grpc.ClientConnInterface     // to this node's own server, which forwards to the leader
+	self     pb.ControlPlaneServiceClient // on conn
+	stray    *strayCheck
 	store    *modulestore.Store
 	engine   *runtime.Engine
 	agent    *agent.Agent
@@ -119,7 +121,7 @@ func (n *node) run(ctx context.Context) error {
 	parts.start("rpc port", n.port.Run)
 	parts.start("grpc", n.serveGRPC)
 	parts.start("socket", n.serveSocket)
-	parts.start("cluster", n.runCluster)
+	parts.start("cluster", closing(n.cluster.Run, n.cluster))
 	if n.access != nil {
 		parts.start("access", n.access.Run)
 	}
@@ -127,8 +129,8 @@ func (n *node) run(ctx context.Context) error {
 	if n.clients != nil {
 		parts.start("NATS clients", func(ctx context.Context) error { return n.clients.Run(ctx, n.cfg.Bind, n.cfg.NATSPort) })
 	}
-	parts.start("replicas", n.runReplicas)
-	parts.start("databases", n.runDatabases)
+	parts.start("replicas", closing(n.replicas.Run, n.replicas))
+	parts.start("databases", closing(n.databases.Run, n.databases))
 	parts.start("blobs", n.blobs.Run)
 	parts.start("providers", n.runProviders)
 	parts.start("requests of other nodes", func(ctx context.Context) error { return n.ingress.RunForNodes(ctx, n.passed) })
@@ -150,17 +152,18 @@ func (n *node) run(ctx context.Context) error {
 	parts.start("operator", n.operator.Run)
 	parts.start("backups", n.backups.Run)
 	parts.start("notifier", n.notifier.Run)
-	parts.start("contact", n.keepContact)
-	parts.start("tidying", n.tidy)
+	parts.start("contact", func(ctx context.Context) error { return keepContact(ctx, n.agent, n.self, n.cfg.Log) })
+	parts.start("tidying", func(ctx context.Context) error { return tidy(ctx, n.cfg, n.store, n.engine) })
 	if os.Getenv("GOGC") == "" {
-		allowed := func() uint64 { return allowedGarbage(n.tuned.Load().MaxMemory, n.bootstrapping()) }
+		allowed := func() uint64 { return allowedGarbage(n.tuned.Load().MaxMemory, n.cfg.snapshotCopy().exists()) }
 		parts.start("garbage collector", func(ctx context.Context) error { return tuneGarbage(ctx, allowed) })
 	}
 	if n.cfg.Pulse.Every > 0 {
-		parts.start("pulse", n.keepPulse)
+		parts.start("pulse", selfCheck{n.cfg.Pulse, n.conn, n.cluster, n.agent, n.cfg.Log}.run)
 	}
 	parts.start("registration", n.register)
 	parts.start("changes", n.followChanges)
+	parts.start("bootstrap", func(ctx context.Context) error { return n.cfg.snapshotCopy().restore(ctx, n.id, n.joined) })
 	select {
 	case err := <-parts.failed:
 		return err
@@ -169,25 +172,16 @@ func (n *node) run(ctx context.Context) error {
 	if n.cfg.Pulse.Every > 0 {
 		n.cfg.Pulse.Leaving(n.tuned.Load().DrainTimeout)
 	}
+	parts.stop("bootstrap")
 	parts.stop("registration") // otherwise it would register the node again
-	n.leave(context.WithoutCancel(ctx))
+	d := departure{n.id, n.self, n.web, n.agent, n.cluster, n.replicas, n.databases, n.cfg.Log}
+	d.leave(context.WithoutCancel(ctx), n.tuned.Load().DrainTimeout)
 	return nil
 }
 
-// runCluster closes the cluster when it ends, while Raft's port is still open.
-func (n *node) runCluster(ctx context.Context) error {
-	return errors.Join(n.cluster.Run(ctx), n.cluster.Close())
-}
-
-// runReplicas runs this node's member of the Raft group of the replicated keys. In the end it
-// closes the group, while the port is still open.
-func (n *node) runReplicas(ctx context.Context) error {
-	return errors.Join(n.replicas.Run(ctx), n.replicas.Close())
-}
-
-// runDatabases does the same for the replicated databases.
-func (n *node) runDatabases(ctx context.Context) error {
-	return errors.Join(n.databases.Run(ctx), n.databases.Close())
+// closing runs a Raft group, and closes it while its port is still open.
+func closing(run func(context.Context) error, group io.Closer) func(context.Context) error {
+	return func(ctx context.Context) error { return errors.Join(run(ctx), group.Close()) }
 }
 
 // rpcAddr returns a node's gRPC address from gossip, or "" if it is unknown.

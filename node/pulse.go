@@ -3,9 +3,14 @@ package node
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
+	"google.golang.org/grpc"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/wasmatrix/wasmatrix/agent"
+	"github.com/wasmatrix/wasmatrix/cluster"
 )
 
 // Pulse reports the node's health to a supervisor of the process.
@@ -28,19 +33,28 @@ type Vitals struct {
 	Instances int
 }
 
-// keepPulse checks the node regularly until ctx ends. A ticker alone would continue while
+// selfCheck is what a node checks for its [Pulse].
+type selfCheck struct {
+	pulse   Pulse
+	conn    grpc.ClientConnInterface // to its own port
+	cluster *cluster.Cluster
+	agent   *agent.Agent
+	log     *slog.Logger
+}
+
+// run checks the node regularly until ctx ends. A ticker alone would continue while
 // everything else hangs. It doesn't check parts that wait for a disk or for other nodes: a restart
 // would not help them, and instances keep running meanwhile.
-func (n *node) keepPulse(ctx context.Context) error {
-	tick := time.NewTicker(n.cfg.Pulse.Every)
+func (c selfCheck) run(ctx context.Context) error {
+	tick := time.NewTicker(c.pulse.Every)
 	defer tick.Stop()
 	for {
-		vitals, err := n.vitals(ctx)
+		vitals, err := c.vitals(ctx)
 		switch {
 		case err == nil:
-			n.cfg.Pulse.Beat(vitals)
+			c.pulse.Beat(vitals)
 		case ctx.Err() == nil:
-			n.cfg.Log.WarnContext(ctx,
+			c.log.WarnContext(ctx,
 				"the node does not respond to its own health check; if that lasts, its supervisor restarts it", "err", err)
 		}
 		select {
@@ -52,23 +66,19 @@ func (n *node) keepPulse(ctx context.Context) error {
 }
 
 // vitals checks the parts that a node can't work without.
-func (n *node) vitals(ctx context.Context) (Vitals, error) {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.Pulse.Every)
+func (c selfCheck) vitals(ctx context.Context) (Vitals, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.pulse.Every)
 	defer cancel()
-	conn, err := n.peers.Conn(n.registration.GetNodeId(), n.registration.GetRpcAddr())
-	if err != nil {
-		return Vitals{}, err
-	}
-	if _, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{}); err != nil {
+	if _, err := healthpb.NewHealthClient(c.conn).Check(ctx, &healthpb.HealthCheckRequest{}); err != nil {
 		return Vitals{}, fmt.Errorf("call the node's own port: %w", err)
 	}
-	if err := n.cluster.Answer(ctx); err != nil {
+	if err := c.cluster.Answer(ctx); err != nil {
 		return Vitals{}, err
 	}
-	n.agent.Epoch() // needs the lock that each order takes
-	v := Vitals{Instances: int(n.agent.Load().GetInstances())}
-	leads := n.cluster.Leadership().NodeID
-	for _, m := range n.cluster.Members() {
+	c.agent.Epoch() // needs the lock that each order takes
+	v := Vitals{Instances: int(c.agent.Load().GetInstances())}
+	leads := c.cluster.Leadership().NodeID
+	for _, m := range c.cluster.Members() {
 		if m.State == "alive" {
 			v.Nodes++
 		}

@@ -153,4 +153,5 @@ func (n *node) ready(clusterID string) {
 	if n.cfg.Ready != nil {
 		n.cfg.Ready(info)
 	}
+	close(n.joined)
 }

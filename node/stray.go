@@ -6,7 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/agent"
+	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -14,73 +17,69 @@ import (
 // emptyTimeout limits the check whether the cluster is empty.
 const emptyTimeout = time.Second
 
-// emptiness holds what is known about whether the cluster has anything in it.
-type emptiness struct {
+// strayCheck notices that a node has founded a cluster by mistake.
+type strayCheck struct {
+	cluster   *cluster.Cluster
+	fsm       *raftfsm.FSM
+	agent     *agent.Agent
+	replicas  *replica.Group
+	databases *sqlreplica.Group
+	insecure  bool
+
 	replayed atomic.Bool // the metadata has everything that was in the log at the start
 	used     atomic.Bool // the cluster was seen with something in it
 }
 
-// stray returns an error while this node's cluster is empty and nodes of another one call it. That
+// check returns an error while this node's cluster is empty and nodes of another one call it. That
 // is what the first host of a cluster looks like after it got a new disk: its command line has no
 // --join, so it has founded a second cluster.
 //
 // The callers can't prove who they are. So they have no effect on a cluster with anything in it.
-func (n *node) stray(ctx context.Context) error {
-	caller := n.cluster.ForeignCaller()
-	if caller == "" || !n.isEmpty(ctx) {
+func (s *strayCheck) check(ctx context.Context) error {
+	caller := s.cluster.ForeignCaller()
+	if caller == "" || !s.isEmpty(ctx) {
 		return nil
 	}
 	return rpc.Errorf(rpc.InvalidRequest,
 		"this node has founded an empty cluster, but nodes of another cluster call it, such as %s: "+
 			"if this host belongs to them, stop the node, empty its data dir, and start it with --join ADDRESS%s",
-		caller, n.joinTokenAdvice())
+		caller, s.joinTokenAdvice())
 }
 
-func (n *node) joinTokenAdvice() string {
-	if n.identity == nil {
+func (s *strayCheck) joinTokenAdvice() string {
+	if s.insecure {
 		return ""
 	}
 	return " and the --join-token that `wasmatrix join-token` prints there"
 }
 
-// strayWarnings returns the error of stray for `wasmatrix status` and the log.
-func (n *node) strayWarnings() []string {
-	if err := n.stray(context.Background()); err != nil {
+// warnings returns the error of check for `wasmatrix status` and the log.
+func (s *strayCheck) warnings() []string {
+	if err := s.check(context.Background()); err != nil {
 		return []string{err.Error()}
 	}
 	return nil
 }
 
-// isForeignLeader reports whether an order comes from the leader of another cluster. Without TLS,
-// that leader takes this node for the one that its host used to be.
-func (n *node) isForeignLeader(f *pb.Fence) bool {
-	foreign := f.GetLeaderId() != n.id && n.cluster.Solitary()
-	if foreign {
-		n.cluster.NoteForeignCall(f.GetLeaderAddr())
-	}
-	return foreign
-}
-
 // isEmpty reports whether the cluster certainly has no other node, and no instances, apps, secrets,
 // user tokens, keys or databases.
-func (n *node) isEmpty(ctx context.Context) bool {
-	e := &n.emptiness
-	if e.used.Load() || !n.cluster.Solitary() {
+func (s *strayCheck) isEmpty(ctx context.Context) bool {
+	if s.used.Load() || !s.cluster.Solitary() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, emptyTimeout)
 	defer cancel()
-	if !e.replayed.Load() && n.cluster.Barrier(ctx) != nil {
+	if !s.replayed.Load() && s.cluster.Barrier(ctx) != nil {
 		return false
 	}
-	e.replayed.Store(true)
+	s.replayed.Store(true)
 	err := errFound
-	if len(n.fsm.Nodes()) <= 1 &&
-		len(n.agent.Counts())+len(n.fsm.NewestReleases())+len(n.fsm.Secrets())+len(n.fsm.Security().GetUsers()) == 0 {
-		err = n.findData(ctx)
+	if len(s.fsm.Nodes()) <= 1 &&
+		len(s.agent.Counts())+len(s.fsm.NewestReleases())+len(s.fsm.Secrets())+len(s.fsm.Security().GetUsers()) == 0 {
+		err = s.findData(ctx)
 	}
 	if errors.Is(err, errFound) {
-		e.used.Store(true)
+		s.used.Store(true)
 	}
 	return err == nil
 }
@@ -89,9 +88,9 @@ func (n *node) isEmpty(ctx context.Context) bool {
 var errFound = errors.New("found")
 
 // findData returns errFound if there is a key or a database. Their groups are founded on first use.
-func (n *node) findData(ctx context.Context) error {
-	if n.fsm.Setting(raftfsm.SettingDatabases) != "" {
-		databases, err := n.databases.List(ctx)
+func (s *strayCheck) findData(ctx context.Context) error {
+	if s.fsm.Setting(raftfsm.SettingDatabases) != "" {
+		databases, err := s.databases.List(ctx)
 		if err != nil {
 			return err
 		}
@@ -99,8 +98,8 @@ func (n *node) findData(ctx context.Context) error {
 			return errFound
 		}
 	}
-	if n.fsm.Setting(raftfsm.SettingReplicas) == "" {
+	if s.fsm.Setting(raftfsm.SettingReplicas) == "" {
 		return nil
 	}
-	return n.replicas.Export(ctx, func(_, _, _ string, _ []byte, _ time.Time) error { return errFound })
+	return s.replicas.Export(ctx, func(_, _, _ string, _ []byte, _ time.Time) error { return errFound })
 }

@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/runtime"
 )
 
 // These files are only caches and leftovers. They are limited so that they can't fill the disk of a
@@ -26,16 +29,16 @@ const (
 )
 
 // tidy deletes old files at startup and then every hour.
-func (n *node) tidy(ctx context.Context) error {
+func tidy(ctx context.Context, cfg Config, store *modulestore.Store, engine *runtime.Engine) error {
 	tick := time.NewTicker(tidyEvery)
 	defer tick.Stop()
 	for {
 		now := time.Now()
-		err := errors.Join(n.store.Sweep(now), tidyCompiled(n.codeDir(), now, compiledMost))
+		err := errors.Join(store.Sweep(now), tidyCompiled(cfg.codeDir(), now, compiledMost))
 		if err != nil {
-			n.cfg.Log.WarnContext(ctx, "could not delete some old files; retrying in an hour", "err", err)
+			cfg.Log.WarnContext(ctx, "could not delete some old files; retrying in an hour", "err", err)
 		}
-		n.engine.CompiledFilesChanged()
+		engine.CompiledFilesChanged()
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -45,8 +48,8 @@ func (n *node) tidy(ctx context.Context) error {
 }
 
 // codeDir returns the directory with compiled code.
-func (n *node) codeDir() string {
-	return cmp.Or(n.cfg.CodeDir, filepath.Join(n.cfg.DataDir, compiledDir))
+func (c Config) codeDir() string {
+	return cmp.Or(c.CodeDir, filepath.Join(c.DataDir, compiledDir))
 }
 
 // compiledFile is a file with the compiled code of one module.
@@ -89,7 +92,7 @@ func tidyCompiled(dir string, now time.Time, limit int64) error {
 		if age <= compiledFor && total <= limit && !unfinished {
 			continue
 		}
-		if err := os.Remove(f.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := atomicfile.Remove(f.path); err != nil {
 			errs = append(errs, err)
 			continue
 		}

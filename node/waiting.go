@@ -17,9 +17,9 @@ import (
 
 // answerWaiting answers commands, health checks and the supervisor while the node waits for other
 // nodes to admit it. Until then, its usual servers can't start.
-func (n *node) answerWaiting(ctx context.Context) (stop func(), err error) {
+func answerWaiting(ctx context.Context, cfg Config) (stop func(), err error) {
 	waiting := rpc.Errorf(rpc.NoLeader, "this node is waiting to be admitted to a cluster; its log says why")
-	page, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(n.cfg.Bind, strconv.Itoa(n.cfg.HTTPPort)))
+	page, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(cfg.Bind, strconv.Itoa(cfg.HTTPPort)))
 	if err != nil {
 		return nil, err
 	}
@@ -28,21 +28,21 @@ func (n *node) answerWaiting(ctx context.Context) (stop func(), err error) {
 	health := &http.Server{Handler: web.Unavailable(waiting), ReadTimeout: time.Second, WriteTimeout: time.Second}
 	servers.Go(func() {
 		if err := health.Serve(page); !errors.Is(err, http.ErrServerClosed) {
-			n.cfg.Log.WarnContext(ctx, "stopped answering health checks", "err", err)
+			cfg.Log.WarnContext(ctx, "stopped answering health checks", "err", err)
 		}
 	})
 	commands := grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error {
 		return waiting.GRPCStatus().Err()
 	}))
-	if socket, err := rpc.ListenSocket(rpc.SocketPath(n.cfg.DataDir)); err == nil { // see serveSocket
+	if socket, err := rpc.ListenSocket(rpc.SocketPath(cfg.DataDir)); err == nil { // see serveSocket
 		servers.Go(func() { _ = commands.Serve(socket) }) // ends with Stop
 	}
-	if n.cfg.Pulse.Every > 0 {
+	if cfg.Pulse.Every > 0 {
 		servers.Go(func() {
-			tick := time.NewTicker(n.cfg.Pulse.Every)
+			tick := time.NewTicker(cfg.Pulse.Every)
 			defer tick.Stop()
 			for {
-				n.cfg.Pulse.Beat(Vitals{})
+				cfg.Pulse.Beat(Vitals{})
 				select {
 				case <-tick.C:
 				case <-ctx.Done():

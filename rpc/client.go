@@ -168,6 +168,38 @@ func Retry(ctx context.Context, op func(context.Context) error) error {
 	return FromError(last).With("attempts", strconv.Itoa(attempts))
 }
 
+// Ask makes an idempotent call, and retries it within a timeout if that may help.
+func Ask[Request, Response any](
+	ctx context.Context, timeout time.Duration, call func(context.Context, Request, ...grpc.CallOption) (Response, error),
+	req Request,
+) (resp Response, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err = Retry(ctx, func(ctx context.Context) error {
+		resp, err = call(ctx, req)
+		return err
+	})
+	return resp, err
+}
+
+// longAttempts is how often Persist begins again after an attempt longer than the timeout.
+const longAttempts = 3
+
+// Persist is like [Ask], for calls that take as long as their data needs. It gives up after an
+// outage of the timeout.
+func Persist(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
+	for long, well := 0, time.Now(); ; retry.Pause(ctx, 50*time.Millisecond) {
+		began := time.Now()
+		err := attempt(ctx)
+		if time.Since(began) > timeout {
+			long, well = long+1, time.Now()
+		}
+		if !Retryable(err) || ctx.Err() != nil || long == longAttempts || time.Since(well) > timeout {
+			return err
+		}
+	}
+}
+
 // ranOut reports whether err only says that ctx has ended.
 func ranOut(ctx context.Context, err error) bool {
 	if status.Code(err) == codes.Canceled || errors.Is(err, context.Canceled) {

@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/tetratelabs/wazero/api"
 
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
 
@@ -33,7 +34,7 @@ const (
 	shownImports = 5
 )
 
-var magic = []byte("\x00asm")
+var magic = []byte(wasmbin.Magic)
 
 // InvalidModuleError explains in one sentence why a module can't run and how to fix it.
 type InvalidModuleError struct{ Reason string }

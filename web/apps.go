@@ -106,9 +106,6 @@ func (a app) Failures() []failedRequest {
 	return all[:min(len(all), fewRows)]
 }
 
-// FirstRoutes returns as many routes as a tile shows.
-func (a app) FirstRoutes() []api.Route { return a.Routes[:min(len(a.Routes), fewRows)] }
-
 // withoutOldFailures returns a status that doesn't count the crashed and lost instances of apps
 // that have had a successful release since.
 func (m *moment) withoutOldFailures(status *api.Status, apps []api.App) *api.Status {

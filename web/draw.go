@@ -50,9 +50,6 @@ type frame struct {
 	SignIn               *signIn         // only in the view that asks for a token
 }
 
-// NowWords returns the time at which the page was rendered.
-func (f *frame) NowWords() string { return at(&f.Now) }
-
 // draw renders all pieces of a view. Pages with the same URL share the result.
 func (m *moment) draw(q question) []piece {
 	pieces, _ := m.drawn.get(q.URL(), func() ([]piece, error) {

@@ -157,17 +157,6 @@ func (s span) X() string { return strconv.FormatFloat(s.At, 'f', 1, 64) }
 // Width returns the width for SVG, at least 2 so that the span is visible.
 func (s span) Width() string { return strconv.FormatFloat(max(s.Wide, 2), 'f', 1, 64) }
 
-// FromWords returns the label of the left end.
-func (s strip) FromWords() string { return at(&s.From) }
-
-// ToWords returns the label of the right end.
-func (s strip) ToWords() string {
-	if s.Now {
-		return "now"
-	}
-	return at(&s.To)
-}
-
 // stripOf computes the timeline of an instance from its events. It is pure.
 func stripOf(one api.Instance, newestFirst []api.Event, now time.Time) strip {
 	var s strip

@@ -35,9 +35,6 @@ type failedRequest struct {
 // Key identifies the request on a page.
 func (f failedRequest) Key() string { return f.Time.Format(time.RFC3339Nano) + f.NodeID }
 
-// Seconds returns how long it took.
-func (f failedRequest) Seconds() *float64 { return &f.DurationSeconds }
-
 // failures are the latest failed requests, newest first.
 type failures struct {
 	All     []failedRequest

@@ -139,12 +139,6 @@ func (q question) with(key, value string) string {
 	return u.String()
 }
 
-// ViewName returns the name of the view.
-func (q question) ViewName() string { return q.view.name }
-
-// Ref returns the requested instance or node.
-func (q question) Ref() string { return q.ref }
-
 // Value returns the value of a filter.
 func (q question) Value(key string) string { return q.values.Get(key) }
 

@@ -1,20 +1,17 @@
 package agent
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
-	"sync"
 	"syscall"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/exit"
-	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/logging"
 	"github.com/wasmatrix/wasmatrix/node"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -70,18 +67,9 @@ func runNode(c *cli.Context, build Build, s *settings) error {
 	cfg.Pulse = systemd.pulse()
 	ctx, stop := exit.UntilSignal(c.Context, os.Exit)
 	defer stop()
-	var restoring sync.WaitGroup
-	defer restoring.Wait()
-	ctx, cancel := context.WithCancel(ctx) // for when the node fails
-	defer cancel()
 	cfg.Ready = func(info node.Info) {
 		systemd.ready(info)
-		log := cfg.Log.With("node", info.NodeName)
-		logNextSteps(log, cfg, info)
-		b := snapshot.Bootstrap{
-			Path: node.BootstrapPath(cfg.DataDir), NodeID: info.NodeID, Socket: rpc.SocketPath(cfg.DataDir), Log: log,
-		}
-		restoring.Go(func() { b.Run(ctx, c) })
+		logNextSteps(cfg.Log.With("node", info.NodeName), cfg, info)
 	}
 	reload := newReloader(c, build, s, cfg, log)
 	cfg.Settings = reload.describe

@@ -1,3 +1,2 @@
-// Package bucket lists the blobs of a cluster, and copies them to and from it, for `blob` and for
-// snapshots. It repeats calls while the cluster has no leader.
+// Package bucket opens the buckets of blobs for commands.
 package bucket

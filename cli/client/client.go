@@ -155,6 +155,9 @@ func (c *Client) Dial(to destination.Destination) {
 	c.Secrets = pb.NewSecretServiceClient(c.conn)
 }
 
+// Conn returns the connection for another package. It first asks the questions that precede a call.
+func (c *Client) Conn() (grpc.ClientConnInterface, error) { return c.conn, c.confirmed() }
+
 // Close closes the connection.
 func (c *Client) Close() error { return c.conn.Close() }
 

@@ -18,31 +18,12 @@ func Ask[Request, Response any](
 	if err := c.confirmed(); err != nil { // without a time limit
 		return resp, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	err = rpc.Retry(ctx, func(ctx context.Context) error {
-		resp, err = call(ctx, req)
-		return err
-	})
-	return resp, err
+	return rpc.Ask(ctx, c.Timeout, call, req)
 }
 
-// longAttempts is how often Persist begins again after an attempt that took longer than --timeout.
-const longAttempts = 3
-
-// Persist is like [Ask], for calls that take as long as their data needs. It gives up after an
-// outage of --timeout.
+// Persist is [rpc.Persist] with --timeout.
 func (c *Client) Persist(ctx context.Context, attempt func(context.Context) error) error {
-	for long, well := 0, time.Now(); ; retry.Pause(ctx, followWaitFirst) {
-		began := time.Now()
-		err := attempt(ctx)
-		if time.Since(began) > c.Timeout {
-			long, well = long+1, time.Now()
-		}
-		if !rpc.Retryable(err) || ctx.Err() != nil || long == longAttempts || time.Since(well) > c.Timeout {
-			return err
-		}
-	}
+	return rpc.Persist(ctx, c.Timeout, attempt)
 }
 
 // Limits of the wait between two attempts of [Client.Follow].

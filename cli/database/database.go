@@ -13,13 +13,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// Info describes a database in a file.
-type Info struct {
-	ProviderID string `json:"provider_id"`
-	Name       string `json:"name"`
-	SizeBytes  uint64 `json:"size_bytes"`
-}
-
 // List returns the replicated databases.
 func List(ctx context.Context, c *client.Client) ([]*pb.Database, error) {
 	resp, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{})

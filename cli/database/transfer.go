@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -59,31 +59,12 @@ func NewCallID() []byte {
 func Upload(
 	ctx context.Context, c *client.Client, first *pb.LoadDatabaseRequest, content func() iter.Seq2[[]byte, error],
 ) (resp *pb.LoadDatabaseResponse, _ error) {
-	progress := c.IO.Progress()
-	first.CallId = NewCallID()
-	err := c.Persist(ctx, func(ctx context.Context) error {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		stream, err := c.Data.LoadDatabase(ctx)
-		if err != nil {
-			return err
-		}
-		sent, failed := 0, stream.Send(first)
-		for piece, err := range content() {
-			if err != nil {
-				return rpc.Errorf(rpc.InvalidRequest, "read the file: %w", err)
-			}
-			if failed != nil {
-				break
-			}
-			sent, failed = sent+len(piece), stream.Send(&pb.LoadDatabaseRequest{Data: piece})
-			progress.Show("loading database %s: %s of %s", first.GetDatabase(), output.Size(uint64(sent)),
-				output.Size(first.GetSizeBytes()))
-		}
-		resp, err = stream.CloseAndRecv() // also says why Send has failed
-		return err
-	})
-	if progress.End(); err == nil && !resp.GetKept() && !first.GetRestore() {
+	conn, err := c.Conn()
+	if err != nil {
+		return nil, err
+	}
+	cfg := restore.Config{Conn: conn, Timeout: c.Timeout, Progress: func() restore.Progress { return c.IO.Progress() }}
+	if resp, err = restore.LoadDatabase(ctx, cfg, first, content); err == nil && !resp.GetKept() && !first.GetRestore() {
 		noteUnusable(ctx, c, first)
 	}
 	return resp, err

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/appfile/sqlfiles"
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
@@ -21,15 +22,15 @@ import (
 
 // databaseFiles are the migrations of one database.
 type databaseFiles struct {
-	migrations.Set
+	sqlfiles.Set
 
 	database string
 }
 
 // readMigrations reads the migrations of all databases. Only Workers apps can have several.
 func (r *Resolved) readMigrations(c *client.Client) (problems appfile.Problems) {
-	read := func(database string, dir migrations.Directory) {
-		set, wrong := migrations.Read(dir)
+	read := func(database string, dir sqlfiles.Directory) {
+		set, wrong := sqlfiles.Read(dir)
 		for _, note := range set.Notes {
 			c.IO.Remark("%s", note)
 		}
@@ -39,10 +40,10 @@ func (r *Resolved) readMigrations(c *client.Client) (problems appfile.Problems) 
 	}
 	a := r.source
 	if dir := a.Migrations; dir.Words != nil {
-		read(a.App, migrations.Directory{Path: a.Local(dir.Words[0]), Place: dir.Place})
+		read(a.App, sqlfiles.Directory{Path: a.Local(dir.Words[0]), Place: dir.Place})
 	}
 	for _, d := range a.migrationDirs() {
-		read(d.Name, migrations.Directory{Path: d.Dir, Place: d.Place, D1: true, Pattern: d.Pattern, Table: d.Table})
+		read(d.Name, sqlfiles.Directory{Path: d.Dir, Place: d.Place, D1: true, Pattern: d.Pattern, Table: d.Table})
 	}
 	return problems
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -29,6 +28,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/upload"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/runtime"
 )
@@ -351,16 +351,13 @@ func (d *devModule) checkFile() error {
 // checkSections returns an error if raw doesn't consist of complete sections. It doesn't check
 // their content.
 func checkSections(raw []byte) error {
-	rest, ok := bytes.CutPrefix(raw, []byte("\x00asm"))
-	if !ok || len(rest) < 4 {
+	if !bytes.HasPrefix(raw, []byte(wasmbin.Magic)) || len(raw) < wasmbin.HeaderSize {
 		return errors.New("not a WebAssembly module: the magic number is missing")
 	}
-	for rest = rest[4:]; len(rest) > 0; {
-		size, n := binary.Uvarint(rest[1:])
-		if n <= 0 || size > uint64(len(rest)-1-n) {
-			return fmt.Errorf("the module ends within section %d", rest[0])
+	for r := (wasmbin.Reader{Bytes: raw, At: wasmbin.HeaderSize}); r.More(); {
+		if id := r.Byte(); r.Sized().Err != nil {
+			return fmt.Errorf("the module ends within section %d", id)
 		}
-		rest = rest[1+n+int(size):]
 	}
 	return nil
 }

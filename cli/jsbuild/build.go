@@ -16,6 +16,7 @@ import (
 
 	"github.com/evanw/esbuild/pkg/api"
 
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
@@ -75,7 +76,7 @@ func Is(module string) bool {
 	defer f.Close()
 	var magic [4]byte
 	_, err = io.ReadFull(f, magic[:])
-	return err != nil || string(magic[:]) != "\x00asm"
+	return err != nil || string(magic[:]) != wasmbin.Magic
 }
 
 // listens matches the handlers of an app in the older format of Workers.

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/appfile/sqlfiles"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -24,9 +25,9 @@ type draft struct {
 
 // Rewind returns a database to the time before the first draft that has changed or is gone. It
 // reports whether there is one.
-func (all Drafts) Rewind(ctx context.Context, c *client.Client, provider, name string, set Set) (bool, error) {
+func (all Drafts) Rewind(ctx context.Context, c *client.Client, provider, name string, set sqlfiles.Set) (bool, error) {
 	n := slices.IndexFunc(all[name], func(d draft) bool {
-		return !slices.ContainsFunc(set.Files, func(f File) bool {
+		return !slices.ContainsFunc(set.Files, func(f sqlfiles.File) bool {
 			return f.GetName() == d.GetName() && f.GetChecksum() == d.GetChecksum()
 		})
 	})

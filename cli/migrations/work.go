@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/appfile/sqlfiles"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
@@ -20,19 +21,19 @@ import (
 type Work struct {
 	Provider, Database string
 	// Pending are the migrations that have not run. Files without statements wait for their content.
-	Pending []File
+	Pending []sqlfiles.File
 	// Began is a time before the first migration of this deploy, which may have had earlier tries.
 	// It is nil until there is one.
 	Began *timestamppb.Timestamp
 
-	adopted    []File   // those that have run elsewhere
-	unrecorded []string // tables with rows, if the database has no record of migrations
+	adopted    []sqlfiles.File // those that have run elsewhere
+	unrecorded []string        // tables with rows, if the database has no record of migrations
 }
 
 // Plan asks the cluster which migrations a database lacks. It returns an error if one has changed
 // since it ran.
-func Plan(ctx context.Context, c *client.Client, provider, database string, set Set) (*Work, error) {
-	req := &pb.PlanMigrationsRequest{ProviderId: provider, Database: database, Skipped: set.skipped}
+func Plan(ctx context.Context, c *client.Client, provider, database string, set sqlfiles.Set) (*Work, error) {
+	req := &pb.PlanMigrationsRequest{ProviderId: provider, Database: database, Skipped: set.Skipped}
 	for _, f := range set.Files {
 		req.Migrations = append(req.Migrations, f.Migration)
 	}
@@ -68,7 +69,7 @@ func Plan(ctx context.Context, c *client.Client, provider, database string, set 
 
 // eachChange calls found for each statement that deletes or changes rows, with its place, and the
 // name that its table has before all files.
-func eachChange(files []File, found func(table, place string)) {
+func eachChange(files []sqlfiles.File, found func(table, place string)) {
 	formerly := map[string]string{}
 	for _, f := range files {
 		for _, s := range f.Statements {
@@ -76,7 +77,7 @@ func eachChange(files []File, found func(table, place string)) {
 			case e.NewName != "":
 				formerly[e.NewName] = cmp.Or(formerly[e.Table], e.Table)
 			case e.Table != "":
-				found(cmp.Or(formerly[e.Table], e.Table), fmt.Sprint(f.path, ":", s.GetLine()))
+				found(cmp.Or(formerly[e.Table], e.Table), fmt.Sprint(f.Path, ":", s.GetLine()))
 			}
 		}
 	}
@@ -84,7 +85,7 @@ func eachChange(files []File, found func(table, place string)) {
 
 // Baseline has the pending migrations up to one with a name recorded, and not run.
 func (w *Work) Baseline(name string) {
-	if n := slices.IndexFunc(w.Pending, func(f File) bool { return f.GetName() == name }); n >= 0 {
+	if n := slices.IndexFunc(w.Pending, func(f sqlfiles.File) bool { return f.GetName() == name }); n >= 0 {
 		w.adopted, w.Pending, w.unrecorded = append(w.adopted, w.Pending[:n+1]...), w.Pending[n+1:], nil
 	}
 }
@@ -150,14 +151,14 @@ func (w *Work) Apply(ctx context.Context, c *client.Client, now *timestamppb.Tim
 }
 
 // send makes the call for one file. A migration has no time limit.
-func (w *Work) send(ctx context.Context, c *client.Client, f File, req *pb.ApplyMigrationRequest) error {
+func (w *Work) send(ctx context.Context, c *client.Client, f sqlfiles.File, req *pb.ApplyMigrationRequest) error {
 	req.ProviderId, req.Database, req.Migration = w.Provider, w.Database, f.Migration
 	var resp *pb.ApplyMigrationResponse
 	err := c.Persist(ctx, func(ctx context.Context) (err error) {
 		resp, err = c.Data.ApplyMigration(ctx, req)
 		return err
 	})
-	place := f.path
+	place := f.Path
 	if resp.GetLine() > 0 {
 		place += fmt.Sprint(":", resp.GetLine())
 	}
@@ -171,7 +172,7 @@ func (w *Work) send(ctx context.Context, c *client.Client, f File, req *pb.Apply
 			place, output.Shorten(resp.GetError(), 1000)).With("migration", f.GetName())
 	}
 	for _, note := range resp.GetNotes() {
-		c.IO.Remark("%s: %s", f.path, note)
+		c.IO.Remark("%s: %s", f.Path, note)
 	}
 	return nil
 }

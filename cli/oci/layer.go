@@ -14,12 +14,13 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // The first bytes of the formats of layers.
 var (
-	wasmMagic = []byte("\x00asm")
+	wasmMagic = []byte(wasmbin.Magic)
 	gzipMagic = []byte("\x1f\x8b")
 	zstdMagic = []byte("\x28\xb5\x2f\xfd")
 	tarMagic  = []byte("ustar")

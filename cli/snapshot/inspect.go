@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 )
 
 // Inspect checks the FILE of the command line, and prints what it contains.
@@ -29,17 +30,17 @@ func Inspect(c *cli.Context) error {
 	}
 	defer content.Close()
 	info := describeSnapshot(args[0], f.Snapshot)
-	info.SizeBytes, info.MetadataOnly, info.Problems = uint64(content.Size()), f.MetadataOnly, omissions(f)
+	info.SizeBytes, info.MetadataOnly, info.Problems = uint64(content.Size()), f.MetadataOnly, restore.Omissions(f)
 	info.Blobs = describeAllBlobs(f)
 	for _, b := range f.Buckets {
-		info.Buckets = append(info.Buckets, describeBucket(b))
+		info.Buckets = append(info.Buckets, restore.DescribeBucket(b))
 	}
 	for _, d := range f.Databases {
-		found, err := checkDatabase(c.Context, d)
+		found, err := restore.CheckDatabase(c.Context, d)
 		if err != nil {
 			return err
 		}
-		info.Databases, info.Problems = append(info.Databases, describeDatabase(d)), append(info.Problems, found...)
+		info.Databases, info.Problems = append(info.Databases, restore.DescribeDatabase(d)), append(info.Problems, found...)
 	}
 	if asJSON {
 		err = output.JSON(c.App.Writer, info)

@@ -12,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -116,7 +117,7 @@ func (s *saving) report(w io.Writer) error {
 
 // omit records in the file that it lacks something.
 func (s *saving) omit(what, why string) error {
-	s.info.Problems = append(s.info.Problems, problem{what, why})
+	s.info.Problems = append(s.info.Problems, restore.Problem{what, why})
 	return s.writer.Omit(what, why)
 }
 

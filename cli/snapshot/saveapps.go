@@ -11,6 +11,9 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -37,19 +40,17 @@ func (s *saving) saveModules(ctx context.Context, saved *pb.Snapshot) error {
 		if rpc.CodeOf(err) == rpc.ModuleNotFound {
 			user := slices.IndexFunc(saved.GetApps(), func(app *pb.SavedApp) bool { return runsModule(app, hash) })
 			if user < 0 {
-				s.client.IO.Note("the snapshot lacks %s, which only a rollback needs: %s", hash, messageOf(err))
+				s.client.IO.Note("the snapshot lacks %s, which only a rollback needs: %s", hash, restore.MessageOf(err))
 				continue
 			}
-			err = s.omit(moduleName(hash), fmt.Sprintf("app %s needs it, but %s", saved.GetApps()[user].GetName(), messageOf(err)))
+			err = s.omit(restore.ModuleName(hash), fmt.Sprintf("app %s needs it, but %s", saved.GetApps()[user].GetName(), restore.MessageOf(err)))
 		}
 		if err != nil {
-			return fmt.Errorf("save %s: %w", moduleName(hash), err)
+			return fmt.Errorf("save %s: %w", restore.ModuleName(hash), err)
 		}
 	}
 	return nil
 }
-
-func moduleName(hash string) string { return "module " + hash }
 
 // saveModule writes the first copy of a module that has the right hash.
 func (s *saving) saveModule(ctx context.Context, hash string) error {
@@ -100,4 +101,11 @@ func (s *saving) fetchModule(ctx context.Context, req *pb.ExportModuleRequest, t
 	}
 	got.hash = fmt.Sprintf("sha256:%x", sum.Sum(nil))
 	return got, nil
+}
+
+// runsModule reports whether the current release of an app needs a module or a packed directory.
+func runsModule(app *pb.SavedApp, hash string) bool {
+	return slices.ContainsFunc(release.History(app.GetReleases()).Current().GetComponents(), func(c *pb.Component) bool {
+		return slices.Contains(fact.Stored(c.GetSpec()), hash)
+	})
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/cli/bucket"
-	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -34,7 +34,7 @@ func (s *saving) saveBlobs(ctx context.Context, saved *pb.Snapshot) error {
 	}
 	defer scratch.Close()
 	for _, b := range buckets {
-		s.info.Blobs = append(s.info.Blobs, savedBlobs{Info: database.Info{ProviderID: b.GetProviderId(), Name: b.GetName()}})
+		s.info.Blobs = append(s.info.Blobs, restore.Blobs{Info: restore.Info{ProviderID: b.GetProviderId(), Name: b.GetName()}})
 		for info, err := range bucket.Replicated(s.client, b.GetProviderId(), b.GetName()).List(ctx, "") {
 			if err == nil {
 				err = s.saveBlob(ctx, &s.info.Blobs[len(s.info.Blobs)-1], info.Key, scratch)
@@ -48,7 +48,7 @@ func (s *saving) saveBlobs(ctx context.Context, saved *pb.Snapshot) error {
 }
 
 // saveBlob writes a blob as it is now. It returns an error only if no other one can be saved.
-func (s *saving) saveBlob(ctx context.Context, in *savedBlobs, key string, scratch *os.File) error {
+func (s *saving) saveBlob(ctx context.Context, in *restore.Blobs, key string, scratch *os.File) error {
 	from := bucket.Replicated(s.client, in.ProviderID, in.Name)
 	info, err := downloadBlob(ctx, from, key, scratch)
 	if blob.Is(err, capability.Unavailable) { // it may have been replaced while a node was lost
@@ -64,7 +64,7 @@ func (s *saving) saveBlob(ctx context.Context, in *savedBlobs, key string, scrat
 		case now != nil:
 			return err
 		}
-		return s.omit(fmt.Sprintf("blob %s/%s/%s", in.ProviderID, in.Name, key), messageOf(err))
+		return s.omit(fmt.Sprintf("blob %s/%s/%s", in.ProviderID, in.Name, key), restore.MessageOf(err))
 	}
 	in.Blobs, in.SizeBytes = in.Blobs+1, in.SizeBytes+uint64(info.Size)
 	if err := s.writer.Blob(&pb.SavedBlob{ProviderId: in.ProviderID, Bucket: in.Name, Blob: blob.Describe(info)}); err != nil {
@@ -73,7 +73,7 @@ func (s *saving) saveBlob(ctx context.Context, in *savedBlobs, key string, scrat
 	return s.add(io.NewSectionReader(scratch, 0, info.Size))
 }
 
-func downloadBlob(ctx context.Context, from bucket.Bucket, key string, to io.WriterAt) (none capability.BlobInfo, _ error) {
+func downloadBlob(ctx context.Context, from blob.Bucket, key string, to io.WriterAt) (none capability.BlobInfo, _ error) {
 	b, err := from.Get(ctx, key)
 	if err != nil {
 		return none, err

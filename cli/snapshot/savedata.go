@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -70,7 +71,7 @@ func (s *saving) saveKeys(resp *pb.ExportKeysResponse, stream pb.DataService_Exp
 	for err == nil {
 		r := resp.GetRange()
 		if r.GetAfter() == "" {
-			s.info.Buckets = append(s.info.Buckets, describeBucket(snapshotfile.Bucket{Bucket: r.GetBucket()}))
+			s.info.Buckets = append(s.info.Buckets, restore.DescribeBucket(snapshotfile.Bucket{Bucket: r.GetBucket()}))
 		}
 		b := &s.info.Buckets[len(s.info.Buckets)-1]
 		for _, k := range r.GetKeys() {
@@ -108,14 +109,14 @@ func (s *saving) saveDatabase(ctx context.Context, d *pb.Database) error {
 	if err != nil {
 		return s.skipDatabase(ctx, d, err)
 	}
-	damage, err := damageOf(ctx, io.NewSectionReader(scratch, 0, int64(size)))
+	damage, err := restore.DamageOf(ctx, io.NewSectionReader(scratch, 0, int64(size)))
 	if err != nil {
 		return err
 	}
 	if damage != "" {
-		s.info.Problems = append(s.info.Problems, problem{datasetOfDatabase(d).String(), damage})
+		s.info.Problems = append(s.info.Problems, restore.Problem{restore.DatasetOfDatabase(d).String(), damage})
 	}
-	s.info.Databases = append(s.info.Databases, database.Info{ProviderID: d.GetProviderId(), Name: d.GetName(), SizeBytes: size})
+	s.info.Databases = append(s.info.Databases, restore.Info{ProviderID: d.GetProviderId(), Name: d.GetName(), SizeBytes: size})
 	if err := s.writer.Database(d.GetProviderId(), d.GetName(), d.GetOwner(), size); err != nil {
 		return err
 	}
@@ -133,5 +134,5 @@ func (s *saving) skipDatabase(ctx context.Context, d *pb.Database, why error) er
 	case database.Find(now, d.GetProviderId(), d.GetName()) == nil: // it was deleted meanwhile
 		return nil
 	}
-	return s.omit(datasetOfDatabase(d).String(), messageOf(why))
+	return s.omit(restore.DatasetOfDatabase(d).String(), restore.MessageOf(why))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -196,9 +197,9 @@ func OpenDatabase(ctx context.Context, s Source, providerID, name string) (*Save
 	if err != nil {
 		return nil, err
 	}
-	wanted, others := datasetOfDatabase(s.Database), map[dataset]bool{}
+	wanted, others := restore.DatasetOfDatabase(s.Database), map[restore.Dataset]bool{}
 	for _, d := range f.Databases {
-		if others[datasetOfDatabase(d.Database)] = true; !others[wanted] {
+		if others[restore.DatasetOfDatabase(d.Database)] = true; !others[wanted] {
 			continue
 		}
 		file, err := d.Reader()
@@ -218,7 +219,7 @@ func OpenDatabase(ctx context.Context, s Source, providerID, name string) (*Save
 	if s.isBackup() { // the others were not read
 		has = "it didn't exist at that time; `wasmatrix operator snapshot inspect` lists those that did"
 	} else if len(others) > 0 {
-		has = "it has " + strings.ReplaceAll(listDatasets(others), "database ", "")
+		has = "it has " + strings.ReplaceAll(restore.ListDatasets(others), "database ", "")
 	}
 	return nil, rpc.Errorf(rpc.InvalidRequest, "%s has no %s; %s", s.Name, wanted, has)
 }

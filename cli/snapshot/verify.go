@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -20,16 +21,16 @@ import (
 
 // verified is the JSON output of backup verify.
 type verified struct {
-	URL       string          `json:"url"`
-	TakenAt   time.Time       `json:"taken_at"`
-	Apps      []savedApp      `json:"apps"`
-	Buckets   []savedBucket   `json:"buckets"`
-	Databases []database.Info `json:"databases"`
-	Blobs     []savedBlobs    `json:"blobs"`
+	URL       string           `json:"url"`
+	TakenAt   time.Time        `json:"taken_at"`
+	Apps      []restore.App    `json:"apps"`
+	Buckets   []restore.Bucket `json:"buckets"`
+	Databases []restore.Info   `json:"databases"`
+	Blobs     []restore.Blobs  `json:"blobs"`
 	// How many databases were also compared with the cluster's, because they have not changed
 	// since.
-	Compared int       `json:"compared"`
-	Problems []problem `json:"problems"`
+	Compared int               `json:"compared"`
+	Problems []restore.Problem `json:"problems"`
 }
 
 // verification is a run of backup verify.
@@ -37,8 +38,8 @@ type verification struct {
 	client *client.Client
 	verified
 
-	written time.Time                // when the newest entry began; zero if the cluster isn't asked
-	before  map[dataset]*pb.Database // the cluster's databases, which the backup must have
+	written time.Time                        // when the newest entry began; zero if the cluster isn't asked
+	before  map[restore.Dataset]*pb.Database // the cluster's databases, which the backup must have
 }
 
 // Verify restores a backup into a temporary file, and checks it. Without a URL on the command line,
@@ -62,12 +63,12 @@ func Verify(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return invalid(s, err)
 	}
-	v.URL, v.TakenAt, v.Problems = result.URL, result.At.UTC(), append(omissions(f), v.Problems...)
+	v.URL, v.TakenAt, v.Problems = result.URL, result.At.UTC(), append(restore.Omissions(f), v.Problems...)
 	for _, damage := range result.Damage {
-		v.Problems = append(v.Problems, problem{"an object", damage.Error()})
+		v.Problems = append(v.Problems, restore.Problem{"an object", damage.Error()})
 	}
 	if result.Written.Before(v.written) {
-		v.Problems = append(v.Problems, problem{"the newest entries", "the storage has lost them"})
+		v.Problems = append(v.Problems, restore.Problem{"the newest entries", "the storage has lost them"})
 	}
 	if err := v.check(ctx, f); err != nil {
 		return err
@@ -105,7 +106,7 @@ func (v *verification) prepare(ctx context.Context, s *Source) error {
 	running = flushed.GetStatus()
 	s.Name = cmp.Or(running.GetOwnUrl(), s.Name) // it may have moved
 	if running.GetGoodAt() == nil || running.GetAgeSeconds() > time.Since(asked).Seconds() {
-		v.Problems = append(v.Problems, problem{"the latest changes", cmp.Or(running.GetError(), "the backup has stopped")})
+		v.Problems = append(v.Problems, restore.Problem{"the latest changes", cmp.Or(running.GetError(), "the backup has stopped")})
 		return nil
 	}
 	v.written, v.before = running.GetWrittenAt().AsTime(), before
@@ -113,18 +114,18 @@ func (v *verification) prepare(ctx context.Context, s *Source) error {
 }
 
 // databases returns those that the cluster has.
-func (v *verification) databases(ctx context.Context) (map[dataset]*pb.Database, error) {
+func (v *verification) databases(ctx context.Context) (map[restore.Dataset]*pb.Database, error) {
 	list, err := database.List(ctx, v.client)
-	all := map[dataset]*pb.Database{}
+	all := map[restore.Dataset]*pb.Database{}
 	for _, d := range list {
-		all[datasetOfDatabase(d)] = d
+		all[restore.DatasetOfDatabase(d)] = d
 	}
 	return all, err
 }
 
 // settled returns the databases that have not changed since the backup was brought up to date.
-func (v *verification) settled(ctx context.Context) (map[dataset]bool, error) {
-	same := map[dataset]bool{}
+func (v *verification) settled(ctx context.Context) (map[restore.Dataset]bool, error) {
+	same := map[restore.Dataset]bool{}
 	if len(v.before) == 0 {
 		return same, nil
 	}
@@ -140,16 +141,16 @@ func (v *verification) settled(ctx context.Context) (map[dataset]bool, error) {
 // check checks each database by itself, and compares those that have not changed with the
 // cluster's.
 func (v *verification) check(ctx context.Context, f *snapshotfile.File) error {
-	v.Apps, v.Buckets, v.Databases = describeApps(f.Snapshot.GetApps()), []savedBucket{}, []database.Info{}
+	v.Apps, v.Buckets, v.Databases = describeApps(f.Snapshot.GetApps()), []restore.Bucket{}, []restore.Info{}
 	v.Blobs = describeAllBlobs(f)
 	for _, b := range f.Buckets {
-		v.Buckets = append(v.Buckets, describeBucket(b))
+		v.Buckets = append(v.Buckets, restore.DescribeBucket(b))
 	}
 	settled, err := v.settled(ctx)
 	if err != nil {
 		return err
 	}
-	suspect, known := map[dataset]string{}, map[string]bool{}
+	suspect, known := map[restore.Dataset]string{}, map[string]bool{}
 	for _, p := range v.Problems {
 		known[p.What] = true
 	}
@@ -162,12 +163,12 @@ func (v *verification) check(ctx context.Context, f *snapshotfile.File) error {
 	defer progress.End()
 	for n, d := range f.Databases {
 		progress.Show("checking database %d of %d", n+1, len(f.Databases))
-		found, err := checkDatabase(ctx, d)
+		found, err := restore.CheckDatabase(ctx, d)
 		if err != nil {
 			return err
 		}
-		v.Databases, v.Problems = append(v.Databases, describeDatabase(d)), append(v.Problems, found...)
-		at := datasetOfDatabase(d.Database)
+		v.Databases, v.Problems = append(v.Databases, restore.DescribeDatabase(d)), append(v.Problems, found...)
+		at := restore.DatasetOfDatabase(d.Database)
 		if delete(suspect, at); settled[at] {
 			if why := v.difference(ctx, d); why != "" {
 				suspect[at] = why
@@ -182,7 +183,7 @@ func (v *verification) check(ctx context.Context, f *snapshotfile.File) error {
 	settled, err = v.settled(ctx) // a difference counts only if the database has still not changed
 	for at, why := range suspect {
 		if settled[at] {
-			v.Problems = append(v.Problems, problem{at.String(), why})
+			v.Problems = append(v.Problems, restore.Problem{at.String(), why})
 		}
 	}
 	return err

@@ -14,7 +14,7 @@ func (l *linker) async(s *scope, r *reader, form byte) *abi.Builtin {
 		return o
 	}
 	memory := func() *abi.Options {
-		return &abi.Options{Part: s.part, Memory: l.memory(s, r.u32())}
+		return &abi.Options{Part: s.part, Memory: l.memory(s, r.U32())}
 	}
 	switch form {
 	case 0x05:
@@ -61,17 +61,17 @@ func (l *linker) async(s *scope, r *reader, form byte) *abi.Builtin {
 // notCancellable reads a flag that was removed from the component model, but not from the binary
 // format.
 func notCancellable(r *reader) {
-	if r.byte() != 0 {
+	if r.Byte() != 0 {
 		fail("the `cancellable` option is not part of the component model any more")
 	}
 }
 
 func contextSlot(r *reader, get bool) *abi.Builtin {
-	value := r.byte()
+	value := r.Byte()
 	if value != api.ValueTypeI32 && value != api.ValueTypeI64 {
 		fail("context slots hold `i32` or `i64`")
 	}
-	slot := r.u32()
+	slot := r.U32()
 	if slot > 1 {
 		fail("immediate must be zero or one: %d", slot)
 	}
@@ -84,7 +84,7 @@ func contextSlot(r *reader, get bool) *abi.Builtin {
 // channel evaluates the definition of a builtin for streams or futures. Their order is: new, read,
 // write, cancel-read, cancel-write, drop-readable, drop-writable.
 func (l *linker) channel(s *scope, r *reader, k abi.Kind, n byte) *abi.Builtin {
-	t := at[*abi.Type](s, types, r.u32())
+	t := at[*abi.Type](s, types, r.U32())
 	if t.Kind != k {
 		fail("type index is not a stream or future type, as the function requires")
 	}
@@ -110,10 +110,10 @@ func (l *linker) threads(s *scope, r *reader, form byte) *abi.Builtin {
 	}
 	switch form {
 	case 0x27:
-		if t := at[coreType](s, coreTypes, r.u32()); t.params != "\x7f" || t.results != "" {
+		if t := at[coreType](s, coreTypes, r.U32()); t.params != "\x7f" || t.results != "" {
 			fail("start function must take a single `i32` argument and return nothing")
 		}
-		at[*coreItem](s, sort(coreTable), r.u32())
+		at[*coreItem](s, sort(coreTable), r.U32())
 	case 0x26, 0x28:
 	default:
 		notCancellable(r)
@@ -136,7 +136,7 @@ func (l *linker) taskReturn(s *scope, r *reader) *abi.Builtin {
 	var result []abi.Field
 	if !r.flag("a function's result") {
 		result = []abi.Field{{Type: l.valType(s, r)}}
-	} else if r.byte() != 0 {
+	} else if r.Byte() != 0 {
 		fail("a function can't have named results")
 	}
 	t := must(abi.NewFunc(result, nil, true))

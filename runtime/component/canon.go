@@ -21,14 +21,14 @@ func (l *linker) canon(s *scope, r *reader) {
 		fail("the component defines more than %d functions at the border to its core modules", maxFunctions)
 	}
 	var b *abi.Builtin
-	switch form := r.byte(); form {
+	switch form := r.Byte(); form {
 	case 0:
 		l.lift(s, r)
 		return
 	case 1:
 		b = l.lower(s, r)
 	case 2, 4:
-		t := at[*abi.Resource](s, types, r.u32())
+		t := at[*abi.Resource](s, types, r.U32())
 		if t.Part != s.part || s.part == abi.Host {
 			fail("type index is not a resource defined in this component")
 		}
@@ -36,7 +36,7 @@ func (l *linker) canon(s *scope, r *reader) {
 			b = abi.NewResource(s.part, t)
 		}
 	case 3:
-		b = abi.DropResource(s.part, at[*abi.Resource](s, types, r.u32()))
+		b = abi.DropResource(s.part, at[*abi.Resource](s, types, r.U32()))
 	default:
 		b = l.async(s, r, form)
 	}
@@ -49,12 +49,12 @@ func typeOf(b *abi.Builtin) coreType {
 
 // lift turns a core function into a function of the component.
 func (l *linker) lift(s *scope, r *reader) {
-	if k := r.byte(); k != 0 {
+	if k := r.Byte(); k != 0 {
 		fail("invalid leading byte (%#x) for a function to lift", k)
 	}
-	n := r.u32()
+	n := r.U32()
 	o, more := l.options(s, r)
-	t := at[*abi.FuncType](s, types, r.u32())
+	t := at[*abi.FuncType](s, types, r.U32())
 	params, results := t.Lift()
 	if more.async {
 		results = nil
@@ -83,10 +83,10 @@ func (l *linker) lift(s *scope, r *reader) {
 
 // lower turns a function of a component into one that core modules can import.
 func (l *linker) lower(s *scope, r *reader) *abi.Builtin {
-	if k := r.byte(); k != 0 {
+	if k := r.Byte(); k != 0 {
 		fail("invalid leading byte (%#x) for a function to lower", k)
 	}
-	f := at[*function](s, funcs, r.u32())
+	f := at[*function](s, funcs, r.U32())
 	o, more := l.options(s, r)
 	if more.post != nil || more.callback != nil {
 		fail("canonical options `post-return` and `callback` are not allowed on a lowered function")
@@ -147,7 +147,7 @@ func (l *linker) options(s *scope, r *reader) (o *abi.Options, more moreOptions)
 	encoded := false
 	for range r.count() {
 		l.spend(1)
-		switch option := r.byte(); option {
+		switch option := r.Byte(); option {
 		case 0, 1, 2:
 			if encoded {
 				fail("canonical encoding option conflicts with a previous one")
@@ -157,17 +157,17 @@ func (l *linker) options(s *scope, r *reader) (o *abi.Options, more moreOptions)
 			if o.Memory != nil {
 				fail("canonical option `memory` is specified more than once")
 			}
-			o.Memory = l.memory(s, r.u32())
+			o.Memory = l.memory(s, r.U32())
 		case 4:
 			if o.Realloc != nil {
 				fail("canonical option `realloc` is specified more than once")
 			}
-			o.Realloc = l.coreFunc(s, r.u32(), coreType{params: "\x7f\x7f\x7f\x7f", results: "\x7f"})
+			o.Realloc = l.coreFunc(s, r.U32(), coreType{params: "\x7f\x7f\x7f\x7f", results: "\x7f"})
 		case 5:
 			if more.post != nil {
 				fail("canonical option `post-return` is specified more than once")
 			}
-			n := r.u32()
+			n := r.U32()
 			more.post = &n
 		case 6:
 			if more.async {
@@ -178,7 +178,7 @@ func (l *linker) options(s *scope, r *reader) (o *abi.Options, more moreOptions)
 			if more.callback != nil {
 				fail("canonical option `callback` is specified more than once")
 			}
-			n := r.u32()
+			n := r.U32()
 			more.callback = &n
 		default:
 			fail("invalid leading byte (%#x) for a canonical option", option)

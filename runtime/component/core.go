@@ -71,8 +71,8 @@ func (l *linker) parseModule(b []byte) *module {
 	}
 	var types []coreType
 	var spaces [coreTag + 1][]coreType
-	for all := (&reader{bytes: b, at: len(coreHeader)}); all.more(); {
-		id := all.byte()
+	for all := readerAt(b, len(coreHeader)); all.More(); {
+		id := all.Byte()
 		r := all.sized()
 		switch id {
 		case 1, 2, 3, 4, 5, 6, 7, 13:
@@ -83,16 +83,16 @@ func (l *linker) parseModule(b []byte) *module {
 			l.spend(1)
 			switch id {
 			case 1:
-				types = append(types, r.coreFuncType(r.byte()))
+				types = append(types, r.coreFuncType(r.Byte()))
 			case 2:
-				i := coreImport{module: r.name(), name: r.name(), at: r.at}
+				i := coreImport{module: r.name(), name: r.name(), at: r.At}
 				i.t = r.coreExtern(types)
-				i.end = r.at
+				i.end = r.At
 				i.addTo(imported)
 				m.imports = append(m.imports, i)
 				spaces[i.t.kind] = append(spaces[i.t.kind], i.t)
 			case 3:
-				spaces[coreFunc] = append(spaces[coreFunc], indexed(types, r.u32(), "type"))
+				spaces[coreFunc] = append(spaces[coreFunc], indexed(types, r.U32(), "type"))
 			case 4:
 				spaces[coreTable] = append(spaces[coreTable], r.coreTableType())
 			case 5:
@@ -101,17 +101,17 @@ func (l *linker) parseModule(b []byte) *module {
 				spaces[coreGlobal] = append(spaces[coreGlobal], r.coreGlobalType())
 				r.skipExpression()
 			case 7:
-				name, kind := r.name(), coreKind(r.byte())
+				name, kind := r.name(), coreKind(r.Byte())
 				if kind > coreTag {
 					fail("unknown kind %#x of an export of a core module", kind)
 				}
 				if _, twice := m.exports[name]; twice {
 					fail("duplicate export name `%s` already defined", name)
 				}
-				m.exports[name] = indexed(spaces[kind], r.u32(), coreKinds[kind])
+				m.exports[name] = indexed(spaces[kind], r.U32(), coreKinds[kind])
 			case 13:
-				r.byte()
-				t := indexed(types, r.u32(), "type")
+				r.Byte()
+				t := indexed(types, r.U32(), "type")
 				t.kind = coreTag
 				spaces[coreTag] = append(spaces[coreTag], t)
 			}
@@ -137,7 +137,7 @@ func (r *reader) coreFuncType(form byte) coreType {
 }
 
 func (r *reader) coreValueTypes() string {
-	types := r.take(r.u32())
+	types := r.Take(r.U32())
 	for _, t := range types {
 		checkCoreValue(t)
 	}
@@ -153,9 +153,9 @@ func checkCoreValue(t byte) byte {
 
 // coreExtern reads the type of an import or export.
 func (r *reader) coreExtern(types []coreType) coreType {
-	switch kind := coreKind(r.byte()); kind {
+	switch kind := coreKind(r.Byte()); kind {
 	case coreFunc:
-		return indexed(types, r.u32(), "type")
+		return indexed(types, r.U32(), "type")
 	case coreTable:
 		return r.coreTableType()
 	case coreMemory:
@@ -163,8 +163,8 @@ func (r *reader) coreExtern(types []coreType) coreType {
 	case coreGlobal:
 		return r.coreGlobalType()
 	case coreTag:
-		r.byte()
-		t := indexed(types, r.u32(), "type")
+		r.Byte()
+		t := indexed(types, r.U32(), "type")
 		t.kind = coreTag
 		return t
 	default:
@@ -174,11 +174,11 @@ func (r *reader) coreExtern(types []coreType) coreType {
 }
 
 func (r *reader) coreTableType() coreType {
-	value := r.byte()
+	value := r.Byte()
 	hasValue := value == 0x40 // and an expression, since WebAssembly 3.0
 	if hasValue {
-		r.byte()
-		value = r.byte()
+		r.Byte()
+		value = r.Byte()
 	}
 	checkCoreValue(value)
 	t := r.coreLimits(coreTable)
@@ -190,7 +190,7 @@ func (r *reader) coreTableType() coreType {
 }
 
 func (r *reader) coreLimits(kind coreKind) coreType {
-	flags := r.byte()
+	flags := r.Byte()
 	if flags > 7 {
 		fail("unknown limits %#x of a %s", flags, coreKinds[kind])
 	}
@@ -198,9 +198,9 @@ func (r *reader) coreLimits(kind coreKind) coreType {
 	if flags&4 != 0 {
 		bits = 64
 	}
-	t := coreType{kind: kind, flags: flags &^ 1, least: r.leb(bits), most: unlimited}
+	t := coreType{kind: kind, flags: flags &^ 1, least: r.Unsigned(bits), most: unlimited}
 	if flags&1 != 0 {
-		t.most = r.leb(bits)
+		t.most = r.Unsigned(bits)
 	}
 	if kind == coreMemory && bits == 32 && t.least > 1<<16 {
 		fail("memory size must be at most 4 GiB")
@@ -209,28 +209,28 @@ func (r *reader) coreLimits(kind coreKind) coreType {
 }
 
 func (r *reader) coreGlobalType() coreType {
-	return coreType{kind: coreGlobal, value: checkCoreValue(r.byte()), flags: r.byte()}
+	return coreType{kind: coreGlobal, value: checkCoreValue(r.Byte()), flags: r.Byte()}
 }
 
 // skipExpression skips a constant expression of WebAssembly 2.0 with extended constants.
 func (r *reader) skipExpression() {
 	for {
-		switch op := r.byte(); op {
+		switch op := r.Byte(); op {
 		case 0x0b: // end
 			return
 		case 0x41, 0x42, 0x23, 0xd2: // i32.const, i64.const, global.get, ref.func
-			for r.byte() >= 0x80 {
+			for r.Byte() >= 0x80 {
 				continue
 			}
 		case 0x43:
-			r.take(4)
+			r.Take(4)
 		case 0x44:
-			r.take(8)
+			r.Take(8)
 		case 0xd0:
-			r.byte()
+			r.Byte()
 		case 0xfd:
-			r.u32()
-			r.take(16)
+			r.U32()
+			r.Take(16)
 		case 0x6a, 0x6b, 0x6c, 0x7c, 0x7d, 0x7e: // extended constants
 		default:
 			fail("constant expression required: opcode %#x", op)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // maxNames limits the size of the sections that [ReadInterface] reads.
@@ -24,12 +26,12 @@ func ReadSections(wasm io.ReaderAt, size int64, ids ...byte) (sections []Section
 		if err := readAt(wasm, head, at); err != nil {
 			return nil, fmt.Errorf("read a module: %w", err)
 		}
-		id := head[0]
-		length, n := binary.Uvarint(head[1:]) // compilers may use more bytes than necessary
-		if n <= 0 || length > uint64(size-at)-uint64(1+n) {
+		r := wasmbin.Reader{Bytes: head}
+		id, length := r.Byte(), r.U32()
+		if r.Err != nil || int64(r.At)+int64(length) > size-at {
 			return nil, &InvalidError{fmt.Sprintf("no valid section at byte %d", at)}
 		}
-		at += int64(1+n) + int64(length)
+		at += int64(r.At) + int64(length)
 		if !slices.Contains(ids, id) || length > maxNames {
 			continue
 		}
@@ -57,7 +59,7 @@ func ReadInterface(wasm io.ReaderAt, size int64) (imports, exports []string, err
 		return nil, nil, err
 	}
 	for _, section := range sections {
-		r := &reader{bytes: section.Body}
+		r := readerAt(section.Body, 0)
 		for range r.count() {
 			name := r.externName().string
 			if section.ID == 10 {
@@ -67,7 +69,7 @@ func ReadInterface(wasm io.ReaderAt, size int64) (imports, exports []string, err
 			}
 			exports = append(exports, name)
 			r.sort()
-			r.u32()
+			r.U32()
 			if r.flag("an optional type") {
 				r.skipDescription()
 			}
@@ -78,15 +80,15 @@ func ReadInterface(wasm io.ReaderAt, size int64) (imports, exports []string, err
 
 // skipDescription skips the type of an import or export.
 func (r *reader) skipDescription() {
-	switch r.byte() {
+	switch r.Byte() {
 	case 0:
-		r.byte()
-		r.u32()
+		r.Byte()
+		r.U32()
 	case 3:
 		if !r.flag("the bounds of a type") {
-			r.u32()
+			r.U32()
 		}
 	default:
-		r.u32()
+		r.U32()
 	}
 }

@@ -122,8 +122,8 @@ func (l *linker) component(c *component, args *instance, parent int) *scope {
 	if args == nil && l.Host == nil && l.CheckNames {
 		s.imported, s.exported = newNames(), newNames()
 	}
-	for all := (&reader{bytes: c.body, at: len(header)}); all.more(); {
-		id := all.byte()
+	for all := readerAt(c.body, len(header)); all.More(); {
+		id := all.Byte()
 		l.section(s, id, all.sized(), args)
 	}
 	return s
@@ -135,10 +135,10 @@ func (l *linker) section(s *scope, id byte, r *reader, args *instance) {
 		r.name()
 		return
 	case 1:
-		s.add(coreModules, l.parseModule(r.bytes))
+		s.add(coreModules, l.parseModule(r.Bytes))
 		return
 	case 4:
-		c := &component{body: r.bytes, outer: s}
+		c := &component{body: r.Bytes, outer: s}
 		l.check(c)
 		s.add(components, c)
 		return
@@ -198,7 +198,7 @@ func (l *linker) coreInstance(s *scope, r *reader) *coreInstance {
 		i := &coreInstance{items: map[string]*coreItem{}}
 		for range r.count() {
 			l.spend(1)
-			name, k, n := r.name(), r.coreSort(), r.u32()
+			name, k, n := r.name(), r.coreSort(), r.U32()
 			if k >= coreTypes {
 				fail("a core instance can't export a %s", sortNames[k])
 			}
@@ -209,7 +209,7 @@ func (l *linker) coreInstance(s *scope, r *reader) *coreInstance {
 		}
 		return i
 	}
-	m := at[*module](s, coreModules, r.u32())
+	m := at[*module](s, coreModules, r.U32())
 	args := map[string]*coreInstance{}
 	for range r.count() {
 		l.spend(1)
@@ -220,7 +220,7 @@ func (l *linker) coreInstance(s *scope, r *reader) *coreInstance {
 		if args[name] != nil {
 			fail("duplicate module instantiation argument named `%s`", name)
 		}
-		args[name] = at[*coreInstance](s, coreInstances, r.u32())
+		args[name] = at[*coreInstance](s, coreInstances, r.U32())
 	}
 	return l.instantiateCore(m, args)
 }
@@ -234,7 +234,7 @@ func (l *linker) instance(s *scope, r *reader) *instance {
 			l.spend(1)
 			extern := r.externName()
 			k := r.sort()
-			name, m := extern.check(k), member{k, l.external(s, k, r.u32())}
+			name, m := extern.check(k), member{k, l.external(s, k, r.U32())}
 			if t, ok := m.item.(*abi.Resource); ok {
 				named.resources[name] = t.Renamed() // functions can't use this name yet
 			}
@@ -245,14 +245,14 @@ func (l *linker) instance(s *scope, r *reader) *instance {
 		}
 		return i
 	}
-	c := at[*component](s, components, r.u32())
+	c := at[*component](s, components, r.U32())
 	for range r.count() {
 		l.spend(1)
 		name, k := r.name(), r.sort()
 		if _, twice := i.members[name]; twice {
 			fail("duplicate component instantiation argument named `%s`", name)
 		}
-		i.add(name, member{k, l.external(s, k, r.u32())})
+		i.add(name, member{k, l.external(s, k, r.U32())})
 	}
 	return l.instantiate(c, i, s.part)
 }
@@ -279,16 +279,16 @@ func (l *linker) alias(s *scope, r *reader) {
 	if s.isType && k != types && k != instances && k != coreTypes {
 		fail("a type can't contain an alias of a %s", sortNames[k])
 	}
-	switch kind := r.byte(); kind {
+	switch kind := r.Byte(); kind {
 	case 0:
-		i, name := at[*instance](s, instances, r.u32()), r.name()
+		i, name := at[*instance](s, instances, r.U32()), r.name()
 		m, ok := i.members[name]
 		if !ok || m.sort != k {
 			fail("instance has no %s export named `%s`", sortNames[k], name)
 		}
 		s.add(k, m.item)
 	case 1:
-		i, name := at[*coreInstance](s, coreInstances, r.u32()), r.name()
+		i, name := at[*coreInstance](s, coreInstances, r.U32()), r.name()
 		item := i.export(name)
 		if item == nil || sort(item.t.kind) != k {
 			fail("core instance has no %s export named `%s`", sortNames[k], name)
@@ -303,7 +303,7 @@ func (l *linker) alias(s *scope, r *reader) {
 
 func (l *linker) outerAlias(s *scope, k sort, r *reader) {
 	from, crossed := s, false
-	count := r.u32()
+	count := r.U32()
 	for range count {
 		crossed = crossed || !from.isType
 		if from = from.outer; from == nil {
@@ -311,7 +311,7 @@ func (l *linker) outerAlias(s *scope, k sort, r *reader) {
 		}
 		l.spend(1)
 	}
-	i := r.u32()
+	i := r.U32()
 	switch k {
 	case types, coreTypes, coreModules, components:
 	default:
@@ -371,7 +371,7 @@ func (l *linker) exportItem(s *scope, r *reader) {
 	extern := r.externName()
 	k := r.sort()
 	name := extern.check(k)
-	m := member{k, l.external(s, k, r.u32())}
+	m := member{k, l.external(s, k, r.U32())}
 	if r.flag("an optional type") {
 		d := l.describe(s, r)
 		l.match(m, d, name)

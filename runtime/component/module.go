@@ -44,10 +44,10 @@ func HasWorlds(module []byte) bool {
 // readWorlds returns the sections of a module that describe worlds, and whether it has a start
 // section.
 func readWorlds(module []byte) (worlds [][]byte, starts bool) {
-	for all := (&reader{bytes: module, at: len(coreHeader)}); all.more(); {
-		id, r := all.byte(), all.sized()
+	for all := readerAt(module, len(coreHeader)); all.More(); {
+		id, r := all.Byte(), all.sized()
 		if id == 0 && strings.HasPrefix(r.name(), worldSection) {
-			worlds = append(worlds, r.bytes[r.at:])
+			worlds = append(worlds, r.Rest())
 		}
 		starts = starts || id == sectionStart
 	}
@@ -139,19 +139,19 @@ func worldName(qualified string) string {
 func openSection(section []byte) (body []byte, world string, _ abi.Encoding) {
 	const utf8, lastEncoding = 0, 2
 	encoding := byte(utf8)
-	switch r := (&reader{bytes: section}); {
+	switch r := readerAt(section, 0); {
 	case bytes.HasPrefix(section, header):
-		for body, r.at = section, len(header); r.more(); {
-			if id, custom := r.byte(), r.sized(); id == 0 && custom.name() == encodingSection {
-				if version := custom.byte(); version != encodingVersion {
+		for body, r.At = section, len(header); r.More(); {
+			if id, custom := r.Byte(), r.sized(); id == 0 && custom.name() == encodingSection {
+				if version := custom.Byte(); version != encodingVersion {
 					fail("a section %s has the unknown format %d", worldSection, version)
 				}
-				encoding = custom.byte()
+				encoding = custom.Byte()
 			}
 		}
-	case r.byte() == prefixedVersion:
-		encoding, world = r.byte(), r.name()
-		body = section[r.at:]
+	case r.Byte() == prefixedVersion:
+		encoding, world = r.Byte(), r.name()
+		body = section[r.At:]
 	default:
 		fail("a section %s has the unknown format %d", worldSection, section[0])
 	}

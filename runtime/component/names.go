@@ -60,7 +60,7 @@ type externName struct {
 
 // externName reads the name of an import or export.
 func (r *reader) externName() externName {
-	form := r.byte()
+	form := r.Byte()
 	if form > 2 {
 		fail("invalid leading byte (%#x) for the name of an import or export", form)
 	}
@@ -91,7 +91,7 @@ func (n externName) check(k sort) string {
 func (r *reader) attributes() (implements bool) {
 	seen := map[byte]bool{}
 	for range r.count() {
-		k, text := r.byte(), r.name()
+		k, text := r.Byte(), r.name()
 		if k > 2 || seen[k] {
 			fail("unknown or duplicate attribute %#x of an import or export", k)
 		}

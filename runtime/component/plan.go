@@ -119,12 +119,12 @@ func (l *linker) copyModule(m *module, items []*coreItem) int {
 // rename returns the module with other names for its imports.
 func (m *module) rename(links []string, size int) []byte {
 	out := append(make([]byte, 0, size), coreHeader...)
-	for all := (&reader{bytes: m.bytes, at: len(coreHeader)}); all.more(); {
-		start := all.at
-		id := all.byte()
-		body := all.take(all.u32())
+	for all := readerAt(m.bytes, len(coreHeader)); all.More(); {
+		start := all.At
+		id := all.Byte()
+		body := all.Take(all.U32())
 		if id != 2 {
-			out = append(out, m.bytes[start:all.at]...)
+			out = append(out, m.bytes[start:all.At]...)
 			continue
 		}
 		imports := binary.AppendUvarint(nil, uint64(len(m.imports)))

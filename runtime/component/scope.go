@@ -24,7 +24,7 @@ var sortNames = [sorts]string{
 
 // sort reads a sort.
 func (r *reader) sort() sort {
-	switch k := r.byte(); k {
+	switch k := r.Byte(); k {
 	case 0:
 		return r.coreSort()
 	case 1:
@@ -44,7 +44,7 @@ func (r *reader) sort() sort {
 }
 
 func (r *reader) coreSort() sort {
-	switch k := r.byte(); k {
+	switch k := r.Byte(); k {
 	case 0, 1, 2, 3, 4:
 		return sort(k)
 	case 0x10:

@@ -14,23 +14,23 @@ type description struct {
 
 // describe reads the type of an import or export.
 func (l *linker) describe(s *scope, r *reader) description {
-	switch k := r.byte(); k {
+	switch k := r.Byte(); k {
 	case 0:
-		if r.byte() != 0x11 {
+		if r.Byte() != 0x11 {
 			fail("a component can only import and export core modules, not other core items")
 		}
-		return description{coreModules, at[*module](s, coreTypes, r.u32())}
+		return description{coreModules, at[*module](s, coreTypes, r.U32())}
 	case 1:
-		return description{funcs, at[*abi.FuncType](s, types, r.u32())}
+		return description{funcs, at[*abi.FuncType](s, types, r.U32())}
 	case 2:
 		fail("values as imports and exports are not part of the component model yet")
 	case 3:
 		if r.flag("the bounds of a type") {
 			return description{types, nil}
 		}
-		return description{types, indexed(s.spaces[types], r.u32(), "type")}
+		return description{types, indexed(s.spaces[types], r.U32(), "type")}
 	case 4, 5:
-		t := at[*shape](s, types, r.u32())
+		t := at[*shape](s, types, r.U32())
 		if t.instance != (k == 5) {
 			fail("type index does not refer to the type of an instance or component")
 		}
@@ -47,13 +47,13 @@ func (l *linker) describe(s *scope, r *reader) description {
 // defineShape validates the type of a component or instance, by evaluating it once.
 func (l *linker) defineShape(s *scope, r *reader, isInstance bool) *shape {
 	t := &shape{instance: isInstance, outer: s}
-	start := r.at
+	start := r.At
 	var named *names
 	if l.CheckNames {
 		named = newNames()
 	}
 	inner := l.declare(t, r, nil, nil, "", named)
-	t.body = r.bytes[start:r.at]
+	t.body = r.Bytes[start:r.At]
 	t.foreign = inner.foreign
 	return t
 }
@@ -61,7 +61,7 @@ func (l *linker) defineShape(s *scope, r *reader, isInstance bool) *shape {
 // evaluate returns the imports and exports that a type describes. If args are given, they are the
 // imports. If exports are given, they must match, and the result contains them.
 func (l *linker) evaluate(t *shape, args, exports *instance, path string) *scope {
-	return l.declare(t, &reader{bytes: t.body}, args, exports, path, nil)
+	return l.declare(t, readerAt(t.body, 0), args, exports, path, nil)
 }
 
 // declare does that. named is set when the type is checked.
@@ -76,7 +76,7 @@ func (l *linker) declare(t *shape, r *reader, args, exports *instance, path stri
 	}
 	for range r.count() {
 		l.spend(1)
-		switch k := r.byte(); {
+		switch k := r.Byte(); {
 		case k == 0:
 			s.add(coreTypes, l.coreType(s, r))
 		case k == 1:

@@ -6,7 +6,7 @@ import (
 
 // defineType evaluates the definition of a type.
 func (l *linker) defineType(s *scope, r *reader) any {
-	switch form := r.byte(); form {
+	switch form := r.Byte(); form {
 	case 0x40, 0x43:
 		return l.funcType(s, r, form == 0x43)
 	case 0x41, 0x42:
@@ -15,12 +15,12 @@ func (l *linker) defineType(s *scope, r *reader) any {
 		if s.isType {
 			fail("resources can only be defined within a concrete component")
 		}
-		if rep := r.byte(); rep != 0x7f {
+		if rep := r.Byte(); rep != 0x7f {
 			fail("resources can only be represented by `i32`")
 		}
 		t := &abi.Resource{Name: "resource", Part: s.part}
 		if r.flag("an optional destructor") {
-			t.Destructor = l.coreFunc(s, r.u32(), coreType{params: "\x7f"})
+			t.Destructor = l.coreFunc(s, r.U32(), coreType{params: "\x7f"})
 		}
 		return t
 	default:
@@ -37,7 +37,7 @@ func (l *linker) funcType(s *scope, r *reader, async bool) *abi.FuncType {
 	unique(params, "function parameter")
 	var result *abi.Type
 	if r.flag("a function's result") {
-		if r.byte() != 0 {
+		if r.Byte() != 0 {
 			fail("a function can't have named results")
 		}
 	} else {
@@ -58,11 +58,11 @@ func must[T any](t T, err error) T {
 
 // valType reads the type of a value: a simple one, or the index of another one.
 func (l *linker) valType(s *scope, r *reader) *abi.Type {
-	b := r.bytes[min(r.at, len(r.bytes)):]
+	b := r.Rest()
 	if len(b) > 0 && b[0] >= 0x40 && b[0] < 0x80 {
-		return simpleType(r.byte())
+		return simpleType(r.Byte())
 	}
-	return at[*abi.Type](s, types, r.u32())
+	return at[*abi.Type](s, types, r.U32())
 }
 
 var simpleKinds = map[byte]abi.Kind{
@@ -97,7 +97,7 @@ func (l *linker) valueType(s *scope, r *reader, form byte) *abi.Type {
 		t.Kind = abi.Variant
 		t.Fields = l.fields(r, func() abi.Field {
 			f := abi.Field{Name: r.label(), Type: l.optionalType(s, r)}
-			if r.byte() != 0 {
+			if r.Byte() != 0 {
 				fail("invalid leading byte for a variant case: zero byte required")
 			}
 			return f
@@ -106,7 +106,7 @@ func (l *linker) valueType(s *scope, r *reader, form byte) *abi.Type {
 	case 0x70:
 		t = abi.Type{Kind: abi.List, Elem: l.valType(s, r)}
 	case 0x67:
-		t = abi.Type{Kind: abi.FixedList, Elem: l.valType(s, r), Length: r.u32()}
+		t = abi.Type{Kind: abi.FixedList, Elem: l.valType(s, r), Length: r.U32()}
 		if t.Length == 0 {
 			fail("fixed-length lists must have more than zero elements")
 		}
@@ -130,9 +130,9 @@ func (l *linker) valueType(s *scope, r *reader, form byte) *abi.Type {
 			{Name: "ok", Type: l.optionalType(s, r)}, {Name: "error", Type: l.optionalType(s, r)},
 		}}
 	case 0x69:
-		t = abi.Type{Kind: abi.Own, Resource: at[*abi.Resource](s, types, r.u32())}
+		t = abi.Type{Kind: abi.Own, Resource: at[*abi.Resource](s, types, r.U32())}
 	case 0x68:
-		t = abi.Type{Kind: abi.Borrow, Resource: at[*abi.Resource](s, types, r.u32())}
+		t = abi.Type{Kind: abi.Borrow, Resource: at[*abi.Resource](s, types, r.U32())}
 	case 0x66, 0x65:
 		t = abi.Type{Kind: abi.Stream, Elem: l.optionalType(s, r)}
 		if form == 0x65 {
@@ -179,13 +179,13 @@ func (l *linker) mapEntry(s *scope, r *reader) *abi.Type {
 
 // coreType evaluates the definition of a core type.
 func (l *linker) coreType(s *scope, r *reader) any {
-	switch form := r.byte(); form {
+	switch form := r.Byte(); form {
 	case 0x50:
 	case 0: // a type that others may extend
-		if r.byte() != 0x50 || r.count() != 0 {
+		if r.Byte() != 0x50 || r.count() != 0 {
 			fail("core types that extend others are not supported")
 		}
-		return r.coreFuncType(r.byte())
+		return r.coreFuncType(r.Byte())
 	default:
 		return r.coreFuncType(form)
 	}
@@ -194,14 +194,14 @@ func (l *linker) coreType(s *scope, r *reader) any {
 	given := map[[2]string]bool{}
 	for range r.count() {
 		l.spend(1)
-		switch k := r.byte(); k {
+		switch k := r.Byte(); k {
 		case 0:
 			i := coreImport{module: r.name(), name: r.name()}
 			i.t = r.coreExtern(inner)
 			i.addTo(given)
 			m.imports = append(m.imports, i)
 		case 1:
-			inner = append(inner, r.coreFuncType(r.byte()))
+			inner = append(inner, r.coreFuncType(r.Byte()))
 		case 2:
 			inner = append(inner, l.coreOuterType(s, r))
 		case 3:
@@ -220,10 +220,10 @@ func (l *linker) coreType(s *scope, r *reader) any {
 // coreOuterType reads an alias in the type of a core module. The module type itself counts as a
 // scope.
 func (l *linker) coreOuterType(s *scope, r *reader) coreType {
-	if r.byte() != 0x10 || r.byte() != 1 {
+	if r.Byte() != 0x10 || r.Byte() != 1 {
 		fail("a core module type can only contain aliases of outer types")
 	}
-	count := r.u32()
+	count := r.U32()
 	if count == 0 {
 		fail("a core module type can't contain aliases of its own types")
 	}
@@ -233,5 +233,5 @@ func (l *linker) coreOuterType(s *scope, r *reader) coreType {
 		}
 		l.spend(1)
 	}
-	return at[coreType](s, coreTypes, r.u32())
+	return at[coreType](s, coreTypes, r.U32())
 }

@@ -14,7 +14,7 @@ const MaxMemory = 1<<32 - 1<<16
 func (m *module) mayHaveUpperHalf(i *instruction, code []byte) bool {
 	switch i.op {
 	case opI32Const: // wazero extends a constant address with its sign
-		negative := int32((&reader{bytes: code, at: i.at + 1}).s33()) < 0
+		negative := int32(readerAt(code, i.at+1).Signed(33)) < 0
 		return negative && i.end < len(code) && !computesWithI32(code[i.end])
 	case opCall: // the host's functions have one result, of which the guest gets all 64 bits
 		return i.index < m.importedFuncs && m.returnsI32[m.types[i.index]]

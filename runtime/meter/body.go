@@ -3,6 +3,8 @@ package meter
 import (
 	"cmp"
 	"fmt"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // function is a function of the module, with the changes to its code.
@@ -59,16 +61,16 @@ type label struct {
 
 func (m *module) readCode(r *reader) error {
 	var bodies []original
-	for n := range r.count() {
+	for n := range r.Count() {
 		at := int(m.importedFuncs + n)
 		if at >= len(m.types) {
 			return fmt.Errorf("there is more code than declared functions")
 		}
 		body := r.sized()
-		if r.err != nil {
-			return r.err
+		if r.Err != nil {
+			return r.Err
 		}
-		bodies = append(bodies, original{body.bytes, m.params[m.types[at]]})
+		bodies = append(bodies, original{body.Bytes, m.params[m.types[at]]})
 	}
 	for n, body := range optimizeAll(bodies, m.passes) {
 		f, err := m.readFunction(body, bodies[n].params)
@@ -82,19 +84,19 @@ func (m *module) readCode(r *reader) error {
 
 // readFunction determines the charges and edits of a function.
 func (m *module) readFunction(body optimized, params int) (function, error) {
-	r, free := &reader{bytes: body.raw}, body.free
-	f := function{raw: r.bytes, params: params, leaf: !body.heavy}
+	r, free := readerAt(body.raw, 0), body.free
+	f := function{raw: r.Bytes, params: params, leaf: !body.heavy}
 	var locals uint64
-	for range r.count() {
-		locals += uint64(r.u32())
+	for range r.Count() {
+		locals += uint64(r.U32())
 		r.types(1)
 	}
-	if locals > maxLocals && r.err == nil {
+	if locals > maxLocals && r.Err == nil {
 		return f, fmt.Errorf("it has %d locals", locals)
 	}
-	f.locals, f.code = uint32(locals), r.at
+	f.locals, f.code = uint32(locals), r.At
 	f.charges = []charge{{cost: 1}}
-	f.edits = []edit{{instruction: instruction{at: r.at, end: r.at}, kind: atEntry}}
+	f.edits = []edit{{instruction: instruction{at: r.At, end: r.At}, kind: atEntry}}
 	open := []label{{}}
 	var block basicBlock
 	for len(open) > 0 {
@@ -178,23 +180,23 @@ func (m *module) readFunction(body optimized, params int) (function, error) {
 // branch returns the rewritten branch instruction, or nil if it doesn't leave any loop. Each loop
 // becomes two blocks, so branches out of it need a higher depth.
 func branch(raw []byte, open []label) ([]byte, error) {
-	r := &reader{bytes: raw[1:]}
+	r := readerAt(raw[1:], 0)
 	to := []byte{raw[0]}
 	targets := uint32(1)
 	if raw[0] == opBrTable {
-		n := r.u32()
-		to = appendU32(to, n)
+		n := r.U32()
+		to = wasmbin.AppendU32(to, n)
 		targets += n
 	}
 	leaves := false
 	for range targets {
-		depth := r.u32()
+		depth := r.U32()
 		if uint64(depth) >= uint64(len(open)) { // the rewritten function has more labels
 			return nil, fmt.Errorf("there is no label %d", depth)
 		}
 		crossed := open[len(open)-1].loops - open[len(open)-1-int(depth)].loops
 		leaves = leaves || crossed > 0
-		to = appendU32(to, depth+uint32(crossed))
+		to = wasmbin.AppendU32(to, depth+uint32(crossed))
 	}
 	if !leaves {
 		return nil, nil
@@ -247,9 +249,9 @@ func (m *module) moved(index uint32) uint32 {
 // appendMoved appends an instruction with its new index.
 func (m *module) appendMoved(to []byte, i instruction) []byte {
 	if i.op == opMisc {
-		return appendU32(appendU32(append(to, opMisc), i.sub), m.data.moved(i.index))
+		return wasmbin.AppendU32(wasmbin.AppendU32(append(to, opMisc), i.sub), m.data.moved(i.index))
 	}
-	return appendU32(append(to, i.op), m.moved(i.index))
+	return wasmbin.AppendU32(append(to, i.op), m.moved(i.index))
 }
 
 // leafCost returns the cost of a called function that its caller is charged for.
@@ -266,9 +268,9 @@ func (m *module) leafCost(index uint32) int64 {
 // write appends the rewritten function.
 func (f *function) write(to []byte, m *module) []byte {
 	added := f.added()
-	r := &reader{bytes: f.raw}
-	to = appendU32(to, r.u32()+uint32(len(added)))
-	to = append(to, f.raw[r.at:f.code]...)
+	r := readerAt(f.raw, 0)
+	to = wasmbin.AppendU32(to, r.U32()+uint32(len(added)))
+	to = append(to, f.raw[r.At:f.code]...)
 	for _, typ := range added {
 		to = append(to, 1, typ)
 	}
@@ -320,7 +322,7 @@ func (f *function) copyCode(to []byte, m *module) []byte {
 			to = append(to, f.others[e.n]...)
 		case atEntry:
 			if f.draws {
-				to = appendU32(append(to, opI32Const, 1, opGlobalSet), m.drawn())
+				to = wasmbin.AppendU32(append(to, opI32Const, 1, opGlobalSet), m.drawn())
 			}
 			if !f.leaf {
 				to = m.appendPay(m.appendCharge(to, f.charges[0]), f.left())
@@ -340,7 +342,7 @@ func (f *function) copyCode(to []byte, m *module) []byte {
 		case separated:
 			to = append(to, endBasicBlock...)
 		case referred:
-			to = appendU32(append(to, opGlobalGet), m.reference(e.n))
+			to = wasmbin.AppendU32(append(to, opGlobalGet), m.reference(e.n))
 		}
 	}
 	return append(to, f.raw[at:]...)
@@ -353,17 +355,17 @@ func (f *function) appendLoop(to []byte, m *module, e edit) []byte {
 	head := f.raw[e.at:e.end]
 	to = append(to, head...)
 	to = append(to, opBlock, blockEmpty)
-	to = appendU32(append(to, opLocalGet), f.left())
+	to = wasmbin.AppendU32(append(to, opLocalGet), f.left())
 	to = append(to, opI64Const, 0, opI64GeS, opBrIf, 0)
-	to = appendU32(append(to, opLocalGet), f.left())
-	to = appendU32(append(to, opCall), m.refill())
-	to = appendS64(append(to, opI64Const), m.costOf(f.charges[e.n])) // the loop charges it again
-	to = appendU32(append(to, opI64Add, opGlobalSet), m.counter())
+	to = wasmbin.AppendU32(append(to, opLocalGet), f.left())
+	to = wasmbin.AppendU32(append(to, opCall), m.refill())
+	to = wasmbin.AppendS64(append(to, opI64Const), m.costOf(f.charges[e.n])) // the loop charges it again
+	to = wasmbin.AppendU32(append(to, opI64Add, opGlobalSet), m.counter())
 	to = append(append(to, opEnd), head...)
 	to = m.appendCharge(to, f.charges[e.n])
-	to = appendU32(append(to, opLocalTee), f.left())
-	to = appendU32(append(to, opGlobalSet), m.counter())
-	to = appendU32(append(to, opLocalGet), f.left())
+	to = wasmbin.AppendU32(append(to, opLocalTee), f.left())
+	to = wasmbin.AppendU32(append(to, opGlobalSet), m.counter())
+	to = wasmbin.AppendU32(append(to, opLocalGet), f.left())
 	// Branch on the sign bit, as wazero needs more instructions for a comparison.
 	return append(to, opI64Const, 0x3f, opI64ShrU, opI32WrapI64, opBrIf, 1)
 }
@@ -378,22 +380,22 @@ func (m *module) costOf(c charge) int64 {
 
 // appendCharge appends code that pushes the value of the counter after a charge.
 func (m *module) appendCharge(to []byte, c charge) []byte {
-	to = appendU32(append(to, opGlobalGet), m.counter())
-	return append(appendS64(append(to, opI64Const), m.costOf(c)), opI64Sub)
+	to = wasmbin.AppendU32(append(to, opGlobalGet), m.counter())
+	return append(wasmbin.AppendS64(append(to, opI64Const), m.costOf(c)), opI64Sub)
 }
 
 // appendPay appends code that stores the value on the stack in the counter, and calls the host if
 // it is negative.
 func (m *module) appendPay(to []byte, left uint32) []byte {
-	to = appendU32(append(to, opLocalTee), left)
-	to = appendU32(append(to, opGlobalSet), m.counter())
+	to = wasmbin.AppendU32(append(to, opLocalTee), left)
+	to = wasmbin.AppendU32(append(to, opGlobalSet), m.counter())
 	to = append(to, opBlock, blockEmpty)
-	to = appendU32(append(to, opLocalGet), left)
+	to = wasmbin.AppendU32(append(to, opLocalGet), left)
 	to = append(to, opI64Const, 0, opI64GeS, opBrIf, 0)
-	to = appendU32(append(to, opLocalGet), left)
-	to = appendU32(append(to, opCall), m.refill())
-	to = appendU32(append(to, opLocalTee), left)
-	to = appendU32(append(to, opGlobalSet), m.counter())
+	to = wasmbin.AppendU32(append(to, opLocalGet), left)
+	to = wasmbin.AppendU32(append(to, opCall), m.refill())
+	to = wasmbin.AppendU32(append(to, opLocalTee), left)
+	to = wasmbin.AppendU32(append(to, opGlobalSet), m.counter())
 	return append(to, opEnd)
 }
 
@@ -401,11 +403,11 @@ func (m *module) appendPay(to []byte, left uint32) []byte {
 // is charged for its length.
 func (f *function) appendMove(to []byte, m *module, i instruction) []byte {
 	if i.sub != miscTableGrow {
-		return appendU32(append(to, opCall), m.inPieces(i))
+		return wasmbin.AppendU32(append(to, opCall), m.inPieces(i))
 	}
-	to = appendU32(append(to, opLocalTee), f.length())
-	to = appendU32(append(to, opGlobalGet), m.counter())
-	to = appendU32(append(to, opLocalGet), f.length())
+	to = wasmbin.AppendU32(append(to, opLocalTee), f.length())
+	to = wasmbin.AppendU32(append(to, opGlobalGet), m.counter())
+	to = wasmbin.AppendU32(append(to, opLocalGet), f.length())
 	to = append(to, 0xad) // i64.extend_i32_u
 	to = m.appendPay(append(to, opI64Sub), f.left())
 	return append(to, f.raw[i.at:i.end]...)

@@ -3,6 +3,8 @@ package meter
 import (
 	"bytes"
 	"fmt"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // valueTypeBytes are the value types of WebAssembly 2.0: numbers, vectors and references.
@@ -37,17 +39,17 @@ func Bound(wasm []byte, elements uint32) ([]byte, error) {
 	out := append(make([]byte, 0, len(wasm)+len(wasm)>>10), header...)
 	last := 0
 	named := false
-	for r := (&reader{bytes: rest}); r.more(); {
-		id := r.byte()
+	for r := readerAt(rest, 0); r.More(); {
+		id := r.Byte()
 		body := r.sized()
-		err := r.err
+		err := r.Err
 		if at, known := order[id]; err == nil && id != secCustom {
 			if !known || at <= last {
 				err = errOrder
 			}
 			last = at
 		}
-		content := body.bytes
+		content := body.Bytes
 		if err == nil {
 			err = checkCount(id, content)
 		}
@@ -55,7 +57,7 @@ func Bound(wasm []byte, elements uint32) ([]byte, error) {
 		case err != nil:
 		case id == secCustom:
 			name := body.text()
-			if err = body.err; err == nil && name == "name" {
+			if err = body.Err; err == nil && name == "name" {
 				if named || !readable(content) {
 					continue
 				}
@@ -69,7 +71,7 @@ func Bound(wasm []byte, elements uint32) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("section %d: %w", id, err)
 		}
-		out = appendSection(out, id, content)
+		out = wasmbin.AppendSection(out, id, content)
 	}
 	return out, nil
 }
@@ -78,17 +80,17 @@ func Bound(wasm []byte, elements uint32) ([]byte, error) {
 func walk(id byte, r *reader, elements uint32) error {
 	switch id {
 	case secStart, secCount:
-		r.u32()
+		r.U32()
 		return r.whole()
 	case secElement:
 		return boundSegments(r, elements)
 	}
 	var e effort
-	for range r.count() {
+	for range r.Count() {
 		switch id {
 		case secType:
-			if form := r.byte(); form != typeFunc {
-				r.fail(fmt.Errorf("type form %#x is not part of WebAssembly 2.0", form))
+			if form := r.Byte(); form != typeFunc {
+				r.Fail(fmt.Errorf("type form %#x is not part of WebAssembly 2.0", form))
 			}
 			r.limitedTypes(maxParams, "parameters of a function or block")
 			r.limitedTypes(maxResults, "results of a function or block")
@@ -97,23 +99,23 @@ func walk(id byte, r *reader, elements uint32) error {
 			r.skipName()
 			r.imported()
 		case secFunction:
-			r.u32()
+			r.U32()
 		case secMemory:
 			r.limits()
 		case secGlobal:
 			r.types(1)
-			r.byte()
+			r.Byte()
 			r.expression()
 		case secExport:
 			r.skipName()
-			r.byte()
-			r.u32()
+			r.Byte()
+			r.U32()
 		case secCode:
 			r.code(&e)
 		case secData:
 			r.data()
 		}
-		if r.err != nil {
+		if r.Err != nil {
 			break
 		}
 	}
@@ -122,18 +124,18 @@ func walk(id byte, r *reader, elements uint32) error {
 
 // types skips value types and checks that they are known.
 func (r *reader) types(n uint32) {
-	for _, t := range r.take(n) {
+	for _, t := range r.Take(n) {
 		if !bytes.Contains(valueTypeBytes, []byte{t}) {
-			r.fail(fmt.Errorf("type %#x is not part of WebAssembly 2.0", t))
+			r.Fail(fmt.Errorf("type %#x is not part of WebAssembly 2.0", t))
 		}
 	}
 }
 
 // imported skips the description of an import, which follows its name.
 func (r *reader) imported() {
-	switch kind := r.byte(); kind {
+	switch kind := r.Byte(); kind {
 	case 0:
-		r.u32()
+		r.U32()
 	case 1:
 		r.types(1)
 		r.limits()
@@ -141,9 +143,9 @@ func (r *reader) imported() {
 		r.limits()
 	case 3:
 		r.types(1)
-		r.byte()
+		r.Byte()
 	default:
-		r.fail(fmt.Errorf("import kind %d is not part of WebAssembly 2.0", kind))
+		r.Fail(fmt.Errorf("import kind %d is not part of WebAssembly 2.0", kind))
 	}
 }
 
@@ -151,15 +153,15 @@ func (r *reader) imported() {
 func (r *reader) code(e *effort) {
 	body := r.sized()
 	var locals uint64
-	for range body.count() {
-		locals += uint64(body.u32())
+	for range body.Count() {
+		locals += uint64(body.U32())
 		body.types(1)
 	}
 	switch {
-	case body.err != nil:
-		r.fail(body.err)
+	case body.Err != nil:
+		r.Fail(body.Err)
 	case locals > maxLocals:
-		r.fail(within(locals, maxLocals, "locals in a function"))
+		r.Fail(within(locals, maxLocals, "locals in a function"))
 	default:
 		e.locals += locals
 		err := within(e.locals, maxAllLocals, "locals in all functions")
@@ -167,19 +169,19 @@ func (r *reader) code(e *effort) {
 			err = e.add(body)
 		}
 		if err != nil {
-			r.fail(err)
+			r.Fail(err)
 		}
 	}
 }
 
 // data skips a data segment.
 func (r *reader) data() {
-	flags := r.u32()
+	flags := r.U32()
 	if flags > 2 {
-		r.fail(fmt.Errorf("a data segment with flags %d is not part of WebAssembly 2.0", flags))
+		r.Fail(fmt.Errorf("a data segment with flags %d is not part of WebAssembly 2.0", flags))
 	}
 	if flags == 2 {
-		r.u32()
+		r.U32()
 	}
 	if flags != 1 {
 		r.expression()
@@ -196,10 +198,10 @@ func boundTables(r *reader, most uint32) ([]byte, error) {
 		tables         []table
 		least, growing uint64
 	)
-	for range r.count() {
-		t := table{what: r.byte()}
+	for range r.Count() {
+		t := table{what: r.Byte()}
 		if t.what != typeFuncref && t.what != typeExternref {
-			r.fail(fmt.Errorf("table type %#x is not part of WebAssembly 2.0", t.what))
+			r.Fail(fmt.Errorf("table type %#x is not part of WebAssembly 2.0", t.what))
 		}
 		t.least, t.most = r.limits()
 		least += uint64(t.least)
@@ -215,11 +217,11 @@ func boundTables(r *reader, most uint32) ([]byte, error) {
 		return nil, &TooManyElementsError{least, uint64(most)}
 	}
 	share := (uint64(most) - least) / max(growing, 1)
-	out := appendU32(nil, uint32(len(tables)))
+	out := wasmbin.AppendU32(nil, uint32(len(tables)))
 	for _, t := range tables {
-		out = appendU32(append(out, t.what, 1), t.least)
+		out = wasmbin.AppendU32(append(out, t.what, 1), t.least)
 		// A table that starts above its own maximum stays that way, and the compiler rejects it.
-		out = appendU32(out, uint32(min(uint64(t.most), uint64(t.least)+share)))
+		out = wasmbin.AppendU32(out, uint32(min(uint64(t.most), uint64(t.least)+share)))
 	}
 	return out, nil
 }
@@ -228,18 +230,18 @@ func boundTables(r *reader, most uint32) ([]byte, error) {
 // as large as a table.
 func boundSegments(r *reader, most uint32) error {
 	var elements uint64
-	for range r.count() {
+	for range r.Count() {
 		s := r.segment()
 		if !s.passive {
 			r.expression()
 		}
 		if s.passive || s.explicit {
-			if kind := r.byte(); kind != 0 && kind != typeFuncref && kind != typeExternref {
-				r.fail(fmt.Errorf("element segment kind %#x is not part of WebAssembly 2.0", kind))
+			if kind := r.Byte(); kind != 0 && kind != typeFuncref && kind != typeExternref {
+				r.Fail(fmt.Errorf("element segment kind %#x is not part of WebAssembly 2.0", kind))
 			}
 		}
-		count := r.count()
-		if r.err != nil {
+		count := r.Count()
+		if r.Err != nil {
 			break
 		}
 		if s.passive {
@@ -249,7 +251,7 @@ func boundSegments(r *reader, most uint32) error {
 			if s.expressions {
 				r.expression()
 			} else {
-				r.u32()
+				r.U32()
 			}
 		}
 	}
@@ -261,10 +263,10 @@ func boundSegments(r *reader, most uint32) error {
 
 // expression skips a constant expression.
 func (r *reader) expression() {
-	for r.err == nil {
+	for r.Err == nil {
 		var i instruction
 		if err := r.next(&i); err != nil {
-			r.fail(err)
+			r.Fail(err)
 		}
 		if i.op == opEnd {
 			return

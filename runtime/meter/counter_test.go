@@ -13,6 +13,7 @@ import (
 	"github.com/tetratelabs/wazero"
 
 	"github.com/wasmatrix/wasmatrix/internal/guest"
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // Exporting the counter costs nothing: the machine code is identical without the export.
@@ -23,15 +24,15 @@ func TestExportOfTheCounterChangesNoCode(t *testing.T) {
 	}
 	wasm = rewritten(t, wasm)
 	hidden := bytes.Clone(header)
-	for r := (&reader{bytes: wasm[len(header):]}); r.more(); {
-		id, body := r.byte(), r.sized().bytes
+	for r := readerAt(wasm[len(header):], 0); r.More(); {
+		id, body := r.Byte(), r.sized().Bytes
 		if id == secExport {
-			exports := &reader{bytes: body}
-			n := exports.u32()
-			last := len(appendSized(nil, []byte(Counter))) + 1 + len(appendU32(nil, parsed(t, wasm).globals-1))
-			body = append(appendU32(nil, n-1), body[exports.at:len(body)-last]...)
+			exports := readerAt(body, 0)
+			n := exports.U32()
+			last := len(wasmbin.AppendSized(nil, []byte(Counter))) + 1 + len(wasmbin.AppendU32(nil, parsed(t, wasm).globals-1))
+			body = append(wasmbin.AppendU32(nil, n-1), body[exports.At:len(body)-last]...)
 		}
-		hidden = appendSection(hidden, id, body)
+		hidden = wasmbin.AppendSection(hidden, id, body)
 	}
 	if bytes.Contains(hidden, []byte(Counter)) || len(hidden) >= len(wasm) {
 		t.Fatal("the export is still there")

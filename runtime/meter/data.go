@@ -3,6 +3,8 @@ package meter
 import (
 	"bytes"
 	"fmt"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // segmentBytes is the maximum length of a data segment. The host copies a whole segment at once
@@ -36,47 +38,47 @@ func (s dataSegment) end() uint64 { return uint64(s.offset) + uint64(len(s.data)
 
 // dataSegment reads a data segment and decides into how many parts to split it.
 func (m *module) dataSegment(r *reader) (dataSegment, error) {
-	from := r.at
-	flags := r.u32()
-	if flags > 2 && r.err == nil {
+	from := r.At
+	flags := r.U32()
+	if flags > 2 && r.Err == nil {
 		return dataSegment{}, fmt.Errorf("a data segment with flags %d is not part of WebAssembly 2.0", flags)
 	}
 	memory := uint32(0)
 	if flags == 2 {
-		memory = r.u32()
+		memory = r.U32()
 	}
 	s := dataSegment{parts: 1}
 	constant := false
 	if flags != 1 {
-		at := r.at
+		at := r.At
 		if _, err := m.expression(nil, r); err != nil {
 			return s, err
 		}
-		s.offset, constant = constantOf(r.bytes[at:r.at])
+		s.offset, constant = constantOf(r.Bytes[at:r.At])
 	}
-	s.head = r.bytes[from:r.at]
-	s.data = r.take(r.u32())
+	s.head = r.Bytes[from:r.At]
+	s.data = r.Take(r.U32())
 	// A segment beyond the address space stays as it is, and fails as before.
 	if constant && memory == 0 && s.end() <= 1<<32 {
 		s.known = true
 		s.parts = max(1, uint32((len(s.data)+segmentBytes-1)/segmentBytes))
 	}
-	return s, r.err
+	return s, r.Err
 }
 
 // constantOf returns the value of an expression that is a constant in the shortest encoding.
 func constantOf(expression []byte) (n uint32, ok bool) {
-	n = uint32((&reader{bytes: expression, at: 1}).s33())
+	n = uint32(readerAt(expression, 1).Signed(33))
 	return n, bytes.Equal(expression, offsetAt(nil, n))
 }
 
 // offsetAt appends a constant expression.
 func offsetAt(to []byte, n uint32) []byte {
-	return append(appendS64(append(to, opI32Const), int64(int32(n))), opEnd)
+	return append(wasmbin.AppendS64(append(to, opI32Const), int64(int32(n))), opEnd)
 }
 
 func (m *module) readData(r *reader) error {
-	n := r.count()
+	n := r.Count()
 	m.segments = n
 	moves := make(dataMoves, 0, n+1)
 	var parts uint32
@@ -102,21 +104,21 @@ func (m *module) writeData(body []byte) ([]byte, error) {
 	if len(m.data) == 0 {
 		return body, nil
 	}
-	r := &reader{bytes: body}
-	n := r.u32()
-	out := appendU32(make([]byte, 0, len(body)+len(body)>>10), m.data.moved(n))
+	r := readerAt(body, 0)
+	n := r.U32()
+	out := wasmbin.AppendU32(make([]byte, 0, len(body)+len(body)>>10), m.data.moved(n))
 	for range n {
 		s, err := m.dataSegment(r)
 		if err != nil {
 			return nil, err
 		}
 		if s.parts == 1 {
-			out = appendSized(append(out, s.head...), s.data)
+			out = wasmbin.AppendSized(append(out, s.head...), s.data)
 			continue
 		}
 		for at := 0; at < len(s.data); at += segmentBytes {
 			out = offsetAt(append(out, 0), s.offset+uint32(at))
-			out = appendSized(out, s.data[at:min(at+segmentBytes, len(s.data))])
+			out = wasmbin.AppendSized(out, s.data[at:min(at+segmentBytes, len(s.data))])
 		}
 	}
 	return out, nil

@@ -49,18 +49,18 @@ func (m *module) findDraws() {
 // functionNamed is an iterator over the functions that have a name.
 func (m *module) functionNamed(yield func(index uint32, name string) bool) {
 	for _, s := range m.sections {
-		r := &reader{bytes: s.body}
+		r := readerAt(s.body, 0)
 		if s.id != secCustom || r.text() != "name" {
 			continue
 		}
-		for r.more() {
-			id := r.byte()
+		for r.More() {
+			id := r.Byte()
 			part := r.sized()
 			if id != namesOfFunctions {
 				continue
 			}
-			for range part.count() {
-				if index, name := part.u32(), part.text(); part.err != nil || !yield(index, name) {
+			for range part.Count() {
+				if index, name := part.U32(), part.text(); part.Err != nil || !yield(index, name) {
 					return
 				}
 			}

@@ -57,17 +57,17 @@ func (i *instruction) branching() int {
 // add adds a function. body starts after the locals.
 func (e *effort) add(body *reader) error {
 	e.functions++
-	if len(body.bytes) > maxBody {
-		return e.tooLarge("%d bytes, more than the limit of %d", len(body.bytes), maxBody)
+	if len(body.Bytes) > maxBody {
+		return e.tooLarge("%d bytes, more than the limit of %d", len(body.Bytes), maxBody)
 	}
 	e.block++
 	e.began = e.block
 	branches, crossing := 0, 0
-	for body.more() {
-		at := body.at
+	for body.More() {
+		at := body.At
 		var i instruction
 		if err := body.next(&i); err != nil { // reported later; assume one branch per byte
-			branches += len(body.bytes) - at
+			branches += len(body.Bytes) - at
 			break
 		}
 		branches += i.branching()

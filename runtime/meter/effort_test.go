@@ -5,15 +5,17 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // defining returns a module with these functions, each with the same number of locals.
 func defining(locals uint32, bodies ...[]byte) []byte {
-	code := appendU32([]byte{secCode}, uint32(len(bodies)))
-	types := appendU32([]byte{secFunction}, uint32(len(bodies)))
+	code := wasmbin.AppendU32([]byte{secCode}, uint32(len(bodies)))
+	types := wasmbin.AppendU32([]byte{secFunction}, uint32(len(bodies)))
 	for _, b := range bodies {
 		types = append(types, 0)
-		code = appendSized(code, slices.Concat(appendU32([]byte{1}, locals), []byte{typeI32}, b, []byte{opEnd}))
+		code = wasmbin.AppendSized(code, slices.Concat(wasmbin.AppendU32([]byte{1}, locals), []byte{typeI32}, b, []byte{opEnd}))
 	}
 	return build([]byte{secType, 1, typeFunc, 0, 0}, types, code)
 }
@@ -23,7 +25,7 @@ func TestFunctionsThatAreTooLargeAreRejected(t *testing.T) {
 	rep := func(n int, unit ...byte) []byte { return bytes.Repeat(unit, n) }
 	each := func(n uint32, write ...byte) (all []byte) { // reads n locals, optionally right after writing them
 		for local := range n {
-			index := appendU32(nil, local)
+			index := wasmbin.AppendU32(nil, local)
 			if len(write) > 0 {
 				all = slices.Concat(all, write, index)
 			}
@@ -38,7 +40,7 @@ func TestFunctionsThatAreTooLargeAreRejected(t *testing.T) {
 		"few loops": {defining(1, rep(10_000, opLoop, blockEmpty, opEnd)), -1},
 		"loops":     {defining(1, rep(25_000, opLoop, blockEmpty, opEnd)), 0},
 		"branches":  {defining(1, rep(70_000, opLocalGet, 0, opBrIf, 0)), 0},
-		"a table of branches": {defining(1, slices.Concat([]byte{opLocalGet, 0, opBrTable}, appendU32(nil, 100_000),
+		"a table of branches": {defining(1, slices.Concat([]byte{opLocalGet, 0, opBrTable}, wasmbin.AppendU32(nil, 100_000),
 			rep(100_001, 0))), 0},
 		"loops in many functions": {defining(1, slices.Repeat([][]byte{rep(10_000, opLoop, blockEmpty, opEnd)}, 5)...), 4},
 		"locals and loops":        {defining(1000, append(rep(2000, opLoop, blockEmpty, opEnd), each(1000)...)), 0},
@@ -49,7 +51,7 @@ func TestFunctionsThatAreTooLargeAreRejected(t *testing.T) {
 			rep(1000, opLocalGet, 0, 0x1a)...)), -1},
 		"a long one":        {defining(1, rep(maxBody/2, opCall, 0)), 0},
 		"long ones":         {defining(1, slices.Repeat([][]byte{rep(maxBody/4, opCall, 0)}, 3)...), -1},
-		"no such local":     {defining(1, append([]byte{opLocalGet}, appendU32(nil, 1<<32-1)...)), -1}, // for the compiler
+		"no such local":     {defining(1, append([]byte{opLocalGet}, wasmbin.AppendU32(nil, 1<<32-1)...)), -1}, // for the compiler
 		"what is not known": {defining(1, rep(100_000, 0xff)), 0},
 	} {
 		_, err := Bound(c.wasm, 100)
@@ -67,9 +69,9 @@ func TestFunctionsThatAreTooLargeAreRejected(t *testing.T) {
 func TestOptimizingStaysWithinTheLimits(t *testing.T) {
 	for segments, optimized := range map[uint32]bool{1000: true, 12_000: false} {
 		code := slices.Concat([]byte{opLoop, blockEmpty}, bytes.Repeat([]byte{opBlock, blockEmpty}, int(segments)))
-		code = appendU32(append(code, opLocalGet, 0, opBrTable), segments-1)
+		code = wasmbin.AppendU32(append(code, opLocalGet, 0, opBrTable), segments-1)
 		for label := range segments {
-			code = appendU32(code, label)
+			code = wasmbin.AppendU32(code, label)
 		}
 		code = append(append(code, bytes.Repeat([]byte{opEnd}, int(segments))...), opI32Const, 0, opLocalSet, 0, opBr, 0, opEnd)
 		wasm, err := Bound(defining(1, code), 100)

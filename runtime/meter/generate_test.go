@@ -1,5 +1,7 @@
 package meter
 
+import "github.com/wasmatrix/wasmatrix/internal/wasmbin"
+
 // generator generates a valid module. Each choice depends on the next byte, or on 0 after the last
 // one.
 type generator struct {
@@ -56,7 +58,7 @@ func generate(choices []byte) []byte {
 	elements = append(elements, 1, 0, 4, 1, 0, 3, 2) // a passive one with four elements
 	code := []byte{secCode, functions}
 	for _, s := range signatures {
-		code = appendSized(code, g.function(s.params, s.results))
+		code = wasmbin.AppendSized(code, g.function(s.params, s.results))
 	}
 	data := append([]byte{secData, 2, 0, opI32Const, 16, opEnd, 8}, "whatever"...)
 	data = append(append(data, 1, 40), "a segment that is put nowhere by itself."...)
@@ -67,9 +69,9 @@ func generate(choices []byte) []byte {
 func constant(typ, n byte) []byte {
 	switch typ {
 	case typeI32:
-		return append([]byte{opI32Const}, appendS64(nil, int64(int8(n)))...)
+		return append([]byte{opI32Const}, wasmbin.AppendS64(nil, int64(int8(n)))...)
 	case typeI64:
-		return append([]byte{opI64Const}, appendS64(nil, int64(int8(n)))...)
+		return append([]byte{opI64Const}, wasmbin.AppendS64(nil, int64(int8(n)))...)
 	case typeF32:
 		return []byte{0x43, 0, 0, n, 0x3f}
 	}

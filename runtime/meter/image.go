@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/tetratelabs/wazero/api"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // Programs in JavaScript or Python contain the same engine. Their modules differ only in what the
@@ -67,10 +69,10 @@ func (i Image) Load(guest api.Module) error {
 // write the image, or if the place of some data is only known then. The module needn't be valid.
 func Split(module []byte) (code []byte, image Image, ok bool) {
 	s := &splitter{code: append(make([]byte, 0, len(module)), header...), ownsMemory: true}
-	for r := (&reader{bytes: module, at: len(header)}); r.more(); {
-		id := r.byte()
-		body := r.sized().bytes
-		if r.err != nil || checkCount(id, body) != nil || !s.take(id, body) {
+	for r := readerAt(module, len(header)); r.More(); {
+		id := r.Byte()
+		body := r.sized().Bytes
+		if r.Err != nil || checkCount(id, body) != nil || !s.take(id, body) {
 			return nil, Image{}, false
 		}
 	}
@@ -92,21 +94,21 @@ type splitter struct {
 
 // take separates a section.
 func (s *splitter) take(id byte, body []byte) bool {
-	r := &reader{bytes: body}
+	r := readerAt(body, 0)
 	switch id {
 	case secCustom:
-		if string(r.take(r.u32())) != "name" { // the others differ even if the code is the same
-			return r.err == nil
+		if string(r.Take(r.U32())) != "name" { // the others differ even if the code is the same
+			return r.Err == nil
 		}
 		if readable(body) {
 			body = withoutModule(body)
 		}
 	case secImport:
-		for range r.count() {
+		for range r.Count() {
 			r.skipName()
 			r.skipName()
-			at := r.at
-			if r.imported(); r.err == nil && body[at] == KindMemory {
+			at := r.At
+			if r.imported(); r.Err == nil && body[at] == KindMemory {
 				s.memory, s.ownsMemory = true, false
 			}
 		}
@@ -116,7 +118,7 @@ func (s *splitter) take(id byte, body []byte) bool {
 	case secStart:
 		return false
 	case secCount:
-		n := r.u32()
+		n := r.U32()
 		s.counted = &n
 		return r.whole() == nil
 	case secGlobal:
@@ -124,8 +126,8 @@ func (s *splitter) take(id byte, body []byte) bool {
 	case secData:
 		return s.takeData(body)
 	}
-	s.code = appendSection(s.code, id, body)
-	return r.err == nil
+	s.code = wasmbin.AppendSection(s.code, id, body)
+	return r.Err == nil
 }
 
 // maxPages is the size of the largest memory with 32-bit addresses.
@@ -135,11 +137,11 @@ const maxPages = 1 << 16
 // empty memory. It leaves unusual and invalid sections as they are.
 func (s *splitter) takePages(body []byte) []byte {
 	const withMaximum = 1
-	r := &reader{bytes: body}
-	count, flags, pages, most := r.u32(), r.byte(), r.u32(), uint32(maxPages)
-	rest := body[min(r.at, len(body)):]
+	r := readerAt(body, 0)
+	count, flags, pages, most := r.U32(), r.Byte(), r.U32(), uint32(maxPages)
+	rest := body[min(r.At, len(body)):]
 	if flags == withMaximum {
-		most = min(r.u32(), maxPages)
+		most = min(r.U32(), maxPages)
 	}
 	if r.whole() != nil || count != 1 || flags > withMaximum || pages > most || !s.ownsMemory {
 		return body
@@ -151,14 +153,14 @@ func (s *splitter) takePages(body []byte) []byte {
 // takeGlobals moves the constants of globals that the host can write to the image, and returns the
 // section with zeros in their place.
 func (s *splitter) takeGlobals(r *reader) []byte {
-	n := r.count()
-	out := appendU32(make([]byte, 0, len(r.bytes)), n)
+	n := r.Count()
+	out := wasmbin.AppendU32(make([]byte, 0, len(r.Bytes)), n)
 	exported := 0
 	for range n {
-		typ, mutable := r.byte(), r.byte()
-		at := r.at
+		typ, mutable := r.Byte(), r.Byte()
+		at := r.At
 		r.expression()
-		value := r.bytes[at:r.at]
+		value := r.Bytes[at:r.At]
 		if _, number := constants[typ]; number && mutable == 1 {
 			if n, ok := numberOf(typ, value); ok {
 				s.image.Globals = append(s.image.Globals, Initial{Global(exported), n})
@@ -177,21 +179,21 @@ var constants = map[byte]byte{typeI32: opI32Const, typeI64: opI64Const, typeF32:
 // numberOf returns the value of an expression that is a constant of a type, in the form in which
 // wazero sets globals.
 func numberOf(typ byte, expression []byte) (n uint64, ok bool) {
-	r := &reader{bytes: expression}
-	if r.byte() != constants[typ] {
+	r := readerAt(expression, 0)
+	if r.Byte() != constants[typ] {
 		return 0, false
 	}
 	switch typ {
 	case typeI32:
-		n = uint64(uint32(r.s33()))
+		n = uint64(uint32(r.Signed(33)))
 	case typeI64:
-		n = uint64(r.s64())
+		n = uint64(r.Signed(64))
 	case typeF32:
-		n = uint64(binary.LittleEndian.Uint32(r.take(4)))
+		n = uint64(binary.LittleEndian.Uint32(r.Take(4)))
 	case typeF64:
-		n = binary.LittleEndian.Uint64(r.take(8))
+		n = binary.LittleEndian.Uint64(r.Take(8))
 	}
-	return n, r.byte() == opEnd && r.whole() == nil
+	return n, r.Byte() == opEnd && r.whole() == nil
 }
 
 func zeroOf(typ byte) []byte {
@@ -215,27 +217,27 @@ func (s *splitter) takeData(body []byte) bool {
 		body = slices.Clone(body)
 	}
 	m := &module{ownsMemory: s.ownsMemory}
-	if m.readData(&reader{bytes: body}) != nil {
+	if m.readData(readerAt(body, 0)) != nil {
 		return false
 	}
 	s.segments = m.segments
 	merged, err := m.writeData(body)
-	r := &reader{bytes: merged}
-	n := r.count()
+	r := readerAt(merged, 0)
+	n := r.Count()
 	if err != nil || n > maxSegments {
 		return false
 	}
 	for range n {
-		if r.u32() != 0 {
+		if r.U32() != 0 {
 			return false
 		}
-		at := r.at
+		at := r.At
 		r.expression()
-		offset, constant := constantOf(r.bytes[at:r.at])
+		offset, constant := constantOf(r.Bytes[at:r.At])
 		if !constant {
 			return false
 		}
-		s.image.Segments = append(s.image.Segments, Segment{offset, r.take(r.u32())})
+		s.image.Segments = append(s.image.Segments, Segment{offset, r.Take(r.U32())})
 	}
-	return r.err == nil
+	return r.Err == nil
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // app returns a module with an engine's code, and its own data and globals. more sections follow
@@ -16,8 +18,8 @@ func app(data string, value byte, more ...section) []byte {
 		{secMemory, []byte{1, 0, 1}},
 		{secGlobal, []byte{2, typeI32, 1, opI32Const, value, opEnd, typeF64, 1, 0x44, 0, 0, 0, 0, 0, 0, value, 0x40, opEnd}},
 		{secExport, []byte{1, 1, 'f', 0, 0}},
-		{secCode, appendSized([]byte{1}, []byte{0, opGlobalGet, 0, opEnd})},
-		{secData, appendSized([]byte{1, 0, opI32Const, 8, opEnd}, []byte(data))},
+		{secCode, wasmbin.AppendSized([]byte{1}, []byte{0, opGlobalGet, 0, opEnd})},
+		{secData, wasmbin.AppendSized([]byte{1, 0, opI32Const, 8, opEnd}, []byte(data))},
 	}
 	for _, s := range more {
 		n := slices.IndexFunc(sections, func(other section) bool { return order[other.id] >= order[s.id] })
@@ -29,7 +31,7 @@ func app(data string, value byte, more ...section) []byte {
 	}
 	wasm := slices.Clone(header)
 	for _, s := range sections {
-		wasm = appendSection(wasm, s.id, s.body)
+		wasm = wasmbin.AppendSection(wasm, s.id, s.body)
 	}
 	return wasm
 }

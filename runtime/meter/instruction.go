@@ -3,6 +3,8 @@ package meter
 import (
 	"fmt"
 	"slices"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // The instructions that matter for metering. All others are copied (WebAssembly 2.0, section 5.4).
@@ -72,43 +74,50 @@ type instruction struct {
 	typed   bool   // the type of the block is index
 }
 
+// reader reads the parts of a module.
+type reader struct{ wasmbin.Reader }
+
+func readerAt(b []byte, at int) *reader { return &reader{wasmbin.Reader{Bytes: b, At: at}} }
+
+func (r *reader) sized() *reader { return &reader{r.Sized()} }
+
 // next reads one instruction into i. Returning a copy would take longer than reading it.
 func (r *reader) next(i *instruction) error {
-	*i = instruction{at: r.at}
-	i.op = r.byte()
+	*i = instruction{at: r.At}
+	i.op = r.Byte()
 	switch op := i.op; {
 	case local(op) || op == opCall || op == opGlobalGet || op == opGlobalSet || op == opRefFunc:
-		i.index = r.u32()
+		i.index = r.U32()
 	case op == opBlock || op == opLoop || op == opIf:
 		i.index, i.typed = r.blockType()
 	case op == opBr || op == opBrIf, op == 0x25 || op == 0x26: // labels, tables
-		r.u32()
+		r.U32()
 	case op == opBrTable:
-		for n := r.u32(); r.err == nil; n-- {
-			r.u32()
+		for n := r.U32(); r.Err == nil; n-- {
+			r.U32()
 			if n == 0 {
 				break
 			}
 		}
 	case op == opCallIndirect:
-		i.index = r.u32()
-		r.u32()
+		i.index = r.U32()
+		r.U32()
 	case op == 0x1c: // select with types
-		r.types(r.u32())
+		r.types(r.U32())
 	case accesses(op):
 		r.memoryArgument()
 	case op == opMemorySize || op == opMemoryGrow || op == opRefNull:
-		r.byte()
+		r.Byte()
 	case op == opI32Const:
-		r.skipLEB(5)
+		r.Signed(32)
 	case op == opI64Const:
-		r.skipLEB(10)
+		r.Signed(64)
 	case op == opF32Const:
-		r.skip(4)
+		r.Take(4)
 	case op == opF64Const:
-		r.skip(8)
+		r.Take(8)
 	case op == opMisc:
-		i.sub = r.u32()
+		i.sub = r.U32()
 		i.index, i.second = r.miscArguments(i.sub)
 	case op == opVector:
 		i.sub = r.vector()
@@ -117,8 +126,8 @@ func (r *reader) next(i *instruction) error {
 	default:
 		return fmt.Errorf("instruction %#x is not part of WebAssembly 2.0", op)
 	}
-	i.end = r.at
-	return r.err
+	i.end = r.At
+	return r.Err
 }
 
 // plain reports whether an instruction has no operands.
@@ -133,33 +142,33 @@ func local(op byte) bool { return op >= opLocalGet && op <= opLocalTee }
 func accesses(op byte) bool { return op >= 0x28 && op <= 0x3e }
 
 func (r *reader) memoryArgument() {
-	r.u32()
-	r.skipLEB(5)
+	r.U32()
+	r.Signed(32)
 }
 
 func (r *reader) miscArguments(sub uint32) (first, second uint32) {
 	switch {
 	case sub <= 7: // saturating conversions
 	case sub == miscMemoryInit:
-		return r.u32(), r.memory()
+		return r.U32(), r.memory()
 	case sub == miscMemoryCopy:
 		return r.memory(), r.memory()
 	case sub == miscMemoryFill:
 		return r.memory(), 0
 	case sub == miscTableInit, sub == miscTableCopy:
-		return r.u32(), r.u32()
+		return r.U32(), r.U32()
 	case sub >= miscDataDrop && sub <= miscTableFill:
-		return r.u32(), 0
+		return r.U32(), 0
 	default:
-		r.fail(fmt.Errorf("instruction 0xfc %d is not part of WebAssembly 2.0", sub))
+		r.Fail(fmt.Errorf("instruction 0xfc %d is not part of WebAssembly 2.0", sub))
 	}
 	return 0, 0
 }
 
 // memory reads the index of a memory, which must be 0.
 func (r *reader) memory() uint32 {
-	if b := r.byte(); b != 0 {
-		r.fail(fmt.Errorf("memory %d is not part of WebAssembly 2.0", b))
+	if b := r.Byte(); b != 0 {
+		r.Fail(fmt.Errorf("memory %d is not part of WebAssembly 2.0", b))
 	}
 	return 0
 }
@@ -168,19 +177,19 @@ func (r *reader) memory() uint32 {
 // wazero, it accepts overlong encodings, and the long forms of funcref and externref.
 func (r *reader) blockType() (index uint32, typed bool) {
 	const nullable = 0x63
-	at := r.at
-	t := r.s33()
+	at := r.At
+	t := r.Signed(33)
 	if t >= 0 {
 		return uint32(t), true
 	}
 	is := func(code byte) bool { return t == int64(code)-0x80 }
 	known := is(blockEmpty) || slices.ContainsFunc(valueTypeBytes, is)
 	if is(nullable) {
-		t = r.s33()
+		t = r.Signed(33)
 		known = is(typeFuncref) || is(typeExternref)
 	}
 	if !known {
-		r.fail(fmt.Errorf("block type %#x is not part of WebAssembly 2.0", r.bytes[at]))
+		r.Fail(fmt.Errorf("block type %#x is not part of WebAssembly 2.0", r.Bytes[at]))
 	}
 	return 0, false
 }
@@ -190,10 +199,10 @@ func (r *reader) blockType() (index uint32, typed bool) {
 // encoding. Any other encoding is an error here, as wazero would execute other instructions than
 // this package has checked.
 func (r *reader) vector() uint32 {
-	sub := r.byte()
+	sub := r.Byte()
 	if sub >= 0x80 {
-		if second := r.byte(); second != 1 {
-			r.fail(fmt.Errorf("instruction 0xfd %#x %#x: %w", sub, second, errEncoding))
+		if second := r.Byte(); second != 1 {
+			r.Fail(fmt.Errorf("instruction 0xfd %#x %#x: %w", sub, second, errEncoding))
 		}
 	}
 	return uint32(sub)
@@ -204,15 +213,15 @@ func (r *reader) vectorArguments(sub uint32) {
 	case sub <= 11, sub == 92, sub == 93: // loads and stores
 		r.memoryArgument()
 	case sub == 12, sub == 13: // constants and shuffles
-		r.skip(16)
+		r.Take(16)
 	case sub >= 21 && sub <= 34: // lanes
-		r.byte()
+		r.Byte()
 	case sub >= 84 && sub <= 91: // loads and stores of a lane
 		r.memoryArgument()
-		r.byte()
+		r.Byte()
 	case sub <= 255:
 	default:
-		r.fail(fmt.Errorf("instruction 0xfd %d is not part of WebAssembly 2.0", sub))
+		r.Fail(fmt.Errorf("instruction 0xfd %d is not part of WebAssembly 2.0", sub))
 	}
 }
 

@@ -31,9 +31,9 @@ const (
 // ReadInterface finds the sections that describe a module's imports and exports.
 func ReadInterface(module []byte) *Interface {
 	i := &Interface{}
-	for r := (&reader{bytes: module, at: len(header)}); r.more(); {
-		id := r.byte()
-		switch body := r.sized().bytes; id {
+	for r := readerAt(module, len(header)); r.More(); {
+		id := r.Byte()
+		switch body := r.sized().Bytes; id {
 		case secType:
 			i.types = body
 		case secImport:
@@ -42,9 +42,9 @@ func ReadInterface(module []byte) *Interface {
 			i.exports = body
 		}
 	}
-	r := &reader{bytes: i.types}
+	r := readerAt(i.types, 0)
 	for range r.items() {
-		i.typeAt = append(i.typeAt, uint32(r.at))
+		i.typeAt = append(i.typeAt, uint32(r.At))
 		r.signature()
 	}
 	return i
@@ -53,15 +53,15 @@ func ReadInterface(module []byte) *Interface {
 // Imports returns the imports in the order of the module.
 func (i *Interface) Imports() iter.Seq[Import] {
 	return func(yield func(Import) bool) {
-		r := &reader{bytes: i.imports}
+		r := readerAt(i.imports, 0)
 		for range r.items() {
-			imported := Import{Module: string(r.take(r.u32())), Name: string(r.take(r.u32()))}
-			at := r.at
+			imported := Import{Module: string(r.Take(r.U32())), Name: string(r.Take(r.U32()))}
+			at := r.At
 			r.imported()
-			kind := &reader{bytes: r.bytes, at: at}
-			imported.Kind = kind.byte()
+			kind := readerAt(r.Bytes, at)
+			imported.Kind = kind.Byte()
 			if imported.Kind == KindFunction {
-				imported.Params, imported.Results = i.signature(kind.u32())
+				imported.Params, imported.Results = i.signature(kind.U32())
 			}
 			if !yield(imported) {
 				return
@@ -76,16 +76,16 @@ func (i *Interface) signature(index uint32) (params, results []byte) {
 	if uint64(index) >= uint64(len(i.typeAt)) {
 		return nil, nil
 	}
-	r := &reader{bytes: i.types, at: int(i.typeAt[index])}
+	r := readerAt(i.types, int(i.typeAt[index]))
 	return r.signature()
 }
 
 // ExportsFunction reports whether the module exports a function under a name.
 func (i *Interface) ExportsFunction(name string) bool {
-	r := &reader{bytes: i.exports}
+	r := readerAt(i.exports, 0)
 	for range r.items() {
-		exported, kind := r.take(r.u32()), r.byte()
-		r.u32()
+		exported, kind := r.Take(r.U32()), r.Byte()
+		r.U32()
 		if kind == KindFunction && bytes.Equal(exported, []byte(name)) {
 			return true
 		}
@@ -95,14 +95,14 @@ func (i *Interface) ExportsFunction(name string) bool {
 
 // items reads the number of items in a section, which is 0 if the module lacks the section.
 func (r *reader) items() uint32 {
-	if !r.more() {
+	if !r.More() {
 		return 0
 	}
-	return r.count()
+	return r.Count()
 }
 
 // signature reads a function type.
 func (r *reader) signature() (params, results []byte) {
-	r.byte()
-	return r.take(r.u32()), r.take(r.u32())
+	r.Byte()
+	return r.Take(r.U32()), r.Take(r.U32())
 }

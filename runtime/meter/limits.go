@@ -55,19 +55,19 @@ func checkCount(id byte, section []byte) error {
 	if !some {
 		return nil
 	}
-	r := &reader{bytes: section}
-	n := r.count()
-	if r.err != nil {
-		return r.err
+	r := readerAt(section, 0)
+	n := r.Count()
+	if r.Err != nil {
+		return r.Err
 	}
 	return within(uint64(n), uint64(limit.items), limit.what)
 }
 
 // limitedTypes skips the parameters or results of a type.
 func (r *reader) limitedTypes(limit uint64, what string) {
-	n := r.count()
+	n := r.Count()
 	if err := within(uint64(n), limit, what); err != nil {
-		r.fail(err)
+		r.Fail(err)
 	}
 	r.types(n)
 }

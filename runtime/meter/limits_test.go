@@ -5,14 +5,18 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // Modules of a few megabytes could use gigabytes of a node's memory, or minutes of its time.
 func TestModulesWithTooManyItemsAreRejected(t *testing.T) {
 	many := func(id byte, n uint32, item ...byte) []byte {
-		return slices.Concat([]byte{id}, appendU32(nil, n), bytes.Repeat(item, int(n)))
+		return slices.Concat([]byte{id}, wasmbin.AppendU32(nil, n), bytes.Repeat(item, int(n)))
 	}
-	values := func(n uint32) []byte { return append(appendU32(nil, n), bytes.Repeat([]byte{typeI32}, int(n))...) }
+	values := func(n uint32) []byte {
+		return append(wasmbin.AppendU32(nil, n), bytes.Repeat([]byte{typeI32}, int(n))...)
+	}
 	locals := func(functions int, n uint32) []byte {
 		return defining(n, slices.Repeat([][]byte{nil}, functions)...)
 	}

@@ -1,6 +1,10 @@
 package meter
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
+)
 
 // mergedGap is the largest gap between data segments that are merged, in bytes. Go's linker leaves
 // out short runs of zeros, so its modules have 50,000 segments. A list of them would take more than
@@ -26,9 +30,9 @@ const mostSpans = 1000
 
 // mergeData returns the data section with short segments merged and long ones split.
 func (m *module) mergeData(body []byte) ([]byte, error) {
-	r := &reader{bytes: body}
+	r := readerAt(body, 0)
 	w := &merger{out: make([]byte, 0, len(body))}
-	for range r.u32() {
+	for range r.U32() {
 		s, err := m.dataSegment(r)
 		if err != nil {
 			return nil, err
@@ -36,7 +40,7 @@ func (m *module) mergeData(body []byte) ([]byte, error) {
 		w.add(s)
 	}
 	w.flush()
-	return append(appendU32(make([]byte, 0, len(w.out)+5), w.count), w.out...), nil
+	return append(wasmbin.AppendU32(make([]byte, 0, len(w.out)+5), w.count), w.out...), nil
 }
 
 func (w *merger) add(s dataSegment) {
@@ -47,7 +51,7 @@ func (w *merger) add(s dataSegment) {
 	}
 	w.flush()
 	if !s.known {
-		w.out = appendSized(append(w.out, s.head...), s.data)
+		w.out = wasmbin.AppendSized(append(w.out, s.head...), s.data)
 		w.count++
 		w.note(span{0, 1 << 32}) // it may be anywhere
 		return
@@ -87,7 +91,7 @@ func (w *merger) flush() {
 	w.note(span{uint64(w.last.offset), w.last.end()})
 	for at := 0; at == 0 || at < len(w.last.data); at += segmentBytes {
 		w.out = offsetAt(append(w.out, 0), w.last.offset+uint32(at))
-		w.out = appendSized(w.out, w.last.data[at:min(at+segmentBytes, len(w.last.data))])
+		w.out = wasmbin.AppendSized(w.out, w.last.data[at:min(at+segmentBytes, len(w.last.data))])
 		w.count++
 	}
 }

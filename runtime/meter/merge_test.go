@@ -5,13 +5,15 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // loaded returns the memory that a data section fills.
 func loaded(t *rapid.T, body []byte) []byte {
 	memory := make([]byte, 3*segmentBytes)
-	r := &reader{bytes: body}
-	for range r.u32() {
+	r := readerAt(body, 0)
+	for range r.U32() {
 		s, err := (&module{}).dataSegment(r)
 		if err != nil {
 			t.Fatal(err)
@@ -27,13 +29,13 @@ func loaded(t *rapid.T, body []byte) []byte {
 func TestMergedSegmentsFillTheSameMemory(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 20).Draw(t, "segments")
-		body, at := appendU32(nil, uint32(n)), 1000
+		body, at := wasmbin.AppendU32(nil, uint32(n)), 1000
 		for i := range n {
 			length := rapid.IntRange(0, 60).Draw(t, "length")
 			if rapid.IntRange(0, 20).Draw(t, "long") == 0 {
 				length = segmentBytes - rapid.IntRange(-50, 50).Draw(t, "less")
 			}
-			body = appendSized(offsetAt(append(body, 0), uint32(at)), bytes.Repeat([]byte{byte(i + 1)}, length))
+			body = wasmbin.AppendSized(offsetAt(append(body, 0), uint32(at)), bytes.Repeat([]byte{byte(i + 1)}, length))
 			at += length + rapid.SampledFrom([]int{0, 1, mergedGap, mergedGap + 1, -length - 30, -30}).Draw(t, "gap")
 			at = min(max(at, 0), segmentBytes)
 		}
@@ -50,9 +52,9 @@ func TestMergedSegmentsFillTheSameMemory(t *testing.T) {
 
 // Go's linker leaves out zeros between segments.
 func TestShortGapsAreFilled(t *testing.T) {
-	body := appendU32(nil, 1000)
+	body := wasmbin.AppendU32(nil, 1000)
 	for n := range uint32(1000) {
-		body = appendSized(offsetAt(append(body, 0), 100*n), make([]byte, 100-mergedGap))
+		body = wasmbin.AppendSized(offsetAt(append(body, 0), 100*n), make([]byte, 100-mergedGap))
 	}
 	out, err := (&module{ownsMemory: true}).writeData(body)
 	if err != nil || out[0] != 1 {

@@ -136,13 +136,13 @@ func parse(raw []byte, passes optimize.Passes, avoids bool) (*module, error) {
 	}
 	m := &module{pieceAt: map[piece]uint32{}, references: newReferences(), ownsMemory: true, avoids: avoids, passes: passes}
 	last := 0
-	for r := (&reader{bytes: rest}); r.more(); {
-		id := r.byte()
+	for r := readerAt(rest, 0); r.More(); {
+		id := r.Byte()
 		body := r.sized()
-		if r.err != nil {
-			return nil, fmt.Errorf("section %d: %w", id, r.err)
+		if r.Err != nil {
+			return nil, fmt.Errorf("section %d: %w", id, r.Err)
 		}
-		m.sections = append(m.sections, section{id, body.bytes})
+		m.sections = append(m.sections, section{id, body.Bytes})
 		if id == secCustom {
 			continue
 		}
@@ -172,14 +172,14 @@ func (m *module) read(id byte, r *reader) error {
 	case secImport:
 		return m.readImports(r)
 	case secFunction:
-		for range r.count() {
-			if err := m.declare(r.u32()); err != nil {
+		for range r.Count() {
+			if err := m.declare(r.U32()); err != nil {
 				return err
 			}
 		}
 	case secTable:
-		for range r.count() {
-			m.tables = append(m.tables, r.byte())
+		for range r.Count() {
+			m.tables = append(m.tables, r.Byte())
 			r.limits()
 		}
 	case secGlobal:
@@ -189,7 +189,7 @@ func (m *module) read(id byte, r *reader) error {
 	case secData:
 		return m.readData(r)
 	case secCount:
-		n := r.u32()
+		n := r.U32()
 		m.counted = &n
 	default:
 		return nil
@@ -197,35 +197,25 @@ func (m *module) read(id byte, r *reader) error {
 	return r.whole()
 }
 
-// count reads the number of items that follow. An item takes at least one byte.
-func (r *reader) count() uint32 {
-	n := r.u32()
-	if uint64(n) > uint64(len(r.bytes)-r.at) {
-		r.fail(errShort)
-		return 0
-	}
-	return n
-}
-
 // whole returns an error if the reader has failed, or if bytes are left over.
 func (r *reader) whole() error {
-	if r.err == nil && r.more() {
-		return fmt.Errorf("%d bytes are left over", len(r.bytes)-r.at)
+	if r.Err == nil && r.More() {
+		return fmt.Errorf("%d bytes are left over", len(r.Bytes)-r.At)
 	}
-	return r.err
+	return r.Err
 }
 
 func (m *module) readTypes(r *reader) error {
-	for range r.count() {
-		if form := r.byte(); form != typeFunc && r.err == nil {
+	for range r.Count() {
+		if form := r.Byte(); form != typeFunc && r.Err == nil {
 			return fmt.Errorf("type form %#x is not part of WebAssembly 2.0", form)
 		}
-		params := r.count()
+		params := r.Count()
 		r.types(params)
-		results := r.count()
+		results := r.Count()
 		r.types(results)
 		m.params = append(m.params, int(params))
-		m.returnsI32 = append(m.returnsI32, results == 1 && r.err == nil && r.bytes[r.at-1] == typeI32)
+		m.returnsI32 = append(m.returnsI32, results == 1 && r.Err == nil && r.Bytes[r.At-1] == typeI32)
 	}
 	return r.whole()
 }
@@ -242,26 +232,26 @@ func (m *module) declare(typ uint32) error {
 }
 
 func (m *module) readImports(r *reader) error {
-	for range r.count() {
-		from := r.take(r.u32())
-		r.skip(r.u32())
+	for range r.Count() {
+		from := r.Take(r.U32())
+		r.Take(r.U32())
 		if string(from) == HostModule {
 			return ErrReserved
 		}
-		switch kind := r.byte(); kind {
+		switch kind := r.Byte(); kind {
 		case 0:
-			if err := m.declare(r.u32()); err != nil && r.err == nil {
+			if err := m.declare(r.U32()); err != nil && r.Err == nil {
 				return err
 			}
 			m.importedFuncs++
 		case 1:
-			m.tables = append(m.tables, r.byte())
+			m.tables = append(m.tables, r.Byte())
 			r.limits()
 		case 2:
 			r.limits()
 			m.ownsMemory = false
 		case 3:
-			r.skip(2)
+			r.Take(2)
 			m.importedGlobals++
 		default:
 			return fmt.Errorf("import kind %d is not part of WebAssembly 2.0", kind)
@@ -273,13 +263,13 @@ func (m *module) readImports(r *reader) error {
 
 // limits reads the limits of a table or memory. Without a maximum, most is the highest index.
 func (r *reader) limits() (least, most uint32) {
-	flags := r.byte()
+	flags := r.Byte()
 	if flags > 1 {
-		r.fail(fmt.Errorf("limits with flags %#x are not part of WebAssembly 2.0", flags))
+		r.Fail(fmt.Errorf("limits with flags %#x are not part of WebAssembly 2.0", flags))
 	}
-	least, most = r.u32(), 1<<32-1
+	least, most = r.U32(), 1<<32-1
 	if flags == 1 {
-		most = r.u32()
+		most = r.U32()
 	}
 	return least, most
 }

@@ -11,13 +11,15 @@ import (
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // build returns a module with these sections, each an id and a body.
 func build(sections ...[]byte) []byte {
 	out := bytes.Clone(header)
 	for _, s := range sections {
-		out = appendSection(out, s[0], s[1:])
+		out = wasmbin.AppendSection(out, s[0], s[1:])
 	}
 	return out
 }
@@ -32,7 +34,7 @@ func one(body ...byte) []byte {
 		[]byte{5, 1, 0, 4},
 		[]byte{secGlobal, 1, typeI32, 1, opI32Const, 7, opEnd},
 		[]byte{secExport, 2, 1, 'f', 0, 0, 1, 'g', 3, 0},
-		appendSized([]byte{secCode, 1}, code),
+		wasmbin.AppendSized([]byte{secCode, 1}, code),
 	)
 }
 
@@ -120,9 +122,11 @@ func TestGuestCannotReachTheCounter(t *testing.T) {
 func TestReservedNamesAreRejected(t *testing.T) {
 	types, code := []byte{secType, 1, typeFunc, 1, typeI64, 1, typeI64}, []byte{secCode, 1, 4, 0, opLocalGet, 0, opEnd}
 	imports := func(name string, what ...byte) []byte {
-		return append(appendSized(appendSized([]byte{secImport, 1}, []byte(HostModule)), []byte(name)), what...)
+		return append(wasmbin.AppendSized(wasmbin.AppendSized([]byte{secImport, 1}, []byte(HostModule)), []byte(name)), what...)
 	}
-	exports := func(what ...byte) []byte { return append(appendSized([]byte{secExport, 1}, []byte(Counter)), what...) }
+	exports := func(what ...byte) []byte {
+		return append(wasmbin.AppendSized([]byte{secExport, 1}, []byte(Counter)), what...)
+	}
 	own := []byte{secGlobal, 1, typeI64, 1, opI64Const, 0, opEnd}
 	for what, wasm := range map[string][]byte{
 		"imports the host's function":           build(types, imports(HostRefill, 0, 0)),
@@ -134,7 +138,7 @@ func TestReservedNamesAreRejected(t *testing.T) {
 		"exports it and has no function":        build(own, exports(3, 0)),
 		"exports it, its length in more bytes": build(own, append(append([]byte{secExport, 1, 0x80 | byte(len(Counter)), 0},
 			Counter...), 3, 0)),
-		"exports what it imports, as the counter": build(types, append(appendSized(appendSized([]byte{secImport, 1}, []byte("m")),
+		"exports what it imports, as the counter": build(types, append(wasmbin.AppendSized(wasmbin.AppendSized([]byte{secImport, 1}, []byte("m")),
 			[]byte("g")), 3, typeI64, 1), exports(3, 0)),
 	} {
 		if _, err := Rewrite(wasm); !errors.Is(err, ErrReserved) {
@@ -197,7 +201,7 @@ func TestEverythingEndsWithItsBudget(t *testing.T) {
 
 // wazero takes an empty custom section at the end for a truncated module.
 func TestModuleMayEndWithAnEmptyCustomSection(t *testing.T) {
-	wasm := appendSection(one(opLocalGet, 0, opEnd), secCustom, appendSized(nil, []byte("mine")))
+	wasm := wasmbin.AppendSection(one(opLocalGet, 0, opEnd), secCustom, wasmbin.AppendSized(nil, []byte("mine")))
 	if _, err := (&budget{quantum: 100, left: 1000}).instantiate(t, rewritten(t, wasm)); err != nil {
 		t.Error(err)
 	}
@@ -205,13 +209,13 @@ func TestModuleMayEndWithAnEmptyCustomSection(t *testing.T) {
 
 // Traps name the functions of the source, and other custom sections stay as they are.
 func TestNamesAndCustomSectionsSurvive(t *testing.T) {
-	names := appendSized(nil, []byte("name"))
-	functions := append([]byte{2, 0}, appendSized(nil, []byte("first"))...)
-	functions = append(append(functions, 1), appendSized(nil, []byte("second"))...)
-	names = append(append(names, namesOfFunctions), appendSized(nil, functions)...)
+	names := wasmbin.AppendSized(nil, []byte("name"))
+	functions := append([]byte{2, 0}, wasmbin.AppendSized(nil, []byte("first"))...)
+	functions = append(append(functions, 1), wasmbin.AppendSized(nil, []byte("second"))...)
+	names = append(append(names, namesOfFunctions), wasmbin.AppendSized(nil, functions)...)
 	names = append(names, namesOfLabels, 9, 1, 0, 1, 0, 4, 'h', 'e', 'r', 'e')
-	custom := append(appendSized(nil, []byte("mine")), 1, 2, 3)
-	debug := append(appendSized(nil, []byte(".debug_line")), 1)
+	custom := append(wasmbin.AppendSized(nil, []byte("mine")), 1, 2, 3)
+	debug := append(wasmbin.AppendSized(nil, []byte(".debug_line")), 1)
 	wasm := build(
 		[]byte{secType, 1, typeFunc, 0, 0}, append([]byte{secCustom}, custom...), []byte{secFunction, 2, 0, 0},
 		[]byte{secExport, 1, 1, 'f', 0, 0},
@@ -279,7 +283,7 @@ func FuzzRewrite(f *testing.F) {
 
 // A few bytes can announce billions of items, and compilers allocate memory for them.
 func TestAnnouncedItemsMustExist(t *testing.T) {
-	many := appendU32(nil, 1<<32-1)
+	many := wasmbin.AppendU32(nil, 1<<32-1)
 	for id := range byte(secCount + 1) {
 		if id == secCustom || id == secStart || id == secCount {
 			continue
@@ -293,7 +297,7 @@ func TestAnnouncedItemsMustExist(t *testing.T) {
 		"results":       slices.Concat([]byte{secType, 1, typeFunc, 0}, many),
 		"elements":      slices.Concat([]byte{secElement, 1, 1, 0}, many),
 		"data":          slices.Concat([]byte{secData, 1, 1}, many),
-		"locals":        append([]byte{secCode, 1}, appendSized(nil, slices.Concat([]byte{1}, many, []byte{typeI64, opEnd}))...),
+		"locals":        append([]byte{secCode, 1}, wasmbin.AppendSized(nil, slices.Concat([]byte{1}, many, []byte{typeI64, opEnd}))...),
 		"code":          slices.Concat([]byte{secCode, 1}, many),
 		"a long name":   append([]byte{secCustom}, many...),
 		"a long export": slices.Concat([]byte{secExport, 1}, many),
@@ -302,7 +306,9 @@ func TestAnnouncedItemsMustExist(t *testing.T) {
 			t.Errorf("%s are accepted: %x", what, out)
 		}
 	}
-	names := func(parts ...byte) []byte { return append(appendSized([]byte{secCustom}, []byte("name")), parts...) }
+	names := func(parts ...byte) []byte {
+		return append(wasmbin.AppendSized([]byte{secCustom}, []byte("name")), parts...)
+	}
 	for what, section := range map[string][]byte{
 		"functions":     names(append([]byte{namesOfFunctions, 5}, many...)...),
 		"locals":        names(append([]byte{namesOfLocals, 7, 1, 0}, many...)...),

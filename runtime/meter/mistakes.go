@@ -1,6 +1,10 @@
 package meter
 
-import "runtime"
+import (
+	"runtime"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
+)
 
 // onArm64 makes the rewriting avoid two mistakes of wazero 1.12.0 on that processor:
 //   - If it is short of registers, it stores a remainder in memory before it is complete.
@@ -59,17 +63,17 @@ func (f *function) appendRemainder(to []byte, op byte) []byte {
 		}
 	}
 	divisor := dividend + 1
-	to = appendU32(append(to, opLocalSet), divisor)
+	to = wasmbin.AppendU32(append(to, opLocalSet), divisor)
 	if op == remS {
-		to = appendU32(append(to, constant, 1, opLocalGet), divisor)
-		to = appendU32(append(to, opLocalGet), divisor)
+		to = wasmbin.AppendU32(append(to, constant, 1, opLocalGet), divisor)
+		to = wasmbin.AppendU32(append(to, opLocalGet), divisor)
 		to = append(to, constant, 0x7f, eq, opSelect) // 0x7f is -1
-		to = appendU32(append(to, opLocalSet), divisor)
+		to = wasmbin.AppendU32(append(to, opLocalSet), divisor)
 	}
-	to = appendU32(append(to, opLocalTee), dividend)
-	to = appendU32(append(to, opLocalGet), dividend)
-	to = appendU32(append(to, opLocalGet), divisor)
+	to = wasmbin.AppendU32(append(to, opLocalTee), dividend)
+	to = wasmbin.AppendU32(append(to, opLocalGet), dividend)
+	to = wasmbin.AppendU32(append(to, opLocalGet), divisor)
 	to = append(to, divS+op-remS)
-	to = appendU32(append(to, opLocalGet), divisor)
+	to = wasmbin.AppendU32(append(to, opLocalGet), divisor)
 	return append(to, mul, sub)
 }

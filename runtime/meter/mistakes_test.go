@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/tetratelabs/wazero"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // The remainders are correct even if the function needs more values at once than the processor has
@@ -15,23 +17,23 @@ func TestRemaindersAreCorrectWithoutFreeRegisters(t *testing.T) {
 		// v[n] = a+n*n, then r[n] = v[n] % (b+n), and all of them are needed at the end.
 		var code []byte
 		for n := range uint32(values) {
-			code = appendS64(append(code, opLocalGet, 0, opI64Const), int64(n*n))
-			code = appendU32(append(code, opI64Add, opLocalSet), 2+n)
+			code = wasmbin.AppendS64(append(code, opLocalGet, 0, opI64Const), int64(n*n))
+			code = wasmbin.AppendU32(append(code, opI64Add, opLocalSet), 2+n)
 		}
 		for n := range uint32(values) {
-			code = appendU32(append(code, opLocalGet), 2+n)
-			code = appendS64(append(code, opLocalGet, 1, opI64Const), int64(n))
-			code = appendU32(append(code, opI64Add, op, opLocalSet), 2+values+n)
+			code = wasmbin.AppendU32(append(code, opLocalGet), 2+n)
+			code = wasmbin.AppendS64(append(code, opLocalGet, 1, opI64Const), int64(n))
+			code = wasmbin.AppendU32(append(code, opI64Add, op, opLocalSet), 2+values+n)
 		}
 		code = append(code, opI64Const, 0)
 		for n := range uint32(2 * values) {
-			code = append(appendU32(append(code, opLocalGet), 2+n), opI64Add)
-			code = append(appendS64(append(code, opI64Const), 31), i64Mul)
+			code = append(wasmbin.AppendU32(append(code, opLocalGet), 2+n), opI64Add)
+			code = append(wasmbin.AppendS64(append(code, opI64Const), 31), i64Mul)
 		}
-		body := append(append([]byte{1}, appendU32(nil, 2*values)...), typeI64)
+		body := append(append([]byte{1}, wasmbin.AppendU32(nil, 2*values)...), typeI64)
 		body = append(append(body, code...), opEnd)
 		wasm := build([]byte{secType, 1, typeFunc, 2, typeI64, typeI64, 1, typeI64}, []byte{secFunction, 1, 0},
-			[]byte{secExport, 1, 1, 'f', 0, 0}, appendSized([]byte{secCode, 1}, body))
+			[]byte{secExport, 1, 1, 'f', 0, 0}, wasmbin.AppendSized([]byte{secCode, 1}, body))
 		r := wazero.NewRuntime(t.Context())
 		defer func() { _ = r.Close(t.Context()) }()
 		refilled(t, r, 1000)
@@ -58,7 +60,7 @@ func TestBitsOfANegativeByteAreCounted(t *testing.T) {
 	const i32Store8, i32Load8S = 0x3a, 0x2c
 	body := []byte{0, opI32Const, 0, opI32Const, 0x70, i32Store8, 0, 0, opI32Const, 0, i32Load8S, 0, 0, i32Popcnt, opEnd} // -16
 	wasm, err := rewrite(build([]byte{secType, 1, typeFunc, 0, 1, typeI32}, []byte{secFunction, 1, 0}, []byte{secMemory, 1, 0, 1},
-		[]byte{secExport, 1, 1, 'f', 0, 0}, appendSized([]byte{secCode, 1}, body)), 0, true)
+		[]byte{secExport, 1, 1, 'f', 0, 0}, wasmbin.AppendSized([]byte{secCode, 1}, body)), 0, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +83,7 @@ func TestSelectAfterACallKeepsItsOperand(t *testing.T) {
 	body := []byte{0, opLocalGet, x, f64Neg, opLocalTee, x, opLocalGet, x, opCall, 1, opLocalGet, condition, opSelect, opEnd}
 	wasm := build([]byte{secType, 2, typeFunc, 2, typeF64, typeI32, 1, typeF64, typeFunc, 1, typeF64, 1, typeF64},
 		[]byte{secFunction, 2, 0, 1}, []byte{secExport, 1, 1, 'f', 0, 0},
-		appendSized(appendSized([]byte{secCode, 2}, body), []byte{0, opLocalGet, 0, f64Neg, opEnd}))
+		wasmbin.AppendSized(wasmbin.AppendSized([]byte{secCode, 2}, body), []byte{0, opLocalGet, 0, f64Neg, opEnd}))
 	r := wazero.NewRuntime(t.Context())
 	defer func() { _ = r.Close(t.Context()) }()
 	refilled(t, r, 1000)

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // The subsections of the name section.
@@ -17,12 +19,12 @@ const (
 // custom returns the new content of a custom section, and whether to keep the section. Sections
 // that refer to offsets in the code are dropped, as the offsets change.
 func (m *module) custom(body []byte) (out []byte, keep bool) {
-	r := &reader{bytes: body}
-	name := string(r.take(r.u32()))
+	r := readerAt(body, 0)
+	name := string(r.Take(r.U32()))
 	switch {
-	case r.err != nil: // the compiler reports the error
+	case r.Err != nil: // the compiler reports the error
 		return body, true
-	case !r.more(): // at the end of a module, wazero would reject it
+	case !r.More(): // at the end of a module, wazero would reject it
 		return nil, false
 	case strings.HasPrefix(name, ".debug_") || strings.HasPrefix(name, "reloc.") ||
 		strings.HasPrefix(name, "metadata.code.") || name == "linking":
@@ -30,14 +32,14 @@ func (m *module) custom(body []byte) (out []byte, keep bool) {
 	case name != "name":
 		return body, true
 	}
-	out = appendSized(nil, []byte(name))
-	for r.more() {
-		id := r.byte()
+	out = wasmbin.AppendSized(nil, []byte(name))
+	for r.More() {
+		id := r.Byte()
 		part := r.sized()
-		if r.err != nil {
+		if r.Err != nil {
 			return body, true // it was already unreadable
 		}
-		moved, ok := part.bytes, true
+		moved, ok := part.Bytes, true
 		switch id {
 		case namesOfLocals, namesOfLabels: // traps don't show them, and the rewriting adds some
 			continue
@@ -47,23 +49,23 @@ func (m *module) custom(body []byte) (out []byte, keep bool) {
 		if !ok {
 			return body, true
 		}
-		out = appendSized(append(out, id), moved)
+		out = wasmbin.AppendSized(append(out, id), moved)
 	}
 	return out, true
 }
 
 // functionNames adjusts the indices of named functions.
 func (m *module) functionNames(r *reader) (out []byte, ok bool) {
-	n := r.count()
-	out = appendU32(nil, n)
+	n := r.Count()
+	out = wasmbin.AppendU32(nil, n)
 	for range n {
-		out = appendU32(out, m.moved(r.u32()))
-		from := r.at
+		out = wasmbin.AppendU32(out, m.moved(r.U32()))
+		from := r.At
 		r.skipName()
-		if r.err != nil {
+		if r.Err != nil {
 			return nil, false
 		}
-		out = append(out, r.bytes[from:r.at]...)
+		out = append(out, r.Bytes[from:r.At]...)
 	}
 	return out, r.whole() == nil
 }
@@ -71,10 +73,10 @@ func (m *module) functionNames(r *reader) (out []byte, ok bool) {
 // readable reports whether a name section is complete and valid UTF-8, and doesn't name more
 // functions than a module can have.
 func readable(body []byte) bool {
-	r := &reader{bytes: body}
+	r := readerAt(body, 0)
 	r.skipName()
-	for r.more() {
-		id := r.byte()
+	for r.More() {
+		id := r.Byte()
 		part := r.sized()
 		var err error
 		switch id {
@@ -82,20 +84,20 @@ func readable(body []byte) bool {
 			part.text()
 			err = part.whole()
 		case namesOfFunctions:
-			n := part.count()
+			n := part.Count()
 			if n > mostItems[secFunction].items {
 				return false
 			}
 			for range n {
-				part.u32()
+				part.U32()
 				part.text()
 			}
 			err = part.whole()
 		case namesOfLocals, namesOfLabels:
-			for range part.count() {
-				part.u32()
-				for range part.count() {
-					part.u32()
+			for range part.Count() {
+				part.U32()
+				for range part.Count() {
+					part.U32()
 					part.text()
 				}
 			}
@@ -105,20 +107,20 @@ func readable(body []byte) bool {
 			return false
 		}
 	}
-	return r.err == nil
+	return r.Err == nil
 }
 
 // withoutModule removes the module's own name from a readable name section. wazero would put it
 // before the names of functions in stack traces, where host functions have the names of theirs.
 func withoutModule(body []byte) []byte {
-	r := &reader{bytes: body}
+	r := readerAt(body, 0)
 	r.skipName()
-	out := slices.Clone(body[:r.at])
-	for r.more() {
-		from := r.at
-		id := r.byte()
+	out := slices.Clone(body[:r.At])
+	for r.More() {
+		from := r.At
+		id := r.Byte()
 		if r.sized(); id != nameOfModule {
-			out = append(out, body[from:r.at]...)
+			out = append(out, body[from:r.At]...)
 		}
 	}
 	return out
@@ -126,11 +128,11 @@ func withoutModule(body []byte) []byte {
 
 // text reads a name, which must be UTF-8.
 func (r *reader) text() string {
-	name := r.take(r.u32())
+	name := r.Take(r.U32())
 	if !utf8.Valid(name) {
-		r.fail(errText)
+		r.Fail(errText)
 	}
 	return string(name)
 }
 
-func (r *reader) skipName() { r.skip(r.u32()) }
+func (r *reader) skipName() { r.Take(r.U32()) }

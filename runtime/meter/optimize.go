@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 	"github.com/wasmatrix/wasmatrix/runtime/optimize"
 )
 
@@ -54,7 +55,7 @@ func optimizeAll(all []original, passes optimize.Passes) []optimized {
 	var added effort
 	var o optimizer
 	for n, f := range results {
-		if f.branchy > 0 && added.add(&reader{bytes: f.raw, at: f.branchy}) != nil {
+		if f.branchy > 0 && added.add(readerAt(f.raw, f.branchy)) != nil {
 			results[n] = o.run(all[n], passes&^optimize.Jumps)
 		}
 	}
@@ -71,13 +72,13 @@ type optimizer struct {
 // changed.
 func (o *optimizer) run(f original, passes optimize.Passes) optimized {
 	raw := f.raw
-	r := &reader{bytes: raw}
-	groups := r.count()
-	declared := r.at
+	r := readerAt(raw, 0)
+	groups := r.Count()
+	declared := r.At
 	if !o.readLocals(r, groups, f.params) {
 		return optimized{raw: raw}
 	}
-	declarations, locals := raw[declared:r.at], len(o.f.Locals)
+	declarations, locals := raw[declared:r.At], len(o.f.Locals)
 	if !o.readCode(r) {
 		return optimized{raw: raw}
 	}
@@ -88,7 +89,7 @@ func (o *optimizer) run(f original, passes optimize.Passes) optimized {
 	}
 	more := o.f.Locals[locals:]
 	out := optimized{raw: make([]byte, 0, len(raw)+len(raw)/4), heavy: heavy}
-	out.raw = append(appendU32(out.raw, groups+uint32(len(more))), declarations...)
+	out.raw = append(wasmbin.AppendU32(out.raw, groups+uint32(len(more))), declarations...)
 	for _, typ := range more {
 		out.raw = append(out.raw, 1, typ)
 	}
@@ -112,7 +113,7 @@ func (o *optimizer) run(f original, passes optimize.Passes) optimized {
 func (o *optimizer) readLocals(r *reader, groups uint32, params int) bool {
 	o.f.Params, o.f.Locals = uint32(params), o.f.Locals[:0]
 	for range groups {
-		n, typ := r.u32(), r.byte()
+		n, typ := r.U32(), r.Byte()
 		if uint64(len(o.f.Locals))+uint64(n) > maxLocals-optimize.MostLocals {
 			return false
 		}
@@ -120,7 +121,7 @@ func (o *optimizer) readLocals(r *reader, groups uint32, params int) bool {
 			o.f.Locals = append(o.f.Locals, typ)
 		}
 	}
-	return r.err == nil
+	return r.Err == nil
 }
 
 // readCode reads the instructions, and reports whether they are well-formed.
@@ -133,47 +134,47 @@ func (o *optimizer) readCode(r *reader) bool {
 			return false
 		}
 		decoded := optimize.Instruction{Op: i.op, Index: i.index, From: uint32(i.at), To: uint32(i.end)}
-		operands := reader{bytes: r.bytes, at: i.at + 1}
+		operands := readerAt(r.Bytes, i.at+1)
 		switch op := i.op; {
 		case local(op) && i.index >= f.Params+uint32(len(f.Locals)):
 			return false
 		case op == opBlock || op == opLoop || op == opIf:
-			decoded.Void = operands.byte() == blockEmpty && !i.typed
+			decoded.Void = operands.Byte() == blockEmpty && !i.typed
 			open++
 		case op == opEnd:
 			open--
 		case op == opBr || op == opBrIf:
-			if decoded.Index = operands.u32(); decoded.Index >= open {
+			if decoded.Index = operands.U32(); decoded.Index >= open {
 				return false
 			}
 		case op == opBrTable:
-			labels := make([]uint32, operands.u32()+1)
+			labels := make([]uint32, operands.U32()+1)
 			for n := range labels {
-				labels[n] = operands.u32()
+				labels[n] = operands.U32()
 			}
 			if slices.Max(labels) >= open {
 				return false
 			}
 			decoded.Index, f.Tables = uint32(len(f.Tables)), append(f.Tables, labels)
 		case op == opI32Const:
-			value := operands.s33()
+			value := operands.Signed(33)
 			if decoded.Value = uint32(value); int64(int32(value)) != value {
 				return false
 			}
 		case op == opMisc:
 			decoded.Index = i.sub
 		case op == opI64Const:
-			decoded.Value = uint32(operands.s64())
+			decoded.Value = uint32(operands.Signed(64))
 		case accesses(op):
-			operands.u32() // the alignment
-			decoded.Value = operands.u32()
+			operands.U32() // the alignment
+			decoded.Value = operands.U32()
 		}
-		if operands.err != nil {
+		if operands.Err != nil {
 			return false
 		}
 		f.Code, o.cost = append(f.Code, decoded), o.cost+i.cost()
 	}
-	return !r.more()
+	return !r.More()
 }
 
 // appendNew appends an instruction that a pass has created.
@@ -183,17 +184,17 @@ func (o *optimizer) appendNew(to []byte, i optimize.Instruction) []byte {
 	case op == opBlock || op == opLoop:
 		return append(to, blockEmpty)
 	case op == opBr || op == opBrIf || local(op):
-		return appendU32(to, i.Index)
+		return wasmbin.AppendU32(to, i.Index)
 	case op == opBrTable:
 		labels := o.f.Tables[i.Index]
-		to = appendU32(to, uint32(len(labels)-1))
+		to = wasmbin.AppendU32(to, uint32(len(labels)-1))
 		for _, label := range labels {
-			to = appendU32(to, label)
+			to = wasmbin.AppendU32(to, label)
 		}
 	case accesses(op):
-		return appendU32(append(to, 0), i.Value)
+		return wasmbin.AppendU32(append(to, 0), i.Value)
 	case op == opI32Const || op == opI64Const:
-		return appendS64(to, int64(int32(i.Value)))
+		return wasmbin.AppendS64(to, int64(int32(i.Value)))
 	case op == opF32Const:
 		return append(to, 0, 0, 0, 0)
 	case op == opF64Const:

@@ -3,6 +3,8 @@ package meter
 import (
 	"fmt"
 	"slices"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // piece identifies a bulk instruction with its immediate operands. The rewriting replaces the
@@ -110,17 +112,17 @@ const (
 )
 
 func (c *code) op(b ...byte)     { c.bytes = append(c.bytes, b...) }
-func (c *code) get(local uint32) { c.bytes = appendU32(append(c.bytes, opLocalGet), local) }
-func (c *code) set(local uint32) { c.bytes = appendU32(append(c.bytes, opLocalSet), local) }
-func (c *code) i32(n int32)      { c.bytes = appendS64(append(c.bytes, opI32Const), int64(n)) }
-func (c *code) i64(n int64)      { c.bytes = appendS64(append(c.bytes, opI64Const), n) }
+func (c *code) get(local uint32) { c.bytes = wasmbin.AppendU32(append(c.bytes, opLocalGet), local) }
+func (c *code) set(local uint32) { c.bytes = wasmbin.AppendU32(append(c.bytes, opLocalSet), local) }
+func (c *code) i32(n int32)      { c.bytes = wasmbin.AppendS64(append(c.bytes, opI32Const), int64(n)) }
+func (c *code) i64(n int64)      { c.bytes = wasmbin.AppendS64(append(c.bytes, opI64Const), n) }
 func (c *code) add(a, b uint32)  { c.get(a); c.get(b); c.op(i32Add) }
 
 // misc appends an instruction with the prefix opMisc.
 func (c *code) misc(sub uint32, arguments ...uint32) {
-	c.bytes = appendU32(append(c.bytes, opMisc), sub)
+	c.bytes = wasmbin.AppendU32(append(c.bytes, opMisc), sub)
 	for _, a := range arguments {
-		c.bytes = appendU32(c.bytes, a)
+		c.bytes = wasmbin.AppendU32(c.bytes, a)
 	}
 }
 
@@ -244,7 +246,7 @@ func (c *code) forwards(moved bool) {
 	c.get(argLength)
 	c.get(ownPiece)
 	c.op(i32Sub)
-	c.bytes = appendU32(append(c.bytes, opLocalTee), argLength)
+	c.bytes = wasmbin.AppendU32(append(c.bytes, opLocalTee), argLength)
 	c.op(opBrIf, 0, opEnd)
 }
 
@@ -276,7 +278,7 @@ func (c *code) nextPiece() {
 	c.i32(most)
 	c.op(i32LtU, opSelect)
 	c.set(ownPiece)
-	c.bytes = appendU32(append(c.bytes, opGlobalGet), c.m.counter())
+	c.bytes = wasmbin.AppendU32(append(c.bytes, opGlobalGet), c.m.counter())
 	c.get(ownPiece)
 	c.i32(shift)
 	c.op(i32ShrU)

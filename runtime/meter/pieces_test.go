@@ -11,6 +11,8 @@ import (
 
 	"github.com/tetratelabs/wazero/api"
 	"pgregory.net/rapid"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 const (
@@ -27,7 +29,7 @@ func moving(what byte, op ...byte) []byte {
 	code := append(append([]byte{0, opLocalGet, 0, opLocalGet, 1, opLocalGet, 2}, op...), opEnd)
 	get := []byte{0, opLocalGet, 0, 0x25, 0, opEnd}
 	set := []byte{0, opLocalGet, 0, opLocalGet, 1, 0x26, 1, opEnd}
-	reset := slices.Concat([]byte{0, opI32Const, 0, opI32Const, 0, opI32Const}, appendS64(nil, tableElements),
+	reset := slices.Concat([]byte{0, opI32Const, 0, opI32Const, 0, opI32Const}, wasmbin.AppendS64(nil, tableElements),
 		[]byte{opMisc, miscTableCopy, 0, 1, opEnd})
 	segment := make([]byte, segmentSize)
 	_, _ = rand.NewChaCha8([32]byte{9}).Read(segment) // never fails
@@ -35,15 +37,15 @@ func moving(what byte, op ...byte) []byte {
 		[]byte{secType, 4, typeFunc, 3, typeI32, what, typeI32, 0, typeFunc, 1, typeI32, 1, referenceTo, typeFunc, 2, typeI32,
 			referenceTo, 0, typeFunc, 0, 0},
 		[]byte{secFunction, 4, 0, 1, 2, 3},
-		slices.Concat([]byte{secTable, 2, referenceTo, 0}, appendU32(nil, tableElements), []byte{referenceTo, 0},
-			appendU32(nil, tableElements)),
+		slices.Concat([]byte{secTable, 2, referenceTo, 0}, wasmbin.AppendU32(nil, tableElements), []byte{referenceTo, 0},
+			wasmbin.AppendU32(nil, tableElements)),
 		[]byte{5, 1, 0, memoryPages},
 		[]byte{secExport, 5, 1, 'f', 0, 0, 1, 'g', 0, 1, 1, 's', 0, 2, 1, 'r', 0, 3, 1, 'm', 2, 0},
-		slices.Concat([]byte{secElement, 1, 5, referenceTo}, appendU32(nil, tableElements),
+		slices.Concat([]byte{secElement, 1, 5, referenceTo}, wasmbin.AppendU32(nil, tableElements),
 			bytes.Repeat([]byte{opRefNull, referenceTo, opEnd}, tableElements)),
 		[]byte{secCount, 1},
-		appendSized(appendSized(appendSized(appendSized([]byte{secCode, 4}, code), get), set), reset),
-		append([]byte{secData, 1, 1}, appendSized(nil, segment)...),
+		wasmbin.AppendSized(wasmbin.AppendSized(wasmbin.AppendSized(wasmbin.AppendSized([]byte{secCode, 4}, code), get), set), reset),
+		append([]byte{secData, 1, 1}, wasmbin.AppendSized(nil, segment)...),
 	)
 }
 
@@ -163,11 +165,11 @@ func TestLongDataSegmentsAreSplit(t *testing.T) {
 	wasm := build(
 		[]byte{secType, 1, typeFunc, 1, typeI32, 1, typeI32}, []byte{secFunction, 1, 0}, []byte{5, 1, 0, 40},
 		[]byte{secExport, 2, 1, 'f', 0, 0, 1, 'm', 2, 0}, []byte{secCount, 3},
-		appendSized([]byte{secCode, 1}, []byte{0, opI32Const, 0, opI32Const, 0, opI32Const, 20, opMisc, miscMemoryInit, 2, 0, opMisc,
+		wasmbin.AppendSized([]byte{secCode, 1}, []byte{0, opI32Const, 0, opI32Const, 0, opI32Const, 20, opMisc, miscMemoryInit, 2, 0, opMisc,
 			miscDataDrop, 2,
 			opI32Const, 30, opI32Const, 0, opI32Const, 20, opMisc, miscMemoryInit, 2, 0, opLocalGet, 0, opEnd}),
-		slices.Concat([]byte{secData, 3}, appendSized(offsetAt([]byte{0}, 1000), long),
-			appendSized(offsetAt([]byte{0}, 1000+2*segmentBytes-5), []byte("overlapping")), appendSized([]byte{1}, passive)),
+		slices.Concat([]byte{secData, 3}, wasmbin.AppendSized(offsetAt([]byte{0}, 1000), long),
+			wasmbin.AppendSized(offsetAt([]byte{0}, 1000+2*segmentBytes-5), []byte("overlapping")), wasmbin.AppendSized([]byte{1}, passive)),
 	)
 	if m, err := parse(wasm, 0, false); err != nil || !slices.Equal(m.data, []uint32{0, 3, 4, 5}) {
 		t.Fatalf("new segment indices: %v, %v", m.data, err)

@@ -1,6 +1,10 @@
 package meter
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
+)
 
 // references replaces ref.func in code by constant globals. wazero 1.12.0 allocates memory each
 // time that instruction runs, and keeps it as long as the guest. A loop would use up the host's
@@ -46,7 +50,7 @@ func (m *module) referTo(function uint32) uint32 {
 // appendReferences appends the definitions of the new globals, which come last.
 func (m *module) appendReferences(to []byte) []byte {
 	for _, function := range m.references.functions {
-		to = append(appendU32(append(to, typeFuncref, 0, opRefFunc), m.moved(function)), opEnd)
+		to = append(wasmbin.AppendU32(append(to, typeFuncref, 0, opRefFunc), m.moved(function)), opEnd)
 	}
 	return to
 }

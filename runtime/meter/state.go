@@ -46,8 +46,8 @@ func (i *instruction) changes() string {
 
 // readGlobals records the mutable globals.
 func (m *module) readGlobals(r *reader) error {
-	for range r.count() {
-		kind, mutable := r.byte(), r.byte() == 1
+	for range r.Count() {
+		kind, mutable := r.Byte(), r.Byte() == 1
 		r.expression()
 		switch {
 		case !mutable:
@@ -58,7 +58,7 @@ func (m *module) readGlobals(r *reader) error {
 		}
 		m.globals++
 	}
-	return r.err
+	return r.Err
 }
 
 // reserved reports whether the name of an export is reserved for the host.

@@ -3,6 +3,8 @@ package meter
 import (
 	"fmt"
 	"slices"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // write returns the rewritten module.
@@ -18,7 +20,7 @@ func (m *module) write() ([]byte, error) {
 		for _, id := range []byte{secType, secImport, secGlobal, secExport} {
 			if order[id] < before && !made[id] {
 				made[id] = true
-				out = appendSection(out, id, m.rewritten(id, nil))
+				out = wasmbin.AppendSection(out, id, m.rewritten(id, nil))
 			}
 		}
 	}
@@ -26,7 +28,7 @@ func (m *module) write() ([]byte, error) {
 		if s.id == secCustom {
 			body, keep := m.custom(s.body)
 			if keep {
-				out = appendSection(out, s.id, body)
+				out = wasmbin.AppendSection(out, s.id, body)
 			}
 			continue
 		}
@@ -39,16 +41,14 @@ func (m *module) write() ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("section %d: %w", s.id, err)
 		}
-		out = appendSection(out, s.id, body)
+		out = wasmbin.AppendSection(out, s.id, body)
 	}
 	return out, nil
 }
 
-func appendSection(to []byte, id byte, body []byte) []byte { return appendSized(append(to, id), body) }
-
 // section returns the new content of a section.
 func (m *module) section(s section) ([]byte, error) {
-	r := &reader{bytes: s.body}
+	r := readerAt(s.body, 0)
 	switch s.id {
 	case secType, secImport, secFunction:
 		return m.rewritten(s.id, s.body), nil
@@ -59,17 +59,17 @@ func (m *module) section(s section) ([]byte, error) {
 		moved, err := m.exports(r)
 		return m.rewritten(s.id, moved), err
 	case secStart:
-		start := r.u32()
+		start := r.U32()
 		if err := m.checkFunction(start); err != nil {
 			return nil, err
 		}
-		return appendU32(nil, m.moved(start)), r.whole()
+		return wasmbin.AppendU32(nil, m.moved(start)), r.whole()
 	case secElement:
 		return m.elements(r)
 	case secData:
 		return m.writeData(s.body)
 	case secCount:
-		return appendU32(nil, m.data.moved(r.u32())), r.whole()
+		return wasmbin.AppendU32(nil, m.data.moved(r.U32())), r.whole()
 	case secCode:
 		return m.code(), m.references.check()
 	}
@@ -79,25 +79,25 @@ func (m *module) section(s section) ([]byte, error) {
 // rewritten returns a section with the additions for metering at its end. The section has already
 // been checked.
 func (m *module) rewritten(id byte, body []byte) []byte {
-	r := &reader{bytes: body}
+	r := readerAt(body, 0)
 	var n uint32
 	if len(body) > 0 {
-		n = r.u32()
+		n = r.U32()
 	}
-	rest := body[r.at:]
+	rest := body[r.At:]
 	types := uint32(len(m.params))
 	switch id {
 	case secType: // the host's function, and the functions for pieces
-		out := append(appendU32(nil, n+1+uint32(len(pieceTypes))), rest...)
+		out := append(wasmbin.AppendU32(nil, n+1+uint32(len(pieceTypes))), rest...)
 		out = append(out, typeFunc, 1, typeI64, 1, typeI64)
 		for _, what := range pieceTypes {
 			out = append(out, typeFunc, 3, typeI32, what, typeI32, 0)
 		}
 		return out
 	case secImport:
-		out := append(appendU32(nil, n+1), rest...)
-		out = appendSized(appendSized(out, []byte(HostModule)), []byte(HostRefill))
-		return appendU32(append(out, 0), types)
+		out := append(wasmbin.AppendU32(nil, n+1), rest...)
+		out = wasmbin.AppendSized(wasmbin.AppendSized(out, []byte(HostModule)), []byte(HostRefill))
+		return wasmbin.AppendU32(append(out, 0), types)
 	case secGlobal:
 		more := []byte{typeI64, 1, opI64Const, 0, opEnd}
 		if m.inGo {
@@ -105,7 +105,7 @@ func (m *module) rewritten(id byte, body []byte) []byte {
 			more = append(more, typeI32, 1, opI32Const, 0, opEnd)
 		}
 		n += uint32(len(m.references.functions))
-		return m.appendReferences(append(append(appendU32(nil, n+1), rest...), more...))
+		return m.appendReferences(append(append(wasmbin.AppendU32(nil, n+1), rest...), more...))
 	case secExport:
 		more := uint32(len(m.mutable)) + 1
 		if m.lasting != "" {
@@ -114,21 +114,21 @@ func (m *module) rewritten(id byte, body []byte) []byte {
 		if m.inGo {
 			more++
 		}
-		out := append(appendU32(nil, n+more), rest...)
+		out := append(wasmbin.AppendU32(nil, n+more), rest...)
 		if m.inGo {
-			out = appendU32(append(appendSized(out, []byte(Drawn)), KindGlobal), m.drawn())
+			out = wasmbin.AppendU32(append(wasmbin.AppendSized(out, []byte(Drawn)), KindGlobal), m.drawn())
 		}
 		if m.lasting != "" {
-			out = appendU32(append(appendSized(out, []byte(Lasting(m.lasting))), KindGlobal), m.counter())
+			out = wasmbin.AppendU32(append(wasmbin.AppendSized(out, []byte(Lasting(m.lasting))), KindGlobal), m.counter())
 		}
 		for n, global := range m.mutable {
-			out = appendU32(append(appendSized(out, []byte(Global(n))), KindGlobal), global)
+			out = wasmbin.AppendU32(append(wasmbin.AppendSized(out, []byte(Global(n))), KindGlobal), global)
 		}
-		return appendU32(append(appendSized(out, []byte(Counter)), KindGlobal), m.counter())
+		return wasmbin.AppendU32(append(wasmbin.AppendSized(out, []byte(Counter)), KindGlobal), m.counter())
 	default: // secFunction
-		out := append(appendU32(nil, n+uint32(len(m.pieces))), rest...)
+		out := append(wasmbin.AppendU32(nil, n+uint32(len(m.pieces))), rest...)
 		for _, p := range m.pieces {
-			out = appendU32(out, types+1+uint32(slices.Index(pieceTypes, p.what)))
+			out = wasmbin.AppendU32(out, types+1+uint32(slices.Index(pieceTypes, p.what)))
 		}
 		return out
 	}
@@ -136,10 +136,10 @@ func (m *module) rewritten(id byte, body []byte) []byte {
 
 // moveGlobals adjusts function indices in the initial values of globals.
 func (m *module) moveGlobals(r *reader) ([]byte, error) {
-	n := r.count()
-	out := appendU32(nil, n)
+	n := r.Count()
+	out := wasmbin.AppendU32(nil, n)
 	for range n {
-		out = append(out, r.take(2)...)
+		out = append(out, r.Take(2)...)
 		var err error
 		if out, err = m.expression(out, r); err != nil {
 			return nil, err
@@ -149,15 +149,15 @@ func (m *module) moveGlobals(r *reader) ([]byte, error) {
 }
 
 func (m *module) exports(r *reader) ([]byte, error) {
-	n := r.count()
-	out := appendU32(nil, n)
+	n := r.Count()
+	out := wasmbin.AppendU32(nil, n)
 	for range n {
-		name := r.take(r.u32())
+		name := r.Take(r.U32())
 		if reserved(string(name)) {
 			return nil, ErrReserved
 		}
-		out = appendSized(out, name)
-		kind, index := r.byte(), r.u32()
+		out = wasmbin.AppendSized(out, name)
+		kind, index := r.Byte(), r.U32()
 		var err error
 		switch kind {
 		case 0:
@@ -166,10 +166,10 @@ func (m *module) exports(r *reader) ([]byte, error) {
 		case 3:
 			err = m.checkGlobal(index)
 		}
-		if err != nil && r.err == nil {
+		if err != nil && r.Err == nil {
 			return nil, err
 		}
-		out = appendU32(append(out, kind), index)
+		out = wasmbin.AppendU32(append(out, kind), index)
 	}
 	return out, r.whole()
 }
@@ -183,27 +183,27 @@ type segment struct {
 }
 
 func (r *reader) segment() segment {
-	flags := r.u32()
+	flags := r.U32()
 	if flags > 7 {
-		r.fail(fmt.Errorf("an element segment with flags %d is not part of WebAssembly 2.0", flags))
+		r.Fail(fmt.Errorf("an element segment with flags %d is not part of WebAssembly 2.0", flags))
 	}
 	s := segment{flags: flags, passive: flags&1 != 0, explicit: flags&2 != 0, expressions: flags&4 != 0}
 	if s.explicit && !s.passive {
-		s.table = r.u32()
+		s.table = r.U32()
 	}
 	return s
 }
 
 // elements adjusts function indices in element segments.
 func (m *module) elements(r *reader) ([]byte, error) {
-	n := r.count()
-	out := appendU32(nil, n)
+	n := r.Count()
+	out := wasmbin.AppendU32(nil, n)
 	for range n {
 		s := r.segment()
-		out = appendU32(out, s.flags)
+		out = wasmbin.AppendU32(out, s.flags)
 		if !s.passive {
 			if s.explicit {
-				out = appendU32(out, s.table)
+				out = wasmbin.AppendU32(out, s.table)
 			}
 			var err error
 			if out, err = m.expression(out, r); err != nil {
@@ -211,10 +211,10 @@ func (m *module) elements(r *reader) ([]byte, error) {
 			}
 		}
 		if s.passive || s.explicit {
-			out = append(out, r.byte()) // the kind or type
+			out = append(out, r.Byte()) // the kind or type
 		}
-		count := r.count()
-		out = appendU32(out, count)
+		count := r.Count()
+		out = wasmbin.AppendU32(out, count)
 		for range count {
 			if s.expressions {
 				var err error
@@ -223,11 +223,11 @@ func (m *module) elements(r *reader) ([]byte, error) {
 				}
 				continue
 			}
-			index := r.u32()
-			if err := m.checkFunction(index); err != nil && r.err == nil {
+			index := r.U32()
+			if err := m.checkFunction(index); err != nil && r.Err == nil {
 				return nil, err
 			}
-			out = appendU32(out, m.referTo(index))
+			out = wasmbin.AppendU32(out, m.referTo(index))
 		}
 	}
 	return out, r.whole()
@@ -245,9 +245,9 @@ func (m *module) expression(to []byte, r *reader) ([]byte, error) {
 			return nil, err
 		}
 		if i.op == opRefFunc {
-			to = appendU32(append(to, opRefFunc), m.referTo(i.index))
+			to = wasmbin.AppendU32(append(to, opRefFunc), m.referTo(i.index))
 		} else {
-			to = append(to, r.bytes[i.at:i.end]...)
+			to = append(to, r.Bytes[i.at:i.end]...)
 		}
 		if i.op == opEnd {
 			return to, nil
@@ -260,14 +260,14 @@ func (m *module) code() []byte {
 	for at := range m.functions {
 		size += len(m.functions[at].raw)
 	}
-	out := appendU32(make([]byte, 0, size+size/4), uint32(len(m.functions)+len(m.pieces)))
+	out := wasmbin.AppendU32(make([]byte, 0, size+size/4), uint32(len(m.functions)+len(m.pieces)))
 	var body []byte
 	for at := range m.functions {
 		body = m.functions[at].write(body[:0], m)
-		out = appendSized(out, body)
+		out = wasmbin.AppendSized(out, body)
 	}
 	for _, p := range m.pieces {
-		out = appendSized(out, p.function(m))
+		out = wasmbin.AppendSized(out, p.function(m))
 	}
 	return out
 }

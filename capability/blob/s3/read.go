@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
+	"github.com/wasmatrix/wasmatrix/internal/s3client"
 )
 
 // Open implements [capability.Blobs]. After a jump or a broken connection, reading fails if the
@@ -83,7 +84,7 @@ func (d *download) Piece(n int64) ([]byte, error) {
 	if d.buffer == nil {
 		d.buffer = blob.GetBuffer()
 	}
-	for range attempts {
+	for range s3client.Attempts {
 		if d.body == nil || d.next != n {
 			if err := d.resume(n); err != nil {
 				return nil, err

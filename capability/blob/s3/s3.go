@@ -1,53 +1,37 @@
 package s3
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
+	"github.com/wasmatrix/wasmatrix/internal/s3client"
 )
-
-// attempts is how often a request is sent if the server doesn't answer or is busy.
-const attempts = 3
 
 // Store holds the blobs of one provider.
 type Store struct {
-	client    minio.Core
-	transport *http.Transport
-	place     capability.S3Bucket
-	timeout   time.Duration
-	log       *slog.Logger
+	client  *s3client.Client
+	place   capability.S3Bucket
+	timeout time.Duration
+	log     *slog.Logger
 }
 
 var _ capability.Blobs = (*Store)(nil)
 
 // Open returns the store of a backend s3://. It doesn't contact the server.
 func Open(b capability.Backend, timeout time.Duration, log *slog.Logger) (*Store, error) {
-	scheme, host, _ := strings.Cut(cmp.Or(b.S3.Endpoint, "https://s3.amazonaws.com"), "://")
-	transport, err := minio.DefaultTransport(scheme == "https")
+	client, err := s3client.New(s3client.Config{Endpoint: b.S3.Endpoint, Region: b.S3.Region, AccessKey: b.User, Secret: b.Password})
 	if err != nil {
 		return nil, err
 	}
-	client, err := minio.New(host, &minio.Options{
-		Creds: credentials.NewStaticV4(b.User, b.Password, ""), Secure: scheme == "https", Region: b.S3.Region,
-		MaxRetries: attempts, Transport: conditional{transport},
-	})
-	if err != nil {
-		return nil, fmt.Errorf("endpoint %s: %w", host, err)
-	}
-	return &Store{minio.Core{Client: client}, transport, *b.S3, timeout, log}, nil
+	return &Store{client, *b.S3, timeout, log}, nil
 }
 
 // Check returns an error unless the bucket can be listed.
@@ -60,7 +44,7 @@ func (s *Store) Check(ctx context.Context) error {
 
 // Close closes the idle connections.
 func (s *Store) Close() error {
-	s.transport.CloseIdleConnections()
+	s.client.Close()
 	return nil
 }
 
@@ -153,7 +137,7 @@ func (s *Store) Delete(ctx context.Context, bucket, key, ifMatch string) (bool, 
 		return false, err
 	}
 	if ifMatch == etag {
-		ctx = context.WithValue(ctx, ifMatchKey{}, etag)
+		ctx = s3client.DeleteIfMatch(ctx, etag)
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -163,20 +147,6 @@ func (s *Store) Delete(ctx context.Context, bucket, key, ifMatch string) (bool, 
 		return false, nil
 	}
 	return err == nil, s.explain(err)
-}
-
-// conditional adds the condition in a request's context to a deletion. The library has no option
-// for that.
-type conditional struct{ http.RoundTripper }
-
-type ifMatchKey struct{}
-
-func (c conditional) RoundTrip(r *http.Request) (*http.Response, error) {
-	if etag, ok := r.Context().Value(ifMatchKey{}).(string); ok && r.Method == http.MethodDelete {
-		r = r.Clone(r.Context())
-		r.Header.Set("If-Match", `"`+etag+`"`)
-	}
-	return c.RoundTripper.RoundTrip(r)
 }
 
 func (s *Store) explainRead(bucket, key string, err error) error {
@@ -191,26 +161,15 @@ func (s *Store) explain(err error) error {
 	if err == nil {
 		return nil
 	}
-	host := s.client.EndpointURL().Host
-	switch r := minio.ToErrorResponse(err); r.Code {
+	explained := s.client.Explain(s.place.Name, err)
+	switch minio.ToErrorResponse(err).Code {
 	case minio.PreconditionFailed, "ConditionalRequestConflict", minio.NoSuchKey:
 		return capability.Errorf(capability.Conflict, "the condition is not met: the blob was changed during the call")
-	case minio.NoSuchBucket:
-		return capability.Errorf(capability.Unavailable, "%s has no bucket %q; create it, or check the endpoint", host, s.place.Name)
-	case minio.AccessDenied, minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch:
-		return capability.Errorf(capability.Unavailable,
-			"%s answers %s; check the provider's access key, and that it may list, read, write and delete objects", host, r.Code)
 	case "QuotaExceeded", minio.EntityTooLarge, "MetadataTooLarge":
-		return capability.Errorf(capability.Exhausted, "%s answers %s: %w", host, r.Code, err)
-	case "":
-	default:
-		return capability.Errorf(capability.Unavailable, "%s answers %s: %w", host, r.Code, err)
-	}
-	if cause, ok := errors.AsType[*url.Error](err); ok {
-		err = cause.Err
+		return capability.Errorf(capability.Exhausted, "%w", explained)
 	}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return capability.FromError(fmt.Errorf("%s: %w", host, err))
+		return capability.FromError(explained)
 	}
-	return capability.Errorf(capability.Unavailable, "no answer from %s: %w", host, err)
+	return capability.Errorf(capability.Unavailable, "%w", explained)
 }

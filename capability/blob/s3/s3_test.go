@@ -111,7 +111,7 @@ func TestCheckNamesTheCause(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	server.Break(storetest.Refuse)
-	if err := s.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "check the provider's access key") {
+	if err := s.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "check the credentials") {
 		t.Errorf("got %v", err)
 	}
 }

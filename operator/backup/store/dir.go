@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/s3client"
 )
 
 // directory is a store in the file system. It is an absolute path.
@@ -56,7 +57,7 @@ func (d directory) Get(ctx context.Context, name string) ([]byte, error) {
 
 func (d directory) List(ctx context.Context, dir, after string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		all, err := abandonable(ctx, attempts*callTime, func() ([]Object, error) { return readDir(d.path(dir), after) })
+		all, err := abandonable(ctx, s3client.Attempts*callTime, func() ([]Object, error) { return readDir(d.path(dir), after) })
 		if err != nil {
 			yield(Object{}, d.explain("list", dir, err))
 		}

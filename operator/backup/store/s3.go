@@ -2,9 +2,7 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -15,9 +13,9 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/wasmatrix/wasmatrix/internal/s3client"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -25,7 +23,6 @@ const (
 	// A call may take callTime, and the time for its bytes at the slowest rate.
 	callTime    = 20 * time.Second
 	slowestRate = 64 << 10 // bytes per second
-	attempts    = 3
 	// deletesAtOnce is how many objects are deleted in parallel. Services disagree about the
 	// checksum that a request with several objects needs.
 	deletesAtOnce = 8
@@ -33,7 +30,7 @@ const (
 
 // bucket is a store in S3.
 type bucket struct {
-	client *minio.Client
+	client *s3client.Client
 	name   string
 	prefix string // without slashes at its ends
 }
@@ -42,21 +39,12 @@ func openS3(name, prefix string, at *pb.BackupStorage) (Store, error) {
 	if at.GetAccessKeyId() == "" || at.GetSecretAccessKey() == "" {
 		return nil, fmt.Errorf("s3://%s needs an access key and its secret: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", name)
 	}
-	endpoint := cmp.Or(at.GetEndpoint(), "s3.amazonaws.com")
-	if !strings.Contains(endpoint, "://") {
-		endpoint = "https://" + endpoint
-	}
-	u, err := url.Parse(endpoint)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" ||
-		u.User != nil || u.RawQuery != "" || strings.Trim(u.Path, "/") != "" {
-		return nil, errors.New("the endpoint is invalid: want a host without a bucket, such as https://fsn1.your-objectstorage.com")
-	}
-	client, err := minio.New(u.Host, &minio.Options{
-		Creds:  credentials.NewStaticV4(at.GetAccessKeyId(), at.GetSecretAccessKey(), at.GetSessionToken()),
-		Secure: u.Scheme == "https", Region: at.GetRegion(), MaxRetries: attempts,
+	client, err := s3client.New(s3client.Config{
+		Endpoint: at.GetEndpoint(), Region: at.GetRegion(),
+		AccessKey: at.GetAccessKeyId(), Secret: at.GetSecretAccessKey(), SessionToken: at.GetSessionToken(),
 	})
 	if err != nil {
-		return nil, fmt.Errorf("endpoint %s: %w", u.Host, err)
+		return nil, err
 	}
 	return bucket{client, name, prefix}, nil
 }
@@ -74,14 +62,13 @@ func timeFor(size int) time.Duration { return callTime + time.Duration(size/slow
 func (b bucket) Put(ctx context.Context, name string, content []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, timeFor(len(content)))
 	defer cancel()
-	_, err := b.client.PutObject(ctx, b.name, b.key(name), bytes.NewReader(content), int64(len(content)), minio.PutObjectOptions{
-		SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true,
-	})
+	_, err := b.client.Client.PutObject(ctx, b.name, b.key(name), bytes.NewReader(content), int64(len(content)),
+		minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
 	return b.explain("write", name, err)
 }
 
 func (b bucket) Get(ctx context.Context, name string) (content []byte, err error) {
-	for range attempts { // the client doesn't repeat a response that breaks off
+	for range s3client.Attempts { // the client doesn't repeat a response that breaks off
 		var began bool
 		if content, began, err = b.get(ctx, name); err == nil || !began {
 			break
@@ -93,7 +80,7 @@ func (b bucket) Get(ctx context.Context, name string) (content []byte, err error
 func (b bucket) get(ctx context.Context, name string) (content []byte, began bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeFor(MaxObject))
 	defer cancel()
-	body, info, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, b.key(name), minio.GetObjectOptions{})
+	body, info, _, err := b.client.GetObject(ctx, b.name, b.key(name), minio.GetObjectOptions{})
 	if err != nil {
 		return nil, false, err
 	}
@@ -139,8 +126,8 @@ func (b bucket) List(ctx context.Context, dir, after string) iter.Seq2[Object, e
 // page returns a part of a list, and the token for the next one if there is one. A page may be
 // short or empty without being the last.
 func (b bucket) page(ctx context.Context, prefix, after, token string) (page []Object, next string, err error) {
-	result, err := abandonable(ctx, attempts*callTime, func() (minio.ListBucketV2Result, error) {
-		return minio.Core{Client: b.client}.ListObjectsV2(b.name, prefix, after, token, "/", 0)
+	result, err := abandonable(ctx, s3client.Attempts*callTime, func() (minio.ListBucketV2Result, error) {
+		return b.client.ListObjectsV2(b.name, prefix, after, token, "/", 0)
 	})
 	if err != nil {
 		return nil, "", err
@@ -176,21 +163,10 @@ func (b bucket) explain(verb, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	host := b.client.EndpointURL().Host
-	switch code := minio.ToErrorResponse(err).Code; code {
-	case minio.NoSuchKey:
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 		err = ErrMissing
-	case minio.NoSuchBucket:
-		err = fmt.Errorf("%s has no bucket %q; create it, or check the endpoint", host, b.name)
-	case minio.AccessDenied, minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch, "ExpiredToken":
-		err = fmt.Errorf("%s answers %s; check the credentials, and that they may list, read, write and delete objects", host, code)
-	case "":
-		if cause, ok := errors.AsType[*url.Error](err); ok {
-			err = cause.Err
-		}
-		err = fmt.Errorf("no answer from %s: %w", host, err)
-	default:
-		err = fmt.Errorf("%s answers %s: %w", host, code, err)
+	} else {
+		err = b.client.Explain(b.name, err)
 	}
 	return fmt.Errorf("%s %s: %w", verb, b.In(name).URL(), err)
 }

@@ -2,11 +2,12 @@ package quickjs
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
 	"sync"
 
 	quickjswasi "github.com/aperturerobotics/go-quickjs-wasi-reactor"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // The engine imports this function. Its parameters are those of [Engine.Called], and its result is
@@ -79,15 +80,11 @@ const secCustom, secType, secImport, secFunction, secTable, secExport, secElemen
 
 // Module returns the engine. The caller must not change it.
 var Module = sync.OnceValue(func() []byte {
-	const header = 8
-	out := slices.Clone(quickjswasi.QuickJSWASM[:header])
-	var firstType, firstFunction uint64
-	for rest := quickjswasi.QuickJSWASM[header:]; len(rest) > 0; {
-		id := rest[0]
-		size, n := binary.Uvarint(rest[1:])
-		body := rest[1+n:][:size]
-		rest = rest[1+n:][size:]
-		count, _ := binary.Uvarint(body)
+	out := slices.Clone(quickjswasi.QuickJSWASM[:wasmbin.HeaderSize])
+	var firstType, firstFunction uint32
+	for r := (wasmbin.Reader{Bytes: quickjswasi.QuickJSWASM, At: wasmbin.HeaderSize}); r.More(); {
+		id, section := r.Byte(), r.Sized()
+		body, count := section.Bytes, section.U32()
 		switch id {
 		case secCustom:
 			if !bytes.HasPrefix(body, sized([]byte("name"))) {
@@ -100,7 +97,7 @@ var Module = sync.OnceValue(func() []byte {
 		case secFunction:
 			firstFunction, body = imports+count, extend(body, number(firstType), number(firstType+1), number(firstType+2))
 		case secTable:
-			entries := number(tableEntries + uint64(len(added)))
+			entries := number(tableEntries + uint32(len(added)))
 			body = slices.Concat([]byte{1, funcRef, 1}, entries, entries)
 		case secExport:
 			body = extend(body, slices.Concat(sized([]byte(exports[jsCompileRegExp])), []byte{0}, number(firstFunction+2)))
@@ -111,28 +108,27 @@ var Module = sync.OnceValue(func() []byte {
 			changed, compiler := replaceCode(body, compilerIndex-imports, sized(compilerCode))
 			body = extend(changed, sized(added[0].code), sized(added[1].code), compiler)
 		}
-		out = append(append(out, id), sized(body)...)
+		out = wasmbin.AppendSection(out, id, body)
 	}
 	return out
 })
 
 // extend adds items to a section.
 func extend(section []byte, items ...[]byte) []byte {
-	count, n := binary.Uvarint(section)
-	return slices.Concat(number(count+uint64(len(items))), section[n:], slices.Concat(items...))
+	r := wasmbin.Reader{Bytes: section}
+	return slices.Concat(number(r.U32()+uint32(len(items))), r.Rest(), slices.Concat(items...))
 }
 
 // replaceCode replaces an item of the code section. It returns the section and the former item.
 func replaceCode(section []byte, index int, item []byte) (changed, former []byte) {
-	_, end := binary.Uvarint(section)
-	start := 0
-	for range index + 1 {
-		size, n := binary.Uvarint(section[end:])
-		start, end = end, end+n+int(size)
+	r, start := wasmbin.Reader{Bytes: section}, 0
+	for r.U32(); index >= 0; index-- {
+		start = r.At
+		r.Sized()
 	}
-	return slices.Concat(section[:start], item, section[end:]), section[start:end]
+	return slices.Concat(section[:start], item, r.Rest()), section[start:r.At]
 }
 
-func number(n uint64) []byte { return binary.AppendUvarint(nil, n) }
+func number(n uint32) []byte { return wasmbin.AppendU32(nil, n) }
 
-func sized(b []byte) []byte { return append(number(uint64(len(b))), b...) }
+func sized(b []byte) []byte { return wasmbin.AppendSized(nil, b) }

@@ -2,10 +2,11 @@ package script
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // Script is a bundled app.
@@ -45,9 +46,7 @@ func (s *Script) Module() ([]byte, error) {
 }
 
 func appendSection(module []byte, name string, content []byte) []byte {
-	head := append(binary.AppendUvarint(nil, uint64(len(name))), name...)
-	module = binary.AppendUvarint(append(module, 0), uint64(len(head)+len(content)))
-	return append(append(module, head...), content...)
+	return wasmbin.AppendSection(module, 0, append(wasmbin.AppendSized(nil, []byte(name)), content...))
 }
 
 // maxSettings limits the settings in bytes.
@@ -62,19 +61,13 @@ func Read(module []byte) (*Script, error) {
 		return nil, errDamaged
 	}
 	sections := map[string][]byte{}
-	for len(rest) > 0 {
-		var section []byte
-		if rest[0] != 0 {
+	for r := (wasmbin.Reader{Bytes: rest}); r.More(); {
+		id, section := r.Byte(), r.Sized()
+		name := section.Sized()
+		if id != 0 || name.Err != nil {
 			return nil, errDamaged
 		}
-		if section, rest, ok = cutSized(rest[1:]); !ok {
-			return nil, errDamaged
-		}
-		name, content, ok := cutSized(section)
-		if !ok {
-			return nil, errDamaged
-		}
-		sections[string(name)] = content
+		sections[string(name.Bytes)] = section.Rest()
 	}
 	s := &Script{SourceMap: sections[mapSection]}
 	if s.Source, ok = sections[sourceSection]; !ok {
@@ -90,13 +83,4 @@ func Read(module []byte) (*Script, error) {
 			"upgrade the node, or build the script with the command line of its version", err)
 	}
 	return s, nil
-}
-
-// cutSized splits off bytes that have their length before them.
-func cutSized(b []byte) (content, rest []byte, ok bool) {
-	size, n := binary.Uvarint(b)
-	if n <= 0 || size > uint64(len(b)-n) {
-		return nil, nil, false
-	}
-	return b[n:][:size], b[n:][size:], true
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"flag"
 	"fmt"
@@ -12,6 +11,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // tools has the version of jco with which the tests build their guests.
@@ -100,11 +101,11 @@ func copyWASI(to string) error {
 // importsOf returns the sections of a component before its first core module. They hold the imports
 // and their types.
 func importsOf(component []byte) []byte {
-	const headerSize, coreModule = 8, 1
-	at := headerSize
-	for at < len(component) && component[at] != coreModule {
-		size, n := binary.Uvarint(component[at+1:])
-		at += 1 + n + int(size)
+	const coreModule = 1
+	r := wasmbin.Reader{Bytes: component, At: wasmbin.HeaderSize}
+	for r.More() && r.Rest()[0] != coreModule {
+		r.Byte()
+		r.Sized()
 	}
-	return component[:at]
+	return component[:r.At]
 }

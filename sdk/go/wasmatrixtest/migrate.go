@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/appfile/sqlfiles"
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cli/migrations"
 	"github.com/wasmatrix/wasmatrix/operator/data/migrate"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -20,7 +20,7 @@ func (e *Env) migrate(dir string) error {
 	if err != nil {
 		return err
 	}
-	set, problems := migrations.Read(migrations.Directory{Path: dir})
+	set, problems := sqlfiles.Read(sqlfiles.Directory{Path: dir})
 	switch {
 	case len(problems) == 0:
 	case problems[0].Place == appfile.Place{}: // of the directory

@@ -1,21 +1,16 @@
-package snapshot
+package restore
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"os"
 	"time"
 
-	"github.com/urfave/cli/v2"
-
-	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/destination"
-	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -34,16 +29,9 @@ type Bootstrap struct {
 
 // Run restores the copy and deletes it, which ends the bootstrap. It retries while there is a copy,
 // until ctx ends.
-func (b Bootstrap) Run(ctx context.Context, command *cli.Context) {
-	if !b.hasCopy() {
-		return
-	}
-	c := client.New(command)
-	c.IO = output.IO{Out: io.Discard, Err: io.Discard}
-	c.Dial(destination.Destination{Addr: rpc.SocketScheme + b.Socket, By: destination.ByAddr})
-	defer c.Close()
+func (b Bootstrap) Run(ctx context.Context) {
 	for b.hasCopy() {
-		err := b.attempt(ctx, c)
+		err := b.attempt(ctx)
 		if err == nil || ctx.Err() != nil {
 			return
 		}
@@ -57,7 +45,13 @@ func (b Bootstrap) hasCopy() bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-func (b Bootstrap) attempt(ctx context.Context, c *client.Client) error {
+func (b Bootstrap) attempt(ctx context.Context) error {
+	conn, err := rpc.Dial(rpc.SocketScheme+b.Socket, nil)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	c := newClient(Config{Conn: conn})
 	phase, err := track(ctx, c, &pb.TrackBootstrapRequest{})
 	if err == nil && phase != pb.Bootstrap_PHASE_ENDED {
 		err = b.restore(ctx, c, phase)
@@ -69,17 +63,25 @@ func (b Bootstrap) attempt(ctx context.Context, c *client.Client) error {
 }
 
 // track records a phase, and returns the one that the cluster has then.
-func track(ctx context.Context, c *client.Client, req *pb.TrackBootstrapRequest) (pb.Bootstrap_Phase, error) {
-	resp, err := client.Ask(ctx, c, c.Operator.TrackBootstrap, req)
+func track(ctx context.Context, c *client, req *pb.TrackBootstrapRequest) (pb.Bootstrap_Phase, error) {
+	resp, err := rpc.Ask(ctx, c.timeout(), c.Operator.TrackBootstrap, req)
 	return resp.GetBootstrap().GetPhase(), err
 }
 
-func (b Bootstrap) restore(ctx context.Context, c *client.Client, phase pb.Bootstrap_Phase) error {
-	f, content, err := openFile(ctx, Source{Name: b.Path})
+func (b Bootstrap) restore(ctx context.Context, c *client, phase pb.Bootstrap_Phase) error {
+	content, err := os.Open(b.Path)
 	if err != nil {
 		return err
 	}
 	defer content.Close()
+	info, err := content.Stat()
+	if err != nil {
+		return err
+	}
+	f, err := snapshotfile.Open(content, info.Size())
+	if err != nil {
+		return fmt.Errorf("%s is not a valid snapshot: %w", b.Path, err)
+	}
 	r := newRestoration(c, f)
 	b.Log.InfoContext(ctx, "restoring the snapshot", "taken_at", r.TakenAt)
 	req := &pb.RestoreSnapshotRequest{Bootstrap: &pb.Bootstrap{NodeId: b.NodeID, BackupId: f.ID}}
@@ -100,7 +102,7 @@ func (b Bootstrap) restore(ctx context.Context, c *client.Client, phase pb.Boots
 	if err != nil {
 		return err
 	}
-	for _, note := range r.notes {
+	for _, note := range r.Notes {
 		b.Log.WarnContext(ctx, "the restore of the snapshot needs attention", "reason", note)
 	}
 	for _, p := range r.Problems {
@@ -119,12 +121,12 @@ func (r *restoration) bootstrapData(ctx context.Context) (pb.Bootstrap_Phase, er
 	if err != nil {
 		return 0, fmt.Errorf("read the restored data: %w", err)
 	}
-	saved := map[dataset]bool{}
+	saved := map[Dataset]bool{}
 	for _, b := range r.file.Buckets {
 		saved[datasetOfBucket(b.Bucket)] = true
 	}
 	for _, d := range r.file.Databases {
-		saved[datasetOfDatabase(d.Database)] = true
+		saved[DatasetOfDatabase(d.Database)] = true
 	}
 	for _, b := range r.file.Blobs {
 		saved[datasetOfBlobs(b.ProviderID, b.Name)] = true
@@ -141,10 +143,10 @@ func (r *restoration) bootstrapData(ctx context.Context) (pb.Bootstrap_Phase, er
 // findDamaged finds out again which databases an earlier attempt could not restore.
 func (r *restoration) findDamaged(ctx context.Context) error {
 	for _, d := range r.file.Databases {
-		if r.inUse[datasetOfDatabase(d.Database)] {
+		if r.inUse[DatasetOfDatabase(d.Database)] {
 			continue
 		}
-		found, err := checkDatabase(ctx, d)
+		found, err := CheckDatabase(ctx, d)
 		if err != nil {
 			return err
 		}

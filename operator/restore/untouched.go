@@ -1,4 +1,4 @@
-package snapshot
+package restore
 
 import (
 	"context"
@@ -10,10 +10,9 @@ import (
 	"io"
 	"time"
 
-	"github.com/wasmatrix/wasmatrix/cli/client"
-	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // Scripts also run a restore right after `agent --bootstrap-from`, with the same file or another
@@ -27,10 +26,10 @@ const bootstrapLook = 200 * time.Millisecond
 // awaitBootstrap waits while a node restores the snapshot of --bootstrap-from, and returns the
 // record of that, if there is one.
 func (r *restoration) awaitBootstrap(ctx context.Context) (*pb.Bootstrap, error) {
-	progress := r.client.IO.Progress()
+	progress := r.client.Progress()
 	defer progress.End()
 	for req := (&pb.TrackBootstrapRequest{TakenAt: r.file.Snapshot.GetTakenAt()}); ; retry.Pause(ctx, bootstrapLook) {
-		resp, err := client.Ask(ctx, r.client, r.client.Operator.TrackBootstrap, req)
+		resp, err := rpc.Ask(ctx, r.client.timeout(), r.client.Operator.TrackBootstrap, req)
 		if err != nil || resp.GetBusy() == "" {
 			return resp.GetBootstrap(), err
 		}
@@ -52,22 +51,22 @@ func (r *restoration) findUntouched(ctx context.Context, b *pb.Bootstrap) error 
 		}
 	}
 	if len(r.untouched) > 0 && !r.repeated {
-		r.note("this snapshot has replaced what --bootstrap-from had restored in %s", listDatasets(r.untouched))
+		r.note("this snapshot has replaced what --bootstrap-from had restored in %s", ListDatasets(r.untouched))
 	}
 	return err
 }
 
 // fingerprints returns the buckets and databases of the cluster by their fingerprints.
-func fingerprints(ctx context.Context, c *client.Client) (map[uint64]dataset, error) {
-	sums := map[dataset]hash.Hash{}
-	sumOf := func(at dataset) io.Writer {
+func fingerprints(ctx context.Context, c *client) (map[uint64]Dataset, error) {
+	sums := map[Dataset]hash.Hash{}
+	sumOf := func(at Dataset) io.Writer {
 		if sums[at] == nil {
 			sums[at] = sha256.New()
 			fmt.Fprintln(sums[at], at)
 		}
 		return sums[at]
 	}
-	err := c.Persist(ctx, func(ctx context.Context) error {
+	err := rpc.Persist(ctx, c.timeout(), func(ctx context.Context) error {
 		clear(sums)
 		stream, err := c.Data.ExportKeys(ctx, &pb.ExportKeysRequest{})
 		for err == nil {
@@ -90,11 +89,11 @@ func fingerprints(ctx context.Context, c *client.Client) (map[uint64]dataset, er
 	if err != nil {
 		return nil, err
 	}
-	databases, err := database.List(ctx, c)
+	databases, err := c.databases(ctx)
 	for _, d := range databases {
-		fmt.Fprintln(sumOf(datasetOfDatabase(d)), d.GetTransactions(), d.GetSizeBytes())
+		fmt.Fprintln(sumOf(DatasetOfDatabase(d)), d.GetTransactions(), d.GetSizeBytes())
 	}
-	all := map[uint64]dataset{}
+	all := map[uint64]Dataset{}
 	for at, sum := range sums {
 		all[binary.BigEndian.Uint64(sum.Sum(nil))] = at
 	}

@@ -1,4 +1,4 @@
-package snapshot
+package restore
 
 import (
 	"context"
@@ -11,18 +11,13 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
-	"github.com/wasmatrix/wasmatrix/cli/bucket"
-	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // blobsAtOnce is how many blobs are restored in parallel.
 const blobsAtOnce = 8
-
-func datasetOfBlobs(providerID, name string) dataset {
-	return dataset{"bucket of blobs", providerID, name}
-}
 
 // difference is a key for which a file and the cluster don't have the same blob.
 type difference struct {
@@ -34,7 +29,7 @@ type difference struct {
 // differences compares a bucket in the file with the cluster's. An error is the last element.
 func (r *restoration) differences(ctx context.Context, b *snapshotfile.BlobBucket) iter.Seq2[difference, error] {
 	return func(yield func(difference, error) bool) {
-		next, stop := iter.Pull2(bucket.Replicated(r.client, b.ProviderID, b.Name).List(ctx, ""))
+		next, stop := iter.Pull2(r.client.bucket(b.ProviderID, b.Name).List(ctx, ""))
 		defer stop()
 		stored, listErr, more := next()
 		for saved, err := range b.All() {
@@ -83,13 +78,13 @@ func (r *restoration) restoreBlobs(ctx context.Context) error {
 	for _, b := range r.file.Blobs {
 		at := datasetOfBlobs(b.ProviderID, b.Name)
 		if r.inUse[at] && !r.overwrite {
-			r.KeptBlobs = append(r.KeptBlobs, describeBlobs(b))
+			r.KeptBlobs = append(r.KeptBlobs, DescribeBlobs(b))
 			continue
 		}
 		if err := r.restoreBlobBucket(ctx, b, r.inUse[at] || r.untouched[at]); err != nil {
 			return fmt.Errorf("restore %s: %w", at, err)
 		}
-		r.Blobs = append(r.Blobs, describeBlobs(b))
+		r.Blobs = append(r.Blobs, DescribeBlobs(b))
 	}
 	return nil
 }
@@ -97,9 +92,9 @@ func (r *restoration) restoreBlobs(ctx context.Context) error {
 // restoreBlobBucket adds the blobs that the cluster lacks. With overwrite, it also replaces and
 // deletes the others.
 func (r *restoration) restoreBlobBucket(ctx context.Context, b *snapshotfile.BlobBucket, overwrite bool) error {
-	progress := r.client.IO.Progress()
+	progress := r.client.Progress()
 	defer progress.End()
-	to, begun := bucket.Replicated(r.client, b.ProviderID, b.Name), 0
+	to, begun := r.client.bucket(b.ProviderID, b.Name), 0
 	var condition capability.BlobCondition
 	if !overwrite {
 		condition.NoneMatch = capability.AnyETag
@@ -122,7 +117,7 @@ func (r *restoration) restoreBlobBucket(ctx context.Context, b *snapshotfile.Blo
 	return writes.Wait()
 }
 
-func restoreBlob(ctx context.Context, to bucket.Bucket, b *snapshotfile.Blob, condition capability.BlobCondition) error {
+func restoreBlob(ctx context.Context, to blob.Bucket, b *snapshotfile.Blob, condition capability.BlobCondition) error {
 	info := blob.InfoOf(b.BlobInfo)
 	_, err := to.Put(ctx, info.Key, b.Content, capability.PutOptions{
 		ContentType: info.ContentType, Metadata: info.Metadata, Size: &info.Size, Modified: info.Modified, If: condition,
@@ -134,11 +129,11 @@ func restoreBlob(ctx context.Context, to bucket.Bucket, b *snapshotfile.Blob, co
 }
 
 // fingerprintBlobs writes what identifies each bucket of blobs to the writer for it.
-func fingerprintBlobs(ctx context.Context, c *client.Client, sumOf func(dataset) io.Writer) error {
-	buckets, err := bucket.All(ctx, c)
-	for _, b := range buckets {
+func fingerprintBlobs(ctx context.Context, c *client, sumOf func(Dataset) io.Writer) error {
+	all, err := rpc.Ask(ctx, c.timeout(), c.Blobs.ListBlobBuckets, &pb.ListBlobBucketsRequest{})
+	for _, b := range all.GetBuckets() {
 		sum := sumOf(datasetOfBlobs(b.GetProviderId(), b.GetName()))
-		for info, err := range bucket.Replicated(c, b.GetProviderId(), b.GetName()).List(ctx, "") {
+		for info, err := range c.bucket(b.GetProviderId(), b.GetName()).List(ctx, "") {
 			if err != nil {
 				return err
 			}

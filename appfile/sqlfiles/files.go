@@ -1,4 +1,4 @@
-package migrations
+package sqlfiles
 
 import (
 	"crypto/sha256"
@@ -11,7 +11,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/capability"
-	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -29,21 +28,19 @@ type Directory struct {
 
 // Set holds the migrations of a directory.
 type Set struct {
-	Files []File   // in order
-	Notes []string // about other files with SQL
-
-	skipped []string // the names of those, and of undo scripts
+	Files   []File   // in order
+	Notes   []string // about other files with SQL
+	Skipped []string // the names of those, and of undo scripts
 }
 
 // File is a migration on this machine.
 type File struct {
 	*pb.Migration
 
+	Path       string
 	Statements []*pb.MigrationStatement
 	// Doubt is set if the file may be an undo script, or have one. It must not run then.
 	Doubt error
-
-	path string
 }
 
 // Read returns the migrations that their own tool would run.
@@ -66,7 +63,7 @@ func Read(d Directory) (set Set, problems appfile.Problems) {
 		times[entry.Tag+".sql"] = entry.When
 	}
 	for _, name := range chosen {
-		f := File{path: filepath.Join(d.Path, name)}
+		f := File{Path: filepath.Join(d.Path, name)}
 		f.Migration = &pb.Migration{Name: name, Version: versionOf(name), DrizzleTime: times[name], D1Table: d.Table}
 		if line, err := f.read(times[name] == 0 && mayBeUndo(name, names)); err != nil {
 			problems = append(problems, f.problem(line, err.Error())...)
@@ -85,16 +82,16 @@ func (s *Set) choose(d Directory, names []string, l layout) (chosen []string) {
 	for _, name := range names {
 		switch {
 		case isUndo(name, names):
-			s.skipped = append(s.skipped, strings.ToValidUTF8(name, "?"))
+			s.Skipped = append(s.Skipped, strings.ToValidUTF8(name, "?"))
 		case l.runs(name):
 			chosen = append(chosen, name)
 		default:
-			s.skipped, others = append(s.skipped, strings.ToValidUTF8(name, "?")), append(others, name)
+			s.Skipped, others = append(s.Skipped, strings.ToValidUTF8(name, "?")), append(others, name)
 		}
 	}
 	if len(others) > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("these files of %s don't run, because %s: %s", d.Path, l.rule,
-			output.Shorten(strings.Join(others, ", "), 300)))
+		s.Notes = append(s.Notes, fmt.Sprintf("these files of %s don't run, because %s: %.300s", d.Path, l.rule,
+			strings.Join(others, ", ")))
 	} else if len(chosen) == 0 && d.Pattern != "" {
 		s.Notes = append(s.Notes, fmt.Sprintf("no migration in %s matches %s", d.Path, d.Pattern))
 	}
@@ -106,7 +103,7 @@ func (s *Set) choose(d Directory, names []string, l layout) (chosen []string) {
 func (s *Set) Find(given string) string {
 	absolute, _ := filepath.Abs(given) // without a working directory, only names match
 	for _, f := range s.Files {
-		if path, err := filepath.Abs(f.path); f.GetName() == given || err == nil && path == absolute {
+		if path, err := filepath.Abs(f.Path); f.GetName() == given || err == nil && path == absolute {
 			return f.GetName()
 		}
 	}
@@ -116,7 +113,7 @@ func (s *Set) Find(given string) string {
 // read reads the content of a file, whose name may be that of an undo script. With an error, it
 // returns the line of the mistake.
 func (f *File) read(doubtfulName bool) (line int, err error) {
-	raw, err := textfile.Read(f.path)
+	raw, err := textfile.Read(f.Path)
 	if err != nil {
 		return 1, err
 	}
@@ -146,5 +143,5 @@ func (f *File) read(doubtfulName bool) (line int, err error) {
 }
 
 func (f *File) problem(line int, message string) appfile.Problems {
-	return appfile.Problems{{Place: appfile.Place{File: f.path, Line: line, Column: 1}, Message: message}}
+	return appfile.Problems{{Place: appfile.Place{File: f.Path, Line: line, Column: 1}, Message: message}}
 }

@@ -1,6 +1,7 @@
-package snapshot
+package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,7 +11,6 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
@@ -23,11 +23,9 @@ const releasesBytes = 4<<20 - 1024
 
 // restoreApps stores the modules, and starts the apps. It doesn't wait until they run.
 func (r *restoration) restoreApps(ctx context.Context) error {
-	if !r.client.IsSet("timeout") { // a new leader waits up to 30 seconds for the nodes of the snapshot
-		r.client.Timeout = time.Minute
-	}
+	r.client.Timeout = cmp.Or(r.client.Timeout, time.Minute) // a new leader waits up to 30 seconds for the nodes of the snapshot
 	for _, m := range r.file.Modules {
-		if err := r.excuse(moduleName(m.GetModuleHash()), r.restoreModule(ctx, m)); err != nil {
+		if err := r.excuse(ModuleName(m.GetModuleHash()), r.restoreModule(ctx, m)); err != nil {
 			return err
 		}
 	}
@@ -48,11 +46,11 @@ func (r *restoration) restoreApps(ctx context.Context) error {
 }
 
 func (r *restoration) restoreModule(ctx context.Context, m snapshotfile.Module) error {
-	stat, err := client.Ask(ctx, r.client, r.client.Modules.StatModule, &pb.StatModuleRequest{ModuleHash: m.GetModuleHash()})
+	stat, err := rpc.Ask(ctx, r.client.timeout(), r.client.Modules.StatModule, &pb.StatModuleRequest{ModuleHash: m.GetModuleHash()})
 	if err != nil || stat.GetPresent() {
 		return err
 	}
-	return r.client.Persist(ctx, func(ctx context.Context) error {
+	return rpc.Persist(ctx, r.client.timeout(), func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		stream, err := r.client.Modules.PushModule(ctx)
@@ -76,11 +74,11 @@ func (r *restoration) restoreModule(ctx context.Context, m snapshotfile.Module) 
 
 func (r *restoration) restoreApp(ctx context.Context, app *pb.SavedApp) error {
 	if what := r.lackedBy(app); what != "" {
-		now, err := client.Ask(ctx, r.client, r.client.Apps.ListApps, &pb.ListAppsRequest{Name: app.GetName()})
+		now, err := rpc.Ask(ctx, r.client.timeout(), r.client.Apps.ListApps, &pb.ListAppsRequest{Name: app.GetName()})
 		if err == nil && len(now.GetApps()) == 0 {
 			return rpc.Errorf(rpc.InvalidRequest, "it needs %s", what)
 		}
-		r.KeptApps = append(r.KeptApps, describeApp(app))
+		r.KeptApps = append(r.KeptApps, DescribeApp(app))
 		return err
 	}
 	req := &pb.RestoreAppRequest{ReleaseId: uuid.NewString(), App: app.GetName(), Releases: slices.Clone(app.GetReleases())}
@@ -91,16 +89,16 @@ func (r *restoration) restoreApp(ctx context.Context, app *pb.SavedApp) error {
 			req.Releases = slices.Delete(req.Releases, n, n+1)
 		}
 	}
-	switch resp, err := client.Ask(ctx, r.client, r.client.Apps.RestoreApp, req); {
+	switch resp, err := rpc.Ask(ctx, r.client.timeout(), r.client.Apps.RestoreApp, req); {
 	case err != nil:
 		return err
 	case resp.GetKept():
-		r.KeptApps = append(r.KeptApps, describeApp(app))
+		r.KeptApps = append(r.KeptApps, DescribeApp(app))
 		return nil
 	case resp.GetMisfit() != "":
 		r.note("app %s starts when the nodes have room for it: %s", app.GetName(), resp.GetMisfit())
 	}
-	r.Apps = append(r.Apps, describeApp(app))
+	r.Apps = append(r.Apps, DescribeApp(app))
 	return nil
 }
 
@@ -110,7 +108,7 @@ func (r *restoration) lackedBy(app *pb.SavedApp) string {
 	needs := map[string]bool{}
 	for _, c := range release.History(app.GetReleases()).Current().GetComponents() {
 		for _, hash := range fact.Stored(c.GetSpec()) {
-			needs[moduleName(hash)] = true
+			needs[ModuleName(hash)] = true
 		}
 		for _, g := range c.GetSpec().GetGrants() {
 			for _, p := range g.GetPermissions() {
@@ -118,7 +116,7 @@ func (r *restoration) lackedBy(app *pb.SavedApp) string {
 				if !other {
 					name = app.GetName()
 				}
-				needs[datasetOfDatabase(&pb.Database{ProviderId: g.GetCapabilityId(), Name: name}).String()] = true
+				needs[DatasetOfDatabase(&pb.Database{ProviderId: g.GetCapabilityId(), Name: name}).String()] = true
 			}
 		}
 	}
@@ -130,13 +128,6 @@ func (r *restoration) lackedBy(app *pb.SavedApp) string {
 	return ""
 }
 
-// runsModule reports whether the current release of an app needs a module or a packed directory.
-func runsModule(app *pb.SavedApp, hash string) bool {
-	return slices.ContainsFunc(release.History(app.GetReleases()).Current().GetComponents(), func(c *pb.Component) bool {
-		return slices.Contains(fact.Stored(c.GetSpec()), hash)
-	})
-}
-
 // excuse records that the cluster rejects a part, so the restore goes on. It returns other errors.
 func (r *restoration) excuse(what string, err error) error {
 	switch code := rpc.CodeOf(err); {
@@ -145,6 +136,6 @@ func (r *restoration) excuse(what string, err error) error {
 	case rpc.UnknownMethod(err), code != rpc.InvalidRequest && code != rpc.CapabilityNotFound:
 		return fmt.Errorf("restore %s: %w", what, err)
 	}
-	r.Problems = append(r.Problems, problem{what, messageOf(err)})
+	r.Problems = append(r.Problems, Problem{what, MessageOf(err)})
 	return nil
 }

@@ -1,0 +1,3 @@
+// Package sqlfiles reads the migrations of an app. It chooses and orders the files as their own
+// tool does, leaves out undo scripts, and splits the others into statements. It runs none of them.
+package sqlfiles

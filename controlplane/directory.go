@@ -1,0 +1,105 @@
+package controlplane
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/wasmatrix/wasmatrix/cluster"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// directory looks nodes up in gossip and the metadata, and connects to them. It has no state.
+type directory struct {
+	selfID, selfName string
+
+	cluster Cluster
+	fsm     *raftfsm.FSM
+	peers   *rpc.Peers
+}
+
+// hasLeft reports whether a node left gracefully, which it does only after its instances have
+// ended.
+func (d *directory) hasLeft(nodeID string) bool {
+	m, known := d.member(nodeID)
+	return known && m.State == "left"
+}
+
+// isDraining reports whether a node is drained. Its state doesn't always say so: a node that had
+// left or was lost becomes active when it returns, even if it was drained until it is resumed.
+func (d *directory) isDraining(n *pb.Node) bool {
+	return n.GetState() == pb.NodeState_NODE_STATE_DRAINING || d.fsm.Setting(raftfsm.SettingDrained(n.GetNodeId())) != "" ||
+		d.fsm.Setting(raftfsm.SettingRemoved(n.GetNodeId())) != ""
+}
+
+func (d *directory) votes() bool { return slices.Contains(d.cluster.Voters(), d.selfID) }
+
+// lastKnown returns what gossip or the metadata know of a node.
+func (d *directory) lastKnown(nodeID string) (m cluster.Member, ok bool) {
+	if m, ok = d.member(nodeID); ok {
+		return m, true
+	}
+	n, ok := d.fsm.Node(nodeID)
+	return unseen(n), ok
+}
+
+func (d *directory) askAbout(ctx context.Context, voter cluster.Member, req *pb.CheckNodeRequest) (*pb.CheckNodeResponse, error) {
+	conn, err := d.peers.Conn(voter.NodeID, voter.RPCAddr)
+	if err != nil {
+		return nil, err
+	}
+	return pb.NewControlPlaneServiceClient(conn).CheckNode(ctx, req)
+}
+
+// replaced reports whether another node lives at a node's address: its host has returned without
+// data. Without authentication, a call to the old node would reach the new one.
+func (d *directory) replaced(m cluster.Member) bool {
+	return slices.ContainsFunc(d.cluster.Members(), func(other cluster.Member) bool {
+		return m.RPCAddr != "" && other.RPCAddr == m.RPCAddr && other.NodeID != m.NodeID && reachable(other)
+	})
+}
+
+func (d *directory) notLeading() error {
+	return rpc.Errorf(rpc.NoLeader, "node %s is not the leader; try again, the new leader will answer", d.selfName)
+}
+
+// agent returns a client of a node's agent.
+func (d *directory) agent(m cluster.Member) (pb.NodeAgentServiceClient, error) {
+	conn, err := d.peers.Conn(m.NodeID, m.RPCAddr)
+	if err != nil {
+		return nil, fmt.Errorf("node %s: %w", m.Name, err)
+	}
+	return pb.NewNodeAgentServiceClient(conn), nil
+}
+
+// member returns what gossip knows of a node.
+func (d *directory) member(nodeID string) (cluster.Member, bool) { return d.cluster.Member(nodeID) }
+
+// nodeID returns the id of the node with this name or id.
+func (d *directory) nodeID(ref string) (string, error) {
+	if n, ok := d.fsm.Find(ref); ok {
+		return n.GetNodeId(), nil
+	}
+	return "", rpc.Errorf(rpc.NodeNotFound, "no node has the name or id %q; list nodes with wasmatrix members", ref)
+}
+
+func (d *directory) orderable(nodeID string) bool {
+	m, ok := d.member(nodeID)
+	return ok && reachable(m)
+}
+
+// reachable reports whether gossip considers a node alive or only suspects it.
+func reachable(m cluster.Member) bool { return m.State == "alive" || m.State == "suspect" }
+
+// unseen returns what the metadata knows of a node that gossip has not seen since this process
+// started.
+func unseen(n *pb.Node) cluster.Member {
+	return cluster.Member{NodeID: n.GetNodeId(), Name: n.GetName(), RPCAddr: n.GetRpcAddr(), State: "dead"}
+}
+
+// gone reports whether a node has left or was declared lost.
+func gone(n *pb.Node) bool {
+	return n.GetState() == pb.NodeState_NODE_STATE_LEFT || n.GetState() == pb.NodeState_NODE_STATE_LOST
+}

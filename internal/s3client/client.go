@@ -1,0 +1,97 @@
+package s3client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+// Attempts is how often a request is sent if the server doesn't answer or is busy.
+const Attempts = 3
+
+// Config says where a service is, and who calls it.
+type Config struct {
+	Endpoint          string // a host or a URL; default: that of AWS
+	Region            string // default: the service is asked
+	AccessKey, Secret string
+	SessionToken      string // for temporary credentials
+}
+
+// Client is a client of one service.
+type Client struct {
+	minio.Core
+
+	transport *http.Transport
+}
+
+// New returns a client. It doesn't contact the service.
+func New(cfg Config) (*Client, error) {
+	endpoint := cmp.Or(cfg.Endpoint, "s3.amazonaws.com")
+	if !strings.Contains(endpoint, "://") {
+		endpoint = "https://" + endpoint
+	}
+	u, err := url.Parse(endpoint)
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" ||
+		u.User != nil || u.RawQuery != "" || strings.Trim(u.Path, "/") != "" {
+		return nil, errors.New("the endpoint is invalid: want a host without a bucket, such as https://fsn1.your-objectstorage.com")
+	}
+	transport, err := minio.DefaultTransport(u.Scheme == "https")
+	if err != nil {
+		return nil, err
+	}
+	client, err := minio.New(u.Host, &minio.Options{
+		Creds:  credentials.NewStaticV4(cfg.AccessKey, cfg.Secret, cfg.SessionToken),
+		Secure: u.Scheme == "https", Region: cfg.Region, MaxRetries: Attempts, Transport: conditional{transport},
+	})
+	if err != nil {
+		return nil, fmt.Errorf("endpoint %s: %w", u.Host, err)
+	}
+	return &Client{minio.Core{Client: client}, transport}, nil
+}
+
+// Close closes the idle connections.
+func (c *Client) Close() { c.transport.CloseIdleConnections() }
+
+// Explain adds to the error of a request for a bucket what usually causes it.
+func (c *Client) Explain(bucket string, err error) error {
+	host := c.EndpointURL().Host
+	switch code := minio.ToErrorResponse(err).Code; code {
+	case minio.NoSuchBucket:
+		return fmt.Errorf("%s has no bucket %q; create it, or check the endpoint", host, bucket)
+	case minio.AccessDenied, minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch, "ExpiredToken":
+		return fmt.Errorf("%s answers %s; check the credentials, and that they may list, read, write and delete objects", host, code)
+	case "":
+		if cause, ok := errors.AsType[*url.Error](err); ok {
+			err = cause.Err
+		}
+		return fmt.Errorf("no answer from %s: %w", host, err)
+	default:
+		return fmt.Errorf("%s answers %s: %w", host, code, err)
+	}
+}
+
+// DeleteIfMatch returns a context with which a deletion needs an ETag.
+func DeleteIfMatch(ctx context.Context, etag string) context.Context {
+	return context.WithValue(ctx, ifMatchKey{}, etag)
+}
+
+// conditional adds the condition in a request's context to a deletion. The library has no option
+// for that.
+type conditional struct{ http.RoundTripper }
+
+type ifMatchKey struct{}
+
+func (c conditional) RoundTrip(r *http.Request) (*http.Response, error) {
+	if etag, ok := r.Context().Value(ifMatchKey{}).(string); ok && r.Method == http.MethodDelete {
+		r = r.Clone(r.Context())
+		r.Header.Set("If-Match", `"`+etag+`"`)
+	}
+	return c.RoundTripper.RoundTrip(r)
+}
