@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -218,8 +219,6 @@ func (a *Agent) RecordEvent(e *pb.Event) {
 	if e.Time == nil {
 		e.Time = timestamppb.Now()
 	}
-	if e.NodeId == "" {
-		e.NodeId = a.cfg.NodeID
-	}
+	e.NodeId = cmp.Or(e.NodeId, a.cfg.NodeID)
 	a.facts.record(e)
 }

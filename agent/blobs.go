@@ -54,10 +54,7 @@ func (a *Agent) fetchURLKey(ctx context.Context, instanceID string) ([]byte, err
 	if leader.NodeID == "" {
 		return nil, rpc.Errorf(rpc.NoLeader, "node %s knows no leader", a.cfg.NodeName)
 	}
-	conn, err := a.peers.Conn(leader.NodeID, leader.Addr)
-	if err != nil {
-		return nil, err
-	}
+	conn := a.peers.Conn(leader.NodeID, leader.Addr)
 	ctx, cancel := context.WithTimeout(ctx, fetchURLKeyWithin/4) // the leader may be cut off
 	defer cancel()
 	req := &pb.FetchURLKeyRequest{InstanceId: instanceID, NodeId: a.cfg.NodeID}

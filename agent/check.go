@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,9 +109,7 @@ func (hs *handlers) ask(ctx context.Context, i *instance, r *requests, method, p
 	withoutQuery, _, _ := strings.Cut(path, "?")
 	route := routeFor(i.rec.Load().GetSpec(), withoutQuery)
 	host := strings.TrimPrefix(route.GetHost(), "*.")
-	if host == "" {
-		host = "localhost"
-	}
+	host = cmp.Or(host, "localhost")
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+host+strings.TrimPrefix(path, "*"), http.NoBody)
 	if err != nil {
 		return 0, rpc.Errorf(rpc.InvalidRequest, "path %q: %w", path, err)

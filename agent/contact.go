@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -255,12 +256,7 @@ func (c *contact) wants() (waiting map[string]uint64, some bool) {
 }
 
 // wanted wakes up the caller that renews contact.
-func (c *contact) wanted() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *contact) wanted() { wake.Up(c.wake) }
 
 // ContactWanted returns a channel that receives a value when an instance begins to need contact
 // with the leader.

@@ -75,10 +75,7 @@ func (c *copies) abandon() {
 }
 
 func (ms *modules) copyTo(ctx context.Context, v Voter, hash modulestore.Hash, module *io.SectionReader) error {
-	conn, err := ms.peers.Conn(v.NodeID, v.Addr)
-	if err != nil {
-		return err
-	}
+	conn := ms.peers.Conn(v.NodeID, v.Addr)
 	client := pb.NewModuleServiceClient(conn)
 	stat, err := client.StatModule(ctx, &pb.StatModuleRequest{ModuleHash: string(hash)})
 	if err != nil {

@@ -72,10 +72,7 @@ func (a *Agent) confirmTerm(ctx context.Context, term uint64) error {
 
 // hasReached reports whether a voter is in the given term or a later one.
 func (a *Agent) hasReached(ctx context.Context, v Voter, term uint64) bool {
-	conn, err := a.peers.Conn(v.NodeID, v.Addr)
-	if err != nil {
-		return false
-	}
+	conn := a.peers.Conn(v.NodeID, v.Addr)
 	resp, err := pb.NewControlPlaneServiceClient(conn).CheckTerm(ctx, &pb.CheckTermRequest{})
 	return err == nil && resp.GetTerm() >= term
 }

@@ -224,10 +224,7 @@ func (f *fetcher) fetchFrom(ctx context.Context, fl *flight, s Voter) (got int64
 	silence := time.AfterFunc(chunkTimeout, func() { cancel(errSilentSource) })
 	defer silence.Stop()
 
-	conn, err := f.modules.peers.Conn(s.NodeID, s.Addr)
-	if err != nil {
-		return 0, err
-	}
+	conn := f.modules.peers.Conn(s.NodeID, s.Addr)
 	client := pb.NewModuleServiceClient(conn)
 	stat, err := client.StatModule(ctx, &pb.StatModuleRequest{ModuleHash: string(hash)})
 	if err != nil {

@@ -23,7 +23,7 @@ func packed(t *testing.T) []byte {
 		t.Fatal(err)
 	}
 	var to bytes.Buffer
-	if _, err := files.Pack(&to, dir, 1<<20); err != nil {
+	if _, err := new(files.Packing).Pack(&to, dir, 1<<20); err != nil {
 		t.Fatal(err)
 	}
 	return to.Bytes()

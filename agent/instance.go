@@ -12,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/agent/static"
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/tracing"
@@ -136,14 +137,7 @@ func (i *instance) followLocked(rec *pb.Instance) {
 }
 
 // isStarting reports whether the instance has not started yet. Only the supervisor may call it.
-func (i *instance) isStarting() bool {
-	select {
-	case <-i.left:
-		return false
-	default:
-		return true
-	}
-}
+func (i *instance) isStarting() bool { return !wake.Closed(i.left) }
 
 // closeAll wakes up everyone who waits for the instance.
 func (i *instance) closeAll() {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -160,21 +161,17 @@ func (j *jobs) tell(change func()) {
 	j.mu.Lock()
 	change()
 	j.mu.Unlock()
-	select {
-	case j.news <- struct{}{}:
-	default:
-	}
+	wake.Up(j.news)
 }
 
 // keepReporting sends one report at a time, so outcomes gather while the last one is committed. It
 // returns when ctx ends, or when finished is closed and all outcomes are confirmed.
 func (j *jobs) keepReporting(ctx context.Context, finished <-chan struct{}) {
-	renew := time.NewTicker(capability.ReportEvery)
-	defer renew.Stop()
+	renew := time.Tick(capability.ReportEvery)
 	for last := false; !last; {
 		select {
 		case <-j.news:
-		case <-renew.C:
+		case <-renew:
 		case <-finished:
 			last = true
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -71,18 +72,12 @@ const noteFuelEvery = time.Second
 // noteFuel records used fuel in the journal, so that a crash of the node doesn't refill the
 // budgets. A crash loses at most the fuel used in the last second, or a hundredth of the budget.
 func (a *Agent) noteFuel(ctx context.Context) error {
-	ticker := time.NewTicker(noteFuelEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-ticker.C:
-			for _, i := range a.budgeted() {
-				a.recorder.noteUsage(i)
-			}
+	for retry.Pause(ctx, noteFuelEvery) {
+		for _, i := range a.budgeted() {
+			a.recorder.noteUsage(i)
 		}
 	}
+	return ctx.Err()
 }
 
 // budgeted returns the live instances that have a fuel budget.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 const (
@@ -49,10 +50,7 @@ func (p *preparer) want(wanted []modulestore.Hash) (ready []string) {
 			ready = append(ready, string(h))
 		}
 	}
-	select {
-	case p.more <- struct{}{}:
-	default:
-	}
+	wake.Up(p.more)
 	return ready
 }
 

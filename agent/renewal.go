@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // When a secret changes, an instance keeps its id and its spec, and only its guests are replaced.
@@ -48,10 +49,7 @@ func (i *instance) offer(t *trial) {
 		t.failure <- ""
 		return
 	}
-	select {
-	case s.renewed <- struct{}{}:
-	default:
-	}
+	wake.Up(s.renewed)
 	if s.interrupt == nil { // no guest runs, so nothing can get worse
 		t.failure <- ""
 		return

@@ -178,10 +178,7 @@ func (s *reportStream) run(ctx context.Context) {
 func (s *reportStream) report(ctx context.Context) (greeted bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	conn, err := s.reports.peers.Conn(s.voter.NodeID, s.voter.Addr)
-	if err != nil {
-		return false, err
-	}
+	conn := s.reports.peers.Conn(s.voter.NodeID, s.voter.Addr)
 	patience := time.AfterFunc(ackTimeout, func() { cancel(errNoAck) })
 	defer patience.Stop()
 	stream, err := pb.NewControlPlaneServiceClient(conn).ReportStatus(ctx)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -101,18 +102,12 @@ func (a *Agent) retire(i *instance, rec *pb.Instance, event *pb.Event) {
 
 // sweep removes expired records until ctx ends.
 func (a *Agent) sweep(ctx context.Context) error {
-	ticker := time.NewTicker(sweepEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-ticker.C:
-			a.mu.Lock()
-			a.forgetLocked(time.Now())
-			a.mu.Unlock()
-		}
+	for retry.Pause(ctx, sweepEvery) {
+		a.mu.Lock()
+		a.forgetLocked(time.Now())
+		a.mu.Unlock()
 	}
+	return ctx.Err()
 }
 
 func (a *Agent) forgetLocked(now time.Time) {

@@ -51,10 +51,7 @@ func (s *schedule) claimOnce(at time.Time) (*pb.ClaimRunResponse, error) {
 	s.agent.mu.Lock()
 	leader := s.agent.leader
 	s.agent.mu.Unlock()
-	conn, err := s.agent.peers.Conn(leader.NodeID, leader.Addr)
-	if err != nil {
-		return nil, err
-	}
+	conn := s.agent.peers.Conn(leader.NodeID, leader.Addr)
 	rec := s.rec.Load()
 	decision, err := pb.NewScheduleServiceClient(conn).ClaimRun(ctx, &pb.ClaimRunRequest{InstanceId: s.id, Claim: &pb.Claim{
 		ScheduleId: fact.ScheduleID(rec), Holder: s.holder, DueAt: rec.GetScheduledRuns().GetNextAt(), ClaimedAt: timestamppb.New(at),

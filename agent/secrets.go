@@ -88,10 +88,7 @@ func (a *Agent) fetchSecrets(ctx context.Context, i *instance) (*environment, er
 	if leader.NodeID == "" {
 		return nil, rpc.Errorf(rpc.NoLeader, "node %s knows no leader", a.cfg.NodeName)
 	}
-	conn, err := a.peers.Conn(leader.NodeID, leader.Addr)
-	if err != nil {
-		return nil, err
-	}
+	conn := a.peers.Conn(leader.NodeID, leader.Addr)
 	ctx, cancel := context.WithTimeout(ctx, fetchSecretsWithin)
 	defer cancel()
 	resp, err := pb.NewSecretServiceClient(conn).FetchSecrets(ctx, &pb.FetchSecretsRequest{InstanceId: i.id, NodeId: a.cfg.NodeID})

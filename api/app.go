@@ -124,3 +124,18 @@ func FromRelease(r *pb.Release) Release {
 	}
 	return release
 }
+
+// Word returns the state for people, who would read "running" as the state of the app.
+func (r Release) Word() string {
+	switch {
+	case r.State == "failed" && r.CanceledBy != "":
+		return "canceled"
+	case len(r.FailedTasks) > 0:
+		return "task-failed"
+	case r.State != "running":
+		return r.State
+	case r.Removal:
+		return "removing"
+	}
+	return "deploying"
+}

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -158,7 +159,7 @@ func FromInstance(i *pb.Instance) Instance {
 		NodeName:   i.GetNodeName(),
 		ModuleHash: spec.GetModuleHash(),
 		Image:      imageOf(spec),
-		Status:     StatusName(shownStatus(i)),
+		Status:     StatusName(fact.ShownStatus(i)),
 		RestartPolicy: RestartPolicy{
 			PolicyType:     word(policy.GetPolicyType().String(), "POLICY_TYPE_"),
 			MaxRetries:     policy.GetMaxRetries(),
@@ -215,13 +216,6 @@ func FromInstance(i *pb.Instance) Instance {
 		ReportedStatus: StatusName(i.GetStatus()),
 		SilentSeconds:  i.GetSilentFor().AsDuration().Seconds(),
 	}
-}
-
-func shownStatus(i *pb.Instance) pb.InstanceStatus {
-	if i.GetSilentFor() != nil {
-		return pb.InstanceStatus_INSTANCE_STATUS_UNKNOWN
-	}
-	return i.GetStatus()
 }
 
 func fromUsage(u *pb.Usage) Usage {

@@ -281,11 +281,8 @@ func (s *swarm) register(ctx context.Context, a *simulated, clusterID string) er
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return rpc.Retry(ctx, func(ctx context.Context) error {
-		conn, err := s.peers.Conn("", s.nodes[0].RPC())
-		if err != nil {
-			return err
-		}
-		_, err = pb.NewControlPlaneServiceClient(conn).RegisterNode(ctx,
+		conn := s.peers.Conn("", s.nodes[0].RPC())
+		_, err := pb.NewControlPlaneServiceClient(conn).RegisterNode(ctx,
 			&pb.RegisterNodeRequest{Node: a.node, ClusterId: clusterID})
 		return err
 	})

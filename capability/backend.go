@@ -1,6 +1,7 @@
 package capability
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -223,9 +224,7 @@ func (b Backend) String() string {
 // Scrub removes the password or token from a text, such as an error of a client library.
 func (b Backend) Scrub(text string) string {
 	secret := b.Password
-	if secret == "" {
-		secret = b.User
-	}
+	secret = cmp.Or(secret, b.User)
 	if secret == "" {
 		return text
 	}

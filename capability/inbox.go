@@ -188,9 +188,8 @@ func (b *inbox) receive(ctx context.Context, id uint32, wait time.Duration) (
 			return 0, Message{}, "", errNoMessage
 		}
 		if timeout == nil {
-			timer := time.NewTimer(wait)
-			defer timer.Stop()
-			timeout = timer.C
+			timer := time.After(wait)
+			timeout = timer
 		}
 		select {
 		case <-changed:

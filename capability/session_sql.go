@@ -1,6 +1,7 @@
 package capability
 
 import (
+	"cmp"
 	"context"
 	"sync"
 )
@@ -141,9 +142,7 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 		return c, nil
 	}
 	name, own := id.Database, s.caller.Database()
-	if name == "" {
-		name = own
-	}
+	name = cmp.Or(name, own)
 	fresh := &connection{Connection: id, dialect: engine.Dialect(), mayWrite: right.has(SQLWrite)}
 	fresh.conn = engine.Connect(name, name == own)
 	if c != nil { // a revocation has ended it

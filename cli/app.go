@@ -106,7 +106,7 @@ func listApps(ctx context.Context, c *client.Client) error {
 		for _, one := range app.Components {
 			running, count, routes = running+one.Running, count+one.Count, append(routes, one.HTTP...)
 		}
-		newest, state := app.Releases[0], releaseState(app.Releases[0])
+		newest, state := app.Releases[0], app.Releases[0].Word()
 		if app.Maintenance && newest.EndedAt != nil {
 			state = "maintenance"
 		}
@@ -128,21 +128,6 @@ func releaseNumber(app api.App) string {
 	return fmt.Sprint(app.Release)
 }
 
-// releaseState avoids the word running, which people read as the state of the app.
-func releaseState(r api.Release) string {
-	switch {
-	case r.State == "failed" && r.CanceledBy != "":
-		return "canceled"
-	case len(r.FailedTasks) > 0:
-		return "task-failed"
-	case r.State != "running":
-		return r.State
-	case r.Removal:
-		return "removing"
-	}
-	return "deploying"
-}
-
 func inspectApp(ctx context.Context, c *client.Client) error {
 	app, err := namedApp(ctx, c, 1)
 	if err != nil {
@@ -162,7 +147,7 @@ func inspectApp(ctx context.Context, c *client.Client) error {
 	}
 	if r := app.Releases[0]; r.Number != app.Release || len(r.FailedTasks) > 0 {
 		all = append(all, output.Field{
-			Name: fmt.Sprint("release ", r.Number), Value: releaseState(r) + ": " + deploy.ReleaseSummary(r),
+			Name: fmt.Sprint("release ", r.Number), Value: r.Word() + ": " + deploy.ReleaseSummary(r),
 		})
 	}
 	if err := output.Fields(c.IO.Out, all); err != nil {
@@ -196,7 +181,7 @@ func listReleases(ctx context.Context, c *client.Client) error {
 	var rows [][]string
 	for _, r := range app.Releases {
 		rows = append(rows, []string{
-			fmt.Sprint(r.Number), releaseState(r), output.Moment(r.StartedAt), r.DeployedBy, deploy.ReleaseSummary(r),
+			fmt.Sprint(r.Number), r.Word(), output.Moment(r.StartedAt), r.DeployedBy, deploy.ReleaseSummary(r),
 		})
 	}
 	return output.Table(c.IO.Out, []output.Column{

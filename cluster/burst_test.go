@@ -22,7 +22,7 @@ import (
 
 // silentRoster returns the roster of a node that doesn't run.
 func silentRoster() *roster {
-	return newRoster(Config{NodeID: "us", NodeName: "us"}.withDefaults(), newChanges(), &idKeeper{news: newSignal()})
+	return newRoster(Config{NodeID: "us", NodeName: "us"}.withDefaults(), newChanges(), &idKeeper{news: make(chan struct{}, 1)})
 }
 
 func idOf(name string) string { return uuid.NewSHA1(uuid.NameSpaceOID, []byte(name)).String() }

@@ -55,16 +55,3 @@ func (c *changes) wakeSoon() {
 		}
 	})
 }
-
-// signal holds a token while one loop has work to do.
-type signal chan struct{}
-
-func newSignal() signal { return make(signal, 1) }
-
-// raise leaves a token. It never waits.
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default: // there is already a token
-	}
-}

@@ -71,8 +71,7 @@ func (c *claimChecker) run(ctx context.Context) error {
 // rest waits for askAgain, or until this node has switched from the given seat, which may have been
 // why a question failed.
 func (c *claimChecker) rest(ctx context.Context, from *seat) {
-	enough := time.NewTimer(askAgain)
-	defer enough.Stop()
+	enough := time.After(askAgain)
 	for {
 		changed := c.changes.next()
 		if c.seats.current() != from {
@@ -80,7 +79,7 @@ func (c *claimChecker) rest(ctx context.Context, from *seat) {
 		}
 		select {
 		case <-changed:
-		case <-enough.C:
+		case <-enough:
 			return
 		case <-ctx.Done():
 			return

@@ -43,7 +43,7 @@ func New(cfg Config, fsm *raftfsm.FSM, openStream func() StreamLayer) (*Cluster,
 	if err != nil {
 		return nil, err
 	}
-	changes, news, metrics := newChanges(), newSignal(), newMetrics()
+	changes, news, metrics := newChanges(), make(chan struct{}, 1), newMetrics()
 	// Who founds a cluster alone knows no other nodes before. So this one did it already, even if its
 	// log and cluster id are lost.
 	founded := len(peers.addresses()) > 0 && (cfg.Founder || cfg.BootstrapExpect == 0)

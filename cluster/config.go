@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -83,21 +84,11 @@ const (
 type StreamLayer = raftlink.StreamLayer
 
 func (c Config) withDefaults() Config {
-	if c.Voters == 0 {
-		c.Voters = 3
-	}
-	if c.MinVoters == 0 {
-		c.MinVoters = 3
-	}
-	if c.GossipProfile == "" {
-		c.GossipProfile = ProfileLAN
-	}
-	if c.TimingMultiplier == 0 {
-		c.TimingMultiplier = 1
-	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Voters = cmp.Or(c.Voters, 3)
+	c.MinVoters = cmp.Or(c.MinVoters, 3)
+	c.GossipProfile = cmp.Or(c.GossipProfile, ProfileLAN)
+	c.TimingMultiplier = cmp.Or(c.TimingMultiplier, 1)
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c
 }
 

@@ -11,12 +11,13 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // idKeeper holds the cluster's id, and knows whether this node may still found a cluster.
 type idKeeper struct {
 	path string
-	news signal // raised when the id becomes known
+	news chan struct{} // raised when the id becomes known
 	log  *slog.Logger
 	kept string // the id on disk; only keep uses it
 
@@ -25,7 +26,7 @@ type idKeeper struct {
 	founded bool // this node has or had Raft state, a cluster id or, as a founder, peers
 }
 
-func openIDKeeper(path string, founded bool, news signal, log *slog.Logger) (*idKeeper, error) {
+func openIDKeeper(path string, founded bool, news chan struct{}, log *slog.Logger) (*idKeeper, error) {
 	raw, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("read the cluster's id: %w", err)
@@ -53,7 +54,7 @@ func (k *idKeeper) learn(id string) {
 		return
 	}
 	k.id = id
-	k.news.raise()
+	wake.Up(k.news)
 }
 
 // keep writes the cluster's id to disk. After a restart, this node can then reject other clusters

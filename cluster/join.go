@@ -64,19 +64,16 @@ func (j *joiner) run(ctx context.Context) error {
 // pause waits until it is time to dial again. It returns false if ctx ends first.
 func (j *joiner) pause(ctx context.Context, wait *retry.Backoff) bool {
 	for {
-		timer := time.NewTimer(wait.NextBackOff())
 		select {
-		case <-timer.C:
+		case <-time.After(wait.NextBackOff()):
 			return true
 		case <-j.roster.redial:
 			// All nodes notice the death together, but one that dials the returned node is enough.
 			// The random delay lets most of them hear of it first.
 			wait.Reset()
 		case <-ctx.Done():
-			timer.Stop()
 			return false
 		}
-		timer.Stop()
 	}
 }
 
@@ -89,15 +86,12 @@ func (j *joiner) waitNamed(ctx context.Context) bool {
 		if voters := j.seats.configuredVoters(); j.id.get() != "" || len(voters) != 1 || voters[0] != j.cfg.NodeID {
 			return true
 		}
-		look := time.NewTimer(100 * time.Millisecond) // some changes of the log don't wake this loop
 		select {
 		case <-changed:
-		case <-look.C:
+		case <-time.After(100 * time.Millisecond): // some changes of the log don't wake this loop
 		case <-ctx.Done():
-			look.Stop()
 			return false
 		}
-		look.Stop()
 	}
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -44,9 +45,7 @@ func (o *overview) leadership() Leadership {
 		return Leadership{}
 	}
 	addr := told.Addr
-	if addr == "" {
-		addr = m.RPCAddr
-	}
+	addr = cmp.Or(addr, m.RPCAddr)
 	return Leadership{NodeID: told.NodeID, Addr: addr, Term: told.Term, Hinted: true}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // Quorum identifies one of the quorums that a cluster has had. Generation counts how often an
@@ -145,7 +146,7 @@ func (k *seatKeeper) sit(q Quorum) error {
 	}
 	k.seat.Store(s)
 	k.roster.advance(q)
-	k.news.raise()
+	wake.Up(k.news)
 	k.changes.wake()
 	return nil
 }

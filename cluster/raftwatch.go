@@ -16,7 +16,7 @@ type raftWatch struct {
 	fsm      *raftfsm.FSM
 	metrics  *metrics
 	changes  *changes
-	news     signal // raised when there is something to announce
+	news     chan struct{} // raised when there is something to announce
 	id       *idKeeper
 	seats    *seatKeeper
 	overview *overview

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // roster holds what gossip says about the nodes, and which quorum and leader exist for certain.
@@ -21,7 +22,7 @@ type roster struct {
 	cfg     Config
 	changes *changes
 	id      *idKeeper
-	redial  signal // raised when a node can be dialed at its new address
+	redial  chan struct{} // raised when a node can be dialed at its new address
 
 	mu      sync.Mutex         // guards the fields below
 	members map[string]*member // by node id
@@ -43,7 +44,7 @@ func (h hint) replaces(known hint) bool {
 
 func newRoster(cfg Config, changes *changes, id *idKeeper) *roster {
 	return &roster{
-		cfg: cfg, changes: changes, id: id, redial: newSignal(), members: map[string]*member{}, moved: map[string]string{},
+		cfg: cfg, changes: changes, id: id, redial: make(chan struct{}, 1), members: map[string]*member{}, moved: map[string]string{},
 	}
 }
 
@@ -109,7 +110,7 @@ func (r *roster) saw(n *memberlist.Node, state string) {
 	if state == stateAlive {
 		delete(r.moved, n.Name)
 	} else if r.moved[n.Name] != "" {
-		r.redial.raise()
+		wake.Up(r.redial)
 	}
 	// So is news of a leader or a quorum, which the claimChecker confirms.
 	told := hint{NodeID: meta.GetLeaderId(), Term: meta.GetLeaderTerm()}

@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
 
@@ -46,7 +47,7 @@ type seatKeeper struct {
 	peers      *peerFile
 	metrics    *metrics
 	changes    *changes
-	news       signal // raised when the seat or diskFails has changed
+	news       chan struct{} // raised when the seat or diskFails has changed
 	id         *idKeeper
 	roster     *roster
 
@@ -141,7 +142,7 @@ func (k *seatKeeper) cut(cut bool) {
 		k.metrics.hangs.Inc()
 	}
 	k.diskFails.Store(cut)
-	k.news.raise()
+	wake.Up(k.news)
 }
 
 // close stops Raft and closes its log. A second call does nothing.

@@ -61,12 +61,11 @@ func (b *board) describe(routes []*pb.RouteStatus) {
 // keepBoard completes one time bin per [vitals.Period] until ctx ends. A node that isn't a voter
 // receives no reports, so it keeps nothing.
 func (s *Server) keepBoard(ctx context.Context) {
-	tick := time.NewTicker(vitals.Period)
-	defer tick.Stop()
+	tick := time.Tick(vitals.Period)
 	var warned []string
 	for {
 		select {
-		case <-tick.C:
+		case <-tick:
 		case <-ctx.Done():
 			return
 		}

@@ -165,11 +165,9 @@ func (ls *leases) waitEnded(ctx context.Context, spec *pb.InstanceSpec) error {
 		if wait <= 0 {
 			return nil
 		}
-		timer := time.NewTimer(wait)
 		select {
-		case <-timer.C:
+		case <-time.After(wait):
 		case <-ctx.Done():
-			timer.Stop()
 			return rpc.Errorf(rpc.Timeout,
 				"the instance must not run twice (on_partition stop), and a node that was lost or has not "+
 					"reported yet may still run it; try again: %w", ctx.Err())

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"slices"
 	"sync"
@@ -66,20 +65,10 @@ func (k *copyKeeper) pullCopies(ctx context.Context, voter cluster.Member, of []
 // pullCopiesWith is like pullCopies, but passes the copies to take.
 func (k *copyKeeper) pullCopiesWith(ctx context.Context, voter cluster.Member, of []string,
 	take func(head *pb.ListCopiesResponse, silentFor time.Duration, all []*pb.Instance)) (orphans orphanList, err error) {
-	conn, err := k.peers.Conn(voter.NodeID, voter.RPCAddr)
-	if err != nil {
-		return orphans, err
-	}
-	stream, err := pb.NewControlPlaneServiceClient(conn).ListCopies(ctx, &pb.ListCopiesRequest{NodeIds: of})
-	if err != nil {
-		return orphans, err
-	}
+	conn := k.peers.Conn(voter.NodeID, voter.RPCAddr)
 	var all []*pb.Instance
-	for {
-		piece, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return orphans, nil
-		}
+	stream, err := pb.NewControlPlaneServiceClient(conn).ListCopies(ctx, &pb.ListCopiesRequest{NodeIds: of})
+	for piece, err := range rpc.Messages(stream, err) {
 		if err != nil {
 			return orphans, err
 		}
@@ -96,6 +85,7 @@ func (k *copyKeeper) pullCopiesWith(ctx context.Context, voter cluster.Member, o
 		}
 		all = nil
 	}
+	return orphans, nil
 }
 
 // orphanList is a voter's list of the instances that no node has.
@@ -211,24 +201,14 @@ func (k *copyKeeper) followEpochs(ctx context.Context) {
 
 // pullFrom fetches one agent's list, unless the ledger is up to date.
 func (k *copyKeeper) pullFrom(ctx context.Context, fence *pb.Fence, m cluster.Member) error {
-	agent, err := k.nodes.agent(m)
-	if err != nil {
-		return err
-	}
+	agent := k.nodes.agent(m)
 	known := k.ledger.Position(m.NodeID)
+	var at ledger.Position
+	var all []*pb.Instance
 	stream, err := agent.ListInstances(ctx, &pb.NodeAgentServiceListInstancesRequest{
 		Fence: fence, HaveBootId: known.BootID, HaveSeq: known.Seq,
 	})
-	if err != nil {
-		return err
-	}
-	var at ledger.Position
-	var all []*pb.Instance
-	for {
-		page, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			break
-		}
+	for page, err := range rpc.Messages(stream, err) {
 		if err != nil {
 			return err
 		}

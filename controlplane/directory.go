@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
@@ -46,10 +45,7 @@ func (d *directory) lastKnown(nodeID string) (m cluster.Member, ok bool) {
 }
 
 func (d *directory) askAbout(ctx context.Context, voter cluster.Member, req *pb.CheckNodeRequest) (*pb.CheckNodeResponse, error) {
-	conn, err := d.peers.Conn(voter.NodeID, voter.RPCAddr)
-	if err != nil {
-		return nil, err
-	}
+	conn := d.peers.Conn(voter.NodeID, voter.RPCAddr)
 	return pb.NewControlPlaneServiceClient(conn).CheckNode(ctx, req)
 }
 
@@ -66,12 +62,8 @@ func (d *directory) notLeading() error {
 }
 
 // agent returns a client of a node's agent.
-func (d *directory) agent(m cluster.Member) (pb.NodeAgentServiceClient, error) {
-	conn, err := d.peers.Conn(m.NodeID, m.RPCAddr)
-	if err != nil {
-		return nil, fmt.Errorf("node %s: %w", m.Name, err)
-	}
-	return pb.NewNodeAgentServiceClient(conn), nil
+func (d *directory) agent(m cluster.Member) pb.NodeAgentServiceClient {
+	return pb.NewNodeAgentServiceClient(d.peers.Conn(m.NodeID, m.RPCAddr))
 }
 
 // member returns what gossip knows of a node.

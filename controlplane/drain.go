@@ -173,13 +173,11 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error)
 // start there says why.
 func (mv *mover) compileOn(ctx context.Context, nodeID string, i *pb.Instance) {
 	m, _ := mv.nodes.member(nodeID)
-	conn, err := mv.peers.Conn(m.NodeID, m.RPCAddr)
-	if err == nil {
-		_, err = pb.NewModuleServiceClient(conn).EnsureModule(ctx, &pb.EnsureModuleRequest{
-			Fence: mv.term.fence, ModuleHash: i.GetSpec().GetModuleHash(), Compile: true,
-			Sources: mv.modules.moduleSources(i.GetSpec(), []string{i.GetNodeId()}),
-		})
-	}
+	conn := mv.peers.Conn(m.NodeID, m.RPCAddr)
+	_, err := pb.NewModuleServiceClient(conn).EnsureModule(ctx, &pb.EnsureModuleRequest{
+		Fence: mv.term.fence, ModuleHash: i.GetSpec().GetModuleHash(), Compile: true,
+		Sources: mv.modules.moduleSources(i.GetSpec(), []string{i.GetNodeId()}),
+	})
 	if err != nil {
 		mv.log.WarnContext(ctx, "a node did not compile a module before a move", "peer", m.Name, "err", err)
 	}

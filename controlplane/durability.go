@@ -62,10 +62,7 @@ func (od *orders) confirmOn(ctx context.Context, m cluster.Member, known []*pb.I
 // instances, on its disk, and a majority of the voters has them too.
 func (od *orders) vouchedFor(ctx context.Context, m cluster.Member,
 	known []*pb.Instance) (sure []*pb.Instance, err error) {
-	agent, err := od.nodes.agent(m)
-	if err != nil {
-		return nil, err
-	}
+	agent := od.nodes.agent(m)
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	generations := map[string]uint64{}

@@ -138,10 +138,7 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 	if err := s.registry.checkRevoked(i.GetGrants(), order.GetRevoke()); err != nil {
 		return nil, err
 	}
-	agent, err := s.agent(m)
-	if err != nil {
-		return nil, err
-	}
+	agent := s.agent(m)
 	order.InstanceId, order.Generation = id, i.GetGeneration()
 	resp, err := witnessed(ctx, l.term, m.NodeID, func(ctx context.Context, fence *pb.Fence) (*pb.ChangeGrantsResponse, error) {
 		order.Fence = fence

@@ -186,10 +186,7 @@ func (iv *inventory) askModuleService(ctx context.Context, m cluster.Member,
 	if !reachable(m) {
 		return rpc.Errorf(rpc.CommunicationFailure, "the node is %s", m.State)
 	}
-	conn, err := iv.peers.Conn(m.NodeID, m.RPCAddr)
-	if err != nil {
-		return err
-	}
+	conn := iv.peers.Conn(m.NodeID, m.RPCAddr)
 	ctx, cancel := context.WithTimeout(ctx, askModulesTimeout)
 	defer cancel()
 	return call(ctx, m, pb.NewModuleServiceClient(conn))

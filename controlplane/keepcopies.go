@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/internal/keptfile"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -46,12 +47,7 @@ func newCopiesFile() *copiesFile {
 	return &copiesFile{wanted: make(chan struct{}, 1), written: make(chan struct{})}
 }
 
-func (f *copiesFile) wake() {
-	select {
-	case f.wanted <- struct{}{}:
-	default:
-	}
-}
+func (f *copiesFile) wake() { wake.Up(f.wanted) }
 
 func (f *copiesFile) wrote(has map[string]ledger.Position) {
 	f.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -28,15 +29,8 @@ const (
 // keepOrphans synchronizes this node's orphans with the leader's, while this node is a voter.
 // settled reports whether this node leads and has recovered.
 func (k *copyKeeper) keepOrphans(ctx context.Context, settled func() bool) {
-	tick := time.NewTicker(orphansEvery)
-	defer tick.Stop()
 	doubted := map[string]struct{}{} // ids that were missing from the leader's last list
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for retry.Pause(ctx, orphansEvery) {
 		k.ledger.ForgetLost(time.Now())
 		if settled() {
 			k.orphansAge.lower(0)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -23,10 +24,7 @@ import (
 func (s *Server) FollowLogs(req *pb.FollowLogsRequest, stream pb.ControlPlaneService_FollowLogsServer) error {
 	ctx := stream.Context()
 	// through this node's own server, which forwards to the leader
-	self, err := s.peers.Conn(s.cfg.NodeID, s.cfg.RPCAddr)
-	if err != nil {
-		return err
-	}
+	self := s.peers.Conn(s.cfg.NodeID, s.cfg.RPCAddr)
 	asked := &pb.QueryInstanceRequest{Ref: req.GetRef()}
 	found, err := pb.NewControlPlaneServiceClient(self).QueryInstance(rpc.AcceptCopy(ctx), asked)
 	if err != nil {
@@ -67,10 +65,7 @@ const memberCheck = 500 * time.Millisecond
 func (s *Server) passLogs(
 	m cluster.Member, i *pb.Instance, req *pb.FollowLogsRequest, stream pb.ControlPlaneService_FollowLogsServer,
 ) error {
-	agent, err := s.agent(m)
-	if err != nil {
-		return err
-	}
+	agent := s.agent(m)
 	ctx, done := s.whileReachable(stream.Context(), m)
 	defer done()
 	logs, err := agent.StreamLogs(ctx, &pb.StreamLogsRequest{
@@ -102,14 +97,7 @@ func (s *Server) whileReachable(ctx context.Context, m cluster.Member) (_ contex
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		tick := time.NewTicker(memberCheck)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				return
-			}
+		for retry.Pause(ctx, memberCheck) {
 			if now, ok := s.member(m.NodeID); !ok || !reachable(now) {
 				cancel(rpc.Errorf(rpc.CommunicationFailure, "node %s can't be reached any more", m.Name))
 				return
@@ -158,19 +146,8 @@ func (s *Server) keeperOf(ctx context.Context, instanceID string) (keeper cluste
 
 // lastOutput returns when an instance has written the last line that a node has, or a zero time.
 func (s *Server) lastOutput(ctx context.Context, m cluster.Member, instanceID string) (at time.Time, err error) {
-	agent, err := s.agent(m)
-	if err != nil {
-		return at, err
-	}
-	logs, err := agent.StreamLogs(ctx, &pb.StreamLogsRequest{InstanceId: instanceID, Tail: 1})
-	if err != nil {
-		return at, err
-	}
-	for {
-		some, err := logs.Recv()
-		if errors.Is(err, io.EOF) {
-			return at, nil
-		}
+	agent := s.agent(m)
+	for some, err := range rpc.Messages(agent.StreamLogs(ctx, &pb.StreamLogsRequest{InstanceId: instanceID, Tail: 1})) {
 		if err != nil {
 			return at, err
 		}
@@ -180,4 +157,5 @@ func (s *Server) lastOutput(ctx context.Context, m cluster.Member, instanceID st
 			}
 		}
 	}
+	return at, nil
 }

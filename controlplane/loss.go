@@ -332,11 +332,8 @@ func (k *copyKeeper) answers(ctx context.Context, m cluster.Member) bool {
 	deadline := time.Now().Add(callTimeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	agent, err := k.nodes.agent(m)
-	if err != nil {
-		return false
-	}
-	_, err = agent.QueryInstance(ctx, &pb.NodeAgentServiceQueryInstanceRequest{})
+	agent := k.nodes.agent(m)
+	_, err := agent.QueryInstance(ctx, &pb.NodeAgentServiceQueryInstanceRequest{})
 	code := rpc.CodeOf(err)
 	return err == nil || code == rpc.InstanceNotFound || code == rpc.InvalidRequest || time.Since(deadline) > lateBy
 }

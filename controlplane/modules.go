@@ -96,8 +96,7 @@ func (k *moduleKeeper) maintainModules() {
 // waitForRound waits for the next round, which comes early if the voters change or nodes have
 // fetched modules. It returns false when the leadership ends.
 func (k *moduleKeeper) waitForRound(changed, fetched <-chan struct{}, voters []string) bool {
-	again := time.NewTimer(k.interval)
-	defer again.Stop()
+	again := time.After(k.interval)
 	var settled <-chan time.Time
 	for {
 		select {
@@ -112,7 +111,7 @@ func (k *moduleKeeper) waitForRound(changed, fetched <-chan struct{}, voters []s
 			}
 		case <-settled:
 			return true
-		case <-again.C:
+		case <-again:
 			return true
 		case <-k.term.ctx.Done():
 			return false
@@ -230,17 +229,14 @@ func (k *moduleKeeper) repair(care *moduleRepairs, m cluster.Member, hash string
 }
 
 func (k *moduleKeeper) ensureModule(m cluster.Member, hash string, holders []cluster.Member) error {
-	conn, err := k.peers.Conn(m.NodeID, m.RPCAddr)
-	if err != nil {
-		return err
-	}
+	conn := k.peers.Conn(m.NodeID, m.RPCAddr)
 	sources := make([]*pb.ModuleSource, 0, len(holders))
 	for _, n := range rand.Perm(len(holders)) { //nolint:gosec // only so that not all fetch from the same
 		sources = append(sources, &pb.ModuleSource{NodeId: holders[n].NodeID, RpcAddr: holders[n].RPCAddr})
 	}
 	ctx, cancel := context.WithTimeoutCause(k.term.ctx, repairTimeout, errors.New("the node took too long to fetch the module"))
 	defer cancel()
-	_, err = pb.NewModuleServiceClient(conn).EnsureModule(ctx,
+	_, err := pb.NewModuleServiceClient(conn).EnsureModule(ctx,
 		&pb.EnsureModuleRequest{Fence: k.term.fence, ModuleHash: hash, Sources: sources})
 	return err
 }

@@ -49,10 +49,7 @@ func (od *orders) orderStart(ctx context.Context, nodeID string, spec *pb.Instan
 	if !ok {
 		return startOutcome{err: rpc.Errorf(rpc.CommunicationFailure, "node %s is no longer a member", nodeID)}
 	}
-	agent, err := od.nodes.agent(m)
-	if err != nil {
-		return startOutcome{err: err}
-	}
+	agent := od.nodes.agent(m)
 	for _, o := range orders {
 		o.InheritedRuns = fact.InheritedRuns(spec, od.ledger.Get)
 	}
@@ -124,10 +121,7 @@ type stopOrder struct {
 // later orders to start it; without moved, these instances are returned.
 func (od *orders) orderStop(ctx context.Context, m cluster.Member, instances []*pb.Instance,
 	how stopOrder) (unknown []*pb.Instance, err error) {
-	agent, err := od.nodes.agent(m)
-	if err != nil {
-		return nil, err
-	}
+	agent := od.nodes.agent(m)
 	known := map[string]struct{}{}
 	for _, part := range rpc.Parts(instances) { // the agent returns their records
 		order := &pb.NodeAgentServiceStopInstanceRequest{Moved: how.moved}
@@ -170,11 +164,8 @@ func (od *orders) orderHold(ctx context.Context, i *pb.Instance) error {
 	if !ok || !reachable(m) {
 		return rpc.Errorf(rpc.CommunicationFailure, "node %s can't be reached", i.GetNodeName())
 	}
-	agent, err := od.nodes.agent(m)
-	if err != nil {
-		return err
-	}
-	_, err = agent.StopInstance(ctx, &pb.NodeAgentServiceStopInstanceRequest{
+	agent := od.nodes.agent(m)
+	_, err := agent.StopInstance(ctx, &pb.NodeAgentServiceStopInstanceRequest{
 		Fence: od.term.fenceFor(m.NodeID), InstanceIds: []string{i.GetInstanceId()}, Hold: true,
 	})
 	return err

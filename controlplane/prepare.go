@@ -119,10 +119,7 @@ func (k *moduleKeeper) expectLoss(nodeID string) {
 }
 
 func (k *moduleKeeper) loadModules(ctx context.Context, m cluster.Member, modules []string) error {
-	conn, err := k.peers.Conn(m.NodeID, m.RPCAddr)
-	if err != nil {
-		return err
-	}
+	conn := k.peers.Conn(m.NodeID, m.RPCAddr)
 	for _, hash := range modules {
 		req := &pb.EnsureModuleRequest{Fence: k.term.fence, ModuleHash: hash, Load: true}
 		if _, err := pb.NewModuleServiceClient(conn).EnsureModule(ctx, req); err != nil {

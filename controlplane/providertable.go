@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
@@ -22,12 +23,7 @@ const mostPlaces = 5
 var placesSeed = maphash.MakeSeed()
 
 // triggerTable triggers an update of the provider table on all nodes.
-func (k *providerKeeper) triggerTable() {
-	select {
-	case k.moreProviders <- struct{}{}:
-	default: // an update is pending already
-	}
-}
+func (k *providerKeeper) triggerTable() { wake.Up(k.moreProviders) }
 
 // table is the provider table at one moment.
 type table struct {
@@ -141,10 +137,7 @@ func (k *providerKeeper) sendTable(ctx context.Context, sent map[string]*pb.SetP
 
 func (k *providerKeeper) sendTableTo(ctx context.Context, m cluster.Member, table *pb.SetProvidersRequest,
 	version uint64) error {
-	agent, err := k.nodes.agent(m)
-	if err != nil {
-		return err
-	}
+	agent := k.nodes.agent(m)
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	resp, err := agent.SetProviders(ctx, &pb.SetProvidersRequest{

@@ -121,14 +121,13 @@ func (s *Server) ListMembers(ctx context.Context, req *pb.ListMembersRequest) (*
 	if leader := s.cluster.Leadership(); !req.GetLocal() && !leader.Self && leader.Addr != "" {
 		ctx, cancel := context.WithTimeout(ctx, askLeaderTimeout)
 		defer cancel()
-		if conn, err := s.peers.Conn(leader.NodeID, leader.Addr); err == nil {
-			resp, err := pb.NewControlPlaneServiceClient(conn).ListMembers(ctx, &pb.ListMembersRequest{Local: true})
-			if err == nil {
-				return resp, nil
-			}
-			s.cfg.Log.DebugContext(ctx, "the leader did not list the members; answering with this node's data",
-				"addr", leader.Addr, "err", err)
+		conn := s.peers.Conn(leader.NodeID, leader.Addr)
+		resp, err := pb.NewControlPlaneServiceClient(conn).ListMembers(ctx, &pb.ListMembersRequest{Local: true})
+		if err == nil {
+			return resp, nil
 		}
+		s.cfg.Log.DebugContext(ctx, "the leader did not list the members; answering with this node's data",
+			"addr", leader.Addr, "err", err)
 	}
 	members := s.members()
 	return &pb.ListMembersResponse{Members: members, Warnings: s.warnings(members)}, nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -58,8 +59,7 @@ type recovery struct {
 // has passed. Before it closes l.recovered, collect asks the other voters for their copies of the
 // nodes that have not answered.
 func (r *recovery) collect() {
-	window := time.NewTimer(r.recoveryWindow)
-	defer window.Stop()
+	window := time.After(r.recoveryWindow)
 	var g errgroup.Group
 	g.SetLimit(collectAtOnce)
 	defer func() { _ = g.Wait() }() // they return no errors: failures are retried
@@ -102,7 +102,7 @@ func (r *recovery) collect() {
 			look = true
 		case <-again:
 			look = true
-		case <-window.C:
+		case <-window:
 			if !asked {
 				copied, asked = r.collectCopies(), true
 			}
@@ -121,10 +121,7 @@ func (r *recovery) askSome(g *errgroup.Group, todo []cluster.Member, answered ch
 		}
 		ask := func() error {
 			r.ask(m)
-			select {
-			case answered <- struct{}{}:
-			default:
-			}
+			wake.Up(answered)
 			return nil
 		}
 		if !g.TryGo(ask) {
@@ -190,10 +187,8 @@ func (r *recovery) ask(m cluster.Member) {
 		return
 	}
 	r.log.Debug("an agent did not list its instances; retrying", "peer", m.Name, "addr", m.RPCAddr, "err", err)
-	pause := time.NewTimer(collectAgain)
-	defer pause.Stop()
 	select {
-	case <-pause.C:
+	case <-time.After(collectAgain):
 	case <-r.term.ctx.Done():
 	}
 }
@@ -219,14 +214,7 @@ func refusedConnection(err error) bool {
 }
 
 // recovering reports whether the ledger is still being rebuilt.
-func (r *recovery) recovering() bool {
-	select {
-	case <-r.recovered:
-		return false
-	default:
-		return true
-	}
-}
+func (r *recovery) recovering() bool { return !wake.Closed(r.recovered) }
 
 // waitRecovered waits until recovery is over.
 func (r *recovery) waitRecovered(ctx context.Context) error {

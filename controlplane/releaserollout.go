@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -105,10 +106,7 @@ func (r *releaseRollout) End(state pb.UpdateState, notUndone map[string]*pb.Star
 		r.announce(event)
 	}
 	if len(rel.GetTasks()) > 0 {
-		select {
-		case r.moreTasks <- struct{}{}:
-		default: // the leader is about to look at all apps
-		}
+		wake.Up(r.moreTasks)
 	}
 }
 

@@ -114,10 +114,7 @@ func (ro *rollouts) canAnswer(named []*pb.Instance) bool {
 		return false
 	}
 	m, _ := ro.nodes.member(named[n].GetNodeId())
-	agent, err := ro.nodes.agent(m)
-	if err != nil {
-		return false
-	}
+	agent := ro.nodes.agent(m)
 	ctx, cancel := context.WithTimeout(ro.term.ctx, callTimeout)
 	defer cancel()
 	resp, err := agent.TryInstance(ctx, &pb.TryInstanceRequest{InstanceId: named[n].GetInstanceId()})

@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -83,12 +84,7 @@ func (rt *router) forget(nodeID string) {
 }
 
 // again makes the leader look at the routes again.
-func (rt *router) again() {
-	select {
-	case rt.more <- struct{}{}:
-	default: // the routes are about to be sent
-	}
-}
+func (rt *router) again() { wake.Up(rt.more) }
 
 // keepRoutes keeps the HTTP routes of all nodes up to date, while this node leads. After each round
 // it calls then, which may add work that ends with the leadership.
@@ -171,13 +167,10 @@ func (rt *router) has(nodeID string, table *pb.SetRoutesRequest) bool {
 }
 
 func (rt *router) sendRoutesTo(ctx context.Context, m cluster.Member, table *pb.SetRoutesRequest) error {
-	conn, err := rt.peers.Conn(m.NodeID, m.RPCAddr)
-	if err != nil {
-		return err
-	}
+	conn := rt.peers.Conn(m.NodeID, m.RPCAddr)
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	_, err = pb.NewIngressServiceClient(conn).SetRoutes(ctx, &pb.SetRoutesRequest{
+	_, err := pb.NewIngressServiceClient(conn).SetRoutes(ctx, &pb.SetRoutesRequest{
 		Fence: rt.term.fenceFor(m.NodeID), Routes: table.GetRoutes(), Version: table.GetVersion(),
 	})
 	if err != nil && status.Code(err) != codes.Unimplemented { // then its version has no ingress

@@ -95,10 +95,7 @@ func (c *scheduleService) ask(ctx context.Context, voterID string, claim *pb.Cla
 	if !reachable(m) {
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "node %s can't be reached", m.Name)
 	}
-	conn, err := c.server.peers.Conn(m.NodeID, m.RPCAddr)
-	if err != nil {
-		return nil, err
-	}
+	conn := c.server.peers.Conn(m.NodeID, m.RPCAddr)
 	resp, err := pb.NewScheduleServiceClient(conn).KeepClaim(ctx, &pb.KeepClaimRequest{Claim: claim})
 	return resp.GetEarlier(), err
 }

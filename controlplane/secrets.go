@@ -289,13 +289,10 @@ func (r renewer) renewAll(name string) {
 
 func (r renewer) renew(i *pb.Instance) error {
 	m, _ := r.server.member(i.GetNodeId())
-	agent, err := r.server.agent(m)
-	if err != nil {
-		return err
-	}
+	agent := r.server.agent(m)
 	ctx, cancel := context.WithTimeout(r.lead.ctx, renewalWithin)
 	defer cancel()
-	_, err = agent.RenewSecrets(ctx, &pb.RenewSecretsRequest{Fence: r.lead.fence, InstanceId: i.GetInstanceId()})
+	_, err := agent.RenewSecrets(ctx, &pb.RenewSecretsRequest{Fence: r.lead.fence, InstanceId: i.GetInstanceId()})
 	return err
 }
 

@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -65,15 +66,9 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	if c.RecoveryWindow == 0 {
-		c.RecoveryWindow = 2 * time.Second
-	}
-	if c.NodeLossGrace == 0 {
-		c.NodeLossGrace = 2 * time.Second
-	}
-	if c.ModuleRound == 0 {
-		c.ModuleRound = 10 * time.Second
-	}
+	c.RecoveryWindow = cmp.Or(c.RecoveryWindow, 2*time.Second)
+	c.NodeLossGrace = cmp.Or(c.NodeLossGrace, 2*time.Second)
+	c.ModuleRound = cmp.Or(c.ModuleRound, 10*time.Second)
 	if c.Restoring == nil {
 		c.Restoring = func() error { return nil }
 	}
@@ -83,9 +78,7 @@ func (c Config) withDefaults() Config {
 	if c.DataCopies == nil {
 		c.DataCopies = func() ([]*pb.DataCopies, []string) { return nil, nil }
 	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c
 }
 

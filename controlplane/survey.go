@@ -2,8 +2,6 @@ package controlplane
 
 import (
 	"context"
-	"errors"
-	"io"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -11,6 +9,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // survey asks all agents that can be reached for their instances. A node without a vote has no
@@ -48,22 +47,12 @@ func (s *Server) survey(ctx context.Context, silent map[string]*pb.SilentNode) *
 
 // instancesOf returns the records of an agent.
 func (s *Server) instancesOf(ctx context.Context, m cluster.Member) (all []*pb.Instance, err error) {
-	agent, err := s.agent(m)
-	if err != nil {
-		return nil, err
-	}
-	stream, err := agent.ListInstances(ctx, &pb.NodeAgentServiceListInstancesRequest{})
-	if err != nil {
-		return nil, err
-	}
-	for {
-		page, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return all, nil
-		}
+	agent := s.agent(m)
+	for page, err := range rpc.Messages(agent.ListInstances(ctx, &pb.NodeAgentServiceListInstancesRequest{})) {
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, page.GetInstances()...)
 	}
+	return all, nil
 }

@@ -113,10 +113,7 @@ func (t *term) termOf(ctx context.Context, voterID string) (uint64, error) {
 	if !ok || !reachable(m) && t.nodes.replaced(m) {
 		return 0, rpc.Errorf(rpc.NodeNotFound, "node %s does not know node %q", t.nodes.selfName, voterID)
 	}
-	conn, err := t.peers.Conn(m.NodeID, m.RPCAddr)
-	if err != nil {
-		return 0, err
-	}
+	conn := t.peers.Conn(m.NodeID, m.RPCAddr)
 	resp, err := pb.NewControlPlaneServiceClient(conn).CheckTerm(ctx, &pb.CheckTermRequest{})
 	return resp.GetTerm(), err
 }

@@ -43,10 +43,7 @@ func (c *scheduleService) TriggerRun(ctx context.Context, req *pb.TriggerRunRequ
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "the node of %s can't be reached; try again", name)
 	}
 	m, _ := s.member(i.GetNodeId())
-	agent, err := s.agent(m)
-	if err != nil {
-		return nil, err
-	}
+	agent := s.agent(m)
 	resp, err := agent.StartRun(ctx,
 		&pb.StartRunRequest{Fence: l.fenceFor(m.NodeID), InstanceId: i.GetInstanceId(), TriggerId: req.GetTriggerId()})
 	return &pb.TriggerRunResponse{Instance: resp.GetInstance()}, rpc.UpgradeFirst(m.Name, err)

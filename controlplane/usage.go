@@ -161,10 +161,7 @@ func (u *usageReader) now(ctx context.Context, i *pb.Instance) (*pb.Instance, *p
 	}
 	ctx, cancel := context.WithTimeout(ctx, askUsageTimeout)
 	defer cancel()
-	agent, err := u.nodes.agent(m)
-	if err != nil {
-		return i, nil
-	}
+	agent := u.nodes.agent(m)
 	resp, err := agent.QueryInstance(ctx, &pb.NodeAgentServiceQueryInstanceRequest{InstanceId: i.GetInstanceId()})
 	if err != nil {
 		u.log.DebugContext(ctx, "agent didn't report an instance's usage in time; using its last report",

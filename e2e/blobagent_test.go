@@ -27,10 +27,7 @@ func blobsAs(t *testing.T, n *rig.Node, caller *pb.CapabilityCaller, voters []*r
 	t.Cleanup(func() { _ = peers.Close() })
 	var nodes []pb.BlobServiceClient
 	for _, voter := range voters {
-		conn, err := peers.Conn(nodeIdentity(t, voter).Node.ID, voter.RPC())
-		if err != nil {
-			t.Fatal(err)
-		}
+		conn := peers.Conn(nodeIdentity(t, voter).Node.ID, voter.RPC())
 		nodes = append(nodes, pb.NewBlobServiceClient(conn))
 	}
 	all := func() []pb.BlobServiceClient { return nodes }

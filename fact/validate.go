@@ -1,6 +1,7 @@
 package fact
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -86,9 +87,7 @@ func WithDefaults(s *pb.InstanceSpec) *pb.InstanceSpec {
 	if s.OnPartition == pb.OnPartition_ON_PARTITION_UNSPECIFIED {
 		s.OnPartition = pb.OnPartition_ON_PARTITION_KEEP
 	}
-	if s.MemoryLimitBytes == 0 {
-		s.MemoryLimitBytes = DefaultMemory
-	}
+	s.MemoryLimitBytes = cmp.Or(s.MemoryLimitBytes, DefaultMemory)
 	s.ScratchLimitBytes = proto.Uint64(ScratchLimit(s))
 	return s
 }

@@ -13,6 +13,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // maxUnwritten limits the bytes of an access log that wait to be written. Further lines are
@@ -56,10 +57,7 @@ func (l *accessLog) add(e entry) {
 		l.dropped++
 	}
 	l.mu.Unlock()
-	select {
-	case l.wake <- struct{}{}:
-	default: // it is already awake
-	}
+	wake.Up(l.wake)
 }
 
 // run writes the lines until ctx ends, and then the last ones.

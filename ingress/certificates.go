@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 )
 
@@ -44,15 +45,8 @@ func openCertificates(dir string, log *slog.Logger) (*certificates, error) {
 
 // watch reloads changed files until ctx ends.
 func (c *certificates) watch(ctx context.Context) {
-	tick := time.NewTicker(checkCertificates)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			c.report(c.reload())
-		case <-ctx.Done():
-			return
-		}
+	for retry.Pause(ctx, checkCertificates) {
+		c.report(c.reload())
 	}
 }
 

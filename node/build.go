@@ -132,10 +132,7 @@ func (n *node) openObservation(ctx context.Context) error {
 // openPort opens the port that gRPC, Raft and the connections between nodes share.
 func (n *node) openPort(context.Context) (err error) {
 	n.port, err = rpc.Listen(net.JoinHostPort(n.cfg.Bind, strconv.Itoa(n.cfg.RPCPort)), n.identity, n.cfg.Log)
-	if err != nil {
-		return err
-	}
-	n.conn, err = n.peers.Conn(n.id, n.addr(n.cfg.RPCPort))
+	n.conn = n.peers.Conn(n.id, n.addr(n.cfg.RPCPort))
 	n.self = pb.NewControlPlaneServiceClient(n.conn)
 	return err
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/operator"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 const (
@@ -64,15 +65,7 @@ func (r bugReport) writeMetrics(_ context.Context, w io.Writer, _ bool) error {
 
 // ownInstances calls each for every record of this node's agent.
 func (r bugReport) ownInstances(ctx context.Context, each func(*pb.Instance) error) error {
-	stream, err := r.agent.ListInstances(ctx, &pb.NodeAgentServiceListInstancesRequest{})
-	if err != nil {
-		return err
-	}
-	for {
-		page, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
+	for page, err := range rpc.Messages(r.agent.ListInstances(ctx, &pb.NodeAgentServiceListInstancesRequest{})) {
 		if err != nil {
 			return err
 		}
@@ -82,6 +75,7 @@ func (r bugReport) ownInstances(ctx context.Context, each func(*pb.Instance) err
 			}
 		}
 	}
+	return nil
 }
 
 // writeInstances writes the agent's records, one per line.
@@ -139,16 +133,8 @@ func (r bugReport) writeGuestOutput(ctx context.Context, w io.Writer, _ bool) er
 }
 
 func lastLines(ctx context.Context, agent pb.NodeAgentServiceClient, instanceID string) ([]byte, error) {
-	stream, err := agent.StreamLogs(ctx, &pb.StreamLogsRequest{InstanceId: instanceID, Tail: debugLines})
-	if err != nil {
-		return nil, err
-	}
 	var b bytes.Buffer
-	for {
-		resp, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return b.Bytes(), nil
-		}
+	for resp, err := range rpc.Messages(agent.StreamLogs(ctx, &pb.StreamLogsRequest{InstanceId: instanceID, Tail: debugLines})) {
 		if err != nil {
 			return b.Bytes(), err
 		}
@@ -157,4 +143,5 @@ func lastLines(ctx context.Context, agent pb.NodeAgentServiceClient, instanceID 
 				strings.ToValidUTF8(string(e.GetLine()), "\uFFFD"))
 		}
 	}
+	return b.Bytes(), nil
 }

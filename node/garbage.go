@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 const (
@@ -70,10 +72,7 @@ func notifyCollections(ctx context.Context, to chan<- struct{}) {
 	}
 	// The next collection finds that nothing refers to this.
 	runtime.AddCleanup(new([64]byte), func(to chan<- struct{}) {
-		select {
-		case to <- struct{}{}:
-		default:
-		}
+		wake.Up(to)
 		notifyCollections(ctx, to)
 	}, to)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // Pulse reports the node's health to a supervisor of the process.
@@ -46,9 +47,7 @@ type selfCheck struct {
 // everything else hangs. It doesn't check parts that wait for a disk or for other nodes: a restart
 // would not help them, and instances keep running meanwhile.
 func (c selfCheck) run(ctx context.Context) error {
-	tick := time.NewTicker(c.pulse.Every)
-	defer tick.Stop()
-	for {
+	for range wake.Every(ctx, c.pulse.Every) {
 		vitals, err := c.vitals(ctx)
 		switch {
 		case err == nil:
@@ -57,12 +56,8 @@ func (c selfCheck) run(ctx context.Context) error {
 			c.log.WarnContext(ctx,
 				"the node does not respond to its own health check; if that lasts, its supervisor restarts it", "err", err)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
 	}
+	return nil
 }
 
 // vitals checks the parts that a node can't work without.

@@ -50,17 +50,14 @@ func (n *node) register(ctx context.Context) error {
 		if wait <= 0 { // while there is no leader
 			wait = registerAgain
 		}
-		timer := time.NewTimer(wait)
 		select {
 		case <-changed:
 		case <-n.retuned:
 			plan.due = time.Time{}
-		case <-timer.C:
+		case <-time.After(wait):
 		case <-ctx.Done():
-			timer.Stop()
 			return nil
 		}
-		timer.Stop()
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime"
 )
 
@@ -30,21 +31,15 @@ const (
 
 // tidy deletes old files at startup and then every hour.
 func tidy(ctx context.Context, cfg Config, store *modulestore.Store, engine *runtime.Engine) error {
-	tick := time.NewTicker(tidyEvery)
-	defer tick.Stop()
-	for {
+	for range wake.Every(ctx, tidyEvery) {
 		now := time.Now()
 		err := errors.Join(store.Sweep(now), tidyCompiled(cfg.codeDir(), now, compiledMost))
 		if err != nil {
 			cfg.Log.WarnContext(ctx, "could not delete some old files; retrying in an hour", "err", err)
 		}
 		engine.CompiledFilesChanged()
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
 	}
+	return nil
 }
 
 // codeDir returns the directory with compiled code.

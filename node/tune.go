@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // Tunable has the settings that can change while the node runs.
@@ -40,10 +41,7 @@ func (n *node) tune(t Tunable) {
 	n.tuned.Store(&t)
 	n.agent.SetLimits(n.limits(&t))
 	n.control.SetNodeLossGrace(t.NodeLossGrace)
-	select {
-	case n.retuned <- struct{}{}: // register tells the leader
-	default: // it is about to tell the leader anyway
-	}
+	wake.Up(n.retuned) // register tells the leader
 }
 
 // limits returns the node's limits for instances.

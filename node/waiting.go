@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/web"
 )
@@ -39,15 +40,8 @@ func answerWaiting(ctx context.Context, cfg Config) (stop func(), err error) {
 	}
 	if cfg.Pulse.Every > 0 {
 		servers.Go(func() {
-			tick := time.NewTicker(cfg.Pulse.Every)
-			defer tick.Stop()
-			for {
+			for range wake.Every(ctx, cfg.Pulse.Every) {
 				cfg.Pulse.Beat(Vitals{})
-				select {
-				case <-tick.C:
-				case <-ctx.Done():
-					return
-				}
 			}
 		})
 	}

@@ -128,9 +128,7 @@ func (s *Service) reportEnd(ctx context.Context) error {
 		_, err := s.TrackBootstrap(ctx, req)
 		return err
 	}
-	client, err := s.client(leader.NodeID, leader.Addr)
-	if err == nil {
-		_, err = client.TrackBootstrap(ctx, req)
-	}
+	client := s.client(leader.NodeID, leader.Addr)
+	_, err := client.TrackBootstrap(ctx, req)
 	return err
 }

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -73,20 +72,9 @@ func (s *Service) CollectDebug(req *pb.CollectDebugRequest, stream grpc.ServerSt
 func (s *Service) relayDebug(
 	req *pb.CollectDebugRequest, other cluster.Member, stream grpc.ServerStreamingServer[pb.CollectDebugResponse],
 ) error {
-	c, err := s.client(other.NodeID, other.RPCAddr)
-	if err != nil {
-		return err
-	}
+	c := s.client(other.NodeID, other.RPCAddr)
 	local := &pb.CollectDebugRequest{CpuFor: req.GetCpuFor(), WithGuestData: req.GetWithGuestData()}
-	from, err := c.CollectDebug(stream.Context(), local)
-	if err != nil {
-		return err
-	}
-	for {
-		resp, err := from.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
+	for resp, err := range rpc.Messages(c.CollectDebug(stream.Context(), local)) {
 		if err != nil {
 			return err
 		}
@@ -94,6 +82,7 @@ func (s *Service) relayDebug(
 			return err
 		}
 	}
+	return nil
 }
 
 // pieceWriter sends a file in pieces.

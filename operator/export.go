@@ -59,10 +59,7 @@ func (s *Service) ExportModule(req *pb.ExportModuleRequest, to grpc.ServerStream
 func (s *Service) relayModule(
 	m cluster.Member, hash string, to grpc.ServerStreamingServer[pb.ExportModuleResponse],
 ) (began bool, _ error) {
-	conn, err := s.peers.Conn(m.NodeID, m.RPCAddr)
-	if err != nil {
-		return false, err
-	}
+	conn := s.peers.Conn(m.NodeID, m.RPCAddr)
 	from, err := pb.NewModuleServiceClient(conn).FetchModule(to.Context(), &pb.FetchModuleRequest{ModuleHash: hash})
 	for err == nil {
 		var piece *pb.FetchModuleResponse

@@ -17,10 +17,7 @@ func (s *Service) ChangeLogLevel(ctx context.Context, req *pb.ChangeLogLevelRequ
 	if other, err := s.other(req.GetNode()); err != nil {
 		return nil, err
 	} else if other != nil {
-		c, err := s.client(other.NodeID, other.RPCAddr)
-		if err != nil {
-			return nil, err
-		}
+		c := s.client(other.NodeID, other.RPCAddr)
 		return c.ChangeLogLevel(ctx, &pb.ChangeLogLevelRequest{Level: req.GetLevel(), ValidFor: req.GetValidFor()})
 	}
 	levels := s.cfg.Logging.Level

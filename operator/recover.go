@@ -86,10 +86,7 @@ func (s *Service) foundGroups(ctx context.Context, surveyed survey, req *pb.Reco
 		if st := surveyed.States[m.NodeID]; !st.GetLeads() || len(st.GetCopies()) == 0 { // older versions can't
 			continue
 		}
-		c, err := s.client(m.NodeID, m.RPCAddr)
-		if err != nil {
-			return nil, err
-		}
+		c := s.client(m.NodeID, m.RPCAddr)
 		resp, err := c.FoundGroups(ctx, &pb.FoundGroupsRequest{DryRun: req.GetDryRun(), Force: req.GetForce()})
 		if err != nil {
 			return nil, rpc.FromError(err)

@@ -132,12 +132,8 @@ func (s *Service) state() *pb.RaftState {
 }
 
 // client returns a client for another node's service.
-func (s *Service) client(nodeID, addr string) (pb.OperatorServiceClient, error) {
-	conn, err := s.peers.Conn(nodeID, addr)
-	if err != nil {
-		return nil, err
-	}
-	return pb.NewOperatorServiceClient(conn), nil
+func (s *Service) client(nodeID, addr string) pb.OperatorServiceClient {
+	return pb.NewOperatorServiceClient(s.peers.Conn(nodeID, addr))
 }
 
 // ListRaft implements the RPC.
@@ -216,10 +212,7 @@ func (s *Service) askAll(ctx context.Context, members []cluster.Member) (map[str
 func (s *Service) ask(ctx context.Context, m cluster.Member, req *pb.ListRaftRequest) (*pb.RaftState, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	c, err := s.client(m.NodeID, m.RPCAddr)
-	if err != nil {
-		return nil, err
-	}
+	c := s.client(m.NodeID, m.RPCAddr)
 	resp, err := c.ListRaft(ctx, req)
 	if err != nil {
 		return nil, rpc.FromError(err)

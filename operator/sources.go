@@ -88,10 +88,8 @@ func cpuProfile(d time.Duration) Source {
 			return err
 		}
 		defer pprof.StopCPUProfile()
-		timer := time.NewTimer(d)
-		defer timer.Stop()
 		select {
-		case <-timer.C:
+		case <-time.After(d):
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()

@@ -80,11 +80,8 @@ func (s *Service) verifyOn(ctx context.Context, m cluster.Member) []*pb.Verified
 	if m.State != "alive" {
 		return []*pb.VerifiedCopy{{Node: m.Name, Error: "it " + isDead}}
 	}
-	c, err := s.client(m.NodeID, m.RPCAddr)
-	var resp *pb.VerifyCopiesResponse
-	if err == nil {
-		resp, err = c.VerifyCopies(ctx, &pb.VerifyCopiesRequest{Local: true})
-	}
+	c := s.client(m.NodeID, m.RPCAddr)
+	resp, err := c.VerifyCopies(ctx, &pb.VerifyCopiesRequest{Local: true})
 	if err != nil {
 		return []*pb.VerifiedCopy{{Node: m.Name, Error: rpc.FromError(err).Message}}
 	}

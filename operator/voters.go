@@ -66,10 +66,8 @@ func (s *Service) TransferLeadership(
 	case before.Addr == "":
 		return nil, rpc.Errorf(rpc.NoLeader, "no leader is known at the moment; if that lasts, see wasmatrix operator raft ls")
 	default:
-		c, err := s.client(before.NodeID, before.Addr)
-		if err == nil {
-			_, err = c.TransferLeadership(ctx, &pb.TransferLeadershipRequest{To: req.GetTo(), Direct: true})
-		}
+		c := s.client(before.NodeID, before.Addr)
+		_, err := c.TransferLeadership(ctx, &pb.TransferLeadershipRequest{To: req.GetTo(), Direct: true})
 		if err != nil {
 			return nil, rpc.FromError(err)
 		}

@@ -66,10 +66,7 @@ func TestNodesRecognizeEachOther(t *testing.T) {
 	call := func(from member, id, addr string) error {
 		peers := NewPeers(from.Keeper)
 		defer peers.Close()
-		conn, err := peers.Conn(id, addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		conn := peers.Conn(id, addr)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		return healthy(ctx, conn)

@@ -189,9 +189,7 @@ func TestEveryMethodHasItsCallers(t *testing.T) {
 	for name, from := range map[string]member{"agent": agent, "voter": voter} {
 		peers := NewPeers(from.Keeper)
 		t.Cleanup(func() { _ = peers.Close() })
-		if connections[name], err = peers.Conn("v", voter.addr); err != nil {
-			t.Fatal(err)
-		}
+		connections[name] = peers.Conn("v", voter.addr)
 	}
 
 	socket := filepath.Join(t.TempDir(), "node.sock")

@@ -264,12 +264,8 @@ func NewPeersOver(dial func(nodeID, addr string) (Conn, error)) *Peers {
 
 // Conn returns the connection to the node with this id at addr. If another node answers there,
 // calls fail. The connection opens at its first call, and can be used until the Peers are closed.
-func (p *Peers) Conn(nodeID, addr string) (grpc.ClientConnInterface, error) {
-	to := peerKey{nodeID, addr}
-	if _, err := p.conn(to); err != nil {
-		return nil, err
-	}
-	return sharedConn{p, to}, nil
+func (p *Peers) Conn(nodeID, addr string) grpc.ClientConnInterface {
+	return sharedConn{p, peerKey{nodeID, addr}}
 }
 
 // conn returns the connection to a node for a call that starts now.

@@ -152,11 +152,7 @@ func TestPeersKeepOneConnectionPerNodeAndAddress(t *testing.T) {
 	var work sync.WaitGroup
 	for range 16 {
 		work.Go(func() {
-			conn, err := peers.Conn("n", p.Addr().String())
-			if err != nil {
-				t.Error(err)
-				return
-			}
+			conn := peers.Conn("n", p.Addr().String())
 			if err := healthy(t.Context(), conn); err != nil {
 				t.Error(err)
 			}
@@ -173,7 +169,7 @@ func TestPeersKeepOneConnectionPerNodeAndAddress(t *testing.T) {
 	if err := peers.Close(); err != nil {
 		t.Error(err)
 	}
-	if _, err := peers.Conn("n", p.Addr().String()); !Retryable(err) {
+	if err := healthy(t.Context(), peers.Conn("n", p.Addr().String())); !Retryable(err) {
 		t.Errorf("after Close: %v", err)
 	}
 	if err := healthy(t.Context(), a); err == nil {
@@ -247,10 +243,7 @@ func TestPeersForgetUnusedAddresses(t *testing.T) {
 		})
 		conn := func(addr string) grpc.ClientConnInterface {
 			t.Helper()
-			c, err := peers.Conn("n", addr)
-			if err != nil {
-				t.Fatal(err)
-			}
+			c := peers.Conn("n", addr)
 			return c
 		}
 		idle, _, called := conn("idle"), conn("streams"), conn("called")

@@ -141,10 +141,7 @@ func (f *forwarder) target(ctx context.Context, method string) (target, error) {
 		return target{}, Errorf(NoLeader,
 			"this node is not the leader, and the request was already forwarded once; try again").With("leader_addr", addr)
 	}
-	conn, err := f.peers.Conn(nodeID, addr)
-	if err != nil {
-		return target{}, fmt.Errorf("forward to the leader at %s: %w", addr, err)
-	}
+	conn := f.peers.Conn(nodeID, addr)
 	return target{copy: fromCopy, addr: addr, conn: conn}, nil
 }
 

@@ -20,10 +20,7 @@ func TestControlPlaneIsHealthyWhenReady(t *testing.T) {
 	}}))
 	peers := NewPeers(nil)
 	defer peers.Close()
-	conn, err := peers.Conn("n", p.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := peers.Conn("n", p.Addr().String())
 	client := healthpb.NewHealthClient(conn)
 	const (
 		serving    = healthpb.HealthCheckResponse_SERVING

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,9 +81,7 @@ func Listen(addr string, id *identity.Keeper, log *slog.Logger) (*Port, error) {
 }
 
 func newPort(ln net.Listener, id *identity.Keeper, log *slog.Logger) *Port {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	p := &Port{
 		log: log, identity: id, voter: func() string { return "" }, foreign: func(string) {},
 		ln:      LimitConns(ln, &Limit{PerAddr: maxConnsPerAddr, Total: maxConns}, log),

@@ -20,10 +20,7 @@ func watch(t *testing.T, from member, id, addr string) grpc.ServerStreamingClien
 	t.Helper()
 	peers := NewPeers(from.Keeper)
 	t.Cleanup(func() { _ = peers.Close() })
-	conn, err := peers.Conn(id, addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := peers.Conn(id, addr)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	t.Cleanup(cancel)
 	stream, err := healthpb.NewHealthClient(conn).Watch(ctx, &healthpb.HealthCheckRequest{})

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -91,9 +92,7 @@ func NewServer(cfg ServerConfig) *grpc.Server {
 // and traces, handle panics, forward to the leader, check the scope, and report changes. A
 // simulation uses them without a gRPC server.
 func Interceptors(cfg ServerConfig) ([]grpc.UnaryServerInterceptor, []grpc.StreamServerInterceptor) {
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	o := newObserver(cfg.Log, cfg.Tracer, cfg.Registerer)
 	unary := []grpc.UnaryServerInterceptor{o.unary, o.guardUnary}
 	stream := []grpc.StreamServerInterceptor{o.stream, o.guardStream}

@@ -110,10 +110,7 @@ func TestTracesStartOnlyWithUserRequests(t *testing.T) {
 	}
 	peers := NewPeers(nil)
 	t.Cleanup(func() { _ = peers.Close() })
-	node, err := peers.Conn("n", p.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	node := peers.Conn("n", p.Addr().String())
 	if _, err := pb.NewControlPlaneServiceClient(node).QueryInstance(t.Context(), &pb.QueryInstanceRequest{}); err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,9 +86,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	if cfg.MaxCompiles == 0 {
 		cfg.MaxCompiles = max(1, goruntime.NumCPU()-1)
 	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	e := &Engine{
 		log:         cfg.Log,
 		compiling:   make(chan struct{}, cfg.MaxCompiles),

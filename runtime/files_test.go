@@ -17,7 +17,7 @@ import (
 func packed(tb testing.TB, dir string) *files.Image {
 	tb.Helper()
 	var to bytes.Buffer
-	if _, err := files.Pack(&to, dir, 256*mib); err != nil {
+	if _, err := new(files.Packing).Pack(&to, dir, 256*mib); err != nil {
 		tb.Fatal(err)
 	}
 	image, err := files.Open(bytes.NewReader(to.Bytes()), int64(to.Len()))

@@ -67,7 +67,7 @@ func (a app) Current() *api.Release {
 func (a app) State() string {
 	switch newest := a.Newest(); {
 	case newest.State == "running" || newest.State == "undoing":
-		return releaseState(newest)
+		return newest.Word()
 	case a.Release == 0:
 		return "failed"
 	case a.Maintenance:
@@ -84,21 +84,6 @@ func (a app) State() string {
 
 // FailedTasks returns why the tasks of the current release have failed, by component.
 func (a app) FailedTasks() map[string]string { return cmp.Or(a.Current(), &api.Release{}).FailedTasks }
-
-// releaseState avoids the word "running", which reads as "in service".
-func releaseState(r api.Release) string {
-	switch {
-	case r.State == "failed" && r.CanceledBy != "":
-		return "canceled"
-	case len(r.FailedTasks) > 0:
-		return "task-failed"
-	case r.State != "running":
-		return r.State
-	case r.Removal:
-		return "removing"
-	}
-	return "deploying"
-}
 
 // Failures returns the latest failed requests.
 func (a app) Failures() []failedRequest {

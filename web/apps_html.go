@@ -144,7 +144,7 @@ func releaseRow(r api.Release) g.Node {
 	}
 	return h.Tr(key(r.ReleaseID),
 		cell("release", r.Number),
-		cell("result", state(releaseState(r))),
+		cell("result", state(r.Word())),
 		cell("ago", h.Class("started"), ago(r.StartedAt)),
 		cell("by", foreign(r.DeployedBy)),
 		cell("changes", h.Span(

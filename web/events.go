@@ -69,15 +69,14 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	if err := out.begin(); err != nil {
 		return
 	}
-	beat := time.NewTicker(s.heartbeat)
-	defer beat.Stop()
+	beat := time.Tick(s.heartbeat)
 	for {
 		select {
 		case events, more := <-batches:
 			if !more || out.events(events) != nil {
 				return
 			}
-		case <-beat.C:
+		case <-beat:
 			if out.comment("heartbeat") != nil {
 				return
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -52,10 +53,7 @@ func (h *hub) join() (leave func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.pages++
-	select {
-	case h.wake <- struct{}{}:
-	default:
-	}
+	wake.Up(h.wake)
 	return func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -106,8 +104,7 @@ func (h *hub) watch(ctx context.Context) {
 		following.Wait()
 		h.forget()
 	}()
-	look := time.NewTicker(h.every)
-	defer look.Stop()
+	look := time.Tick(h.every)
 	h.advance(ctx)
 	var last time.Time
 	due := time.NewTimer(swapEvery)
@@ -124,7 +121,7 @@ func (h *hub) watch(ctx context.Context) {
 			continue
 		case <-due.C:
 			waits = false
-		case <-look.C:
+		case <-look:
 			if h.deserted() {
 				return
 			}

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strconv"
@@ -88,9 +89,7 @@ func loadStatuses(m *moment, q question) ([]figure, error) {
 		return nil, err
 	}
 	chosen := q.values.Get("status")
-	if chosen == "" {
-		chosen = "live"
-	}
+	chosen = cmp.Or(chosen, "live")
 	in := status.Instances
 	var all uint32
 	for _, n := range in {

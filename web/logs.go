@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"strconv"
 	"time"
@@ -91,15 +90,7 @@ func (s *Server) recentLog(ctx context.Context, ref string) *logShown {
 func (s *Server) readLog(ctx context.Context, req *pb.FollowLogsRequest, pass func([]*pb.LogEntry) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := s.cfg.ControlPlane.FollowLogs(ctx, req)
-	if err != nil {
-		return err
-	}
-	for {
-		some, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
+	for some, err := range rpc.Messages(s.cfg.ControlPlane.FollowLogs(ctx, req)) {
 		if err != nil {
 			return err
 		}
@@ -107,6 +98,7 @@ func (s *Server) readLog(ctx context.Context, req *pb.FollowLogsRequest, pass fu
 			return err
 		}
 	}
+	return nil
 }
 
 // followLog sends the output of an instance to a page until ctx is canceled, even if the instance
@@ -321,8 +313,7 @@ func (s *Server) streamLog(w http.ResponseWriter, r *http.Request, req *pb.Follo
 	if out.begin() != nil {
 		return
 	}
-	beat := time.NewTicker(s.heartbeat)
-	defer beat.Stop()
+	beat := time.Tick(s.heartbeat)
 	for {
 		select {
 		case some, more := <-entries:
@@ -333,7 +324,7 @@ func (s *Server) streamLog(w http.ResponseWriter, r *http.Request, req *pb.Follo
 			if out.entries(some) != nil {
 				return
 			}
-		case <-beat.C:
+		case <-beat:
 			if out.comment("heartbeat") != nil {
 				return
 			}

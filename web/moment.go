@@ -2,13 +2,12 @@ package web
 
 import (
 	"context"
-	"errors"
-	"io"
 	"sync"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // moment is a snapshot of the cluster. Each query runs when the first view needs it, and all views
@@ -196,15 +195,7 @@ func (m *moment) eventsOf(req *pb.WatchEventsRequest) ([]api.Event, error) {
 func (s *Server) gather(ctx context.Context, req *pb.WatchEventsRequest, from *cursor, pass func(*pb.Event)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := s.cfg.ControlPlane.WatchEvents(ctx, req)
-	if err != nil {
-		return err
-	}
-	for {
-		resp, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
+	for resp, err := range rpc.Messages(s.cfg.ControlPlane.WatchEvents(ctx, req)) {
 		if err != nil {
 			return err
 		}
@@ -214,4 +205,5 @@ func (s *Server) gather(ctx context.Context, req *pb.WatchEventsRequest, from *c
 			}
 		}
 	}
+	return nil
 }

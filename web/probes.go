@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 const (
@@ -55,10 +57,7 @@ func (p *probes) asked(addr string) (leaving bool) {
 	}
 	if p.leaving {
 		one.refusals++
-		select {
-		case p.refused <- struct{}{}:
-		default:
-		}
+		wake.Up(p.refused)
 	}
 	return p.leaving
 }
@@ -76,15 +75,12 @@ func (p *probes) leave(ctx context.Context) {
 		if wait <= 0 {
 			return
 		}
-		timer := time.NewTimer(wait)
 		select {
 		case <-p.refused:
-		case <-timer.C:
+		case <-time.After(wait):
 		case <-ctx.Done():
-			timer.Stop()
 			return
 		}
-		timer.Stop()
 	}
 }
 

@@ -375,3 +375,11 @@ type alwaysLeader struct{}
 func (alwaysLeader) Leader() (string, string, bool, bool) { return "", "", true, true }
 
 func (alwaysLeader) CopyHolder() (string, string, bool, bool) { return "", "", false, false }
+
+// Addr returns the listen address, or nil before Listen.
+func (s *Server) Addr() net.Addr {
+	if s.ln == nil {
+		return nil
+	}
+	return s.ln.Addr()
+}

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,9 +117,7 @@ type Server struct {
 
 // New returns a server. Call Listen, then Run.
 func New(cfg Config) *Server {
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	s := &Server{
 		cfg: cfg, counts: newMetrics(), views: views(), heartbeat: heartbeat,
 		probes:   newProbes(),
@@ -154,14 +153,6 @@ func (s *Server) Listen() error {
 	}
 	s.ln = rpc.LimitConns(ln, limit(maxConns), s.cfg.Log)
 	return nil
-}
-
-// Addr returns the listen address, or nil before Listen.
-func (s *Server) Addr() net.Addr {
-	if s.ln == nil {
-		return nil
-	}
-	return s.ln.Addr()
 }
 
 // Run serves until ctx is canceled. Then it ends streams, gives other requests [shutdownTimeout] to

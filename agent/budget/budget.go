@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -96,11 +97,9 @@ func (b *Budget) tryOrWait(c *Claim, size uint64) bool {
 	if w == nil {
 		return false
 	}
-	timer := time.NewTimer(longestWait)
-	defer timer.Stop()
 	select {
 	case <-w.granted:
-	case <-timer.C:
+	case <-time.After(longestWait):
 	case <-c.over:
 	}
 	b.mu.Lock()
@@ -127,9 +126,7 @@ func (b *Budget) tell(c *Claim, size, free uint64) {
 // lockWithTotal locks the budget, and updates its total.
 func (b *Budget) lockWithTotal() {
 	total := b.limit()
-	if total == 0 {
-		total = unlimited
-	}
+	total = cmp.Or(total, unlimited)
 	b.mu.Lock()
 	b.total = total
 }

@@ -22,10 +22,9 @@ const (
 
 // relieve finds memory for those who wait, until nobody does.
 func (b *Budget) relieve() {
-	tick := time.NewTicker(relieveEvery)
-	defer tick.Stop()
+	tick := time.Tick(relieveEvery)
 	var claims []*Claim
-	for range tick.C {
+	for range tick {
 		b.lockWithTotal()
 		if b.serveLocked(); len(b.waiting) == 0 {
 			b.relieved = false

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -56,18 +58,10 @@ func (c Config) Validate() error {
 }
 
 func (c Config) withDefaults() Config {
-	if c.CompactAbove == 0 {
-		c.CompactAbove = 1 << 20
-	}
-	if c.Retry == 0 {
-		c.Retry = 100 * time.Millisecond
-	}
-	if c.FlushTimeout == 0 {
-		c.FlushTimeout = 5 * time.Second
-	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.CompactAbove = cmp.Or(c.CompactAbove, 1<<20)
+	c.Retry = cmp.Or(c.Retry, 100*time.Millisecond)
+	c.FlushTimeout = cmp.Or(c.FlushTimeout, 5*time.Second)
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c
 }
 
@@ -225,10 +219,7 @@ func (j *Journal) ticketLocked() Ticket {
 	if j.waiting == nil {
 		j.waiting = &group{number: j.newest.number + 1, tried: make(chan struct{})}
 		j.newest = j.waiting
-		select {
-		case j.wake <- struct{}{}:
-		default:
-		}
+		wake.Up(j.wake)
 	}
 	return Ticket{journal: j, group: j.waiting}
 }

@@ -32,12 +32,10 @@ func (j *Journal) Run(ctx context.Context) error {
 		return err
 	case <-ctx.Done():
 	}
-	hung := time.NewTimer(j.cfg.FlushTimeout)
-	defer hung.Stop()
 	select {
 	case err := <-done:
 		return err
-	case <-hung.C:
+	case <-time.After(j.cfg.FlushTimeout):
 		j.mu.Lock()
 		j.closed = true
 		j.mu.Unlock()

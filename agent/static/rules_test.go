@@ -29,7 +29,7 @@ func imageOf(tb testing.TB, all ...string) *files.Image {
 	if err := os.CopyFS(dir, content); err != nil {
 		tb.Fatal(err)
 	}
-	if _, err := files.Pack(&packed, dir, 1<<24); err != nil {
+	if _, err := new(files.Packing).Pack(&packed, dir, 1<<24); err != nil {
 		tb.Fatal(err)
 	}
 	image, err := files.Open(bytes.NewReader(packed.Bytes()), int64(packed.Len()))

@@ -54,7 +54,7 @@ func newSite(tb testing.TB, fallback string) (*Site, *os.File) {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { _ = packed.Close() })
-	if _, err := files.Pack(packed, directory(tb), size); err != nil {
+	if _, err := new(files.Packing).Pack(packed, directory(tb), size); err != nil {
 		tb.Fatal(err)
 	}
 	image, err := files.Open(packed, size)

@@ -2,6 +2,7 @@ package httpclient
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"math"
@@ -33,9 +34,7 @@ type upload struct {
 
 // newUpload returns nil if there is no body. most is 0 if there is no limit.
 func newUpload(r *capability.HTTPRequest, most int64) (*upload, error) {
-	if most == 0 {
-		most = math.MaxInt64
-	}
+	most = cmp.Or(most, math.MaxInt64)
 	switch {
 	case r.Body == nil && r.Length > 0:
 		return nil, sizeErrorf("the length is %d bytes, but there is no body", r.Length)

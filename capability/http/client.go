@@ -1,6 +1,7 @@
 package httpclient
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -37,15 +38,9 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	if c.MaxHeader == 0 {
-		c.MaxHeader = 1 << 20
-	}
-	if c.MaxRedirects == 0 {
-		c.MaxRedirects = 10
-	}
-	if c.UserAgent == "" {
-		c.UserAgent = "wasmatrix"
-	}
+	c.MaxHeader = cmp.Or(c.MaxHeader, 1<<20)
+	c.MaxRedirects = cmp.Or(c.MaxRedirects, 10)
+	c.UserAgent = cmp.Or(c.UserAgent, "wasmatrix")
 	if c.IsNode == nil {
 		c.IsNode = func(netip.AddrPort) bool { return false }
 	}

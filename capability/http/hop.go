@@ -122,9 +122,7 @@ func (h *hop) setURL(u *url.URL) error {
 		port = strconv.FormatUint(n, 10) // canonical form
 	}
 	plain := defaultPort(u.Scheme)
-	if port == "" {
-		port = plain
-	}
+	port = cmp.Or(port, plain)
 	h.host, h.port = host, port
 
 	own := *u

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -35,9 +36,7 @@ func Open(ctx context.Context, cfg Config) (Engine, error) {
 	if cfg.Quota == (capability.Quota{}) {
 		cfg.Quota = capability.DefaultQuota
 	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	var e Engine
 	var err error
 	switch cfg.Backend.Scheme {

@@ -1,6 +1,7 @@
 package messaging
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -84,12 +85,8 @@ func redialAfter(n int) time.Duration {
 // Open returns a connection. With a backend, it returns after the first attempt to connect or when
 // ctx ends. An unreachable server is not an error: Conn keeps retrying until Close.
 func Open(ctx context.Context, cfg ConnConfig) (*Conn, error) {
-	if cfg.Timeout == 0 {
-		cfg.Timeout = 5 * time.Second
-	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Timeout = cmp.Or(cfg.Timeout, 5*time.Second)
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	c := &Conn{cfg: cfg, tried: make(chan struct{}), why: "not connected yet", subs: map[*subscription]struct{}{}}
 	c.first = sync.OnceFunc(func() { close(c.tried) })
 	c.begin = sync.OnceFunc(func() { c.begun.Store(true); go c.connect() })

@@ -1,6 +1,7 @@
 package messaging
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -37,12 +38,8 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	if c.Advertise == "" {
-		c.Advertise = c.Listen
-	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Advertise = cmp.Or(c.Advertise, c.Listen)
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c
 }
 

@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -114,9 +115,7 @@ type entry struct {
 
 // New returns a host, which runs no providers before Start or Set.
 func New(cfg Config, peers *rpc.Peers) *Host {
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	h := &Host{cfg: cfg, peers: peers, entries: map[string]*entry{}, dropped: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "wasmatrix_capability_relay_dropped_total",
 		Help: "Messages dropped because the node of the guest received them too slowly.",
@@ -412,13 +411,12 @@ func (r *runner) watch(e Engine, asked func()) {
 		<-r.ctx.Done()
 		return
 	}
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
+	tick := time.Tick(checkEvery)
 	for first := true; ; first = false {
 		if !first {
 			asked()
 			select {
-			case <-tick.C:
+			case <-tick:
 			case <-r.ctx.Done():
 				return
 			}

@@ -53,9 +53,8 @@ func (r *remote) peers(first string) []peer {
 		if p.GetRpcAddr() == "" {
 			continue
 		}
-		if conn, err := r.host.peers.Conn(p.GetNodeId(), p.GetRpcAddr()); err == nil { // fails only while this node shuts down
-			peers = append(peers, peer{pb.NewNodeAgentServiceClient(conn), p.GetNodeId(), conn})
-		}
+		conn := r.host.peers.Conn(p.GetNodeId(), p.GetRpcAddr())
+		peers = append(peers, peer{pb.NewNodeAgentServiceClient(conn), p.GetNodeId(), conn})
 	}
 	return peers
 }

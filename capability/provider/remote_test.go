@@ -76,10 +76,7 @@ func TestOperationsOnAnotherNode(t *testing.T) {
 func TestCallsFromOtherNodesAreChecked(t *testing.T) {
 	b := newSite(t, "b", nil)
 	b.Set(tableOf(1, []*pb.Provider{running("cache", "kv", "memory:"), running("news", "messaging", "embedded:")}, b))
-	conn, err := b.peers.Conn(b.id, b.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := b.peers.Conn(b.id, b.addr)
 	client := pb.NewNodeAgentServiceClient(conn)
 	caller := func(id, kind string, permissions ...string) *pb.CapabilityCaller {
 		return &pb.CapabilityCaller{

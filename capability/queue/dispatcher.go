@@ -10,6 +10,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -122,10 +123,7 @@ func (d *dispatcher) idle() bool {
 // calledLocked notes a call, and asks for a round.
 func (d *dispatcher) calledLocked() {
 	d.called = time.Now()
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	wake.Up(d.wake)
 }
 
 // claim waits for jobs.
@@ -136,11 +134,9 @@ func (d *dispatcher) claim(ctx context.Context, req *pb.ClaimJobs) ([]*pb.Job, e
 	d.workers[req.GetWorker()] = worker{seen: time.Now(), concurrency: int(req.GetConcurrency())}
 	d.calledLocked()
 	d.mu.Unlock()
-	timer := time.NewTimer(capability.ClaimWait)
-	defer timer.Stop()
 	select {
 	case <-c.done:
-	case <-timer.C:
+	case <-time.After(capability.ClaimWait):
 	case <-ctx.Done():
 	case <-d.ended:
 		return nil, d.err

@@ -1,6 +1,7 @@
 package debug
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,9 +47,7 @@ func Collect(ctx context.Context, c *client.Client) error {
 	now := time.Now().UTC()
 	name := "wasmatrix-debug-" + now.Format("20060102-150405")
 	path := c.String("file")
-	if path == "" {
-		path = name + ".tar.gz"
-	}
+	path = cmp.Or(path, name+".tar.gz")
 	nodes, err := c.NodesMeant(ctx)
 	if err != nil { // a cluster that can't list its nodes needs a bug report most
 		c.IO.Note("can't list the nodes, so only the one at --addr is included: %s", err)
@@ -146,20 +145,13 @@ func clusterFiles(ctx context.Context, c *client.Client, out *bundle) {
 
 func allInstances(ctx context.Context, c *client.Client) ([]api.Instance, error) {
 	all := []api.Instance{}
-	stream, err := c.Control.ListInstances(ctx, &pb.ListInstancesRequest{All: true})
-	if err != nil {
-		return all, err
-	}
-	for {
-		page, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return all, nil
-		}
+	for page, err := range rpc.Messages(c.Control.ListInstances(ctx, &pb.ListInstancesRequest{All: true})) {
 		if err != nil {
 			return all, err
 		}
 		all = append(all, api.FromInstances(page.GetInstances())...)
 	}
+	return all, nil
 }
 
 // plainName matches valid names of nodes and their files. Others could place a file outside of its

@@ -2,8 +2,6 @@ package events
 
 import (
 	"context"
-	"errors"
-	"io"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -43,15 +41,7 @@ func eachNewEvent(
 
 // Watch passes each event of one stream to a function, and reports whether any came.
 func Watch(ctx context.Context, c *client.Client, req *pb.WatchEventsRequest, each func(*pb.Event) error) (came bool, err error) {
-	stream, err := c.Control.WatchEvents(ctx, req)
-	if err != nil {
-		return false, err
-	}
-	for {
-		some, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return came, nil
-		}
+	for some, err := range rpc.Messages(c.Control.WatchEvents(ctx, req)) {
 		if err != nil {
 			return came, err
 		}
@@ -63,6 +53,7 @@ func Watch(ctx context.Context, c *client.Client, req *pb.WatchEventsRequest, ea
 			}
 		}
 	}
+	return came, nil
 }
 
 // eventsOverlap is how far before the latest event a new stream starts. Events carry the clock of

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -94,14 +95,7 @@ func watchUpdate(ctx context.Context, c *client.Client, u *pb.Update) *preparati
 	go func() {
 		defer close(w.ended)
 		defer progress.close()
-		tick := time.NewTicker(preparationEvery)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				return
-			}
+		for retry.Pause(ctx, preparationEvery) {
 			// UpdateInstances reports errors. Without an answer there is no progress to see.
 			list, _ := c.FetchInstances(ctx, &pb.ListInstancesRequest{Name: u.GetName()})
 			if list == nil {
@@ -121,13 +115,12 @@ func watchUpdate(ctx context.Context, c *client.Client, u *pb.Update) *preparati
 
 // run looks at the first instance that is still starting, until there is none or ctx ends.
 func (w *preparationWatch) run(ctx context.Context, c *client.Client, ids []string, progress *startProgress) {
-	tick := time.NewTicker(min(preparationEvery, c.Timeout/4+1))
-	defer tick.Stop()
+	tick := time.Tick(min(preparationEvery, c.Timeout/4+1))
 	var before *pb.Preparation
 	compilingSince := time.Time{}
 	for len(ids) > 0 {
 		select {
-		case <-tick.C:
+		case <-tick:
 		case <-ctx.Done():
 			return
 		}

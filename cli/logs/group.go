@@ -67,15 +67,14 @@ func (g *groupFollower) run(ctx context.Context, found []*pb.Instance) error {
 
 // watch has new instances join in, and returns when none is followed any more.
 func (g *groupFollower) watch(ctx context.Context, tasks *errgroup.Group) error {
-	tick := time.NewTicker(joinEvery)
-	defer tick.Stop()
+	tick := time.Tick(joinEvery)
 	for {
 		var end ending
 		select {
 		case end = <-g.ended:
 			end.member.active = false
 			g.active--
-		case <-tick.C:
+		case <-tick:
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -2,9 +2,7 @@ package logs
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -206,15 +204,7 @@ func keptLines(ctx context.Context, c *client.Client, i *pb.Instance, want excer
 func readLogs(
 	ctx context.Context, c *client.Client, req *pb.FollowLogsRequest, each func(*pb.LogEntry) error,
 ) (came bool, err error) {
-	stream, err := c.Control.FollowLogs(ctx, req)
-	if err != nil {
-		return false, err
-	}
-	for {
-		some, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return came, nil
-		}
+	for some, err := range rpc.Messages(c.Control.FollowLogs(ctx, req)) {
 		if err != nil {
 			return came, err
 		}
@@ -225,6 +215,7 @@ func readLogs(
 			}
 		}
 	}
+	return came, nil
 }
 
 // logLine is a line of output and the instance that wrote it.

@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"time"
@@ -44,12 +45,8 @@ type Config struct {
 type StreamLayer = raftlink.StreamLayer
 
 func (c Config) withDefaults() Config {
-	if c.TimingMultiplier == 0 {
-		c.TimingMultiplier = 1
-	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.TimingMultiplier = cmp.Or(c.TimingMultiplier, 1)
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Full == nil {
 		c.Full = func() error { return nil }
 	}

@@ -107,11 +107,9 @@ func (w *Watchdog) watch(write func() error) error {
 		if err == nil {
 			return nil
 		}
-		again := time.NewTimer(writeAgain)
 		select {
-		case <-again.C:
+		case <-time.After(writeAgain):
 		case <-w.Done:
-			again.Stop()
 			return err
 		}
 	}

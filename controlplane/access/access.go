@@ -382,16 +382,13 @@ func (s *Server) Run(ctx context.Context) error {
 			return err
 		}
 		due = false
-		timer := time.NewTimer(trustEvery/2 + rand.N(trustEvery)) //nolint:gosec // not a secret
 		select {
 		case <-changed:
 		case <-led:
-		case <-timer.C:
+		case <-time.After(trustEvery/2 + rand.N(trustEvery)): //nolint:gosec // not a secret
 			due = true
 		case <-ctx.Done():
-			timer.Stop()
 			return nil
 		}
-		timer.Stop()
 	}
 }

@@ -122,10 +122,7 @@ func (s *Server) askTrust(ctx context.Context) error {
 func (s *Server) trustOf(ctx context.Context, voter cluster.Member) (*pb.GetTrustResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, trustTimeout)
 	defer cancel()
-	conn, err := s.peers.Conn(voter.NodeID, voter.RPCAddr)
-	if err != nil {
-		return nil, err
-	}
+	conn := s.peers.Conn(voter.NodeID, voter.RPCAddr)
 	resp, err := pb.NewAccessServiceClient(conn).GetTrust(ctx, &pb.GetTrustRequest{})
 	if err != nil {
 		return nil, fmt.Errorf("ask voter %q: %w", voter.Name, err)

@@ -63,8 +63,7 @@ func (s *Server) Session(ctx context.Context, token string) (context.Context, *p
 
 // endSessions ends sessions whose token is no longer valid, until ctx ends.
 func (s *Server) endSessions(ctx context.Context) {
-	ticker := time.NewTicker(recheckEvery)
-	defer ticker.Stop()
+	ticker := time.Tick(recheckEvery)
 	for {
 		changed := s.fsm.Changed()
 		for _, one := range s.sessions.all() {
@@ -74,7 +73,7 @@ func (s *Server) endSessions(ctx context.Context) {
 		}
 		select {
 		case <-changed:
-		case <-ticker.C:
+		case <-ticker:
 		case <-ctx.Done():
 			return
 		}

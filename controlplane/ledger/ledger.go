@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // Ledger has one entry per instance. It is safe for concurrent use.
@@ -30,12 +31,7 @@ func New(self string) *Ledger {
 		more:    make(chan struct{}),
 		routed:  make(chan struct{}, 1),
 	}
-	g.index.OnRouted = func() {
-		select {
-		case g.routed <- struct{}{}:
-		default: // the leader is about to look
-		}
-	}
+	g.index.OnRouted = func() { wake.Up(g.routed) }
 	return g
 }
 

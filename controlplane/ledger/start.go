@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -184,10 +185,7 @@ func (e *entry) mayStart(c *Call) {
 
 func (t *Term) noteUnanswered(e *entry, now time.Time) {
 	e.plan().unanswered = now
-	select {
-	case t.unanswered <- struct{}{}:
-	default:
-	}
+	wake.Up(t.unanswered)
 }
 
 // MoreUnanswered returns a channel that gets a token when there is another start without an answer.

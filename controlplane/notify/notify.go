@@ -170,11 +170,10 @@ func (n *Notifier) lead(ctx context.Context, messages *messaging.Conn) {
 }
 
 func (n *Notifier) announce(ctx context.Context, messages *messaging.Conn) {
-	tick := time.NewTicker(announceEvery)
-	defer tick.Stop()
+	tick := time.Tick(announceEvery)
 	for count := 1; ; count++ {
 		select {
-		case <-tick.C:
+		case <-tick:
 			n.announceOnce(ctx, messages, count%wholeEvery == 0)
 		case <-ctx.Done():
 			return

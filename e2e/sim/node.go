@@ -109,10 +109,7 @@ func (n *node) start() error {
 	l.before, l.around = rpc.Interceptors(rpc.ServerConfig{Leader: leaderOf{l.cluster, l.control}, Peers: peers, Log: log})
 	l.agent.Register(l)
 	l.control.Register(l)
-	self, err := peers.Conn(n.id, n.addr)
-	if err != nil {
-		return err
-	}
+	self := peers.Conn(n.id, n.addr)
 	l.self = pb.NewControlPlaneServiceClient(self)
 
 	for id := range l.agent.Resuming() {

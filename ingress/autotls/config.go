@@ -50,7 +50,7 @@ type Config struct {
 	Leads func() bool
 	// Nodes returns the nodes that have a keeper and may be reachable, including this one.
 	Nodes func() []Node
-	Dial  func(nodeID, addr string) (grpc.ClientConnInterface, error)
+	Dial  func(nodeID, addr string) grpc.ClientConnInterface
 	Event func(*pb.Event)
 
 	Version string // of the program

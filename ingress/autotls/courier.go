@@ -155,10 +155,7 @@ func (c *courier) send(
 			req.Pairs[host] = text
 		}
 	}
-	conn, err := c.cfg.Dial(to.ID, to.Addr)
-	if err != nil {
-		return nil, err
-	}
+	conn := c.cfg.Dial(to.ID, to.Addr)
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	resp, err := pb.NewCertificateServiceClient(conn).SetCertificates(ctx, req)

@@ -157,7 +157,7 @@ func TestSilentNodeBlocksNoOrderAndIsNamed(t *testing.T) {
 	w.authority.Name("127.93.255.1", "other.example.test") // nothing listens there
 	dial := w.cfg.Dial
 	w.cfg.Nodes = func() []Node { return []Node{{ID: "n1"}, {ID: "n2", Name: "silent"}} }
-	w.cfg.Dial = func(id, addr string) (grpc.ClientConnInterface, error) {
+	w.cfg.Dial = func(id, addr string) grpc.ClientConnInterface {
 		if id == "n2" {
 			return nil, errors.New("no route to host")
 		}

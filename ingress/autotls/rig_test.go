@@ -75,7 +75,7 @@ func newWorld(t *testing.T, routes sites) *world {
 		Settings: Settings{Email: "me@example.test", Authority: w.authority.URL, Ask: "/allowed"},
 		Self:     Node{ID: "n1"}, Dir: t.TempDir(), PlainHTTP: true, Sites: routes, Keys: keys, Leads: func() bool { return true },
 		Nodes: func() []Node { return []Node{{ID: "n1"}} }, Event: func(*pb.Event) {}, Log: slog.New(slog.DiscardHandler),
-		Dial: func(string, string) (grpc.ClientConnInterface, error) { return direct{keeper: w.keeper}, nil },
+		Dial: func(string, string) grpc.ClientConnInterface { return direct{keeper: w.keeper} },
 	}
 	if w.keeper, err = NewKeeper(w.cfg); err != nil {
 		t.Fatal(err)

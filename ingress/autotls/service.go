@@ -80,9 +80,6 @@ func (k *Keeper) call(ctx context.Context, req *pb.RequestCertificateRequest) (*
 	if issuer.ID == "" {
 		return nil, errNoIssuer
 	}
-	conn, err := k.cfg.Dial(issuer.ID, issuer.Addr)
-	if err != nil {
-		return nil, err
-	}
+	conn := k.cfg.Dial(issuer.ID, issuer.Addr)
 	return pb.NewCertificateServiceClient(conn).RequestCertificate(ctx, req)
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -105,12 +106,7 @@ func (t *term) keepClock(ctx context.Context) {
 	}
 }
 
-func (t *term) again() {
-	select {
-	case t.wake <- struct{}{}:
-	default: // a look is pending
-	}
-}
+func (t *term) again() { wake.Up(t.wake) }
 
 // look starts what is due, and returns the time until the next look.
 func (t *term) look(ctx context.Context, work *errgroup.Group, hosts []string) time.Duration {

@@ -183,15 +183,14 @@ func (p *Page) Wait(expression string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, patience)
 	defer cancel()
-	look := time.NewTicker(10 * time.Millisecond)
-	defer look.Stop()
+	look := time.Tick(10 * time.Millisecond)
 	for {
 		holds, err := chromedp.Run(ctx, chromedp.Evaluate[bool]("Boolean("+expression+")"))
 		if err == nil && holds {
 			return
 		}
 		select {
-		case <-look.C:
+		case <-look:
 		case <-ctx.Done():
 			p.t.Fatalf("waited %s for %s: %v\nthe page shows:\n%s", patience, expression, err, p.text())
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -242,10 +243,7 @@ func (s *Service) GetBackupStatus(ctx context.Context, _ *pb.GetBackupStatusRequ
 // FlushBackup implements the RPC.
 func (s *Service) FlushBackup(ctx context.Context, _ *pb.FlushBackupRequest) (*pb.FlushBackupResponse, error) {
 	asked := time.Now()
-	select {
-	case s.hurry <- struct{}{}:
-	default:
-	}
+	wake.Up(s.hurry)
 	for {
 		leadership, metadata := s.cfg.Cluster.Changed(), s.cfg.Metadata.Changed()
 		p, advanced := s.current()

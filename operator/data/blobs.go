@@ -53,10 +53,7 @@ func (s blobService) prepare(ctx context.Context, req *pb.PrepareBlobsRequest) (
 		resp, err := s.PrepareBlobs(ctx, req) // which says that there is no leader
 		return resp.GetEmpty(), err
 	}
-	conn, err := s.cfg.Peers.Conn(leader.NodeID, leader.Addr)
-	if err != nil {
-		return false, err
-	}
+	conn := s.cfg.Peers.Conn(leader.NodeID, leader.Addr)
 	resp, err := pb.NewBlobServiceClient(conn).PrepareBlobs(ctx, req)
 	m, _ := s.cfg.Cluster.Member(leader.NodeID)
 	return resp.GetEmpty(), rpc.UpgradeFirst(m.Name, err)

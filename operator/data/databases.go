@@ -39,10 +39,7 @@ func (s *Service) provider(ctx context.Context, id string) (*pb.OpenDatabasesRes
 	if leader.Self || leader.Addr == "" {
 		return s.OpenDatabases(ctx, req) // which says that there is no leader
 	}
-	conn, err := s.cfg.Peers.Conn(leader.NodeID, leader.Addr)
-	if err != nil {
-		return nil, err
-	}
+	conn := s.cfg.Peers.Conn(leader.NodeID, leader.Addr)
 	resp, err := pb.NewDataServiceClient(conn).OpenDatabases(ctx, req)
 	m, _ := s.cfg.Cluster.Member(leader.NodeID)
 	return resp, rpc.UpgradeFirst(m.Name, err)

@@ -160,10 +160,7 @@ func (s *Service) serve(ctx context.Context, g group, w work) error {
 		return rpc.Errorf(rpc.NoLeader, "node %s knows no leader of the %s; %s",
 			s.cfg.NodeName, g.name, cmp.Or(g.WhyLeaderless(), "if that lasts, run wasmatrix status"))
 	}
-	conn, err := s.cfg.Peers.Conn(next, to.RPCAddr)
-	if err != nil {
-		return err
-	}
+	conn := s.cfg.Peers.Conn(next, to.RPCAddr)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for range hops + 1 {

@@ -39,7 +39,7 @@ func pack(tb testing.TB, files map[string]string) *Image {
 func packDir(tb testing.TB, dir string) *Image {
 	tb.Helper()
 	var packed bytes.Buffer
-	if _, err := Pack(&packed, dir, 64*mib); err != nil {
+	if _, err := new(Packing).Pack(&packed, dir, 64*mib); err != nil {
 		tb.Fatal(err)
 	}
 	image, err := Open(bytes.NewReader(packed.Bytes()), int64(packed.Len()))

@@ -60,11 +60,6 @@ func Hidden(path string) bool {
 
 // Pack writes a directory as an archive that [Open] reads. The same names, contents and times of
 // modification always give the same bytes. It fails if the archive exceeds a limit in bytes.
-func Pack(to io.Writer, dir string, limit int64) (*Packed, error) {
-	return Packing{}.Pack(to, dir, limit)
-}
-
-// Pack is like the function [Pack].
 func (how Packing) Pack(to io.Writer, dir string, limit int64) (*Packed, error) {
 	if info, err := os.Stat(dir); err != nil {
 		return nil, fmt.Errorf("pack files: %w", err)

@@ -36,7 +36,7 @@ func TestPackingIsDeterministic(t *testing.T) {
 		if err := os.Symlink("/etc/passwd", filepath.Join(dir, "out")); err != nil {
 			t.Fatal(err)
 		}
-		packed, err := Pack(&all[n], dir, mib)
+		packed, err := new(Packing).Pack(&all[n], dir, mib)
 		if err != nil || packed.Files != 6 || !slices.Equal(packed.Outside, []string{"out"}) {
 			t.Fatalf("%+v, %v", packed, err)
 		}
@@ -54,7 +54,7 @@ func TestPackExplainsWhatItCanNotPack(t *testing.T) {
 	path := filepath.Join(dir, "file")
 	check := func(want string) {
 		t.Helper()
-		if _, err := Pack(&bytes.Buffer{}, dir, mib); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := new(Packing).Pack(&bytes.Buffer{}, dir, mib); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -62,7 +62,7 @@ func TestPackExplainsWhatItCanNotPack(t *testing.T) {
 		t.Fatal(err)
 	}
 	var large *TooLargeError
-	if _, err := Pack(&bytes.Buffer{}, dir, mib); !errors.As(err, &large) {
+	if _, err := new(Packing).Pack(&bytes.Buffer{}, dir, mib); !errors.As(err, &large) {
 		t.Errorf("got %v", err)
 	}
 	if err := os.Rename(path, filepath.Join(dir, "\xff")); err != nil {
@@ -87,7 +87,7 @@ func FuzzOpen(f *testing.F) {
 	); err != nil {
 		f.Fatal(err)
 	}
-	if _, err := Pack(&valid, dir, mib); err != nil {
+	if _, err := new(Packing).Pack(&valid, dir, mib); err != nil {
 		f.Fatal(err)
 	}
 	if err := tar.NewWriter(&short).WriteHeader(&tar.Header{Name: "../up", Size: 3, Mode: 0o644}); err != nil {

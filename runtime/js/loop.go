@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
 )
@@ -290,10 +291,7 @@ func (l *loop) putDone(o *operation) {
 	l.mu.Lock()
 	l.done = append(l.done, o)
 	l.mu.Unlock()
-	select {
-	case l.wakeUp <- struct{}{}:
-	default:
-	}
+	wake.Up(l.wakeUp)
 }
 
 // sizeOf returns the bytes of the texts and buffers in a result.

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // maxOpen limits the sockets of a guest, and also its lookups in progress.
@@ -51,14 +52,7 @@ type Lookup struct {
 }
 
 // Done reports whether the lookup has ended.
-func (l *Lookup) Done() bool {
-	select {
-	case <-l.done:
-		return true
-	default:
-		return false
-	}
-}
+func (l *Lookup) Done() bool { return wake.Closed(l.done) }
 
 // Lookup begins to look up a host. Another goroutine calls notify when that is done.
 func (all *Set) Lookup(ctx context.Context, via *capability.Session, capabilityID, host string, notify func()) *Lookup {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 const (
@@ -124,13 +125,6 @@ func (s *Socket) await(token <-chan struct{}) bool {
 	}
 }
 
-func signal(token chan<- struct{}) {
-	select {
-	case token <- struct{}{}:
-	default:
-	}
-}
-
 // Connected reports whether the connection has been made. It returns an error if that has failed,
 // or if the permission was revoked.
 func (s *Socket) Connected() (bool, error) {
@@ -179,7 +173,7 @@ func (s *Socket) Read(b []byte) (int, error) {
 	}
 	n := copy(b, s.in)
 	if s.in = s.in[n:]; len(s.in) == 0 {
-		signal(s.taken)
+		wake.Up(s.taken)
 	}
 	return n, nil
 }
@@ -214,7 +208,7 @@ func (s *Socket) Write(b []byte) (int, error) {
 	n, err := s.roomLocked()
 	if n = min(n, len(b)); n > 0 {
 		s.out = append(s.out, b[:n]...)
-		signal(s.given)
+		wake.Up(s.given)
 	}
 	return n, err
 }
@@ -225,7 +219,7 @@ func (s *Socket) CloseRead() { s.change(func() { s.deaf = true }) }
 // CloseWrite tells the other end, after all bytes, that no more will follow.
 func (s *Socket) CloseWrite() {
 	s.change(func() { s.shut = true })
-	signal(s.given)
+	wake.Up(s.given)
 }
 
 // Close ends the connection, after it has sent what the guest has written.
@@ -237,5 +231,5 @@ func (s *Socket) Close() {
 	if len(s.out) == 0 || s.conn.SetWriteDeadline(time.Now().Add(linger)) != nil {
 		s.link.Close()
 	}
-	signal(s.given)
+	wake.Up(s.given)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
@@ -151,7 +152,7 @@ func (v *Volume) cutLocked(f *file, at int64) {
 // changeLocked is like chunkLocked, once there is room for another changed chunk.
 func (v *Volume) changeLocked(f *file, at int64) (*chunk, error) {
 	if v.cache.dirty > dirtyBytes/2 {
-		signal(v.hurry)
+		wake.Up(v.hurry)
 	}
 	if v.givenUpLocked() || v.awaitLocked(v.life, func() bool { return v.cache.dirty < dirtyBytes }) != nil {
 		return nil, files.ErrIO // Run has said why

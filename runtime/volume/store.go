@@ -16,6 +16,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 const (
@@ -218,7 +219,7 @@ func (v *Volume) end(b *batch, number int64, err error) {
 			v.unstored.names[n] = file
 		}
 	}
-	signal(v.wake)
+	wake.Up(v.wake)
 }
 
 // Batch returns the number of the last stored batch, for [Writer.Check].
@@ -251,7 +252,7 @@ func (v *Volume) awaitLocked(ctx context.Context, done func() bool) error {
 			return capability.FromError(ctx.Err())
 		}
 		attempted := v.attempted
-		signal(v.hurry)
+		wake.Up(v.hurry)
 		v.mu.Unlock()
 		select {
 		case <-attempted:

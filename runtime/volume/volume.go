@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
@@ -209,7 +210,7 @@ func (v *Volume) touchLocked(f *file) {
 	if v.changed++; f != nil {
 		f.modified, f.changed, v.unstored.files[f] = time.Now().UnixNano(), v.changed, true
 	}
-	signal(v.wake)
+	wake.Up(v.wake)
 }
 
 // growLocked changes the size of a file, within the quota.
@@ -222,11 +223,4 @@ func (v *Volume) growLocked(f *file, size int64) error {
 	v.used, f.size = v.used+size-f.size, size
 	v.touchLocked(f)
 	return nil
-}
-
-func signal(to chan<- struct{}) {
-	select {
-	case to <- struct{}{}:
-	default:
-	}
 }

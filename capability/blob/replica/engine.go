@@ -105,10 +105,7 @@ func (e *Engine) client(n Node) (pb.BlobReplicaServiceClient, error) {
 	if n.Addr == "" {
 		return nil, rpc.Errorf(rpc.CommunicationFailure, "its address is unknown")
 	}
-	conn, err := e.cfg.Peers.Conn(n.ID, n.Addr)
-	if err != nil {
-		return nil, err
-	}
+	conn := e.cfg.Peers.Conn(n.ID, n.Addr)
 	return pb.NewBlobReplicaServiceClient(conn), nil
 }
 

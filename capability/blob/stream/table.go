@@ -39,9 +39,6 @@ type Range struct {
 	Length int64 // -1 for the rest
 }
 
-// Whole is the range of all bytes.
-var Whole = Range{Length: -1}
-
 // Get opens a reader and returns its id. Unless ifMatch is empty, the blob must have this ETag. ctx
 // applies until the reader is closed.
 func (t *Table) Get(

@@ -125,12 +125,11 @@ func (s *suite) wantKeys(prefix, after string, limit int, more bool, want ...str
 // eventually waits until holds returns true.
 func (s *suite) eventually(what string, holds func() bool) {
 	s.Helper()
-	look := time.NewTicker(20 * time.Millisecond)
-	defer look.Stop()
+	look := time.Tick(20 * time.Millisecond)
 	deadline := time.After(patience)
 	for !holds() {
 		select {
-		case <-look.C:
+		case <-look:
 		case <-deadline:
 			s.Fatalf("waited %s for %s", patience, what)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/kv/decimal"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // fsm applies the group's log to a working store. All decisions depend only on the log, including
@@ -115,14 +116,7 @@ func (f *fsm) fail(err error) {
 	})
 }
 
-func (f *fsm) isBroken() bool {
-	select {
-	case <-f.broke:
-		return true
-	default:
-		return false
-	}
-}
+func (f *fsm) isBroken() bool { return wake.Closed(f.broke) }
 
 // disorder is how far the timestamps of concurrent commands may be out of order. Within it, time
 // stands still instead of running backwards. A larger difference means that a clock was changed,

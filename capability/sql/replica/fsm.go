@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -129,14 +130,7 @@ func (f *fsm) closeLocked() (err error) {
 	return err
 }
 
-func (f *fsm) isBroken() bool {
-	select {
-	case <-f.broke:
-		return true
-	default:
-		return false
-	}
-}
+func (f *fsm) isBroken() bool { return wake.Closed(f.broke) }
 
 // fail makes the group open the state again, from the last snapshot and the log.
 func (f *fsm) fail(err error) {

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -125,12 +126,7 @@ type signal chan struct{}
 
 func newSignal() signal { return make(signal, 1) }
 
-func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
+func (s signal) send() { wake.Up(s) }
 
 // wait waits for a signal, and at most for pause unless that is 0. It reports whether ctx lasts.
 func (s signal) wait(ctx context.Context, pause time.Duration) bool {

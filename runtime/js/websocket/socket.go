@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"unicode/utf8"
 
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
 	jshttp "github.com/wasmatrix/wasmatrix/runtime/js/http"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
@@ -64,12 +65,7 @@ func accept(c *native.Call) (any, error) {
 	return nil, err
 }
 
-func (ws *conn) notify() {
-	select {
-	case ws.changed <- struct{}{}:
-	default:
-	}
-}
+func (ws *conn) notify() { wake.Up(ws.changed) }
 
 // send sends a string as text, and bytes as a binary message.
 func send(c *native.Call, ws *conn) (any, error) {

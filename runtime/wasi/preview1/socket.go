@@ -5,6 +5,7 @@ import (
 	"io"
 	"math"
 
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
@@ -19,12 +20,7 @@ func (g *Guest) Notifier() func() {
 	if g.wake == nil {
 		g.wake = make(chan struct{}, 1)
 	}
-	return func() {
-		select {
-		case g.wake <- struct{}{}:
-		default:
-		}
-	}
+	return func() { wake.Up(g.wake) }
 }
 
 // AddSocket returns a new descriptor for a socket. Preview 1 has no function that opens one.

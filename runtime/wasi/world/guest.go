@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/stream"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
@@ -135,12 +136,7 @@ func (g *Guest) Hold(bytes int) {
 }
 
 // Notify wakes the guest if it waits.
-func (g *Guest) Notify() {
-	select {
-	case g.wake <- struct{}{}:
-	default:
-	}
-}
+func (g *Guest) Notify() { wake.Up(g.wake) }
 
 // Idle suspends a guest whose functions all wait.
 func (g *Guest) Idle(ctx context.Context, most time.Duration) { g.Sleep(ctx, most, g.wake) }

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -40,9 +41,7 @@ var statusReasons = map[capability.Status]capability.Reason{
 func SetHTTPError(to abi.Slot, err error) {
 	e := capability.FromError(err)
 	reason := e.Reason
-	if reason == "" {
-		reason = statusReasons[e.Status]
-	}
+	reason = cmp.Or(reason, statusReasons[e.Status])
 	code := slices.Index(httpErrors, reason)
 	if code < 0 {
 		code = len(httpErrors) - 1

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
 // Exchange is a request that has been started, and its response.
@@ -118,11 +119,4 @@ func (x *Exchange) Drop(context.Context) {
 }
 
 // Ready reports whether the header of the response has arrived, or the request has failed.
-func (x *Exchange) Ready() bool {
-	select {
-	case <-x.done:
-		return true
-	default:
-		return false
-	}
-}
+func (x *Exchange) Ready() bool { return wake.Closed(x.done) }
