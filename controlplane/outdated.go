@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -105,16 +106,17 @@ func (k *copyKeeper) askForLaterLife(ctx context.Context, nodeID string, version
 	return true, err
 }
 
-// latestJournal returns the highest version of a node's journal that another voter knows, and that
-// voter. It doesn't ask voters that are known to be away. all reports whether the live ones
-// have answered.
+// latestJournal returns the highest version of a node's journal that another voter knows, and the
+// voter with the newest records: a version covers the changes of a second. It doesn't ask voters
+// that are known to be away. all reports whether the live ones have answered.
 func (k *copyKeeper) latestJournal(ctx context.Context, nodeID string) (voter cluster.Member, version uint64, all bool) {
 	all = true
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var (
 		asking sync.WaitGroup
-		mu     sync.Mutex // guards the results
+		mu     sync.Mutex // guards seq and the results
+		seq    uint64
 	)
 	for _, id := range k.cluster.Voters() {
 		m, _ := k.nodes.lastKnown(id)
@@ -127,8 +129,8 @@ func (k *copyKeeper) latestJournal(ctx context.Context, nodeID string) (voter cl
 			mu.Lock()
 			defer mu.Unlock()
 			all = all && (err == nil || !reachable(m))
-			if err == nil && seen.GetJournalVersion() > version {
-				voter, version = m, seen.GetJournalVersion()
+			if err == nil && cmp.Or(cmp.Compare(seen.GetJournalVersion(), version), cmp.Compare(seen.GetSeq(), seq)) > 0 {
+				voter, version, seq = m, seen.GetJournalVersion(), seen.GetSeq()
 			}
 		})
 	}

@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -32,4 +34,27 @@ func TestJournalWaitsForALiveVoterThatHasNotAnswered(t *testing.T) {
 			t.Errorf("the node still waits after %s", doubtFor)
 		}
 	})
+}
+
+// In seed 203252, two voters knew the same version of a journal that had lost its end. The leader
+// took the records of the one that answered first, which had missed a stop.
+func TestOutdatedJournalIsReplacedByTheNewestCopy(t *testing.T) {
+	for _, newest := range []string{"n1", "n2"} {
+		s, _, c := leads(t)
+		surroundingsOf(s).Cluster = threeVoters{c, "me"}
+		voters := map[string]rpc.Conn{}
+		for _, id := range []string{"n1", "n2"} {
+			voter, server := beside(s, id, s.cluster, ""), grpc.NewServer()
+			if hearOfN3(voter, 228); id == newest {
+				hearOfN3(voter, 229)
+			}
+			voter.ledger.JournalHeard("n3", &pb.JournalState{Version: 17})
+			voter.Register(server)
+			voters[id] = dialServed(t, server)
+		}
+		surroundingsOf(s).dial = func(nodeID, _ string) (rpc.Conn, error) { return voters[nodeID], nil }
+		if _, err := s.copies.askForLaterLife(t.Context(), "n3", 15); err != nil || s.ledger.Position("n3").Seq != 229 {
+			t.Errorf("%s has change 229, and the leader %d: %v", newest, s.ledger.Position("n3").Seq, err)
+		}
+	}
 }

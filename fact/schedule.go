@@ -11,6 +11,7 @@ import (
 	_ "time/tzdata" // hosts may lack the database
 
 	"github.com/robfig/cron/v3"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -43,16 +44,26 @@ func InheritedRuns(spec *pb.InstanceSpec, find func(id string) *pb.Instance) *pb
 	runs := &pb.ScheduledRuns{ScheduleId: spec.GetReplaces()[0]}
 	for _, id := range spec.GetReplaces() {
 		old := find(id)
-		if old.GetScheduledRuns() == nil {
-			continue
+		if old.GetScheduledRuns() != nil {
+			runs.ScheduleId = ScheduleID(old)
 		}
-		runs.ScheduleId = ScheduleID(old)
-		next := old.GetScheduledRuns().GetNextAt()
+		next := nextRun(old)
 		if old.GetSpec().GetSchedule() == spec.GetSchedule() && next.AsTime().After(runs.GetNextAt().AsTime()) {
 			runs.NextAt = next
 		}
 	}
 	return runs
+}
+
+// nextRun returns when the next run of an instance is due, or nil. Its first record doesn't say so,
+// and a damaged journal may have kept only that one.
+func nextRun(i *pb.Instance) *timestamppb.Timestamp {
+	next := i.GetScheduledRuns().GetNextAt()
+	if times, err := ParseSchedule(i.GetSpec().GetSchedule()); next == nil && err == nil && Live(i.GetStatus()) &&
+		i.GetCreatedAt() != nil {
+		return timestamppb.New(times.Next(i.GetCreatedAt().AsTime()))
+	}
+	return next
 }
 
 func validateSchedule(s *pb.InstanceSpec) error {

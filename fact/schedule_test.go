@@ -5,7 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
 	"pgregory.net/rapid"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const shown = "2006-01-02 15:04:05 MST"
@@ -122,4 +125,15 @@ func FuzzSchedule(f *testing.F) {
 			t.Errorf("%q has no next time", text)
 		}
 	})
+}
+
+// In seed 200280, an update replaced such a record, and the runs of an outage were lost silently.
+func TestUpdateInheritsTheOverdueRunOfARecordWithoutRuns(t *testing.T) {
+	spec := &pb.InstanceSpec{Schedule: "@every 3s", Replaces: []string{"old"}}
+	old := &pb.Instance{
+		Spec: spec, Status: pb.InstanceStatus_INSTANCE_STATUS_RESTARTING, CreatedAt: timestamppb.New(time.Unix(60, 0)),
+	}
+	if runs := InheritedRuns(spec, func(string) *pb.Instance { return old }); runs.GetNextAt().GetSeconds() != 63 {
+		t.Errorf("it inherits %v", runs)
+	}
 }

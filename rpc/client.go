@@ -281,8 +281,8 @@ func (p *Peers) conn(to peerKey) (Conn, error) {
 	}
 	p.forgetLocked()
 	conn, err := p.dial(to.nodeID, to.addr)
-	if err != nil {
-		return nil, err
+	if err != nil { // such as an unknown address, which must not pass for an answer of the node
+		return nil, Errorf(CommunicationFailure, "connection to node %s: %s", to.nodeID, FromError(err).Message)
 	}
 	p.conns[to] = &peerConn{conn, time.Now()}
 	return conn, nil

@@ -159,10 +159,10 @@ func TestPeersKeepOneConnectionPerNodeAndAddress(t *testing.T) {
 		})
 	}
 	work.Wait()
-	a, _ := peers.Conn("n", p.Addr().String())
-	b, _ := peers.Conn("n", p.Addr().String())
-	c, _ := peers.Conn("n", "127.0.0.1:1")
-	d, _ := peers.Conn("m", p.Addr().String())
+	a := peers.Conn("n", p.Addr().String())
+	b := peers.Conn("n", p.Addr().String())
+	c := peers.Conn("n", "127.0.0.1:1")
+	d := peers.Conn("m", p.Addr().String())
 	if a != b || a == c || a == d {
 		t.Error("there is not exactly one connection per node and address")
 	}
