@@ -43,7 +43,7 @@ SIM_FLAGS ?=
 # The same for the keys and databases: see e2e/sim/data/sim_test.go.
 SIM_DATA_FLAGS ?=
 
-# `make bench BENCH_FLAGS='-only hosts'` measures only these figures. See bench/main.go for all flags.
+# `make bench BENCH_FLAGS='-only hosts'` measures these figures, and `-only all` all. See bench/main.go for all flags.
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
@@ -84,10 +84,11 @@ fmt: ## format the code and sort imports
 check-fmt: ## fail if code is not formatted
 	$(GOLANGCI) fmt --diff
 
-# proto/released.binpb.gz is the API of commit 64ca27c, which programs use. It must not break.
-lint: ## run golangci-lint, which includes go vet, buf, and the linters of TypeScript and the templates
+# proto/released.binpb.gz is the API of version 0.1, which programs use. It must not break.
+lint: ## run golangci-lint, which includes go vet, deadcode, buf, and the linters of TypeScript and the templates
 	$(GOLANGCI) run --build-tags '$(TAGS),all'
 	cd proto && $(BUF) lint && $(BUF) breaking --against released.binpb.gz
+	scripts/lint-deadcode.sh '$(TAGS)'
 	scripts/lint-templates.sh
 	scripts/lint-js.sh
 
@@ -258,7 +259,7 @@ demo: build ## deploy an app on three local nodes, kill the leader, and undo a D
 screenshots: build setup ## renew docs/images from a real cluster; takes six minutes
 	@scripts/screenshots.sh
 
-bench: build ## run the benchmarks
+bench: build ## measure the main figures, in less than 20 minutes
 	@scripts/setup.sh wrk
 	CGO_ENABLED=0 go run $(BUILD) ./bench $(BENCH_FLAGS)
 

@@ -23,6 +23,7 @@ type bench struct {
 	rounds  int
 	steady  time.Duration
 	hosts   int
+	agents  int // in the figure growth
 	// databaseMiB is the size of the large database.
 	databaseMiB int
 	commits     int // that follow its first backup

@@ -24,11 +24,14 @@ func (f figure) group() string {
 	return group
 }
 
-// isIn reports whether a list with commas is empty, or names the figure or its group.
+// isIn reports whether a list with commas is "all", or names the figure or its group.
 func (f figure) isIn(list string) bool {
 	names := strings.Split(list, ",")
-	return list == "" || slices.Contains(names, f.name) || slices.Contains(names, f.group())
+	return list == "all" || slices.Contains(names, f.name) || slices.Contains(names, f.group())
 }
+
+// usual has the figures by which users choose. They take less than 20 minutes on two cores.
+const usual = "work/go,process,binary,start,deploy,failover,loss,capability,sql/calls,sql/bulk,queues,blobs/download"
 
 var figures = []figure{
 	{"work/go", workInGo},
@@ -103,10 +106,11 @@ var figures = []figure{
 }
 
 func main() {
-	only := flag.String("only", "", "comma-separated `figures` to measure (default: all): "+names())
-	rounds := flag.Int("rounds", 20, "number of times to kill a node")
+	only := flag.String("only", usual, "comma-separated `figures` to measure, or all: "+names())
+	rounds := flag.Int("rounds", 8, "number of times to kill a node")
 	steady := flag.Duration("steady", 10*time.Minute, "how long to observe a cluster with busy guests")
 	hosts := flag.Int("hosts", 100, "number of real nodes in the figures hosts and hosts-*")
+	agents := flag.Int("agents", 1000, "number of simulated agents in the figure growth")
 	database := flag.Int("database", 1024, "size of the database in the figures sql/large and backup, in `MiB`")
 	commits := flag.Int("commits", 1_000_000, "number of later commits in the figure backup")
 	keys := flag.Int("keys", 1_000_000, "number of keys in the figure keys")
@@ -125,7 +129,7 @@ func main() {
 		err = serveHello(*files)
 	default:
 		err = run(*only, &bench{rounds: *rounds, steady: *steady, hosts: *hosts, databaseMiB: *database, keys: *keys,
-			commits: *commits, tenants: *tenants, blobMiB: *blobMiB, against: *against})
+			commits: *commits, tenants: *tenants, blobMiB: *blobMiB, against: *against, agents: *agents})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
@@ -143,13 +147,18 @@ func run(only string, b *bench) error {
 	if _, err := os.Stat(binary); err != nil {
 		return fmt.Errorf("%w: run `make build` first", err)
 	}
+	for name := range strings.SplitSeq(only, ",") {
+		if !slices.ContainsFunc(figures, func(f figure) bool { return f.isIn(name) }) {
+			return fmt.Errorf("-only: there is no figure %q; want all, or some of %s", name, names())
+		}
+	}
 	fmt.Println(machine())
-	failed := 0
+	failed, began := 0, time.Now()
 	for _, f := range figures {
 		if !f.isIn(only) {
 			continue
 		}
-		fmt.Fprintf(os.Stderr, "measuring %s\n", f.name)
+		fmt.Fprintf(os.Stderr, "%s: measuring %s\n", time.Since(began).Round(time.Second), f.name)
 		if !b.take(f) {
 			failed++
 		}

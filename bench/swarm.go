@@ -80,31 +80,30 @@ func manyAgents(b *bench) {
 	s.end()
 }
 
-// growth measures what 1,000 and 10,000 idle agents cost the leader.
+// growth measures what idle agents cost the leader.
 func growth(b *bench) {
-	for _, agents := range []int{1000, 10_000} {
-		c := b.product.Insecure().Form(b, 3)
-		b.threeVoters(c)
-		hash := b.warm(c, b.small())
-		const instances = 10
-		with := fmt.Sprintf(" with %d simulated agents", agents)
-		began := time.Now()
-		s := newSwarm(b, c, hash, agents, instances)
-		rig.Wait(b, "the leader to list all instances", 10*time.Minute, func() error { return knows(c, agents*instances) })
-		report(b, "time until all have joined"+with, time.Since(began), 0, "")
+	agents := b.agents
+	c := b.product.Insecure().Form(b, 3)
+	b.threeVoters(c)
+	hash := b.warm(c, b.small())
+	const instances = 10
+	with := fmt.Sprintf(" with %d simulated agents", agents)
+	began := time.Now()
+	s := newSwarm(b, c, hash, agents, instances)
+	rig.Wait(b, "the leader to list all instances", 10*time.Minute, func() error { return knows(c, agents*instances) })
+	report(b, "time until all have joined"+with, time.Since(began), 0, "")
 
-		settle(time.Minute) // the cluster is busy at first
-		leader := c.Leader()
-		cpu, messages := b.cpuTime(leader), s.messages(leader)
-		const watched = time.Minute
-		settle(watched)
-		report(b, "CPU of the leader"+with, 100*float64(b.cpuTime(leader)-cpu)/float64(watched), 0, "% of a core")
-		report(b, "memory (RSS) of the leader"+with, float64(b.rss(leader))/mib, 0, "MiB")
-		report(b, "messages from and to the leader"+with, float64(s.messages(leader)-messages)/watched.Seconds(), 0, "per second")
-		s.end()
-		for _, n := range c.Nodes() {
-			n.Kill()
-		}
+	settle(time.Minute) // the cluster is busy at first
+	leader := c.Leader()
+	cpu, messages := b.cpuTime(leader), s.messages(leader)
+	const watched = time.Minute
+	settle(watched)
+	report(b, "CPU of the leader"+with, 100*float64(b.cpuTime(leader)-cpu)/float64(watched), 0, "% of a core")
+	report(b, "memory (RSS) of the leader"+with, float64(b.rss(leader))/mib, 0, "MiB")
+	report(b, "messages from and to the leader"+with, float64(s.messages(leader)-messages)/watched.Seconds(), 0, "per second")
+	s.end()
+	for _, n := range c.Nodes() {
+		n.Kill()
 	}
 }
 

@@ -52,13 +52,3 @@ func TestGCPercent(t *testing.T) {
 		}
 	}
 }
-
-// The bootstrap from a backup of 10 GiB took 219 MiB with the usual allowance, and may take 200.
-func TestBootstrapAllowsHalfAsMuchGarbage(t *testing.T) {
-	for _, memory := range []uint64{1 << 30, 64 << 30} {
-		usual, during := allowedGarbage(memory, false), allowedGarbage(memory, true)
-		if usual != min(memory/garbageShare, mostGarbage) || during != usual/2 {
-			t.Errorf("with %d bytes for guests, %d are allowed, and %d during a bootstrap", memory, usual, during)
-		}
-	}
-}

@@ -8,7 +8,7 @@ var tours = [][]string{
 		"docs/getting-started.md", "docs/apps.md",
 		"docs/guests.md", "docs/capabilities.md", "docs/events.md", "docs/http-api.md", "docs/building.md",
 		"docs/sql-guests.md",
-		"examples/README.md", "docs/http.md", "docs/install.md", "docs/operations.md", "docs/backups.md",
+		"examples/README.md", "docs/http.md", "docs/install.md", "docs/operations.md", "docs/upgrading.md", "docs/backups.md",
 	},
 }
 
@@ -20,7 +20,7 @@ var elsewhere = []struct{ commands, why string }{
 	{`: make build$`, "it built the binary under test"},
 	{`: nats (request|sub) `, "make setup doesn't install it; TestNATSClientsNeedAToken signs in the same way"},
 	{`^docs/building.md, Components for HTTP: `, "it downloads compilers, so make large runs it"},
-	{`^docs/sql-guests.md, : `, "docs/getting-started.md runs it, and compiling it takes long"},
+	{`^docs/getting-started.md, .*: wasmatrix dev$`, "README.md runs it, and compiling it takes long"},
 	{`^docs/sql-guests.md, Components: `, "it downloads compilers, so make large runs it"},
 	{`^docs/building.md, .*: (npm|tools-js/)`, "it downloads a compiler"},
 	{`^examples/README.md, .*(api.example.com|sky blue)`, "it needs the API of a language model; tests in runtime simulate one"},

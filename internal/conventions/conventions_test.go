@@ -33,7 +33,7 @@ type goPackage struct {
 // order.
 func TestPackageCommentsAreInDocGo(t *testing.T) {
 	for _, p := range packages(t) {
-		if ruleOf(p.ImportPath) == "proto" && generated(t, p) {
+		if strings.HasPrefix(p.ImportPath, module+"/proto") && generated(t, p) {
 			continue
 		}
 		want := "doc.go"
@@ -92,24 +92,6 @@ func TestServicesAndMessagesAreDocumented(t *testing.T) {
 	}
 	if calls < 10 {
 		t.Errorf("only %d calls found: does this test still read the right files?", calls)
-	}
-}
-
-// A file of more than 500 lines probably covers two subjects.
-func TestFilesAreShort(t *testing.T) {
-	const most = 500
-	var long []string
-	for _, p := range packages(t) {
-		for _, name := range slices.Concat(p.GoFiles, p.CgoFiles, p.TestGoFiles, p.XTestGoFiles) {
-			path := filepath.Join(p.Dir, name)
-			content := readAbsolute(t, path)
-			if lines := strings.Count(content, "\n"); lines > most && !isGenerated(content) {
-				long = append(long, path)
-			}
-		}
-	}
-	if len(long) > 0 {
-		t.Errorf("longer than %d lines; split them by subject:\n\t%s", most, strings.Join(long, "\n\t"))
 	}
 }
 

@@ -21,8 +21,7 @@ func TestLogKeysAreDocumented(t *testing.T) {
 		listed[m[1]] = false
 	}
 	for _, p := range packages(t) {
-		switch ruleOf(p.ImportPath) {
-		case "e2e", "bench", "examples", "sdk", "internal/guest":
+		if regexp.MustCompile(`^/(e2e|bench|examples|sdk|internal/guest)`).MatchString(p.ImportPath[len(module):]) {
 			continue // not part of a node
 		}
 		for _, name := range p.GoFiles {
