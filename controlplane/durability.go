@@ -132,9 +132,7 @@ func mostAnsweredIn(term uint64, self string, voters []string, calls map[string]
 	return true
 }
 
-func (od *orders) durable(all []*pb.Instance) []*pb.Instance {
-	return durable(od.local, od.nodes.selfID, all)
-}
+func (od *orders) durable(all []*pb.Instance) { durable(od.local, od.nodes.selfID, all) }
 
 // durable marks the records of this node's own instances that another voter has.
 func durable(local LocalAgent, selfID string, all []*pb.Instance) []*pb.Instance {

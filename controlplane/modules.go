@@ -131,12 +131,13 @@ func (k *moduleKeeper) moduleRound(care *moduleRepairs, voters []string) {
 	complete := k.recovery.knowsAll() // check this first: then the ledger already has everything it covers
 	uses := k.inventory.moduleUses()
 	referenced, prepare := slices.Sorted(maps.Keys(uses)), k.prepare(voters, uses)
-	held := k.inventory.askHoldings(k.term.ctx, func(ctx context.Context, m cluster.Member, c pb.ModuleServiceClient) (stock, error) {
-		resp, err := c.KeepModules(ctx, &pb.KeepModulesRequest{
-			Fence: k.term.fence, ModuleHashes: referenced, Complete: complete, PrepareHashes: prepare[m.NodeID],
+	held := k.inventory.askHoldings(k.term.ctx,
+		func(ctx context.Context, m cluster.Member, c pb.ModuleServiceClient) (stock, error) {
+			resp, err := c.KeepModules(ctx, &pb.KeepModulesRequest{
+				Fence: k.term.fence, ModuleHashes: referenced, Complete: complete, PrepareHashes: prepare[m.NodeID],
+			})
+			return stock{resp.GetModules(), resp.GetPreparedHashes()}, err
 		})
-		return stock{resp.GetModules(), resp.GetPreparedHashes()}, err
-	})
 	if k.term.ctx.Err() != nil {
 		return
 	}

@@ -367,3 +367,19 @@ func TestAnotherInstanceGetsTheWholeBody(t *testing.T) {
 type zeroes struct{}
 
 func (zeroes) Read(p []byte) (int, error) { clear(p); return len(p), nil }
+
+// The client got status 502, and the log blamed the guest.
+func TestBodyWithoutALengthIsRefusedAtTheLimit(t *testing.T) {
+	_, second := pair(t, func(_ http.ResponseWriter, r *http.Request) error {
+		_, err := io.Copy(io.Discard, r.Body)
+		return err
+	})
+	resp, err := second.Client().Post(second.URL, "", io.MultiReader(bytes.NewReader(make([]byte, maxBody+1))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusRequestEntityTooLarge {
+		t.Errorf("got %s", resp.Status)
+	}
+}

@@ -39,7 +39,8 @@ func Restore(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	cfg := restore.Config{
-		Conn: conn, Overwrite: c.Bool("overwrite"), Force: c.Bool("force"), Progress: func() restore.Progress { return c.IO.Progress() },
+		Conn: conn, Overwrite: c.Bool("overwrite"), Force: c.Bool("force"),
+		Progress: func() restore.Progress { return c.IO.Progress() },
 	}
 	if c.IsSet("timeout") {
 		cfg.Timeout = c.Timeout

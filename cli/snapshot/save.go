@@ -117,7 +117,7 @@ func (s *saving) report(w io.Writer) error {
 
 // omit records in the file that it lacks something.
 func (s *saving) omit(what, why string) error {
-	s.info.Problems = append(s.info.Problems, restore.Problem{what, why})
+	s.info.Problems = append(s.info.Problems, restore.Problem{What: what, Why: why})
 	return s.writer.Omit(what, why)
 }
 

@@ -43,7 +43,8 @@ func (s *saving) saveModules(ctx context.Context, saved *pb.Snapshot) error {
 				s.client.IO.Note("the snapshot lacks %s, which only a rollback needs: %s", hash, restore.MessageOf(err))
 				continue
 			}
-			err = s.omit(restore.ModuleName(hash), fmt.Sprintf("app %s needs it, but %s", saved.GetApps()[user].GetName(), restore.MessageOf(err)))
+			err = s.omit(restore.ModuleName(hash),
+				fmt.Sprintf("app %s needs it, but %s", saved.GetApps()[user].GetName(), restore.MessageOf(err)))
 		}
 		if err != nil {
 			return fmt.Errorf("save %s: %w", restore.ModuleName(hash), err)

@@ -114,7 +114,7 @@ func (s *saving) saveDatabase(ctx context.Context, d *pb.Database) error {
 		return err
 	}
 	if damage != "" {
-		s.info.Problems = append(s.info.Problems, restore.Problem{restore.DatasetOfDatabase(d).String(), damage})
+		s.info.Problems = append(s.info.Problems, restore.Problem{What: restore.DatasetOfDatabase(d).String(), Why: damage})
 	}
 	s.info.Databases = append(s.info.Databases, restore.Info{ProviderID: d.GetProviderId(), Name: d.GetName(), SizeBytes: size})
 	if err := s.writer.Database(d.GetProviderId(), d.GetName(), d.GetOwner(), size); err != nil {

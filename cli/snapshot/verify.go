@@ -65,10 +65,10 @@ func Verify(ctx context.Context, c *client.Client) error {
 	}
 	v.URL, v.TakenAt, v.Problems = result.URL, result.At.UTC(), append(restore.Omissions(f), v.Problems...)
 	for _, damage := range result.Damage {
-		v.Problems = append(v.Problems, restore.Problem{"an object", damage.Error()})
+		v.Problems = append(v.Problems, restore.Problem{What: "an object", Why: damage.Error()})
 	}
 	if result.Written.Before(v.written) {
-		v.Problems = append(v.Problems, restore.Problem{"the newest entries", "the storage has lost them"})
+		v.Problems = append(v.Problems, restore.Problem{What: "the newest entries", Why: "the storage has lost them"})
 	}
 	if err := v.check(ctx, f); err != nil {
 		return err
@@ -106,7 +106,7 @@ func (v *verification) prepare(ctx context.Context, s *Source) error {
 	running = flushed.GetStatus()
 	s.Name = cmp.Or(running.GetOwnUrl(), s.Name) // it may have moved
 	if running.GetGoodAt() == nil || running.GetAgeSeconds() > time.Since(asked).Seconds() {
-		v.Problems = append(v.Problems, restore.Problem{"the latest changes", cmp.Or(running.GetError(), "the backup has stopped")})
+		v.Problems = append(v.Problems, restore.Problem{What: "the latest changes", Why: cmp.Or(running.GetError(), "the backup has stopped")})
 		return nil
 	}
 	v.written, v.before = running.GetWrittenAt().AsTime(), before
@@ -183,7 +183,7 @@ func (v *verification) check(ctx context.Context, f *snapshotfile.File) error {
 	settled, err = v.settled(ctx) // a difference counts only if the database has still not changed
 	for at, why := range suspect {
 		if settled[at] {
-			v.Problems = append(v.Problems, restore.Problem{at.String(), why})
+			v.Problems = append(v.Problems, restore.Problem{What: at.String(), Why: why})
 		}
 	}
 	return err

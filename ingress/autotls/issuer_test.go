@@ -159,7 +159,7 @@ func TestSilentNodeBlocksNoOrderAndIsNamed(t *testing.T) {
 	w.cfg.Nodes = func() []Node { return []Node{{ID: "n1"}, {ID: "n2", Name: "silent"}} }
 	w.cfg.Dial = func(id, addr string) grpc.ClientConnInterface {
 		if id == "n2" {
-			return nil, errors.New("no route to host")
+			return rpc.NewPeersOver(func(string, string) (rpc.Conn, error) { return nil, errors.New("no route to host") }).Conn(id, addr)
 		}
 		return dial(id, addr)
 	}

@@ -31,7 +31,7 @@ func (b Backoff) Delay(earlier int) time.Duration {
 	for ; earlier > 0 && 0 < d && d < b.Most; earlier-- {
 		d = b.After(d)
 	}
-	return d + time.Duration(float64(d)*b.Jitter*(2*rand.Float64()-1)) //nolint:gosec // jitter is no secret
+	return d + time.Duration(float64(d)*b.Jitter*(2*rand.Float64()-1))
 }
 
 // After returns the delay that follows another one, or the first one after 0. It adds no jitter.

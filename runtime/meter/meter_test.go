@@ -138,8 +138,9 @@ func TestReservedNamesAreRejected(t *testing.T) {
 		"exports it and has no function":        build(own, exports(3, 0)),
 		"exports it, its length in more bytes": build(own, append(append([]byte{secExport, 1, 0x80 | byte(len(Counter)), 0},
 			Counter...), 3, 0)),
-		"exports what it imports, as the counter": build(types, append(wasmbin.AppendSized(wasmbin.AppendSized([]byte{secImport, 1}, []byte("m")),
-			[]byte("g")), 3, typeI64, 1), exports(3, 0)),
+		"exports what it imports, as the counter": build(types,
+			append(wasmbin.AppendSized(wasmbin.AppendSized([]byte{secImport, 1}, []byte("m")),
+				[]byte("g")), 3, typeI64, 1), exports(3, 0)),
 	} {
 		if _, err := Rewrite(wasm); !errors.Is(err, ErrReserved) {
 			t.Errorf("a module that %s: got %v, want ErrReserved", what, err)
@@ -293,11 +294,12 @@ func TestAnnouncedItemsMustExist(t *testing.T) {
 		}
 	}
 	for what, section := range map[string][]byte{
-		"parameters":    slices.Concat([]byte{secType, 1, typeFunc}, many),
-		"results":       slices.Concat([]byte{secType, 1, typeFunc, 0}, many),
-		"elements":      slices.Concat([]byte{secElement, 1, 1, 0}, many),
-		"data":          slices.Concat([]byte{secData, 1, 1}, many),
-		"locals":        append([]byte{secCode, 1}, wasmbin.AppendSized(nil, slices.Concat([]byte{1}, many, []byte{typeI64, opEnd}))...),
+		"parameters": slices.Concat([]byte{secType, 1, typeFunc}, many),
+		"results":    slices.Concat([]byte{secType, 1, typeFunc, 0}, many),
+		"elements":   slices.Concat([]byte{secElement, 1, 1, 0}, many),
+		"data":       slices.Concat([]byte{secData, 1, 1}, many),
+		"locals": append([]byte{secCode, 1},
+			wasmbin.AppendSized(nil, slices.Concat([]byte{1}, many, []byte{typeI64, opEnd}))...),
 		"code":          slices.Concat([]byte{secCode, 1}, many),
 		"a long name":   append([]byte{secCustom}, many...),
 		"a long export": slices.Concat([]byte{secExport, 1}, many),

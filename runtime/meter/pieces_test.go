@@ -165,11 +165,13 @@ func TestLongDataSegmentsAreSplit(t *testing.T) {
 	wasm := build(
 		[]byte{secType, 1, typeFunc, 1, typeI32, 1, typeI32}, []byte{secFunction, 1, 0}, []byte{5, 1, 0, 40},
 		[]byte{secExport, 2, 1, 'f', 0, 0, 1, 'm', 2, 0}, []byte{secCount, 3},
-		wasmbin.AppendSized([]byte{secCode, 1}, []byte{0, opI32Const, 0, opI32Const, 0, opI32Const, 20, opMisc, miscMemoryInit, 2, 0, opMisc,
-			miscDataDrop, 2,
-			opI32Const, 30, opI32Const, 0, opI32Const, 20, opMisc, miscMemoryInit, 2, 0, opLocalGet, 0, opEnd}),
+		wasmbin.AppendSized([]byte{secCode, 1},
+			[]byte{0, opI32Const, 0, opI32Const, 0, opI32Const, 20, opMisc, miscMemoryInit, 2, 0, opMisc,
+				miscDataDrop, 2,
+				opI32Const, 30, opI32Const, 0, opI32Const, 20, opMisc, miscMemoryInit, 2, 0, opLocalGet, 0, opEnd}),
 		slices.Concat([]byte{secData, 3}, wasmbin.AppendSized(offsetAt([]byte{0}, 1000), long),
-			wasmbin.AppendSized(offsetAt([]byte{0}, 1000+2*segmentBytes-5), []byte("overlapping")), wasmbin.AppendSized([]byte{1}, passive)),
+			wasmbin.AppendSized(offsetAt([]byte{0}, 1000+2*segmentBytes-5), []byte("overlapping")),
+			wasmbin.AppendSized([]byte{1}, passive)),
 	)
 	if m, err := parse(wasm, 0, false); err != nil || !slices.Equal(m.data, []uint32{0, 3, 4, 5}) {
 		t.Fatalf("new segment indices: %v, %v", m.data, err)

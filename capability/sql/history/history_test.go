@@ -250,7 +250,7 @@ func TestHolesAreFilledFromSegmentsWithOtherBounds(t *testing.T) {
 
 func TestDamagedSegmentIsNeitherUsedNorPassedOn(t *testing.T) {
 	for name, damage := range map[string]func(own, other []byte) []byte{
-		"in the description": func(own, _ []byte) []byte { own[segmentHead+1]++; return own },
+		"in the description": func(own, _ []byte) []byte { own[len(segmentHead.Magic)+9]++; return own },
 		"in the changes":     func(own, _ []byte) []byte { own[len(own)-100]++; return own },
 		"cut off":            func(own, _ []byte) []byte { return own[:len(own)/2] },
 		"empty":              func(_, _ []byte) []byte { return nil },
