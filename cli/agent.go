@@ -4,7 +4,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/cli/agent"
-	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
 func agentCommand(build Build) *cli.Command {
@@ -25,9 +24,6 @@ func agentCommand(build Build) *cli.Command {
 			"    wasmatrix agent --bind 10.0.0.6 --join 10.0.0.5 --join-token @token.txt",
 		Flags: agent.Flags(),
 		Action: func(c *cli.Context) error {
-			if _, err := usage.Exactly(c); err != nil {
-				return err
-			}
 			return agent.Run(c, build)
 		},
 	}

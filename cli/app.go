@@ -87,9 +87,6 @@ func namedApp(ctx context.Context, c *client.Client, most int) (app api.App, err
 }
 
 func listApps(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	apps, err := c.FetchApps(ctx, "")
 	switch {
 	case err != nil:

@@ -65,12 +65,20 @@ func complete(c *cli.Command, above string) {
 			f.DisableDefaultText = !f.Value // "default: false" goes without saying
 		}
 	}
+	if c.ArgsUsage == " " {
+		c.Before = noArguments
+	}
 	if len(c.Subcommands) > 0 {
 		c.Action = atGroup
 	}
 	for _, sub := range c.Subcommands {
 		complete(sub, above+" "+c.Name)
 	}
+}
+
+func noArguments(c *cli.Context) error {
+	_, err := usage.Exactly(c)
+	return err
 }
 
 func wrongFlags(c *cli.Context, err error, _ bool) error { return usage.Errorf(c, "%s", err) }

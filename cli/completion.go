@@ -6,7 +6,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/cli/completion"
-	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
 func completionCommand() *cli.Command {
@@ -17,9 +16,6 @@ func completionCommand() *cli.Command {
 			ArgsUsage:   " ",
 			Description: help,
 			Action: func(c *cli.Context) error {
-				if _, err := usage.Exactly(c); err != nil {
-					return err
-				}
 				_, err := io.WriteString(c.App.Writer, script)
 				return err
 			},

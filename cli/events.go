@@ -8,7 +8,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/events"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
-	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
 func eventsCommand() *cli.Command {
@@ -33,9 +32,6 @@ func eventsCommand() *cli.Command {
 			&cli.StringFlag{Name: "instance", Usage: "only events of the instance `REF`", EnvVars: flags.Env("instance")},
 		),
 		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
-			if _, err := usage.Exactly(c.Context); err != nil {
-				return err
-			}
 			return events.Show(ctx, c)
 		})),
 	}

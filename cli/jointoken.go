@@ -50,9 +50,6 @@ func joinTokenCommand() *cli.Command {
 }
 
 func joinToken(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	resp, err := client.Ask(ctx, c, c.Access.GetJoinToken, &pb.GetJoinTokenRequest{Role: c.String("role"), Rotate: c.Bool("rotate")})
 	if err != nil {
 		return explainInsecure(err)

@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 
 	"github.com/urfave/cli/v2"
-
-	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
 // noticesFile is what `make notices` writes.
@@ -27,9 +25,6 @@ func licensesCommand() *cli.Command {
 		Description: "Prints the file " + noticesFile + " from the binary's directory, or from\n" +
 			"../share/wasmatrix. Without that file, it says where to get it.",
 		Action: func(c *cli.Context) error {
-			if _, err := usage.Exactly(c); err != nil {
-				return err
-			}
 			text, err := readNotices()
 			if err != nil {
 				return fmt.Errorf("read the notices: %w", err)

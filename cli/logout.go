@@ -11,7 +11,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/destination"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/cli/usage"
 )
 
 func logoutCommand() *cli.Command {
@@ -28,9 +27,6 @@ func logoutCommand() *cli.Command {
 func logout(cc *cli.Context) error {
 	asked, err := flags.JSONAsked(cc)
 	if err != nil {
-		return err
-	}
-	if _, err := usage.Exactly(cc); err != nil {
 		return err
 	}
 	path, err := destination.SessionPath()

@@ -9,7 +9,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -27,9 +26,6 @@ func membersCommand() *cli.Command {
 			},
 		),
 		Action: client.Action(func(ctx context.Context, c *client.Client) error {
-			if _, err := usage.Exactly(c.Context); err != nil {
-				return err
-			}
 			resp, err := client.Ask(ctx, c, c.Control.ListMembers, &pb.ListMembersRequest{})
 			if err != nil {
 				return err

@@ -111,9 +111,6 @@ func storeModule(ctx context.Context, c *client.Client, file *upload.File) error
 }
 
 func listModules(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	resp, err := client.Ask(ctx, c, c.Catalog.ListCatalog, &pb.ListCatalogRequest{})
 	if err != nil {
 		return err

@@ -13,9 +13,6 @@ import (
 )
 
 func listRaft(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	resp, err := client.Ask(ctx, c, c.Operator.ListRaft, &pb.ListRaftRequest{})
 	if err != nil {
 		return err
@@ -55,9 +52,6 @@ func removeVoter(ctx context.Context, c *client.Client) error {
 }
 
 func transferLeadership(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	resp, err := client.Ask(ctx, c, c.Operator.TransferLeadership, &pb.TransferLeadershipRequest{To: c.String("to")})
 	if err != nil {
 		return err

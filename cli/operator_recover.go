@@ -9,7 +9,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
-	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -37,9 +36,6 @@ type recoveredGroup struct {
 }
 
 func recoverQuorum(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	req := &pb.RecoverQuorumRequest{DryRun: !c.Bool("yes"), Force: c.Bool("force")}
 	if path := c.String("snapshot"); path != "" {
 		saved, rest, err := snapshot.OpenMetadata(ctx, snapshot.SourceOf(c.Context, path))

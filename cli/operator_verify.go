@@ -8,7 +8,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/cli/usage"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -38,9 +37,6 @@ type verified struct {
 }
 
 func verifyCopies(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	// Don't wait an hour for the node.
 	if _, err := client.Ask(ctx, c, c.Operator.ListRaft, &pb.ListRaftRequest{Local: true}); err != nil {
 		return err

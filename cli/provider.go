@@ -91,9 +91,6 @@ func providerFlags() []cli.Flag {
 }
 
 func listProviders(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	resp, err := client.Ask(ctx, c, c.Providers.ListProviders, &pb.ListProvidersRequest{})
 	if err != nil {
 		return err

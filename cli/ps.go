@@ -51,9 +51,6 @@ func psCommand() *cli.Command {
 			},
 		),
 		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
-			if _, err := usage.Exactly(c.Context); err != nil {
-				return err
-			}
 			req, err := listRequest(c.Context)
 			if err != nil {
 				return err

@@ -198,9 +198,6 @@ func awaitRenewal(ctx context.Context, c *client.Client, name string) (*pb.Secre
 }
 
 func listSecrets(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	statuses, err := c.FetchSecrets(ctx, "")
 	if err != nil {
 		return err

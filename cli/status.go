@@ -11,7 +11,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -29,9 +28,6 @@ func statusCommand() *cli.Command {
 			Usage: "only check that the node responds, for container health checks; it may lack a leader",
 		}),
 		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
-			if _, err := usage.Exactly(c.Context); err != nil {
-				return err
-			}
 			if c.Bool("alive") {
 				return checkAlive(ctx, c)
 			}

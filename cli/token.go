@@ -67,9 +67,6 @@ func tokenCommand() *cli.Command {
 }
 
 func createToken(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	req := &pb.CreateTokenRequest{Name: cmp.Or(c.String("name"), "user-"+strings.ToLower(rand.Text()[:8])), Role: c.String("role")}
 	for _, given := range c.StringSlice("app") { // an empty name is an error, and doesn't mean all apps
 		req.Apps = append(req.Apps, strings.Split(strings.ReplaceAll(given, ", ", ","), ",")...)
@@ -121,9 +118,6 @@ func userOf(u *pb.User) user {
 }
 
 func listTokens(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	resp, err := client.Ask(ctx, c, c.Access.ListTokens, &pb.ListTokensRequest{})
 	if err != nil {
 		return explainInsecure(err)
@@ -151,9 +145,6 @@ func listTokens(ctx context.Context, c *client.Client) error {
 }
 
 func printAuthority(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	resp, err := client.Ask(ctx, c, c.Access.GetAuthority, &pb.GetAuthorityRequest{})
 	if err != nil {
 		return explainInsecure(err)

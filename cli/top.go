@@ -24,9 +24,6 @@ func topCommand() *cli.Command {
 			"instead.",
 		Flags: client.Flags(),
 		Action: client.Action(func(ctx context.Context, c *client.Client) error {
-			if _, err := usage.Exactly(c.Context); err != nil {
-				return err
-			}
 			out, isFile := c.IO.Out.(*os.File)
 			if c.IO.JSON || !isFile || !term.IsTerminal(out.Fd()) || !term.IsTerminal(os.Stdin.Fd()) {
 				return usage.Errorf(c.Context, "top needs a terminal; in scripts use `wasmatrix ps`, `wasmatrix members` "+

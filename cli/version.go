@@ -9,7 +9,6 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
-	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/runtime/patch"
 )
 
@@ -22,9 +21,6 @@ func versionCommand(build Build) *cli.Command {
 		Action: func(c *cli.Context) error {
 			asked, err := flags.JSONAsked(c)
 			if err != nil {
-				return err
-			}
-			if _, err := usage.Exactly(c); err != nil {
 				return err
 			}
 			return printVersion(c.App.Writer, build, asked)

@@ -69,9 +69,6 @@ func Start(ctx context.Context, c *client.Client) error {
 
 // Status shows the backup.
 func Status(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	resp, err := client.Ask(ctx, c, c.Backups.GetBackupStatus, &pb.GetBackupStatusRequest{})
 	if err != nil {
 		return err
@@ -81,9 +78,6 @@ func Status(ctx context.Context, c *client.Client) error {
 
 // Stop brings the backup up to date if it can, and ends it.
 func Stop(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	// A broken storage must not prevent the stop.
 	flushed, failed := client.Ask(ctx, c, c.Backups.FlushBackup, &pb.FlushBackupRequest{})
 	resp, err := client.Ask(ctx, c, c.Backups.StopBackup, &pb.StopBackupRequest{})

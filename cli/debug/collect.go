@@ -37,9 +37,6 @@ type debugBundle struct {
 
 // Collect writes the archive, as the flags of `wasmatrix operator debug` describe it.
 func Collect(ctx context.Context, c *client.Client) error {
-	if _, err := usage.Exactly(c.Context); err != nil {
-		return err
-	}
 	d := c.Duration("duration")
 	if d < 0 || d > time.Minute {
 		return usage.Errorf(c.Context, "--duration %s: must be between 0s and 1m", d)

@@ -106,7 +106,9 @@ func (v *verification) prepare(ctx context.Context, s *Source) error {
 	running = flushed.GetStatus()
 	s.Name = cmp.Or(running.GetOwnUrl(), s.Name) // it may have moved
 	if running.GetGoodAt() == nil || running.GetAgeSeconds() > time.Since(asked).Seconds() {
-		v.Problems = append(v.Problems, restore.Problem{What: "the latest changes", Why: cmp.Or(running.GetError(), "the backup has stopped")})
+		v.Problems = append(v.Problems, restore.Problem{
+			What: "the latest changes", Why: cmp.Or(running.GetError(), "the backup has stopped"),
+		})
 		return nil
 	}
 	v.written, v.before = running.GetWrittenAt().AsTime(), before
