@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"context"
-
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
@@ -31,8 +29,6 @@ func eventsCommand() *cli.Command {
 			},
 			&cli.StringFlag{Name: "instance", Usage: "only events of the instance `REF`", EnvVars: flags.Env("instance")},
 		),
-		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
-			return events.Show(ctx, c)
-		})),
+		Action: client.Action(client.Query(events.Show)),
 	}
 }

@@ -244,6 +244,9 @@ func TestPeersForgetUnusedAddresses(t *testing.T) {
 		conn := func(addr string) grpc.ClientConnInterface {
 			t.Helper()
 			c := peers.Conn("n", addr)
+			if err := c.Invoke(t.Context(), "", nil, nil); err != nil {
+				t.Fatal(err)
+			}
 			return c
 		}
 		idle, _, called := conn("idle"), conn("streams"), conn("called")

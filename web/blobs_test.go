@@ -36,6 +36,7 @@ func TestBucketsAreListedAndNearlyFullOnesAreAConcern(t *testing.T) {
 func TestPageOfAnAppShowsHowFullItsVolumeIs(t *testing.T) {
 	c := withApp(busyCluster(60))
 	spec := c.instances[3].GetSpec()
+	c.instances[3].Status = pb.InstanceStatus_INSTANCE_STATUS_RUNNING
 	spec.Volume, spec.VolumeBytes = "/data", 7<<20
 	c.providers = append(c.providers, &pb.ProviderStatus{Provider: &pb.Provider{ProviderId: "blob", ProviderType: "blob"}})
 	c.buckets = []*pb.BlobBucket{{Name: "shop", SizeBytes: 1 << 20}, {Name: spec.GetName() + ".volume", SizeBytes: 6 << 20}}

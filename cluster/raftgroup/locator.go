@@ -95,9 +95,7 @@ func (l *Locator) round(ctx context.Context, candidates func() []string, attempt
 			l.Remember(id)
 			return true
 		}
-		if l.Forget(id); leader != "" {
-			l.Remember(leader)
-		}
+		l.Forget(id)
 		left, next = slices.Concat(left[:at], left[at+1:]), cmp.Or(leader, l.Likely())
 	}
 	return false
