@@ -53,10 +53,7 @@ func issuerIsKilledAt(t *testing.T, step string) {
 		public[n] = c.Address(100 + i)
 		forward(t, net.JoinHostPort(public[n], strconv.Itoa(pebble.HTTPPort)), outside, n.IP+":80")
 	}
-	rig.Wait(t, "three replicas of the keys", time.Minute, func() error {
-		logs := c.Nodes()[0].Log() + c.Nodes()[1].Log() + c.Nodes()[2].Log()
-		return rig.Want("ready", strings.Count(logs, "a replica has caught up and becomes a voter") >= 2, true)
-	})
+	waitReplicas(t, c.Cluster, "kv")
 	var killed atomic.Pointer[rig.Node]
 	served := make(chan struct{})
 	authority.Intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {

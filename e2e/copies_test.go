@@ -53,6 +53,30 @@ func waitCopies(t *testing.T, via *rig.Node, want int) (status rig.Status) {
 	return status
 }
 
+// waitReplicas waits until all nodes vote in the only group of data that is in use, and have a copy.
+func waitReplicas(t *testing.T, c *rig.Cluster, group string) {
+	t.Helper()
+	waitLoggedTimes(t, c, "becomes a voter", len(c.Nodes())-1)
+	for _, n := range c.Nodes() {
+		rig.Wait(t, "the copy of "+n.Name, time.Minute, func() error {
+			applied, err := n.Metric("wasmatrix_" + group + "_replica_applied_index")
+			return errors.Join(err, rig.Want("has applied changes", applied > 0, true))
+		})
+	}
+}
+
+// waitLoggedTimes waits until the logs of all nodes together have a text so often.
+func waitLoggedTimes(t *testing.T, c *rig.Cluster, text string, times int) {
+	t.Helper()
+	rig.Wait(t, "the log: "+text, time.Minute, func() error {
+		got := 0
+		for _, n := range c.Nodes() {
+			got += strings.Count(n.Log(), text)
+		}
+		return rig.Want("logged often enough", got >= times, true)
+	})
+}
+
 // waitRows waits until the table of withData has these rows.
 func waitRows(t *testing.T, via *rig.Node, want string) {
 	t.Helper()

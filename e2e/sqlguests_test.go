@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -53,21 +52,12 @@ func TestLastOfThreeHostsHasTheDatabases(t *testing.T) {
 	c := product.Form(t, 3, "--min-voters", "1")
 	waitVoters(t, c, 3)
 	query(t, c.Any(), "shop", "CREATE TABLE t AS SELECT 'three hosts' AS a")
-	logged := func(text string, times int) {
-		rig.Wait(t, "the log: "+text, time.Minute, func() error {
-			got := 0
-			for _, n := range c.Nodes() {
-				got += strings.Count(n.Log(), text)
-			}
-			return rig.Want("logged often enough", got >= times, true)
-		})
-	}
-	logged("a replica has caught up and becomes a voter", 2)
+	waitReplicas(t, c, "sql")
 	query(t, c.Any(), "shop", "PRAGMA user_version = 1")
 	c.Followers()[0].Kill()
 	waitVoters(t, c, 1)
 	voter, standby := c.Leader(), c.Followers()[0]
-	logged("a replica loses its vote", 1)
+	waitLoggedTimes(t, c, "a replica loses its vote", 1)
 	query(t, standby, "shop", "UPDATE t SET a = 'two hosts'")
 	const applied = "wasmatrix_sql_replica_applied_index"
 	index := metric(t, voter, applied)
