@@ -53,7 +53,7 @@ func waitCopies(t *testing.T, via *rig.Node, want int) (status rig.Status) {
 	return status
 }
 
-// waitReplicas waits until all nodes vote in the only group of data that is in use, and have a copy.
+// waitReplicas waits until all nodes vote in the only group of data in use, and have a copy.
 func waitReplicas(t *testing.T, c *rig.Cluster, group string) {
 	t.Helper()
 	waitLoggedTimes(t, c, "becomes a voter", len(c.Nodes())-1)
