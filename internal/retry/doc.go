@@ -1,6 +1,6 @@
 // Package retry has the waits between attempts: a pause that ends with its context, the one
 // exponential backoff of this project, and a watch that gives up a call early.
 //
-// What is worth another attempt is for the caller to decide. A [Backoff] also fits the loop of
+// The caller decides which errors to retry. A [Backoff] also fits the loop of
 // cenkalti/backoff.
 package retry
