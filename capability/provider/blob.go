@@ -16,10 +16,15 @@ var _ = register(capability.TypeBlob, driver{open: Engines.blobs, local: asItIs,
 // not use the voters' copies itself.
 type ReplicatedBlobs func(providerID string, quota capability.Quota, timeout time.Duration) capability.Blobs
 
-func (e Engines) blobs(_ context.Context, d Definition) (Engine, error) {
+func (e Engines) blobs(ctx context.Context, d Definition) (Engine, error) {
 	store, err := s3.Open(d.Settings.Backend, d.Settings.Timeout, e.Log.With("provider", d.ID))
 	if err != nil {
 		return Engine{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, openTimeout/4)
+	defer cancel()
+	if err := store.Probe(ctx); err != nil { // the credentials may only allow reading
+		e.Log.DebugContext(ctx, "can't test conditional writes; the first one tries again", "provider", d.ID, "err", err)
 	}
 	return Engine{Calls: store, Check: store.Check, Close: store.Close}, nil
 }

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 // Attempts is how often a request is sent if the server doesn't answer or is busy.
@@ -28,7 +30,7 @@ type Config struct {
 type Client struct {
 	minio.Core
 
-	transport *http.Transport
+	transport *transport
 }
 
 // New returns a client. It doesn't contact the service.
@@ -42,13 +44,14 @@ func New(cfg Config) (*Client, error) {
 		u.User != nil || u.RawQuery != "" || strings.Trim(u.Path, "/") != "" {
 		return nil, errors.New("the endpoint is invalid: want a host without a bucket, such as https://fsn1.your-objectstorage.com")
 	}
-	transport, err := minio.DefaultTransport(u.Scheme == "https")
+	connections, err := minio.DefaultTransport(u.Scheme == "https")
 	if err != nil {
 		return nil, err
 	}
+	transport := &transport{Transport: connections}
 	client, err := minio.New(u.Host, &minio.Options{
 		Creds:  credentials.NewStaticV4(cfg.AccessKey, cfg.Secret, cfg.SessionToken),
-		Secure: u.Scheme == "https", Region: cfg.Region, MaxRetries: Attempts, Transport: conditional{transport},
+		Secure: u.Scheme == "https", Region: cfg.Region, MaxRetries: Attempts, Transport: transport,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("endpoint %s: %w", u.Host, err)
@@ -58,6 +61,19 @@ func New(cfg Config) (*Client, error) {
 
 // Close closes the idle connections.
 func (c *Client) Close() { c.transport.CloseIdleConnections() }
+
+// Patiently repeats a call that has failed while the service asked to slow down, for up to ten
+// minutes. The call should have a time limit of its own.
+func (c *Client) Patiently(ctx context.Context, call func() error) error {
+	for deadline := time.Now().Add(patience); ; {
+		began := time.Now()
+		err, until := call(), c.transport.pausedUntil()
+		if err == nil || refused(minio.ToErrorResponse(err).StatusCode) || until.Before(began) || until.After(deadline) ||
+			!retry.Pause(ctx, time.Until(until)) {
+			return err
+		}
+	}
+}
 
 // Explain adds to the error of a request for a bucket what usually causes it.
 func (c *Client) Explain(bucket string, err error) error {
@@ -75,23 +91,4 @@ func (c *Client) Explain(bucket string, err error) error {
 	default:
 		return fmt.Errorf("%s answers %s: %w", host, code, err)
 	}
-}
-
-// DeleteIfMatch returns a context with which a deletion needs an ETag.
-func DeleteIfMatch(ctx context.Context, etag string) context.Context {
-	return context.WithValue(ctx, ifMatchKey{}, etag)
-}
-
-// conditional adds the condition in a request's context to a deletion. The library has no option
-// for that.
-type conditional struct{ http.RoundTripper }
-
-type ifMatchKey struct{}
-
-func (c conditional) RoundTrip(r *http.Request) (*http.Response, error) {
-	if etag, ok := r.Context().Value(ifMatchKey{}).(string); ok && r.Method == http.MethodDelete {
-		r = r.Clone(r.Context())
-		r.Header.Set("If-Match", `"`+etag+`"`)
-	}
-	return c.RoundTripper.RoundTrip(r)
 }

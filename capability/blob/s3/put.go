@@ -12,6 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/s3client"
 )
 
 const (
@@ -64,26 +65,6 @@ func headersOf(metadata map[string]string) map[string]string {
 	return headers
 }
 
-// withConditions checks a condition, and has the server check that the blob stays as it is now.
-// Servers know only two forms of conditions.
-func (s *Store) withConditions(
-	ctx context.Context, o minio.PutObjectOptions, bucket, key string, c capability.BlobCondition,
-) (minio.PutObjectOptions, error) {
-	if c == (capability.BlobCondition{}) {
-		return o, nil
-	}
-	etag, err := s.etag(ctx, bucket, key)
-	if err != nil {
-		return o, err
-	}
-	if etag == "" {
-		o.SetMatchETagExcept(capability.AnyETag)
-	} else {
-		o.SetMatchETag(etag)
-	}
-	return o, c.Check(key, etag)
-}
-
 // upload is one call of [Store.Put].
 type upload struct {
 	*Store
@@ -93,6 +74,7 @@ type upload struct {
 	body    io.Reader
 	part    bytes.Buffer
 	size    int64
+	write   s3client.Write // the request that makes the blob appear
 }
 
 // fill reads the next part. One that isn't full is the last.
@@ -110,12 +92,12 @@ func (u *upload) send(ctx context.Context, do func(ctx context.Context, part *by
 	ctx, cancel := context.WithTimeout(ctx, u.timeout+time.Duration(u.part.Len()/slowestRate)*time.Second)
 	defer cancel()
 	sum := md5.Sum(u.part.Bytes()) //nolint:gosec // see above
-	return u.explain(do(ctx, bytes.NewReader(u.part.Bytes()), base64.StdEncoding.EncodeToString(sum[:])))
+	return u.explainWrite(&u.write, do(ctx, bytes.NewReader(u.part.Bytes()), base64.StdEncoding.EncodeToString(sum[:])))
 }
 
 func (u *upload) whole(ctx context.Context, o minio.PutObjectOptions) (stored minio.UploadInfo, _ error) {
 	err := u.send(ctx, func(ctx context.Context, part *bytes.Reader, checksum string) (err error) {
-		stored, err = u.client.PutObject(ctx, u.place.Name, u.name, part, part.Size(), checksum, "", o)
+		stored, err = u.client.PutObject(u.write.In(ctx), u.place.Name, u.name, part, part.Size(), checksum, "", o)
 		return err
 	})
 	return stored, err
@@ -148,8 +130,8 @@ func (u *upload) inParts(ctx context.Context, o minio.PutObjectOptions) (stored 
 	if err == nil {
 		joining, cancel := context.WithTimeout(ctx, u.timeout+time.Duration(len(parts))*time.Second)
 		defer cancel()
-		stored, err = u.client.CompleteMultipartUpload(joining, u.place.Name, u.name, id, parts, o)
-		err = u.explain(err)
+		stored, err = u.client.CompleteMultipartUpload(u.write.In(joining), u.place.Name, u.name, id, parts, o)
+		err = u.explainWrite(&u.write, err)
 	}
 	if err != nil {
 		u.abort(ctx, id)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -21,6 +22,7 @@ type Store struct {
 	place   capability.S3Bucket
 	timeout time.Duration
 	log     *slog.Logger
+	support atomic.Pointer[support] // nil before a probe has succeeded
 }
 
 var _ capability.Blobs = (*Store)(nil)
@@ -31,7 +33,7 @@ func Open(b capability.Backend, timeout time.Duration, log *slog.Logger) (*Store
 	if err != nil {
 		return nil, err
 	}
-	return &Store{client, *b.S3, timeout, log}, nil
+	return &Store{client: client, place: *b.S3, timeout: timeout, log: log}, nil
 }
 
 // Check returns an error unless the bucket can be listed.
@@ -136,17 +138,18 @@ func (s *Store) Delete(ctx context.Context, bucket, key, ifMatch string) (bool, 
 	if err := (capability.BlobCondition{Match: ifMatch}).Check(key, etag); err != nil {
 		return false, err
 	}
+	var write s3client.Write
 	if ifMatch == etag {
-		ctx = s3client.DeleteIfMatch(ctx, etag)
+		write.DeleteIfMatch = etag
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	ctx, cancel := context.WithTimeout(write.In(ctx), s.timeout)
 	defer cancel()
 	name, _ := s.object(bucket, key) // Head has checked it
 	err = s.client.RemoveObject(ctx, s.place.Name, name, minio.RemoveObjectOptions{})
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
-		return false, nil
+		return write.Unsure, nil
 	}
-	return err == nil, s.explain(err)
+	return err == nil, s.explainWrite(&write, err)
 }
 
 func (s *Store) explainRead(bucket, key string, err error) error {

@@ -137,3 +137,42 @@ func TestListHasOnlyKeysWithItsPrefix(t *testing.T) {
 		t.Errorf("got %v, %t, %v; want b1 and b2", all, more, err)
 	}
 }
+
+// The library repeated the request, and its own success made the condition fail. An app paid twice.
+func TestConditionalWriteWithALostAnswerIsNoConflict(t *testing.T) {
+	s, server := start(t)
+	swap := capability.PutOptions{If: capability.BlobCondition{Match: blobtest.Put(t, s, "b", "balance", []byte("100")).ETag}}
+	var lost atomic.Bool
+	server.Break(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "balance") && !lost.Swap(true) {
+			next.ServeHTTP(httptest.NewRecorder(), r)
+			storetest.HangUp(w, r, next)
+		}
+		next.ServeHTTP(w, r)
+	})
+	if _, err := s.Put(t.Context(), "b", "balance", strings.NewReader("90"), swap); !blob.Is(err, capability.Timeout) {
+		t.Errorf("got %v", err)
+	}
+	blobtest.Want(t, s, "b", "balance", []byte("90"))
+}
+
+func TestConditionsAreRefusedIfTheServerIgnoresThem(t *testing.T) {
+	s, server := start(t)
+	server.Break(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.Header.Get("If-Match") == "" {
+			next.ServeHTTP(w, r)
+		}
+	})
+	create := capability.PutOptions{If: capability.BlobCondition{NoneMatch: capability.AnyETag}}
+	info, err := s.Put(t.Context(), "b", "a", strings.NewReader("1"), create)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = s.Put(t.Context(), "b", "a", strings.NewReader("2"), capability.PutOptions{If: capability.BlobCondition{Match: info.ETag}})
+	if err == nil || !strings.Contains(err.Error(), "ignores conditional writes") {
+		t.Errorf("got %v", err)
+	}
+	if all, err := s.client.ListObjectsV2(s.place.Name, s.place.Prefix, "", "", "", 0); err != nil || len(all.Contents) != 1 {
+		t.Errorf("the probe has left %v, %v", all.Contents, err)
+	}
+}

@@ -59,34 +59,39 @@ func (b bucket) key(name string) string { return path.Join(b.prefix, name) }
 
 func timeFor(size int) time.Duration { return callTime + time.Duration(size/slowestRate)*time.Second }
 
+// call makes a request within a time limit, and repeats it while the service is busy.
+func (b bucket) call(ctx context.Context, limit time.Duration, request func(context.Context) error) error {
+	return b.client.Patiently(ctx, func() error {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		return request(ctx)
+	})
+}
+
 func (b bucket) Put(ctx context.Context, name string, content []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, timeFor(len(content)))
-	defer cancel()
-	_, err := b.client.Client.PutObject(ctx, b.name, b.key(name), bytes.NewReader(content), int64(len(content)),
-		minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
-	return b.explain("write", name, err)
+	return b.explain("write", name, b.call(ctx, timeFor(len(content)), func(ctx context.Context) error {
+		_, err := b.client.Client.PutObject(ctx, b.name, b.key(name), bytes.NewReader(content), int64(len(content)),
+			minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
+		return err
+	}))
 }
 
 func (b bucket) Get(ctx context.Context, name string) (content []byte, err error) {
 	for range s3client.Attempts { // the client doesn't repeat a response that breaks off
 		var began bool
-		if content, began, err = b.get(ctx, name); err == nil || !began {
+		err = b.call(ctx, timeFor(MaxObject), func(ctx context.Context) error {
+			body, info, _, err := b.client.GetObject(ctx, b.name, b.key(name), minio.GetObjectOptions{})
+			if began = err == nil; began {
+				defer body.Close()
+				content, err = readObject(body, info.Size)
+			}
+			return err
+		})
+		if err == nil || !began {
 			break
 		}
 	}
 	return content, b.explain("read", name, err)
-}
-
-func (b bucket) get(ctx context.Context, name string) (content []byte, began bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, timeFor(MaxObject))
-	defer cancel()
-	body, info, _, err := b.client.GetObject(ctx, b.name, b.key(name), minio.GetObjectOptions{})
-	if err != nil {
-		return nil, false, err
-	}
-	defer body.Close()
-	content, err = readObject(body, info.Size)
-	return content, true, err
 }
 
 // readObject reads an object whose size is negative if it is unknown.
@@ -126,8 +131,12 @@ func (b bucket) List(ctx context.Context, dir, after string) iter.Seq2[Object, e
 // page returns a part of a list, and the token for the next one if there is one. A page may be
 // short or empty without being the last.
 func (b bucket) page(ctx context.Context, prefix, after, token string) (page []Object, next string, err error) {
-	result, err := abandonable(ctx, s3client.Attempts*callTime, func() (minio.ListBucketV2Result, error) {
-		return b.client.ListObjectsV2(b.name, prefix, after, token, "/", 0)
+	var result minio.ListBucketV2Result
+	err = b.client.Patiently(ctx, func() (err error) {
+		result, err = abandonable(ctx, s3client.Attempts*callTime, func() (minio.ListBucketV2Result, error) {
+			return b.client.ListObjectsV2(b.name, prefix, after, token, "/", 0)
+		})
+		return err
 	})
 	if err != nil {
 		return nil, "", err
@@ -150,9 +159,9 @@ func (b bucket) Delete(ctx context.Context, names ...string) error {
 	all.SetLimit(deletesAtOnce)
 	for _, name := range names {
 		all.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, callTime)
-			defer cancel()
-			return b.explain("delete", name, b.client.RemoveObject(ctx, b.name, b.key(name), minio.RemoveObjectOptions{}))
+			return b.explain("delete", name, b.call(ctx, callTime, func(ctx context.Context) error {
+				return b.client.RemoveObject(ctx, b.name, b.key(name), minio.RemoveObjectOptions{})
+			}))
 		})
 	}
 	return all.Wait()

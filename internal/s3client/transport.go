@@ -1,0 +1,95 @@
+package s3client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+)
+
+const (
+	patience = 10 * time.Minute
+	// longestPause limits what Retry-After can ask for.
+	longestPause = 2 * time.Minute
+)
+
+// transport adds what the library lacks. It pauses all requests when the service is busy, because
+// limits apply to a whole bucket or account. And it follows the attempts of a [Write].
+type transport struct {
+	*http.Transport
+
+	mu    sync.Mutex // guards the fields below
+	until time.Time
+	pause time.Duration // the last one; 0 after another answer
+}
+
+// Write describes a conditional write.
+type Write struct {
+	// DeleteIfMatch is the ETag that a deletion needs; "" for any.
+	DeleteIfMatch string
+	// Unsure is set when an attempt has got no clear answer. If that attempt was carried out, it makes
+	// the condition of the next one fail.
+	Unsure bool
+}
+
+type writeKey struct{}
+
+// In returns the context for the write's request.
+func (w *Write) In(ctx context.Context) context.Context { return context.WithValue(ctx, writeKey{}, w) }
+
+// RoundTrip implements [http.RoundTripper].
+func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if wait := time.Until(t.pausedUntil()); wait > 0 && !retry.Pause(r.Context(), wait) {
+		return nil, fmt.Errorf("it has asked to slow down: %w", r.Context().Err())
+	}
+	w, conditional := r.Context().Value(writeKey{}).(*Write)
+	if conditional && w.DeleteIfMatch != "" && r.Method == http.MethodDelete {
+		r = r.Clone(r.Context())
+		r.Header.Set("If-Match", `"`+w.DeleteIfMatch+`"`)
+	}
+	resp, err := t.Transport.RoundTrip(r)
+	if err == nil {
+		t.observe(resp)
+	}
+	// A proxy may answer 503 after the write, and a response with 200 may contain an error.
+	if conditional && (err != nil || resp.StatusCode/100 != 4) {
+		w.Unsure = true
+	}
+	return resp, err
+}
+
+func (t *transport) pausedUntil() time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.until
+}
+
+func (t *transport) observe(resp *http.Response) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if resp.StatusCode != http.StatusServiceUnavailable && resp.StatusCode != http.StatusTooManyRequests {
+		t.pause = 0
+		return
+	}
+	now := time.Now()
+	if now.After(t.until) { // requests that were sent together count once
+		t.pause = retry.Backoff{First: time.Second / 2, Most: 15 * time.Second}.After(t.pause)
+	}
+	t.until = now.Add(max(t.until.Sub(now), t.pause, min(retryAfter(resp.Header, now), longestPause)))
+}
+
+func retryAfter(h http.Header, now time.Time) time.Duration {
+	text := h.Get("Retry-After")
+	if at, err := http.ParseTime(text); err == nil {
+		return at.Sub(now)
+	}
+	seconds, _ := strconv.ParseUint(text, 10, 16) // 0 unless it is a number
+	return time.Duration(seconds) * time.Second
+}
+
+// refused reports whether a status says that a request is wrong, so that repeating it is useless.
+func refused(status int) bool { return status/100 == 4 && status != http.StatusTooManyRequests }
