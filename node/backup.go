@@ -21,7 +21,7 @@ func (n *node) openBackups(context.Context) error {
 		NodeName: n.cfg.NodeName, DataDir: n.cfg.DataDir, Cluster: n.cluster, Metadata: n.fsm, Event: n.agent.RecordEvent,
 		Sources: backup.Sources{
 			Leads: n.cluster.VerifyLeader, Snapshot: from.snapshot, Changed: n.fsm.Changed, Keys: from.keys,
-			Databases: from.databases, Module: from.module, Blob: from.blob, Log: n.cfg.Log,
+			Databases: from.databases, Module: from.module, Blob: from.blob, Now: n.replicas.Now, Log: n.cfg.Log,
 		},
 	})
 	n.registration.Capabilities = append(n.registration.Capabilities, backup.Feature)

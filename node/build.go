@@ -208,6 +208,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	if n.databases, err = sqlreplica.New(n.groupConfig("databases", "rows", n.port.DatabaseStream)); err != nil {
 		return err
 	}
+	n.databases.Now = n.replicas.Now
 	if err := n.openBlobs(); err != nil {
 		return err
 	}

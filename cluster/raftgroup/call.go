@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net"
 
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
@@ -15,6 +16,20 @@ var ErrNoCalls = raftlink.ErrNoCalls
 // the log, so they need neither a leader nor a quorum.
 func (g *Group[S]) Call(ctx context.Context, s *Seat[S], nodeID string, request []byte) ([]byte, error) {
 	return s.gate.Call(ctx, string(raftlink.Address(nodeID, g.addrOf(nodeID))), g.timing.Request/2, request)
+}
+
+// Others returns the ids of the other replicas. It also returns an error if this node doesn't know
+// them all, as just after it has received a snapshot.
+func (g *Group[S]) Others(s *Seat[S]) (ids []string, err error) {
+	err = errors.New("this node doesn't know the other voters yet")
+	for _, m := range s.Raft.GetConfiguration().Configuration().Servers {
+		if string(m.ID) == g.cfg.NodeID {
+			err = nil
+		} else {
+			ids = append(ids, string(m.ID))
+		}
+	}
+	return ids, err
 }
 
 // OpenLine returns a lasting connection to the [Kind.Serve] of another replica. One that has none

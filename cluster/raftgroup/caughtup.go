@@ -44,7 +44,7 @@ func (g *Group[S]) CaughtUp(ctx context.Context, applied func(S) uint64) (s *Sea
 	})
 	if err == nil {
 		err = until(ctx, func() error { // Raft counts an entry as applied when it has queued it for the state
-			last, inLog := s.lastCommand(index)
+			last, inLog := s.LastCommand(index)
 			if done := applied(s.State); s.Raft.AppliedIndex() < index || inLog && 0 < done && done < last {
 				return fmt.Errorf("it has not applied entry %d yet", index)
 			}
@@ -86,16 +86,16 @@ func (g *Group[S]) tellCommitted(ctx context.Context, s *Seat[S], request []byte
 	if len(applied) != 8 || !s.Leads() || g.Confirm(ctx, s) != nil {
 		return nil
 	}
-	index, _ := s.lastCommand(s.Raft.CommitIndex())
+	index, _ := s.LastCommand(s.Raft.CommitIndex())
 	if binary.BigEndian.Uint64(applied) < index {
 		s.Raft.Barrier(catchUpTime) // the follower waits for the result
 	}
 	return binary.BigEndian.AppendUint64(nil, index)
 }
 
-// lastCommand returns the index of the last command up to an index, and reports whether the log has
+// LastCommand returns the index of the last command up to an index, and reports whether the log has
 // it. If not, it returns the index of the last entry that the log lacks.
-func (s *Seat[S]) lastCommand(index uint64) (_ uint64, inLog bool) {
+func (s *Seat[S]) LastCommand(index uint64) (_ uint64, inLog bool) {
 	for entry := (raft.Log{}); index > 0 && s.store.GetLog(index, &entry) == nil; index-- {
 		if entry.Type == raft.LogCommand {
 			return index, true

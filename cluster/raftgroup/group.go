@@ -209,3 +209,35 @@ func (g *Group[S]) Current() *Seat[S] {
 	defer g.mu.Unlock()
 	return g.seat
 }
+
+// WithEachSeat calls keep for each seat that this node gets. keep returns when its context ends.
+func (g *Group[S]) WithEachSeat(ctx context.Context, keep func(context.Context, *Seat[S])) {
+	for last := (*Seat[S])(nil); ctx.Err() == nil; {
+		changed := g.Changed()
+		s := g.Current()
+		if s == nil || s == last {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		last = s
+		seated, cancel := s.While(ctx)
+		keep(seated, s)
+		cancel()
+	}
+}
+
+// While returns a context that also ends when the seat's Raft has stopped.
+func (s *Seat[S]) While(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() { // ends with the context
+		defer cancel()
+		select {
+		case <-s.Gone():
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}

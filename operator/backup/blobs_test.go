@@ -19,6 +19,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	kv "github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -31,15 +32,16 @@ type album struct {
 	contents sync.Map          // functions that open them, by ETag
 }
 
-// nameView is a view of such keys. It remembers no changes, except for none.
+// nameView is a view of such keys. It remembers no changes.
 type nameView []kv.Key
 
 func (v nameView) Close()                                  {}
 func (v nameView) BlobNames(each func(kv.Key) error) error { return v.All(each) }
 
-func (v nameView) Changes(since uint64, _ func(kv.Key) error) (bool, error) {
-	return since == v.Digest(), nil
-}
+func (v nameView) Mark() kv.Mark     { return kv.Mark{} }
+func (v nameView) Newest() time.Time { return start }
+
+func (v nameView) Changes(context.Context, kv.Mark, func(kv.Key) error) error { return history.ErrHole }
 
 func (v nameView) Digest() (sum uint64) {
 	for _, k := range v {
@@ -73,7 +75,7 @@ func newAlbum(t *testing.T) *album {
 		open, _ := a.contents.Load(b.GetEtag())
 		return io.NopCloser(open.(func() io.Reader)()), nil
 	}
-	t.Cleanup(func() { a.w.blobs.stop(); a.w.interrupt() })
+	t.Cleanup(func() { a.w.blobs.work.Wait(); a.w.interrupt() })
 	return a
 }
 
@@ -86,19 +88,13 @@ func (a *album) putFrom(key, content string, open func() io.Reader) {
 	a.contents.Store(strings.TrimPrefix(hashOf(content), hashPrefix), open)
 }
 
-// round lets time pass, and writes the backup. It waits for the errand and the chore.
+// round lets time pass, and writes the backup. It waits for the contents and the chore.
 func (a *album) round(after time.Duration) error {
-	*a.clock = a.clock.Add(after)
-	for {
-		err := a.w.catchUp(a.Context())
-		if a.w.done != nil {
-			a.w.done <- <-a.w.done
-			a.w.collect(a.Context())
-		}
-		if a.w.blobs.running == nil {
-			return err
-		}
+	a.w.blobs.work.Wait()
+	if a.world.round(after) == nil {
+		return nil
 	}
+	return a.world.round(0)
 }
 
 // want checks the blobs of the backup at a time. Omitted ones have the content "omitted".

@@ -63,7 +63,7 @@ func (c *catalog) listLog(ctx context.Context, from uint64, at int64) error {
 			return err
 		}
 		c.add(&c.log, s)
-		if n := len(c.log); n > 1 && c.log[n-2].caughtUp > at && c.log[n-2].number < c.log[n-1].number {
+		if n := len(c.log); n > 1 && c.log[n-2].whole() > at && c.log[n-2].number < c.log[n-1].number {
 			c.log = c.log[:n-1]
 			break
 		}

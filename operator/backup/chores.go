@@ -79,6 +79,7 @@ func (w *writer) rebase(ctx context.Context, e entry, keys KeyView) {
 		if err == nil {
 			err = errors.Join(leftOut(lacks.databases)...) // the chain still has these databases
 		}
+		e.newest = w.newestWrite(keys)
 		if e.ended = w.now().UnixNano(); err == nil {
 			err = w.complete(u, e.streamTrailer())
 		}

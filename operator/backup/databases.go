@@ -20,6 +20,7 @@ import (
 // Databases is this node's copy of the databases. [replica.Group] describes its methods, which may
 // be called at the same time.
 type Databases interface {
+	Newest() time.Time
 	Images(ctx context.Context, add func(pack []byte) error) (replica.Mark, replica.Lacking, error)
 	Changes(
 		ctx context.Context, after replica.Mark, lacked []history.Key, add func(pack []byte) error,

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store"
 )
 
@@ -98,6 +99,9 @@ type entry struct {
 	parent int64  // when the parent began; 0 for a base that begins a chain
 	term   uint64 // of the leader that wrote it
 	lacks  uint64 // how many databases are missing
+	newest int64  // the time of the last write that it or an earlier entry has
+	// untimed is set for an entry of data format 3. It knows neither newest, nor when keys were written.
+	untimed bool
 	position
 }
 
@@ -107,27 +111,43 @@ type position struct {
 	founding  uint64 // of the databases' group, whose indexes start anew with each one
 	databases uint64 // an index of its log
 	caughtUp  int64  // the databases have all commits before it; before began if they were left out
+
+	keysMark     replica.Mark
+	keysCaughtUp int64 // like caughtUp
 }
+
+// whole returns the time before which the position has all writes of keys and databases.
+func (p position) whole() int64 { return min(p.caughtUp, p.keysCaughtUp) }
+
+// settled reports whether all that an entry has is from one moment. Otherwise, it has rows that may
+// need later keys, or the other way round.
+func (e *entry) settled() bool { return e.newest <= e.whole() }
 
 const (
 	trailerMark   = "end"
 	numberFormat  = "%012d"
 	idFormat      = numberFormat + "-%d"
-	trailerFormat = trailerMark + "-%x-%x-%x-%x-%x-%x-%x-%x"
+	trailerFormat = trailerMark + "-%x-%x-%x-%x-%x-%x-%x-%x-%x-%x-%x-%x"
+	// untimedFields is how many numbers the names of data format 3 have. It ignores further ones.
+	untimedFields = 10
 )
 
 func (e *entry) streamID() string { return fmt.Sprintf(idFormat, e.number, e.began) }
 
 func (e *entry) streamTrailer() string {
-	return fmt.Sprintf(trailerFormat, e.ended, e.parent, e.term, e.lacks, e.keys, e.founding, e.databases, e.caughtUp)
+	return fmt.Sprintf(trailerFormat, e.ended, e.parent, e.term, e.lacks, e.keys, e.founding, e.databases, e.caughtUp,
+		e.keysMark.Founding, e.keysMark.Index, e.keysCaughtUp, e.newest)
 }
 
 // entryOf returns the entry in a stream, or nil if the stream is unfinished.
 func entryOf(s *stream) *entry {
 	e := &entry{stream: s}
-	_, err := fmt.Sscanf(s.id+" "+s.trailer, idFormat+" "+trailerFormat,
-		&e.number, &e.began, &e.ended, &e.parent, &e.term, &e.lacks, &e.keys, &e.founding, &e.databases, &e.caughtUp)
-	if err != nil {
+	n, err := fmt.Sscanf(s.id+" "+s.trailer, idFormat+" "+trailerFormat,
+		&e.number, &e.began, &e.ended, &e.parent, &e.term, &e.lacks, &e.keys, &e.founding, &e.databases, &e.caughtUp,
+		&e.keysMark.Founding, &e.keysMark.Index, &e.keysCaughtUp, &e.newest)
+	if e.untimed = n == untimedFields; e.untimed {
+		e.keysCaughtUp = e.began
+	} else if err != nil {
 		return nil
 	}
 	return e

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -22,31 +25,50 @@ import (
 type KeyView interface {
 	Digest() uint64
 	All(each func(replica.Key) error) error
-	Changes(since uint64, each func(replica.Key) error) (known bool, err error)
+	Mark() replica.Mark
+	Newest() time.Time
+	Changes(ctx context.Context, after replica.Mark, each func(replica.Key) error) error
 	BlobNames(each func(replica.Key) error) error
 	Close()
 }
 
-// writeKeys adds the keys that have changed since a digest, or all keys if the view can't tell.
-// With the digest 0, that of no keys, it adds all.
-func writeKeys(u *upload, keys KeyView, since uint64) (err error) {
-	if keys == nil || keys.Digest() == since {
-		return nil
+// writeKeyChanges adds the writes since an entry's position, or all keys if the view can't tell
+// them. It advances the position.
+func (w *writer) writeKeyChanges(u *upload, e *entry, keys KeyView) error {
+	add := func(k replica.Key) error { return cmp.Or(w.blobs.need(k, e.keysCaughtUp), u.key(k)) }
+	if e.keysMark == (replica.Mark{}) && e.keys == 0 { // the group was founded meanwhile
+		e.keysMark.Founding = keys.Mark().Founding
 	}
-	add := func(k replica.Key) error {
-		return u.record(&pb.BackupRecord{Record: &pb.BackupRecord_Key{Key: &pb.BackupKey{
-			ProviderId: k.Provider, Bucket: k.Bucket, Name: []byte(k.Name), Revision: k.Revision, Expires: k.Expires, Value: k.Value,
-		}}})
-	}
-	if since != 0 {
-		if known, err := keys.Changes(since, add); known || err != nil {
-			return err
+	before := u.records
+	err := keys.Changes(u.ctx, e.keysMark, add)
+	if errors.Is(err, history.ErrHole) {
+		if err = nil; keys.Digest() != e.keys || u.records != before {
+			err = writeAllKeys(u, keys, add)
 		}
 	}
+	e.keys, e.keysMark = keys.Digest(), keys.Mark()
+	return err
+}
+
+func writeAllKeys(u *upload, keys KeyView, add func(replica.Key) error) error {
 	if err := u.record(&pb.BackupRecord{Record: &pb.BackupRecord_ClearKeys{ClearKeys: true}}); err != nil {
 		return err
 	}
 	return keys.All(add)
+}
+
+func (u *upload) key(k replica.Key) error {
+	return u.record(&pb.BackupRecord{Record: &pb.BackupRecord_Key{Key: &pb.BackupKey{
+		ProviderId: k.Provider, Bucket: k.Bucket, Name: []byte(k.Name), Revision: k.Revision, Expires: k.Expires, Value: k.Value,
+		Written: k.Written,
+	}}})
+}
+
+func keyOf(k *pb.BackupKey) replica.Key {
+	return replica.Key{
+		Provider: k.GetProviderId(), Bucket: k.GetBucket(), Name: string(k.GetName()),
+		Revision: k.GetRevision(), Expires: k.GetExpires(), Value: k.GetValue(),
+	}
 }
 
 // Keys are handled in batches of at most this size, which also fit into a request of a restore.
@@ -142,18 +164,6 @@ func (f *keyFile) all(each func(*pb.BackupKey) error) error {
 		})
 	}
 	return err
-}
-
-// digest returns what [KeyView.Digest] returns for the same keys.
-func (f *keyFile) digest() (sum uint64, _ error) {
-	err := f.all(func(k *pb.BackupKey) error {
-		sum += replica.Key{
-			Provider: k.GetProviderId(), Bucket: k.GetBucket(), Name: string(k.GetName()),
-			Revision: k.GetRevision(), Expires: k.GetExpires(), Value: k.GetValue(),
-		}.Digest()
-		return nil
-	})
-	return sum, err
 }
 
 // ranges calls write for the keys that had not expired at a time, as a snapshot file has them.

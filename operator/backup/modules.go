@@ -68,11 +68,8 @@ func moduleID(hash string, now time.Time) string {
 // good.
 func (w *writer) saveModules(ctx context.Context, r *round) error {
 	for _, hash := range w.metadata.modules {
-		if mark := w.shelf.unused[hash]; mark != "" {
-			if err := w.to.Delete(ctx, path.Join(unusedDir, mark)); err != nil {
-				return err
-			}
-			delete(w.shelf.unused, hash)
+		if err := w.unmark(ctx, w.shelf, hash); err != nil {
+			return err
 		}
 		if w.shelf.stored[hash] != nil {
 			continue
@@ -88,6 +85,17 @@ func (w *writer) saveModules(ctx context.Context, r *round) error {
 			return err
 		}
 		w.shelf.stored[hash] = &stream{} // the next survey lists its parts
+	}
+	return nil
+}
+
+// unmark records that something on a shelf is needed again.
+func (w *writer) unmark(ctx context.Context, on *shelf, hash string) error {
+	if mark := on.unused[hash]; mark != "" {
+		if err := w.to.Delete(ctx, path.Join(on.unusedDir, mark)); err != nil {
+			return err
+		}
+		delete(on.unused, hash)
 	}
 	return nil
 }
@@ -134,11 +142,11 @@ func (w *writer) pruneShelf(ctx context.Context, on *shelf, needed func(string) 
 			}
 			on.unused[hash] = mark
 		case since.Before(oldest):
+			delete(on.stored, hash) // also if only some of its parts go
 			if err := w.delete(ctx, append(s.names(), path.Join(on.unusedDir, mark))); err != nil {
 				return 0, err
 			}
 			size -= s.size()
-			delete(on.stored, hash)
 			delete(on.unused, hash)
 		}
 	}

@@ -27,9 +27,13 @@ const maxRecord = 256 << 20
 type Query struct {
 	Storage *pb.BackupStorage
 	Keys    []age.Identity
-	// At is the time to go back to; zero for the newest state. Keys and metadata are as they were
-	// at the last increment before it.
+	// At is the time to go back to; zero for the newest state. The metadata is as it was at the last
+	// increment before it.
 	At time.Time
+	// Complete goes further back if the backup lacks keys or blobs of that time.
+	Complete bool
+	// If Blobs is set, Read returns only the buckets of blobs that it reports.
+	Blobs func(providerID, bucket string) bool
 	// If Database is set, Read returns that database, and no keys, blobs, apps or modules.
 	Database *pb.Database
 	// Dir is an empty directory for temporary files. The caller removes it.
@@ -45,6 +49,10 @@ type Result struct {
 	At time.Time
 	// Written is when the last entry that was read began.
 	Written time.Time
+	// Lacks says why the state may be none that the cluster had; "" if it is one. Complete is then the
+	// last time before without such a reason, or zero.
+	Lacks    string
+	Complete time.Time
 	// Damage lists the objects that were damaged, and that other entries have made up for.
 	Damage []error
 }
@@ -60,29 +68,39 @@ func Read(ctx context.Context, q Query, to io.Writer) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	r := &reader{Query: q, from: source{a.in, a.ID, q.Keys, a.opensWith(q.Keys)}, until: newest}
+	r := &reader{query: q, from: source{a.in, a.ID, q.Keys, a.opensWith(q.Keys)}, until: newest}
 	if r.keys.path = filepath.Join(q.Dir, "keys"); !q.At.IsZero() {
 		r.until = q.At.UnixNano()
 	}
-	if err = r.rebuild(ctx); err == nil {
+	for err = r.rebuild(ctx); err == nil && q.Complete && r.Lacks != ""; err = r.rebuild(ctx) {
+		if r.until = r.Complete.UnixNano(); r.Complete.IsZero() {
+			err = errors.New("it has no complete moment: " + r.Lacks)
+			break
+		}
+	}
+	if err == nil {
 		err = r.write(ctx, to)
 	}
 	if err = errors.Join(err, r.close()); err != nil {
 		return Result{}, fmt.Errorf("read the backup %s: %w", a.in.URL(), err)
 	}
-	return Result{a.in.URL(), r.reached, r.written, r.damage}, nil
+	r.URL = a.in.URL()
+	return r.Result, nil
 }
 
 // reader is one call of Read.
 type reader struct {
-	Query
+	Result
 
-	from   source
-	until  int64
-	damage []error
+	query Query
+	from  source
+	until int64
+	shelf *shelf // of the blobs; nil before the first one
 
-	reached   time.Time
-	written   time.Time
+	gaps []gap
+	// unstored has the names of the blobs whose contents the backup lacks, by their sortKey. keys has
+	// their earlier versions.
+	unstored  map[string]unstored
 	snapshot  *pb.Snapshot
 	keys      keyFile
 	databases *history.Replay
@@ -94,37 +112,43 @@ func (r *reader) rebuild(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.Damage = nil
 	for _, b := range c.bases {
 		if !b.sound {
-			r.damage = append(r.damage, fmt.Errorf("a part of %s is missing", b.path()))
+			r.Damage = append(r.Damage, fmt.Errorf("a part of %s is missing", b.path()))
 		}
 	}
-	for {
-		found, err := c.find(ctx, r.until)
+	for trim := r.query.Database == nil; ; {
+		found, until, err := c.findMoment(ctx, r.until, trim)
 		if err != nil {
 			return err
 		}
 		if err := r.reset(); err != nil {
 			return err
 		}
-		failed, err := r.replay(ctx, found)
-		if !isDamage(err) {
-			r.reached, r.written = time.Unix(0, min(r.until, found.head().caughtUp)), time.Unix(0, found.head().began)
+		switch failed, err := r.replay(ctx, found, until); {
+		case isDamage(err):
+			c.spoil(failed, err)
+			r.Damage = append(r.Damage, err)
+		case err == nil && until != r.until && r.databases.StoppedTooEarly():
+			trim = false
+		default:
+			r.At, r.Written = time.Unix(0, min(until, found.head().caughtUp)), time.Unix(0, found.head().began)
+			r.judge(found, until, c.bases[0].ended)
 			return err
 		}
-		c.spoil(failed, err)
-		r.damage = append(r.damage, err)
 	}
 }
 
 // reset forgets what was replayed.
 func (r *reader) reset() error {
 	var wanted func(history.Key) bool
-	if d := r.Database; d != nil {
+	if d := r.query.Database; d != nil {
 		wanted = func(k history.Key) bool { return k.Provider == d.GetProviderId() && k.Name == d.GetName() }
 	}
 	err := r.close()
-	r.snapshot, r.databases = nil, history.NewReplay(r.Dir, wanted)
+	r.gaps, r.unstored = nil, map[string]unstored{}
+	r.snapshot, r.databases = nil, history.NewReplay(r.query.Dir, wanted)
 	return errors.Join(err, r.keys.clear())
 }
 
@@ -137,35 +161,54 @@ func (r *reader) close() error {
 
 // replay applies a chain, and compares the keys with those that the cluster had. If an entry fails,
 // it returns that one.
-func (r *reader) replay(ctx context.Context, entries chain) (failed *entry, _ error) {
+func (r *reader) replay(ctx context.Context, entries chain, until int64) (failed *entry, _ error) {
 	all := make([]*stream, len(entries))
 	for n, e := range entries {
 		all[n] = e.stream
 	}
 	d := r.from.download(ctx, all...)
 	defer d.stop()
-	var want uint64
-	records := bufio.NewReader(d)
+	records, previous, compared := bufio.NewReader(d), &entry{}, r.query.Database != nil
 	for _, e := range entries {
+		if max(e.began, e.newest) > until && !compared { // only some of its keys count
+			if err := r.compareKeys(previous); err != nil {
+				return nil, err
+			}
+			compared = true
+		}
 		d.next(e.stream)
-		if err := r.apply(records, e); err != nil {
+		if err := r.apply(ctx, records, e, previous, until); err != nil {
 			return e, err
 		}
-		if e.began <= r.until {
-			want = e.keys
-		}
+		previous = e
 	}
-	got, err := r.keys.digest()
-	if err == nil && got != want && r.Database == nil {
-		err = fmt.Errorf("its keys have the digest %016x, but the cluster's had %016x; choose an earlier time", got, want)
+	if compared {
+		return nil, nil
 	}
-	return nil, err
+	return nil, r.compareKeys(previous)
 }
 
-// apply applies an entry. Of a late one, which began after the time, only commits of databases
-// count.
-func (r *reader) apply(from *bufio.Reader, e *entry) error {
-	late, until := e.began > r.until, r.until
+// compareKeys returns an error unless the replayed keys have the digest of an entry.
+func (r *reader) compareKeys(e *entry) error {
+	var got uint64
+	for _, u := range r.unstored {
+		got += keyOf(u.key).Digest()
+	}
+	err := r.keys.all(func(k *pb.BackupKey) error {
+		if _, replaced := r.unstored[string(sortKey(k))]; !replaced {
+			got += keyOf(k).Digest()
+		}
+		return nil
+	})
+	if err == nil && got != e.keys {
+		err = fmt.Errorf("its keys have the digest %016x, but the cluster's had %016x; choose an earlier time", got, e.keys)
+	}
+	return err
+}
+
+// apply applies an entry. Of a late one, which began after the time, only writes with a time count.
+func (r *reader) apply(ctx context.Context, from *bufio.Reader, e, previous *entry, until int64) error {
+	late, timed := e.began > until, true
 	if e.ended <= until { // also if a wrong clock has given its commits a later time
 		until = newest
 	}
@@ -180,14 +223,18 @@ func (r *reader) apply(from *bufio.Reader, e *entry) error {
 			err = errors.New("it has data that needs a later version of wasmatrix")
 		case record.GetDatabases() != nil:
 			err = r.databases.Apply(record.GetDatabases(), time.Unix(0, until))
-		case late:
-		case record.GetMetadata() != nil:
+		case record.GetMetadata() != nil && !late:
 			r.snapshot = record.GetMetadata()
-		case r.Database != nil:
-		case record.GetClearKeys():
-			err = r.keys.clear()
-		case record.GetKey() != nil:
-			err = r.keys.put(record.GetKey())
+		case record.GetMetadata() != nil, r.query.Database != nil, record.GetKey().GetWritten() > until:
+		case record.GetKey().GetWritten() != 0:
+			err = r.putKey(ctx, record.GetKey(), record.GetKey().GetWritten())
+		default:
+			if timed && e.dir == logDir {
+				timed, r.gaps = false, append(r.gaps, gap{previous.keysCaughtUp, max(e.began, e.newest), lacksKeys})
+			}
+			if !late {
+				err = r.putUntimed(ctx, record, e.began)
+			}
 		}
 		if err != nil {
 			return err
@@ -199,14 +246,14 @@ func (r *reader) write(ctx context.Context, to io.Writer) error {
 	if r.snapshot == nil {
 		return errors.New("its base has no metadata")
 	}
-	if r.snapshot.TakenAt = timestamppb.New(r.reached); r.Database != nil {
+	if r.snapshot.TakenAt = timestamppb.New(r.At); r.query.Database != nil {
 		r.snapshot.Apps = nil
 	}
 	w, err := snapshotfile.NewWriter(to, r.snapshot)
 	if err != nil {
 		return err
 	}
-	if err := r.keys.ranges(r.reached, w.Keys); err != nil {
+	if err := r.keys.ranges(r.At, w.Keys); err != nil {
 		return err
 	}
 	if err := writeDatabases(w, r.databases); err != nil {
@@ -234,7 +281,7 @@ func (r *reader) writeModule(ctx context.Context, w *snapshotfile.Writer, hash s
 	case s == nil: // only a rollback needs it, and the cluster may have lacked it, too
 		return nil
 	}
-	spool, err := os.Create(filepath.Join(r.Dir, "module"))
+	spool, err := os.Create(filepath.Join(r.query.Dir, "module"))
 	if err != nil {
 		return err
 	}

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -21,7 +23,6 @@ type blobReader struct {
 	*reader
 
 	to     *snapshotfile.Writer
-	shelf  *shelf // nil before the first blob
 	spool  *os.File
 	buffer []byte
 	// The next blobs, and their contents. They are fetched together, because many are small.
@@ -30,12 +31,19 @@ type blobReader struct {
 }
 
 func (r *reader) writeBlobs(ctx context.Context, to *snapshotfile.Writer) error {
-	spool, err := os.Create(filepath.Join(r.Dir, "blob"))
+	spool, err := os.Create(filepath.Join(r.query.Dir, "blob"))
 	if err != nil {
 		return err
 	}
 	defer spool.Close()
 	b := &blobReader{reader: r, to: to, spool: spool, buffer: make([]byte, pieceBytes)}
+	for _, at := range slices.Sorted(maps.Keys(r.unstored)) {
+		k := r.unstored[at].key
+		why := errors.New("the backup lacks its content; if it has an earlier one, that is restored")
+		if err := b.omit(savedBlob(k, &pb.BlobInfo{Key: string(k.GetName())}), why); err != nil {
+			return err
+		}
+	}
 	if err := r.keys.all(func(k *pb.BackupKey) error { return b.add(ctx, k) }); err != nil {
 		return err
 	}
@@ -43,28 +51,22 @@ func (r *reader) writeBlobs(ctx context.Context, to *snapshotfile.Writer) error 
 }
 
 func (b *blobReader) add(ctx context.Context, k *pb.BackupKey) error {
-	providerID, isName := strings.CutPrefix(k.GetProviderId(), capability.BlobNames)
-	if !isName {
+	if !b.wantsBlob(k) {
 		return nil
 	}
 	info, err := blobreplica.Named(string(k.GetName()), k.GetValue())
 	if info == nil {
 		return err
 	}
-	if b.shelf == nil {
-		if b.shelf, err = listShelf(ctx, b.from, blobDir, unusedBlobDir); err != nil {
-			return err
-		}
-	}
-	saved := &pb.SavedBlob{ProviderId: providerID, Bucket: k.GetBucket(), Blob: info}
-	content := b.shelf.stored[hashPrefix+info.GetEtag()]
-	if content == nil {
-		return b.omit(saved, errors.New("the backup lacks its content"))
-	}
+	saved, content := savedBlob(k, info), b.shelf.stored[hashPrefix+info.GetEtag()]
 	if b.batch, b.contents = append(b.batch, saved), append(b.contents, content); len(b.batch) < batchKeys {
 		return nil
 	}
 	return b.flush(ctx)
+}
+
+func savedBlob(k *pb.BackupKey, info *pb.BlobInfo) *pb.SavedBlob {
+	return &pb.SavedBlob{ProviderId: strings.TrimPrefix(k.GetProviderId(), capability.BlobNames), Bucket: k.GetBucket(), Blob: info}
 }
 
 func (b *blobReader) omit(s *pb.SavedBlob, why error) error {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -51,12 +52,17 @@ type inventory struct {
 // deposed leader deletes nothing that its successor would keep.
 func (w *writer) prune(ctx context.Context, c *catalog) (left inventory, _ error) {
 	old, keepFrom := thin(c.bases, w.now())
-	var names []string
+	var (
+		names []string
+		daily []*entry
+	)
 	for _, b := range c.bases {
 		if slices.Contains(old, b) {
 			names = append(names, b.names()...)
-		} else if left.size += b.size(); left.oldest == nil {
-			left.oldest = b
+			continue
+		}
+		if left.size, left.oldest = left.size+b.size(), cmp.Or(left.oldest, b); b.number < keepFrom && !b.settled() {
+			daily = append(daily, b)
 		}
 	}
 	bases := len(names)
@@ -64,7 +70,8 @@ func (w *writer) prune(ctx context.Context, c *catalog) (left inventory, _ error
 		if err != nil {
 			return left, err
 		}
-		if _, _, ours := splitID(s.id); ours && s.id < fmt.Sprintf(numberFormat, keepFrom) { // also what an interruption has left
+		_, _, ours := splitID(s.id) // also what an interruption has left
+		if ours && s.id < fmt.Sprintf(numberFormat, keepFrom) && !slices.ContainsFunc(daily, entryOf(s).completes) {
 			names = append(names, s.names()...)
 		} else {
 			left.size += s.size()
@@ -75,4 +82,10 @@ func (w *writer) prune(ctx context.Context, c *catalog) (left inventory, _ error
 		return left, err
 	}
 	return left, w.delete(ctx, names[:bases])
+}
+
+// completes reports whether an increment is needed to bring all parts of a base to one moment. e
+// may be nil.
+func (e *entry) completes(base *entry) bool {
+	return e != nil && e.number > base.number && e.parent < base.newest
 }

@@ -83,9 +83,11 @@ func newWriter(cfg Sources, j job, c claims) (*writer, error) {
 		return nil, err
 	}
 	recipient, err := ParseRecipient(b.GetRecipient())
-	return &writer{
-		cfg: cfg, to: target{top.In(b.GetId()), b.GetId(), recipient}, term: j.term, token: rand.Text(), claims: c, now: time.Now,
-	}, err
+	w := &writer{
+		cfg: cfg, to: target{top.In(b.GetId()), b.GetId(), recipient}, term: j.term, token: rand.Text(), claims: c, now: cfg.Now,
+	}
+	w.blobs = newCopier(w)
+	return w, err
 }
 
 // keep keeps the backup up to date until ctx ends.
@@ -101,7 +103,9 @@ func (s *Service) keep(ctx context.Context, j job) {
 		return
 	}
 	defer w.interrupt()
-	defer w.blobs.stop()
+	ctx, cancel := context.WithCancel(ctx)
+	defer w.blobs.work.Wait()
+	defer cancel()
 	for pause, spare := interval, idOf(uuid.NewString()); ; {
 		p.tried = time.Now()
 		previous, next := p.failure, w.next
@@ -115,11 +119,13 @@ func (s *Service) keep(ctx context.Context, j job) {
 		}
 		if p.failure == nil {
 			p.good = p.tried
+		} else if w.good.After(p.good) {
+			p.good = w.good
 		}
 		if p.chore, p.left = w.failure, w.left; w.head != nil {
 			p.written = w.head.began
 		}
-		p.left.size += w.blobs.size
+		p.left.size += w.blobs.size.Load()
 		s.remember(ctx, j, p.good)
 		s.report(p)
 		s.logChange(ctx, previous, p.failure)

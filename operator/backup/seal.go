@@ -69,10 +69,10 @@ type upload struct {
 	to      target
 	dir, id string
 
-	buffer []byte
-	parts  int
-	size   int64 // of the stored objects
-	err    error // of the storage; all further calls return it
+	buffer         []byte
+	parts, records int
+	size           int64 // of the stored objects
+	err            error // of the storage; all further calls return it
 }
 
 func (t target) upload(ctx context.Context, dir, id string) *upload {
@@ -100,6 +100,7 @@ func (u *upload) flush(trailer string) {
 }
 
 func (u *upload) record(r *pb.BackupRecord) error {
+	u.records++
 	_, err := protodelim.MarshalTo(u, r)
 	return err
 }

@@ -48,7 +48,9 @@ type Sources struct {
 	Module func(hash string) (io.ReadCloser, error)
 	// Blob opens the content of a blob with an ETag and a size.
 	Blob func(context.Context, *pb.BlobInfo) (io.ReadCloser, error)
-	Log  *slog.Logger
+	// Now is the clock of the histories.
+	Now func() time.Time
+	Log *slog.Logger
 }
 
 // Config configures the service.

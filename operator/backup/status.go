@@ -17,7 +17,7 @@ import (
 type progress struct {
 	id      string
 	tried   time.Time // when the last finished attempt began
-	good    time.Time // when the last one without a failure began
+	good    time.Time // the newest complete moment
 	failure error     // of the last attempt
 	chore   error     // of the last chore
 	written int64     // when the newest entry began

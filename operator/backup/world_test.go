@@ -136,7 +136,16 @@ func (c counter) All(each func(kv.Key) error) error  { return each(kv.Key(c)) }
 func (c counter) BlobNames(func(kv.Key) error) error { return nil }
 func (c counter) Close()                             {}
 
-func (c counter) Changes(_ uint64, each func(kv.Key) error) (bool, error) { return true, c.All(each) }
+func (c counter) Mark() kv.Mark     { return kv.Mark{Founding: 1, Index: c.Digest()} }
+func (c counter) Newest() time.Time { return start }
+func (c *world) Newest() time.Time  { return start }
+
+func (c counter) Changes(_ context.Context, after kv.Mark, each func(kv.Key) error) error {
+	if after == c.Mark() {
+		return nil
+	}
+	return c.All(each)
+}
 
 // text is the content of a database.
 type text struct {
@@ -192,7 +201,7 @@ func (c *world) export(ctx context.Context, add func([]byte) error, names ...str
 func (c *world) round(after time.Duration) error {
 	*c.clock = c.clock.Add(after)
 	err := c.w.catchUp(c.Context())
-	if c.w.done != nil {
+	if c.w.blobs.work.Wait(); c.w.done != nil {
 		c.w.done <- <-c.w.done
 		c.w.collect(c.Context())
 	}

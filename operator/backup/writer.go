@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/operator/backup/store"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
@@ -36,7 +37,11 @@ type writer struct {
 	metadata metadata
 	written  [sha256.Size]byte // the sum of the metadata in head
 	lacking  lacking
-	blobs    blobs
+	blobs    *copier
+	// settled is false while the stored head has writes that a restore would leave out.
+	settled bool
+	// good is the newest time to which everything can be restored, as far as this writer knows.
+	good time.Time
 
 	chores
 }
@@ -53,6 +58,7 @@ type metadata struct {
 type round struct {
 	began   time.Time
 	keys    KeyView // nil if there are none, or if they are left out
+	errKeys error   // why they are
 	leftOut []error
 }
 
@@ -71,7 +77,20 @@ func (w *writer) catchUp(ctx context.Context) error {
 	if err := w.write(ctx, r); err != nil {
 		return err
 	}
+	if w.head == w.base && !w.settled { // its parts are from different moments
+		r = &round{began: w.now()}
+		if err := w.write(ctx, r); err != nil {
+			return err
+		}
+	}
 	w.tidy(ctx)
+	since, err := w.blobs.lacking()
+	if at := min(r.began.UnixNano(), since); len(r.leftOut) == 0 && at > 0 {
+		w.good = time.Unix(0, at)
+	}
+	if err != nil {
+		r.leaveOut("blobs", err)
+	}
 	return errors.Join(r.leftOut...)
 }
 
@@ -88,24 +107,25 @@ func (w *writer) write(ctx context.Context, r *round) (err error) {
 		w.shelf = nil
 		return err
 	}
-	var errKeys error
-	if r.keys, errKeys = w.cfg.Keys(ctx); errKeys != nil {
-		r.leaveOut("keys", errKeys)
+	if r.keys, r.errKeys = w.cfg.Keys(ctx); r.errKeys != nil {
+		r.leaveOut("keys", r.errKeys)
 	}
 	defer func() {
 		if r.keys != nil {
 			r.keys.Close()
 		}
 	}()
-	w.saveBlobs(ctx, r)
+	if r.keys != nil {
+		w.blobs.check(ctx, r.keys)
+	}
 	if w.head != nil {
 		if err := w.increment(ctx, r); !errors.Is(err, history.ErrHole) {
 			return err
 		}
 		w.head = nil
 	}
-	if errKeys != nil { // a base without them would replace one that has them
-		return fmt.Errorf("read the keys: %w", errKeys)
+	if r.errKeys != nil { // a base without them would replace one that has them
+		return fmt.Errorf("read the keys: %w", r.errKeys)
 	}
 	return w.begin(ctx, r)
 }
@@ -145,6 +165,7 @@ func (w *writer) survey(ctx context.Context) error {
 	}
 	if head := found.head(); head.number+1 == w.next && head.lacks == 0 && slices.Contains(ours.GetBegan(), head.began) {
 		w.head, w.base, w.baseBytes, w.logBytes, w.lacking = head, found[0], found[0].size(), 0, lacking{}
+		w.settled = head.settled()
 		for _, e := range found[1:] {
 			w.logBytes += e.size()
 		}
@@ -197,16 +218,23 @@ func (w *writer) increment(ctx context.Context, r *round) error {
 		err = writeMetadata(u, w.metadata.snapshot)
 	}
 	if err == nil && r.keys != nil {
-		err, e.keys = writeKeys(u, r.keys, e.keys), r.keys.Digest()
+		err = w.writeKeyChanges(u, e, r.keys)
 	}
-	if err == nil && u.empty() {
+	if r.errKeys == nil {
+		e.keysCaughtUp = e.began
+	}
+	if e.newest = w.head.newest; !u.empty() {
+		e.newest = max(min(e.newest, e.began), w.newestWrite(r.keys))
+	}
+	w.blobs.copy(ctx)
+	if err == nil && u.empty() && (w.settled || !e.settled()) { // an empty entry says that nothing has followed
 		w.head.position, w.lacking = e.position, lacks
 		return nil
 	}
 	if err := w.finish(u, e, lacks, err); err != nil {
 		return err
 	}
-	if w.logBytes += u.size; len(r.leftOut) == 0 && w.baseDue() {
+	if w.logBytes += u.size; len(r.leftOut) == 0 && w.baseDue() && w.blobs.done() {
 		w.rebase(ctx, *e, r.keys)
 		r.keys = nil
 	}
@@ -217,11 +245,16 @@ func (w *writer) increment(ctx context.Context, r *round) error {
 func (w *writer) begin(ctx context.Context, r *round) error {
 	w.interrupt()
 	e := &entry{number: w.next, began: r.began.UnixNano(), term: w.term}
-	if r.keys != nil {
-		e.keys = r.keys.Digest()
+	if e.keysCaughtUp = e.began; r.keys != nil {
+		e.keys, e.keysMark = r.keys.Digest(), r.keys.Mark()
+		if err := r.keys.BlobNames(func(k replica.Key) error { return w.blobs.need(k, 0) }); err != nil {
+			return err
+		}
 	}
+	w.blobs.copy(ctx)
 	u := w.to.upload(ctx, baseDir, e.streamID())
 	lacks, err := w.writeBase(u, e, w.metadata.snapshot, r.keys)
+	e.newest = w.newestWrite(r.keys)
 	if err := w.finish(u, e, lacks, err); err != nil {
 		return err
 	}
@@ -234,10 +267,23 @@ func (w *writer) writeBase(u *upload, e *entry, s *pb.Snapshot, keys KeyView) (l
 	if err := writeMetadata(u, s); err != nil {
 		return lacking{}, err
 	}
-	if err := writeKeys(u, keys, 0); err != nil {
-		return lacking{}, err
+	if keys != nil {
+		if err := writeAllKeys(u, keys, u.key); err != nil {
+			return lacking{}, err
+		}
 	}
 	return w.writeImages(u, e)
+}
+
+// newestWrite returns the time of the last write that has been read so far, or a later one.
+func (w *writer) newestWrite(keys KeyView) (at int64) {
+	if keys != nil {
+		at = keys.Newest().UnixNano()
+	}
+	if all := w.cfg.Databases(); all != nil {
+		at = max(at, all.Newest().UnixNano())
+	}
+	return min(at, w.now().UnixNano())
 }
 
 // finish completes an entry and makes it the head, unless writing it has failed.
@@ -254,6 +300,6 @@ func (w *writer) finish(u *upload, e *entry, lacks lacking, failed error) error 
 		}
 		return failed
 	}
-	w.head, w.next, w.written, w.lacking = e, e.number+1, w.metadata.sum, lacks
+	w.head, w.next, w.written, w.lacking, w.settled = e, e.number+1, w.metadata.sum, lacks, e.settled()
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 )
 
 // The names of blobs are ordinary keys, which replicas of all versions store. Their providers begin
@@ -133,27 +134,7 @@ func (s *Store) Scan(ctx context.Context, bucket, prefix, after string, each fun
 	})
 }
 
-// BlobNames calls each for the names of all blobs. It reads hardly any other keys.
-func (v *View) BlobNames(each func(Key) error) (err error) {
-	providerOf := func(b *block) string {
-		at, _, _ := split([]byte(b.first)) // paths are checked before they are stored
-		return at.provider
-	}
-	var content []byte
-	for n, b := range v.keys.blocks {
-		if p := providerOf(b); !namesBlobs(p) && n+1 < len(v.keys.blocks) && providerOf(v.keys.blocks[n+1]) == p {
-			continue
-		}
-		if content, err = v.keys.file.read(b, content); err != nil {
-			return v.of.checked(err)
-		}
-		for e := range entriesOf(content) {
-			if k := keyOf(e.path, e.record); namesBlobs(k.Provider) {
-				if err := each(k); err != nil {
-					return err
-				}
-			}
-		}
-	}
-	return nil
+// BlobNames calls each for the names of all blobs.
+func (v *View) BlobNames(each func(Key) error) error {
+	return v.Select(func(in history.Key) bool { return namesBlobs(in.Provider) }, each)
 }

@@ -17,10 +17,6 @@ type frozen struct {
 func (w *working) freeze() *frozen {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	return w.freezeLocked()
-}
-
-func (w *working) freezeLocked() *frozen {
 	w.file.retain(w.blocks)
 	return &frozen{file: w.file, blocks: slices.Clone(w.blocks), digest: w.digest}
 }

@@ -33,8 +33,11 @@ type fsm struct {
 	grown    chan uint64   // holds a value when a snapshot is due
 	broke    chan struct{} // closed when the store is damaged or not writable
 	breaking sync.Once
-	history  history
+	digests  digests
 	sent     transfers
+
+	applying sync.Mutex // held while the store and the history change
+	past     past
 
 	pending *semaphore.Weighted // bytes of writes in flight
 }
@@ -62,7 +65,10 @@ func (f *fsm) Broke() <-chan struct{} { return f.broke }
 func (f *fsm) Due() <-chan uint64 { return f.grown }
 
 // Close deletes the working store.
-func (f *fsm) Close() error { return f.store.Load().file.remove() }
+func (f *fsm) Close() error {
+	f.past.close()
+	return f.store.Load().file.remove()
+}
 
 // Apply applies one entry.
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
@@ -86,6 +92,8 @@ func (f *fsm) applyEntry(l *raft.Log) (a answer) {
 	if f.isBroken() {
 		return answer{Code: storeBroke}
 	}
+	f.applying.Lock()
+	defer f.applying.Unlock()
 	w := f.store.Load()
 	if l.Type == raft.LogCommand {
 		var err error
@@ -94,8 +102,9 @@ func (f *fsm) applyEntry(l *raft.Log) (a answer) {
 			return answer{Code: storeBroke}
 		}
 		f.backlog.add(l)
+		f.past.record(l.Index, f.clock.Load())
 	}
-	f.history.add(mark{l.Index, w.digest})
+	f.digests.add(mark{l.Index, w.digest})
 	return a
 }
 
@@ -161,6 +170,9 @@ func (f *fsm) apply(w *working, l *raft.Log) (a answer, err error) {
 		old = &s.record
 	}
 	a, next := decide(&c, old, l.Index, now)
+	if next != old || next == nil && s.stored {
+		f.past.note(scope{c.Provider, c.Bucket}, c.Key, s.record)
+	}
 	grown := -s.size(c.Key)
 	switch next {
 	case nil:
@@ -222,6 +234,8 @@ func (f *fsm) sweep(w *working, now int64, most int) (a answer, err error) {
 			return a, err
 		}
 		at, key, _ := split(path)
+		// No restore brings an expired key back, and a segment couldn't hold the values of a sweep.
+		f.past.note(at, key, record{Revision: s.Revision, Expires: s.Expires})
 		w.usage.applied(CallID{}, at, -s.size(key))
 	}
 	f.backlog.swept += int64(len(paths))

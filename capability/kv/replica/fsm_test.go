@@ -3,10 +3,12 @@ package replica
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"maps"
 	"math"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"testing"
@@ -17,12 +19,20 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/kv/decimal"
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 )
 
 func emptyFSM(t testing.TB, dir string) *fsm {
 	t.Helper()
 	f, err := newFSM(dir, slog.New(slog.DiscardHandler), &damage.List{})
+	past := history.Config{
+		Dir: filepath.Join(dir, fmt.Sprintf("history-%x", NewCallID())), Room: func(int64) int64 { return 1 << 30 },
+		Log: slog.New(slog.DiscardHandler),
+	}
+	if err == nil {
+		err = f.past.begin(past, func() (uint64, error) { return 0, nil })
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

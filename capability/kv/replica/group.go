@@ -1,15 +1,20 @@
 package replica
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 )
 
@@ -42,15 +47,18 @@ type Group struct {
 	nodeID  string
 	dir     string
 	working string // the directory of the working stores, which is cleared at each start
+
+	clock func() time.Time // of this node
+	ahead atomic.Int64     // by how many nanoseconds the clock of the leader is
 }
 
 // New returns a group. It does nothing before Run.
 func New(cfg Config) (g *Group, err error) {
-	g = &Group{nodeID: cfg.NodeID, dir: cfg.Dir, working: filepath.Join(cfg.Dir, "working")}
+	g = &Group{nodeID: cfg.NodeID, dir: cfg.Dir, working: filepath.Join(cfg.Dir, "working"), clock: time.Now}
 	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	g.Group, err = raftgroup.New(cfg, raftgroup.Kind[*fsm]{
 		Name: "the replicated keys", Metrics: "wasmatrix_kv_replica", Subject: "the replicated key-value store", Upkeep: sweep,
-		Verify: g.verify, Answer: tellDigest,
+		Verify: g.verify, Answer: answerCall, Serve: g.tellTime,
 		Skip:  func(last uint64) uint64 { return foundingIndex(last, time.Now()) },
 		Group: raftgroup.Keys,
 		Open: func(o raftgroup.Opening) (*fsm, raft.SnapshotStore, error) {
@@ -61,6 +69,10 @@ func New(cfg Config) (g *Group, err error) {
 			f, err := newFSM(g.working, log, o.Damage)
 			if err != nil {
 				return nil, nil, err
+			}
+			past := history.Config{Dir: filepath.Join(o.Dir, "history"), Room: o.Spare, Log: log.With("group", raftgroup.Keys)}
+			if err := f.past.begin(past, func() (uint64, error) { return newestIndex(snapshots) }); err != nil {
+				return nil, nil, errors.Join(err, f.Close())
 			}
 			o.Damage.Healed(workingPart) // the previous state has deleted its file
 			return f, watchedSnapshots{snapshots, &f.sent}, nil
@@ -74,7 +86,19 @@ func (g *Group) Run(ctx context.Context) error {
 	if err := removeLeftovers(g.working); err != nil {
 		return fmt.Errorf("clear the working stores: %w", err)
 	}
+	var work sync.WaitGroup
+	defer work.Wait()
+	work.Go(func() { g.WithEachSeat(ctx, g.keepTime) })
+	work.Go(func() { g.WithEachSeat(ctx, func(ctx context.Context, s *seat) { g.keeper(s).Run(ctx) }) })
 	return g.Group.Run(ctx)
+}
+
+// answerCall implements [raftgroup.Kind.Answer].
+func answerCall(_ context.Context, s *seat, request []byte) []byte {
+	if bytes.HasPrefix(request, []byte{askHistory}) {
+		return tellHistory(s, request)
+	}
+	return tellDigest(s, request)
 }
 
 // sweep removes expired keys and reports whether there may be more.

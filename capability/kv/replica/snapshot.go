@@ -12,11 +12,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 )
 
 // snapshotMagic starts a snapshot and ends with its version. It is followed by the clock, the
 // number of calls, and the calls. Then come the entries, sorted by path, and finally a 0 and their
-// number. The number reveals truncated snapshots.
+// number. The number reveals truncated snapshots. Last comes the index of the last command, which
+// data formats up to 3 neither write nor read.
 const snapshotMagic = "wmkv\x01"
 
 const snapshotBuffer = 256 << 10
@@ -27,6 +29,8 @@ type snapshot struct {
 	entries *frozen
 	clock   int64
 	calls   []call
+	applied uint64
+	history *history.Log
 }
 
 // Snapshot returns a consistent view of the state, and starts a new backlog.
@@ -39,7 +43,9 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	case <-f.grown: // asked for again while this snapshot was on its way
 	default:
 	}
-	return &snapshot{of: f, entries: f.store.Load().freeze(), clock: f.clock.Load(), calls: f.calls.all()}, nil
+	s := &snapshot{f, f.store.Load().freeze(), f.clock.Load(), f.calls.all(), f.past.applied.Load(), f.past.log.Load()}
+	s.history.Seal(s.applied)
+	return s, nil
 }
 
 // Release closes the view. A second call does nothing.
@@ -47,6 +53,7 @@ func (s *snapshot) Release() { s.entries.release() }
 
 // Persist writes the snapshot, unless the store is damaged.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
+	s.history.Sync()
 	err := s.of.checked(s.write(sink))
 	if err != nil {
 		return errors.Join(fmt.Errorf("write a snapshot: %w", err), sink.Cancel())
@@ -75,7 +82,8 @@ func (s *snapshot) write(to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if _, err := w.Write(binary.BigEndian.AppendUint64([]byte{0}, s.entries.entries())); err != nil {
+	b = binary.BigEndian.AppendUint64([]byte{0}, s.entries.entries())
+	if _, err := w.Write(binary.BigEndian.AppendUint64(b, s.applied)); err != nil {
 		return err
 	}
 	return w.Flush()
@@ -87,12 +95,16 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	if err != nil {
 		return errors.Join(err, source.Close())
 	}
+	fresh.past.newestSnapshot = f.past.newestSnapshot
 	if err := errors.Join(fresh.read(bufio.NewReaderSize(source, snapshotBuffer)), source.Close()); err != nil {
 		return errors.Join(fmt.Errorf("read a snapshot: %w", err), fresh.Close())
 	}
+	f.applying.Lock()
+	defer f.applying.Unlock()
+	f.past.open(fresh.past.applied.Load(), fresh.clock.Load())
 	old := f.store.Swap(fresh.store.Load())
 	f.calls, f.backlog = fresh.calls, backlog{}
-	f.history.clear()
+	f.digests.clear()
 	f.sent.last.Store(nil) // this node read the snapshot for itself
 	f.clock.Store(fresh.clock.Load())
 	return old.file.remove()
@@ -124,8 +136,23 @@ func (f *fsm) read(r *bufio.Reader) error {
 	if binary.BigEndian.Uint64(said[:]) != count {
 		return errSnapshot
 	}
-	_, err = io.Copy(io.Discard, r) // a source may report a wrong checksum only at its end
+	var applied uint64
+	if err = binary.Read(r, binary.BigEndian, &applied); err == io.EOF { //nolint:errorlint // a wrapped one is damage
+		applied, err = f.past.newestSnapshot()
+	}
+	if f.past.applied.Store(applied); err == nil {
+		_, err = io.Copy(io.Discard, r) // a source may report a wrong checksum only at its end
+	}
 	return err
+}
+
+// newestIndex returns the index of the newest snapshot, or 0 if there is none.
+func newestIndex(in raft.SnapshotStore) (uint64, error) {
+	all, err := in.List()
+	if len(all) == 0 {
+		return 0, err
+	}
+	return all[0].Index, err
 }
 
 func (f *fsm) readCalls(r *bufio.Reader) error {

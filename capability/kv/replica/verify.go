@@ -31,7 +31,10 @@ func (g *Group) verify(ctx context.Context, s *seat, pace damage.Pace) error {
 	case err != nil:
 		return fmt.Errorf("read the keys: %w", err)
 	}
-	return g.compare(ctx, s)
+	if err := g.compare(ctx, s); err != nil {
+		return err
+	}
+	return g.keeper(s).Verify(ctx, pace.Read)
 }
 
 // verify reads all snapshots.
@@ -71,7 +74,7 @@ func (g *Group) compare(ctx context.Context, s *seat) error {
 	// Replicas apply the log at different times, but remember their recent digests. One that lags
 	// far behind must not keep the others from comparing theirs, so the newest index is tried first.
 	newest := g.marksOf(ctx, s, voters, math.MaxUint64)
-	indexes := []uint64{s.State.history.at(math.MaxUint64).index}
+	indexes := []uint64{s.State.digests.at(math.MaxUint64).index}
 	for _, m := range newest {
 		indexes = append(indexes, m.index)
 	}
@@ -84,7 +87,7 @@ func (g *Group) compare(ctx context.Context, s *seat) error {
 				votes[m]++
 			}
 		}
-		own := s.State.history.at(index)
+		own := s.State.digests.at(index)
 		if own.index != index {
 			continue
 		}
@@ -102,13 +105,13 @@ func (g *Group) compare(ctx context.Context, s *seat) error {
 	return cmp.Or(ctx.Err(), undecided)
 }
 
-// askTimeout is how long a voter may take to tell its digest. The history covers a longer time.
+// askTimeout is how long a voter may take to tell its digest. The digests cover a longer time.
 const askTimeout = 3 * time.Second
 
 // askDigest begins the request for a digest. The index follows, and the response is a mark.
 const askDigest = 'd'
 
-// marksOf returns the result of [history.at] for each node that has one. Nodes of earlier versions
+// marksOf returns the result of [digests.at] for each node that has one. Nodes of earlier versions
 // don't answer.
 func (g *Group) marksOf(ctx context.Context, s *seat, nodeIDs []string, index uint64) map[string]mark {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
@@ -118,7 +121,7 @@ func (g *Group) marksOf(ctx context.Context, s *seat, nodeIDs []string, index ui
 	var calls sync.WaitGroup
 	for n, id := range nodeIDs {
 		if id == g.nodeID {
-			responses[n] = tellDigest(ctx, s, request)
+			responses[n] = tellDigest(s, request)
 			continue
 		}
 		calls.Go(func() { responses[n], _ = g.Call(ctx, s, id, request) }) // a silent node has no vote
@@ -133,12 +136,12 @@ func (g *Group) marksOf(ctx context.Context, s *seat, nodeIDs []string, index ui
 	return marks
 }
 
-// tellDigest implements [raftgroup.Kind.Answer].
-func tellDigest(_ context.Context, s *seat, request []byte) []byte {
+// tellDigest answers the request for a digest.
+func tellDigest(s *seat, request []byte) []byte {
 	if len(request) != 1+8 || request[0] != askDigest {
 		return nil
 	}
-	m := s.State.history.at(binary.BigEndian.Uint64(request[1:]))
+	m := s.State.digests.at(binary.BigEndian.Uint64(request[1:]))
 	if m.index == 0 {
 		return nil
 	}

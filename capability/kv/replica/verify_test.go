@@ -19,7 +19,7 @@ func (c *cluster) applied(index uint64) {
 	c.t.Helper()
 	waitFor(c.t, "all nodes to apply the log", func() string {
 		for _, n := range c.all() {
-			if n.Current().State.history.at(math.MaxUint64).index < index {
+			if n.Current().State.digests.at(math.MaxUint64).index < index {
 				c.leader().Current().Raft.Barrier(0) // tells followers what is committed
 				return n.id + " hasn't"
 			}

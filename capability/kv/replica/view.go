@@ -1,18 +1,23 @@
 package replica
 
 import (
-	"bytes"
 	"context"
 	"math"
-	"slices"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 )
 
-// View is this node's copy of the keys at one moment, for a backup. It delays no writes, but the
-// store's file may grow to twice its size until the view is closed.
+// View is this node's copy of the keys at one moment, with their history. It delays no writes, but
+// the store's file may grow to twice its size until the view is closed.
 type View struct {
-	of      *fsm
-	keys    *frozen
-	journal [][]byte
+	of       *fsm
+	keys     *frozen
+	founding uint64
+	index    uint64 // of the last command
+	newest   int64  // its time
+	history  *history.Log
+	fill     func(context.Context) error // gets what the history lacks from other replicas
 }
 
 // Key is a key of a [View].
@@ -25,32 +30,48 @@ type Key struct {
 	Expires int64
 	// Value is valid until the function that gets it returns.
 	Value []byte
+	// Written is when it got that value, in Unix nanoseconds. Only [View.Changes] sets it.
+	Written int64
 }
+
+// In returns the key's bucket.
+func (k Key) In() history.Key { return history.Key{Provider: k.Provider, Name: k.Bucket} }
+
+func (k Key) path() []byte { return path(k.Provider, k.Bucket, k.Name) }
 
 // Digest returns the key's share of [View.Digest].
 func (k Key) Digest() uint64 {
-	return digestOf(appendEntry(nil, path(k.Provider, k.Bucket, k.Name), record{k.Revision, k.Expires, k.Value}))
+	return digestOf(appendEntry(nil, k.path(), record{k.Revision, k.Expires, k.Value}))
 }
 
 // View returns the keys with all writes that were acknowledged before the call, whether this node
 // leads or not. The caller must close it.
 func (g *Group) View(ctx context.Context) (*View, error) {
-	s, err := g.CaughtUp(ctx, func(f *fsm) uint64 { return f.history.at(math.MaxUint64).index })
+	s, err := g.CaughtUp(ctx, func(f *fsm) uint64 { return f.digests.at(math.MaxUint64).index })
 	if err != nil {
 		return nil, err
 	}
-	return s.State.openView()
+	return s.State.openView(s.Generation, g.keeper(s).Fill)
 }
 
-func (f *fsm) openView() (v *View, err error) {
+func (f *fsm) openView(founding uint64, fill func(context.Context) error) (v *View, err error) {
+	f.applying.Lock()
+	defer f.applying.Unlock()
 	err = f.view(func(w *working) error {
-		w.mu.RLock()
-		defer w.mu.RUnlock()
-		v = &View{of: f, keys: w.freezeLocked(), journal: w.journal.chunks()}
+		v = &View{f, w.freeze(), founding, f.past.applied.Load(), f.clock.Load(), f.past.log.Load(), fill}
 		return nil
 	})
 	return v, err
 }
+
+// Mark is a place in the history: an entry in the log of a founding.
+type Mark struct{ Founding, Index uint64 }
+
+// Mark returns the view's place.
+func (v *View) Mark() Mark { return Mark{v.founding, v.index} }
+
+// Newest returns the time of the view's last write.
+func (v *View) Newest() time.Time { return time.Unix(0, v.newest) }
 
 // Digest returns the sum of the digests of all keys. Voters with the same keys have the same sum.
 func (v *View) Digest() uint64 { return v.keys.digest }
@@ -67,25 +88,34 @@ func (v *View) All(each func(Key) error) error {
 	}))
 }
 
-// Changes calls each for the keys that were written or deleted since the keys had a digest. It
-// reports whether this node remembers that far back; if not, it calls nothing.
-func (v *View) Changes(since uint64, each func(Key) error) (known bool, err error) {
-	if since == v.Digest() {
-		return true, nil
-	}
-	paths, known := writtenSince(v.journal, since)
-	slices.SortFunc(paths, bytes.Compare)
-	then := &working{file: v.keys.file, blocks: v.keys.blocks}
-	for _, path := range slices.CompactFunc(paths, bytes.Equal) {
-		s, err := then.find(path)
-		if err == nil {
-			err = each(keyOf(path, s.record))
+// Select calls each for the keys of some buckets, in order. It reads hardly any other keys.
+func (v *View) Select(wanted func(history.Key) bool, each func(Key) error) (err error) {
+	bucketOf := func(b *block) history.Key { return keyOf([]byte(b.first), record{}).In() }
+	var content []byte
+	for n, b := range v.keys.blocks {
+		if in := bucketOf(b); n+1 < len(v.keys.blocks) && bucketOf(v.keys.blocks[n+1]) == in && !wanted(in) {
+			continue
 		}
-		if err != nil {
-			return true, v.of.checked(err)
+		if content, err = v.keys.file.read(b, content); err != nil {
+			return v.of.checked(err)
+		}
+		for e := range entriesOf(content) {
+			if k := keyOf(e.path, e.record); wanted(k.In()) {
+				if err := each(k); err != nil {
+					return err
+				}
+			}
 		}
 	}
-	return known, nil
+	return nil
+}
+
+// Find returns the key with the name of another one. It has the revision 0 if the view lacks it.
+func (v *View) Find(k Key) (Key, error) { return v.find(k.path()) }
+
+func (v *View) find(path []byte) (Key, error) {
+	s, err := (&working{file: v.keys.file, blocks: v.keys.blocks}).find(path)
+	return keyOf(path, s.record), v.of.checked(err)
 }
 
 // Close ends the view. A second call does nothing.

@@ -1,8 +1,8 @@
 package replica
 
 import (
+	"context"
 	"maps"
-	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -13,7 +13,7 @@ import (
 
 func viewOf(t rapid.TB, f *fsm) *View {
 	t.Helper()
-	v, err := f.openView()
+	v, err := f.openView(0, func(context.Context) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func TestChangesLeadFromOneVotersViewToAnothers(t *testing.T) {
 		voters := []*fsm{emptyFSM(t, dir), emptyFSM(t, dir)}
 		defer shut(voters[0])
 		defer shut(voters[1])
-		var index, digest uint64
+		index, after := uint64(0), Mark{}
 		write := func() {
 			for range rapid.IntRange(0, 6).Draw(rt, "writes") {
 				index++
@@ -44,7 +44,7 @@ func TestChangesLeadFromOneVotersViewToAnothers(t *testing.T) {
 			write()
 			v := viewOf(rt, voters[round%2])
 			write() // the view must not show these
-			known, err := v.Changes(digest, func(k Key) error {
+			err := v.Changes(t.Context(), after, func(k Key) error {
 				if copied[k.Name] = k.Digest(); k.Revision == 0 {
 					delete(copied, k.Name)
 				}
@@ -52,8 +52,8 @@ func TestChangesLeadFromOneVotersViewToAnothers(t *testing.T) {
 			})
 			want, sum := map[string]uint64{}, uint64(0)
 			errAll := v.All(func(k Key) error { want[k.Name], sum = k.Digest(), sum+k.Digest(); return nil })
-			if digest = v.Digest(); !known || err != nil || errAll != nil || !maps.Equal(copied, want) || sum != digest {
-				rt.Fatalf("known %v, errors %v and %v; the copy has %v, want %v", known, err, errAll, copied, want)
+			if after = v.Mark(); err != nil || errAll != nil || !maps.Equal(copied, want) || sum != v.Digest() {
+				rt.Fatalf("errors %v and %v; the copy has %v, want %v", err, errAll, copied, want)
 			}
 			v.Close()
 		}
@@ -82,20 +82,5 @@ func TestViewOfAFollowerHasTheLastAcknowledgedWrite(t *testing.T) {
 		if got != want {
 			t.Fatalf("the view has revision %d, want %d", got, want)
 		}
-	}
-}
-
-func TestFullJournalForgetsItsOldestWrites(t *testing.T) {
-	var j journal
-	path := []byte(strings.Repeat("k", 500))
-	const writes = 2 * journalChunks * journalChunk / 500
-	for digest := range uint64(writes) {
-		j.add(digest, path)
-	}
-	if paths, found := writtenSince(j.chunks(), writes-1000); !found || len(paths) != 1000 {
-		t.Errorf("the last 1000 writes: %d, %v", len(paths), found)
-	}
-	if _, found := writtenSince(j.chunks(), writes/3); found {
-		t.Error("the journal has grown beyond its limit")
 	}
 }

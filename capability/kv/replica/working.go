@@ -18,10 +18,9 @@ type working struct {
 	file  *blockFile
 	usage *usage
 
-	mu      sync.RWMutex // guards the fields below, and is held while a block of the list is read
-	blocks  []*block
-	digest  uint64 // of all entries
-	journal journal
+	mu     sync.RWMutex // guards the fields below, and is held while a block of the list is read
+	blocks []*block
+	digest uint64 // of all entries
 
 	found, changed []byte // the writer's buffers
 }
@@ -95,9 +94,6 @@ func (w *working) put(s slot, encoded []byte) error {
 	if !s.stored && encoded == nil {
 		return nil
 	}
-	w.mu.Lock()
-	w.journal.add(w.digest, s.path)
-	w.mu.Unlock()
 	content := append(append(append(w.changed[:0], s.content[:s.from]...), encoded...), s.content[s.to:]...)
 	w.changed = content
 	from, to := s.block, min(s.block+1, len(w.blocks))

@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"errors"
 	"math"
 	"time"
 
@@ -27,8 +28,17 @@ func (p *passage) next(after uint64, t time.Time) {
 	p.previous = t
 }
 
-// entryAt returns the last entry up to a time, among those up to an applied one. It returns
-// [ErrHole] if the time is before the newest hole.
+// EntryAt returns the last entry up to a time, among those up to an applied one. It returns 0 for a
+// time before the first change ever, and [ErrHole] for one before the newest hole.
+func (l *Log) EntryAt(ctx context.Context, t time.Time, applied uint64) (uint64, error) {
+	index, err := (&reader{log: l}).entryAt(ctx, t, applied)
+	if errors.Is(err, ErrHole) && l.Covers(0) {
+		return 0, nil
+	}
+	return index, err
+}
+
+// entryAt is like [Log.EntryAt], but takes the time before the first change for a hole.
 func (r *reader) entryAt(ctx context.Context, t time.Time, applied uint64) (uint64, error) {
 	since, periods := r.log.periods()
 	p := passage{of: t, previous: since, step: math.MaxInt64}

@@ -10,5 +10,8 @@
 // its entries again after a restart. A segment that is missing or damaged is a hole, which another
 // replica can fill.
 //
+// The replicated keys have a Log, too. A [Key] is a bucket there, and a delta is what a key was
+// before a write.
+//
 // history.proto has the formats. The package knows nothing about SQLite, Raft or the network.
 package history

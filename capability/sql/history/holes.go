@@ -26,12 +26,22 @@ func (l *Log) Holes(now time.Time) (holes []Range) {
 	return holes
 }
 
-// Covers reports whether the log has all changes after an entry.
-func (l *Log) Covers(after uint64) bool {
+// Edits counts the imports and erasures. While it stays the same, the log only changes at its ends.
+func (l *Log) Edits() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.tailLocked()[0].GetAfter() <= after
+	return l.edits
 }
+
+// Begin returns the entry after which the log has all changes.
+func (l *Log) Begin() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.tailLocked()[0].GetAfter()
+}
+
+// Covers reports whether the log has all changes after an entry.
+func (l *Log) Covers(after uint64) bool { return l.Begin() <= after }
 
 // Export returns a segment with the newest changes that the log has of a range, or nil if it has
 // none. The entries of the range must be applied.
@@ -102,5 +112,7 @@ func (l *Log) Import(raw []byte) error {
 	if l.closed || about.GetAfter() >= about.GetLast() || about.GetLast() > next.GetAfter() {
 		return nil
 	}
+	l.erased = 0
+	l.edits++
 	return l.writeLocked(about, raw)
 }

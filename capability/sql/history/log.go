@@ -34,6 +34,7 @@ type Log struct {
 	cfg Config
 
 	syncing sync.Mutex // held during Sync, around mu
+	erasing sync.Mutex // held during Erase, around mu
 
 	mu       sync.Mutex // guards the fields below, and the directory
 	segments []*segment // ascending, and before the draft
@@ -41,6 +42,8 @@ type Log struct {
 	bytes    int64 // of the segments
 	draft    *draft
 	closed   bool
+	erased   int64  // the erasures up to this time are carried out
+	edits    uint64 // see [Log.Edits]
 }
 
 // Open opens the history of a replica that will apply the entries after one. No entry up to that
@@ -49,13 +52,13 @@ func Open(cfg Config, applied uint64, since time.Time) *Log {
 	l := &Log{cfg: cfg}
 	files, err := os.ReadDir(cfg.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		cfg.Log.Warn("could not read the history of the databases", "err", err)
+		cfg.Log.Warn("could not read the history", "err", err)
 	}
 	var last *pb.HistorySegment
 	for _, file := range files {
 		switch s, err := openSegment(filepath.Join(cfg.Dir, file.Name())); {
 		case err != nil:
-			cfg.Log.Warn("could not read a part of the history of the databases", "path", file.Name(), "err", err)
+			cfg.Log.Warn("could not read a part of the history", "path", file.Name(), "err", err)
 			if isDamage(err) {
 				l.remove(file.Name())
 			}
@@ -71,17 +74,30 @@ func Open(cfg Config, applied uint64, since time.Time) *Log {
 	return l
 }
 
-// Append adds the change of the next entry. It keeps nothing of the delta.
-func (l *Log) Append(c *pb.DatabaseChange) {
+// Append adds the changes of the next entry. It keeps nothing of their deltas.
+func (l *Log) Append(changes ...*pb.DatabaseChange) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.draft.add(c); err != nil {
-		l.draft = newDraft(c.GetIndex(), c.GetTime())
-		l.lose("encode", err)
+	for _, c := range changes {
+		if c.GetIndex() <= l.draft.about.GetAfter() {
+			return
+		}
+		if err := l.draft.add(c); err != nil {
+			l.draft = newDraft(c.GetIndex(), c.GetTime())
+			l.lose("encode", err)
+		}
+		l.erased = min(l.erased, c.GetTime()-1)
 	}
 	if len(l.draft.records) >= segmentBytes {
-		l.sealLocked(c.GetIndex())
+		l.sealLocked(l.draft.about.GetLast())
 	}
+}
+
+// Newest returns a time after which the log has no change, unless a clock was wrong.
+func (l *Log) Newest() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Unix(0, l.draft.about.GetNewest())
 }
 
 // Seal writes the changes up to the last applied entry to a file. It doesn't sync.
@@ -150,7 +166,7 @@ func (l *Log) Sync() {
 		return
 	}
 	if err := errors.Join(atomicfile.SyncPath(l.cfg.Dir), atomicfile.SyncPath(filepath.Dir(l.cfg.Dir))); err != nil {
-		l.cfg.Log.Warn("could not sync the history of the databases", "err", err)
+		l.cfg.Log.Warn("could not sync the history", "err", err)
 	}
 }
 
@@ -203,7 +219,7 @@ func (l *Log) dropLocked(at int) {
 }
 
 func (l *Log) lose(doing string, why error) {
-	l.cfg.Log.Warn("lost a part of the history of the databases; asking the other voters for it",
+	l.cfg.Log.Warn("lost a part of the history; asking the other voters for it",
 		"err", fmt.Errorf("%s: %w", doing, why))
 	l.cfg.Holed()
 }
@@ -212,7 +228,7 @@ func (l *Log) path(s *pb.HistorySegment) string { return filepath.Join(l.cfg.Dir
 
 func (l *Log) remove(name string) {
 	if err := atomicfile.Remove(filepath.Join(l.cfg.Dir, name)); err != nil {
-		l.cfg.Log.Warn("could not delete a part of the history of the databases", "err", err)
+		l.cfg.Log.Warn("could not delete a part of the history", "err", err)
 	}
 }
 

@@ -96,6 +96,12 @@ func (l *Log) Verify(pace func(bytes int) error) (damaged []Range, _ error) {
 	return damaged, nil
 }
 
+// Each passes on the records in a range of applied entries. It returns [ErrHole] if the log lacks
+// any.
+func (l *Log) Each(ctx context.Context, in Range, use func(*pb.DatabaseChange) error) error {
+	return (&reader{log: l}).each(ctx, in, use)
+}
+
 // reader reads a log. It keeps the last part, since a commit's pieces are read after the commit.
 type reader struct {
 	log  *Log

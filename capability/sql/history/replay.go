@@ -19,6 +19,7 @@ type Replay struct {
 	databases map[Key]*replayed
 	open      *replayed // gets the next pieces; nil to skip them
 	plain     []byte
+	newest    int64
 }
 
 // replayed is a database in a replay.
@@ -83,7 +84,7 @@ func (r *Replay) begin(c *pb.DatabaseChange, until time.Time) *replayed {
 	case d.broken == nil && commit.GetSumBefore() != d.sum:
 		d.broken = fmt.Errorf("changes before %s are missing; choose an earlier time", moment(at))
 	}
-	if commit.GetSizeBefore() == 0 {
+	if r.newest = max(r.newest, c.GetTime()); commit.GetSizeBefore() == 0 {
 		d.Owner = commit.GetOwner()
 	}
 	if d.index, d.size, d.sum = c.GetIndex(), commit.GetSize(), commit.GetSum(); d.broken != nil || d.size == 0 {
@@ -93,6 +94,19 @@ func (r *Replay) begin(c *pb.DatabaseChange, until time.Time) *replayed {
 }
 
 func moment(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// Newest returns the time of the last commit that was applied.
+func (r *Replay) Newest() time.Time { return time.Unix(0, r.newest) }
+
+// StoppedTooEarly reports whether a database is damaged that a later image might have replaced.
+func (r *Replay) StoppedTooEarly() bool {
+	for _, d := range r.databases {
+		if d.frozen && d.broken != nil {
+			return true
+		}
+	}
+	return false
+}
 
 // Each checks the databases that exist, and passes them on, sorted by provider and name. One that
 // isn't what it was in the cluster comes with the reason.

@@ -81,7 +81,7 @@ func (g *Group) compare(ctx context.Context, s *seat) (complete bool, err error)
 		return false, ctx.Err()
 	}
 	peers := g.peers(s)
-	if !g.isMember(s) {
+	if _, unknown := g.Others(s); unknown != nil {
 		return false, nil
 	}
 	differ, present := g.compareSums(ctx, s, peers)

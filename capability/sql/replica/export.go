@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
@@ -47,8 +48,9 @@ func (g *Group) Changes(
 		return Mark{}, nil, err
 	}
 	if !e.log.Covers(after.Index) {
-		_ = g.fillHoles(ctx, e.seat) // a hole that remains is reported below
+		_ = g.keeper(e.seat).Fill(ctx) // a hole that remains is reported below
 	}
+	edits := e.log.Edits()
 	images := map[*stored]history.State{}
 	e.applying.Lock()
 	mark := Mark{e.seat.Generation, e.applied.Load()}
@@ -65,6 +67,9 @@ func (g *Group) Changes(
 		return Mark{}, nil, history.ErrHole
 	}
 	err = e.packer.Changes(ctx, e.log, history.Range{After: after.Index, Last: mark.Index})
+	if err == nil && e.log.Edits() != edits && len(e.log.Reach().LostAfter(after.Index)) > 0 {
+		err = errors.New("changes may have been erased while they were read")
+	}
 	for s, state := range images {
 		if err == nil {
 			err = e.image(ctx, s, state)
@@ -74,6 +79,14 @@ func (g *Group) Changes(
 		return Mark{}, nil, err
 	}
 	return mark, e.lacking, e.end()
+}
+
+// Newest returns the time of the last commit that this replica has, or a later one.
+func (g *Group) Newest() time.Time {
+	if h := g.History(); h != nil {
+		return h.Newest()
+	}
+	return g.Now()
 }
 
 // export is one call of Images or Changes.

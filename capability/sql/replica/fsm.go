@@ -33,7 +33,7 @@ type fsm struct {
 
 	history atomic.Pointer[history.Log] // of the current files
 	spare   func(used int64) int64      // the room for it
-	refill  signal                      // wakes keepHistory
+	refill  signal                      // wakes its keeper
 	delta   []byte                      // a buffer; only Raft's goroutine uses it
 
 	slow      slowLog

@@ -41,8 +41,11 @@ type key struct{ provider, name string }
 type Group struct {
 	*raftgroup.Group[*fsm]
 
+	// Now is the clock of the history. It may be replaced before Run.
+	Now func() time.Time
+
 	mostDatabases int           // of the cluster
-	tidyEvery     time.Duration // for the history
+	tidyEvery     time.Duration // for the history; 0 for its default
 
 	nodeID   string
 	cores    sqlite.Cores
@@ -60,7 +63,7 @@ type Group struct {
 // New returns a group. It does nothing before Run.
 func New(cfg Config) (g *Group, err error) {
 	g = &Group{nodeID: cfg.NodeID, cores: sqlite.NewCores(runtime.GOMAXPROCS(0)), databases: map[key]*database{}}
-	g.mostDatabases, g.tidyEvery, g.lessee.wanted = capability.ClusterDatabases, tidyEvery, newSignal()
+	g.mostDatabases, g.lessee.wanted, g.Now = capability.ClusterDatabases, newSignal(), time.Now
 	g.Group, err = raftgroup.New(cfg, g.kind(cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))))
 	if err == nil && cfg.Registerer != nil {
 		err = cfg.Registerer.Register(collector{g})
@@ -87,10 +90,10 @@ func (g *Group) Run(ctx context.Context) error {
 	var work sync.WaitGroup
 	defer work.Wait()
 	work.Go(func() { g.keepTidy(ctx) })
-	work.Go(func() { g.withEachSeat(ctx, g.keepHealing) })
-	work.Go(func() { g.withEachSeat(ctx, g.keepComparing) })
-	work.Go(func() { g.withEachSeat(ctx, g.keepLine) })
-	work.Go(func() { g.withEachSeat(ctx, g.keepHistory) })
+	work.Go(func() { g.WithEachSeat(ctx, g.keepHealing) })
+	work.Go(func() { g.WithEachSeat(ctx, g.keepComparing) })
+	work.Go(func() { g.WithEachSeat(ctx, g.keepLine) })
+	work.Go(func() { g.WithEachSeat(ctx, func(ctx context.Context, s *seat) { g.keeper(s).Run(ctx) }) })
 	return g.Group.Run(ctx)
 }
 
@@ -101,38 +104,6 @@ func (g *Group) Close() error {
 	g.lessee.tidy(0)
 	g.commits.Wait()
 	return err
-}
-
-// withEachSeat calls keep for each seat that this node gets. keep returns when its context ends.
-func (g *Group) withEachSeat(ctx context.Context, keep func(context.Context, *seat)) {
-	for last := (*seat)(nil); ctx.Err() == nil; {
-		changed := g.Changed()
-		s := g.Current()
-		if s == nil || s == last {
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
-			continue
-		}
-		last = s
-		seated, cancel := whileSeated(ctx, s)
-		keep(seated, s)
-		cancel()
-	}
-}
-
-// whileSeated returns a context that also ends when the seat's Raft has stopped.
-func whileSeated(ctx context.Context, s *seat) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	go func() { // ends with the context
-		defer cancel()
-		select {
-		case <-s.Gone():
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, cancel
 }
 
 func (g *Group) keepTidy(ctx context.Context) {

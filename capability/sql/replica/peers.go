@@ -34,12 +34,6 @@ func (g *Group) peers(s *seat) []raft.Server {
 	return slices.DeleteFunc(all, func(m raft.Server) bool { return string(m.ID) == g.nodeID })
 }
 
-// isMember reports whether the last configuration that this node knows has it.
-func (g *Group) isMember(s *seat) bool {
-	all := s.Raft.GetConfiguration().Configuration().Servers
-	return slices.ContainsFunc(all, func(m raft.Server) bool { return string(m.ID) == g.nodeID })
-}
-
 // askAll sends a request to several replicas at once, and returns their replies as they arrive.
 func (g *Group) askAll(ctx context.Context, s *seat, peers []raft.Server, request *pb.CopyRequest) iter.Seq[reply] {
 	return func(yield func(reply) bool) {

@@ -30,6 +30,7 @@ type recording struct {
 	cut           uint32    // the next block that ends or is shortened with the batch
 	began         uint64    // the index of the first of several entries, once it is applied
 	until         time.Time // when it is lost, unless that is zero or one entry is enough
+	now           func() time.Time
 	lost          bool
 	failure       error // of a read, if that is why it is lost
 }
@@ -46,7 +47,7 @@ func (d *database) recordOf(b *batch, written []uint32) *recording {
 		patience = adminPatience
 	}
 	before := d.healing(context.Background(), applied{d.file}, patience)
-	r := &recording{before: before, after: changes, written: written, cut: pages.Blocks(before.Size())}
+	r := &recording{before: before, after: changes, written: written, cut: pages.Blocks(before.Size()), now: d.group.Now}
 	if changes.Size() < before.Size() {
 		r.cut = uint32(changes.Size() / pages.BlockSize)
 	}
@@ -107,7 +108,7 @@ func (r *recording) next(written []uint32) *pb.EntryHistory {
 		}
 		delta = history.AppendDelta(delta, n, before, within(r.after.Size(), n, after))
 	}
-	return &pb.EntryHistory{Time: time.Now().UnixNano(), Delta: s2.Encode(nil, delta)}
+	return &pb.EntryHistory{Time: r.now().UnixNano(), Delta: s2.Encode(nil, delta)}
 }
 
 // within clears the bytes of a block that are beyond the end of its database.
@@ -122,7 +123,7 @@ func (r *recording) done() bool { return r.lost || r.cut == pages.Blocks(r.befor
 // commit completes the history of the last entry.
 func (r *recording) commit(h *pb.EntryHistory) *pb.EntryHistory {
 	if r.lost {
-		return &pb.EntryHistory{Time: time.Now().UnixNano(), Lost: true}
+		return &pb.EntryHistory{Time: r.now().UnixNano(), Lost: true}
 	}
 	h.Began = r.began
 	return h

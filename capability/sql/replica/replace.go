@@ -62,7 +62,7 @@ func (d *database) replace(ctx context.Context, r *Replacement, prepare func() (
 	var call *pb.CommittedCall
 	size, undo := content.Size(), int64(0)
 	if d.tip().size > 0 {
-		undo = time.Now().UnixNano()
+		undo = d.group.Now().UnixNano()
 	}
 	if r.ID != [16]byte{} {
 		outcome := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(size)), uint64(undo))

@@ -71,7 +71,7 @@ func (d *database) asItWas(ctx context.Context, at time.Time, use func(*history.
 	}
 	err := undo()
 	for round := 0; errors.Is(err, history.ErrHole); round++ { // each may find another damaged segment
-		silent := d.group.fillHoles(ctx, d.seat)
+		silent := d.group.keeper(d.seat).Fill(ctx)
 		if since := h.Reach().Since(d.inHistory()); at.Before(since) || round == undoRounds {
 			return tooEarly(d.key, since, silent)
 		}

@@ -25,7 +25,7 @@ const (
 // the healing of damaged databases.
 func (g *Group) verify(ctx context.Context, s *seat, pace damage.Pace) error {
 	f := s.State
-	ctx, cancel := whileSeated(ctx, s)
+	ctx, cancel := s.While(ctx)
 	defer cancel()
 	if err := f.snapshots.verify(f.damage); err != nil {
 		return err
@@ -37,7 +37,7 @@ func (g *Group) verify(ctx context.Context, s *seat, pace damage.Pace) error {
 	for _, d := range f.snapshots.current().GetDatabases() {
 		err = errors.Join(err, f.scanStaged(ctx, d, pace))
 	}
-	if err = errors.Join(err, g.verifyHistory(ctx, s, pace)); ctx.Err() != nil {
+	if err = errors.Join(err, g.keeper(s).Verify(ctx, pace.Read)); ctx.Err() != nil {
 		return ctx.Err()
 	}
 	_, failure := g.compare(ctx, s)

@@ -148,8 +148,11 @@ type BackupKey struct {
 	// 0 if the key was deleted.
 	Revision uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	// In Unix nanoseconds; 0 for never.
-	Expires       int64  `protobuf:"varint,5,opt,name=expires,proto3" json:"expires,omitempty"`
-	Value         []byte `protobuf:"bytes,6,opt,name=value,proto3" json:"value,omitempty"`
+	Expires int64  `protobuf:"varint,5,opt,name=expires,proto3" json:"expires,omitempty"`
+	Value   []byte `protobuf:"bytes,6,opt,name=value,proto3" json:"value,omitempty"`
+	// When it got this value, in Unix nanoseconds; 0 if that is unknown. With times, an increment has
+	// each write of a key, in order.
+	Written       int64 `protobuf:"fixed64,7,opt,name=written,proto3" json:"written,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -226,6 +229,13 @@ func (x *BackupKey) GetValue() []byte {
 	return nil
 }
 
+func (x *BackupKey) GetWritten() int64 {
+	if x != nil {
+		return x.Written
+	}
+	return 0
+}
+
 var File_wasmatrix_v1_backupentry_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_backupentry_proto_rawDesc = "" +
@@ -237,7 +247,7 @@ const file_wasmatrix_v1_backupentry_proto_rawDesc = "" +
 	"clear_keys\x18\x02 \x01(\bH\x00R\tclearKeys\x12+\n" +
 	"\x03key\x18\x03 \x01(\v2\x17.wasmatrix.v1.BackupKeyH\x00R\x03key\x12#\n" +
 	"\tdatabases\x18\x04 \x01(\fB\x03\x80\x01\x01H\x00R\tdatabasesB\b\n" +
-	"\x06record\"\xa9\x01\n" +
+	"\x06record\"\xc3\x01\n" +
 	"\tBackupKey\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x16\n" +
@@ -245,7 +255,8 @@ const file_wasmatrix_v1_backupentry_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\fR\x04name\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x18\n" +
 	"\aexpires\x18\x05 \x01(\x03R\aexpires\x12\x19\n" +
-	"\x05value\x18\x06 \x01(\fB\x03\x80\x01\x01R\x05valueB\xb4\x01\n" +
+	"\x05value\x18\x06 \x01(\fB\x03\x80\x01\x01R\x05value\x12\x18\n" +
+	"\awritten\x18\a \x01(\x10R\awrittenB\xb4\x01\n" +
 	"\x10com.wasmatrix.v1B\x10BackupentryProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (

@@ -1,0 +1,111 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// Changes calls each for all writes and deletions after another view's [View.Mark]. Those of one
+// key come in order. It returns [history.ErrHole] if no replica knows them all, maybe after some
+// calls.
+func (v *View) Changes(ctx context.Context, after Mark, each func(Key) error) error {
+	if !v.history.Covers(after.Index) {
+		_ = v.fill(ctx) // reading reports a hole that remains
+	}
+	if after.Founding != v.founding || after.Index > v.index {
+		return history.ErrHole
+	}
+	written := map[string]int64{} // the next change of a key, or the view, has the value
+	err := v.history.Each(ctx, history.Range{After: after.Index, Last: v.index}, func(c *pb.DatabaseChange) error {
+		k, err := keyBefore(c)
+		at := string(k.path())
+		if k.Written, written[at] = written[at], c.GetTime(); err != nil || k.Written == 0 {
+			return err
+		}
+		return each(k)
+	})
+	if err != nil {
+		return err
+	}
+	for _, at := range slices.Sorted(maps.Keys(written)) {
+		k, err := v.find([]byte(at))
+		if k.Written = written[at]; err == nil {
+			err = each(k)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// At calls each for the keys of some buckets as they were at a time, in no order. It includes those
+// that came later, with the revision 0. changed is false for a key that is still the same.
+func (v *View) At(ctx context.Context, t time.Time, wanted func(history.Key) bool, each func(k Key, changed bool) error) error {
+	after, err := v.history.EntryAt(ctx, t, v.index)
+	if errors.Is(err, history.ErrHole) {
+		_ = v.fill(ctx) // a hole that remains is reported below
+		after, err = v.history.EntryAt(ctx, t, v.index)
+	}
+	var bucket history.Key
+	changed := map[string]bool{}
+	if err == nil {
+		err = v.history.Each(ctx, history.Range{After: after, Last: v.index}, func(c *pb.DatabaseChange) error {
+			k, err := keyBefore(c)
+			if !wanted(k.In()) || changed[string(k.path())] {
+				return nil
+			}
+			if changed[string(k.path())], bucket = true, k.In(); err != nil {
+				return err
+			}
+			return each(k, true)
+		})
+	}
+	if errors.Is(err, history.ErrHole) {
+		return capability.Errorf(capability.InvalidRequest,
+			"the history of keys and blobs reaches back only to %s; choose a later time, or use --from with a backup",
+			v.history.Reach().Since(bucket).Add(time.Second-1).UTC().Format(time.RFC3339))
+	} else if err != nil {
+		return err
+	}
+	return v.Select(wanted, func(k Key) error {
+		if changed[string(k.path())] {
+			return nil
+		}
+		return each(k, false)
+	})
+}
+
+// Cursor is how far somebody has read the history.
+type Cursor struct {
+	log          *history.Log
+	edits, index uint64
+}
+
+// FormerNames calls each for the names of blobs that were changed or deleted since a cursor, with
+// the time of that, and advances the cursor. If the history before the cursor has changed, it calls
+// reset, and begins anew. It returns the time at which the history begins.
+func (v *View) FormerNames(ctx context.Context, from *Cursor, reset func(), each func(Key, time.Time) error) (time.Time, error) {
+	if edits := v.history.Edits(); from.log != v.history || from.edits != edits {
+		*from = Cursor{log: v.history, edits: edits}
+		reset()
+	}
+	unread := history.Range{After: max(from.index, v.history.Begin()), Last: v.index}
+	err := v.history.Each(ctx, unread, func(c *pb.DatabaseChange) error {
+		if k, erased := keyBefore(c); erased == nil && k.Revision != 0 && namesBlobs(k.Provider) {
+			return each(k, time.Unix(0, c.GetTime()))
+		}
+		return nil
+	})
+	if err == nil {
+		from.index = v.index
+	}
+	return v.history.Reach().Since(history.Key{}), err
+}
