@@ -1,6 +1,7 @@
 package raftlink
 
 import (
+	"context"
 	"io"
 	"sync"
 	"time"
@@ -78,11 +79,22 @@ func (t *Transport) AppendEntries(
 // pooled is the most connections that a transport keeps to one peer.
 const pooled = 3
 
+// Tailored is a snapshot that can leave out what its receiver has.
+type Tailored interface {
+	// Tailor is called before the first read, and may change the size.
+	Tailor(ctx context.Context, nodeID string, size *int64) error
+}
+
 // InstallSnapshot implements [raft.Transport].
 func (t *Transport) InstallSnapshot(
 	id raft.ServerID, target raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse,
 	data io.Reader,
 ) error {
+	if snapshot, ok := data.(Tailored); ok {
+		if err := snapshot.Tailor(context.Background(), string(id), &req.Size); err != nil { // closing the gate ends its calls
+			return err
+		}
+	}
 	if err := t.NetworkTransport.InstallSnapshot(id, target, req, resp, data); err != nil {
 		return err
 	}

@@ -59,6 +59,19 @@ func (r Reach) LostAfter(index uint64) (all []Key) {
 	return all
 }
 
+// FormerOwners returns the owners of the databases that were deleted, also for good.
+func (r Reach) FormerOwners() map[Key]string {
+	all := map[Key]string{}
+	for _, changes := range []map[Key]*pb.DatabaseChange{r.lost, r.deleted} {
+		for k, c := range changes {
+			if c.GetCommit().GetSize() == 0 {
+				all[k] = c.GetCommit().GetOwner()
+			}
+		}
+	}
+	return all
+}
+
 // Deletion describes a database when it was deleted.
 type Deletion struct {
 	At    time.Time

@@ -1,6 +1,8 @@
 package pages
 
 import (
+	"cmp"
+	"errors"
 	"io"
 	"slices"
 )
@@ -134,21 +136,21 @@ func (c *Changes) Add(later *Changes) error {
 	return nil
 }
 
-// DropSame forgets the written blocks that another file has, too. It stops at a block that it
-// can't read, and keeps the first one, which each transaction changes.
-func (c *Changes) DropSame(other Reader) {
-	own, theirs := spareBlock(), spareBlock()
-	defer spare.Put(own)
-	defer spare.Put(theirs)
-	for n := uint32(1); n < Blocks(min(c.size, other.Size())); n++ {
-		written, err := c.written.read(n, 0, own[:])
-		if err != nil || other.ReadBlock(n, 0, theirs[:]) != nil {
-			return
+// Difference returns the changes that turn one file into another. They have the first block, and
+// those that can't be read in the old file. more is called before each further block.
+func Difference(old, wanted Reader, dir string, more func() error) (_ *Changes, err error) {
+	c, own, theirs := NewChanges(nil, dir), new(block), new(block)
+	c.size = wanted.Size()
+	for n := range Blocks(c.size) {
+		err = wanted.ReadBlock(n, 0, own[:])
+		if err == nil && (n == 0 || n >= Blocks(old.Size()) || old.ReadBlock(n, 0, theirs[:]) != nil || *own != *theirs) {
+			err = cmp.Or(more(), c.written.write(n, 0, own[:]))
 		}
-		if written && *own == *theirs {
-			c.written.drop(n)
+		if err != nil {
+			return nil, errors.Join(err, c.Close())
 		}
 	}
+	return c, nil
 }
 
 // Detach drops the base, so that only the written blocks remain.

@@ -24,6 +24,14 @@ func weight(n, checksum uint32) uint64 {
 	return x ^ x>>31
 }
 
+// SumOf returns the [State.Sum] of a file with these checksums.
+func SumOf(checksums []uint32) (sum uint64) {
+	for n, checksum := range checksums {
+		sum += weight(uint32(n), checksum)
+	}
+	return sum
+}
+
 // Sum reads a database, and returns its [State.Sum].
 func Sum(from Reader) (sum uint64, _ error) {
 	whole := make([]byte, BlockSize)

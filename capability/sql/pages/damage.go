@@ -197,6 +197,7 @@ func (f *File) mendLocked(n uint32, block []byte) (bool, error) {
 	if n >= Blocks(f.now.Size) || len(block) != BlockSize || Checksum(block) != f.checksums[n] {
 		return false, nil
 	}
+	f.settleBlockLocked(n)
 	if _, err := f.disk.WriteAt(block[:lengthOf(n, f.now.Size)], int64(n)*BlockSize); err != nil {
 		return false, err
 	}

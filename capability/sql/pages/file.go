@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"sync"
@@ -23,6 +24,7 @@ type File struct {
 	ahead       bool          // the disk may have blocks of transactions that will be applied again
 	generations []*generation // of the open views, oldest first
 	watch       *Watch        // nil for none
+	deferred    *Deferred     // nil if all blocks are in the file
 	closed      bool
 }
 
@@ -51,10 +53,7 @@ func (f *File) Attach(disk *Disk, size int64, transactions uint64, checksums []u
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.disk, f.checksums, f.ahead = disk, checksums, size > 0
-	f.now = State{Size: size, Transactions: transactions}
-	for n, checksum := range checksums {
-		f.now.Sum += weight(uint32(n), checksum)
-	}
+	f.now = State{Size: size, Transactions: transactions, Sum: SumOf(checksums)}
 	f.showLocked()
 	disk.owner.Store(f)
 }
@@ -159,7 +158,14 @@ func (f *File) readDiskLocked(n uint32, to []byte) error {
 		return err
 	}
 	defer f.disk.done()
-	read, err := disk.ReadAt(to[:lengthOf(n, f.now.Size)], int64(n)*BlockSize)
+	from, position, length := io.ReaderAt(disk), int64(n)*BlockSize, int64(BlockSize)
+	at, deferred := f.deferred.find(n)
+	if deferred {
+		from, position = f.deferred.From, f.deferred.First+int64(at)*f.deferred.Stride
+	} else {
+		length = lengthOf(n, f.now.Size)
+	}
+	read, err := from.ReadAt(to[:length], position)
 	clear(to[read:])
 	switch {
 	case errors.Is(err, os.ErrClosed):
@@ -168,7 +174,7 @@ func (f *File) readDiskLocked(n uint32, to []byte) error {
 		return f.faults.add(n, f.damagef("block %d can't be read: %v", n, err))
 	case Checksum(to) == f.checksums[n]:
 		return nil
-	case f.ahead:
+	case f.ahead && !deferred:
 		return ErrAhead
 	case f.checksums[n] == Unknown:
 		return f.faults.add(n, f.damagef("block %d is missing", n))
@@ -183,8 +189,9 @@ func lengthOf(n uint32, size int64) int64 { return min(BlockSize, size-int64(n)*
 type Commit struct {
 	Size         int64 // of the file afterwards
 	Transactions uint64
-	Replaces     bool // the content is that of another database
-	Partial      bool // it leaves some blocks as they are, and so also their damage
+	Replaces     bool      // the content is that of another database
+	Partial      bool      // it leaves some blocks as they are, and so also their damage
+	Deferred     *Deferred // further blocks; nil for none
 }
 
 // WriteFunc writes a whole block. If block is nil, only its checksum is known, and the file is
@@ -201,15 +208,17 @@ func (f *File) Apply(c Commit, each func(WriteFunc) error) error {
 		return err
 	}
 	defer f.disk.written()
+	if c.Deferred != nil {
+		if err := f.settleLocked(math.MaxInt); err != nil {
+			return err
+		}
+	}
 	if c.Replaces && !c.Partial {
 		f.faults.clear()
 	} else if err := f.checkFirstLocked(); err != nil { // afterwards, that block wouldn't show a stale file
 		return err
 	}
-	for n := Blocks(f.now.Size); n < Blocks(c.Size); n++ {
-		f.checksums = append(f.checksums, emptyChecksum)
-		f.now.Sum += weight(n, emptyChecksum)
-	}
+	f.growLocked(c)
 	length, lastWritten, blocks := f.now.Size, false, newRun(disk)
 	err = each(func(n, checksum uint32, block []byte) error {
 		if n >= Blocks(c.Size) {
@@ -245,6 +254,17 @@ func (f *File) Apply(c Commit, each func(WriteFunc) error) error {
 	f.showLocked()
 	f.limitViewsLocked()
 	return nil
+}
+
+// growLocked adds the new and the deferred blocks of a commit.
+func (f *File) growLocked(c Commit) {
+	for n := Blocks(f.now.Size); n < Blocks(c.Size); n++ {
+		f.checksums = append(f.checksums, emptyChecksum)
+		f.now.Sum += weight(n, emptyChecksum)
+	}
+	if c.Deferred != nil {
+		f.deferLocked(c.Deferred)
+	}
 }
 
 // writeLocked writes a block of which only the first bytes may be part of the file.

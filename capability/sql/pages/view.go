@@ -63,6 +63,13 @@ func (v View) ReadBlock(n uint32, offset int, to []byte) error {
 			return err
 		}
 	}
+	if at, waits := f.deferred.find(n); waits && f.deferred.follows(v.generation) {
+		whole := spareBlock()
+		defer spare.Put(whole)
+		err := f.readEarlierLocked(at, whole[:])
+		copy(to, whole[offset:])
+		return err
+	}
 	return f.readLocked(n, offset, to)
 }
 
@@ -103,21 +110,27 @@ func (g *generation) inherit(next *generation) error {
 
 // saveLocked keeps a block for the open views. If that fails, they fail instead of the transaction.
 func (f *File) saveLocked(n uint32) {
-	if len(f.generations) == 0 {
+	f.settleBlockLocked(n)
+	f.saveForLocked(len(f.generations), n, func(to []byte) error { return f.readLocked(n, 0, to) })
+}
+
+// saveForLocked keeps a block for so many of the oldest generations.
+func (f *File) saveForLocked(count int, n uint32, read func(to []byte) error) {
+	if count == 0 {
 		return
 	}
-	g := f.generations[len(f.generations)-1]
+	g := f.generations[count-1]
 	if n >= Blocks(g.State.Size) || g.saved.has(n) {
 		return
 	}
 	whole := spareBlock()
 	defer spare.Put(whole)
-	err := f.readLocked(n, 0, whole[:])
+	err := read(whole[:])
 	if err == nil {
 		err = g.saved.write(n, 0, whole[:])
 	}
 	if err != nil {
-		f.dropViewsLocked(len(f.generations), err)
+		f.dropViewsLocked(count, err)
 	}
 }
 

@@ -147,7 +147,8 @@ func (d *database) propose(b *batch) error {
 		inFlight []raft.ApplyFuture
 		staged   int64
 	)
-	left := b.changes.Written()
+	left, pace := b.changes.Written(), &d.seat.State.pace
+	rest := pace.resting()
 	for past := d.recordOf(b, left); ; {
 		e := &pb.DatabaseEntry{Term: d.term, ProviderId: d.provider, Name: d.name, Staged: staged}
 		count := min(len(left), entryBlocks)
@@ -172,13 +173,17 @@ func (d *database) propose(b *batch) error {
 		if e.GetCommit() != nil {
 			return d.proposeCommit(raw, inFlight)
 		}
-		f := d.seat.Raft.Apply(raw, 0)
+		inFlight = append(inFlight, d.seat.Raft.Apply(raw, 0))
+		yields := staged > entriesInFlight*entryBlocks*record && pace.hasNeighbors()
 		// Without the first entry, the others could continue those of an abandoned transaction.
-		if inFlight = append(inFlight, f); len(inFlight) == entriesInFlight || past.began == 0 {
+		for len(inFlight) == entriesInFlight || past.began == 0 || yields && len(inFlight) > 0 {
 			if err := d.applied(inFlight[0]); err != nil {
 				return again(err)
 			}
 			past.began, inFlight = cmp.Or(past.began, inFlight[0].Index()), inFlight[1:]
+		}
+		if yields {
+			rest()
 		}
 	}
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"io"
 	"io/fs"
@@ -80,6 +81,8 @@ func (f *fsm) load(received bool) error {
 	if err := f.closeLocked(); err != nil {
 		return err
 	}
+	f.loadID = rand.Text()
+	f.yielded.Store(false)
 	m := f.snapshots.current()
 	f.files, f.kept, f.touched, f.asked = pages.NewDir(f.dir, openFiles, f.fail), 0, 0, 0
 	f.origin, f.reach, f.calls, f.logged, f.entries, f.term = m.GetOrigin(), m.GetReach(), callsOf(m), 0, 0, 0
@@ -191,11 +194,12 @@ func manifestBytes(m *pb.DatabaseManifest) int64 {
 
 // checkpoint is a snapshot of this node's own files.
 type checkpoint struct {
-	fsm      *fsm
-	manifest *pb.DatabaseManifest
-	files    *pages.Dir
-	history  *history.Log
-	retired  []*pages.Disk
+	fsm       *fsm
+	manifest  *pb.DatabaseManifest
+	files     *pages.Dir
+	history   *history.Log
+	retired   []*pages.Disk
+	unsettled []*pages.File // they need retired files
 }
 
 // Snapshot describes the current state. The files keep changing.
@@ -206,6 +210,9 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	f.history.Load().Seal(f.applied.Load())
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.yielded.Load() {
+		return nil, errYielded
+	}
 	c := &checkpoint{fsm: f, files: f.files, history: f.history.Load(), retired: f.retired, manifest: &pb.DatabaseManifest{
 		Origin: f.origin, Reach: f.reach, Applied: f.applied.Load(), Calls: f.calls.all(), CallsForgotten: !f.calls.forgotten.IsZero(),
 	}}
@@ -215,6 +222,9 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	}
 	c.manifest.Databases = make([]*pb.StoredDatabase, 0, len(f.stored))
 	for _, s := range f.stored {
+		if s.file.Unsettled() {
+			c.unsettled = append(c.unsettled, s.file)
+		}
 		if d := s.describe(); d != nil {
 			c.manifest.Databases = append(c.manifest.Databases, d)
 		}
@@ -258,7 +268,11 @@ func (s *stored) keep(d *pb.StoredDatabase, at pages.State) {
 // Persist syncs the files that were written, writes the manifest, and deletes the files that only
 // the last one named.
 func (c *checkpoint) Persist(to raft.SnapshotSink) error {
-	if err := errors.Join(c.files.Sync(), atomicfile.SyncPath(c.fsm.dir)); err != nil {
+	var err error
+	for _, file := range c.unsettled {
+		err = errors.Join(err, file.Settle(c.fsm.pace.resting()))
+	}
+	if err := errors.Join(err, c.files.Sync(), atomicfile.SyncPath(c.fsm.dir)); err != nil {
 		if !errors.Is(err, os.ErrClosed) { // after a failed sync, the kernel may have dropped the data
 			c.fsm.fail(err)
 		}

@@ -291,8 +291,8 @@ func FuzzReceive(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		dir := t.TempDir()
-		got, _ := receive(bytes.NewReader(slices.Concat([]byte{0, 0, 0, 0, 0, 0, byte(len(raw) >> 8), byte(len(raw))}, raw, rest)), dir)
+		stream := slices.Concat([]byte{0, 0, 0, 0, 0, 0, byte(len(raw) >> 8), byte(len(raw))}, raw, rest)
+		got, _ := receive(bytes.NewReader(stream), openDisk(t, t.TempDir()).snapshots, 1)
 		for _, file := range filesOf(got) {
 			if name := file.GetName(); name != "" && name != filepath.Base(name) {
 				t.Errorf("it names the file %q", name)

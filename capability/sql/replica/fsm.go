@@ -47,6 +47,10 @@ type fsm struct {
 	applied  atomic.Uint64 // the last command, or a later entry if the manifest doesn't know
 	caughtUp atomic.Bool   // the files have no blocks of later entries
 
+	yielded atomic.Bool // the files are closed, and another replica's blocks are written to them
+	loadID  string      // changes with each load; the lock applying guards it
+	pace    pace
+
 	// Only Raft's goroutine uses these fields.
 	reach   uint64
 	logged  int64  // bytes of the log since the last snapshot
@@ -199,6 +203,9 @@ func (f *fsm) Apply(l *raft.Log) any {
 	}
 	f.applying.Lock()
 	defer f.applying.Unlock()
+	if f.yielded.Load() {
+		return errYielded
+	}
 	e := decodeEntry(l.Data, &f.plain)
 	f.logged += int64(max(len(l.Data), len(e.GetBlocks())/8)) // a restart must write the blocks again
 	f.entries++
@@ -219,7 +226,9 @@ func (f *fsm) Apply(l *raft.Log) any {
 		if s.changed <= f.asked {
 			f.touched++
 		}
-		s.changed = l.Index
+		if s.changed = l.Index; e.GetStaged() == 0 {
+			f.pace.noteSmall()
+		}
 		before, owner := s.file.State(), cmp.Or(e.GetCommit().GetOwner(), s.owner)
 		if err = f.commit(s, e); err == nil {
 			f.record(l, e, before, changeCommit(before, s.file.State(), owner))
@@ -284,8 +293,9 @@ func (f *fsm) commit(s *stored, e *pb.DatabaseEntry) error {
 	c, damaged := e.GetCommit(), s.file.Damage() != nil
 	next := pages.Commit{Size: c.GetSize(), Transactions: c.GetTransactions(), Replaces: c.GetReplaces()}
 	next.Partial = (s.stagedSize+int64(len(e.GetBlocks())))/record < int64(pages.Blocks(next.Size))
+	next.Deferred = s.deferStaged(next.Size)
 	err := s.file.Apply(next, func(write pages.WriteFunc) error {
-		if err := s.eachStaged(write); err != nil {
+		if err := s.eachStaged(next.Deferred != nil, write); err != nil {
 			return err
 		}
 		for b := e.GetBlocks(); len(b) > 0; b = b[record:] {

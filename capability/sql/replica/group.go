@@ -80,6 +80,7 @@ func (g *Group) kind(log *slog.Logger) raftgroup.Kind[*fsm] {
 			if err != nil {
 				return nil, nil, fmt.Errorf("open the databases in %s: %w", o.Dir, err)
 			}
+			f.snapshots.ask = g.askNode
 			return f, f.snapshots, nil
 		},
 	}

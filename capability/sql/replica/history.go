@@ -6,9 +6,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/hashicorp/raft"
-	"google.golang.org/protobuf/proto"
-
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -38,11 +35,7 @@ func (g *Group) keeper(s *seat) history.Keeper {
 		Log: s.State.history.Load, Holed: s.State.refill, TidyEvery: g.tidyEvery, Of: "the databases",
 		Peers: func() ([]string, error) { return g.Others(s) },
 		Fetch: func(ctx context.Context, peer string, hole history.Range) ([]byte, error) {
-			request, err := proto.Marshal(&pb.CopyRequest{Kind: pb.CopyRequest_KIND_HISTORY, After: hole.After, Index: hole.Last})
-			if err != nil {
-				return nil, err
-			}
-			response, err := g.ask(ctx, s, raft.Server{ID: raft.ServerID(peer)}, request)
+			response, err := g.askNode(ctx, peer, &pb.CopyRequest{Kind: pb.CopyRequest_KIND_HISTORY, After: hole.After, Index: hole.Last})
 			return response.GetHistory(), err
 		},
 	}

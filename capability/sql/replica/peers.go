@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 
@@ -63,6 +65,21 @@ func (g *Group) askAll(ctx context.Context, s *seat, peers []raft.Server, reques
 	}
 }
 
+// askNode asks one replica from the current seat.
+func (g *Group) askNode(ctx context.Context, nodeID string, request *pb.CopyRequest) (*pb.CopyResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	s := g.Current()
+	raw, err := proto.Marshal(request)
+	if err != nil || s == nil {
+		return nil, cmp.Or(err, errBehind)
+	}
+	return g.ask(ctx, s, raft.Server{ID: raft.ServerID(nodeID)}, raw)
+}
+
+// errRefused is wrapped by the error for a replica that has answered without a result.
+var errRefused = errors.New("the replica refuses")
+
 func (g *Group) ask(ctx context.Context, s *seat, peer raft.Server, request []byte) (*pb.CopyResponse, error) {
 	raw, err := g.Call(ctx, s, string(peer.ID), request)
 	if err != nil {
@@ -73,7 +90,7 @@ func (g *Group) ask(ctx context.Context, s *seat, peer raft.Server, request []by
 		return nil, err
 	}
 	if response.GetFailure() != "" {
-		return nil, errors.New(response.GetFailure())
+		return nil, fmt.Errorf("%w: %s", errRefused, response.GetFailure())
 	}
 	return response, nil
 }
@@ -88,6 +105,10 @@ func answer(ctx context.Context, s *seat, raw []byte) []byte {
 	switch kind := request.GetKind(); kind {
 	case pb.CopyRequest_KIND_BLOCKS:
 		response = f.blocks(k, request.GetBlocks())
+	case pb.CopyRequest_KIND_FILES:
+		response = f.offer(request.GetIndex())
+	case pb.CopyRequest_KIND_HASHES:
+		response = &pb.CopyResponse{Hashes: hashesOf(f.withFile(k), uint32(request.GetAfter()))}
 	case pb.CopyRequest_KIND_SUMS, pb.CopyRequest_KIND_CHECKSUMS, pb.CopyRequest_KIND_HISTORY:
 		publish(s)
 		switch ready := await(ctx, s, request.GetIndex()); {

@@ -18,8 +18,6 @@ type Replacement struct {
 	// Owner gets a database that is created, whatever its quota is.
 	Owner string
 
-	// similar is set if most blocks may stay. A load writes all, since it must also end any damage.
-	similar bool
 	// recordUntil is when the history gives up on a large old content. Zero means never.
 	recordUntil time.Time
 }
@@ -47,6 +45,11 @@ func (d *database) replace(ctx context.Context, r *Replacement, prepare func() (
 		_ = content.Close() // nothing in it is needed
 		return Replaced{}, err
 	}
+	return d.replaceInTurn(ctx, r, content)
+}
+
+// replaceInTurn ends the caller's turn, and takes over the content.
+func (d *database) replaceInTurn(ctx context.Context, r *Replacement, content *pages.Changes) (Replaced, error) {
 	result, settled, err := d.settled(ctx, r)
 	if !settled && content.Size() > 0 {
 		err = d.mayCreate(Limits{Owner: r.Owner})
@@ -55,9 +58,6 @@ func (d *database) replace(ctx context.Context, r *Replacement, prepare func() (
 		d.endTurn()
 		_ = content.Close() // nothing in it is needed
 		return result, err
-	}
-	if r.similar {
-		content.DropSame(d.tip())
 	}
 	var call *pb.CommittedCall
 	size, undo := content.Size(), int64(0)

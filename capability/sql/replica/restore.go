@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,17 +39,43 @@ func (g *Group) Restore(ctx context.Context, r Restore) (Replaced, error) {
 		return Replaced{}, err
 	}
 	defer g.release(target)
-	r.similar = true
-	return target.replace(ctx, &r.Replacement, func() (content *pages.Changes, err error) {
-		err = source.asItWas(ctx, r.At, func(image *history.Image) (err error) {
-			if r.Target == r.Name {
-				r.Owner = image.Owner
-			}
-			content, err = target.read(ctx, image.File(), r.Quota)
-			return err
-		})
-		return content, err
+	if result, settled, err := target.settled(ctx, &r.Replacement); settled {
+		return result, err
+	}
+	var content *pages.Changes
+	err = source.asItWas(ctx, r.At, func(image *history.Image) (err error) {
+		if r.Target == r.Name {
+			r.Owner = image.Owner
+		}
+		content, err = target.towards(ctx, image, r.Quota)
+		return err
 	})
+	if err != nil {
+		return Replaced{}, err
+	}
+	return target.replaceInTurn(ctx, &r.Replacement, content)
+}
+
+// towards takes the turn, and returns the changes that lead to other content. So a restore needs
+// room only for the blocks that differ.
+func (d *database) towards(ctx context.Context, wanted pages.Reader, quota int64) (*pages.Changes, error) {
+	if wanted.Size() > quota {
+		return nil, quotaError(d.key, quota)
+	}
+	if err := d.takeTurn(ctx, nil, adminPatience); err != nil {
+		return nil, err
+	}
+	blocks := 0
+	content, err := pages.Difference(d.tip(), wanted, d.seat.State.dir, func() error {
+		if blocks++; blocks%(checkEvery/pages.BlockSize) != 0 {
+			return nil
+		}
+		return cmp.Or(ctx.Err(), d.group.Full())
+	})
+	if err != nil {
+		d.endTurn()
+	}
+	return content, err
 }
 
 // asItWas passes on the database as it was at a time, if it existed then. It first asks the other

@@ -232,7 +232,7 @@ func TestRestoreWaitsForAnOpenTransactionAndReplacesIt(t *testing.T) {
 	defer n.release(d)
 	ready, result := make(chan struct{}), make(chan Replaced)
 	go func() {
-		done, err := d.replace(t.Context(), &Replacement{similar: true}, func() (*pages.Changes, error) {
+		done, err := d.replace(t.Context(), &Replacement{}, func() (*pages.Changes, error) {
 			defer close(ready)
 			return d.read(t.Context(), bytes.NewReader(early.content), math.MaxInt64)
 		})

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -36,6 +38,7 @@ type snapshots struct {
 	dir   string // of the files
 	log   raft.LogStore
 	state *fsm // uses the files
+	ask   func(ctx context.Context, nodeID string, request *pb.CopyRequest) (*pb.CopyResponse, error)
 
 	writing sync.Mutex // held while the manifest is replaced, around mu
 	frozen  bool       // the state is closed, and another one may own the manifest; guarded by writing
@@ -117,7 +120,7 @@ func (s *snapshots) sending() bool {
 func (s *snapshots) replace(m *pb.DatabaseManifest, own bool) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	if own && m.GetOrigin() != s.current().GetOrigin() {
+	if own && (m.GetOrigin() != s.current().GetOrigin() || s.state.yielded.Load()) {
 		return errors.New("another replica has sent its files in the meantime")
 	}
 	return s.write(m)
@@ -264,7 +267,7 @@ func (s *sink) Write(b []byte) (int, error) {
 		s.done = make(chan struct{})
 		go func() {
 			defer close(s.done)
-			s.received, s.err = receive(r, s.store.dir)
+			s.received, s.err = receive(r, s.store, s.at.GetIndex())
 			r.CloseWithError(s.err)
 		}()
 	}
@@ -280,7 +283,11 @@ func (s *sink) Close() error {
 		return errors.Join(s.err, s.discard())
 	}
 	s.place(s.received)
-	return s.store.replace(s.received, false) // after an error, the manifest may be on disk and need the files
+	err := s.store.replace(s.received, false) // after an error, the manifest may be on disk and need the files
+	if err != nil && s.store.state.yielded.Load() {
+		s.store.state.fail(err)
+	}
+	return err
 }
 
 // Cancel deletes the received files.
@@ -303,6 +310,10 @@ func (s *sink) wait() bool {
 }
 
 func (s *sink) discard() (err error) {
+	if f := s.store.state; f.yielded.Load() { // the next state deletes the new files
+		f.fail(cmp.Or(s.err, errYielded))
+		return nil
+	}
 	for _, file := range filesOf(s.received) {
 		if file.GetName() != "" {
 			err = errors.Join(err, os.Remove(filepath.Join(s.store.dir, file.GetName())))

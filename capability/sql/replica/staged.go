@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/binary"
 	"io"
+	"slices"
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 )
@@ -46,13 +47,39 @@ func appendStagedSums(sums, records []byte) []byte {
 	return sums
 }
 
-// eachStaged writes the staged blocks. A damaged one becomes a bad block of the database, which is
-// healed like any other.
-func (s *stored) eachStaged(write pages.WriteFunc) error {
+// deferStaged returns the blocks of a large transaction that can stay in the staged file until the
+// next snapshot, or nil. All other databases wait while an entry is applied. That is all but the
+// first one, which each transaction reads.
+func (s *stored) deferStaged(size int64) *pages.Deferred {
+	if s.stagedSize < snapshotBytes {
+		return nil
+	}
+	count := len(s.stagedSums) / stagedSumSize
+	d := &pages.Deferred{
+		From: s.staged, First: record + 4, Stride: record, Numbers: make([]uint32, 0, count), Checksums: make([]uint32, 0, count),
+	}
+	last := binary.BigEndian.Uint32(s.stagedSums)
+	for sum := range slices.Chunk(s.stagedSums[stagedSumSize:], stagedSumSize) {
+		n := binary.BigEndian.Uint32(sum)
+		if n <= last || int64(n) >= size/pages.BlockSize {
+			return nil
+		}
+		last, d.Numbers, d.Checksums = n, append(d.Numbers, n), append(d.Checksums, binary.BigEndian.Uint32(sum[4:]))
+	}
+	return d
+}
+
+// eachStaged writes the staged blocks that aren't deferred. A damaged one becomes a bad block of the
+// database, which is healed like any other.
+func (s *stored) eachStaged(deferred bool, write pages.WriteFunc) error {
 	if s.staged == nil {
 		return nil
 	}
-	for r := readStaged(s.staged, s.stagedSums); r.more(); {
+	sums := s.stagedSums
+	if deferred {
+		sums = sums[:stagedSumSize]
+	}
+	for r := readStaged(s.staged, sums); r.more(); {
 		n, checksum, good := r.next()
 		block := r.record[4:]
 		if !good {

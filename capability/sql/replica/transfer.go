@@ -35,23 +35,33 @@ const (
 // A receiver of data format 2 checks no block. So the sender fails when it finds damage, and Raft
 // tries again. Only damage that can't be healed is sent, as zeros.
 type sender struct {
-	store *snapshots
-	parts io.Reader
-	files []*os.File
-	begun bool // Raft also opens a snapshot to restore it, which reads nothing
+	store    *snapshots
+	manifest *pb.DatabaseManifest
+	parts    io.Reader
+	files    []*os.File
+	begun    bool // Raft also opens a snapshot to restore it, which reads nothing
 }
 
-func (s *snapshots) send(m *pb.DatabaseManifest) (_ io.ReadCloser, size int64, err error) {
+func (s *snapshots) send(m *pb.DatabaseManifest) (io.ReadCloser, int64, error) {
+	r := &sender{store: s}
+	size, err := r.plan(m)
+	if err != nil {
+		return nil, 0, errors.Join(err, r.Close())
+	}
+	return r, size, nil
+}
+
+// plan makes the sender read a manifest with its files, and returns their size.
+func (r *sender) plan(m *pb.DatabaseManifest) (size int64, _ error) {
 	raw, err := encodeManifest(withoutDisputed(m))
 	if err != nil {
-		return nil, 0, err
+		return 0, err
 	}
-	r, block := &sender{store: s}, make([]byte, pages.BlockSize)
-	parts := []io.Reader{bytes.NewReader(binary.BigEndian.AppendUint64(nil, uint64(len(raw)))), bytes.NewReader(raw)}
-	size = int64(8 + len(raw) + 8)
+	var parts []io.Reader
+	s, block := r.store, make([]byte, pages.BlockSize)
 	for _, d := range m.GetDatabases() {
 		if content := d.GetContent(); content != nil {
-			parts = append(parts, io.LimitReader(&pieces{next: s.contentOf(d, block)}, content.GetSize()))
+			parts = append(parts, io.LimitReader(&pieces{next: s.contentOf(d, block)}, sentBytes(content)))
 		}
 		if staged := d.GetStaged(); staged != nil {
 			file, err := os.Open(filepath.Join(s.dir, staged.GetName()))
@@ -59,17 +69,22 @@ func (s *snapshots) send(m *pb.DatabaseManifest) (_ io.ReadCloser, size int64, e
 			if err == nil {
 				r.files, records = append(r.files, file), file
 			} else if !errors.Is(err, fs.ErrNotExist) {
-				return nil, 0, errors.Join(err, r.Close())
+				return 0, err
 			}
 			parts = append(parts, io.LimitReader(&pieces{next: s.stagedOf(m, records, staged)}, staged.GetSize()))
 		}
-		size += d.GetContent().GetSize() + d.GetStaged().GetSize()
 	}
-	r.parts = io.MultiReader(append(parts, &reach{store: s})...)
-	return r, size, nil
+	files, size := io.MultiReader(parts...), sentBytes(filesOf(m)...)
+	if m.GetPatches() != "" {
+		files, size = s.withReaches(files, size)
+	}
+	head := append(binary.BigEndian.AppendUint64(nil, uint64(len(raw))), raw...)
+	r.manifest, r.parts = m, io.MultiReader(bytes.NewReader(head), files, &reach{store: s})
+	return int64(len(head)) + size + 8, nil
 }
 
-func (r *sender) Read(b []byte) (int, error) {
+// begin makes the replica keep its log for the receiver.
+func (r *sender) begin() error {
 	if !r.begun {
 		r.begun = true
 		r.store.mu.Lock()
@@ -77,9 +92,16 @@ func (r *sender) Read(b []byte) (int, error) {
 		r.store.mu.Unlock()
 		for _, s := range r.store.state.databases() { // rather than after gigabytes of other databases
 			if why := s.file.Damage(); why != nil && r.store.state.healing(s) {
-				return 0, fmt.Errorf("%s is being healed: %w", s.part(), why)
+				return fmt.Errorf("%s is being healed: %w", s.part(), why)
 			}
 		}
+	}
+	return nil
+}
+
+func (r *sender) Read(b []byte) (int, error) {
+	if err := r.begin(); err != nil {
+		return 0, err
 	}
 	return fill(b, r.parts)
 }
@@ -146,6 +168,9 @@ func (s *snapshots) contentOf(d *pb.StoredDatabase, block []byte) func() ([]byte
 			}
 			damaged = from.file.Damage() != nil && !s.state.healing(from)
 		}
+		for !isSent(d.GetContent(), n) {
+			n++
+		}
 		_, err := from.file.Check(n, block)
 		switch n++; {
 		case damaged && (n == 1 || isDamage(err)): // without the first block, SQLite refuses the file
@@ -196,9 +221,9 @@ func (r *reach) Read(b []byte) (int, error) {
 	return r.index.Read(b)
 }
 
-// receive writes the files of a snapshot under new names, and returns their manifest. After an
-// error, the manifest names the files that were created.
-func receive(r io.Reader, dir string) (_ *pb.DatabaseManifest, err error) {
+// receive writes the files of the snapshot at an index, and returns their manifest. They get new
+// names, unless they are patched. After an error, the manifest names the files that were written.
+func receive(r io.Reader, store *snapshots, index uint64) (_ *pb.DatabaseManifest, err error) {
 	var length uint64
 	if err := binary.Read(r, binary.BigEndian, &length); err != nil || length > maxManifest {
 		return nil, errors.Join(errManifest, err)
@@ -214,8 +239,13 @@ func receive(r io.Reader, dir string) (_ *pb.DatabaseManifest, err error) {
 	for _, file := range filesOf(m) {
 		file.Name = ""
 	}
-	to := &receiver{from: r, dir: pages.NewDir(dir, openFiles, nil), buffer: make([]byte, entryBlocks*pages.BlockSize)}
+	to := &receiver{from: r, dir: pages.NewDir(store.dir, openFiles, nil), buffer: make([]byte, entryBlocks*pages.BlockSize)}
 	defer func() { err = errors.Join(err, to.dir.Close()) }()
+	if m.GetPatches() != "" {
+		if err := to.beginPatch(store, m, index); err != nil {
+			return m, err
+		}
+	}
 	for _, d := range m.GetDatabases() {
 		k := key{d.GetProviderId(), d.GetName()}
 		if err := k.validate(); err != nil {
@@ -228,8 +258,8 @@ func receive(r io.Reader, dir string) (_ *pb.DatabaseManifest, err error) {
 			return m, err
 		}
 	}
-	m.Origin = rand.Text()
-	return m, errors.Join(binary.Read(r, binary.BigEndian, &m.Reach), to.dir.Sync(), atomicfile.SyncPath(dir))
+	m.Origin, m.Patches = rand.Text(), ""
+	return m, errors.Join(binary.Read(r, binary.BigEndian, &m.Reach), to.dir.Sync(), atomicfile.SyncPath(store.dir))
 }
 
 // validate returns an error unless a key can be part of a file's name.
@@ -249,22 +279,26 @@ func (r *receiver) file(k key, suffix string, named *pb.StoredFile) error {
 	if named == nil {
 		return nil
 	}
-	file, err := createFile(r.dir, k, suffix)
-	if err != nil {
-		return err
+	var err error
+	file := r.dir.Disk(named.GetName())
+	if named.GetName() == "" {
+		if file, err = createFile(r.dir, k, suffix); err != nil {
+			return err
+		}
 	}
 	named.Name = file.Base()
-	for at := int64(0); at < named.GetSize() && err == nil; at += int64(len(r.buffer)) {
-		piece := r.buffer[:min(int64(len(r.buffer)), named.GetSize()-at)]
+	for at, length := range sentRuns(named) {
+		piece := r.buffer[:length]
 		if _, err = io.ReadFull(r.from, piece); err == nil {
 			_, err = file.WriteAt(piece, at)
 		}
 		if r.unsynced += len(piece); r.unsynced >= syncEvery && err == nil {
 			r.unsynced, err = 0, r.dir.Sync()
 		}
+		if err != nil {
+			return fmt.Errorf("receive database %s: %w", k.name, err)
+		}
 	}
-	if err != nil {
-		return fmt.Errorf("receive database %s: %w", k.name, err)
-	}
+	named.Sent = nil
 	return nil
 }

@@ -49,6 +49,16 @@ func (c *Conn) quickCheck(argument string) error {
 	return err
 }
 
+// Read lets use query a file. A query returns its first column. dir is for temporary files.
+func Read(ctx context.Context, file pages.Reader, dir string, use func(query func(string, ...string) ([]string, error)) error) error {
+	c, err := Open(readOnly{file}, dir, NewBudget(NewCores(1)))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return c.guard(ctx, func() error { return use(c.texts) })
+}
+
 // readOnly is the source for a file that doesn't change.
 type readOnly struct{ file pages.Reader }
 

@@ -22,6 +22,63 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// ReleaseCause says why a release repeats the current one. Its changes keep their spec_before.
+type ReleaseCause int32
+
+const (
+	// A deploy, a rollback or a removal.
+	ReleaseCause_RELEASE_CAUSE_UNSPECIFIED ReleaseCause = 0
+	// It stops all instances, so that the app's data can be restored.
+	ReleaseCause_RELEASE_CAUSE_PAUSE ReleaseCause = 1
+	// It starts what a pause has stopped.
+	ReleaseCause_RELEASE_CAUSE_RESUME ReleaseCause = 2
+	// It starts instances whose records were lost with their nodes.
+	ReleaseCause_RELEASE_CAUSE_REPAIR ReleaseCause = 3
+)
+
+// Enum value maps for ReleaseCause.
+var (
+	ReleaseCause_name = map[int32]string{
+		0: "RELEASE_CAUSE_UNSPECIFIED",
+		1: "RELEASE_CAUSE_PAUSE",
+		2: "RELEASE_CAUSE_RESUME",
+		3: "RELEASE_CAUSE_REPAIR",
+	}
+	ReleaseCause_value = map[string]int32{
+		"RELEASE_CAUSE_UNSPECIFIED": 0,
+		"RELEASE_CAUSE_PAUSE":       1,
+		"RELEASE_CAUSE_RESUME":      2,
+		"RELEASE_CAUSE_REPAIR":      3,
+	}
+)
+
+func (x ReleaseCause) Enum() *ReleaseCause {
+	p := new(ReleaseCause)
+	*p = x
+	return p
+}
+
+func (x ReleaseCause) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ReleaseCause) Descriptor() protoreflect.EnumDescriptor {
+	return file_wasmatrix_v1_app_proto_enumTypes[0].Descriptor()
+}
+
+func (ReleaseCause) Type() protoreflect.EnumType {
+	return &file_wasmatrix_v1_app_proto_enumTypes[0]
+}
+
+func (x ReleaseCause) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ReleaseCause.Descriptor instead.
+func (ReleaseCause) EnumDescriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{0}
+}
+
 // Kind distinguishes new, changed and removed components.
 type Change_Kind int32
 
@@ -59,11 +116,11 @@ func (x Change_Kind) String() string {
 }
 
 func (Change_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_wasmatrix_v1_app_proto_enumTypes[0].Descriptor()
+	return file_wasmatrix_v1_app_proto_enumTypes[1].Descriptor()
 }
 
 func (Change_Kind) Type() protoreflect.EnumType {
-	return &file_wasmatrix_v1_app_proto_enumTypes[0]
+	return &file_wasmatrix_v1_app_proto_enumTypes[1]
 }
 
 func (x Change_Kind) Number() protoreflect.EnumNumber {
@@ -200,7 +257,14 @@ type Release struct {
 	// A time just before the first of its migrations, which run before it starts. Not set if it has none.
 	MigratedAfter *timestamppb.Timestamp `protobuf:"bytes,22,opt,name=migrated_after,json=migratedAfter,proto3" json:"migrated_after,omitempty"`
 	// Not set by the command lines of version 0.3 and before. Only brief lists have it.
-	Provenance    *Provenance `protobuf:"bytes,23,opt,name=provenance,proto3" json:"provenance,omitempty"`
+	Provenance *Provenance  `protobuf:"bytes,23,opt,name=provenance,proto3" json:"provenance,omitempty"`
+	Cause      ReleaseCause `protobuf:"varint,24,opt,name=cause,proto3,enum=wasmatrix.v1.ReleaseCause" json:"cause,omitempty"`
+	// For a pause: when the app had stopped, by the clock of the history.
+	PausedAt *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=paused_at,json=pausedAt,proto3" json:"paused_at,omitempty"`
+	// What people have done since it: the components of the instances that they have stopped, by their
+	// ids, and the permissions that they have taken, as in revoked. A repair respects both.
+	Stopped       map[string]string `protobuf:"bytes,26,rep,name=stopped,proto3" json:"stopped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Taken         []string          `protobuf:"bytes,27,rep,name=taken,proto3" json:"taken,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -392,6 +456,34 @@ func (x *Release) GetMigratedAfter() *timestamppb.Timestamp {
 func (x *Release) GetProvenance() *Provenance {
 	if x != nil {
 		return x.Provenance
+	}
+	return nil
+}
+
+func (x *Release) GetCause() ReleaseCause {
+	if x != nil {
+		return x.Cause
+	}
+	return ReleaseCause_RELEASE_CAUSE_UNSPECIFIED
+}
+
+func (x *Release) GetPausedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.PausedAt
+	}
+	return nil
+}
+
+func (x *Release) GetStopped() map[string]string {
+	if x != nil {
+		return x.Stopped
+	}
+	return nil
+}
+
+func (x *Release) GetTaken() []string {
+	if x != nil {
+		return x.Taken
 	}
 	return nil
 }
@@ -971,7 +1063,10 @@ type StartReleaseRequest struct {
 	Provenance *Provenance `protobuf:"bytes,9,opt,name=provenance,proto3" json:"provenance,omitempty"`
 	// New values of secrets that exist. The instances of the release get them at once, and all others
 	// when it has succeeded. They are ignored if no release begins.
-	Secrets       []*SetSecretRequest `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	Secrets []*SetSecretRequest `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	// Instead of the other kinds: stop all instances, or end the pause with this release id.
+	Pause         bool   `protobuf:"varint,11,opt,name=pause,proto3" json:"pause,omitempty"`
+	Resume        string `protobuf:"bytes,12,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1074,6 +1169,20 @@ func (x *StartReleaseRequest) GetSecrets() []*SetSecretRequest {
 		return x.Secrets
 	}
 	return nil
+}
+
+func (x *StartReleaseRequest) GetPause() bool {
+	if x != nil {
+		return x.Pause
+	}
+	return false
+}
+
+func (x *StartReleaseRequest) GetResume() string {
+	if x != nil {
+		return x.Resume
+	}
+	return ""
 }
 
 // StartReleaseResponse describes a release that has begun.
@@ -1690,6 +1799,194 @@ func (x *ListAppsResponse) GetCopy() *Copy {
 	return nil
 }
 
+type EraseHistoryRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The databases and buckets that are named after this app.
+	App string `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	// Further databases, as PROVIDER/NAME.
+	Databases     []string `protobuf:"bytes,2,rep,name=databases,proto3" json:"databases,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseHistoryRequest) Reset() {
+	*x = EraseHistoryRequest{}
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseHistoryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseHistoryRequest) ProtoMessage() {}
+
+func (x *EraseHistoryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseHistoryRequest.ProtoReflect.Descriptor instead.
+func (*EraseHistoryRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *EraseHistoryRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *EraseHistoryRequest) GetDatabases() []string {
+	if x != nil {
+		return x.Databases
+	}
+	return nil
+}
+
+type EraseHistoryResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseHistoryResponse) Reset() {
+	*x = EraseHistoryResponse{}
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseHistoryResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseHistoryResponse) ProtoMessage() {}
+
+func (x *EraseHistoryResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseHistoryResponse.ProtoReflect.Descriptor instead.
+func (*EraseHistoryResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{23}
+}
+
+// Erasures is the erasures of the last days in the cluster's metadata.
+type Erasures struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	All           []*Erasures_Erasure    `protobuf:"bytes,1,rep,name=all,proto3" json:"all,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Erasures) Reset() {
+	*x = Erasures{}
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Erasures) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Erasures) ProtoMessage() {}
+
+func (x *Erasures) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Erasures.ProtoReflect.Descriptor instead.
+func (*Erasures) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *Erasures) GetAll() []*Erasures_Erasure {
+	if x != nil {
+		return x.All
+	}
+	return nil
+}
+
+// One erasure.
+type Erasures_Erasure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Of            *EraseHistoryRequest   `protobuf:"bytes,1,opt,name=of,proto3" json:"of,omitempty"`
+	Until         *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Erasures_Erasure) Reset() {
+	*x = Erasures_Erasure{}
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Erasures_Erasure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Erasures_Erasure) ProtoMessage() {}
+
+func (x *Erasures_Erasure) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_app_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Erasures_Erasure.ProtoReflect.Descriptor instead.
+func (*Erasures_Erasure) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_app_proto_rawDescGZIP(), []int{24, 0}
+}
+
+func (x *Erasures_Erasure) GetOf() *EraseHistoryRequest {
+	if x != nil {
+		return x.Of
+	}
+	return nil
+}
+
+func (x *Erasures_Erasure) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
 var File_wasmatrix_v1_app_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_app_proto_rawDesc = "" +
@@ -1700,7 +1997,7 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x04spec\x18\x02 \x01(\v2\x1a.wasmatrix.v1.InstanceSpecR\x04spec\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\rR\x05count\x12\x18\n" +
 	"\arunning\x18\x04 \x01(\rR\arunning\x12\x1c\n" +
-	"\tcompleted\x18\x05 \x01(\bR\tcompleted\"\xb8\a\n" +
+	"\tcompleted\x18\x05 \x01(\bR\tcompleted\"\xb3\t\n" +
 	"\aRelease\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +
@@ -1735,7 +2032,14 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x0emigrated_after\x18\x16 \x01(\v2\x1a.google.protobuf.TimestampR\rmigratedAfter\x128\n" +
 	"\n" +
 	"provenance\x18\x17 \x01(\v2\x18.wasmatrix.v1.ProvenanceR\n" +
-	"provenance\"\x91\x02\n" +
+	"provenance\x120\n" +
+	"\x05cause\x18\x18 \x01(\x0e2\x1a.wasmatrix.v1.ReleaseCauseR\x05cause\x127\n" +
+	"\tpaused_at\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\bpausedAt\x12<\n" +
+	"\astopped\x18\x1a \x03(\v2\".wasmatrix.v1.Release.StoppedEntryR\astopped\x12\x14\n" +
+	"\x05taken\x18\x1b \x03(\tR\x05taken\x1a:\n" +
+	"\fStoppedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x02\n" +
 	"\n" +
 	"Provenance\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
@@ -1794,7 +2098,7 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"components\"^\n" +
 	"\x13PlanReleaseResponse\x12/\n" +
 	"\arelease\x18\x01 \x01(\v2\x15.wasmatrix.v1.ReleaseR\arelease\x12\x16\n" +
-	"\x06misfit\x18\x02 \x01(\tR\x06misfit\"\xcf\x03\n" +
+	"\x06misfit\x18\x02 \x01(\tR\x06misfit\"\xfd\x03\n" +
 	"\x13StartReleaseRequest\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +
@@ -1813,7 +2117,9 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"provenance\x18\t \x01(\v2\x18.wasmatrix.v1.ProvenanceR\n" +
 	"provenance\x128\n" +
 	"\asecrets\x18\n" +
-	" \x03(\v2\x1e.wasmatrix.v1.SetSecretRequestR\asecretsB\x0e\n" +
+	" \x03(\v2\x1e.wasmatrix.v1.SetSecretRequestR\asecrets\x12\x14\n" +
+	"\x05pause\x18\v \x01(\bR\x05pause\x12\x16\n" +
+	"\x06resume\x18\f \x01(\tR\x06resumeB\x0e\n" +
 	"\f_rollback_to\"y\n" +
 	"\x14StartReleaseResponse\x12/\n" +
 	"\arelease\x18\x01 \x01(\v2\x15.wasmatrix.v1.ReleaseR\arelease\x12\x1c\n" +
@@ -1853,7 +2159,21 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x05brief\x18\x02 \x01(\bR\x05brief\"a\n" +
 	"\x10ListAppsResponse\x12%\n" +
 	"\x04apps\x18\x01 \x03(\v2\x11.wasmatrix.v1.AppR\x04apps\x12&\n" +
-	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy2\xb0\x05\n" +
+	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"E\n" +
+	"\x13EraseHistoryRequest\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x1c\n" +
+	"\tdatabases\x18\x02 \x03(\tR\tdatabases\"\x16\n" +
+	"\x14EraseHistoryResponse\"\xac\x01\n" +
+	"\bErasures\x120\n" +
+	"\x03all\x18\x01 \x03(\v2\x1e.wasmatrix.v1.Erasures.ErasureR\x03all\x1an\n" +
+	"\aErasure\x121\n" +
+	"\x02of\x18\x01 \x01(\v2!.wasmatrix.v1.EraseHistoryRequestR\x02of\x120\n" +
+	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until*z\n" +
+	"\fReleaseCause\x12\x1d\n" +
+	"\x19RELEASE_CAUSE_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13RELEASE_CAUSE_PAUSE\x10\x01\x12\x18\n" +
+	"\x14RELEASE_CAUSE_RESUME\x10\x02\x12\x18\n" +
+	"\x14RELEASE_CAUSE_REPAIR\x10\x032\x92\x06\n" +
 	"\n" +
 	"AppService\x12]\n" +
 	"\vPlanRelease\x12 .wasmatrix.v1.PlanReleaseRequest\x1a!.wasmatrix.v1.PlanReleaseResponse\"\t\xa2\xbb\x18\x01\x02\xa8\xbb\x18\x01\x12`\n" +
@@ -1863,7 +2183,8 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\vWaitRelease\x12 .wasmatrix.v1.WaitReleaseRequest\x1a!.wasmatrix.v1.WaitReleaseResponse\"\t\xa2\xbb\x18\x01\x02\xa8\xbb\x18\x01\x12c\n" +
 	"\rCancelRelease\x12\".wasmatrix.v1.CancelReleaseRequest\x1a#.wasmatrix.v1.CancelReleaseResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12f\n" +
 	"\x0eSetMaintenance\x12#.wasmatrix.v1.SetMaintenanceRequest\x1a$.wasmatrix.v1.SetMaintenanceResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12Y\n" +
-	"\bListApps\x12\x1d.wasmatrix.v1.ListAppsRequest\x1a\x1e.wasmatrix.v1.ListAppsResponse\"\x0e\xa2\xbb\x18\x02\x02\x05\xa8\xbb\x18\x01\xb0\xbb\x18\x01B\xac\x01\n" +
+	"\bListApps\x12\x1d.wasmatrix.v1.ListAppsRequest\x1a\x1e.wasmatrix.v1.ListAppsResponse\"\x0e\xa2\xbb\x18\x02\x02\x05\xa8\xbb\x18\x01\xb0\xbb\x18\x01\x12`\n" +
+	"\fEraseHistory\x12!.wasmatrix.v1.EraseHistoryRequest\x1a\".wasmatrix.v1.EraseHistoryResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01B\xac\x01\n" +
 	"\x10com.wasmatrix.v1B\bAppProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -1878,95 +2199,109 @@ func file_wasmatrix_v1_app_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_app_proto_rawDescData
 }
 
-var file_wasmatrix_v1_app_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wasmatrix_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_wasmatrix_v1_app_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_wasmatrix_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_wasmatrix_v1_app_proto_goTypes = []any{
-	(Change_Kind)(0),               // 0: wasmatrix.v1.Change.Kind
-	(*Component)(nil),              // 1: wasmatrix.v1.Component
-	(*Release)(nil),                // 2: wasmatrix.v1.Release
-	(*Provenance)(nil),             // 3: wasmatrix.v1.Provenance
-	(*StagedSecrets)(nil),          // 4: wasmatrix.v1.StagedSecrets
-	(*Step)(nil),                   // 5: wasmatrix.v1.Step
-	(*Task)(nil),                   // 6: wasmatrix.v1.Task
-	(*Change)(nil),                 // 7: wasmatrix.v1.Change
-	(*App)(nil),                    // 8: wasmatrix.v1.App
-	(*PlanReleaseRequest)(nil),     // 9: wasmatrix.v1.PlanReleaseRequest
-	(*PlanReleaseResponse)(nil),    // 10: wasmatrix.v1.PlanReleaseResponse
-	(*StartReleaseRequest)(nil),    // 11: wasmatrix.v1.StartReleaseRequest
-	(*StartReleaseResponse)(nil),   // 12: wasmatrix.v1.StartReleaseResponse
-	(*RestoreAppRequest)(nil),      // 13: wasmatrix.v1.RestoreAppRequest
-	(*RestoreAppResponse)(nil),     // 14: wasmatrix.v1.RestoreAppResponse
-	(*WaitReleaseRequest)(nil),     // 15: wasmatrix.v1.WaitReleaseRequest
-	(*WaitReleaseResponse)(nil),    // 16: wasmatrix.v1.WaitReleaseResponse
-	(*CancelReleaseRequest)(nil),   // 17: wasmatrix.v1.CancelReleaseRequest
-	(*CancelReleaseResponse)(nil),  // 18: wasmatrix.v1.CancelReleaseResponse
-	(*SetMaintenanceRequest)(nil),  // 19: wasmatrix.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil), // 20: wasmatrix.v1.SetMaintenanceResponse
-	(*ListAppsRequest)(nil),        // 21: wasmatrix.v1.ListAppsRequest
-	(*ListAppsResponse)(nil),       // 22: wasmatrix.v1.ListAppsResponse
-	nil,                            // 23: wasmatrix.v1.Provenance.StoresEntry
-	(*InstanceSpec)(nil),           // 24: wasmatrix.v1.InstanceSpec
-	(*timestamppb.Timestamp)(nil),  // 25: google.protobuf.Timestamp
-	(UpdateState)(0),               // 26: wasmatrix.v1.UpdateState
-	(*StartFailure)(nil),           // 27: wasmatrix.v1.StartFailure
-	(*Secret)(nil),                 // 28: wasmatrix.v1.Secret
-	(*SetSecretRequest)(nil),       // 29: wasmatrix.v1.SetSecretRequest
-	(*Instance)(nil),               // 30: wasmatrix.v1.Instance
-	(*Preparation)(nil),            // 31: wasmatrix.v1.Preparation
-	(*Copy)(nil),                   // 32: wasmatrix.v1.Copy
+	(ReleaseCause)(0),              // 0: wasmatrix.v1.ReleaseCause
+	(Change_Kind)(0),               // 1: wasmatrix.v1.Change.Kind
+	(*Component)(nil),              // 2: wasmatrix.v1.Component
+	(*Release)(nil),                // 3: wasmatrix.v1.Release
+	(*Provenance)(nil),             // 4: wasmatrix.v1.Provenance
+	(*StagedSecrets)(nil),          // 5: wasmatrix.v1.StagedSecrets
+	(*Step)(nil),                   // 6: wasmatrix.v1.Step
+	(*Task)(nil),                   // 7: wasmatrix.v1.Task
+	(*Change)(nil),                 // 8: wasmatrix.v1.Change
+	(*App)(nil),                    // 9: wasmatrix.v1.App
+	(*PlanReleaseRequest)(nil),     // 10: wasmatrix.v1.PlanReleaseRequest
+	(*PlanReleaseResponse)(nil),    // 11: wasmatrix.v1.PlanReleaseResponse
+	(*StartReleaseRequest)(nil),    // 12: wasmatrix.v1.StartReleaseRequest
+	(*StartReleaseResponse)(nil),   // 13: wasmatrix.v1.StartReleaseResponse
+	(*RestoreAppRequest)(nil),      // 14: wasmatrix.v1.RestoreAppRequest
+	(*RestoreAppResponse)(nil),     // 15: wasmatrix.v1.RestoreAppResponse
+	(*WaitReleaseRequest)(nil),     // 16: wasmatrix.v1.WaitReleaseRequest
+	(*WaitReleaseResponse)(nil),    // 17: wasmatrix.v1.WaitReleaseResponse
+	(*CancelReleaseRequest)(nil),   // 18: wasmatrix.v1.CancelReleaseRequest
+	(*CancelReleaseResponse)(nil),  // 19: wasmatrix.v1.CancelReleaseResponse
+	(*SetMaintenanceRequest)(nil),  // 20: wasmatrix.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil), // 21: wasmatrix.v1.SetMaintenanceResponse
+	(*ListAppsRequest)(nil),        // 22: wasmatrix.v1.ListAppsRequest
+	(*ListAppsResponse)(nil),       // 23: wasmatrix.v1.ListAppsResponse
+	(*EraseHistoryRequest)(nil),    // 24: wasmatrix.v1.EraseHistoryRequest
+	(*EraseHistoryResponse)(nil),   // 25: wasmatrix.v1.EraseHistoryResponse
+	(*Erasures)(nil),               // 26: wasmatrix.v1.Erasures
+	nil,                            // 27: wasmatrix.v1.Release.StoppedEntry
+	nil,                            // 28: wasmatrix.v1.Provenance.StoresEntry
+	(*Erasures_Erasure)(nil),       // 29: wasmatrix.v1.Erasures.Erasure
+	(*InstanceSpec)(nil),           // 30: wasmatrix.v1.InstanceSpec
+	(*timestamppb.Timestamp)(nil),  // 31: google.protobuf.Timestamp
+	(UpdateState)(0),               // 32: wasmatrix.v1.UpdateState
+	(*StartFailure)(nil),           // 33: wasmatrix.v1.StartFailure
+	(*Secret)(nil),                 // 34: wasmatrix.v1.Secret
+	(*SetSecretRequest)(nil),       // 35: wasmatrix.v1.SetSecretRequest
+	(*Instance)(nil),               // 36: wasmatrix.v1.Instance
+	(*Preparation)(nil),            // 37: wasmatrix.v1.Preparation
+	(*Copy)(nil),                   // 38: wasmatrix.v1.Copy
 }
 var file_wasmatrix_v1_app_proto_depIdxs = []int32{
-	24, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
-	1,  // 1: wasmatrix.v1.Release.components:type_name -> wasmatrix.v1.Component
-	7,  // 2: wasmatrix.v1.Release.changes:type_name -> wasmatrix.v1.Change
-	25, // 3: wasmatrix.v1.Release.started_at:type_name -> google.protobuf.Timestamp
-	25, // 4: wasmatrix.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	26, // 5: wasmatrix.v1.Release.state:type_name -> wasmatrix.v1.UpdateState
-	27, // 6: wasmatrix.v1.Release.failure:type_name -> wasmatrix.v1.StartFailure
-	5,  // 7: wasmatrix.v1.Release.steps:type_name -> wasmatrix.v1.Step
-	6,  // 8: wasmatrix.v1.Release.tasks:type_name -> wasmatrix.v1.Task
-	25, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
-	3,  // 10: wasmatrix.v1.Release.provenance:type_name -> wasmatrix.v1.Provenance
-	23, // 11: wasmatrix.v1.Provenance.stores:type_name -> wasmatrix.v1.Provenance.StoresEntry
-	28, // 12: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
-	25, // 13: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
-	0,  // 14: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
-	24, // 15: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
-	1,  // 16: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
-	2,  // 17: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
-	1,  // 18: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	2,  // 19: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	1,  // 20: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
-	25, // 21: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
-	3,  // 22: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
-	29, // 23: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
-	2,  // 24: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	2,  // 25: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
-	2,  // 26: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	30, // 27: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
-	31, // 28: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	2,  // 29: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
-	8,  // 30: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
-	32, // 31: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
-	9,  // 32: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
-	11, // 33: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
-	13, // 34: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
-	15, // 35: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
-	17, // 36: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
-	19, // 37: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
-	21, // 38: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
-	10, // 39: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
-	12, // 40: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
-	14, // 41: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
-	16, // 42: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
-	18, // 43: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
-	20, // 44: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
-	22, // 45: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
-	39, // [39:46] is the sub-list for method output_type
-	32, // [32:39] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	30, // 0: wasmatrix.v1.Component.spec:type_name -> wasmatrix.v1.InstanceSpec
+	2,  // 1: wasmatrix.v1.Release.components:type_name -> wasmatrix.v1.Component
+	8,  // 2: wasmatrix.v1.Release.changes:type_name -> wasmatrix.v1.Change
+	31, // 3: wasmatrix.v1.Release.started_at:type_name -> google.protobuf.Timestamp
+	31, // 4: wasmatrix.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	32, // 5: wasmatrix.v1.Release.state:type_name -> wasmatrix.v1.UpdateState
+	33, // 6: wasmatrix.v1.Release.failure:type_name -> wasmatrix.v1.StartFailure
+	6,  // 7: wasmatrix.v1.Release.steps:type_name -> wasmatrix.v1.Step
+	7,  // 8: wasmatrix.v1.Release.tasks:type_name -> wasmatrix.v1.Task
+	31, // 9: wasmatrix.v1.Release.migrated_after:type_name -> google.protobuf.Timestamp
+	4,  // 10: wasmatrix.v1.Release.provenance:type_name -> wasmatrix.v1.Provenance
+	0,  // 11: wasmatrix.v1.Release.cause:type_name -> wasmatrix.v1.ReleaseCause
+	31, // 12: wasmatrix.v1.Release.paused_at:type_name -> google.protobuf.Timestamp
+	27, // 13: wasmatrix.v1.Release.stopped:type_name -> wasmatrix.v1.Release.StoppedEntry
+	28, // 14: wasmatrix.v1.Provenance.stores:type_name -> wasmatrix.v1.Provenance.StoresEntry
+	34, // 15: wasmatrix.v1.StagedSecrets.secrets:type_name -> wasmatrix.v1.Secret
+	31, // 16: wasmatrix.v1.Step.begun_at:type_name -> google.protobuf.Timestamp
+	1,  // 17: wasmatrix.v1.Change.kind:type_name -> wasmatrix.v1.Change.Kind
+	30, // 18: wasmatrix.v1.Change.spec_before:type_name -> wasmatrix.v1.InstanceSpec
+	2,  // 19: wasmatrix.v1.App.components:type_name -> wasmatrix.v1.Component
+	3,  // 20: wasmatrix.v1.App.releases:type_name -> wasmatrix.v1.Release
+	2,  // 21: wasmatrix.v1.PlanReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	3,  // 22: wasmatrix.v1.PlanReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	2,  // 23: wasmatrix.v1.StartReleaseRequest.components:type_name -> wasmatrix.v1.Component
+	31, // 24: wasmatrix.v1.StartReleaseRequest.migrated_after:type_name -> google.protobuf.Timestamp
+	4,  // 25: wasmatrix.v1.StartReleaseRequest.provenance:type_name -> wasmatrix.v1.Provenance
+	35, // 26: wasmatrix.v1.StartReleaseRequest.secrets:type_name -> wasmatrix.v1.SetSecretRequest
+	3,  // 27: wasmatrix.v1.StartReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	3,  // 28: wasmatrix.v1.RestoreAppRequest.releases:type_name -> wasmatrix.v1.Release
+	3,  // 29: wasmatrix.v1.WaitReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	36, // 30: wasmatrix.v1.WaitReleaseResponse.starting:type_name -> wasmatrix.v1.Instance
+	37, // 31: wasmatrix.v1.WaitReleaseResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	3,  // 32: wasmatrix.v1.CancelReleaseResponse.release:type_name -> wasmatrix.v1.Release
+	9,  // 33: wasmatrix.v1.ListAppsResponse.apps:type_name -> wasmatrix.v1.App
+	38, // 34: wasmatrix.v1.ListAppsResponse.copy:type_name -> wasmatrix.v1.Copy
+	29, // 35: wasmatrix.v1.Erasures.all:type_name -> wasmatrix.v1.Erasures.Erasure
+	24, // 36: wasmatrix.v1.Erasures.Erasure.of:type_name -> wasmatrix.v1.EraseHistoryRequest
+	31, // 37: wasmatrix.v1.Erasures.Erasure.until:type_name -> google.protobuf.Timestamp
+	10, // 38: wasmatrix.v1.AppService.PlanRelease:input_type -> wasmatrix.v1.PlanReleaseRequest
+	12, // 39: wasmatrix.v1.AppService.StartRelease:input_type -> wasmatrix.v1.StartReleaseRequest
+	14, // 40: wasmatrix.v1.AppService.RestoreApp:input_type -> wasmatrix.v1.RestoreAppRequest
+	16, // 41: wasmatrix.v1.AppService.WaitRelease:input_type -> wasmatrix.v1.WaitReleaseRequest
+	18, // 42: wasmatrix.v1.AppService.CancelRelease:input_type -> wasmatrix.v1.CancelReleaseRequest
+	20, // 43: wasmatrix.v1.AppService.SetMaintenance:input_type -> wasmatrix.v1.SetMaintenanceRequest
+	22, // 44: wasmatrix.v1.AppService.ListApps:input_type -> wasmatrix.v1.ListAppsRequest
+	24, // 45: wasmatrix.v1.AppService.EraseHistory:input_type -> wasmatrix.v1.EraseHistoryRequest
+	11, // 46: wasmatrix.v1.AppService.PlanRelease:output_type -> wasmatrix.v1.PlanReleaseResponse
+	13, // 47: wasmatrix.v1.AppService.StartRelease:output_type -> wasmatrix.v1.StartReleaseResponse
+	15, // 48: wasmatrix.v1.AppService.RestoreApp:output_type -> wasmatrix.v1.RestoreAppResponse
+	17, // 49: wasmatrix.v1.AppService.WaitRelease:output_type -> wasmatrix.v1.WaitReleaseResponse
+	19, // 50: wasmatrix.v1.AppService.CancelRelease:output_type -> wasmatrix.v1.CancelReleaseResponse
+	21, // 51: wasmatrix.v1.AppService.SetMaintenance:output_type -> wasmatrix.v1.SetMaintenanceResponse
+	23, // 52: wasmatrix.v1.AppService.ListApps:output_type -> wasmatrix.v1.ListAppsResponse
+	25, // 53: wasmatrix.v1.AppService.EraseHistory:output_type -> wasmatrix.v1.EraseHistoryResponse
+	46, // [46:54] is the sub-list for method output_type
+	38, // [38:46] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_app_proto_init() }
@@ -1985,8 +2320,8 @@ func file_wasmatrix_v1_app_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_app_proto_rawDesc), len(file_wasmatrix_v1_app_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   23,
+			NumEnums:      2,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -26,6 +26,7 @@ const (
 	AppService_CancelRelease_FullMethodName  = "/wasmatrix.v1.AppService/CancelRelease"
 	AppService_SetMaintenance_FullMethodName = "/wasmatrix.v1.AppService/SetMaintenance"
 	AppService_ListApps_FullMethodName       = "/wasmatrix.v1.AppService/ListApps"
+	AppService_EraseHistory_FullMethodName   = "/wasmatrix.v1.AppService/EraseHistory"
 )
 
 // AppServiceClient is the client API for AppService service.
@@ -52,6 +53,8 @@ type AppServiceClient interface {
 	SetMaintenance(ctx context.Context, in *SetMaintenanceRequest, opts ...grpc.CallOption) (*SetMaintenanceResponse, error)
 	// ListApps returns apps with their releases.
 	ListApps(ctx context.Context, in *ListAppsRequest, opts ...grpc.CallOption) (*ListAppsResponse, error)
+	// EraseHistory has the voters forget what the data of an app was before now.
+	EraseHistory(ctx context.Context, in *EraseHistoryRequest, opts ...grpc.CallOption) (*EraseHistoryResponse, error)
 }
 
 type appServiceClient struct {
@@ -132,6 +135,16 @@ func (c *appServiceClient) ListApps(ctx context.Context, in *ListAppsRequest, op
 	return out, nil
 }
 
+func (c *appServiceClient) EraseHistory(ctx context.Context, in *EraseHistoryRequest, opts ...grpc.CallOption) (*EraseHistoryResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EraseHistoryResponse)
+	err := c.cc.Invoke(ctx, AppService_EraseHistory_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AppServiceServer is the server API for AppService service.
 // All implementations must embed UnimplementedAppServiceServer
 // for forward compatibility.
@@ -156,6 +169,8 @@ type AppServiceServer interface {
 	SetMaintenance(context.Context, *SetMaintenanceRequest) (*SetMaintenanceResponse, error)
 	// ListApps returns apps with their releases.
 	ListApps(context.Context, *ListAppsRequest) (*ListAppsResponse, error)
+	// EraseHistory has the voters forget what the data of an app was before now.
+	EraseHistory(context.Context, *EraseHistoryRequest) (*EraseHistoryResponse, error)
 	mustEmbedUnimplementedAppServiceServer()
 }
 
@@ -186,6 +201,9 @@ func (UnimplementedAppServiceServer) SetMaintenance(context.Context, *SetMainten
 }
 func (UnimplementedAppServiceServer) ListApps(context.Context, *ListAppsRequest) (*ListAppsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListApps not implemented")
+}
+func (UnimplementedAppServiceServer) EraseHistory(context.Context, *EraseHistoryRequest) (*EraseHistoryResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EraseHistory not implemented")
 }
 func (UnimplementedAppServiceServer) mustEmbedUnimplementedAppServiceServer() {}
 func (UnimplementedAppServiceServer) testEmbeddedByValue()                    {}
@@ -334,6 +352,24 @@ func _AppService_ListApps_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AppService_EraseHistory_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EraseHistoryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AppServiceServer).EraseHistory(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AppService_EraseHistory_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AppServiceServer).EraseHistory(ctx, req.(*EraseHistoryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // AppService_ServiceDesc is the grpc.ServiceDesc for AppService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -368,6 +404,10 @@ var AppService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListApps",
 			Handler:    _AppService_ListApps_Handler,
+		},
+		{
+			MethodName: "EraseHistory",
+			Handler:    _AppService_EraseHistory_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -747,6 +747,105 @@ func (*FetchBlobContentsResponse) Descriptor() ([]byte, []int) {
 	return file_wasmatrix_v1_blobreplica_proto_rawDescGZIP(), []int{9}
 }
 
+type KeepBlobContentsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only with their hashes and sizes.
+	Contents []*BlobVersion `protobuf:"bytes,1,rep,name=contents,proto3" json:"contents,omitempty"`
+	// Only tell which ones this node has.
+	OnlyAsk       bool `protobuf:"varint,2,opt,name=only_ask,json=onlyAsk,proto3" json:"only_ask,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepBlobContentsRequest) Reset() {
+	*x = KeepBlobContentsRequest{}
+	mi := &file_wasmatrix_v1_blobreplica_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepBlobContentsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepBlobContentsRequest) ProtoMessage() {}
+
+func (x *KeepBlobContentsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_blobreplica_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepBlobContentsRequest.ProtoReflect.Descriptor instead.
+func (*KeepBlobContentsRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_blobreplica_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *KeepBlobContentsRequest) GetContents() []*BlobVersion {
+	if x != nil {
+		return x.Contents
+	}
+	return nil
+}
+
+func (x *KeepBlobContentsRequest) GetOnlyAsk() bool {
+	if x != nil {
+		return x.OnlyAsk
+	}
+	return false
+}
+
+type KeepBlobContentsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For each content.
+	Kept          []bool `protobuf:"varint,1,rep,packed,name=kept,proto3" json:"kept,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepBlobContentsResponse) Reset() {
+	*x = KeepBlobContentsResponse{}
+	mi := &file_wasmatrix_v1_blobreplica_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepBlobContentsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepBlobContentsResponse) ProtoMessage() {}
+
+func (x *KeepBlobContentsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_blobreplica_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepBlobContentsResponse.ProtoReflect.Descriptor instead.
+func (*KeepBlobContentsResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_blobreplica_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *KeepBlobContentsResponse) GetKept() []bool {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
 var File_wasmatrix_v1_blobreplica_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
@@ -810,7 +909,12 @@ const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
 	"\x17ReadBlobContentResponse\x12\x17\n" +
 	"\x04data\x18\x01 \x01(\fB\x03\x80\x01\x01R\x04data\"\x1a\n" +
 	"\x18FetchBlobContentsRequest\"\x1b\n" +
-	"\x19FetchBlobContentsResponse*\xbc\x02\n" +
+	"\x19FetchBlobContentsResponse\"k\n" +
+	"\x17KeepBlobContentsRequest\x125\n" +
+	"\bcontents\x18\x01 \x03(\v2\x19.wasmatrix.v1.BlobVersionR\bcontents\x12\x19\n" +
+	"\bonly_ask\x18\x02 \x01(\bR\aonlyAsk\".\n" +
+	"\x18KeepBlobContentsResponse\x12\x12\n" +
+	"\x04kept\x18\x01 \x03(\bR\x04kept*\xbc\x02\n" +
 	"\x12BlobNamesOperation\x12$\n" +
 	" BLOB_NAMES_OPERATION_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19BLOB_NAMES_OPERATION_HEAD\x10\x01\x12\x1d\n" +
@@ -820,12 +924,13 @@ const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
 	"\x1aBLOB_NAMES_OPERATION_CLAIM\x10\x05\x12\x1f\n" +
 	"\x1bBLOB_NAMES_OPERATION_COMMIT\x10\x06\x12\x1e\n" +
 	"\x1aBLOB_NAMES_OPERATION_ABORT\x10\a\x12\x1f\n" +
-	"\x1bBLOB_NAMES_OPERATION_DELETE\x10\b2\xb6\x03\n" +
+	"\x1bBLOB_NAMES_OPERATION_DELETE\x10\b2\xa0\x04\n" +
 	"\x12BlobReplicaService\x12\\\n" +
 	"\fUseBlobNames\x12!.wasmatrix.v1.UseBlobNamesRequest\x1a\".wasmatrix.v1.UseBlobNamesResponse\"\x05\xa2\xbb\x18\x01\x06\x12j\n" +
 	"\x10WriteBlobContent\x12%.wasmatrix.v1.WriteBlobContentRequest\x1a&.wasmatrix.v1.WriteBlobContentResponse\"\x05\xa2\xbb\x18\x01\x06(\x01\x12i\n" +
 	"\x0fReadBlobContent\x12$.wasmatrix.v1.ReadBlobContentRequest\x1a%.wasmatrix.v1.ReadBlobContentResponse\"\x05\xa2\xbb\x18\x01\x06(\x010\x01\x12k\n" +
-	"\x11FetchBlobContents\x12&.wasmatrix.v1.FetchBlobContentsRequest\x1a'.wasmatrix.v1.FetchBlobContentsResponse\"\x05\xa2\xbb\x18\x01\x06B\xb4\x01\n" +
+	"\x11FetchBlobContents\x12&.wasmatrix.v1.FetchBlobContentsRequest\x1a'.wasmatrix.v1.FetchBlobContentsResponse\"\x05\xa2\xbb\x18\x01\x06\x12h\n" +
+	"\x10KeepBlobContents\x12%.wasmatrix.v1.KeepBlobContentsRequest\x1a&.wasmatrix.v1.KeepBlobContentsResponse\"\x05\xa2\xbb\x18\x01\x06B\xb4\x01\n" +
 	"\x10com.wasmatrix.v1B\x10BlobreplicaProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -841,7 +946,7 @@ func file_wasmatrix_v1_blobreplica_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_blobreplica_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wasmatrix_v1_blobreplica_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_wasmatrix_v1_blobreplica_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_wasmatrix_v1_blobreplica_proto_goTypes = []any{
 	(BlobNamesOperation)(0),           // 0: wasmatrix.v1.BlobNamesOperation
 	(*BlobName)(nil),                  // 1: wasmatrix.v1.BlobName
@@ -854,35 +959,40 @@ var file_wasmatrix_v1_blobreplica_proto_goTypes = []any{
 	(*ReadBlobContentResponse)(nil),   // 8: wasmatrix.v1.ReadBlobContentResponse
 	(*FetchBlobContentsRequest)(nil),  // 9: wasmatrix.v1.FetchBlobContentsRequest
 	(*FetchBlobContentsResponse)(nil), // 10: wasmatrix.v1.FetchBlobContentsResponse
-	nil,                               // 11: wasmatrix.v1.BlobVersion.MetadataEntry
-	(*timestamppb.Timestamp)(nil),     // 12: google.protobuf.Timestamp
-	(*BlobInfo)(nil),                  // 13: wasmatrix.v1.BlobInfo
-	(*BlobBucket)(nil),                // 14: wasmatrix.v1.BlobBucket
+	(*KeepBlobContentsRequest)(nil),   // 11: wasmatrix.v1.KeepBlobContentsRequest
+	(*KeepBlobContentsResponse)(nil),  // 12: wasmatrix.v1.KeepBlobContentsResponse
+	nil,                               // 13: wasmatrix.v1.BlobVersion.MetadataEntry
+	(*timestamppb.Timestamp)(nil),     // 14: google.protobuf.Timestamp
+	(*BlobInfo)(nil),                  // 15: wasmatrix.v1.BlobInfo
+	(*BlobBucket)(nil),                // 16: wasmatrix.v1.BlobBucket
 }
 var file_wasmatrix_v1_blobreplica_proto_depIdxs = []int32{
 	2,  // 0: wasmatrix.v1.BlobName.current:type_name -> wasmatrix.v1.BlobVersion
 	2,  // 1: wasmatrix.v1.BlobName.claims:type_name -> wasmatrix.v1.BlobVersion
-	11, // 2: wasmatrix.v1.BlobVersion.metadata:type_name -> wasmatrix.v1.BlobVersion.MetadataEntry
-	12, // 3: wasmatrix.v1.BlobVersion.modified_at:type_name -> google.protobuf.Timestamp
+	13, // 2: wasmatrix.v1.BlobVersion.metadata:type_name -> wasmatrix.v1.BlobVersion.MetadataEntry
+	14, // 3: wasmatrix.v1.BlobVersion.modified_at:type_name -> google.protobuf.Timestamp
 	0,  // 4: wasmatrix.v1.UseBlobNamesRequest.operation:type_name -> wasmatrix.v1.BlobNamesOperation
 	2,  // 5: wasmatrix.v1.UseBlobNamesRequest.version:type_name -> wasmatrix.v1.BlobVersion
-	12, // 6: wasmatrix.v1.UseBlobNamesRequest.claimed_at:type_name -> google.protobuf.Timestamp
-	13, // 7: wasmatrix.v1.UseBlobNamesResponse.blobs:type_name -> wasmatrix.v1.BlobInfo
-	14, // 8: wasmatrix.v1.UseBlobNamesResponse.buckets:type_name -> wasmatrix.v1.BlobBucket
-	12, // 9: wasmatrix.v1.UseBlobNamesResponse.claimed_at:type_name -> google.protobuf.Timestamp
-	3,  // 10: wasmatrix.v1.BlobReplicaService.UseBlobNames:input_type -> wasmatrix.v1.UseBlobNamesRequest
-	5,  // 11: wasmatrix.v1.BlobReplicaService.WriteBlobContent:input_type -> wasmatrix.v1.WriteBlobContentRequest
-	7,  // 12: wasmatrix.v1.BlobReplicaService.ReadBlobContent:input_type -> wasmatrix.v1.ReadBlobContentRequest
-	9,  // 13: wasmatrix.v1.BlobReplicaService.FetchBlobContents:input_type -> wasmatrix.v1.FetchBlobContentsRequest
-	4,  // 14: wasmatrix.v1.BlobReplicaService.UseBlobNames:output_type -> wasmatrix.v1.UseBlobNamesResponse
-	6,  // 15: wasmatrix.v1.BlobReplicaService.WriteBlobContent:output_type -> wasmatrix.v1.WriteBlobContentResponse
-	8,  // 16: wasmatrix.v1.BlobReplicaService.ReadBlobContent:output_type -> wasmatrix.v1.ReadBlobContentResponse
-	10, // 17: wasmatrix.v1.BlobReplicaService.FetchBlobContents:output_type -> wasmatrix.v1.FetchBlobContentsResponse
-	14, // [14:18] is the sub-list for method output_type
-	10, // [10:14] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	14, // 6: wasmatrix.v1.UseBlobNamesRequest.claimed_at:type_name -> google.protobuf.Timestamp
+	15, // 7: wasmatrix.v1.UseBlobNamesResponse.blobs:type_name -> wasmatrix.v1.BlobInfo
+	16, // 8: wasmatrix.v1.UseBlobNamesResponse.buckets:type_name -> wasmatrix.v1.BlobBucket
+	14, // 9: wasmatrix.v1.UseBlobNamesResponse.claimed_at:type_name -> google.protobuf.Timestamp
+	2,  // 10: wasmatrix.v1.KeepBlobContentsRequest.contents:type_name -> wasmatrix.v1.BlobVersion
+	3,  // 11: wasmatrix.v1.BlobReplicaService.UseBlobNames:input_type -> wasmatrix.v1.UseBlobNamesRequest
+	5,  // 12: wasmatrix.v1.BlobReplicaService.WriteBlobContent:input_type -> wasmatrix.v1.WriteBlobContentRequest
+	7,  // 13: wasmatrix.v1.BlobReplicaService.ReadBlobContent:input_type -> wasmatrix.v1.ReadBlobContentRequest
+	9,  // 14: wasmatrix.v1.BlobReplicaService.FetchBlobContents:input_type -> wasmatrix.v1.FetchBlobContentsRequest
+	11, // 15: wasmatrix.v1.BlobReplicaService.KeepBlobContents:input_type -> wasmatrix.v1.KeepBlobContentsRequest
+	4,  // 16: wasmatrix.v1.BlobReplicaService.UseBlobNames:output_type -> wasmatrix.v1.UseBlobNamesResponse
+	6,  // 17: wasmatrix.v1.BlobReplicaService.WriteBlobContent:output_type -> wasmatrix.v1.WriteBlobContentResponse
+	8,  // 18: wasmatrix.v1.BlobReplicaService.ReadBlobContent:output_type -> wasmatrix.v1.ReadBlobContentResponse
+	10, // 19: wasmatrix.v1.BlobReplicaService.FetchBlobContents:output_type -> wasmatrix.v1.FetchBlobContentsResponse
+	12, // 20: wasmatrix.v1.BlobReplicaService.KeepBlobContents:output_type -> wasmatrix.v1.KeepBlobContentsResponse
+	16, // [16:21] is the sub-list for method output_type
+	11, // [11:16] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_blobreplica_proto_init() }
@@ -898,7 +1008,7 @@ func file_wasmatrix_v1_blobreplica_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_blobreplica_proto_rawDesc), len(file_wasmatrix_v1_blobreplica_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

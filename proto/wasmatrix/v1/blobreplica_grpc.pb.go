@@ -23,6 +23,7 @@ const (
 	BlobReplicaService_WriteBlobContent_FullMethodName  = "/wasmatrix.v1.BlobReplicaService/WriteBlobContent"
 	BlobReplicaService_ReadBlobContent_FullMethodName   = "/wasmatrix.v1.BlobReplicaService/ReadBlobContent"
 	BlobReplicaService_FetchBlobContents_FullMethodName = "/wasmatrix.v1.BlobReplicaService/FetchBlobContents"
+	BlobReplicaService_KeepBlobContents_FullMethodName  = "/wasmatrix.v1.BlobReplicaService/KeepBlobContents"
 )
 
 // BlobReplicaServiceClient is the client API for BlobReplicaService service.
@@ -39,6 +40,9 @@ type BlobReplicaServiceClient interface {
 	ReadBlobContent(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ReadBlobContentRequest, ReadBlobContentResponse], error)
 	// FetchBlobContents returns when this node has all contents that it can get.
 	FetchBlobContents(ctx context.Context, in *FetchBlobContentsRequest, opts ...grpc.CallOption) (*FetchBlobContentsResponse, error)
+	// KeepBlobContents has the effect of placing contents again, for those that this node has or can
+	// fetch.
+	KeepBlobContents(ctx context.Context, in *KeepBlobContentsRequest, opts ...grpc.CallOption) (*KeepBlobContentsResponse, error)
 }
 
 type blobReplicaServiceClient struct {
@@ -95,6 +99,16 @@ func (c *blobReplicaServiceClient) FetchBlobContents(ctx context.Context, in *Fe
 	return out, nil
 }
 
+func (c *blobReplicaServiceClient) KeepBlobContents(ctx context.Context, in *KeepBlobContentsRequest, opts ...grpc.CallOption) (*KeepBlobContentsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(KeepBlobContentsResponse)
+	err := c.cc.Invoke(ctx, BlobReplicaService_KeepBlobContents_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // BlobReplicaServiceServer is the server API for BlobReplicaService service.
 // All implementations must embed UnimplementedBlobReplicaServiceServer
 // for forward compatibility.
@@ -109,6 +123,9 @@ type BlobReplicaServiceServer interface {
 	ReadBlobContent(grpc.BidiStreamingServer[ReadBlobContentRequest, ReadBlobContentResponse]) error
 	// FetchBlobContents returns when this node has all contents that it can get.
 	FetchBlobContents(context.Context, *FetchBlobContentsRequest) (*FetchBlobContentsResponse, error)
+	// KeepBlobContents has the effect of placing contents again, for those that this node has or can
+	// fetch.
+	KeepBlobContents(context.Context, *KeepBlobContentsRequest) (*KeepBlobContentsResponse, error)
 	mustEmbedUnimplementedBlobReplicaServiceServer()
 }
 
@@ -130,6 +147,9 @@ func (UnimplementedBlobReplicaServiceServer) ReadBlobContent(grpc.BidiStreamingS
 }
 func (UnimplementedBlobReplicaServiceServer) FetchBlobContents(context.Context, *FetchBlobContentsRequest) (*FetchBlobContentsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FetchBlobContents not implemented")
+}
+func (UnimplementedBlobReplicaServiceServer) KeepBlobContents(context.Context, *KeepBlobContentsRequest) (*KeepBlobContentsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method KeepBlobContents not implemented")
 }
 func (UnimplementedBlobReplicaServiceServer) mustEmbedUnimplementedBlobReplicaServiceServer() {}
 func (UnimplementedBlobReplicaServiceServer) testEmbeddedByValue()                            {}
@@ -202,6 +222,24 @@ func _BlobReplicaService_FetchBlobContents_Handler(srv interface{}, ctx context.
 	return interceptor(ctx, in, info, handler)
 }
 
+func _BlobReplicaService_KeepBlobContents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(KeepBlobContentsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BlobReplicaServiceServer).KeepBlobContents(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: BlobReplicaService_KeepBlobContents_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BlobReplicaServiceServer).KeepBlobContents(ctx, req.(*KeepBlobContentsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // BlobReplicaService_ServiceDesc is the grpc.ServiceDesc for BlobReplicaService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -216,6 +254,10 @@ var BlobReplicaService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "FetchBlobContents",
 			Handler:    _BlobReplicaService_FetchBlobContents_Handler,
+		},
+		{
+			MethodName: "KeepBlobContents",
+			Handler:    _BlobReplicaService_KeepBlobContents_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -1137,8 +1137,10 @@ type RegisterNodeRequest struct {
 	// The cluster that the node belongs to; empty when it joins for the first time.
 	ClusterId string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The instances that the node wants to resume after a restart, with their generations.
-	Resuming      map[string]uint64 `protobuf:"bytes,3,rep,name=resuming,proto3" json:"resuming,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	Journal       *JournalState     `protobuf:"bytes,4,opt,name=journal,proto3" json:"journal,omitempty"`
+	Resuming map[string]uint64 `protobuf:"bytes,3,rep,name=resuming,proto3" json:"resuming,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Journal  *JournalState     `protobuf:"bytes,4,opt,name=journal,proto3" json:"journal,omitempty"`
+	// The names of those in resuming that belong to apps, by their ids.
+	ResumingNames map[string]string `protobuf:"bytes,5,rep,name=resuming_names,json=resumingNames,proto3" json:"resuming_names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1197,6 +1199,13 @@ func (x *RegisterNodeRequest) GetResuming() map[string]uint64 {
 func (x *RegisterNodeRequest) GetJournal() *JournalState {
 	if x != nil {
 		return x.Journal
+	}
+	return nil
+}
+
+func (x *RegisterNodeRequest) GetResumingNames() map[string]string {
+	if x != nil {
+		return x.ResumingNames
 	}
 	return nil
 }
@@ -1926,7 +1935,9 @@ type GetClusterStatusResponse struct {
 	// after an election.
 	Copies []*DataCopies `protobuf:"bytes,14,rep,name=copies,proto3" json:"copies,omitempty"`
 	// Missing without a leader.
-	Backup        *BackupStatus `protobuf:"bytes,15,opt,name=backup,proto3" json:"backup,omitempty"`
+	Backup *BackupStatus `protobuf:"bytes,15,opt,name=backup,proto3" json:"backup,omitempty"`
+	// Of the voters, by name.
+	Disks         map[string]*DiskBudget `protobuf:"bytes,16,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2062,6 +2073,13 @@ func (x *GetClusterStatusResponse) GetCopies() []*DataCopies {
 func (x *GetClusterStatusResponse) GetBackup() *BackupStatus {
 	if x != nil {
 		return x.Backup
+	}
+	return nil
+}
+
+func (x *GetClusterStatusResponse) GetDisks() map[string]*DiskBudget {
+	if x != nil {
+		return x.Disks
 	}
 	return nil
 }
@@ -3582,16 +3600,20 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\rcapability_id\x18\x02 \x01(\tR\fcapabilityId\x12 \n" +
 	"\vpermissions\x18\x03 \x03(\tR\vpermissions\"N\n" +
 	"\x18RevokeCapabilityResponse\x122\n" +
-	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance\"\x9c\x02\n" +
+	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance\"\xbb\x03\n" +
 	"\x13RegisterNodeRequest\x12&\n" +
 	"\x04node\x18\x01 \x01(\v2\x12.wasmatrix.v1.NodeR\x04node\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x02 \x01(\tR\tclusterId\x12K\n" +
 	"\bresuming\x18\x03 \x03(\v2/.wasmatrix.v1.RegisterNodeRequest.ResumingEntryR\bresuming\x124\n" +
-	"\ajournal\x18\x04 \x01(\v2\x1a.wasmatrix.v1.JournalStateR\ajournal\x1a;\n" +
+	"\ajournal\x18\x04 \x01(\v2\x1a.wasmatrix.v1.JournalStateR\ajournal\x12[\n" +
+	"\x0eresuming_names\x18\x05 \x03(\v24.wasmatrix.v1.RegisterNodeRequest.ResumingNamesEntryR\rresumingNames\x1a;\n" +
 	"\rResumingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd6\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a@\n" +
+	"\x12ResumingNamesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd6\x01\n" +
 	"\x14RegisterNodeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
@@ -3650,7 +3672,7 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x13WatchEventsResponse\x12+\n" +
 	"\x06events\x18\x01 \x03(\v2\x13.wasmatrix.v1.EventR\x06events\x12&\n" +
 	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"\x19\n" +
-	"\x17GetClusterStatusRequest\"\xed\x05\n" +
+	"\x17GetClusterStatusRequest\"\x8a\a\n" +
 	"\x18GetClusterStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -3671,13 +3693,18 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\bwarnings\x18\f \x03(\tR\bwarnings\x12&\n" +
 	"\x04copy\x18\r \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\x120\n" +
 	"\x06copies\x18\x0e \x03(\v2\x18.wasmatrix.v1.DataCopiesR\x06copies\x122\n" +
-	"\x06backup\x18\x0f \x01(\v2\x1a.wasmatrix.v1.BackupStatusR\x06backup\x1a:\n" +
+	"\x06backup\x18\x0f \x01(\v2\x1a.wasmatrix.v1.BackupStatusR\x06backup\x12G\n" +
+	"\x05disks\x18\x10 \x03(\v21.wasmatrix.v1.GetClusterStatusResponse.DisksEntryR\x05disks\x1a:\n" +
 	"\fMembersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a<\n" +
 	"\x0eInstancesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"*\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1aR\n" +
+	"\n" +
+	"DisksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12.\n" +
+	"\x05value\x18\x02 \x01(\v2\x18.wasmatrix.v1.DiskBudgetR\x05value:\x028\x01\"*\n" +
 	"\x12ListMembersRequest\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\bR\x05local\"a\n" +
 	"\x13ListMembersResponse\x12.\n" +
@@ -3856,7 +3883,7 @@ func file_wasmatrix_v1_control_plane_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_control_plane_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wasmatrix_v1_control_plane_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_wasmatrix_v1_control_plane_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_wasmatrix_v1_control_plane_proto_goTypes = []any{
 	(InstanceSort)(0),                // 0: wasmatrix.v1.InstanceSort
 	(*Copy)(nil),                     // 1: wasmatrix.v1.Copy
@@ -3909,157 +3936,163 @@ var file_wasmatrix_v1_control_plane_proto_goTypes = []any{
 	(*ListRoutesResponse)(nil),       // 48: wasmatrix.v1.ListRoutesResponse
 	(*RouteStatus)(nil),              // 49: wasmatrix.v1.RouteStatus
 	nil,                              // 50: wasmatrix.v1.RegisterNodeRequest.ResumingEntry
-	nil,                              // 51: wasmatrix.v1.RenewContactRequest.WaitingEntry
-	nil,                              // 52: wasmatrix.v1.GetClusterStatusResponse.MembersEntry
-	nil,                              // 53: wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
-	nil,                              // 54: wasmatrix.v1.Member.LabelsEntry
-	nil,                              // 55: wasmatrix.v1.HistorySample.InstancesEntry
-	nil,                              // 56: wasmatrix.v1.KeptCopies.SilentForEntry
-	(*durationpb.Duration)(nil),      // 57: google.protobuf.Duration
-	(*InstanceSpec)(nil),             // 58: wasmatrix.v1.InstanceSpec
-	(*Instance)(nil),                 // 59: wasmatrix.v1.Instance
-	(*Update)(nil),                   // 60: wasmatrix.v1.Update
-	(*Preparation)(nil),              // 61: wasmatrix.v1.Preparation
-	(InstanceStatus)(0),              // 62: wasmatrix.v1.InstanceStatus
-	(*Grant)(nil),                    // 63: wasmatrix.v1.Grant
-	(*Node)(nil),                     // 64: wasmatrix.v1.Node
-	(*JournalState)(nil),             // 65: wasmatrix.v1.JournalState
-	(*Fence)(nil),                    // 66: wasmatrix.v1.Fence
-	(*Event)(nil),                    // 67: wasmatrix.v1.Event
-	(*NodeLoad)(nil),                 // 68: wasmatrix.v1.NodeLoad
-	(*InstanceUsage)(nil),            // 69: wasmatrix.v1.InstanceUsage
-	(*timestamppb.Timestamp)(nil),    // 70: google.protobuf.Timestamp
-	(*DataCopies)(nil),               // 71: wasmatrix.v1.DataCopies
-	(*BackupStatus)(nil),             // 72: wasmatrix.v1.BackupStatus
-	(*NodeLimits)(nil),               // 73: wasmatrix.v1.NodeLimits
-	(*NodeVitals)(nil),               // 74: wasmatrix.v1.NodeVitals
-	(*HTTPRoute)(nil),                // 75: wasmatrix.v1.HTTPRoute
-	(*FailedRequest)(nil),            // 76: wasmatrix.v1.FailedRequest
-	(*HostCertificate)(nil),          // 77: wasmatrix.v1.HostCertificate
+	nil,                              // 51: wasmatrix.v1.RegisterNodeRequest.ResumingNamesEntry
+	nil,                              // 52: wasmatrix.v1.RenewContactRequest.WaitingEntry
+	nil,                              // 53: wasmatrix.v1.GetClusterStatusResponse.MembersEntry
+	nil,                              // 54: wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
+	nil,                              // 55: wasmatrix.v1.GetClusterStatusResponse.DisksEntry
+	nil,                              // 56: wasmatrix.v1.Member.LabelsEntry
+	nil,                              // 57: wasmatrix.v1.HistorySample.InstancesEntry
+	nil,                              // 58: wasmatrix.v1.KeptCopies.SilentForEntry
+	(*durationpb.Duration)(nil),      // 59: google.protobuf.Duration
+	(*InstanceSpec)(nil),             // 60: wasmatrix.v1.InstanceSpec
+	(*Instance)(nil),                 // 61: wasmatrix.v1.Instance
+	(*Update)(nil),                   // 62: wasmatrix.v1.Update
+	(*Preparation)(nil),              // 63: wasmatrix.v1.Preparation
+	(InstanceStatus)(0),              // 64: wasmatrix.v1.InstanceStatus
+	(*Grant)(nil),                    // 65: wasmatrix.v1.Grant
+	(*Node)(nil),                     // 66: wasmatrix.v1.Node
+	(*JournalState)(nil),             // 67: wasmatrix.v1.JournalState
+	(*Fence)(nil),                    // 68: wasmatrix.v1.Fence
+	(*Event)(nil),                    // 69: wasmatrix.v1.Event
+	(*NodeLoad)(nil),                 // 70: wasmatrix.v1.NodeLoad
+	(*InstanceUsage)(nil),            // 71: wasmatrix.v1.InstanceUsage
+	(*timestamppb.Timestamp)(nil),    // 72: google.protobuf.Timestamp
+	(*DataCopies)(nil),               // 73: wasmatrix.v1.DataCopies
+	(*BackupStatus)(nil),             // 74: wasmatrix.v1.BackupStatus
+	(*NodeLimits)(nil),               // 75: wasmatrix.v1.NodeLimits
+	(*NodeVitals)(nil),               // 76: wasmatrix.v1.NodeVitals
+	(*HTTPRoute)(nil),                // 77: wasmatrix.v1.HTTPRoute
+	(*FailedRequest)(nil),            // 78: wasmatrix.v1.FailedRequest
+	(*HostCertificate)(nil),          // 79: wasmatrix.v1.HostCertificate
+	(*DiskBudget)(nil),               // 80: wasmatrix.v1.DiskBudget
 }
 var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
-	57, // 0: wasmatrix.v1.Copy.leaderless_for:type_name -> google.protobuf.Duration
-	2,  // 1: wasmatrix.v1.Copy.silent_nodes:type_name -> wasmatrix.v1.SilentNode
-	57, // 2: wasmatrix.v1.SilentNode.silent_for:type_name -> google.protobuf.Duration
-	58, // 3: wasmatrix.v1.StartInstanceRequest.spec:type_name -> wasmatrix.v1.InstanceSpec
-	59, // 4: wasmatrix.v1.StartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	5,  // 5: wasmatrix.v1.StartInstanceResponse.failures:type_name -> wasmatrix.v1.StartFailure
-	60, // 6: wasmatrix.v1.UpdateInstancesRequest.update:type_name -> wasmatrix.v1.Update
-	60, // 7: wasmatrix.v1.UpdateInstancesResponse.update:type_name -> wasmatrix.v1.Update
-	59, // 8: wasmatrix.v1.UpdateInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
-	59, // 9: wasmatrix.v1.StopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	59, // 10: wasmatrix.v1.QueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
-	61, // 11: wasmatrix.v1.QueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
-	1,  // 12: wasmatrix.v1.QueryInstanceResponse.copy:type_name -> wasmatrix.v1.Copy
-	62, // 13: wasmatrix.v1.ListInstancesRequest.statuses:type_name -> wasmatrix.v1.InstanceStatus
-	0,  // 14: wasmatrix.v1.ListInstancesRequest.sort:type_name -> wasmatrix.v1.InstanceSort
-	59, // 15: wasmatrix.v1.ListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
-	1,  // 16: wasmatrix.v1.ListInstancesResponse.copy:type_name -> wasmatrix.v1.Copy
-	63, // 17: wasmatrix.v1.AssignCapabilityRequest.grants:type_name -> wasmatrix.v1.Grant
-	59, // 18: wasmatrix.v1.AssignCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
-	59, // 19: wasmatrix.v1.RevokeCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
-	64, // 20: wasmatrix.v1.RegisterNodeRequest.node:type_name -> wasmatrix.v1.Node
-	50, // 21: wasmatrix.v1.RegisterNodeRequest.resuming:type_name -> wasmatrix.v1.RegisterNodeRequest.ResumingEntry
-	65, // 22: wasmatrix.v1.RegisterNodeRequest.journal:type_name -> wasmatrix.v1.JournalState
-	59, // 23: wasmatrix.v1.RegisterNodeResponse.ended:type_name -> wasmatrix.v1.Instance
-	51, // 24: wasmatrix.v1.RenewContactRequest.waiting:type_name -> wasmatrix.v1.RenewContactRequest.WaitingEntry
-	66, // 25: wasmatrix.v1.RenewContactResponse.fence:type_name -> wasmatrix.v1.Fence
-	57, // 26: wasmatrix.v1.RenewContactResponse.valid_for:type_name -> google.protobuf.Duration
-	59, // 27: wasmatrix.v1.ReportStatusRequest.instances:type_name -> wasmatrix.v1.Instance
-	67, // 28: wasmatrix.v1.ReportStatusRequest.events:type_name -> wasmatrix.v1.Event
-	68, // 29: wasmatrix.v1.ReportStatusRequest.load:type_name -> wasmatrix.v1.NodeLoad
-	69, // 30: wasmatrix.v1.ReportStatusRequest.usages:type_name -> wasmatrix.v1.InstanceUsage
-	65, // 31: wasmatrix.v1.ReportStatusRequest.journal:type_name -> wasmatrix.v1.JournalState
-	59, // 32: wasmatrix.v1.DrainNodeResponse.moved:type_name -> wasmatrix.v1.Instance
-	5,  // 33: wasmatrix.v1.DrainNodeResponse.unmoved:type_name -> wasmatrix.v1.StartFailure
-	70, // 34: wasmatrix.v1.WatchEventsRequest.since:type_name -> google.protobuf.Timestamp
-	67, // 35: wasmatrix.v1.WatchEventsResponse.events:type_name -> wasmatrix.v1.Event
-	1,  // 36: wasmatrix.v1.WatchEventsResponse.copy:type_name -> wasmatrix.v1.Copy
-	52, // 37: wasmatrix.v1.GetClusterStatusResponse.members:type_name -> wasmatrix.v1.GetClusterStatusResponse.MembersEntry
-	53, // 38: wasmatrix.v1.GetClusterStatusResponse.instances:type_name -> wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
-	1,  // 39: wasmatrix.v1.GetClusterStatusResponse.copy:type_name -> wasmatrix.v1.Copy
-	71, // 40: wasmatrix.v1.GetClusterStatusResponse.copies:type_name -> wasmatrix.v1.DataCopies
-	72, // 41: wasmatrix.v1.GetClusterStatusResponse.backup:type_name -> wasmatrix.v1.BackupStatus
-	32, // 42: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
-	54, // 43: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
-	73, // 44: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
-	74, // 45: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
-	75, // 46: wasmatrix.v1.GetHistoryRequest.routes:type_name -> wasmatrix.v1.HTTPRoute
-	35, // 47: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
-	57, // 48: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
-	57, // 49: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
-	70, // 50: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
-	70, // 51: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
-	57, // 52: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
-	55, // 53: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
-	36, // 54: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
-	36, // 55: wasmatrix.v1.HistorySample.requests:type_name -> wasmatrix.v1.CallRates
-	57, // 56: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
-	57, // 57: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
-	57, // 58: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
-	57, // 59: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
-	57, // 60: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
-	59, // 61: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
-	69, // 62: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
-	65, // 63: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
-	70, // 64: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
-	42, // 65: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
-	56, // 66: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
-	46, // 67: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
-	70, // 68: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	70, // 69: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
-	49, // 70: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
-	1,  // 71: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
-	75, // 72: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
-	36, // 73: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
-	76, // 74: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
-	77, // 75: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
-	57, // 76: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
-	3,  // 77: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
-	8,  // 78: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
-	6,  // 79: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
-	10, // 80: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
-	12, // 81: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
-	14, // 82: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
-	16, // 83: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
-	18, // 84: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
-	20, // 85: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
-	22, // 86: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
-	24, // 87: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
-	26, // 88: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
-	28, // 89: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
-	30, // 90: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
-	47, // 91: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
-	33, // 92: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
-	37, // 93: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
-	39, // 94: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
-	41, // 95: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
-	44, // 96: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
-	4,  // 97: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
-	9,  // 98: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
-	7,  // 99: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
-	11, // 100: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
-	13, // 101: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
-	15, // 102: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
-	17, // 103: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
-	19, // 104: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
-	21, // 105: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
-	23, // 106: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
-	25, // 107: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
-	27, // 108: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
-	29, // 109: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
-	31, // 110: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
-	48, // 111: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
-	34, // 112: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
-	38, // 113: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
-	40, // 114: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
-	42, // 115: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
-	45, // 116: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
-	97, // [97:117] is the sub-list for method output_type
-	77, // [77:97] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	59,  // 0: wasmatrix.v1.Copy.leaderless_for:type_name -> google.protobuf.Duration
+	2,   // 1: wasmatrix.v1.Copy.silent_nodes:type_name -> wasmatrix.v1.SilentNode
+	59,  // 2: wasmatrix.v1.SilentNode.silent_for:type_name -> google.protobuf.Duration
+	60,  // 3: wasmatrix.v1.StartInstanceRequest.spec:type_name -> wasmatrix.v1.InstanceSpec
+	61,  // 4: wasmatrix.v1.StartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	5,   // 5: wasmatrix.v1.StartInstanceResponse.failures:type_name -> wasmatrix.v1.StartFailure
+	62,  // 6: wasmatrix.v1.UpdateInstancesRequest.update:type_name -> wasmatrix.v1.Update
+	62,  // 7: wasmatrix.v1.UpdateInstancesResponse.update:type_name -> wasmatrix.v1.Update
+	61,  // 8: wasmatrix.v1.UpdateInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
+	61,  // 9: wasmatrix.v1.StopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	61,  // 10: wasmatrix.v1.QueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
+	63,  // 11: wasmatrix.v1.QueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	1,   // 12: wasmatrix.v1.QueryInstanceResponse.copy:type_name -> wasmatrix.v1.Copy
+	64,  // 13: wasmatrix.v1.ListInstancesRequest.statuses:type_name -> wasmatrix.v1.InstanceStatus
+	0,   // 14: wasmatrix.v1.ListInstancesRequest.sort:type_name -> wasmatrix.v1.InstanceSort
+	61,  // 15: wasmatrix.v1.ListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
+	1,   // 16: wasmatrix.v1.ListInstancesResponse.copy:type_name -> wasmatrix.v1.Copy
+	65,  // 17: wasmatrix.v1.AssignCapabilityRequest.grants:type_name -> wasmatrix.v1.Grant
+	61,  // 18: wasmatrix.v1.AssignCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
+	61,  // 19: wasmatrix.v1.RevokeCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
+	66,  // 20: wasmatrix.v1.RegisterNodeRequest.node:type_name -> wasmatrix.v1.Node
+	50,  // 21: wasmatrix.v1.RegisterNodeRequest.resuming:type_name -> wasmatrix.v1.RegisterNodeRequest.ResumingEntry
+	67,  // 22: wasmatrix.v1.RegisterNodeRequest.journal:type_name -> wasmatrix.v1.JournalState
+	51,  // 23: wasmatrix.v1.RegisterNodeRequest.resuming_names:type_name -> wasmatrix.v1.RegisterNodeRequest.ResumingNamesEntry
+	61,  // 24: wasmatrix.v1.RegisterNodeResponse.ended:type_name -> wasmatrix.v1.Instance
+	52,  // 25: wasmatrix.v1.RenewContactRequest.waiting:type_name -> wasmatrix.v1.RenewContactRequest.WaitingEntry
+	68,  // 26: wasmatrix.v1.RenewContactResponse.fence:type_name -> wasmatrix.v1.Fence
+	59,  // 27: wasmatrix.v1.RenewContactResponse.valid_for:type_name -> google.protobuf.Duration
+	61,  // 28: wasmatrix.v1.ReportStatusRequest.instances:type_name -> wasmatrix.v1.Instance
+	69,  // 29: wasmatrix.v1.ReportStatusRequest.events:type_name -> wasmatrix.v1.Event
+	70,  // 30: wasmatrix.v1.ReportStatusRequest.load:type_name -> wasmatrix.v1.NodeLoad
+	71,  // 31: wasmatrix.v1.ReportStatusRequest.usages:type_name -> wasmatrix.v1.InstanceUsage
+	67,  // 32: wasmatrix.v1.ReportStatusRequest.journal:type_name -> wasmatrix.v1.JournalState
+	61,  // 33: wasmatrix.v1.DrainNodeResponse.moved:type_name -> wasmatrix.v1.Instance
+	5,   // 34: wasmatrix.v1.DrainNodeResponse.unmoved:type_name -> wasmatrix.v1.StartFailure
+	72,  // 35: wasmatrix.v1.WatchEventsRequest.since:type_name -> google.protobuf.Timestamp
+	69,  // 36: wasmatrix.v1.WatchEventsResponse.events:type_name -> wasmatrix.v1.Event
+	1,   // 37: wasmatrix.v1.WatchEventsResponse.copy:type_name -> wasmatrix.v1.Copy
+	53,  // 38: wasmatrix.v1.GetClusterStatusResponse.members:type_name -> wasmatrix.v1.GetClusterStatusResponse.MembersEntry
+	54,  // 39: wasmatrix.v1.GetClusterStatusResponse.instances:type_name -> wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
+	1,   // 40: wasmatrix.v1.GetClusterStatusResponse.copy:type_name -> wasmatrix.v1.Copy
+	73,  // 41: wasmatrix.v1.GetClusterStatusResponse.copies:type_name -> wasmatrix.v1.DataCopies
+	74,  // 42: wasmatrix.v1.GetClusterStatusResponse.backup:type_name -> wasmatrix.v1.BackupStatus
+	55,  // 43: wasmatrix.v1.GetClusterStatusResponse.disks:type_name -> wasmatrix.v1.GetClusterStatusResponse.DisksEntry
+	32,  // 44: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
+	56,  // 45: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
+	75,  // 46: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
+	76,  // 47: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
+	77,  // 48: wasmatrix.v1.GetHistoryRequest.routes:type_name -> wasmatrix.v1.HTTPRoute
+	35,  // 49: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
+	59,  // 50: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
+	59,  // 51: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
+	72,  // 52: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
+	72,  // 53: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
+	59,  // 54: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
+	57,  // 55: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
+	36,  // 56: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
+	36,  // 57: wasmatrix.v1.HistorySample.requests:type_name -> wasmatrix.v1.CallRates
+	59,  // 58: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
+	59,  // 59: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
+	59,  // 60: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
+	59,  // 61: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
+	59,  // 62: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
+	61,  // 63: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
+	71,  // 64: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
+	67,  // 65: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
+	72,  // 66: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
+	42,  // 67: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
+	58,  // 68: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
+	46,  // 69: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
+	72,  // 70: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	72,  // 71: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
+	49,  // 72: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
+	1,   // 73: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
+	77,  // 74: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
+	36,  // 75: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
+	78,  // 76: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
+	79,  // 77: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
+	80,  // 78: wasmatrix.v1.GetClusterStatusResponse.DisksEntry.value:type_name -> wasmatrix.v1.DiskBudget
+	59,  // 79: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
+	3,   // 80: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
+	8,   // 81: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
+	6,   // 82: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
+	10,  // 83: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
+	12,  // 84: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
+	14,  // 85: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
+	16,  // 86: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
+	18,  // 87: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
+	20,  // 88: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
+	22,  // 89: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
+	24,  // 90: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
+	26,  // 91: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
+	28,  // 92: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
+	30,  // 93: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
+	47,  // 94: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
+	33,  // 95: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
+	37,  // 96: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
+	39,  // 97: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
+	41,  // 98: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
+	44,  // 99: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
+	4,   // 100: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
+	9,   // 101: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
+	7,   // 102: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
+	11,  // 103: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
+	13,  // 104: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
+	15,  // 105: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
+	17,  // 106: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
+	19,  // 107: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
+	21,  // 108: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
+	23,  // 109: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
+	25,  // 110: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
+	27,  // 111: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
+	29,  // 112: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
+	31,  // 113: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
+	48,  // 114: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
+	34,  // 115: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
+	38,  // 116: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
+	40,  // 117: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
+	42,  // 118: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
+	45,  // 119: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
+	100, // [100:120] is the sub-list for method output_type
+	80,  // [80:100] is the sub-list for method input_type
+	80,  // [80:80] is the sub-list for extension type_name
+	80,  // [80:80] is the sub-list for extension extendee
+	0,   // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_control_plane_proto_init() }
@@ -4079,7 +4112,7 @@ func file_wasmatrix_v1_control_plane_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_control_plane_proto_rawDesc), len(file_wasmatrix_v1_control_plane_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   56,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

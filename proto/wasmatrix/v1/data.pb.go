@@ -1373,7 +1373,9 @@ type RestoreDatabaseRequest struct {
 	Replace bool `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
 	// 16 random bytes, or none. A repetition of a call that has succeeded changes nothing, and gets the
 	// same response.
-	CallId        []byte `protobuf:"bytes,6,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
+	CallId []byte `protobuf:"bytes,6,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
+	// The owner of another target, if that is created. See Database.
+	Owner         string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1450,6 +1452,13 @@ func (x *RestoreDatabaseRequest) GetCallId() []byte {
 	return nil
 }
 
+func (x *RestoreDatabaseRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 type RestoreDatabaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Nothing was changed, because the target exists and replace wasn't set.
@@ -1513,6 +1522,502 @@ func (x *RestoreDatabaseResponse) GetUndoAt() *timestamppb.Timestamp {
 	return nil
 }
 
+type CompareDatabasesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The databases that are named after this app, or that it has created.
+	App string `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	// Without an app, this one.
+	ProviderId string `protobuf:"bytes,2,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Database   string `protobuf:"bytes,3,opt,name=database,proto3" json:"database,omitempty"`
+	// Not set for the present.
+	At            *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=at,proto3" json:"at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompareDatabasesRequest) Reset() {
+	*x = CompareDatabasesRequest{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompareDatabasesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompareDatabasesRequest) ProtoMessage() {}
+
+func (x *CompareDatabasesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompareDatabasesRequest.ProtoReflect.Descriptor instead.
+func (*CompareDatabasesRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *CompareDatabasesRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *CompareDatabasesRequest) GetProviderId() string {
+	if x != nil {
+		return x.ProviderId
+	}
+	return ""
+}
+
+func (x *CompareDatabasesRequest) GetDatabase() string {
+	if x != nil {
+		return x.Database
+	}
+	return ""
+}
+
+func (x *CompareDatabasesRequest) GetAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+type CompareDatabasesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Those that exist now or existed then, sorted by provider and name.
+	Databases []*DatabaseComparison `protobuf:"bytes,1,rep,name=databases,proto3" json:"databases,omitempty"`
+	// As in ListDatabasesResponse.
+	Now           *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=now,proto3" json:"now,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompareDatabasesResponse) Reset() {
+	*x = CompareDatabasesResponse{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompareDatabasesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompareDatabasesResponse) ProtoMessage() {}
+
+func (x *CompareDatabasesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompareDatabasesResponse.ProtoReflect.Descriptor instead.
+func (*CompareDatabasesResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *CompareDatabasesResponse) GetDatabases() []*DatabaseComparison {
+	if x != nil {
+		return x.Databases
+	}
+	return nil
+}
+
+func (x *CompareDatabasesResponse) GetNow() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Now
+	}
+	return nil
+}
+
+// DatabaseComparison describes a database now and at an earlier time.
+type DatabaseComparison struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ProviderId    string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Now           *DatabaseSummary       `protobuf:"bytes,3,opt,name=now,proto3" json:"now,omitempty"`
+	Then          *DatabaseSummary       `protobuf:"bytes,4,opt,name=then,proto3" json:"then,omitempty"`
+	Changed       bool                   `protobuf:"varint,5,opt,name=changed,proto3" json:"changed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DatabaseComparison) Reset() {
+	*x = DatabaseComparison{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DatabaseComparison) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DatabaseComparison) ProtoMessage() {}
+
+func (x *DatabaseComparison) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DatabaseComparison.ProtoReflect.Descriptor instead.
+func (*DatabaseComparison) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *DatabaseComparison) GetProviderId() string {
+	if x != nil {
+		return x.ProviderId
+	}
+	return ""
+}
+
+func (x *DatabaseComparison) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DatabaseComparison) GetNow() *DatabaseSummary {
+	if x != nil {
+		return x.Now
+	}
+	return nil
+}
+
+func (x *DatabaseComparison) GetThen() *DatabaseSummary {
+	if x != nil {
+		return x.Then
+	}
+	return nil
+}
+
+func (x *DatabaseComparison) GetChanged() bool {
+	if x != nil {
+		return x.Changed
+	}
+	return false
+}
+
+// DatabaseSummary describes the content of a database.
+type DatabaseSummary struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 0 if it doesn't exist.
+	SizeBytes uint64 `protobuf:"varint,1,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// These are only set for the database that is asked for, or that has the name of the app.
+	Migrations []string `protobuf:"bytes,2,rep,name=migrations,proto3" json:"migrations,omitempty"`
+	// How many jobs wait or run.
+	Jobs          uint64 `protobuf:"varint,3,opt,name=jobs,proto3" json:"jobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DatabaseSummary) Reset() {
+	*x = DatabaseSummary{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DatabaseSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DatabaseSummary) ProtoMessage() {}
+
+func (x *DatabaseSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DatabaseSummary.ProtoReflect.Descriptor instead.
+func (*DatabaseSummary) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *DatabaseSummary) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *DatabaseSummary) GetMigrations() []string {
+	if x != nil {
+		return x.Migrations
+	}
+	return nil
+}
+
+func (x *DatabaseSummary) GetJobs() uint64 {
+	if x != nil {
+		return x.Jobs
+	}
+	return 0
+}
+
+type RestoreBucketsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The buckets that are named after this app.
+	App string `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	// The app that gets them. It may be the same.
+	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	// Set one of these. With clear, the app's keys and blobs are deleted.
+	At    *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
+	Clear bool                   `protobuf:"varint,4,opt,name=clear,proto3" json:"clear,omitempty"`
+	// Change nothing, but return the same response, and the errors that can be foreseen.
+	DryRun        bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreBucketsRequest) Reset() {
+	*x = RestoreBucketsRequest{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreBucketsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreBucketsRequest) ProtoMessage() {}
+
+func (x *RestoreBucketsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreBucketsRequest.ProtoReflect.Descriptor instead.
+func (*RestoreBucketsRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *RestoreBucketsRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *RestoreBucketsRequest) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *RestoreBucketsRequest) GetAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *RestoreBucketsRequest) GetClear() bool {
+	if x != nil {
+		return x.Clear
+	}
+	return false
+}
+
+func (x *RestoreBucketsRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type RestoreBucketsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// With the names that they have in the first app.
+	Buckets []*BucketChange `protobuf:"bytes,1,rep,name=buckets,proto3" json:"buckets,omitempty"`
+	// How many bytes of deleted blobs the history can keep.
+	UndoableBytes uint64 `protobuf:"varint,2,opt,name=undoable_bytes,json=undoableBytes,proto3" json:"undoable_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreBucketsResponse) Reset() {
+	*x = RestoreBucketsResponse{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreBucketsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreBucketsResponse) ProtoMessage() {}
+
+func (x *RestoreBucketsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreBucketsResponse.ProtoReflect.Descriptor instead.
+func (*RestoreBucketsResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *RestoreBucketsResponse) GetBuckets() []*BucketChange {
+	if x != nil {
+		return x.Buckets
+	}
+	return nil
+}
+
+func (x *RestoreBucketsResponse) GetUndoableBytes() uint64 {
+	if x != nil {
+		return x.UndoableBytes
+	}
+	return 0
+}
+
+// BucketChange says what RestoreBuckets does to a bucket.
+type BucketChange struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	ProviderId string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Name       string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// It has blobs instead of keys.
+	Blobs bool `protobuf:"varint,3,opt,name=blobs,proto3" json:"blobs,omitempty"`
+	// How many it has afterwards, and how many are written and deleted for that.
+	Count   uint64 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	Written uint64 `protobuf:"varint,5,opt,name=written,proto3" json:"written,omitempty"`
+	Deleted uint64 `protobuf:"varint,6,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// The size of what is deleted or replaced.
+	DroppedBytes  uint64 `protobuf:"varint,7,opt,name=dropped_bytes,json=droppedBytes,proto3" json:"dropped_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BucketChange) Reset() {
+	*x = BucketChange{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BucketChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BucketChange) ProtoMessage() {}
+
+func (x *BucketChange) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BucketChange.ProtoReflect.Descriptor instead.
+func (*BucketChange) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *BucketChange) GetProviderId() string {
+	if x != nil {
+		return x.ProviderId
+	}
+	return ""
+}
+
+func (x *BucketChange) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BucketChange) GetBlobs() bool {
+	if x != nil {
+		return x.Blobs
+	}
+	return false
+}
+
+func (x *BucketChange) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *BucketChange) GetWritten() uint64 {
+	if x != nil {
+		return x.Written
+	}
+	return 0
+}
+
+func (x *BucketChange) GetDeleted() uint64 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
+func (x *BucketChange) GetDroppedBytes() uint64 {
+	if x != nil {
+		return x.DroppedBytes
+	}
+	return 0
+}
+
 type DeleteDatabaseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ProviderId    string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
@@ -1523,7 +2028,7 @@ type DeleteDatabaseRequest struct {
 
 func (x *DeleteDatabaseRequest) Reset() {
 	*x = DeleteDatabaseRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1535,7 +2040,7 @@ func (x *DeleteDatabaseRequest) String() string {
 func (*DeleteDatabaseRequest) ProtoMessage() {}
 
 func (x *DeleteDatabaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1548,7 +2053,7 @@ func (x *DeleteDatabaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDatabaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDatabaseRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{20}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteDatabaseRequest) GetProviderId() string {
@@ -1575,7 +2080,7 @@ type DeleteDatabaseResponse struct {
 
 func (x *DeleteDatabaseResponse) Reset() {
 	*x = DeleteDatabaseResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[21]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1587,7 +2092,7 @@ func (x *DeleteDatabaseResponse) String() string {
 func (*DeleteDatabaseResponse) ProtoMessage() {}
 
 func (x *DeleteDatabaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[21]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1600,7 +2105,7 @@ func (x *DeleteDatabaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDatabaseResponse.ProtoReflect.Descriptor instead.
 func (*DeleteDatabaseResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{21}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteDatabaseResponse) GetUndoAt() *timestamppb.Timestamp {
@@ -1621,7 +2126,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[22]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1633,7 +2138,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[22]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1646,7 +2151,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{22}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Bucket) GetProviderId() string {
@@ -1678,7 +2183,7 @@ type KeyRange struct {
 
 func (x *KeyRange) Reset() {
 	*x = KeyRange{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[23]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +2195,7 @@ func (x *KeyRange) String() string {
 func (*KeyRange) ProtoMessage() {}
 
 func (x *KeyRange) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[23]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +2208,7 @@ func (x *KeyRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRange.ProtoReflect.Descriptor instead.
 func (*KeyRange) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{23}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *KeyRange) GetBucket() *Bucket {
@@ -1747,7 +2252,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[24]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +2264,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[24]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +2277,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{24}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StoredKey) GetKey() string {
@@ -1804,7 +2309,7 @@ type ExportKeysRequest struct {
 
 func (x *ExportKeysRequest) Reset() {
 	*x = ExportKeysRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[25]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1816,7 +2321,7 @@ func (x *ExportKeysRequest) String() string {
 func (*ExportKeysRequest) ProtoMessage() {}
 
 func (x *ExportKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[25]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1829,7 +2334,7 @@ func (x *ExportKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeysRequest.ProtoReflect.Descriptor instead.
 func (*ExportKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{25}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{32}
 }
 
 type ExportKeysResponse struct {
@@ -1842,7 +2347,7 @@ type ExportKeysResponse struct {
 
 func (x *ExportKeysResponse) Reset() {
 	*x = ExportKeysResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[26]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +2359,7 @@ func (x *ExportKeysResponse) String() string {
 func (*ExportKeysResponse) ProtoMessage() {}
 
 func (x *ExportKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[26]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +2372,7 @@ func (x *ExportKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeysResponse.ProtoReflect.Descriptor instead.
 func (*ExportKeysResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{26}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ExportKeysResponse) GetRange() *KeyRange {
@@ -1888,7 +2393,7 @@ type CheckBucketsRequest struct {
 
 func (x *CheckBucketsRequest) Reset() {
 	*x = CheckBucketsRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1900,7 +2405,7 @@ func (x *CheckBucketsRequest) String() string {
 func (*CheckBucketsRequest) ProtoMessage() {}
 
 func (x *CheckBucketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1913,7 +2418,7 @@ func (x *CheckBucketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBucketsRequest.ProtoReflect.Descriptor instead.
 func (*CheckBucketsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{27}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CheckBucketsRequest) GetBuckets() []*Bucket {
@@ -1939,7 +2444,7 @@ type CheckBucketsResponse struct {
 
 func (x *CheckBucketsResponse) Reset() {
 	*x = CheckBucketsResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1951,7 +2456,7 @@ func (x *CheckBucketsResponse) String() string {
 func (*CheckBucketsResponse) ProtoMessage() {}
 
 func (x *CheckBucketsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[28]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1964,7 +2469,7 @@ func (x *CheckBucketsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBucketsResponse.ProtoReflect.Descriptor instead.
 func (*CheckBucketsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{28}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CheckBucketsResponse) GetInUse() []*Bucket {
@@ -1986,7 +2491,7 @@ type RestoreKeysRequest struct {
 
 func (x *RestoreKeysRequest) Reset() {
 	*x = RestoreKeysRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +2503,7 @@ func (x *RestoreKeysRequest) String() string {
 func (*RestoreKeysRequest) ProtoMessage() {}
 
 func (x *RestoreKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +2516,7 @@ func (x *RestoreKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeysRequest.ProtoReflect.Descriptor instead.
 func (*RestoreKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{29}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RestoreKeysRequest) GetRange() *KeyRange {
@@ -2045,7 +2550,7 @@ type RestoreKeysResponse struct {
 
 func (x *RestoreKeysResponse) Reset() {
 	*x = RestoreKeysResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2057,7 +2562,7 @@ func (x *RestoreKeysResponse) String() string {
 func (*RestoreKeysResponse) ProtoMessage() {}
 
 func (x *RestoreKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2070,7 +2575,7 @@ func (x *RestoreKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeysResponse.ProtoReflect.Descriptor instead.
 func (*RestoreKeysResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{30}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RestoreKeysResponse) GetExpired() uint32 {
@@ -2089,7 +2594,7 @@ type OpenDatabasesRequest struct {
 
 func (x *OpenDatabasesRequest) Reset() {
 	*x = OpenDatabasesRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2606,7 @@ func (x *OpenDatabasesRequest) String() string {
 func (*OpenDatabasesRequest) ProtoMessage() {}
 
 func (x *OpenDatabasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2619,7 @@ func (x *OpenDatabasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabasesRequest.ProtoReflect.Descriptor instead.
 func (*OpenDatabasesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{31}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *OpenDatabasesRequest) GetProviderId() string {
@@ -2136,7 +2641,7 @@ type OpenDatabasesResponse struct {
 
 func (x *OpenDatabasesResponse) Reset() {
 	*x = OpenDatabasesResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2148,7 +2653,7 @@ func (x *OpenDatabasesResponse) String() string {
 func (*OpenDatabasesResponse) ProtoMessage() {}
 
 func (x *OpenDatabasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2161,7 +2666,7 @@ func (x *OpenDatabasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabasesResponse.ProtoReflect.Descriptor instead.
 func (*OpenDatabasesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{32}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *OpenDatabasesResponse) GetReplicated() bool {
@@ -2200,7 +2705,7 @@ type SnapshotPart struct {
 
 func (x *SnapshotPart) Reset() {
 	*x = SnapshotPart{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2717,7 @@ func (x *SnapshotPart) String() string {
 func (*SnapshotPart) ProtoMessage() {}
 
 func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2730,7 @@ func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPart.ProtoReflect.Descriptor instead.
 func (*SnapshotPart) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{33}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SnapshotPart) GetPart() isSnapshotPart_Part {
@@ -2496,7 +3001,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\acall_id\x18\b \x01(\fR\x06callId\"_\n" +
 	"\x14LoadDatabaseResponse\x12\x12\n" +
 	"\x04kept\x18\x01 \x01(\bR\x04kept\x123\n" +
-	"\aundo_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"\xcc\x01\n" +
+	"\aundo_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"\xe2\x01\n" +
 	"\x16RestoreDatabaseRequest\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
@@ -2504,12 +3009,54 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x02at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x16\n" +
 	"\x06target\x18\x04 \x01(\tR\x06target\x12\x18\n" +
 	"\areplace\x18\x05 \x01(\bR\areplace\x12\x17\n" +
-	"\acall_id\x18\x06 \x01(\fR\x06callId\"\x81\x01\n" +
+	"\acall_id\x18\x06 \x01(\fR\x06callId\x12\x14\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\"\x81\x01\n" +
 	"\x17RestoreDatabaseResponse\x12\x12\n" +
 	"\x04kept\x18\x01 \x01(\bR\x04kept\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x123\n" +
-	"\aundo_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"T\n" +
+	"\aundo_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"\x94\x01\n" +
+	"\x17CompareDatabasesRequest\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x1f\n" +
+	"\vprovider_id\x18\x02 \x01(\tR\n" +
+	"providerId\x12\x1a\n" +
+	"\bdatabase\x18\x03 \x01(\tR\bdatabase\x12*\n" +
+	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"\x88\x01\n" +
+	"\x18CompareDatabasesResponse\x12>\n" +
+	"\tdatabases\x18\x01 \x03(\v2 .wasmatrix.v1.DatabaseComparisonR\tdatabases\x12,\n" +
+	"\x03now\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"\xc7\x01\n" +
+	"\x12DatabaseComparison\x12\x1f\n" +
+	"\vprovider_id\x18\x01 \x01(\tR\n" +
+	"providerId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12/\n" +
+	"\x03now\x18\x03 \x01(\v2\x1d.wasmatrix.v1.DatabaseSummaryR\x03now\x121\n" +
+	"\x04then\x18\x04 \x01(\v2\x1d.wasmatrix.v1.DatabaseSummaryR\x04then\x12\x18\n" +
+	"\achanged\x18\x05 \x01(\bR\achanged\"d\n" +
+	"\x0fDatabaseSummary\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x01 \x01(\x04R\tsizeBytes\x12\x1e\n" +
+	"\n" +
+	"migrations\x18\x02 \x03(\tR\n" +
+	"migrations\x12\x12\n" +
+	"\x04jobs\x18\x03 \x01(\x04R\x04jobs\"\x9c\x01\n" +
+	"\x15RestoreBucketsRequest\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
+	"\x06target\x18\x02 \x01(\tR\x06target\x12*\n" +
+	"\x02at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
+	"\x05clear\x18\x04 \x01(\bR\x05clear\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"u\n" +
+	"\x16RestoreBucketsResponse\x124\n" +
+	"\abuckets\x18\x01 \x03(\v2\x1a.wasmatrix.v1.BucketChangeR\abuckets\x12%\n" +
+	"\x0eundoable_bytes\x18\x02 \x01(\x04R\rundoableBytes\"\xc8\x01\n" +
+	"\fBucketChange\x12\x1f\n" +
+	"\vprovider_id\x18\x01 \x01(\tR\n" +
+	"providerId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05blobs\x18\x03 \x01(\bR\x05blobs\x12\x14\n" +
+	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x18\n" +
+	"\awritten\x18\x05 \x01(\x04R\awritten\x12\x18\n" +
+	"\adeleted\x18\x06 \x01(\x04R\adeleted\x12#\n" +
+	"\rdropped_bytes\x18\a \x01(\x04R\fdroppedBytes\"T\n" +
 	"\x15DeleteDatabaseRequest\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
@@ -2563,7 +3110,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x06module\x18\a \x01(\v2\x14.wasmatrix.v1.ModuleH\x00R\x06module\x124\n" +
 	"\bomission\x18\b \x01(\v2\x16.wasmatrix.v1.OmissionH\x00R\bomission\x12-\n" +
 	"\x04blob\x18\t \x01(\v2\x17.wasmatrix.v1.SavedBlobH\x00R\x04blobB\x06\n" +
-	"\x04part2\xd6\f\n" +
+	"\x04part2\xa4\x0e\n" +
 	"\vDataService\x12`\n" +
 	"\rListDatabases\x12\".wasmatrix.v1.ListDatabasesRequest\x1a#.wasmatrix.v1.ListDatabasesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
 	"\vUseDatabase\x12 .wasmatrix.v1.UseDatabaseRequest\x1a!.wasmatrix.v1.UseDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03(\x010\x01\x12b\n" +
@@ -2584,7 +3131,9 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"ExportKeys\x12\x1f.wasmatrix.v1.ExportKeysRequest\x1a .wasmatrix.v1.ExportKeysResponse\"\x05\xa2\xbb\x18\x01\x040\x01\x12\\\n" +
 	"\fCheckBuckets\x12!.wasmatrix.v1.CheckBucketsRequest\x1a\".wasmatrix.v1.CheckBucketsResponse\"\x05\xa2\xbb\x18\x01\x02\x12Y\n" +
 	"\vRestoreKeys\x12 .wasmatrix.v1.RestoreKeysRequest\x1a!.wasmatrix.v1.RestoreKeysResponse\"\x05\xa2\xbb\x18\x01\x04\x12c\n" +
-	"\rOpenDatabases\x12\".wasmatrix.v1.OpenDatabasesRequest\x1a#.wasmatrix.v1.OpenDatabasesResponse\"\t\xa2\xbb\x18\x01\x06\xa8\xbb\x18\x01B\xad\x01\n" +
+	"\rOpenDatabases\x12\".wasmatrix.v1.OpenDatabasesRequest\x1a#.wasmatrix.v1.OpenDatabasesResponse\"\t\xa2\xbb\x18\x01\x06\xa8\xbb\x18\x01\x12h\n" +
+	"\x10CompareDatabases\x12%.wasmatrix.v1.CompareDatabasesRequest\x1a&.wasmatrix.v1.CompareDatabasesResponse\"\x05\xa2\xbb\x18\x01\x03\x12b\n" +
+	"\x0eRestoreBuckets\x12#.wasmatrix.v1.RestoreBucketsRequest\x1a$.wasmatrix.v1.RestoreBucketsResponse\"\x05\xa2\xbb\x18\x01\x03B\xad\x01\n" +
 	"\x10com.wasmatrix.v1B\tDataProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -2599,7 +3148,7 @@ func file_wasmatrix_v1_data_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_data_proto_rawDescData
 }
 
-var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_wasmatrix_v1_data_proto_goTypes = []any{
 	(*Database)(nil),                 // 0: wasmatrix.v1.Database
 	(*SlowStatement)(nil),            // 1: wasmatrix.v1.SlowStatement
@@ -2621,106 +3170,124 @@ var file_wasmatrix_v1_data_proto_goTypes = []any{
 	(*LoadDatabaseResponse)(nil),     // 17: wasmatrix.v1.LoadDatabaseResponse
 	(*RestoreDatabaseRequest)(nil),   // 18: wasmatrix.v1.RestoreDatabaseRequest
 	(*RestoreDatabaseResponse)(nil),  // 19: wasmatrix.v1.RestoreDatabaseResponse
-	(*DeleteDatabaseRequest)(nil),    // 20: wasmatrix.v1.DeleteDatabaseRequest
-	(*DeleteDatabaseResponse)(nil),   // 21: wasmatrix.v1.DeleteDatabaseResponse
-	(*Bucket)(nil),                   // 22: wasmatrix.v1.Bucket
-	(*KeyRange)(nil),                 // 23: wasmatrix.v1.KeyRange
-	(*StoredKey)(nil),                // 24: wasmatrix.v1.StoredKey
-	(*ExportKeysRequest)(nil),        // 25: wasmatrix.v1.ExportKeysRequest
-	(*ExportKeysResponse)(nil),       // 26: wasmatrix.v1.ExportKeysResponse
-	(*CheckBucketsRequest)(nil),      // 27: wasmatrix.v1.CheckBucketsRequest
-	(*CheckBucketsResponse)(nil),     // 28: wasmatrix.v1.CheckBucketsResponse
-	(*RestoreKeysRequest)(nil),       // 29: wasmatrix.v1.RestoreKeysRequest
-	(*RestoreKeysResponse)(nil),      // 30: wasmatrix.v1.RestoreKeysResponse
-	(*OpenDatabasesRequest)(nil),     // 31: wasmatrix.v1.OpenDatabasesRequest
-	(*OpenDatabasesResponse)(nil),    // 32: wasmatrix.v1.OpenDatabasesResponse
-	(*SnapshotPart)(nil),             // 33: wasmatrix.v1.SnapshotPart
-	(*timestamppb.Timestamp)(nil),    // 34: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 35: google.protobuf.Duration
-	(*Snapshot)(nil),                 // 36: wasmatrix.v1.Snapshot
-	(*SavedApp)(nil),                 // 37: wasmatrix.v1.SavedApp
-	(*Module)(nil),                   // 38: wasmatrix.v1.Module
-	(*Omission)(nil),                 // 39: wasmatrix.v1.Omission
-	(*SavedBlob)(nil),                // 40: wasmatrix.v1.SavedBlob
-	(*ListQueuesRequest)(nil),        // 41: wasmatrix.v1.ListQueuesRequest
-	(*ListJobsRequest)(nil),          // 42: wasmatrix.v1.ListJobsRequest
-	(*SendJobRequest)(nil),           // 43: wasmatrix.v1.SendJobRequest
-	(*ChangeJobsRequest)(nil),        // 44: wasmatrix.v1.ChangeJobsRequest
-	(*ListQueuesResponse)(nil),       // 45: wasmatrix.v1.ListQueuesResponse
-	(*ListJobsResponse)(nil),         // 46: wasmatrix.v1.ListJobsResponse
-	(*SendJobResponse)(nil),          // 47: wasmatrix.v1.SendJobResponse
-	(*ChangeJobsResponse)(nil),       // 48: wasmatrix.v1.ChangeJobsResponse
+	(*CompareDatabasesRequest)(nil),  // 20: wasmatrix.v1.CompareDatabasesRequest
+	(*CompareDatabasesResponse)(nil), // 21: wasmatrix.v1.CompareDatabasesResponse
+	(*DatabaseComparison)(nil),       // 22: wasmatrix.v1.DatabaseComparison
+	(*DatabaseSummary)(nil),          // 23: wasmatrix.v1.DatabaseSummary
+	(*RestoreBucketsRequest)(nil),    // 24: wasmatrix.v1.RestoreBucketsRequest
+	(*RestoreBucketsResponse)(nil),   // 25: wasmatrix.v1.RestoreBucketsResponse
+	(*BucketChange)(nil),             // 26: wasmatrix.v1.BucketChange
+	(*DeleteDatabaseRequest)(nil),    // 27: wasmatrix.v1.DeleteDatabaseRequest
+	(*DeleteDatabaseResponse)(nil),   // 28: wasmatrix.v1.DeleteDatabaseResponse
+	(*Bucket)(nil),                   // 29: wasmatrix.v1.Bucket
+	(*KeyRange)(nil),                 // 30: wasmatrix.v1.KeyRange
+	(*StoredKey)(nil),                // 31: wasmatrix.v1.StoredKey
+	(*ExportKeysRequest)(nil),        // 32: wasmatrix.v1.ExportKeysRequest
+	(*ExportKeysResponse)(nil),       // 33: wasmatrix.v1.ExportKeysResponse
+	(*CheckBucketsRequest)(nil),      // 34: wasmatrix.v1.CheckBucketsRequest
+	(*CheckBucketsResponse)(nil),     // 35: wasmatrix.v1.CheckBucketsResponse
+	(*RestoreKeysRequest)(nil),       // 36: wasmatrix.v1.RestoreKeysRequest
+	(*RestoreKeysResponse)(nil),      // 37: wasmatrix.v1.RestoreKeysResponse
+	(*OpenDatabasesRequest)(nil),     // 38: wasmatrix.v1.OpenDatabasesRequest
+	(*OpenDatabasesResponse)(nil),    // 39: wasmatrix.v1.OpenDatabasesResponse
+	(*SnapshotPart)(nil),             // 40: wasmatrix.v1.SnapshotPart
+	(*timestamppb.Timestamp)(nil),    // 41: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),      // 42: google.protobuf.Duration
+	(*Snapshot)(nil),                 // 43: wasmatrix.v1.Snapshot
+	(*SavedApp)(nil),                 // 44: wasmatrix.v1.SavedApp
+	(*Module)(nil),                   // 45: wasmatrix.v1.Module
+	(*Omission)(nil),                 // 46: wasmatrix.v1.Omission
+	(*SavedBlob)(nil),                // 47: wasmatrix.v1.SavedBlob
+	(*ListQueuesRequest)(nil),        // 48: wasmatrix.v1.ListQueuesRequest
+	(*ListJobsRequest)(nil),          // 49: wasmatrix.v1.ListJobsRequest
+	(*SendJobRequest)(nil),           // 50: wasmatrix.v1.SendJobRequest
+	(*ChangeJobsRequest)(nil),        // 51: wasmatrix.v1.ChangeJobsRequest
+	(*ListQueuesResponse)(nil),       // 52: wasmatrix.v1.ListQueuesResponse
+	(*ListJobsResponse)(nil),         // 53: wasmatrix.v1.ListJobsResponse
+	(*SendJobResponse)(nil),          // 54: wasmatrix.v1.SendJobResponse
+	(*ChangeJobsResponse)(nil),       // 55: wasmatrix.v1.ChangeJobsResponse
 }
 var file_wasmatrix_v1_data_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.Database.slow_statements:type_name -> wasmatrix.v1.SlowStatement
-	34, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
-	34, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
-	35, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
-	34, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
+	41, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
+	41, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
+	42, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
+	41, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
 	0,  // 5: wasmatrix.v1.ListDatabasesResponse.databases:type_name -> wasmatrix.v1.Database
-	34, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	41, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
 	6,  // 7: wasmatrix.v1.PlanMigrationsRequest.migrations:type_name -> wasmatrix.v1.Migration
-	34, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
+	41, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
 	6,  // 9: wasmatrix.v1.ApplyMigrationRequest.migration:type_name -> wasmatrix.v1.Migration
 	7,  // 10: wasmatrix.v1.ApplyMigrationRequest.statements:type_name -> wasmatrix.v1.MigrationStatement
-	34, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
-	34, // 12: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	34, // 13: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
-	34, // 14: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	34, // 15: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	22, // 16: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
-	24, // 17: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
-	34, // 18: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
-	23, // 19: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
-	22, // 20: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
-	22, // 21: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
-	23, // 22: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
-	36, // 23: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
-	23, // 24: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
-	0,  // 25: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
-	37, // 26: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
-	38, // 27: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
-	39, // 28: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
-	40, // 29: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
-	2,  // 30: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
-	4,  // 31: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
-	8,  // 32: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
-	10, // 33: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
-	12, // 34: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
-	14, // 35: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
-	16, // 36: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
-	18, // 37: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
-	20, // 38: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
-	41, // 39: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
-	42, // 40: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
-	43, // 41: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
-	44, // 42: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
-	25, // 43: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
-	27, // 44: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
-	29, // 45: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
-	31, // 46: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
-	3,  // 47: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
-	5,  // 48: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
-	9,  // 49: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
-	11, // 50: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
-	13, // 51: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
-	15, // 52: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
-	17, // 53: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
-	19, // 54: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
-	21, // 55: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
-	45, // 56: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
-	46, // 57: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
-	47, // 58: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
-	48, // 59: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
-	26, // 60: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
-	28, // 61: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
-	30, // 62: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
-	32, // 63: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
-	47, // [47:64] is the sub-list for method output_type
-	30, // [30:47] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	41, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
+	41, // 12: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	41, // 13: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
+	41, // 14: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	41, // 15: wasmatrix.v1.CompareDatabasesRequest.at:type_name -> google.protobuf.Timestamp
+	22, // 16: wasmatrix.v1.CompareDatabasesResponse.databases:type_name -> wasmatrix.v1.DatabaseComparison
+	41, // 17: wasmatrix.v1.CompareDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	23, // 18: wasmatrix.v1.DatabaseComparison.now:type_name -> wasmatrix.v1.DatabaseSummary
+	23, // 19: wasmatrix.v1.DatabaseComparison.then:type_name -> wasmatrix.v1.DatabaseSummary
+	41, // 20: wasmatrix.v1.RestoreBucketsRequest.at:type_name -> google.protobuf.Timestamp
+	26, // 21: wasmatrix.v1.RestoreBucketsResponse.buckets:type_name -> wasmatrix.v1.BucketChange
+	41, // 22: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	29, // 23: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
+	31, // 24: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
+	41, // 25: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
+	30, // 26: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
+	29, // 27: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
+	29, // 28: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
+	30, // 29: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
+	43, // 30: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
+	30, // 31: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
+	0,  // 32: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
+	44, // 33: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
+	45, // 34: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
+	46, // 35: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
+	47, // 36: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
+	2,  // 37: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
+	4,  // 38: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
+	8,  // 39: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
+	10, // 40: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
+	12, // 41: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
+	14, // 42: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
+	16, // 43: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
+	18, // 44: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
+	27, // 45: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
+	48, // 46: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
+	49, // 47: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
+	50, // 48: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
+	51, // 49: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
+	32, // 50: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
+	34, // 51: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
+	36, // 52: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
+	38, // 53: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
+	20, // 54: wasmatrix.v1.DataService.CompareDatabases:input_type -> wasmatrix.v1.CompareDatabasesRequest
+	24, // 55: wasmatrix.v1.DataService.RestoreBuckets:input_type -> wasmatrix.v1.RestoreBucketsRequest
+	3,  // 56: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
+	5,  // 57: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
+	9,  // 58: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
+	11, // 59: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
+	13, // 60: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
+	15, // 61: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
+	17, // 62: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
+	19, // 63: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
+	28, // 64: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
+	52, // 65: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
+	53, // 66: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
+	54, // 67: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
+	55, // 68: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
+	33, // 69: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
+	35, // 70: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
+	37, // 71: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
+	39, // 72: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
+	21, // 73: wasmatrix.v1.DataService.CompareDatabases:output_type -> wasmatrix.v1.CompareDatabasesResponse
+	25, // 74: wasmatrix.v1.DataService.RestoreBuckets:output_type -> wasmatrix.v1.RestoreBucketsResponse
+	56, // [56:75] is the sub-list for method output_type
+	37, // [37:56] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_data_proto_init() }
@@ -2733,7 +3300,7 @@ func file_wasmatrix_v1_data_proto_init() {
 	file_wasmatrix_v1_module_proto_init()
 	file_wasmatrix_v1_operator_proto_init()
 	file_wasmatrix_v1_queue_proto_init()
-	file_wasmatrix_v1_data_proto_msgTypes[33].OneofWrappers = []any{
+	file_wasmatrix_v1_data_proto_msgTypes[40].OneofWrappers = []any{
 		(*SnapshotPart_Metadata)(nil),
 		(*SnapshotPart_Keys)(nil),
 		(*SnapshotPart_Database)(nil),
@@ -2750,7 +3317,7 @@ func file_wasmatrix_v1_data_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_data_proto_rawDesc), len(file_wasmatrix_v1_data_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   34,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -36,6 +36,8 @@ const (
 	DataService_CheckBuckets_FullMethodName     = "/wasmatrix.v1.DataService/CheckBuckets"
 	DataService_RestoreKeys_FullMethodName      = "/wasmatrix.v1.DataService/RestoreKeys"
 	DataService_OpenDatabases_FullMethodName    = "/wasmatrix.v1.DataService/OpenDatabases"
+	DataService_CompareDatabases_FullMethodName = "/wasmatrix.v1.DataService/CompareDatabases"
+	DataService_RestoreBuckets_FullMethodName   = "/wasmatrix.v1.DataService/RestoreBuckets"
 )
 
 // DataServiceClient is the client API for DataService service.
@@ -83,6 +85,11 @@ type DataServiceClient interface {
 	RestoreKeys(ctx context.Context, in *RestoreKeysRequest, opts ...grpc.CallOption) (*RestoreKeysResponse, error)
 	// OpenDatabases describes a provider of databases, and founds the Raft group that it needs.
 	OpenDatabases(ctx context.Context, in *OpenDatabasesRequest, opts ...grpc.CallOption) (*OpenDatabasesResponse, error)
+	// CompareDatabases describes replicated databases now and at an earlier time.
+	CompareDatabases(ctx context.Context, in *CompareDatabasesRequest, opts ...grpc.CallOption) (*CompareDatabasesResponse, error)
+	// RestoreBuckets gives an app the replicated keys and blobs that an app had at a time. It copies
+	// no contents of blobs. It is not one step, and can be repeated.
+	RestoreBuckets(ctx context.Context, in *RestoreBucketsRequest, opts ...grpc.CallOption) (*RestoreBucketsResponse, error)
 }
 
 type dataServiceClient struct {
@@ -287,6 +294,26 @@ func (c *dataServiceClient) OpenDatabases(ctx context.Context, in *OpenDatabases
 	return out, nil
 }
 
+func (c *dataServiceClient) CompareDatabases(ctx context.Context, in *CompareDatabasesRequest, opts ...grpc.CallOption) (*CompareDatabasesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CompareDatabasesResponse)
+	err := c.cc.Invoke(ctx, DataService_CompareDatabases_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *dataServiceClient) RestoreBuckets(ctx context.Context, in *RestoreBucketsRequest, opts ...grpc.CallOption) (*RestoreBucketsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RestoreBucketsResponse)
+	err := c.cc.Invoke(ctx, DataService_RestoreBuckets_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // DataServiceServer is the server API for DataService service.
 // All implementations must embed UnimplementedDataServiceServer
 // for forward compatibility.
@@ -332,6 +359,11 @@ type DataServiceServer interface {
 	RestoreKeys(context.Context, *RestoreKeysRequest) (*RestoreKeysResponse, error)
 	// OpenDatabases describes a provider of databases, and founds the Raft group that it needs.
 	OpenDatabases(context.Context, *OpenDatabasesRequest) (*OpenDatabasesResponse, error)
+	// CompareDatabases describes replicated databases now and at an earlier time.
+	CompareDatabases(context.Context, *CompareDatabasesRequest) (*CompareDatabasesResponse, error)
+	// RestoreBuckets gives an app the replicated keys and blobs that an app had at a time. It copies
+	// no contents of blobs. It is not one step, and can be repeated.
+	RestoreBuckets(context.Context, *RestoreBucketsRequest) (*RestoreBucketsResponse, error)
 	mustEmbedUnimplementedDataServiceServer()
 }
 
@@ -392,6 +424,12 @@ func (UnimplementedDataServiceServer) RestoreKeys(context.Context, *RestoreKeysR
 }
 func (UnimplementedDataServiceServer) OpenDatabases(context.Context, *OpenDatabasesRequest) (*OpenDatabasesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method OpenDatabases not implemented")
+}
+func (UnimplementedDataServiceServer) CompareDatabases(context.Context, *CompareDatabasesRequest) (*CompareDatabasesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CompareDatabases not implemented")
+}
+func (UnimplementedDataServiceServer) RestoreBuckets(context.Context, *RestoreBucketsRequest) (*RestoreBucketsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RestoreBuckets not implemented")
 }
 func (UnimplementedDataServiceServer) mustEmbedUnimplementedDataServiceServer() {}
 func (UnimplementedDataServiceServer) testEmbeddedByValue()                     {}
@@ -684,6 +722,42 @@ func _DataService_OpenDatabases_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DataService_CompareDatabases_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CompareDatabasesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DataServiceServer).CompareDatabases(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DataService_CompareDatabases_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DataServiceServer).CompareDatabases(ctx, req.(*CompareDatabasesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DataService_RestoreBuckets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RestoreBucketsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DataServiceServer).RestoreBuckets(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DataService_RestoreBuckets_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DataServiceServer).RestoreBuckets(ctx, req.(*RestoreBucketsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // DataService_ServiceDesc is the grpc.ServiceDesc for DataService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -742,6 +816,14 @@ var DataService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "OpenDatabases",
 			Handler:    _DataService_OpenDatabases_Handler,
+		},
+		{
+			MethodName: "CompareDatabases",
+			Handler:    _DataService_CompareDatabases_Handler,
+		},
+		{
+			MethodName: "RestoreBuckets",
+			Handler:    _DataService_RestoreBuckets_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

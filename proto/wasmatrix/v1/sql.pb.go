@@ -35,6 +35,10 @@ const (
 	CopyRequest_KIND_BLOCKS CopyRequest_Kind = 3
 	// The newest segment of the history between the entries after and index.
 	CopyRequest_KIND_HISTORY CopyRequest_Kind = 4
+	// The sums and the state of a replica that is behind the snapshot at index.
+	CopyRequest_KIND_FILES CopyRequest_Kind = 5
+	// The hashes of some blocks of one database, from the number after on.
+	CopyRequest_KIND_HASHES CopyRequest_Kind = 6
 )
 
 // Enum value maps for CopyRequest_Kind.
@@ -45,6 +49,8 @@ var (
 		2: "KIND_CHECKSUMS",
 		3: "KIND_BLOCKS",
 		4: "KIND_HISTORY",
+		5: "KIND_FILES",
+		6: "KIND_HASHES",
 	}
 	CopyRequest_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -52,6 +58,8 @@ var (
 		"KIND_CHECKSUMS":   2,
 		"KIND_BLOCKS":      3,
 		"KIND_HISTORY":     4,
+		"KIND_FILES":       5,
+		"KIND_HASHES":      6,
 	}
 )
 
@@ -946,7 +954,9 @@ type DatabaseManifest struct {
 	// There were earlier calls.
 	CallsForgotten bool `protobuf:"varint,9,opt,name=calls_forgotten,json=callsForgotten,proto3" json:"calls_forgotten,omitempty"`
 	// The last DatabaseEntry up to the index; 0 if it is not known.
-	Applied       uint64 `protobuf:"varint,10,opt,name=applied,proto3" json:"applied,omitempty"`
+	Applied uint64 `protobuf:"varint,10,opt,name=applied,proto3" json:"applied,omitempty"`
+	// Only in a transfer that has just the blocks that differ: the state in the receiver's CopyResponse.
+	Patches       string `protobuf:"bytes,11,opt,name=patches,proto3" json:"patches,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1049,6 +1059,13 @@ func (x *DatabaseManifest) GetApplied() uint64 {
 		return x.Applied
 	}
 	return 0
+}
+
+func (x *DatabaseManifest) GetPatches() string {
+	if x != nil {
+		return x.Patches
+	}
+	return ""
 }
 
 // StoredDatabase is a database in a manifest.
@@ -1174,7 +1191,10 @@ type StoredFile struct {
 	// The CRC-32C of each block at the manifest's index, as 4 big-endian bytes. 0 is stored as 1, and
 	// means that the checksum isn't known. In a staged file, each checksum follows the number of its
 	// block. Data format 2 has none.
-	Checksums     []byte `protobuf:"bytes,3,opt,name=checksums,proto3" json:"checksums,omitempty"`
+	Checksums []byte `protobuf:"bytes,3,opt,name=checksums,proto3" json:"checksums,omitempty"`
+	// Only in such a transfer: a bit for each block that is sent, from the lowest bit on. The receiver
+	// has the others. Empty if it gets a new file.
+	Sent          []byte `protobuf:"bytes,4,opt,name=sent,proto3" json:"sent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1226,6 +1246,13 @@ func (x *StoredFile) GetSize() int64 {
 func (x *StoredFile) GetChecksums() []byte {
 	if x != nil {
 		return x.Checksums
+	}
+	return nil
+}
+
+func (x *StoredFile) GetSent() []byte {
+	if x != nil {
+		return x.Sent
 	}
 	return nil
 }
@@ -1333,7 +1360,10 @@ type CopyResponse struct {
 	// The wanted blocks that are damaged here, too. Blocks in neither list have other content here.
 	Damaged []uint32 `protobuf:"varint,7,rep,packed,name=damaged,proto3" json:"damaged,omitempty"`
 	// A segment of the history as it is stored; empty if this replica has none in the range.
-	History       []byte `protobuf:"bytes,8,opt,name=history,proto3" json:"history,omitempty"`
+	History []byte `protobuf:"bytes,8,opt,name=history,proto3" json:"history,omitempty"`
+	// Changes whenever the files do.
+	State         string   `protobuf:"bytes,9,opt,name=state,proto3" json:"state,omitempty"`
+	Hashes        []uint64 `protobuf:"fixed64,10,rep,packed,name=hashes,proto3" json:"hashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1424,12 +1454,28 @@ func (x *CopyResponse) GetHistory() []byte {
 	return nil
 }
 
+func (x *CopyResponse) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *CopyResponse) GetHashes() []uint64 {
+	if x != nil {
+		return x.Hashes
+	}
+	return nil
+}
+
 // DatabaseSum is the sum of the checksums of a database's blocks.
 type DatabaseSum struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ProviderId    string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Sum           uint64                 `protobuf:"fixed64,3,opt,name=sum,proto3" json:"sum,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	ProviderId string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Name       string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Sum        uint64                 `protobuf:"fixed64,3,opt,name=sum,proto3" json:"sum,omitempty"`
+	// Only for KIND_FILES.
+	Transactions  uint64 `protobuf:"varint,4,opt,name=transactions,proto3" json:"transactions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1481,6 +1527,13 @@ func (x *DatabaseSum) GetName() string {
 func (x *DatabaseSum) GetSum() uint64 {
 	if x != nil {
 		return x.Sum
+	}
+	return 0
+}
+
+func (x *DatabaseSum) GetTransactions() uint64 {
+	if x != nil {
+		return x.Transactions
 	}
 	return 0
 }
@@ -1658,7 +1711,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\aoutcome\x18\x02 \x01(\fR\aoutcome\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
-	"incomplete\"\xf3\x02\n" +
+	"incomplete\"\x8d\x03\n" +
 	"\x10DatabaseManifest\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12$\n" +
@@ -1670,7 +1723,8 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x05calls\x18\b \x03(\v2\x1b.wasmatrix.v1.CommittedCallR\x05calls\x12'\n" +
 	"\x0fcalls_forgotten\x18\t \x01(\bR\x0ecallsForgotten\x12\x18\n" +
 	"\aapplied\x18\n" +
-	" \x01(\x04R\aapplied\"\xba\x02\n" +
+	" \x01(\x04R\aapplied\x12\x18\n" +
+	"\apatches\x18\v \x01(\tR\apatches\"\xba\x02\n" +
 	"\x0eStoredDatabase\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x12\n" +
@@ -1682,12 +1736,13 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"stagedTerm\x12\x16\n" +
 	"\x06damage\x18\a \x01(\tR\x06damage\x12\x1a\n" +
 	"\bdisputed\x18\b \x03(\rR\bdisputed\x12\x14\n" +
-	"\x05owner\x18\t \x01(\tR\x05owner\"R\n" +
+	"\x05owner\x18\t \x01(\tR\x05owner\"f\n" +
 	"\n" +
 	"StoredFile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x1c\n" +
-	"\tchecksums\x18\x03 \x01(\fR\tchecksums\"\x80\x03\n" +
+	"\tchecksums\x18\x03 \x01(\fR\tchecksums\x12\x12\n" +
+	"\x04sent\x18\x04 \x01(\fR\x04sent\"\xa2\x03\n" +
 	"\vCopyRequest\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.wasmatrix.v1.CopyRequest.KindR\x04kind\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1f\n" +
@@ -1698,13 +1753,16 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x05after\x18\x06 \x01(\x04R\x05after\x1a9\n" +
 	"\vBlocksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\aR\x05value:\x028\x01\"b\n" +
+	"\x05value\x18\x02 \x01(\aR\x05value:\x028\x01\"\x83\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tKIND_SUMS\x10\x01\x12\x12\n" +
 	"\x0eKIND_CHECKSUMS\x10\x02\x12\x0f\n" +
 	"\vKIND_BLOCKS\x10\x03\x12\x10\n" +
-	"\fKIND_HISTORY\x10\x04\"\xd3\x02\n" +
+	"\fKIND_HISTORY\x10\x04\x12\x0e\n" +
+	"\n" +
+	"KIND_FILES\x10\x05\x12\x0f\n" +
+	"\vKIND_HASHES\x10\x06\"\x81\x03\n" +
 	"\fCopyResponse\x12\x18\n" +
 	"\afailure\x18\x01 \x01(\tR\afailure\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12-\n" +
@@ -1713,15 +1771,19 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\tchecksums\x18\x05 \x01(\fR\tchecksums\x12>\n" +
 	"\x06blocks\x18\x06 \x03(\v2&.wasmatrix.v1.CopyResponse.BlocksEntryR\x06blocks\x12\x18\n" +
 	"\adamaged\x18\a \x03(\rR\adamaged\x12\x1d\n" +
-	"\ahistory\x18\b \x01(\fB\x03\x80\x01\x01R\ahistory\x1a9\n" +
+	"\ahistory\x18\b \x01(\fB\x03\x80\x01\x01R\ahistory\x12\x14\n" +
+	"\x05state\x18\t \x01(\tR\x05state\x12\x16\n" +
+	"\x06hashes\x18\n" +
+	" \x03(\x06R\x06hashes\x1a9\n" +
 	"\vBlocksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"T\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"x\n" +
 	"\vDatabaseSum\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
-	"\x03sum\x18\x03 \x01(\x06R\x03sum\"\xee\x02\n" +
+	"\x03sum\x18\x03 \x01(\x06R\x03sum\x12\"\n" +
+	"\ftransactions\x18\x04 \x01(\x04R\ftransactions\"\xee\x02\n" +
 	"\fLeaseMessage\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.wasmatrix.v1.LeaseMessage.KindR\x04kind\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +

@@ -2411,6 +2411,8 @@ type NodeLoad struct {
 	UdpSilentIds []string `protobuf:"bytes,16,rep,name=udp_silent_ids,json=udpSilentIds,proto3" json:"udp_silent_ids,omitempty"`
 	// In the last minute, HTTP requests have failed or waited long because their guests lacked memory.
 	ShortOfMemory bool `protobuf:"varint,17,opt,name=short_of_memory,json=shortOfMemory,proto3" json:"short_of_memory,omitempty"`
+	// Not set by data formats up to 3.
+	Disk          *DiskBudget `protobuf:"bytes,18,opt,name=disk,proto3" json:"disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2562,6 +2564,13 @@ func (x *NodeLoad) GetShortOfMemory() bool {
 		return x.ShortOfMemory
 	}
 	return false
+}
+
+func (x *NodeLoad) GetDisk() *DiskBudget {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
 }
 
 // RouteRequests counts the HTTP requests that one node has received for one route.
@@ -2859,7 +2868,8 @@ type NodeVitals struct {
 	// The ids of live nodes that don't answer this one over UDP; only some if there are many.
 	UdpSilentIds []string `protobuf:"bytes,12,rep,name=udp_silent_ids,json=udpSilentIds,proto3" json:"udp_silent_ids,omitempty"`
 	// As in NodeLoad.
-	ShortOfMemory bool `protobuf:"varint,13,opt,name=short_of_memory,json=shortOfMemory,proto3" json:"short_of_memory,omitempty"`
+	ShortOfMemory bool        `protobuf:"varint,13,opt,name=short_of_memory,json=shortOfMemory,proto3" json:"short_of_memory,omitempty"`
+	Disk          *DiskBudget `protobuf:"bytes,14,opt,name=disk,proto3" json:"disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2983,6 +2993,13 @@ func (x *NodeVitals) GetShortOfMemory() bool {
 		return x.ShortOfMemory
 	}
 	return false
+}
+
+func (x *NodeVitals) GetDisk() *DiskBudget {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
 }
 
 // Provider is a capability provider in the cluster's metadata.
@@ -3171,6 +3188,103 @@ func (x *Fence) GetVoterIds() []string {
 		return x.VoterIds
 	}
 	return nil
+}
+
+// DiskBudget says what takes the disk of a node, in bytes.
+type DiskBudget struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Size  int64                  `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
+	// All that the fields below don't count, also the files of other programs.
+	Data int64 `protobuf:"varint,2,opt,name=data,proto3" json:"data,omitempty"`
+	// What makes undoing possible. It gives way to data.
+	History int64 `protobuf:"varint,3,opt,name=history,proto3" json:"history,omitempty"`
+	Modules int64 `protobuf:"varint,4,opt,name=modules,proto3" json:"modules,omitempty"`
+	// What is left of the room to recover, and what is free beside that.
+	Reserve int64 `protobuf:"varint,5,opt,name=reserve,proto3" json:"reserve,omitempty"`
+	Free    int64 `protobuf:"varint,6,opt,name=free,proto3" json:"free,omitempty"`
+	// What the node can't promise for much longer; empty for nothing.
+	Warning       string `protobuf:"bytes,7,opt,name=warning,proto3" json:"warning,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskBudget) Reset() {
+	*x = DiskBudget{}
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskBudget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskBudget) ProtoMessage() {}
+
+func (x *DiskBudget) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskBudget.ProtoReflect.Descriptor instead.
+func (*DiskBudget) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *DiskBudget) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *DiskBudget) GetData() int64 {
+	if x != nil {
+		return x.Data
+	}
+	return 0
+}
+
+func (x *DiskBudget) GetHistory() int64 {
+	if x != nil {
+		return x.History
+	}
+	return 0
+}
+
+func (x *DiskBudget) GetModules() int64 {
+	if x != nil {
+		return x.Modules
+	}
+	return 0
+}
+
+func (x *DiskBudget) GetReserve() int64 {
+	if x != nil {
+		return x.Reserve
+	}
+	return 0
+}
+
+func (x *DiskBudget) GetFree() int64 {
+	if x != nil {
+		return x.Free
+	}
+	return 0
+}
+
+func (x *DiskBudget) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 var File_wasmatrix_v1_types_proto protoreflect.FileDescriptor
@@ -3410,7 +3524,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x12max_cpu_millicores\x18\x03 \x01(\rR\x10maxCpuMillicores\"F\n" +
 	"\fJournalState\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1c\n" +
-	"\trecovered\x18\x02 \x01(\bR\trecovered\"\xec\x05\n" +
+	"\trecovered\x18\x02 \x01(\bR\trecovered\"\x9a\x06\n" +
 	"\bNodeLoad\x12\x1c\n" +
 	"\tinstances\x18\x01 \x01(\rR\tinstances\x124\n" +
 	"\x16committed_memory_bytes\x18\x02 \x01(\x04R\x14committedMemoryBytes\x120\n" +
@@ -3429,7 +3543,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\brequests\x18\x0e \x03(\v2\x1b.wasmatrix.v1.RouteRequestsR\brequests\x12!\n" +
 	"\fdisk_problem\x18\x0f \x01(\tR\vdiskProblem\x12$\n" +
 	"\x0eudp_silent_ids\x18\x10 \x03(\tR\fudpSilentIds\x12&\n" +
-	"\x0fshort_of_memory\x18\x11 \x01(\bR\rshortOfMemory\"\xe7\x01\n" +
+	"\x0fshort_of_memory\x18\x11 \x01(\bR\rshortOfMemory\x12,\n" +
+	"\x04disk\x18\x12 \x01(\v2\x18.wasmatrix.v1.DiskBudgetR\x04disk\"\xe7\x01\n" +
 	"\rRouteRequests\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x16\n" +
 	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12\x18\n" +
@@ -3455,7 +3570,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x16\n" +
 	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12\x18\n" +
-	"\alatency\x18\x03 \x03(\x04R\alatency\"\x95\x04\n" +
+	"\alatency\x18\x03 \x03(\x04R\alatency\"\xc3\x04\n" +
 	"\n" +
 	"NodeVitals\x12$\n" +
 	"\x0ecpu_used_cores\x18\x01 \x01(\x01R\fcpuUsedCores\x12\x1b\n" +
@@ -3471,7 +3586,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	" \x01(\bR\x0ediskNearlyFull\x12!\n" +
 	"\fdisk_problem\x18\v \x01(\tR\vdiskProblem\x12$\n" +
 	"\x0eudp_silent_ids\x18\f \x03(\tR\fudpSilentIds\x12&\n" +
-	"\x0fshort_of_memory\x18\r \x01(\bR\rshortOfMemory\"\xd4\x03\n" +
+	"\x0fshort_of_memory\x18\r \x01(\bR\rshortOfMemory\x12,\n" +
+	"\x04disk\x18\x0e \x01(\v2\x18.wasmatrix.v1.DiskBudgetR\x04disk\"\xd4\x03\n" +
 	"\bProvider\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12#\n" +
@@ -3495,7 +3611,16 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"leaderAddr\x12\x1d\n" +
 	"\n" +
 	"node_epoch\x18\x04 \x01(\x04R\tnodeEpoch\x12\x1b\n" +
-	"\tvoter_ids\x18\x05 \x03(\tR\bvoterIds*\xfd\x01\n" +
+	"\tvoter_ids\x18\x05 \x03(\tR\bvoterIds\"\xb0\x01\n" +
+	"\n" +
+	"DiskBudget\x12\x12\n" +
+	"\x04size\x18\x01 \x01(\x03R\x04size\x12\x12\n" +
+	"\x04data\x18\x02 \x01(\x03R\x04data\x12\x18\n" +
+	"\ahistory\x18\x03 \x01(\x03R\ahistory\x12\x18\n" +
+	"\amodules\x18\x04 \x01(\x03R\amodules\x12\x18\n" +
+	"\areserve\x18\x05 \x01(\x03R\areserve\x12\x12\n" +
+	"\x04free\x18\x06 \x01(\x03R\x04free\x12\x18\n" +
+	"\awarning\x18\a \x01(\tR\awarning*\xfd\x01\n" +
 	"\x0eInstanceStatus\x12\x1f\n" +
 	"\x1bINSTANCE_STATUS_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18INSTANCE_STATUS_STARTING\x10\x01\x12\x1b\n" +
@@ -3554,7 +3679,7 @@ func file_wasmatrix_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_wasmatrix_v1_types_proto_goTypes = []any{
 	(InstanceStatus)(0),           // 0: wasmatrix.v1.InstanceStatus
 	(PolicyType)(0),               // 1: wasmatrix.v1.PolicyType
@@ -3588,83 +3713,86 @@ var file_wasmatrix_v1_types_proto_goTypes = []any{
 	(*NodeVitals)(nil),            // 29: wasmatrix.v1.NodeVitals
 	(*Provider)(nil),              // 30: wasmatrix.v1.Provider
 	(*Fence)(nil),                 // 31: wasmatrix.v1.Fence
-	nil,                           // 32: wasmatrix.v1.InstanceSpec.EnvEntry
-	nil,                           // 33: wasmatrix.v1.InstanceSpec.ConstraintsEntry
-	nil,                           // 34: wasmatrix.v1.InstanceSpec.SecretsEntry
-	nil,                           // 35: wasmatrix.v1.InstanceSpec.HeadersEntry
-	nil,                           // 36: wasmatrix.v1.SecretState.VersionsEntry
-	nil,                           // 37: wasmatrix.v1.SecretState.FailedVersionsEntry
-	nil,                           // 38: wasmatrix.v1.Event.DetailsEntry
-	nil,                           // 39: wasmatrix.v1.Node.LabelsEntry
-	nil,                           // 40: wasmatrix.v1.Provider.ConfigEntry
-	nil,                           // 41: wasmatrix.v1.Provider.ConstraintsEntry
-	(*durationpb.Duration)(nil),   // 42: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 43: google.protobuf.Timestamp
+	(*DiskBudget)(nil),            // 32: wasmatrix.v1.DiskBudget
+	nil,                           // 33: wasmatrix.v1.InstanceSpec.EnvEntry
+	nil,                           // 34: wasmatrix.v1.InstanceSpec.ConstraintsEntry
+	nil,                           // 35: wasmatrix.v1.InstanceSpec.SecretsEntry
+	nil,                           // 36: wasmatrix.v1.InstanceSpec.HeadersEntry
+	nil,                           // 37: wasmatrix.v1.SecretState.VersionsEntry
+	nil,                           // 38: wasmatrix.v1.SecretState.FailedVersionsEntry
+	nil,                           // 39: wasmatrix.v1.Event.DetailsEntry
+	nil,                           // 40: wasmatrix.v1.Node.LabelsEntry
+	nil,                           // 41: wasmatrix.v1.Provider.ConfigEntry
+	nil,                           // 42: wasmatrix.v1.Provider.ConstraintsEntry
+	(*durationpb.Duration)(nil),   // 43: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 44: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_types_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.RestartPolicy.policy_type:type_name -> wasmatrix.v1.PolicyType
-	42, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
-	32, // 2: wasmatrix.v1.InstanceSpec.env:type_name -> wasmatrix.v1.InstanceSpec.EnvEntry
+	43, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
+	33, // 2: wasmatrix.v1.InstanceSpec.env:type_name -> wasmatrix.v1.InstanceSpec.EnvEntry
 	8,  // 3: wasmatrix.v1.InstanceSpec.restart_policy:type_name -> wasmatrix.v1.RestartPolicy
-	33, // 4: wasmatrix.v1.InstanceSpec.constraints:type_name -> wasmatrix.v1.InstanceSpec.ConstraintsEntry
+	34, // 4: wasmatrix.v1.InstanceSpec.constraints:type_name -> wasmatrix.v1.InstanceSpec.ConstraintsEntry
 	2,  // 5: wasmatrix.v1.InstanceSpec.on_partition:type_name -> wasmatrix.v1.OnPartition
 	13, // 6: wasmatrix.v1.InstanceSpec.grants:type_name -> wasmatrix.v1.Grant
-	42, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
+	43, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
 	11, // 8: wasmatrix.v1.InstanceSpec.files:type_name -> wasmatrix.v1.FileMount
 	12, // 9: wasmatrix.v1.InstanceSpec.http:type_name -> wasmatrix.v1.HTTPRoute
 	9,  // 10: wasmatrix.v1.InstanceSpec.previous:type_name -> wasmatrix.v1.InstanceSpec
-	34, // 11: wasmatrix.v1.InstanceSpec.secrets:type_name -> wasmatrix.v1.InstanceSpec.SecretsEntry
-	35, // 12: wasmatrix.v1.InstanceSpec.headers:type_name -> wasmatrix.v1.InstanceSpec.HeadersEntry
+	35, // 11: wasmatrix.v1.InstanceSpec.secrets:type_name -> wasmatrix.v1.InstanceSpec.SecretsEntry
+	36, // 12: wasmatrix.v1.InstanceSpec.headers:type_name -> wasmatrix.v1.InstanceSpec.HeadersEntry
 	10, // 13: wasmatrix.v1.InstanceSpec.origin:type_name -> wasmatrix.v1.Origin
 	9,  // 14: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
 	0,  // 15: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
 	3,  // 16: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
-	43, // 17: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
-	43, // 18: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
-	43, // 19: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
-	43, // 20: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
-	43, // 21: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
+	44, // 17: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
+	44, // 18: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
+	44, // 19: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
+	44, // 20: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
+	44, // 21: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
 	13, // 22: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
 	19, // 23: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
-	42, // 24: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
+	43, // 24: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
 	17, // 25: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
 	16, // 26: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
 	15, // 27: wasmatrix.v1.Instance.proof:type_name -> wasmatrix.v1.Proof
-	36, // 28: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
-	37, // 29: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
-	43, // 30: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
-	43, // 31: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
-	43, // 32: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
-	43, // 33: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
+	37, // 28: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
+	38, // 29: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
+	44, // 30: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
+	44, // 31: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
+	44, // 32: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
+	44, // 33: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
 	4,  // 34: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
 	7,  // 35: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
-	42, // 36: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
+	43, // 36: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
 	19, // 37: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
-	43, // 38: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
-	38, // 39: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
-	39, // 40: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
+	44, // 38: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
+	39, // 39: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
+	40, // 40: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
 	23, // 41: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
 	5,  // 42: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
-	43, // 43: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
-	42, // 44: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
-	42, // 45: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
+	44, // 43: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
+	43, // 44: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
+	43, // 45: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
 	28, // 46: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
-	42, // 47: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
+	43, // 47: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
 	26, // 48: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
-	12, // 49: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
-	27, // 50: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
-	43, // 51: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
-	42, // 52: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
-	42, // 53: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
-	42, // 54: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
-	40, // 55: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
-	6,  // 56: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
-	41, // 57: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
-	58, // [58:58] is the sub-list for method output_type
-	58, // [58:58] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	32, // 49: wasmatrix.v1.NodeLoad.disk:type_name -> wasmatrix.v1.DiskBudget
+	12, // 50: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
+	27, // 51: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
+	44, // 52: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
+	43, // 53: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
+	43, // 54: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
+	43, // 55: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
+	32, // 56: wasmatrix.v1.NodeVitals.disk:type_name -> wasmatrix.v1.DiskBudget
+	41, // 57: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
+	6,  // 58: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
+	42, // 59: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_types_proto_init() }
@@ -3680,7 +3808,7 @@ func file_wasmatrix_v1_types_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_types_proto_rawDesc), len(file_wasmatrix_v1_types_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   34,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
