@@ -82,6 +82,17 @@ func (a *Agent) startResumed() {
 	}
 }
 
+// NamesInApps returns the names of those of some instances that belong to apps, by their ids.
+func (a *Agent) NamesInApps(ids map[string]uint64) map[string]string {
+	names := map[string]string{}
+	for id := range ids {
+		if spec := a.facts.get(id).GetSpec(); spec.GetApp() != "" {
+			names[id] = spec.GetName()
+		}
+	}
+	return names
+}
+
 // Resuming returns the generations of the recovered instances that wait for Resume, by instance ID.
 func (a *Agent) Resuming() map[string]uint64 {
 	a.mu.Lock()

@@ -16,6 +16,7 @@ type Process struct {
 
 	// How much space the disk with the node's data has, if that is little. Otherwise empty.
 	DiskNearlyFull string
+	Disk           *pb.DiskBudget
 	// The ids of live nodes that don't answer this one over UDP.
 	UDPSilent []string
 }
@@ -37,7 +38,7 @@ func (a *Agent) vitals() *pb.NodeLoad {
 		p := a.cfg.Process()
 		m.CpuTime, m.ResidentBytes = durationpb.New(p.CPU), p.Resident
 		m.DiskNearlyFull, m.DiskProblem = p.DiskNearlyFull != "", p.DiskNearlyFull
-		m.UdpSilentIds = p.UDPSilent
+		m.UdpSilentIds, m.Disk = p.UDPSilent, p.Disk
 	}
 	if a.recorder.journal != nil {
 		if trouble := a.recorder.journal.Trouble(); trouble != nil {

@@ -52,9 +52,11 @@ type Release struct {
 	StartedAt  *time.Time `json:"started_at"`
 	EndedAt    *time.Time `json:"ended_at"`
 	// The number of the release that a rollback returns to, or 0.
-	RollbackTo uint32   `json:"rollback_to"`
-	Removal    bool     `json:"removal"`
-	Changes    []Change `json:"changes"`
+	RollbackTo uint32 `json:"rollback_to"`
+	// "pause", "resume" or "repair" if it only stops or starts the instances of that release.
+	Cause   string   `json:"cause,omitempty"`
+	Removal bool     `json:"removal"`
+	Changes []Change `json:"changes"`
 	// Why and where it failed, and which components could not return to what ran before.
 	ErrorCode        string   `json:"error_code"`
 	Error            string   `json:"error"`
@@ -107,6 +109,7 @@ func FromRelease(r *pb.Release) Release {
 		State:      strings.ToLower(strings.TrimPrefix(r.GetState().String(), "UPDATE_STATE_")),
 		DeployedBy: r.GetDeployedBy(), StartedAt: timeOf(r.GetStartedAt()), EndedAt: timeOf(r.GetEndedAt()),
 		RollbackTo: r.GetRollbackTo(), Removal: r.GetRemoval(), Changes: []Change{},
+		Cause:     strings.ToLower(strings.TrimSuffix(strings.TrimPrefix(r.GetCause().String(), "RELEASE_CAUSE_"), "UNSPECIFIED")),
 		ErrorCode: r.GetFailure().GetErrorCode(), Error: r.GetFailure().GetMessage(), FailedComponent: r.GetFailedComponent(),
 		FailedInstanceID: r.GetFailure().GetInstanceId(), NotUndone: append([]string{}, r.GetNotUndone()...),
 		CanceledBy: r.GetCanceledBy(), FailedTasks: map[string]string{},

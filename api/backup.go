@@ -34,7 +34,7 @@ func (b *Backup) Text() string {
 	case b.GoodAt == nil:
 		return "not complete yet"
 	}
-	return (time.Duration(b.AgeSeconds) * time.Second).String() + " old"
+	return (time.Duration(b.AgeSeconds) * time.Second).String() + " old, complete up to " + b.GoodAt.UTC().Format(time.RFC3339)
 }
 
 // Lacks reports whether there is data without a backup, or with one that is more than a minute

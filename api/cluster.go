@@ -84,6 +84,8 @@ type Status struct {
 	Copies []DataCopies `json:"copies"`
 	// Null without a leader.
 	Backup *Backup `json:"backup"`
+	// Those of the live voters, the fullest first.
+	Disks []Disk `json:"disks"`
 }
 
 // Leader identifies the leader.
@@ -130,6 +132,7 @@ func FromStatus(s *pb.GetClusterStatusResponse) Status {
 		Copy:        FromCopy(s.GetCopy()),
 		Copies:      fromDataCopies(s.GetCopies()),
 		Backup:      backup,
+		Disks:       fromDisks(s.GetDisks()),
 	}
 }
 

@@ -12,10 +12,12 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/appdata"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/snapshot"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -23,6 +25,12 @@ import (
 )
 
 func appCommand() *cli.Command {
+	yes := func() cli.Flag {
+		return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "replace or delete data without asking"}
+	}
+	to := func() cli.Flag {
+		return &cli.StringFlag{Name: "to", Usage: "take the data as of this `TIME`, such as 5m, 14:05 or \"before release 12\""}
+	}
 	return &cli.Command{
 		Name:      "app",
 		Usage:     "manage deployed apps",
@@ -60,8 +68,30 @@ func appCommand() *cli.Command {
 			},
 			{
 				Name: "rm", Usage: "stop all components of an app, and delete its releases", ArgsUsage: "APP",
-				Description: "Secrets and the data that the app has stored are kept.",
-				Flags:       client.Flags(), Action: client.Action(client.Interruptible(removeApp)),
+				Description: "Its secrets stay, and without --data also its data. --data also works for an app that is removed already.",
+				Flags:       client.Flags(&cli.BoolFlag{Name: "data", Usage: "also delete its databases, keys, blobs and volumes"}, yes()),
+				Action:      client.Action(removeApp),
+			},
+			{
+				Name: "restore", Usage: "return the databases, keys, blobs and volumes of an app to one moment", ArgsUsage: "APP",
+				Description: "The app is stopped meanwhile. Its code and its secrets stay as they are. The command says what changes\n" +
+					"before it asks, and afterwards how to undo it.",
+				Flags: client.Flags(snapshot.SourceFlags(to(), yes(), snapshot.CompleteFlag(),
+					&cli.StringFlag{Name: "from", Usage: "take the data from the backup at this `URL`, or from a snapshot file"},
+					&cli.BoolFlag{Name: "incomplete", Usage: "accept a backup that lacks blobs or keys of that time"},
+				)...),
+				Action: client.Action(appdata.Restore),
+			},
+			{
+				Name: "clone", Usage: "copy the data of an app for a new one", ArgsUsage: "APP NEW",
+				Description: "The copy is from one moment, and has no waiting jobs, routes and secrets. Its blobs take no further room.\n" +
+					"Deploy an app with the name NEW to use it.",
+				Flags: client.Flags(to()), Action: client.Action(appdata.Clone),
+			},
+			{
+				Name: "erase-history", Usage: "erase deleted and overwritten data of an app from the history", ArgsUsage: "APP",
+				Description: "The present data stays. Afterwards, only a snapshot or a backup has earlier states.",
+				Flags:       client.Flags(yes()), Action: client.Action(appdata.EraseHistory),
 			},
 		},
 	}
@@ -204,11 +234,21 @@ func rollBackApp(ctx context.Context, c *client.Client) error {
 }
 
 func removeApp(ctx context.Context, c *client.Client) error {
+	if c.Bool("data") {
+		return appdata.Remove(ctx, c)
+	}
+	return client.Interruptible(removeInstances)(ctx, c)
+}
+
+func removeInstances(ctx context.Context, c *client.Client) error {
 	app, err := namedApp(ctx, c, 1)
 	if err != nil {
 		return err
 	}
-	return deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app.Name, Removal: true})
+	if err = deploy.Release(ctx, c, &pb.StartReleaseRequest{App: app.Name, Removal: true}); err == nil && !c.IO.JSON {
+		appdata.NoteKept(ctx, c, app.Name)
+	}
+	return err
 }
 
 func cancelRelease(ctx context.Context, c *client.Client) error {

@@ -31,7 +31,8 @@ func backupCommand() *cli.Command {
 				Name: "verify", Usage: "restore a backup into a temporary file, and check it", ArgsUsage: "[URL]",
 				Description: "Fails if something is damaged or missing. Without URL, it takes the running backup, and also compares the\n" +
 					"databases with the cluster's. It needs the key, the credentials of the storage, and room for twice the data.",
-				Flags: client.Flags(snapshot.SourceFlags(snapshot.TimeFlag())...), Action: client.Action(snapshot.Verify),
+				Flags:  client.Flags(snapshot.SourceFlags(snapshot.TimeFlag(), snapshot.CompleteFlag())...),
+				Action: client.Action(snapshot.Verify),
 			},
 			{
 				Name: "stop", Usage: "save the latest changes, and stop the backup", ArgsUsage: " ",

@@ -36,7 +36,7 @@ func snapshotCommand() *cli.Command {
 				Usage:       "check a snapshot file or a backup, and show what it contains",
 				ArgsUsage:   "FILE|URL",
 				Description: "Reads the whole file, and fails if it or one of its databases is damaged or incomplete. It needs no cluster.",
-				Flags:       snapshot.SourceFlags(snapshot.TimeFlag(), flags.Output()),
+				Flags:       snapshot.SourceFlags(snapshot.TimeFlag(), snapshot.CompleteFlag(), flags.Output()),
 				Action:      snapshot.Inspect,
 			},
 			{
@@ -53,7 +53,7 @@ func snapshotCommand() *cli.Command {
 					&cli.BoolFlag{Name: "force", Usage: "restore even if the snapshot is from another cluster"},
 					&cli.BoolFlag{Name: "overwrite", Usage: "also replace databases and buckets that have data; later changes are lost"},
 					metadataOnlyFlag(),
-					snapshot.KeyFlag(), snapshot.EndpointFlag(), snapshot.RegionFlag(), snapshot.TimeFlag(),
+					snapshot.KeyFlag(), snapshot.EndpointFlag(), snapshot.RegionFlag(), snapshot.TimeFlag(), snapshot.CompleteFlag(),
 				),
 				Action: client.Action(snapshot.Restore),
 			},

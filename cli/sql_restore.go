@@ -107,8 +107,9 @@ func restorationOf(ctx context.Context, c *client.Client) (*restoration, error) 
 	return r, err
 }
 
-// confirm asks before the target is replaced by content of a size, as it was at the time.
-func (r *restoration) confirm(ctx context.Context, c *client.Client, size uint64) error {
+// confirm asks before the target is replaced by the content of the time. then is nil unless that
+// is from a file.
+func (r *restoration) confirm(ctx context.Context, c *client.Client, then *pb.DatabaseSummary) error {
 	if r.target != r.name && hasQueues(ctx, c, r.name) {
 		c.IO.Remark("workers of %s would run the jobs that %s had then; to leave them out, restore under a name without workers, "+
 			"and copy that with --dump and --load --without-jobs", r.target, r.name)
@@ -119,7 +120,26 @@ func (r *restoration) confirm(ctx context.Context, c *client.Client, size uint64
 	if c.IO.Interactive() && !c.Bool("yes") {
 		c.IO.Remark("%s would become what %s was at %s; --as NAME makes a copy instead", r.target, r.name, output.Moment(&r.at))
 	}
-	return mayDestroy(c, "replace", r.old, size)
+	if r.target == r.name {
+		r.noteEffects(ctx, c, then)
+	}
+	return mayDestroy(c, "replace", r.old, then.GetSizeBytes())
+}
+
+func (r *restoration) noteEffects(ctx context.Context, c *client.Client, then *pb.DatabaseSummary) {
+	req := &pb.CompareDatabasesRequest{ProviderId: r.provider, Database: r.name}
+	if then == nil {
+		req.At = timestamppb.New(r.at)
+	}
+	resp, _ := database.Compare(ctx, c, req) // earlier versions can't tell, and the restore reports other errors
+	for _, d := range resp.GetDatabases() {
+		if then == nil && (!d.GetChanged() || d.GetThen().GetSizeBytes() == 0) {
+			continue
+		}
+		for _, effect := range database.Effects(d.GetNow(), cmp.Or(then, d.GetThen())) {
+			c.IO.Remark("%s", effect)
+		}
+	}
 }
 
 // hasQueues reports whether a database has had jobs, or may have.
@@ -131,7 +151,7 @@ func hasQueues(ctx context.Context, c *client.Client, name string) bool {
 }
 
 func (r *restoration) fromHistory(ctx context.Context, c *client.Client) (resp *pb.RestoreDatabaseResponse, _ error) {
-	if err := r.confirm(ctx, c, 0); err != nil {
+	if err := r.confirm(ctx, c, nil); err != nil {
 		return nil, err
 	}
 	progress := c.IO.Progress()
@@ -162,7 +182,8 @@ func (r *restoration) fromSnapshot(ctx context.Context, c *client.Client) (*pb.R
 	defer saved.Close()
 	size := uint64(saved.Size())
 	r.at = saved.TakenAt
-	if err := r.confirm(ctx, c, size); err != nil {
+	then, _ := restore.Summarize(ctx, saved.SectionReader) // the cluster checks the file, and says what is wrong
+	if err := r.confirm(ctx, c, then); err != nil {
 		return nil, err
 	}
 	resp, err := database.Upload(ctx, c, &pb.LoadDatabaseRequest{

@@ -24,6 +24,9 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 	if err := fact.ValidateApp(next.GetApp(), next.GetComponents()); err != nil {
 		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
+	if h.Paused() && next.GetRollbackTo() == 0 {
+		return rpc.Errorf(rpc.InvalidRequest, "%s", pausedAdvice(h[0]))
+	}
 	own, routed := h.Components(next), a.server.ledger.Routed()
 	if err := scope.Of(ctx).CheckRelease(next, h.Current(), routed); err != nil {
 		return err

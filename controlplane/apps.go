@@ -13,7 +13,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -73,7 +72,7 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 	if other := h.Active(); other != nil {
 		// A request that can't succeed must not end a release. It gets its error when that has ended.
 		switch next, err := a.requested(ctx, h, req); {
-		case err != nil:
+		case err != nil, req.GetPause(), req.GetResume() != "":
 		case l.rollouts.controlOf(other).cramped.Load():
 			if err := a.displace(l, h, next); err != nil {
 				return nil, err
@@ -92,6 +91,10 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 			return &pb.StartReleaseResponse{Busy: u.GetName() + " is being updated"}, nil
 		}
 	}
+	if next.GetCause() != 0 {
+		h.Repeat(next, a.server.apps.records, l.notary.proven, false)
+		return &pb.StartReleaseResponse{Release: release.Shown(next)}, l.rollouts.put(next)
+	}
 	if !h.PlanProven(next, a.server.apps.records, l.notary.proven) {
 		err := a.keepProvenance(l, h.Current(), req.GetProvenance())
 		return &pb.StartReleaseResponse{Release: release.Shown(h.Current()), Unchanged: true}, err
@@ -102,12 +105,8 @@ func (a *appService) StartRelease(ctx context.Context, req *pb.StartReleaseReque
 	if err := a.stageSecrets(l.ctx, req); err != nil {
 		return nil, err
 	}
-	cmd, err := raftfsm.PutRelease(next)
-	if err != nil {
-		return nil, err
-	}
 	// The token is held until the result is known, so that no other release gets the same number.
-	return &pb.StartReleaseResponse{Release: release.Shown(next)}, s.cluster.Apply(l.ctx, cmd)
+	return &pb.StartReleaseResponse{Release: release.Shown(next)}, l.rollouts.put(next)
 }
 
 // keepProvenance records the provenance of a deploy that has changed nothing else.
@@ -116,11 +115,7 @@ func (a *appService) keepProvenance(l *lead, current *pb.Release, provenance *pb
 		return nil
 	}
 	current.Provenance = provenance
-	cmd, err := raftfsm.PutRelease(current)
-	if err != nil {
-		return err
-	}
-	return a.server.cluster.Apply(l.ctx, cmd)
+	return l.rollouts.put(current)
 }
 
 // informed returns the leadership once this leader knows all instances.
@@ -155,6 +150,8 @@ func (a *appService) requested(ctx context.Context, h release.History, req *pb.S
 		return nil, rpc.Errorf(rpc.InvalidRequest, "set only one of components, rollback_to and removal")
 	case proto.Size(req.GetProvenance()) > maxProvenance:
 		return nil, rpc.Errorf(rpc.InvalidRequest, "the bindings, routes and the name of the project exceed %d KiB", maxProvenance>>10)
+	case req.GetPause() || req.GetResume() != "":
+		return next, setCause(h, req, next)
 	case req.GetRemoval():
 		return next, nil
 	case rollback:

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -40,6 +41,9 @@ func (s *Server) RevokeCapability(ctx context.Context, req *pb.RevokeCapabilityR
 	}
 	take := &pb.Grant{CapabilityId: req.GetCapabilityId(), Permissions: req.GetPermissions()}
 	i, err := s.changeGrants(ctx, l, req.GetRef(), &pb.ChangeGrantsRequest{Revoke: []*pb.Grant{take}})
+	if err == nil {
+		err = l.rollouts.note(ctx, []*pb.Instance{i}, release.NoteTaken)
+	}
 	return &pb.RevokeCapabilityResponse{Instance: i}, err
 }
 

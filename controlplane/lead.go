@@ -97,6 +97,7 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	g.Go(l.providers.keepProviders)
 	g.Go(l.rollouts.run)
 	g.Go(l.rollouts.followTasks)
+	g.Go(l.rollouts.repair)
 	g.Go(func() { l.router.keepRoutes(l.replacer.finishUpdates) })
 	g.Go(l.providers.foundReplicasForAutoTLS)
 	select {

@@ -97,13 +97,16 @@ func (s *Server) GetClusterStatus(ctx context.Context, _ *pb.GetClusterStatusReq
 		ClusterId: s.cluster.ClusterID(), ClusterName: s.fsm.ClusterName(), Term: s.cluster.Term(),
 		Recovering: from.recovering(), MissingNodes: s.missingFrom(from),
 		Members: map[string]uint32{}, Instances: from.counts(), Version: s.cfg.Version,
-		Warnings: s.warnings(members), Copy: from.copy,
+		Warnings: s.warnings(members), Copy: from.copy, Disks: map[string]*pb.DiskBudget{},
 	}
 	if from.lead != nil {
 		resp.LeaderId, resp.LeaderName, resp.Term = s.cfg.NodeID, s.cfg.NodeName, from.lead.fence.GetTerm()
 	}
 	for _, m := range members {
 		resp.Members[m.GetState()]++
+		if disk := m.GetVitals().GetDisk(); disk != nil && m.GetRole() != "agent" && m.GetState() == "alive" {
+			resp.Disks[m.GetName()] = disk
+		}
 	}
 	for _, m := range s.vacancy.allVoters() {
 		resp.Voters = append(resp.Voters, m.Name)

@@ -90,6 +90,7 @@ func (s *Server) RegisterNode(ctx context.Context, req *pb.RegisterNodeRequest) 
 	if err != nil {
 		return nil, err
 	}
+	superseded = append(superseded, s.apps.madeUpFor(req.GetResumingNames())...)
 	if err := l.registrar.learnUnknown(ctx, known, req.GetResuming()); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -63,7 +64,7 @@ func (r *releaseRollout) Fail(component string, why *pb.StartFailure) (undo bool
 		r.release.CanceledBy, r.release.SupersededBy, component, why = how.by, how.next, "", r.control.failure()
 	}
 	release.Fail(r.release, component, why, r.apps.records)
-	if r.release.GetRemoval() { // what it has stopped stays stopped
+	if cause := r.release.GetCause(); r.release.GetRemoval() || cause == release.Resume || cause == release.Repair {
 		return false
 	}
 	if store(r.term, r.log, raftfsm.PutRelease, r.release) {
@@ -93,10 +94,14 @@ func (r *releaseRollout) End(state pb.UpdateState, notUndone map[string]*pb.Star
 		rel.NotUndone = append(rel.NotUndone, component)
 	}
 	rel.State, rel.EndedAt, rel.ModuleNodeIds = state, timestamppb.Now(), nil
-	for _, c := range rel.GetChanges() {
-		c.SpecBefore = nil
+	if release.Pauses(rel) {
+		rel.PausedAt = cmp.Or(rel.GetPausedAt(), timestamppb.New(r.historyTime()))
+	} else {
+		for _, c := range rel.GetChanges() {
+			c.SpecBefore = nil
+		}
 	}
-	event := "app.deployed"
+	event := cmp.Or(causeEvents[rel.GetCause()], "app.deployed")
 	if state == pb.UpdateState_UPDATE_STATE_FAILED {
 		event = "app.failed"
 	} else {
@@ -104,6 +109,9 @@ func (r *releaseRollout) End(state pb.UpdateState, notUndone map[string]*pb.Star
 	}
 	if r.drop(history.Expired()) && store(r.term, r.log, raftfsm.PutRelease, rel) {
 		r.announce(event)
+	}
+	if rel.GetCause() != 0 {
+		r.router.again()
 	}
 	if len(rel.GetTasks()) > 0 {
 		wake.Up(r.moreTasks)
@@ -209,7 +217,7 @@ func (r *releaseRollout) stop(instances []*pb.Instance) error {
 		defer r.router.withhold(instances)()
 		r.router.sendRoutes(ctx) // nodes that miss it try another instance
 	}
-	if r.release.GetRemoval() && fact.IsWorker(instances[0].GetSpec()) { // jobs may take minutes
+	if (r.release.GetRemoval() || release.Pauses(r.release)) && fact.IsWorker(instances[0].GetSpec()) { // jobs may take minutes
 		return r.stopper.stopNow(ctx, instances, 0)
 	}
 	return r.stopper.stopNow(ctx, instances, requestsWithin)

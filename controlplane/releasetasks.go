@@ -23,7 +23,7 @@ const (
 func (ro *rollouts) awaits(r *pb.Release) func(*pb.Instance) bool {
 	c, began := ro.controlOf(r), r.GetStartedAt().AsTime()
 	return func(i *pb.Instance) bool {
-		if how := c.canceled(); r.GetRemoval() || how != nil && how.next == "" {
+		if how := c.canceled(); r.GetRemoval() || release.Pauses(r) || how != nil && how.next == "" {
 			return false
 		}
 		limited := i.GetSpec().GetRunTimeout().AsDuration() > 0 && i.GetStartedAt().AsTime().Before(began.Add(workWithin))

@@ -48,7 +48,8 @@ type rollouts struct {
 	starter  *starter
 	stopper  *stopper
 
-	moreTasks chan struct{} // has a token when a release has left tasks running
+	historyTime func() time.Time
+	moreTasks   chan struct{} // has a token when a release has left tasks running
 
 	mu       sync.Mutex                 // guards controls
 	controls map[string]*releaseControl // by the id of the release
@@ -86,6 +87,26 @@ func (ro *rollouts) MayDecide() bool { return ro.recovery.mayDecide() }
 func (ro *rollouts) Preparing(starting []*pb.Instance) bool {
 	i, _ := ro.apps.preparing(ro.term.ctx, starting)
 	return i != nil
+}
+
+// exclusively calls do while nobody else begins a rollout, or changes a release that has ended.
+func (ro *rollouts) exclusively(ctx context.Context, do func() error) error {
+	select {
+	case ro.updating <- struct{}{}:
+		defer func() { <-ro.updating }()
+		return do()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// put tries once to store a release.
+func (ro *rollouts) put(r *pb.Release) error {
+	cmd, err := raftfsm.PutRelease(r)
+	if err != nil {
+		return err
+	}
+	return ro.cluster.Apply(ro.term.ctx, cmd)
 }
 
 // store applies the command that put returns for an update or a release, and retries until that

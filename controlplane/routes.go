@@ -197,7 +197,7 @@ func (d *directory) routes(routed []*pb.Instance) []*pb.Route {
 	for _, r := range all {
 		r.Maintenance = inMaintenance(d.fsm, apps[r.GetName()])
 	}
-	return all
+	return withPausedRoutes(all, d.fsm.NewestReleases())
 }
 
 // routesOf derives the HTTP routes from records, sorted by host and path. If several names claim a

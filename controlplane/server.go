@@ -56,6 +56,8 @@ type Config struct {
 	Standbys func() []string
 	// Restoring returns an error while a new cluster is still getting its data from a snapshot.
 	Restoring func() error
+	// HistoryTime is the clock of the histories of data. Default: that of this node.
+	HistoryTime func() time.Time
 	// DataCopies returns how many good copies the data has, and warnings about that; nil for nothing.
 	DataCopies func() ([]*pb.DataCopies, []string)
 	Log        *slog.Logger
@@ -69,6 +71,9 @@ func (c Config) withDefaults() Config {
 	c.RecoveryWindow = cmp.Or(c.RecoveryWindow, 2*time.Second)
 	c.NodeLossGrace = cmp.Or(c.NodeLossGrace, 2*time.Second)
 	c.ModuleRound = cmp.Or(c.ModuleRound, 10*time.Second)
+	if c.HistoryTime == nil {
+		c.HistoryTime = time.Now
+	}
 	if c.Restoring == nil {
 		c.Restoring = func() error { return nil }
 	}

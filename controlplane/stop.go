@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -21,6 +22,13 @@ import (
 // returns. The response has a note about that.
 func (s *Server) StopInstance(ctx context.Context, req *pb.StopInstanceRequest) (*pb.StopInstanceResponse, error) {
 	l, err := s.leading()
+	if err != nil {
+		return nil, err
+	}
+	wanted, err := l.stopper.resolveRefs(ctx, req.GetRefs())
+	if err == nil {
+		err = l.rollouts.note(ctx, wanted, release.NoteStop)
+	}
 	if err != nil {
 		return nil, err
 	}

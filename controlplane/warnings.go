@@ -40,6 +40,7 @@ func (s *Server) warnings(members []*pb.Member) (all []string) {
 		all, proofs = append(all, l.mover.warnings()...), l.notary.warnings()
 	}
 	_, copies := s.cfg.DataCopies()
+	all = append(all, pausedApps(s.fsm.NewestReleases())...)
 	return slices.Concat(all, copies, fullDisks(members), shortOfMemory(members), warnings(members), proofs, s.autoTLSWarnings())
 }
 
@@ -57,9 +58,13 @@ func (s *Server) stuck(members []*pb.Member) (names []string) {
 // fullDisks names the voters that soon can't keep their copies current.
 func fullDisks(members []*pb.Member) (all []string) {
 	for _, m := range members {
-		if m.GetRole() != "agent" && m.GetVitals().GetDiskNearlyFull() && m.GetState() != "dead" && m.GetState() != "left" {
+		switch v := m.GetVitals(); {
+		case m.GetRole() == "agent", m.GetState() == "dead", m.GetState() == "left":
+		case v.GetDiskNearlyFull():
 			all = append(all, fmt.Sprintf("the disk of voter %s is nearly full, "+
 				"and guests can store data only while most voters have space: free some in its data directory", m.GetName()))
+		case v.GetDisk().GetWarning() != "":
+			all = append(all, fmt.Sprintf("the disk of voter %s %s; delete data, or enlarge it", m.GetName(), v.GetDisk().GetWarning()))
 		}
 	}
 	return all

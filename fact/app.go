@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -29,6 +30,15 @@ const PrivateSubjects = "private-subjects"
 const AppNamePattern = `^[a-zA-Z0-9]([a-zA-Z0-9_-]{0,29}[a-zA-Z0-9])?$`
 
 var appNamePattern = regexp.MustCompile(AppNamePattern)
+
+// AppData is what nodes list among their capabilities if they can restore and erase the data of apps.
+const AppData = "app-data"
+
+// NamedAfter reports whether a database or a bucket has the name APP or APP.NAME.
+func NamedAfter(app, name string) bool {
+	rest, ok := strings.CutPrefix(name, app)
+	return ok && app != "" && (rest == "" || rest[0] == '.')
+}
 
 // ComponentName returns the name of the instances of an app's component.
 func ComponentName(app, component string) string { return app + "." + component }

@@ -9,6 +9,7 @@ import (
 	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/operator/backup"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -24,7 +25,7 @@ func (n *node) openBackups(context.Context) error {
 			Databases: from.databases, Module: from.module, Blob: from.blob, Now: n.replicas.Now, Log: n.cfg.Log,
 		},
 	})
-	n.registration.Capabilities = append(n.registration.Capabilities, backup.Feature)
+	n.registration.Capabilities = append(n.registration.Capabilities, backup.Feature, fact.AppData)
 	return n.metrics.Register(n.backups)
 }
 

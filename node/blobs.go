@@ -10,6 +10,7 @@ import (
 	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/capability/provider"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/operator/disk"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
@@ -17,9 +18,17 @@ import (
 // openBlobs creates the engine of the replicated blobs.
 func (n *node) openBlobs() (err error) {
 	b := blobHolders{n.cluster, n.fsm}
+	room := func(bytes int64) error {
+		err := n.budget.ForBlobs(bytes)
+		if err != nil && n.cfg.snapshotCopy().exists() { // rows may have come after the blobs, and filled the disk further
+			return n.budget.ForRecovery(bytes)
+		}
+		return err
+	}
 	n.blobs, err = blobreplica.New(blobreplica.Config{
 		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, "blobs"), Keys: n.replicas, Peers: n.peers,
-		Node: b.describe, Candidates: b.candidates, Room: n.disks().room, Event: n.damageEvent, Log: n.cfg.Log,
+		Node: b.describe, Candidates: b.candidates, Room: room, Spare: n.budget.Spare(disk.Blobs),
+		Event: n.damageEvent, Log: n.cfg.Log,
 	})
 	if err != nil {
 		return err

@@ -31,6 +31,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/operator"
+	"github.com/wasmatrix/wasmatrix/operator/disk"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -142,9 +143,14 @@ func (n *node) openRuntime(ctx context.Context) (err error) {
 	if n.store, err = modulestore.Open(filepath.Join(dir, "modules")); err != nil {
 		return err
 	}
+	n.budget = disk.New(dir, func() int64 { return n.store.Usage().Bytes })
+	n.store.Room = n.budget.ForRecovery
+	if err := n.metrics.Register(n.budget); err != nil {
+		return err
+	}
 	n.engine, err = runtime.New(ctx, runtime.Config{
 		CacheDir: n.cfg.codeDir(), ScratchDir: filepath.Join(dir, "scratch"),
-		DiskFull:        func() bool { return nearlyFull(dir) },
+		DiskFull:        func() bool { return n.budget.NearlyFull() != "" },
 		RaiseProcessors: n.cfg.RaiseProcessors, Log: n.cfg.Log, Registerer: n.metrics,
 	})
 	return err
@@ -202,10 +208,10 @@ func (n *node) openMessages(context.Context) (err error) {
 // openProviders creates the providers, and the replicated keys, databases and blobs.
 func (n *node) openProviders(context.Context) (err error) {
 	cfg := n.cfg
-	if n.replicas, err = replica.New(n.groupConfig("keys", "keys", n.port.ReplicaStream)); err != nil {
+	if n.replicas, err = replica.New(n.groupConfig("keys", "keys", disk.Keys, n.port.ReplicaStream)); err != nil {
 		return err
 	}
-	if n.databases, err = sqlreplica.New(n.groupConfig("databases", "rows", n.port.DatabaseStream)); err != nil {
+	if n.databases, err = sqlreplica.New(n.groupConfig("databases", "rows", disk.Rows, n.port.DatabaseStream)); err != nil {
 		return err
 	}
 	n.databases.Now = n.replicas.Now
@@ -222,16 +228,16 @@ func (n *node) openProviders(context.Context) (err error) {
 }
 
 func (n *node) disks() disks {
-	return disks{n.cfg.DataDir, n.id, n.cluster, func(id string) *pb.NodeVitals { return n.control.Vitals(id) }}
+	return disks{n.budget, n.id, n.cluster, func(id string) *pb.NodeVitals { return n.control.Vitals(id) }}
 }
 
 // groupConfig configures a Raft group with its directory, what guests store in it, and its
 // connections.
-func (n *node) groupConfig(dir, data string, stream func(addr string) *rpc.RaftStream) replica.Config {
+func (n *node) groupConfig(dir, data string, past disk.History, stream func(addr string) *rpc.RaftStream) replica.Config {
 	return replica.Config{
 		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, dir), TimingMultiplier: n.cfg.TimingMultiplier,
 		OpenStream: func() replica.StreamLayer { return n.cluster.Screen(stream(n.addr(n.cfg.RPCPort))) }, Addr: n.rpcAddr,
-		Full: n.disks().votersFull(data), Spare: n.disks().spare, Cramped: n.disks().cramped,
+		Full: n.disks().votersFull(data), Spare: n.budget.Spare(past), Cramped: n.disks().cramped,
 		Missing: func(voters []string) string { return n.control.Missing(voters) }, Event: n.damageEvent,
 		Log: n.cfg.Log, Registerer: n.metrics,
 	}
@@ -268,9 +274,10 @@ func (n *node) openControlPlane(context.Context) (err error) {
 		NodeID: n.id, NodeName: cfg.NodeName, RPCAddr: n.addr(cfg.RPCPort), Version: cfg.Version, Authenticated: n.identity != nil,
 		NodeLossGrace: cfg.NodeLossGrace, CopiesPath: filepath.Join(cfg.DataDir, "copies"),
 		ClaimsPath: filepath.Join(cfg.DataDir, "claims"), Certificates: n.describeCertificates, Backup: n.backups.Status,
-		Warnings:  func() []string { return append(n.stray.warnings(), n.backups.Warnings()...) },
-		Restoring: func() error { return n.operator.Restoring() },
-		Standbys:  n.cluster.Standbys, DataCopies: func() ([]*pb.DataCopies, []string) { return n.operator.Copies() },
+		HistoryTime: n.replicas.Now,
+		Warnings:    func() []string { return append(n.stray.warnings(), n.backups.Warnings()...) },
+		Restoring:   func() error { return n.operator.Restoring() },
+		Standbys:    n.cluster.Standbys, DataCopies: func() ([]*pb.DataCopies, []string) { return n.operator.Copies() },
 		Log: cfg.Log, Registerer: n.metrics, Tracer: n.traces.Tracer(),
 	}, n.cluster, n.fsm, n.peers, n.agent)
 	if len(cfg.Etcd.Endpoints) > 0 {

@@ -3,11 +3,14 @@ package node
 import (
 	"context"
 	"io"
+	"math"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/operator/data"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -19,11 +22,21 @@ func (n *node) dataService() *data.Service {
 		NodeName: n.cfg.NodeName, DataDir: n.cfg.DataDir, Cluster: n.cluster, Control: n.control, Keys: keys{n.replicas},
 		Databases: databases{n.databases}, Blobs: blobs{n.blobs, n.providers}, Providers: n.providers, Peers: n.peers,
 		Log: n.cfg.Log, Queues: n.providers.Queues(),
+		History: data.History{View: n.replicas.View, Link: n.blobs.Link, Fits: n.fitsQuota, Undoable: n.budget.Undoable},
 	}
 	if n.access != nil {
 		cfg.Audit = n.audit.Record
 	}
 	return data.New(cfg)
+}
+
+func (n *node) fitsQuota(provider string, more int64) error {
+	settings, ok := n.providers.Settings(strings.TrimPrefix(provider, capability.BlobNames))
+	if !ok { // nobody can use it
+		return nil
+	}
+	used, _ := n.replicas.Store(provider, settings.Quota).Used("")
+	return capability.Quota{Provider: settings.Quota.Provider, Bucket: math.MaxInt64}.Check(provider, "", used, 0, more)
 }
 
 // databases adapts the Raft group of the databases to that service.
@@ -57,6 +70,9 @@ func (d databases) List(
 	return some, len(found), err
 }
 
+// Time implements [data.Databases].
+func (d databases) Time() time.Time { return d.Now() }
+
 // Load implements [data.Databases].
 func (d databases) Load(
 	ctx context.Context, first *pb.LoadDatabaseRequest, from io.Reader, quota int64,
@@ -80,7 +96,7 @@ func (d databases) Restore(
 	r := sqlreplica.Restore{
 		Provider: req.GetProviderId(), Name: req.GetDatabase(), At: req.GetAt().AsTime(), Target: req.GetTarget(), Quota: quota,
 	}
-	r.Keep = !req.GetReplace()
+	r.Keep, r.Owner = !req.GetReplace(), req.GetOwner()
 	copy(r.ID[:], req.GetCallId())
 	done, err := d.Group.Restore(ctx, r)
 	return &pb.RestoreDatabaseResponse{Kept: done.Kept, SizeBytes: uint64(done.Size), UndoAt: undoAt(done.Undo)}, err

@@ -1,57 +1,21 @@
 package node
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/operator/disk"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Guests can't store more keys or rows unless most voters have more free space than a tenth of
-// their disks, within these limits. Nor can they write more to their files while that is so on
-// their own node. The rest is for the journal, the logs of Raft and snapshots. Their files grow by
-// 16 MiB at a time.
-const (
-	leastReserve = 64 << 20
-	mostReserve  = 1 << 30
-)
-
-// nearlyFull reports whether the disk of a directory has only the reserve left. It is false if the
-// disk's size is unknown.
-func nearlyFull(dir string) bool { return littleSpace(dir) != "" }
-
-// littleSpace returns how much space the disk of a directory has, or "" if that is more than the
-// reserve or unknown.
-func littleSpace(dir string) string {
-	free, size := diskSpace(dir)
-	if size == 0 || free >= diskReserve(size) {
-		return ""
-	}
-	return fmt.Sprintf("only %s of %s are free in %s", humanize.IBytes(free), humanize.IBytes(size), dir)
-}
-
-func diskReserve(size uint64) uint64 { return max(leastReserve, min(mostReserve, size/10)) }
-
 // disks knows how much room this node and the other voters have.
 type disks struct {
-	dir, nodeID string
-	cluster     *cluster.Cluster
-	vitals      func(nodeID string) *pb.NodeVitals
-}
-
-// spare returns how large the history of the databases may be, given its size. It gets a tenth of
-// the disk, and gives way before the disk is nearly full.
-func (d disks) spare(used int64) int64 {
-	free, size := diskSpace(d.dir)
-	if size == 0 {
-		return mostReserve
-	}
-	return max(0, min(int64(size/10), used+int64(free)-2*int64(diskReserve(size))))
+	own     *disk.Budget
+	nodeID  string
+	cluster *cluster.Cluster
+	vitals  func(nodeID string) *pb.NodeVitals
 }
 
 // votersFull returns a function that returns an error unless most voters, which would store the
@@ -86,18 +50,7 @@ func (d disks) votersFull(data string) func() error {
 // seconds.
 func (d disks) cramped(nodeID string) bool {
 	if nodeID == d.nodeID {
-		return nearlyFull(d.dir)
+		return d.own.NearlyFull() != ""
 	}
 	return d.vitals(nodeID).GetDiskNearlyFull()
-}
-
-// room returns an error unless the disk has room for more blobs. They leave twice the reserve, so
-// keys and rows can still be written when blobs can't.
-func (d disks) room(bytes int64) error {
-	free, size := diskSpace(d.dir)
-	if reserve := 2 * diskReserve(size); size > 0 && free < reserve+uint64(max(bytes, 0)) {
-		return fmt.Errorf("its disk has %s free, and blobs must leave %s; delete blobs, or enlarge the disk",
-			humanize.IBytes(free), humanize.IBytes(reserve))
-	}
-	return nil
 }

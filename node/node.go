@@ -29,6 +29,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/logging"
 	"github.com/wasmatrix/wasmatrix/operator"
 	"github.com/wasmatrix/wasmatrix/operator/backup"
+	"github.com/wasmatrix/wasmatrix/operator/disk"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -62,6 +63,7 @@ type node struct {
 	self     pb.ControlPlaneServiceClient // on conn
 	stray    *strayCheck
 	store    *modulestore.Store
+	budget   *disk.Budget
 	engine   *runtime.Engine
 	agent    *agent.Agent
 	fsm      *raftfsm.FSM
@@ -153,7 +155,8 @@ func (n *node) run(ctx context.Context) error {
 	parts.start("backups", n.backups.Run)
 	parts.start("notifier", n.notifier.Run)
 	parts.start("contact", func(ctx context.Context) error { return keepContact(ctx, n.agent, n.self, n.cfg.Log) })
-	parts.start("tidying", func(ctx context.Context) error { return tidy(ctx, n.cfg, n.store, n.engine) })
+	parts.start("tidying", func(ctx context.Context) error { return tidy(ctx, n.cfg, n.store, n.engine, n.budget.ForCode()) })
+	parts.start("histories", histories{n.budget, n.fsm, n.replicas, n.databases, n.blobs, n.cfg.Log}.run)
 	if os.Getenv("GOGC") == "" {
 		allowed := func() uint64 { return allowedGarbage(n.tuned.Load().MaxMemory, n.cfg.snapshotCopy().exists()) }
 		parts.start("garbage collector", func(ctx context.Context) error { return tuneGarbage(ctx, allowed) })

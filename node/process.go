@@ -12,7 +12,8 @@ import (
 // process returns the resource usage of this process.
 func (n *node) process() agent.Process {
 	return agent.Process{
-		CPU: cpuTime(), Resident: resident(), DiskNearlyFull: littleSpace(n.cfg.DataDir), UDPSilent: n.cluster.UDPSilent(),
+		CPU: cpuTime(), Resident: resident(), DiskNearlyFull: n.budget.NearlyFull(), Disk: n.budget.Report(),
+		UDPSilent: n.cluster.UDPSilent(),
 	}
 }
 

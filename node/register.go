@@ -130,6 +130,7 @@ func (n *node) registerOnce(ctx context.Context) (clusterID string, _ error) {
 	}
 	resp, err := n.self.RegisterNode(ctx, &pb.RegisterNodeRequest{
 		Node: node, ClusterId: n.cluster.ClusterID(), Resuming: n.agent.Resuming(), Journal: n.agent.JournalState(),
+		ResumingNames: n.agent.NamesInApps(n.agent.Resuming()),
 	})
 	if err != nil {
 		return "", rpc.FromError(err)

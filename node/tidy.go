@@ -21,16 +21,15 @@ import (
 // node that runs many different modules.
 const (
 	tidyEvery = time.Hour
-	// How long compiled code is kept after its last use, and how many bytes of it. Missing code is
-	// compiled again, which takes 0.75 s for a large Go module.
-	compiledFor  = 30 * 24 * time.Hour
-	compiledMost = 1 << 30
+	// How long compiled code is kept after its last use. Missing code is compiled again, which takes
+	// 0.75 s for a large Go module.
+	compiledFor = 30 * 24 * time.Hour
 	// After this time, a partially written file must be from a process that died.
 	unfinishedFor = time.Hour
 )
 
 // tidy deletes old files at startup and then every hour.
-func tidy(ctx context.Context, cfg Config, store *modulestore.Store, engine *runtime.Engine) error {
+func tidy(ctx context.Context, cfg Config, store *modulestore.Store, engine *runtime.Engine, compiledMost int64) error {
 	for range wake.Every(ctx, tidyEvery) {
 		now := time.Now()
 		err := errors.Join(store.Sweep(now), tidyCompiled(cfg.codeDir(), now, compiledMost))

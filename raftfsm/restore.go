@@ -17,7 +17,7 @@ func (f *FSM) Backup() *pb.Metadata {
 	m := f.Metadata()
 	maps.DeleteFunc(m.GetSettings(), func(key, _ string) bool {
 		return strings.HasPrefix(key, releasePrefix) || strings.HasPrefix(key, stagedPrefix) ||
-			key == settingBootstrap || key == settingBackup
+			key == settingBootstrap || key == settingBackup || key == settingErasures
 	})
 	return m
 }
@@ -30,7 +30,7 @@ func KeepCurrent(now, saved *pb.Metadata) {
 	isMark := func(key, _ string) bool {
 		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix) || strings.HasPrefix(key, releasePrefix) ||
 			strings.HasPrefix(key, removedPrefix) || key == SettingLeastVoters || key == SettingReplicas || key == SettingDatabases ||
-			key == SettingAdopted || key == settingBackup || strings.HasPrefix(key, stagedPrefix)
+			key == SettingAdopted || key == settingBackup || key == settingErasures || strings.HasPrefix(key, stagedPrefix)
 	}
 	maps.DeleteFunc(saved.GetSettings(), isMark)
 	for key, value := range now.GetSettings() {

@@ -28,6 +28,11 @@ type Incoming struct {
 // Receive starts to receive a module of the given size in bytes. If an earlier transfer was
 // interrupted, it continues at [Incoming.Offset].
 func (s *Store) Receive(h Hash, size int64) (*Incoming, error) {
+	if s.Room != nil {
+		if err := s.Room(size); err != nil {
+			return nil, err
+		}
+	}
 	if size < 0 || size > MaxSize {
 		return nil, fmt.Errorf("module %s has %d bytes: the maximum is %d", h.Short(), size, MaxSize)
 	}

@@ -40,6 +40,9 @@ func (e *DamagedError) Error() string {
 
 // Store is a directory of modules. Its methods are safe for concurrent use.
 type Store struct {
+	// Room returns an error unless the disk may take a module. It may be set before the store is used.
+	Room func(bytes int64) error
+
 	files atomicfile.Contents
 
 	mu        sync.Mutex        // guards the fields below

@@ -185,7 +185,7 @@ func bootstrapFrom(s *settings, cfg *node.Config) error {
 		return errors.New("--insecure and --bootstrap-from exclude each other")
 	}
 	var err error
-	if to != "" {
+	if from.Complete = strings.EqualFold(strings.TrimSpace(to), "complete"); to != "" && !from.Complete {
 		if from.At, err = flags.ParseMoment(to, time.Now()); err != nil {
 			return fmt.Errorf("--bootstrap-to %q: %w", to, err)
 		}

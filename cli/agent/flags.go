@@ -47,7 +47,8 @@ func Flags() []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "bootstrap-to", DefaultText: "its newest state", EnvVars: flags.Env("bootstrap-to"),
-			Usage: "take that backup as of this `TIME`, such as 2006-01-02T15:04:05Z, or 5m for that long ago",
+			Usage: "take that backup as of this `TIME`, such as 2006-01-02T15:04:05Z, 5m for that long ago, " +
+				"or complete for the last moment that lacks no blob",
 		},
 		snapshot.KeyFlag(), snapshot.EndpointFlag(), snapshot.RegionFlag(),
 		&cli.StringFlag{

@@ -116,6 +116,7 @@ func show(c *client.Client, status *pb.BackupStatus, key string) error {
 	}
 	return output.Fields(c.IO.Out, []output.Field{
 		{Name: "url", Value: b.OwnURL}, {Name: "last good", Value: good},
+		{Name: "complete up to", Value: output.ToSecond(b.GoodAt)},
 		{Name: "reaches back to", Value: output.ToSecond(b.OldestAt)}, {Name: "size", Value: size},
 		{Name: "recipient", Value: b.Recipient}, {Name: "error", Value: b.Error}, {Name: "key", Value: key},
 	})

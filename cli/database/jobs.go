@@ -10,6 +10,9 @@ import (
 	"github.com/ncruces/go-sqlite3/vfs/readervfs"
 )
 
+// DropWaitingJobs deletes the jobs that wait or run.
+const DropWaitingJobs = "DELETE FROM wasmatrix_jobs WHERE state != 'dead'"
+
 // Jobs returns how many jobs in the file wait or run. It returns 0 for a file that SQLite can't
 // read: the cluster checks it, and says what is wrong.
 func (f *File) Jobs() int {
@@ -35,7 +38,7 @@ func (f *File) Jobs() int {
 // DropJobs replaces the content by a copy without the jobs that wait or run.
 func (f *File) DropJobs() error {
 	return f.changeCopy(func(path string) error {
-		if err := execIn(path, "DELETE FROM wasmatrix_jobs WHERE state != 'dead'"); err != nil {
+		if err := execIn(path, DropWaitingJobs); err != nil {
 			return fmt.Errorf("delete the jobs in a copy of %s: %w", f.name, err)
 		}
 		return nil

@@ -80,5 +80,8 @@ func RestoreCommand(providerID, name string, at time.Time) string {
 	if providerID != capability.TypeSQL {
 		command += " --provider " + providerID
 	}
-	return command + " --to " + at.UTC().Format("2006-01-02T15:04:05.000000Z")
+	return command + " --to " + Exactly(at)
 }
+
+// Exactly returns a time as an argument for --to.
+func Exactly(at time.Time) string { return at.UTC().Format("2006-01-02T15:04:05.000000Z") }

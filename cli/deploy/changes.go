@@ -131,7 +131,9 @@ func fieldText(m protoreflect.Message, path string) string {
 // ReleaseSummary says in one line what a release has changed, or why it has failed.
 func ReleaseSummary(r api.Release) string {
 	var words []string
-	if r.RollbackTo > 0 {
+	if r.Cause != "" {
+		words = append(words, r.Cause+":")
+	} else if r.RollbackTo > 0 {
 		words = append(words, fmt.Sprintf("rollback to %d:", r.RollbackTo))
 	}
 	if len(r.NotUndone) > 0 {

@@ -113,7 +113,7 @@ func CarryOutRelease(
 	if r = started.GetRelease(); r == nil || started.GetUnchanged() {
 		return r, false, err
 	}
-	if !c.IO.JSON {
+	if !c.IO.JSON && r.GetCause() == 0 {
 		fmt.Fprint(c.IO.Out, changeLines(output.ScreenOf(c.IO.Out), r))
 	}
 	noteRenamedComponents(c, r)

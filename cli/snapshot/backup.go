@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -51,6 +52,11 @@ func TimeFlag() cli.Flag {
 	}
 }
 
+// CompleteFlag returns the flag for [Source.Complete].
+func CompleteFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "complete", Usage: "if the backup lacks blobs or keys of that time, go back to its last complete moment"}
+}
+
 // Storage returns the address of the source's backup, with the credentials in the usual variables.
 func (s Source) Storage() *pb.BackupStorage {
 	at := &pb.BackupStorage{Url: strings.TrimSpace(s.Name)}
@@ -69,7 +75,7 @@ func (s Source) isBackup() bool { return store.IsURL(s.Name) }
 
 // query returns the query for the source's backup. It checks what it can without the storage.
 func (s Source) query() (q backup.Query, err error) {
-	q = backup.Query{Storage: s.Storage(), At: s.At, Database: s.Database}
+	q = backup.Query{Storage: s.Storage(), At: s.At, Database: s.Database, Complete: s.Complete, Blobs: s.Blobs}
 	if _, err := store.Open(q.Storage); err != nil {
 		return q, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
@@ -100,16 +106,24 @@ func readBackup(ctx context.Context, s Source, to io.Writer) (result backup.Resu
 	if err = errors.Join(err, os.RemoveAll(q.Dir)); err != nil { // not wrapped: a timeout of the storage is none of the cluster
 		return result, rpc.Errorf(rpc.InvalidRequest, "%s", err.Error())
 	}
-	return result, nil
+	if result.Lacks == "" || s.Incomplete == nil {
+		return result, nil
+	}
+	choice := "it has no earlier complete moment"
+	if !result.Complete.IsZero() {
+		choice = fmt.Sprintf("its last complete moment is %s, which is %s earlier; give that time to restore it instead",
+			result.Complete.UTC().Format(time.RFC3339Nano), result.At.Sub(result.Complete).Round(time.Millisecond))
+	}
+	return result, s.Incomplete(fmt.Sprintf("rows in the backup may name what it doesn't have, because %s; %s", result.Lacks, choice))
 }
 
 // storeBackup copies the source's backup to a temporary file.
-func storeBackup(ctx context.Context, s Source) (stored, backup.Result, error) {
+func storeBackup(ctx context.Context, s Source) (Stored, backup.Result, error) {
 	ctx, release := exit.UntilEnded(ctx) // the temporary directory has unencrypted keys
 	defer release()
 	file, err := localfile.Temporary(os.TempDir())
 	if err != nil {
-		return stored{}, backup.Result{}, localfile.Explain(err)
+		return Stored{}, backup.Result{}, localfile.Explain(err)
 	}
 	result, err := readBackup(ctx, s, file)
 	size, errSize := file.Seek(0, io.SeekCurrent)
@@ -118,9 +132,9 @@ func storeBackup(ctx context.Context, s Source) (stored, backup.Result, error) {
 	}
 	if err = cmp.Or(err, errSize); err != nil {
 		_ = file.Close() // it has no name, and is incomplete
-		return stored{}, result, err
+		return Stored{}, result, err
 	}
-	return stored{io.NewSectionReader(file, 0, size), file}, result, nil
+	return Stored{io.NewSectionReader(file, 0, size), file}, result, nil
 }
 
 // streamBackup returns the source's backup when it has been replayed.

@@ -24,7 +24,7 @@ func Inspect(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	f, content, err := openFile(c.Context, SourceOf(c, args[0]))
+	f, content, err := OpenFile(c.Context, SourceOf(c, args[0]))
 	if err != nil {
 		return err
 	}

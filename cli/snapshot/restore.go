@@ -24,7 +24,7 @@ func Restore(ctx context.Context, c *client.Client) error {
 	if c.Bool("overwrite") && c.Bool("metadata-only") {
 		return usage.Errorf(c.Context, "--overwrite replaces keys and databases, so it can't be combined with --metadata-only")
 	}
-	f, content, err := openFile(ctx, SourceOf(c.Context, args[0]))
+	f, content, err := OpenFile(ctx, SourceOf(c.Context, args[0]))
 	if err != nil {
 		return err
 	}

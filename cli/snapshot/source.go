@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -30,6 +31,11 @@ type Source struct {
 	Key string
 	// At is the moment to return to; zero for the newest one.
 	At time.Time
+	// Complete and Blobs are those of [backup.Query].
+	Complete bool
+	Blobs    func(providerID, bucket string) bool
+	// Incomplete is told if a backup lacks a part of that moment. It may refuse it.
+	Incomplete func(advice string) error
 	// If Database is set, the stream may leave out everything else.
 	Database *pb.Database
 	// Endpoint and Region say where a bucket is. Empty for those of the usual variables.
@@ -43,7 +49,13 @@ type Source struct {
 // them.
 func SourceOf(c *cli.Context, name string) Source {
 	at, _ := c.Value("to").(time.Time)
-	return Source{Name: name, Key: c.String("backup-key"), At: at, Endpoint: c.String("s3-endpoint"), Region: c.String("s3-region")}
+	return Source{
+		Name: name, Key: c.String("backup-key"), At: at, Complete: c.Bool("complete"), Endpoint: c.String("s3-endpoint"),
+		Region: c.String("s3-region"), Incomplete: func(advice string) error {
+			_, err := fmt.Fprintln(c.App.ErrWriter, "note:", advice)
+			return err
+		},
+	}
 }
 
 // ageMagic begins a file that age has encrypted, unless that has the form of text.
@@ -66,7 +78,7 @@ func Open(ctx context.Context, s Source) (io.ReadCloser, error) {
 		return nil, errors.Join(rpc.Errorf(rpc.InvalidRequest, "open %s: %w", s.Name, err), file.Close())
 	}
 	if whole, ok := content.(*io.SectionReader); ok {
-		return stored{whole, file}, nil
+		return Stored{whole, file}, nil
 	}
 	return struct {
 		io.Reader
@@ -74,8 +86,8 @@ func Open(ctx context.Context, s Source) (io.ReadCloser, error) {
 	}{content, file}, nil
 }
 
-// stored is a stream that can also be read at any place.
-type stored struct {
+// Stored is a stream that can also be read at any place.
+type Stored struct {
 	*io.SectionReader
 	io.Closer
 }
@@ -110,8 +122,8 @@ func decrypted(file *io.SectionReader, key string) (content io.Reader, _ error) 
 	return content, nil
 }
 
-// openFile opens a source and checks all checksums.
-func openFile(ctx context.Context, s Source) (*snapshotfile.File, stored, error) {
+// OpenFile opens a source and checks all checksums.
+func OpenFile(ctx context.Context, s Source) (*snapshotfile.File, Stored, error) {
 	content, err := openStored(ctx, s)
 	if err != nil {
 		return nil, content, err
@@ -124,13 +136,13 @@ func openFile(ctx context.Context, s Source) (*snapshotfile.File, stored, error)
 }
 
 // openStored opens a source. It copies a stream to a temporary file first.
-func openStored(ctx context.Context, s Source) (stored, error) {
+func openStored(ctx context.Context, s Source) (Stored, error) {
 	if s.isBackup() {
 		content, _, err := storeBackup(ctx, s)
 		return content, err
 	}
 	stream, err := Open(ctx, s)
-	if content, ok := stream.(stored); ok || err != nil {
+	if content, ok := stream.(Stored); ok || err != nil {
 		return content, err
 	}
 	defer stream.Close()
@@ -141,16 +153,16 @@ func openStored(ctx context.Context, s Source) (stored, error) {
 	return content, nil
 }
 
-func spool(stream io.Reader) (stored, error) {
+func spool(stream io.Reader) (Stored, error) {
 	file, err := localfile.Temporary(os.TempDir())
 	if err != nil {
-		return stored{}, err
+		return Stored{}, err
 	}
 	size, err := io.Copy(file, stream)
 	if err != nil {
-		return stored{}, errors.Join(err, file.Close())
+		return Stored{}, errors.Join(err, file.Close())
 	}
-	return stored{io.NewSectionReader(file, 0, size), file}, nil
+	return Stored{io.NewSectionReader(file, 0, size), file}, nil
 }
 
 func invalid(s Source, why error) error {
@@ -193,7 +205,7 @@ type SavedDatabase struct {
 // OpenDatabase returns one database of a source. It checks the checksums, but not the database.
 func OpenDatabase(ctx context.Context, s Source, providerID, name string) (*SavedDatabase, error) {
 	s.Database = &pb.Database{ProviderId: providerID, Name: name}
-	f, content, err := openFile(ctx, s)
+	f, content, err := OpenFile(ctx, s)
 	if err != nil {
 		return nil, err
 	}

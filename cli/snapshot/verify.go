@@ -54,6 +54,10 @@ func Verify(ctx context.Context, c *client.Client) error {
 			return err
 		}
 	}
+	s.Incomplete = func(advice string) error {
+		v.Problems = append(v.Problems, restore.Problem{What: "this moment", Why: advice})
+		return nil
+	}
 	content, result, err := storeBackup(ctx, s)
 	if err != nil {
 		return err

@@ -91,6 +91,7 @@ func StatusFields(w io.Writer, s api.Status) error {
 		{Name: "voters", Value: strings.Join(s.Voters, ", ")},
 		{Name: "copies", Value: strings.Join(append([]string{s.CopiesText()}, s.Lacks()...), "; ")},
 		{Name: "backup", Value: s.Backup.Text()},
+		{Name: "disk", Value: s.DiskText()},
 		{Name: "members", Value: fmt.Sprintf("%d alive, %d dead, %d left", s.Members.Alive, s.Members.Dead, s.Members.Left)},
 		{Name: "instances", Value: strings.Join(instances, ", ")},
 		{Name: "version", Value: s.Version},

@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -39,9 +40,9 @@ func findDisk(ctx context.Context, c *client.Client, name string) (_ *disk, err 
 	if d.spec, d.app, err = specOf(ctx, c, name); err != nil {
 		return nil, err
 	}
-	d.catalog, err = volume.OpenCatalog(ctx, d.app, func(database string) (volume.Run, func()) {
+	d.catalog, err = volume.OpenCatalog(ctx, d.app, func(name string) (volume.Run, func()) {
 		ctx, hangUp := context.WithCancel(ctx)
-		return d.connect(ctx, database), hangUp
+		return database.Connect(ctx, d.client, capability.TypeSQL, name), hangUp
 	}, c.IO.Remark)
 	return d, err
 }
@@ -80,7 +81,7 @@ func specOf(ctx context.Context, c *client.Client, name string) (_ *pb.InstanceS
 func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	c, name := d.client, capability.VolumeOf(d.spec.GetName())
 	cfg := volume.Config{
-		Read: d.connect(ctx, name), Write: d.connect(ctx, name), Bucket: name, Writer: writer, Explain: c.IO.Remark,
+		Read: database.Connect(ctx, d.client, capability.TypeSQL, name), Write: database.Connect(ctx, d.client, capability.TypeSQL, name), Bucket: name, Writer: writer, Explain: c.IO.Remark,
 		Quota: int64(d.spec.GetVolumeBytes()), Blobs: &blob.Client{
 			ProviderID: capability.TypeBlob, Timeout: c.Timeout,
 			Nodes: func() []pb.BlobServiceClient { return []pb.BlobServiceClient{c.Blobs} },
@@ -109,30 +110,6 @@ func (d *disk) resolve(name string) string {
 		name = path.Join(d.spec.GetVolume(), name)
 	}
 	return cmp.Or(path.Clean(name)[1:], ".")
-}
-
-// connect returns a connection to a database of the app, which lasts until ctx ends.
-func (d *disk) connect(ctx context.Context, database string) volume.Run {
-	var stream pb.DataService_UseDatabaseClient
-	ask := func(req *pb.UseDatabaseRequest) (*pb.UseDatabaseResponse, error) {
-		_ = stream.Send(req) // Recv returns the reason
-		return stream.Recv()
-	}
-	return func(_ context.Context, st capability.Statement) (r capability.Result, err error) {
-		if stream == nil {
-			if stream, err = d.client.Data.UseDatabase(ctx); err == nil {
-				_, err = ask(&pb.UseDatabaseRequest{ProviderId: capability.TypeSQL, Database: database})
-			}
-			if err != nil {
-				return r, err
-			}
-		}
-		resp, err := ask(&pb.UseDatabaseRequest{Statements: []string{st.Text}, Arguments: st.Args})
-		if resp.GetErrorStatus() != "" {
-			err = rpc.Errorf(rpc.Code(resp.GetErrorStatus()), "%s", resp.GetError())
-		}
-		return capability.Result{Rows: resp.GetRows(), Columns: make([]capability.Column, len(resp.GetColumns()))}, err
-	}
 }
 
 // names returns the sorted names in a directory.

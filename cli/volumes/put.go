@@ -150,7 +150,7 @@ func (d *disk) confirm(ctx context.Context, items []item, mayReplace func(*pb.Da
 // alone has the process stop, and lets a function change its volume.
 func (d *disk) alone(ctx context.Context, change func(context.Context) error) (err error) {
 	const pause = 500 * time.Millisecond
-	writer, run := volume.NewWriter(), d.connect(ctx, capability.VolumeOf(d.spec.GetName()))
+	writer, run := volume.NewWriter(), database.Connect(ctx, d.client, capability.TypeSQL, capability.VolumeOf(d.spec.GetName()))
 	d.client.IO.Remark("%s stops until the copy is done", d.spec.GetName())
 	for began := time.Now(); ; <-time.After(pause) {
 		if left, err := writer.Reserve(ctx, run); err != nil {

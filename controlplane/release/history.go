@@ -81,7 +81,9 @@ func (h History) Stored() map[string]uint32 {
 	stored, left := map[string]uint32{}, KeptModules
 	for _, r := range h {
 		if succeeded(r) && left > 0 {
-			left--
+			if r.GetCause() == 0 { // the others repeat one
+				left--
+			}
 		} else if !InProgress(r) {
 			continue
 		}

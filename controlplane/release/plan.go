@@ -164,6 +164,9 @@ func Goals(r *pb.Release) []rollout.Goal {
 			ID: r.GetReleaseId(), Name: fact.ComponentName(r.GetApp(), c.GetComponent()),
 			Spec: componentOf(r, c.GetComponent()).GetSpec(), Count: int(c.GetCount()),
 		}
+		if r.GetCause() != 0 {
+			g.Spec = c.GetSpecBefore()
+		}
 		if r.GetState() == pb.UpdateState_UPDATE_STATE_UNDOING {
 			g.ID, g.Spec, g.Count, g.Undo = rollout.Derive(g.ID, "undo"), c.GetSpecBefore(), int(c.GetCountBefore()), true
 		}

@@ -39,7 +39,15 @@ func (Calls) Request(user *pb.User, message any) error {
 		*pb.DeleteDatabaseRequest:
 		return apps.checkDatabase(req.(database))
 	case *pb.RestoreDatabaseRequest:
-		return cmp.Or(apps.checkDatabase(req), apps.Check("the database", cmp.Or(req.GetTarget(), req.GetDatabase())))
+		return cmp.Or(apps.checkDatabase(req), apps.Check("the database", cmp.Or(req.GetTarget(), req.GetDatabase())),
+			apps.Check("the app", cmp.Or(req.GetOwner(), req.GetDatabase())))
+	case *pb.CompareDatabasesRequest:
+		if req.GetApp() == "" {
+			return apps.checkDatabase(req)
+		}
+		return apps.Check("the app", req.GetApp())
+	case *pb.RestoreBucketsRequest:
+		return cmp.Or(apps.Check("the app", req.GetApp()), apps.Check("the app", req.GetTarget()))
 	case *pb.UseDatabaseRequest:
 		if req.GetProviderId()+req.GetDatabase() == "" { // only the first message names the database, and must do so
 			return nil
@@ -91,7 +99,7 @@ func (Calls) Response(user *pb.User, message any) error {
 	case *pb.ListMembersResponse:
 		resp.Warnings = nil // they may be about any app
 	case *pb.GetClusterStatusResponse:
-		resp.Warnings, resp.Backup = nil, nil
+		resp.Warnings, resp.Backup, resp.Disks = nil, nil, nil
 	}
 	return nil
 }

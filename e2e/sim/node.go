@@ -253,7 +253,7 @@ func (l *life) registerOnce(ctx context.Context) error {
 		self := proto.CloneOf(self)
 		self.Epoch = l.agent.Epoch()
 		resp, err := l.self.RegisterNode(ctx, &pb.RegisterNodeRequest{Node: self, ClusterId: clusterID,
-			Resuming: l.agent.Resuming(), Journal: l.agent.JournalState()})
+			Resuming: l.agent.Resuming(), ResumingNames: l.agent.NamesInApps(l.agent.Resuming()), Journal: l.agent.JournalState()})
 		if err == nil {
 			l.agent.Resume(resp)
 		}

@@ -52,7 +52,9 @@ func (b *copier) check(ctx context.Context, keys KeyView) {
 		return
 	}
 	maps.DeleteFunc(b.wanted, func(hash string, c *content) bool { return !c.queued && named[hash] == nil })
-	maps.Copy(named, b.wanted)
+	if maps.Copy(named, b.wanted); len(named) == 0 && b.shelf != nil && len(b.shelf.stored) == 0 && b.checkFailure == nil {
+		return
+	}
 	var oldest time.Time
 	if base := b.w.left.oldest; base != nil {
 		oldest = time.Unix(0, base.began)

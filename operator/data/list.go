@@ -48,7 +48,7 @@ func (s *Service) list(ctx context.Context, req *pb.ListDatabasesRequest) (*pb.L
 			slow.Text = sqltext.Redact(slow.GetText())
 		}
 	}
-	return &pb.ListDatabasesResponse{Databases: some, Total: uint32(total), Now: timestamppb.Now()}, err
+	return &pb.ListDatabasesResponse{Databases: some, Total: uint32(total), Now: timestamppb.New(s.cfg.Databases.Time())}, err
 }
 
 // quotas returns a function that returns the quota of a provider's databases, or 0 if that is

@@ -1,10 +1,14 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -19,6 +23,9 @@ func (s *Service) RestoreDatabase(ctx context.Context, req *pb.RestoreDatabaseRe
 	}
 	if err := fromGroup(capability.ValidateDatabase(req.GetTarget())); err != nil {
 		return nil, err
+	}
+	if len(req.GetOwner()) > maxOwner {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "owner %.80q: want the name of an app or instance", req.GetOwner())
 	}
 	if !req.GetAt().IsValid() {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "the time to restore to is missing or invalid")
@@ -41,10 +48,9 @@ func (s *Service) RestoreDatabase(ctx context.Context, req *pb.RestoreDatabaseRe
 }
 
 func (s *Service) restore(ctx context.Context, req *pb.RestoreDatabaseRequest) (*pb.RestoreDatabaseResponse, error) {
-	at, now := req.GetAt().AsTime(), time.Now().UTC()
-	if at.After(now.Add(clockSlack)) {
-		return nil, rpc.Errorf(rpc.InvalidRequest, "%s is in the future: it is %s on node %s; check the time zone",
-			at.Format(time.RFC3339), now.Format(time.RFC3339), s.cfg.NodeName)
+	at := req.GetAt().AsTime()
+	if err := s.checkPast(at); err != nil {
+		return nil, err
 	}
 	quota, err := s.quota(ctx, req.GetProviderId())
 	if err != nil {
@@ -55,5 +61,42 @@ func (s *Service) restore(ctx context.Context, req *pb.RestoreDatabaseRequest) (
 		s.cfg.Log.WarnContext(ctx, "an operator restored a database", "provider", req.GetProviderId(), "database", req.GetTarget(),
 			"taken_at", at)
 	}
+	return resp, err
+}
+
+func (s *Service) checkPast(at time.Time) error {
+	if now := s.cfg.Databases.Time().UTC(); at.After(now.Add(clockSlack)) {
+		return rpc.Errorf(rpc.InvalidRequest, "%s is in the future: it is %s on node %s; check the time zone",
+			at.Format(time.RFC3339), now.Format(time.RFC3339), s.cfg.NodeName)
+	}
+	return nil
+}
+
+// CompareDatabases implements the RPC.
+func (s *Service) CompareDatabases(ctx context.Context, req *pb.CompareDatabasesRequest) (*pb.CompareDatabasesResponse, error) {
+	var at time.Time
+	if req.GetAt() != nil {
+		at = req.GetAt().AsTime()
+	}
+	resp := &pb.CompareDatabasesResponse{Now: timestamppb.New(s.cfg.Databases.Time())}
+	wanted := func(providerID, name, owner string) bool {
+		if req.GetApp() == "" {
+			return providerID == req.GetProviderId() && name == req.GetDatabase()
+		}
+		return owner == req.GetApp() || fact.NamedAfter(req.GetApp(), name)
+	}
+	err := s.serve(ctx, s.databases, work{
+		here: func() (err error) {
+			if err = s.checkPast(at); err == nil {
+				resp.Databases, err = s.cfg.Databases.Compare(ctx, at, cmp.Or(req.GetApp(), req.GetDatabase()), wanted)
+			}
+			return err
+		},
+		unfounded: nothing,
+		there: func(ctx context.Context, next pb.DataServiceClient) (err error) {
+			resp, err = next.CompareDatabases(ctx, req)
+			return err
+		},
+	})
 	return resp, err
 }

@@ -28,6 +28,7 @@ type Config struct {
 	Databases Databases
 	Blobs     Blobs
 	Queues    Queues
+	History   History
 	Providers capability.Directory
 	Peers     *rpc.Peers
 	// Audit records that a user has changed something; nil for nothing.
@@ -80,6 +81,11 @@ type Databases interface {
 	// Load may return without reading the file.
 	Load(ctx context.Context, first *pb.LoadDatabaseRequest, from io.Reader, quota int64) (*pb.LoadDatabaseResponse, error)
 	Delete(ctx context.Context, providerID, name string) (*pb.DeleteDatabaseResponse, error)
+	Compare(
+		ctx context.Context, at time.Time, name string, wanted func(providerID, name, owner string) bool,
+	) ([]*pb.DatabaseComparison, error)
+	// Time returns the time by the clock of the history.
+	Time() time.Time
 	Restore(ctx context.Context, req *pb.RestoreDatabaseRequest, quota int64) (*pb.RestoreDatabaseResponse, error)
 }
 

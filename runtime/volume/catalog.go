@@ -147,3 +147,12 @@ func (c *Catalog) Remove(file string) error {
 	delete(c.known, file)
 	return nil
 }
+
+// MoveCatalog makes the copy of an app's catalog name the databases of another app.
+func MoveCatalog(ctx context.Context, run Run, from, to string) error {
+	has, err := run.has(ctx, "databases")
+	if has {
+		_, err = run.rows(ctx, "UPDATE databases SET name = ?2 || substr(name, length(?1) + 1) WHERE name || '.' GLOB ?1 || '.*'", from, to)
+	}
+	return err
+}

@@ -102,7 +102,7 @@ func TestSweepKeepsWhatWasPlacedOrUsedInBetween(t *testing.T) {
 	}{{[]Hash{placed, used}, 0}, {[]Hash{unused, placed}, 0}, {[]Hash{unused, placed, used}, 1}} {
 		began := time.Now()
 		put(t, s, []byte("b")) // after the names were read
-		if deleted, err := s.Sweep(pass.unused, began); err != nil || deleted != pass.want {
+		if deleted, err := s.Sweep(pass.unused, nil, began); err != nil || deleted != pass.want {
 			t.Errorf("pass %d has deleted %d: %v", n, deleted, err)
 		}
 	}

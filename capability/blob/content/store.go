@@ -60,6 +60,20 @@ func (s *Store) place(f *os.File, h Hash) error {
 	return s.files.Place(f, h.String())
 }
 
+// Keep has the effect of placing a content again, and reports whether the store has it.
+func (s *Store) Keep(h Hash) bool {
+	s.mu.Lock()
+	delete(s.unused, h)
+	s.mu.Unlock()
+	return s.Has(h)
+}
+
+// Has reports whether the store has a file for a content.
+func (s *Store) Has(h Hash) bool {
+	_, err := os.Stat(s.Path(h))
+	return err == nil
+}
+
 // List returns the hashes of all files, sorted.
 func (s *Store) List() (all []Hash, _ error) {
 	names, err := s.files.List()
@@ -71,11 +85,12 @@ func (s *Store) List() (all []Hash, _ error) {
 }
 
 // Sweep takes all contents that no name needs. It deletes those that every call since before a time
-// has listed, and that were not placed again meanwhile. It returns their number.
+// has listed, and that were not placed again meanwhile, except for the spared ones. It returns
+// their number.
 //
 // The caller must have read the names after that time. An upload names its content before it places
 // it. So either the caller has seen that name, or the placing has kept the file.
-func (s *Store) Sweep(unused []Hash, before time.Time) (deleted int, err error) {
+func (s *Store) Sweep(unused []Hash, spared map[Hash]bool, before time.Time) (deleted int, err error) {
 	since := make(map[Hash]time.Time, len(unused))
 	s.mu.Lock()
 	now := time.Now()
@@ -87,6 +102,9 @@ func (s *Store) Sweep(unused []Hash, before time.Time) (deleted int, err error) 
 	s.unused = since
 	s.mu.Unlock()
 	for _, h := range unused {
+		if spared[h] {
+			continue
+		}
 		gone, failed := s.delete(h, before)
 		if gone {
 			deleted++

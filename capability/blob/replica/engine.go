@@ -26,6 +26,9 @@ type Config struct {
 	Candidates func() []string
 	// Room returns an error unless this node's disk has room for so many more bytes of blobs.
 	Room func(bytes int64) error
+	// Spare returns how many bytes the contents that only the history names may have, which have some
+	// already. nil for none.
+	Spare func(used int64) int64
 	// Event records that this node has found or healed damage.
 	Event func(kind string, details map[string]string)
 	Log   *slog.Logger
@@ -54,6 +57,9 @@ type Engine struct {
 // New returns an engine. It can be used at once, but heals and deletes nothing before Run.
 func New(cfg Config) (*Engine, error) {
 	cfg.Timing = cmp.Or(cfg.Timing, 1)
+	if cfg.Spare == nil {
+		cfg.Spare = func(int64) int64 { return 0 }
+	}
 	contents, err := content.Open(cfg.Dir)
 	if err != nil {
 		return nil, err

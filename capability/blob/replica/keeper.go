@@ -42,6 +42,7 @@ type keeper struct {
 	turn     chan struct{} // has a token during a pass
 	missed   atomic.Bool   // a reader has found a copy missing or damaged since the last pass began
 	fetching singleflight.Group
+	former   former // guarded by turn
 
 	mu      sync.Mutex              // guards the fields below
 	last    *report                 // nil before the first pass as a holder
@@ -60,6 +61,7 @@ type report struct {
 	took  time.Duration // without the wait for the names
 	// How many contents that names need this node has, and their size.
 	files, bytes int64
+	spared       int64 // the size of those that only the history names
 	// unsettled is true if there are claims or unused contents, so that another pass has work.
 	unsettled bool
 
@@ -107,7 +109,7 @@ func (e *Engine) Run(ctx context.Context) error {
 
 func (k *keeper) due(last *report) bool {
 	return last.stamp != k.cfg.Keys.BlobStamp() || last.unsettled || last.unfetched.count+last.lost.count > 0 || k.missed.Load() ||
-		(last.stamp != 0 && time.Since(last.began) > k.scaled(mostRest))
+		last.spared > k.cfg.Spare(last.spared) || ((last.stamp != 0 || last.spared > 0) && time.Since(last.began) > k.scaled(mostRest))
 }
 
 func (k *keeper) report() *report {
@@ -151,6 +153,7 @@ func (k *keeper) pass(ctx context.Context) (*report, error) {
 		return nil, err
 	}
 	r.took = time.Since(working)
+	k.fetchFormer(ctx, r)
 	k.setReport(r)
 	return r, nil
 }
@@ -204,11 +207,20 @@ func (k *keeper) sweep(ctx context.Context, view *keys.View, stored []content.Ha
 	var unused []content.Hash
 	for n, hash := range stored {
 		if !used[n] {
-			unused, r.unsettled = append(unused, hash), true
+			unused = append(unused, hash)
 			k.forget(hash)
 		}
 	}
-	deleted, err := k.contents.Sweep(unused, r.began.Add(-k.scaled(unusedKept)))
+	if k.report() == nil { // the node isn't ready yet, and reading the history takes time
+		r.unsettled = true
+		return lacks, nil
+	}
+	spared, err := k.spare(ctx, view, stored, used, r)
+	if err != nil {
+		return false, err
+	}
+	r.unsettled = r.unsettled || len(spared) < len(unused)
+	deleted, err := k.contents.Sweep(unused, spared, r.began.Add(-k.scaled(unusedKept)))
 	if k.metrics.deleted.Add(float64(deleted)); err != nil {
 		k.cfg.Log.WarnContext(ctx, "can't delete an unused content of a blob; check this node's disk", "err", err)
 	}

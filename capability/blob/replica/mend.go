@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
@@ -57,7 +56,7 @@ func (k *keeper) mend(ctx context.Context, name named) error {
 	hash := name.hash()
 	_, err, _ := k.fetching.Do(hash.String(), func() (any, error) {
 		f := k.faultOf(hash)
-		if _, err := os.Stat(k.contents.Path(hash)); err == nil && f == nil {
+		if k.contents.Has(hash) && f == nil {
 			return nil, nil
 		}
 		k.tellDamage(ctx, name, f)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 )
 
@@ -36,6 +37,11 @@ type Key struct {
 
 // In returns the key's bucket.
 func (k Key) In() history.Key { return history.Key{Provider: k.Provider, Name: k.Bucket} }
+
+// Counted returns how many bytes the key counts against quotas.
+func (k Key) Counted() int64 {
+	return capability.KeySize(k.Name, len(k.Value)) + weightOf(k.Provider, k.Value).Counted
+}
 
 func (k Key) path() []byte { return path(k.Provider, k.Bucket, k.Name) }
 

@@ -153,7 +153,7 @@ func TestSnapshotsKeepTheirFormat(t *testing.T) {
 		"sorted": head + a + b + end + "\x02", "unsorted": head + b + a + end + "\x02", "twice": head + a + a + b + end + "\x03",
 	} {
 		must(t, f.Restore(io.NopCloser(bytes.NewReader([]byte(given)))))
-		if got := snapshotOf(t, f); string(got) != head+a+b+end+"\x02" {
+		if got := snapshotOf(t, f); string(got) != head+a+b+end+"\x02"+string(make([]byte, 8)) {
 			t.Errorf("%s: the snapshot is %q", name, got)
 		}
 		if size, digest := f.usage().all(), f.store.Load().digest; size != 259 || digest != 0x33fd2a27156c163c {

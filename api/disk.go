@@ -1,0 +1,46 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// Disk says what takes the disk of a voter. The parts add up to its size.
+type Disk struct {
+	Node      string `json:"node"`
+	SizeBytes int64  `json:"size_bytes"`
+	// Also the files of other programs.
+	DataBytes int64 `json:"data_bytes"`
+	// It gives way to data.
+	HistoryBytes int64 `json:"history_bytes"`
+	ModuleBytes  int64 `json:"module_bytes"`
+	ReserveBytes int64 `json:"reserve_bytes"`
+	FreeBytes    int64 `json:"free_bytes"`
+}
+
+// fromDisks returns the disks with the fullest one first.
+func fromDisks(byNode map[string]*pb.DiskBudget) []Disk {
+	all := []Disk{}
+	for node, d := range byNode {
+		all = append(all, Disk{node, d.GetSize(), d.GetData(), d.GetHistory(), d.GetModules(), d.GetReserve(), d.GetFree()})
+	}
+	slices.SortFunc(all, func(a, b Disk) int {
+		return cmp.Or(cmp.Compare(a.SizeBytes-a.DataBytes, b.SizeBytes-b.DataBytes), cmp.Compare(a.Node, b.Node))
+	})
+	return all
+}
+
+// DiskText describes the fullest disk for people, or returns "" if none is known.
+func (s Status) DiskText() string {
+	if len(s.Disks) == 0 {
+		return ""
+	}
+	d, size := s.Disks[0], func(bytes int64) string { return humanize.IBytes(uint64(bytes)) }
+	return fmt.Sprintf("%s free on %s; %s data, %s history, %s modules, %s reserve", size(d.FreeBytes), d.Node, size(d.DataBytes),
+		size(d.HistoryBytes), size(d.ModuleBytes), size(d.ReserveBytes))
+}

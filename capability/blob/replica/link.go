@@ -1,0 +1,125 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob/content"
+	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// linksAtOnce is how many names are written in parallel. Raft writes them with one sync.
+const linksAtOnce = 256
+
+// Link writes names of blobs whose contents the voters have already, whatever the quotas are. It
+// takes the steps of an upload, so no content is deleted in between. It works only on the leader of
+// the keys. With dryRun, it only returns an error if a content is gone.
+func (e *Engine) Link(ctx context.Context, names []keys.Key, dryRun bool) error {
+	all, keep := make([]*request, len(names)), &pb.KeepBlobContentsRequest{OnlyAsk: dryRun}
+	for n, k := range names {
+		name, err := decode(k.Value)
+		if name.GetCurrent() == nil {
+			return cmp.Or(err, capability.NoBlob(k.Bucket, k.Name))
+		}
+		v := name.GetCurrent()
+		v.UploadId = rand.Uint64() //nolint:gosec // not a secret
+		all[n] = &request{
+			ProviderId: strings.TrimPrefix(k.Provider, capability.BlobNames), Bucket: k.Bucket, Key: k.Name, Version: v,
+			QuotaBytes: Unlimited.Provider, BucketQuotaBytes: Unlimited.Bucket,
+		}
+		keep.Contents = append(keep.Contents, &pb.BlobVersion{Sha256: v.GetSha256(), SizeBytes: v.GetSizeBytes()})
+	}
+	if dryRun {
+		return e.findHolders(ctx, all, keep)
+	}
+	if err := e.serveAll(ctx, all, opClaim); err != nil {
+		return err
+	}
+	if err := e.findHolders(ctx, all, keep); err != nil {
+		return err // the claims expire
+	}
+	return e.serveAll(ctx, all, opCommit)
+}
+
+func (e *Engine) serveAll(ctx context.Context, all []*request, op pb.BlobNamesOperation) error {
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(linksAtOnce)
+	for _, req := range all {
+		calls.Go(func() error {
+			req.Operation = op
+			resp, err := e.names.serve(ctx, req)
+			req.ClaimedAt = resp.GetClaimedAt()
+			return err
+		})
+	}
+	return calls.Wait()
+}
+
+// findHolders adds to each request which live holders keep its content.
+func (e *Engine) findHolders(ctx context.Context, all []*request, keep *pb.KeepBlobContentsRequest) error {
+	var silent error
+	for _, h := range e.holders() {
+		resp, err := e.keepOn(ctx, h.Node, keep)
+		if err != nil && h.Alive {
+			silent = capability.Errorf(capability.Unavailable, "ask node %s for the contents of blobs: %w", h.Name, err)
+		}
+		for n, kept := range resp.GetKept() {
+			if kept && n < len(all) {
+				all[n].HolderIds = append(all[n].HolderIds, h.ID)
+			}
+		}
+	}
+	for _, req := range all {
+		if len(req.GetHolderIds()) == 0 {
+			return cmp.Or[error](silent, capability.Errorf(capability.InvalidRequest, "the voters had no room to keep what blob %q "+
+				"in bucket %s was then; choose a later time, or use --from with a backup", req.GetKey(), req.GetBucket()))
+		}
+	}
+	return nil
+}
+
+func (e *Engine) keepOn(ctx context.Context, n Node, req *pb.KeepBlobContentsRequest) (*pb.KeepBlobContentsResponse, error) {
+	if n.ID == e.cfg.NodeID {
+		return service{engine: e}.KeepBlobContents(ctx, req)
+	}
+	client, err := e.client(n)
+	if err != nil || !n.Alive {
+		return nil, cmp.Or(err, errors.New("it is down"))
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer retry.Watch(func() {
+		if !e.cfg.Node(n.ID).Alive {
+			cancel()
+		}
+	})()
+	resp, err := client.KeepBlobContents(ctx, req)
+	return resp, fromNode(n, err)
+}
+
+// KeepBlobContents implements the RPC.
+func (s service) KeepBlobContents(ctx context.Context, req *pb.KeepBlobContentsRequest) (*pb.KeepBlobContentsResponse, error) {
+	e, resp := s.engine, &pb.KeepBlobContentsResponse{}
+	if slices.ContainsFunc(req.GetContents(), malformed) {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "a content has no valid hash and size")
+	}
+	for _, v := range req.GetContents() {
+		hash := content.Hash(v.GetSha256())
+		kept := e.contents.Has(hash)
+		if !req.GetOnlyAsk() {
+			kept = e.contents.Keep(hash) || e.keeper.fetch(ctx, hash, v.GetSizeBytes()) == nil
+		}
+		resp.Kept = append(resp.Kept, kept)
+	}
+	return resp, ctx.Err()
+}

@@ -1,0 +1,114 @@
+package appdata
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/deploy"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// NoteKept says which data and secrets a removed app has left.
+func NoteKept(ctx context.Context, c *client.Client, app string) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	switch p, err := present(ctx, c, app); {
+	case err != nil: // the removal has succeeded
+		c.IO.Remark("its data stays, if it has any")
+	case !p.empty():
+		c.IO.Remark("its data stays until `wasmatrix app rm %s --data`: %s", app, p.contents())
+	}
+	noteSecrets(ctx, c, app)
+}
+
+func noteSecrets(ctx context.Context, c *client.Client, app string) {
+	var names []string
+	all, _ := c.FetchSecrets(ctx, "") // the command has succeeded, and its help says the same
+	for _, s := range all {
+		if fact.NamedAfter(app, s.GetName()) {
+			names = append(names, s.GetName())
+		}
+	}
+	if len(names) > 0 {
+		c.IO.Remark("its secrets stay until `wasmatrix secret rm`: %s", restore.List(names))
+	}
+}
+
+func presentOfArgument(ctx context.Context, c *client.Client) (*plan, error) {
+	args, err := usage.Exactly(c.Context, "APP")
+	if err != nil {
+		return nil, err
+	}
+	return present(ctx, c, args[0])
+}
+
+// Remove removes an app if it exists, and deletes its data.
+func Remove(ctx context.Context, c *client.Client) error {
+	p, err := presentOfArgument(ctx, c)
+	if err != nil {
+		return err
+	}
+	if p.find(p.app) == nil && p.empty() {
+		return rpc.Errorf(rpc.AppNotFound, "no app has the name %q, and no data; list apps with `wasmatrix app ls`", p.app)
+	}
+	p.describe(ctx)
+	if err := p.confirm("remove " + p.app + " with its data"); err != nil {
+		return err
+	}
+	return p.withFailover(ctx, func(ctx context.Context) error {
+		_, _, err := deploy.CarryOutRelease(ctx, p.c, &pb.StartReleaseRequest{App: p.app, Removal: true})
+		if err == nil {
+			err = p.survey(ctx)
+		}
+		if err == nil {
+			err = p.carryOut(ctx)
+		}
+		if err != nil {
+			return fmt.Errorf("%w; run the same command again", err)
+		}
+		noteSecrets(ctx, p.c, p.app)
+		var undoAt *time.Time
+		if !p.empty() {
+			undoAt = p.noteUndo(p.now)
+			p.c.IO.Remark("to erase it for good: wasmatrix app erase-history %s", p.app)
+		}
+		return p.report(undoAt, "%s was removed with its data.", p.app)
+	})
+}
+
+// EraseHistory has the voters forget what the data of an app was before now.
+func EraseHistory(ctx context.Context, c *client.Client) error {
+	p, err := presentOfArgument(ctx, c)
+	if err != nil {
+		return err
+	}
+	req := &pb.EraseHistoryRequest{App: p.app}
+	for _, deleted := range []bool{false, true} {
+		all, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{Deleted: deleted})
+		if err != nil {
+			return err
+		}
+		for _, d := range all.GetDatabases() {
+			if d.GetOwner() == p.app && !fact.NamedAfter(p.app, d.GetName()) && !p.shared(d.GetName()) {
+				req.Databases = append(req.Databases, d.GetProviderId()+"/"+d.GetName())
+			}
+		}
+	}
+	if p.find(p.app) == nil && p.empty() {
+		c.IO.Remark("no app has the name %s, and no data; check the name unless you have removed it", p.app)
+	}
+	if err := p.confirm("erase the history of " + p.app + ", so that nothing can be undone"); err != nil {
+		return err
+	}
+	if _, err := client.Ask(ctx, c, c.Apps.EraseHistory, req); err != nil {
+		return err
+	}
+	c.IO.Remark("snapshots and backups keep what they have")
+	return p.report(nil, "The voters are erasing the history of %s. One that is away does so when it returns.", p.app)
+}

@@ -1,0 +1,133 @@
+package appdata
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/snapshot"
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/operator/restore"
+	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// restoreSaved takes the app's data from a snapshot or a backup.
+func (p *plan) restoreSaved(ctx context.Context) error {
+	source := snapshot.SourceOf(p.c.Context, p.c.String("from"))
+	source.At, source.Blobs = p.at, func(_, bucket string) bool { return fact.NamedAfter(p.app, bucket) }
+	source.Incomplete = func(advice string) error { return p.accept(advice + ", or add --complete") }
+	f, file, err := snapshot.OpenFile(ctx, source)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := p.narrow(f); err != nil {
+		return err
+	}
+	var present []*pb.BucketChange
+	return p.restore(ctx, func(ctx context.Context) error {
+		p.at = time.Time{}
+		err := p.survey(ctx)
+		if p.at, present = f.Snapshot.GetTakenAt().AsTime(), p.buckets.GetBuckets(); err != nil {
+			return err
+		}
+		return p.addSaved(ctx, f)
+	}, func(ctx context.Context) error {
+		for _, d := range p.databases {
+			if d.GetThen() == nil {
+				if err := p.changeDatabase(ctx, d); err != nil {
+					return err
+				}
+			}
+		}
+		conn, err := p.c.Conn()
+		if err != nil {
+			return err
+		}
+		cfg := restore.Config{Conn: conn, Timeout: p.c.Timeout, Progress: func() restore.Progress { return p.c.IO.Progress() }}
+		return restore.Replace(ctx, cfg, f, present)
+	})
+}
+
+// accept returns an error unless the user wants data that lacks something.
+func (p *plan) accept(lack string) error {
+	if !p.c.Bool("incomplete") {
+		return rpc.Errorf(rpc.InvalidRequest, "%s; --incomplete restores what there is", lack)
+	}
+	p.c.IO.Note("%s", lack)
+	return nil
+}
+
+// narrow removes from a file what isn't the app's.
+func (p *plan) narrow(f *snapshotfile.File) error {
+	f.Buckets = slices.DeleteFunc(f.Buckets, func(b snapshotfile.Bucket) bool {
+		return !fact.NamedAfter(p.app, b.GetName()) || !fact.ValidName(b.GetProviderId())
+	})
+	f.Blobs = slices.DeleteFunc(f.Blobs, func(b *snapshotfile.BlobBucket) bool { return !fact.NamedAfter(p.app, b.Name) })
+	f.Databases = slices.DeleteFunc(f.Databases, func(d snapshotfile.Database) bool {
+		return !fact.NamedAfter(p.app, d.GetName()) && (d.GetOwner() != p.app || p.shared(d.GetName()))
+	})
+	var lacking []string
+	for _, o := range f.Omissions {
+		parts := strings.Split(o.GetWhat()+"/", "/")
+		own := slices.ContainsFunc(p.databases, func(d *pb.DatabaseComparison) bool { return d.GetName() == parts[1] })
+		switch {
+		case !own && !fact.NamedAfter(p.app, parts[1]):
+		case strings.HasPrefix(parts[0], "database "): // the present one would be deleted
+			return rpc.Errorf(rpc.InvalidRequest, "%s can't be restored: %s; choose another time", o.GetWhat(), o.GetWhy())
+		default:
+			lacking = append(lacking, output.Clean(o.GetWhat()))
+		}
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+	return p.accept("these are missing or damaged: " + restore.List(lacking))
+}
+
+// addSaved adds the data of a file to a plan that deletes the present data.
+func (p *plan) addSaved(ctx context.Context, f *snapshotfile.File) error {
+	byName := map[restore.Dataset]*pb.DatabaseComparison{}
+	for _, d := range p.databases {
+		byName[restore.DatasetOfDatabase(&pb.Database{ProviderId: d.GetProviderId(), Name: d.GetName()})] = d
+	}
+	for _, saved := range f.Databases {
+		d := byName[restore.DatasetOfDatabase(saved.Database)]
+		if d == nil {
+			d = &pb.DatabaseComparison{ProviderId: saved.GetProviderId(), Name: saved.GetName(), Changed: true}
+			p.databases = append(p.databases, d)
+		}
+		if d.Then = (&pb.DatabaseSummary{SizeBytes: saved.GetSizeBytes()}); d.GetName() != p.app {
+			continue
+		}
+		content, err := saved.Reader()
+		if err == nil {
+			d.Then, err = restore.Summarize(ctx, content)
+		}
+		if err != nil {
+			return rpc.Errorf(rpc.InvalidRequest, "read the saved database %s: %w", d.GetName(), err)
+		}
+	}
+	for _, b := range f.Buckets {
+		p.addBucket(&pb.BucketChange{ProviderId: b.GetProviderId(), Name: b.GetName(), Count: b.Keys})
+	}
+	for _, b := range f.Blobs {
+		p.addBucket(&pb.BucketChange{ProviderId: b.ProviderID, Name: b.Name, Blobs: true, Count: uint64(b.Len())})
+	}
+	return nil
+}
+
+func (p *plan) addBucket(saved *pb.BucketChange) {
+	saved.Written = saved.GetCount()
+	for _, b := range p.buckets.GetBuckets() {
+		if b.GetProviderId() == saved.GetProviderId() && b.GetName() == saved.GetName() {
+			b.Count, b.Written = saved.GetCount(), saved.GetCount()
+			return
+		}
+	}
+	p.buckets.Buckets = append(p.buckets.Buckets, saved)
+}

@@ -1,0 +1,39 @@
+package controlplane
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// EraseHistory implements the RPC of that name. Each voter finds the erasure in the metadata.
+func (a *appService) EraseHistory(ctx context.Context, req *pb.EraseHistoryRequest) (*pb.EraseHistoryResponse, error) {
+	l, err := a.server.leading()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(fact.ValidateAppName(req.GetApp()), allSupport(a.server.fsm.Nodes(), fact.AppData, "erasing")); err != nil {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	slices.Sort(req.GetDatabases())
+	return &pb.EraseHistoryResponse{}, l.rollouts.exclusively(ctx, func() error {
+		now := a.server.cfg.HistoryTime()
+		all := slices.DeleteFunc(a.server.fsm.Erasures().GetAll(), func(e *pb.Erasures_Erasure) bool {
+			return proto.Equal(e.GetOf(), req) || now.Sub(e.GetUntil().AsTime()) > 2*history.Kept
+		})
+		cmd, err := raftfsm.PutErasures(&pb.Erasures{All: append(all, &pb.Erasures_Erasure{Of: req, Until: timestamppb.New(now)})})
+		if err != nil {
+			return err
+		}
+		return a.server.cluster.Apply(l.ctx, cmd)
+	})
+}

@@ -1,0 +1,65 @@
+package controlplane
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+var causeEvents = map[pb.ReleaseCause]string{release.Pause: "app.paused", release.Resume: "app.resumed", release.Repair: "app.repaired"}
+
+// setCause makes the next release the pause or the end of a pause that a request asks for.
+func setCause(h release.History, req *pb.StartReleaseRequest, next *pb.Release) error {
+	switch {
+	case req.GetRemoval() || req.RollbackTo != nil || len(req.GetComponents()) > 0 || req.GetPause() && req.GetResume() != "":
+		return rpc.Errorf(rpc.InvalidRequest, "set only one of components, rollback_to, removal, pause and resume")
+	case h.Current() == nil:
+		return rpc.Errorf(rpc.AppNotFound, "no release of %q has succeeded", req.GetApp())
+	case req.GetPause():
+		next.Cause = release.Pause
+	case !h.Paused() || h[0].GetReleaseId() != req.GetResume():
+		return rpc.Errorf(rpc.InvalidRequest, "%s has started or restored %s meanwhile, so its data may be mixed; restore it again",
+			h[0].GetDeployedBy(), req.GetApp())
+	default:
+		next.Cause = release.Resume
+	}
+	return nil
+}
+
+func pausedAdvice(r *pb.Release) string {
+	return fmt.Sprintf("app %s is stopped while %s restores it; if that was interrupted, run `wasmatrix app restore %[1]s` again, "+
+		"or start it as it is with `wasmatrix app rollback %[1]s %[3]d`", r.GetApp(), r.GetDeployedBy(), r.GetNumber())
+}
+
+// pausedApps returns a warning for each app that is stopped for a restore.
+func pausedApps(newest []*pb.Release) (all []string) {
+	for _, r := range newest {
+		if release.Pauses(r) {
+			all = append(all, pausedAdvice(r))
+		}
+	}
+	return all
+}
+
+// withPausedRoutes keeps the routes of paused apps, so that their clients are told to come back, and
+// don't reach other apps.
+func withPausedRoutes(all []*pb.Route, newest []*pb.Release) []*pb.Route {
+	for _, r := range newest {
+		if !release.Pauses(r) && (r.GetCause() != release.Resume || !release.InProgress(r)) {
+			continue
+		}
+		for _, c := range r.GetChanges() {
+			for _, route := range c.GetSpecBefore().GetHttp() {
+				if !slices.ContainsFunc(all, func(other *pb.Route) bool { return proto.Equal(other.GetRoute(), route) }) {
+					all = append(all, &pb.Route{Route: route, Name: c.GetSpecBefore().GetName(), Maintenance: true})
+				}
+			}
+		}
+	}
+	return all
+}

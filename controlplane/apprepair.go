@@ -1,0 +1,125 @@
+package controlplane
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// Voters have the records of other nodes only in memory. If all hosts lose power and one stays away,
+// nobody knows what ran there. But the releases say what the apps had. The node is not declared
+// lost, since it may return with instances of no app. If it does, the surplus is stopped.
+
+// repairLook is how often the apps are compared with their releases while a node is unseen.
+const repairLook = 2 * time.Second
+
+// repair returns when all nodes are known and no app needs a repair, or when the term ends.
+func (ro *rollouts) repair() {
+	ctx, failed := ro.term.ctx, map[string]string{}
+	if ro.recovery.waitRecovered(ctx) != nil {
+		return
+	}
+	for ro.recovery.awaitNodes(); ro.MayDecide(); retry.Pause(ctx, repairLook) {
+		forgotten := slices.ContainsFunc(ro.fsm.Nodes(), ro.recovery.isForgotten)
+		again := ro.recovery.anyUnseen() || !ro.recovery.knowsAll()
+		for _, newest := range ro.fsm.NewestReleases() {
+			app := newest.GetApp()
+			if again = again || release.InProgress(newest); release.InProgress(newest) || !ro.recovery.knowsAll() {
+				continue
+			}
+			if err := ro.exclusively(ctx, func() error { return ro.repairApp(app, forgotten) }); err != nil && ctx.Err() == nil {
+				if again = true; failed[app] != err.Error() {
+					failed[app] = err.Error()
+					ro.log.Warn("can't give an app the instances of its release; retrying", "name", app, "err", err)
+				}
+			}
+		}
+		if !again {
+			return
+		}
+	}
+}
+
+// isForgotten reports whether a node is away, and nobody knows what ran there.
+func (r *recovery) isForgotten(n *pb.Node) bool {
+	m, seen := r.nodes.member(n.GetNodeId())
+	away := n.GetState() != pb.NodeState_NODE_STATE_LEFT && (!seen || !reachable(m))
+	return away && !r.hasAnswered(n.GetNodeId()) && r.ledger.Position(n.GetNodeId()).BootID == ""
+}
+
+func (ro *rollouts) repairApp(app string, forgotten bool) error {
+	h := ro.apps.history(app)
+	if h.Current() == nil || h.Active() != nil || h.Paused() || h[0].GetRemoval() {
+		return nil
+	}
+	if h[0].GetCause() == release.Repair && h[0].GetStartedAt().AsTime().After(ro.term.began) {
+		forgotten = false // what it could not start, or what has ended since, is known
+	}
+	next := &pb.Release{
+		ReleaseId: uuid.NewString(), App: app, Cause: release.Repair, DeployedBy: "the cluster", StartedAt: timestamppb.Now(),
+		State: pb.UpdateState_UPDATE_STATE_RUNNING,
+	}
+	h.Repeat(next, ro.apps.records, ro.notary.proven, forgotten)
+	if len(next.GetChanges()) == 0 || h[0].GetCause() == release.Repair && h[0].GetFailure() != nil && !forgotten {
+		return nil
+	}
+	for _, c := range next.GetChanges() {
+		if u := ro.fsm.Update(c.GetSpecBefore().GetName()); u != nil && !updateEnded(u) {
+			return errors.New(u.GetName() + " is being updated")
+		}
+	}
+	if err := ro.fit(next); err != nil {
+		return err
+	}
+	return ro.put(next)
+}
+
+// madeUpFor returns those of a returning node's instances, given with their names, that nobody knew
+// of while their apps were repaired or paused. A process must not run twice, even for a moment.
+func (x *appIndex) madeUpFor(names map[string]string) (ids []string) {
+	for id, name := range names {
+		app, component, _ := strings.Cut(name, ".")
+		i := x.ledger.Get(id)
+		others := slices.DeleteFunc(x.records(name), func(other *pb.Instance) bool { return names[other.GetInstanceId()] != "" })
+		if (i == nil || fact.Live(i.GetStatus())) && x.history(app).Replaced(component, others) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// note records in the current releases of their apps what somebody does to live instances.
+func (ro *rollouts) note(ctx context.Context, instances []*pb.Instance, what func(*pb.Release, *pb.Instance)) error {
+	byApp := map[string][]*pb.Instance{}
+	for _, i := range instances {
+		if app := i.GetSpec().GetApp(); app != "" && fact.Live(i.GetStatus()) && !fact.RunsOnce(i.GetSpec()) {
+			byApp[app] = append(byApp[app], i)
+		}
+	}
+	for app, instances := range byApp {
+		if err := ro.exclusively(ctx, func() error {
+			h := ro.apps.history(app)
+			current := h.Current()
+			if current == nil || h.Active().GetRemoval() {
+				return nil
+			}
+			for _, i := range instances {
+				what(current, i)
+			}
+			return ro.put(current)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
