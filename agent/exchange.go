@@ -21,6 +21,7 @@ type exchange struct {
 	http.ResponseWriter
 
 	request        *http.Request
+	upload         *upload // its body; nil for a short one
 	among          *requests
 	claim          *budget.Claim // nil while the request waits
 	stdout, stderr wholeLines
@@ -55,6 +56,11 @@ func newExchange(w http.ResponseWriter, request *http.Request, r *requests) *exc
 	x := &exchange{
 		ResponseWriter: w, request: request, among: r,
 		stdout: wholeLines{to: writer{r.out, streamStdout, id}}, stderr: wholeLines{to: writer{r.out, streamStderr, id}},
+	}
+	if request.ContentLength < 0 || request.ContentLength > shortUpload {
+		x.upload = &upload{ReadCloser: request.Body, of: x, began: time.Now()}
+		x.request = new(*request)
+		x.request.Body = x.upload
 	}
 	ctx := request.Context() // ends with the response
 	if r.goesOn {
@@ -140,6 +146,9 @@ func (x *exchange) Redirect(target string) bool {
 
 // Responding implements [budget.Guest].
 func (x *exchange) Responding() (since time.Time, ok bool) {
+	if x.upload != nil && x.upload.overtime.Load() {
+		return x.upload.began, true
+	}
 	if !x.answered.Load() {
 		return time.Time{}, false
 	}

@@ -6,19 +6,25 @@ import (
 	"time"
 )
 
-// gate lets a few guests start at the same time, each within a time limit. Each owner gets only one
-// turn at a time, so an app whose guests never finish starting leaves the other turns free.
+// gate lets a few guests start at the same time, each within a time limit. Only a few guests of an
+// owner have a turn or wait for one, so no app keeps those of others waiting for long.
 type gate struct {
 	turns chan struct{} // semaphore
+	each  int           // places for an owner
 	limit time.Duration
 	slow  error // ends a start that reaches the limit
 
 	mu     sync.Mutex
-	owners map[string]chan struct{} // by name; closed when the owner's guest leaves the gate
+	owners map[string]*places // by name
 }
 
-func newGate(turns int, limit time.Duration, slow error) *gate {
-	return &gate{turns: make(chan struct{}, turns), limit: limit, slow: slow, owners: map[string]chan struct{}{}}
+type places struct {
+	taken  chan struct{} // semaphore
+	guests int           // that have a place or want one
+}
+
+func newGate(turns, each int, limit time.Duration, slow error) *gate {
+	return &gate{turns: make(chan struct{}, turns), each: each, limit: limit, slow: slow, owners: map[string]*places{}}
 }
 
 // enter waits for a turn, which the caller must end with leave. An empty name stands for no owner.
@@ -39,31 +45,31 @@ func (g *gate) enter(ctx context.Context, name string) (leave func(), err error)
 	}
 }
 
-// reserve waits until no other guest of an owner has a turn or waits for one.
+// reserve waits for one of the places of an owner.
 func (g *gate) reserve(ctx context.Context, name string) (release func(), err error) {
 	if name == "" {
 		return func() {}, nil
 	}
-	for {
+	g.mu.Lock()
+	p := g.owners[name]
+	if p == nil {
+		p = &places{taken: make(chan struct{}, g.each)}
+		g.owners[name] = p
+	}
+	p.guests++
+	g.mu.Unlock()
+	forget := func() {
 		g.mu.Lock()
-		left, busy := g.owners[name]
-		if !busy {
-			left = make(chan struct{})
-			g.owners[name] = left
+		defer g.mu.Unlock()
+		if p.guests--; p.guests == 0 {
+			delete(g.owners, name)
 		}
-		g.mu.Unlock()
-		if !busy {
-			return func() {
-				g.mu.Lock()
-				delete(g.owners, name)
-				g.mu.Unlock()
-				close(left)
-			}, nil
-		}
-		select {
-		case <-left:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
+	}
+	select {
+	case p.taken <- struct{}{}:
+		return func() { <-p.taken; forget() }, nil
+	case <-ctx.Done():
+		forget()
+		return nil, context.Cause(ctx)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // Four instances of a script that looped while it loaded delayed other apps by 30 seconds.
 func TestOneAppCannotTakeAllTurnsOfAGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate(2, time.Minute, nil)
+		g := newGate(2, 1, time.Minute, nil)
 		ctx, stop := context.WithCancel(t.Context())
 		var entered atomic.Int32
 		finish := make(chan struct{})

@@ -53,8 +53,8 @@ func newGuests(a *Agent) *guests {
 		calls:  newCalls(a),
 		counts: counts{began: time.Now(), cores: runtime.GOMAXPROCS(0)},
 
-		starting: newGate(runtime.NumCPU(), instantiateTimeout, errSlowInstantiation),
-		loading:  newGate(2*runtime.NumCPU(), loadTimeout, errSlowLoad),
+		starting: newGate(runtime.NumCPU(), runtime.NumCPU(), instantiateTimeout, errSlowInstantiation),
+		loading:  newGate(2*runtime.NumCPU(), 1, loadTimeout, errSlowLoad),
 	}
 }
 
@@ -135,20 +135,25 @@ func (i *instance) outOfMemory() {
 	i.out.remark("the guest has asked for more memory than its limit of %s; raise it with --memory", limit)
 }
 
+// owner returns the app of the instance, or else its name.
+func (i *instance) owner() string {
+	spec := i.rec.Load().GetSpec()
+	return cmp.Or(spec.GetApp(), spec.GetName())
+}
+
 // instantiate calls create, which instantiates a guest. It waits for a turn first, so that only a
 // few instantiations run at the same time. loads says that the guest will load a script.
 func (g *guests) instantiate(ctx context.Context, i *instance, loads bool, create func(context.Context) error) error {
-	through, owner := g.starting, ""
+	through, limited := g.starting, context.WithTimeoutCause
 	if loads {
-		spec := i.rec.Load().GetSpec()
-		through, owner = g.loading, cmp.Or(spec.GetApp(), spec.GetName())
+		through, limited = g.loading, wasm.WithLoadLimit
 	}
-	leave, err := through.enter(ctx, owner)
+	leave, err := through.enter(ctx, i.owner())
 	if err != nil {
 		return err
 	}
 	defer leave()
-	ctx, cancel := context.WithTimeoutCause(ctx, through.limit, through.slow)
+	ctx, cancel := limited(ctx, through.limit, through.slow)
 	defer cancel()
 	i.labelGoroutine()
 	defer unlabelGoroutine()

@@ -214,7 +214,7 @@ func (hs *handlers) serveGuest(i *instance, r *requests, x *exchange) error {
 		}()
 		err = r.respond(x)
 	}
-	if err != nil && x.request.Context().Err() == nil {
+	if err != nil && (x.request.Context().Err() == nil || rpc.CodeOf(err) == rpc.Timeout) { // that ends an upload's context
 		x.remark(err.Error())
 	}
 	return err
@@ -234,7 +234,7 @@ func (hs *handlers) answer(i *instance, r *requests, x *exchange, memory wasm.Bu
 	ctx, pool := x.ctx, r.pool
 	s := i.guestSpec(wasm.Spec{
 		Session: session, Request: x.request, Response: x, Detach: x.detach, Stdout: &x.stdout, Stderr: &x.stderr, Env: r.env,
-		Budget: memory,
+		Budget: memory, Owner: i.owner(),
 	})
 	guest := pool.Reuse(ctx, s)
 	if guest == nil {

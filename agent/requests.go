@@ -137,6 +137,11 @@ func (r *requests) interruptLate() {
 		}
 		left := r.limit - time.Since(x.started)
 		if left <= 0 {
+			if left += x.upload.excused(); left > 0 {
+				left = max(left, r.limit/30) // it doesn't shrink while the guest waits
+			}
+		}
+		if left <= 0 {
 			x.interruptLocked(rpc.Errorf(rpc.Timeout, "the response did not begin within %s (--run-timeout)", r.limit))
 			continue
 		}

@@ -193,7 +193,7 @@ func (w *worker) run(t *task, memory wasm.Budget) end {
 	maps.Copy(env, t.variables)
 	s := w.guestSpec(wasm.Spec{
 		Session: session, Stdin: bytes.NewReader(t.input), Stdout: &stdout, Stderr: io.MultiWriter(&stderr, &words), Env: env,
-		Budget: memory,
+		Budget: memory, Owner: w.owner(),
 	})
 	ctx, clock := withTimeLimit(t.ctx, w.spec)
 	defer clock.stop()

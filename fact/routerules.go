@@ -145,3 +145,6 @@ func ValidateLogins(secret, value string) error {
 	}
 	return nil
 }
+
+// ErrSlowClient ends the body of a request.
+var ErrSlowClient = errors.New("the client has paused for a minute, or has sent the body at less than 500 bytes a second")

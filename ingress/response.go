@@ -7,17 +7,22 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 const (
 	// stall is how long a client may pause while it sends a body or receives a response.
 	stall = time.Minute
+	// perByte is how long a client may take for a byte of a body on average, until the response begins.
+	perByte = time.Second / 500
 	// neverBlocks is how much of a response fits into the server's buffer, in bytes.
 	neverBlocks = 2 << 10
 )
@@ -290,14 +295,14 @@ func (w *response) stopReading() {
 	}
 }
 
-// mayRead reports whether the body may be read, and lets the client pause for another stall.
-func (w *response) mayRead() bool {
+// mayRead reports whether the body may be read, and lets the client pause for a time.
+func (w *response) mayRead(pause time.Duration) bool {
 	w.deadline.Lock()
 	defer w.deadline.Unlock()
 	if w.ended || w.readStopped {
 		return false
 	}
-	_ = w.control.SetReadDeadline(time.Now().Add(stall)) // every connection has deadlines
+	_ = w.control.SetReadDeadline(time.Now().Add(pause)) // every connection has deadlines
 	return true
 }
 
@@ -306,6 +311,7 @@ type body struct {
 	from     io.Reader
 	short    *bytes.Reader // the whole body, if it is short
 	response *response
+	behind   time.Duration // how far the client is behind the slowest rate
 }
 
 var errStopped = errors.New("the request was interrupted")
@@ -317,10 +323,18 @@ func (b *body) Read(p []byte) (int, error) {
 	}
 	b.response.reading.Lock()
 	defer b.response.reading.Unlock()
-	if !b.response.mayRead() {
+	if b.response.sending.Load() { // both sides may stream, with little to say
+		b.behind = 0
+	}
+	began := time.Now()
+	if !b.response.mayRead(stall - b.behind) {
 		return 0, errStopped
 	}
 	n, err := b.from.Read(p)
+	if b.behind += time.Since(began); b.behind >= stall && errors.Is(err, os.ErrDeadlineExceeded) {
+		err = fact.ErrSlowClient
+	}
+	b.behind = max(0, b.behind-time.Duration(n)*perByte)
 	if err != nil {
 		b.response.bodyRead.Store(errors.Is(err, io.EOF))
 		b.response.bodyTooLarge.Store(errors.Is(bodyError(err), errTooLarge))

@@ -57,6 +57,8 @@ type Spec struct {
 	// Share is the guest's share of the CPU while guests compete for it, in thousandths of a core.
 	// The default is 100. A guest never uses more than one core.
 	Share int
+	// Guests with the same Owner divide their shares if they are more than the cores. "" for none.
+	Owner string
 	// Cap makes the share a hard limit, even if the CPU is idle.
 	Cap bool
 	// Fuel is the guest's budget in units of metering, 0 for unlimited. The caller subtracts what

@@ -83,6 +83,7 @@ func (i *Instance) instantiateScript(ctx context.Context, r wazero.Runtime, code
 	fuel := &i.work.fuel
 	defer func(budget int64) { fuel.reset(); fuel.budget = budget }(fuel.budget)
 	fuel.budget = 0
+	defer i.work.countLoading(ctx)()
 	run := i.newScriptRun(ctx)
 	run.BeforeSnapshot = true
 	run.Session, run.Request, run.Response, run.Stdin = nil, nil, nil, nil

@@ -41,8 +41,9 @@ const (
 //
 // The guest that has computed least in proportion to its share goes first. This is weighted fair
 // queueing: virtual time passes at normal speed for a guest with the usual share, and at half that
-// speed for one with twice that share.
+// speed for one with twice that share. The guests of a [crowd] divide their shares.
 type turns struct {
+	slots  int
 	yield  func()       // yieldCore, except in tests
 	waits  atomic.Int32 // the length of waiting, readable without the lock
 	waited atomic.Int64 // the total time spent waiting by guests that got a slot; a time.Duration
@@ -50,6 +51,7 @@ type turns struct {
 	mu      sync.Mutex // guards the fields below
 	free    int        // slots
 	holders []*turn
+	crowds  map[string]*crowd // by owner
 	waiting queue
 	newest  uint64 // the number of the last turn that had to wait
 	// floor is the virtual time that computing and waiting guests have reached on average. A guest
@@ -59,12 +61,15 @@ type turns struct {
 	watch   sync.WaitGroup
 }
 
-func newTurns(slots int) *turns { return &turns{free: slots, yield: yieldCore} }
+func newTurns(slots int) *turns {
+	return &turns{slots: slots, free: slots, crowds: map[string]*crowd{}, yield: yieldCore}
+}
 
 // turn is the scheduling state of one guest. Only the guest's goroutine uses it, except for the
 // fields that turns.mu guards.
 type turn struct {
 	turns *turns
+	owner string    // of its crowd; "" for none
 	share int       // in thousandths of a core
 	cpu   stopwatch // runs while the guest computes
 
@@ -86,6 +91,8 @@ type turn struct {
 	seen    uint64        // the value of calls at the last check; guarded by turns.mu
 	number  uint64        // orders turns with equal used; guarded by turns.mu
 	at      int           // the index in the queue; guarded by turns.mu
+	crowd   *crowd        // while it has a slot or waits for one; guarded by turns.mu
+	arrived bool          // it counts in crowd.arrived; guarded by turns.mu
 	granted chan struct{} // receives a value when the guest gets a slot; nil until it first waits
 }
 
@@ -114,6 +121,7 @@ func (t *turn) enter(ctx context.Context) error {
 		t.cpu.start(t.cpu.now(), 0)
 		return nil
 	}
+	t.arrive()
 	s.enqueue(t)
 	s.mu.Unlock()
 	return t.wait(ctx)
@@ -154,7 +162,7 @@ func (t *turn) pass(ctx context.Context) error {
 	s.mu.Lock()
 	s.advance()
 	t.passed.Store(int64(t.counted))
-	if len(s.waiting) == 0 || s.waiting[0].used+t.virtual(lead) > t.used {
+	if len(s.waiting) == 0 || s.waiting[0].used+t.leadOver(s.waiting[0]) > t.used {
 		s.mu.Unlock()
 		return nil
 	}
@@ -236,6 +244,7 @@ func (t *turn) wait(ctx context.Context) error {
 		s.next()
 	default:
 		heap.Remove(&s.waiting, t.at)
+		t.part()
 		s.waits.Store(int32(len(s.waiting)))
 	}
 	return ctx.Err()
@@ -251,8 +260,9 @@ func (t *turn) count() time.Duration {
 		more -= excuse
 	}
 	t.counted = computed
-	t.used += t.virtual(more)
-	return t.virtual(more)
+	more = t.crowded(t.virtual(more))
+	t.used += more
+	return more
 }
 
 // advance updates floor. The caller holds the lock.
@@ -275,6 +285,7 @@ func (s *turns) advance() {
 
 // hold records that a guest has a slot. The caller holds the lock.
 func (s *turns) hold(t *turn) {
+	t.join()
 	t.seen = 0
 	t.passed.Store(int64(t.cpu.read()))
 	s.holders = append(s.holders, t)
@@ -287,6 +298,7 @@ func (s *turns) drop(t *turn) bool {
 			s.holders[n] = s.holders[len(s.holders)-1]
 			s.holders = s.holders[:len(s.holders)-1]
 			s.free++
+			t.part()
 			return true
 		}
 	}
@@ -297,6 +309,9 @@ func (s *turns) drop(t *turn) bool {
 func (s *turns) enqueue(t *turn) {
 	if t.granted == nil {
 		t.granted = make(chan struct{}, 1)
+	}
+	if t.crowd == nil {
+		t.join()
 	}
 	s.newest++
 	t.number = s.newest

@@ -42,7 +42,7 @@ type work struct {
 	// pausing is called when the guest has computed for a quantum, and before it waits. It may be
 	// nil.
 	pausing func()
-	// preempt is called at each refill of a process. It may be nil.
+	// preempt is called at each refill of a process, or of a script that loads. It may be nil.
 	preempt func(computed time.Duration)
 
 	most     int64         // the maximum units per refill
@@ -59,7 +59,7 @@ func (e *Engine) newWork(m *Module, s Spec) *work {
 		fuel:  fuel{budget: int64(min(s.Fuel, math.MaxInt64))},
 		stack: callStack{most: stackLimit(s.MemoryLimit)},
 	}
-	if s.Cap {
+	if w.turn.owner = s.Owner; s.Cap {
 		w.pace = pace{share: w.turn.share, paid: -mostCredit}
 	}
 	return w
