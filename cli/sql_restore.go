@@ -188,7 +188,7 @@ func (r *restoration) fromSnapshot(ctx context.Context, c *client.Client) (*pb.R
 	}
 	resp, err := database.Upload(ctx, c, &pb.LoadDatabaseRequest{
 		ProviderId: r.provider, Database: r.target, SizeBytes: size, Replace: r.old != nil || c.Bool("yes"),
-	}, func() iter.Seq2[[]byte, error] { return database.Pieces(saved, saved.Size()) })
+	}, func() iter.Seq2[[]byte, error] { return restore.Pieces(saved, saved.Size()) })
 	if err != nil {
 		return nil, fmt.Errorf("restore database %s from %s: %w", r.name, source.Name, err)
 	}

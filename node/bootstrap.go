@@ -75,6 +75,9 @@ func (c snapshotCopy) write(ctx context.Context) (*pb.Security, error) {
 
 // drop deletes the copy, if there is one.
 func (c snapshotCopy) drop() error {
+	if err := atomicfile.Remove(restore.CutOffPath(BootstrapPath(c.dir))); err != nil {
+		return err
+	}
 	err := os.Remove(BootstrapPath(c.dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -88,11 +91,14 @@ func (c snapshotCopy) exists() bool {
 	return err == nil
 }
 
-// restore restores the copy, if there is one, once the node has joined. It returns when ctx ends.
-func (c snapshotCopy) restore(ctx context.Context, nodeID string, joined <-chan struct{}) error {
+// bootstrap restores the copy, if there is one, once the node has joined. It returns when ctx ends.
+func (n *node) bootstrap(ctx context.Context, joined <-chan struct{}) error {
 	select {
 	case <-joined:
-		restore.Bootstrap{Path: BootstrapPath(c.dir), NodeID: nodeID, Socket: rpc.SocketPath(c.dir), Log: c.log}.Run(ctx)
+		restore.Bootstrap{
+			Path: BootstrapPath(n.cfg.DataDir), NodeID: n.id, Socket: rpc.SocketPath(n.cfg.DataDir), Room: n.budget.ForRecovery,
+			Failed: n.operator.BootstrapFailed, Log: n.cfg.Log,
+		}.Run(ctx)
 		<-ctx.Done()
 	case <-ctx.Done():
 	}

@@ -79,6 +79,10 @@ func (d databases) Load(
 ) (*pb.LoadDatabaseResponse, error) {
 	r := sqlreplica.Replacement{Keep: !first.GetReplace(), Owner: first.GetOwner()}
 	copy(r.ID[:], first.GetCallId())
+	if whole := int64(first.GetWholeBytes()); whole != 0 {
+		done, err := d.LoadPart(ctx, r, first.GetProviderId(), first.GetDatabase(), from, int64(first.GetPartAt()), whole)
+		return &pb.LoadDatabaseResponse{Kept: done.Kept}, err
+	}
 	done, err := d.LoadFor(ctx, r, first.GetProviderId(), first.GetDatabase(), from, quota)
 	return &pb.LoadDatabaseResponse{Kept: done.Kept, UndoAt: undoAt(done.Undo)}, err
 }

@@ -166,7 +166,7 @@ func (n *node) run(ctx context.Context) error {
 	}
 	parts.start("registration", n.register)
 	parts.start("changes", n.followChanges)
-	parts.start("bootstrap", func(ctx context.Context) error { return n.cfg.snapshotCopy().restore(ctx, n.id, n.joined) })
+	parts.start("bootstrap", func(ctx context.Context) error { return n.bootstrap(ctx, n.joined) })
 	select {
 	case err := <-parts.failed:
 		return err

@@ -75,6 +75,17 @@ func (s *Service) Restoring() error {
 	return rpc.Errorf(rpc.NoLeader, "node %s is still restoring the snapshot of --bootstrap-from; its log says how far it is", name)
 }
 
+// BootstrapFailed records why an attempt to restore this node's snapshot has failed.
+func (s *Service) BootstrapFailed(why error) { s.bootstrapFailure.Store(&why) }
+
+// bootstrapStuck returns an error from such a failure on, until the snapshot is restored or deleted.
+func (s *Service) bootstrapStuck() error {
+	if why := s.bootstrapFailure.Load(); why != nil && s.cfg.Bootstrapping() {
+		return rpc.Errorf(rpc.NoLeader, "node %s has failed to restore its snapshot, and tries again: %s", s.cfg.NodeName, (*why).Error())
+	}
+	return nil
+}
+
 // bootstrapAfter returns the state of the bootstrap after a restore. A restore by an operator ends
 // a bootstrap whose node is down, so that the node doesn't restore anything when it returns.
 func (s *Service) bootstrapAfter(req *pb.RestoreSnapshotRequest) (*pb.Bootstrap, error) {

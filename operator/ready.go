@@ -18,6 +18,9 @@ const promotedWithin = 10 * time.Second
 // current copy of any group. So the next host can be restarted when it returns nil. status is the
 // leader's: a node that has lost its copy doesn't know that it votes.
 func (s *Service) Ready(ctx context.Context, status *pb.GetClusterStatusResponse) error {
+	if err := s.bootstrapStuck(); err != nil {
+		return err
+	}
 	if self, _ := s.cluster.Member(s.cfg.NodeID); self.AgentOnly {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -86,10 +87,11 @@ type Service struct {
 
 	revokeSoon chan string // ids of removed nodes
 
-	refounding sync.Mutex // held while the other groups are founded again
-	recovering sync.Mutex // held while a new quorum is being founded
-	collecting sync.Mutex // held while debug data is being collected
-	restoring  sync.Mutex // held from reading the metadata to storing what a restore makes of it
+	refounding       sync.Mutex // held while the other groups are founded again
+	recovering       sync.Mutex // held while a new quorum is being founded
+	collecting       sync.Mutex // held while debug data is being collected
+	restoring        sync.Mutex // held from reading the metadata to storing what a restore makes of it
+	bootstrapFailure atomic.Pointer[error]
 }
 
 // New returns a service, which starts nothing by itself.

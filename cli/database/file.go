@@ -11,6 +11,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/wasmatrix/wasmatrix/operator/restore"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -175,7 +176,7 @@ func execIn(path, statement string) error {
 // file meanwhile, they end with an error.
 func (f *File) Pieces() iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		for piece, err := range Pieces(f.content, f.Size) {
+		for piece, err := range restore.Pieces(f.content, f.Size) {
 			if changed := f.before.check(f.content); errors.Is(changed, errWritten) {
 				err = inUse(f.name)
 			} else if err == nil {
@@ -194,18 +195,4 @@ func (f *File) Close() error {
 		return f.content.Close()
 	}
 	return nil
-}
-
-// Pieces returns a file in pieces that fit into a request.
-func Pieces(file io.ReaderAt, size int64) iter.Seq2[[]byte, error] {
-	const most = 256 << 10
-	return func(yield func([]byte, error) bool) {
-		for at := int64(0); at < size; at += most {
-			piece := make([]byte, min(most, size-at))
-			_, err := io.ReadFull(io.NewSectionReader(file, at, most), piece)
-			if !yield(piece, err) || err != nil {
-				return
-			}
-		}
-	}
 }

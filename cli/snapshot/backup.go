@@ -75,7 +75,7 @@ func (s Source) isBackup() bool { return store.IsURL(s.Name) }
 
 // query returns the query for the source's backup. It checks what it can without the storage.
 func (s Source) query() (q backup.Query, err error) {
-	q = backup.Query{Storage: s.Storage(), At: s.At, Database: s.Database, Complete: s.Complete, Blobs: s.Blobs}
+	q = backup.Query{Storage: s.Storage(), At: s.At, Database: s.Database, Complete: s.Complete, Blobs: s.Blobs, Once: s.once}
 	if _, err := store.Open(q.Storage); err != nil {
 		return q, rpc.Errorf(rpc.InvalidRequest, "%w", err)
 	}
@@ -164,6 +164,7 @@ func OpenForBootstrap(ctx context.Context, s Source) (io.ReadCloser, error) {
 	if _, err := s.query(); err != nil {
 		return nil, err
 	}
+	s.once = true
 	return produce(ctx, func(ctx context.Context, to io.Writer) error {
 		_, stream, err := OpenMetadata(ctx, s)
 		if err != nil {

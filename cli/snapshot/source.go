@@ -43,6 +43,8 @@ type Source struct {
 	// Scratch is a directory that reading a backup may replace and delete. Empty for a temporary
 	// one.
 	Scratch string
+
+	once bool // see [backup.Query]
 }
 
 // SourceOf returns a source with the values of [SourceFlags] and [TimeFlag], if the command has

@@ -1,7 +1,11 @@
 //go:build !linux
 
-package content
+package atomicfile
 
 import "os"
 
-func beginFlush(*os.File, int64, int64) {}
+// Free does nothing on this system.
+func Free(*os.File, int64, int64) {}
+
+// BeginFlush does nothing on this system.
+func BeginFlush(*os.File, int64, int64) {}

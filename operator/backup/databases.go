@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -116,7 +115,6 @@ func writeDatabases(to *snapshotfile.Writer, from *history.Replay) error {
 		if err := to.Database(k.Provider, k.Name, image.Owner, uint64(image.Size())); err != nil {
 			return err
 		}
-		_, err := io.CopyBuffer(to, image.File(), buffer)
-		return err
+		return image.MoveTo(to, buffer)
 	})
 }

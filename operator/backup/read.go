@@ -34,6 +34,8 @@ type Query struct {
 	Complete bool
 	// If Blobs is set, Read returns only the buckets of blobs that it reports.
 	Blobs func(providerID, bucket string) bool
+	// Once writes each content only once. Only a bootstrap can restore such a file.
+	Once bool
 	// If Database is set, Read returns that database, and no keys, blobs, apps or modules.
 	Database *pb.Database
 	// Dir is an empty directory for temporary files. The caller removes it.
@@ -256,9 +258,6 @@ func (r *reader) write(ctx context.Context, to io.Writer) error {
 	if err := r.keys.ranges(r.At, w.Keys); err != nil {
 		return err
 	}
-	if err := writeDatabases(w, r.databases); err != nil {
-		return err
-	}
 	modules, err := listModules(ctx, r.from)
 	if err != nil {
 		return err
@@ -267,6 +266,9 @@ func (r *reader) write(ctx context.Context, to io.Writer) error {
 		if err := r.writeModule(ctx, w, hash, modules.stored[hash]); err != nil {
 			return err
 		}
+	}
+	if err := writeDatabases(w, r.databases); err != nil {
+		return err
 	}
 	if err := r.writeBlobs(ctx, w); err != nil {
 		return err

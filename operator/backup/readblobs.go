@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/wasmatrix/wasmatrix/capability"
 	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
@@ -23,6 +25,7 @@ type blobReader struct {
 	*reader
 
 	to     *snapshotfile.Writer
+	last   map[*stream]*pb.SavedBlob // the last blob with each content that several have
 	spool  *os.File
 	buffer []byte
 	// The next blobs, and their contents. They are fetched together, because many are small.
@@ -44,10 +47,33 @@ func (r *reader) writeBlobs(ctx context.Context, to *snapshotfile.Writer) error 
 			return err
 		}
 	}
+	if err := b.findShared(); err != nil {
+		return err
+	}
 	if err := r.keys.all(func(k *pb.BackupKey) error { return b.add(ctx, k) }); err != nil {
 		return err
 	}
 	return b.flush(ctx)
+}
+
+// findShared finds the contents that several blobs have, as after a clone, if the query asks for that.
+func (b *blobReader) findShared() error {
+	if !b.query.Once {
+		return nil
+	}
+	seen := map[*stream]bool{}
+	b.last = map[*stream]*pb.SavedBlob{}
+	return b.keys.all(func(k *pb.BackupKey) error {
+		c, err := contentOf(keyOf(k))
+		if c != nil && b.wantsBlob(k) {
+			content := b.shelf.stored[c.hash]
+			if seen[content] {
+				b.last[content] = savedBlob(k, &pb.BlobInfo{Key: string(k.GetName())})
+			}
+			seen[content] = true
+		}
+		return err
+	})
 }
 
 func (b *blobReader) add(ctx context.Context, k *pb.BackupKey) error {
@@ -59,6 +85,9 @@ func (b *blobReader) add(ctx context.Context, k *pb.BackupKey) error {
 		return err
 	}
 	saved, content := savedBlob(k, info), b.shelf.stored[hashPrefix+info.GetEtag()]
+	if last := b.last[content]; last != nil && !proto.Equal(last, savedBlob(k, &pb.BlobInfo{Key: info.GetKey()})) {
+		saved.SameAs, content = last, &stream{}
+	}
 	if b.batch, b.contents = append(b.batch, saved), append(b.contents, content); len(b.batch) < batchKeys {
 		return nil
 	}
@@ -91,7 +120,9 @@ func (b *blobReader) copyUntilDamage(ctx context.Context) error {
 		d.next(b.contents[0])
 		b.batch, b.contents = b.batch[1:], b.contents[1:]
 		size, err := copyChecked(io.NewOffsetWriter(b.spool, 0), d, hashPrefix+saved.GetBlob().GetEtag())
-		if isDamage(err) {
+		if saved.GetSameAs() != nil { // its stream is empty
+			err = nil
+		} else if isDamage(err) {
 			return b.omit(saved, err)
 		}
 		if err == nil {

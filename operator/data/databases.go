@@ -146,6 +146,9 @@ func (s *Service) load(
 	if owner != "" && (!first.GetRestore() || len(owner) > maxOwner) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "owner %.80q: want the name of an app or instance, and only with restore", owner)
 	}
+	if first.GetWholeBytes() > 0 && !first.GetRestore() {
+		return nil, rpc.Errorf(rpc.InvalidRequest, "only a restore can load a part of a database")
+	}
 	if !first.GetRestore() {
 		if quota, err = s.quota(ctx, first.GetProviderId()); err != nil {
 			return nil, err

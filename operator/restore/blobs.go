@@ -107,7 +107,7 @@ func (r *restoration) restoreBlobBucket(ctx context.Context, b *snapshotfile.Blo
 		}
 		switch {
 		case d.saved != nil:
-			writes.Go(func() error { return restoreBlob(writing, to, d.saved, condition) })
+			writes.Go(func() error { return restoreBlob(writing, to, d.saved.BlobInfo, d.saved.Content, condition) })
 			begun++
 			progress.Show("restoring the blobs of %s: %d of %d", b.Name, begun, b.Len())
 		case overwrite:
@@ -117,10 +117,10 @@ func (r *restoration) restoreBlobBucket(ctx context.Context, b *snapshotfile.Blo
 	return writes.Wait()
 }
 
-func restoreBlob(ctx context.Context, to blob.Bucket, b *snapshotfile.Blob, condition capability.BlobCondition) error {
-	info := blob.InfoOf(b.BlobInfo)
-	_, err := to.Put(ctx, info.Key, b.Content, capability.PutOptions{
-		ContentType: info.ContentType, Metadata: info.Metadata, Size: &info.Size, Modified: info.Modified, If: condition,
+func restoreBlob(ctx context.Context, to blob.Bucket, b *pb.BlobInfo, content func() io.Reader, c capability.BlobCondition) error {
+	info := blob.InfoOf(b)
+	_, err := to.Put(ctx, info.Key, content, capability.PutOptions{
+		ContentType: info.ContentType, Metadata: info.Metadata, Size: &info.Size, Modified: info.Modified, If: c,
 	})
 	if blob.Is(err, capability.Conflict) {
 		return nil

@@ -24,6 +24,10 @@ type Bootstrap struct {
 	Path   string // of the node's copy of the snapshot
 	NodeID string
 	Socket string // the path of the node's socket
+	// Room returns an error unless the disk has room for so many more bytes.
+	Room func(bytes int64) error
+	// Failed is called with the error of each attempt that has failed.
+	Failed func(error)
 	Log    *slog.Logger
 }
 
@@ -35,6 +39,7 @@ func (b Bootstrap) Run(ctx context.Context) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
+		b.Failed(err)
 		b.Log.WarnContext(ctx, "could not restore the snapshot; retrying, unless you delete its copy", "path", b.Path, "err", err)
 		retry.Pause(ctx, bootstrapAgain)
 	}
@@ -59,7 +64,10 @@ func (b Bootstrap) attempt(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return os.RemoveAll(b.Path)
+	if err := os.RemoveAll(b.Path); err != nil {
+		return err
+	}
+	return os.RemoveAll(CutOffPath(b.Path))
 }
 
 // track records a phase, and returns the one that the cluster has then.
@@ -69,7 +77,7 @@ func track(ctx context.Context, c *client, req *pb.TrackBootstrapRequest) (pb.Bo
 }
 
 func (b Bootstrap) restore(ctx context.Context, c *client, phase pb.Bootstrap_Phase) error {
-	content, err := os.Open(b.Path)
+	content, err := os.OpenFile(b.Path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
@@ -78,21 +86,27 @@ func (b Bootstrap) restore(ctx context.Context, c *client, phase pb.Bootstrap_Ph
 	if err != nil {
 		return err
 	}
-	f, err := snapshotfile.Open(content, info.Size())
+	r, cut, err := openCopy(c, content)
 	if err != nil {
-		return fmt.Errorf("%s is not a valid snapshot: %w", b.Path, err)
+		return err
 	}
-	r := newRestoration(c, f)
 	b.Log.InfoContext(ctx, "restoring the snapshot", "taken_at", r.TakenAt)
-	req := &pb.RestoreSnapshotRequest{Bootstrap: &pb.Bootstrap{NodeId: b.NodeID, BackupId: f.ID}}
+	req := &pb.RestoreSnapshotRequest{Bootstrap: &pb.Bootstrap{NodeId: b.NodeID, BackupId: r.file.ID}}
 	if err := r.restoreMetadata(ctx, req); err != nil {
 		return err
+	}
+	saved := datasetsOf(r.file)
+	const copies = 4 // a database is loaded through two further files, and may go to the history
+	if phase < pb.Bootstrap_PHASE_APPS && (cut || r.file.Shares || b.Room(copies*info.Size()) != nil) {
+		if err := r.consume(ctx, content); err != nil {
+			return err
+		}
 	}
 	if err := r.compare(ctx); err != nil {
 		return err
 	}
 	if phase < pb.Bootstrap_PHASE_APPS {
-		phase, err = r.bootstrapData(ctx)
+		phase, err = r.bootstrapData(ctx, saved)
 	} else {
 		err = r.findDamaged(ctx)
 	}
@@ -113,23 +127,13 @@ func (b Bootstrap) restore(ctx context.Context, c *client, phase pb.Bootstrap_Ph
 }
 
 // bootstrapData restores the keys and databases, records that, and returns the next phase.
-func (r *restoration) bootstrapData(ctx context.Context) (pb.Bootstrap_Phase, error) {
+func (r *restoration) bootstrapData(ctx context.Context, saved map[Dataset]bool) (pb.Bootstrap_Phase, error) {
 	if err := r.restoreData(ctx); err != nil {
 		return 0, err
 	}
 	all, err := fingerprints(ctx, r.client)
 	if err != nil {
 		return 0, fmt.Errorf("read the restored data: %w", err)
-	}
-	saved := map[Dataset]bool{}
-	for _, b := range r.file.Buckets {
-		saved[datasetOfBucket(b.Bucket)] = true
-	}
-	for _, d := range r.file.Databases {
-		saved[DatasetOfDatabase(d.Database)] = true
-	}
-	for _, b := range r.file.Blobs {
-		saved[datasetOfBlobs(b.ProviderID, b.Name)] = true
 	}
 	req := &pb.TrackBootstrapRequest{Phase: pb.Bootstrap_PHASE_APPS, Incomplete: len(r.Problems) > 0}
 	for fingerprint, at := range all {
@@ -153,4 +157,19 @@ func (r *restoration) findDamaged(ctx context.Context) error {
 		r.Problems = append(r.Problems, found...)
 	}
 	return nil
+}
+
+// datasetsOf returns the buckets and databases of a file.
+func datasetsOf(f *snapshotfile.File) map[Dataset]bool {
+	saved := map[Dataset]bool{}
+	for _, b := range f.Buckets {
+		saved[datasetOfBucket(b.Bucket)] = true
+	}
+	for _, d := range f.Databases {
+		saved[DatasetOfDatabase(d.Database)] = true
+	}
+	for _, b := range f.Blobs {
+		saved[datasetOfBlobs(b.ProviderID, b.Name)] = true
+	}
+	return saved
 }

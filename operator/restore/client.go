@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"context"
+	"io"
 	"iter"
 	"time"
 
@@ -104,4 +105,18 @@ func LoadDatabase(
 		return err
 	})
 	return resp, err
+}
+
+// Pieces returns a file in pieces that fit into a request.
+func Pieces(file io.ReaderAt, size int64) iter.Seq2[[]byte, error] {
+	const most = 256 << 10
+	return func(yield func([]byte, error) bool) {
+		for at := int64(0); at < size; at += most {
+			piece := make([]byte, min(most, size-at))
+			_, err := io.ReadFull(io.NewSectionReader(file, at, most), piece)
+			if !yield(piece, err) || err != nil {
+				return
+			}
+		}
+	}
 }

@@ -74,6 +74,9 @@ func (r *restoration) note(format string, args ...any) {
 
 // Run restores a file in a cluster.
 func Run(ctx context.Context, cfg Config, f *snapshotfile.File) (*Result, error) {
+	if f.Shares {
+		return &Result{}, rpc.Errorf(rpc.InvalidRequest, "this is a node's own copy of a backup; restore the backup itself")
+	}
 	r := newRestoration(newClient(cfg), f)
 	r.overwrite = cfg.Overwrite
 	return &r.Result, r.run(ctx)

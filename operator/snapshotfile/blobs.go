@@ -26,7 +26,9 @@ type BlobBucket struct {
 type Blob struct {
 	*pb.BlobInfo
 
-	start cursor
+	SameAs *pb.SavedBlob // has its content; nil if it has its own
+	At     int64         // its position in the file
+	start  cursor
 }
 
 // addBlob adds the blob whose part begins at start.
@@ -42,6 +44,7 @@ func (f *File) addBlob(b *pb.SavedBlob, start cursor) error {
 		return start.unexpected()
 	}
 	in.starts, in.last = append(in.starts, start), b.GetBlob().GetKey()
+	f.Shares = f.Shares || b.GetSameAs() != nil
 	in.Bytes += uint64(b.GetBlob().GetSizeBytes())
 	return nil
 }
@@ -52,13 +55,19 @@ func (b *BlobBucket) Len() int { return len(b.starts) }
 // All returns the blobs, in the byte order of their keys. An error is the last element.
 func (b *BlobBucket) All() iter.Seq2[Blob, error] {
 	return func(yield func(Blob, error) bool) {
-		for _, c := range b.starts {
-			part, err := c.next()
-			if !yield(Blob{part.GetBlob().GetBlob(), c}, err) || err != nil {
+		for n := range b.starts {
+			if one, err := b.Blob(n); !yield(one, err) || err != nil {
 				return
 			}
 		}
 	}
+}
+
+// Blob returns one of the blobs.
+func (b *BlobBucket) Blob(n int) (Blob, error) {
+	c := b.starts[n]
+	part, err := c.next()
+	return Blob{part.GetBlob().GetBlob(), part.GetBlob().GetSameAs(), b.starts[n].at, c}, err
 }
 
 // Content returns a reader for the content.
@@ -75,6 +84,7 @@ func (r *contentReader) Read(p []byte) (int, error) {
 		if r.left == 0 {
 			return 0, io.EOF
 		}
+		r.at.cut = false // a blob is never cut
 		for piece, err := range r.at.content(r.left) {
 			if err != nil {
 				return 0, err

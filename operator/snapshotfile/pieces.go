@@ -21,6 +21,14 @@ func (d Database) Reader() (*io.SectionReader, error) {
 	return io.NewSectionReader(p, 0, size), nil
 }
 
+// CutAfter returns where to cut the file so that a result of [Database.Reader] keeps its first bytes,
+// and hardly more.
+func CutAfter(content *io.SectionReader, bytes int64) int64 {
+	from, _, _ := content.Outer()
+	all := from.(pieces).all //nolint:forcetypeassert // Reader returns nothing else
+	return all[sort.Search(len(all), func(n int) bool { return all[n].end >= bytes })].endInFile + sha256.Size
+}
+
 // pieces reads content that is spread over parts of a file.
 type pieces struct {
 	from io.ReaderAt

@@ -28,6 +28,10 @@ type File struct {
 	Modules   []Module
 	Blobs     []*BlobBucket
 	Omissions []*pb.Omission
+	// Shares is set if some blobs have no content of their own.
+	Shares bool
+	// Tail is the position after which the file has nothing but databases, blobs and omissions.
+	Tail int64
 }
 
 // Bucket is a bucket of keys in a file.
@@ -44,6 +48,7 @@ type Bucket struct {
 type Database struct {
 	*pb.Database
 
+	At    int64 // its position in the file
 	start cursor
 }
 
@@ -56,12 +61,18 @@ type Module struct {
 
 // Open reads and checks a whole file. Its keys, databases and modules are read from it again when
 // they are needed.
-func Open(from io.ReaderAt, size int64) (*File, error) {
+func Open(from io.ReaderAt, size int64) (*File, error) { return open(from, size, false) }
+
+// OpenRest is like Open, for a file whose last parts may have been cut off on purpose. Its last
+// database may be incomplete then, and it has no ID.
+func OpenRest(from io.ReaderAt, size int64) (*File, error) { return open(from, size, true) }
+
+func open(from io.ReaderAt, size int64, cut bool) (*File, error) {
 	f, rest, err := begin(from, size)
 	if err != nil || f.MetadataOnly {
 		return f, err
 	}
-	for {
+	for rest.cut = cut; !rest.ended(); {
 		start := rest
 		part, err := rest.next()
 		switch {
@@ -69,13 +80,13 @@ func Open(from io.ReaderAt, size int64) (*File, error) {
 		case part.GetKeys() != nil:
 			rest, err = f.addBucket(Bucket{Bucket: part.GetKeys().GetBucket(), start: start})
 		case part.GetDatabase() != nil:
-			f.Databases = append(f.Databases, Database{part.GetDatabase(), rest})
+			f.Databases = append(f.Databases, Database{part.GetDatabase(), start.at, rest})
 			err = rest.skip(part.GetDatabase().GetSizeBytes())
 		case part.GetModule() != nil:
 			f.Modules = append(f.Modules, Module{part.GetModule(), rest})
 			err = rest.skip(part.GetModule().GetSizeBytes())
 		case part.GetBlob() != nil:
-			if err = f.addBlob(part.GetBlob(), start); err == nil {
+			if err = f.addBlob(part.GetBlob(), start); err == nil && part.GetBlob().GetSameAs() == nil {
 				err = rest.skip(uint64(part.GetBlob().GetBlob().GetSizeBytes()))
 			}
 		case part.GetApp() != nil:
@@ -93,7 +104,11 @@ func Open(from io.ReaderAt, size int64) (*File, error) {
 		if err != nil {
 			return nil, err
 		}
+		if part.GetDatabase() == nil && part.GetBlob() == nil && part.GetOmission() == nil {
+			f.Tail = rest.at
+		}
 	}
+	return f, nil
 }
 
 // ReadMetadata reads and checks only the metadata, at the beginning of a file.
@@ -179,7 +194,10 @@ type cursor struct {
 	size int64
 	at   int64
 	sum  checksum // of the previous part
+	cut  bool     // the file may end after any part
 }
+
+func (c *cursor) ended() bool { return c.cut && c.at == c.size }
 
 func (c *cursor) read(n int64) ([]byte, error) {
 	if n > c.size-c.at {
@@ -263,7 +281,7 @@ func (c *cursor) skip(size uint64) error {
 // content reads a database, a module or a blob of this size.
 func (c *cursor) content(size uint64) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		for size > 0 {
+		for size > 0 && !c.ended() {
 			part, err := c.next()
 			n := uint64(len(part.GetContent()))
 			if err == nil && (n == 0 || n > size) {

@@ -47,7 +47,7 @@ func (w *Writer) Write(data []byte) (int, error) {
 		*sum, rest, w.size = atomicfile.Checksum(*sum, rest[:n]), rest[n:], w.size+int64(n)
 	}
 	if w.size-w.flushed >= flushEvery {
-		beginFlush(w.file, w.flushed, w.size-w.flushed)
+		atomicfile.BeginFlush(w.file, w.flushed, w.size-w.flushed)
 		w.flushed = w.size
 	}
 	return written, err

@@ -85,3 +85,21 @@ func (i *Image) ReadBlock(n uint32, offset int, to []byte) error {
 
 // File returns the image as an SQLite file.
 func (i *Image) File() io.Reader { return io.NewSectionReader(pages.NewChanges(i, ""), 0, i.size) }
+
+// MoveTo writes the image as an SQLite file, and frees its room meanwhile. It is useless afterwards.
+func (i *Image) MoveTo(w io.Writer, buffer []byte) error {
+	file, freed := i.File(), 0
+	for at := int64(0); at < i.size; {
+		n, err := io.ReadFull(file, buffer[:min(int64(len(buffer)), i.size-at)])
+		if at += int64(n); err == nil {
+			_, err = w.Write(buffer[:n])
+		}
+		if err != nil {
+			return err
+		}
+		done := min(int(at/pages.BlockSize), len(i.slots))
+		i.space.discard(i.slots[freed:done])
+		freed = done
+	}
+	return nil
+}

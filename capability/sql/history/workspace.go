@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // cachedBlocks is how many blocks a workspace has in memory: 32 MiB.
@@ -83,6 +84,18 @@ func (w *workspace) read(slot uint32, offset int, to []byte) (err error) {
 		_, err = w.file.ReadAt(to, position(slot)+int64(offset))
 	}
 	return err
+}
+
+// discard frees the room of some slots in the file.
+func (w *workspace) discard(slots []uint32) {
+	for run := 0; w.file != nil && len(slots) > 0; slots = slots[run:] {
+		for run = 1; run < len(slots) && slots[0] != 0 && slots[run] == slots[run-1]+1; {
+			run++
+		}
+		if slots[0] != 0 {
+			atomicfile.Free(w.file, position(slots[0]), int64(run)*pages.BlockSize)
+		}
+	}
 }
 
 func position(slot uint32) int64 { return int64(slot-1) * pages.BlockSize }

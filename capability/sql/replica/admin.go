@@ -115,6 +115,38 @@ func (g *Group) LoadFor(
 	return d.replace(ctx, &r, func() (*pages.Changes, error) { return d.read(ctx, from, quota) })
 }
 
+// LoadPart writes a part of a sound file of a size, which needs no room for further copies of the
+// whole. The first part must come last: SQLite refuses the database until then. A database that has
+// its first part is kept.
+func (g *Group) LoadPart(ctx context.Context, r Replacement, provider, name string, from io.Reader, at, size int64) (Replaced, error) {
+	part, err := io.ReadAll(io.LimitReader(from, snapshotBytes))
+	if err != nil || at < 0 || at%pages.BlockSize != 0 || len(part) == snapshotBytes || at > size-int64(len(part)) ||
+		size/pages.BlockSize > maxManifest/checksumSize {
+		return Replaced{}, cmp.Or[error](err, capability.Errorf(capability.InvalidRequest, "the part doesn't fit into its database"))
+	}
+	d, err := g.use(ctx, key{provider, name})
+	if err != nil {
+		return Replaced{}, err
+	}
+	defer g.release(d)
+	first := make([]byte, pages.BlockSize)
+	if err := d.file.ReadBlock(0, 0, first); err != nil {
+		return Replaced{}, again(err)
+	}
+	if at == 0 && len(part) > fileVersions {
+		copy(part[fileVersions:], "\x01\x01")
+	}
+	r.Keep, r.recordUntil = first[0] != 0, time.Now()
+	return d.replace(ctx, &r, func() (*pages.Changes, error) {
+		content := pages.NewChanges(nil, d.seat.State.dir)
+		content.Truncate(size)
+		if _, err := content.WriteAt(part, at); err != nil {
+			return nil, errors.Join(err, content.Close())
+		}
+		return content, nil
+	})
+}
+
 // The parts of an SQLite file's header that Load reads.
 const (
 	fileMagic    = "SQLite format 3\x00"

@@ -276,10 +276,12 @@ func (x *BlobBucket) GetQuotaBytes() int64 {
 
 // SavedBlob is a blob in a snapshot.
 type SavedBlob struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ProviderId    string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
-	Bucket        string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Blob          *BlobInfo              `protobuf:"bytes,3,opt,name=blob,proto3" json:"blob,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	ProviderId string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Bucket     string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Blob       *BlobInfo              `protobuf:"bytes,3,opt,name=blob,proto3" json:"blob,omitempty"`
+	// Only in a node's copy for a bootstrap: no content follows, because this later blob has the same.
+	SameAs        *SavedBlob `protobuf:"bytes,4,opt,name=same_as,json=sameAs,proto3" json:"same_as,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -331,6 +333,13 @@ func (x *SavedBlob) GetBucket() string {
 func (x *SavedBlob) GetBlob() *BlobInfo {
 	if x != nil {
 		return x.Blob
+	}
+	return nil
+}
+
+func (x *SavedBlob) GetSameAs() *SavedBlob {
+	if x != nil {
+		return x.SameAs
 	}
 	return nil
 }
@@ -1117,12 +1126,13 @@ const file_wasmatrix_v1_blob_proto_rawDesc = "" +
 	"\n" +
 	"used_bytes\x18\x05 \x01(\x03R\tusedBytes\x12\x1f\n" +
 	"\vquota_bytes\x18\x06 \x01(\x03R\n" +
-	"quotaBytes\"p\n" +
+	"quotaBytes\"\xa2\x01\n" +
 	"\tSavedBlob\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12*\n" +
-	"\x04blob\x18\x03 \x01(\v2\x16.wasmatrix.v1.BlobInfoR\x04blob\"\x18\n" +
+	"\x04blob\x18\x03 \x01(\v2\x16.wasmatrix.v1.BlobInfoR\x04blob\x120\n" +
+	"\asame_as\x18\x04 \x01(\v2\x17.wasmatrix.v1.SavedBlobR\x06sameAs\"\x18\n" +
 	"\x16ListBlobBucketsRequest\"M\n" +
 	"\x17ListBlobBucketsResponse\x122\n" +
 	"\abuckets\x18\x01 \x03(\v2\x18.wasmatrix.v1.BlobBucketR\abuckets\"p\n" +
@@ -1225,37 +1235,38 @@ var file_wasmatrix_v1_blob_proto_depIdxs = []int32{
 	18, // 1: wasmatrix.v1.BlobInfo.metadata:type_name -> wasmatrix.v1.BlobInfo.MetadataEntry
 	21, // 2: wasmatrix.v1.BlobInfo.modified_at:type_name -> google.protobuf.Timestamp
 	1,  // 3: wasmatrix.v1.SavedBlob.blob:type_name -> wasmatrix.v1.BlobInfo
-	2,  // 4: wasmatrix.v1.ListBlobBucketsResponse.buckets:type_name -> wasmatrix.v1.BlobBucket
-	0,  // 5: wasmatrix.v1.ListBlobsRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	1,  // 6: wasmatrix.v1.ListBlobsResponse.blobs:type_name -> wasmatrix.v1.BlobInfo
-	0,  // 7: wasmatrix.v1.HeadBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	1,  // 8: wasmatrix.v1.HeadBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
-	0,  // 9: wasmatrix.v1.OpenBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	1,  // 10: wasmatrix.v1.OpenBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
-	0,  // 11: wasmatrix.v1.PutBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	19, // 12: wasmatrix.v1.PutBlobRequest.metadata:type_name -> wasmatrix.v1.PutBlobRequest.MetadataEntry
-	21, // 13: wasmatrix.v1.PutBlobRequest.modified_at:type_name -> google.protobuf.Timestamp
-	1,  // 14: wasmatrix.v1.PutBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
-	0,  // 15: wasmatrix.v1.DeleteBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
-	4,  // 16: wasmatrix.v1.BlobService.ListBlobBuckets:input_type -> wasmatrix.v1.ListBlobBucketsRequest
-	6,  // 17: wasmatrix.v1.BlobService.ListBlobs:input_type -> wasmatrix.v1.ListBlobsRequest
-	8,  // 18: wasmatrix.v1.BlobService.HeadBlob:input_type -> wasmatrix.v1.HeadBlobRequest
-	10, // 19: wasmatrix.v1.BlobService.OpenBlob:input_type -> wasmatrix.v1.OpenBlobRequest
-	12, // 20: wasmatrix.v1.BlobService.PutBlob:input_type -> wasmatrix.v1.PutBlobRequest
-	14, // 21: wasmatrix.v1.BlobService.DeleteBlob:input_type -> wasmatrix.v1.DeleteBlobRequest
-	16, // 22: wasmatrix.v1.BlobService.PrepareBlobs:input_type -> wasmatrix.v1.PrepareBlobsRequest
-	5,  // 23: wasmatrix.v1.BlobService.ListBlobBuckets:output_type -> wasmatrix.v1.ListBlobBucketsResponse
-	7,  // 24: wasmatrix.v1.BlobService.ListBlobs:output_type -> wasmatrix.v1.ListBlobsResponse
-	9,  // 25: wasmatrix.v1.BlobService.HeadBlob:output_type -> wasmatrix.v1.HeadBlobResponse
-	11, // 26: wasmatrix.v1.BlobService.OpenBlob:output_type -> wasmatrix.v1.OpenBlobResponse
-	13, // 27: wasmatrix.v1.BlobService.PutBlob:output_type -> wasmatrix.v1.PutBlobResponse
-	15, // 28: wasmatrix.v1.BlobService.DeleteBlob:output_type -> wasmatrix.v1.DeleteBlobResponse
-	17, // 29: wasmatrix.v1.BlobService.PrepareBlobs:output_type -> wasmatrix.v1.PrepareBlobsResponse
-	23, // [23:30] is the sub-list for method output_type
-	16, // [16:23] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	3,  // 4: wasmatrix.v1.SavedBlob.same_as:type_name -> wasmatrix.v1.SavedBlob
+	2,  // 5: wasmatrix.v1.ListBlobBucketsResponse.buckets:type_name -> wasmatrix.v1.BlobBucket
+	0,  // 6: wasmatrix.v1.ListBlobsRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	1,  // 7: wasmatrix.v1.ListBlobsResponse.blobs:type_name -> wasmatrix.v1.BlobInfo
+	0,  // 8: wasmatrix.v1.HeadBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	1,  // 9: wasmatrix.v1.HeadBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
+	0,  // 10: wasmatrix.v1.OpenBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	1,  // 11: wasmatrix.v1.OpenBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
+	0,  // 12: wasmatrix.v1.PutBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	19, // 13: wasmatrix.v1.PutBlobRequest.metadata:type_name -> wasmatrix.v1.PutBlobRequest.MetadataEntry
+	21, // 14: wasmatrix.v1.PutBlobRequest.modified_at:type_name -> google.protobuf.Timestamp
+	1,  // 15: wasmatrix.v1.PutBlobResponse.blob:type_name -> wasmatrix.v1.BlobInfo
+	0,  // 16: wasmatrix.v1.DeleteBlobRequest.target:type_name -> wasmatrix.v1.BlobTarget
+	4,  // 17: wasmatrix.v1.BlobService.ListBlobBuckets:input_type -> wasmatrix.v1.ListBlobBucketsRequest
+	6,  // 18: wasmatrix.v1.BlobService.ListBlobs:input_type -> wasmatrix.v1.ListBlobsRequest
+	8,  // 19: wasmatrix.v1.BlobService.HeadBlob:input_type -> wasmatrix.v1.HeadBlobRequest
+	10, // 20: wasmatrix.v1.BlobService.OpenBlob:input_type -> wasmatrix.v1.OpenBlobRequest
+	12, // 21: wasmatrix.v1.BlobService.PutBlob:input_type -> wasmatrix.v1.PutBlobRequest
+	14, // 22: wasmatrix.v1.BlobService.DeleteBlob:input_type -> wasmatrix.v1.DeleteBlobRequest
+	16, // 23: wasmatrix.v1.BlobService.PrepareBlobs:input_type -> wasmatrix.v1.PrepareBlobsRequest
+	5,  // 24: wasmatrix.v1.BlobService.ListBlobBuckets:output_type -> wasmatrix.v1.ListBlobBucketsResponse
+	7,  // 25: wasmatrix.v1.BlobService.ListBlobs:output_type -> wasmatrix.v1.ListBlobsResponse
+	9,  // 26: wasmatrix.v1.BlobService.HeadBlob:output_type -> wasmatrix.v1.HeadBlobResponse
+	11, // 27: wasmatrix.v1.BlobService.OpenBlob:output_type -> wasmatrix.v1.OpenBlobResponse
+	13, // 28: wasmatrix.v1.BlobService.PutBlob:output_type -> wasmatrix.v1.PutBlobResponse
+	15, // 29: wasmatrix.v1.BlobService.DeleteBlob:output_type -> wasmatrix.v1.DeleteBlobResponse
+	17, // 30: wasmatrix.v1.BlobService.PrepareBlobs:output_type -> wasmatrix.v1.PrepareBlobsResponse
+	24, // [24:31] is the sub-list for method output_type
+	17, // [17:24] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_blob_proto_init() }

@@ -1217,7 +1217,11 @@ type LoadDatabaseRequest struct {
 	// With restore, in the first request: the owner of the database if it is created. See Database.
 	Owner string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
 	// In the first request, as in RestoreDatabaseRequest.
-	CallId        []byte `protobuf:"bytes,8,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
+	CallId []byte `protobuf:"bytes,8,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
+	// With restore, in the first request: the data is only the part at this position of a file with
+	// whole_bytes, and isn't checked. The database can't be opened until it has the part at 0.
+	PartAt        uint64 `protobuf:"varint,9,opt,name=part_at,json=partAt,proto3" json:"part_at,omitempty"`
+	WholeBytes    uint64 `protobuf:"varint,10,opt,name=whole_bytes,json=wholeBytes,proto3" json:"whole_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1306,6 +1310,20 @@ func (x *LoadDatabaseRequest) GetCallId() []byte {
 		return x.CallId
 	}
 	return nil
+}
+
+func (x *LoadDatabaseRequest) GetPartAt() uint64 {
+	if x != nil {
+		return x.PartAt
+	}
+	return 0
+}
+
+func (x *LoadDatabaseRequest) GetWholeBytes() uint64 {
+	if x != nil {
+		return x.WholeBytes
+	}
+	return 0
 }
 
 type LoadDatabaseResponse struct {
@@ -2987,7 +3005,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x14DumpDatabaseResponse\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x04R\tsizeBytes\x12\x17\n" +
-	"\x04data\x18\x02 \x01(\fB\x03\x80\x01\x01R\x04data\"\xed\x01\n" +
+	"\x04data\x18\x02 \x01(\fB\x03\x80\x01\x01R\x04data\"\xa7\x02\n" +
 	"\x13LoadDatabaseRequest\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
@@ -2998,7 +3016,11 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\arestore\x18\x05 \x01(\bR\arestore\x12\x17\n" +
 	"\x04data\x18\x06 \x01(\fB\x03\x80\x01\x01R\x04data\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12\x17\n" +
-	"\acall_id\x18\b \x01(\fR\x06callId\"_\n" +
+	"\acall_id\x18\b \x01(\fR\x06callId\x12\x17\n" +
+	"\apart_at\x18\t \x01(\x04R\x06partAt\x12\x1f\n" +
+	"\vwhole_bytes\x18\n" +
+	" \x01(\x04R\n" +
+	"wholeBytes\"_\n" +
 	"\x14LoadDatabaseResponse\x12\x12\n" +
 	"\x04kept\x18\x01 \x01(\bR\x04kept\x123\n" +
 	"\aundo_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06undoAt\"\xe2\x01\n" +
