@@ -45,13 +45,7 @@ func (n *noise) Read(p []byte) (int, error) {
 
 // uploader returns a function that uploads a new content to a node, and returns how long that took.
 func uploader(b *bench, n *rig.Node) func(size int64) time.Duration {
-	conn, err := n.Connect()
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { _ = conn.Close() })
-	nodes := []pb.BlobServiceClient{pb.NewBlobServiceClient(conn)}
-	client := &blob.Client{ProviderID: capability.TypeBlob, Timeout: patience, Nodes: func() []pb.BlobServiceClient { return nodes }}
+	client := blobClient(b, n)
 	put := func(size int64) error {
 		_, err := client.Put(context.Background(), "bench", "upload", newNoise(size), capability.PutOptions{Size: &size})
 		return err
@@ -112,4 +106,14 @@ func blobMemory(b *bench) {
 	took := upload(int64(b.blobMiB) * mib)
 	report(b, fmt.Sprintf("upload of %d MiB", b.blobMiB), took, 0, "")
 	report(b, "more memory (RSS) of a node meanwhile, at most", memory(), 100, "MiB")
+}
+
+func blobClient(b *bench, n *rig.Node) *blob.Client {
+	conn, err := n.Connect()
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = conn.Close() })
+	nodes := []pb.BlobServiceClient{pb.NewBlobServiceClient(conn)}
+	return &blob.Client{ProviderID: capability.TypeBlob, Timeout: patience, Nodes: func() []pb.BlobServiceClient { return nodes }}
 }

@@ -188,7 +188,8 @@ func dumpDatabase(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	file, err := c.WriteFile(ctx, args[1], func(ctx context.Context, file *localfile.Output) error {
-		return database.Download(ctx, c, d.GetProviderId(), d.GetName(), func(uint64) (io.Writer, error) { return file, nil })
+		return database.Download(ctx, c, &pb.DumpDatabaseRequest{ProviderId: d.GetProviderId(), Database: d.GetName()},
+			func(uint64) (io.Writer, error) { return file, nil })
 	})
 	if err != nil {
 		return err

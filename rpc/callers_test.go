@@ -106,6 +106,7 @@ var callers = map[string]string{
 	"DataService/RestoreBuckets":          "operator admin voter",
 	"AppService/EraseHistory":             "admin voter",
 	"BlobReplicaService/KeepBlobContents": "voter",
+	"DataService/DumpBlob":                "admin voter",
 	"DataService/RestoreDatabase":         "operator admin voter",
 	"DataService/DeleteDatabase":          "operator admin voter",
 	"DataService/ListQueues":              "viewer operator admin agent voter",

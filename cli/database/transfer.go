@@ -16,14 +16,14 @@ import (
 
 // Download copies a database to the writer that begin returns.
 func Download(
-	ctx context.Context, c *client.Client, providerID, name string, begin func(size uint64) (io.Writer, error),
+	ctx context.Context, c *client.Client, req *pb.DumpDatabaseRequest, begin func(size uint64) (io.Writer, error),
 ) error {
 	var (
 		stream pb.DataService_DumpDatabaseClient
 		resp   *pb.DumpDatabaseResponse
 	)
 	err := c.Persist(ctx, func(ctx context.Context) (err error) {
-		if stream, err = c.Data.DumpDatabase(ctx, &pb.DumpDatabaseRequest{ProviderId: providerID, Database: name}); err == nil {
+		if stream, err = c.Data.DumpDatabase(ctx, req); err == nil {
 			resp, err = stream.Recv()
 		}
 		return err
@@ -43,7 +43,7 @@ func Download(
 	case !errors.Is(err, io.EOF):
 		return err
 	case got != size:
-		return rpc.Errorf(rpc.Internal, "the node sent %d bytes of database %q instead of %d", got, name, size)
+		return rpc.Errorf(rpc.Internal, "the node sent %d bytes of database %q instead of %d", got, req.GetDatabase(), size)
 	}
 	return nil
 }

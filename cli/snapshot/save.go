@@ -8,6 +8,8 @@ import (
 
 	"filippo.io/age"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
@@ -20,6 +22,10 @@ import (
 
 // saving is a save in progress.
 type saving struct {
+	at    *timestamppb.Timestamp // the moment that is saved
+	blobs []*pb.SavedBlob        // of that moment; nil if the cluster didn't name any
+	mixed bool                   // some data is from later
+
 	client *client.Client
 	info   snapshotInfo
 	// Each database and module is checked in a temporary file in this directory.

@@ -8,24 +8,78 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
+	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	"github.com/wasmatrix/wasmatrix/cli/bucket"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// saveBlobs writes the blobs that the voters store. They come after the databases, because apps
-// store a blob before the row that names it.
+// noteBlobs remembers the blobs that a range of keys names.
+func (s *saving) noteBlobs(r *pb.KeyRange) error {
+	providerID := strings.TrimPrefix(r.GetBucket().GetProviderId(), capability.BlobNames)
+	for _, k := range r.GetKeys() {
+		info, err := blobreplica.Named(k.GetKey(), k.GetValue())
+		if err != nil {
+			return err
+		}
+		if info != nil {
+			s.blobs = append(s.blobs, &pb.SavedBlob{ProviderId: providerID, Bucket: r.GetBucket().GetName(), Blob: info})
+		}
+	}
+	return nil
+}
+
+// saveNamedBlobs writes those blobs. One whose content is gone is saved as it is now.
+func (s *saving) saveNamedBlobs(ctx context.Context, scratch *os.File) (err error) {
+	var in *restore.Blobs
+	for _, b := range s.blobs {
+		if in == nil || in.ProviderID != b.GetProviderId() || in.Name != b.GetBucket() {
+			s.info.Blobs = append(s.info.Blobs, restore.Blobs{Info: restore.Info{ProviderID: b.GetProviderId(), Name: b.GetBucket()}})
+			in = &s.info.Blobs[len(s.info.Blobs)-1]
+		}
+		if s.client.Persist(ctx, func(ctx context.Context) error { return s.dumpBlob(ctx, b.GetBlob(), scratch) }) == nil {
+			err = s.addBlob(in, b.GetBlob(), scratch)
+		} else {
+			problems := len(s.info.Problems)
+			if err = s.saveBlob(ctx, in, b.GetBlob().GetKey(), scratch); err == nil && len(s.info.Problems) == problems {
+				s.noteMixed()
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *saving) dumpBlob(ctx context.Context, info *pb.BlobInfo, scratch *os.File) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := s.client.Data.DumpBlob(ctx, &pb.DumpBlobRequest{Blob: info})
+	for at := int64(0); at < info.GetSizeBytes() && err == nil; {
+		var resp *pb.DumpBlobResponse
+		if resp, err = stream.Recv(); err == nil {
+			_, err = scratch.WriteAt(resp.GetData(), at)
+		}
+		at += int64(len(resp.GetData()))
+	}
+	return err
+}
+
+// saveBlobs writes the blobs that the voters store. A cluster of data format 3 has only the present
+// ones. They come after the databases, because apps store a blob before the row that names it.
 func (s *saving) saveBlobs(ctx context.Context, saved *pb.Snapshot) error {
 	providers := saved.GetMetadata().GetProviders()
 	if !slices.ContainsFunc(providers, func(p *pb.Provider) bool { return p.GetProviderType() == capability.TypeBlob }) {
 		return nil
 	}
 	buckets, err := bucket.All(ctx, s.client)
-	if err != nil || len(buckets) == 0 {
+	if err != nil || len(buckets)+len(s.blobs) == 0 {
 		return err
 	}
 	scratch, err := localfile.Temporary(s.scratchDir)
@@ -33,6 +87,9 @@ func (s *saving) saveBlobs(ctx context.Context, saved *pb.Snapshot) error {
 		return err
 	}
 	defer scratch.Close()
+	if s.blobs != nil {
+		return s.saveNamedBlobs(ctx, scratch)
+	}
 	for _, b := range buckets {
 		s.info.Blobs = append(s.info.Blobs, restore.Blobs{Info: restore.Info{ProviderID: b.GetProviderId(), Name: b.GetName()}})
 		for info, err := range bucket.Replicated(s.client, b.GetProviderId(), b.GetName()).List(ctx, "") {
@@ -66,11 +123,15 @@ func (s *saving) saveBlob(ctx context.Context, in *restore.Blobs, key string, sc
 		}
 		return s.omit(fmt.Sprintf("blob %s/%s/%s", in.ProviderID, in.Name, key), restore.MessageOf(err))
 	}
-	in.Blobs, in.SizeBytes = in.Blobs+1, in.SizeBytes+uint64(info.Size)
-	if err := s.writer.Blob(&pb.SavedBlob{ProviderId: in.ProviderID, Bucket: in.Name, Blob: blob.Describe(info)}); err != nil {
+	return s.addBlob(in, blob.Describe(info), scratch)
+}
+
+func (s *saving) addBlob(in *restore.Blobs, info *pb.BlobInfo, scratch *os.File) error {
+	in.Blobs, in.SizeBytes = in.Blobs+1, in.SizeBytes+uint64(info.GetSizeBytes())
+	if err := s.writer.Blob(&pb.SavedBlob{ProviderId: in.ProviderID, Bucket: in.Name, Blob: info}); err != nil {
 		return err
 	}
-	return s.add(io.NewSectionReader(scratch, 0, info.Size))
+	return s.add(io.NewSectionReader(scratch, 0, info.GetSizeBytes()))
 }
 
 func downloadBlob(ctx context.Context, from blob.Bucket, key string, to io.WriterAt) (none capability.BlobInfo, _ error) {

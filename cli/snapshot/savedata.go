@@ -1,12 +1,18 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"strings"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
@@ -23,20 +29,16 @@ func (s *saving) saveData(ctx context.Context, to io.Writer, saved *pb.Snapshot)
 	if appsErr != nil && !rpc.UnknownMethod(appsErr) {
 		return fmt.Errorf("save the apps: %w", appsErr)
 	}
-	databases, err := database.List(ctx, c)
+	databases, err := client.Ask(ctx, c, c.Data.ListDatabases, &pb.ListDatabasesRequest{})
 	if err != nil {
 		return fmt.Errorf("save the databases: %w", err)
 	}
-	var (
-		keys  pb.DataService_ExportKeysClient
-		first *pb.ExportKeysResponse
-	)
-	err = c.Persist(ctx, func(ctx context.Context) (err error) {
-		if keys, err = c.Data.ExportKeys(ctx, &pb.ExportKeysRequest{}); err == nil {
-			first, err = keys.Recv()
-		}
-		return err
-	})
+	s.at = cmp.Or(databases.GetNow(), saved.GetTakenAt())
+	keys, first, err := s.exportKeys(ctx, s.at)
+	if rpc.CodeOf(err) == rpc.InvalidRequest && !rpc.UnknownMethod(err) {
+		s.noteMixed()
+		keys, first, err = s.exportKeys(ctx, nil)
+	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("save the keys: %w", err)
 	}
@@ -55,7 +57,7 @@ func (s *saving) saveData(ctx context.Context, to io.Writer, saved *pb.Snapshot)
 	if err := s.saveModules(ctx, saved); err != nil {
 		return err
 	}
-	for _, d := range databases {
+	for _, d := range databases.GetDatabases() {
 		if err := s.saveDatabase(ctx, d); err != nil {
 			return fmt.Errorf("save database %q: %w", d.GetName(), err)
 		}
@@ -66,10 +68,36 @@ func (s *saving) saveData(ctx context.Context, to io.Writer, saved *pb.Snapshot)
 	return s.writer.End()
 }
 
+func (s *saving) exportKeys(
+	ctx context.Context, at *timestamppb.Timestamp,
+) (keys pb.DataService_ExportKeysClient, first *pb.ExportKeysResponse, err error) {
+	err = s.client.Persist(ctx, func(ctx context.Context) (err error) {
+		if keys, err = s.client.Data.ExportKeys(ctx, &pb.ExportKeysRequest{At: at}); err == nil {
+			first, err = keys.Recv()
+		}
+		return err
+	})
+	return keys, first, err
+}
+
+func (s *saving) noteMixed() {
+	if !s.mixed {
+		s.mixed = true
+		s.client.IO.Note("the snapshot isn't from one moment, because the history lacks some changes since it began; " +
+			"rows may name keys or blobs that it doesn't have")
+	}
+}
+
 // saveKeys writes a stream whose first response was read already.
 func (s *saving) saveKeys(resp *pb.ExportKeysResponse, stream pb.DataService_ExportKeysClient) (err error) {
 	for err == nil {
 		r := resp.GetRange()
+		if strings.HasPrefix(r.GetBucket().GetProviderId(), capability.BlobNames) {
+			if err = s.noteBlobs(r); err == nil {
+				resp, err = stream.Recv()
+			}
+			continue
+		}
 		if r.GetAfter() == "" {
 			s.info.Buckets = append(s.info.Buckets, restore.DescribeBucket(snapshotfile.Bucket{Bucket: r.GetBucket()}))
 		}
@@ -97,14 +125,20 @@ func (s *saving) saveDatabase(ctx context.Context, d *pb.Database) error {
 	}
 	defer scratch.Close()
 	var size uint64
+	req := &pb.DumpDatabaseRequest{ProviderId: d.GetProviderId(), Database: d.GetName(), At: s.at, Transactions: d.GetTransactions()}
 	download := func() error {
-		return database.Download(ctx, s.client, d.GetProviderId(), d.GetName(), func(announced uint64) (io.Writer, error) {
+		return database.Download(ctx, s.client, req, func(announced uint64) (io.Writer, error) {
 			size = announced
 			return io.NewOffsetWriter(scratch, 0), nil
 		})
 	}
 	if err = download(); rpc.Retryable(err) && size > 0 { // the leader may have changed in the middle
 		err = download()
+	}
+	if req.At = nil; rpc.CodeOf(err) == rpc.InvalidRequest {
+		if err = download(); err == nil {
+			s.noteMixed()
+		}
 	}
 	if err != nil {
 		return s.skipDatabase(ctx, d, err)

@@ -204,7 +204,8 @@ func (v *verification) difference(ctx context.Context, d snapshotfile.Database) 
 		}
 		ours.Write(content)
 	}
-	err := database.Download(ctx, v.client, d.GetProviderId(), d.GetName(), func(uint64) (io.Writer, error) { return theirs, nil })
+	err := database.Download(ctx, v.client, &pb.DumpDatabaseRequest{ProviderId: d.GetProviderId(), Database: d.GetName()},
+		func(uint64) (io.Writer, error) { return theirs, nil })
 	switch {
 	case err != nil:
 		return "the cluster's is unreadable: " + err.Error()

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob"
 	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
 	keys "github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
@@ -26,6 +27,8 @@ type History struct {
 	// View and Link are those of [keys.Group] and [blobreplica.Engine].
 	View func(context.Context) (*keys.View, error)
 	Link func(ctx context.Context, names []keys.Key, dryRun bool) error
+	// Content opens the content of a blob with an ETag and a size.
+	Content func(context.Context, *pb.BlobInfo) (*blob.Reader, error)
 	// Fits returns an error unless the quota of a provider has room for more bytes.
 	Fits func(provider string, more int64) error
 	// Undoable returns how many bytes of deleted blobs this node can keep.

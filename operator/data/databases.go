@@ -71,6 +71,9 @@ func (s *Service) DumpDatabase(req *pb.DumpDatabaseRequest, stream grpc.ServerSt
 		req.GetProviderId(), req.GetDatabase())
 	return s.serve(stream.Context(), s.databases, work{
 		here: func() error {
+			if req.GetAt() != nil {
+				return s.cfg.Databases.DumpAt(stream.Context(), req, func(r io.Reader, size int64) error { return sendFile(stream, r, size) })
+			}
 			r, size, err := s.cfg.Databases.Dump(stream.Context(), req.GetProviderId(), req.GetDatabase())
 			if err != nil && capability.FromError(err).Status == capability.NotFound {
 				return missing

@@ -41,7 +41,7 @@ var unlimited = capability.Quota{Provider: math.MaxInt64, Bucket: math.MaxInt64}
 // ExportKeys implements the RPC.
 func (s *Service) ExportKeys(req *pb.ExportKeysRequest, stream grpc.ServerStreamingServer[pb.ExportKeysResponse]) error {
 	return s.serve(stream.Context(), s.keys, work{
-		here:      func() error { return s.exportKeys(stream) },
+		here:      func() error { return s.exportKeys(req.GetAt(), stream) },
 		unfounded: nothing,
 		there: func(ctx context.Context, next pb.DataServiceClient) error {
 			from, err := next.ExportKeys(ctx, req)
@@ -55,14 +55,14 @@ func (s *Service) ExportKeys(req *pb.ExportKeysRequest, stream grpc.ServerStream
 
 // exportKeys copies the keys to a file before it sends them. While the store is being read, it
 // keeps the blocks that writes replace, and that must not depend on the speed of a client.
-func (s *Service) exportKeys(stream grpc.ServerStreamingServer[pb.ExportKeysResponse]) error {
+func (s *Service) exportKeys(at *timestamppb.Timestamp, stream grpc.ServerStreamingServer[pb.ExportKeysResponse]) error {
 	spool, err := os.CreateTemp(s.cfg.DataDir, "export-")
 	if err == nil {
 		defer spool.Close()
 		err = os.Remove(spool.Name())
 	}
 	if err == nil {
-		err = s.writeRanges(stream.Context(), spool)
+		err = s.writeRanges(stream.Context(), at, spool)
 	}
 	if err != nil {
 		return fmt.Errorf("copy the keys on node %s: %w", s.cfg.NodeName, err)
@@ -83,7 +83,7 @@ func (s *Service) exportKeys(stream grpc.ServerStreamingServer[pb.ExportKeysResp
 }
 
 // writeRanges writes all keys as KeyRange messages.
-func (s *Service) writeRanges(ctx context.Context, to io.Writer) error {
+func (s *Service) writeRanges(ctx context.Context, at *timestamppb.Timestamp, to io.Writer) error {
 	var (
 		r    *pb.KeyRange
 		size int
@@ -95,9 +95,9 @@ func (s *Service) writeRanges(ctx context.Context, to io.Writer) error {
 		}
 		return err
 	}
-	err := s.cfg.Keys.Export(ctx, func(providerID, bucket, key string, value []byte, expires time.Time) (err error) {
+	err := s.export(ctx, at, func(providerID, bucket, key string, value []byte, expires time.Time) (err error) {
 		switch {
-		case providerID == marksProvider, strings.HasPrefix(providerID, capability.BlobNames): // blobs are saved with their contents
+		case providerID == marksProvider, at == nil && strings.HasPrefix(providerID, capability.BlobNames):
 			return nil
 		case providerID != r.GetBucket().GetProviderId() || bucket != r.GetBucket().GetName():
 			err = write(true)

@@ -78,6 +78,7 @@ type Databases interface {
 		ctx context.Context, deleted bool, keep Filter, page func(total int) (from, to int),
 	) (some []*pb.Database, total int, err error)
 	Dump(ctx context.Context, providerID, name string) (r io.ReadCloser, size int64, err error)
+	DumpAt(ctx context.Context, of *pb.DumpDatabaseRequest, use func(file io.Reader, size int64) error) error
 	// Load may return without reading the file.
 	Load(ctx context.Context, first *pb.LoadDatabaseRequest, from io.Reader, quota int64) (*pb.LoadDatabaseResponse, error)
 	Delete(ctx context.Context, providerID, name string) (*pb.DeleteDatabaseResponse, error)

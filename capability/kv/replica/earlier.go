@@ -1,10 +1,13 @@
 package replica
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -46,8 +49,8 @@ func (v *View) Changes(ctx context.Context, after Mark, each func(Key) error) er
 	return nil
 }
 
-// At calls each for the keys of some buckets as they were at a time, in no order. It includes those
-// that came later, with the revision 0. changed is false for a key that is still the same.
+// At calls each for the keys of some buckets as they were at a time: first for those that have
+// changed since, and then for the others, in order. A key that came later has the revision 0.
 func (v *View) At(ctx context.Context, t time.Time, wanted func(history.Key) bool, each func(k Key, changed bool) error) error {
 	after, err := v.history.EntryAt(ctx, t, v.index)
 	if errors.Is(err, history.ErrHole) {
@@ -81,6 +84,31 @@ func (v *View) At(ctx context.Context, t time.Time, wanted func(history.Key) boo
 		}
 		return each(k, false)
 	})
+}
+
+// AllAt is like [View.All], for a recent time: it keeps the keys that have changed since in memory.
+func (v *View) AllAt(ctx context.Context, t time.Time, each func(Key) error) error {
+	var earlier []Key
+	sorted := sync.OnceFunc(func() { slices.SortFunc(earlier, func(a, b Key) int { return bytes.Compare(a.path(), b.path()) }) })
+	upTo := func(next *Key) (err error) {
+		for sorted(); err == nil && len(earlier) > 0 && (next == nil || bytes.Compare(earlier[0].path(), next.path()) < 0); {
+			err, earlier = each(earlier[0]), earlier[1:]
+		}
+		return err
+	}
+	err := v.At(ctx, t, func(history.Key) bool { return true }, func(k Key, changed bool) error {
+		if !changed {
+			return cmp.Or(upTo(&k), each(k))
+		}
+		if k.Revision != 0 {
+			earlier = append(earlier, k)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return upTo(nil)
 }
 
 // Cursor is how far somebody has read the history.

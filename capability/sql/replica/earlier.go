@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -104,6 +105,23 @@ func (g *Group) summarize(ctx context.Context, c *pb.DatabaseComparison, at time
 		return nil
 	}
 	return d.asItWas(ctx, at, func(image *history.Image) error { return Summarize(ctx, image, d.seat.State.dir, c.GetThen()) })
+}
+
+// DumpAt passes on a database as an SQLite file, as it was at a time when it had so many
+// transactions.
+func (g *Group) DumpAt(ctx context.Context, of *pb.DumpDatabaseRequest, use func(file io.Reader, size int64) error) error {
+	d, err := g.use(ctx, key{of.GetProviderId(), of.GetDatabase()})
+	if err != nil {
+		return err
+	}
+	defer g.release(d)
+	view := d.file.View()
+	if view.State.Transactions == of.GetTransactions() && view.Size() > 0 { // that spares reading the history
+		defer view.Close()
+		return use(io.NewSectionReader(pages.NewChanges(d.healing(ctx, view, adminPatience), ""), 0, view.Size()), view.Size())
+	}
+	view.Close()
+	return d.asItWas(ctx, of.GetAt().AsTime(), func(image *history.Image) error { return use(image.File(), image.Size()) })
 }
 
 // Summarize reads the migrations and jobs of a database. dir is for temporary files.

@@ -1099,9 +1099,12 @@ func (*SettleMigrationsResponse) Descriptor() ([]byte, []int) {
 }
 
 type DumpDatabaseRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ProviderId    string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
-	Database      string                 `protobuf:"bytes,2,opt,name=database,proto3" json:"database,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	ProviderId string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Database   string                 `protobuf:"bytes,2,opt,name=database,proto3" json:"database,omitempty"`
+	// Return it as it was at this time, when it had so many transactions. An earlier version ignores it.
+	At            *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
+	Transactions  uint64                 `protobuf:"varint,4,opt,name=transactions,proto3" json:"transactions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1148,6 +1151,20 @@ func (x *DumpDatabaseRequest) GetDatabase() string {
 		return x.Database
 	}
 	return ""
+}
+
+func (x *DumpDatabaseRequest) GetAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *DumpDatabaseRequest) GetTransactions() uint64 {
+	if x != nil {
+		return x.Transactions
+	}
+	return 0
 }
 
 type DumpDatabaseResponse struct {
@@ -2320,7 +2337,9 @@ func (x *StoredKey) GetExpiresAt() *timestamppb.Timestamp {
 }
 
 type ExportKeysRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Return the keys of this recent time, and also the names of blobs. An earlier version ignores it.
+	At            *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2353,6 +2372,13 @@ func (x *ExportKeysRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ExportKeysRequest.ProtoReflect.Descriptor instead.
 func (*ExportKeysRequest) Descriptor() ([]byte, []int) {
 	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *ExportKeysRequest) GetAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.At
+	}
+	return nil
 }
 
 type ExportKeysResponse struct {
@@ -2400,6 +2426,94 @@ func (x *ExportKeysResponse) GetRange() *KeyRange {
 	return nil
 }
 
+type DumpBlobRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Blob          *BlobInfo              `protobuf:"bytes,1,opt,name=blob,proto3" json:"blob,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DumpBlobRequest) Reset() {
+	*x = DumpBlobRequest{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DumpBlobRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DumpBlobRequest) ProtoMessage() {}
+
+func (x *DumpBlobRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DumpBlobRequest.ProtoReflect.Descriptor instead.
+func (*DumpBlobRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *DumpBlobRequest) GetBlob() *BlobInfo {
+	if x != nil {
+		return x.Blob
+	}
+	return nil
+}
+
+type DumpBlobResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DumpBlobResponse) Reset() {
+	*x = DumpBlobResponse{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DumpBlobResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DumpBlobResponse) ProtoMessage() {}
+
+func (x *DumpBlobResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DumpBlobResponse.ProtoReflect.Descriptor instead.
+func (*DumpBlobResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *DumpBlobResponse) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 type CheckBucketsRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Buckets []*Bucket              `protobuf:"bytes,1,rep,name=buckets,proto3" json:"buckets,omitempty"`
@@ -2411,7 +2525,7 @@ type CheckBucketsRequest struct {
 
 func (x *CheckBucketsRequest) Reset() {
 	*x = CheckBucketsRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2423,7 +2537,7 @@ func (x *CheckBucketsRequest) String() string {
 func (*CheckBucketsRequest) ProtoMessage() {}
 
 func (x *CheckBucketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2436,7 +2550,7 @@ func (x *CheckBucketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBucketsRequest.ProtoReflect.Descriptor instead.
 func (*CheckBucketsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{34}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CheckBucketsRequest) GetBuckets() []*Bucket {
@@ -2462,7 +2576,7 @@ type CheckBucketsResponse struct {
 
 func (x *CheckBucketsResponse) Reset() {
 	*x = CheckBucketsResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2474,7 +2588,7 @@ func (x *CheckBucketsResponse) String() string {
 func (*CheckBucketsResponse) ProtoMessage() {}
 
 func (x *CheckBucketsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2487,7 +2601,7 @@ func (x *CheckBucketsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBucketsResponse.ProtoReflect.Descriptor instead.
 func (*CheckBucketsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{35}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CheckBucketsResponse) GetInUse() []*Bucket {
@@ -2509,7 +2623,7 @@ type RestoreKeysRequest struct {
 
 func (x *RestoreKeysRequest) Reset() {
 	*x = RestoreKeysRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2521,7 +2635,7 @@ func (x *RestoreKeysRequest) String() string {
 func (*RestoreKeysRequest) ProtoMessage() {}
 
 func (x *RestoreKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2534,7 +2648,7 @@ func (x *RestoreKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeysRequest.ProtoReflect.Descriptor instead.
 func (*RestoreKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{36}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RestoreKeysRequest) GetRange() *KeyRange {
@@ -2568,7 +2682,7 @@ type RestoreKeysResponse struct {
 
 func (x *RestoreKeysResponse) Reset() {
 	*x = RestoreKeysResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2580,7 +2694,7 @@ func (x *RestoreKeysResponse) String() string {
 func (*RestoreKeysResponse) ProtoMessage() {}
 
 func (x *RestoreKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2593,7 +2707,7 @@ func (x *RestoreKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeysResponse.ProtoReflect.Descriptor instead.
 func (*RestoreKeysResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{37}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RestoreKeysResponse) GetExpired() uint32 {
@@ -2612,7 +2726,7 @@ type OpenDatabasesRequest struct {
 
 func (x *OpenDatabasesRequest) Reset() {
 	*x = OpenDatabasesRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2624,7 +2738,7 @@ func (x *OpenDatabasesRequest) String() string {
 func (*OpenDatabasesRequest) ProtoMessage() {}
 
 func (x *OpenDatabasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2637,7 +2751,7 @@ func (x *OpenDatabasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabasesRequest.ProtoReflect.Descriptor instead.
 func (*OpenDatabasesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{38}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *OpenDatabasesRequest) GetProviderId() string {
@@ -2659,7 +2773,7 @@ type OpenDatabasesResponse struct {
 
 func (x *OpenDatabasesResponse) Reset() {
 	*x = OpenDatabasesResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2671,7 +2785,7 @@ func (x *OpenDatabasesResponse) String() string {
 func (*OpenDatabasesResponse) ProtoMessage() {}
 
 func (x *OpenDatabasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2684,7 +2798,7 @@ func (x *OpenDatabasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabasesResponse.ProtoReflect.Descriptor instead.
 func (*OpenDatabasesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{39}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *OpenDatabasesResponse) GetReplicated() bool {
@@ -2723,7 +2837,7 @@ type SnapshotPart struct {
 
 func (x *SnapshotPart) Reset() {
 	*x = SnapshotPart{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2735,7 +2849,7 @@ func (x *SnapshotPart) String() string {
 func (*SnapshotPart) ProtoMessage() {}
 
 func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2748,7 +2862,7 @@ func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPart.ProtoReflect.Descriptor instead.
 func (*SnapshotPart) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{40}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SnapshotPart) GetPart() isSnapshotPart_Part {
@@ -2997,11 +3111,13 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\tR\bdatabase\"\x1a\n" +
-	"\x18SettleMigrationsResponse\"R\n" +
+	"\x18SettleMigrationsResponse\"\xa2\x01\n" +
 	"\x13DumpDatabaseRequest\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
-	"\bdatabase\x18\x02 \x01(\tR\bdatabase\"N\n" +
+	"\bdatabase\x18\x02 \x01(\tR\bdatabase\x12*\n" +
+	"\x02at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\"\n" +
+	"\ftransactions\x18\x04 \x01(\x04R\ftransactions\"N\n" +
 	"\x14DumpDatabaseResponse\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x04R\tsizeBytes\x12\x17\n" +
@@ -3098,10 +3214,15 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x19\n" +
 	"\x05value\x18\x02 \x01(\fB\x03\x80\x01\x01R\x05value\x129\n" +
 	"\n" +
-	"expires_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\"\x13\n" +
-	"\x11ExportKeysRequest\"B\n" +
+	"expires_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\"?\n" +
+	"\x11ExportKeysRequest\x12*\n" +
+	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"B\n" +
 	"\x12ExportKeysResponse\x12,\n" +
-	"\x05range\x18\x01 \x01(\v2\x16.wasmatrix.v1.KeyRangeR\x05range\"b\n" +
+	"\x05range\x18\x01 \x01(\v2\x16.wasmatrix.v1.KeyRangeR\x05range\"=\n" +
+	"\x0fDumpBlobRequest\x12*\n" +
+	"\x04blob\x18\x01 \x01(\v2\x16.wasmatrix.v1.BlobInfoR\x04blob\"+\n" +
+	"\x10DumpBlobResponse\x12\x17\n" +
+	"\x04data\x18\x01 \x01(\fB\x03\x80\x01\x01R\x04data\"b\n" +
 	"\x13CheckBucketsRequest\x12.\n" +
 	"\abuckets\x18\x01 \x03(\v2\x14.wasmatrix.v1.BucketR\abuckets\x12\x1b\n" +
 	"\tbackup_id\x18\x02 \x01(\tR\bbackupId\"C\n" +
@@ -3132,7 +3253,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x06module\x18\a \x01(\v2\x14.wasmatrix.v1.ModuleH\x00R\x06module\x124\n" +
 	"\bomission\x18\b \x01(\v2\x16.wasmatrix.v1.OmissionH\x00R\bomission\x12-\n" +
 	"\x04blob\x18\t \x01(\v2\x17.wasmatrix.v1.SavedBlobH\x00R\x04blobB\x06\n" +
-	"\x04part2\xa4\x0e\n" +
+	"\x04part2\xf8\x0e\n" +
 	"\vDataService\x12`\n" +
 	"\rListDatabases\x12\".wasmatrix.v1.ListDatabasesRequest\x1a#.wasmatrix.v1.ListDatabasesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
 	"\vUseDatabase\x12 .wasmatrix.v1.UseDatabaseRequest\x1a!.wasmatrix.v1.UseDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03(\x010\x01\x12b\n" +
@@ -3155,7 +3276,8 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\vRestoreKeys\x12 .wasmatrix.v1.RestoreKeysRequest\x1a!.wasmatrix.v1.RestoreKeysResponse\"\x05\xa2\xbb\x18\x01\x04\x12c\n" +
 	"\rOpenDatabases\x12\".wasmatrix.v1.OpenDatabasesRequest\x1a#.wasmatrix.v1.OpenDatabasesResponse\"\t\xa2\xbb\x18\x01\x06\xa8\xbb\x18\x01\x12h\n" +
 	"\x10CompareDatabases\x12%.wasmatrix.v1.CompareDatabasesRequest\x1a&.wasmatrix.v1.CompareDatabasesResponse\"\x05\xa2\xbb\x18\x01\x03\x12b\n" +
-	"\x0eRestoreBuckets\x12#.wasmatrix.v1.RestoreBucketsRequest\x1a$.wasmatrix.v1.RestoreBucketsResponse\"\x05\xa2\xbb\x18\x01\x03B\xad\x01\n" +
+	"\x0eRestoreBuckets\x12#.wasmatrix.v1.RestoreBucketsRequest\x1a$.wasmatrix.v1.RestoreBucketsResponse\"\x05\xa2\xbb\x18\x01\x03\x12R\n" +
+	"\bDumpBlob\x12\x1d.wasmatrix.v1.DumpBlobRequest\x1a\x1e.wasmatrix.v1.DumpBlobResponse\"\x05\xa2\xbb\x18\x01\x040\x01B\xad\x01\n" +
 	"\x10com.wasmatrix.v1B\tDataProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -3170,7 +3292,7 @@ func file_wasmatrix_v1_data_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_data_proto_rawDescData
 }
 
-var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_wasmatrix_v1_data_proto_goTypes = []any{
 	(*Database)(nil),                 // 0: wasmatrix.v1.Database
 	(*SlowStatement)(nil),            // 1: wasmatrix.v1.SlowStatement
@@ -3206,110 +3328,118 @@ var file_wasmatrix_v1_data_proto_goTypes = []any{
 	(*StoredKey)(nil),                // 31: wasmatrix.v1.StoredKey
 	(*ExportKeysRequest)(nil),        // 32: wasmatrix.v1.ExportKeysRequest
 	(*ExportKeysResponse)(nil),       // 33: wasmatrix.v1.ExportKeysResponse
-	(*CheckBucketsRequest)(nil),      // 34: wasmatrix.v1.CheckBucketsRequest
-	(*CheckBucketsResponse)(nil),     // 35: wasmatrix.v1.CheckBucketsResponse
-	(*RestoreKeysRequest)(nil),       // 36: wasmatrix.v1.RestoreKeysRequest
-	(*RestoreKeysResponse)(nil),      // 37: wasmatrix.v1.RestoreKeysResponse
-	(*OpenDatabasesRequest)(nil),     // 38: wasmatrix.v1.OpenDatabasesRequest
-	(*OpenDatabasesResponse)(nil),    // 39: wasmatrix.v1.OpenDatabasesResponse
-	(*SnapshotPart)(nil),             // 40: wasmatrix.v1.SnapshotPart
-	(*timestamppb.Timestamp)(nil),    // 41: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 42: google.protobuf.Duration
-	(*Snapshot)(nil),                 // 43: wasmatrix.v1.Snapshot
-	(*SavedApp)(nil),                 // 44: wasmatrix.v1.SavedApp
-	(*Module)(nil),                   // 45: wasmatrix.v1.Module
-	(*Omission)(nil),                 // 46: wasmatrix.v1.Omission
-	(*SavedBlob)(nil),                // 47: wasmatrix.v1.SavedBlob
-	(*ListQueuesRequest)(nil),        // 48: wasmatrix.v1.ListQueuesRequest
-	(*ListJobsRequest)(nil),          // 49: wasmatrix.v1.ListJobsRequest
-	(*SendJobRequest)(nil),           // 50: wasmatrix.v1.SendJobRequest
-	(*ChangeJobsRequest)(nil),        // 51: wasmatrix.v1.ChangeJobsRequest
-	(*ListQueuesResponse)(nil),       // 52: wasmatrix.v1.ListQueuesResponse
-	(*ListJobsResponse)(nil),         // 53: wasmatrix.v1.ListJobsResponse
-	(*SendJobResponse)(nil),          // 54: wasmatrix.v1.SendJobResponse
-	(*ChangeJobsResponse)(nil),       // 55: wasmatrix.v1.ChangeJobsResponse
+	(*DumpBlobRequest)(nil),          // 34: wasmatrix.v1.DumpBlobRequest
+	(*DumpBlobResponse)(nil),         // 35: wasmatrix.v1.DumpBlobResponse
+	(*CheckBucketsRequest)(nil),      // 36: wasmatrix.v1.CheckBucketsRequest
+	(*CheckBucketsResponse)(nil),     // 37: wasmatrix.v1.CheckBucketsResponse
+	(*RestoreKeysRequest)(nil),       // 38: wasmatrix.v1.RestoreKeysRequest
+	(*RestoreKeysResponse)(nil),      // 39: wasmatrix.v1.RestoreKeysResponse
+	(*OpenDatabasesRequest)(nil),     // 40: wasmatrix.v1.OpenDatabasesRequest
+	(*OpenDatabasesResponse)(nil),    // 41: wasmatrix.v1.OpenDatabasesResponse
+	(*SnapshotPart)(nil),             // 42: wasmatrix.v1.SnapshotPart
+	(*timestamppb.Timestamp)(nil),    // 43: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),      // 44: google.protobuf.Duration
+	(*BlobInfo)(nil),                 // 45: wasmatrix.v1.BlobInfo
+	(*Snapshot)(nil),                 // 46: wasmatrix.v1.Snapshot
+	(*SavedApp)(nil),                 // 47: wasmatrix.v1.SavedApp
+	(*Module)(nil),                   // 48: wasmatrix.v1.Module
+	(*Omission)(nil),                 // 49: wasmatrix.v1.Omission
+	(*SavedBlob)(nil),                // 50: wasmatrix.v1.SavedBlob
+	(*ListQueuesRequest)(nil),        // 51: wasmatrix.v1.ListQueuesRequest
+	(*ListJobsRequest)(nil),          // 52: wasmatrix.v1.ListJobsRequest
+	(*SendJobRequest)(nil),           // 53: wasmatrix.v1.SendJobRequest
+	(*ChangeJobsRequest)(nil),        // 54: wasmatrix.v1.ChangeJobsRequest
+	(*ListQueuesResponse)(nil),       // 55: wasmatrix.v1.ListQueuesResponse
+	(*ListJobsResponse)(nil),         // 56: wasmatrix.v1.ListJobsResponse
+	(*SendJobResponse)(nil),          // 57: wasmatrix.v1.SendJobResponse
+	(*ChangeJobsResponse)(nil),       // 58: wasmatrix.v1.ChangeJobsResponse
 }
 var file_wasmatrix_v1_data_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.Database.slow_statements:type_name -> wasmatrix.v1.SlowStatement
-	41, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
-	41, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
-	42, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
-	41, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
+	43, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
+	43, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
+	44, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
+	43, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
 	0,  // 5: wasmatrix.v1.ListDatabasesResponse.databases:type_name -> wasmatrix.v1.Database
-	41, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	43, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
 	6,  // 7: wasmatrix.v1.PlanMigrationsRequest.migrations:type_name -> wasmatrix.v1.Migration
-	41, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
+	43, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
 	6,  // 9: wasmatrix.v1.ApplyMigrationRequest.migration:type_name -> wasmatrix.v1.Migration
 	7,  // 10: wasmatrix.v1.ApplyMigrationRequest.statements:type_name -> wasmatrix.v1.MigrationStatement
-	41, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
-	41, // 12: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	41, // 13: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
-	41, // 14: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	41, // 15: wasmatrix.v1.CompareDatabasesRequest.at:type_name -> google.protobuf.Timestamp
-	22, // 16: wasmatrix.v1.CompareDatabasesResponse.databases:type_name -> wasmatrix.v1.DatabaseComparison
-	41, // 17: wasmatrix.v1.CompareDatabasesResponse.now:type_name -> google.protobuf.Timestamp
-	23, // 18: wasmatrix.v1.DatabaseComparison.now:type_name -> wasmatrix.v1.DatabaseSummary
-	23, // 19: wasmatrix.v1.DatabaseComparison.then:type_name -> wasmatrix.v1.DatabaseSummary
-	41, // 20: wasmatrix.v1.RestoreBucketsRequest.at:type_name -> google.protobuf.Timestamp
-	26, // 21: wasmatrix.v1.RestoreBucketsResponse.buckets:type_name -> wasmatrix.v1.BucketChange
-	41, // 22: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	29, // 23: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
-	31, // 24: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
-	41, // 25: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
-	30, // 26: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
-	29, // 27: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
-	29, // 28: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
-	30, // 29: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
-	43, // 30: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
-	30, // 31: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
-	0,  // 32: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
-	44, // 33: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
-	45, // 34: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
-	46, // 35: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
-	47, // 36: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
-	2,  // 37: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
-	4,  // 38: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
-	8,  // 39: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
-	10, // 40: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
-	12, // 41: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
-	14, // 42: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
-	16, // 43: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
-	18, // 44: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
-	27, // 45: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
-	48, // 46: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
-	49, // 47: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
-	50, // 48: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
-	51, // 49: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
-	32, // 50: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
-	34, // 51: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
-	36, // 52: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
-	38, // 53: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
-	20, // 54: wasmatrix.v1.DataService.CompareDatabases:input_type -> wasmatrix.v1.CompareDatabasesRequest
-	24, // 55: wasmatrix.v1.DataService.RestoreBuckets:input_type -> wasmatrix.v1.RestoreBucketsRequest
-	3,  // 56: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
-	5,  // 57: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
-	9,  // 58: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
-	11, // 59: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
-	13, // 60: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
-	15, // 61: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
-	17, // 62: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
-	19, // 63: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
-	28, // 64: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
-	52, // 65: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
-	53, // 66: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
-	54, // 67: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
-	55, // 68: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
-	33, // 69: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
-	35, // 70: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
-	37, // 71: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
-	39, // 72: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
-	21, // 73: wasmatrix.v1.DataService.CompareDatabases:output_type -> wasmatrix.v1.CompareDatabasesResponse
-	25, // 74: wasmatrix.v1.DataService.RestoreBuckets:output_type -> wasmatrix.v1.RestoreBucketsResponse
-	56, // [56:75] is the sub-list for method output_type
-	37, // [37:56] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	43, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
+	43, // 12: wasmatrix.v1.DumpDatabaseRequest.at:type_name -> google.protobuf.Timestamp
+	43, // 13: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	43, // 14: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
+	43, // 15: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	43, // 16: wasmatrix.v1.CompareDatabasesRequest.at:type_name -> google.protobuf.Timestamp
+	22, // 17: wasmatrix.v1.CompareDatabasesResponse.databases:type_name -> wasmatrix.v1.DatabaseComparison
+	43, // 18: wasmatrix.v1.CompareDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	23, // 19: wasmatrix.v1.DatabaseComparison.now:type_name -> wasmatrix.v1.DatabaseSummary
+	23, // 20: wasmatrix.v1.DatabaseComparison.then:type_name -> wasmatrix.v1.DatabaseSummary
+	43, // 21: wasmatrix.v1.RestoreBucketsRequest.at:type_name -> google.protobuf.Timestamp
+	26, // 22: wasmatrix.v1.RestoreBucketsResponse.buckets:type_name -> wasmatrix.v1.BucketChange
+	43, // 23: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	29, // 24: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
+	31, // 25: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
+	43, // 26: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
+	43, // 27: wasmatrix.v1.ExportKeysRequest.at:type_name -> google.protobuf.Timestamp
+	30, // 28: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
+	45, // 29: wasmatrix.v1.DumpBlobRequest.blob:type_name -> wasmatrix.v1.BlobInfo
+	29, // 30: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
+	29, // 31: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
+	30, // 32: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
+	46, // 33: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
+	30, // 34: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
+	0,  // 35: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
+	47, // 36: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
+	48, // 37: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
+	49, // 38: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
+	50, // 39: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
+	2,  // 40: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
+	4,  // 41: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
+	8,  // 42: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
+	10, // 43: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
+	12, // 44: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
+	14, // 45: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
+	16, // 46: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
+	18, // 47: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
+	27, // 48: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
+	51, // 49: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
+	52, // 50: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
+	53, // 51: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
+	54, // 52: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
+	32, // 53: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
+	36, // 54: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
+	38, // 55: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
+	40, // 56: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
+	20, // 57: wasmatrix.v1.DataService.CompareDatabases:input_type -> wasmatrix.v1.CompareDatabasesRequest
+	24, // 58: wasmatrix.v1.DataService.RestoreBuckets:input_type -> wasmatrix.v1.RestoreBucketsRequest
+	34, // 59: wasmatrix.v1.DataService.DumpBlob:input_type -> wasmatrix.v1.DumpBlobRequest
+	3,  // 60: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
+	5,  // 61: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
+	9,  // 62: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
+	11, // 63: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
+	13, // 64: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
+	15, // 65: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
+	17, // 66: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
+	19, // 67: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
+	28, // 68: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
+	55, // 69: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
+	56, // 70: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
+	57, // 71: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
+	58, // 72: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
+	33, // 73: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
+	37, // 74: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
+	39, // 75: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
+	41, // 76: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
+	21, // 77: wasmatrix.v1.DataService.CompareDatabases:output_type -> wasmatrix.v1.CompareDatabasesResponse
+	25, // 78: wasmatrix.v1.DataService.RestoreBuckets:output_type -> wasmatrix.v1.RestoreBucketsResponse
+	35, // 79: wasmatrix.v1.DataService.DumpBlob:output_type -> wasmatrix.v1.DumpBlobResponse
+	60, // [60:80] is the sub-list for method output_type
+	40, // [40:60] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_data_proto_init() }
@@ -3322,7 +3452,7 @@ func file_wasmatrix_v1_data_proto_init() {
 	file_wasmatrix_v1_module_proto_init()
 	file_wasmatrix_v1_operator_proto_init()
 	file_wasmatrix_v1_queue_proto_init()
-	file_wasmatrix_v1_data_proto_msgTypes[40].OneofWrappers = []any{
+	file_wasmatrix_v1_data_proto_msgTypes[42].OneofWrappers = []any{
 		(*SnapshotPart_Metadata)(nil),
 		(*SnapshotPart_Keys)(nil),
 		(*SnapshotPart_Database)(nil),
@@ -3339,7 +3469,7 @@ func file_wasmatrix_v1_data_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_data_proto_rawDesc), len(file_wasmatrix_v1_data_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   41,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

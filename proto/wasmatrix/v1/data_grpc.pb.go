@@ -38,6 +38,7 @@ const (
 	DataService_OpenDatabases_FullMethodName    = "/wasmatrix.v1.DataService/OpenDatabases"
 	DataService_CompareDatabases_FullMethodName = "/wasmatrix.v1.DataService/CompareDatabases"
 	DataService_RestoreBuckets_FullMethodName   = "/wasmatrix.v1.DataService/RestoreBuckets"
+	DataService_DumpBlob_FullMethodName         = "/wasmatrix.v1.DataService/DumpBlob"
 )
 
 // DataServiceClient is the client API for DataService service.
@@ -90,6 +91,8 @@ type DataServiceClient interface {
 	// RestoreBuckets gives an app the replicated keys and blobs that an app had at a time. It copies
 	// no contents of blobs. It is not one step, and can be repeated.
 	RestoreBuckets(ctx context.Context, in *RestoreBucketsRequest, opts ...grpc.CallOption) (*RestoreBucketsResponse, error)
+	// DumpBlob returns the content of a blob that ExportKeys has named, while the voters keep it.
+	DumpBlob(ctx context.Context, in *DumpBlobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DumpBlobResponse], error)
 }
 
 type dataServiceClient struct {
@@ -314,6 +317,25 @@ func (c *dataServiceClient) RestoreBuckets(ctx context.Context, in *RestoreBucke
 	return out, nil
 }
 
+func (c *dataServiceClient) DumpBlob(ctx context.Context, in *DumpBlobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DumpBlobResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &DataService_ServiceDesc.Streams[4], DataService_DumpBlob_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[DumpBlobRequest, DumpBlobResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type DataService_DumpBlobClient = grpc.ServerStreamingClient[DumpBlobResponse]
+
 // DataServiceServer is the server API for DataService service.
 // All implementations must embed UnimplementedDataServiceServer
 // for forward compatibility.
@@ -364,6 +386,8 @@ type DataServiceServer interface {
 	// RestoreBuckets gives an app the replicated keys and blobs that an app had at a time. It copies
 	// no contents of blobs. It is not one step, and can be repeated.
 	RestoreBuckets(context.Context, *RestoreBucketsRequest) (*RestoreBucketsResponse, error)
+	// DumpBlob returns the content of a blob that ExportKeys has named, while the voters keep it.
+	DumpBlob(*DumpBlobRequest, grpc.ServerStreamingServer[DumpBlobResponse]) error
 	mustEmbedUnimplementedDataServiceServer()
 }
 
@@ -430,6 +454,9 @@ func (UnimplementedDataServiceServer) CompareDatabases(context.Context, *Compare
 }
 func (UnimplementedDataServiceServer) RestoreBuckets(context.Context, *RestoreBucketsRequest) (*RestoreBucketsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RestoreBuckets not implemented")
+}
+func (UnimplementedDataServiceServer) DumpBlob(*DumpBlobRequest, grpc.ServerStreamingServer[DumpBlobResponse]) error {
+	return status.Error(codes.Unimplemented, "method DumpBlob not implemented")
 }
 func (UnimplementedDataServiceServer) mustEmbedUnimplementedDataServiceServer() {}
 func (UnimplementedDataServiceServer) testEmbeddedByValue()                     {}
@@ -758,6 +785,17 @@ func _DataService_RestoreBuckets_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DataService_DumpBlob_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(DumpBlobRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(DataServiceServer).DumpBlob(m, &grpc.GenericServerStream[DumpBlobRequest, DumpBlobResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type DataService_DumpBlobServer = grpc.ServerStreamingServer[DumpBlobResponse]
+
 // DataService_ServiceDesc is the grpc.ServiceDesc for DataService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -846,6 +884,11 @@ var DataService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "ExportKeys",
 			Handler:       _DataService_ExportKeys_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "DumpBlob",
+			Handler:       _DataService_DumpBlob_Handler,
 			ServerStreams: true,
 		},
 	},
