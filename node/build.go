@@ -211,10 +211,11 @@ func (n *node) openProviders(context.Context) (err error) {
 	if n.replicas, err = replica.New(n.groupConfig("keys", "keys", disk.Keys, n.port.ReplicaStream)); err != nil {
 		return err
 	}
+	n.replicas.Room = n.budget.ForRecovery
 	if n.databases, err = sqlreplica.New(n.groupConfig("databases", "rows", disk.Rows, n.port.DatabaseStream)); err != nil {
 		return err
 	}
-	n.databases.Now = n.replicas.Now
+	n.databases.Now, n.databases.Short = n.replicas.Now, n.budget.Filling
 	if err := n.openBlobs(); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -21,7 +22,7 @@ import (
 )
 
 const (
-	albumDisk  = 2 << 30
+	albumDisk  = 640 << 20
 	albumSlots = 6
 )
 
@@ -87,8 +88,12 @@ func startAlbum(t *testing.T) *album {
 		if err != nil {
 			t.Skip(err)
 		}
-		disk.Leave(albumDisk * 35 / 100) // the app and the logs take the other five
-		hosts[n].DataDir = filepath.Join(disk.Path(), "data")
+		other := filepath.Join(disk.Path(), "other") // the node takes the rest of the 70 %
+		if err := os.WriteFile(other, make([]byte, albumDisk*60/100), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = os.Remove(other) })
+		hosts[n].DataDir = disk.Path()
 	}
 	s3 := storetest.Start(t)
 	s3.Break(func(w http.ResponseWriter, r *http.Request, server http.Handler) {

@@ -162,7 +162,7 @@ func (s *Service) load(
 	switch {
 	case file.err != nil && !errors.Is(file.err, io.EOF):
 		return nil, file.err
-	case err == nil && !resp.GetKept():
+	case err == nil && !resp.GetKept() && first.GetPartAt() == 0:
 		s.cfg.Log.WarnContext(ctx, "an operator loaded a database", "provider", first.GetProviderId(), "database", first.GetDatabase())
 	}
 	return resp, err

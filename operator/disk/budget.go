@@ -139,7 +139,7 @@ func (b *Budget) ForBlobs(bytes int64) error {
 }
 
 // ForRecovery returns an error unless something that may take half of the reserve has room: a
-// module, or a part of a snapshot.
+// module, a snapshot of the keys, or a part of a restore.
 func (b *Budget) ForRecovery(bytes int64) error {
 	if s := b.look(); s.free+s.history-s.reserve/2 < bytes {
 		return fmt.Errorf("%s don't fit into %s, which has %s free and must keep %s; delete data, or enlarge the disk: %w",
@@ -147,6 +147,9 @@ func (b *Budget) ForRecovery(bytes int64) error {
 	}
 	return nil
 }
+
+// Filling reports whether [Budget.Report] has a warning.
+func (b *Budget) Filling() bool { return b.Report().GetWarning() != "" }
 
 // ForCode returns how large the cache of compiled code may be.
 func (b *Budget) ForCode() int64 { return b.look().reserve }

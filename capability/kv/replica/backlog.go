@@ -2,6 +2,7 @@ package replica
 
 import (
 	"io"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -30,6 +31,8 @@ const (
 type backlog struct {
 	bytes, entries int64
 	swept          int64 // keys
+	// The sizes of the store at the snapshots that are kept, the newest first.
+	kept [snapshotsKept]int64
 }
 
 func (b *backlog) add(l *raft.Log) {
@@ -40,7 +43,7 @@ func (b *backlog) add(l *raft.Log) {
 // due reports whether a store of that size needs a snapshot, and how many entries the log should
 // keep.
 func (b *backlog) due(stored int64, catchingUp bool) (keep uint64, due bool) {
-	if b.bytes >= max(snapshotBytes, stored/2) {
+	if shrunk := slices.Max(b.kept[:]) > 2*stored+snapshotBytes/4; shrunk || b.bytes >= max(snapshotBytes, stored/2) {
 		return trailingLogs, true
 	}
 	// These entries are small. While they stay, a lagging replica needs no snapshot.

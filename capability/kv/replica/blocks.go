@@ -22,11 +22,15 @@ type blockFile struct {
 
 	mu    sync.Mutex // guards the fields below, and the users of all blocks; a leaf
 	free  []uint32   // pages that no block uses; the last one is taken first
+	holes int        // how many of the first ones take no room
 	pages uint32     // the length of the file
 }
 
 // pageSize is the unit in which the file is allocated. Only a block with one entry may be larger.
 const pageSize = 4 << 10
+
+// sparePages is how many free pages keep their room on the disk: 16 MiB.
+const sparePages = 4096
 
 // block describes some adjacent entries in a blockFile. Its content never changes.
 type block struct {
@@ -74,7 +78,7 @@ func (f *blockFile) allocate(n int) []uint32 {
 	pages := make([]uint32, n)
 	for i := range pages {
 		if last := len(f.free) - 1; last >= 0 {
-			pages[i], f.free = f.free[last], f.free[:last]
+			pages[i], f.free, f.holes = f.free[last], f.free[:last], min(f.holes, last)
 		} else {
 			pages[i] = f.pages
 			f.pages++
@@ -137,7 +141,10 @@ func (f *blockFile) release(blocks []*block) {
 			continue
 		}
 		for _, page := range slices.Backward(b.pages) { // so that the next block gets them in order
-			f.free = append(f.free, page)
+			if f.free = append(f.free, page); len(f.free)-f.holes > sparePages {
+				atomicfile.Free(f.file, int64(f.free[f.holes])*pageSize, pageSize)
+				f.holes++
+			}
 		}
 	}
 }

@@ -44,6 +44,9 @@ type (
 type Group struct {
 	*raftgroup.Group[*fsm]
 
+	// Room returns an error unless this node's disk has room for a snapshot. It may be set before Run.
+	Room func(bytes int64) error
+
 	nodeID  string
 	dir     string
 	working string // the directory of the working stores, which is cleared at each start

@@ -38,7 +38,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.isBroken() {
 		return nil, errBroken
 	}
-	f.backlog = backlog{}
+	f.backlog = backlog{kept: [...]int64{f.usage().all(), f.backlog.kept[0]}}
 	select {
 	case <-f.grown: // asked for again while this snapshot was on its way
 	default:
@@ -103,7 +103,7 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	defer f.applying.Unlock()
 	f.past.open(fresh.past.applied.Load(), fresh.clock.Load())
 	old := f.store.Swap(fresh.store.Load())
-	f.calls, f.backlog = fresh.calls, backlog{}
+	f.calls, f.backlog = fresh.calls, backlog{kept: [snapshotsKept]int64{f.usage().all()}}
 	f.digests.clear()
 	f.sent.last.Store(nil) // this node read the snapshot for itself
 	f.clock.Store(fresh.clock.Load())

@@ -127,7 +127,7 @@ func (l *Log) writeLocked(about *pb.HistorySegment, raw []byte) error {
 	if err := os.MkdirAll(l.cfg.Dir, 0o700); err != nil {
 		return err
 	}
-	if err := os.WriteFile(l.path(about), raw, 0o600); err != nil {
+	if err := writeBehind(l.path(about), raw); err != nil {
 		l.remove(fileName(about))
 		return err
 	}
@@ -136,6 +136,18 @@ func (l *Log) writeLocked(about *pb.HistorySegment, raw []byte) error {
 	l.unsynced, l.bytes = append(l.unsynced, s), l.bytes+s.bytes
 	l.trimLocked()
 	return nil
+}
+
+// writeBehind writes a file, and lets the disk begin. A snapshot syncs several, and would hold up
+// the log for all of them.
+func writeBehind(path string, content []byte) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(content)
+	atomicfile.BeginFlush(file, 0, int64(len(content)))
+	return errors.Join(err, file.Close())
 }
 
 // findLocked returns the position of the first segment that ends at an entry or after it.

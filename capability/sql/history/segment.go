@@ -15,9 +15,9 @@ import (
 
 const (
 	// segmentBytes is the size of the records at which a segment is written.
-	segmentBytes = 4 << 20
+	segmentBytes = 1 << 20
 	// mostBytes is more than any part of a segment or a piece has.
-	mostBytes = 4 * segmentBytes
+	mostBytes = 16 << 20
 )
 
 // segmentHead has the description of a segment. Its records follow in the file as one block of S2.

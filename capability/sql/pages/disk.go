@@ -116,6 +116,39 @@ func (d *Disk) WriteAt(from []byte, at int64) (int, error) {
 	return file.WriteAt(from, at)
 }
 
+// Append is like WriteAt, for a large file that is written in order. The disk begins at once, so that
+// the next sync doesn't hold up those of other files.
+func (d *Disk) Append(from []byte, at int64) error {
+	file, err := d.use()
+	if err != nil {
+		return err
+	}
+	defer d.written()
+	_, err = file.WriteAt(from, at)
+	atomicfile.BeginFlush(file, at, int64(len(from)))
+	return err
+}
+
+// Remove closes and deletes the file.
+func (d *Disk) Remove() error {
+	if file := d.useIfOpen(); file != nil {
+		shrink(file)
+		d.done()
+	}
+	return errors.Join(d.Close(), os.Remove(d.Name()))
+}
+
+// shrink cuts a large file in steps, before it is deleted. Some disks do nothing else while they
+// discard its blocks.
+func shrink(file *os.File) {
+	const step = 4 << 20
+	if info, err := file.Stat(); err == nil {
+		for size := info.Size() - step; size > 0 && file.Truncate(size) == nil; {
+			size -= step
+		}
+	}
+}
+
 // Truncate cuts or extends the file.
 func (d *Disk) Truncate(size int64) error {
 	file, err := d.use()

@@ -117,6 +117,13 @@ func (f *File) Checksums() ([]uint32, State) {
 	return slices.Clone(f.checksums), f.now
 }
 
+// IsEmpty reports whether the file has a block with nothing but zeros, which may take no room.
+func (f *File) IsEmpty(n uint32) bool {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return int(n) < len(f.checksums) && f.checksums[n] == emptyChecksum
+}
+
 // ReadBlock reads from the current content, like [Reader.ReadBlock]. While any block of the file is
 // damaged, it returns a [*DamageError].
 func (f *File) ReadBlock(n uint32, offset int, to []byte) error {
@@ -220,6 +227,9 @@ func (f *File) Apply(c Commit, each func(WriteFunc) error) error {
 	}
 	f.growLocked(c)
 	length, lastWritten, blocks := f.now.Size, false, newRun(disk)
+	if c.Replaces {
+		blocks.to = sparse{disk}
+	}
 	err = each(func(n, checksum uint32, block []byte) error {
 		if n >= Blocks(c.Size) {
 			return nil

@@ -1,8 +1,12 @@
 package pages
 
 import (
+	"bytes"
 	"io"
+	"os"
 	"sync"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // runBlocks is how many adjacent blocks are written with one call.
@@ -49,4 +53,15 @@ func (r *run) flush() (err error) {
 func (r *run) close() error {
 	defer runBuffers.Put(r.buffer)
 	return r.flush()
+}
+
+// sparse is a file in which runs of zeros take no room.
+type sparse struct{ file *os.File }
+
+func (s sparse) WriteAt(blocks []byte, at int64) (int, error) {
+	n, err := s.file.WriteAt(blocks, at)
+	if err == nil && len(bytes.TrimLeft(blocks, "\x00")) == 0 {
+		atomicfile.Free(s.file, at, int64(n))
+	}
+	return n, err
 }

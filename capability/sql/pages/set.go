@@ -6,6 +6,8 @@ import (
 	"maps"
 	"os"
 	"sync"
+
+	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 )
 
 // BlockSize is the size of a block, which is also SQLite's usual page size.
@@ -13,6 +15,10 @@ const BlockSize = 4096
 
 // inMemory is the number of blocks that a set holds before it uses a file.
 const inMemory = 256
+
+// cachedBlocks is how many blocks of that file may stay unwritten: 16 MiB. The kernel would write all
+// of a large one at once after some time, and hold up the syncs of all logs.
+const cachedBlocks = 4096
 
 type block = [BlockSize]byte
 
@@ -124,6 +130,9 @@ func (s *set) write(n uint32, offset int, from []byte) error {
 }
 
 func (s *set) writeFile(at uint32, offset int, from []byte) error {
+	if int(at) == len(s.checksums) && at >= cachedBlocks && at%syncBlocks == 0 {
+		atomicfile.BeginFlush(s.file, int64(at-cachedBlocks)*BlockSize, syncBlocks*BlockSize)
+	}
 	for int(at) >= len(s.checksums) {
 		s.checksums = append(s.checksums, Unknown)
 	}
@@ -184,6 +193,7 @@ func (s *set) close() error {
 	if s.file == nil {
 		return nil
 	}
+	shrink(s.file)
 	err := s.file.Close()
 	if s.name != "" {
 		err = errors.Join(err, os.Remove(s.name))

@@ -284,7 +284,7 @@ func (c *checkpoint) Persist(to raft.SnapshotSink) error {
 	}
 	c.fsm.heal.send() // damage may have begun or ended since the manifest was made
 	for _, old := range c.retired {
-		if err := errors.Join(old.Close(), os.Remove(old.Name())); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := old.Remove(); err != nil && !errors.Is(err, os.ErrNotExist) {
 			c.fsm.log.Warn("could not delete a file of the replicated databases; the next start does", "err", err)
 		}
 	}

@@ -219,7 +219,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	case err != nil:
 	case e.GetCommit() == nil:
 		if len(e.GetBlocks()) > 0 { // the others have only the delta of blocks that are cut off
-			_, err = s.staged.WriteAt(e.GetBlocks(), e.GetStaged())
+			err = s.staged.Append(e.GetBlocks(), e.GetStaged())
 		}
 		f.record(l, e, s.file.State(), nil)
 	default:

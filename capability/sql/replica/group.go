@@ -43,6 +43,8 @@ type Group struct {
 
 	// Now is the clock of the history. It may be replaced before Run.
 	Now func() time.Time
+	// Short reports whether other data lacks room on this node's disk. It may be replaced before Run.
+	Short func() bool
 
 	mostDatabases int           // of the cluster
 	tidyEvery     time.Duration // for the history; 0 for its default
@@ -64,6 +66,7 @@ type Group struct {
 func New(cfg Config) (g *Group, err error) {
 	g = &Group{nodeID: cfg.NodeID, cores: sqlite.NewCores(runtime.GOMAXPROCS(0)), databases: map[key]*database{}}
 	g.mostDatabases, g.lessee.wanted, g.Now = capability.ClusterDatabases, newSignal(), time.Now
+	g.Short = func() bool { return false }
 	g.Group, err = raftgroup.New(cfg, g.kind(cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))))
 	if err == nil && cfg.Registerer != nil {
 		err = cfg.Registerer.Register(collector{g})
@@ -94,6 +97,7 @@ func (g *Group) Run(ctx context.Context) error {
 	work.Go(func() { g.WithEachSeat(ctx, g.keepHealing) })
 	work.Go(func() { g.WithEachSeat(ctx, g.keepComparing) })
 	work.Go(func() { g.WithEachSeat(ctx, g.keepLine) })
+	work.Go(func() { g.WithEachSeat(ctx, g.keepReclaiming) })
 	work.Go(func() { g.WithEachSeat(ctx, func(ctx context.Context, s *seat) { g.keeper(s).Run(ctx) }) })
 	return g.Group.Run(ctx)
 }

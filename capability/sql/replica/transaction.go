@@ -115,6 +115,14 @@ func (t *transaction) Grow(size int64) error {
 	return db.mayCreate(t.limits)
 }
 
+// Overwrite implements [sqlite.Sparse].
+func (t *transaction) Overwrite(at int64) error {
+	if db := t.conn.db; db.file.IsEmpty(uint32(at / pages.BlockSize)) { // see reclaim.go
+		return db.group.Full()
+	}
+	return nil
+}
+
 func quotaError(k key, quota int64) error {
 	return capability.Errorf(capability.Exhausted, "database %s would exceed its quota of %s; "+
 		"delete rows, or run wasmatrix provider update %s --set %s=SIZE",
@@ -140,7 +148,10 @@ func (g *Group) maySpill(size, quota int64) error {
 			humanize.IBytes(uint64(limit)))
 	}
 	if size%checkEvery < pages.BlockSize*16 { // SQLite's largest page
-		return g.Full()
+		if err := g.Full(); err != nil {
+			return capability.Errorf(capability.FromError(err).Status, "%w; a statement can change only %s until then, so delete in steps",
+				err, humanize.IBytes(leastSpill))
+		}
 	}
 	return nil
 }

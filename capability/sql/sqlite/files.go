@@ -121,12 +121,21 @@ func (d database) ReadAt(to []byte, at int64) (int, error) {
 	return d.io(d.conn.main.ReadAt(to, at))
 }
 
-func (d database) WriteAt(from []byte, at int64) (int, error) {
+// Sparse is a [Source] whose file may need more room without growing.
+type Sparse interface {
+	// Overwrite is like Grow, for a write within the file.
+	Overwrite(at int64) error
+}
+
+func (d database) WriteAt(from []byte, at int64) (_ int, err error) {
 	c := d.conn
 	if end := at + int64(len(from)); end > c.main.Size() {
-		if err := c.source.Grow(end); err != nil {
-			return 0, c.fail(err, sqlite3.FULL)
-		}
+		err = c.source.Grow(end)
+	} else if sparse, ok := c.source.(Sparse); ok {
+		err = sparse.Overwrite(at)
+	}
+	if err != nil {
+		return 0, c.fail(err, sqlite3.FULL)
 	}
 	return d.io(c.main.WriteAt(from, at))
 }
