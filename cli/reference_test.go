@@ -38,6 +38,8 @@ func flagOnly(command, flag string) bool {
 		return command != "operator raft transfer" // the variable is for a node
 	case "baseline", "without-jobs", "spreadsheet": // they change data, so each command must ask for them
 		return true
+	case "data", "from", "complete", "incomplete": // the same
+		return true
 	case "app":
 		return command == "token create"
 	case "count":
