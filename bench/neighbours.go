@@ -19,7 +19,8 @@ import (
 // deployNeighbour deploys the app in testdata/neighbour, and returns its URL.
 func deployNeighbour(b *bench, c *rig.Cluster, app string) string {
 	n := c.Leader()
-	n.JSON(new(any), "deploy", "--timeout", "5m", "--set", "APP="+app, filepath.Join(b.built(rig.Root()), "bench/testdata/neighbour"))
+	n.JSON(new(any), "deploy", "--timeout", "5m", "--set", "APP="+app,
+		filepath.Join(b.built(rig.Root()), "bench/testdata/neighbour"))
 	mustSQL(b, n, app, "CREATE TABLE orders(id)")
 	url := "http://" + n.IP + ":8080/" + app + "/"
 	rig.Wait(b, "the first order", patience, func() error { return visit(context.Background(), url+"order") })
@@ -67,7 +68,8 @@ func timesDuring(b *bench, url string, do func()) (took []time.Duration) {
 func pausing(d time.Duration) func() { return func() { retry.Pause(context.Background(), d) } }
 
 func reportSlowdown(b *bench, what string, beside, idle time.Duration) {
-	report(b, fmt.Sprintf("%s (%s), compared to idle (%s)", what, show(beside, ""), show(idle, "")), float64(beside)/float64(idle), 5, "times")
+	report(b, fmt.Sprintf("%s (%s), compared to idle (%s)", what, show(beside, ""), show(idle, "")),
+		float64(beside)/float64(idle), 5, "times")
 }
 
 // addRows adds so many MB to a database, in one transaction.
@@ -120,8 +122,8 @@ func besideManyClients(b *bench) {
 	}
 }
 
-// catchingUp counts what crosses the loopback device while a voter catches up. The missed rows are in
-// the same database as the others.
+// catchingUp counts what crosses the loopback device while a voter catches up. The missed rows are
+// in the same database as the others.
 func catchingUp(b *bench) {
 	c, has := b.formed(3), 0
 	rig.Wait(b, "the table", time.Minute, func() error { return createItems(c) })

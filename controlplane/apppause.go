@@ -11,7 +11,9 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-var causeEvents = map[pb.ReleaseCause]string{release.Pause: "app.paused", release.Resume: "app.resumed", release.Repair: "app.repaired"}
+var causeEvents = map[pb.ReleaseCause]string{
+	release.Pause: "app.paused", release.Resume: "app.resumed", release.Repair: "app.repaired",
+}
 
 // setCause makes the next release the pause or the end of a pause that a request asks for.
 func setCause(h release.History, req *pb.StartReleaseRequest, next *pb.Release) error {
@@ -46,8 +48,8 @@ func pausedApps(newest []*pb.Release) (all []string) {
 	return all
 }
 
-// withPausedRoutes keeps the routes of paused apps, so that their clients are told to come back, and
-// don't reach other apps.
+// withPausedRoutes keeps the routes of paused apps, so that their clients are told to come back,
+// and don't reach other apps.
 func withPausedRoutes(all []*pb.Route, newest []*pb.Release) []*pb.Route {
 	for _, r := range newest {
 		if !release.Pauses(r) && (r.GetCause() != release.Resume || !release.InProgress(r)) {

@@ -16,9 +16,9 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Voters have the records of other nodes only in memory. If all hosts lose power and one stays away,
-// nobody knows what ran there. But the releases say what the apps had. The node is not declared
-// lost, since it may return with instances of no app. If it does, the surplus is stopped.
+// Voters have the records of other nodes only in memory. If all hosts lose power and one stays
+// away, nobody knows what ran there. But the releases say what the apps had. The node is not
+// declared lost, since it may return with instances of no app. If it does, the surplus is stopped.
 
 // repairLook is how often the apps are compared with their releases while a node is unseen.
 const repairLook = 2 * time.Second

@@ -54,7 +54,8 @@ func TestDataOfAnAppIsRestoredClonedDeletedAndErased(t *testing.T) {
 	tells(t, n, 1, "had no replicated data", "app", "restore", "board", "--to", "1h", "--yes")
 	undo := tells(t, n, 0, `--to (\S+)`, "app", "restore", "board", "--to", then, "--yes")[1]
 	hasPost(t, n, "old")
-	if blobs := n.CLI("blob", "ls", "board").Stdout; strings.Contains(blobs, "new") || strings.Contains(n.CLI("ps").Stdout, "worker") {
+	if blobs := n.CLI("blob", "ls", "board").Stdout; strings.Contains(blobs, "new") ||
+		strings.Contains(n.CLI("ps").Stdout, "worker") {
 		t.Errorf("the later blob is there, or the stopped worker runs: %s", blobs)
 	}
 	tells(t, n, 0, "", "app", "restore", "board", "--to", undo, "--yes")

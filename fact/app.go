@@ -31,7 +31,8 @@ const AppNamePattern = `^[a-zA-Z0-9]([a-zA-Z0-9_-]{0,29}[a-zA-Z0-9])?$`
 
 var appNamePattern = regexp.MustCompile(AppNamePattern)
 
-// AppData is what nodes list among their capabilities if they can restore and erase the data of apps.
+// AppData is what nodes list among their capabilities if they can restore and erase the data of
+// apps.
 const AppData = "app-data"
 
 // NamedAfter reports whether a database or a bucket has the name APP or APP.NAME.

@@ -21,7 +21,8 @@ import (
 const (
 	// stall is how long a client may pause while it sends a body or receives a response.
 	stall = time.Minute
-	// perByte is how long a client may take for a byte of a body on average, until the response begins.
+	// perByte is how long a client may take for a byte of a body on average, until the response
+	// begins.
 	perByte = time.Second / 500
 	// neverBlocks is how much of a response fits into the server's buffer, in bytes.
 	neverBlocks = 2 << 10

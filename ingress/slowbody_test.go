@@ -37,7 +37,8 @@ func TestOnlyClientsThatTrickleAreCutOff(t *testing.T) {
 					_, _ = client.Write(make([]byte, perSecond))
 				}
 			})
-			w := (&Server{}).newResponse(deadlines{conn: server}, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", server))
+			w := (&Server{}).newResponse(deadlines{conn: server},
+				httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", server))
 			if _, err := io.Copy(io.Discard, &body{from: server, response: w}); !errors.Is(err, want) {
 				t.Errorf("at %d bytes a second: got %v, want %v", perSecond, err, want)
 			}

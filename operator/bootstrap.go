@@ -78,10 +78,12 @@ func (s *Service) Restoring() error {
 // BootstrapFailed records why an attempt to restore this node's snapshot has failed.
 func (s *Service) BootstrapFailed(why error) { s.bootstrapFailure.Store(&why) }
 
-// bootstrapStuck returns an error from such a failure on, until the snapshot is restored or deleted.
+// bootstrapStuck returns an error from such a failure on, until the snapshot is restored or
+// deleted.
 func (s *Service) bootstrapStuck() error {
 	if why := s.bootstrapFailure.Load(); why != nil && s.cfg.Bootstrapping() {
-		return rpc.Errorf(rpc.NoLeader, "node %s has failed to restore its snapshot, and tries again: %s", s.cfg.NodeName, (*why).Error())
+		return rpc.Errorf(rpc.NoLeader, "node %s has failed to restore its snapshot, and tries again: %s", s.cfg.NodeName,
+			(*why).Error())
 	}
 	return nil
 }

@@ -17,7 +17,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/volume"
 )
 
-// Clone gives a new app the data that another one has, or had at a time. The original keeps running.
+// Clone gives a new app the data that another one has, or had at a time. The original keeps
+// running.
 func Clone(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "APP", "NEW")
 	if err != nil {

@@ -69,7 +69,9 @@ func kindOf(b *pb.BucketChange) string {
 // noteOthers names the data that the app may use, and that the plan leaves out.
 func (p *plan) noteOthers(ctx context.Context) {
 	app, others := p.find(p.app), map[string]bool{}
-	for prefix, what := range map[string]string{"sql:database:": "database ", "kv:bucket:": "keys of ", "blob:bucket:": "blobs of "} {
+	for prefix, what := range map[string]string{
+		"sql:database:": "database ", "kv:bucket:": "keys of ", "blob:bucket:": "blobs of ",
+	} {
 		for _, name := range granted(app, prefix) {
 			own := slices.ContainsFunc(p.databases, func(d *pb.DatabaseComparison) bool { return matches(name, d.GetName()) })
 			if !fact.NamedAfter(p.app, name) && (!own || what != "database ") {
@@ -90,7 +92,8 @@ func (p *plan) noteOthers(ctx context.Context) {
 		}
 	}
 	if len(others) > 0 {
-		p.c.IO.Note("this leaves out what isn't named after the app, or isn't replicated: %s", restore.List(slices.Collect(maps.Keys(others))))
+		p.c.IO.Note("this leaves out what isn't named after the app, or isn't replicated: %s",
+			restore.List(slices.Collect(maps.Keys(others))))
 	}
 }
 
@@ -101,7 +104,8 @@ func (p *plan) contents() string {
 		all = append(all, fmt.Sprintf("database %s (%s)", d.GetName(), output.Size(d.GetNow().GetSizeBytes())))
 	}
 	for _, b := range p.buckets.GetBuckets() {
-		all = append(all, fmt.Sprintf("%s in %s (%s)", output.Count(int(b.GetDeleted()), kindOf(b)), b.GetName(), output.Size(b.GetDroppedBytes())))
+		all = append(all,
+			fmt.Sprintf("%s in %s (%s)", output.Count(int(b.GetDeleted()), kindOf(b)), b.GetName(), output.Size(b.GetDroppedBytes())))
 	}
 	return restore.List(all)
 }

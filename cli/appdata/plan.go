@@ -207,5 +207,6 @@ func (p *plan) needData() error {
 		slices.ContainsFunc(p.buckets.GetBuckets(), func(b *pb.BucketChange) bool { return b.GetCount() > 0 }) {
 		return nil
 	}
-	return rpc.Errorf(rpc.InvalidRequest, "%s had no replicated data at %s; check the name and the time", p.app, output.Moment(&p.at))
+	return rpc.Errorf(rpc.InvalidRequest, "%s had no replicated data at %s; check the name and the time", p.app,
+		output.Moment(&p.at))
 }

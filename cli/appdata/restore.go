@@ -15,8 +15,8 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// Restore returns the data of an app to one moment. The app is stopped meanwhile, so it never sees a
-// mix, and forgets what it has cached.
+// Restore returns the data of an app to one moment. The app is stopped meanwhile, so it never sees
+// a mix, and forgets what it has cached.
 func Restore(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "APP")
 	switch {
@@ -60,12 +60,13 @@ func (p *plan) restore(ctx context.Context, survey, carryOut func(context.Contex
 			err = carryOut(ctx)
 		}
 		if err != nil {
-			return fmt.Errorf("%w; %s stays stopped, because its data may be mixed: restore it again with --to %s, or undo this with --to %s",
-				err, p.app, database.Exactly(p.at), database.Exactly(before))
+			return fmt.Errorf("%w; %s stays stopped, because its data may be mixed: restore it again with --to %s, "+
+				"or undo this with --to %s", err, p.app, database.Exactly(p.at), database.Exactly(before))
 		}
 		undoAt := p.noteUndo(before)
 		if pause != nil {
-			if _, _, err = deploy.CarryOutRelease(ctx, p.c, &pb.StartReleaseRequest{App: p.app, Resume: pause.GetReleaseId()}); err != nil {
+			if _, _, err = deploy.CarryOutRelease(ctx, p.c,
+				&pb.StartReleaseRequest{App: p.app, Resume: pause.GetReleaseId()}); err != nil {
 				return fmt.Errorf("start %s with the restored data: %w", p.app, err)
 			}
 		}

@@ -11,7 +11,9 @@ import (
 )
 
 // Compare describes databases now and at an earlier time. It may take as long as a restore.
-func Compare(ctx context.Context, c *client.Client, req *pb.CompareDatabasesRequest) (resp *pb.CompareDatabasesResponse, _ error) {
+func Compare(
+	ctx context.Context, c *client.Client, req *pb.CompareDatabasesRequest,
+) (resp *pb.CompareDatabasesResponse, _ error) {
 	err := c.Persist(ctx, func(ctx context.Context) (err error) {
 		resp, err = c.Data.CompareDatabases(ctx, req)
 		return err
@@ -27,7 +29,8 @@ func Effects(now, then *pb.DatabaseSummary) (all []string) {
 		}))
 	}
 	if names := only(now, then); names != "" {
-		all = append(all, "these migrations are undone until the next deploy, so roll back the code that needs them: "+output.Clean(names))
+		all = append(all, "these migrations are undone until the next deploy, so roll back the code that needs them: "+
+			output.Clean(names))
 	}
 	if names := only(then, now); names != "" {
 		all = append(all, "these migrations come back: "+output.Clean(names))

@@ -54,7 +54,9 @@ func TimeFlag() cli.Flag {
 
 // CompleteFlag returns the flag for [Source.Complete].
 func CompleteFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "complete", Usage: "if the backup lacks blobs or keys of that time, go back to its last complete moment"}
+	return &cli.BoolFlag{
+		Name: "complete", Usage: "if the backup lacks blobs or keys of that time, go back to its last complete moment",
+	}
 }
 
 // Storage returns the address of the source's backup, with the credentials in the usual variables.
@@ -114,7 +116,8 @@ func readBackup(ctx context.Context, s Source, to io.Writer) (result backup.Resu
 		choice = fmt.Sprintf("its last complete moment is %s, which is %s earlier; give that time to restore it instead",
 			result.Complete.UTC().Format(time.RFC3339Nano), result.At.Sub(result.Complete).Round(time.Millisecond))
 	}
-	return result, s.Incomplete(fmt.Sprintf("rows in the backup may name what it doesn't have, because %s; %s", result.Lacks, choice))
+	return result, s.Incomplete(fmt.Sprintf("rows in the backup may name what it doesn't have, because %s; %s", result.Lacks,
+		choice))
 }
 
 // storeBackup copies the source's backup to a temporary file.

@@ -81,7 +81,8 @@ func specOf(ctx context.Context, c *client.Client, name string) (_ *pb.InstanceS
 func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	c, name := d.client, capability.VolumeOf(d.spec.GetName())
 	cfg := volume.Config{
-		Read: database.Connect(ctx, d.client, capability.TypeSQL, name), Write: database.Connect(ctx, d.client, capability.TypeSQL, name), Bucket: name, Writer: writer, Explain: c.IO.Remark,
+		Read:  database.Connect(ctx, d.client, capability.TypeSQL, name),
+		Write: database.Connect(ctx, d.client, capability.TypeSQL, name), Bucket: name, Writer: writer, Explain: c.IO.Remark,
 		Quota: int64(d.spec.GetVolumeBytes()), Blobs: &blob.Client{
 			ProviderID: capability.TypeBlob, Timeout: c.Timeout,
 			Nodes: func() []pb.BlobServiceClient { return []pb.BlobServiceClient{c.Blobs} },

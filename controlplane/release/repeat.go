@@ -25,8 +25,9 @@ func Pauses(r *pb.Release) bool { return r.GetCause() == Pause && r.GetFailure()
 // Paused reports whether the app is stopped for a restore.
 func (h History) Paused() bool { return len(h) > 0 && Pauses(h[0]) }
 
-// Repeat plans the next release, which has a cause and no components. A repair starts instances only
-// if some may be forgotten, and stops them only if an earlier repair may have started too many.
+// Repeat plans the next release, which has a cause and no components. A repair starts instances
+// only if some may be forgotten, and stops them only if an earlier repair may have started too
+// many.
 func (h History) Repeat(next *pb.Release, records Records, proven func(*pb.Instance) bool, forgotten bool) {
 	current := h.Current()
 	h.PlanProven(next, records, proven) // as for a removal, which says what runs
@@ -57,7 +58,8 @@ func (h History) Repeat(next *pb.Release, records Records, proven func(*pb.Insta
 	})
 }
 
-// Replaced reports whether a component needs no instances beside some, because of a pause or a repair.
+// Replaced reports whether a component needs no instances beside some, because of a pause or a
+// repair.
 func (h History) Replaced(component string, named []*pb.Instance) bool {
 	c, touches := componentOf(h.Current(), component), func(c *pb.Change) bool { return c.GetComponent() == component }
 	repair := h.first(func(r *pb.Release) bool {

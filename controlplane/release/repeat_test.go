@@ -14,9 +14,12 @@ func TestRepairLeavesOutWhatWasStoppedOrRevoked(t *testing.T) {
 		RestartPolicy: &pb.RestartPolicy{PolicyType: pb.PolicyType_POLICY_TYPE_ALWAYS},
 	})
 	h := History{{
-		App: "shop", Number: 1, State: pb.UpdateState_UPDATE_STATE_SUCCEEDED, Components: []*pb.Component{{Name: "web", Spec: spec, Count: 3}},
+		App: "shop", Number: 1, State: pb.UpdateState_UPDATE_STATE_SUCCEEDED,
+		Components: []*pb.Component{{Name: "web", Spec: spec, Count: 3}},
 	}}
-	narrowed := &pb.Instance{InstanceId: "a", Spec: spec, Grants: []*pb.Grant{{CapabilityId: "kv", Permissions: []string{"kv:read"}}}}
+	narrowed := &pb.Instance{
+		InstanceId: "a", Spec: spec, Grants: []*pb.Grant{{CapabilityId: "kv", Permissions: []string{"kv:read"}}},
+	}
 	for range 2 { // requests are repeated
 		NoteStop(h[0], narrowed)
 		NoteTaken(h[0], narrowed)

@@ -43,8 +43,8 @@ type albumPut struct {
 	ended      time.Time
 }
 
-// In each round, the app stores, overwrites and deletes while a node is killed. Then it is cloned and
-// restored to random moments of that time, in all the ways that there are.
+// In each round, the app stores, overwrites and deletes while a node is killed. Then it is cloned
+// and restored to random moments of that time, in all the ways that there are.
 func TestStormOfMoments(t *testing.T) {
 	t.Parallel()
 	a := startAlbum(t)
@@ -149,8 +149,8 @@ func (a *album) call(path string) (string, error) {
 	return string(body), cmp.Or(err, rig.Want(string(body), resp.StatusCode, http.StatusOK))
 }
 
-// work keeps the app busy before, during and after a fault. It returns a function that draws a moment
-// near a write. Only the first slot is ever emptied.
+// work keeps the app busy before, during and after a fault. It returns a function that draws a
+// moment near a write. Only the first slot is ever emptied.
 func (a *album) work(fault func()) (moment func() time.Time) {
 	var (
 		working sync.WaitGroup

@@ -100,7 +100,8 @@ type entry struct {
 	term   uint64 // of the leader that wrote it
 	lacks  uint64 // how many databases are missing
 	newest int64  // the time of the last write that it or an earlier entry has
-	// untimed is set for an entry of data format 3. It knows neither newest, nor when keys were written.
+	// untimed is set for an entry of data format 3. It knows neither newest, nor when keys were
+	// written.
 	untimed bool
 	position
 }

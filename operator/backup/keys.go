@@ -91,7 +91,22 @@ type keyFile struct {
 
 func (f *keyFile) clear() error {
 	f.batch, f.bytes = nil, 0
-	return os.RemoveAll(f.path)
+	return errors.Join(os.RemoveAll(f.path), os.RemoveAll(f.path+asideEnding))
+}
+
+const asideEnding = ".aside"
+
+// setAside is like clear, but keeps the keys for takeBack.
+func (f *keyFile) setAside() error { return cmp.Or(f.flush(), os.Rename(f.path, f.path+asideEnding)) }
+
+// takeBack puts the version of a key that was set aside, if there is one.
+func (f *keyFile) takeBack(k *pb.BackupKey) error {
+	earlier, aside := &pb.BackupKey{}, keyFile{path: f.path + asideEnding}
+	err := aside.with(func(b *bbolt.Bucket) error { return proto.Unmarshal(b.Get(sortKey(k)), earlier) })
+	if err != nil || earlier.GetRevision() == 0 {
+		return err
+	}
+	return f.put(earlier)
 }
 
 func (f *keyFile) put(k *pb.BackupKey) error {

@@ -80,12 +80,17 @@ func (r *reader) putKey(ctx context.Context, k *pb.BackupKey, written int64) err
 
 // putUntimed replays a record about keys that has no time of its own.
 func (r *reader) putUntimed(ctx context.Context, record *pb.BackupRecord, began int64) error {
-	if record.GetKey() != nil {
-		return r.putKey(ctx, record.GetKey(), began)
+	if record.GetKey() == nil {
+		r.endUnstored(began)
+		clear(r.unstored)
+		r.cleared = began
+		return r.keys.setAside()
 	}
-	r.endUnstored(began)
-	clear(r.unstored)
-	return r.keys.clear()
+	lacked := len(r.unstored)
+	if err := r.putKey(ctx, record.GetKey(), began); err != nil || len(r.unstored) <= lacked || r.cleared != began {
+		return err
+	}
+	return r.keys.takeBack(record.GetKey())
 }
 
 func (r *reader) endUnstored(at int64) {

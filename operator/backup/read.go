@@ -99,7 +99,8 @@ type reader struct {
 	until int64
 	shelf *shelf // of the blobs; nil before the first one
 
-	gaps []gap
+	gaps    []gap
+	cleared int64 // when the last entry with all keys began
 	// unstored has the names of the blobs whose contents the backup lacks, by their sortKey. keys has
 	// their earlier versions.
 	unstored  map[string]unstored

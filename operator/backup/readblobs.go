@@ -56,7 +56,8 @@ func (r *reader) writeBlobs(ctx context.Context, to *snapshotfile.Writer) error 
 	return b.flush(ctx)
 }
 
-// findShared finds the contents that several blobs have, as after a clone, if the query asks for that.
+// findShared finds the contents that several blobs have, as after a clone, if the query asks for
+// that.
 func (b *blobReader) findShared() error {
 	if !b.query.Once {
 		return nil

@@ -82,7 +82,7 @@ func set(t *testing.T, s *Service, all map[string]string) {
 func export(t *testing.T, s *Service) (all []*pb.KeyRange) {
 	t.Helper()
 	var b bytes.Buffer
-	must(t, s.writeRanges(t.Context(), &b))
+	must(t, s.writeRanges(t.Context(), nil, &b))
 	for from := bufio.NewReader(&b); ; {
 		r := &pb.KeyRange{}
 		err := protodelim.UnmarshalFrom(from, r)

@@ -41,7 +41,9 @@ func (r *restoration) emptyUnsaved(ctx context.Context, b *pb.BucketChange) erro
 		return r.restoreBlobBucket(ctx, &snapshotfile.BlobBucket{ProviderID: b.GetProviderId(), Name: b.GetName()}, true)
 	case !b.GetBlobs() && !r.inUse[datasetOfBucket(keys)]:
 		return rpc.Persist(ctx, r.client.timeout(), func(ctx context.Context) error {
-			_, err := r.client.Data.RestoreKeys(ctx, &pb.RestoreKeysRequest{Range: &pb.KeyRange{Bucket: keys, Last: true}, Overwrite: true})
+			_, err := r.client.Data.RestoreKeys(ctx, &pb.RestoreKeysRequest{
+				Range: &pb.KeyRange{Bucket: keys, Last: true}, Overwrite: true,
+			})
 			return err
 		})
 	}

@@ -117,7 +117,9 @@ func (r *restoration) restoreBlobBucket(ctx context.Context, b *snapshotfile.Blo
 	return writes.Wait()
 }
 
-func restoreBlob(ctx context.Context, to blob.Bucket, b *pb.BlobInfo, content func() io.Reader, c capability.BlobCondition) error {
+func restoreBlob(
+	ctx context.Context, to blob.Bucket, b *pb.BlobInfo, content func() io.Reader, c capability.BlobCondition,
+) error {
 	info := blob.InfoOf(b)
 	_, err := to.Put(ctx, info.Key, content, capability.PutOptions{
 		ContentType: info.ContentType, Metadata: info.Metadata, Size: &info.Size, Modified: info.Modified, If: c,

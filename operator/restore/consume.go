@@ -22,9 +22,9 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// A disk that was more than half full has no room for the data beside its snapshot. A bootstrap then
-// restores the copy from its end, and cuts off what the cluster has. What is left of the copy is
-// what is left to do, also after a crash.
+// A disk that was more than half full has no room for the data beside its snapshot. A bootstrap
+// then restores the copy from its end, and cuts off what the cluster has. What is left of the copy
+// is what is left to do, also after a crash.
 
 const (
 	// stepBytes is how much data exists twice, unless a blob is larger.

@@ -21,8 +21,8 @@ func (d Database) Reader() (*io.SectionReader, error) {
 	return io.NewSectionReader(p, 0, size), nil
 }
 
-// CutAfter returns where to cut the file so that a result of [Database.Reader] keeps its first bytes,
-// and hardly more.
+// CutAfter returns where to cut the file so that a result of [Database.Reader] keeps its first
+// bytes, and hardly more.
 func CutAfter(content *io.SectionReader, bytes int64) int64 {
 	from, _, _ := content.Outer()
 	all := from.(pieces).all //nolint:forcetypeassert // Reader returns nothing else

@@ -61,13 +61,13 @@ type Module struct {
 
 // Open reads and checks a whole file. Its keys, databases and modules are read from it again when
 // they are needed.
-func Open(from io.ReaderAt, size int64) (*File, error) { return open(from, size, false) }
+func Open(from io.ReaderAt, size int64) (*File, error) { return readParts(from, size, false) }
 
 // OpenRest is like Open, for a file whose last parts may have been cut off on purpose. Its last
 // database may be incomplete then, and it has no ID.
-func OpenRest(from io.ReaderAt, size int64) (*File, error) { return open(from, size, true) }
+func OpenRest(from io.ReaderAt, size int64) (*File, error) { return readParts(from, size, true) }
 
-func open(from io.ReaderAt, size int64, cut bool) (*File, error) {
+func readParts(from io.ReaderAt, size int64, cut bool) (*File, error) {
 	f, rest, err := begin(from, size)
 	if err != nil || f.MetadataOnly {
 		return f, err

@@ -152,7 +152,8 @@ func (c *Catalog) Remove(file string) error {
 func MoveCatalog(ctx context.Context, run Run, from, to string) error {
 	has, err := run.has(ctx, "databases")
 	if has {
-		_, err = run.rows(ctx, "UPDATE databases SET name = ?2 || substr(name, length(?1) + 1) WHERE name || '.' GLOB ?1 || '.*'", from, to)
+		_, err = run.rows(ctx, "UPDATE databases SET name = ?2 || substr(name, length(?1) + 1) WHERE name || '.' GLOB ?1 || '.*'",
+			from, to)
 	}
 	return err
 }

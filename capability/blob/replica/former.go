@@ -57,7 +57,8 @@ func (k *keeper) spare(
 		}
 	}
 	room := k.cfg.Spare(taken)
-	for _, c := range slices.SortedFunc(maps.Values(f.contents), func(a, b *formerContent) int { return b.dropped.Compare(a.dropped) }) {
+	for _, c := range slices.SortedFunc(maps.Values(f.contents),
+		func(a, b *formerContent) int { return b.dropped.Compare(a.dropped) }) {
 		switch size := c.size + overhead; {
 		case size > room:
 			c.tried = true

@@ -43,8 +43,9 @@ func (s *Store) explainWrite(w *s3client.Write, err error) error {
 	if err == nil || !w.Unsure {
 		return s.explain(err)
 	}
-	return capability.Errorf(capability.Timeout, "it is unknown whether the blob was changed, because an attempt got no clear answer; "+
-		"read the blob before you try again (%w)", s.client.Explain(s.place.Name, err))
+	return capability.Errorf(capability.Timeout,
+		"it is unknown whether the blob was changed, because an attempt got no clear answer; "+
+			"read the blob before you try again (%w)", s.client.Explain(s.place.Name, err))
 }
 
 // support says which conditions a server checks.

@@ -168,7 +168,9 @@ func TestConditionsAreRefusedIfTheServerIgnoresThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = s.Put(t.Context(), "b", "a", strings.NewReader("2"), capability.PutOptions{If: capability.BlobCondition{Match: info.ETag}})
+	_, err = s.Put(t.Context(), "b", "a", strings.NewReader("2"), capability.PutOptions{
+		If: capability.BlobCondition{Match: info.ETag},
+	})
 	if err == nil || !strings.Contains(err.Error(), "ignores conditional writes") {
 		t.Errorf("got %v", err)
 	}

@@ -57,7 +57,9 @@ func (p *past) note(at scope, key string, before record) {
 	delta := make([]byte, 0, 3*binary.MaxVarintLen64+len(key)+len(before.Value))
 	delta = append(binary.AppendUvarint(delta, uint64(len(key))), key...)
 	delta = binary.AppendVarint(binary.AppendUvarint(delta, before.Revision), before.Expires)
-	p.changes = append(p.changes, &pb.DatabaseChange{ProviderId: at.provider, Name: at.bucket, Delta: append(delta, before.Value...)})
+	p.changes = append(p.changes, &pb.DatabaseChange{
+		ProviderId: at.provider, Name: at.bucket, Delta: append(delta, before.Value...),
+	})
 }
 
 // record adds the noted changes to the history.
@@ -71,7 +73,8 @@ func (p *past) record(index uint64, now int64) {
 	p.applied.Store(index)
 }
 
-// keyBefore returns what a key was before a change. It returns [history.ErrHole] if that was erased.
+// keyBefore returns what a key was before a change. It returns [history.ErrHole] if that was
+// erased.
 func keyBefore(c *pb.DatabaseChange) (Key, error) {
 	r := fields{rest: c.GetDelta()}
 	k := Key{Provider: c.GetProviderId(), Bucket: c.GetName(), Name: r.text(capability.MaxKey)}

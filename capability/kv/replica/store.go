@@ -243,7 +243,8 @@ func (s *Store) apply(ctx context.Context, at *seat, c *command) (uint64, error)
 		}
 		if size := at.State.usage().all(); size > snapshotBytes/2 && s.group.Room != nil {
 			if err := s.group.Room(size); err != nil { // without snapshots, the log would take the reserve
-				return 0, capability.Errorf(capability.Exhausted, "guests can only delete keys, because there is no room for their next snapshot: %w", err)
+				return 0, capability.Errorf(capability.Exhausted,
+					"guests can only delete keys, because there is no room for their next snapshot: %w", err)
 			}
 		}
 		if err := s.claim(ctx, at, c); err != nil {

@@ -21,7 +21,8 @@ type Erasure struct {
 // Erase removes the deltas that some erasures name, so that their commits are lost. It is cheap if
 // there is nothing new. Call it regularly: Raft and other replicas may bring such deltas back.
 //
-// A record without a commit belongs to the next commit of its key. With single, it is a whole change.
+// A record without a commit belongs to the next commit of its key. With single, it is a whole
+// change.
 func (l *Log) Erase(ctx context.Context, all []Erasure, single bool) error {
 	l.erasing.Lock()
 	defer l.erasing.Unlock()

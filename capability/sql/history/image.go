@@ -86,7 +86,8 @@ func (i *Image) ReadBlock(n uint32, offset int, to []byte) error {
 // File returns the image as an SQLite file.
 func (i *Image) File() io.Reader { return io.NewSectionReader(pages.NewChanges(i, ""), 0, i.size) }
 
-// MoveTo writes the image as an SQLite file, and frees its room meanwhile. It is useless afterwards.
+// MoveTo writes the image as an SQLite file, and frees its room meanwhile. It is useless
+// afterwards.
 func (i *Image) MoveTo(w io.Writer, buffer []byte) error {
 	file, freed := i.File(), 0
 	for at := int64(0); at < i.size; {

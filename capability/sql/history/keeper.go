@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// tidyEvery is also the longest time between attempts to fill holes while a replica doesn't answer.
+	// tidyEvery is also the longest time between attempts to fill holes while a replica doesn't
+	// answer.
 	tidyEvery = 30 * time.Second
 	// refillEvery is the time between attempts to fill holes that no replica could fill.
 	refillEvery = time.Hour

@@ -116,8 +116,8 @@ func (d *Disk) WriteAt(from []byte, at int64) (int, error) {
 	return file.WriteAt(from, at)
 }
 
-// Append is like WriteAt, for a large file that is written in order. The disk begins at once, so that
-// the next sync doesn't hold up those of other files.
+// Append is like WriteAt, for a large file that is written in order. The disk begins at once, so
+// that the next sync doesn't hold up those of other files.
 func (d *Disk) Append(from []byte, at int64) error {
 	file, err := d.use()
 	if err != nil {

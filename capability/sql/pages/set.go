@@ -16,8 +16,8 @@ const BlockSize = 4096
 // inMemory is the number of blocks that a set holds before it uses a file.
 const inMemory = 256
 
-// cachedBlocks is how many blocks of that file may stay unwritten: 16 MiB. The kernel would write all
-// of a large one at once after some time, and hold up the syncs of all logs.
+// cachedBlocks is how many blocks of that file may stay unwritten: 16 MiB. The kernel would write
+// all of a large one at once after some time, and hold up the syncs of all logs.
 const cachedBlocks = 4096
 
 type block = [BlockSize]byte

@@ -118,7 +118,9 @@ func (g *Group) LoadFor(
 // LoadPart writes a part of a sound file of a size, which needs no room for further copies of the
 // whole. The first part must come last: SQLite refuses the database until then. A database that has
 // its first part is kept.
-func (g *Group) LoadPart(ctx context.Context, r Replacement, provider, name string, from io.Reader, at, size int64) (Replaced, error) {
+func (g *Group) LoadPart(
+	ctx context.Context, r Replacement, provider, name string, from io.Reader, at, size int64,
+) (Replaced, error) {
 	part, err := io.ReadAll(io.LimitReader(from, snapshotBytes))
 	if err != nil || at < 0 || at%pages.BlockSize != 0 || len(part) == snapshotBytes || at > size-int64(len(part)) ||
 		size/pages.BlockSize > maxManifest/checksumSize {

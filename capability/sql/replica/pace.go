@@ -1,10 +1,11 @@
 package replica
 
 import (
-	 "context"
+	"context"
 	"sync/atomic"
 	"time"
-	 "github.com/wasmatrix/wasmatrix/internal/retry"
+
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
 const (

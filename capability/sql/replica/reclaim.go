@@ -16,7 +16,8 @@ import (
 
 const (
 	reclaimEvery = 2 * time.Second
-	// reclaimBlocks is how many blocks one transaction clears, and leastReclaimed how many are worth it.
+	// reclaimBlocks is how many blocks one transaction clears, and leastReclaimed how many are worth
+	// it.
 	reclaimBlocks  = 1024
 	leastReclaimed = 256
 )
@@ -71,8 +72,8 @@ func (g *Group) reclaim(ctx context.Context, k key) error {
 	}
 }
 
-// withoutFreePages returns changes that clear some free pages, or nil if too few are left. The caller
-// has the turn.
+// withoutFreePages returns changes that clear some free pages, or nil if too few are left. The
+// caller has the turn.
 func (d *database) withoutFreePages(ctx context.Context) (content *pages.Changes, err error) {
 	if err := d.newest().wait(ctx); err != nil {
 		return nil, err

@@ -15,7 +15,8 @@ func TestFullDiskGetsTheRoomOfDeletedRows(t *testing.T) {
 	for _, pageSize := range []int{4096, 65536} {
 		n := founded(t, 1).leader()
 		g := n.connect(t, "db")
-		g.do(fmt.Sprintf(`PRAGMA page_size = %d; CREATE TABLE t(v); INSERT INTO t SELECT randomblob(1000) FROM generate_series(1, 9000)`, pageSize))
+		g.do(fmt.Sprintf(`PRAGMA page_size = %d; CREATE TABLE t(v);
+			INSERT INTO t SELECT randomblob(1000) FROM generate_series(1, 9000)`, pageSize))
 		const rest = "SELECT sum(unicode(hex(v))) FROM t WHERE rowid NOT BETWEEN 100 AND 8900"
 		want := g.do(rest)
 		n.full.Store(true)

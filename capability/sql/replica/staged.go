@@ -69,8 +69,8 @@ func (s *stored) deferStaged(size int64) *pages.Deferred {
 	return d
 }
 
-// eachStaged writes the staged blocks that aren't deferred. A damaged one becomes a bad block of the
-// database, which is healed like any other.
+// eachStaged writes the staged blocks that aren't deferred. A damaged one becomes a bad block of
+// the database, which is healed like any other.
 func (s *stored) eachStaged(deferred bool, write pages.WriteFunc) error {
 	if s.staged == nil {
 		return nil

@@ -50,7 +50,9 @@ func (c *Conn) quickCheck(argument string) error {
 }
 
 // Read lets use query a file. A query returns its first column. dir is for temporary files.
-func Read(ctx context.Context, file pages.Reader, dir string, use func(query func(string, ...string) ([]string, error)) error) error {
+func Read(
+	ctx context.Context, file pages.Reader, dir string, use func(query func(string, ...string) ([]string, error)) error,
+) error {
 	c, err := Open(readOnly{file}, dir, NewBudget(NewCores(1)))
 	if err != nil {
 		return err
