@@ -31,14 +31,14 @@ func flagOnly(command, flag string) bool {
 	case "yes", "force", "overwrite":
 		return true
 	case "list", "dump", "load", "import", "delete", "deleted", "restore", "as", "from":
-		return command == "sql"
+		return command == "app restore" || command == "sql"
 	case "name":
 		return command != "agent"
 	case "to":
 		return command != "operator raft transfer" // the variable is for a node
 	case "baseline", "without-jobs", "spreadsheet": // they change data, so each command must ask for them
 		return true
-	case "data", "from", "complete", "incomplete": // the same
+	case "data", "complete", "incomplete": // the same
 		return true
 	case "app":
 		return command == "token create"
