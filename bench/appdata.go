@@ -20,7 +20,7 @@ func cloneApp(b *bench) {
 	const blobs, each = 10_000, int64(1e6)
 	c := b.formed(1)
 	n := c.Any()
-	deployNeighbour(b, c, "shop")
+	deployNeighbor(b, c, "shop")
 	addRows(b, n, "shop", 100, randomText)
 	client := blobClient(b, n)
 	var uploads errgroup.Group
@@ -60,9 +60,9 @@ func historyOfKeys(b *bench) {
 		reportAbsent(b, fmt.Sprintf(what, "key"), "needs -against", errors.New("no other version"))
 		return
 	}
-	with, own := deployNeighbour(b, b.formed(3), "shop"), b.product
+	with, own := deployNeighbor(b, b.formed(3), "shop"), b.product
 	b.product = rig.NewProduct(b.against)
-	without := deployNeighbour(b, b.formed(3), "shop")
+	without := deployNeighbor(b, b.formed(3), "shop")
 	b.product = own
 	for _, kind := range []string{"key", "blob"} {
 		both := rates(b, with+kind, without+kind)

@@ -33,6 +33,8 @@ func (f figure) isIn(list string) bool {
 // usual has the figures by which users choose. They take less than 20 minutes on two cores.
 const usual = "work/go,process,binary,start,deploy,failover,loss,capability,sql/calls,sql/bulk,queues,blobs/download"
 
+const neighbors = "neighbours" //nolint:misspell // the name for -only
+
 var figures = []figure{
 	{"work/go", workInGo},
 	{"work/plain", workInPlainGo},
@@ -81,9 +83,9 @@ var figures = []figure{
 	{"backup/restore", backupRestore},
 	{"backup/clone", cloneApp},
 	{"backup/history", historyOfKeys},
-	{"neighbours/transaction", besideLargeTransaction},
-	{"neighbours/clients", besideManyClients},
-	{"neighbours/voter", catchingUp},
+	{neighbors + "/transaction", besideLargeTransaction},
+	{neighbors + "/clients", besideManyClients},
+	{neighbors + "/voter", catchingUp},
 	{"blobs/download", blobDownload},
 	{"blobs/upload", blobUpload},
 	{"blobs/memory", blobMemory},

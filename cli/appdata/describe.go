@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
@@ -42,7 +44,7 @@ func (p *plan) describe(ctx context.Context) {
 		dropped += b.GetDroppedBytes()
 	}
 	if most := p.buckets.GetUndoableBytes(); dropped > most {
-		p.final.Store(true)
+		p.tooLarge = true
 		effects = append(effects, fmt.Sprintf("this drops %s of keys and blobs, and the history keeps only %s, so it may not be undone",
 			output.Size(dropped), output.Size(most)))
 	}
@@ -124,9 +126,11 @@ func (p *plan) confirm(what string) error {
 
 // noteUndo prints the command that returns to a time before the changes, and returns that time. It
 // returns nil if the history lacks it.
-func (p *plan) noteUndo(at time.Time) *time.Time {
-	if p.final.Load() {
-		p.c.IO.Note("only a backup may undo this: the history had no room for all that %s had before", p.app)
+func (p *plan) noteUndo(ctx context.Context, at time.Time) *time.Time {
+	_, lacks := database.Compare(ctx, p.c, &pb.CompareDatabasesRequest{App: p.app, At: timestamppb.New(at)})
+	if p.tooLarge || lacks != nil {
+		p.c.IO.Note("the history may lack some of what %s had before; undoing this with --to %s then needs --from and a backup",
+			p.app, database.Exactly(at))
 		return nil
 	}
 	p.c.IO.Remark("to undo this: wasmatrix app restore %s --to %s", p.app, database.Exactly(at))

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -36,8 +35,8 @@ type plan struct {
 
 	databases []*pb.DatabaseComparison
 	buckets   *pb.RestoreBucketsResponse
-	now       time.Time   // by the clock of the history
-	final     atomic.Bool // the history could not keep something that was changed
+	now       time.Time // by the clock of the history
+	tooLarge  bool      // the history may lack room for the keys and blobs that are dropped
 }
 
 // present returns the plan that deletes all data of an app, and so lists it.
@@ -171,20 +170,16 @@ func (p *plan) changeDatabase(ctx context.Context, d *pb.DatabaseComparison) err
 		ProviderId: d.GetProviderId(), Database: d.GetName(), At: timestamppb.New(p.at), Target: p.renamed(d.GetName()),
 		Owner: p.target, Replace: true, CallId: database.NewCallID(),
 	}
-	var resp interface{ GetUndoAt() *timestamppb.Timestamp }
 	err := p.c.Persist(ctx, func(ctx context.Context) (err error) {
 		if d.GetThen().GetSizeBytes() > 0 {
-			resp, err = p.c.Data.RestoreDatabase(ctx, req)
+			_, err = p.c.Data.RestoreDatabase(ctx, req)
 		} else {
-			resp, err = p.c.Data.DeleteDatabase(ctx, &pb.DeleteDatabaseRequest{ProviderId: d.GetProviderId(), Database: req.GetTarget()})
+			_, err = p.c.Data.DeleteDatabase(ctx, &pb.DeleteDatabaseRequest{ProviderId: d.GetProviderId(), Database: req.GetTarget()})
 		}
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("change database %s: %w", req.GetTarget(), err)
-	}
-	if resp.GetUndoAt() == nil && d.GetNow().GetSizeBytes() > 0 {
-		p.final.Store(true)
 	}
 	return nil
 }

@@ -75,7 +75,7 @@ func Remove(ctx context.Context, c *client.Client) error {
 		noteSecrets(ctx, p.c, p.app)
 		var undoAt *time.Time
 		if !p.empty() {
-			undoAt = p.noteUndo(p.now)
+			undoAt = p.noteUndo(ctx, p.now)
 			p.c.IO.Remark("to erase it for good: wasmatrix app erase-history %s", p.app)
 		}
 		return p.report(undoAt, "%s was removed with its data.", p.app)

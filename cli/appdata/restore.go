@@ -3,6 +3,7 @@ package appdata
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -12,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/deploy"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -56,22 +58,34 @@ func (p *plan) restore(ctx context.Context, survey, carryOut func(context.Contex
 			}
 		}
 		before := cmp.Or(pause.GetPausedAt(), timestamppb.New(p.now)).AsTime()
-		if err = survey(ctx); err == nil { // the app has gone on since the first one
+		err = survey(ctx) // the app has gone on since the first one
+		switch earlier := release.History(p.find(p.app).GetReleases()); {
+		case err == nil:
 			err = carryOut(ctx)
+		case !earlier.Paused():
+			return errors.Join(fmt.Errorf("%w; nothing was changed", err), p.resume(ctx, pause))
 		}
 		if err != nil {
 			return fmt.Errorf("%w; %s stays stopped, because its data may be mixed: restore it again with --to %s, "+
 				"or undo this with --to %s", err, p.app, database.Exactly(p.at), database.Exactly(before))
 		}
-		undoAt := p.noteUndo(before)
-		if pause != nil {
-			if _, _, err = deploy.CarryOutRelease(ctx, p.c,
-				&pb.StartReleaseRequest{App: p.app, Resume: pause.GetReleaseId()}); err != nil {
-				return fmt.Errorf("start %s with the restored data: %w", p.app, err)
-			}
+		undoAt := p.noteUndo(ctx, before)
+		if err := p.resume(ctx, pause); err != nil {
+			return fmt.Errorf("the data is restored, but: %w", err)
 		}
 		return p.report(undoAt, "%s has its data of %s.", p.app, output.Moment(&p.at))
 	})
+}
+
+// resume starts what a pause has stopped. That may be nil.
+func (p *plan) resume(ctx context.Context, pause *pb.Release) error {
+	if pause == nil {
+		return nil
+	}
+	if _, _, err := deploy.CarryOutRelease(ctx, p.c, &pb.StartReleaseRequest{App: p.app, Resume: pause.GetReleaseId()}); err != nil {
+		return fmt.Errorf("start %s again: %w", p.app, err)
+	}
+	return nil
 }
 
 // withFailover lets the plan use other nodes if the one at --addr fails.

@@ -94,6 +94,12 @@ func (Calls) Response(user *pb.User, message any) error {
 		resp.Providers = slices.DeleteFunc(resp.GetProviders(), func(p *pb.ProviderStatus) bool {
 			return p.GetProvider().GetProviderId() != capability.TypeSQL
 		})
+	case *pb.CompareDatabasesResponse: // a restore must fail before it stops the app
+		for _, d := range resp.GetDatabases() {
+			if err := apps.checkDatabase(&pb.DumpDatabaseRequest{ProviderId: d.GetProviderId(), Database: d.GetName()}); err != nil {
+				return err
+			}
+		}
 	case *pb.QueryInstanceResponse:
 		return apps.CheckInstance(resp.GetInstance())
 	case *pb.ListMembersResponse:

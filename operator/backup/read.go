@@ -232,7 +232,8 @@ func (r *reader) apply(ctx context.Context, from *bufio.Reader, e, previous *ent
 		case record.GetKey().GetWritten() != 0:
 			err = r.putKey(ctx, record.GetKey(), record.GetKey().GetWritten())
 		default:
-			if timed && e.dir == logDir {
+			unchanged := e.untimed && late && r.databases.Newest().UnixNano() <= previous.began // its rows come first
+			if timed && e.dir == logDir && !unchanged {
 				timed, r.gaps = false, append(r.gaps, gap{previous.keysCaughtUp, max(e.began, e.newest), lacksKeys})
 			}
 			if !late {

@@ -83,6 +83,9 @@ func (r *restoration) restoreApp(ctx context.Context, app *pb.SavedApp) error {
 	}
 	req := &pb.RestoreAppRequest{ReleaseId: uuid.NewString(), App: app.GetName(), Releases: slices.Clone(app.GetReleases())}
 	current := release.History(app.GetReleases()).Current()
+	if release.Pauses(current) {
+		r.note("app %s was being restored at that time, so its data may be mixed; take it from another time", app.GetName())
+	}
 	for n := len(req.Releases) - 1; n >= 0 && proto.Size(req) > releasesBytes; n-- {
 		if req.Releases[n] != current {
 			r.note("release %d of %s is left out, because the releases have more than 4 MiB", req.Releases[n].GetNumber(), app.GetName())

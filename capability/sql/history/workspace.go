@@ -88,13 +88,15 @@ func (w *workspace) read(slot uint32, offset int, to []byte) (err error) {
 
 // discard frees the room of some slots in the file.
 func (w *workspace) discard(slots []uint32) {
-	for run := 0; w.file != nil && len(slots) > 0; slots = slots[run:] {
-		for run = 1; run < len(slots) && slots[0] != 0 && slots[run] == slots[run-1]+1; {
+	for w.file != nil && len(slots) > 0 {
+		run := 1
+		for run < len(slots) && slots[0] != 0 && slots[run] == slots[run-1]+1 {
 			run++
 		}
 		if slots[0] != 0 {
 			atomicfile.Free(w.file, position(slots[0]), int64(run)*pages.BlockSize)
 		}
+		slots = slots[run:]
 	}
 }
 

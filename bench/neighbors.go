@@ -16,11 +16,11 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
-// deployNeighbour deploys the app in testdata/neighbour, and returns its URL.
-func deployNeighbour(b *bench, c *rig.Cluster, app string) string {
+// deployNeighbor deploys the app in testdata/neighbor, and returns its URL.
+func deployNeighbor(b *bench, c *rig.Cluster, app string) string {
 	n := c.Leader()
 	n.JSON(new(any), "deploy", "--timeout", "5m", "--set", "APP="+app,
-		filepath.Join(b.built(rig.Root()), "bench/testdata/neighbour"))
+		filepath.Join(b.built(rig.Root()), "bench/testdata/neighbor"))
 	mustSQL(b, n, app, "CREATE TABLE orders(id)")
 	url := "http://" + n.IP + ":8080/" + app + "/"
 	rig.Wait(b, "the first order", patience, func() error { return visit(context.Background(), url+"order") })
@@ -82,7 +82,7 @@ const randomText = "hex(randomblob(495))"
 
 func besideLargeTransaction(b *bench) {
 	c := b.formed(3)
-	url := deployNeighbour(b, c, "calm") + "row"
+	url := deployNeighbor(b, c, "calm") + "row"
 	idle, began := timesDuring(b, url, pausing(20*time.Second)), time.Now()
 	beside := timesDuring(b, url, func() {
 		addRows(b, c.Leader(), "large", 300, randomText)
@@ -95,7 +95,7 @@ func besideLargeTransaction(b *bench) {
 
 func besideManyClients(b *bench) {
 	c := b.formed(1, "--max-memory", "819MiB")
-	busy, calm := deployNeighbour(b, c, "busy"), deployNeighbour(b, c, "calm")
+	busy, calm := deployNeighbor(b, c, "busy"), deployNeighbor(b, c, "calm")
 	medianOf := func(kind string) time.Duration {
 		return quantile(timesDuring(b, calm+kind, pausing(3*time.Second)), 0.5)
 	}
