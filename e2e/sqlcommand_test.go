@@ -183,7 +183,7 @@ func TestSQLWaitsForTheProviderOfANewCluster(t *testing.T) {
 	var all sync.WaitGroup
 	for at := range 4 {
 		name := fmt.Sprint("shop", at)
-		for _, args := range [][]string{{"--load", name, file}, {"--list", "--provider", "sql"}, {name, "SELECT 1"}} {
+		for _, args := range [][]string{{"--load", name, file}, {"--list", "--provider", "sql"}, {name + "-b", "SELECT 1"}} {
 			all.Go(func() {
 				if err := n.CLI(append([]string{"sql", "--timeout", "1m"}, args...)...).Err(); err != nil {
 					t.Errorf("%v: %v", args, err)

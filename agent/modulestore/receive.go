@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -30,7 +31,7 @@ type Incoming struct {
 func (s *Store) Receive(h Hash, size int64) (*Incoming, error) {
 	if s.Room != nil {
 		if err := s.Room(size); err != nil {
-			return nil, err
+			return nil, &fs.PathError{Op: "store", Path: s.path(h), Err: err} // so that another node is tried
 		}
 	}
 	if size < 0 || size > MaxSize {

@@ -226,10 +226,7 @@ func (f *File) Apply(c Commit, each func(WriteFunc) error) error {
 		return err
 	}
 	f.growLocked(c)
-	length, lastWritten, blocks := f.now.Size, false, newRun(disk)
-	if c.Replaces {
-		blocks.to = sparse{disk}
-	}
+	length, lastWritten, blocks := f.now.Size, false, newRun(sparse{disk})
 	err = each(func(n, checksum uint32, block []byte) error {
 		if n >= Blocks(c.Size) {
 			return nil

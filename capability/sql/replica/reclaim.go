@@ -66,7 +66,7 @@ func (g *Group) reclaim(ctx context.Context, k key) error {
 			d.endTurn()
 			return err
 		}
-		if _, err := d.replaceInTurn(ctx, &Replacement{}, content); err != nil {
+		if err := d.commit(content, nil, nil).wait(ctx); err != nil { // a new epoch would fail waiting writers
 			return err
 		}
 	}
