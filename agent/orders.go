@@ -54,6 +54,10 @@ func (a *Agent) startInstances(
 					len(admitted)-n, len(admitted), context.Cause(ctx))
 			}
 			rec, failure = ad.instance.rec.Load(), ad.instance.failure
+			if failure == nil && !fact.Live(rec.GetStatus()) && a.hasMoved(ad.instance) { // its stop would end the other copy, too
+				ad = a.refuseUpTo(rec.GetInstanceId(), rec.GetGeneration())
+				failure = ad.failure
+			}
 		}
 		if failure != nil {
 			a.metrics.startFailures.WithLabelValues(string(failure.Code)).Inc()
@@ -199,9 +203,7 @@ func (a *Agent) admitLocked(spec *pb.InstanceSpec, so *pb.StartOrder, o *order) 
 	case before == nil && rec.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_STOPPED && !so.GetStopped():
 		return admitKnown(rec) // voters prefer a stop to all generations, so they would never see the new one
 	case refused:
-		return admission{refusedUpTo: upTo, failure: rpc.Errorf(rpc.InvalidRequest,
-			"instance %s has moved away from node %s or was given up; generations up to %d can't start here again",
-			id, a.cfg.NodeName, upTo)}
+		return a.refuseUpTo(id, upTo)
 	}
 	if so.GetStopped() {
 		if before != nil {
@@ -321,6 +323,19 @@ func (a *Agent) refuseLocked(id string, generation uint64) {
 		return
 	}
 	a.facts.refuse(id, generation)
+}
+
+func (a *Agent) refuseUpTo(id string, generation uint64) admission {
+	return admission{refusedUpTo: generation, failure: rpc.Errorf(rpc.InvalidRequest,
+		"instance %s has moved away from node %s or was given up; generations up to %d can't start here again",
+		id, a.cfg.NodeName, generation)}
+}
+
+// hasMoved reports whether an instance was stopped because it runs elsewhere.
+func (a *Agent) hasMoved(i *instance) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return i.moved
 }
 
 // cameBackLocked reports whether a later generation of the instance has moved back to this node.

@@ -195,6 +195,15 @@ func TestInstancesThatMustNotRunTwiceNeverDo(t *testing.T) {
 	check(t, 3912190067, mode{updates: true, once: true})
 }
 
+// A duplicate was stopped while it started. The answer to its start looked like a user's stop, so
+// the leader stopped the other copy, too.
+func TestStoppedDuplicateDoesNotEndTheOtherCopy(t *testing.T) {
+	const seed = 2459380097
+	for range 3 {
+		check(t, seed, modeOf(seed))
+	}
+}
+
 // No step starts twice, and no version runs before its step has ended.
 func TestStepsComeFirstAndOnce(t *testing.T) {
 	if *runs > 0 || *seed > 0 {
