@@ -270,7 +270,7 @@ var chapters = []struct {
 	{"The node", []string{"build_", "node_agent", "node_info", "certificate_"}},
 	{"HTTP requests for guests", []string{"ingress_"}},
 	{"The cluster, on the leader", []string{
-		"cluster_", "data_", "backup_", "recovery_", "node_losses", "placement_", "relocations_", "doubles_",
+		"cluster_", "data_", "backup_", "disk_", "recovery_", "node_losses", "placement_", "relocations_", "doubles_",
 	}},
 	{"Instances", []string{"instance", "memory_", "cpu_", "guest"}},
 	{"Modules and compiled code", []string{"module", "compile"}},
