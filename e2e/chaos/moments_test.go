@@ -88,8 +88,8 @@ func startAlbum(t *testing.T) *album {
 		if err != nil {
 			t.Skip(err)
 		}
-		other := filepath.Join(disk.Path(), "other") // the node takes the rest of the 70 %
-		if err := os.WriteFile(other, make([]byte, albumDisk*60/100), 0o600); err != nil {
+		other := filepath.Join(disk.Path(), "other")
+		if err := os.WriteFile(other, make([]byte, albumDisk*70/100), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = os.Remove(other) })
