@@ -31,7 +31,9 @@ func (s *supervisor) runOnce() end {
 
 // runCommand runs a guest until it ends. If the instance must not run twice, the guest also ends
 // when contact with the leader is lost. begun is called when the guest is about to run.
-func (g *guests) runCommand(i *instance, module *wasm.Module, fuel uint64, begun func()) end {
+func (g *guests) runCommand(i *instance, module *wasm.Module, fuel uint64, begun func()) (e end) {
+	times := &timing{out: i.out, began: time.Now()}
+	defer func() { times.recordRun("run", e) }()
 	ctx, over := g.contact.during(i)
 	defer over()
 	ctx, trying, tried := i.secrets.during(ctx)
@@ -43,6 +45,7 @@ func (g *guests) runCommand(i *instance, module *wasm.Module, fuel uint64, begun
 	}
 	session := g.openSession(i)
 	defer g.closeSession(i, session)
+	times.watch(session)
 	guest, err := g.launchCommand(timed, clock, i, module, session, fuel)
 	if err != nil {
 		return tried(i.holds(ctx, i.notBegun(err)))
@@ -51,7 +54,8 @@ func (g *guests) runCommand(i *instance, module *wasm.Module, fuel uint64, begun
 	begun()
 	trying()
 	began := time.Now()
-	e := g.run(timed, i, guest)
+	times.begin(guest)
+	e = g.run(timed, i, guest)
 	i.out.flush()
 	e.ran = time.Since(began)
 	return tried(i.holds(ctx, e))

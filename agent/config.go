@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/wasmatrix/wasmatrix/agent/crashlog"
+	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -21,6 +22,8 @@ type Config struct {
 	// JournalDir is the directory of the journal, which lets a restarted agent resume its
 	// instances. Default: no journal.
 	JournalDir string
+	// Logbook keeps the output, runs and slow calls of instances. Default: none.
+	Logbook *logbook.Book
 	// Crashes tells which guests have crashed this node before. Default: none.
 	Crashes crashlog.Log
 	// MaxInstances is the maximum number of live instances. Default 10,000, which take 600 MiB at

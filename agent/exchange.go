@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +24,8 @@ type exchange struct {
 	among          *requests
 	claim          *budget.Claim // nil while the request waits
 	stdout, stderr wholeLines
+	timing         timing
+	status         atomic.Int32 // of the response, once it has begun
 
 	ctx      context.Context //nolint:containedctx // ends when the guest must end
 	cancel   context.CancelCauseFunc
@@ -54,7 +55,7 @@ type exchange struct {
 func newExchange(w http.ResponseWriter, request *http.Request, r *requests) *exchange {
 	id := request.Header.Get(fact.RequestID)
 	x := &exchange{
-		ResponseWriter: w, request: request, among: r,
+		ResponseWriter: w, request: request, among: r, timing: timing{out: r.out, id: id, began: time.Now()},
 		stdout: wholeLines{to: writer{r.out, streamStdout, id}}, stderr: wholeLines{to: writer{r.out, streamStderr, id}},
 	}
 	if request.ContentLength < 0 || request.ContentLength > shortUpload {
@@ -117,8 +118,9 @@ func (x *exchange) WriteHeader(status int) {
 		x.began = time.Now()
 		x.answered.Store(true)
 	}
+	x.status.Store(int32(status))
 	x.ResponseWriter.WriteHeader(status)
-	if x.among.process != nil && strings.HasPrefix(x.Header().Get("Content-Type"), "text/event-stream") {
+	if x.among.process != nil && fact.IsEventStream(x.Header()) {
 		if x.streams.Store(true); !x.among.isOpen() {
 			x.cancel(errStreamEnds)
 		}

@@ -169,6 +169,7 @@ func (g *guests) instantiate(ctx context.Context, i *instance, loads bool, creat
 // launch instantiates a guest like [guests.instantiate], as the last step of starting an instance.
 // If the module can't run with this spec, the other instances of the order fail at once.
 func (g *guests) launch(ctx context.Context, i *instance, module *wasm.Module, create func(context.Context) error) error {
+	i.out.script.Store(module.Script() != nil)
 	err := g.instantiate(ctx, i, module.Script() != nil, func(ctx context.Context) (err error) {
 		if refused := i.order.refused.Load(); refused != nil {
 			return refused

@@ -168,7 +168,8 @@ func (hs *handlers) serve(i *instance, r *requests, w http.ResponseWriter, reque
 	if x == nil {
 		return hs.noRequests(i)
 	}
-	if err := hs.serveGuest(i, r, x); err != nil || x.blobStatus == 0 {
+	err := hs.serveGuest(i, r, x)
+	if x.recordTiming(err); err != nil || x.blobStatus == 0 {
 		return err
 	}
 	return hs.sendBlob(i, x)
@@ -229,6 +230,7 @@ func (hs *handlers) noRequests(i *instance) error {
 func (hs *handlers) answer(i *instance, r *requests, x *exchange, memory wasm.Budget) error {
 	session := hs.guests.openSession(i)
 	defer hs.guests.closeSession(i, session)
+	x.timing.watch(session)
 	defer x.stdout.close()
 	defer x.stderr.close()
 	ctx, pool := x.ctx, r.pool
@@ -250,7 +252,9 @@ func (hs *handlers) answer(i *instance, r *requests, x *exchange, memory wasm.Bu
 	}
 	x.guest.Store(guest)
 	hs.guests.begin(i, guest)
+	x.timing.begin(guest)
 	e := hs.guests.run(ctx, i, guest)
+	x.timing.end()
 	if guest.Answered() {
 		return hs.answered(x, e)
 	}

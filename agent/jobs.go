@@ -90,7 +90,7 @@ func (j *jobs) claim(ctx context.Context) (failure error) {
 	tasks := make([]*task, len(claimed.GetJobs()))
 	j.mu.Lock()
 	for n, job := range claimed.GetJobs() { // all need their leases while the first waits for memory
-		tasks[n] = j.newTask(job.GetId(), job.GetData(), map[string]string{
+		tasks[n] = j.newTask(job.GetId(), "job of "+j.queue, job.GetData(), map[string]string{
 			"WASMATRIX_QUEUE": j.spec.GetQueue(), "WASMATRIX_JOB_ID": job.GetId(),
 			"WASMATRIX_JOB_ATTEMPT": strconv.FormatUint(uint64(job.GetAttempt()), 10),
 		})

@@ -41,7 +41,8 @@ func (w *worker) startMessage(m capability.Message, slots chan struct{}) {
 		w.out.remark("the guest for a message to %s failed: %s", m.Subject, why)
 	}
 	slots <- struct{}{} // the end of life frees them all
-	err := w.start(w.newTask("", m.Data, map[string]string{"WASMATRIX_SUBJECT": m.Subject}), func(e end) {
+	t := w.newTask("", "message to "+m.Subject, m.Data, map[string]string{"WASMATRIX_SUBJECT": m.Subject})
+	err := w.start(t, func(e end) {
 		defer func() { <-slots }()
 		if e.failed() {
 			failed(e.why)

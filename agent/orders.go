@@ -214,7 +214,8 @@ func (a *Agent) admitLocked(spec *pb.InstanceSpec, so *pb.StartOrder, o *order) 
 	if failure := a.checkLimitsLocked(spec, before); failure != nil {
 		return admission{failure: failure}
 	}
-	i := newInstance(a.life, a.acceptLocked(spec, so), o, newOutput(&a.logLimits))
+	accepted := a.acceptLocked(spec, so)
+	i := newInstance(a.life, accepted, o, a.outputFor(accepted))
 	i.links, i.components = a.newLinks(i.id), components{i, a.cfg.Call}
 	if from := so.GetMovedFrom(); from != nil {
 		i.relocated = true

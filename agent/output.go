@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/logging/logbook"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // outputLimits limits the output of one instance.
@@ -26,6 +28,8 @@ type outputLimits struct {
 type output struct {
 	limits *outputLimits
 	mask   atomic.Pointer[mask] // of the instance's secrets
+	log    *logbook.Source      // gets each line, too
+	script atomic.Bool          // the guests are scripts, which write only problems to standard error
 
 	mu      sync.Mutex // guards the fields below
 	ring    ring
@@ -39,6 +43,13 @@ type output struct {
 
 func newOutput(limits *outputLimits) *output {
 	return &output{limits: limits, ring: ring{limit: limits.bytes}}
+}
+
+func (a *Agent) outputFor(rec *pb.Instance) *output {
+	o, spec := newOutput(&a.logLimits), rec.GetSpec()
+	o.log = a.cfg.Logbook.Source(spec.GetApp(),
+		&pb.LogSource{Name: spec.GetName(), InstanceId: rec.GetInstanceId(), Release: spec.GetRelease()})
+	return o
 }
 
 // writer is stdout or stderr of a guest.
@@ -87,6 +98,7 @@ func (w writer) Write(p []byte) (int, error) {
 		}
 		o.keepLocked(now, w.stream, w.request, line)
 		o.resetPartialLocked(w.stream)
+		now = now.Add(1) // a page of a search may end between any two lines
 	}
 	if o.ring.last() != before {
 		o.wakeLocked()
@@ -142,7 +154,9 @@ func (o *output) remarkFor(request, format string, args ...any) {
 func (o *output) beginRun(due time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.ring.beginRun(time.Now(), due.Unix())
+	now := time.Now()
+	o.ring.beginRun(now, due.Unix())
+	o.recordLocked(now, logbook.Remark, logbook.Info, "", runHeading(due.Unix()))
 	o.wakeLocked()
 }
 
@@ -206,8 +220,7 @@ func (o *output) beforeLast(n uint64, text string) uint64 {
 func (o *output) keepLocked(now time.Time, stream byte, request string, line []byte) {
 	if !o.bucket.take(now, len(line)+entryOverhead, o.limits) {
 		if o.dropped == 0 { // said at once, so that a follower knows why the output stops
-			o.ring.append(now, streamAgent, fmt.Appendf(nil,
-				"dropping output: the instance writes more than %d bytes per second", o.limits.rate))
+			o.gapLocked(now, "dropping output: the instance writes more than %d bytes per second", o.limits.rate)
 		}
 		o.dropped += len(line) + 1
 		return
@@ -218,11 +231,35 @@ func (o *output) keepLocked(now time.Time, stream byte, request string, line []b
 		line = line[:min(len(line), maxLine(o.limits.bytes))]
 	}
 	o.ring.appendFor(request, now, stream, line)
+	switch {
+	case o.log == nil:
+	case stream == streamAgent:
+		o.recordLocked(now, logbook.Remark, logbook.Warn, request, line)
+	case stream == streamStdout:
+		o.recordLocked(now, logbook.Stdout, logbook.LevelOf(line, logbook.Info), request, line)
+	case o.script.Load():
+		o.recordLocked(now, logbook.Stderr, logbook.LevelOf(line, logbook.Error), request, line)
+	default:
+		o.recordLocked(now, logbook.Stderr, logbook.LevelOf(line, logbook.Warn), request, line)
+	}
+}
+
+func (o *output) gapLocked(now time.Time, format string, args ...any) {
+	line := fmt.Appendf(nil, format, args...)
+	o.ring.append(now, streamAgent, line)
+	o.recordLocked(now, logbook.Gap, logbook.Warn, "", line)
+}
+
+// recordLocked adds the newest line of the ring to the logbook.
+func (o *output) recordLocked(now time.Time, kind pb.LogKind, level pb.LogLevel, request string, line []byte) {
+	o.log.Add(&logbook.Entry{
+		Time: now, Kind: kind, Level: level, Seq: o.ring.last(), RunDue: o.ring.run, RequestID: request, Text: line,
+	})
 }
 
 func (o *output) tellDroppedLocked(now time.Time) {
 	if o.dropped > 0 {
-		o.ring.append(now, streamAgent, fmt.Appendf(nil, "%d bytes of output were dropped here", o.dropped))
+		o.gapLocked(now, "%d bytes of output were dropped here", o.dropped)
 		o.dropped = 0
 	}
 }

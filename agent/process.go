@@ -62,6 +62,8 @@ func (g *guests) runProcess(ctx context.Context, clock *clock, i *instance, modu
 		return i.notBegun(causeOr(ctx, err))
 	}
 	defer d.close()
+	calls := &recentCalls{}
+	calls.watch(d.guest, i.out)
 	s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: d.guest, Env: p.environment()})
 	s.Fuel, s.Process = fuel, &wasm.Process{Guest: p.guest, Disk: d.Disk,
 		Memory: memory.NewSession(d.guest.Caller(), g.calls.of(i), g.engine.ScratchDir(), int64(s.MemoryLimit))}
@@ -74,7 +76,7 @@ func (g *guests) runProcess(ctx context.Context, clock *clock, i *instance, modu
 	}
 	if fact.ServesHTTP(i.rec.Load().GetSpec()) {
 		p.served = newRequests(i, module, s.Env)
-		p.served.process = p.guest
+		p.served.process, p.served.server, p.served.calls = p.guest, p.running, calls
 	} else {
 		clock.start()
 	}
@@ -203,6 +205,7 @@ func (p *process) terminate() {
 func (hs *handlers) serveProcess(i *instance, r *requests, x *exchange) error {
 	defer r.end(x)
 	r.start(x)
+	x.timing.begin(r.server)
 	err := r.process.Serve(x.ctx, x, x.request)
 	switch {
 	case err == nil:

@@ -35,6 +35,8 @@ type requests struct {
 	module  *wasm.Module
 	pool    *wasm.Pool
 	process *live.Guest       // answers instead of pool; nil unless the instance is a process
+	server  *wasm.Instance    // the guest of that process
+	calls   *recentCalls      // of that process
 	env     map[string]string // of all guests of the pool
 	site    site              // answers instead of module and pool; nil if there are guests
 	assets  *static.Site      // answers some requests before the guests; nil unless it is a Workers app

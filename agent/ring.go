@@ -159,7 +159,7 @@ func (r *ring) read(after uint64, bytes int) []logLine {
 					l.stream, l.request, l.line = l.stream&^ofRequest, string(l.line[1:end]), l.line[end:]
 				}
 				if l.stream == streamRun {
-					l.stream, l.line = streamAgent, time.Unix(run, 0).UTC().AppendFormat([]byte("run of "), time.RFC3339)
+					l.stream, l.line = streamAgent, runHeading(run)
 				}
 				lines = append(lines, l)
 			}
@@ -167,4 +167,8 @@ func (r *ring) read(after uint64, bytes int) []logLine {
 		}
 	}
 	return lines
+}
+
+func runHeading(due int64) []byte {
+	return time.Unix(due, 0).UTC().AppendFormat([]byte("run of "), time.RFC3339)
 }

@@ -97,7 +97,7 @@ func (s *agentService) StreamLogs(req *pb.StreamLogsRequest, stream grpc.ServerS
 			return a.self.notFound(req.GetInstanceId())
 		}
 		return stream.Send(&pb.StreamLogsResponse{Entries: []*pb.LogEntry{
-			remark("the output of this instance is no longer kept; only that of the last %d to end is", a.cfg.KeepLogs),
+			remark("the output of this instance is no longer kept in memory; only that of the last %d to end is", a.cfg.KeepLogs),
 		}})
 	}
 	after, matches := req.GetAfterSeq(), fact.Search(req.GetSearch())

@@ -141,6 +141,7 @@ func (w *worker) failed(ctx context.Context, doing string, err error) {
 // task is what one guest of a worker does.
 type task struct {
 	id        string // marks its lines in the log; may be empty
+	what      string // for the log
 	input     []byte
 	variables map[string]string
 
@@ -148,8 +149,8 @@ type task struct {
 	cancel context.CancelCauseFunc
 }
 
-func (w *worker) newTask(id string, input []byte, variables map[string]string) *task {
-	t := &task{id: id, input: input, variables: variables}
+func (w *worker) newTask(id, what string, input []byte, variables map[string]string) *task {
+	t := &task{id: id, what: what, input: input, variables: variables}
 	t.ctx, t.cancel = context.WithCancelCause(w.life)
 	return t
 }
@@ -180,10 +181,13 @@ func (w *worker) start(t *task, done func(end)) error {
 var errNoMemory = errors.New("the node is short of memory: raise --max-memory, or lower --concurrency")
 
 // run runs the guest of a task. A failure includes what the guest has printed about it.
-func (w *worker) run(t *task, memory wasm.Budget) end {
+func (w *worker) run(t *task, memory wasm.Budget) (e end) {
 	g := w.agent.guests
 	session := g.openSession(w.instance)
 	defer g.closeSession(w.instance, session)
+	times := &timing{out: w.out, id: t.id, began: time.Now()}
+	times.watch(session)
+	defer func() { times.recordRun(t.what, e) }()
 	stdout, stderr := wholeLines{to: writer{w.out, streamStdout, t.id}}, wholeLines{to: writer{w.out, streamStderr, t.id}}
 	defer stdout.close()
 	defer stderr.close()
@@ -209,7 +213,8 @@ func (w *worker) run(t *task, memory wasm.Budget) end {
 	}
 	clock.start()
 	g.begin(w.instance, guest)
-	e := g.run(ctx, w.instance, guest)
+	times.begin(guest)
+	e = g.run(ctx, w.instance, guest)
 	if line := words.String(); e.failed() && !e.interrupted() && line != "" {
 		e.why = w.shown(e.why + ": " + line)
 	}

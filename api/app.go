@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -142,3 +144,22 @@ func (r Release) Word() string {
 	}
 	return "deploying"
 }
+
+// Newest returns the last release, whatever became of it.
+func (a App) Newest() Release {
+	if len(a.Releases) == 0 {
+		return Release{}
+	}
+	return a.Releases[0]
+}
+
+// Current returns the release that runs, or nil.
+func (a App) Current() *Release {
+	if n := slices.IndexFunc(a.Releases, func(r Release) bool { return r.Number == a.Release }); n >= 0 {
+		return &a.Releases[n]
+	}
+	return nil
+}
+
+// FailedTasks returns why the tasks of the current release have failed, by component.
+func (a App) FailedTasks() map[string]string { return cmp.Or(a.Current(), &Release{}).FailedTasks }

@@ -86,6 +86,8 @@ type Status struct {
 	Backup *Backup `json:"backup"`
 	// Those of the live voters, the fullest first.
 	Disks []Disk `json:"disks"`
+	// The open problems, the worst first. They include the warnings.
+	Problems []Problem `json:"problems"`
 }
 
 // Leader identifies the leader.
@@ -133,6 +135,7 @@ func FromStatus(s *pb.GetClusterStatusResponse) Status {
 		Copies:      fromDataCopies(s.GetCopies()),
 		Backup:      backup,
 		Disks:       fromDisks(s.GetDisks()),
+		Problems:    problemsOf(s),
 	}
 }
 

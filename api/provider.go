@@ -40,7 +40,7 @@ func FromProvider(s *pb.ProviderStatus) Provider {
 		Config:       config,
 		On:           notNil(p.GetConstraints()),
 		Failures:     notNil(s.GetFailures()),
-		Calls:        fromCallRates(s.GetCalls()),
+		Calls:        FromCallRates(s.GetCalls()),
 	}
 }
 

@@ -66,7 +66,7 @@ func FromRoutes(all []*pb.RouteStatus) []Route {
 	shapes := make([]Route, 0, len(all))
 	for _, r := range all {
 		shapes = append(shapes, Route{
-			HTTPRoute: fromRoute(r.GetRoute()), Name: r.GetName(), Instances: r.GetInstances(), Requests: fromCallRates(r.GetRequests()),
+			HTTPRoute: fromRoute(r.GetRoute()), Name: r.GetName(), Instances: r.GetInstances(), Requests: FromCallRates(r.GetRequests()),
 			ResponsesPerSecond: byClass(r.GetResponsesPerSecond()), Failures: fromFailures(r.GetFailures()),
 			Certificates: fromCertificates(r.GetCertificates()), WebSockets: r.GetWebsockets(),
 		})

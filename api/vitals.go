@@ -56,7 +56,8 @@ type CallRates struct {
 	LatencyP99Seconds *float64 `json:"latency_p99_seconds"`
 }
 
-func fromCallRates(r *pb.CallRates) CallRates {
+// FromCallRates converts rates.
+func FromCallRates(r *pb.CallRates) CallRates {
 	return CallRates{
 		CallsPerSecond: r.GetCallsPerSecond(), ErrorsPerSecond: r.GetErrorsPerSecond(),
 		LatencyP50Seconds: seconds(r.GetLatencyP50()), LatencyP99Seconds: seconds(r.GetLatencyP99()),
@@ -113,8 +114,8 @@ func FromHistory(h *pb.GetHistoryResponse) History {
 		}
 		shape.Samples = append(shape.Samples, Sample{
 			Time: timeOf(s.GetTime()), SpanSeconds: s.GetSpan().AsDuration().Seconds(), Instances: instances,
-			StartsPerSecond: s.GetStartsPerSecond(), CrashesPerSecond: s.GetCrashesPerSecond(), Calls: fromCallRates(s.GetCalls()),
-			GuestCPUUsedCores: s.GetGuestCpuUsedCores(), Requests: fromCallRates(s.GetRequests()),
+			StartsPerSecond: s.GetStartsPerSecond(), CrashesPerSecond: s.GetCrashesPerSecond(), Calls: FromCallRates(s.GetCalls()),
+			GuestCPUUsedCores: s.GetGuestCpuUsedCores(), Requests: FromCallRates(s.GetRequests()),
 		})
 	}
 	return shape

@@ -25,6 +25,9 @@ type Observer interface {
 // Session gives one instance access to providers, within its grants. The guest makes one call at a
 // time. Grants may change at any time.
 type Session struct {
+	// Watch is told of each call that has ended. It may be nil, and is set before the first call.
+	Watch func(Step)
+
 	caller    Caller
 	directory Directory
 	observer  Observer
@@ -36,6 +39,16 @@ type Session struct {
 	links  *links // nil before the guest uses TCP
 	// The connections to databases, by their number.
 	connections map[uint32]*connection
+}
+
+// Step is a call that has ended.
+type Step struct {
+	Type, Operation string
+	// Text is a statement or a URL. It may contain secrets, and must be copied to be kept.
+	Text     string
+	Took     time.Duration
+	Computed time.Duration // by a database; it counts as CPU time of the guest
+	Failed   bool
 }
 
 // NewSession returns a session of an instance with these grants.
@@ -102,14 +115,22 @@ func (s *Session) begin(ctx context.Context, providerType, operation string) (co
 
 // observed notifies the observer that a call has ended, and returns its error as an [*Error].
 func (s *Session) observed(ctx context.Context, providerType, operation, capabilityID string, began time.Time, err error) error {
+	return s.ended(ctx, Step{Type: providerType, Operation: operation, Took: time.Since(began)}, capabilityID, err)
+}
+
+// ended is like observed, for a call that may have a text.
+func (s *Session) ended(ctx context.Context, call Step, capabilityID string, err error) error {
 	e := FromError(err)
 	status := OK
 	if e != nil {
 		status = e.Status
 	}
-	s.observer.Called(ctx, providerType, capabilityID, operation, status, time.Since(began))
+	s.observer.Called(ctx, call.Type, capabilityID, call.Operation, status, call.Took)
+	if call.Failed = status != OK && status != NotFound; s.Watch != nil {
+		s.Watch(call)
+	}
 	if status == PermissionDenied || status == UnknownGrant {
-		s.observer.Denied(s.caller, capabilityID, operation, e)
+		s.observer.Denied(s.caller, capabilityID, call.Operation, e)
 	}
 	if e == nil { // a nil *Error would be a non-nil error
 		return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/url"
+	"time"
 )
 
 // Request makes an HTTP request. Each redirect is checked against the grants at that time. The
@@ -12,7 +13,8 @@ import (
 func (s *Session) Request(ctx context.Context, capabilityID string, r *HTTPRequest) (resp *HTTPResponse, err error) {
 	ctx, began := s.begin(ctx, TypeHTTP, "request")
 	resp, err = s.request(ctx, capabilityID, r)
-	if err = s.observed(ctx, TypeHTTP, "request", capabilityID, began, err); err != nil {
+	call := Step{Type: TypeHTTP, Operation: "request", Text: r.Method + " " + r.URL, Took: time.Since(began)}
+	if err = s.ended(ctx, call, capabilityID, err); err != nil {
 		s.failed(capabilityID, r, err)
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"time"
 )
 
 // Connection identifies a guest's connection to a database. It is opened by its first statement,
@@ -66,7 +67,8 @@ func (s *Session) Run(ctx context.Context, id Connection, st Statement) (r Resul
 	} else {
 		r.InTransaction = s.inTransaction(id.Number)
 	}
-	return r, s.observed(ctx, TypeSQL, "statement", id.CapabilityID, began, err)
+	call := Step{Type: TypeSQL, Operation: "statement", Text: st.Text, Took: time.Since(began), Computed: r.Computed}
+	return r, s.ended(ctx, call, id.CapabilityID, err)
 }
 
 // inTransaction reports whether the connection with a number is in a transaction.

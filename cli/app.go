@@ -79,6 +79,7 @@ func appCommand() *cli.Command {
 				Flags: client.Flags(snapshot.SourceFlags(to(), yes(), snapshot.CompleteFlag(),
 					&cli.StringFlag{Name: "from", Usage: "take the data from the backup at this `URL`, or from a snapshot file"},
 					&cli.BoolFlag{Name: "incomplete", Usage: "accept a backup that lacks blobs or keys of that time"},
+					&cli.BoolFlag{Name: "plan", Usage: "only say what would change"},
 				)...),
 				Action: client.Action(appdata.Restore),
 			},

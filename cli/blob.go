@@ -6,6 +6,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -31,6 +32,9 @@ func blobCommand() *cli.Command {
 			Name: "provider", Value: capability.TypeBlob, EnvVars: flags.Env("provider"), Usage: "`ID` of a provider of blobs",
 		})...)
 	}
+	recursive := func() cli.Flag {
+		return &cli.BoolFlag{Name: "recursive", Aliases: []string{"r"}, Usage: "KEY is a directory of keys; / is the whole bucket"}
+	}
 	return &cli.Command{
 		Name:      "blob",
 		Usage:     "list, upload, download and delete the files of apps",
@@ -44,24 +48,30 @@ func blobCommand() *cli.Command {
 				Action: client.Action(listBlobs),
 			},
 			{
-				Name: "put", Usage: "store a file as a blob", ArgsUsage: "BUCKET KEY FILE",
+				Name: "put", Usage: "store a file as a blob, or all files of a directory", ArgsUsage: "BUCKET KEY FILE",
 				Description: "It replaces a blob with the same key. - is standard input.\n\n" +
-					"    wasmatrix blob put shop images/logo.png logo.png",
+					"    wasmatrix blob put shop images/logo.png logo.png\n" +
+					"    wasmatrix blob put -r shop images ./images",
 				Flags: with(
 					&cli.StringFlag{
 						Name: "content-type", DefaultText: "from the key's extension, else from the content",
 						EnvVars: flags.Env("content-type"), Usage: "content type of the blob, as a `TEXT` such as image/png",
 					},
 					&cli.StringSliceFlag{Name: "metadata", EnvVars: flags.Env("metadata"), Usage: "`NAME=VALUE` of metadata; repeatable"},
+					recursive(),
 				),
 				Action: client.Action(putBlob),
 			},
 			{
-				Name: "get", Usage: "save a blob as a file", ArgsUsage: "BUCKET KEY FILE",
+				Name: "get", Usage: "save a blob as a file, or many in a directory", ArgsUsage: "BUCKET KEY FILE",
 				Description: "The file appears when it is complete. - is standard output.",
-				Flags:       with(), Action: client.Action(getBlob),
+				Flags:       with(recursive()), Action: client.Action(getBlob),
 			},
-			{Name: "rm", Usage: "delete a blob", ArgsUsage: "BUCKET KEY", Flags: with(), Action: client.Action(removeBlob)},
+			{
+				Name: "rm", Usage: "delete a blob, or a directory of them", ArgsUsage: "BUCKET KEY",
+				Flags:  with(recursive(), &cli.BoolFlag{Name: "yes", Usage: "delete a directory without asking"}),
+				Action: client.Action(removeBlob),
+			},
 		},
 	}
 }
@@ -134,22 +144,32 @@ func putBlob(ctx context.Context, c *client.Client) error {
 			return usage.Errorf(c.Context, "--metadata %q: want NAME=VALUE", pair)
 		}
 	}
-	file, size, err := localfile.Open(args[2])
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	if o.Size = &size; o.ContentType == "" {
-		o.ContentType = contentTypeOf(args[1], file)
+	if info, err := os.Stat(args[2]); c.Bool("recursive") || err == nil && info.IsDir() {
+		return putDirectory(ctx, c, b, prefixOf(args[1]), args[2], o)
 	}
 	progress := c.IO.Progress()
-	info, err := b.Put(ctx, args[1], func() io.Reader {
-		return io.TeeReader(io.NewSectionReader(file, 0, size), &sending{progress: progress, size: uint64(size)})
-	}, o)
+	info, err := putFile(ctx, b, args[1], args[2], o, progress)
 	if progress.End(); err != nil {
 		return err
 	}
 	return reportBlob(c, c.IO.Out, "stored", info)
+}
+
+// putFile stores a file. progress may be nil.
+func putFile(
+	ctx context.Context, b blob.Bucket, key, name string, o capability.PutOptions, progress *output.Progress,
+) (none capability.BlobInfo, _ error) {
+	file, size, err := localfile.Open(name)
+	if err != nil {
+		return none, err
+	}
+	defer file.Close()
+	if o.Size = &size; o.ContentType == "" {
+		o.ContentType = contentTypeOf(key, file)
+	}
+	return b.Put(ctx, key, func() io.Reader {
+		return io.TeeReader(io.NewSectionReader(file, 0, size), &sending{progress: progress, size: uint64(size)})
+	}, o)
 }
 
 // contentTypeOf guesses the content type of a file that gets a key.
@@ -169,8 +189,9 @@ type sending struct {
 }
 
 func (s *sending) Write(data []byte) (int, error) {
-	s.sent += uint64(len(data))
-	s.progress.Show("sent %s of %s", output.Size(s.sent), output.Size(s.size))
+	if s.sent += uint64(len(data)); s.progress != nil {
+		s.progress.Show("sent %s of %s", output.Size(s.sent), output.Size(s.size))
+	}
 	return len(data), nil
 }
 
@@ -187,6 +208,9 @@ func getBlob(ctx context.Context, c *client.Client) error {
 	b, args, err := blobArguments(c, "FILE")
 	if err != nil {
 		return err
+	}
+	if c.Bool("recursive") {
+		return getDirectory(ctx, c, b, prefixOf(args[1]), args[2])
 	}
 	var info capability.BlobInfo
 	file, err := c.WriteFile(ctx, args[2], func(ctx context.Context, file *localfile.Output) error {
@@ -209,6 +233,9 @@ func removeBlob(ctx context.Context, c *client.Client) error {
 	b, args, err := blobArguments(c)
 	if err != nil {
 		return err
+	}
+	if c.Bool("recursive") {
+		return removeDirectory(ctx, c, b, prefixOf(args[1]))
 	}
 	existed, err := b.Delete(ctx, args[1])
 	switch {

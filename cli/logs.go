@@ -24,11 +24,14 @@ func logsCommand() *cli.Command {
 			"that only colors have an effect. A pipe gets the output unchanged.\n\n" +
 			"With --follow, the command reconnects after an interruption, through another node if necessary, and gives up\n" +
 			"after an outage of --timeout.\n\n" +
-			"--since takes a duration such as 10m or 2d, a time of day such as 15:04, or a date such as 2006-01-02 15:04.\n\n" +
+			"Without --follow, all nodes search the last 7 days, and the newest 10,000 results are shown. A time is a\n" +
+			"duration such as 10m or 2d, a time of day such as 15:04, or a date such as 2006-01-02 15:04.\n\n" +
 			"    wasmatrix logs -f -n 20 web\n" +
 			"    wasmatrix logs --since 10m --timestamps web\n" +
 			"    wasmatrix logs --run last cleanup\n" +
 			"    wasmatrix logs --search timeout shop\n" +
+			"    wasmatrix logs --errors shop\n" +
+			"    wasmatrix logs --status 5xx --path /api shop\n" +
 			"    wasmatrix logs 01930000-0002 2>errors.txt",
 		Flags: client.Flags(
 			&cli.BoolFlag{
@@ -45,6 +48,16 @@ func logsCommand() *cli.Command {
 				Usage: "show only lines that contain this `TEXT`, ignoring case, and those of the HTTP request with this X-Request-Id",
 			},
 			&cli.StringFlag{Name: "since", EnvVars: flags.Env("since"), Usage: "show only lines that were written after this `TIME`"},
+			&cli.StringFlag{Name: "until", Usage: "show only what happened before this `TIME`"},
+			&cli.StringFlag{
+				Name: "level", Usage: "show lines, requests, runs and statements from this `LEVEL`: debug, info, warn or error",
+			},
+			&cli.StringFlag{Name: "status", Usage: "show the requests with this status, as a `TEXT` such as 404 or 5xx"},
+			&cli.StringFlag{Name: "path", Usage: "show the requests whose path begins with this `TEXT`"},
+			&cli.GenericFlag{Name: "release", Value: flags.Natural(), Usage: "show only the instances that release `N` has started"},
+			&cli.StringFlag{Name: "request", Usage: "show the request or job with this `ID`, its lines, and where its time went"},
+			&cli.BoolFlag{Name: "slow", Usage: "show the slow requests and statements"},
+			&cli.BoolFlag{Name: "errors", Usage: "count equal errors, and show the release in which each began"},
 			&cli.BoolFlag{
 				Name: "timestamps", EnvVars: flags.Env("timestamps"),
 				Usage: "begin each line with the time at which it was written",

@@ -27,8 +27,14 @@ func flagOnly(command, flag string) bool {
 	if strings.HasPrefix(command, "queue ") && slices.Contains([]string{"all", "dead", "limit", "delay", "key"}, flag) {
 		return true
 	}
+	if slices.Contains(strings.Fields(map[string]string{
+		"logs": "until level status path release request slow errors", "status": "check", "alert add": "format", "kv put": "value ttl",
+		"app restore": "plan",
+	}[command]), flag) {
+		return true
+	}
 	switch flag {
-	case "yes", "force", "overwrite":
+	case "yes", "force", "overwrite", "recursive":
 		return true
 	case "list", "dump", "load", "import", "delete", "deleted", "restore", "as", "from":
 		return command == "app restore" || command == "sql"

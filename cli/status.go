@@ -3,15 +3,18 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/exit"
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/view"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -26,14 +29,17 @@ func statusCommand() *cli.Command {
 		Flags: client.Flags(&cli.BoolFlag{
 			Name: "alive", EnvVars: flags.Env("alive"),
 			Usage: "only check that the node responds, for container health checks; it may lack a leader",
-		}),
+		}, &cli.BoolFlag{Name: "check", Usage: "list only the open problems, and exit with code 1 if there is one"}),
 		Action: client.Action(client.Query(func(ctx context.Context, c *client.Client) error {
 			if c.Bool("alive") {
 				return checkAlive(ctx, c)
 			}
-			resp, err := client.Ask(ctx, c, c.Control.GetClusterStatus, &pb.GetClusterStatusRequest{})
+			resp, err := client.Ask(ctx, c, c.Control.GetClusterStatus, &pb.GetClusterStatusRequest{Check: c.Bool("check")})
 			if err != nil {
 				return err
+			}
+			if c.Bool("check") {
+				return printProblems(c, api.FromStatus(resp).Problems)
 			}
 			if err := printStatus(c, api.FromStatus(resp)); err != nil {
 				return err
@@ -52,6 +58,26 @@ func printStatus(c *client.Client, status api.Status) error {
 		return output.JSON(c.IO.Out, status)
 	}
 	return view.StatusFields(c.IO.Out, status)
+}
+
+// printProblems prints nothing for a healthy cluster unless a person reads it, as cron sends mail
+// for any output.
+func printProblems(c *client.Client, all []api.Problem) (err error) {
+	all = slices.DeleteFunc(all, func(p api.Problem) bool { return p.Level == problem.Note })
+	switch {
+	case c.IO.JSON:
+		err = output.JSON(c.IO.Out, all)
+	case len(all) == 0 && output.ScreenOf(c.IO.Out).Terminal:
+		_, err = fmt.Fprintln(c.IO.Out, "no problems")
+	default:
+		for _, p := range all {
+			_, err = fmt.Fprintf(c.IO.Out, "%-8s  %s\n", p.Level, output.Clean(p.Text))
+		}
+	}
+	if err == nil && len(all) > 0 {
+		return &exit.Error{Code: 1}
+	}
+	return err
 }
 
 // checkAlive returns an error if the node doesn't respond. Restarting a node because the cluster

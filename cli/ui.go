@@ -42,7 +42,7 @@ func ui(ctx context.Context, c *client.Client) error {
 	token := c.To.Token
 	if token == nil { // through the node's socket
 		name := "ui-" + rand.Text()[:8]
-		token, err = statuspage.CreateViewer(ctx, c, name)
+		token, err = statuspage.CreateToken(ctx, c, name)
 		if isUnimplemented(err) { // the page needs no token
 			return statuspage.Open(c, "http://"+addr)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/localfile"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/volumes"
@@ -17,7 +18,7 @@ import (
 func volumeCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "volume",
-		Usage:     "list and copy the files of a process",
+		Usage:     "list, copy and delete the files of a process",
 		ArgsUsage: "COMMAND",
 		Subcommands: []*cli.Command{
 			{
@@ -28,7 +29,7 @@ func volumeCommand() *cli.Command {
 			{
 				Name: "get", Usage: "copy a file or a directory from a volume", ArgsUsage: "APP.COMPONENT PATH FILE",
 				Description: "The process keeps running. Its databases become files of SQLite. FILE is a new\n" +
-					"path, or a directory that gets the copy. Nothing is overwritten.",
+					"path, or a directory that gets the copy. Nothing is overwritten. - is standard output.",
 				Flags: client.Flags(), Action: client.Action(client.Interruptible(getVolume)),
 			},
 			{
@@ -38,6 +39,10 @@ func volumeCommand() *cli.Command {
 					"    wasmatrix volume put notes.web ./pb_data /pb_data",
 				Flags:  client.Flags(&cli.BoolFlag{Name: "yes", Usage: "replace databases without asking"}),
 				Action: client.Action(putVolume),
+			},
+			{
+				Name: "rm", Usage: "delete a file or an empty directory of a volume", ArgsUsage: "APP.COMPONENT PATH",
+				Description: "The process stops meanwhile.", Flags: client.Flags(), Action: client.Action(removeFromVolume),
 			},
 		},
 	}
@@ -69,6 +74,9 @@ func getVolume(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
+	if args[2] == localfile.Stdio {
+		return volumes.Print(ctx, c, args[0], args[1])
+	}
 	copied, err := volumes.Get(ctx, c, args[0], args[1], args[2])
 	return reportCopy(c, copied, err)
 }
@@ -82,6 +90,17 @@ func putVolume(ctx context.Context, c *client.Client) error {
 		return mayDestroy(c, "replace", old, size)
 	})
 	return reportCopy(c, copied, err)
+}
+
+func removeFromVolume(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "APP.COMPONENT", "PATH")
+	if err == nil {
+		err = volumes.Remove(ctx, c, args[0], args[1])
+	}
+	if err != nil {
+		return err
+	}
+	return c.IO.Result(map[string]string{"path": args[1]}, "deleted %s", args[1])
 }
 
 func reportCopy(c *client.Client, copied *volumes.Copied, err error) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
@@ -45,6 +46,19 @@ func (x *appIndex) owner(name string) string {
 		return app
 	}
 	return ""
+}
+
+// releaseOf returns the number of the release to which a new instance belongs. It returns 0 during
+// an upgrade, because an earlier leader would take the number for a changed setting.
+func (x *appIndex) releaseOf(spec *pb.InstanceSpec) uint32 {
+	if spec.GetApp() == "" || allSupport(x.fsm.Nodes(), fact.Logbook, "") != nil {
+		return 0
+	}
+	all := x.history(spec.GetApp())
+	if r := all.Active(); r != nil && r.GetReleaseId() == spec.GetUpdateId() {
+		return r.GetNumber()
+	}
+	return all.Current().GetNumber()
 }
 
 // releasing returns the release in progress that changes the instances with a name, or nil.

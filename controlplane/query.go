@@ -87,7 +87,7 @@ func (s *Server) list(from *source, req *pb.ListInstancesRequest, nodeID string)
 }
 
 // GetClusterStatus returns an overview of the cluster.
-func (s *Server) GetClusterStatus(ctx context.Context, _ *pb.GetClusterStatusRequest) (*pb.GetClusterStatusResponse, error) {
+func (s *Server) GetClusterStatus(ctx context.Context, req *pb.GetClusterStatusRequest) (*pb.GetClusterStatusResponse, error) {
 	from, err := s.source(ctx)
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (s *Server) GetClusterStatus(ctx context.Context, _ *pb.GetClusterStatusReq
 		ClusterId: s.cluster.ClusterID(), ClusterName: s.fsm.ClusterName(), Term: s.cluster.Term(),
 		Recovering: from.recovering(), MissingNodes: s.missingFrom(from),
 		Members: map[string]uint32{}, Instances: from.counts(), Version: s.cfg.Version,
-		Warnings: s.warnings(members), Copy: from.copy, Disks: map[string]*pb.DiskBudget{},
+		Warnings: s.warnings(members).Texts(), Copy: from.copy, Disks: map[string]*pb.DiskBudget{},
 	}
 	if from.lead != nil {
 		resp.LeaderId, resp.LeaderName, resp.Term = s.cfg.NodeID, s.cfg.NodeName, from.lead.fence.GetTerm()
@@ -114,7 +114,12 @@ func (s *Server) GetClusterStatus(ctx context.Context, _ *pb.GetClusterStatusReq
 	if s.cfg.Backup != nil {
 		resp.Backup = s.cfg.Backup()
 	}
-	resp.Copies, _ = s.cfg.DataCopies()
+	if resp.Copies, _ = s.cfg.DataCopies(); req.GetCheck() {
+		if err := s.checkProblems(ctx, from, resp, members); err != nil {
+			return nil, err
+		}
+	}
+	resp.Problems = &pb.Problems{All: s.problems.recent()}
 	return resp, nil
 }
 
@@ -133,7 +138,7 @@ func (s *Server) ListMembers(ctx context.Context, req *pb.ListMembersRequest) (*
 			"addr", leader.Addr, "err", err)
 	}
 	members := s.members()
-	return &pb.ListMembersResponse{Members: members, Warnings: s.warnings(members)}, nil
+	return &pb.ListMembersResponse{Members: members, Warnings: s.warnings(members).Texts()}, nil
 }
 
 // members combines what gossip, the metadata and the ledger know of each node, sorted by name. It

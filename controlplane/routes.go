@@ -239,7 +239,7 @@ func routesOf(records []*pb.Instance, member func(nodeID string) cluster.Member)
 		for _, r := range i.GetSpec().GetHttp() {
 			route := byText[fact.RouteText(r)]
 			if route == nil {
-				route = &pb.Route{Route: r, Name: i.GetSpec().GetName()}
+				route = &pb.Route{Route: r, Name: i.GetSpec().GetName(), App: i.GetSpec().GetApp()}
 				byText[fact.RouteText(r)] = route
 			}
 			route.Process = route.GetProcess() || i.GetSpec().GetProcess()
@@ -249,6 +249,7 @@ func routesOf(records []*pb.Instance, member func(nodeID string) cluster.Member)
 				route.Headers, route.RateLimit = i.GetSpec().GetHeaders(), i.GetSpec().GetRateLimit()
 				route.Targets = append(route.Targets, &pb.RouteTarget{
 					InstanceId: i.GetInstanceId(), NodeId: i.GetNodeId(), RpcAddr: member(i.GetNodeId()).RPCAddr,
+					Release: i.GetSpec().GetRelease(),
 				})
 			}
 		}

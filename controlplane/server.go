@@ -15,7 +15,9 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -27,6 +29,8 @@ const burst = 250 * time.Millisecond
 
 // Config configures a [Server].
 type Config struct {
+	// Logbook is that of this node. Default: none, so searches find nothing.
+	Logbook  *logbook.Book
 	NodeID   string
 	NodeName string
 	// Where other nodes reach this node's gRPC server.
@@ -49,7 +53,9 @@ type Config struct {
 	// Certificates returns the certificates for the host of a route; nil for none.
 	Certificates func(host string) []*pb.HostCertificate
 	// Warnings returns what else `wasmatrix status` and the leader's log should say; nil for nothing.
-	Warnings func() []string
+	Warnings func() problem.List
+	// Data describes what the voters store; nil for nothing.
+	Data func(context.Context) (problem.Data, error)
 	// Backup describes the continuous backup; nil for none.
 	Backup func() *pb.BackupStatus
 	// Standbys returns the ids of the nodes that keep a copy of the data without a vote; nil for none.
@@ -59,7 +65,7 @@ type Config struct {
 	// HistoryTime is the clock of the histories of data. Default: that of this node.
 	HistoryTime func() time.Time
 	// DataCopies returns how many good copies the data has, and warnings about that; nil for nothing.
-	DataCopies func() ([]*pb.DataCopies, []string)
+	DataCopies func() ([]*pb.DataCopies, problem.List)
 	Log        *slog.Logger
 	// Registerer receives the metrics; nil for none.
 	Registerer prometheus.Registerer
@@ -80,8 +86,11 @@ func (c Config) withDefaults() Config {
 	if c.Standbys == nil {
 		c.Standbys = func() []string { return nil }
 	}
+	if c.Warnings == nil {
+		c.Warnings = func() problem.List { return nil }
+	}
 	if c.DataCopies == nil {
-		c.DataCopies = func() ([]*pb.DataCopies, []string) { return nil, nil }
+		c.DataCopies = func() ([]*pb.DataCopies, problem.List) { return nil, nil }
 	}
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c
@@ -150,6 +159,8 @@ type Server struct {
 
 	mu   sync.Mutex // guards lead
 	lead *lead      // nil while this node does not lead
+
+	problems openProblems
 }
 
 // New returns a control plane. It does nothing before Run.
@@ -181,6 +192,7 @@ func (s *Server) SetNodeLossGrace(d time.Duration) { s.lossGrace.Store(int64(d))
 // Register adds the control plane's services to a gRPC server.
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	pb.RegisterControlPlaneServiceServer(g, s)
+	pb.RegisterLogServiceServer(g, &logService{server: s})
 	pb.RegisterAppServiceServer(g, &appService{server: s})
 	pb.RegisterSecretServiceServer(g, &secretService{server: s, changing: make(chan struct{}, 1)})
 	pb.RegisterScheduleServiceServer(g, newScheduleService(s))

@@ -56,6 +56,7 @@ func (st *starter) start(ctx context.Context, req *pb.StartInstanceRequest,
 		return nil, err
 	}
 	req.Spec.App, req.Spec.EarlierFiles = st.apps.owner(req.GetSpec().GetName()), nil
+	req.Spec.Release = st.apps.releaseOf(req.GetSpec())
 	if fact.TraitsOf(req.GetSpec()).Files {
 		req.Spec.EarlierFiles = fact.EarlierFiles(req.GetSpec(), st.ledger.Routed())
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -20,28 +21,34 @@ const mostNamed = 3
 const cutOff = "this node lost contact with most others at the same time, so it may be the one that is cut off. Nothing moves " +
 	"until half of the others can be reached: start some of them again, or add nodes"
 
-// warnings returns what an operator should do, the most urgent first.
-func (s *Server) warnings(members []*pb.Member) (all []string) {
-	if s.cfg.Warnings != nil {
-		all = s.cfg.Warnings()
-	}
+// warnings returns the problems that the control plane sees by itself, the most urgent first.
+func (s *Server) warnings(members []*pb.Member) problem.List {
+	all := s.cfg.Warnings()
 	if err := s.cfg.Restoring(); err != nil {
-		all = append(all, err.Error())
+		all.Add(problem.Warning, problem.Cluster, "restoring", "", "%s", err)
 	}
 	if without, _ := s.vacancy.leaderless(); without >= electionMost {
 		reason, advice := s.vacancy.whyLeaderless()
-		all = append(all, fmt.Sprintf("there is no leader, so nothing starts, stops or moves: %s; %s", reason, advice))
+		all.Add(problem.Critical, problem.Quorum, "", "", "there is no leader, so nothing starts, stops or moves: %s; %s",
+			reason, advice)
 	} else if stuck := s.stuck(members); len(stuck) > 0 {
-		all = append(all, fmt.Sprintf("%s can't be reached, but the instances there have not moved: `wasmatrix events` says why",
-			strings.Join(stuck, ", ")))
+		all.Add(problem.Critical, problem.Instance, "stuck", "/events",
+			"%s can't be reached, but the instances there have not moved: `wasmatrix events` says why", strings.Join(stuck, ", "))
 	}
 	var proofs []string
 	if l, err := s.leading(); err == nil {
-		all, proofs = append(all, l.mover.warnings()...), l.notary.warnings()
+		all.AddTexts(problem.Warning, problem.Instance, l.mover.warnings()...)
+		proofs = l.notary.warnings()
 	}
 	_, copies := s.cfg.DataCopies()
-	all = append(all, pausedApps(s.fsm.NewestReleases())...)
-	return slices.Concat(all, copies, fullDisks(members), shortOfMemory(members), warnings(members), proofs, s.autoTLSWarnings())
+	all.AddTexts(problem.Warning, problem.App, pausedApps(s.fsm.NewestReleases())...)
+	all = append(all, copies...)
+	all.AddTexts(problem.Warning, problem.Disk, fullDisks(members)...)
+	all.AddTexts(problem.Warning, problem.Node, shortOfMemory(members)...)
+	all = append(all, warnings(members)...)
+	all.AddTexts(problem.Warning, problem.Version, proofs...)
+	all.AddTexts(problem.Warning, problem.Certificate, s.autoTLSWarnings()...)
+	return all
 }
 
 // stuck names the dead nodes whose instances should run elsewhere by now.
@@ -82,8 +89,7 @@ func shortOfMemory(members []*pb.Member) (all []string) {
 }
 
 // warnings returns what an operator should change although everything seems to work.
-func warnings(members []*pb.Member) []string {
-	var all []string
+func warnings(members []*pb.Member) (all problem.List) {
 	alive := map[string]*pb.Member{}
 	for _, m := range members {
 		if m.GetState() != "dead" && m.GetState() != "left" {
@@ -91,9 +97,11 @@ func warnings(members []*pb.Member) []string {
 		}
 	}
 	if len(alive) == 2 {
-		all = append(all, "only two nodes are alive, so nothing moves if one of them is lost: start a third one")
+		all.AddTexts(problem.Note, problem.Cluster,
+			"only two nodes are alive, so nothing moves if one of them is lost: start a third one")
 	}
-	return append(all, blockedUDP(alive)...)
+	all.AddTexts(problem.Warning, problem.Cluster, blockedUDP(alive)...)
+	return all
 }
 
 // blockedUDP names the nodes that can't exchange UDP packets with others. Usually the firewall of
@@ -145,7 +153,7 @@ func (s *Server) logWarnings(ctx context.Context, logged []string) []string {
 	if _, err := s.leading(); err != nil {
 		return nil
 	}
-	now := s.warnings(s.members())
+	now := s.warnings(s.members()).Texts()
 	for _, w := range now {
 		if !slices.Contains(logged, w) {
 			s.cfg.Log.WarnContext(ctx, w) //nolint:sloglint // the same text as in `wasmatrix status`

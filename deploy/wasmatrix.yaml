@@ -69,6 +69,9 @@
 #event-webhook: [https://alerts.example.com/wasmatrix]
 #event-webhook-secret-file: /etc/wasmatrix/webhook-secret
 
+# How long the logs of apps stay on this host.
+#keep-logs: 7d
+
 # Logging to stderr.
 #log-level: info
 #log-format: text

@@ -35,6 +35,9 @@ var appNamePattern = regexp.MustCompile(AppNamePattern)
 // apps.
 const AppData = "app-data"
 
+// Logbook and Alerts are what nodes list if they can search their logs, and report problems.
+const Logbook, Alerts = "logbook", "alerts"
+
 // NamedAfter reports whether a database or a bucket has the name APP or APP.NAME.
 func NamedAfter(app, name string) bool {
 	rest, ok := strings.CutPrefix(name, app)
@@ -105,8 +108,8 @@ func validateComponent(app string, c *pb.Component) error {
 	case s.GetName() != name:
 		return fmt.Errorf("its spec must have the name %q", name)
 	case len(s.GetReplaces()) > 0 || s.GetPrevious() != nil || s.GetUpdateId() != "" || s.GetTryFirst() || s.GetApp() != "",
-		len(s.GetEarlierFiles()) > 0:
-		return errors.New("only the leader sets replaces, previous, update_id, try_first, app and earlier_files")
+		len(s.GetEarlierFiles()) > 0 || s.GetRelease() > 0:
+		return errors.New("only the leader sets replaces, previous, update_id, try_first, app, earlier_files and release")
 	case s.GetReleaseStep() && c.GetCount() > 1:
 		return fmt.Errorf("count %d: a release step runs once", c.GetCount())
 	case c.GetCount() > MaxCount:

@@ -158,3 +158,8 @@ func validateOwnPath(s *pb.InstanceSpec, what, path string) error {
 	}
 	return nil
 }
+
+// IsEventStream reports whether a response with a header never ends by itself.
+func IsEventStream(h http.Header) bool {
+	return strings.HasPrefix(h.Get("Content-Type"), "text/event-stream")
+}

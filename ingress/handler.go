@@ -258,7 +258,7 @@ func (s *Server) tryInstances(to *route, w *response, r *http.Request) error {
 			return last
 		}
 		tried = append(tried, next)
-		w.instanceID = next.instanceID
+		w.instanceID, w.log = next.instanceID, next.log
 		err := s.passTo(next, w, r)
 		if err == nil {
 			return nil

@@ -20,6 +20,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/fact/vitals"
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
+	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -65,6 +66,8 @@ type Config struct {
 	AccessLog    io.Writer
 	AccessFormat string
 	Log          *slog.Logger
+	// Logbook gets each request that has a route; nil for none.
+	Logbook *logbook.Book
 	// Tracer traces requests; nil for no tracing.
 	Tracer trace.Tracer
 	// Registerer registers the metrics; nil for none.
@@ -125,7 +128,7 @@ func (s *Server) SetRoutes(ctx context.Context, req *pb.SetRoutesRequest) (*pb.S
 	if old != nil && (old.term > term || old.term == term && old.version >= req.GetVersion()) {
 		return &pb.SetRoutesResponse{}, nil // it arrived late
 	}
-	now := newTable(req, old)
+	now := newTable(req, old, s.cfg.Logbook)
 	s.table.Store(now)
 	if old == nil {
 		close(s.known)

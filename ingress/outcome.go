@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"strconv"
@@ -10,6 +11,10 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/logging/logbook"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // Statuses in logs and statistics for clients that did not get a whole response.
@@ -38,9 +43,25 @@ func (s *Server) finish(to *route, w *response, began time.Time, err error, comp
 		return
 	}
 	s.count(to, status, took, status == incomplete || why != "" && w.ours)
-	if why != "" {
+	if w.record(to, status, began, took, why); why != "" {
 		to.traffic.keep(w, status, began, took, why)
 	}
+}
+
+// record adds a request to the logbook, without its query.
+func (w *response) record(to *route, status int, began time.Time, took time.Duration, why string) {
+	var room [256]byte
+	e := logbook.Entry{
+		Time: began.Add(took), Kind: logbook.Request, Level: logbook.Info, Status: status, Took: took, RequestID: w.requestID(),
+	}
+	e.Text = append(append(append(room[:0], clip(w.request.Method)...), ' '), clip(w.request.URL.EscapedPath())...)
+	switch {
+	case why != "":
+		e.Level, e.Detail = logbook.Error, &pb.LogDetail{Error: clip(why)}
+	case took >= logbook.SlowRequest && !fact.IsEventStream(w.ResponseWriter.Header()):
+		e.Level = logbook.Warn
+	}
+	cmp.Or(w.log, to.log).Add(&e)
 }
 
 func (s *Server) count(to *route, status int, took time.Duration, failed bool) {

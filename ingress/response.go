@@ -16,6 +16,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/logging/logbook"
 )
 
 const (
@@ -42,6 +43,7 @@ type response struct {
 	ours    bool  // the guest did not answer
 	// The instance that was asked last; for statistics.
 	instanceID string
+	log        *logbook.Source
 	begun      bool
 	redirect   string      // what another guest shall answer, or ""
 	redirects  int         // how often that has happened

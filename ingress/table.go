@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -33,6 +34,7 @@ type route struct {
 	route   *pb.HTTPRoute
 	targets []*target
 	traffic *traffic
+	log     *logbook.Source // for requests that no instance got
 
 	headers     map[string]string // of all responses
 	limiter     *limiter          // nil without a rate limit
@@ -44,10 +46,11 @@ type route struct {
 type target struct {
 	instanceID, nodeID, addr string
 	busy                     *atomic.Int64 // requests from this node
+	log                      *logbook.Source
 }
 
 // newTable returns the table that a leader has sent. It keeps the counts of the previous one.
-func newTable(req *pb.SetRoutesRequest, before *table) *table {
+func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *table {
 	t := &table{
 		term: req.GetFence().GetTerm(), version: req.GetVersion(), routes: map[string]*route{}, targets: map[string]*target{},
 		hosts: map[string]map[string][]*route{}, names: map[string]*route{}, outdated: make(chan struct{}),
@@ -56,10 +59,12 @@ func newTable(req *pb.SetRoutesRequest, before *table) *table {
 		one := &route{text: fact.RouteText(r.GetRoute()), prefix: fact.RoutePrefix(r.GetRoute()), route: r.GetRoute()}
 		one.traffic, one.maintenance, one.process = before.trafficOf(one.text), r.GetMaintenance(), r.GetProcess()
 		one.headers, one.limiter = r.GetHeaders(), limiterFor(r.GetRateLimit(), before.route(one.text))
+		one.log = book.Source(r.GetApp(), &pb.LogSource{Name: r.GetName()})
 		for _, to := range r.GetTargets() {
 			known := t.targets[to.GetInstanceId()]
 			if known == nil {
-				known = &target{to.GetInstanceId(), to.GetNodeId(), to.GetRpcAddr(), new(atomic.Int64)}
+				log := book.Source(r.GetApp(), &pb.LogSource{Name: r.GetName(), InstanceId: to.GetInstanceId(), Release: to.GetRelease()})
+				known = &target{to.GetInstanceId(), to.GetNodeId(), to.GetRpcAddr(), new(atomic.Int64), log}
 				if old := before.target(to.GetInstanceId()); old != nil {
 					known.busy = old.busy
 				}

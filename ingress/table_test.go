@@ -13,7 +13,7 @@ func TestExactRoutesLeaveOtherPathsToWiderRoutes(t *testing.T) {
 	} {
 		req.Routes = append(req.Routes, &pb.Route{Route: &pb.HTTPRoute{Path: path}})
 	}
-	table := newTable(req, nil)
+	table := newTable(req, nil, nil)
 	for _, c := range []struct{ path, want, prefix string }{
 		{"/", "=/", "/"},
 		{"/a", "/", "/"},
@@ -40,7 +40,7 @@ func TestMostSpecificRouteWins(t *testing.T) {
 	} {
 		req.Routes = append(req.Routes, &pb.Route{Route: &pb.HTTPRoute{Host: r[0], Path: r[1]}})
 	}
-	table := newTable(req, nil)
+	table := newTable(req, nil, nil)
 	for _, c := range []struct{ host, path, want string }{
 		{"x", "/", "/"},
 		{"x", "/apis", "/"},
@@ -64,7 +64,7 @@ func TestMostSpecificRouteWins(t *testing.T) {
 			t.Errorf("%q %q finds %+v, want %s", c.host, c.path, got, c.want)
 		}
 	}
-	if got := newTable(&pb.SetRoutesRequest{}, table).find("x", "/"); got != nil {
+	if got := newTable(&pb.SetRoutesRequest{}, table, nil).find("x", "/"); got != nil {
 		t.Errorf("an empty table has the route %+v", got)
 	}
 }

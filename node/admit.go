@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/access"
 	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -88,16 +89,16 @@ func (n *node) callers() *rpc.Access {
 }
 
 // webSession returns the check of the tokens that the http port asks for, or nil.
-func (n *node) webSession() func(ctx context.Context, token, addr string) (context.Context, error) {
+func (n *node) webSession() func(ctx context.Context, token, addr string) (context.Context, *pb.User, error) {
 	if n.access == nil {
 		return nil
 	}
-	return func(ctx context.Context, token, addr string) (context.Context, error) {
-		session, _, err := n.access.ClusterSession(ctx, token)
+	return func(ctx context.Context, token, addr string) (context.Context, *pb.User, error) {
+		session, user, err := n.access.Session(ctx, token)
 		if err != nil && token != "" && rpc.CodeOf(err) != rpc.NoLeader { // browsers come without a token first
 			n.access.Denied(ctx, rpc.Audited{Method: "HTTP", Addr: addr, Err: err})
 		}
-		return session, err
+		return session, user, err
 	}
 }
 

@@ -27,9 +27,11 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/access"
 	"github.com/wasmatrix/wasmatrix/controlplane/mirror"
 	"github.com/wasmatrix/wasmatrix/controlplane/notify"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	"github.com/wasmatrix/wasmatrix/operator"
 	"github.com/wasmatrix/wasmatrix/operator/disk"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -67,6 +69,7 @@ func build(ctx context.Context, cfg Config) (n *node, err error) {
 		n.openObservation,
 		n.openPort,
 		n.openRuntime,
+		n.openLogbook,
 		n.openCluster,
 		n.openMessages,
 		n.openProviders,
@@ -75,6 +78,7 @@ func build(ctx context.Context, cfg Config) (n *node, err error) {
 		n.openAutoTLS,
 		n.openBackups,
 		n.openControlPlane,
+		n.openAlerts,
 		n.openServer,
 		n.openWeb,
 	} {
@@ -116,7 +120,7 @@ func (n *node) openIdentity(ctx context.Context) (err error) {
 		GossipAddr: n.addr(n.cfg.GossipPort), RpcAddr: n.addr(n.cfg.RPCPort), HttpAddr: n.addr(n.cfg.HTTPPort),
 		State: pb.NodeState_NODE_STATE_ACTIVE,
 		Capabilities: append(capability.Types(), fact.Schedules, fact.StaticFiles, fact.Secrets, fact.RouteRules, fact.ReleaseSteps,
-			fact.ExactRoutes, fact.Proofs, fact.Spin, fact.Workers, fact.PrivateSubjects, fact.Processes),
+			fact.ExactRoutes, fact.Proofs, fact.Spin, fact.Workers, fact.PrivateSubjects, fact.Processes, fact.Logbook, fact.Alerts),
 	}
 	return nil
 }
@@ -152,6 +156,14 @@ func (n *node) openRuntime(ctx context.Context) (err error) {
 		CacheDir: n.cfg.codeDir(), ScratchDir: filepath.Join(dir, "scratch"),
 		DiskFull:        func() bool { return n.budget.NearlyFull() != "" },
 		RaiseProcessors: n.cfg.RaiseProcessors, Log: n.cfg.Log, Registerer: n.metrics,
+	})
+	return err
+}
+
+func (n *node) openLogbook(context.Context) (err error) {
+	n.logbook, err = logbook.Open(logbook.Config{
+		Dir: filepath.Join(n.cfg.DataDir, "logbook"), Keep: n.cfg.KeepLogs, Spare: n.budget.Spare(disk.Logs),
+		Log: n.cfg.Log, Registerer: n.metrics,
 	})
 	return err
 }
@@ -254,7 +266,7 @@ func (n *node) openAgent(ctx context.Context) (err error) {
 		}
 	}
 	n.agent, err = agent.New(agent.Config{
-		Providers: n.providers, Crashes: crashes,
+		Providers: n.providers, Crashes: crashes, Logbook: n.logbook,
 		NodeID: n.id, NodeName: n.cfg.NodeName, JournalDir: filepath.Join(n.cfg.DataDir, "journal"),
 		MaxInstances: limits.Instances, MaxMemory: limits.Memory, MaxCPU: limits.CPU,
 		Process: n.process, Requests: n.requests, OnLeader: n.cluster.SetLeaderHint, Foreign: n.isForeignLeader, Log: n.cfg.Log,
@@ -275,10 +287,10 @@ func (n *node) openControlPlane(context.Context) (err error) {
 		NodeID: n.id, NodeName: cfg.NodeName, RPCAddr: n.addr(cfg.RPCPort), Version: cfg.Version, Authenticated: n.identity != nil,
 		NodeLossGrace: cfg.NodeLossGrace, CopiesPath: filepath.Join(cfg.DataDir, "copies"),
 		ClaimsPath: filepath.Join(cfg.DataDir, "claims"), Certificates: n.describeCertificates, Backup: n.backups.Status,
-		HistoryTime: n.replicas.Now,
-		Warnings:    func() []string { return append(n.stray.warnings(), n.backups.Warnings()...) },
-		Restoring:   func() error { return n.operator.Restoring() },
-		Standbys:    n.cluster.Standbys, DataCopies: func() ([]*pb.DataCopies, []string) { return n.operator.Copies() },
+		HistoryTime: n.replicas.Now, Logbook: n.logbook,
+		Warnings: n.warnings, Data: func(ctx context.Context) (problem.Data, error) { return n.data.Survey(ctx) },
+		Restoring: func() error { return n.operator.Restoring() },
+		Standbys:  n.cluster.Standbys, DataCopies: func() ([]*pb.DataCopies, problem.List) { return n.operator.Copies() },
 		Log: cfg.Log, Registerer: n.metrics, Tracer: n.traces.Tracer(),
 	}, n.cluster, n.fsm, n.peers, n.agent)
 	if len(cfg.Etcd.Endpoints) > 0 {
@@ -289,6 +301,7 @@ func (n *node) openControlPlane(context.Context) (err error) {
 	}
 	n.notifier, err = notify.New(notify.Config{
 		Webhooks: cfg.EventWebhooks, Messages: n.messages.OfNode, Version: cfg.Version, Log: cfg.Log, Registerer: n.metrics,
+		Speaks: n.control.Speaks,
 	}, n.cluster, n.control.Events())
 	return err
 }
@@ -316,7 +329,9 @@ func (n *node) openServer(context.Context) error {
 	autotls.Register(n.server, n.certificates, n.issuer)
 	n.backups.Register(n.server)
 	n.blobs.Register(n.server)
-	n.dataService().Register(n.server)
+	pb.RegisterAlertServiceServer(n.server, n.alerts)
+	n.data = n.dataService()
+	n.data.Register(n.server)
 	n.operator = operator.New(operators, n.cluster, n.fsm, n.peers)
 	n.operator.Register(n.server)
 	return n.metrics.Register(n.operator)
@@ -324,13 +339,17 @@ func (n *node) openServer(context.Context) error {
 
 // openWeb opens the port for the status page, the JSON API and metrics.
 func (n *node) openWeb(context.Context) error {
+	console, err := n.console()
+	if err != nil {
+		return err
+	}
 	n.web = web.New(web.Config{
 		Addr:         net.JoinHostPort(n.cfg.Bind, strconv.Itoa(n.cfg.HTTPPort)),
 		Stray:        n.stray.check,
 		ControlPlane: n.self, Providers: pb.NewProviderServiceClient(n.conn), Apps: pb.NewAppServiceClient(n.conn),
 		Gatherer: n.metrics, Data: pb.NewDataServiceClient(n.conn), Registerer: n.metrics, Tracer: n.traces.Tracer(),
 		NodeName: n.cfg.NodeName, Version: n.cfg.Version, Log: n.cfg.Log, Session: n.webSession(), Secure: n.webSecurity(),
-		Current: n.operator.Ready, Blobs: pb.NewBlobServiceClient(n.conn),
+		Current: n.operator.Ready, Blobs: pb.NewBlobServiceClient(n.conn), Logs: pb.NewLogServiceClient(n.conn), Console: console,
 	})
 	return n.web.Listen()
 }

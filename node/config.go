@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/mirror"
@@ -100,6 +101,9 @@ type Config struct {
 	RecordCrashes bool
 	// The etcd that gets a copy of the node and provider lists; without endpoints there is no copy.
 	Etcd mirror.Etcd
+	// How long the node keeps the output, requests, runs and slow statements of instances; 0 for not
+	// at all.
+	KeepLogs time.Duration
 	// The webhooks that receive the cluster's events.
 	EventWebhooks notify.Webhooks
 
@@ -180,6 +184,7 @@ func (c Config) Validate() error {
 	check(c.MaxInstances > 0, "--max-instances %d: want at least 1", c.MaxInstances)
 	check(c.MaxCPU >= 0, "--max-cpu %d: want at least 1 millicore", c.MaxCPU)
 	check(c.MaxMemory >= fact.PageBytes, "--max-memory %d: want at least 64KiB", c.MaxMemory)
+	check(c.KeepLogs == 0 || c.KeepLogs >= time.Minute, "--keep-logs %s: want 0, or at least 1m, such as 7d", c.KeepLogs)
 	check(c.NodeLossGrace > 0, "--node-loss-grace %s: want more than 0", c.NodeLossGrace)
 	check(c.DrainTimeout > 0, "--drain-timeout %s: want more than 0", c.DrainTimeout)
 	check(c.Pulse.Every == 0 || c.Pulse.Every > 0 && c.Pulse.Beat != nil && c.Pulse.Leaving != nil,

@@ -43,7 +43,7 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 		},
 		TrustedProxies: n.cfg.IngressTrustedProxies, Wrap: n.cfg.IngressWrap,
 		Certificates: n.cfg.IngressTLS, AccessLog: n.cfg.AccessLog, AccessFormat: n.cfg.IngressLog, Registerer: n.metrics,
-		Tracer: n.traces.Tracer(),
+		Tracer: n.traces.Tracer(), Logbook: n.logbook,
 	})
 	if err != nil || n.cfg.IngressPort == 0 {
 		return err

@@ -270,9 +270,9 @@ var chapters = []struct {
 	{"The node", []string{"build_", "node_agent", "node_info", "certificate_"}},
 	{"HTTP requests for guests", []string{"ingress_"}},
 	{"The cluster, on the leader", []string{
-		"cluster_", "data_", "backup_", "disk_", "recovery_", "node_losses", "placement_", "relocations_", "doubles_",
+		"cluster_", "data_", "backup_", "disk_", "recovery_", "node_losses", "placement_", "relocations_", "doubles_", "problems",
 	}},
-	{"Instances", []string{"instance", "memory_", "cpu_", "guest"}},
+	{"Instances", []string{"instance", "memory_", "cpu_", "guest", "logbook_"}},
 	{"Modules and compiled code", []string{"module", "compile"}},
 	{"Capabilities and providers", []string{"capability_", "provider_", "kv_", "sql_", "queue_", "blob_", "messaging_"}},
 	{"Raft", []string{"raft_"}},

@@ -22,13 +22,16 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane"
 	"github.com/wasmatrix/wasmatrix/controlplane/access"
+	"github.com/wasmatrix/wasmatrix/controlplane/alert"
 	"github.com/wasmatrix/wasmatrix/controlplane/mirror"
 	"github.com/wasmatrix/wasmatrix/controlplane/notify"
 	"github.com/wasmatrix/wasmatrix/ingress"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/logging"
+	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	"github.com/wasmatrix/wasmatrix/operator"
 	"github.com/wasmatrix/wasmatrix/operator/backup"
+	"github.com/wasmatrix/wasmatrix/operator/data"
 	"github.com/wasmatrix/wasmatrix/operator/disk"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -64,12 +67,15 @@ type node struct {
 	stray    *strayCheck
 	store    *modulestore.Store
 	budget   *disk.Budget
+	logbook  *logbook.Book
 	engine   *runtime.Engine
 	agent    *agent.Agent
 	fsm      *raftfsm.FSM
 	cluster  *cluster.Cluster
 	control  *controlplane.Server
 	operator *operator.Service
+	data     *data.Service
+	alerts   *alert.Service
 	backups  *backup.Service
 	server   *grpc.Server
 	web      *web.Server
@@ -119,6 +125,7 @@ func (n *node) run(ctx context.Context) error {
 	if err := n.cluster.Start(ctx); err != nil { // the other parts need to know the leader
 		return err
 	}
+	parts.start("logbook", n.logbook.Run)
 	parts.start("http", n.web.Run)
 	parts.start("rpc port", n.port.Run)
 	parts.start("grpc", n.serveGRPC)
@@ -154,6 +161,7 @@ func (n *node) run(ctx context.Context) error {
 	parts.start("operator", n.operator.Run)
 	parts.start("backups", n.backups.Run)
 	parts.start("notifier", n.notifier.Run)
+	parts.start("alerts", n.alerts.Run)
 	parts.start("contact", func(ctx context.Context) error { return keepContact(ctx, n.agent, n.self, n.cfg.Log) })
 	parts.start("tidying", func(ctx context.Context) error { return tidy(ctx, n.cfg, n.store, n.engine, n.budget.ForCode()) })
 	parts.start("histories", histories{n.budget, n.fsm, n.replicas, n.databases, n.blobs, n.cfg.Log}.run)

@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
@@ -42,7 +43,7 @@ func (c *census) set(now, before states) {
 
 // Copies returns how many good, current copies each group has, and what an operator should do about
 // it. It returns nothing unless this node leads and has asked the voters.
-func (s *Service) Copies() ([]*pb.DataCopies, []string) {
+func (s *Service) Copies() (_ []*pb.DataCopies, all problem.List) {
 	s.census.mu.Lock()
 	now, before := s.census.now, s.census.before
 	s.census.mu.Unlock()
@@ -50,7 +51,8 @@ func (s *Service) Copies() ([]*pb.DataCopies, []string) {
 		return nil, nil
 	}
 	t := tally{Groups: s.groups(), Holders: s.holders(), Now: now, Before: before}
-	return t.count(), slices.Concat(s.quorumWarnings(t), t.warnings())
+	all.AddTexts(problem.Critical, problem.Quorum, s.quorumWarnings(t)...)
+	return t.count(), append(all, t.warnings()...)
 }
 
 // quorumWarnings names the groups that can't elect a leader, although the metadata has one.

@@ -10,6 +10,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/cluster/raftlink"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -122,25 +123,25 @@ func (t tally) lack(m cluster.Member, g group) string {
 
 // warnings returns what an operator should do about the copies. A copy that catches up needs
 // nothing.
-func (t tally) warnings() (all []string) {
+func (t tally) warnings() (all problem.List) {
 	for _, m := range t.Holders {
 		lacking := map[string][]string{} // the groups, by reason
 		for _, g := range t.Groups {
 			lacking[t.lack(m, g)] = append(lacking[t.lack(m, g)], g.Name)
 			for _, d := range t.Now.copyOf(m.NodeID, g).GetDamage() {
 				if m.State == "alive" {
-					all = append(all, damageWarning(m.Name, g.Name, d))
+					all.AddTexts(problem.Warning, problem.Copy, damageWarning(m.Name, g.Name, d))
 				}
 			}
 		}
 		if m.State == "alive" {
-			all = append(all, t.Now[m.NodeID].GetBlobWarnings()...)
+			all.AddTexts(problem.Warning, problem.Copy, t.Now[m.NodeID].GetBlobWarnings()...)
 		}
 		for _, why := range []string{isDead, hasLeft, isSilent} {
 			if groups := lacking[why]; groups != nil {
-				all = append(all, fmt.Sprintf("%[1]s %[2]s, so a copy of the %[3]s is missing: "+
+				all.Add(problem.Warning, problem.Copy, m.Name+" away", "/nodes", "%[1]s %[2]s, so a copy of the %[3]s is missing: "+
 					"start it again, or add a host that replaces it. To do without it for good, run `wasmatrix node remove %[1]s`",
-					m.Name, why, and(groups)))
+					m.Name, why, and(groups))
 			}
 		}
 	}
@@ -150,10 +151,11 @@ func (t tally) warnings() (all []string) {
 			voter, standby = standby, voter
 		}
 		if standby.State == "alive" {
-			all = append(all, fmt.Sprintf("%[1]s is the only voter. If it is lost, keys and databases are unavailable "+
-				"until you run `wasmatrix operator recover` on %[2]s, whose copy may lack the last moment's writes. "+
-				"With three voters, nothing is lost",
-				voter.Name, standby.Name))
+			all.Add(problem.Note, problem.Quorum, "one voter", "",
+				"%[1]s is the only voter. If it is lost, keys and databases are unavailable "+
+					"until you run `wasmatrix operator recover` on %[2]s, whose copy may lack the last moment's writes. "+
+					"With three voters, nothing is lost",
+				voter.Name, standby.Name)
 		}
 	}
 	return all

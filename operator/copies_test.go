@@ -60,7 +60,7 @@ func TestOnlyGoodCurrentCopiesCount(t *testing.T) {
 		if lack != test.lack || len(counted.GetGood())+len(counted.GetLacking()) != len(tl.Holders) {
 			t.Errorf("%s: %v, want the lack %q", test.name, counted, test.lack)
 		}
-		if got := strings.Join(tl.warnings(), "\n"); !strings.Contains(got, test.warning) || test.warning == "" && got != "" {
+		if got := strings.Join(tl.warnings().Texts(), "\n"); !strings.Contains(got, test.warning) || test.warning == "" && got != "" {
 			t.Errorf("%s: the warnings are %q, want %q", test.name, got, test.warning)
 		}
 	}

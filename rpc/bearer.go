@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
 )
 
 // tokenHeader is the metadata with a user's token.
@@ -21,3 +22,8 @@ func (b bearer) GetRequestMetadata(context.Context, ...string) (map[string]strin
 
 // RequireTransportSecurity makes gRPC refuse to send the token in plain text.
 func (bearer) RequireTransportSecurity() bool { return true }
+
+// WithToken returns a context whose calls count as those of a user, also on a node's connection.
+func WithToken(ctx context.Context, token string) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, tokenHeader, "Bearer "+token)
+}

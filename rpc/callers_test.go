@@ -52,6 +52,21 @@ var callers = map[string]string{
 	"ControlPlaneService/CheckNode":        "voter",
 	"ControlPlaneService/ListCopies":       "voter",
 
+	"LogService/SearchLogs":  "viewer operator admin agent voter",
+	"LogService/ReadLogbook": "agent voter",
+
+	"AlertService/AddAlert":     "admin voter",
+	"AlertService/RemoveAlert":  "admin voter",
+	"AlertService/TestAlerts":   "admin voter",
+	"AlertService/ListAlerts":   "viewer operator admin voter",
+	"AlertService/ShareNotices": "voter",
+
+	"KeyService/ListKeys":        "operator admin voter",
+	"KeyService/GetKey":          "operator admin voter",
+	"KeyService/PutKey":          "operator admin voter",
+	"KeyService/DeleteKey":       "operator admin voter",
+	"DataService/ListKeyBuckets": "operator admin voter",
+
 	"AppService/PlanRelease":    "viewer operator admin voter",
 	"AppService/StartRelease":   "operator admin voter",
 	"AppService/RestoreApp":     "admin voter",

@@ -15,6 +15,11 @@ func AcceptCopy(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, copyHeader, "1")
 }
 
+// WithCopyAccepted is like [AcceptCopy], for a handler that is called without a connection.
+func WithCopyAccepted(ctx context.Context) context.Context {
+	return metadata.NewIncomingContext(ctx, metadata.Pairs(copyHeader, "1"))
+}
+
 // CopyAccepted reports whether the caller of an RPC accepts the answer of a voter.
 func CopyAccepted(ctx context.Context) bool {
 	return len(metadata.ValueFromIncomingContext(ctx, copyHeader)) > 0

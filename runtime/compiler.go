@@ -156,7 +156,7 @@ var errClosing = errors.New("the node is stopping")
 // runCompiler runs a child process, which ends with life. crashed reports whether it crashed or
 // exceeded a limit.
 func (e *Engine) runCompiler(life context.Context, hash string, module []byte, p priority) (crashed bool, err error) {
-	program, err := thisProgram()
+	program, err := ThisProgram()
 	if err != nil {
 		return false, err
 	}
@@ -224,9 +224,9 @@ func firstLine(s string) string {
 	return first
 }
 
-// thisProgram returns the path of the running program. On Linux, that path still works if the file
+// ThisProgram returns the path of the running program. On Linux, that path still works if the file
 // was replaced by a newer version, whose code this process could not use.
-func thisProgram() (string, error) {
+func ThisProgram() (string, error) {
 	if goruntime.GOOS == "linux" {
 		return "/proc/self/exe", nil
 	}
@@ -239,7 +239,7 @@ func thisProgram() (string, error) {
 
 // identifyProgram returns text that is different for another version of the program.
 func identifyProgram() (string, error) {
-	path, err := thisProgram()
+	path, err := ThisProgram()
 	if err != nil {
 		return "", err
 	}

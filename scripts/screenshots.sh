@@ -62,4 +62,8 @@ restarted() { [[ $(wm 1 events -o json | field type | tail -n 1) == instance.res
 wait_for 150 'stock-sync to restart' restarted
 sleep 5
 
-cd "$repo" && go test -tags all ./web -count=1 -v -run TestScreenshots -screenshots "https://$(node_http 1)" -token "$(wm 1 token create -q --role viewer)"
+cd "$repo" && go test -tags all ./web -count=1 -v -run TestScreenshots -screenshots "https://$(node_http 1)" -token "$(wm 1 token create -q --role operator)"
+
+go test -tags all ./e2e -count=1 -run TestFaultsOfYesterday -screenshots "$data"
+cp "$data/tables-light.png" docs/images/console.png
+cp "$data/slow-light.png" docs/images/request.png

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
@@ -29,7 +30,8 @@ var access = map[string]string{
 	"/providers": users, "/routes": users, "/events": users, "/live": users,
 	"/v1/status": users, "/v1/members": users, "/v1/instances": users, "/v1/instances/{id}": users,
 	"/v1/instances/{id}/logs": users, "/v1/providers": users, "/v1/routes": users, "/v1/history": users,
-	"/blobs": users, "/v1/blobs": users,
+	"/blobs": users, "/v1/blobs": users, "/logs/": users, "/requests/": users,
+	"/console/":  users, // it then refuses viewers
 	"/v1/events": users, "/apps": users, "/apps/": users, "/v1/apps": users, "/databases": users, "/v1/databases": users,
 	"/queues": users, "/v1/queues": users,
 }
@@ -48,12 +50,13 @@ func TestEveryRouteHasItsCallers(t *testing.T) {
 	}
 	server := keeper("server", identity.Voter)
 	s := newServer(t, "127.0.0.1:0", &plainCluster{})
-	s.cfg.Session = func(ctx context.Context, token, _ string) (context.Context, error) {
+	s.cfg.Session = func(ctx context.Context, token, _ string) (context.Context, *pb.User, error) {
 		if strings.HasPrefix(token, "token of ") {
-			return ctx, nil
+			return ctx, &pb.User{Role: "viewer"}, nil
 		}
-		return ctx, rpc.Errorf(rpc.Unauthenticated, "unknown token")
+		return ctx, nil, rpc.Errorf(rpc.Unauthenticated, "unknown token")
 	}
+	s.cfg.Console.Secret = func() []byte { return []byte("secret") }
 	s.cfg.Secure = func(ln net.Listener) net.Listener {
 		return rpc.AllowTLS(ln, server, func() string { return "" }, s.cfg.Log)
 	}

@@ -2,26 +2,59 @@ package web
 
 import (
 	"context"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+// requestCharts are the charts of HTTP requests in the time that a page has chosen.
+type requestCharts struct {
+	question
+	Routed bool
+	Charts []chart
+	Silent string // nodes
+}
+
 // loadTraffic charts the HTTP requests of the cluster, if it has routes.
-func loadTraffic(m *moment, _ question) ([]chart, error) {
+func loadTraffic(m *moment, q question) (requestCharts, error) {
 	if routes, err := m.Routes(); len(routes) == 0 {
-		return nil, err
+		return requestCharts{}, err
 	}
-	past, err := m.History()
-	return trafficCharts(past), err
+	return m.requestCharts(q, nil, m.History)
 }
 
 // loadAppTraffic charts the HTTP requests of an app, if it has routes.
-func loadAppTraffic(m *moment, q question) ([]chart, error) {
+func loadAppTraffic(m *moment, q question) (requestCharts, error) {
 	a, err := m.App(q.ref)
 	if len(a.Routes) == 0 {
-		return nil, err
+		return requestCharts{}, err
 	}
+	return m.requestCharts(q, a.Releases, func() (api.History, error) { return m.historyOf(a) })
+}
+
+func (m *moment) requestCharts(
+	q question, releases []api.Release, recent func() (api.History, error),
+) (_ requestCharts, err error) {
+	all, past, began := requestCharts{question: q, Routed: true}, api.History{}, map[uint32]time.Time{}
+	if length, _ := q.timeRange(); length > 0 {
+		past, began, all.Silent, err = m.storedHistory(q)
+	} else {
+		past, err = recent()
+	}
+	for _, r := range releases {
+		if r.StartedAt != nil {
+			began[r.Number] = *r.StartedAt
+		}
+	}
+	all.Charts = trafficCharts(past)
+	for n := range all.Charts {
+		all.Charts[n].Marks = gridOf(past).marks(began)
+	}
+	return all, err
+}
+
+func (m *moment) historyOf(a app) (api.History, error) {
 	req := &pb.GetHistoryRequest{}
 	for _, r := range a.Routes {
 		req.Routes = append(req.Routes, &pb.HTTPRoute{Host: r.Host, Path: r.Path})
@@ -29,7 +62,7 @@ func loadAppTraffic(m *moment, q question) ([]chart, error) {
 	ctx, cancel := context.WithTimeout(m.ctx, probeTimeout)
 	defer cancel()
 	resp, err := m.s.cfg.ControlPlane.GetHistory(ctx, req)
-	return trafficCharts(api.FromHistory(resp)), m.s.explain(err)
+	return api.FromHistory(resp), m.s.explain(err)
 }
 
 // trafficCharts draws the requests of a history. It is pure.
@@ -66,19 +99,13 @@ func charts(past api.History) []chart {
 	if t.slots < 2 {
 		return nil
 	}
-	count := func(names ...string) func(api.Sample) float64 {
-		return func(s api.Sample) float64 {
-			n := 0.0
-			for _, name := range names {
-				n += float64(s.Instances[name])
-			}
-			return n
-		}
+	count := func(name string) func(api.Sample) float64 {
+		return func(s api.Sample) float64 { return float64(s.Instances[name]) }
 	}
 	return []chart{
 		t.draw("Instances", "", true,
 			line("running", "", count("running")),
-			line("restarting", "second", count("restarting", "starting"))),
+			line("restarting", "second", count("restarting"))),
 		t.draw("CPU used by guests", "", true,
 			line("cores", "", func(s api.Sample) float64 { return s.GuestCPUUsedCores })),
 		t.draw("Capability calls", "/s", true,

@@ -40,7 +40,7 @@ type appLine struct {
 }
 
 // Key identifies the line on a page.
-func (l appLine) Key() string { return fmt.Sprint(l.InstanceID, "/", l.Seq) }
+func (l appLine) Key() string { return fmt.Sprint(l.InstanceID, "/", l.Seq, "/", l.Time.UnixNano()) }
 
 func loadAppLog(m *moment, q question) (appLog, error) {
 	if _, err := m.App(q.ref); err != nil {
@@ -59,8 +59,16 @@ func loadAppLog(m *moment, q question) (appLog, error) {
 		for n, i := range found.Instances {
 			reading.Go(func() { outputs[n], failures[n] = m.s.lastLines(ctx, i, q.Value("q")) })
 		}
+		stored, failed := m.storedLines(q)
 		reading.Wait()
-		lines := slices.Concat(outputs...)
+		if failed != nil {
+			log.Problem = "Earlier output may be missing: " + api.FromError(failed).Message
+		}
+		seen := map[string]int{}
+		lines := slices.DeleteFunc(append(slices.Concat(outputs...), stored...), func(l appLine) bool {
+			seen[l.Key()]++
+			return seen[l.Key()] > 1
+		})
 		slices.SortStableFunc(lines, func(a, b appLine) int { return a.Time.Compare(*b.Time) })
 		log.Lines = slices.Clone(lines[max(0, len(lines)-shownLines):])
 		failures = slices.DeleteFunc(failures, func(err error) bool { return err == nil || rpc.CodeOf(err) == rpc.InstanceNotFound })
@@ -70,6 +78,18 @@ func loadAppLog(m *moment, q question) (appLog, error) {
 		}
 		return log, nil
 	})
+}
+
+// storedLines returns the last lines of an app in the logbooks, which also have those from before a
+// restart.
+func (m *moment) storedLines(q question) (lines []appLine, _ error) {
+	found, err := m.results(q,
+		&pb.SearchLogsRequest{Name: q.Value("name"), Text: q.Value("q"), Kinds: shownKinds["output"], Limit: shownLines})
+	for _, r := range found.Records {
+		line := logLine{r.Seq, r.Time, r.Stream, plain(shortened(r.Line, longestShown))}
+		lines = append(lines, appLine{line, cmp.Or(componentOf(r), "–"), r.InstanceID})
+	}
+	return lines, err
 }
 
 // loadRequestLog returns the lines of an instance for the HTTP request that the page asks about.

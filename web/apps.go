@@ -1,17 +1,13 @@
 package web
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"maps"
 	"net/http"
-	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -47,22 +43,6 @@ func describeApp(one api.App, routes []api.Route) app {
 	return a
 }
 
-// Newest returns the last release, whatever became of it.
-func (a app) Newest() api.Release {
-	if len(a.Releases) == 0 {
-		return api.Release{}
-	}
-	return a.Releases[0]
-}
-
-// Current returns the release that runs, or nil.
-func (a app) Current() *api.Release {
-	if n := slices.IndexFunc(a.Releases, func(r api.Release) bool { return r.Number == a.Release }); n >= 0 {
-		return &a.Releases[n]
-	}
-	return nil
-}
-
 // State returns how the app is doing, in one word.
 func (a app) State() string {
 	switch newest := a.Newest(); {
@@ -72,7 +52,7 @@ func (a app) State() string {
 		return "failed"
 	case a.Maintenance:
 		return "maintenance"
-	case len(judgeRoutes(a.Routes)) > 0:
+	case len(problem.OfRoutes(a.Routes, nil)) > 0:
 		return "failing"
 	case len(a.FailedTasks()) > 0:
 		return "task-failed"
@@ -82,60 +62,10 @@ func (a app) State() string {
 	return "running"
 }
 
-// FailedTasks returns why the tasks of the current release have failed, by component.
-func (a app) FailedTasks() map[string]string { return cmp.Or(a.Current(), &api.Release{}).FailedTasks }
-
 // Failures returns the latest failed requests.
 func (a app) Failures() []failedRequest {
 	all := failuresOf(a.Routes, "")
 	return all[:min(len(all), fewRows)]
-}
-
-// withoutOldFailures returns a status that doesn't count the crashed and lost instances of apps
-// that have had a successful release since.
-func (m *moment) withoutOldFailures(status *api.Status, apps []api.App) *api.Status {
-	if len(apps) == 0 || status.Instances["crashed"]+status.Instances["lost"] == 0 {
-		return status
-	}
-	found, err := m.Instances("failures", &pb.ListInstancesRequest{
-		Statuses: []pb.InstanceStatus{pb.InstanceStatus_INSTANCE_STATUS_CRASHED, pb.InstanceStatus_INSTANCE_STATUS_LOST},
-		Limit:    perPage,
-	})
-	if err != nil { // then all of them count
-		return status
-	}
-	now := *status
-	now.Instances = maps.Clone(status.Instances)
-	for _, i := range found.Instances {
-		if now.Instances[i.Status] > 0 && slices.ContainsFunc(apps, func(one api.App) bool { return isSuperseded(i, one) }) {
-			now.Instances[i.Status]--
-		}
-	}
-	return &now
-}
-
-// isSuperseded reports whether an instance of an app ended before the app's current release began.
-func isSuperseded(i api.Instance, one api.App) bool {
-	current := app{App: one}.Current()
-	return strings.HasPrefix(i.Name, one.Name+".") && current != nil && current.StartedAt != nil && i.FinishedAt != nil &&
-		i.FinishedAt.Before(*current.StartedAt)
-}
-
-// judgeApps returns the apps that are in maintenance, or whose last release has failed.
-func judgeApps(apps []api.App) (all []concern) {
-	for _, one := range apps {
-		if one.Maintenance {
-			all = append(all, concern{"note", one.Name + " is in maintenance", "/apps/" + url.PathEscape(one.Name)})
-		}
-		if r := (app{App: one}).Newest(); r.State == "failed" {
-			c := concern{"note", fmt.Sprintf("Release %d of %s failed and was undone", r.Number, r.App), "/apps/" + url.PathEscape(r.App)}
-			if len(r.NotUndone) > 0 {
-				c.Level, c.Text = "bad", c.Text+", except for "+strings.Join(r.NotUndone, ", ")
-			}
-			all = append(all, c)
-		}
-	}
-	return all
 }
 
 // Apps returns the app with a name, or all.

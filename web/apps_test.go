@@ -72,10 +72,4 @@ func TestTasksOfAnApp(t *testing.T) {
 	if !strings.Contains(string(html), "exit code 3") || !strings.Contains(string(html), "task-failed") {
 		t.Errorf("the page hides a failed task: %s, %v", html, err)
 	}
-	old := api.Instance{Name: "shop.import", FinishedAt: new(noon)}
-	fresh := api.Instance{Name: "shop.import", FinishedAt: new(began.Add(1))}
-	if !isSuperseded(old, one) || isSuperseded(fresh, one) ||
-		isSuperseded(api.Instance{Name: "shopper", FinishedAt: new(noon)}, one) {
-		t.Error("only the app's own failures from before its release are old")
-	}
 }

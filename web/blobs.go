@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -11,6 +10,7 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -45,17 +45,6 @@ func (m *moment) BlobBuckets() ([]api.BlobBucket, error) {
 
 func usedShare(b api.BlobBucket) float64 { return shareOf(b.UsedBytes, b.QuotaBytes).of }
 
-// judgeBlobs returns the buckets that are nearly full. Their own page shows errors.
-func judgeBlobs(m *moment) (all []concern) {
-	buckets, _ := m.BlobBuckets()
-	for _, b := range buckets {
-		if usedShare(b) >= fullDatabase && len(all) < shownFull {
-			all = append(all, concern{"warn", fmt.Sprintf("Bucket %s has used %.0f%% of its quota", b.Name, 100*usedShare(b)), "/blobs"})
-		}
-	}
-	return all
-}
-
 // bucketList is one page of buckets.
 type bucketList struct {
 	pages
@@ -78,7 +67,7 @@ func showBuckets(l bucketList) g.Node {
 			cell("name", foreign(b.Name)),
 			cell("provider", foreign(b.ProviderID)),
 			cell("blobs", count(b.Blobs)),
-			cell("size", either(usedShare(b) >= fullDatabase, alarming(size(b.SizeBytes)), mix(size(b.SizeBytes)))),
+			cell("size", either(usedShare(b) >= problem.NearlyFull, alarming(size(b.SizeBytes)), mix(size(b.SizeBytes)))),
 			cell("quota", orDash(b.QuotaBytes > 0, size(b.QuotaBytes))))
 	}
 	return g.Group{

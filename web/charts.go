@@ -3,7 +3,9 @@ package web
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,6 +29,23 @@ type chart struct {
 	Label  string // text alternative for screen readers
 	Top    string // label of the upper end of the value axis, which begins at 0
 	Since  string // label of the left end of the time axis
+	Marks  []mark
+}
+
+// mark is the place of a release on the time axis.
+type mark struct {
+	X       string
+	Release uint32
+}
+
+// marks returns those of the releases that began within the time of a chart.
+func (t grid) marks(began map[uint32]time.Time) (all []mark) {
+	for _, number := range slices.Sorted(maps.Keys(began)) {
+		if slot := float64(began[number].Sub(t.from)) / float64(t.step); slot >= 0 {
+			all = append(all, mark{brief(chartWide * min(1, slot/float64(t.slots-1))), number})
+		}
+	}
+	return all
 }
 
 // chartLine is one line of a chart.
@@ -41,8 +60,10 @@ type chartLine struct {
 // latency draws the latency of some calls, in the unit that suits it.
 func (t grid) latency(title string, of func(api.Sample) api.CallRates) chart {
 	unit, scale := " ms", 1e3
-	if t.most(func(s api.Sample) float64 { return value(of(s).LatencyP99Seconds) }) < 1e-3 {
+	if most := t.most(func(s api.Sample) float64 { return value(of(s).LatencyP99Seconds) }); most < 1e-3 {
 		unit, scale = " µs", 1e6
+	} else if most >= 1 {
+		unit, scale = " s", 1
 	}
 	scaled := func(v *float64) float64 {
 		if v == nil {
@@ -160,7 +181,7 @@ func roundUp(most float64) float64 {
 	if most <= 0 {
 		return 1
 	}
-	power := math.Pow(10, math.Floor(math.Log10(max(most, 0.1))))
+	power := math.Pow(10, math.Floor(math.Log10(max(most, 0.001))))
 	for _, factor := range []float64{1, 2, 5} {
 		if most <= factor*power {
 			return factor * power
@@ -216,6 +237,9 @@ func brief(v float64) string {
 		return strconv.FormatFloat(math.Round(v), 'f', 0, 64)
 	case math.Abs(v) >= 10:
 		return strings.TrimSuffix(strconv.FormatFloat(v, 'f', 1, 64), ".0")
+	case math.Abs(v) < 0.01:
+		rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', 0, 64), 64) // it is a number
+		return strconv.FormatFloat(math.Round(rounded*1e5)/1e5, 'f', -1, 64)
 	}
 	return strings.TrimRight(strings.TrimRight(strconv.FormatFloat(v, 'f', 2, 64), "0"), ".")
 }

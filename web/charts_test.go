@@ -78,7 +78,7 @@ func TestChartAxisGrowsWithTheHistory(t *testing.T) {
 
 func TestNumbersAreBrief(t *testing.T) {
 	for given, want := range map[float64]string{
-		0: "0", 3: "3", 0.2: "0.2", 1.0 / 3: "0.33", 12.34: "12.3", 12.02: "12", 1234.5: "1235", 0.004: "0", 5e-324: "0",
+		0: "0", 3: "3", 0.2: "0.2", 1.0 / 3: "0.33", 12.34: "12.3", 12.02: "12", 1234.5: "1235", 0.004: "0.004", 5e-324: "0",
 	} {
 		if got := brief(given); got != want {
 			t.Errorf("%v is %q, want %q", given, got, want)

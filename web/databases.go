@@ -4,23 +4,18 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-const (
-	// shownSlow and shownFull limit the slow statements on a page, and the databases that it warns of.
-	shownSlow = 50
-	shownFull = 20
-	// fullDatabase is the share of its quota at which somebody should look after a database.
-	fullDatabase = 0.8
-)
+// shownSlow limits the slow statements on a page.
+const shownSlow = 50
 
 // databaseList is one page of databases.
 type databaseList struct {
@@ -72,21 +67,8 @@ func (m *moment) Databases(req *pb.ListDatabasesRequest) (chosenDatabases, error
 }
 
 // isNearlyFull reports whether a database has used so much of its quota that somebody should act.
-func isNearlyFull(d api.Database) bool { return shareOf(d.SizeBytes, d.QuotaBytes).of >= fullDatabase }
-
-// judgeDatabases returns the databases that are nearly full. Their own page says why they can't be
-// listed.
-func judgeDatabases(m *moment) (all []concern) {
-	full, _ := m.Databases(&pb.ListDatabasesRequest{MinQuotaUsed: fullDatabase, Limit: shownFull})
-	for _, d := range full.some {
-		all = append(all, concern{"warn", fmt.Sprintf("Database %s has used %.0f%% of its quota", d.Name,
-			100*shareOf(d.SizeBytes, d.QuotaBytes).of), "/databases?name=" + url.QueryEscape(d.Name)})
-	}
-	if more := full.total - len(full.some); more > 0 {
-		text := fmt.Sprintf("Databases that have also used %.0f%% of their quota: %d", 100*fullDatabase, more)
-		all = append(all, concern{"warn", text, "/databases"})
-	}
-	return all
+func isNearlyFull(d api.Database) bool {
+	return shareOf(d.SizeBytes, d.QuotaBytes).of >= problem.NearlyFull
 }
 
 // chosenName returns the name of the databases that a page is about, or "" for all.

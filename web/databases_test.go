@@ -1,14 +1,12 @@
 package web
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -73,25 +71,4 @@ func TestDatabasesPageHasOnePageOfMany(t *testing.T) {
 	if got := strings.Count(body, ">tenant-"); got != perPage || !strings.Contains(body, first) || !strings.Contains(body, "1,001") {
 		t.Errorf("the second page has %d databases: %s", got, body)
 	}
-}
-
-func TestNearlyFullDatabasesAreAConcern(t *testing.T) {
-	got := judgeDatabases(&moment{s: &Server{cfg: Config{Data: dataOf{cluster: manyDatabases()}}}, ctx: t.Context()})
-	if len(got) != shownFull+1 || got[1].Text != "Database tenant-010 has used 80% of its quota" ||
-		got[shownFull].Text != "Databases that have also used 80% of their quota: 80" {
-		t.Errorf("got %v", got)
-	}
-}
-
-// dataOf is a client that calls a cluster directly.
-type dataOf struct {
-	pb.DataServiceClient
-
-	cluster *plainCluster
-}
-
-func (d dataOf) ListDatabases(
-	ctx context.Context, req *pb.ListDatabasesRequest, _ ...grpc.CallOption,
-) (*pb.ListDatabasesResponse, error) {
-	return d.cluster.ListDatabases(ctx, req)
 }

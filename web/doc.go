@@ -1,7 +1,9 @@
 // Package web is the HTTP server of a node: the status page, the JSON API, health checks and
 // metrics.
 //
-// It is read-only. All data comes from this node's control plane service, which forwards requests
+// Only the console (console.go) can change anything, and it calls with the token of its user.
+//
+// All other data comes from this node's control plane service, which forwards requests
 // to the leader, so every node shows the same. The server starts before the node has joined a
 // cluster, and answers 503 until it has.
 //

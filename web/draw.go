@@ -48,6 +48,8 @@ type frame struct {
 	Nodes                []api.Member
 	Components           []api.Component // only in the view of an app
 	SignIn               *signIn         // only in the view that asks for a token
+	Tabs                 g.Node          // only in the views of an app
+	Body                 g.Node          // only in the console, whose pages have no pieces
 }
 
 // draw renders all pieces of a view. Pages with the same URL share the result.

@@ -15,8 +15,8 @@ import (
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; " +
 	"form-action 'self'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types pieces"
 
-// guard rejects everything but reads, sets security headers, and gives each request a correlation
-// ID and a span.
+// guard rejects all but reads and our forms, sets security headers, and gives each request a
+// correlation ID and a span.
 func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -30,8 +30,9 @@ func (s *Server) guard(next http.Handler) http.Handler {
 			id = tracing.NewCorrelationID()
 		}
 		h.Set(tracing.CorrelationHeader, id)
-		signsIn := s.cfg.Session != nil && r.Method == http.MethodPost && r.URL.Path == "/signin"
-		if r.Method != http.MethodGet && r.Method != http.MethodHead && !signsIn {
+		submits := s.cfg.Session != nil && r.Method == http.MethodPost &&
+			(r.URL.Path == "/signin" || strings.HasPrefix(r.URL.Path, ConsolePath))
+		if r.Method != http.MethodGet && r.Method != http.MethodHead && !submits {
 			h.Set("Allow", "GET, HEAD")
 			h.Set("Connection", "close") // the request may have a body, which isn't read
 			refuse(w, http.StatusMethodNotAllowed,
@@ -57,7 +58,8 @@ func (s *Server) welcome(r *http.Request) error {
 	if origin := r.Header.Get("Origin"); origin != "" && origin != "http://"+r.Host && origin != "https://"+r.Host {
 		return rpc.Errorf(rpc.PermissionDenied, "requests from origin %q are not allowed", origin)
 	}
-	if r.Header.Get("Sec-Fetch-Site") == "cross-site" && r.Header.Get("Sec-Fetch-Mode") != "navigate" {
+	if r.Header.Get("Sec-Fetch-Site") == "cross-site" && r.Header.Get("Sec-Fetch-Mode") != "navigate" ||
+		new(http.CrossOriginProtection).Check(r) != nil {
 		return rpc.Errorf(rpc.PermissionDenied, "requests from other sites are not allowed")
 	}
 	if s.loopback() && !local(r.Host, s.cfg.NodeName) {

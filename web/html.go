@@ -142,9 +142,12 @@ func pairsTerm(name string, m map[string]string) g.Node {
 
 // measure returns a term with an explanation and a gauge.
 func measure(name, meaning string, used share, parts ...any) g.Node {
-	gauge := h.SVG(h.Class("gauge"), h.Data("level", used.Level()), stretched("0 0 100 4"), h.Aria("hidden", "true"),
-		g.El("rect", h.Width(used.Percent()), h.Height("4")))
-	return h.Div(h.Dt(h.Title(meaning), g.Text(name)), h.Dd(mix(parts...)), g.If(used.Known, gauge))
+	return h.Div(h.Dt(h.Title(meaning), g.Text(name)), h.Dd(mix(parts...)), gauge(used))
+}
+
+func gauge(used share) g.Node {
+	return g.If(used.Known, h.SVG(h.Class("gauge"), h.Data("level", used.Level()), stretched("0 0 100 4"), h.Aria("hidden", "true"),
+		g.El("rect", h.Width(used.Percent()), h.Height("4"))))
 }
 
 // stretched makes an image fill its element.

@@ -82,7 +82,8 @@ func instanceLoad(i api.Instance) g.Node {
 		measure("CPU", "average over the last seconds", shareOf(u.CPUUsedCores, 1),
 			cores(u.CPUUsedCores), " cores, ", computed(u.CPUSeconds), " total"),
 		measure("memory", "linear memory", shareOf(u.MemoryBytes, i.MemoryLimitBytes),
-			size(u.MemoryBytes), " of ", size(i.MemoryLimitBytes), ", peak ", size(u.MemoryPeakBytes)),
+			either(u.MemoryBytes > 0, size(u.MemoryBytes)+" of ", "no guest runs; limit "), size(i.MemoryLimitBytes),
+			g.If(u.MemoryPeakBytes > 0, mix(", peak ", size(u.MemoryPeakBytes)))),
 		g.If(u.Fuel > 0 || i.Fuel > 0, measure("fuel", "executed instructions, roughly", shareOf(u.Fuel, i.Fuel),
 			count(u.Fuel), g.If(i.Fuel > 0, mix(" of ", count(i.Fuel))))))
 }

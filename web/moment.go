@@ -21,6 +21,7 @@ type moment struct {
 	kept []api.Event
 
 	status    once[*api.Status]
+	problems  once[[]api.Problem]
 	members   once[[]api.Member]
 	providers once[[]api.Provider]
 	databases onces[chosenDatabases]
@@ -35,6 +36,8 @@ type moment struct {
 	appLogs   onces[appLog]
 	drawn     onces[[]piece]
 
+	searches    onces[*pb.SearchLogsResponse]
+	oldLeader   bool // set with the status
 	blobBuckets once[[]api.BlobBucket]
 }
 
@@ -87,6 +90,7 @@ func (m *moment) Status() (*api.Status, error) {
 			return nil, m.s.explain(err)
 		}
 		status := api.FromStatus(resp)
+		m.oldLeader = resp.GetProblems() == nil
 		return &status, nil
 	})
 }

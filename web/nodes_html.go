@@ -31,7 +31,7 @@ func nodeLoad(n api.Member) g.Node {
 	return h.Dl(h.Class("load"),
 		term("instances", count(n.Instances), g.If(n.MaxInstances > 0, mix(" of ", count(n.MaxInstances)))),
 		measure("memory", "sum of the memory limits of its instances", shareOf(memory, n.MaxMemoryBytes),
-			size(memory), g.If(n.MaxMemoryBytes > 0, mix(" of ", size(n.MaxMemoryBytes)))),
+			either(memory > 0, size(memory), "none"), g.If(n.MaxMemoryBytes > 0, mix(" of ", size(n.MaxMemoryBytes)))),
 		g.If(cpu > 0, measure("CPU reserved", "sum of the CPU shares of its instances, in cores", shareOf(cpu, n.MaxCPUMillicores),
 			millicores(cpu), " of ", millicores(n.MaxCPUMillicores))),
 		g.Iff(v != nil, func() g.Node {
@@ -61,7 +61,7 @@ func vitalTerms(v *api.Vitals) g.Node {
 	}
 	return g.Group{
 		term("guest CPU", cores(v.GuestCPUUsedCores), " cores"),
-		term("guest memory", size(v.GuestMemoryBytes)),
+		term("guest memory", either(v.GuestMemoryBytes > 0, size(v.GuestMemoryBytes), "no guest runs")),
 		term("process memory", size(v.ResidentBytes)),
 		term("uptime", age(time.Duration(v.UpSeconds*float64(time.Second)))),
 		term("since start", count(v.Starts), " starts, ", count(v.Crashes), " crashes"),

@@ -2,11 +2,9 @@ package web
 
 import (
 	"cmp"
-	"fmt"
+	"context"
 	"maps"
-	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -27,139 +25,15 @@ func loadSummary(m *moment, _ question) (summary, error) {
 	return summary{Status: status}, nil
 }
 
-// attention lists the problems that an operator should look at, worst first.
-type attention struct {
-	Level    string // "good", "warn" or "bad"
-	Headline string
-	Concerns []concern
-}
-
-// concern is one problem, with a link to details.
-type concern struct {
-	Level string
-	Text  string
-	Link  string
-}
-
-func loadAttention(m *moment, _ question) (attention, error) {
-	status, err := m.Status()
-	if err != nil {
-		return attention{}, err
-	}
-	members, err := m.Members()
-	if err != nil {
-		return attention{}, err
-	}
-	providers, err := m.Providers()
-	if err != nil && status.Copy == nil { // only the leader knows them
-		return attention{}, err
-	}
-	routes, err := m.Routes()
-	if err != nil {
-		return attention{}, err
-	}
-	apps, err := m.Apps("")
-	more := append(judgeApps(apps), judgeBlobs(m)...)
-	if len(status.Copies) > 0 { // earlier leaders record the question as an attempt without permission
-		more = append(more, judgeDatabases(m)...)
-		more = append(more, judgeQueues(m)...)
-	}
-	return judge(m.withoutOldFailures(status, apps), members, providers, routes, more...), err
-}
-
-// judge returns the problems of a cluster. It is pure.
-func judge(status *api.Status, members []api.Member, providers []api.Provider, routes []api.Route, more ...concern) attention {
-	all := slices.Clone(more)
-	add := func(level, link, format string, args ...any) {
-		all = append(all, concern{level, fmt.Sprintf(format, args...), link})
-	}
-	if status.Copy != nil {
-		add("bad", "", "There is no leader, so nothing starts, stops or moves. This page shows what node %s knows.", status.Copy.Node)
-	}
-	if status.Recovering {
-		add("warn", "", "A new leader is collecting reports from the nodes. Some instances may be missing.")
-	}
-	all = slices.Concat(all, judgeMembers(status, members), judgeCopies(status))
-	for _, p := range providers {
-		for node, what := range p.Failures {
-			add("bad", "/providers", "Provider %s is failing on %s: %s", p.ProviderID, node, what)
-		}
-	}
-	all = slices.Concat(all, judgeRoutes(routes), judgeCertificates(routes))
-	count := func(level, state, one, many string) {
-		if n := status.Instances[state]; n == 1 {
-			add(level, "/instances?status="+state, "%s", one)
-		} else if n > 1 {
-			add(level, "/instances?status="+state, many, n)
-		}
-	}
-	count("bad", "unknown", "1 instance is on a node that can't be reached", "%d instances are on nodes that can't be reached")
-	count("bad", "lost", "1 instance was lost with its node", "%d instances were lost with their nodes")
-	count("bad", "crashed", "1 instance crashed and won't be restarted", "%d instances crashed and won't be restarted")
-	count("warn", "restarting", "1 instance is waiting to restart", "%d instances are waiting to restart")
-
-	slices.SortStableFunc(all, func(a, b concern) int { return cmp.Compare(a.Level, b.Level) }) // bad, note, warn
-	at := attention{Level: "good", Headline: "Cluster is healthy", Concerns: all}
-	for _, c := range all {
-		switch {
-		case c.Level == "bad":
-			at.Level, at.Headline = "bad", "Cluster needs attention"
-		case c.Level == "warn" && at.Level != "bad":
-			at.Level, at.Headline = "warn", "Cluster has warnings"
-		}
-	}
-	return at
-}
-
-func judgeCopies(status *api.Status) (all []concern) {
-	for _, lack := range status.Lacks() {
-		all = append(all, concern{"warn", "Node " + lack, "/nodes"})
-	}
-	return all
-}
-
-func judgeMembers(status *api.Status, members []api.Member) []concern {
-	var all []concern
-	versions := map[string]bool{}
-	voters, dead := len(status.Voters), 0
-	for _, n := range members {
-		link := "/nodes/" + url.PathEscape(n.Name)
-		switch n.State {
-		case "dead":
-			if n.Role != "agent" {
-				dead++
-			}
-			all = append(all, concern{"bad", "Node " + n.Name + " is dead", link})
-		case "suspect":
-			all = append(all, concern{"warn", "Node " + n.Name + " is reachable, but its agent isn't reporting", link})
-		case "draining":
-			all = append(all, concern{"warn", "Node " + n.Name + " is draining and accepts no new instances", link})
-		}
-		if n.State != "left" && n.State != "dead" {
-			versions[n.Version] = true
-			if full := shareOf(n.CommittedMemoryBytes, n.MaxMemoryBytes); full.of >= nearlyFull {
-				text := fmt.Sprintf("Node %s has reserved %s%% of its memory for instances", n.Name, brief(100*full.of))
-				all = append(all, concern{"warn", text, link})
-			}
-			if n.Vitals != nil && n.Vitals.ShortOfMemory {
-				text := "Node " + n.Name + " is short of memory for HTTP requests, so some wait or fail"
-				all = append(all, concern{"warn", text, link})
-			}
-		}
-	}
-	if dead > 0 && voters-dead-1 <= voters/2 && status.Copy == nil {
-		text := fmt.Sprintf("%d of %d voters dead: losing one more leaves the cluster without a leader", dead, voters)
-		all = append(all, concern{"bad", text, "/nodes"})
-	}
-	if len(versions) > 1 {
-		known := make([]string, 0, len(versions))
-		for v := range versions {
-			known = append(known, v)
-		}
-		slices.Sort(known)
-		all = append(all, concern{"warn", "Nodes run different versions: " + strings.Join(known, ", "), "/nodes"})
-	}
-	return all
+// loadAttention returns the open problems of the cluster, or of the app that the page is about.
+func loadAttention(m *moment, q question) ([]api.Problem, error) {
+	all, err := m.problems.get(func() ([]api.Problem, error) {
+		ctx, cancel := context.WithTimeout(m.ctx, 2*probeTimeout)
+		defer cancel()
+		resp, err := m.s.cfg.ControlPlane.GetClusterStatus(ctx, &pb.GetClusterStatusRequest{Check: true})
+		return api.FromStatus(resp).Problems, m.s.explain(err)
+	})
+	return slices.DeleteFunc(slices.Clone(all), func(p api.Problem) bool { return q.ref != "" && p.App != q.ref }), err
 }
 
 // figure is a count with a link to what it counts.

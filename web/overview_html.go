@@ -1,10 +1,14 @@
 package web
 
 import (
+	"cmp"
+	"strings"
+
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 )
 
 func showSummary(shown summary) g.Node {
@@ -27,11 +31,32 @@ func showSummary(shown summary) g.Node {
 	}
 }
 
-func showAttention(a attention) g.Node {
-	return section("attend", h.Class("attend"), h.Data("level", a.Level),
-		h.H2(h.ID("attend"), g.Attr("data-spoken"), g.Text(a.Headline)),
-		g.If(len(a.Concerns) > 0, h.Ul(g.Map(a.Concerns, func(c concern) g.Node {
-			return h.Li(h.Data("level", c.Level), either(c.Link != "", link(c.Link, plain(c.Text)), plain(c.Text)))
+func showAttention(all []api.Problem) g.Node {
+	headlines := map[string]string{"bad": "Cluster needs attention", "warn": "Cluster has warnings", "good": "Cluster is healthy"}
+	return problemList(all, headlines[worstOf(all)])
+}
+
+func showAppProblems(all []api.Problem) g.Node {
+	return g.If(worstOf(all) != "good", problemList(all, "Problems"))
+}
+
+// worstOf returns the look of the first problem.
+func worstOf(all []api.Problem) string {
+	if len(all) == 0 {
+		return "good"
+	}
+	return cmp.Or(map[string]string{problem.Critical: "bad", problem.Warning: "warn"}[all[0].Level], "good")
+}
+
+func problemList(all []api.Problem, headline string) g.Node {
+	return section("attend", h.Class("attend"), h.Data("level", worstOf(all)),
+		h.H2(h.ID("attend"), g.Attr("data-spoken"), g.Text(headline)),
+		g.If(len(all) > 0, h.Ul(g.Map(all, func(p api.Problem) g.Node {
+			var text g.Group
+			for n, part := range strings.Split(plain(p.Text), "`") {
+				text = append(text, either(n%2 == 1, code(part), part))
+			}
+			return h.Li(either(strings.HasPrefix(p.Link, "/"), link(p.Link, text), text))
 		}))))
 }
 
@@ -43,9 +68,17 @@ func showFigures(all []figure) g.Node {
 		})))
 }
 
-func showTraffic(all []chart) g.Node {
-	return g.If(len(all) > 0,
-		section("traffic", heading("traffic", "HTTP requests", false), h.Div(h.Class("charts"), g.Map(all, showChart))))
+func showTraffic(r requestCharts) g.Node {
+	chip := func(value, title string) g.Node {
+		return liveLink(r.with("range", value), title, g.If(r.Value("range") == value, h.Aria("current", "true")), title)
+	}
+	chips := g.Group{chip("", "15m")}
+	for _, one := range timeRanges {
+		chips = append(chips, chip(one.name, one.name))
+	}
+	return g.If(r.Routed, section("traffic", heading("traffic", "HTTP requests", false),
+		h.Nav(h.Class("chips"), h.Aria("label", "Time of the charts"), chips), silentNotice(r.Silent),
+		h.Div(h.Class("charts"), g.Map(r.Charts, showChart))))
 }
 
 func showCharts(a activity) g.Node {
@@ -58,13 +91,16 @@ func showChart(c chart) g.Node {
 	return h.Figure(h.Class("card chart"), key(c.Title), h.Data("points", c.Points), h.Aria("label", c.Label), h.TabIndex("0"),
 		h.FigCaption(h.B(g.Text(c.Title)), g.Text(" "), classed("read", g.Map(c.Lines, func(l chartLine) g.Node {
 			return mix(classed("key "+l.Look, l.Name, " ", h.B(g.Text(l.Now))), " ")
-		}))),
+		}), g.Map(c.Marks[max(0, len(c.Marks)-1):], func(m mark) g.Node { return classed("key release", "release ", m.Release) }))),
 		h.P(h.Class("top"), h.Aria("hidden", "true"), g.Text(c.Top)),
 		h.SVG(stretched("0 0 300 60"), h.Aria("hidden", "true"),
 			g.El("path", h.Class("axis"), g.Attr("d", "M300 0H0V60M0 30H300")),
 			g.El("line", h.Class("base"), g.Attr("x1", "0"), g.Attr("x2", "300"), g.Attr("y1", "60"), g.Attr("y2", "60"), thin),
 			g.If(c.Area != "", g.El("path", h.Class("area"), g.Attr("d", c.Area))),
 			g.Map(c.Lines, func(l chartLine) g.Node { return g.El("path", h.Class(l.Look), g.Attr("d", l.Path)) }),
+			g.Map(c.Marks, func(m mark) g.Node {
+				return g.El("path", h.Class("release"), g.Attr("d", "M"+m.X+" 0V60"), g.El("title", mix("release ", m.Release)))
+			}),
 			g.El("line", h.Class("cursor"), g.Attr("y1", "0"), g.Attr("y2", "60"), thin, h.Hidden(""))),
 		h.P(h.Class("ends"), mix(h.Span(g.Text(c.Since)), " ", classed("at"), " ", h.Span(g.Text("now")))))
 }

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,7 +30,8 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request) {
 	m.prepare(q)
 	asking.Wait()
 	f.Pieces = m.draw(q)
-	if q.view.name == "app" {
+	if slices.Contains([]string{"app", "logs", "request"}, q.view.name) {
+		f.Tabs = appTabs(q.ref, visitorOf(r).console(q.ref), q.view.name)
 		one, _ := m.App(q.ref) // the pieces show the error
 		f.Components = one.Components
 	}

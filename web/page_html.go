@@ -27,7 +27,7 @@ func showFrame(f *frame) g.Node {
 			h.Link(h.Rel("icon"), h.Href("/page.svg?"+f.Build), h.Type("image/svg+xml")),
 			h.Link(h.Rel("stylesheet"), h.Href("/page.css?"+f.Build)),
 			h.Script(h.Src("/page.js?"+f.Build), h.Defer()),
-			h.NoScript(h.Meta(g.Attr("http-equiv", "refresh"), h.Content("10")))),
+			g.If(len(f.Pieces) > 0, h.NoScript(h.Meta(g.Attr("http-equiv", "refresh"), h.Content("10"))))),
 		h.Body(h.Data("build", f.Build), h.Data("now", now), h.Data("view", f.view.name),
 			link("#main", h.Class("skip"), "Skip to content"),
 			h.Header(
@@ -51,7 +51,7 @@ func showTabs(current string) g.Node {
 	}
 	return h.Nav(h.Aria("label", "Views"),
 		tab("/", "Overview", "overview"),
-		tab("/apps", "Apps", "apps", "app"),
+		tab("/apps", "Apps", "apps", "app", "logs", "request", "console"),
 		tab("/instances", "Instances", "instances", "instance"),
 		tab("/nodes", "Nodes", "nodes", "node"),
 		tab("/providers", "Providers", "providers"),
@@ -73,10 +73,12 @@ func showMain(f *frame) g.Node {
 		title = mix("Node ", foreign(f.ref))
 	case "instances":
 		form = findInstances(f)
+	case "logs":
+		form = findLogs(f)
 	case "events":
 		form = findEvents(f.question)
 	}
-	return h.Main(h.ID("main"), h.TabIndex("-1"), h.H1(title), form,
+	return h.Main(h.ID("main"), h.TabIndex("-1"), h.H1(title), f.Tabs, form, f.Body,
 		g.Map(f.Pieces, func(p piece) g.Node {
 			if p.Name == "app-log" {
 				return card("loghead", "Output", findOutput(f), showPiece(p))
@@ -96,7 +98,8 @@ func showSignIn(s *signIn) g.Node {
 	}
 	return g.Group{
 		g.If(s.Problem != "", notice("bad", s.Problem)),
-		h.Form(h.Class("signin"), h.Action("/signin"), h.Method("post"),
+		g.If(s.OfApps, h.P(link(ConsolePath+"-/", "The console of your apps"))),
+		h.Form(h.Class("signin"), h.Action("/signin"), h.Method("post"), hidden("next", s.Next),
 			h.Label(h.For("token"), g.Text("Token")),
 			h.Input(h.ID("token"), h.Name("token"), h.Type("password"), h.AutoComplete("current-password"),
 				h.Required(), h.AutoFocus(), h.SpellCheck("false")),

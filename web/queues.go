@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -13,13 +12,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-const (
-	// shownJobs limits the jobs of each state on a page, and shownQueues the queues that it warns of.
-	shownJobs   = 50
-	shownQueues = 20
-	// unservedAfter is how long a job may wait in a queue without workers before that is a concern.
-	unservedAfter = time.Minute
-)
+// shownJobs limits the jobs of each state on a page.
+const shownJobs = 50
 
 // queueList is one page of queues.
 type queueList struct {
@@ -62,21 +56,6 @@ func (m *moment) Queues() ([]api.Queue, error) {
 }
 
 func queuePath(name string) string { return "/queues?name=" + url.QueryEscape(name) }
-
-// judgeQueues returns the queues with dead jobs, or with jobs that nobody takes. Their own page
-// says why they can't be listed.
-func judgeQueues(m *moment) (all []concern) {
-	queues, _ := m.Queues()
-	for _, q := range queues {
-		if q.Dead > 0 {
-			all = append(all, concern{"warn", fmt.Sprintf("Dead jobs in queue %s: %d", q.Name, q.Dead), queuePath(q.Name)})
-		}
-		if q.Workers == 0 && q.Running == 0 && q.LagSeconds > unservedAfter.Seconds() {
-			all = append(all, concern{"warn", fmt.Sprintf("Queue %s has jobs, but no worker", q.Name), queuePath(q.Name)})
-		}
-	}
-	return all[:min(len(all), shownQueues)]
-}
 
 func loadQueues(m *moment, q question) (queueList, error) {
 	all, err := m.Queues()

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/operator/data"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -29,6 +30,7 @@ type plainCluster struct {
 	pb.UnimplementedAppServiceServer
 	pb.UnimplementedDataServiceServer
 	pb.UnimplementedBlobServiceServer
+	pb.UnimplementedLogServiceServer
 
 	recovering bool
 	apps       []*pb.App
@@ -105,6 +107,7 @@ func (c *plainCluster) GetClusterStatus(context.Context, *pb.GetClusterStatusReq
 	if c.status != nil {
 		status := proto.Clone(c.status).(*pb.GetClusterStatusResponse)
 		status.Instances = counts
+		status.Problems = c.problems(api.FromStatus(status))
 		return status, down
 	}
 	return &pb.GetClusterStatusResponse{
@@ -119,7 +122,26 @@ func (c *plainCluster) GetClusterStatus(context.Context, *pb.GetClusterStatusReq
 		Members:      map[string]uint32{"alive": 1},
 		Instances:    counts,
 		Version:      "test",
+		Problems:     c.problems(api.Status{Instances: counts}),
 	}, down
+}
+
+func (c *plainCluster) problems(status api.Status) *pb.Problems {
+	var apps []api.App
+	for _, a := range c.apps {
+		apps = append(apps, api.FromApp(a))
+	}
+	queues, _ := c.ListQueues(context.Background(), nil)
+	routes := api.FromRoutes(c.routes)
+	return &pb.Problems{All: slices.Concat(
+		problem.OfNodes(status, api.FromMembers(c.members)), problem.OfProviders(api.FromProviders(c.providers)), problem.OfApps(apps),
+		problem.OfRoutes(routes, apps), problem.OfCertificates(routes), problem.OfInstances(status, nil, apps),
+		problem.OfData(problem.Data{Databases: c.databases, Blobs: c.buckets, Queues: queues.GetQueues()}),
+	).After(nil, noon)}
+}
+
+func (*plainCluster) SearchLogs(context.Context, *pb.SearchLogsRequest) (*pb.SearchLogsResponse, error) {
+	return &pb.SearchLogsResponse{}, nil
 }
 
 func (c *plainCluster) ListProviders(context.Context, *pb.ListProvidersRequest) (*pb.ListProvidersResponse, error) {
@@ -308,6 +330,7 @@ func newServer(t *testing.T, addr string, c *plainCluster) *Server {
 	pb.RegisterAppServiceServer(g, c)
 	pb.RegisterDataServiceServer(g, c)
 	pb.RegisterBlobServiceServer(g, c)
+	pb.RegisterLogServiceServer(g, c)
 	served := make(chan error, 1)
 	go func() { served <- g.Serve(ln) }()
 	t.Cleanup(func() {
@@ -342,6 +365,7 @@ func over(t *testing.T, addr, rpcAddr string) *Server {
 		Apps:         pb.NewAppServiceClient(conn),
 		Data:         pb.NewDataServiceClient(conn),
 		Blobs:        pb.NewBlobServiceClient(conn),
+		Logs:         pb.NewLogServiceClient(conn),
 		Gatherer:     metrics,
 		NodeName:     "b",
 		Version:      "test",

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -10,13 +9,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 )
 
-const (
-	// shownFailures limits the failed requests on a page.
-	shownFailures = 50
-	// manyFail is the part of a route's requests that may fail before the overview mentions it. The
-	// alert WasmatrixRequestsFail uses the same.
-	manyFail = 0.05
-)
+// shownFailures limits the failed requests on a page.
+const shownFailures = 50
 
 // routeList is one page of HTTP routes.
 type routeList struct {
@@ -126,33 +120,4 @@ func routesOf(name string, wanted []api.HTTPRoute, all []api.Route) (mine []api.
 		mine = append(mine, all[at])
 	}
 	return mine
-}
-
-// judgeRoutes returns the routes whose requests fail.
-func judgeRoutes(routes []api.Route) (all []concern) {
-	for _, r := range routes {
-		if failed := shareOf(r.Requests.ErrorsPerSecond, r.Requests.CallsPerSecond); failed.of > manyFail {
-			text := r.Host + r.Path
-			all = append(all, concern{
-				"warn", fmt.Sprintf("%s%% of the requests for %s failed in the last minute", brief(100*failed.of), text), linkToRoute(text),
-			})
-		}
-	}
-	return all
-}
-
-// judgeCertificates returns the first hosts whose certificates could not be obtained or renewed.
-func judgeCertificates(routes []api.Route) (all []concern) {
-	failed := slices.DeleteFunc(api.CertificatesOf(routes), func(c api.Certificate) bool { return c.Error == "" })
-	for _, c := range failed[:min(len(failed), fewRows)] {
-		if c.State == "valid" {
-			all = append(all, concern{"warn", "The certificate of " + c.Host + " could not be renewed. " + c.Error, "/routes"})
-		} else {
-			all = append(all, concern{"bad", c.Host + " has no valid certificate. " + c.Error, "/routes"})
-		}
-	}
-	if more := len(failed) - fewRows; more > 0 {
-		all = append(all, concern{"warn", fmt.Sprintf("%d more certificates could not be obtained or renewed", more), "/routes"})
-	}
-	return all
 }

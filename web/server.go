@@ -33,8 +33,8 @@ const (
 	// maxHeader limits the request line and headers, in bytes.
 	maxHeader = 32 << 10
 
-	// headerTimeout applies to the headers of a request, readTimeout to all of it. Requests have no
-	// body.
+	// headerTimeout applies to the headers of a request, readTimeout to all of it. The console allows
+	// more.
 	headerTimeout = 5 * time.Second
 	readTimeout   = 10 * time.Second
 	// answerTimeout applies to a response. A list of 10,000 instances is 7 MB, and mobile networks
@@ -68,6 +68,8 @@ type Config struct {
 	Data pb.DataServiceClient
 	// Blobs is a client of the same node for the buckets of blobs.
 	Blobs pb.BlobServiceClient
+	// Logs is a client of the same node for the logbooks.
+	Logs pb.LogServiceClient
 	// Stray returns an error while the cluster seems to be founded by mistake. Nil: never.
 	Stray func(context.Context) error
 	// Gatherer provides the metrics for /metrics.
@@ -81,9 +83,11 @@ type Config struct {
 	// Current returns an error if the node is a voter whose copies of the data aren't current; nil for
 	// never.
 	Current func(context.Context, *pb.GetClusterStatusResponse) error
-	// Session returns an error unless a token belongs to a user. The context that it returns ends with
+	// Session returns the user with a token, or an error. The context that it returns ends with
 	// ctx, or when the token is no longer valid. Nil: everybody may read everything.
-	Session func(ctx context.Context, token, addr string) (context.Context, error)
+	Session func(ctx context.Context, token, addr string) (context.Context, *pb.User, error)
+	// Console is required with Session.
+	Console Console
 	// Secure returns a listener that also accepts TLS. It is required with Session.
 	Secure func(net.Listener) net.Listener
 	// Tracer creates spans for requests. Nil: requests aren't traced.
@@ -102,7 +106,7 @@ type Server struct {
 
 	probes            *probes
 	requests, streams *rpc.Limit
-	draws             chan struct{} // semaphore
+	draws, commands   chan struct{} // semaphores
 	heartbeat         time.Duration
 	// ending is canceled at shutdown, to end streams, which would otherwise never finish.
 	ending context.Context
@@ -122,9 +126,10 @@ func New(cfg Config) *Server {
 		cfg: cfg, counts: newMetrics(), views: views(), heartbeat: heartbeat,
 		probes:   newProbes(),
 		requests: limit(maxRequests), streams: limit(maxStreams), draws: make(chan struct{}, maxDraws),
+		commands: make(chan struct{}, maxCommands),
 	}
 	s.hub = newHub(s)
-	reading := rpc.AcceptCopy(context.Background()) // no request changes anything
+	reading := rpc.AcceptCopy(context.Background())
 	s.ending, s.end = context.WithCancel(reading)
 	s.http = &http.Server{
 		Handler:                      s.handler(),
@@ -229,6 +234,9 @@ func (s *Server) routes() map[string]http.Handler {
 			refuse(w, http.StatusNotFound,
 				rpc.Errorf(rpc.InvalidRequest, "path %q does not exist; the API is under /v1/", r.URL.Path))
 		}),
+	}
+	if s.cfg.Session != nil {
+		all[ConsolePath] = s.bounded(s.console)
 	}
 	for path := range s.views {
 		if path == "/" {

@@ -1,15 +1,47 @@
 package web
 
 import (
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
 	"net/http"
+	"net/url"
+	"regexp"
 	"strings"
 
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// sessionCookie holds a browser's token. The prefix makes browsers send it only to this host, and
-// only over HTTPS.
+// sessionCookie holds a browser's token, encrypted. The prefix makes browsers send it only to this
+// host, and only over HTTPS. But they send it to all ports, and so to apps. So the console also
+// needs a key in its path, which the page keeps in the storage of its own origin.
 const sessionCookie = "__Host-wasmatrix"
+
+// visitor is who sends a request.
+type visitor struct {
+	user  *pb.User // nil without authentication
+	token string
+	key   string // that the path of the console must have; empty if the token itself was sent
+}
+
+type visitorKey struct{}
+
+func visitorOf(r *http.Request) visitor {
+	v, _ := r.Context().Value(visitorKey{}).(visitor)
+	return v
+}
+
+// console returns the address of an app's console without its key, or "" for a viewer.
+func (v visitor) console(app string) string {
+	if rpc.RoleOf(v.user.GetRole()) < pb.Caller_CALLER_OPERATOR {
+		return ""
+	}
+	return ConsolePath + "-/" + url.PathEscape(app) + "/"
+}
 
 // isPublic reports whether a path needs neither TLS nor a token: health checks and metrics.
 func isPublic(path string) bool { return path == "/healthz" || path == "/readyz" || path == "/metrics" }
@@ -32,54 +64,114 @@ func (s *Server) authenticated(next http.Handler) http.Handler {
 			s.signIn(w, r)
 			return
 		}
-		session, err := s.cfg.Session(r.Context(), tokenOf(r), r.RemoteAddr)
+		session, err := s.admit(r)
 		switch {
 		case err == nil:
 			allowed := r.WithContext(session)
 			next.ServeHTTP(w, allowed)
 			r.Pattern = allowed.Pattern // for metrics and traces
-		case strings.Contains(r.Header.Get("Accept"), "text/html"):
-			s.signInPage(w, r, "")
-		default:
+		case !strings.Contains(r.Header.Get("Accept"), "text/html"):
 			refuse(w, httpStatus(err), err)
+		case rpc.CodeOf(err) == rpc.PermissionDenied:
+			s.signInPage(w, r, signIn{Problem: rpc.FromError(err).Message, OfApps: true})
+		default:
+			s.signInPage(w, r, signIn{Next: r.URL.RequestURI()})
 		}
 	})
 }
 
-// tokenOf returns the token of a request, or "".
-func tokenOf(r *http.Request) string {
+// admit returns a context with the visitor, or an error unless that may see the path.
+func (s *Server) admit(r *http.Request) (session context.Context, err error) {
+	var v visitor
 	if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
-		return token
+		v.token = token
+	} else if cookie, err := r.Cookie(sessionCookie); err == nil {
+		v.token, v.key = s.unseal(cookie.Value), s.keyOf(cookie.Value)
 	}
-	if cookie, err := r.Cookie(sessionCookie); err == nil {
-		return cookie.Value
+	if session, v.user, err = s.cfg.Session(r.Context(), v.token, r.RemoteAddr); err != nil {
+		return nil, err
 	}
-	return ""
+	if len(v.user.GetApps()) > 0 && !strings.HasPrefix(r.URL.Path, ConsolePath) {
+		return nil, rpc.Errorf(rpc.PermissionDenied, "the token %q is only for some apps; this needs one for the whole cluster",
+			v.user.GetName())
+	}
+	if v.key != "" && !HasConsoleKey(r.URL.Path, v.key) {
+		return nil, rpc.Errorf(rpc.Unauthenticated, "this address of the console is not that of your session; sign in again")
+	}
+	return context.WithValue(session, visitorKey{}, v), nil
 }
 
-// signIn stores the token from the form in a cookie.
+// HasConsoleKey reports whether a path has a key, or needs none.
+func HasConsoleKey(path, key string) bool {
+	rest, needs := strings.CutPrefix(path, ConsolePath)
+	given, _, _ := strings.Cut(rest, "/")
+	return !needs || hmac.Equal([]byte(given), []byte(key))
+}
+
+// derive returns a secret that all voters agree on.
+func (s *Server) derive(purpose string) []byte {
+	mac := hmac.New(sha256.New, s.cfg.Console.Secret())
+	mac.Write([]byte("wasmatrix page: " + purpose))
+	return mac.Sum(nil)
+}
+
+func (s *Server) keyOf(cookie string) string {
+	return hex.EncodeToString(s.derive("key of " + cookie)[:16])
+}
+
+func (s *Server) cookieCipher() cipher.AEAD {
+	block, _ := aes.NewCipher(s.derive("cookies")) // the length is right
+	sealer, _ := cipher.NewGCMWithRandomNonce(block)
+	return sealer
+}
+
+// unseal returns the token in a cookie. Earlier versions have stored it as it is.
+func (s *Server) unseal(cookie string) string {
+	sealed, _ := hex.DecodeString(cookie) // Open fails then
+	if token, err := s.cookieCipher().Open(nil, nil, sealed, nil); err == nil {
+		return string(token)
+	}
+	return cookie
+}
+
+// signIn stores the token from the form in a cookie, and passes the key of the console to the page.
 func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodPost {
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 		return
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, 4096)
-	token := strings.TrimSpace(r.PostFormValue("token"))
-	if _, err := s.cfg.Session(r.Context(), token, r.RemoteAddr); err != nil {
-		s.signInPage(w, r, rpc.FromError(err).Message)
+	r.Body = http.MaxBytesReader(w, r.Body, maxHeader)
+	token, next := strings.TrimSpace(r.PostFormValue("token")), r.PostFormValue("next")
+	_, user, err := s.cfg.Session(r.Context(), token, r.RemoteAddr)
+	if err != nil {
+		s.signInPage(w, r, signIn{Problem: rpc.FromError(err).Message, Next: next})
 		return
 	}
+	sealed := hex.EncodeToString(s.cookieCipher().Seal(nil, nil, []byte(token), nil))
 	http.SetCookie(w, &http.Cookie{
-		Name: sessionCookie, Value: token, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+		Name: sessionCookie, Value: sealed, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
 	})
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	to, key := "/", s.keyOf(sealed)
+	if page := consolePage.FindStringSubmatch(next); page != nil {
+		to = ConsolePath + key + "/" + page[1]
+	} else if len(user.GetApps()) > 0 {
+		to = ConsolePath + key + "/"
+	}
+	w.Header().Set("Location", to+"#key="+key)
+	w.WriteHeader(http.StatusSeeOther)
 }
 
-func (s *Server) signInPage(w http.ResponseWriter, r *http.Request, problem string) {
+// consolePage matches the address of a page of the console, with what follows its key.
+var consolePage = regexp.MustCompile(`^` + ConsolePath + `[\w-]+/([\w-]+/\w+(\?[^#\s]*)?)$`)
+
+func (s *Server) signInPage(w http.ResponseWriter, r *http.Request, form signIn) {
 	f := s.frame(question{path: r.URL.Path, view: &view{name: "nothing", title: "Sign in"}})
-	f.SignIn = &signIn{Problem: problem}
+	f.SignIn = &form
 	s.writePage(w, r, http.StatusUnauthorized, f)
 }
 
 // signIn is the form that asks for a token.
-type signIn struct{ Problem string }
+type signIn struct {
+	Problem, Next string
+	OfApps        bool // the visitor has a token that is only for some apps
+}

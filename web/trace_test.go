@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
@@ -21,8 +22,8 @@ func TestSpansOfUsersAreNamedAfterTheRoute(t *testing.T) {
 	spans := tracetest.NewSpanRecorder()
 	s := newServer(t, "127.0.0.1:0", someCluster())
 	s.cfg.Tracer = sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
-	s.cfg.Session = func(ctx context.Context, _, _ string) (context.Context, error) {
-		return tracing.WithCorrelationID(ctx, "user"), nil // any context but that of the request
+	s.cfg.Session = func(ctx context.Context, _, _ string) (context.Context, *pb.User, error) {
+		return tracing.WithCorrelationID(ctx, "user"), nil, nil // any context but that of the request
 	}
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "https://127.0.0.1/v1/instances/none", nil)
 	s.handler().ServeHTTP(httptest.NewRecorder(), r)

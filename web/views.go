@@ -60,11 +60,15 @@ func views() map[string]*view {
 		}},
 		"/apps": {"apps", "Apps", []part{summary, apps}},
 		"/apps/": {"app", "App", []part{
-			summary, partOf("app", loadApp, showApp), partOf("traffic", loadAppTraffic, showTraffic),
+			summary, partOf("attention", loadAttention, showAppProblems), partOf("app", loadApp, showApp),
+			partOf("traffic", loadAppTraffic, showTraffic), partOf("errors", loadErrors, showErrors),
+			partOf("slow-work", loadSlowWork, showSlowWork),
 			partOf("app-routes", loadApp, showAppRoutes), partOf("volumes", loadVolumes, showVolumes),
 			partOf("app-log", loadAppLog, showAppLog), partOf("app-instances", loadAppInstances, showAppInstances),
 			partOf("releases", loadApp, showReleases),
 		}},
+		"/logs/":     {"logs", "Logs of", []part{summary, partOf("found", loadSearch, showSearch)}},
+		"/requests/": {"request", "Logs of", []part{summary, partOf("request", loadRequest, showRequest)}},
 		"/instances": {"instances", "Instances", []part{
 			summary, partOf("statuses", loadStatuses, showStatuses), partOf("instances", loadInstances, showInstances),
 		}},
@@ -124,7 +128,10 @@ func (q question) URL() string { return q.with("", "") }
 // with returns the URL with one filter changed, on the first page.
 func (q question) with(key, value string) string {
 	values := url.Values{}
-	for _, known := range []string{"q", "status", "node", "name", "sort", "type", "route", "page"} {
+	for _, known := range []string{
+		"q", "status", "node", "name", "sort", "type", "route", "page", "range", "until", "level", "path", "release", "group",
+		"request",
+	} {
 		if v := q.values.Get(known); v != "" && (key == "" || known != "page") {
 			values.Set(known, v)
 		}
@@ -157,7 +164,7 @@ func (q question) EventTypes() []string {
 	known := []string{
 		"", "instance", "instance.started", "instance.stopped", "instance.crashed", "instance.restarted",
 		"instance.relocated", "instance.lost", "node", "leader", "capability", "capability.denied", "provider",
-		"auth.denied", "token", "app", "secret", "data",
+		"auth.denied", "token", "app", "secret", "data", "problem",
 	}
 	if chosen := q.Value("type"); !slices.Contains(known, chosen) {
 		known = append(known, chosen)

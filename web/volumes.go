@@ -8,6 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -53,7 +54,7 @@ func showVolumes(all []volume) g.Node {
 		return h.Tr(key(v.Name),
 			cell("name", foreign(v.Name)),
 			cell("path", foreignCode(v.Path)),
-			cell("stored", either(shareOf(v.Stored, v.Quota).of >= fullDatabase, alarming(size(v.Stored)), mix(size(v.Stored)))),
+			cell("stored", either(shareOf(v.Stored, v.Quota).of >= problem.NearlyFull, alarming(size(v.Stored)), mix(size(v.Stored)))),
 			cell("quota", size(v.Quota)))
 	}
 	return g.If(len(all) > 0, folding("volumes", "Volumes", h.Table(rows(all, row, "name", "path", "stored", "quota"))))

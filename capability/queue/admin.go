@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -124,8 +125,12 @@ func (qs *Queues) Jobs(ctx context.Context, q capability.QueueName, req *pb.List
 		if state == pb.JobState_JOB_STATE_DEAD {
 			order = "due DESC"
 		}
+		rest, size, last := "ORDER BY "+order+" LIMIT ?", int64(listedData), any(limit)
+		if req.GetId() != "" {
+			rest, size, last = "AND id = ?", math.MaxInt32/2, req.GetId()
+		}
 		rows, err := db.rows(ctx, "SELECT "+jobColumns+", substr(data, 1, ?) FROM wasmatrix_jobs "+
-			"WHERE queue = ? AND state = ? ORDER BY "+order+" LIMIT ?", int64(listedData), q.Name, states[state], limit)
+			"WHERE queue = ? AND state = ? "+rest, size, q.Name, states[state], last)
 		if err != nil {
 			return nil, err
 		}

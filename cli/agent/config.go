@@ -75,6 +75,7 @@ func nodeConfig(s *settings, build Build) (node.Config, error) {
 	cfg.Etcd.CertFile, cfg.Etcd.KeyFile = s.String("etcd-cert-file"), s.String("etcd-key-file")
 	cfg.EventWebhooks.URLs = flags.SplitCommas(s.StringSlice("event-webhook"))
 	cfg.EventWebhooks.SecretFile = s.String("event-webhook-secret-file")
+	cfg.KeepLogs = s.Duration("keep-logs")
 	readHTTPS(s, &cfg)
 	var errs []error
 	var err error

@@ -7,6 +7,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/snapshot"
+	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	"github.com/wasmatrix/wasmatrix/node"
 )
 
@@ -206,6 +207,10 @@ func Flags() []cli.Flag {
 		&cli.StringFlag{
 			Name: "event-webhook-secret-file", EnvVars: flags.Env("event-webhook-secret-file"),
 			Usage: "`FILE` with the key that signs webhook requests",
+		},
+		&cli.GenericFlag{
+			Name: "keep-logs", Value: flags.Duration(logbook.DefaultKeep), DefaultText: "7d", EnvVars: flags.Env("keep-logs"),
+			Usage: "keep the output, requests, runs and slow statements of instances on disk for this `TIME`; 0 deletes them",
 		},
 		&cli.StringFlag{
 			Name: "log-level", Value: "info", EnvVars: flags.Env("log-level"),

@@ -17,7 +17,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 // describe says what the plan does, with a line for each of the first databases and buckets.
@@ -110,18 +109,6 @@ func (p *plan) contents() string {
 			fmt.Sprintf("%s in %s (%s)", output.Count(int(b.GetDeleted()), kindOf(b)), b.GetName(), output.Size(b.GetDroppedBytes())))
 	}
 	return restore.List(all)
-}
-
-// confirm asks whether to do something, unless --yes is set.
-func (p *plan) confirm(what string) error {
-	switch {
-	case p.c.Bool("yes"):
-	case !p.c.IO.Interactive():
-		return rpc.Errorf(rpc.InvalidRequest, "this would %s; add --yes to do that", what)
-	case !p.c.IO.Agrees("Really " + what + "?"):
-		return rpc.Errorf(rpc.InvalidRequest, "nothing was changed")
-	}
-	return nil
 }
 
 // noteUndo prints the command that returns to a time before the changes, and returns that time. It

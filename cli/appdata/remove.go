@@ -58,7 +58,7 @@ func Remove(ctx context.Context, c *client.Client) error {
 		return rpc.Errorf(rpc.AppNotFound, "no app has the name %q, and no data; list apps with `wasmatrix app ls`", p.app)
 	}
 	p.describe(ctx)
-	if err := p.confirm("remove " + p.app + " with its data"); err != nil {
+	if err := p.c.Confirm("remove " + p.app + " with its data"); err != nil {
 		return err
 	}
 	return p.withFailover(ctx, func(ctx context.Context) error {
@@ -103,7 +103,7 @@ func EraseHistory(ctx context.Context, c *client.Client) error {
 	if p.find(p.app) == nil && p.empty() {
 		c.IO.Remark("no app has the name %s, and no data; check the name unless you have removed it", p.app)
 	}
-	if err := p.confirm("erase the history of " + p.app + ", so that nothing can be undone"); err != nil {
+	if err := p.c.Confirm("erase the history of " + p.app + ", so that nothing can be undone"); err != nil {
 		return err
 	}
 	if _, err := client.Ask(ctx, c, c.Apps.EraseHistory, req); err != nil {

@@ -46,8 +46,10 @@ func (p *plan) restore(ctx context.Context, survey, carryOut func(context.Contex
 	if err := cmp.Or(survey(ctx), p.needData()); err != nil {
 		return err
 	}
-	p.describe(ctx)
-	if err := p.confirm(fmt.Sprintf("stop %s, and return its data to %s", p.app, output.Moment(&p.at))); err != nil {
+	if p.describe(ctx); p.c.Bool("plan") {
+		return p.report(nil, "This would stop %s, and return its data to %s", p.app, database.Exactly(p.at))
+	}
+	if err := p.c.Confirm(fmt.Sprintf("stop %s, and return its data to %s", p.app, output.Moment(&p.at))); err != nil {
 		return err
 	}
 	return p.withFailover(ctx, func(ctx context.Context) (err error) {

@@ -35,6 +35,7 @@ type Client struct {
 
 	// The services of the node. They share conn.
 	Access       pb.AccessServiceClient
+	Alerts       pb.AlertServiceClient
 	Apps         pb.AppServiceClient
 	Backups      pb.BackupServiceClient
 	Blobs        pb.BlobServiceClient
@@ -43,6 +44,8 @@ type Client struct {
 	Control      pb.ControlPlaneServiceClient
 	Data         pb.DataServiceClient
 	Health       healthpb.HealthClient
+	Keys         pb.KeyServiceClient
+	Logs         pb.LogServiceClient
 	Modules      pb.ModuleServiceClient
 	Operator     pb.OperatorServiceClient
 	Providers    pb.ProviderServiceClient
@@ -140,6 +143,7 @@ func (c *Client) Dial(to destination.Destination) {
 		return rpc.Dial(c.To.Addr, c.To.Token, c.To.More...)
 	}}
 	c.Access = pb.NewAccessServiceClient(c.conn)
+	c.Alerts = pb.NewAlertServiceClient(c.conn)
 	c.Apps = pb.NewAppServiceClient(c.conn)
 	c.Backups = pb.NewBackupServiceClient(c.conn)
 	c.Blobs = pb.NewBlobServiceClient(c.conn)
@@ -148,6 +152,8 @@ func (c *Client) Dial(to destination.Destination) {
 	c.Control = pb.NewControlPlaneServiceClient(c.conn)
 	c.Data = pb.NewDataServiceClient(c.conn)
 	c.Health = healthpb.NewHealthClient(c.conn)
+	c.Keys = pb.NewKeyServiceClient(c.conn)
+	c.Logs = pb.NewLogServiceClient(c.conn)
 	c.Modules = pb.NewModuleServiceClient(c.conn)
 	c.Operator = pb.NewOperatorServiceClient(c.conn)
 	c.Providers = pb.NewProviderServiceClient(c.conn)

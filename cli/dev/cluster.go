@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/agent"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/destination"
+	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	"github.com/wasmatrix/wasmatrix/node"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -66,7 +67,7 @@ func (d *devCluster) add(ctx context.Context) error {
 		GossipPort: ports[0], RPCPort: ports[1], HTTPPort: ports[2], NATSPort: ports[3], NATSRoutePort: ports[4],
 		IngressPort: ingress, IngressOptional: true, IngressWrap: d.page.before,
 		Voters: 3, MinVoters: 3, GossipProfile: node.GossipLocal, TimingMultiplier: 1,
-		Version: d.build.Version, Commit: d.build.Commit,
+		Version: d.build.Version, Commit: d.build.Commit, KeepLogs: logbook.DefaultKeep,
 		Log: d.log, Ready: func(info node.Info) { ready <- info },
 	}
 	cfg.MaxInstances, cfg.MaxMemory = 10_000, uint64(float64(total)*agent.MemoryShare)

@@ -93,21 +93,21 @@ func Run(c *cli.Context, build agent.Build) (err error) {
 	if found {
 		client.PrecedeLogin()
 	}
-	fate, viewerName := "delete its data", "dev"
+	fate, tokenName := "delete its data", "dev"
 	if data.kept {
-		fate, viewerName = "keep its data in "+c.String("data-dir"), "dev-"+strings.ToLower(rand.Text()[:8]) // earlier tokens remain
+		fate, tokenName = "keep its data in "+c.String("data-dir"), "dev-"+strings.ToLower(rand.Text()[:8]) // earlier tokens remain
 		if err := stopLeftovers(ctx, client, app); err != nil {
 			return err
 		}
 	}
 	cluster.printAddresses(c.App.Writer)
 	cluster.noteIngress(client)
-	viewer, err := statuspage.CreateViewer(ctx, client, viewerName)
+	operator, err := statuspage.CreateToken(ctx, client, tokenName)
 	if err != nil {
 		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	page, err := statuspage.Offer(ctx, client, cluster.nodes[0].info.HTTPAddr, viewer)
+	page, err := statuspage.Offer(ctx, client, cluster.nodes[0].info.HTTPAddr, operator)
 	if err != nil {
 		return err
 	}

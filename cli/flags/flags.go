@@ -79,6 +79,8 @@ func ChoicesOf(f cli.Flag) []string {
 	few := Choices[f.Names()[0]]
 	if text, ok := f.(*cli.StringFlag); ok && text.Usage == csvUsage {
 		return append(slices.Clip(few), "csv")
+	} else if ValueName(f) == "TEXT" { // --status of logs is that of HTTP
+		return nil
 	}
 	return few
 }

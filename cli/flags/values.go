@@ -193,6 +193,8 @@ var Choices = map[string][]string{
 	"restart":        {"never", "always", "on-failure"},
 	"on-partition":   {"keep", "stop"},
 	"log-level":      {"debug", "info", "warn", "error"},
+	"level":          {"debug", "info", "warn", "error"},
+	"format":         {"webhook", "slack", "discord", "ntfy", "heartbeat"},
 	"log-format":     {"text", "json"},
 	"gossip-profile": {"lan", "local"},
 	"ingress-log":    {"off", "common", "json"},

@@ -128,7 +128,7 @@ func (g *groupFollower) join(ctx context.Context, tasks *errgroup.Group, i *pb.I
 			if !g.want.has(e) {
 				return nil
 			}
-			return g.printer.print(logLine{i, e})
+			return g.printer.print(logLine{instance: i, entry: e})
 		},
 		Remark: func(format string, args ...any) {
 			g.client.IO.Note("instance %s: "+format, append([]any{id}, args...)...)

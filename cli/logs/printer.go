@@ -12,6 +12,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -39,8 +40,10 @@ func NewPrinter(c *client.Client) *Printer {
 func (p *Printer) Add(id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.ids = append(p.ids, id)
-	p.width = output.PrefixWidth(p.ids, output.ShortestID)
+	if id != "" && !slices.Contains(p.ids, id) {
+		p.ids = append(p.ids, id)
+		p.width = output.PrefixWidth(p.ids, output.ShortestID)
+	}
 }
 
 // AddOf is like Add for an instance of an app. app is empty for other instances.
@@ -68,7 +71,7 @@ func (p *Printer) AddComponents(names []string) {
 
 // Of returns a function that prints the lines of an instance.
 func (p *Printer) Of(i *pb.Instance) func(*pb.LogEntry) error {
-	return func(e *pb.LogEntry) error { return p.print(logLine{i, e}) }
+	return func(e *pb.LogEntry) error { return p.print(logLine{instance: i, entry: e}) }
 }
 
 func componentOf(i *pb.Instance) string {
@@ -84,7 +87,9 @@ func (p *Printer) print(l logLine) error {
 		return output.JSONLine(p.stdout, l.shape())
 	}
 	out, text := p.stdout, l.entry.GetLine()
-	if l.entry.GetStream() != "stdout" {
+	if kind := l.record.GetKind(); kind > logbook.Remark && kind != logbook.Gap {
+		text = describe(l.shape())
+	} else if l.entry.GetStream() != "stdout" {
 		out = p.stderr
 	}
 	if out.Terminal {
@@ -113,7 +118,7 @@ var prefixColors = []string{
 // prefix returns what a line of an instance starts with. As in tables, only a terminal gets short
 // ids.
 func (p *Printer) prefix(out output.Screen, id string) string {
-	if len(p.ids) < 2 {
+	if len(p.ids) < 2 || id == "" {
 		return ""
 	}
 	color := prefixColors[slices.Index(p.ids, id)%len(prefixColors)]

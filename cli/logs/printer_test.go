@@ -57,8 +57,8 @@ func FuzzVisible(f *testing.F) {
 
 func entryOf(id, stream, text string) logLine {
 	return logLine{
-		&pb.Instance{InstanceId: id, Spec: &pb.InstanceSpec{Name: "web"}},
-		&pb.LogEntry{Stream: stream, Line: []byte(text), Seq: 1},
+		instance: &pb.Instance{InstanceId: id, Spec: &pb.InstanceSpec{Name: "web"}},
+		entry:    &pb.LogEntry{Stream: stream, Line: []byte(text), Seq: 1},
 	}
 }
 

@@ -60,7 +60,7 @@ func printRun(ctx context.Context, c *client.Client, ref string, want excerpt) e
 	case c.Bool("follow"):
 		return usage.Errorf(c.Context, "--run can't be used with --follow, which shows all runs from now on")
 	}
-	found, _, err := outputsOf(ctx, c, ref)
+	found, name, err := outputsOf(ctx, c, ref)
 	if err != nil {
 		return err
 	}
@@ -77,9 +77,11 @@ func printRun(ctx context.Context, c *client.Client, ref string, want excerpt) e
 		if err != nil {
 			c.IO.Note("the runs of instance %s are missing: %s", i.GetInstanceId(), err)
 		}
-		outputs = append(outputs, slices.DeleteFunc(lines, func(l logLine) bool { return l.entry.GetRunDueAt() == nil }))
+		outputs = append(outputs, lines)
 	}
-	lines, err := linesOfRun(run, found, byTime(outputs))
+	all := withStored(outputs, storedFor(ctx, c, found, excerpt{name: name, since: time.Unix(0, 0)}))
+	all = slices.DeleteFunc(all, func(l logLine) bool { return l.entry.GetRunDueAt() == nil })
+	lines, err := linesOfRun(run, found, all)
 	if err != nil {
 		return rpc.Errorf(rpc.InstanceNotFound, "%s: %w", ref, err)
 	}
@@ -118,7 +120,7 @@ func linesOfRun(run runRef, found []*pb.Instance, lines []logLine) ([]logLine, e
 	}
 	lines = slices.DeleteFunc(lines, func(l logLine) bool { return !l.entry.GetRunDueAt().AsTime().Equal(due) })
 	if len(lines) == 0 {
-		return nil, fmt.Errorf("the output of the run of %s is gone: it doesn't survive a move or a restart of the node", text(due))
+		return nil, fmt.Errorf("the output of the run of %s is gone: its node is down, or doesn't keep it", text(due))
 	}
 	return lines, nil
 }

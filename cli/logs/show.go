@@ -37,6 +37,11 @@ func Show(ctx context.Context, c *client.Client, ref string) (err error) {
 			return usage.Errorf(c.Context, "--since %q: %s", text, err)
 		}
 	}
+	if n := slices.IndexFunc(searchFlags, c.IsSet); n >= 0 && (c.Bool("follow") || c.String("run") != "") {
+		return usage.Errorf(c.Context, "--%s searches the past, so it can't be used with --follow or --run", searchFlags[n])
+	} else if n >= 0 {
+		return printSearch(ctx, c, ref, want)
+	}
 	if c.String("run") != "" {
 		return printRun(ctx, c, ref, want)
 	}
@@ -54,7 +59,9 @@ func showLogs(ctx context.Context, c *client.Client, ref string, want excerpt) e
 		return appLogs(ctx, c, ofApp, want)
 	}
 	found, name, err := outputsOf(ctx, c, ref)
-	if err != nil {
+	if want.name = name; rpc.CodeOf(err) == rpc.InstanceNotFound && !c.Bool("follow") {
+		return printForgotten(ctx, c, ref, want.request(), err)
+	} else if err != nil {
 		return err
 	}
 	if c.Bool("follow") {
@@ -71,6 +78,7 @@ type excerpt struct {
 	since  time.Time // only later ones; zero for all
 	search string    // only those with this text
 	app    string    // whose components write them; empty if instances were asked for
+	name   string    // that was asked for; may be empty
 }
 
 // has reports whether a line is wanted. Remarks about the output always are. Nodes of earlier
@@ -141,10 +149,11 @@ func printLogs(ctx context.Context, c *client.Client, found []*pb.Instance, want
 	failures = slices.DeleteFunc(failures, func(err error) bool {
 		return err == nil || len(found) > 1 && rpc.CodeOf(err) == rpc.InstanceNotFound // deleted a moment ago
 	})
-	if len(failures) == len(found) {
+	lines := withStored(outputs, storedFor(ctx, c, found, want))
+	if len(failures) == len(found) && len(lines) == 0 {
 		return failures[0]
 	}
-	if err := printLines(c, found, byTime(outputs), want.app); err != nil {
+	if err := printLines(c, found, lines, want.app); err != nil {
 		return err
 	}
 	if len(failures) > 0 {
@@ -156,7 +165,7 @@ func printLogs(ctx context.Context, c *client.Client, found []*pb.Instance, want
 
 func printLines(c *client.Client, found []*pb.Instance, lines []logLine, app string) error {
 	if c.IO.JSON {
-		shapes := make([]logShape, 0, len(lines))
+		shapes := make([]api.LogRecord, 0, len(lines))
 		for _, l := range lines {
 			shapes = append(shapes, l.shape())
 		}
@@ -165,6 +174,9 @@ func printLines(c *client.Client, found []*pb.Instance, lines []logLine, app str
 	printer := NewPrinter(c)
 	for _, i := range found {
 		printer.AddOf(app, i)
+	}
+	for _, l := range lines {
+		printer.AddOf(app, l.instance)
 	}
 	for _, l := range lines {
 		if err := printer.print(l); err != nil {
@@ -183,7 +195,7 @@ func keptLines(ctx context.Context, c *client.Client, i *pb.Instance, want excer
 		lines = nil
 		_, err := readLogs(ctx, c, req, func(e *pb.LogEntry) error {
 			if want.has(e) {
-				lines = append(lines, logLine{i, e})
+				lines = append(lines, logLine{instance: i, entry: e})
 			}
 			return nil
 		})
@@ -222,17 +234,16 @@ func readLogs(
 type logLine struct {
 	instance *pb.Instance
 	entry    *pb.LogEntry
+	record   *pb.LogRecord // nil unless it comes from a logbook
 }
 
-// logShape is the JSON shape of a line.
-type logShape struct {
-	InstanceID string `json:"instance_id"`
-	Name       string `json:"name"`
-	api.LogEntry
-}
-
-func (l logLine) shape() logShape {
-	return logShape{l.instance.GetInstanceId(), l.instance.GetSpec().GetName(), api.FromLogEntry(l.entry)}
+func (l logLine) shape() api.LogRecord {
+	if l.record != nil {
+		return api.FromLogRecord(l.record)
+	}
+	return api.LogRecord{
+		InstanceID: l.instance.GetInstanceId(), Name: l.instance.GetSpec().GetName(), LogEntry: api.FromLogEntry(l.entry),
+	}
 }
 
 // byTime merges several outputs by time. The lines of one output keep their order, even if its

@@ -21,7 +21,7 @@ func TestMergedOutputsAreOrderedByTimeAndKeepTheirOwnOrder(t *testing.T) {
 				steady = steady && step >= 0
 				clock = clock.Add(time.Duration(step) * time.Second)
 				entry := &pb.LogEntry{Seq: uint64(seq + 1), Time: timestamppb.New(clock)}
-				outputs[n] = append(outputs[n], logLine{&pb.Instance{Restarts: uint32(n)}, entry})
+				outputs[n] = append(outputs[n], logLine{instance: &pb.Instance{Restarts: uint32(n)}, entry: entry})
 				total++
 			}
 		}

@@ -68,3 +68,12 @@ func ErrorLines(stderr io.Writer, text string) {
 func ErrorLine(stderr io.Writer, text string) {
 	fmt.Fprintf(stderr, "%s %s\n", ScreenOf(stderr).Paint(Red, "error:"), Clean(text))
 }
+
+// Result prints what a command has done: a shape as JSON, or else a line of text.
+func (o IO) Result(shape any, format string, args ...any) error {
+	if o.JSON {
+		return JSON(o.Out, shape)
+	}
+	_, err := fmt.Fprintln(o.Out, Clean(fmt.Sprintf(format, args...)))
+	return err
+}

@@ -18,15 +18,16 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
+	"github.com/wasmatrix/wasmatrix/web"
 )
 
 // uiTokenLife is how long the token lasts that `ui` creates for itself on a host of the cluster.
 const uiTokenLife = 12 * time.Hour
 
-// CreateViewer creates a token that can only read.
-func CreateViewer(ctx context.Context, c *client.Client, name string) (*identity.UserToken, error) {
+// CreateToken creates a token for the page and its console.
+func CreateToken(ctx context.Context, c *client.Client, name string) (*identity.UserToken, error) {
 	resp, err := c.Access.CreateToken(ctx, &pb.CreateTokenRequest{
-		Name: name, Role: "viewer", ExpiresAt: timestamppb.New(time.Now().Add(uiTokenLife)),
+		Name: name, Role: "operator", ExpiresAt: timestamppb.New(time.Now().Add(uiTokenLife)),
 	})
 	if err != nil {
 		return nil, err
@@ -76,7 +77,6 @@ func uiHandler(addr string, token *identity.UserToken, code string) http.Handler
 		Transport: &http.Transport{TLSClientConfig: identity.ToCluster(token.Authority)},
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "https", Host: addr})
-			r.Out.Header.Set("Authorization", "Bearer "+token.Reveal())
 			r.Out.Header.Del("Cookie")
 			r.Out.Header.Del("Origin")
 		},
@@ -85,18 +85,23 @@ func uiHandler(addr string, token *identity.UserToken, code string) http.Handler
 			http.Error(w, fmt.Sprintf("the node at %s can't be reached: %s", addr, rpc.FromError(err).Message), http.StatusBadGateway)
 		},
 	}
-	session := rand.Text()
+	session, key := rand.Text(), rand.Text()
 	var used atomic.Bool
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		cookie, err := r.Cookie(uiCookie)
 		switch {
+		case new(http.CrossOriginProtection).Check(r) != nil:
+			http.Error(w, "requests from other sites are not allowed", http.StatusForbidden)
 		case err == nil && cookie.Value == session:
+			if web.HasConsoleKey(r.URL.Path, key) { // apps on other ports of 127.0.0.1 get the cookie, too
+				r.Header.Set("Authorization", "Bearer "+token.Reveal())
+			}
 			proxy.ServeHTTP(w, r)
 		case r.URL.Query().Get("code") == code && !used.Swap(true):
 			http.SetCookie(w, &http.Cookie{ //nolint:gosec // not Secure, because 127.0.0.1 has no certificate
 				Name: uiCookie, Value: session, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode,
 			})
-			http.Redirect(w, r, "/", http.StatusSeeOther)
+			http.Redirect(w, r, "/#key="+key, http.StatusSeeOther)
 		default:
 			http.Error(w, "open the address that `wasmatrix ui` printed; it works once", http.StatusForbidden)
 		}

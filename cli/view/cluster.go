@@ -11,6 +11,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 )
 
 // MemberTable prints nodes with their addresses.
@@ -98,6 +99,11 @@ func StatusFields(w io.Writer, s api.Status) error {
 	}
 	for _, text := range s.Warnings {
 		all = append(all, output.Field{Name: "warning", Value: text})
+	}
+	for _, p := range s.Problems {
+		if p.Level != problem.Note && !slices.Contains(s.Warnings, p.Text) {
+			all = append(all, output.Field{Name: "problem", Value: p.Text})
+		}
 	}
 	return output.Fields(w, all)
 }

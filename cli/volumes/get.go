@@ -10,20 +10,12 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
-
-// Entry describes a file of a process.
-type Entry struct {
-	Path      string    `json:"path"`
-	Type      string    `json:"type"` // file, directory, link or database
-	SizeBytes int64     `json:"size_bytes"`
-	Modified  time.Time `json:"modified_at"`
-	Database  string    `json:"database"` // its name, for `wasmatrix sql`
-}
 
 func readDisk(ctx context.Context, c *client.Client, name string) (*disk, error) {
 	d, err := findDisk(ctx, c, name)
@@ -34,7 +26,7 @@ func readDisk(ctx context.Context, c *client.Client, name string) (*disk, error)
 }
 
 // List describes the files in a directory of a process, or one file.
-func List(ctx context.Context, c *client.Client, name, dir string) ([]Entry, error) {
+func List(ctx context.Context, c *client.Client, name, dir string) ([]api.VolumeEntry, error) {
 	d, err := readDisk(ctx, c, name)
 	if err != nil {
 		return nil, err
@@ -44,10 +36,10 @@ func List(ctx context.Context, c *client.Client, name, dir string) ([]Entry, err
 	if errors.Is(err, files.ErrNotDirectory) {
 		names, err = []string{""}, nil
 	}
-	all := []Entry{}
+	all := []api.VolumeEntry{}
 	for _, name := range names {
 		info, failed := d.root.Lookup(path.Join(dir, name), false)
-		e := Entry{
+		e := api.VolumeEntry{
 			Path: path.Join("/", dir, name), SizeBytes: info.Size, Modified: time.Unix(0, info.Modified).UTC(),
 			Type: [...]string{files.Regular: "file", files.Directory: "directory", files.Link: "link"}[info.Kind],
 		}
@@ -92,6 +84,21 @@ func Get(ctx context.Context, c *client.Client, name, from, to string) (_ *Copie
 		return nil, err
 	}
 	return g.copied, os.Rename(filepath.Join(dir, "copy"), to)
+}
+
+// Print writes a file of a process to standard output.
+func Print(ctx context.Context, c *client.Client, name, from string) (err error) {
+	d, err := readDisk(ctx, c, name)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, d.fs.Close()) }()
+	source, err := d.root.Open(d.resolve(from), files.How{Follow: true})
+	if err == nil {
+		defer source.Close()
+		_, err = io.Copy(c.IO.Out, &stream{file: source})
+	}
+	return d.failed(d.resolve(from), err)
 }
 
 type getter struct {

@@ -63,6 +63,31 @@ func Put(
 	})
 }
 
+// Remove deletes a file or an empty directory of a process, which stops meanwhile.
+func Remove(ctx context.Context, c *client.Client, name, file string) error {
+	d, err := findDisk(ctx, c, name)
+	if err == nil {
+		err = d.mount(ctx, 0)
+	}
+	if err != nil {
+		return err
+	}
+	file = d.resolve(file)
+	info, err := d.root.Lookup(file, false)
+	if err != nil {
+		return d.failed(file, err)
+	}
+	if database := d.catalog.Name("/" + file); database != "" {
+		return rpc.Errorf(rpc.InvalidRequest, "/%s is the database %s; delete that with `wasmatrix sql --delete`", file, database)
+	}
+	return d.alone(ctx, func(context.Context) error {
+		if info.Kind == files.Directory {
+			return d.failed(file, d.root.RemoveDirectory(file))
+		}
+		return d.failed(file, d.root.Remove(file))
+	})
+}
+
 // plan lists what to copy. Databases come last, since their rows may name the files.
 func (d *disk) plan(ctx context.Context, from, given string) ([]item, error) {
 	if err := d.mount(ctx, 0); err != nil {
@@ -151,7 +176,7 @@ func (d *disk) confirm(ctx context.Context, items []item, mayReplace func(*pb.Da
 func (d *disk) alone(ctx context.Context, change func(context.Context) error) (err error) {
 	const pause = 500 * time.Millisecond
 	writer, run := volume.NewWriter(), database.Connect(ctx, d.client, capability.TypeSQL, capability.VolumeOf(d.spec.GetName()))
-	d.client.IO.Remark("%s stops until the copy is done", d.spec.GetName())
+	d.client.IO.Remark("%s stops until this is done", d.spec.GetName())
 	for began := time.Now(); ; <-time.After(pause) {
 		if left, err := writer.Reserve(ctx, run); err != nil {
 			return err

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"crypto/rand"
+
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -99,4 +101,13 @@ func (s *Server) MessageSession(ctx context.Context, token string) (context.Cont
 			user.GetName(), user.GetRole())
 	}
 	return ctx, err
+}
+
+// Secret returns a secret of the voters, from which others can be derived. A node that doesn't know
+// it returns random bytes.
+func (s *Server) Secret() []byte {
+	if security, err := s.settings(); err == nil && len(security.GetAuthorityKey()) > 0 {
+		return security.GetAuthorityKey()
+	}
+	return []byte(rand.Text())
 }

@@ -21,7 +21,9 @@ type Config struct {
 	Webhooks Webhooks
 	// Messages waits until this node runs a messaging server, and returns a connection to it.
 	Messages func(context.Context) (*messaging.Conn, error)
-	Version  string
+	// Speaks reports whether this node must send although it doesn't lead. Default: never.
+	Speaks  func() bool
+	Version string
 
 	Log *slog.Logger
 	// Registerer receives the metrics; nil for none.

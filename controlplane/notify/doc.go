@@ -1,7 +1,9 @@
 // Package notify publishes the cluster's events as CloudEvents 1.0 in JSON. It sends them to the
 // messaging subjects wasmatrix.events.TYPE, which every node's NATS server has, and to webhooks.
 //
-// Only the leader sends events. It needs no queue of its own, since the control plane keeps the
+// The leader sends the events, or one of the voters while there is none.
+//
+// It needs no queue of its own, since the control plane keeps the
 // latest events anyway ([controlplane.EventLog]). Each receiver has a position in that log and gets
 // one event at a time. If a receiver is so slow that its next event was dropped from the log, it
 // misses that event, which is counted. So nothing waits for a slow receiver.

@@ -61,7 +61,7 @@ func New(cfg Config, c Cluster, events *controlplane.EventLog) (*Notifier, error
 	n.receivers = append(n.receivers, newReceiver(cfg, "messaging", "messaging", counts))
 	names := map[string]int{}
 	for _, address := range cfg.Webhooks.URLs {
-		name := shown(address)
+		name := Shown(address)
 		if names[name]++; names[name] > 1 {
 			name = fmt.Sprintf("%s (%d)", name, names[name])
 		}
@@ -98,16 +98,21 @@ func (n *Notifier) Run(ctx context.Context) error {
 	n.receivers[0].deliver = publisher{messages}.deliver
 	for ctx.Err() == nil {
 		changed := n.cluster.Changed()
-		if n.cluster.Leadership().Self {
+		if n.speaks() {
 			n.lead(ctx, messages)
 			continue
 		}
 		select {
 		case <-changed:
+		case <-time.After(time.Second):
 		case <-ctx.Done():
 		}
 	}
 	return nil
+}
+
+func (n *Notifier) speaks() bool {
+	return n.cluster.Leadership().Self || n.cfg.Speaks != nil && n.cfg.Speaks()
 }
 
 // listen subscribes to the announcements of other leaders. It returns false if ctx ended first.
@@ -138,7 +143,7 @@ func (n *Notifier) learn(m capability.Message) {
 	}
 }
 
-// lead sends events to all receivers until ctx ends or this node is no longer the leader.
+// lead sends events to all receivers until ctx ends or this node no longer speaks.
 func (n *Notifier) lead(ctx context.Context, messages *messaging.Conn) {
 	leading, stop := context.WithCancel(ctx)
 	defer stop()
@@ -147,11 +152,12 @@ func (n *Notifier) lead(ctx context.Context, messages *messaging.Conn) {
 		defer stop()
 		for {
 			changed := n.cluster.Changed()
-			if !n.cluster.Leadership().Self {
+			if !n.speaks() {
 				return nil
 			}
 			select {
 			case <-changed:
+			case <-time.After(time.Second):
 			case <-leading.Done():
 				return nil
 			}

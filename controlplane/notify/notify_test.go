@@ -161,7 +161,7 @@ func TestSlowReceiverMissesTheOldestEventsAndBlocksNobody(t *testing.T) {
 			func() bool { return v.counted(t, "wasmatrix_events_delivered_total", "messaging") >= float64(from) })
 	}
 	close(release)
-	name := shown(h.URL)
+	name := Shown(h.URL)
 	eventually(t, "the remaining events to be delivered", func() bool {
 		return v.counted(t, "wasmatrix_events_dropped_total", name)+v.counted(t, "wasmatrix_events_delivered_total",
 			name) == total

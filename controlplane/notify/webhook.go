@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -64,8 +65,8 @@ func (w *webhook) reconnect() {
 	}
 }
 
-// shown returns the part of a URL that is not secret. Many receivers have secrets in the path.
-func shown(address string) string {
+// Shown returns the part of a URL that is not secret. Many receivers have secrets in the path.
+func Shown(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
 		return "webhook"
@@ -75,21 +76,34 @@ func shown(address string) string {
 
 // deliver makes one attempt. It must not be called concurrently.
 func (w *webhook) deliver(ctx context.Context, d delivery) error {
-	ctx, cancel := context.WithTimeout(ctx, w.pace.attempt)
-	defer cancel()
 	secret, err := w.webhooks.secret()
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.address, bytes.NewReader(d.body))
+	header := http.Header{"Content-Type": {contentType}}
+	if secret != nil {
+		header.Set(signatureHeader, sign(secret, d.body))
+	}
+	return w.send(ctx, http.MethodPost, header, d.body)
+}
+
+// Send makes one request as to a webhook. Its error lacks the URL, and may wrap a
+// [backoff.RetryAfterError].
+func Send(ctx context.Context, version, method, address string, header http.Header, body []byte) error {
+	w := newWebhook(Config{Version: version}.withDefaults(), address)
+	defer w.client.CloseIdleConnections()
+	return w.send(ctx, method, header, body)
+}
+
+func (w *webhook) send(ctx context.Context, method string, header http.Header, body []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, w.pace.attempt)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, w.address, bytes.NewReader(body))
 	if err != nil {
 		return errors.Join(errRefused, w.hide(err))
 	}
-	req.Header.Set("Content-Type", contentType)
+	maps.Copy(req.Header, header)
 	req.Header.Set("User-Agent", w.agent)
-	if secret != nil {
-		req.Header.Set(signatureHeader, sign(secret, d.body))
-	}
 	resp, err := w.client.Do(req)
 	if err != nil {
 		w.reconnect()
@@ -107,7 +121,7 @@ func (w *webhook) judge(status int, retryAfter string, now time.Time) error {
 	case status >= 200 && status < 300:
 		return nil
 	case status >= 300 && status < 400:
-		return fmt.Errorf("%s, but redirects are not followed; give --event-webhook the final URL (%w)", answer, errRefused)
+		return fmt.Errorf("%s, but redirects are not followed; give the final URL (%w)", answer, errRefused)
 	case status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status >= 500:
 		after, said := readRetryAfter(retryAfter, now)
 		if !said {

@@ -44,8 +44,8 @@ func TestWebhookIsRetriedUntilItAcceptsTheEvent(t *testing.T) {
 	if got := h.headers.Get("Content-Type"); got != "application/cloudevents+json" {
 		t.Errorf("it is posted as %s", got)
 	}
-	if failures, dropped := v.counted(t, "wasmatrix_event_delivery_failures_total", shown(h.URL)), v.counted(t,
-		"wasmatrix_events_dropped_total", shown(h.URL)); failures < 10 || dropped != 0 {
+	if failures, dropped := v.counted(t, "wasmatrix_event_delivery_failures_total", Shown(h.URL)), v.counted(t,
+		"wasmatrix_events_dropped_total", Shown(h.URL)); failures < 10 || dropped != 0 {
 		t.Errorf("%v failures, %v dropped", failures, dropped)
 	}
 }
@@ -61,7 +61,7 @@ func TestRejectedEventIsNotRetried(t *testing.T) {
 	if h.requests() != 6 || elsewhere.requests() != 0 {
 		t.Errorf("%d requests, and %d to targets of redirects", h.requests(), elsewhere.requests())
 	}
-	if got := v.counted(t, "wasmatrix_events_dropped_total", shown(h.URL)); got != 5 {
+	if got := v.counted(t, "wasmatrix_events_dropped_total", Shown(h.URL)); got != 5 {
 		t.Errorf("%v dropped", got)
 	}
 }
@@ -84,7 +84,7 @@ func TestEventIsDroppedWhenItFailsForTooLong(t *testing.T) {
 	v.rules(true)
 	v.log.Add(events("n1", 1, 2))
 	eventually(t, "the second event to be delivered", func() bool { return slices.Equal(h.ids(), []string{"n1/boot/2"}) })
-	if got := v.counted(t, "wasmatrix_events_dropped_total", shown(h.URL)); got != 1 {
+	if got := v.counted(t, "wasmatrix_events_dropped_total", Shown(h.URL)); got != 1 {
 		t.Errorf("%v dropped", got)
 	}
 }

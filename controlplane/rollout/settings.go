@@ -15,7 +15,7 @@ import (
 // fixed are the fields of a spec that no update names.
 var fixed = []string{
 	"name", "replaces", "previous", "update_id", "try_first", "app", "earlier_files", "release_step", "origin", "private_subjects",
-	"process",
+	"process", "release",
 }
 
 // CheckFields returns an error for the user if a path does not name a setting of an instance.
@@ -41,7 +41,7 @@ func exists(m protoreflect.MessageDescriptor, path []string) bool {
 func Current(i *pb.Instance) *pb.InstanceSpec {
 	spec := proto.CloneOf(i.GetSpec())
 	spec.Grants, spec.Replaces, spec.Previous = i.GetGrants(), nil, nil
-	spec.UpdateId, spec.TryFirst, spec.App, spec.EarlierFiles = "", false, "", nil
+	spec.UpdateId, spec.TryFirst, spec.App, spec.EarlierFiles, spec.Release = "", false, "", nil, 0
 	return spec
 }
 

@@ -3,6 +3,7 @@ package scope
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
@@ -19,13 +20,14 @@ func (Calls) Request(user *pb.User, message any) error {
 	switch req := message.(type) {
 	case *pb.ListAppsRequest, *pb.ListSecretsRequest, *pb.ListDatabasesRequest, *pb.ListQueuesRequest, *pb.ListInstancesRequest,
 		*pb.QueryInstanceRequest, *pb.ListMembersRequest, *pb.GetClusterStatusRequest, *pb.ListProvidersRequest,
-		*pb.ListBlobBucketsRequest, *pb.CheckBucketsRequest: // see Response
+		*pb.ListBlobBucketsRequest, *pb.CheckBucketsRequest, *pb.ListKeyBucketsRequest: // see Response
 		return nil
 	case *pb.FollowLogsRequest: // its handler finds the instance, and checks that
 		return nil
 	case *pb.StatModuleRequest, *pb.PushModuleRequest, *healthpb.HealthCheckRequest:
 		return nil
-	case *pb.PlanReleaseRequest, *pb.WaitReleaseRequest, *pb.CancelReleaseRequest, *pb.SetMaintenanceRequest:
+	case *pb.PlanReleaseRequest, *pb.WaitReleaseRequest, *pb.CancelReleaseRequest, *pb.SetMaintenanceRequest,
+		*pb.SearchLogsRequest:
 		return apps.Check("the app", req.(interface{ GetApp() string }).GetApp())
 	case *pb.StartReleaseRequest:
 		err := apps.Check("the app", req.GetApp())
@@ -54,7 +56,43 @@ func (Calls) Request(user *pb.User, message any) error {
 		}
 		return apps.checkDatabase(req)
 	}
-	return apps.refusal("can only deploy, and use the secrets, databases and logs")
+	return apps.checkData(message)
+}
+
+// checkData is the part of Request that is about keys, blobs and jobs.
+func (apps Apps) checkData(message any) error {
+	switch req := message.(type) {
+	case *pb.ListKeysRequest, *pb.GetKeyRequest, *pb.PutKeyRequest, *pb.DeleteKeyRequest:
+		at := req.(interface{ GetTarget() *pb.KeyTarget }).GetTarget()
+		return apps.checkBucket(capability.TypeKV, at.GetProviderId(), at.GetBucket())
+	case *pb.ListBlobsRequest, *pb.HeadBlobRequest, *pb.OpenBlobRequest, *pb.PutBlobRequest, *pb.DeleteBlobRequest:
+		at := req.(interface{ GetTarget() *pb.BlobTarget }).GetTarget()
+		if at == nil { // only the first message of a stream has one, and must have it
+			return nil
+		} else if at.GetCaller() != nil {
+			return apps.refusal("can't call for a guest")
+		}
+		return apps.checkBucket(capability.TypeBlob, at.GetProviderId(), at.GetBucket())
+	case *pb.ListJobsRequest, *pb.ChangeJobsRequest, *pb.SendJobRequest:
+		name := req.(interface{ GetName() string }).GetName()
+		if !strings.Contains(name, "/") {
+			return apps.refusal("can't use the queue %.80q, but only those named APP/NAME", name)
+		}
+		return apps.Check("the queue", name)
+	case *pb.TriggerRunRequest:
+		if !strings.Contains(req.GetRef(), ".") { // it could be the beginning of any id
+			return apps.refusal("can only trigger what is named APP.COMPONENT")
+		}
+		return apps.Check("the schedule", req.GetRef())
+	}
+	return apps.refusal("can only deploy, and use the secrets, data and logs")
+}
+
+func (apps Apps) checkBucket(defaultProvider, provider, name string) error {
+	if provider != defaultProvider {
+		return apps.refusal("can't use the provider %.80q", provider)
+	}
+	return apps.Check("the bucket", name)
 }
 
 type database interface {
@@ -84,6 +122,8 @@ func (Calls) Response(user *pb.User, message any) error {
 		resp.InUse = owned(apps, resp.GetInUse(), (*pb.Bucket).GetName)
 	case *pb.ListBlobBucketsResponse:
 		resp.Buckets = owned(apps, resp.GetBuckets(), (*pb.BlobBucket).GetName)
+	case *pb.ListKeyBucketsResponse:
+		resp.Buckets = owned(apps, resp.GetBuckets(), (*pb.KeyBucket).GetName)
 	case *pb.ListDatabasesResponse:
 		resp.Databases = owned(apps, resp.GetDatabases(), (*pb.Database).GetName)
 		resp.Total = uint32(len(resp.GetDatabases()))
@@ -106,6 +146,7 @@ func (Calls) Response(user *pb.User, message any) error {
 		resp.Warnings = nil // they may be about any app
 	case *pb.GetClusterStatusResponse:
 		resp.Warnings, resp.Backup, resp.Disks = nil, nil, nil
+		resp.Problems = &pb.Problems{All: owned(apps, resp.GetProblems().GetAll(), (*pb.Problem).GetApp)}
 	}
 	return nil
 }

@@ -132,6 +132,15 @@ func (s *processStory) goroutinesGoOn() {
 	leaveRequest()
 	<-s.waits
 	prints(t, s.node, "canceled: true", "logs", "shop")
+
+	slow := "SELECT count(*) FROM generate_series(1, 1e15)"
+	req, _ := http.NewRequest(http.MethodGet, ingress(s.node)+"/sql?v="+url.QueryEscape(slow), nil)
+	req.Header.Set("X-Request-Id", "slow")
+	if _, err := (&http.Client{Timeout: 2 * time.Second}).Do(req); err == nil {
+		t.Error("an endless statement has ended")
+	}
+	prints(t, s.node, "generate_series(?, ?)", "logs", "--slow", "shop")
+	prints(t, s.node, "waiting", "logs", "--request", "slow", "shop")
 }
 
 func (s *processStory) usesNetwork() {

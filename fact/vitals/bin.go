@@ -204,6 +204,11 @@ func (c *calling) rates(span time.Duration) *pb.CallRates {
 	return r
 }
 
+// RatesOf returns the rates of the requests that were counted in a time span.
+func RatesOf(s *pb.RequestSample, span time.Duration) *pb.CallRates {
+	return callsBetween(&pb.RequestSample{}, s).rates(span)
+}
+
 func perSecond(n float64, span time.Duration) float64 {
 	if span <= 0 {
 		return 0

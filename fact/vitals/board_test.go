@@ -128,7 +128,7 @@ func TestRatesAreNeverNegative(t *testing.T) {
 func steady(b *Board, node string, began, from time.Time, long time.Duration) (now time.Time) {
 	for now = from; now.Before(from.Add(long)); now = now.Add(Period) {
 		up := now.Sub(began)
-		latency := make([]uint64, bucket(10*time.Microsecond)+1)
+		latency := make([]uint64, BucketOf(10*time.Microsecond)+1)
 		latency[len(latency)-1] = uint64(100 * up.Seconds())
 		b.Hear(node, "boot", &pb.NodeLoad{
 			UpFor: durationpb.New(up), CpuTime: durationpb.New(up / 2), CpuCores: 2, ResidentBytes: 7, Starts: uint64(up.Seconds()),

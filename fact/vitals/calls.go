@@ -39,7 +39,7 @@ func (c *Calls) Add(providerID string, took time.Duration, failed bool) {
 		}
 	}
 	to := of.(*calls)
-	to.latency[bucket(took)].Add(1)
+	to.latency[BucketOf(took)].Add(1)
 	to.took.Add(int64(took))
 	if failed {
 		to.errors.Add(1)

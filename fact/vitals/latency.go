@@ -16,8 +16,8 @@ const finest = 500 * time.Nanosecond
 // 1.5, 2, 3, 4, 6, 8 µs and so on.
 type Latency [Buckets]float64
 
-// bucket returns the bucket for a latency.
-func bucket(took time.Duration) int {
+// BucketOf returns the bucket for a latency.
+func BucketOf(took time.Duration) int {
 	n := uint64(max(took, 0) / finest)
 	octave := bits.Len64(n) - 2 // number of doublings above 1 µs
 	if octave < 0 {

@@ -15,7 +15,7 @@ func TestBucketContainsTheLatency(t *testing.T) {
 		if rapid.Bool().Draw(t, "short") {
 			took %= 20 * time.Second
 		}
-		b := bucket(took)
+		b := BucketOf(took)
 		if b > 0 && took < lower(b) || b < Buckets-1 && took >= lower(b+1) {
 			t.Fatalf("%s is in bucket %d, from %s to %s", took, b, lower(b), lower(b+1))
 		}
@@ -28,7 +28,7 @@ func TestQuantileErrorIsLimited(t *testing.T) {
 		all := rapid.SliceOfN(rapid.Int64Range(int64(time.Microsecond), int64(10*time.Second)), 1, 300).Draw(t, "calls")
 		var l Latency
 		for _, took := range all {
-			l[bucket(time.Duration(took))]++
+			l[BucketOf(time.Duration(took))]++
 		}
 		slices.Sort(all)
 		for _, q := range []float64{0.01, 0.5, 0.99, 1} {

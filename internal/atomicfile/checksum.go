@@ -48,6 +48,29 @@ func (e Envelope) Open(r io.Reader) ([]byte, error) {
 	return body, err
 }
 
+// Body returns the body of the record at the beginning of some bytes, or nil unless that is intact.
+func (e Envelope) Body(b []byte) []byte {
+	rest, ok := bytes.CutPrefix(b, []byte(e.Magic))
+	if !ok || len(rest) < 8 || int64(binary.BigEndian.Uint32(rest)) > int64(len(rest)-8) {
+		return nil
+	}
+	if body := rest[8:][:binary.BigEndian.Uint32(rest)]; Checksum(0, body) == binary.BigEndian.Uint32(rest[4:]) {
+		return body
+	}
+	return nil
+}
+
+// Record implements [Codec].
+func (e Envelope) Record(rest []byte) int {
+	if body := e.Body(rest); body != nil {
+		return len(e.Magic) + 8 + len(body)
+	}
+	return 0
+}
+
+// Resumes implements [Codec], for a log with one record in each write.
+func (e Envelope) Resumes(rest []byte) bool { return e.Body(rest) != nil }
+
 // readAll takes memory only for the bytes that arrive.
 func readAll(r io.Reader, size int) ([]byte, error) {
 	b, err := io.ReadAll(io.LimitReader(r, int64(size)))

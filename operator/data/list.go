@@ -1,12 +1,14 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -99,4 +101,15 @@ func pageOf(req *pb.ListDatabasesRequest, total int) (from, to int) {
 		return from, total
 	}
 	return from, int(min(uint64(from)+uint64(req.GetLimit()), uint64(total)))
+}
+
+// Survey lists what the control plane checks for problems, as far as it can.
+func (s *Service) Survey(ctx context.Context) (problem.Data, error) {
+	databases, databasesErr := s.ListDatabases(ctx, &pb.ListDatabasesRequest{MinQuotaUsed: problem.NearlyFull})
+	queues, queuesErr := s.ListQueues(ctx, &pb.ListQueuesRequest{})
+	keys, keysErr := s.ListKeyBuckets(ctx, &pb.ListKeyBucketsRequest{})
+	blobs, blobsErr := blobService{cfg: s.cfg}.ListBlobBuckets(ctx, &pb.ListBlobBucketsRequest{})
+	return problem.Data{
+		Databases: databases.GetDatabases(), Queues: queues.GetQueues(), Keys: keys.GetBuckets(), Blobs: blobs.GetBuckets(),
+	}, cmp.Or(databasesErr, queuesErr, keysErr, blobsErr)
 }

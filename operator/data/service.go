@@ -30,7 +30,9 @@ type Config struct {
 	Queues    Queues
 	History   History
 	Providers capability.Directory
-	Peers     *rpc.Peers
+	// Settings returns those of a provider, if this node knows them.
+	Settings func(providerID string) (capability.Settings, bool)
+	Peers    *rpc.Peers
 	// Audit records that a user has changed something; nil for nothing.
 	Audit func(context.Context, rpc.Audited)
 	Log   *slog.Logger
@@ -65,6 +67,7 @@ type Group interface {
 type Keys interface {
 	Group
 	Store(providerID string, quota capability.Quota) capability.KV
+	Buckets(ctx context.Context, each func(providerID, bucket string, used int64)) error
 	// Export calls each for all keys, bucket by bucket and in byte order.
 	Export(ctx context.Context, each func(providerID, bucket, key string, value []byte, expires time.Time) error) error
 }
@@ -114,10 +117,11 @@ func New(cfg Config) *Service {
 	}
 }
 
-// Register adds the service, and that for blobs, to a gRPC server.
+// Register adds the service, and those for blobs and keys, to a gRPC server.
 func (s *Service) Register(g grpc.ServiceRegistrar) {
 	pb.RegisterDataServiceServer(g, s)
 	pb.RegisterBlobServiceServer(g, blobService{cfg: s.cfg})
+	pb.RegisterKeyServiceServer(g, keyService{cfg: s.cfg})
 }
 
 const (

@@ -86,6 +86,7 @@ type batch struct {
 	ctx        context.Context
 	statements []string
 	arguments  capability.Values
+	readOnly   bool
 }
 
 func (c *connection) serve(ctx context.Context) error {
@@ -125,7 +126,7 @@ func (c *connection) receive(ctx context.Context, to chan<- batch) error {
 		}
 		running, cancel := context.WithCancel(ctx)
 		select {
-		case to <- batch{running, req.GetStatements(), req.GetArguments()}:
+		case to <- batch{running, req.GetStatements(), req.GetArguments(), req.GetReadOnly()}:
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		}
@@ -139,7 +140,7 @@ func (c *connection) receive(ctx context.Context, to chan<- batch) error {
 // run answers statements until one fails.
 func (c *connection) run(b batch) error {
 	for _, text := range b.statements {
-		r, err := c.Run(b.ctx, c.id, capability.Statement{Text: text, Args: b.arguments})
+		r, err := c.Run(b.ctx, c.id, capability.Statement{Text: text, Args: b.arguments, ReadOnly: b.readOnly})
 		resp := &pb.UseDatabaseResponse{Rows: slices.Clone(r.Rows), Changes: r.Changes, InTransaction: r.InTransaction}
 		for _, column := range r.Columns {
 			resp.Columns = append(resp.Columns, strings.ToValidUTF8(column.Name, "\uFFFD"))
@@ -148,7 +149,7 @@ func (c *connection) run(b batch) error {
 		if failed != nil {
 			resp.Error, resp.ErrorStatus = strings.ToValidUTF8(failed.Message, "\uFFFD"), failed.Status.String()
 		}
-		if r.Changes > 0 || !onlyReads(text) && (failed == nil || failed.Status != capability.InvalidRequest) {
+		if r.Changes > 0 || !b.readOnly && !onlyReads(text) && (failed == nil || failed.Status != capability.InvalidRequest) {
 			c.changed(b.ctx)
 		}
 		if err := c.stream.Send(resp); err != nil || failed != nil {

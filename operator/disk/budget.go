@@ -34,6 +34,7 @@ const (
 	Rows History = iota
 	Keys
 	Blobs
+	Logs
 	histories
 )
 
@@ -96,7 +97,7 @@ func (b *Budget) NearlyFull() string {
 func (b *Budget) Spare(of History) func(used int64) int64 {
 	return func(used int64) int64 {
 		b.used[of].Store(used)
-		return b.share(used, b.Restoring.Load())
+		return b.share(used, b.Restoring.Load() && of != Logs)
 	}
 }
 

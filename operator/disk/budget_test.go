@@ -33,7 +33,7 @@ func TestEachKindOfDataStopsAtItsOwnLine(t *testing.T) {
 
 func TestNoHistoryTakesTheShareOfAnother(t *testing.T) {
 	b := diskWith(new(int64(2 * gib)))
-	if rows, keys := b.Spare(Rows)(9*gib), b.Spare(Keys)(0); rows != 9*gib || keys != 3*gib {
+	if rows, keys := b.Spare(Rows)(9*gib), b.Spare(Keys)(0); rows != 9*gib || keys != 9*gib/4 {
 		t.Errorf("rows may have %d bytes, and keys %d", rows, keys)
 	}
 }

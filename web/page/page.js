@@ -14,6 +14,7 @@ const link = { source: null, heard: 0, since: null, wait: 0, timer: 0 };
 // ---- Connection.
 
 function connect() {
+	if (!document.querySelector("[data-piece]")) return;
 	clearTimeout(link.timer);
 	link.source?.close();
 	const has = [...document.querySelectorAll("[data-piece]")].map((p) => p.dataset.piece + ":" + p.dataset.hash).join(",");
@@ -226,7 +227,8 @@ function readChart(chart, place) {
 	const x = n > 1 ? (300 * i) / (n - 1) : 0;
 	for (const end of ["x1", "x2"]) line.setAttribute(end, x);
 	line.removeAttribute("hidden");
-	chart.querySelector(".at").textContent = new Date(Date.parse(from) + i * step * 1000).toLocaleTimeString([], { hourCycle: "h23" });
+	const parts = step > 60 ? { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit" } : {};
+	chart.querySelector(".at").textContent = new Date(Date.parse(from) + i * step * 1000).toLocaleTimeString([], { hourCycle: "h23", ...parts });
 	showValues(chart, ({ values }) => (values[i] === null ? "–" : values[i] + unit));
 }
 
@@ -258,6 +260,19 @@ for (const left of ["pointerout", "focusout"]) {
 	});
 }
 
+// ---- The key in the addresses of the console. Unlike a cookie, other ports of this host don't get the storage.
+
+function useKey() {
+	const given = /^#key=(\w+)$/.exec(location.hash);
+	if (given) {
+		history.replaceState(null, "", location.pathname + location.search);
+		localStorage.setItem("key", given[1]);
+	}
+	const keyed = (path) => path.replace(/^\/console\/[^/]*/, "/console/" + (localStorage.getItem("key") ?? "-"));
+	for (const a of document.querySelectorAll('a[href^="/console/-/"]')) a.pathname = keyed(a.pathname);
+	if ($("token") && keyed(location.pathname) !== location.pathname) location.replace(keyed(location.pathname) + location.search);
+}
+
 // ---- Start.
 
 document.addEventListener("click", (event) => {
@@ -285,6 +300,7 @@ document.addEventListener("keydown", (event) => {
 		event.preventDefault();
 		field.select();
 	}
+	if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) event.target.form?.requestSubmit();
 	const chart = event.target.closest?.(".chart");
 	const by = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
 	if (chart && by) {
@@ -324,3 +340,4 @@ if ($("log")) {
 	});
 }
 connect();
+useKey();

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"context"
+	"maps"
 	"strconv"
 	"sync"
 
@@ -120,4 +122,19 @@ func (s slot) size(key string) int64 {
 		return 0
 	}
 	return capability.KeySize(key, len(s.Value))
+}
+
+// Buckets calls each for the buckets that have keys, with what they count against their quotas.
+func (g *Group) Buckets(ctx context.Context, each func(provider, bucket string, used int64)) error {
+	return g.Store("", capability.Quota{}).read(ctx, "b", "k", func(w *working, _ int64) error {
+		w.usage.mu.Lock()
+		all := maps.Clone(w.usage.used)
+		w.usage.mu.Unlock()
+		for at, used := range all {
+			if at.bucket != "" {
+				each(at.provider, at.bucket, used)
+			}
+		}
+		return nil
+	})
 }

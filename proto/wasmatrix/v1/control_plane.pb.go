@@ -1875,7 +1875,9 @@ func (x *WatchEventsResponse) GetCopy() *Copy {
 }
 
 type GetClusterStatusRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Look for problems now, instead of returning those of some seconds ago.
+	Check         bool `protobuf:"varint,1,opt,name=check,proto3" json:"check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1910,6 +1912,13 @@ func (*GetClusterStatusRequest) Descriptor() ([]byte, []int) {
 	return file_wasmatrix_v1_control_plane_proto_rawDescGZIP(), []int{27}
 }
 
+func (x *GetClusterStatusRequest) GetCheck() bool {
+	if x != nil {
+		return x.Check
+	}
+	return false
+}
+
 type GetClusterStatusResponse struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId    string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -1937,7 +1946,9 @@ type GetClusterStatusResponse struct {
 	// Missing without a leader.
 	Backup *BackupStatus `protobuf:"bytes,15,opt,name=backup,proto3" json:"backup,omitempty"`
 	// Of the voters, by name.
-	Disks         map[string]*DiskBudget `protobuf:"bytes,16,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Disks map[string]*DiskBudget `protobuf:"bytes,16,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// They include the warnings. An earlier version doesn't set this.
+	Problems      *Problems `protobuf:"bytes,17,opt,name=problems,proto3" json:"problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2080,6 +2091,13 @@ func (x *GetClusterStatusResponse) GetBackup() *BackupStatus {
 func (x *GetClusterStatusResponse) GetDisks() map[string]*DiskBudget {
 	if x != nil {
 		return x.Disks
+	}
+	return nil
+}
+
+func (x *GetClusterStatusResponse) GetProblems() *Problems {
+	if x != nil {
+		return x.Problems
 	}
 	return nil
 }
@@ -3527,7 +3545,7 @@ var File_wasmatrix_v1_control_plane_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\n" +
-	" wasmatrix/v1/control_plane.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x19wasmatrix/v1/backup.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ewasmatrix/v1/certificate.proto\x1a\x1bwasmatrix/v1/datacopy.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xa2\x01\n" +
+	" wasmatrix/v1/control_plane.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x18wasmatrix/v1/alert.proto\x1a\x19wasmatrix/v1/backup.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ewasmatrix/v1/certificate.proto\x1a\x1bwasmatrix/v1/datacopy.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xa2\x01\n" +
 	"\x04Copy\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12@\n" +
 	"\x0eleaderless_for\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\rleaderlessFor\x12;\n" +
@@ -3671,8 +3689,9 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\anode_id\x18\x04 \x01(\tR\x06nodeId\"j\n" +
 	"\x13WatchEventsResponse\x12+\n" +
 	"\x06events\x18\x01 \x03(\v2\x13.wasmatrix.v1.EventR\x06events\x12&\n" +
-	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"\x19\n" +
-	"\x17GetClusterStatusRequest\"\x8a\a\n" +
+	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"/\n" +
+	"\x17GetClusterStatusRequest\x12\x14\n" +
+	"\x05check\x18\x01 \x01(\bR\x05check\"\xbe\a\n" +
 	"\x18GetClusterStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -3694,7 +3713,8 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x04copy\x18\r \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\x120\n" +
 	"\x06copies\x18\x0e \x03(\v2\x18.wasmatrix.v1.DataCopiesR\x06copies\x122\n" +
 	"\x06backup\x18\x0f \x01(\v2\x1a.wasmatrix.v1.BackupStatusR\x06backup\x12G\n" +
-	"\x05disks\x18\x10 \x03(\v21.wasmatrix.v1.GetClusterStatusResponse.DisksEntryR\x05disks\x1a:\n" +
+	"\x05disks\x18\x10 \x03(\v21.wasmatrix.v1.GetClusterStatusResponse.DisksEntryR\x05disks\x122\n" +
+	"\bproblems\x18\x11 \x01(\v2\x16.wasmatrix.v1.ProblemsR\bproblems\x1a:\n" +
 	"\fMembersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a<\n" +
@@ -3960,12 +3980,13 @@ var file_wasmatrix_v1_control_plane_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil),    // 72: google.protobuf.Timestamp
 	(*DataCopies)(nil),               // 73: wasmatrix.v1.DataCopies
 	(*BackupStatus)(nil),             // 74: wasmatrix.v1.BackupStatus
-	(*NodeLimits)(nil),               // 75: wasmatrix.v1.NodeLimits
-	(*NodeVitals)(nil),               // 76: wasmatrix.v1.NodeVitals
-	(*HTTPRoute)(nil),                // 77: wasmatrix.v1.HTTPRoute
-	(*FailedRequest)(nil),            // 78: wasmatrix.v1.FailedRequest
-	(*HostCertificate)(nil),          // 79: wasmatrix.v1.HostCertificate
-	(*DiskBudget)(nil),               // 80: wasmatrix.v1.DiskBudget
+	(*Problems)(nil),                 // 75: wasmatrix.v1.Problems
+	(*NodeLimits)(nil),               // 76: wasmatrix.v1.NodeLimits
+	(*NodeVitals)(nil),               // 77: wasmatrix.v1.NodeVitals
+	(*HTTPRoute)(nil),                // 78: wasmatrix.v1.HTTPRoute
+	(*FailedRequest)(nil),            // 79: wasmatrix.v1.FailedRequest
+	(*HostCertificate)(nil),          // 80: wasmatrix.v1.HostCertificate
+	(*DiskBudget)(nil),               // 81: wasmatrix.v1.DiskBudget
 }
 var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
 	59,  // 0: wasmatrix.v1.Copy.leaderless_for:type_name -> google.protobuf.Duration
@@ -4012,87 +4033,88 @@ var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
 	73,  // 41: wasmatrix.v1.GetClusterStatusResponse.copies:type_name -> wasmatrix.v1.DataCopies
 	74,  // 42: wasmatrix.v1.GetClusterStatusResponse.backup:type_name -> wasmatrix.v1.BackupStatus
 	55,  // 43: wasmatrix.v1.GetClusterStatusResponse.disks:type_name -> wasmatrix.v1.GetClusterStatusResponse.DisksEntry
-	32,  // 44: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
-	56,  // 45: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
-	75,  // 46: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
-	76,  // 47: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
-	77,  // 48: wasmatrix.v1.GetHistoryRequest.routes:type_name -> wasmatrix.v1.HTTPRoute
-	35,  // 49: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
-	59,  // 50: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
-	59,  // 51: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
-	72,  // 52: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
-	72,  // 53: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
-	59,  // 54: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
-	57,  // 55: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
-	36,  // 56: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
-	36,  // 57: wasmatrix.v1.HistorySample.requests:type_name -> wasmatrix.v1.CallRates
-	59,  // 58: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
-	59,  // 59: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
-	59,  // 60: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
-	59,  // 61: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
-	59,  // 62: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
-	61,  // 63: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
-	71,  // 64: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
-	67,  // 65: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
-	72,  // 66: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
-	42,  // 67: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
-	58,  // 68: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
-	46,  // 69: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
-	72,  // 70: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	72,  // 71: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
-	49,  // 72: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
-	1,   // 73: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
-	77,  // 74: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
-	36,  // 75: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
-	78,  // 76: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
-	79,  // 77: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
-	80,  // 78: wasmatrix.v1.GetClusterStatusResponse.DisksEntry.value:type_name -> wasmatrix.v1.DiskBudget
-	59,  // 79: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
-	3,   // 80: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
-	8,   // 81: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
-	6,   // 82: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
-	10,  // 83: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
-	12,  // 84: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
-	14,  // 85: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
-	16,  // 86: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
-	18,  // 87: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
-	20,  // 88: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
-	22,  // 89: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
-	24,  // 90: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
-	26,  // 91: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
-	28,  // 92: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
-	30,  // 93: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
-	47,  // 94: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
-	33,  // 95: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
-	37,  // 96: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
-	39,  // 97: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
-	41,  // 98: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
-	44,  // 99: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
-	4,   // 100: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
-	9,   // 101: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
-	7,   // 102: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
-	11,  // 103: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
-	13,  // 104: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
-	15,  // 105: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
-	17,  // 106: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
-	19,  // 107: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
-	21,  // 108: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
-	23,  // 109: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
-	25,  // 110: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
-	27,  // 111: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
-	29,  // 112: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
-	31,  // 113: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
-	48,  // 114: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
-	34,  // 115: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
-	38,  // 116: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
-	40,  // 117: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
-	42,  // 118: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
-	45,  // 119: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
-	100, // [100:120] is the sub-list for method output_type
-	80,  // [80:100] is the sub-list for method input_type
-	80,  // [80:80] is the sub-list for extension type_name
-	80,  // [80:80] is the sub-list for extension extendee
-	0,   // [0:80] is the sub-list for field type_name
+	75,  // 44: wasmatrix.v1.GetClusterStatusResponse.problems:type_name -> wasmatrix.v1.Problems
+	32,  // 45: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
+	56,  // 46: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
+	76,  // 47: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
+	77,  // 48: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
+	78,  // 49: wasmatrix.v1.GetHistoryRequest.routes:type_name -> wasmatrix.v1.HTTPRoute
+	35,  // 50: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
+	59,  // 51: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
+	59,  // 52: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
+	72,  // 53: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
+	72,  // 54: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
+	59,  // 55: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
+	57,  // 56: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
+	36,  // 57: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
+	36,  // 58: wasmatrix.v1.HistorySample.requests:type_name -> wasmatrix.v1.CallRates
+	59,  // 59: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
+	59,  // 60: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
+	59,  // 61: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
+	59,  // 62: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
+	59,  // 63: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
+	61,  // 64: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
+	71,  // 65: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
+	67,  // 66: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
+	72,  // 67: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
+	42,  // 68: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
+	58,  // 69: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
+	46,  // 70: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
+	72,  // 71: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	72,  // 72: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
+	49,  // 73: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
+	1,   // 74: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
+	78,  // 75: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
+	36,  // 76: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
+	79,  // 77: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
+	80,  // 78: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
+	81,  // 79: wasmatrix.v1.GetClusterStatusResponse.DisksEntry.value:type_name -> wasmatrix.v1.DiskBudget
+	59,  // 80: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
+	3,   // 81: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
+	8,   // 82: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
+	6,   // 83: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
+	10,  // 84: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
+	12,  // 85: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
+	14,  // 86: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
+	16,  // 87: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
+	18,  // 88: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
+	20,  // 89: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
+	22,  // 90: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
+	24,  // 91: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
+	26,  // 92: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
+	28,  // 93: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
+	30,  // 94: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
+	47,  // 95: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
+	33,  // 96: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
+	37,  // 97: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
+	39,  // 98: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
+	41,  // 99: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
+	44,  // 100: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
+	4,   // 101: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
+	9,   // 102: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
+	7,   // 103: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
+	11,  // 104: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
+	13,  // 105: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
+	15,  // 106: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
+	17,  // 107: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
+	19,  // 108: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
+	21,  // 109: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
+	23,  // 110: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
+	25,  // 111: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
+	27,  // 112: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
+	29,  // 113: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
+	31,  // 114: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
+	48,  // 115: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
+	34,  // 116: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
+	38,  // 117: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
+	40,  // 118: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
+	42,  // 119: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
+	45,  // 120: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
+	101, // [101:121] is the sub-list for method output_type
+	81,  // [81:101] is the sub-list for method input_type
+	81,  // [81:81] is the sub-list for extension type_name
+	81,  // [81:81] is the sub-list for extension extendee
+	0,   // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_control_plane_proto_init() }
@@ -4101,6 +4123,7 @@ func file_wasmatrix_v1_control_plane_proto_init() {
 		return
 	}
 	file_wasmatrix_v1_access_proto_init()
+	file_wasmatrix_v1_alert_proto_init()
 	file_wasmatrix_v1_backup_proto_init()
 	file_wasmatrix_v1_certificate_proto_init()
 	file_wasmatrix_v1_datacopy_proto_init()

@@ -375,7 +375,9 @@ type UseDatabaseRequest struct {
 	// Ends the statements of the previous request, if they still run. It gets no response of its own.
 	Interrupt bool `protobuf:"varint,4,opt,name=interrupt,proto3" json:"interrupt,omitempty"`
 	// The values for the parameters of each statement, encoded like rows.
-	Arguments     []byte `protobuf:"bytes,5,opt,name=arguments,proto3" json:"arguments,omitempty"`
+	Arguments []byte `protobuf:"bytes,5,opt,name=arguments,proto3" json:"arguments,omitempty"`
+	// Refuse statements that would change anything. An earlier version ignores it.
+	ReadOnly      bool `protobuf:"varint,6,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -443,6 +445,13 @@ func (x *UseDatabaseRequest) GetArguments() []byte {
 		return x.Arguments
 	}
 	return nil
+}
+
+func (x *UseDatabaseRequest) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
 }
 
 type UseDatabaseResponse struct {
@@ -2203,6 +2212,157 @@ func (x *Bucket) GetName() string {
 	return ""
 }
 
+// KeyBucket describes a bucket of replicated keys.
+type KeyBucket struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	ProviderId string                 `protobuf:"bytes,1,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Name       string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// How much counts against its quota, and that quota; 0 if it is unknown.
+	UsedBytes     int64 `protobuf:"varint,3,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
+	QuotaBytes    int64 `protobuf:"varint,4,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyBucket) Reset() {
+	*x = KeyBucket{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyBucket) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyBucket) ProtoMessage() {}
+
+func (x *KeyBucket) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyBucket.ProtoReflect.Descriptor instead.
+func (*KeyBucket) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *KeyBucket) GetProviderId() string {
+	if x != nil {
+		return x.ProviderId
+	}
+	return ""
+}
+
+func (x *KeyBucket) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *KeyBucket) GetUsedBytes() int64 {
+	if x != nil {
+		return x.UsedBytes
+	}
+	return 0
+}
+
+func (x *KeyBucket) GetQuotaBytes() int64 {
+	if x != nil {
+		return x.QuotaBytes
+	}
+	return 0
+}
+
+type ListKeyBucketsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListKeyBucketsRequest) Reset() {
+	*x = ListKeyBucketsRequest{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListKeyBucketsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListKeyBucketsRequest) ProtoMessage() {}
+
+func (x *ListKeyBucketsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListKeyBucketsRequest.ProtoReflect.Descriptor instead.
+func (*ListKeyBucketsRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{31}
+}
+
+type ListKeyBucketsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Sorted by provider and name.
+	Buckets       []*KeyBucket `protobuf:"bytes,1,rep,name=buckets,proto3" json:"buckets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListKeyBucketsResponse) Reset() {
+	*x = ListKeyBucketsResponse{}
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListKeyBucketsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListKeyBucketsResponse) ProtoMessage() {}
+
+func (x *ListKeyBucketsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListKeyBucketsResponse.ProtoReflect.Descriptor instead.
+func (*ListKeyBucketsResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *ListKeyBucketsResponse) GetBuckets() []*KeyBucket {
+	if x != nil {
+		return x.Buckets
+	}
+	return nil
+}
+
 // KeyRange has all keys of a bucket between two names, in byte order.
 type KeyRange struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -2218,7 +2378,7 @@ type KeyRange struct {
 
 func (x *KeyRange) Reset() {
 	*x = KeyRange{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2230,7 +2390,7 @@ func (x *KeyRange) String() string {
 func (*KeyRange) ProtoMessage() {}
 
 func (x *KeyRange) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2243,7 +2403,7 @@ func (x *KeyRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRange.ProtoReflect.Descriptor instead.
 func (*KeyRange) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{30}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KeyRange) GetBucket() *Bucket {
@@ -2287,7 +2447,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2299,7 +2459,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2312,7 +2472,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{31}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StoredKey) GetKey() string {
@@ -2346,7 +2506,7 @@ type ExportKeysRequest struct {
 
 func (x *ExportKeysRequest) Reset() {
 	*x = ExportKeysRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2358,7 +2518,7 @@ func (x *ExportKeysRequest) String() string {
 func (*ExportKeysRequest) ProtoMessage() {}
 
 func (x *ExportKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[32]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2371,7 +2531,7 @@ func (x *ExportKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeysRequest.ProtoReflect.Descriptor instead.
 func (*ExportKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{32}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExportKeysRequest) GetAt() *timestamppb.Timestamp {
@@ -2391,7 +2551,7 @@ type ExportKeysResponse struct {
 
 func (x *ExportKeysResponse) Reset() {
 	*x = ExportKeysResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2403,7 +2563,7 @@ func (x *ExportKeysResponse) String() string {
 func (*ExportKeysResponse) ProtoMessage() {}
 
 func (x *ExportKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[33]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2416,7 +2576,7 @@ func (x *ExportKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeysResponse.ProtoReflect.Descriptor instead.
 func (*ExportKeysResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{33}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ExportKeysResponse) GetRange() *KeyRange {
@@ -2435,7 +2595,7 @@ type DumpBlobRequest struct {
 
 func (x *DumpBlobRequest) Reset() {
 	*x = DumpBlobRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2447,7 +2607,7 @@ func (x *DumpBlobRequest) String() string {
 func (*DumpBlobRequest) ProtoMessage() {}
 
 func (x *DumpBlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[34]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2460,7 +2620,7 @@ func (x *DumpBlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DumpBlobRequest.ProtoReflect.Descriptor instead.
 func (*DumpBlobRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{34}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DumpBlobRequest) GetBlob() *BlobInfo {
@@ -2479,7 +2639,7 @@ type DumpBlobResponse struct {
 
 func (x *DumpBlobResponse) Reset() {
 	*x = DumpBlobResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2651,7 @@ func (x *DumpBlobResponse) String() string {
 func (*DumpBlobResponse) ProtoMessage() {}
 
 func (x *DumpBlobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[35]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2664,7 @@ func (x *DumpBlobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DumpBlobResponse.ProtoReflect.Descriptor instead.
 func (*DumpBlobResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{35}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DumpBlobResponse) GetData() []byte {
@@ -2525,7 +2685,7 @@ type CheckBucketsRequest struct {
 
 func (x *CheckBucketsRequest) Reset() {
 	*x = CheckBucketsRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2537,7 +2697,7 @@ func (x *CheckBucketsRequest) String() string {
 func (*CheckBucketsRequest) ProtoMessage() {}
 
 func (x *CheckBucketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[36]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2550,7 +2710,7 @@ func (x *CheckBucketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBucketsRequest.ProtoReflect.Descriptor instead.
 func (*CheckBucketsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{36}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CheckBucketsRequest) GetBuckets() []*Bucket {
@@ -2576,7 +2736,7 @@ type CheckBucketsResponse struct {
 
 func (x *CheckBucketsResponse) Reset() {
 	*x = CheckBucketsResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2588,7 +2748,7 @@ func (x *CheckBucketsResponse) String() string {
 func (*CheckBucketsResponse) ProtoMessage() {}
 
 func (x *CheckBucketsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[37]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2601,7 +2761,7 @@ func (x *CheckBucketsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBucketsResponse.ProtoReflect.Descriptor instead.
 func (*CheckBucketsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{37}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CheckBucketsResponse) GetInUse() []*Bucket {
@@ -2623,7 +2783,7 @@ type RestoreKeysRequest struct {
 
 func (x *RestoreKeysRequest) Reset() {
 	*x = RestoreKeysRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2635,7 +2795,7 @@ func (x *RestoreKeysRequest) String() string {
 func (*RestoreKeysRequest) ProtoMessage() {}
 
 func (x *RestoreKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[38]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2648,7 +2808,7 @@ func (x *RestoreKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeysRequest.ProtoReflect.Descriptor instead.
 func (*RestoreKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{38}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RestoreKeysRequest) GetRange() *KeyRange {
@@ -2682,7 +2842,7 @@ type RestoreKeysResponse struct {
 
 func (x *RestoreKeysResponse) Reset() {
 	*x = RestoreKeysResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2694,7 +2854,7 @@ func (x *RestoreKeysResponse) String() string {
 func (*RestoreKeysResponse) ProtoMessage() {}
 
 func (x *RestoreKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[39]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2707,7 +2867,7 @@ func (x *RestoreKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeysResponse.ProtoReflect.Descriptor instead.
 func (*RestoreKeysResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{39}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RestoreKeysResponse) GetExpired() uint32 {
@@ -2726,7 +2886,7 @@ type OpenDatabasesRequest struct {
 
 func (x *OpenDatabasesRequest) Reset() {
 	*x = OpenDatabasesRequest{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2898,7 @@ func (x *OpenDatabasesRequest) String() string {
 func (*OpenDatabasesRequest) ProtoMessage() {}
 
 func (x *OpenDatabasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[40]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +2911,7 @@ func (x *OpenDatabasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabasesRequest.ProtoReflect.Descriptor instead.
 func (*OpenDatabasesRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{40}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *OpenDatabasesRequest) GetProviderId() string {
@@ -2773,7 +2933,7 @@ type OpenDatabasesResponse struct {
 
 func (x *OpenDatabasesResponse) Reset() {
 	*x = OpenDatabasesResponse{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2785,7 +2945,7 @@ func (x *OpenDatabasesResponse) String() string {
 func (*OpenDatabasesResponse) ProtoMessage() {}
 
 func (x *OpenDatabasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[41]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2798,7 +2958,7 @@ func (x *OpenDatabasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDatabasesResponse.ProtoReflect.Descriptor instead.
 func (*OpenDatabasesResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{41}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *OpenDatabasesResponse) GetReplicated() bool {
@@ -2837,7 +2997,7 @@ type SnapshotPart struct {
 
 func (x *SnapshotPart) Reset() {
 	*x = SnapshotPart{}
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2849,7 +3009,7 @@ func (x *SnapshotPart) String() string {
 func (*SnapshotPart) ProtoMessage() {}
 
 func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_data_proto_msgTypes[42]
+	mi := &file_wasmatrix_v1_data_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2862,7 +3022,7 @@ func (x *SnapshotPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPart.ProtoReflect.Descriptor instead.
 func (*SnapshotPart) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{42}
+	return file_wasmatrix_v1_data_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SnapshotPart) GetPart() isSnapshotPart_Part {
@@ -3046,7 +3206,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x15ListDatabasesResponse\x124\n" +
 	"\tdatabases\x18\x01 \x03(\v2\x16.wasmatrix.v1.DatabaseR\tdatabases\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x12,\n" +
-	"\x03now\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"\xb7\x01\n" +
+	"\x03now\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"\xd4\x01\n" +
 	"\x12UseDatabaseRequest\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x1a\n" +
@@ -3055,7 +3215,8 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"statements\x18\x03 \x03(\tB\x03\x80\x01\x01R\n" +
 	"statements\x12\x1c\n" +
 	"\tinterrupt\x18\x04 \x01(\bR\tinterrupt\x12!\n" +
-	"\targuments\x18\x05 \x01(\fB\x03\x80\x01\x01R\targuments\"\xfc\x01\n" +
+	"\targuments\x18\x05 \x01(\fB\x03\x80\x01\x01R\targuments\x12\x1b\n" +
+	"\tread_only\x18\x06 \x01(\bR\breadOnly\"\xfc\x01\n" +
 	"\x13UseDatabaseResponse\x12\x18\n" +
 	"\adialect\x18\x01 \x01(\tR\adialect\x12\x1e\n" +
 	"\n" +
@@ -3204,7 +3365,18 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x06Bucket\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"\x8f\x01\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"\x80\x01\n" +
+	"\tKeyBucket\x12\x1f\n" +
+	"\vprovider_id\x18\x01 \x01(\tR\n" +
+	"providerId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"used_bytes\x18\x03 \x01(\x03R\tusedBytes\x12\x1f\n" +
+	"\vquota_bytes\x18\x04 \x01(\x03R\n" +
+	"quotaBytes\"\x17\n" +
+	"\x15ListKeyBucketsRequest\"K\n" +
+	"\x16ListKeyBucketsResponse\x121\n" +
+	"\abuckets\x18\x01 \x03(\v2\x17.wasmatrix.v1.KeyBucketR\abuckets\"\x8f\x01\n" +
 	"\bKeyRange\x12,\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x14.wasmatrix.v1.BucketR\x06bucket\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12+\n" +
@@ -3253,7 +3425,7 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x06module\x18\a \x01(\v2\x14.wasmatrix.v1.ModuleH\x00R\x06module\x124\n" +
 	"\bomission\x18\b \x01(\v2\x16.wasmatrix.v1.OmissionH\x00R\bomission\x12-\n" +
 	"\x04blob\x18\t \x01(\v2\x17.wasmatrix.v1.SavedBlobH\x00R\x04blobB\x06\n" +
-	"\x04part2\xf8\x0e\n" +
+	"\x04part2\xdc\x0f\n" +
 	"\vDataService\x12`\n" +
 	"\rListDatabases\x12\".wasmatrix.v1.ListDatabasesRequest\x1a#.wasmatrix.v1.ListDatabasesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
 	"\vUseDatabase\x12 .wasmatrix.v1.UseDatabaseRequest\x1a!.wasmatrix.v1.UseDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03(\x010\x01\x12b\n" +
@@ -3277,7 +3449,8 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\rOpenDatabases\x12\".wasmatrix.v1.OpenDatabasesRequest\x1a#.wasmatrix.v1.OpenDatabasesResponse\"\t\xa2\xbb\x18\x01\x06\xa8\xbb\x18\x01\x12h\n" +
 	"\x10CompareDatabases\x12%.wasmatrix.v1.CompareDatabasesRequest\x1a&.wasmatrix.v1.CompareDatabasesResponse\"\x05\xa2\xbb\x18\x01\x03\x12b\n" +
 	"\x0eRestoreBuckets\x12#.wasmatrix.v1.RestoreBucketsRequest\x1a$.wasmatrix.v1.RestoreBucketsResponse\"\x05\xa2\xbb\x18\x01\x03\x12R\n" +
-	"\bDumpBlob\x12\x1d.wasmatrix.v1.DumpBlobRequest\x1a\x1e.wasmatrix.v1.DumpBlobResponse\"\x05\xa2\xbb\x18\x01\x040\x01B\xad\x01\n" +
+	"\bDumpBlob\x12\x1d.wasmatrix.v1.DumpBlobRequest\x1a\x1e.wasmatrix.v1.DumpBlobResponse\"\x05\xa2\xbb\x18\x01\x040\x01\x12b\n" +
+	"\x0eListKeyBuckets\x12#.wasmatrix.v1.ListKeyBucketsRequest\x1a$.wasmatrix.v1.ListKeyBucketsResponse\"\x05\xa2\xbb\x18\x01\x03B\xad\x01\n" +
 	"\x10com.wasmatrix.v1B\tDataProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -3292,7 +3465,7 @@ func file_wasmatrix_v1_data_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_data_proto_rawDescData
 }
 
-var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_wasmatrix_v1_data_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_wasmatrix_v1_data_proto_goTypes = []any{
 	(*Database)(nil),                 // 0: wasmatrix.v1.Database
 	(*SlowStatement)(nil),            // 1: wasmatrix.v1.SlowStatement
@@ -3324,122 +3497,128 @@ var file_wasmatrix_v1_data_proto_goTypes = []any{
 	(*DeleteDatabaseRequest)(nil),    // 27: wasmatrix.v1.DeleteDatabaseRequest
 	(*DeleteDatabaseResponse)(nil),   // 28: wasmatrix.v1.DeleteDatabaseResponse
 	(*Bucket)(nil),                   // 29: wasmatrix.v1.Bucket
-	(*KeyRange)(nil),                 // 30: wasmatrix.v1.KeyRange
-	(*StoredKey)(nil),                // 31: wasmatrix.v1.StoredKey
-	(*ExportKeysRequest)(nil),        // 32: wasmatrix.v1.ExportKeysRequest
-	(*ExportKeysResponse)(nil),       // 33: wasmatrix.v1.ExportKeysResponse
-	(*DumpBlobRequest)(nil),          // 34: wasmatrix.v1.DumpBlobRequest
-	(*DumpBlobResponse)(nil),         // 35: wasmatrix.v1.DumpBlobResponse
-	(*CheckBucketsRequest)(nil),      // 36: wasmatrix.v1.CheckBucketsRequest
-	(*CheckBucketsResponse)(nil),     // 37: wasmatrix.v1.CheckBucketsResponse
-	(*RestoreKeysRequest)(nil),       // 38: wasmatrix.v1.RestoreKeysRequest
-	(*RestoreKeysResponse)(nil),      // 39: wasmatrix.v1.RestoreKeysResponse
-	(*OpenDatabasesRequest)(nil),     // 40: wasmatrix.v1.OpenDatabasesRequest
-	(*OpenDatabasesResponse)(nil),    // 41: wasmatrix.v1.OpenDatabasesResponse
-	(*SnapshotPart)(nil),             // 42: wasmatrix.v1.SnapshotPart
-	(*timestamppb.Timestamp)(nil),    // 43: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 44: google.protobuf.Duration
-	(*BlobInfo)(nil),                 // 45: wasmatrix.v1.BlobInfo
-	(*Snapshot)(nil),                 // 46: wasmatrix.v1.Snapshot
-	(*SavedApp)(nil),                 // 47: wasmatrix.v1.SavedApp
-	(*Module)(nil),                   // 48: wasmatrix.v1.Module
-	(*Omission)(nil),                 // 49: wasmatrix.v1.Omission
-	(*SavedBlob)(nil),                // 50: wasmatrix.v1.SavedBlob
-	(*ListQueuesRequest)(nil),        // 51: wasmatrix.v1.ListQueuesRequest
-	(*ListJobsRequest)(nil),          // 52: wasmatrix.v1.ListJobsRequest
-	(*SendJobRequest)(nil),           // 53: wasmatrix.v1.SendJobRequest
-	(*ChangeJobsRequest)(nil),        // 54: wasmatrix.v1.ChangeJobsRequest
-	(*ListQueuesResponse)(nil),       // 55: wasmatrix.v1.ListQueuesResponse
-	(*ListJobsResponse)(nil),         // 56: wasmatrix.v1.ListJobsResponse
-	(*SendJobResponse)(nil),          // 57: wasmatrix.v1.SendJobResponse
-	(*ChangeJobsResponse)(nil),       // 58: wasmatrix.v1.ChangeJobsResponse
+	(*KeyBucket)(nil),                // 30: wasmatrix.v1.KeyBucket
+	(*ListKeyBucketsRequest)(nil),    // 31: wasmatrix.v1.ListKeyBucketsRequest
+	(*ListKeyBucketsResponse)(nil),   // 32: wasmatrix.v1.ListKeyBucketsResponse
+	(*KeyRange)(nil),                 // 33: wasmatrix.v1.KeyRange
+	(*StoredKey)(nil),                // 34: wasmatrix.v1.StoredKey
+	(*ExportKeysRequest)(nil),        // 35: wasmatrix.v1.ExportKeysRequest
+	(*ExportKeysResponse)(nil),       // 36: wasmatrix.v1.ExportKeysResponse
+	(*DumpBlobRequest)(nil),          // 37: wasmatrix.v1.DumpBlobRequest
+	(*DumpBlobResponse)(nil),         // 38: wasmatrix.v1.DumpBlobResponse
+	(*CheckBucketsRequest)(nil),      // 39: wasmatrix.v1.CheckBucketsRequest
+	(*CheckBucketsResponse)(nil),     // 40: wasmatrix.v1.CheckBucketsResponse
+	(*RestoreKeysRequest)(nil),       // 41: wasmatrix.v1.RestoreKeysRequest
+	(*RestoreKeysResponse)(nil),      // 42: wasmatrix.v1.RestoreKeysResponse
+	(*OpenDatabasesRequest)(nil),     // 43: wasmatrix.v1.OpenDatabasesRequest
+	(*OpenDatabasesResponse)(nil),    // 44: wasmatrix.v1.OpenDatabasesResponse
+	(*SnapshotPart)(nil),             // 45: wasmatrix.v1.SnapshotPart
+	(*timestamppb.Timestamp)(nil),    // 46: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),      // 47: google.protobuf.Duration
+	(*BlobInfo)(nil),                 // 48: wasmatrix.v1.BlobInfo
+	(*Snapshot)(nil),                 // 49: wasmatrix.v1.Snapshot
+	(*SavedApp)(nil),                 // 50: wasmatrix.v1.SavedApp
+	(*Module)(nil),                   // 51: wasmatrix.v1.Module
+	(*Omission)(nil),                 // 52: wasmatrix.v1.Omission
+	(*SavedBlob)(nil),                // 53: wasmatrix.v1.SavedBlob
+	(*ListQueuesRequest)(nil),        // 54: wasmatrix.v1.ListQueuesRequest
+	(*ListJobsRequest)(nil),          // 55: wasmatrix.v1.ListJobsRequest
+	(*SendJobRequest)(nil),           // 56: wasmatrix.v1.SendJobRequest
+	(*ChangeJobsRequest)(nil),        // 57: wasmatrix.v1.ChangeJobsRequest
+	(*ListQueuesResponse)(nil),       // 58: wasmatrix.v1.ListQueuesResponse
+	(*ListJobsResponse)(nil),         // 59: wasmatrix.v1.ListJobsResponse
+	(*SendJobResponse)(nil),          // 60: wasmatrix.v1.SendJobResponse
+	(*ChangeJobsResponse)(nil),       // 61: wasmatrix.v1.ChangeJobsResponse
 }
 var file_wasmatrix_v1_data_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.Database.slow_statements:type_name -> wasmatrix.v1.SlowStatement
-	43, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
-	43, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
-	44, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
-	43, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
+	46, // 1: wasmatrix.v1.Database.history_since:type_name -> google.protobuf.Timestamp
+	46, // 2: wasmatrix.v1.Database.deleted_at:type_name -> google.protobuf.Timestamp
+	47, // 3: wasmatrix.v1.SlowStatement.took:type_name -> google.protobuf.Duration
+	46, // 4: wasmatrix.v1.SlowStatement.at:type_name -> google.protobuf.Timestamp
 	0,  // 5: wasmatrix.v1.ListDatabasesResponse.databases:type_name -> wasmatrix.v1.Database
-	43, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	46, // 6: wasmatrix.v1.ListDatabasesResponse.now:type_name -> google.protobuf.Timestamp
 	6,  // 7: wasmatrix.v1.PlanMigrationsRequest.migrations:type_name -> wasmatrix.v1.Migration
-	43, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
+	46, // 8: wasmatrix.v1.PlanMigrationsResponse.deploy_began:type_name -> google.protobuf.Timestamp
 	6,  // 9: wasmatrix.v1.ApplyMigrationRequest.migration:type_name -> wasmatrix.v1.Migration
 	7,  // 10: wasmatrix.v1.ApplyMigrationRequest.statements:type_name -> wasmatrix.v1.MigrationStatement
-	43, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
-	43, // 12: wasmatrix.v1.DumpDatabaseRequest.at:type_name -> google.protobuf.Timestamp
-	43, // 13: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	43, // 14: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
-	43, // 15: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	43, // 16: wasmatrix.v1.CompareDatabasesRequest.at:type_name -> google.protobuf.Timestamp
+	46, // 11: wasmatrix.v1.ApplyMigrationRequest.deploy_began:type_name -> google.protobuf.Timestamp
+	46, // 12: wasmatrix.v1.DumpDatabaseRequest.at:type_name -> google.protobuf.Timestamp
+	46, // 13: wasmatrix.v1.LoadDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	46, // 14: wasmatrix.v1.RestoreDatabaseRequest.at:type_name -> google.protobuf.Timestamp
+	46, // 15: wasmatrix.v1.RestoreDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	46, // 16: wasmatrix.v1.CompareDatabasesRequest.at:type_name -> google.protobuf.Timestamp
 	22, // 17: wasmatrix.v1.CompareDatabasesResponse.databases:type_name -> wasmatrix.v1.DatabaseComparison
-	43, // 18: wasmatrix.v1.CompareDatabasesResponse.now:type_name -> google.protobuf.Timestamp
+	46, // 18: wasmatrix.v1.CompareDatabasesResponse.now:type_name -> google.protobuf.Timestamp
 	23, // 19: wasmatrix.v1.DatabaseComparison.now:type_name -> wasmatrix.v1.DatabaseSummary
 	23, // 20: wasmatrix.v1.DatabaseComparison.then:type_name -> wasmatrix.v1.DatabaseSummary
-	43, // 21: wasmatrix.v1.RestoreBucketsRequest.at:type_name -> google.protobuf.Timestamp
+	46, // 21: wasmatrix.v1.RestoreBucketsRequest.at:type_name -> google.protobuf.Timestamp
 	26, // 22: wasmatrix.v1.RestoreBucketsResponse.buckets:type_name -> wasmatrix.v1.BucketChange
-	43, // 23: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
-	29, // 24: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
-	31, // 25: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
-	43, // 26: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
-	43, // 27: wasmatrix.v1.ExportKeysRequest.at:type_name -> google.protobuf.Timestamp
-	30, // 28: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
-	45, // 29: wasmatrix.v1.DumpBlobRequest.blob:type_name -> wasmatrix.v1.BlobInfo
-	29, // 30: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
-	29, // 31: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
-	30, // 32: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
-	46, // 33: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
-	30, // 34: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
-	0,  // 35: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
-	47, // 36: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
-	48, // 37: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
-	49, // 38: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
-	50, // 39: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
-	2,  // 40: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
-	4,  // 41: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
-	8,  // 42: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
-	10, // 43: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
-	12, // 44: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
-	14, // 45: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
-	16, // 46: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
-	18, // 47: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
-	27, // 48: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
-	51, // 49: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
-	52, // 50: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
-	53, // 51: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
-	54, // 52: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
-	32, // 53: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
-	36, // 54: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
-	38, // 55: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
-	40, // 56: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
-	20, // 57: wasmatrix.v1.DataService.CompareDatabases:input_type -> wasmatrix.v1.CompareDatabasesRequest
-	24, // 58: wasmatrix.v1.DataService.RestoreBuckets:input_type -> wasmatrix.v1.RestoreBucketsRequest
-	34, // 59: wasmatrix.v1.DataService.DumpBlob:input_type -> wasmatrix.v1.DumpBlobRequest
-	3,  // 60: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
-	5,  // 61: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
-	9,  // 62: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
-	11, // 63: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
-	13, // 64: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
-	15, // 65: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
-	17, // 66: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
-	19, // 67: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
-	28, // 68: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
-	55, // 69: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
-	56, // 70: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
-	57, // 71: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
-	58, // 72: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
-	33, // 73: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
-	37, // 74: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
-	39, // 75: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
-	41, // 76: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
-	21, // 77: wasmatrix.v1.DataService.CompareDatabases:output_type -> wasmatrix.v1.CompareDatabasesResponse
-	25, // 78: wasmatrix.v1.DataService.RestoreBuckets:output_type -> wasmatrix.v1.RestoreBucketsResponse
-	35, // 79: wasmatrix.v1.DataService.DumpBlob:output_type -> wasmatrix.v1.DumpBlobResponse
-	60, // [60:80] is the sub-list for method output_type
-	40, // [40:60] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	46, // 23: wasmatrix.v1.DeleteDatabaseResponse.undo_at:type_name -> google.protobuf.Timestamp
+	30, // 24: wasmatrix.v1.ListKeyBucketsResponse.buckets:type_name -> wasmatrix.v1.KeyBucket
+	29, // 25: wasmatrix.v1.KeyRange.bucket:type_name -> wasmatrix.v1.Bucket
+	34, // 26: wasmatrix.v1.KeyRange.keys:type_name -> wasmatrix.v1.StoredKey
+	46, // 27: wasmatrix.v1.StoredKey.expires_at:type_name -> google.protobuf.Timestamp
+	46, // 28: wasmatrix.v1.ExportKeysRequest.at:type_name -> google.protobuf.Timestamp
+	33, // 29: wasmatrix.v1.ExportKeysResponse.range:type_name -> wasmatrix.v1.KeyRange
+	48, // 30: wasmatrix.v1.DumpBlobRequest.blob:type_name -> wasmatrix.v1.BlobInfo
+	29, // 31: wasmatrix.v1.CheckBucketsRequest.buckets:type_name -> wasmatrix.v1.Bucket
+	29, // 32: wasmatrix.v1.CheckBucketsResponse.in_use:type_name -> wasmatrix.v1.Bucket
+	33, // 33: wasmatrix.v1.RestoreKeysRequest.range:type_name -> wasmatrix.v1.KeyRange
+	49, // 34: wasmatrix.v1.SnapshotPart.metadata:type_name -> wasmatrix.v1.Snapshot
+	33, // 35: wasmatrix.v1.SnapshotPart.keys:type_name -> wasmatrix.v1.KeyRange
+	0,  // 36: wasmatrix.v1.SnapshotPart.database:type_name -> wasmatrix.v1.Database
+	50, // 37: wasmatrix.v1.SnapshotPart.app:type_name -> wasmatrix.v1.SavedApp
+	51, // 38: wasmatrix.v1.SnapshotPart.module:type_name -> wasmatrix.v1.Module
+	52, // 39: wasmatrix.v1.SnapshotPart.omission:type_name -> wasmatrix.v1.Omission
+	53, // 40: wasmatrix.v1.SnapshotPart.blob:type_name -> wasmatrix.v1.SavedBlob
+	2,  // 41: wasmatrix.v1.DataService.ListDatabases:input_type -> wasmatrix.v1.ListDatabasesRequest
+	4,  // 42: wasmatrix.v1.DataService.UseDatabase:input_type -> wasmatrix.v1.UseDatabaseRequest
+	8,  // 43: wasmatrix.v1.DataService.PlanMigrations:input_type -> wasmatrix.v1.PlanMigrationsRequest
+	10, // 44: wasmatrix.v1.DataService.ApplyMigration:input_type -> wasmatrix.v1.ApplyMigrationRequest
+	12, // 45: wasmatrix.v1.DataService.SettleMigrations:input_type -> wasmatrix.v1.SettleMigrationsRequest
+	14, // 46: wasmatrix.v1.DataService.DumpDatabase:input_type -> wasmatrix.v1.DumpDatabaseRequest
+	16, // 47: wasmatrix.v1.DataService.LoadDatabase:input_type -> wasmatrix.v1.LoadDatabaseRequest
+	18, // 48: wasmatrix.v1.DataService.RestoreDatabase:input_type -> wasmatrix.v1.RestoreDatabaseRequest
+	27, // 49: wasmatrix.v1.DataService.DeleteDatabase:input_type -> wasmatrix.v1.DeleteDatabaseRequest
+	54, // 50: wasmatrix.v1.DataService.ListQueues:input_type -> wasmatrix.v1.ListQueuesRequest
+	55, // 51: wasmatrix.v1.DataService.ListJobs:input_type -> wasmatrix.v1.ListJobsRequest
+	56, // 52: wasmatrix.v1.DataService.SendJob:input_type -> wasmatrix.v1.SendJobRequest
+	57, // 53: wasmatrix.v1.DataService.ChangeJobs:input_type -> wasmatrix.v1.ChangeJobsRequest
+	35, // 54: wasmatrix.v1.DataService.ExportKeys:input_type -> wasmatrix.v1.ExportKeysRequest
+	39, // 55: wasmatrix.v1.DataService.CheckBuckets:input_type -> wasmatrix.v1.CheckBucketsRequest
+	41, // 56: wasmatrix.v1.DataService.RestoreKeys:input_type -> wasmatrix.v1.RestoreKeysRequest
+	43, // 57: wasmatrix.v1.DataService.OpenDatabases:input_type -> wasmatrix.v1.OpenDatabasesRequest
+	20, // 58: wasmatrix.v1.DataService.CompareDatabases:input_type -> wasmatrix.v1.CompareDatabasesRequest
+	24, // 59: wasmatrix.v1.DataService.RestoreBuckets:input_type -> wasmatrix.v1.RestoreBucketsRequest
+	37, // 60: wasmatrix.v1.DataService.DumpBlob:input_type -> wasmatrix.v1.DumpBlobRequest
+	31, // 61: wasmatrix.v1.DataService.ListKeyBuckets:input_type -> wasmatrix.v1.ListKeyBucketsRequest
+	3,  // 62: wasmatrix.v1.DataService.ListDatabases:output_type -> wasmatrix.v1.ListDatabasesResponse
+	5,  // 63: wasmatrix.v1.DataService.UseDatabase:output_type -> wasmatrix.v1.UseDatabaseResponse
+	9,  // 64: wasmatrix.v1.DataService.PlanMigrations:output_type -> wasmatrix.v1.PlanMigrationsResponse
+	11, // 65: wasmatrix.v1.DataService.ApplyMigration:output_type -> wasmatrix.v1.ApplyMigrationResponse
+	13, // 66: wasmatrix.v1.DataService.SettleMigrations:output_type -> wasmatrix.v1.SettleMigrationsResponse
+	15, // 67: wasmatrix.v1.DataService.DumpDatabase:output_type -> wasmatrix.v1.DumpDatabaseResponse
+	17, // 68: wasmatrix.v1.DataService.LoadDatabase:output_type -> wasmatrix.v1.LoadDatabaseResponse
+	19, // 69: wasmatrix.v1.DataService.RestoreDatabase:output_type -> wasmatrix.v1.RestoreDatabaseResponse
+	28, // 70: wasmatrix.v1.DataService.DeleteDatabase:output_type -> wasmatrix.v1.DeleteDatabaseResponse
+	58, // 71: wasmatrix.v1.DataService.ListQueues:output_type -> wasmatrix.v1.ListQueuesResponse
+	59, // 72: wasmatrix.v1.DataService.ListJobs:output_type -> wasmatrix.v1.ListJobsResponse
+	60, // 73: wasmatrix.v1.DataService.SendJob:output_type -> wasmatrix.v1.SendJobResponse
+	61, // 74: wasmatrix.v1.DataService.ChangeJobs:output_type -> wasmatrix.v1.ChangeJobsResponse
+	36, // 75: wasmatrix.v1.DataService.ExportKeys:output_type -> wasmatrix.v1.ExportKeysResponse
+	40, // 76: wasmatrix.v1.DataService.CheckBuckets:output_type -> wasmatrix.v1.CheckBucketsResponse
+	42, // 77: wasmatrix.v1.DataService.RestoreKeys:output_type -> wasmatrix.v1.RestoreKeysResponse
+	44, // 78: wasmatrix.v1.DataService.OpenDatabases:output_type -> wasmatrix.v1.OpenDatabasesResponse
+	21, // 79: wasmatrix.v1.DataService.CompareDatabases:output_type -> wasmatrix.v1.CompareDatabasesResponse
+	25, // 80: wasmatrix.v1.DataService.RestoreBuckets:output_type -> wasmatrix.v1.RestoreBucketsResponse
+	38, // 81: wasmatrix.v1.DataService.DumpBlob:output_type -> wasmatrix.v1.DumpBlobResponse
+	32, // 82: wasmatrix.v1.DataService.ListKeyBuckets:output_type -> wasmatrix.v1.ListKeyBucketsResponse
+	62, // [62:83] is the sub-list for method output_type
+	41, // [41:62] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_data_proto_init() }
@@ -3452,7 +3631,7 @@ func file_wasmatrix_v1_data_proto_init() {
 	file_wasmatrix_v1_module_proto_init()
 	file_wasmatrix_v1_operator_proto_init()
 	file_wasmatrix_v1_queue_proto_init()
-	file_wasmatrix_v1_data_proto_msgTypes[42].OneofWrappers = []any{
+	file_wasmatrix_v1_data_proto_msgTypes[45].OneofWrappers = []any{
 		(*SnapshotPart_Metadata)(nil),
 		(*SnapshotPart_Keys)(nil),
 		(*SnapshotPart_Database)(nil),
@@ -3469,7 +3648,7 @@ func file_wasmatrix_v1_data_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_data_proto_rawDesc), len(file_wasmatrix_v1_data_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   43,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -39,6 +39,7 @@ const (
 	DataService_CompareDatabases_FullMethodName = "/wasmatrix.v1.DataService/CompareDatabases"
 	DataService_RestoreBuckets_FullMethodName   = "/wasmatrix.v1.DataService/RestoreBuckets"
 	DataService_DumpBlob_FullMethodName         = "/wasmatrix.v1.DataService/DumpBlob"
+	DataService_ListKeyBuckets_FullMethodName   = "/wasmatrix.v1.DataService/ListKeyBuckets"
 )
 
 // DataServiceClient is the client API for DataService service.
@@ -93,6 +94,8 @@ type DataServiceClient interface {
 	RestoreBuckets(ctx context.Context, in *RestoreBucketsRequest, opts ...grpc.CallOption) (*RestoreBucketsResponse, error)
 	// DumpBlob returns the content of a blob that ExportKeys has named, while the voters keep it.
 	DumpBlob(ctx context.Context, in *DumpBlobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DumpBlobResponse], error)
+	// ListKeyBuckets returns the buckets of replicated keys.
+	ListKeyBuckets(ctx context.Context, in *ListKeyBucketsRequest, opts ...grpc.CallOption) (*ListKeyBucketsResponse, error)
 }
 
 type dataServiceClient struct {
@@ -336,6 +339,16 @@ func (c *dataServiceClient) DumpBlob(ctx context.Context, in *DumpBlobRequest, o
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type DataService_DumpBlobClient = grpc.ServerStreamingClient[DumpBlobResponse]
 
+func (c *dataServiceClient) ListKeyBuckets(ctx context.Context, in *ListKeyBucketsRequest, opts ...grpc.CallOption) (*ListKeyBucketsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListKeyBucketsResponse)
+	err := c.cc.Invoke(ctx, DataService_ListKeyBuckets_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // DataServiceServer is the server API for DataService service.
 // All implementations must embed UnimplementedDataServiceServer
 // for forward compatibility.
@@ -388,6 +401,8 @@ type DataServiceServer interface {
 	RestoreBuckets(context.Context, *RestoreBucketsRequest) (*RestoreBucketsResponse, error)
 	// DumpBlob returns the content of a blob that ExportKeys has named, while the voters keep it.
 	DumpBlob(*DumpBlobRequest, grpc.ServerStreamingServer[DumpBlobResponse]) error
+	// ListKeyBuckets returns the buckets of replicated keys.
+	ListKeyBuckets(context.Context, *ListKeyBucketsRequest) (*ListKeyBucketsResponse, error)
 	mustEmbedUnimplementedDataServiceServer()
 }
 
@@ -457,6 +472,9 @@ func (UnimplementedDataServiceServer) RestoreBuckets(context.Context, *RestoreBu
 }
 func (UnimplementedDataServiceServer) DumpBlob(*DumpBlobRequest, grpc.ServerStreamingServer[DumpBlobResponse]) error {
 	return status.Error(codes.Unimplemented, "method DumpBlob not implemented")
+}
+func (UnimplementedDataServiceServer) ListKeyBuckets(context.Context, *ListKeyBucketsRequest) (*ListKeyBucketsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListKeyBuckets not implemented")
 }
 func (UnimplementedDataServiceServer) mustEmbedUnimplementedDataServiceServer() {}
 func (UnimplementedDataServiceServer) testEmbeddedByValue()                     {}
@@ -796,6 +814,24 @@ func _DataService_DumpBlob_Handler(srv interface{}, stream grpc.ServerStream) er
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type DataService_DumpBlobServer = grpc.ServerStreamingServer[DumpBlobResponse]
 
+func _DataService_ListKeyBuckets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListKeyBucketsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DataServiceServer).ListKeyBuckets(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DataService_ListKeyBuckets_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DataServiceServer).ListKeyBuckets(ctx, req.(*ListKeyBucketsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // DataService_ServiceDesc is the grpc.ServiceDesc for DataService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -862,6 +898,10 @@ var DataService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RestoreBuckets",
 			Handler:    _DataService_RestoreBuckets_Handler,
+		},
+		{
+			MethodName: "ListKeyBuckets",
+			Handler:    _DataService_ListKeyBuckets_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -131,7 +131,9 @@ type Route struct {
 	// Its app is in maintenance, so no instance gets requests.
 	Maintenance bool `protobuf:"varint,6,opt,name=maintenance,proto3" json:"maintenance,omitempty"`
 	// A process serves it, so requests wait while that is replaced, restarted or moved.
-	Process       bool `protobuf:"varint,7,opt,name=process,proto3" json:"process,omitempty"`
+	Process bool `protobuf:"varint,7,opt,name=process,proto3" json:"process,omitempty"`
+	// The app of the instances; empty for none.
+	App           string `protobuf:"bytes,8,opt,name=app,proto3" json:"app,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -215,12 +217,21 @@ func (x *Route) GetProcess() bool {
 	return false
 }
 
+func (x *Route) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
 // RouteTarget is an instance that serves a route.
 type RouteTarget struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	InstanceId    string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	NodeId        string                 `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	RpcAddr       string                 `protobuf:"bytes,3,opt,name=rpc_addr,json=rpcAddr,proto3" json:"rpc_addr,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	InstanceId string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	NodeId     string                 `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	RpcAddr    string                 `protobuf:"bytes,3,opt,name=rpc_addr,json=rpcAddr,proto3" json:"rpc_addr,omitempty"`
+	// As in InstanceSpec.
+	Release       uint32 `protobuf:"varint,4,opt,name=release,proto3" json:"release,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -276,6 +287,13 @@ func (x *RouteTarget) GetRpcAddr() string {
 	return ""
 }
 
+func (x *RouteTarget) GetRelease() uint32 {
+	if x != nil {
+		return x.Release
+	}
+	return 0
+}
+
 var File_wasmatrix_v1_ingress_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
@@ -285,7 +303,7 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12+\n" +
 	"\x06routes\x18\x02 \x03(\v2\x13.wasmatrix.v1.RouteR\x06routes\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\"\x13\n" +
-	"\x11SetRoutesResponse\"\xd2\x02\n" +
+	"\x11SetRoutesResponse\"\xe4\x02\n" +
 	"\x05Route\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x123\n" +
@@ -294,15 +312,17 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\n" +
 	"rate_limit\x18\x05 \x01(\tR\trateLimit\x12 \n" +
 	"\vmaintenance\x18\x06 \x01(\bR\vmaintenance\x12\x18\n" +
-	"\aprocess\x18\a \x01(\bR\aprocess\x1a:\n" +
+	"\aprocess\x18\a \x01(\bR\aprocess\x12\x10\n" +
+	"\x03app\x18\b \x01(\tR\x03app\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"b\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +
 	"\vRouteTarget\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x19\n" +
-	"\brpc_addr\x18\x03 \x01(\tR\arpcAddr2e\n" +
+	"\brpc_addr\x18\x03 \x01(\tR\arpcAddr\x12\x18\n" +
+	"\arelease\x18\x04 \x01(\rR\arelease2e\n" +
 	"\x0eIngressService\x12S\n" +
 	"\tSetRoutes\x12\x1e.wasmatrix.v1.SetRoutesRequest\x1a\x1f.wasmatrix.v1.SetRoutesResponse\"\x05\xa2\xbb\x18\x01\x06B\xb0\x01\n" +
 	"\x10com.wasmatrix.v1B\fIngressProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"

@@ -617,7 +617,9 @@ type ListJobsRequest struct {
 	// Unspecified for all states.
 	State JobState `protobuf:"varint,2,opt,name=state,proto3,enum=wasmatrix.v1.JobState" json:"state,omitempty"`
 	// For each state; at most 1,000. 0 for 100.
-	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Only the job with this id, with all its data. An earlier version ignores it.
+	Id            string `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -671,6 +673,13 @@ func (x *ListJobsRequest) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *ListJobsRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
 }
 
 type ListJobsResponse struct {
@@ -1252,11 +1261,12 @@ const file_wasmatrix_v1_queue_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x13\n" +
 	"\x11ListQueuesRequest\"A\n" +
 	"\x12ListQueuesResponse\x12+\n" +
-	"\x06queues\x18\x01 \x03(\v2\x13.wasmatrix.v1.QueueR\x06queues\"i\n" +
+	"\x06queues\x18\x01 \x03(\v2\x13.wasmatrix.v1.QueueR\x06queues\"y\n" +
 	"\x0fListJobsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x16.wasmatrix.v1.JobStateR\x05state\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"d\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x0e\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\"d\n" +
 	"\x10ListJobsResponse\x12%\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x11.wasmatrix.v1.JobR\x04jobs\x12)\n" +
 	"\x05queue\x18\x02 \x01(\v2\x13.wasmatrix.v1.QueueR\x05queue\"\xed\x01\n" +

@@ -642,8 +642,11 @@ type InstanceSpec struct {
 	// The guest runs as a program does on a host. With routes, it runs all the time, and gets all requests.
 	Process bool `protobuf:"varint,50,opt,name=process,proto3" json:"process,omitempty"`
 	// The directory of a process whose files are replicated, and its quota. The default is 10 GiB.
-	Volume        string `protobuf:"bytes,51,opt,name=volume,proto3" json:"volume,omitempty"`
-	VolumeBytes   uint64 `protobuf:"varint,52,opt,name=volume_bytes,json=volumeBytes,proto3" json:"volume_bytes,omitempty"`
+	Volume      string `protobuf:"bytes,51,opt,name=volume,proto3" json:"volume,omitempty"`
+	VolumeBytes uint64 `protobuf:"varint,52,opt,name=volume_bytes,json=volumeBytes,proto3" json:"volume_bytes,omitempty"`
+	// The number of the release that has started the instance, or else was current then. The leader
+	// sets it when the instance starts.
+	Release       uint32 `protobuf:"varint,53,opt,name=release,proto3" json:"release,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -975,6 +978,13 @@ func (x *InstanceSpec) GetVolume() string {
 func (x *InstanceSpec) GetVolumeBytes() uint64 {
 	if x != nil {
 		return x.VolumeBytes
+	}
+	return 0
+}
+
+func (x *InstanceSpec) GetRelease() uint32 {
+	if x != nil {
+		return x.Release
 	}
 	return 0
 }
@@ -3297,7 +3307,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xfd\x0e\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x97\x0f\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3349,7 +3359,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x10private_subjects\x181 \x01(\bR\x0fprivateSubjects\x12\x18\n" +
 	"\aprocess\x182 \x01(\bR\aprocess\x12\x16\n" +
 	"\x06volume\x183 \x01(\tR\x06volume\x12!\n" +
-	"\fvolume_bytes\x184 \x01(\x04R\vvolumeBytes\x1a6\n" +
+	"\fvolume_bytes\x184 \x01(\x04R\vvolumeBytes\x12\x18\n" +
+	"\arelease\x185 \x01(\rR\arelease\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

@@ -1,0 +1,63 @@
+package api
+
+import (
+	"time"
+
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// Problem is something that people should look after.
+type Problem struct {
+	// Together they identify the problem while it lasts.
+	Kind    string `json:"kind"`
+	Subject string `json:"subject"`
+	// "critical", "warning", or "note" for what needs no action.
+	Level string `json:"level"`
+	// What is wrong, and what to do.
+	Text string `json:"text"`
+	App  string `json:"app"`
+	// The path of the status page that says more; may be empty.
+	Link  string     `json:"link"`
+	Since *time.Time `json:"since"`
+}
+
+// FromProblems converts problems. The result is never nil.
+func FromProblems(problems []*pb.Problem) []Problem {
+	all := make([]Problem, 0, len(problems))
+	for _, p := range problems {
+		all = append(all, Problem{
+			p.GetKind(), p.GetSubject(), p.GetLevel(), p.GetText(), p.GetApp(), p.GetLink(), timeOf(p.GetSince()),
+		})
+	}
+	return all
+}
+
+// problemsOf returns the problems in a status. A leader of an earlier version has only warnings.
+func problemsOf(s *pb.GetClusterStatusResponse) []Problem {
+	all := FromProblems(s.GetProblems().GetAll())
+	if s.GetProblems() == nil {
+		for _, text := range s.GetWarnings() {
+			all = append(all, Problem{Kind: "cluster", Subject: text, Level: "warning", Text: text})
+		}
+	}
+	return all
+}
+
+// Alert is a receiver of messages about problems.
+type Alert struct {
+	Name   string `json:"name"`
+	Format string `json:"format"`
+	// Only its scheme and host.
+	URL string `json:"url"`
+	// Why the last message has failed.
+	Error string `json:"error"`
+}
+
+// FromAlerts converts receivers. The result is never nil.
+func FromAlerts(alerts ...*pb.Alert) []Alert {
+	all := make([]Alert, 0, len(alerts))
+	for _, a := range alerts {
+		all = append(all, Alert{a.GetName(), a.GetFormat(), a.GetUrl(), a.GetError()})
+	}
+	return all
+}

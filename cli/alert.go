@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/cli/client"
+	"github.com/wasmatrix/wasmatrix/cli/flags"
+	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/usage"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+func alertCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "alert",
+		Usage:     "choose where the cluster reports its problems",
+		ArgsUsage: "COMMAND",
+		Subcommands: []*cli.Command{
+			{
+				Name: "add", Usage: "report problems to a webhook, a chat or by mail", ArgsUsage: "URL",
+				Description: "Each problem of `status --check` is reported when it begins and ends, also without a leader. A heartbeat\n" +
+					"is fetched every minute while there is one. @FILE reads the URL from a file.\n\n" +
+					"    wasmatrix alert add https://ntfy.sh/TOPIC\n" +
+					"    wasmatrix alert add 'smtp://USER:PASSWORD@mail.example.com?to=ops@example.com'\n" +
+					"    wasmatrix alert add --format heartbeat https://uptime.example.com/api/push/KEY",
+				Flags: client.Flags(
+					&cli.StringFlag{
+						Name: "format", DefaultText: "from the URL, else webhook",
+						Usage: "`FORMAT` of the receiver: webhook, slack, discord, ntfy or heartbeat",
+					},
+					&cli.StringFlag{Name: "name", DefaultText: "the format", Usage: "a `TEXT` that names the receiver, or the one to replace"},
+				),
+				Action: client.Action(addAlert),
+			},
+			{
+				Name: "ls", Usage: "list the receivers", ArgsUsage: " ", Flags: client.Flags(),
+				Action: client.Action(client.Query(listAlerts)),
+			},
+			{Name: "rm", Usage: "remove a receiver", ArgsUsage: "RECEIVER", Flags: client.Flags(), Action: client.Action(removeAlert)},
+			{
+				Name: "test", Usage: "have the leader send a message to a receiver, or to all", ArgsUsage: "[RECEIVER]",
+				Flags: client.Flags(), Action: client.Action(testAlerts),
+			},
+		},
+	}
+}
+
+func addAlert(ctx context.Context, c *client.Client) error {
+	if c.NArg() != 1 { // they may contain a password
+		return usage.Errorf(c.Context, "give one URL, in quotes")
+	}
+	address, err := flags.ReadValue(c.Args().First())
+	if err != nil {
+		return usage.Errorf(c.Context, "%s", err)
+	}
+	resp, err := client.Ask(ctx, c, c.Alerts.AddAlert, &pb.AddAlertRequest{
+		Url: address, Name: c.String("name"), Format: c.String("format"),
+	})
+	if err != nil {
+		return client.ExplainOldLeader(err)
+	}
+	a := api.FromAlerts(resp.GetAlert())[0]
+	return c.IO.Result(a, "added the %s at %s; try it with `wasmatrix alert test %s`", a.Format+" receiver", a.URL, a.Name)
+}
+
+func listAlerts(ctx context.Context, c *client.Client) error {
+	resp, err := client.Ask(ctx, c, c.Alerts.ListAlerts, &pb.ListAlertsRequest{})
+	if err != nil {
+		return client.ExplainOldLeader(err)
+	}
+	return printAlerts(c, resp.GetAlerts())
+}
+
+func printAlerts(c *client.Client, all []*pb.Alert) error {
+	if c.IO.JSON {
+		return output.JSON(c.IO.Out, api.FromAlerts(all...))
+	}
+	var rows [][]string
+	for _, a := range all {
+		rows = append(rows, []string{a.GetName(), a.GetFormat(), a.GetUrl(), cmp.Or(a.GetError(), "none")})
+	}
+	return output.Table(c.IO.Out, []output.Column{{Heading: "NAME"}, {Heading: "FORMAT"}, {Heading: "HOST"},
+		{Heading: "ERROR"}}, rows)
+}
+
+func removeAlert(ctx context.Context, c *client.Client) error {
+	args, err := usage.Exactly(c.Context, "RECEIVER")
+	if err != nil {
+		return err
+	}
+	if _, err := client.Ask(ctx, c, c.Alerts.RemoveAlert, &pb.RemoveAlertRequest{Name: args[0]}); err != nil {
+		return client.ExplainOldLeader(err)
+	}
+	return c.IO.Result(map[string]string{"name": args[0]}, "removed %s", args[0])
+}
+
+func testAlerts(ctx context.Context, c *client.Client) error {
+	if _, err := usage.Exactly(c.Context, "RECEIVER"); err != nil && c.NArg() > 0 {
+		return err
+	}
+	if !c.IsSet("timeout") {
+		c.Timeout = 30 * time.Second // longer than the leader waits for a receiver
+	}
+	resp, err := client.Ask(ctx, c, c.Alerts.TestAlerts, &pb.TestAlertsRequest{Name: c.Args().First()})
+	if err != nil {
+		return client.ExplainOldLeader(err)
+	}
+	err = printAlerts(c, resp.GetAlerts())
+	for _, a := range resp.GetAlerts() {
+		if a.GetError() != "" {
+			return rpc.Errorf(rpc.ProviderUnavailable, "the message has not reached %s: %s", a.GetName(), a.GetError())
+		}
+	}
+	return err
+}

@@ -1,0 +1,247 @@
+package alert
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
+	"github.com/wasmatrix/wasmatrix/internal/keptfile"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+)
+
+const (
+	checkEvery     = 5 * time.Second
+	heartbeatEvery = time.Minute
+	shareWithin    = time.Second
+	// A receiver gets atOnce messages, and then one in each messageEvery. A lost quorum doesn't wait.
+	atOnce, messageEvery = 6, 5 * time.Minute
+)
+
+// Control is the control plane of this node.
+type Control interface {
+	Speaks() bool
+	Problems(context.Context) (problem.List, error)
+	Supports(feature string) error
+}
+
+// Config configures a [Service]. All fields are required.
+type Config struct {
+	NodeName, Version string
+	Path              string // of its file
+	Control           Control
+	Metadata          *raftfsm.FSM
+	Apply             func(context.Context, *pb.Command) error
+	// Voters returns the other voters that may be reached.
+	Voters func() []pb.AlertServiceClient
+	Event  func(*pb.Event)
+	Log    *slog.Logger
+}
+
+// Service sends alerts while this node speaks, and serves AlertService.
+type Service struct {
+	pb.UnimplementedAlertServiceServer
+	cfg      Config
+	changing sync.Mutex // held while the receivers in the metadata change
+	saving   sync.Mutex // held while the file is written
+
+	mu      sync.Mutex // guards the fields below
+	alerts  *pb.Alerts
+	notices *notices
+	open    problem.List       // nil unless this node speaks
+	senders map[string]*sender // by receiverOf
+}
+
+// sender paces the messages to one receiver.
+type sender struct {
+	limit  *rate.Limiter
+	again  retry.Backoff
+	next   time.Time
+	busy   bool
+	failed error
+}
+
+// New reads the file. If that is damaged, open problems may be reported again.
+func New(cfg Config) *Service {
+	s, state := &Service{cfg: cfg, notices: newNotices(), senders: map[string]*sender{}}, &pb.AlertState{}
+	if err := keptfile.Read(cfg.Path, state); err == nil {
+		s.alerts = state.GetAlerts()
+		s.notices.merge(state.GetNotices()...)
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		cfg.Log.Warn("could not read which alerts were sent; some may be repeated", "err", err)
+	}
+	return s
+}
+
+// Run checks the cluster and sends messages until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	for range wake.Every(ctx, checkEvery) {
+		open, err := s.cfg.Control.Problems(ctx) // without a leader, `status` may ask any voter
+		speaks := err == nil && s.cfg.Control.Speaks() && ctx.Err() == nil
+		if speaks {
+			s.share(ctx)
+		}
+		alerts := s.current()
+		s.mu.Lock()
+		if s.notices.forget(time.Now()); speaks {
+			s.open = open
+			s.speakLocked(ctx, alerts.GetAll(), &sending)
+		} else {
+			s.open, s.notices.goneAt = nil, nil
+			clear(s.senders)
+		}
+		s.mu.Unlock()
+		s.save(ctx)
+	}
+	return nil
+}
+
+func (s *Service) speakLocked(ctx context.Context, alerts []*pb.Alert, sending *sync.WaitGroup) {
+	for _, n := range s.notices.observe(s.open, time.Now()) {
+		p, kind := n.GetProblem(), "problem.began"
+		if n.GetEnded() {
+			kind = "problem.ended"
+		}
+		s.cfg.Event(&pb.Event{Type: kind, Name: p.GetKind(),
+			Details: map[string]string{"level": p.GetLevel(), "subject": p.GetSubject(), "text": p.GetText()}})
+	}
+	for _, a := range alerts {
+		to := s.senderLocked(a)
+		news, due := s.dueLocked(a, to)
+		if !due {
+			continue
+		}
+		to.busy = true
+		sending.Go(func() {
+			s.sent(a, to, news, s.send(ctx, a, s.messageOf(news)))
+			s.share(ctx)
+			s.save(ctx)
+		})
+	}
+}
+
+func (s *Service) senderLocked(a *pb.Alert) *sender {
+	if s.senders[receiverOf(a)] == nil {
+		s.senders[receiverOf(a)] = &sender{
+			limit: rate.NewLimiter(rate.Every(messageEvery), atOnce), again: retry.Backoff{First: time.Second, Most: time.Minute},
+		}
+	}
+	return s.senders[receiverOf(a)]
+}
+
+func isQuorum(p *pb.Problem) bool {
+	return p.GetKind() == problem.Quorum && p.GetLevel() == problem.Critical
+}
+
+// dueLocked reports whether a receiver gets a message now, and returns its content.
+func (s *Service) dueLocked(a *pb.Alert, to *sender) ([]*pb.Notice, bool) {
+	switch {
+	case to.busy || time.Now().Before(to.next):
+		return nil, false
+	case a.GetFormat() == heartbeat:
+		return nil, !slices.ContainsFunc(s.open, isQuorum)
+	}
+	news := s.notices.unheard(a)
+	urgent := slices.ContainsFunc(news, func(n *pb.Notice) bool { return isQuorum(n.GetProblem()) })
+	return news, len(news) > 0 && (to.failed != nil || to.limit.Allow() || urgent)
+}
+
+func (s *Service) sent(a *pb.Alert, to *sender, news []*pb.Notice, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if to.busy, to.failed = false, err; err != nil {
+		to.next = time.Now().Add(to.again.NextBackOff())
+		if asked, ok := errors.AsType[*backoff.RetryAfterError](err); ok {
+			to.next = time.Now().Add(asked.Duration)
+		}
+		return
+	}
+	to.again.Reset()
+	if s.notices.merge(news...); a.GetFormat() == heartbeat {
+		to.next = time.Now().Add(heartbeatEvery - checkEvery)
+	}
+}
+
+// share exchanges notices with the other voters.
+func (s *Service) share(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, shareWithin)
+	defer cancel()
+	req := &pb.ShareNoticesRequest{Notices: s.exchange(nil)}
+	var asking sync.WaitGroup
+	for _, voter := range s.cfg.Voters() {
+		asking.Go(func() {
+			resp, err := voter.ShareNotices(ctx, req)
+			if s.exchange(resp.GetNotices()); err != nil {
+				s.cfg.Log.DebugContext(ctx, "could not tell a voter which alerts were sent; retrying", "err", err)
+			}
+		})
+	}
+	asking.Wait()
+}
+
+func (s *Service) exchange(others []*pb.Notice) []*pb.Notice {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.notices.merge(others...)
+	return s.notices.list()
+}
+
+func (s *Service) save(ctx context.Context) {
+	s.saving.Lock()
+	defer s.saving.Unlock()
+	s.mu.Lock()
+	state, changed := &pb.AlertState{Alerts: s.alerts, Notices: s.notices.list()}, s.notices.changed
+	s.notices.changed = false
+	s.mu.Unlock()
+	if !changed {
+		return
+	}
+	if err := keptfile.Write(s.cfg.Path, state); err != nil {
+		s.cfg.Log.WarnContext(ctx, "could not store which alerts were sent; some may be repeated after a restart", "err", err)
+	}
+}
+
+// Warnings returns the receivers that can't be reached.
+func (s *Service) Warnings() (all problem.List) {
+	for _, a := range s.described() {
+		if a.GetError() != "" {
+			all.Add(problem.Warning, problem.Alert, a.GetName(), "",
+				"alerts don't reach %s; `wasmatrix alert test %[1]s` says why", a.GetName())
+		}
+	}
+	return all
+}
+
+var metric = prometheus.NewDesc("wasmatrix_problems",
+	"Open problems, as `status --check` lists them. Only the node that sends alerts counts them.", []string{"kind", "level"}, nil)
+
+// Describe implements [prometheus.Collector].
+func (*Service) Describe(to chan<- *prometheus.Desc) { to <- metric }
+
+// Collect implements [prometheus.Collector].
+func (s *Service) Collect(to chan<- prometheus.Metric) {
+	counts := map[[2]string]float64{}
+	s.mu.Lock()
+	for _, p := range s.open {
+		counts[[2]string{p.GetKind(), p.GetLevel()}]++
+	}
+	s.mu.Unlock()
+	for _, kind := range problem.Kinds {
+		for _, level := range []string{problem.Critical, problem.Warning} {
+			to <- prometheus.MustNewConstMetric(metric, prometheus.GaugeValue, counts[[2]string{kind, level}], kind, level)
+		}
+	}
+}

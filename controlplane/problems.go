@@ -1,0 +1,130 @@
+package controlplane
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/raftfsm"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+const (
+	// dataWithin is how long a check waits for the lists of databases, buckets and queues.
+	dataWithin = 1500 * time.Millisecond
+	// problemsLast is how long the result of a check counts. Package alert checks more often.
+	problemsLast = 15 * time.Second
+)
+
+// openProblems holds the result of the last check.
+type openProblems struct {
+	data singleflight.Group
+
+	mu  sync.Mutex // guards the fields below
+	all problem.List
+	at  time.Time
+}
+
+func (o *openProblems) recent() problem.List {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if time.Since(o.at) > problemsLast {
+		return nil
+	}
+	return o.all
+}
+
+// Problems checks the cluster. It returns an error if another node leads, or may be about to.
+func (s *Server) Problems(ctx context.Context) (problem.List, error) {
+	resp, err := s.GetClusterStatus(rpc.WithCopyAccepted(ctx), &pb.GetClusterStatusRequest{Check: true})
+	return resp.GetProblems().GetAll(), err
+}
+
+// Speaks reports whether this node tells the outside what happens. That is the leader, or else one
+// of the voters that are in contact.
+func (s *Server) Speaks() bool {
+	if without, _ := s.vacancy.leaderless(); without < tellAfter {
+		return s.cluster.Leadership().Self
+	}
+	holders := s.vacancy.copyHolders()
+	return len(holders) > 0 && holders[0].NodeID == s.cfg.NodeID
+}
+
+// Supports returns an error unless all nodes have a feature.
+func (s *Server) Supports(feature string) error { return allSupport(s.fsm.Nodes(), feature, feature) }
+
+func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetClusterStatusResponse, members []*pb.Member) error {
+	status := api.FromStatus(resp)
+	expected := slices.DeleteFunc(api.FromMembers(members), func(m api.Member) bool {
+		return m.State == "dead" && s.fsm.Setting(raftfsm.SettingRemoved(m.NodeID)) != ""
+	})
+	for _, n := range s.fsm.Nodes() {
+		if _, remembered := s.cluster.Member(n.GetNodeId()); !remembered && lostLately(n) && !s.isPast(unseen(n)) {
+			expected = append(expected, api.Member{Name: n.GetName(), Role: "agent", State: "dead"})
+		}
+	}
+	all := append(s.warnings(members), problem.OfNodes(status, expected)...)
+	if from.lead != nil {
+		ofApps, err := s.problemsOfApps(ctx, status)
+		if err != nil {
+			return err
+		}
+		all = slices.Concat(all, ofApps, s.problemsOfData(ctx))
+	}
+	all = all.After(s.problems.recent(), time.Now())
+	s.problems.mu.Lock()
+	defer s.problems.mu.Unlock()
+	s.problems.all, s.problems.at = all, time.Now()
+	return nil
+}
+
+func (s *Server) problemsOfApps(ctx context.Context, status api.Status) (problem.List, error) {
+	providers, providersErr := (&providerService{server: s}).ListProviders(ctx, &pb.ListProvidersRequest{})
+	routed, routesErr := s.ListRoutes(ctx, &pb.ListRoutesRequest{})
+	listed, appsErr := (&appService{server: s}).ListApps(ctx, &pb.ListAppsRequest{})
+	var apps []api.App
+	for _, a := range listed.GetApps() {
+		apps = append(apps, api.FromApp(a))
+	}
+	routes, records := api.FromRoutes(routed.GetRoutes()), s.ledger.List("", "")
+	return slices.Concat(
+		problem.OfProviders(api.FromProviders(providers.GetProviders())), problem.OfCertificates(routes),
+		problem.OfRoutes(routes, apps), problem.OfApps(apps), problem.OfInstances(status, records, apps),
+		problem.StillFailed(s.problems.recent(), records),
+	), cmp.Or(providersErr, routesErr, appsErr)
+}
+
+// problemsOfData doesn't end the listing with its caller: among many databases, only a complete one
+// makes the next one fast.
+func (s *Server) problemsOfData(ctx context.Context) (all problem.List) {
+	l, err := s.leading()
+	if err != nil || s.cfg.Data == nil || s.Supports(fact.Alerts) != nil { // earlier nodes take some calls for attacks
+		return nil
+	}
+	select {
+	case listed := <-s.problems.data.DoChan("", func() (any, error) {
+		ctx, cancel := context.WithTimeout(l.ctx, problemsLast)
+		defer cancel()
+		return s.cfg.Data(ctx)
+	}):
+		all, err = problem.OfData(listed.Val.(problem.Data)), listed.Err
+	case <-time.After(dataWithin):
+		err = errors.New("their leader doesn't answer in time")
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		all.Add(problem.Warning, problem.Unchecked, "", "/databases", "The quotas and queues can't be checked: %s",
+			rpc.FromError(err).Message)
+	}
+	return all
+}

@@ -1,0 +1,136 @@
+package logbook
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"math"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// filter decides which entries a search finds.
+type filter struct {
+	*pb.SearchLogsRequest
+	since, until int64 // Unix nanoseconds
+	level        pb.LogLevel
+	matches      func(text []byte) bool
+	// part is in the folded bytes of each entry that has the text. Looking for it in a whole batch is
+	// much faster than comparing the entries.
+	part []byte
+}
+
+func newFilter(req *pb.SearchLogsRequest, keep time.Duration) *filter {
+	f := &filter{SearchLogsRequest: req, until: math.MaxInt64, level: req.GetLevel(), matches: fact.Search(req.GetText())}
+	if req.GetPeriod() != nil {
+		keep = KeepSamples
+	}
+	nanos := func(t time.Time) int64 { return int64(t.Sub(time.Unix(0, 0))) } // it saturates
+	if f.since = max(nanos(req.GetSince().AsTime()), nanos(time.Now().Add(-keep))); req.GetUntil() != nil {
+		f.until = nanos(req.GetUntil().AsTime())
+	}
+	if req.GetGroups() || req.GetGroupId() != "" {
+		f.level = Error
+	}
+	hasCases := func(r rune) bool { return r > unicode.MaxASCII && unicode.SimpleFold(r) != r }
+	for part := range strings.FieldsFuncSeq(req.GetText(), hasCases) {
+		if len(part) > len(f.part) {
+			f.part = foldASCII(nil, []byte(part))
+		}
+	}
+	return f
+}
+
+// foldASCII returns a copy in which the cases of ASCII letters are equal, as are some other bytes.
+func foldASCII(to, from []byte) []byte {
+	to = slices.Grow(to[:0], len(from))[:len(from)]
+	rest := to
+	for ; len(from) >= 8 && len(rest) >= 8; from, rest = from[8:], rest[8:] {
+		binary.LittleEndian.PutUint64(rest, binary.LittleEndian.Uint64(from)|0x2020202020202020)
+	}
+	for n, c := range from {
+		rest[n] = c | 0x20
+	}
+	return to
+}
+
+func (f *filter) onlyNotable() bool {
+	return f.level == Error || f.GetSlow() || f.GetStatus() == 5 || f.GetStatus() >= 500
+}
+
+// hasSource reports whether the entries of a source count. Gaps of a whole track have no name.
+func (f *filter) hasSource(s *pb.LogSource) bool {
+	return s.GetName()+s.GetInstanceId() == "" || cmp.Or(f.GetName(), s.GetName()) == s.GetName() &&
+		cmp.Or(f.GetRelease(), s.GetRelease()) == s.GetRelease() &&
+		(len(f.GetInstanceIds()) == 0 || slices.Contains(f.GetInstanceIds(), s.GetInstanceId()))
+}
+
+func (f *filter) has(e stored, hasPart bool) bool {
+	if !hasPart && e.kind() != Gap || e.time() < f.since || e.time() >= f.until {
+		return false
+	}
+	return e.kind() == Gap || f.hasNumbers(e) && f.hasTexts(e)
+}
+
+func (f *filter) hasNumbers(e stored) bool {
+	if f.GetSlow() && e.kind() != Statement {
+		if took, _, _ := e.numbers(); e.kind() != Request || took < SlowRequest {
+			return false
+		}
+	}
+	return e.level() >= f.level && (len(f.GetKinds()) == 0 || slices.Contains(f.GetKinds(), e.kind())) &&
+		(f.GetStatus() == 0 || f.GetStatus() == e.status() || f.GetStatus() == e.status()/100)
+}
+
+func (f *filter) hasTexts(e stored) bool {
+	id, text, _, _ := e.fields()
+	switch _, path, _ := bytes.Cut(text, []byte(" ")); {
+	case f.GetRequestId() != "" && f.GetRequestId() != string(id),
+		f.GetPath() != "" && (e.kind() != Request || !bytes.HasPrefix(path, []byte(f.GetPath()))),
+		f.GetGroupId() != "" && f.GetGroupId() != groupID(shapeOf(nil, e)):
+		return false
+	}
+	return f.matches(text) || f.GetText() == string(id) || f.matches([]byte(e.detail().GetError()))
+}
+
+// ParseLevel returns the level with a name, or 0 for an empty one.
+func ParseLevel(text string) (pb.LogLevel, error) {
+	text = strings.TrimSpace(text)
+	level := levelNamed([]byte(text))
+	if level == 0 && text != "" {
+		return 0, errors.New("must be debug, info, warn or error")
+	}
+	return level, nil
+}
+
+// ParseStatus returns the status of a search for a text such as 404 or 5xx, or 0 for an empty one.
+func ParseStatus(text string) (uint32, error) {
+	text = strings.ToLower(strings.TrimSpace(text))
+	if !statusPattern.MatchString(text) {
+		return 0, errors.New("must be a status such as 404, or a class such as 5xx")
+	}
+	n, err := strconv.ParseUint("0"+strings.TrimSuffix(text, "xx"), 10, 32)
+	return uint32(n), err
+}
+
+var statusPattern = regexp.MustCompile(`^([1-9](xx|\d\d))?$`)
+
+// ParsePath returns the beginning of a path as entries have it.
+func ParsePath(text string) string {
+	if text = strings.TrimSpace(text); text == "" {
+		return ""
+	}
+	if u, err := url.Parse(text); err == nil {
+		text = u.EscapedPath()
+	}
+	return "/" + strings.TrimSuffix(strings.TrimPrefix(text, "/"), "*")
+}

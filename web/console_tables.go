@@ -1,0 +1,235 @@
+package web
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc"
+)
+
+// longestCell is how much of a value a list of rows shows, in bytes.
+const longestCell = 200
+
+// comparisons are those of the filter, by their names.
+var comparisons = map[string]string{
+	"=": "%s = ?", "≠": "%s IS NOT ?", "<": "%s < ?", ">": "%s > ?", "contains": "instr(lower(%s), lower(?))",
+	"is null": "%s IS NULL",
+}
+
+// table is a table or a view of SQLite. Its statements contain only names from the schema, quoted.
+type table struct {
+	*database
+	name    string
+	columns []tableColumn
+	keys    []string // what identifies a row, as SQL; none for a view
+}
+
+type tableColumn struct {
+	name, declared      string
+	required, generated bool
+}
+
+func quoted(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+
+func (v *visit) table() (*table, error) {
+	d, err := v.database()
+	if err != nil {
+		return nil, err
+	}
+	return d.table(v.query.Get("table"))
+}
+
+func (d *database) table(name string) (*table, error) {
+	found, err := d.run(`SELECT c.name, c.type, c."notnull", c.hidden, c.pk, t.wr, t.type = 'view'
+		FROM pragma_table_list(?1) t, pragma_table_xinfo(?1) c WHERE c.hidden != 1 ORDER BY c.cid`, textValue(name))
+	if len(found.rows) == 0 {
+		return nil, cmp.Or[error](err, rpc.Errorf(rpc.InvalidRequest, "the database has no table %q", name))
+	}
+	t, rowids := &table{database: d, name: name}, []string{"rowid", "_rowid_", "oid"}
+	for _, c := range found.rows {
+		t.columns = append(t.columns, tableColumn{valueText(c[0]), valueText(c[1]), c[2].Int != 0, c[3].Int != 0})
+		rowids = slices.DeleteFunc(rowids, func(id string) bool { return strings.EqualFold(id, valueText(c[0])) })
+	}
+	slices.SortFunc(found.rows, func(x, y []capability.Value) int { return cmp.Compare(x[4].Int, y[4].Int) })
+	for _, c := range found.rows {
+		if c[4].Int != 0 {
+			t.keys = append(t.keys, quoted(valueText(c[0])))
+		}
+	}
+	if withoutRowid, view := found.rows[0][5].Int != 0, found.rows[0][6].Int != 0; !withoutRowid && !view && len(rowids) > 0 {
+		t.keys = rowids[:1]
+	}
+	return t, nil
+}
+
+func (t *table) names() (all []string) {
+	for _, c := range t.columns {
+		all = append(all, c.name)
+	}
+	return all
+}
+
+// selecting begins a query for the keys, and for each column in an expression.
+func (t *table) selecting(expression string) string {
+	all := slices.Clone(t.keys)
+	for _, name := range t.names() {
+		all = append(all, fmt.Sprintf(expression, quoted(name)))
+	}
+	return "SELECT " + strings.Join(all, ", ") + " FROM " + quoted(t.name) + " WHERE "
+}
+
+// byKeys compares the keys with parameters.
+func (t *table) byKeys(operator string) string {
+	return "(" + strings.Join(t.keys, ", ") + ") " + operator + " (?" + strings.Repeat(", ?", len(t.keys)-1) + ")"
+}
+
+// filter returns the condition that the address asks for.
+func (t *table) filter(query url.Values) (condition string, args []capability.Value) {
+	n, comparison := slices.Index(t.names(), query.Get("column")), comparisons[query.Get("is")]
+	if strings.Contains(comparison, "?") && n >= 0 {
+		args = []capability.Value{t.columns[n].parse(query.Get("value"), capability.Value{})}
+	}
+	if n < 0 || comparison == "" || args != nil && query.Get("value") == "" {
+		return "1", nil
+	}
+	return fmt.Sprintf(comparison, quoted(t.columns[n].name)), args
+}
+
+// parse returns the value for a text from a form. SQLite converts it if the column has a type.
+func (c tableColumn) parse(text string, before capability.Value) capability.Value {
+	if slices.Contains([]string{"", "ANY", "BLOB"}, strings.ToUpper(c.declared)) && before.Kind != capability.Text {
+		whole, _ := strconv.ParseInt(text, 10, 64) // the comparison fails then
+		fraction, _ := strconv.ParseFloat(text, 64)
+		for _, number := range []capability.Value{{Kind: capability.Integer, Int: whole}, {Kind: capability.Real, Float: fraction}} {
+			if valueText(number) == text && !math.IsNaN(fraction) {
+				return number
+			}
+		}
+	}
+	return capability.Value{Kind: capability.Text, Bytes: withBreaksOf(before.Bytes, text)}
+}
+
+func showTables(v *visit) (g.Node, error) {
+	all, err := ask(v, v.s.cfg.Data.ListDatabases, &pb.ListDatabasesRequest{})
+	var stores []string
+	for _, d := range all.GetDatabases() {
+		if v.owns(d.GetName()) || d.GetOwner() == v.app.GetName() && !fact.NamedAfter(d.GetOwner(), d.GetName()) {
+			stores = append(stores, d.GetProviderId()+"/"+d.GetName())
+		}
+	}
+	others := v.choose("Database",
+		append(stores, v.grantedStores(capability.TypeSQL, func(string) string { return v.app.GetName() })...))
+	if err != nil || others == nil {
+		return g.If(err == nil, empty("The app has no database.")), err
+	}
+	d, err := v.database()
+	if err != nil {
+		return others, err
+	} else if d.dialect != capability.SQLite {
+		return g.Group{others, empty("The tables of a database on another server can’t be browsed."), sqlForm(v)}, nil
+	}
+	found, err := d.run(`SELECT tbl_name, group_concat(sql || ';', char(10)) FROM sqlite_schema WHERE tbl_name NOT GLOB 'sqlite_*'
+		GROUP BY tbl_name COLLATE NOCASE ORDER BY tbl_name GLOB 'wasmatrix_*' OR tbl_name GLOB '_*', tbl_name`)
+	var chips, chosen g.Group
+	for _, row := range found.rows {
+		name := valueText(row[0])
+		current := chosen == nil && cmp.Or(v.query.Get("table"), name) == name
+		if chips = append(chips, link(v.at("tables", "table", name), g.If(current, h.Aria("current", "page")),
+			foreign(name))); current {
+			var page g.Node
+			page, err = showTable(v, d, name)
+			chosen = g.Group{
+				page, card("schema", "Schema", preformatted(valueText(row[1])), h.P(link(v.at("dump"), "Export the database"))),
+			}
+		}
+	}
+	return g.Group{others, h.Nav(h.Class("chips tables"), h.Aria("label", "Tables"), chips), chosen, sqlForm(v)}, err
+}
+
+// showTable doesn't count the rows, which would read them all.
+func showTable(v *visit, d *database, name string) (g.Node, error) {
+	t, err := d.table(name)
+	if err != nil {
+		return nil, err
+	}
+	q, page := v.query, question{values: v.query}.page()
+	same := func(to string, pairs ...string) string {
+		return v.at(to, append([]string{
+			"table", name, "column", q.Get("column"), "is", q.Get("is"), "value", q.Get("value"), "sort", q.Get("sort"), "down",
+			q.Get("down"),
+		}, pairs...)...)
+	}
+	condition, args := t.filter(q)
+	order, direction := "ASC", "ascending"
+	if q.Has("down") {
+		order, direction = "DESC", "descending"
+	}
+	if slices.Contains(t.names(), q.Get("sort")) {
+		condition += " ORDER BY " + quoted(q.Get("sort")) + " " + order
+	}
+	shorten := fmt.Sprintf("iif(octet_length(%%[1]s) > %d, substr(%%[1]s, 1, %[1]d), %%[1]s)", longestCell+1)
+	found, err := d.run(fmt.Sprint(t.selecting(shorten), condition, " LIMIT ", perPage+1, " OFFSET ", (page-1)*perPage), args...)
+	heads := g.Map(t.names(), func(column string) g.Node {
+		sorted, down := column == q.Get("sort"), ""
+		if sorted && !q.Has("down") {
+			down = "1"
+		}
+		return th(g.If(sorted, h.Aria("sort", direction)), link(same("tables", "sort", column, "down", down), foreign(column)))
+	})
+	row := func(values []capability.Value) g.Node {
+		edit := v.at("row", "table", name, "row", hex.EncodeToString(encoded(values[:len(t.keys)])))
+		return h.Tr(g.If(t.keys != nil, h.Td(link(edit, "Edit"))), g.Map(values[len(t.keys):], valueCell))
+	}
+	return card("rows", "Table "+plain(name),
+		filterForm(hidden("in", q.Get("in")), hidden("table", name), selection("column", "Where", q.Get("column"), t.names()...),
+			selection("is", "is", cmp.Or(q.Get("is"), "="), slices.Sorted(maps.Keys(comparisons))...),
+			textField("value", "value", q.Get("value"), h.ID("q")), h.Button(g.Text("Filter"))),
+		scrolling(rows(found.rows[:min(len(found.rows), perPage)], row, g.If(t.keys != nil, th(classed("unseen", "action"))), heads)),
+		g.If(len(found.rows) == 0 && err == nil, empty("No rows.")),
+		controls(g.If(page > 1, link(same("tables", "page", strconv.Itoa(page-1)), h.Rel("prev"), "Previous")),
+			g.If(len(found.rows) > perPage, link(same("tables", "page", strconv.Itoa(page+1)), h.Rel("next"), "Next")),
+			g.If(t.keys != nil, link(v.at("row", "table", name), "New row")), link(same("csv"), "Export as CSV"))), err
+}
+
+// exportTable sends the rows of a filter. It reads them in parts, since a result has a limit.
+func exportTable(v *visit) (g.Node, error) {
+	t, err := v.table()
+	if err != nil {
+		return nil, err
+	}
+	condition, args := t.filter(v.query)
+	return v.download(t.name+".csv", "", func(to io.Writer) error {
+		var last []capability.Value
+		for head, limit, sent := t.names(), 4096, 0; ; {
+			rest := fmt.Sprint(" ORDER BY ", strings.Join(t.keys, ", "), " LIMIT ", limit)
+			if t.keys == nil {
+				rest = fmt.Sprint(" LIMIT ", limit, " OFFSET ", sent)
+			} else if sent > 0 {
+				rest = " AND " + t.byKeys(">") + rest
+			}
+			part, err := t.run(t.selecting("%s")+condition+rest, slices.Concat(args, last)...)
+			if part.GetErrorStatus() == capability.Exhausted.String() && limit > 1 {
+				limit /= 8
+				continue
+			}
+			if err := cmp.Or(err, writeCSV(to, head, part.rows, len(t.keys))); err != nil || len(part.rows) < limit {
+				return err
+			}
+			head, last, sent = nil, part.rows[limit-1][:len(t.keys)], sent+limit
+		}
+	})
+}
