@@ -80,7 +80,12 @@ func (s *Service) change(ctx context.Context, edit func([]*pb.Alert) ([]*pb.Aler
 	if err != nil {
 		return err
 	}
-	return s.cfg.Apply(ctx, cmd)
+	if err := s.cfg.Apply(ctx, cmd); err != nil {
+		return err
+	}
+	s.current()
+	s.share(ctx) // Raft tells the other voters only later that the change is committed
+	return nil
 }
 
 // current returns the receivers. After a restart, the file has later ones than the metadata until
@@ -89,9 +94,7 @@ func (s *Service) current() *pb.Alerts {
 	now := s.cfg.Metadata.Alerts()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now.GetVersion() > s.alerts.GetVersion() {
-		s.alerts, s.notices.changed = now, true
-	}
+	s.learnLocked(now)
 	return s.alerts
 }
 
@@ -142,5 +145,5 @@ func (s *Service) TestAlerts(ctx context.Context, req *pb.TestAlertsRequest) (*p
 
 // ShareNotices implements the RPC of that name.
 func (s *Service) ShareNotices(_ context.Context, req *pb.ShareNoticesRequest) (*pb.ShareNoticesResponse, error) {
-	return &pb.ShareNoticesResponse{Notices: s.exchange(req.GetNotices())}, nil
+	return &pb.ShareNoticesResponse{State: s.exchange(req.GetState())}, nil
 }

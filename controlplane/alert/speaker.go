@@ -179,12 +179,12 @@ func (s *Service) sent(a *pb.Alert, to *sender, news []*pb.Notice, err error) {
 func (s *Service) share(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, shareWithin)
 	defer cancel()
-	req := &pb.ShareNoticesRequest{Notices: s.exchange(nil)}
+	req := &pb.ShareNoticesRequest{State: s.exchange(nil)}
 	var asking sync.WaitGroup
 	for _, voter := range s.cfg.Voters() {
 		asking.Go(func() {
 			resp, err := voter.ShareNotices(ctx, req)
-			if s.exchange(resp.GetNotices()); err != nil {
+			if s.exchange(resp.GetState()); err != nil {
 				s.cfg.Log.DebugContext(ctx, "could not tell a voter which alerts were sent; retrying", "err", err)
 			}
 		})
@@ -192,11 +192,18 @@ func (s *Service) share(ctx context.Context) {
 	asking.Wait()
 }
 
-func (s *Service) exchange(others []*pb.Notice) []*pb.Notice {
+func (s *Service) exchange(other *pb.AlertState) *pb.AlertState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.notices.merge(others...)
-	return s.notices.list()
+	s.learnLocked(other.GetAlerts())
+	s.notices.merge(other.GetNotices()...)
+	return &pb.AlertState{Alerts: s.alerts, Notices: s.notices.list()}
+}
+
+func (s *Service) learnLocked(all *pb.Alerts) {
+	if all.GetVersion() > s.alerts.GetVersion() {
+		s.alerts, s.notices.changed = all, true
+	}
 }
 
 func (s *Service) save(ctx context.Context) {

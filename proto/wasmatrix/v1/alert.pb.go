@@ -786,7 +786,7 @@ func (x *TestAlertsResponse) GetAlerts() []*Alert {
 
 type ShareNoticesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Notices       []*Notice              `protobuf:"bytes,1,rep,name=notices,proto3" json:"notices,omitempty"`
+	State         *AlertState            `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -821,16 +821,16 @@ func (*ShareNoticesRequest) Descriptor() ([]byte, []int) {
 	return file_wasmatrix_v1_alert_proto_rawDescGZIP(), []int{14}
 }
 
-func (x *ShareNoticesRequest) GetNotices() []*Notice {
+func (x *ShareNoticesRequest) GetState() *AlertState {
 	if x != nil {
-		return x.Notices
+		return x.State
 	}
 	return nil
 }
 
 type ShareNoticesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Notices       []*Notice              `protobuf:"bytes,1,rep,name=notices,proto3" json:"notices,omitempty"`
+	State         *AlertState            `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -865,9 +865,9 @@ func (*ShareNoticesResponse) Descriptor() ([]byte, []int) {
 	return file_wasmatrix_v1_alert_proto_rawDescGZIP(), []int{15}
 }
 
-func (x *ShareNoticesResponse) GetNotices() []*Notice {
+func (x *ShareNoticesResponse) GetState() *AlertState {
 	if x != nil {
-		return x.Notices
+		return x.State
 	}
 	return nil
 }
@@ -923,9 +923,9 @@ const file_wasmatrix_v1_alert_proto_rawDesc = "" +
 	"\x12TestAlertsResponse\x12+\n" +
 	"\x06alerts\x18\x01 \x03(\v2\x13.wasmatrix.v1.AlertR\x06alerts\"E\n" +
 	"\x13ShareNoticesRequest\x12.\n" +
-	"\anotices\x18\x01 \x03(\v2\x14.wasmatrix.v1.NoticeR\anotices\"F\n" +
+	"\x05state\x18\x01 \x01(\v2\x18.wasmatrix.v1.AlertStateR\x05state\"F\n" +
 	"\x14ShareNoticesResponse\x12.\n" +
-	"\anotices\x18\x01 \x03(\v2\x14.wasmatrix.v1.NoticeR\anotices2\xdd\x03\n" +
+	"\x05state\x18\x01 \x01(\v2\x18.wasmatrix.v1.AlertStateR\x05state2\xdd\x03\n" +
 	"\fAlertService\x12T\n" +
 	"\bAddAlert\x12\x1d.wasmatrix.v1.AddAlertRequest\x1a\x1e.wasmatrix.v1.AddAlertResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12^\n" +
 	"\n" +
@@ -981,8 +981,8 @@ var file_wasmatrix_v1_alert_proto_depIdxs = []int32{
 	2,  // 8: wasmatrix.v1.AddAlertResponse.alert:type_name -> wasmatrix.v1.Alert
 	2,  // 9: wasmatrix.v1.ListAlertsResponse.alerts:type_name -> wasmatrix.v1.Alert
 	2,  // 10: wasmatrix.v1.TestAlertsResponse.alerts:type_name -> wasmatrix.v1.Alert
-	4,  // 11: wasmatrix.v1.ShareNoticesRequest.notices:type_name -> wasmatrix.v1.Notice
-	4,  // 12: wasmatrix.v1.ShareNoticesResponse.notices:type_name -> wasmatrix.v1.Notice
+	5,  // 11: wasmatrix.v1.ShareNoticesRequest.state:type_name -> wasmatrix.v1.AlertState
+	5,  // 12: wasmatrix.v1.ShareNoticesResponse.state:type_name -> wasmatrix.v1.AlertState
 	6,  // 13: wasmatrix.v1.AlertService.AddAlert:input_type -> wasmatrix.v1.AddAlertRequest
 	8,  // 14: wasmatrix.v1.AlertService.ListAlerts:input_type -> wasmatrix.v1.ListAlertsRequest
 	10, // 15: wasmatrix.v1.AlertService.RemoveAlert:input_type -> wasmatrix.v1.RemoveAlertRequest

@@ -40,7 +40,7 @@ type AlertServiceClient interface {
 	RemoveAlert(ctx context.Context, in *RemoveAlertRequest, opts ...grpc.CallOption) (*RemoveAlertResponse, error)
 	// TestAlerts sends a message to a receiver, or to all.
 	TestAlerts(ctx context.Context, in *TestAlertsRequest, opts ...grpc.CallOption) (*TestAlertsResponse, error)
-	// ShareNotices tells another voter what the receivers have heard, and returns what that one knows.
+	// ShareNotices tells another voter the receivers and what they have heard, and returns what it knows.
 	ShareNotices(ctx context.Context, in *ShareNoticesRequest, opts ...grpc.CallOption) (*ShareNoticesResponse, error)
 }
 
@@ -116,7 +116,7 @@ type AlertServiceServer interface {
 	RemoveAlert(context.Context, *RemoveAlertRequest) (*RemoveAlertResponse, error)
 	// TestAlerts sends a message to a receiver, or to all.
 	TestAlerts(context.Context, *TestAlertsRequest) (*TestAlertsResponse, error)
-	// ShareNotices tells another voter what the receivers have heard, and returns what that one knows.
+	// ShareNotices tells another voter the receivers and what they have heard, and returns what it knows.
 	ShareNotices(context.Context, *ShareNoticesRequest) (*ShareNoticesResponse, error)
 	mustEmbedUnimplementedAlertServiceServer()
 }
