@@ -248,7 +248,7 @@ func FuzzSegment(f *testing.F) {
 		for _, c := range []collector{
 			newPeriods(req), &groups{filter: all, all: map[string]*group{}}, &records{req: req, filter: all},
 		} {
-			(&search{all, c, &buffers{}, map[string]*pb.LogSource{}}).take(content)
+			(&search{all, c}).take(all.sift(&buffers{}, content, true))
 			if got := c.result().GetRecords(); len(got) > 2 {
 				t.Error(got)
 			}

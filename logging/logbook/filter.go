@@ -14,6 +14,8 @@ import (
 	"time"
 	"unicode"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -48,6 +50,60 @@ func newFilter(req *pb.SearchLogsRequest, keep time.Duration) *filter {
 		}
 	}
 	return f
+}
+
+// sift returns the entries of some batches that a search finds. Instances have their gaps only in
+// the notable track.
+func (f *filter) sift(with *buffers, content []byte, isNotable bool) (found []sourced) {
+	sources, rare := map[string]*pb.LogSource{}, rarestOf(f.part, content)
+	for encoded, some := range batches(content) {
+		source := sources[string(encoded)]
+		if source == nil {
+			source = &pb.LogSource{}
+			_ = proto.Unmarshal(encoded, source) // entries without a source are better than none
+			sources[string(encoded)] = source
+		}
+		if !f.hasSource(source) {
+			continue
+		}
+		if len(f.part) > 0 {
+			if with.lower = foldASCII(with.lower, some); !isNotable && len(encoded) > 0 && !contains(with.lower, f.part, rare) {
+				continue
+			}
+		}
+		for at, e := range entries(some) {
+			if f.has(e, len(f.part) == 0 || contains(with.lower[at:at+len(e)], f.part, rare)) {
+				found = append(found, sourced{e, source})
+			}
+		}
+	}
+	return found
+}
+
+// rarestOf returns the position of the byte of a folded part that seems to be the rarest in a text.
+func rarestOf(part, text []byte) (rarest int) {
+	var counts [256]int
+	for _, c := range text[:min(len(text), 8<<10)] {
+		counts[c|0x20]++
+	}
+	for n, c := range part {
+		if counts[c] < counts[part[rarest]] {
+			rarest = n
+		}
+	}
+	return rarest
+}
+
+// contains is like [bytes.Contains], which is slow if the first byte of the part is common.
+func contains(text, part []byte, rare int) bool {
+	for len(text) >= len(part) {
+		n := bytes.IndexByte(text[rare:], part[rare])
+		if n < 0 || bytes.HasPrefix(text[n:], part) {
+			return n >= 0
+		}
+		text = text[n+1:]
+	}
+	return false
 }
 
 // foldASCII returns a copy in which the cases of ASCII letters are equal, as are some other bytes.

@@ -1,21 +1,23 @@
 package logbook
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
+	"sync"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
+
+// readAtOnce is how many segments a search reads in parallel.
+const readAtOnce = 2
 
 // Search returns what this node has for a request, including all that was added before the call.
 func (b *Book) Search(ctx context.Context, req *pb.SearchLogsRequest) (*pb.SearchLogsResponse, error) {
@@ -28,8 +30,7 @@ func (b *Book) Search(ctx context.Context, req *pb.SearchLogsRequest) (*pb.Searc
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	s := &search{filter: newFilter(req, b.cfg.Keep), with: spareBuffers.Get().(*buffers), sources: map[string]*pb.LogSource{}}
-	defer spareBuffers.Put(s.with)
+	s := &search{filter: newFilter(req, b.cfg.Keep)}
 	var apps []*app
 	if a, ok := b.apps.Load(dirOf(req.GetApp())); ok {
 		apps = []*app{a.(*app)}
@@ -95,34 +96,46 @@ type collector interface {
 }
 
 type search struct {
-	filter  *filter
-	found   collector
-	with    *buffers
-	sources map[string]*pb.LogSource // by their encoding
+	filter *filter
+	found  collector
 }
 
-// scan reads the segments that may have something, the newest first.
+// scan reads the segments that may have something, the newest first. Most of the time goes into
+// unpacking and sifting them, so that is done for a few at once.
 func (s *search) scan(ctx context.Context, v view) error {
-	s.take(v.unstored)
+	s.take(s.filter.sift(&buffers{}, v.unstored, true))
 	slices.SortFunc(v.segments, func(x, y segment) int { return cmp.Compare(y.to, x.to) })
-	for _, one := range v.segments {
-		if one.to >= s.filter.since && one.from < s.filter.until && ctx.Err() == nil {
-			s.take(s.read(one))
+	var with [readAtOnce]*buffers
+	for n := range with {
+		with[n] = spareBuffers.Get().(*buffers)
+		defer spareBuffers.Put(with[n])
+	}
+	for some := range slices.Chunk(v.segments, readAtOnce) {
+		var reading sync.WaitGroup
+		var found [readAtOnce][]sourced
+		for n, one := range some {
+			if one.to >= s.filter.since && one.from < s.filter.until && ctx.Err() == nil {
+				reading.Go(func() {
+					found[n] = s.filter.sift(with[n], s.read(with[n], one), filepath.Base(one.dir) == trackNames[notable])
+				})
+			}
 		}
+		reading.Wait()
+		s.take(slices.Concat(found[:]...))
 	}
 	return ctx.Err()
 }
 
 // read returns the batches of a segment, which may have been sealed or deleted since the view.
-func (s *search) read(one segment) []byte {
-	content, err := one.read(s.with, s.filter.GetRequestId())
+func (s *search) read(with *buffers, one segment) []byte {
+	content, err := one.read(with, s.filter.GetRequestId())
 	if errors.Is(err, fs.ErrNotExist) && one.isOpen() {
 		files, _ := os.ReadDir(one.dir) // the first error stands
 		for _, file := range files {
 			if now, ok := segmentNamed(one.dir, file.Name()); ok && now.number == one.number && !now.isOpen() {
 				if info, err := file.Info(); err == nil {
 					now.size = info.Size()
-					return s.read(now)
+					return s.read(with, now)
 				}
 			}
 		}
@@ -133,27 +146,9 @@ func (s *search) read(one segment) []byte {
 	return content
 }
 
-func (s *search) take(content []byte) {
-	defer s.found.settle()
-	for encoded, some := range batches(content) {
-		source := s.sources[string(encoded)]
-		if source == nil {
-			source = &pb.LogSource{}
-			_ = proto.Unmarshal(encoded, source) // entries without a source are better than none
-			s.sources[string(encoded)] = source
-		}
-		if !s.filter.hasSource(source) {
-			continue
-		}
-		part := s.filter.part
-		if len(part) > 0 {
-			s.with.lower = foldASCII(s.with.lower, some)
-		}
-		someHave := bytes.Contains(s.with.lower, part)
-		for at, e := range entries(some) {
-			if s.filter.has(e, len(part) == 0 || someHave && bytes.Contains(s.with.lower[at:at+len(e)], part)) {
-				s.found.add(source, e)
-			}
-		}
+func (s *search) take(all []sourced) {
+	for _, e := range all {
+		s.found.add(e.source, e.stored)
 	}
+	s.found.settle()
 }
