@@ -107,7 +107,11 @@ var figures = []figure{
 	{"http-static", staticFiles},
 	{"https", httpsCost},
 	{"security", securityCost},
-	{"page", statusPage},
+	{"page/status", statusPage},
+	{"page/console", consolePages},
+	{"logs/cost", costOfLogs},
+	{"logs/search", searchLogs},
+	{"logs/alert", alertOfLostQuorum},
 	{"metering", metering},
 	{"spinners", spinningGuests},
 }
@@ -123,7 +127,7 @@ func main() {
 	keys := flag.Int("keys", 1_000_000, "number of keys in the figure keys")
 	tenants := flag.Int("tenants", 100_000, "number of databases in the figure sql/tenants")
 	blobMiB := flag.Int("blob", 5120, "size of the blob in the figure blobs/memory, in `MiB`")
-	against := flag.String("against", "", "`binary` of another version, for the figures work, streams, sql/against and backup")
+	against := flag.String("against", "", "`binary` of another version, for the figures work, streams, sql/against, backup, logs")
 	disk := flag.String("serve-slow-disk", "", "internal: simulate a slow disk at `MEMORY:MOUNTPOINT`")
 	hello := flag.Bool("serve-hello", false, "internal: answer HTTP requests")
 	files := flag.String("serve-files", "", "internal: answer them with the files in `DIR`")

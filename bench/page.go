@@ -1,11 +1,17 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/chromedp/chromedp"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/browser"
 )
@@ -94,4 +100,47 @@ func crashesSeen(c *rig.Cluster, chromium *browser.Browser, at *rig.Node, wasm s
 		all = append(all, time.Duration(ms*float64(time.Millisecond)))
 	}
 	return all
+}
+
+// consolePages fetches pages of a large table and a large bucket.
+func consolePages(b *bench) {
+	c := b.formed(1)
+	n := c.Any()
+	deployNeighbor(b, c, "shop")
+	mustSQL(b, n, "shop", "CREATE TABLE items(id INTEGER PRIMARY KEY, name TEXT, price REAL)")
+	for range 10 {
+		mustSQL(b, n, "shop", `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000000)
+			INSERT INTO items(name, price) SELECT 'item ' || i, i % 997 FROM n`)
+	}
+	blobs := blobClient(b, n)
+	var uploads errgroup.Group
+	uploads.SetLimit(32)
+	for key := range 100_000 {
+		uploads.Go(func() error {
+			_, err := blobs.Put(context.Background(), "shop", fmt.Sprint("item ", key), strings.NewReader(""), capability.PutOptions{})
+			return err
+		})
+	}
+	token, err := n.Token("operator")
+	if err := cmp.Or(uploads.Wait(), err); err != nil {
+		b.Fatal(err)
+	}
+	chromium := browser.Start(b)
+	chromium.SignIn(n.HTTP(), token.Reveal())
+	p := chromium.Open(n.HTTP()+"/console/-/shop/tables", 1280, 900)
+	p.Shows("item 1")
+	for _, page := range []struct {
+		what, address string
+		most          time.Duration
+	}{
+		{"a page of a table with 10 million rows", "tables?table=items", 300 * time.Millisecond},
+		{"its last page", "tables?table=items&sort=id&down=1", 300 * time.Millisecond},
+		{"a page sorted by a column without an index", "tables?table=items&sort=price", 0},
+		{"a page in the middle of a bucket with 100,000 blobs", "blobs?after=item+5", 300 * time.Millisecond},
+	} {
+		report(b, page.what, medianOf(b, func() error {
+			text := browser.Eval[string](p, fmt.Sprintf("fetch(%q).then((r) => r.text())", page.address))
+			return rig.Want("rows", strings.Count(text, ">item "), 100)
+		}), page.most, "")
+	}
 }
