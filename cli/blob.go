@@ -144,8 +144,11 @@ func putBlob(ctx context.Context, c *client.Client) error {
 			return usage.Errorf(c.Context, "--metadata %q: want NAME=VALUE", pair)
 		}
 	}
-	if info, err := os.Stat(args[2]); c.Bool("recursive") || err == nil && info.IsDir() {
+	if c.Bool("recursive") {
 		return putDirectory(ctx, c, b, prefixOf(args[1]), args[2], o)
+	}
+	if info, err := os.Stat(args[2]); err == nil && info.IsDir() {
+		return fmt.Errorf("%s is a directory; add --recursive to store its files", args[2])
 	}
 	progress := c.IO.Progress()
 	info, err := putFile(ctx, b, args[1], args[2], o, progress)

@@ -50,13 +50,15 @@ func (s *Server) Problems(ctx context.Context) (problem.List, error) {
 }
 
 // Speaks reports whether this node tells the outside what happens. That is the leader, or else one
-// of the voters that are in contact.
+// of the voters that are in contact, or else the standby of the only voter.
 func (s *Server) Speaks() bool {
 	if without, _ := s.vacancy.leaderless(); without < tellAfter {
 		return s.cluster.Leadership().Self
 	}
-	holders := s.vacancy.copyHolders()
-	return len(holders) > 0 && holders[0].NodeID == s.cfg.NodeID
+	if holders := s.vacancy.copyHolders(); len(holders) > 0 {
+		return holders[0].NodeID == s.cfg.NodeID
+	}
+	return slices.Contains(s.cfg.Standbys(), s.cfg.NodeID)
 }
 
 // Supports returns an error unless all nodes have a feature.
@@ -79,6 +81,9 @@ func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetCl
 			return err
 		}
 		all = slices.Concat(all, ofApps, s.problemsOfData(ctx))
+	}
+	if err := ctx.Err(); err != nil { // the list may be incomplete
+		return err
 	}
 	all = all.After(s.problems.recent(), time.Now())
 	s.problems.mu.Lock()

@@ -340,7 +340,7 @@ func TestKeysAndDirectoriesOfBlobsFromTheCommandLine(t *testing.T) {
 	tells(t, n, 0, "", "kv", "rm", "shop", "a/é")
 	tells(t, n, 1, "has no key", "kv", "rm", "shop", "a/é")
 
-	tells(t, n, 0, "", "blob", "put", "shop", "src", "testdata/store")
+	tells(t, n, 0, "", "blob", "put", "-r", "shop", "src", "testdata/store")
 	tells(t, n, 0, "", "blob", "put", "shop", "src/../outside", "testdata/cgi.c")
 	tells(t, n, 0, "", "blob", "put", "shop", "src2", "testdata/cgi.c")
 	tells(t, n, 1, "outside.*1 of 5 blobs were left out", "blob", "get", "-r", "shop", "src/", dir)

@@ -22,20 +22,21 @@ func TestFilesMoveWithTheInstance(t *testing.T) {
 	n := c.Nodes()[0]
 	i := n.Run("--name", "reader", "--restart", "always", "--files", dir+":/etc", actor(t), "--",
 		"cat", "/etc/greeting", "store", "/etc/greeting", "cat", "/etc/greeting", "store", "/tmp/new", "forever")[0]
-	reads := func(via *rig.Node, times int) {
+	var since time.Time // the logs also have the output of earlier runs
+	reads := func(via *rig.Node) {
 		t.Helper()
-		want := strings.Repeat("hello\nchanged\n", times)
+		defer func() { since = time.Now() }()
 		rig.Wait(t, "the guest's output", 20*time.Second, func() error {
 			var got strings.Builder
 			for _, line := range via.Logs("reader") {
-				if line.Stream == "stdout" { // the node remarks that the instance has moved
+				if line.Stream == "stdout" && line.Time.After(since) { // the node remarks that the instance has moved
 					got.WriteString(line.Line + "\n")
 				}
 			}
-			return rig.Want("the output", got.String(), want)
+			return rig.Want("the output", got.String(), "hello\nchanged\n")
 		})
 	}
-	reads(n, 1)
+	reads(n)
 	var shown struct {
 		Files []struct {
 			FilesHash string `json:"files_hash"`
@@ -52,10 +53,10 @@ func TestFilesMoveWithTheInstance(t *testing.T) {
 	if moved.NodeName == i.NodeName {
 		t.Fatalf("still on %s", i.NodeName)
 	}
-	reads(n, 1)
+	reads(n)
 	host := c.Get(moved.NodeName)
 	host.Kill()
 	host.Restart()
 	waitRunning(t, host, "reader", 1)
-	reads(host, 1)
+	reads(host)
 }

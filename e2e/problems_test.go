@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -16,6 +17,14 @@ import (
 )
 
 func TestLostQuorumReachesPeopleOnceAndSoDoesItsEnd(t *testing.T) {
+	t.Parallel()
+	for _, hosts := range []int{2, 3} {
+		t.Run(fmt.Sprint(hosts, " hosts"), func(t *testing.T) { loseAllButOneHost(t, hosts) })
+	}
+}
+
+func loseAllButOneHost(t *testing.T, hosts int) {
+	t.Helper()
 	t.Parallel()
 	var mu sync.Mutex
 	heard, refused := map[string]string{}, false
@@ -41,9 +50,12 @@ func TestLostQuorumReachesPeopleOnceAndSoDoesItsEnd(t *testing.T) {
 		})
 		return times
 	}
-	c := product.Form(t, 3, "--event-webhook", receiver.URL+"/events")
-	waitVoters(t, c, 3)
-	n, lost := c.Followers()[0], []*rig.Node{c.Leader(), c.Followers()[1]}
+	c := product.Form(t, hosts, "--event-webhook", receiver.URL+"/events")
+	waitPrints(t, c.Any(), fmt.Sprintf(`copies:? +%d of %[1]d`, hosts), "status")
+	if hosts == 3 {
+		waitVoters(t, c, 3)
+	}
+	n, lost := c.Followers()[0], append(c.Followers()[1:], c.Leader())
 	tells(t, n, 0, "", "alert", "add", "--format", "ntfy", receiver.URL+"/chat")
 	tells(t, n, 0, "", "alert", "add", "--format", "heartbeat", receiver.URL+"/beat")
 	tells(t, n, 0, "", "alert", "test", "ntfy")
@@ -53,8 +65,10 @@ func TestLostQuorumReachesPeopleOnceAndSoDoesItsEnd(t *testing.T) {
 		each.Kill()
 	}
 	hears("/chat", "CRITICAL: there is no leader")
-	hears("/events", "leader.lost")
-	hears("/events", "problem.began")
+	if hosts == 3 { // events need the messaging server of a voter
+		hears("/events", "leader.lost")
+		hears("/events", "problem.began")
+	}
 	tells(t, n, 1, "", "status", "--check")
 	waitPrints(t, n, "nodes are missing: .*"+lost[0].Name, "logs", "--errors", "shop")
 	for _, each := range lost {

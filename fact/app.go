@@ -36,7 +36,10 @@ var appNamePattern = regexp.MustCompile(AppNamePattern)
 const AppData = "app-data"
 
 // Logbook and Alerts are what nodes list if they can search their logs, and report problems.
-const Logbook, Alerts = "logbook", "alerts"
+const (
+	Logbook = "logbook"
+	Alerts  = "alerts"
+)
 
 // NamedAfter reports whether a database or a bucket has the name APP or APP.NAME.
 func NamedAfter(app, name string) bool {

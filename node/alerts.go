@@ -17,10 +17,10 @@ func (n *node) openAlerts(context.Context) error {
 		NodeName: n.cfg.NodeName, Version: n.cfg.Version, Path: filepath.Join(n.cfg.DataDir, "alerts"), Control: n.control,
 		Metadata: n.fsm, Apply: n.cluster.Apply, Event: n.agent.RecordEvent, Log: n.cfg.Log,
 		Voters: func() (others []pb.AlertServiceClient) {
-			for _, v := range (voters{n.cluster}).Voters() {
-				known, ok := n.fsm.Node(v.NodeID)
-				if v.NodeID != n.id && ok && slices.Contains(known.GetCapabilities(), fact.Alerts) {
-					others = append(others, pb.NewAlertServiceClient(n.peers.Conn(v.NodeID, v.Addr)))
+			for _, id := range slices.Concat(n.cluster.Voters(), n.cluster.Standbys()) {
+				known, _ := n.fsm.Node(id)
+				if m, _ := n.cluster.Member(id); id != n.id && m.State == "alive" && slices.Contains(known.GetCapabilities(), fact.Alerts) {
+					others = append(others, pb.NewAlertServiceClient(n.peers.Conn(id, m.RPCAddr)))
 				}
 			}
 			return others

@@ -36,7 +36,8 @@ func loadAppTraffic(m *moment, q question) (requestCharts, error) {
 func (m *moment) requestCharts(
 	q question, releases []api.Release, recent func() (api.History, error),
 ) (_ requestCharts, err error) {
-	all, past, began := requestCharts{question: q, Routed: true}, api.History{}, map[uint32]time.Time{}
+	var past api.History
+	all, began := requestCharts{question: q, Routed: true}, map[uint32]time.Time{}
 	if length, _ := q.timeRange(); length > 0 {
 		past, began, all.Silent, err = m.storedHistory(q)
 	} else {

@@ -55,7 +55,7 @@ func showApp(a app) g.Node {
 		}),
 		g.If(newest.Error != "", said("bad", "Release ", newest.Number, " failed",
 			g.If(newest.FailedComponent != "", mix(" in ", foreign(newest.FailedComponent))), ": ", foreign(newest.Error))),
-		h.Table(rows(a.Components, componentRow, "component", "running", "routes or schedule", "version")))
+		h.Table(h.Class("components"), rows(a.Components, componentRow, "component", "running", "routes or schedule", "version")))
 }
 
 func componentRow(c api.Component) g.Node {

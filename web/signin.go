@@ -147,7 +147,7 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 		s.signInPage(w, r, signIn{Problem: rpc.FromError(err).Message, Next: next})
 		return
 	}
-	sealed := hex.EncodeToString(s.cookieCipher().Seal(nil, nil, []byte(token), nil))
+	sealed := hex.EncodeToString(s.cookieCipher().Seal(nil, nil, []byte(token), nil)) //nolint:gosec // the cipher draws the nonce
 	http.SetCookie(w, &http.Cookie{
 		Name: sessionCookie, Value: sealed, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
 	})

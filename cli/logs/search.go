@@ -73,7 +73,7 @@ func printSearch(ctx context.Context, c *client.Client, ref string, want excerpt
 			narrow(req, found)
 		}
 	}
-	if rpc.CodeOf(err) == rpc.InstanceNotFound {
+	if code := rpc.CodeOf(err); code == rpc.InstanceNotFound || code == rpc.NoLeader {
 		return printForgotten(ctx, c, ref, req, err)
 	} else if err != nil {
 		return err
@@ -94,8 +94,8 @@ func narrow(req *pb.SearchLogsRequest, to []*pb.Instance) {
 	}
 }
 
-// printForgotten looks for what the cluster has no records of any more. It returns unknown if the
-// logbooks have nothing either.
+// printForgotten looks for what the cluster has no records of, or can't look up without a leader.
+// It returns unknown if the logbooks have nothing either.
 func printForgotten(ctx context.Context, c *client.Client, ref string, req *pb.SearchLogsRequest, unknown error) error {
 	app, _, _ := strings.Cut(ref, ".")
 	for _, in := range []string{app, ""} {

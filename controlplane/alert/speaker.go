@@ -43,7 +43,7 @@ type Config struct {
 	Control           Control
 	Metadata          *raftfsm.FSM
 	Apply             func(context.Context, *pb.Command) error
-	// Voters returns the other voters that may be reached.
+	// Voters returns the other voters and the standby, if they may be reached.
 	Voters func() []pb.AlertServiceClient
 	Event  func(*pb.Event)
 	Log    *slog.Logger

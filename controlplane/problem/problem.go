@@ -15,7 +15,11 @@ import (
 )
 
 // Levels of problems. A note needs no action, so it causes no alert.
-const Critical, Warning, Note = "critical", "warning", "note"
+const (
+	Critical = "critical"
+	Warning  = "warning"
+	Note     = "note"
+)
 
 // Kinds of problems.
 const (

@@ -28,7 +28,10 @@ const (
 )
 
 // SlowRequest and SlowStatement are the durations from which these count as slow.
-const SlowRequest, SlowStatement = 500 * time.Millisecond, 100 * time.Millisecond
+const (
+	SlowRequest   = 500 * time.Millisecond
+	SlowStatement = 100 * time.Millisecond
+)
 
 // Entry holds the fields of a [pb.LogRecord] that differ within a source.
 type Entry struct {
