@@ -140,7 +140,7 @@ func isolatedNodeStopsFirst(t *testing.T, c *rig.Cluster, network *rig.Network) 
 		return nil
 	})
 	for id := range stop {
-		ranFirstHere(t, outputs[id], rest[0], id)
+		ranFirstHere(t, outputs[id], c.Get(rest[0].Inspect(id).NodeName), id)
 	}
 	for id := range keep {
 		rig.Wait(t, "new output of "+id, 10*time.Second, func() error {
@@ -226,7 +226,7 @@ func drainStopsFirst(t *testing.T, c *rig.Cluster) {
 			t.Fatalf("after the drain, %s is %s on %s", id, i.Status, i.NodeName)
 		}
 		outputs[id].waitEnd(t)
-		ranFirstHere(t, outputs[id], via, id)
+		ranFirstHere(t, outputs[id], c.Get(via.Inspect(id).NodeName), id)
 	}
 	if r := via.CLI("node", "resume", drained.Name); r.Code != 0 {
 		t.Fatal(r.Err())
@@ -254,9 +254,11 @@ func unchanged(c *rig.Cluster, started map[string]rig.Instance) error {
 
 // ranFirstHere checks that an instance printed its last line on the followed node before its first
 // line on the next one.
-func ranFirstHere(t *testing.T, here *output, via *rig.Node, id string) {
+func ranFirstHere(t *testing.T, here *output, next *rig.Node, id string) {
 	t.Helper()
-	began, ended := via.Logs(id)[0].Time, here.newest()
+	there := followOutput(t, next, id)
+	rig.Wait(t, "output on "+next.Name, 10*time.Second, func() error { return rig.Want("silent", there.newest().IsZero(), false) })
+	began, ended := there.first, here.newest()
 	t.Logf("%s: %s without the instance during the move", id, began.Sub(ended).Round(time.Millisecond))
 	if ended.IsZero() || !ended.Before(began) {
 		t.Errorf("%s started elsewhere at %s, but ran here until %s", id, began, ended)
@@ -267,9 +269,10 @@ func without(nodes []*rig.Node, one *rig.Node) (others []*rig.Node) {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *rig.Node) bool { return n == one })
 }
 
-// output records when an instance last printed on one node.
+// output records when an instance printed on one node.
 type output struct {
 	ended chan struct{} // closed at the end of the output
+	first time.Time     // final once last is set
 
 	mu   sync.Mutex // guards last
 	last time.Time
@@ -284,7 +287,7 @@ func followOutput(t *testing.T, n *rig.Node, id string) *output {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	req := &pb.StreamLogsRequest{InstanceId: id, Follow: true, Tail: 1}
+	req := &pb.StreamLogsRequest{InstanceId: id, Follow: true}
 	stream, err := pb.NewNodeAgentServiceClient(conn).StreamLogs(ctx, req)
 	if err != nil {
 		t.Fatal(err)
@@ -318,7 +321,9 @@ func (o *output) note(entries []*pb.LogEntry) {
 	defer o.mu.Unlock()
 	for _, e := range entries {
 		if strings.HasPrefix(string(e.GetLine()), "tick") {
-			o.last = e.GetTime().AsTime()
+			if o.last = e.GetTime().AsTime(); o.first.IsZero() {
+				o.first = o.last
+			}
 		}
 	}
 }
