@@ -55,7 +55,8 @@ func loseAllButOneHost(t *testing.T, hosts int) {
 	if hosts == 3 {
 		waitVoters(t, c, 3)
 	}
-	n, lost := c.Followers()[0], append(c.Followers()[1:], c.Leader())
+	n, lost := c.Followers()[0], c.Followers()[1:]
+	lost = append(lost, c.Leader())
 	tells(t, n, 0, "", "alert", "add", "--format", "ntfy", receiver.URL+"/chat")
 	tells(t, n, 0, "", "alert", "add", "--format", "heartbeat", receiver.URL+"/beat")
 	tells(t, n, 0, "", "alert", "test", "ntfy")

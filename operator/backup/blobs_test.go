@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"path"
 	"strings"
 	"sync"
@@ -20,6 +21,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	kv "github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
+	"github.com/wasmatrix/wasmatrix/operator/backup/store/storetest"
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -194,4 +196,27 @@ func TestContentIsDeletedAfterTheLastEntryThatNeedsIt(t *testing.T) {
 	if s := a.shelf(); len(s.stored) != 2 || len(s.unused) != 0 {
 		t.Errorf("the backup has the contents %v, and the marks %v", s.stored, s.unused)
 	}
+}
+
+func TestSlowDeletionsDelayNoNewBlob(t *testing.T) {
+	a := newAlbum(t)
+	a.put("gone", "gone")
+	a.must(a.round(time.Second))
+	a.w.blobs.work.Wait()
+	clear(a.blobs)
+	arrived := make(chan struct{})
+	a.server.Break(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/"+unusedBlobDir+"/") {
+			close(arrived)
+			storetest.Hang(w, r, server)
+		}
+		server.ServeHTTP(w, r)
+	})
+	for _, after := range []time.Duration{day / 2, interval} {
+		a.put(after.String(), after.String())
+		*a.clock = a.now().Add(after)
+		a.must(a.w.catchUp(t.Context()))
+		<-arrived
+	}
+	a.want(time.Time{}, a.blobs)
 }
