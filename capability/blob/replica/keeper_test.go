@@ -26,13 +26,16 @@ func (c *cluster) delete(n *node, key string) {
 func (c *cluster) sweepNow(nodes ...*node) {
 	c.t.Helper()
 	for _, n := range append(nodes, nodes...) {
+		c.await("the first pass of "+n.id, func() bool { return n.keeper.report() != nil }) // none deletes before
+		n.keeper.turn <- struct{}{}
 		view, err := n.cfg.Keys.View(c.t.Context())
 		c.must(err)
 		stored, err := n.contents.List()
 		c.must(err)
 		_, err = n.keeper.sweep(c.t.Context(), view, stored, &report{began: time.Now().Add(n.scaled(unusedKept))})
-		c.must(err)
 		view.Close()
+		<-n.keeper.turn
+		c.must(err)
 	}
 }
 
