@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -31,10 +30,10 @@ func nodeCommand() *cli.Command {
 				Description: "Each instance starts on another node before it stops on this one. Instances with --restart never\n" +
 					"aren't moved. The command then fails and names them, but the node remains drained.\n\n" +
 					"A drain ends when the node restarts, or with `wasmatrix node resume`. For maintenance with\n" +
-					"reboots, use --until-resume. Without --timeout, the command waits for up to 2 minutes.",
+					"reboots, use --until-resume.",
 				Flags: client.Flags(&cli.BoolFlag{
 					Name: "until-resume", EnvVars: flags.Env("until-resume"),
-					Usage: "keep the node drained until `wasmatrix node resume`, also if it restarts",
+					Usage: "keep the node drained until it is resumed, also if it restarts",
 				}),
 				Action: client.Action(drain),
 			},
@@ -77,9 +76,6 @@ func drain(ctx context.Context, c *client.Client) error {
 	args, err := usage.Exactly(c.Context, "NAME")
 	if err != nil {
 		return err
-	}
-	if !c.IsSet("timeout") {
-		c.Timeout = 2 * time.Minute // the other nodes may have to compile first
 	}
 	resp, err := client.Ask(ctx, c, c.Control.DrainNode, &pb.DrainNodeRequest{Node: args[0], UntilResumed: c.Bool("until-resume")})
 	if rpc.CodeOf(err) == rpc.Timeout {

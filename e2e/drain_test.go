@@ -89,7 +89,7 @@ func TestDrainLastsUntilTheNodeIsResumed(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 3)
 	n, drained := c.Nodes()[0], c.Nodes()[2]
-	if r := n.CLI("node", "drain", "--until-resume", drained.Name); r.Code != 0 {
+	if r := n.CLI("node", "drain", "--timeout", "2m", "--until-resume", drained.Name); r.Code != 0 {
 		t.Fatalf("drain: %v", r.Err())
 	}
 	check := func(after string) {
@@ -128,7 +128,7 @@ func TestDrainLastsUntilTheNodeIsResumed(t *testing.T) {
 	if r := n.CLI("node", "resume", drained.Name); r.Code != 0 {
 		t.Fatalf("resume: %v", r.Err())
 	}
-	if r := n.CLI("node", "drain", drained.Name); r.Code != 0 { // scripts rely on the end of this one
+	if r := n.CLI("node", "drain", "--timeout", "2m", drained.Name); r.Code != 0 { // scripts rely on the end of this one
 		t.Fatalf("drain: %v", r.Err())
 	}
 	drained.Leave(20 * time.Second)

@@ -218,7 +218,7 @@ func drainStopsFirst(t *testing.T, c *rig.Cluster) {
 	for id := range started {
 		outputs[id] = followOutput(t, drained, id)
 	}
-	if r := via.CLI("node", "drain", drained.Name); r.Code != 0 {
+	if r := via.CLI("node", "drain", "--timeout", "2m", drained.Name); r.Code != 0 {
 		t.Fatal(r.Err())
 	}
 	for id := range started {

@@ -214,7 +214,7 @@ func (s *processStory) isReplaced() {
 	s.answers("/files/stopped", "", "200 2")
 	s.answers("/drivers", "before.db", natively) // at most one of two hosts leads the databases
 	host := s.host(t).Name
-	s.types("wasmatrix node drain "+host+" && wasmatrix node resume "+host, 0, "")
+	s.types("wasmatrix node drain --timeout 2m "+host+" && wasmatrix node resume "+host, 0, "")
 	s.answers("/drivers", "after.db", natively)
 	stop()
 	clients.Wait()
