@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
 	"github.com/wasmatrix/wasmatrix/operator/restore"
@@ -62,6 +63,10 @@ func (c snapshotCopy) write(ctx context.Context) (*pb.Security, error) {
 	size, err := io.Copy(file, c.source)
 	if err == nil {
 		err = errors.Join(atomicfile.Sync(file), atomicfile.SyncPath(c.dir))
+	}
+	if errors.Is(err, syscall.ENOSPC) {
+		return nil, rpc.Errorf(rpc.InvalidRequest,
+			"--bootstrap-from: the snapshot doesn't fit on the disk; free space, or choose another --data-dir: %w", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--bootstrap-from: copy the snapshot: %w", err)
