@@ -16,7 +16,7 @@ COMMIT  := $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 TAGS    := urfave_cli_no_docs,grpcnotrace
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
-# Builds and tests use wazero with our patch: see docs/decisions/019-patched-compiler.md.
+# Builds and tests use wazero with our patches: see docs/decisions/019-patched-compiler.md.
 PATCHED := bin/.patched/go.mod
 
 # e2e/rig builds with the same flags, to share the build cache.
@@ -54,7 +54,7 @@ help: ## list all targets
 
 build test setup setup-and-compile sim sim-data test-arm64 test-wazero fuzz: $(PATCHED)
 
-$(PATCHED): go.mod go.sum runtime/patch/wazero.patch scripts/patch-wazero.sh
+$(PATCHED): go.mod go.sum runtime/patch/wazero $(wildcard runtime/patch/wazero/*) scripts/patch-wazero.sh
 	@scripts/patch-wazero.sh
 
 build: ## build bin/wasmatrix
@@ -221,7 +221,7 @@ WAZERO_FLAGS ?=
 # With our version of Go, this test fails without the patch, too, and also in wazero's interpreter.
 NOT_OF_WAZERO := ^TestEngine/before_listener_stack_iterator_offsets
 
-test-wazero: ## run wazero's own tests with our patch
+test-wazero: ## run wazero's own tests with our patches
 	CGO_ENABLED=0 go -C $(dir $(PATCHED))wazero test -vet=off -timeout 0 -skip '$(NOT_OF_WAZERO)' $(WAZERO_FLAGS) \
 		. ./internal/engine/... ./internal/integration_test/... ./internal/wasmdebug ./experimental/...
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Applies runtime/patch/wazero.patch to a copy of wazero in bin/.patched. `go build -modfile=bin/.patched/go.mod` then
+# Applies runtime/patch/wazero/*.patch to a copy of wazero in bin/.patched. `go build -modfile=bin/.patched/go.mod` then
 # uses that copy.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -13,10 +13,12 @@ rm -rf "$dir"
 mkdir -p "$dir"
 cp -R "$(go list -m -f '{{.Dir}}' "$module")" "$dir/wazero"
 chmod -R u+w "$dir/wazero"
-if ! git apply --directory="$dir/wazero" runtime/patch/wazero.patch; then
-	echo "runtime/patch/wazero.patch doesn't fit this version of wazero; see docs/decisions/019-patched-compiler.md" >&2
-	exit 1
-fi
+for patch in runtime/patch/wazero/*.patch; do
+	if ! git apply --directory="$dir/wazero" "$patch"; then
+		echo "$patch doesn't fit this version of wazero; see docs/decisions/019-patched-compiler.md" >&2
+		exit 1
+	fi
+done
 cp go.sum "$dir/go.sum"
 # make looks at go.mod, so it appears last and at once.
 go mod edit -print -replace "$module=./$dir/wazero" >"$dir/go.mod.new"

@@ -1,8 +1,8 @@
-// Package patch holds our changes to wazero's compiler, and tells whether a binary has it.
+// Package patch holds our changes to wazero's compiler, and tells whether a binary has them.
 //
-// `make` applies wazero.patch to a copy of wazero's module, and builds with that copy. `go build`
-// and `go install` use wazero as it was released. Guests compute the same with both compilers, but
-// run faster with the patch. docs/decisions/019-patched-compiler.md says when to delete it.
+// `make` applies the files in wazero/ to a copy of wazero's module, and builds with that copy.
+// `go build` and `go install` use wazero as it was released. Guests compute the same with both
+// compilers, but run faster with the patches. docs/decisions/019-patched-compiler.md explains them.
 //
 // The tests compare either compiler with wazero's interpreter, in FuzzSandbox.
 package patch

@@ -24,7 +24,7 @@ const preface = `wasmatrix is licensed under the Apache License 2.0. It contains
 var remarks = map[string]string{
 	"github.com/aperturerobotics/go-quickjs-wasi-reactor": "It contains QuickJS-NG, which is linked with wasi-libc.\n" +
 		"The licenses of wasi-libc are at https://github.com/WebAssembly/wasi-libc.",
-	"github.com/tetratelabs/wazero": "Its compiler is changed by runtime/patch/wazero.patch, in the source of wasmatrix.",
+	"github.com/tetratelabs/wazero": "Its compiler is changed by runtime/patch/wazero, in the source of wasmatrix.",
 }
 
 var legalName = regexp.MustCompile(`^(?:LICEN[CS]E|COPYING|COPYRIGHT|NOTICE|PATENTS)\b`)

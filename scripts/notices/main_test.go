@@ -15,7 +15,7 @@ func TestNoticesCoverModulesAndEmbeddedWorks(t *testing.T) {
 	}
 	for _, want := range []string{
 		"\ngithub.com/hashicorp/raft@v", "Mozilla Public License", "Go's runtime", "QuickJS-NG", "Fabrice Bellard",
-		"UNICODE LICENSE V3", "wazero.patch", "--- NOTICE.txt", "--- internal/xxhash/LICENSE.txt",
+		"UNICODE LICENSE V3", "patch/wazero", "--- NOTICE.txt", "--- internal/xxhash/LICENSE.txt",
 	} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("the notices lack %q", want)
