@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/ianlancetaylor/demangle"
+
+	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
 
 // trapWords replaces some of wazero's names for traps with clearer ones.
@@ -31,6 +33,9 @@ func trapText(err error) string {
 		if line == "wasm stack trace:" && n+1 < len(lines) {
 			frames := lines[n+1:]
 			if inHost := !strings.HasPrefix(frames[0], "\t."); inHost && len(frames) > 1 { // the guest's stack is too large
+				frames = frames[1:]
+			}
+			for len(frames) > 1 && frameName(frames[0]) == meter.Added {
 				frames = frames[1:]
 			}
 			return cause + " in func " + originalName(frameName(frames[0]))

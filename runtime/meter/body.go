@@ -23,12 +23,6 @@ type function struct {
 	draws      bool // it sets the global Drawn
 }
 
-// charge is the cost of all code in a function or loop, without the loops in it.
-type charge struct {
-	cost  int64
-	leafs []uint32 // called functions, which may be leaves
-}
-
 // edit replaces an instruction. A module may have millions of them.
 type edit struct {
 	instruction
@@ -55,8 +49,18 @@ const (
 // label is a branch target: an open block, or the function itself.
 type label struct {
 	charge int  // the charge that its code belongs to
-	loop   bool // rewritten loops are two blocks
-	loops  int  // the number of loops around and including this
+	loop   bool // it is a loop that becomes two blocks
+	loops  int  // the number of such loops around and including this
+
+	atStart, atEnd int64 // the costs of the longest paths to there
+}
+
+// loopLabel returns the label of a loop within another label.
+func (m *module) loopLabel(charge int, in label) label {
+	if m.countsDown {
+		return label{charge: charge}
+	}
+	return label{charge: charge, loop: true, loops: in.loops + 1}
 }
 
 func (m *module) readCode(r *reader) error {
@@ -119,14 +123,14 @@ func (m *module) readFunction(body optimized, params int) (function, error) {
 		}
 		in := open[len(open)-1]
 		isFree := len(free) > 0 && free[0] == i.at
+		cost := i.cost()
 		if isFree {
-			free = free[1:]
-		} else {
-			f.charges[in.charge].cost += i.cost()
+			free, cost = free[1:], 0
 		}
+		f.follow(&i, cost, open)
 		switch i.op {
 		case opBlock, opIf:
-			open = append(open, label{charge: in.charge, loops: in.loops})
+			open = append(open, label{charge: in.charge, loops: in.loops, atStart: f.charges[in.charge].path})
 		case opLoop:
 			f.leaf = false
 			f.charges = append(f.charges, charge{cost: 1})
@@ -135,7 +139,7 @@ func (m *module) readFunction(body optimized, params int) (function, error) {
 				f.charges[last].cost = 0
 			}
 			f.edits = append(f.edits, edit{instruction: i, kind: atLoop, n: uint32(last)})
-			open = append(open, label{charge: last, loop: true, loops: in.loops + 1})
+			open = append(open, m.loopLabel(last, in))
 		case opEnd:
 			if in.loop {
 				f.edits = append(f.edits, edit{instruction: i, kind: endsLoop})
@@ -177,8 +181,8 @@ func (m *module) readFunction(body optimized, params int) (function, error) {
 	return f, r.whole()
 }
 
-// branch returns the rewritten branch instruction, or nil if it doesn't leave any loop. Each loop
-// becomes two blocks, so branches out of it need a higher depth.
+// branch returns the rewritten branch instruction, or nil if it doesn't leave any loop that
+// becomes two blocks. Branches out of those need a higher depth.
 func branch(raw []byte, open []label) ([]byte, error) {
 	r := readerAt(raw[1:], 0)
 	to := []byte{raw[0]}
@@ -254,17 +258,6 @@ func (m *module) appendMoved(to []byte, i instruction) []byte {
 	return wasmbin.AppendU32(append(to, i.op), m.moved(i.index))
 }
 
-// leafCost returns the cost of a called function that its caller is charged for.
-func (m *module) leafCost(index uint32) int64 {
-	if index < m.importedFuncs {
-		return 0
-	}
-	if f := &m.functions[index-m.importedFuncs]; f.leaf {
-		return f.cost
-	}
-	return 0
-}
-
 // write appends the rewritten function.
 func (f *function) write(to []byte, m *module) []byte {
 	added := f.added()
@@ -324,9 +317,7 @@ func (f *function) copyCode(to []byte, m *module) []byte {
 			if f.draws {
 				to = wasmbin.AppendU32(append(to, opI32Const, 1, opGlobalSet), m.drawn())
 			}
-			if !f.leaf {
-				to = m.appendPay(m.appendCharge(to, f.charges[0]), f.left())
-			}
+			to = f.appendEntry(to, m)
 		case atLoop:
 			to = f.appendLoop(to, m, e)
 		case moved:
@@ -348,57 +339,6 @@ func (f *function) copyCode(to []byte, m *module) []byte {
 	return append(to, f.raw[at:]...)
 }
 
-// appendLoop appends the start of a loop, with another loop around it that calls the host. If the
-// inner loop contained the call, all values that change in the loop would have to be stored in
-// memory in every iteration, as the compiler keeps no registers across calls.
-func (f *function) appendLoop(to []byte, m *module, e edit) []byte {
-	head := f.raw[e.at:e.end]
-	to = append(to, head...)
-	to = append(to, opBlock, blockEmpty)
-	to = wasmbin.AppendU32(append(to, opLocalGet), f.left())
-	to = append(to, opI64Const, 0, opI64GeS, opBrIf, 0)
-	to = wasmbin.AppendU32(append(to, opLocalGet), f.left())
-	to = wasmbin.AppendU32(append(to, opCall), m.refill())
-	to = wasmbin.AppendS64(append(to, opI64Const), m.costOf(f.charges[e.n])) // the loop charges it again
-	to = wasmbin.AppendU32(append(to, opI64Add, opGlobalSet), m.counter())
-	to = append(append(to, opEnd), head...)
-	to = m.appendCharge(to, f.charges[e.n])
-	to = wasmbin.AppendU32(append(to, opLocalTee), f.left())
-	to = wasmbin.AppendU32(append(to, opGlobalSet), m.counter())
-	to = wasmbin.AppendU32(append(to, opLocalGet), f.left())
-	// Branch on the sign bit, as wazero needs more instructions for a comparison.
-	return append(to, opI64Const, 0x3f, opI64ShrU, opI32WrapI64, opBrIf, 1)
-}
-
-func (m *module) costOf(c charge) int64 {
-	cost := c.cost
-	for _, called := range c.leafs {
-		cost += m.leafCost(called)
-	}
-	return max(cost, 1)
-}
-
-// appendCharge appends code that pushes the value of the counter after a charge.
-func (m *module) appendCharge(to []byte, c charge) []byte {
-	to = wasmbin.AppendU32(append(to, opGlobalGet), m.counter())
-	return append(wasmbin.AppendS64(append(to, opI64Const), m.costOf(c)), opI64Sub)
-}
-
-// appendPay appends code that stores the value on the stack in the counter, and calls the host if
-// it is negative.
-func (m *module) appendPay(to []byte, left uint32) []byte {
-	to = wasmbin.AppendU32(append(to, opLocalTee), left)
-	to = wasmbin.AppendU32(append(to, opGlobalSet), m.counter())
-	to = append(to, opBlock, blockEmpty)
-	to = wasmbin.AppendU32(append(to, opLocalGet), left)
-	to = append(to, opI64Const, 0, opI64GeS, opBrIf, 0)
-	to = wasmbin.AppendU32(append(to, opLocalGet), left)
-	to = wasmbin.AppendU32(append(to, opCall), m.refill())
-	to = wasmbin.AppendU32(append(to, opLocalTee), left)
-	to = wasmbin.AppendU32(append(to, opGlobalSet), m.counter())
-	return append(to, opEnd)
-}
-
 // appendMove appends a call of the function that replaces a bulk instruction. table.grow stays, and
 // is charged for its length.
 func (f *function) appendMove(to []byte, m *module, i instruction) []byte {
@@ -412,8 +352,3 @@ func (f *function) appendMove(to []byte, m *module, i instruction) []byte {
 	to = m.appendPay(append(to, opI64Sub), f.left())
 	return append(to, f.raw[i.at:i.end]...)
 }
-
-// counter and refill are the indices of the counter, which comes after the module's own globals,
-// and of the host's function.
-func (m *module) counter() uint32 { return m.globals }
-func (m *module) refill() uint32  { return m.importedFuncs }

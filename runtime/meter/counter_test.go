@@ -45,7 +45,7 @@ func TestExportOfTheCounterChangesNoCode(t *testing.T) {
 func parsed(t *testing.T, wasm []byte) *module {
 	t.Helper()
 	// A rewritten module imports a reserved name, so replace that by one of the same length.
-	m, err := parse(bytes.ReplaceAll(wasm, []byte(HostModule), bytes.Repeat([]byte{'x'}, len(HostModule))), 0, false)
+	m, err := parse(bytes.ReplaceAll(wasm, []byte(HostModule), bytes.Repeat([]byte{'x'}, len(HostModule))), 0, thisCompiler())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -106,3 +106,13 @@ func (r *reader) signature() (params, results []byte) {
 	r.Byte()
 	return r.Take(r.U32()), r.Take(r.U32())
 }
+
+// Memories returns the number of memories that a valid module defines.
+func Memories(module []byte) int {
+	for r := readerAt(module, len(header)); r.More(); {
+		if id, body := r.Byte(), r.sized(); id == secMemory {
+			return int(body.U32())
+		}
+	}
+	return 0
+}

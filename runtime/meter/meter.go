@@ -4,13 +4,15 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"runtime"
 
 	"github.com/wasmatrix/wasmatrix/runtime/optimize"
+	"github.com/wasmatrix/wasmatrix/runtime/patch"
 )
 
 // Version is the version of the rewriting. Code that another version has rewritten must not be
 // reused.
-const Version = 18
+const Version = 19
 
 // A rewritten module imports a function of the type (i64) -> (i64). The argument is the counter,
 // which is negative. The result is the new value of the counter.
@@ -20,6 +22,8 @@ const (
 	// Counter is the name under which the module exports its counter for the host. Guests are not
 	// linked to each other, so no other guest can import it.
 	Counter = HostModule + "/counter"
+	// Added is the name of all functions that the rewriting adds. Their traps belong to their callers.
+	Added = HostModule + "/added"
 )
 
 const (
@@ -51,12 +55,23 @@ func Rewrite(module []byte) ([]byte, error) { return RewriteWith(module, optimiz
 
 // RewriteWith is like [Rewrite], with only some of the passes that optimize the code.
 func RewriteWith(module []byte, passes optimize.Passes) ([]byte, error) {
-	return rewrite(module, passes, onArm64)
+	return rewrite(module, passes, thisCompiler())
 }
 
-// rewrite is RewriteWith for any processor. avoids is true for arm64.
-func rewrite(module []byte, passes optimize.Passes, avoids bool) ([]byte, error) {
-	m, err := parse(module, passes, avoids)
+// compiler describes the compiler that a module is rewritten for. The result is correct, and costs
+// the same fuel, on any engine without mistakes.
+type compiler struct {
+	avoids     bool // what wazero computes wrongly on arm64
+	countsDown bool // see appendCountdown
+}
+
+func thisCompiler() compiler {
+	return compiler{avoids: onArm64, countsDown: runtime.GOARCH == "amd64" && patch.Name() != ""}
+}
+
+// rewrite is RewriteWith for any compiler.
+func rewrite(module []byte, passes optimize.Passes, target compiler) ([]byte, error) {
+	m, err := parse(module, passes, target)
 	if err != nil {
 		return nil, err
 	}
@@ -104,6 +119,8 @@ type section struct {
 
 // module is what the rewriting needs to know about a module.
 type module struct {
+	compiler
+
 	sections []section
 
 	params          []int  // the number of parameters of each type
@@ -121,7 +138,7 @@ type module struct {
 	pieceAt         map[piece]uint32
 	data            dataMoves
 	references      references
-	avoids          bool // what wazero computes wrongly on arm64
+	named           bool // a section with names has been written
 	ownsMemory      bool // its memory is not imported
 	refersToData    bool // its code refers to data segments
 	segments        uint32
@@ -129,12 +146,12 @@ type module struct {
 	inGo            bool    // the module was written in Go, and its functions have names
 }
 
-func parse(raw []byte, passes optimize.Passes, avoids bool) (*module, error) {
+func parse(raw []byte, passes optimize.Passes, target compiler) (*module, error) {
 	rest, ok := bytes.CutPrefix(raw, header)
 	if !ok {
 		return nil, errHeader
 	}
-	m := &module{pieceAt: map[piece]uint32{}, references: newReferences(), ownsMemory: true, avoids: avoids, passes: passes}
+	m := &module{pieceAt: map[piece]uint32{}, references: newReferences(), ownsMemory: true, compiler: target, passes: passes}
 	last := 0
 	for r := readerAt(rest, 0); r.More(); {
 		id := r.Byte()

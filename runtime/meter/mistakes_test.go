@@ -60,7 +60,7 @@ func TestBitsOfANegativeByteAreCounted(t *testing.T) {
 	const i32Store8, i32Load8S = 0x3a, 0x2c
 	body := []byte{0, opI32Const, 0, opI32Const, 0x70, i32Store8, 0, 0, opI32Const, 0, i32Load8S, 0, 0, i32Popcnt, opEnd} // -16
 	wasm, err := rewrite(build([]byte{secType, 1, typeFunc, 0, 1, typeI32}, []byte{secFunction, 1, 0}, []byte{secMemory, 1, 0, 1},
-		[]byte{secExport, 1, 1, 'f', 0, 0}, wasmbin.AppendSized([]byte{secCode, 1}, body)), 0, true)
+		[]byte{secExport, 1, 1, 'f', 0, 0}, wasmbin.AppendSized([]byte{secCode, 1}, body)), 0, compiler{avoids: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,42 +32,34 @@ func (m *module) custom(body []byte) (out []byte, keep bool) {
 	case name != "name":
 		return body, true
 	}
-	out = wasmbin.AppendSized(nil, []byte(name))
-	for r.More() {
-		id := r.Byte()
-		part := r.sized()
-		if r.Err != nil {
-			return body, true // it was already unreadable
-		}
-		moved, ok := part.Bytes, true
-		switch id {
-		case namesOfLocals, namesOfLabels: // traps don't show them, and the rewriting adds some
-			continue
-		case namesOfFunctions:
-			moved, ok = m.functionNames(part)
-		}
-		if !ok {
-			return body, true
-		}
-		out = wasmbin.AppendSized(append(out, id), moved)
+	if m.named = true; !readable(body) {
+		return body, true
 	}
-	return out, true
+	return m.names(r), true
 }
 
-// functionNames adjusts the indices of named functions.
-func (m *module) functionNames(r *reader) (out []byte, ok bool) {
-	n := r.Count()
-	out = wasmbin.AppendU32(nil, n)
-	for range n {
-		out = wasmbin.AppendU32(out, m.moved(r.U32()))
-		from := r.At
-		r.skipName()
-		if r.Err != nil {
-			return nil, false
+// names returns a section with the names of the module and of its functions, including the added
+// ones. r has the subsections of a readable section. Traps show no other names.
+func (m *module) names(r *reader) []byte {
+	out := wasmbin.AppendSized(nil, []byte("name"))
+	var functions []byte
+	count := m.added()
+	for r.More() {
+		switch id, part := r.Byte(), r.sized(); id {
+		case nameOfModule:
+			out = wasmbin.AppendSized(append(out, id), part.Bytes)
+		case namesOfFunctions:
+			for range part.Count() {
+				if index, name := part.U32(), part.sized(); m.checkFunction(index) == nil {
+					functions, count = wasmbin.AppendSized(wasmbin.AppendU32(functions, m.moved(index)), name.Bytes), count+1
+				}
+			}
 		}
-		out = append(out, r.Bytes[from:r.At]...)
 	}
-	return out, r.whole() == nil
+	for n := range m.added() {
+		functions = wasmbin.AppendSized(wasmbin.AppendU32(functions, m.firstAdded()+n), []byte(Added))
+	}
+	return wasmbin.AppendSized(append(out, namesOfFunctions), append(wasmbin.AppendU32(nil, count), functions...))
 }
 
 // readable reports whether a name section is complete and valid UTF-8, and doesn't name more

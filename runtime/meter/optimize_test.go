@@ -10,7 +10,7 @@ import (
 // passes.
 func TestOptimizedFunctionDoesNotBecomeALeaf(t *testing.T) {
 	wasm := one(opI32Const, 0, opLocalGet, 0, opI32Const, 16, opMisc, miscMemoryCopy, 0, 0, opLocalGet, 0, opEnd)
-	m, err := parse(wasm, optimize.All, false)
+	m, err := parse(wasm, optimize.All, thisCompiler())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ type piece struct {
 	sub           uint32
 	first, second uint32 // indices of a memory, of tables, or of a segment and its target
 	what          byte   // the type of the second operand on the stack
+	short         bool   // see shortFunction
 }
 
 const typeFuncref, typeExternref = 0x70, 0x6f
@@ -32,15 +33,17 @@ func (m *module) needPiece(i instruction) error {
 	if !slices.Contains(pieceTypes, p.what) {
 		return fmt.Errorf("table %d does not exist or holds no references", i.index)
 	}
-	if _, known := m.pieceAt[p]; !known {
-		m.pieceAt[p] = uint32(len(m.pieces))
-		m.pieces = append(m.pieces, p)
+	for _, needed := range []piece{p, p.long()} {
+		if _, known := m.pieceAt[needed]; !known {
+			m.pieceAt[needed] = uint32(len(m.pieces))
+			m.pieces = append(m.pieces, needed)
+		}
 	}
 	return nil
 }
 
 func (m *module) piece(i instruction) piece {
-	p := piece{i.sub, i.index, i.second, typeI32}
+	p := piece{i.sub, i.index, i.second, typeI32, i.sub == miscMemoryCopy || i.sub == miscMemoryFill}
 	if i.sub == miscTableFill {
 		p.what = 0
 		if uint64(i.index) < uint64(len(m.tables)) {
@@ -52,7 +55,7 @@ func (m *module) piece(i instruction) piece {
 
 // inPieces returns the index of the function that replaces an instruction.
 func (m *module) inPieces(i instruction) uint32 {
-	return uint32(len(m.types)) + 1 + m.pieceAt[m.piece(i)]
+	return m.firstAdded() + m.pieceAt[m.piece(i)]
 }
 
 // The parameters and locals of these functions.
@@ -63,6 +66,9 @@ const (
 
 // function returns the code of the function.
 func (p piece) function(m *module) []byte {
+	if p.short {
+		return p.shortFunction(m)
+	}
 	c := &code{m: m, piece: p, bytes: []byte{2, 1, typeI32, 2, typeI64}}
 	c.checkBounds()
 	switch p.sub {
@@ -78,7 +84,7 @@ func (p piece) function(m *module) []byte {
 	case miscMemoryInit, miscTableInit:
 		c.forwards(true)
 	case miscMemoryFill:
-		c.fillShort()
+		c.fillWords()
 		c.forwards(false)
 	default:
 		c.forwards(false)
@@ -195,9 +201,9 @@ func (c *code) sizeOf(table uint32) {
 	c.op(i64Shl)
 }
 
-// fillShort fills a short range with stores of eight bytes, and returns. wazero fills by copying
+// fillWords fills up to 512 bytes with stores of eight bytes, and returns. wazero fills by copying
 // one byte, then two, then four, each with a call.
-func (c *code) fillShort() {
+func (c *code) fillWords() {
 	const word, most = 8, 512
 	c.get(argLength)
 	c.i32(word)
@@ -205,12 +211,7 @@ func (c *code) fillShort() {
 	c.i32(most - word)
 	c.op(i32LeU, opIf, blockEmpty)
 	c.nextPiece()
-	c.get(argWhat)
-	c.op(i64Extend)
-	c.i64(0xff)
-	c.op(i64And)
-	c.i64(0x0101_0101_0101_0101)
-	c.op(i64Mul)
+	c.repeatedByte()
 	c.set(ownWord)
 	c.op(opLoop, blockEmpty) // from the end; the last two stores may overlap
 	c.get(argLength)

@@ -173,7 +173,7 @@ func TestLongDataSegmentsAreSplit(t *testing.T) {
 			wasmbin.AppendSized(offsetAt([]byte{0}, 1000+2*segmentBytes-5), []byte("overlapping")),
 			wasmbin.AppendSized([]byte{1}, passive)),
 	)
-	if m, err := parse(wasm, 0, false); err != nil || !slices.Equal(m.data, []uint32{0, 3, 4, 5}) {
+	if m, err := parse(wasm, 0, thisCompiler()); err != nil || !slices.Equal(m.data, []uint32{0, 3, 4, 5}) {
 		t.Fatalf("new segment indices: %v, %v", m.data, err)
 	}
 	out := rewritten(t, wasm)

@@ -70,13 +70,13 @@ func newPair(t testing.TB) *pair {
 }
 
 // splitAndRewrite does what nodes do with large modules.
-func splitAndRewrite(wasm []byte, avoids bool) ([]byte, Image, error) {
+func splitAndRewrite(wasm []byte, target compiler) ([]byte, Image, error) {
 	if code, image, ok := Split(wasm); ok {
-		if out, err := rewrite(code, optimize.All, avoids); !errors.Is(err, ErrNeedsData) {
+		if out, err := rewrite(code, optimize.All, target); !errors.Is(err, ErrNeedsData) {
 			return out, image, err
 		}
 	}
-	out, err := rewrite(wasm, optimize.All, avoids)
+	out, err := rewrite(wasm, optimize.All, target)
 	return out, Image{}, err
 }
 
@@ -93,7 +93,7 @@ func (s *pair) compare(t *testing.T, choices []byte) (ended int) {
 		t.Fatalf("the generated module is not valid: %v", err)
 	}
 	defer func() { _ = plain.Close(ctx) }()
-	code, image, err := splitAndRewrite(wasm, onArm64 || s.quanta.IntN(2) == 1)
+	code, image, err := splitAndRewrite(wasm, compiler{onArm64 || s.quanta.IntN(2) == 1, s.quanta.IntN(2) == 1})
 	if err != nil {
 		t.Fatal(err)
 	}

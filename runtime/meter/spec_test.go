@@ -189,13 +189,13 @@ func newStage(t *testing.T, features api.CoreFeatures, spectest []byte, rewrite 
 	return s
 }
 
-// asRun prepares a module like the engine does on arm64.
+// asRun prepares a module like the engine does, with the changes for arm64.
 func asRun(wasm []byte) ([]byte, Image, error) {
 	wasm, err := Bound(wasm, 1_000_000)
 	if err != nil {
 		return nil, Image{}, err
 	}
-	return splitAndRewrite(wasm, true)
+	return splitAndRewrite(wasm, compiler{avoids: true, countsDown: thisCompiler().countsDown})
 }
 
 // refilled adds a host to a runtime that always gives guests another quantum.

@@ -12,7 +12,7 @@ import (
 
 // written identifies the output of the current version for all modules of the specification's
 // tests.
-const written = "18 10efff361164f275"
+const written = "19 468427fd7f90f73a"
 
 // Nodes cache rewritten modules by version, and would reuse those of an earlier rewriting.
 func TestChangedRewritingNeedsNewVersion(t *testing.T) {
@@ -21,12 +21,12 @@ func TestChangedRewritingNeedsNewVersion(t *testing.T) {
 		t.Fatalf("%d modules, %v", len(modules), err)
 	}
 	sum := sha256.New()
-	for _, path := range modules { // in alphabetical order
+	for n, path := range modules { // in alphabetical order
 		wasm, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		out, err := rewrite(wasm, optimize.All, true) // contains what is different on arm64
+		out, err := rewrite(wasm, optimize.All, compiler{avoids: true, countsDown: n%2 == 0})
 		fmt.Fprintln(sum, len(out), err == nil)
 		sum.Write(out)
 	}

@@ -43,6 +43,9 @@ func (m *module) write() ([]byte, error) {
 		}
 		out = wasmbin.AppendSection(out, s.id, body)
 	}
+	if !m.named && m.added() > 0 {
+		out = wasmbin.AppendSection(out, secCustom, m.names(readerAt(nil, 0)))
+	}
 	return out, nil
 }
 
@@ -87,13 +90,13 @@ func (m *module) rewritten(id byte, body []byte) []byte {
 	rest := body[r.At:]
 	types := uint32(len(m.params))
 	switch id {
-	case secType: // the host's function, and the functions for pieces
-		out := append(wasmbin.AppendU32(nil, n+1+uint32(len(pieceTypes))), rest...)
+	case secType: // the host's function, the functions for pieces, and the one for countdowns
+		out := append(wasmbin.AppendU32(nil, n+2+uint32(len(pieceTypes))), rest...)
 		out = append(out, typeFunc, 1, typeI64, 1, typeI64)
 		for _, what := range pieceTypes {
 			out = append(out, typeFunc, 3, typeI32, what, typeI32, 0)
 		}
-		return out
+		return append(out, typeFunc, 0, 0)
 	case secImport:
 		out := append(wasmbin.AppendU32(nil, n+1), rest...)
 		out = wasmbin.AppendSized(wasmbin.AppendSized(out, []byte(HostModule)), []byte(HostRefill))
@@ -126,9 +129,12 @@ func (m *module) rewritten(id byte, body []byte) []byte {
 		}
 		return wasmbin.AppendU32(append(wasmbin.AppendSized(out, []byte(Counter)), KindGlobal), m.counter())
 	default: // secFunction
-		out := append(wasmbin.AppendU32(nil, n+uint32(len(m.pieces))), rest...)
+		out := append(wasmbin.AppendU32(nil, n+m.added()), rest...)
 		for _, p := range m.pieces {
 			out = wasmbin.AppendU32(out, types+1+uint32(slices.Index(pieceTypes, p.what)))
+		}
+		if m.hasCountdowns() {
+			out = wasmbin.AppendU32(out, types+1+uint32(len(pieceTypes)))
 		}
 		return out
 	}
@@ -260,7 +266,7 @@ func (m *module) code() []byte {
 	for at := range m.functions {
 		size += len(m.functions[at].raw)
 	}
-	out := wasmbin.AppendU32(make([]byte, 0, size+size/4), uint32(len(m.functions)+len(m.pieces)))
+	out := wasmbin.AppendU32(make([]byte, 0, size+size/4), uint32(len(m.functions))+m.added())
 	var body []byte
 	for at := range m.functions {
 		body = m.functions[at].write(body[:0], m)
@@ -269,5 +275,21 @@ func (m *module) code() []byte {
 	for _, p := range m.pieces {
 		out = wasmbin.AppendSized(out, p.function(m))
 	}
+	if m.hasCountdowns() {
+		out = wasmbin.AppendSized(out, m.refilling())
+	}
 	return out
+}
+
+func (m *module) hasCountdowns() bool { return m.countsDown && len(m.functions) > 0 }
+
+// firstAdded returns the index of the first function that the rewriting appends.
+func (m *module) firstAdded() uint32 { return uint32(len(m.types)) + 1 }
+
+// added returns the number of such functions.
+func (m *module) added() uint32 {
+	if m.hasCountdowns() {
+		return uint32(len(m.pieces)) + 1
+	}
+	return uint32(len(m.pieces))
 }

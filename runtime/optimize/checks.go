@@ -14,6 +14,7 @@ const mostWrapped = 32
 // first check reaches as far as all of them. They would all have run, so a trap only comes earlier.
 type merger struct {
 	*Function
+	probes bool
 	stack  []operand
 	groups []group
 	// latest has the index of the group for each base's current value.
@@ -45,8 +46,8 @@ type group struct {
 // widths has the number of bytes of each load and store.
 var widths = [...]uint64{4, 8, 4, 8, 1, 1, 2, 2, 1, 1, 2, 2, 4, 4, 4, 8, 4, 8, 1, 2, 1, 2, 4}
 
-func (f *Function) mergeChecks() bool {
-	m := &merger{Function: f, latest: map[base]int{}, copies: map[uint32]uint32{}}
+func (f *Function) mergeChecks(probes bool) bool {
+	m := &merger{Function: f, probes: probes, latest: map[base]int{}, copies: map[uint32]uint32{}}
 	for at := 0; at < len(f.Code); at++ {
 		i := f.Code[at]
 		pops, pushes, straight := effect(i.Op)
@@ -121,7 +122,7 @@ func (m *merger) merge(g group) {
 			}
 		}
 	}
-	if g.most > g.first { // wazero drops the load, but keeps its check
+	if m.probes && g.most > g.first { // wazero drops the load, but keeps its check
 		probe := Instruction{Op: opI32Load8U, Value: uint32(g.most - 1), Added: true}
 		code = append(code, probe, added(opDrop, 0), added(opLocalGet, local))
 	}

@@ -13,8 +13,10 @@ import (
 	"testing"
 
 	"github.com/tetratelabs/wazero"
+	"github.com/tetratelabs/wazero/experimental"
 	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
 
+	"github.com/wasmatrix/wasmatrix/runtime/guard"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 	"github.com/wasmatrix/wasmatrix/runtime/optimize"
 )
@@ -59,7 +61,7 @@ func TestLargeTestsOfGoPass(t *testing.T) {
 // runCommand runs a rewritten module, and returns what it has printed.
 func runCommand(t *testing.T, wasm []byte, config wazero.ModuleConfig) (string, error) {
 	t.Helper()
-	ctx := t.Context()
+	ctx := withGuardPages(t)
 	r := wazero.NewRuntime(ctx)
 	t.Cleanup(func() { _ = r.Close(context.Background()) })
 	wasi_snapshot_preview1.MustInstantiate(ctx, r)
@@ -72,4 +74,32 @@ func runCommand(t *testing.T, wasm []byte, config wazero.ModuleConfig) (string, 
 	config = config.WithStdout(&out).WithStderr(&out).WithRandSource(rand.Reader)
 	_, err := r.InstantiateWithConfig(ctx, wasm, config.WithSysWalltime().WithSysNanotime().WithSysNanosleep())
 	return out.String(), err
+}
+
+// withGuardPages returns the context for one guest, which has guard pages if a node would give it
+// some.
+func withGuardPages(t *testing.T) context.Context {
+	t.Helper()
+	room, err := guard.OfProcess()
+	if err != nil || os.Getenv("WASMATRIX_TEST_BOUNDS_CHECKS") != "" {
+		return t.Context()
+	}
+	spaces, err := room.Reserve(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return experimental.WithMemoryAllocator(guard.With(t.Context(), true), guarded{spaces[0]})
+}
+
+type guarded struct{ *guard.Space }
+
+func (g guarded) Allocate(_, _ uint64) experimental.LinearMemory { return g }
+func (guarded) Guarded() bool                                    { return true }
+func (g guarded) Free()                                          { g.Release() }
+
+func (g guarded) Reallocate(size uint64) []byte {
+	if size > meter.MaxMemory || g.Resize(size) != nil {
+		return nil
+	}
+	return g.Bytes(size)
 }

@@ -20,11 +20,16 @@ const (
 	Entry
 	// Copies replaces short copies of memory, and short fills with zero, by loads and stores.
 	Copies
-	// Checks makes one bounds check cover all accesses near one address.
+	// Checks gives all accesses near one address the same value, so that they share bounds checks.
 	Checks
+	// Probes makes the first of these checks cover the others. It needs Checks, and changes no cost in
+	// fuel. With guard pages, it would only add loads.
+	Probes
+	// Paths changes no code here. It makes package meter charge the longest path instead of all code.
+	Paths
 
 	// All has all passes.
-	All = Conditions | Jumps | Loops | Entry | Copies | Checks
+	All = Conditions | Jumps | Loops | Entry | Copies | Checks | Probes | Paths
 )
 
 // MostLocals is the maximum number of locals that the passes add to a function.
@@ -53,7 +58,7 @@ func (f *Function) Run(passes Passes) bool {
 	changed = passes&Jumps != 0 && f.threadJumps(passes&Loops != 0) || changed
 	changed = passes&Entry != 0 && f.skipTable() || changed
 	changed = passes&Copies != 0 && f.unrollCopies() || changed
-	changed = passes&Checks != 0 && f.mergeChecks() || changed
+	changed = passes&Checks != 0 && f.mergeChecks(passes&Probes != 0) || changed
 	return f.guardMasks() || changed
 }
 

@@ -26,7 +26,8 @@ func FuzzSameBehavior(f *testing.F) {
 func TestPassesDoNotChangeBehavior(t *testing.T) {
 	for name, passes := range map[string]optimize.Passes{
 		"Conditions": optimize.Conditions, "Jumps": optimize.Jumps, "Loops": optimize.Jumps | optimize.Loops,
-		"Entry": optimize.Jumps | optimize.Entry, "Copies": optimize.Copies, "Checks": optimize.Checks, "All": optimize.All,
+		"Entry": optimize.Jumps | optimize.Entry, "Copies": optimize.Copies, "Checks": optimize.Checks,
+		"Probes": optimize.Checks | optimize.Probes, "All": optimize.All,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,4 +1,4 @@
-package patch
+package patch_test
 
 import (
 	"encoding/binary"
@@ -152,7 +152,16 @@ func (b *body) statements(depth int) {
 }
 
 func (b *body) control(depth int) {
-	switch b.random.IntN(5) {
+	switch b.random.IntN(7) {
+	case 5:
+		b.interpreter(depth)
+	case 6: // a value without a use must still trap
+		b.op(opBlock, uint32(void))
+		b.value(pick(b.program, numbers...), depth+1)
+		if b.op(opDrop); b.risks(10) {
+			b.condition(depth)
+			b.code = append(b.code, opBrIf, 0, opUnreachable)
+		}
 	case 0:
 		b.condition(depth)
 		b.op(opIf, uint32(void))
@@ -191,6 +200,38 @@ func (b *body) control(depth int) {
 	b.op(opEnd)
 }
 
+// interpreter appends a loop around a table of cases, without its last end. The cases fall through,
+// continue or leave the loop, also from an inner one.
+func (b *body) interpreter(depth int) {
+	cases, left := pick[uint32](b.program, 2, 4, 12), b.newLocal(i32)
+	b.number(i32, 2+b.random.Uint64N(5))
+	b.op(opLocalSet, left)
+	b.code = append(b.code, opBlock, void, opLoop, void)
+	b.op(opLocalGet, left)
+	b.code = append(b.code, opI32Const, 1, opI32Sub)
+	b.op(opLocalTee, left)
+	b.code = append(b.code, opI32Eqz, opBrIf, 1)
+	targets := []uint32{cases - 1}
+	for _, n := range b.random.Perm(int(cases)) {
+		b.code, targets = append(b.code, opBlock, void), append(targets, uint32(n))
+	}
+	b.op(opLocalGet, left)
+	b.op(opBrTable, targets...)
+	for loop := cases; loop > 0; loop-- {
+		b.code = append(b.code, opEnd, pick[byte](b.program, opBlock, opLoop), void)
+		if b.statement(min(depth, b.random.IntN(3)-1)); b.oneIn(3) {
+			b.exchange()
+			b.condition(-2)
+			b.op(opBrIf, pick(b.program, loop, loop+1))
+		}
+		if !b.oneIn(5) {
+			b.op(opBr, loop)
+		}
+		b.op(opEnd)
+	}
+	b.op(opEnd)
+}
+
 // exchange copies variables to each other at once, so that their registers must be swapped.
 func (b *body) exchange() {
 	variables := b.variables[pick(b.program, numbers...)]
@@ -202,8 +243,16 @@ func (b *body) exchange() {
 	}
 }
 
-// condition favors comparisons of masked values with 0, which the compiler merges with the branch.
+// condition may convert its value and compare it with 0, which the compiler skips for comparisons.
 func (b *body) condition(depth int) {
+	for b.comparison(depth); b.oneIn(3); {
+		b.code = append(b.code, pick(b.program, []byte{opI32Eqz}, []byte{opI64ExtendI32U, opI64Eqz},
+			[]byte{opI64ExtendI32U, opI32WrapI64}, []byte{opI32Const, byte(b.random.IntN(2)), 0x46 + byte(b.random.IntN(4))})...)
+	}
+}
+
+// comparison favors those of masked values with 0, which the compiler merges with the branch.
+func (b *body) comparison(depth int) {
 	if !b.oneIn(4) {
 		b.value(i32, depth+1)
 		return
@@ -238,7 +287,7 @@ func (b *body) call(function int, s signature, depth int) {
 }
 
 func (b *body) changeMemory(depth int) {
-	length := pick(b.program, b.random.Uint32N(segmentLength), 1<<b.random.IntN(13)+b.random.Uint32N(3)-1)
+	length := pick(b.program, b.random.Uint32N(segmentLength), b.random.Uint32N(140), 1<<b.random.IntN(13)+b.random.Uint32N(3)-1)
 	if b.oneIn(20) {
 		length = min(pick(b.program, pageBytes+length, pageBytes+length, 1<<21+length), b.pages*pageBytes)
 	} else if b.risks(20) { // These trap, as moving gigabytes would take too long.

@@ -1,4 +1,4 @@
-package patch
+package patch_test
 
 import (
 	"context"
@@ -15,23 +15,30 @@ import (
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/experimental"
 
+	"github.com/wasmatrix/wasmatrix/runtime/guard"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
+	"github.com/wasmatrix/wasmatrix/runtime/optimize"
+	"github.com/wasmatrix/wasmatrix/runtime/patch"
 )
 
 var (
 	seeds = flag.Int("sandbox.seeds", 500, "the number of programs that FuzzSandbox runs without -fuzz")
+	first = flag.Int("sandbox.first", 0, "the seed of the first one")
 	save  = flag.String("sandbox.save", "", "a file for the last module that FuzzSandbox has run")
 )
 
-// FuzzSandbox compares the compiler of this build with wazero's interpreter. The programs access
-// memories and tables at their edges. If one leaves its memory, the process ends with SIGSEGV.
+// FuzzSandbox compares the compiler of this build with wazero's interpreter, with bounds checks and
+// with guard pages. The programs access memories and tables at their edges. If one leaves its
+// memory or its guard pages, the process ends with SIGSEGV.
 func FuzzSandbox(f *testing.F) {
 	for n := range *seeds {
-		f.Add([]byte(strconv.Itoa(n)))
+		f.Add([]byte(strconv.Itoa(*first + n)))
 	}
 	memory := newGuarded(f)
 	interpreter := newRunner(f, wazero.NewRuntimeConfigInterpreter(), memory, 0)
 	compiler := newRunner(f, wazero.NewRuntimeConfigCompiler(), memory, 0xffff_ffff<<32)
+	withGuardPages := compiler
+	withGuardPages.guarded = hasGuardPages()
 	f.Fuzz(func(t *testing.T, seed []byte) {
 		p := newProgram(seed)
 		metered, err := meter.Rewrite(p.wasm)
@@ -41,7 +48,14 @@ func FuzzSandbox(f *testing.F) {
 		original, rewritten := interpreter.run(t, p, p.wasm), interpreter.run(t, p, metered)
 		// Optimized code may trap a few stores earlier, so later calls may differ.
 		compare(t, "the rewriting", untilTrap(rewritten), untilTrap(original))
-		compare(t, "the compiler "+Compiler(), compiler.run(t, p, metered), rewritten)
+		compare(t, "the compiler "+patch.Compiler(), compiler.run(t, p, metered), rewritten)
+		if !withGuardPages.guarded {
+			return
+		}
+		if metered, err = meter.RewriteWith(p.wasm, optimize.All&^optimize.Probes); err != nil {
+			t.Fatal(err)
+		}
+		compare(t, "the compiler with guard pages", withGuardPages.run(t, p, metered), interpreter.run(t, p, metered))
 	})
 }
 
@@ -50,6 +64,7 @@ type runner struct {
 	runtime wazero.Runtime
 	memory  *guarded
 	upper   uint64 // what the host leaves in the upper half of each i32
+	guarded bool
 }
 
 func newRunner(tb testing.TB, cfg wazero.RuntimeConfig, memory *guarded, upper uint64) runner {
@@ -65,7 +80,10 @@ func newRunner(tb testing.TB, cfg wazero.RuntimeConfig, memory *guarded, upper u
 	}
 	offer("host", "identity", i32, func(_ context.Context, stack []uint64) { stack[0] |= upper })
 	offer(meter.HostModule, meter.HostRefill, i64, func(_ context.Context, stack []uint64) { stack[0] = 200 })
-	return runner{r, memory, upper}
+	if _, err := r.InstantiateWithConfig(tb.Context(), neighbor(), wazero.NewModuleConfig().WithName("neighbor")); err != nil {
+		tb.Fatal(err)
+	}
+	return runner{runtime: r, memory: memory, upper: upper}
 }
 
 // run returns a line for each call of a program, and for each page that isn't empty afterwards.
@@ -76,7 +94,7 @@ func (r runner) run(t *testing.T, p *program, wasm []byte) (lines []string) {
 			t.Fatal(err)
 		}
 	}
-	ctx := experimental.WithMemoryAllocator(t.Context(), r.memory)
+	ctx := experimental.WithMemoryAllocator(guard.With(t.Context(), r.guarded), r.memory)
 	if p.importsMemory {
 		owner, err := r.runtime.InstantiateWithConfig(ctx, p.owner(), wazero.NewModuleConfig().WithName("owner"))
 		if err != nil {
@@ -93,6 +111,9 @@ func (r runner) run(t *testing.T, p *program, wasm []byte) (lines []string) {
 		s := p.signatures[c.function]
 		results, err := m.ExportedFunction(strconv.Itoa(c.function)).Call(ctx, withUpperHalf(c.arguments, s.params, r.upper)...)
 		lines = append(lines, fmt.Sprintf("function %d with %#x %s", c.function, c.arguments, outcome(s, results, err)))
+		if counter := m.ExportedGlobal(meter.Counter); counter != nil {
+			lines = append(lines, fmt.Sprint(ofRewritten, "the counter is ", counter.Get(), "; ", innermost(err)))
+		}
 	}
 	empty := crc32.ChecksumIEEE(make([]byte, os.Getpagesize()))
 	for at := range r.memory.touched() {
@@ -106,7 +127,20 @@ func (r runner) run(t *testing.T, p *program, wasm []byte) (lines []string) {
 	return append(lines, fmt.Sprintf("the memory has %#x bytes", r.memory.size))
 }
 
-const trapped = "traps: "
+// ofRewritten begins the lines that the original module lacks.
+const trapped, ofRewritten = "traps: ", "metered: "
+
+// innermost returns the function that has trapped, if any.
+func innermost(err error) string {
+	_, frames, _ := strings.Cut(fmt.Sprint(err), "wasm stack trace:\n")
+	frame, _, _ := strings.Cut(frames, "\n")
+	return frame
+}
+
+func hasGuardPages() bool {
+	_, err := guard.OfProcess()
+	return err == nil
+}
 
 func outcome(s signature, results []uint64, err error) string {
 	if err != nil {
@@ -133,6 +167,7 @@ func withUpperHalf(values []uint64, types []valueType, upper uint64) []uint64 {
 }
 
 func untilTrap(lines []string) []string {
+	lines = slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return strings.HasPrefix(line, ofRewritten) })
 	if at := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, trapped) }); at >= 0 {
 		return lines[:at+1]
 	}

@@ -1,4 +1,4 @@
-package patch
+package patch_test
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ import (
 const guardBytes = 1<<33 + pageBytes
 
 // guarded is a linear memory between pages that can't be accessed. An access outside of the memory
-// ends the process, even if it misses by one byte.
+// ends the process, even if it misses by one byte, unless the code relies on guard pages.
 type guarded struct {
 	space    []byte // from the memory's first byte
 	size     uint64
@@ -39,13 +39,15 @@ func newGuarded(tb testing.TB) *guarded {
 
 func (g *guarded) Allocate(_, _ uint64) experimental.LinearMemory { return g }
 
+func (g *guarded) Guarded() bool { return true }
+
 // Reallocate also fills the edges, so that a load from a wrong address gets a wrong value.
 func (g *guarded) Reallocate(size uint64) []byte {
 	if size > meter.MaxMemory {
 		return nil
 	}
 	if size == 0 {
-		return g.space[:0:0]
+		return g.space[:0:1]
 	}
 	g.note(unix.Mprotect(g.space[g.size:size], unix.PROT_READ|unix.PROT_WRITE))
 	const around = 512

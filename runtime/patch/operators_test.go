@@ -1,4 +1,4 @@
-package patch
+package patch_test
 
 import "encoding/binary"
 
@@ -17,29 +17,30 @@ const (
 
 // The instructions that the generator names (WebAssembly 2.0, section 5.4).
 const (
-	opBlock, opLoop, opIf, opElse, opEnd       = 0x02, 0x03, 0x04, 0x05, 0x0b
-	opBr, opBrIf, opBrTable                    = 0x0c, 0x0d, 0x0e
-	opCall, opCallIndirect                     = 0x10, 0x11
-	opDrop, opSelect, opSelectTyped            = 0x1a, 0x1b, 0x1c
-	opLocalGet, opLocalSet, opLocalTee         = 0x20, 0x21, 0x22
-	opGlobalGet, opGlobalSet                   = 0x23, 0x24
-	opTableGet, opTableSet                     = 0x25, 0x26
-	opMemorySize, opMemoryGrow                 = 0x3f, 0x40
-	opI32Const, opI64Const                     = 0x41, 0x42
-	opF32Const, opF64Const, opF32Eq, opF64Eq   = 0x43, 0x44, 0x5b, 0x61
-	opI32Add, opI32Sub, opI32And               = 0x6a, 0x6b, 0x71
-	opI32Or, opI64Or                           = 0x72, 0x84
-	opI32Shl, opI32WrapI64, opI32TruncF64S     = 0x74, 0xa7, 0xaa
-	opI32TruncF64U, opI32ReinterpretF32        = 0xab, 0xbc
-	opRefNull, opRefIsNull, opRefFunc          = 0xd0, 0xd1, 0xd2
-	opMisc, opVector                           = 0xfc, 0xfd
-	miscMemoryInit, miscDataDrop               = 8, 9
-	miscMemoryCopy, miscMemoryFill             = 10, 11
-	miscTableInit, miscElemDrop, miscTableCopy = 12, 13, 14
-	miscTableGrow, miscTableSize               = 15, 16
-	miscTableFill                              = 17
-	vectorConst, vectorShuffle                 = 12, 13
-	vectorF32Eq, vectorF64Eq, vectorAnd        = 65, 71, 78
+	opBlock, opLoop, opIf, opElse, opEnd                         = 0x02, 0x03, 0x04, 0x05, 0x0b
+	opBr, opBrIf, opBrTable                                      = 0x0c, 0x0d, 0x0e
+	opCall, opCallIndirect                                       = 0x10, 0x11
+	opDrop, opSelect, opSelectTyped                              = 0x1a, 0x1b, 0x1c
+	opLocalGet, opLocalSet, opLocalTee                           = 0x20, 0x21, 0x22
+	opGlobalGet, opGlobalSet                                     = 0x23, 0x24
+	opTableGet, opTableSet                                       = 0x25, 0x26
+	opMemorySize, opMemoryGrow                                   = 0x3f, 0x40
+	opI32Const, opI64Const                                       = 0x41, 0x42
+	opF32Const, opF64Const, opF32Eq, opF64Eq                     = 0x43, 0x44, 0x5b, 0x61
+	opI32Add, opI32Sub, opI32And                                 = 0x6a, 0x6b, 0x71
+	opI32Or, opI64Or                                             = 0x72, 0x84
+	opI32Shl, opI32WrapI64, opI32TruncF64S                       = 0x74, 0xa7, 0xaa
+	opUnreachable, opI32Eqz, opI64Eqz, opI64Add, opI64ExtendI32U = 0x00, 0x45, 0x50, 0x7c, 0xad
+	opI32TruncF64U, opI32ReinterpretF32                          = 0xab, 0xbc
+	opRefNull, opRefIsNull, opRefFunc                            = 0xd0, 0xd1, 0xd2
+	opMisc, opVector                                             = 0xfc, 0xfd
+	miscMemoryInit, miscDataDrop                                 = 8, 9
+	miscMemoryCopy, miscMemoryFill                               = 10, 11
+	miscTableInit, miscElemDrop, miscTableCopy                   = 12, 13, 14
+	miscTableGrow, miscTableSize                                 = 15, 16
+	miscTableFill                                                = 17
+	vectorConst, vectorShuffle                                   = 12, 13
+	vectorF32Eq, vectorF64Eq, vectorAnd                          = 65, 71, 78
 )
 
 // operator describes an instruction that computes, loads or stores.

@@ -1,6 +1,6 @@
 //go:build all
 
-package patch
+package patch_test
 
 import (
 	"os"

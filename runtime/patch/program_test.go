@@ -1,4 +1,4 @@
-package patch
+package patch_test
 
 import (
 	"crypto/sha256"
@@ -147,7 +147,8 @@ func (p *program) encode(bodies [][]byte) []byte {
 		elements = append(elements, []byte{pick[byte](p, hostIdentity, ownIdentity)})
 	}
 	elements[0] = []byte{hostIdentity} // allows ref.func
-	imports, memories := [][]byte{slices.Concat(name("host"), name("identity"), []byte{0, 0})}, [][]byte{p.limits()}
+	from := name(pick(p, "host", "neighbor"))
+	imports, memories := [][]byte{slices.Concat(from, name("identity"), []byte{0, 0})}, [][]byte{p.limits()}
 	if p.importsMemory {
 		imports, memories = append(imports, slices.Concat(name("owner"), name("memory"), []byte{2}, p.limits())), nil
 	}
@@ -156,6 +157,14 @@ func (p *program) encode(bodies [][]byte) []byte {
 		section(4, table, table), section(5, memories...), section(6, globals...), section(7, exports...),
 		section(9, append([]byte{1, 0}, list(elements)...), append([]byte{0, opI32Const, 0, opEnd}, list(elements[:tableLength])...)),
 		[]byte{12, 1, 1}, section(10, bodies...), section(11, append([]byte{1}, sized(data...)...)))
+}
+
+// neighbor returns a module whose function identity uses a memory and a global of its own. Its
+// callers must get theirs back.
+func neighbor() []byte {
+	code := sized(0, opI32Const, 0, opLocalGet, 0, 0x36, 0, 0, opI32Const, 0, 0x28, 0, 0, opGlobalSet, 0, opGlobalGet, 0, opEnd)
+	return slices.Concat([]byte(header), section(1, []byte{0x60, 1, i32, 1, i32}), section(3, []byte{0}), section(5, []byte{0, 1}),
+		section(6, []byte{i32, 1, opI32Const, 0, opEnd}), section(7, append(name("identity"), 0, 0)), section(10, code))
 }
 
 // owner returns the module from which the program imports its memory.

@@ -1,4 +1,4 @@
-package patch
+package patch_test
 
 import (
 	"encoding/binary"
@@ -149,7 +149,7 @@ func (b *body) address(bytes uint32, depth int) (offset uint32) {
 func (b *body) exactly(values ...uint32) {
 	for _, v := range values {
 		other := b.edge()
-		switch b.random.IntN(18) {
+		switch b.random.IntN(20) {
 		case 0:
 			b.number(i64, uint64(other)<<32|uint64(v))
 			b.op(opI32WrapI64)
@@ -180,8 +180,27 @@ func (b *body) exactly(values ...uint32) {
 		case 9:
 			b.exactly(v, b.upTo(tableLength-1))
 			b.op(opCallIndirect, ownIdentity, 0)
+		case 10: // as Go computes addresses
+			b.exactly(v - other)
+			b.op(opI64ExtendI32U)
+			b.number(i64, pick(b.program, uint64(other), uint64(int32(other))))
+			b.code = append(b.code, opI64Add, opI32WrapI64)
+		case 11, 12:
+			b.loadSigned(v)
 		default:
 			b.number(i32, uint64(v))
 		}
 	}
+}
+
+// loadSigned pushes a value. If it is small and negative, its register is negative, too.
+func (b *body) loadSigned(v uint32) {
+	const i32Store, i32Load, i32Load16S = 0x36, 0x28, 0x2e
+	load := byte(i32Load)
+	if int32(int16(v)) == int32(v) {
+		load = i32Load16S
+	}
+	b.number(i32, 0)
+	b.number(i32, uint64(v))
+	b.code = append(b.code, i32Store, 0, 64, opI32Const, 0, load, 0, 64)
 }
