@@ -10,6 +10,7 @@ components:
   api:
     module: src/index.ts # dev and deploy bundle it with all that it imports
     http: /api # the component answers this path and those below it
+    warm: [/api/notes] # fresh guests begin where one that has answered these paths ended, with libraries ready
     count: 2 # instances, which the cluster spreads over its hosts
     capability: # all that the code may use outside its sandbox
       sql: [sql:read, sql:write] # env.DB
