@@ -67,9 +67,8 @@ func (ms *modules) load(ctx context.Context, o *order) (*wasm.Module, error) {
 	o.compiling.Store(true)
 	fetched := time.Now()
 	ctx, span := tracing.Start(ctx, "compile")
-	module, err := ms.engine.Compile(ctx, string(o.hash), func(context.Context) ([]byte, error) {
-		return ms.store.Read(o.hash)
-	})
+	hash := o.hash // the engine keeps the function, which must not keep the order and its secrets
+	module, err := ms.engine.Compile(ctx, string(hash), func(context.Context) ([]byte, error) { return ms.store.Read(hash) })
 	rpc.EndSpan(span, err)
 	if err != nil {
 		return nil, err

@@ -72,6 +72,9 @@
 # How long the logs of apps stay on this host.
 #keep-logs: 7d
 
+# Slower guests, which take less address space.
+#bounds-checks: false
+
 # Logging to stderr.
 #log-level: info
 #log-format: text

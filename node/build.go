@@ -155,7 +155,7 @@ func (n *node) openRuntime(ctx context.Context) (err error) {
 	n.engine, err = runtime.New(ctx, runtime.Config{
 		CacheDir: n.cfg.codeDir(), ScratchDir: filepath.Join(dir, "scratch"),
 		DiskFull:        func() bool { return n.budget.NearlyFull() != "" },
-		RaiseProcessors: n.cfg.RaiseProcessors, Log: n.cfg.Log, Registerer: n.metrics,
+		RaiseProcessors: n.cfg.RaiseProcessors, BoundsChecks: n.cfg.BoundsChecks, Log: n.cfg.Log, Registerer: n.metrics,
 	})
 	return err
 }

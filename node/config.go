@@ -96,6 +96,8 @@ type Config struct {
 
 	// Whether Go may use more processors than there are cores once guests run.
 	RaiseProcessors bool
+	// Whether guests get bounds checks even where guard pages could replace them.
+	BoundsChecks bool
 	// Whether crashes of the process are recorded in the data directory. Only one node of a process
 	// can do that.
 	RecordCrashes bool

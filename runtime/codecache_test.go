@@ -17,6 +17,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/internal/guest"
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
+	"github.com/wasmatrix/wasmatrix/runtime/guard"
 )
 
 // cached is a module and a cache directory for it.
@@ -60,7 +61,7 @@ func (c *cached) complete(t *testing.T) bool {
 		t.Fatal(err)
 	}
 	defer func() { _ = e.Close(context.Background()) }()
-	_, err = e.compileHere(onlyCached(t.Context()), c.load, false)
+	_, err = e.compileHere(onlyCached(guard.With(t.Context(), e.room != nil)), c.load, false)
 	if err != nil && !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}

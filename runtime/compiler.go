@@ -19,6 +19,8 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/tetratelabs/wazero/experimental"
 	"golang.org/x/sync/singleflight"
+
+	"github.com/wasmatrix/wasmatrix/runtime/guard"
 )
 
 // Modules are compiled in child processes, so that a hostile or large module can't use up the
@@ -26,6 +28,8 @@ import (
 // from there.
 const (
 	compilerCommand = "compile-module"
+	// guardVariable tells a child in its environment whether to compile for guard pages.
+	guardVariable = "GUARD_PAGES"
 	// compilerMemory is the maximum memory of a child, beside some copies of the module. CPython 3.14
 	// has 850 MB in use at once. With a limit of 1 GiB, collecting garbage takes most of the time.
 	compilerMemory, copies = 2 << 30, 4
@@ -59,7 +63,7 @@ func CompilerMain() (exit int, isChild bool) {
 		hasCompiler = err == nil
 		return 0, false
 	}
-	code, err := compileStdin(Config{CacheDir: os.Args[2]}, os.Args[3], os.Args[4:])
+	code, err := compileStdin(Config{CacheDir: os.Args[2], BoundsChecks: true}, os.Args[3], os.Args[4:])
 	if err != nil {
 		_, _ = os.Stdout.WriteString(err.Error()) // if that fails, the node is gone
 	}
@@ -98,6 +102,9 @@ func compileStdin(cfg Config, hash string, numbers []string) (exit int, err erro
 	if err != nil {
 		return 1, err
 	}
+	if os.Getenv(guardVariable) == "true" {
+		e.room = &guard.Room{} // it runs no guests
+	}
 	ctx = experimental.WithCompilationWorkers(ctx, workers)
 	_, err = e.Compile(ctx, hash, func(context.Context) ([]byte, error) { return module, nil })
 	if _, invalid := errors.AsType[*InvalidModuleError](err); invalid {
@@ -117,7 +124,7 @@ var compilers singleflight.Group
 func (e *Engine) compileOnce(ctx context.Context, hash string, load func(context.Context) ([]byte, error)) error {
 	for {
 		own := false
-		_, err, _ := compilers.Do(e.cacheDir+" "+hash, func() (any, error) {
+		_, err, _ := compilers.Do(fmt.Sprintln(e.cacheDir, hash, guard.In(ctx)), func() (any, error) {
 			own = true
 			return nil, e.compileInChild(ctx, hash, load)
 		})
@@ -143,7 +150,7 @@ func (e *Engine) compileInChild(ctx context.Context, hash string, load func(cont
 	if err := e.crashes.begin(hash); err != nil {
 		return err
 	}
-	crashed, err := e.runCompiler(e.life, hash, module, foreground)
+	crashed, err := e.runCompiler(guard.With(e.life, guard.In(ctx)), hash, module, foreground)
 	if !crashed {
 		return errors.Join(err, e.crashes.forget(hash))
 	}
@@ -167,7 +174,7 @@ func (e *Engine) runCompiler(life context.Context, hash string, module []byte, p
 		os.Args[0], compilerCommand, e.cacheDir, hash, strconv.Itoa(len(module)), strconv.Itoa(memory),
 		strconv.Itoa(p.nice), strconv.Itoa(p.workers),
 	}
-	child.Env = []string{}
+	child.Env = []string{guardVariable + "=" + strconv.FormatBool(guard.In(life))}
 	child.Stdout, child.Stderr = &output, &trace
 	isolate(child)
 	endWithNode(child)

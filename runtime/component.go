@@ -63,16 +63,16 @@ func (e *Engine) compileComponent(ctx context.Context, wasm []byte, anew bool) (
 		return nil, err
 	}
 	rewriting := codecache.Rewriting{Elements: uint32(maxElements / max(1, len(plan.Instances))), Part: true}
-	meterPart := func(module []byte) ([]byte, error) {
+	meterPart := func(ctx context.Context, module []byte) ([]byte, error) {
 		bounded, err := meter.Bound(module, rewriting.Elements)
 		if err != nil {
 			return nil, boundError(err)
 		}
-		metered, err := meter.Rewrite(bounded)
+		metered, err := rewrite(ctx, bounded)
 		if err != nil && !errors.Is(err, meter.ErrNeedsData) {
 			return nil, invalid("a module of the component can't be metered (%v): %s", err, componentHint)
 		}
-		return metered, err //nolint:wrapcheck // the cache knows it
+		return metered, err
 	}
 	if anew {
 		rewriting.Do = meterPart

@@ -17,6 +17,7 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
+	"github.com/wasmatrix/wasmatrix/runtime/guard"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview1"
 )
 
@@ -37,7 +38,9 @@ type Config struct {
 	// RaiseProcessors raises GOMAXPROCS when the first guest runs, so that guests in tight loops
 	// always leave a processor for the rest of the node.
 	RaiseProcessors bool
-	Log             *slog.Logger
+	// BoundsChecks turns guard pages off.
+	BoundsChecks bool
+	Log          *slog.Logger
 	// Registerer receives the metrics. It may be nil.
 	Registerer prometheus.Registerer
 }
@@ -55,6 +58,7 @@ type Engine struct {
 	cache      wazero.CompilationCache // nil for none
 	code       *codecache.Cache
 	runtime    wazero.Runtime
+	room       *guard.Room // nil without guard pages
 	turns      *turns
 	tally      *tally
 	idle       *idleGuests
@@ -105,6 +109,9 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	}
 	e.life, e.stop = context.WithCancel(context.WithoutCancel(ctx))
 	e.turns = newTurns(goruntime.GOMAXPROCS(0))
+	if !cfg.BoundsChecks {
+		e.openRoom(ctx)
+	}
 	var err error
 	if cfg.ScratchDir != "" {
 		if err := errors.Join(os.RemoveAll(cfg.ScratchDir), os.MkdirAll(cfg.ScratchDir, 0o700)); err != nil {

@@ -188,8 +188,12 @@ func (e *Engine) Instantiate(ctx context.Context, m *Module, s Spec) (_ *Instanc
 			memory.free()
 		}
 	}()
-	guest := context.WithValue(ctx, hostKey{}, i.host) // start sections may call imports
-	defer work.end()                                   // a long start section has taken a slot
+	guest, err := e.protect(ctx, m, memory)
+	if err != nil {
+		return nil, err
+	}
+	guest = context.WithValue(guest, hostKey{}, i.host) // start sections may call imports
+	defer work.end()                                    // a long start section has taken a slot
 	guest = experimental.WithMemoryAllocator(guest, memory)
 	switch program := m.compiled.(type) {
 	case *scriptCode:

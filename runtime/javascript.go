@@ -18,7 +18,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
-	"github.com/wasmatrix/wasmatrix/runtime/meter"
 	"github.com/wasmatrix/wasmatrix/runtime/patch"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
@@ -41,7 +40,7 @@ func (e *Engine) compileScript(ctx context.Context, module []byte, anew bool) (p
 	}
 	rewriting := codecache.Rewriting{Elements: maxElements}
 	if anew {
-		rewriting.Do = meter.Rewrite
+		rewriting.Do = rewrite
 	}
 	engine, err := e.code.Compile(ctx, quickjs.Module(), rewriting)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/tetratelabs/wazero/experimental"
 
+	"github.com/wasmatrix/wasmatrix/runtime/guard"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
 
@@ -16,13 +17,14 @@ import (
 type allocator struct {
 	limit uint64 // bytes
 	need  uint64 // the module's initial memory, if it exceeds the limit
-	err   error  // why the reservation failed
+	err   error  // why the operating system has refused memory
 
 	full    bool   // the last attempt to grow has exceeded the limit
 	reached func() // see [Spec.OutOfMemory]; nil once it has been called
 
 	ask func(size uint64) // returns when the guest may grow to this size; may be nil
 
+	spaces    []*guard.Space // for the memories that are still to come, if they have guard pages
 	memories  []*memory
 	now, peak atomic.Uint64 // bytes of all memories
 }
@@ -32,11 +34,14 @@ var _ experimental.MemoryAllocator = (*allocator)(nil)
 // Allocate reserves a memory.
 func (a *allocator) Allocate(_, most uint64) experimental.LinearMemory {
 	most = min(most, a.limit, meter.MaxMemory)
-	reserved, err := reserve(most)
-	if err != nil {
+	m := &memory{owner: a}
+	var err error
+	if len(a.spaces) > 0 {
+		m.space, a.spaces = a.spaces[0], a.spaces[1:]
+		m.reserved = m.space.Bytes(most)
+	} else if m.reserved, err = reserve(most); err != nil {
 		a.err = fmt.Errorf("reserve %d bytes of memory: %w", most, err)
 	}
-	m := &memory{owner: a, reserved: reserved}
 	a.memories = append(a.memories, m)
 	return m
 }
@@ -53,6 +58,9 @@ func (a *allocator) refuse() {
 // explain puts the lack of memory before a failure that has followed it. Guests fail in many ways
 // then, and few of them name the cause.
 func (a *allocator) explain(failure string) string {
+	if a.err != nil && failure != "" {
+		return fmt.Sprintf("its node has no memory for it: %v (%s)", a.err, failure)
+	}
 	if !a.full || failure == "" {
 		return failure
 	}
@@ -87,6 +95,10 @@ func (a *allocator) free() {
 	for _, m := range a.memories {
 		m.Free()
 	}
+	for _, s := range a.spaces {
+		s.Release()
+	}
+	a.spaces = nil
 }
 
 // hugePage is the size of a huge page on most processors.
@@ -98,13 +110,17 @@ const maxKept = 4 << 20
 
 type memory struct {
 	owner    *allocator
-	reserved []byte // the maximum
+	space    *guard.Space // nil without guard pages
+	reserved []byte       // the maximum
 	size     uint64
 	largest  uint64 // the largest size so far; a restored guest may keep pages up to there
 	grown    bool
 	plain    uint64  // bytes without huge pages, as they are restored page by page
 	exactly  *uint64 // the size that Reallocate returns during resize
 }
+
+// Guarded tells the patched compiler whether code without bounds checks may use the memory.
+func (m *memory) Guarded() bool { return m.space != nil }
 
 // Reallocate grows the memory to size bytes. If it returns nil, the guest's memory.grow returns -1.
 func (m *memory) Reallocate(size uint64) []byte {
@@ -123,6 +139,11 @@ func (m *memory) Reallocate(size uint64) []byte {
 	if m.owner.ask != nil {
 		m.owner.ask(total)
 	}
+	if m.Guarded() {
+		if m.owner.err = m.space.Resize(size); m.owner.err != nil {
+			return nil
+		}
+	}
 	m.owner.full = m.owner.full && m.exactly != nil // restoring a guest must not hide why it failed
 	if m.grown && size > m.plain {                  // memory that a guest asks for is usually used
 		useHugePages(m.reserved[max(hugePage, m.size, m.plain+hugePage)-hugePage : size])
@@ -131,7 +152,7 @@ func (m *memory) Reallocate(size uint64) []byte {
 	m.largest = max(m.largest, size)
 	m.owner.now.Store(total)
 	m.owner.peak.Store(max(total, m.owner.peak.Load()))
-	return m.reserved[:size:len(m.reserved)]
+	return m.reserved[:size]
 }
 
 // resize changes the size of a memory while the guest doesn't run. wazero has no function that
@@ -151,7 +172,11 @@ func (m linear) resize(size uint64) error {
 
 // Free releases the memory.
 func (m *memory) Free() {
-	release(m.reserved)
+	if m.Guarded() {
+		m.space.Release()
+	} else {
+		release(m.reserved)
+	}
 	m.owner.now.Add(-m.size)
-	m.reserved, m.size, m.largest = nil, 0, 0
+	m.space, m.reserved, m.size, m.largest = nil, nil, 0, 0
 }

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
+	"github.com/wasmatrix/wasmatrix/runtime/guard"
 )
 
 // metrics are the metrics of an engine.
@@ -65,6 +67,9 @@ func (e *Engine) registerMetrics(r prometheus.Registerer, dir string) error {
 		gauge("wasmatrix_guest_memory_bytes",
 			"Linear memory of all guests on this node.",
 			func() float64 { return float64(e.Totals().Memory) }),
+		gauge("wasmatrix_guest_memories_guarded",
+			"Memories of guests that have guard pages. The others have bounds checks, which are slower.",
+			func() float64 { return float64(cmp.Or(e.room, &guard.Room{}).Taken()) }),
 		gauge("wasmatrix_guests_waiting",
 			"Guests that are ready to run and waiting for a CPU core.",
 			func() float64 { return float64(e.turns.waits.Load()) }),

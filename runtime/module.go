@@ -9,10 +9,12 @@ import (
 	"sync/atomic"
 
 	"github.com/tetratelabs/wazero"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/component"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
+	"github.com/wasmatrix/wasmatrix/runtime/guard"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
@@ -29,6 +31,11 @@ type Module struct {
 	// What a run of a component calls: as a command, or for an HTTP request. One may be nil.
 	command, handler *abi.Lifted
 
+	// With guard pages, the code with bounds checks is only compiled when a guest needs it.
+	load     func(context.Context) ([]byte, error)
+	checking singleflight.Group
+	checked  atomic.Bool
+
 	err error
 	// units is how many units of metering its guests use in a quantum, or 0 before that is known.
 	units atomic.Int64
@@ -38,18 +45,21 @@ type Module struct {
 
 // program is compiled code: a [codecache.Module], a [component.Code] or a [scriptCode].
 type program interface {
+	// Memories returns the number of memories of a guest.
+	Memories() int
 	Close(context.Context) error
 }
 
 // Compile returns a module's code from memory, from disk, or by compiling the bytes that load
 // returns. Concurrent callers with the same hash share one compilation. It returns an
-// [*InvalidModuleError] if the module can't run.
+// [*InvalidModuleError] if the module can't run. It may call load again while the module is in use.
 func (e *Engine) Compile(ctx context.Context, hash string, load func(context.Context) ([]byte, error)) (*Module, error) {
 	m, first := e.acquire(hash)
 	if first {
+		m.load = load
 		// The compilation continues if the caller gives up, as others may be waiting for it.
 		e.work.Go(func() {
-			m.compiled, m.err = e.compile(context.WithoutCancel(ctx), hash, load)
+			m.compiled, m.err = e.compile(guard.With(context.WithoutCancel(ctx), e.room != nil), hash, load)
 			m.entry, m.server = entryOf(m.compiled), isServer(m.compiled)
 			if c, ok := m.compiled.(*component.Code); ok && m.err == nil {
 				m.command, m.handler = command(c.Plan), handler(c.Plan)
@@ -178,7 +188,7 @@ func explainCompilation(err error) error {
 
 // meter adds metering to a core module that isn't part of a component. It returns an
 // [*InvalidModuleError] if the module can't run.
-func (e *Engine) meter(module []byte) ([]byte, error) {
+func (e *Engine) meter(ctx context.Context, module []byte) ([]byte, error) {
 	bounded, err := meter.Bound(module, maxElements)
 	if err != nil {
 		return nil, boundError(err)
@@ -186,11 +196,11 @@ func (e *Engine) meter(module []byte) ([]byte, error) {
 	if err := e.checkInterface(bounded); err != nil {
 		return nil, err
 	}
-	metered, err := meter.Rewrite(bounded)
+	metered, err := rewrite(ctx, bounded)
 	if errors.Is(err, meter.ErrReserved) {
 		return nil, invalid("%v: rename them", err)
 	}
-	return metered, err //nolint:wrapcheck // the cache or the caller explains it
+	return metered, err
 }
 
 // Release releases the module. Its code stays in memory for some time.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/wasmatrix/wasmatrix/runtime/guard"
 )
 
 // Prepare compiles a module into the cache, so that it starts quickly later. It has the lowest
@@ -17,6 +19,7 @@ func (e *Engine) Prepare(ctx context.Context, hash string, load func(context.Con
 		}
 		return err
 	}
+	ctx = guard.With(ctx, e.room != nil)
 	code, err := e.compileHere(onlyCached(ctx), func(context.Context) ([]byte, error) { return load(ctx) }, false)
 	if err == nil {
 		return code.Close(ctx)

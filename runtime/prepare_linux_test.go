@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wasmatrix/wasmatrix/runtime/guard"
 )
 
 func loading(module []byte) (hash string, load func(context.Context) ([]byte, error)) {
@@ -27,7 +29,7 @@ func TestPreparedModuleNeedsNoCompiler(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	code, err := e.compileHere(onlyCached(t.Context()), load, false)
+	code, err := e.compileHere(onlyCached(guard.With(t.Context(), e.room != nil)), load, false)
 	if err != nil {
 		t.Fatalf("the code is not in the cache: %v", err)
 	}

@@ -38,7 +38,7 @@ func (b *buffer) String() string {
 func newEngine(tb testing.TB) *Engine {
 	tb.Helper()
 	dir := filepath.Join(os.TempDir(), "wasmatrix-"+strconv.Itoa(os.Getuid()), testCache)
-	e, err := New(context.Background(), Config{CacheDir: dir})
+	e, err := New(context.Background(), Config{CacheDir: dir, BoundsChecks: os.Getenv("WASMATRIX_TEST_BOUNDS_CHECKS") != ""})
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -149,13 +149,12 @@ func (s *snapshot) load(to *sandbox) error {
 func (s *snapshot) restore(used *sandbox) error {
 	used.kept = 0
 	for n, m := range used.memories {
-		grown := m.reserved[:m.size]
-		if err := m.resize(s.images[n].size); err != nil {
-			return err
-		}
-		kept, err := s.images[n].restore(grown)
+		kept, err := s.images[n].restore(m.reserved[:m.size])
 		if err != nil {
 			return fmt.Errorf("restore a snapshot: %w", err)
+		}
+		if err := m.resize(s.images[n].size); err != nil { // what it had beyond becomes guard pages
+			return err
 		}
 		used.kept += kept
 	}

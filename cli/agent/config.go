@@ -68,7 +68,7 @@ func nodeConfig(s *settings, build Build) (node.Config, error) {
 	cfg.MaxInstances = s.Int("max-instances")
 	cfg.NodeLossGrace, cfg.DrainTimeout = lossGrace(s), s.Duration("drain-timeout")
 	cfg.RaiseProcessors = os.Getenv("GOMAXPROCS") == "" // otherwise respect the operator's choice
-	cfg.RecordCrashes = true
+	cfg.RecordCrashes, cfg.BoundsChecks = true, s.Bool("bounds-checks")
 	cfg.Etcd.Endpoints = flags.SplitCommas(s.StringSlice("etcd-endpoints"))
 	cfg.Etcd.User, cfg.Etcd.PasswordFile = s.String("etcd-user"), s.String("etcd-password-file")
 	cfg.Etcd.CAFile = s.String("etcd-ca-file")

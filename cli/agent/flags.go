@@ -208,6 +208,10 @@ func Flags() []cli.Flag {
 			Name: "event-webhook-secret-file", EnvVars: flags.Env("event-webhook-secret-file"),
 			Usage: "`FILE` with the key that signs webhook requests",
 		},
+		&cli.BoolFlag{
+			Name: "bounds-checks", EnvVars: flags.Env("bounds-checks"),
+			Usage: "check each access of a guest's memory instead of using guard pages; slower, but takes less address space",
+		},
 		&cli.GenericFlag{
 			Name: "keep-logs", Value: flags.Duration(logbook.DefaultKeep), DefaultText: "7d", EnvVars: flags.Env("keep-logs"),
 			Usage: "keep the output, requests, runs and slow statements of instances on disk for this `TIME`; 0 deletes them",

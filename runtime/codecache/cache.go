@@ -8,9 +8,11 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tetratelabs/wazero"
 
+	"github.com/wasmatrix/wasmatrix/runtime/guard"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
 
@@ -30,9 +32,11 @@ type key = [sha256.Size]byte
 type code struct {
 	users int // guarded by Cache.mu
 
-	mu       sync.Mutex // held while it is compiled; guards the fields below
-	compiled wazero.CompiledModule
-	first    map[uint32][]byte // the pages of the first module's image; see sharePages
+	// Instances read these while the other kind is compiled.
+	checked, guarded atomic.Pointer[wazero.CompiledModule]
+
+	mu    sync.Mutex        // held while it is compiled; guards the field below
+	first map[uint32][]byte // the pages of the first module's image; see sharePages
 }
 
 // Open opens the cache in a directory, which may be shared with other processes. Without a
@@ -54,7 +58,7 @@ type Rewriting struct {
 	Part bool
 	// Do returns the rewritten module. [meter.Rewrite] must be the last step. If it is nil, the module
 	// must be in the cache, or else the result is [context.Canceled].
-	Do func(module []byte) ([]byte, error)
+	Do func(ctx context.Context, module []byte) ([]byte, error)
 }
 
 // separately is the size in bytes from which modules are compiled apart from their image. Smaller
@@ -65,6 +69,9 @@ const separately = 1 << 20
 // Compile returns a module's code. If ctx is canceled, it rewrites the module if necessary, but
 // doesn't compile it: it returns [context.Canceled] unless the compiled code is in the cache. The
 // caller must close the module.
+//
+// ctx says whether the code relies on guard pages: see [guard.With]. Code of both kinds stays until
+// all modules with the same WebAssembly are closed.
 func (c *Cache) Compile(ctx context.Context, module []byte, r Rewriting) (*Module, error) {
 	if r.Part || len(module) >= separately {
 		rest, image, ok := meter.Split(module)
@@ -99,32 +106,47 @@ func (c *Cache) share(ctx context.Context, module []byte, r Rewriting) (*Module,
 	shared.users++
 	c.mu.Unlock()
 
-	compiled, err := shared.get(func() (wazero.CompiledModule, error) { return c.compile(ctx, k, module, r) })
+	compiled, err := shared.get(ctx, func() (wazero.CompiledModule, error) { return c.compile(ctx, k, module, r) })
 	if err != nil {
 		return nil, errors.Join(err, c.release(ctx, k))
 	}
-	return &Module{CompiledModule: compiled, cache: c, key: k, code: shared}, nil
+	return &Module{CompiledModule: compiled, cache: c, key: k, code: shared, memories: meter.Memories(module)}, nil
 }
 
 // get returns the compiled code. If it failed for another user, it tries again.
-func (c *code) get(compile func() (wazero.CompiledModule, error)) (_ wazero.CompiledModule, err error) {
+func (c *code) get(ctx context.Context, compile func() (wazero.CompiledModule, error)) (wazero.CompiledModule, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.compiled == nil {
-		c.compiled, err = compile()
+	if compiled := c.kind(ctx).Load(); compiled != nil {
+		return *compiled, nil
 	}
-	return c.compiled, err
+	compiled, err := compile()
+	if err == nil {
+		c.kind(ctx).Store(&compiled)
+	}
+	return compiled, err
+}
+
+// kind returns the code that a context asks for.
+func (c *code) kind(ctx context.Context) *atomic.Pointer[wazero.CompiledModule] {
+	if guard.In(ctx) {
+		return &c.guarded
+	}
+	return &c.checked
 }
 
 // compile compiles a module, or loads its code from disk.
 func (c *Cache) compile(ctx context.Context, k key, module []byte, r Rewriting) (wazero.CompiledModule, error) {
+	if guard.In(ctx) { // it is rewritten differently
+		k = sha256.Sum256(k[:])
+	}
 	if rewritten, ok := c.disk.read(k); ok {
 		return c.runtime.CompileModule(ctx, rewritten) //nolint:wrapcheck // the caller explains it
 	}
 	if r.Do == nil {
 		return nil, context.Canceled
 	}
-	rewritten, err := r.Do(module)
+	rewritten, err := r.Do(ctx, module)
 	if err != nil {
 		return nil, err
 	}
@@ -148,8 +170,11 @@ func (c *Cache) release(ctx context.Context, k key) error {
 		delete(c.codes, k)
 	}
 	c.mu.Unlock()
-	if !unused || shared.compiled == nil { // nobody else can use it
-		return nil
+	var err error
+	for _, compiled := range []*wazero.CompiledModule{shared.checked.Load(), shared.guarded.Load()} {
+		if unused && compiled != nil {
+			err = errors.Join(err, (*compiled).Close(ctx))
+		}
 	}
-	return shared.compiled.Close(ctx) //nolint:wrapcheck // the caller explains it
+	return err
 }

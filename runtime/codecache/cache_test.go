@@ -54,7 +54,7 @@ func open(t *testing.T, dir string) *Cache {
 func TestModulesShareCodeWhileAnyUsesIt(t *testing.T) {
 	c := open(t, t.TempDir())
 	var rewritten atomic.Int64
-	rewriting := Rewriting{Do: func(module []byte) ([]byte, error) {
+	rewriting := Rewriting{Do: func(_ context.Context, module []byte) ([]byte, error) {
 		rewritten.Add(1)
 		return module, nil
 	}}
@@ -95,11 +95,12 @@ func TestModulesShareCodeWhileAnyUsesIt(t *testing.T) {
 func TestFailedCompilationIsNotShared(t *testing.T) {
 	c := open(t, "")
 	failure := errors.New("too busy")
-	fail := Rewriting{Do: func([]byte) ([]byte, error) { return nil, failure }}
+	fail := Rewriting{Do: func(context.Context, []byte) ([]byte, error) { return nil, failure }}
 	if _, err := c.Compile(t.Context(), app(1), fail); !errors.Is(err, failure) {
 		t.Errorf("got %v", err)
 	}
-	m, err := c.Compile(t.Context(), app(2), Rewriting{Do: func(module []byte) ([]byte, error) { return module, nil }})
+	m, err := c.Compile(t.Context(), app(2),
+		Rewriting{Do: func(_ context.Context, module []byte) ([]byte, error) { return module, nil }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,10 +118,11 @@ func TestSmallPartsOfComponentsShareCode(t *testing.T) {
 	c := open(t, "")
 	rewritten := 0
 	for n := range byte(3) {
-		_, err := c.Compile(t.Context(), appOf(n, 100), Rewriting{Part: true, Do: func(module []byte) ([]byte, error) {
-			rewritten++
-			return module, nil
-		}})
+		_, err := c.Compile(t.Context(), appOf(n, 100),
+			Rewriting{Part: true, Do: func(_ context.Context, module []byte) ([]byte, error) {
+				rewritten++
+				return module, nil
+			}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -134,10 +136,11 @@ func TestTablesWithOtherLimitsAreOtherCode(t *testing.T) {
 	c := open(t, "")
 	rewritten := 0
 	for _, elements := range []uint32{1, 2, 1} {
-		_, err := c.Compile(t.Context(), app(1), Rewriting{Elements: elements, Do: func(module []byte) ([]byte, error) {
-			rewritten++
-			return module, nil
-		}})
+		_, err := c.Compile(t.Context(), app(1),
+			Rewriting{Elements: elements, Do: func(_ context.Context, module []byte) ([]byte, error) {
+				rewritten++
+				return module, nil
+			}})
 		if err != nil {
 			t.Fatal(err)
 		}

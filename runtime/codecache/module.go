@@ -14,16 +14,22 @@ import (
 type Module struct {
 	wazero.CompiledModule
 
-	image meter.Image
-	cache *Cache
-	key   key
-	code  *code
+	image    meter.Image
+	cache    *Cache
+	key      key
+	code     *code
+	memories int
 }
 
 // Instantiate creates a guest. Unless it is blank, it loads its image. A blank guest must be
-// restored from a snapshot, which contains the image.
+// restored from a snapshot, which contains the image. ctx selects the kind of code, as it does for
+// [Cache.Compile].
 func (m *Module) Instantiate(ctx context.Context, r wazero.Runtime, cfg wazero.ModuleConfig, blank bool) (api.Module, error) {
-	guest, err := r.InstantiateModule(ctx, m.CompiledModule, cfg)
+	compiled := m.code.kind(ctx).Load()
+	if compiled == nil {
+		return nil, errors.New("the module was compiled for another kind of memory")
+	}
+	guest, err := r.InstantiateModule(ctx, *compiled, cfg)
 	if err != nil {
 		return nil, err //nolint:wrapcheck // it may be a trap, which the caller explains
 	}
@@ -36,6 +42,9 @@ func (m *Module) Instantiate(ctx context.Context, r wazero.Runtime, cfg wazero.M
 	}
 	return guest, nil
 }
+
+// Memories returns the number of memories that the module defines.
+func (m *Module) Memories() int { return m.memories }
 
 // Pages returns the initial size of the memory if the code declares it as empty, and otherwise 0.
 func (m *Module) Pages() uint32 { return m.image.Pages }

@@ -38,7 +38,7 @@ func compiler(ctx context.Context, r wazero.Runtime, elements uint32) func(wasm 
 		if err != nil {
 			return nil, err
 		}
-		return c.Compile(ctx, wasm, codecache.Rewriting{Do: func(module []byte) ([]byte, error) {
+		return c.Compile(ctx, wasm, codecache.Rewriting{Do: func(_ context.Context, module []byte) ([]byte, error) {
 			return meter.Bound(module, elements)
 		}})
 	}

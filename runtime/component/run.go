@@ -56,6 +56,14 @@ func (p *Plan) Compile(
 	return c, nil
 }
 
+// Memories returns the number of memories of a guest.
+func (c *Code) Memories() (count int) {
+	for _, n := range c.Instances {
+		count += c.modules[n].Memories()
+	}
+	return count
+}
+
 // Close releases the code.
 func (c *Code) Close(ctx context.Context) error {
 	var err error
