@@ -46,8 +46,7 @@ func components(b *bench) {
 
 // inWasmtime returns how many nanoseconds wasmtime takes, or nil if it isn't installed.
 func inWasmtime(b *bench) map[string]float64 {
-	if err := exec.Command("python3", "-c", "import wasmtime").Run(); err != nil {
-		b.Logf("  without wasmtime: %v; `pip install wasmtime` installs it", err)
+	if !hasWasmtimePackage(b) {
 		return nil
 	}
 	texts := b.built(guest.BuildTexts(context.Background(), filepath.Join(b.root, "runtime", "component", "testdata", "roundtrip")))
@@ -62,4 +61,13 @@ func inWasmtime(b *bench) map[string]float64 {
 		b.Fatalf("measure wasmtime: %v", err)
 	}
 	return took
+}
+
+// hasWasmtimePackage reports whether wasmtime's package for Python is installed.
+func hasWasmtimePackage(b *bench) bool {
+	err := exec.Command("python3", "-c", "import wasmtime").Run()
+	if err != nil {
+		b.Logf("  without wasmtime: %v; `pip install wasmtime` installs it", err)
+	}
+	return err == nil
 }

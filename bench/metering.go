@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tetratelabs/wazero"
@@ -124,7 +125,7 @@ type way func(wasm []byte, args []string) (once func() (time.Duration, string))
 // allWays returns the methods: without metering, with metering like on nodes, and with wazero's own
 // checks.
 func allWays(b *bench) []way {
-	return []way{inWazero(b, wazero.NewRuntimeConfig()), inEngine(b),
+	return []way{inWazero(b, wazero.NewRuntimeConfig()), inEngine(b, runtime.Config{}, ""),
 		inWazero(b, wazero.NewRuntimeConfig().WithCloseOnContextDone(true))}
 }
 
@@ -185,9 +186,9 @@ func inWazero(b *bench, config wazero.RuntimeConfig) way {
 }
 
 // inEngine runs modules like a node does.
-func inEngine(b *bench) way {
+func inEngine(b *bench, cfg runtime.Config, stdin string) way {
 	ctx := context.Background()
-	e, err := runtime.New(ctx, runtime.Config{})
+	e, err := runtime.New(ctx, cfg)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -200,7 +201,9 @@ func inEngine(b *bench) way {
 		b.Cleanup(m.Release)
 		return func() (time.Duration, string) {
 			var out bytes.Buffer
-			i, err := e.Instantiate(ctx, m, runtime.Spec{Args: args, MemoryLimit: guestMemory, Stdout: &out, Stderr: &out})
+			i, err := e.Instantiate(ctx, m, runtime.Spec{
+				Args: args, MemoryLimit: guestMemory, Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &out,
+			})
 			if err != nil {
 				b.Fatal(err)
 			}

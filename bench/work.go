@@ -26,8 +26,6 @@ const (
 	// Requests that are in flight at the end of a turn don't count, so slow apps need longer ones.
 	slowTurn  = 3 * time.Second
 	workConns = 16
-	// engineRounds is the same for engines without a server, whose turns are shorter.
-	engineRounds = 20
 
 	// workTable creates the rows that testdata/work selects from.
 	workTable = `CREATE TABLE IF NOT EXISTS items (id INTEGER PRIMARY KEY, name TEXT, price REAL);
@@ -40,14 +38,14 @@ type handler struct {
 	path, what string
 	// random is true if the answer differs between requests.
 	random bool
-	// most is the target for the time of a call, compared to wasmtime, or 0.
-	most float64
+	// untuned is true for work that nobody may profile to improve the compiler.
+	untuned bool
 }
 
 var (
 	computingInGo = []handler{
-		{path: "/json", what: "Go: 100 items as JSON", most: 1.5},
-		{path: "/page", what: "Go: a page from html/template", most: 1.5},
+		{path: "/json", what: "Go: 100 items as JSON"},
+		{path: "/page", what: "Go: a page from html/template"},
 		{path: "/jpeg", what: "Go: decoding a JPEG of 320 by 240 pixels"},
 		{path: "/bcrypt", what: "Go: bcrypt with cost 6"},
 	}
@@ -59,6 +57,8 @@ var (
 		{path: "/", what: "JavaScript: Hono's hello"},
 		{path: "/page", what: "JavaScript: a page from Preact"},
 		{path: "/validate", what: "JavaScript: 50 items validated by Zod"},
+		{path: "/react", what: "JavaScript: a page from React", untuned: true},
+		{path: "/markdown", what: "JavaScript: Markdown with Marked", untuned: true},
 	}
 )
 
@@ -106,7 +106,7 @@ func workInPlainGo(b *bench) {
 // in wasmtime.
 func workInJavaScript(b *bench) {
 	dir := javaScriptDir(b)
-	source, listener := filepath.Join(dir, "work.js"), filepath.Join(dir, "work-listener.js")
+	source, listener := filepath.Join(dir, "all.js"), filepath.Join(dir, "work-listener.js")
 	warm := variant{name: "warm"}
 	for _, h := range handlersInJavaScript {
 		warm.flags = append(warm.flags, "--warm", h.path)
@@ -118,6 +118,13 @@ func workInJavaScript(b *bench) {
 	servers = append(besideWasmtime(b, component, servers), server{"workerd", startWorkerd(b, listener)})
 	rates := compareServers(b, slowTurn, handlersInJavaScript, servers)
 	b.reportLeast("Hono's hello with --warm, compared to workerd", rates[0]["warm"]/rates[0]["workerd"], 0.4)
+	if b.against != "" {
+		var gains []float64
+		for _, rate := range rates[1:4] {
+			gains = append(gains, rate["fresh"]/rate[inOtherVersion])
+		}
+		b.reportLeast("Preact, Zod and React, compared to the other version, geometric mean", geometricMean(gains), 1.8)
+	}
 	if rates[0]["wasmtime"] > 0 {
 		b.reportLeast("the page with --warm, compared to wasmtime", rates[1]["warm"]/rates[1]["wasmtime"], 0.8)
 		b.reportLeast("the validation with --warm, compared to wasmtime", rates[2]["warm"]/rates[2]["wasmtime"], 1.2)
@@ -129,6 +136,8 @@ type variant struct {
 	name  string
 	flags []string
 }
+
+const inOtherVersion = "fresh in the other version"
 
 var reused = variant{"reused", []string{"--http-reuse"}}
 
@@ -142,8 +151,8 @@ func inNodes(b *bench, wasm string, variants []variant, flags ...string) []serve
 	for _, v := range variants {
 		servers = append(servers, start(v.name, b.product, v.flags...))
 	}
-	if b.against != "" && filepath.Ext(wasm) == ".wasm" {
-		servers = append(servers, start("fresh in the other version", rig.NewProduct(b.against)))
+	if b.against != "" {
+		servers = append(servers, start(inOtherVersion, rig.NewProduct(b.against)))
 	}
 	return servers
 }
@@ -200,63 +209,4 @@ func sameAnswers(b *bench, h handler, servers []server) {
 			b.Fatalf("%s, %s: %s, %v: %.200q, but %s answered %.200q", h.what, s.name, resp.Status, err, body, servers[0].name, first)
 		}
 	}
-}
-
-// workInEngines compares the time of one call of Go's handlers, without a server. The guest is
-// metered, as on a node. wasmtime runs the same module without metering.
-func workInEngines(b *bench) {
-	source := filepath.Join(b.root, "bench", "testdata", "work")
-	module := b.built(guest.BuildGo(context.Background(), source, "-tags=timed"))
-	wasm, err := os.ReadFile(module)
-	if err != nil {
-		b.Fatal(err)
-	}
-	native := filepath.Join(b.TempDir(), "native")
-	runIn(b, source, "go", "build", "-tags=timed", "-o", native, ".")
-	var paths []string
-	for _, h := range computingInGo {
-		paths = append(paths, h.path)
-	}
-
-	metered := inEngine(b)(wasm, append([]string{"work"}, paths...))
-	engines := []func() string{
-		func() string { _, printed := metered(); return printed },
-		func() string { return runIn(b, source, native, paths...) },
-	}
-	if hasWasmtime(b) {
-		engines = append(engines, func() string { return runIn(b, source, "wasmtime", append([]string{"run", module}, paths...)...) })
-	}
-	best := bestTimes(b, engines, len(paths))
-	for n, h := range computingInGo {
-		ours := best[0][n]
-		b.add(row{what: h.what + ", one call", result: show(ours, "") + "; native: " + show(best[1][n], "")})
-		if len(best) > 2 {
-			report(b, "the same, compared to wasmtime", float64(ours)/float64(best[2][n]), h.most, "times")
-		}
-	}
-}
-
-// bestTimes runs programs in turns. Each prints count durations, and bestTimes returns the shortest
-// of each.
-func bestTimes(b *bench, programs []func() string, count int) [][]time.Duration {
-	best := make([][]time.Duration, len(programs))
-	for n := range best {
-		best[n] = slices.Repeat([]time.Duration{time.Hour}, count)
-	}
-	for range engineRounds {
-		for n, run := range programs {
-			printed := strings.Fields(run())
-			if len(printed) != count {
-				b.Fatalf("want %d times, got %q", count, printed)
-			}
-			for i, text := range printed {
-				took, err := time.ParseDuration(text)
-				if err != nil {
-					b.Fatal(err)
-				}
-				best[n][i] = min(best[n][i], took)
-			}
-		}
-	}
-	return best
 }

@@ -27,18 +27,32 @@ var (
 // workInRust compares a component with the same one in wasmtime, and with the same app on axum.
 func workInRust(b *bench) {
 	const wasi = "wasm32-wasip2"
-	if targets, err := exec.Command("rustup", "target", "list", "--installed").Output(); !strings.Contains(string(targets), wasi) {
-		b.Logf("  without Rust (%v): `rustup target add %s` installs what it needs", err, wasi)
+	if !hasRust(b, wasi) {
 		return
 	}
-	source, built := filepath.Join(b.root, "bench", "testdata", "rust"), filepath.Join(b.root, "bin", ".bench", "rust")
-	build := []string{"build", "--quiet", "--locked", "--release", "--target-dir", built}
-	runIn(b, source, "cargo", append(build, "--lib", "--target", wasi)...)
-	runIn(b, source, "cargo", append(build, "--bin", "native")...)
+	built := buildRust(b, "--lib", "--target", wasi)
+	buildRust(b, "--bin", "native")
 	component := filepath.Join(built, wasi, "release", "work.wasm")
 	servers := besideWasmtime(b, component, inNodes(b, component, []variant{reused}))
 	native := startServer(b, exec.Command(filepath.Join(built, "release", "native")))
 	compareServers(b, workTurn, handlersInRust, append(servers, server{"native", native}))
+}
+
+// hasRust reports whether Rust can build for a target.
+func hasRust(b *bench, target string) bool {
+	targets, err := exec.Command("rustup", "target", "list", "--installed").Output()
+	has := strings.Contains(string(targets), target)
+	if !has {
+		b.Logf("  without Rust (%v): `rustup target add %s` installs what it needs", err, target)
+	}
+	return has
+}
+
+// buildRust builds a part of testdata/rust, and returns cargo's directory.
+func buildRust(b *bench, flags ...string) string {
+	source, built := filepath.Join(b.root, "bench", "testdata", "rust"), filepath.Join(b.root, "bin", ".bench", "rust")
+	runIn(b, source, "cargo", append([]string{"build", "--quiet", "--locked", "--release", "--target-dir", built}, flags...)...)
+	return built
 }
 
 // workInPython compares a component with the same one in wasmtime, and with the same app in

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the format and the types of the templates of `wasmatrix init`, and of the page of examples/photos.
+# Checks the format and the types of the templates of `wasmatrix init`, of the page of examples/photos, and of the benchmark's scripts.
 # The first run installs the linters into bin/.lint.
 # Checks that need a build are part of the templates' tests in e2e: go vet, and for Rust, rustfmt and clippy.
 set -euo pipefail
@@ -11,7 +11,7 @@ tools=$PWD/bin/.lint
 if [[ ! $tools/installed -nt scripts/lint-templates.sh || ! $tools/installed -nt $templates/python/requirements.txt ]]; then
 	{ command -v npm && python3 -c 'import ensurepip'; } >/dev/null 2>&1 || scripts/setup.sh
 	python3 -m venv --clear "$tools"
-	"$tools/bin/pip" install --quiet --disable-pip-version-check ruff==0.17.8 mypy==2.5.0 -r "$templates/python/requirements.txt"
+	"$tools/bin/pip" install --quiet --disable-pip-version-check ruff==0.17.8 mypy==2.5.0 wasmtime==51.0.0 -r "$templates/python/requirements.txt"
 	npm install --prefix "$tools" --no-audit --no-fund --loglevel error typescript@7.1.2 @biomejs/biome@2.6.11
 	touch "$tools/installed"
 fi
@@ -26,6 +26,14 @@ tsc --noEmit --allowJs --checkJs --strict --noUnusedLocals --target es2022 examp
 (cd "$templates" && biome lint --error-on-warnings notes/public/*.js)
 tsc --noUnusedLocals --project "$templates/js"
 (cd "$templates" && biome check --error-on-warnings --indent-style space --line-width 130 --javascript-formatter-quote-style single js/src)
+
+(
+	cd bench/testdata
+	biome lint --error-on-warnings javascript/*.js
+	ruff check --quiet --no-cache run_in_wasmtime.py python/timed.py
+	ruff format --quiet --no-cache --line-length 130 --diff run_in_wasmtime.py python/timed.py
+	mypy --strict --no-error-summary --cache-dir "$tools/mypy" run_in_wasmtime.py python/timed.py
+)
 
 # No cache may appear in the templates: the binary would embed it.
 cd "$templates/python"

@@ -30,6 +30,7 @@ func (discard) WriteHeader(status int) {
 // For each path in the arguments, main prints the time of one call in the best of several rounds.
 func main() {
 	mux := routes(nil)
+	addUntuned(mux)
 	for _, path := range os.Args[1:] {
 		request, err := http.NewRequest(http.MethodGet, path, nil)
 		if err != nil {

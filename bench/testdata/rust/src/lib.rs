@@ -44,7 +44,7 @@ pub fn answer(path: &str) -> Result<String, Box<dyn Error + Send + Sync>> {
     })
 }
 
-#[cfg(target_os = "wasi")]
+#[cfg(target_env = "p2")]
 mod component {
     use wstd::http::{Body, Error, Request, Response};
 
