@@ -78,8 +78,11 @@ func newRunner(tb testing.TB, cfg wazero.RuntimeConfig, memory *guarded, upper u
 			tb.Fatal(err)
 		}
 	}
+	scribble := slices.Repeat([]byte{0x55}, 201)
 	offer("host", "identity", i32, func(_ context.Context, stack []uint64) { stack[0] |= upper })
-	offer(meter.HostModule, meter.HostRefill, i64, func(_ context.Context, stack []uint64) { stack[0] = 200 })
+	offer(meter.HostModule, meter.HostRefill, i64, func(_ context.Context, stack []uint64) {
+		stack[0] = uint64(copy(scribble, scribble[1:])) // a copy of this length changes all vector registers
+	})
 	if _, err := r.InstantiateWithConfig(tb.Context(), neighbor(), wazero.NewModuleConfig().WithName("neighbor")); err != nil {
 		tb.Fatal(err)
 	}
