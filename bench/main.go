@@ -26,8 +26,9 @@ func (f figure) group() string {
 
 // isIn reports whether a list with commas is "all", or names the figure or its group.
 func (f figure) isIn(list string) bool {
-	names := strings.Split(list, ",")
-	return list == "all" || slices.Contains(names, f.name) || slices.Contains(names, f.group())
+	return slices.ContainsFunc(strings.Split(list, ","), func(name string) bool {
+		return name == "all" || strings.HasPrefix(f.name+"/", name+"/")
+	})
 }
 
 // usual has the figures by which users choose. They take less than 20 minutes on two cores.

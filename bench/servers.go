@@ -99,7 +99,8 @@ const config :Workerd.Config = (
 // It answers all requests in one isolate.
 func startWorkerd(b *bench, script string) string {
 	tools, dir := filepath.Join(javaScriptDir(b), "node_modules", ".bin"), b.TempDir()
-	runIn(b, dir, filepath.Join(tools, "esbuild"), "--bundle", "--outfile=worker.js", script)
+	runIn(b, dir, filepath.Join(tools, "esbuild"), "--bundle", `--define:process.env.NODE_ENV="production"`,
+		"--outfile=worker.js", script)
 	config := filepath.Join(dir, "workerd.capnp")
 	if err := os.WriteFile(config, []byte(workerdConfig), 0o600); err != nil {
 		b.Fatal(err)

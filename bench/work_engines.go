@@ -83,7 +83,7 @@ func javaScriptInEngines(b *bench) {
 	dir := javaScriptDir(b)
 	c := timedCommand{module: filepath.Join(b.TempDir(), "quickjs.wasm"), handlers: handlersInJavaScript[1:]}
 	c.stdin = fmt.Sprintf("scriptArgs = %q.split(' ');", strings.Join(c.arguments(), " ")) +
-		runIn(b, dir, filepath.Join(dir, "node_modules", ".bin", "esbuild"), "--bundle", "timed.js")
+		runIn(b, dir, filepath.Join(dir, "node_modules", ".bin", "esbuild"), "--bundle", "--minify", "timed.js")
 	if err := os.WriteFile(c.module, quickJSCommand(), 0o600); err != nil {
 		b.Fatal(err)
 	}

@@ -22,7 +22,8 @@ try {
   }
   writeFileSync(join(tmp, 'wit', 'world.wit'), 'package test:guest; world guest { export wasi:http/incoming-handler@0.2.10; }');
   const sourcePath = join(tmp, 'bundle.js');
-  await build({ entryPoints: [source], bundle: true, format: 'esm', nodePaths: [here('node_modules')], outfile: sourcePath, logLevel: 'warning' });
+  const define = { 'process.env.NODE_ENV': '"production"' };
+  await build({ entryPoints: [source], bundle: true, define, format: 'esm', nodePaths: [here('node_modules')], outfile: sourcePath, logLevel: 'warning' });
   const { component } = await componentize({ sourcePath, witPath: join(tmp, 'wit'), worldName: 'guest' });
   writeFileSync(out, component);
 } finally {
