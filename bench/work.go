@@ -58,7 +58,6 @@ var (
 		{path: "/page", what: "JavaScript: a page from Preact"},
 		{path: "/validate", what: "JavaScript: 50 items validated by Zod"},
 		{path: "/react", what: "JavaScript: a page from React", untuned: true},
-		{path: "/markdown", what: "JavaScript: Markdown with Marked", untuned: true},
 	}
 )
 
@@ -120,7 +119,7 @@ func workInJavaScript(b *bench) {
 	b.reportLeast("Hono's hello with --warm, compared to workerd", rates[0]["warm"]/rates[0]["workerd"], 0.4)
 	if b.against != "" {
 		var gains []float64
-		for _, rate := range rates[1:4] {
+		for _, rate := range rates[1:] {
 			gains = append(gains, rate["fresh"]/rate[inOtherVersion])
 		}
 		b.reportLeast("Preact, Zod and React, compared to the other version, geometric mean", geometricMean(gains), 1.8)

@@ -81,7 +81,8 @@ func pythonInEngines(b *bench) {
 
 func javaScriptInEngines(b *bench) {
 	dir := javaScriptDir(b)
-	c := timedCommand{module: filepath.Join(b.TempDir(), "quickjs.wasm"), handlers: handlersInJavaScript[1:]}
+	markdown := []handler{{path: "/markdown", what: "JavaScript: Markdown with Marked", untuned: true}}
+	c := timedCommand{module: filepath.Join(b.TempDir(), "qjs.wasm"), handlers: slices.Concat(handlersInJavaScript[1:], markdown)}
 	c.stdin = fmt.Sprintf("scriptArgs = %q.split(' ');", strings.Join(c.arguments(), " ")) +
 		runIn(b, dir, filepath.Join(dir, "node_modules", ".bin", "esbuild"), "--bundle", "--minify", "timed.js")
 	if err := os.WriteFile(c.module, quickJSCommand(), 0o600); err != nil {

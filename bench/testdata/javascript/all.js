@@ -1,8 +1,7 @@
-// work.js with React and Marked. The figures for starts and memory use the smaller app.
-import { markdown, react } from './untuned.js';
+// work.js with React. The figures for starts and memory use the smaller app.
+import { react } from './react.js';
 import app from './work.js';
 
 app.get('/react', (c) => c.html(react()));
-app.get('/markdown', (c) => c.html(markdown()));
 
 export default app;

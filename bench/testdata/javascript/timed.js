@@ -1,6 +1,11 @@
 // For each path in the arguments of QuickJS's command, prints the time of one call in the best of several rounds.
+import { marked } from 'marked';
 import { page, validate } from './libraries.js';
-import { markdown, react } from './untuned.js';
+import { react } from './react.js';
+
+const section = (_, n) => `## Part ${n}\n\nRead *all* about [item ${n}](/i/${n}) & \`co\`.\n\n- one\n- **two**\n\n`;
+const article = Array.from({ length: 10 }, section).join('');
+const markdown = () => marked.parse(article);
 
 const rounds = 3;
 const roundMs = 20;
