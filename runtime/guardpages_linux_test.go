@@ -149,7 +149,7 @@ func TestSettingTurnsGuardPagesOff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer e.Close(t.Context())
+	defer func() { _ = e.Close(t.Context()) }()
 	m, err := compileBytes(e, startingWith(1, unusedLoad(pageBytes, 0)))
 	if err != nil {
 		t.Fatal(err)
