@@ -22,12 +22,13 @@ func (e *Engine) openRoom(ctx context.Context) {
 }
 
 // rewrite adds metering to a module that is compiled with ctx.
+//
+//nolint:wrapcheck // the callers explain the errors
 func rewrite(ctx context.Context, module []byte) ([]byte, error) {
-	passes := optimize.All
 	if guard.In(ctx) {
-		passes &^= optimize.Probes
+		return meter.RewriteWith(module, optimize.All&^optimize.Probes)
 	}
-	return meter.RewriteWith(module, passes) //nolint:wrapcheck // the callers explain it
+	return meter.Rewrite(module)
 }
 
 // protect decides whether a new guest gets guard pages, and returns the context to instantiate it
