@@ -114,7 +114,8 @@ func TestCompilerHasLowPriorityAndEndsWithTheEngine(t *testing.T) {
 		score, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/oom_score_adj")
 		return string(score) == "1000\n"
 	})
-	if environment, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ"); err != nil || len(environment) > 0 {
+	only := guardVariable + "=" + strconv.FormatBool(e.room != nil) + "\x00"
+	if environment, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ"); err != nil || string(environment) != only {
 		t.Errorf("the compiler's environment: %q, %v", environment, err)
 	}
 	if err := e.Close(context.Background()); err != nil {
