@@ -5,17 +5,19 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/google/uuid"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
 const (
@@ -35,13 +37,15 @@ type jobs struct {
 	*worker
 
 	queue  string
-	holder string        // identifies this worker to the leader
-	news   chan struct{} // has a token if there is something to report at once
+	holder string              // identifies this worker to the leader
+	news   chan struct{}       // has a token if there is something to report at once
+	turns  *semaphore.Weighted // of batches
 
-	mu       sync.Mutex // guards the fields below
-	active   map[jobAttempt]*task
-	outcomes []*pb.JobOutcome // that the leader hasn't confirmed
-	leaving  bool
+	mu        sync.Mutex // guards the fields below
+	active    map[jobAttempt]*task
+	outcomes  []*pb.JobOutcome // that the leader hasn't confirmed
+	leaving   bool
+	gathering *batch // takes the next job; may be nil
 }
 
 type jobAttempt struct {
@@ -53,6 +57,7 @@ type jobAttempt struct {
 func (w *worker) takeJobs(ctx context.Context) {
 	q, _ := capability.ParseQueue(w.spec.GetApp(), w.spec.GetQueue()) // the worker has its grant
 	j := &jobs{worker: w, queue: q.String(), holder: uuid.NewString(), news: make(chan struct{}, 1), active: map[jobAttempt]*task{}}
+	j.turns = semaphore.NewWeighted(int64(w.spec.GetConcurrency()))
 	reporting, stopReporting := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopReporting()
 	var reporter sync.WaitGroup
@@ -67,7 +72,7 @@ func (w *worker) takeJobs(ctx context.Context) {
 		time.AfterFunc(lastCalls, stopClaiming)
 	})()
 	for ctx.Err() == nil {
-		if err := j.claim(claiming); err != nil {
+		if err := j.claim(claiming, ctx); err != nil {
 			w.failed(ctx, "take jobs of queue "+j.queue, err)
 		}
 	}
@@ -77,47 +82,51 @@ func (w *worker) takeJobs(ctx context.Context) {
 	reporter.Wait()
 }
 
-// claim waits for jobs, and starts them.
-func (j *jobs) claim(ctx context.Context) (failure error) {
+// claim waits for jobs, and starts them. Batches begin only until working ends.
+func (j *jobs) claim(ctx, working context.Context) (failure error) {
 	j.mu.Lock()
-	req := &pb.ClaimJobs{Name: j.queue, Worker: j.holder, Concurrency: j.spec.GetConcurrency(), Running: uint32(len(j.active))}
+	most := min(j.spec.GetConcurrency()*uint32(j.batchSize()), fact.MaxConcurrency)
+	req := &pb.ClaimJobs{Name: j.queue, Worker: j.holder, Concurrency: most, Running: uint32(len(j.active))}
 	j.mu.Unlock()
 	claimed, err := j.session.ClaimJobs(ctx, capability.TypeQueue, req)
 	if err != nil {
 		return err
 	}
 	j.failing = ""
-	tasks := make([]*task, len(claimed.GetJobs()))
+	var batches []*batch
 	j.mu.Lock()
-	for n, job := range claimed.GetJobs() { // all need their leases while the first waits for memory
-		tasks[n] = j.newTask(job.GetId(), "job of "+j.queue, job.GetData(), map[string]string{
-			"WASMATRIX_QUEUE": j.spec.GetQueue(), "WASMATRIX_JOB_ID": job.GetId(),
-			"WASMATRIX_JOB_ATTEMPT": strconv.FormatUint(uint64(job.GetAttempt()), 10),
-		})
-		j.active[jobAttempt{job.GetId(), job.GetAttempt()}] = tasks[n]
+	for _, job := range claimed.GetJobs() { // all need their leases while the first waits for memory
+		if b := j.addLocked(job); b != nil {
+			batches = append(batches, b)
+		}
 	}
 	j.mu.Unlock()
-	for n, job := range claimed.GetJobs() {
+	for _, b := range batches {
+		if j.batchSize() > 1 {
+			j.running.Go(func() { j.gather(working, b) })
+			continue
+		}
 		if failure == nil {
-			failure = j.start(tasks[n], func(e end) { j.ended(job, j.outcomeOf(job, e)) })
+			failure = j.start(b.task, func(e end) { j.finish(b, e) })
 		}
 		if failure != nil {
-			tasks[n].cancel(nil)
-			j.ended(job, &pb.JobOutcome{Result: pb.JobOutcome_RESULT_INTERRUPTED, Error: failure.Error()})
+			j.giveBack(b, failure)
 		}
 	}
 	return failure
 }
 
 // outcomeOf decides what becomes of a job whose guest has ended.
-func (j *jobs) outcomeOf(job *pb.Job, e end) *pb.JobOutcome {
+func (j *jobs) outcomeOf(job *pb.Job, verdict *native.Job, e end) *pb.JobOutcome {
 	switch failures := job.GetFailures() + 1; {
-	case !e.failed():
+	case !e.failed(), verdict.Done:
 		return &pb.JobOutcome{Result: pb.JobOutcome_RESULT_SUCCEEDED}
 	case e.err != nil && (j.life.Err() != nil || errors.Is(e.err, errRevoked)):
 		return &pb.JobOutcome{Result: pb.JobOutcome_RESULT_INTERRUPTED, Error: clip(e.why)}
 	case failures >= j.spec.GetAttempts():
 		return &pb.JobOutcome{Result: pb.JobOutcome_RESULT_DEAD, Error: clip(e.why)}
+	case verdict.Delay != nil:
+		return &pb.JobOutcome{Result: pb.JobOutcome_RESULT_FAILED, Error: clip(e.why), Backoff: durationpb.New(*verdict.Delay)}
 	default:
 		wait := jobBackoff(j.spec.GetRestartPolicy().GetBackoff().AsDuration(), failures, rand.Float64()) //nolint:gosec // jitter
 		return &pb.JobOutcome{Result: pb.JobOutcome_RESULT_FAILED, Error: clip(e.why), Backoff: durationpb.New(wait)}
@@ -143,6 +152,9 @@ func (j *jobs) ended(job *pb.Job, o *pb.JobOutcome) {
 	case pb.JobOutcome_RESULT_DEAD:
 		result = "dead"
 		j.out.remarkFor(id, "attempt %d of job %s failed, and was the last: %s", number, id, o.GetError())
+		if j.bury(job) {
+			o.Result = pb.JobOutcome_RESULT_SUCCEEDED // which deletes it here
+		}
 	case pb.JobOutcome_RESULT_INTERRUPTED:
 		result = "interrupted"
 		j.out.remarkFor(id, "attempt %d of job %s was interrupted: %s", number, id, o.GetError())

@@ -49,7 +49,8 @@ type process struct {
 // after ctx has ended, but not after the node has lost contact with the leader.
 func (g *guests) runProcess(ctx context.Context, clock *clock, i *instance, module *wasm.Module, fuel uint64, begun func()) end {
 	if !module.IsProcess() {
-		return i.notBegun(rpc.Errorf(rpc.InvalidRequest, "--process needs the directory of a Go program, and not a finished module"))
+		return i.notBegun(rpc.Errorf(rpc.InvalidRequest,
+			"--process needs the directory of a Go program or the source of a script, and not a finished module"))
 	}
 	p := &process{instance: i, handlers: g.handlers, guest: live.New(), ended: make(chan struct{})}
 	life, kill := g.contact.lasts(i)

@@ -16,6 +16,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
 // workAgain is the pause after a worker could not reach its queue or subject.
@@ -26,11 +28,12 @@ const workAgain = 250 * time.Millisecond
 type worker struct {
 	*instance
 
-	agent   *Agent
-	spec    *pb.InstanceSpec
-	pool    *wasm.Pool
-	session *capability.Session // with the grant of the spec's queue or subject
-	memory  budget.Account
+	agent    *Agent
+	spec     *pb.InstanceSpec
+	pool     *wasm.Pool
+	session  *capability.Session // with the grant of the spec's queue or subject
+	memory   budget.Account
+	consumer script.Consumer
 
 	// life ends when the guests must end. They get some time after the instance is stopped.
 	life    context.Context //nolint:containedctx // the guests outlast the call that starts them
@@ -85,6 +88,9 @@ func (s *supervisor) openWorker(ctx context.Context) (*worker, error) {
 		return nil, err
 	}
 	w := &worker{instance: s.instance, agent: s.agent, spec: spec}
+	if settings := s.module.Script(); settings != nil {
+		w.consumer = settings.Consumer
+	}
 	w.pool, err = g.newPool(ctx, s.instance, s.module, s.trial("queue"))
 	caller := capability.CallerOf(s.id, spec)
 	w.session = capability.NewSession(caller, []*capability.Grant{grant}, g.providers, g.calls)
@@ -144,6 +150,7 @@ type task struct {
 	what      string // for the log
 	input     []byte
 	variables map[string]string
+	batch     []*native.Job // nil for a message
 
 	ctx    context.Context //nolint:containedctx // ends when the guest must end
 	cancel context.CancelCauseFunc
@@ -197,7 +204,7 @@ func (w *worker) run(t *task, memory wasm.Budget) (e end) {
 	maps.Copy(env, t.variables)
 	s := w.guestSpec(wasm.Spec{
 		Session: session, Stdin: bytes.NewReader(t.input), Stdout: &stdout, Stderr: io.MultiWriter(&stderr, &words), Env: env,
-		Budget: memory, Owner: w.owner(),
+		Budget: memory, Owner: w.owner(), Batch: t.batch,
 	})
 	ctx, clock := withTimeLimit(t.ctx, w.spec)
 	defer clock.stop()

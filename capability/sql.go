@@ -232,3 +232,9 @@ func Keyword(text string) (word, rest string) {
 		}
 	}
 }
+
+// MayCommit reports whether a text may store changes. In doubt, it may.
+func MayCommit(text string) bool {
+	word, rest := Keyword(text)
+	return word != "SELECT" && word != "ROLLBACK" && word != "PRAGMA" || strings.Contains(strings.TrimRight(rest, "; \t\r\n"), ";")
+}

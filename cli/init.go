@@ -28,7 +28,8 @@ func initCommand() *cli.Command {
 			"name of the directory, and `wasmatrix dev` runs it.\n\n" +
 			"No file is overwritten. An existing README.md or .gitignore is kept; if another\n" +
 			"file of the app exists, nothing is created.\n\n" +
-			"In a Go project, it writes only the app file, which runs the program as a process.",
+			"In a Go project, or one with a server for Node.js, it writes only the app file,\n" +
+			"which runs the program as a process.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{
 				Name: "template", Aliases: []string{"t"}, Value: scaffold.Templates[0].Name, EnvVars: flags.Env("template"),
@@ -50,7 +51,7 @@ func initApp(c *cli.Context) error {
 	ctx, release := exit.UntilEnded(c.Context)
 	defer release()
 	dir := filepath.Clean(c.Args().First())
-	if !c.IsSet("template") && scaffold.IsGoProject(dir) {
+	if !c.IsSet("template") && scaffold.IsProject(dir) {
 		return adoptProject(c, dir)
 	}
 	app, err := template.Create(ctx, dir)

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/tetratelabs/wazero/api"
@@ -14,6 +15,7 @@ import (
 type fuel struct {
 	budget   int64     // 0 for unlimited
 	counters []counter // of the modules that have run; components have several
+	retired  int64     // by modules that were closed
 	out      bool      // the budget is exhausted
 	used     atomic.Uint64
 }
@@ -46,14 +48,21 @@ func (f *fuel) empty() {
 // reset forgets what was used.
 func (f *fuel) reset() {
 	f.empty()
-	f.counters, f.out = nil, false
+	f.counters, f.out, f.retired = nil, false, 0
 	f.used.Store(0)
+}
+
+// retire keeps what a module has used, and forgets the module.
+func (f *fuel) retire(m api.Module) {
+	n := f.of(m)
+	f.retired += f.counters[n].given - int64(f.counters[n].global.Get())
+	f.counters = slices.Delete(f.counters, n, n+1)
 }
 
 // note records the fuel that was used. The guest pays before the code runs, so it has not used what
 // exceeds the budget.
 func (f *fuel) note() {
-	var used int64
+	used := f.retired
 	for _, c := range f.counters {
 		used += c.given - int64(c.global.Get())
 	}

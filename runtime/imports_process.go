@@ -56,6 +56,9 @@ type Process struct {
 
 // IsProcess reports whether the module was built to run as a process.
 func (m *Module) IsProcess() bool {
+	if settings := m.Script(); settings != nil {
+		return settings.Process
+	}
 	core, ok := m.compiled.(wazero.CompiledModule)
 	return ok && slices.ContainsFunc(core.ImportedFunctions(), func(f api.FunctionDefinition) bool {
 		module, name, _ := f.Import()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -109,12 +108,6 @@ func sessionFor(h *host, capabilityID string) (*capability.Session, error) {
 	return h.ready()
 }
 
-// mayCommit reports whether a text may store changes. In doubt, it may.
-func mayCommit(text string) bool {
-	word, rest := capability.Keyword(text)
-	return word != "SELECT" && word != "ROLLBACK" && word != "PRAGMA" || strings.Contains(strings.TrimRight(rest, "; \t\r\n"), ";")
-}
-
 func sqlDialect(ctx context.Context, h *host) (int64, error) {
 	id, database := h.takeDatabase()
 	s, err := sessionFor(h, id)
@@ -139,7 +132,7 @@ func sqlRun(ctx context.Context, h *host) (int64, error) {
 	}
 	st.ReadOnly, h.sql.code = flags&sqlReadOnly != 0, ""
 	s, err := sessionFor(h, c.CapabilityID)
-	if st.Functions = h.sql.functions; err == nil && h.spec.Process != nil && mayCommit(st.Text) {
+	if st.Functions = h.sql.functions; err == nil && h.spec.Process != nil && capability.MayCommit(st.Text) {
 		err = awaitClosedFiles(ctx, h)
 	}
 	if err != nil {

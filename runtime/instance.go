@@ -74,6 +74,8 @@ type Spec struct {
 	Detach func(send func() error)
 	// Stdin is the guest's input. It may be nil.
 	Stdin io.Reader
+	// Batch has the jobs of a script, which notes in each what becomes of it. It may be nil.
+	Batch []*native.Job
 	// Stdout and Stderr receive the guest's output. They may be nil. Writes must not block for
 	// long.
 	Stdout, Stderr io.Writer

@@ -14,10 +14,12 @@ import (
 	"github.com/tetratelabs/wazero/api"
 
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
+	"github.com/wasmatrix/wasmatrix/runtime/js/wasm"
 	"github.com/wasmatrix/wasmatrix/runtime/patch"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
@@ -29,7 +31,17 @@ const scriptEntry = "javascript"
 type scriptCode struct {
 	*codecache.Module
 
-	app *js.App
+	app      *js.App
+	imported map[string]*wasm.Code // by the names of their files
+}
+
+// Close implements [program].
+func (s *scriptCode) Close(ctx context.Context) error {
+	err := s.Module.Close(ctx)
+	for _, code := range s.imported {
+		err = errors.Join(err, code.Close(ctx))
+	}
+	return err
 }
 
 // compileScript compiles the engine for a script. See compileHere.
@@ -46,7 +58,21 @@ func (e *Engine) compileScript(ctx context.Context, module []byte, anew bool) (p
 	if err != nil {
 		return nil, fmt.Errorf("compile the engine for JavaScript: %w", err)
 	}
-	return &scriptCode{engine, app}, nil
+	s := &scriptCode{engine, app, map[string]*wasm.Code{}}
+	for _, file := range app.Imported() {
+		if s.imported[file.Name] != nil {
+			continue
+		}
+		code, err := wasm.Compile(ctx, e.runtime, e.code, file.Content, anew)
+		if err != nil {
+			if !errors.Is(err, context.Canceled) && !errors.Is(err, codecache.ErrNotStored) {
+				err = invalid("the script can't import %.200s: %s", file.Name, firstLine(err.Error()))
+			}
+			return nil, errors.Join(err, s.Close(ctx))
+		}
+		s.imported[file.Name] = code
+	}
+	return s, nil
 }
 
 // Script returns the settings of a script, or nil for other modules. They must not be changed.
@@ -70,11 +96,15 @@ func offerScriptCall(ctx context.Context, r wazero.Runtime) error {
 }
 
 // instantiateScript creates the guest of a script, and loads the script unless a snapshot follows.
+// A process loads when it runs.
 func (i *Instance) instantiateScript(ctx context.Context, r wazero.Runtime, code *scriptCode, s Spec) (err error) {
+	if code.app.Settings().Process && s.Process == nil {
+		return invalid("the script was bundled as a process: run it with --process, or give its source again")
+	}
 	if i.module, err = code.Instantiate(ctx, r, instanceConfig, s.restored); err != nil {
 		return err //nolint:wrapcheck // the caller explains it
 	}
-	if i.script = code.app.NewGuest(i.module); s.restored {
+	if i.script, i.imported = code.app.NewGuest(i.module), code.imported; s.restored || s.Process != nil {
 		return nil
 	}
 	// Only a time limit applies to loading. The first guest of a node also compiles the library, and
@@ -98,7 +128,12 @@ func (i *Instance) instantiateScript(ctx context.Context, r wazero.Runtime, code
 // runScript calls the script's handler. If that fails, the exit code is 1.
 func (i *Instance) runScript(ctx context.Context) (code int32, err error) {
 	run := i.newScriptRun(ctx)
-	err = i.script.Handle(&run.Run, run)
+	what, do := "handler", i.script.Handle
+	if p := i.host.spec.Process; p != nil {
+		run.Process = &native.Process{Guest: p.Guest, Args: i.host.spec.Args, Memory: p.Memory}
+		what, do = "process", i.script.RunProcess
+	}
+	err = do(&run.Run, run)
 	i.work.pausing = nil
 	thrown, ok := errors.AsType[*js.ScriptError](err)
 	if !ok {
@@ -107,7 +142,7 @@ func (i *Instance) runScript(ctx context.Context) (code int32, err error) {
 	if run.answer != nil {
 		run.answer.failure = cmp.Or(run.answer.failure, err)
 	} else if run.Stderr != nil { // the last line of a failed job says why
-		_, _ = fmt.Fprintln(run.Stderr, "the handler has failed:", thrown.Text) // the exit code says it, too
+		_, _ = fmt.Fprintln(run.Stderr, "the", what, "has failed:", thrown.Text) // the exit code says it, too
 	}
 	return 1, nil
 }
@@ -129,10 +164,11 @@ func (a *scriptAnswer) Finish(exited, _ bool) error {
 	return cmp.Or(a.failure, errors.New("it returned without a response"))
 }
 
-// scriptRun implements [native.Guest] and [js.Scheduler].
+// scriptRun implements [native.Guest], [js.Scheduler] and [wasm.Host].
 type scriptRun struct {
 	native.Run
 
+	of     *Instance
 	host   *host
 	ctx    context.Context //nolint:containedctx // of the run
 	answer *scriptAnswer   // nil without a request
@@ -155,21 +191,28 @@ func scriptStackLimit(memory uint64) int {
 func (i *Instance) newScriptRun(ctx context.Context) *scriptRun {
 	h, s := i.host, &i.host.spec
 	h.script, h.work.stack.most = i.script, scriptStackLimit(s.MemoryLimit)
-	r := &scriptRun{host: h, ctx: ctx, Run: native.Run{
+	r := &scriptRun{of: i, host: h, ctx: ctx, Run: native.Run{
 		Ctx: ctx, Env: s.Env, Session: s.Session, Links: s.Links, Request: s.Request, Response: s.Response,
 		Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr, MemoryLimit: int(min(s.MemoryLimit, math.MaxInt32)),
 	}}
-	r.Guest, r.Components = r, s.Components
+	r.Guest, r.Components, r.Batch = r, s.Components, s.Batch
 	r.answer, _ = i.answer.(*scriptAnswer)
 	r.BeforeSnapshot = s.starting != nil
 	return r
 }
 
-func (r *scriptRun) Yield()                        { r.host.work.yield(r.ctx) }
-func (r *scriptRun) Block(wait func())             { r.host.work.block(r.ctx, wait) }
-func (r *scriptRun) Charge(computed time.Duration) { r.host.work.charge(r.ctx, computed) }
-func (r *scriptRun) Leave()                        { r.host.work.end() }
-func (r *scriptRun) Watch(f api.Function)          { r.host.work.stack.watch(f) }
+func (r *scriptRun) Yield()                          { r.host.work.yield(r.ctx) }
+func (r *scriptRun) Block(wait func())               { r.host.work.block(r.ctx, wait) }
+func (r *scriptRun) Charge(computed time.Duration)   { r.host.work.charge(r.ctx, computed) }
+func (r *scriptRun) Leave()                          { r.host.work.end() }
+func (r *scriptRun) Watch(f api.Function)            { r.host.work.stack.watch(f) }
+func (r *scriptRun) Unwatch(f api.Function)          { r.host.work.stack.unwatch(f) }
+func (r *scriptRun) Retire(m api.Module)             { r.host.work.fuel.retire(m) }
+func (r *scriptRun) Imported(name string) *wasm.Code { return r.of.imported[name] }
+func (r *scriptRun) MemoryUsed() int                 { return int(r.of.memory.now.Load()) }
+func (r *scriptRun) Files() *files.FS                { return r.host.openFiles() }
+
+func (r *scriptRun) AwaitFiles(ctx context.Context) error { return awaitClosedFiles(ctx, r.host) }
 
 func (r *scriptRun) Wait(d time.Duration, wake <-chan struct{}) { r.host.work.wait(r.ctx, d, wake) }
 

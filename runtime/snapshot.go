@@ -12,17 +12,19 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/js"
+	"github.com/wasmatrix/wasmatrix/runtime/js/wasm"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 )
 
 // sandbox holds what the code of a guest can change: its core modules with their globals and
 // memories. Everything else about a guest belongs to the host, and is new for each request.
 type sandbox struct {
-	module api.Module   // nil for components
-	start  api.Function // of the module; nil until the first call
-	guest  *abi.Guest   // nil for modules
-	script *js.Guest    // nil unless the module is the engine of a script
-	reused *host        // nil unless the guest answers several requests
+	module   api.Module            // nil for components
+	start    api.Function          // of the module; nil until the first call
+	guest    *abi.Guest            // nil for modules
+	script   *js.Guest             // nil unless the module is the engine of a script
+	imported map[string]*wasm.Code // by that script
+	reused   *host                 // nil unless the guest answers several requests
 
 	memories []linear
 	globals  []api.MutableGlobal // for restoring a snapshot

@@ -3,6 +3,7 @@ package runtime
 import (
 	"errors"
 	"reflect"
+	"slices"
 
 	"github.com/tetratelabs/wazero/api"
 )
@@ -34,11 +35,23 @@ func (s *callStack) hold(bytes int) {
 
 // watch finds the stack of a function that is about to be called.
 func (s *callStack) watch(f api.Function) {
-	if engine := reflect.Indirect(reflect.ValueOf(f)); engine.Kind() == reflect.Struct {
-		if stack := engine.FieldByName("stack"); stack.IsValid() {
-			s.stacks = append(s.stacks, stack)
-		}
+	if stack := stackOf(f); stack.IsValid() {
+		s.stacks = append(s.stacks, stack)
 	}
+}
+
+// unwatch forgets the stack of a function that won't be called again.
+func (s *callStack) unwatch(f api.Function) {
+	if stack := stackOf(f); stack.IsValid() {
+		s.stacks = slices.DeleteFunc(s.stacks, func(other reflect.Value) bool { return other.UnsafeAddr() == stack.UnsafeAddr() })
+	}
+}
+
+func stackOf(f api.Function) (stack reflect.Value) {
+	if engine := reflect.Indirect(reflect.ValueOf(f)); engine.Kind() == reflect.Struct {
+		return engine.FieldByName("stack")
+	}
+	return stack
 }
 
 // size returns the size of all stacks in bytes.

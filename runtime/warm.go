@@ -64,7 +64,8 @@ func (p *Pool) EndWarming() (err error) {
 	case w.guest == nil:
 		return errNotAtRest
 	case w.random == scriptRandom:
-		return errors.New("it generates random values with crypto, which all guests would remember: warm it with another path")
+		return errors.New("it generates random values with crypto, which all guests would remember: " +
+			"warm it with another path, or set http-reuse instead")
 	case w.random != "" && w.generators == nil:
 		// Each request would draw the same numbers from a generator with that seed.
 		return fmt.Errorf("it calls %s, and only Go's own generators of random numbers can get new seeds", w.random)

@@ -28,9 +28,7 @@ func (t *translator) readBindings() {
 		if name, ok := t.binding(n, "queue", "delivery_delay"); ok {
 			t.bindProducer(name, n)
 		}
-		if delay, _ := t.number(n.Get("delivery_delay"), 0, maxDelay); delay > 0 {
-			t.note(n.Get("delivery_delay").Place, "delivery_delay has no effect; pass delaySeconds to send")
-		}
+
 	}
 	for _, n := range t.list(t.config.Get("services")) {
 		switch name, ok := t.binding(n, "service", "environment", "entrypoint", "props"); {
@@ -67,7 +65,8 @@ func (t *translator) bindProducer(binding string, n *tree.Node) {
 			t.Reject(n.Place, "the data of %.40s: %s", binding, err)
 		}
 	}
-	t.bind(binding, script.Queue, queue)
+	delay, _ := t.number(n.Get("delivery_delay"), 0, maxDelay)
+	t.settings.Bindings = append(t.settings.Bindings, script.Binding{Name: binding, Kind: script.Queue, Target: queue, Delay: delay})
 	t.grant(n.Place, capability.TypeQueue, permission)
 	t.Producers[binding] = q
 }

@@ -18,7 +18,8 @@ var (
 		jsx_factory jsx_fragment triggers rules build assets version_metadata alias site wasm_modules text_blobs data_blobs
 		addresses pages_build_output_dir wasmatrix`)
 	// own keys apply only where they stand.
-	own = strings.Fields(`env define vars secrets d1_databases kv_namespaces r2_buckets queues services`)
+	own = strings.Fields(`env define vars secrets d1_databases kv_namespaces r2_buckets queues services hyperdrive ratelimits
+		images`)
 )
 
 // harmless has the keys that don't change what an app does, by the reason for that.

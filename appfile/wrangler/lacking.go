@@ -14,8 +14,8 @@ import (
 // too, so the many products that have the usual form need no entry.
 var lacking = map[string]string{
 	"durable_objects": "Durable Objects", "ai": "Workers AI", "analytics_engine_datasets": "Analytics Engine",
-	"workflows": "Workflows", "vectorize": "Vectorize", "hyperdrive": "Hyperdrive", "browser": "Browser Rendering",
-	"images": "Cloudflare Images", "ratelimits": "rate limiters", "send_email": "bindings for email", "addresses": "incoming email",
+	"workflows": "Workflows", "vectorize": "Vectorize", "browser": "Browser Rendering",
+	"send_email": "bindings for email", "addresses": "incoming email",
 	"containers": "containers", "connect": "incoming sockets", "site": "Workers Sites", "unsafe": "unsafe bindings",
 	"tail_consumers": "Tail Workers", "streaming_tail_consumers": "Tail Workers", "secrets_store_secrets": "the Secrets Store",
 	"wasm_modules": "wasm_modules", "text_blobs": "text_blobs", "data_blobs": "data_blobs",

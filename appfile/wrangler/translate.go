@@ -43,7 +43,9 @@ type Options struct {
 	Local bool
 	// NoFetch says that the script has no handler for requests.
 	NoFetch bool
-	Earlier Earlier
+	// Connects says that the script may open connections.
+	Connects bool
+	Earlier  Earlier
 	// Without names bindings and other parts to leave out.
 	Without []string
 	// Routes replace those of the file.
@@ -231,8 +233,11 @@ func (t *translator) readScript(main *tree.Node) {
 		t.table(rule, "type", "globs", "fallthrough")
 		t.Bundle.Rules = append(t.Bundle.Rules, Rule{Type: t.need(rule, "type"), Globs: t.texts(rule.Get("globs"))})
 	}
+	t.Secrets = map[string]appfile.Place{}
 	t.readBindings()
+	t.readProducts()
 	t.readVariables()
+	t.allowConnections()
 	t.readFlags()
 }
 
@@ -255,12 +260,11 @@ func (t *translator) readVariables() {
 			fact.MaxSpecBytes>>10)
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.Variables)) {
-		if t.claim(name, t.config.Place) {
+		if t.isHyperdrive(name) || t.claim(name, t.config.Place) {
 			t.shared.Add("env", t.config.Place, name+"="+t.Variables[name])
 		}
 	}
 	t.table(t.config.Get("secrets"), "required")
-	t.Secrets = map[string]appfile.Place{}
 	for _, secret := range t.list(t.config.Get("secrets").Get("required")) {
 		if _, given := t.Variables[t.text(secret)]; !given && !t.leftOut(secret.Text) {
 			t.Secrets[secret.Text] = secret.Place

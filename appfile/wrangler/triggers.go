@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -11,12 +12,15 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/appfile"
 	"github.com/wasmatrix/wasmatrix/appfile/tree"
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
 const (
 	// usualRetries is how often Cloudflare repeats a message by default.
-	usualRetries = 3
+	usualRetries                      = 3
+	usualBatchSize, usualBatchSeconds = 10, 5
 	// maxDelay is the longest delay of a message in seconds.
 	maxDelay = 24 * 60 * 60
 )
@@ -181,15 +185,31 @@ func (t *translator) addConsumers() {
 		if delay, _ := t.number(n.Get("retry_delay"), 0, maxDelay); delay > 0 {
 			c.Add("backoff", n.Get("retry_delay").Place, fmt.Sprint(min(delay, int(fact.MaxBackoff.Seconds())), "s"))
 		}
-		if size, _ := strconv.Atoi(cmp.Or(n.Get("max_batch_size"), n).Text); size > 1 {
-			t.note(n.Get("max_batch_size").Place, "max_batch_size and max_batch_timeout have no effect: a batch has one message")
-		}
-		if dead := n.Get("dead_letter_queue"); t.text(dead) != "" {
-			t.note(dead.Place, "dead_letter_queue has no effect: dead jobs stay in %.64s until `wasmatrix queue retry` or `purge`", queue)
+		settings := t.settings
+		if settings.Consumer = t.consumer(n); settings.Consumer.DeadLetters != "" {
+			c.Add("capability", n.Place, capability.TypeQueue+"=queue:send")
 		}
 		t.complete(c, guestSettings)
-		t.Scripts[c.Name] = t.settings
+		t.Scripts[c.Name] = settings
 	}
+}
+
+// consumer gives a consumer batches only if it has one of their keys. The other key then has
+// Cloudflare's default.
+func (t *translator) consumer(n *tree.Node) (c script.Consumer) {
+	size, hasSize := t.number(n.Get("max_batch_size"), 0, math.MaxInt32)
+	seconds, hasTimeout := t.number(n.Get("max_batch_timeout"), 0, math.MaxInt32)
+	if !hasTimeout {
+		seconds = usualBatchSeconds
+	}
+	if size != 1 && (hasSize || hasTimeout) {
+		c.BatchSize, c.BatchSeconds = min(cmp.Or(size, usualBatchSize), script.MaxBatchSize), min(seconds, script.MaxBatchSeconds)
+	}
+	dead := n.Get("dead_letter_queue")
+	if c.DeadLetters = t.text(dead); c.DeadLetters != "" && (!fact.ValidName(dead.Text) || dead.Text == t.text(n.Get("queue"))) {
+		t.Reject(dead.Place, "dead_letter_queue %.80q: want the name of another queue", dead.Text)
+	}
+	return c
 }
 
 // queue returns the name of the queue of a producer or a consumer.

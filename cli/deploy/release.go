@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	osuser "os/user"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,6 +67,7 @@ func Release(ctx context.Context, c *client.Client, req *pb.StartReleaseRequest)
 func (o Outcome) Print(ctx context.Context, c *client.Client) error {
 	r := o.Release
 	urls := launch.URLsOf(ctx, c, RoutesOf(r), "")
+	noteColdGuests(ctx, c, r)
 	if c.IO.JSON {
 		return output.JSON(c.IO.Out, released{
 			api.FromRelease(r), o.Changed || len(o.Ran) > 0, append([]string{}, urls...), append([]string{}, o.Ran...), o.Undo, o.Cautions,
@@ -87,6 +89,25 @@ func (o Outcome) Print(ctx context.Context, c *client.Client) error {
 	}
 	_, err := fmt.Fprintln(c.IO.Out, strings.Join(append([]string{result}, urls...), "\n"))
 	return err
+}
+
+// noteColdGuests says why components that ask for warm guests have none.
+func noteColdGuests(ctx context.Context, c *client.Client, r *pb.Release) {
+	if !slices.ContainsFunc(r.GetComponents(), func(one *pb.Component) bool { return len(one.GetSpec().GetWarm()) > 0 }) {
+		return
+	}
+	list, err := c.FetchInstances(ctx, &pb.ListInstancesRequest{App: r.GetApp()})
+	if err != nil {
+		c.IO.Note("can't tell whether the guests are warm: %v", err)
+		return
+	}
+	told := map[string]bool{}
+	for _, i := range list.Instances {
+		if name := i.GetSpec().GetName(); i.GetNotWarm() != "" && !told[name] {
+			told[name] = true
+			c.IO.Note("the guests of %s are not warm: %s", name, i.GetNotWarm())
+		}
+	}
 }
 
 // RoutesOf returns the routes of the components that have instances.

@@ -156,9 +156,10 @@ func (r *Resolved) adaptWorker(ctx context.Context, c *client.Client) error {
 		Stores: was.GetStores(), Permissions: permissionsOf(r.deployed().GetComponents()),
 		KeepsRoute: atRoot && (was == nil || was.GetKeptRoute()),
 	}
-	if first := a.Components[0]; w.UsualRoute && w.Assets == nil && len(a.Components) > 1 {
+	if first := a.Components[0]; len(a.Scripts) > 0 {
 		program := upload.Program{Path: a.Local(first.Text("module")), Script: a.Scripts[first.Name]}
-		w.options.NoFetch = r.builder.LacksHandler(ctx, c, program, "fetch")
+		w.options.Connects = r.builder.Connects(ctx, c, program)
+		w.options.NoFetch = w.UsualRoute && w.Assets == nil && len(a.Components) > 1 && r.builder.LacksHandler(ctx, c, program, "fetch")
 	}
 	if err := a.translate(); err != nil {
 		return rpc.Errorf(rpc.InvalidRequest, "%w", err)

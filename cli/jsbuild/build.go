@@ -40,8 +40,8 @@ type Options struct {
 	Rules []Rule
 	// Development sets process.env.NODE_ENV to development instead of production.
 	Development bool
-	// Settings are those of the script. Build sets Modules and Listeners, and also Node if a module
-	// is of Node.js.
+	// Settings are those of the script. Build reads Node and Process, and sets those that
+	// [script.Settings.WithBundle] copies.
 	Settings script.Settings
 	// Reads is called, from any goroutine, with the absolute path of each file that affects the
 	// result, before the file is read. The file may not exist. Reads may be nil.
@@ -63,20 +63,32 @@ var extensions = []string{".tsx", ".ts", ".jsx", ".js", ".mts", ".mjs", ".cts", 
 
 // Is reports whether a module is given as JavaScript or TypeScript. The file need not exist.
 func Is(module string) bool {
+	if extensionOf(module) == "" { // such as bin/www of Express's generator
+		return runsNode.MatchString(startOf(module))
+	}
 	if !slices.Contains(extensions, extensionOf(module)) {
 		return false
 	}
 	if info, err := os.Stat(module); err != nil || !info.Mode().IsRegular() {
 		return err != nil
 	}
-	f, err := os.Open(module)
+	return !strings.HasPrefix(startOf(module), wasmbin.Magic)
+}
+
+var runsNode = regexp.MustCompile(`^#!.*\bnode\b`)
+
+// startOf returns the first bytes of a regular file, as far as it can be read.
+func startOf(path string) string {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	f, err := os.Open(path)
 	if err != nil {
-		return true // the build reports it
+		return ""
 	}
 	defer f.Close()
-	var magic [4]byte
-	_, err = io.ReadFull(f, magic[:])
-	return err != nil || string(magic[:]) != wasmbin.Magic
+	start, _ := io.ReadAll(io.LimitReader(f, 64)) // the build reports the error
+	return string(start)
 }
 
 // listens matches the handlers of an app in the older format of Workers.
@@ -90,7 +102,9 @@ type bundler struct {
 	Options
 
 	entry string // absolute and without links, like Dir
+	wasm  wasmFiles
 	builtIns
+	program
 }
 
 // Build bundles an app. Errors that the user can correct have the code INVALID_REQUEST.
@@ -99,13 +113,11 @@ func Build(ctx context.Context, o Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	build, wrong := api.Context(b.esbuildOptions())
-	if wrong != nil {
-		return nil, b.failure(wrong.Errors)
+	build := b.buildOnce
+	if b.Settings.Process {
+		build, b.Settings.Node = b.buildProcess, true
 	}
-	defer build.Dispose()
-	defer context.AfterFunc(ctx, build.Cancel)()
-	built := build.Rebuild()
+	built := build(ctx)
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("bundle %s: %w", o.Entry, context.Cause(ctx))
 	}
@@ -113,6 +125,16 @@ func Build(ctx context.Context, o Options) (*Result, error) {
 		return nil, b.failure(built.Errors)
 	}
 	return b.finish(built)
+}
+
+func (b *bundler) buildOnce(ctx context.Context) api.BuildResult {
+	build, wrong := api.Context(b.esbuildOptions())
+	if wrong != nil {
+		return api.BuildResult{Errors: wrong.Errors}
+	}
+	defer build.Dispose()
+	defer context.AfterFunc(ctx, build.Cancel)()
+	return build.Rebuild()
 }
 
 func newBundler(o Options) (_ *bundler, err error) {
@@ -158,7 +180,7 @@ func (b *bundler) esbuildOptions() api.BuildOptions {
 		"process.env.NODE_ENV": mode, "global.process.env.NODE_ENV": mode, "globalThis.process.env.NODE_ENV": mode,
 	}
 	maps.Copy(define, b.Define)
-	return api.BuildOptions{
+	o := api.BuildOptions{
 		AbsWorkingDir: b.Dir, EntryPoints: []string{b.entry}, Outfile: bundleName,
 		Bundle: true, Metafile: true, LogLevel: api.LogLevelSilent,
 		Format: api.FormatESModule, Target: api.ES2024,
@@ -168,8 +190,14 @@ func (b *bundler) esbuildOptions() api.BuildOptions {
 		// Each guest has the text of all functions in its memory. Names stay, for stack traces.
 		MinifyWhitespace: true, LegalComments: api.LegalCommentsNone, KeepNames: true,
 		Sourcemap: api.SourceMapExternal, SourcesContent: api.SourcesContentExclude,
-		Plugins: []api.Plugin{{Name: "files", Setup: b.setUpFiles}, {Name: "built-ins", Setup: b.setUpBuiltIns}},
+		Plugins: []api.Plugin{
+			{Name: "packages", Setup: b.setUpPackages}, {Name: "files", Setup: b.setUpFiles}, {Name: "built-ins", Setup: b.setUpBuiltIns},
+		},
 	}
+	if b.Settings.Process {
+		b.asProcess(&o, mode)
+	}
+	return o
 }
 
 // bundle is what esbuild's metafile says about an output.
@@ -187,27 +215,33 @@ func (b *bundler) finish(built api.BuildResult) (*Result, error) {
 		return nil, fmt.Errorf("bundle %s: read esbuild's report: %w", b.Entry, err)
 	}
 	out := meta.Outputs[bundleName]
-	s := &script.Script{Settings: b.Settings}
-	for _, file := range built.OutputFiles {
-		switch filepath.Base(file.Path) {
-		case bundleName:
-			s.Source = file.Contents
-		case bundleName + ".map":
-			s.SourceMap = file.Contents
-		}
+	s := &script.Script{
+		Settings: b.Settings, Source: fileIn(built, bundleName), SourceMap: fileIn(built, bundleName+".map"), Imported: b.wasm.in(out),
 	}
-	s.Settings.Listeners = !slices.Contains(out.Exports, "default")
-	if s.Settings.Listeners && !listens.Match(s.Source) {
+	set, used := &s.Settings, usedModules(out, s.Source)
+	set.Node = set.Node || needsGlobals(out, used)
+	switch set.Listeners = !set.Process && !slices.Contains(out.Exports, "default"); {
+	case set.Process:
+		set.CommonJS, set.NodeTimers, set.BlobMessages, used = !b.isModule, true, true, append(used, script.WebSocketClient)
+	case !set.Listeners || listens.Match(s.Source):
+	case slices.Contains(used, "node:http") && mentions(s.Source, ".listen("):
+		return nil, invalid("%s is a server for Node.js: run it with --process, or with `process: true` in the app file", b.Entry)
+	default:
 		return nil, invalid("%s has no default export: add `export default { fetch(request, env, ctx) { … } }`", b.Entry)
 	}
-	s.Settings.Modules = usedModules(out, s.Source)
-	s.Settings.Node = s.Settings.Node || slices.ContainsFunc(s.Settings.Modules, isOfNode)
-	if slices.Contains(s.Settings.Modules, "node:async_hooks") {
-		if err := lowerAwait(s); err != nil {
-			return nil, fmt.Errorf("bundle %s for AsyncLocalStorage: %w", b.Entry, err)
+	set.Modules = slices.Compact(slices.Sorted(slices.Values(append(used, mentionedModules(s.Source)...))))
+	set.NativeAwait = slices.Contains(set.Modules, script.AsyncHooks)
+	notes := slices.Concat(b.warnings(built.Warnings), substitutes(out), replacements(out), mentionedTrouble(s))
+	return &Result{Script: s, Notes: notes}, nil
+}
+
+func fileIn(built api.BuildResult, name string) []byte {
+	for _, file := range built.OutputFiles {
+		if filepath.Base(file.Path) == name {
+			return file.Contents
 		}
 	}
-	return &Result{Script: s, Notes: slices.Concat(b.warnings(built.Warnings), substitutes(out), absentAPIs(s.Source))}, nil
+	return nil
 }
 
 func isOfNode(module string) bool { return strings.HasPrefix(module, "node:") }

@@ -21,6 +21,7 @@ const (
 	extended = "built-in-unenv"   // the same with the further exports of the project's unenv
 	borrowed = "unenv-require"    // a module of the project's unenv, for require
 	absent   = "absent"           // throws
+	standIn  = "stand-in"         // loads, but its functions throw
 )
 
 // bareModules are the modules of Node.js that can be imported without the prefix node:.
@@ -30,7 +31,10 @@ const bareModules = `assert|assert/strict|async_hooks|buffer|child_process|clust
 	`stream/consumers|stream/promises|stream/web|string_decoder|sys|timers|timers/promises|tls|trace_events|tty|url|` +
 	`util|util/types|v8|vm|wasi|worker_threads|zlib`
 
-var builtInName = regexp.MustCompile(`^(node:.*|cloudflare:.*|` + bareModules + `)$`)
+var builtInName = regexp.MustCompile(`^(node:.*|cloudflare:.*|wasmatrix:.*|` + bareModules + `)$`)
+
+// These modules need little of the host. wrangler takes them from unenv, whose versions have more.
+var likeUnenv = regexp.MustCompile(`^node:(console|constants|os|perf_hooks|tty)$`)
 
 // builtIns finds the modules that come with the platform.
 type builtIns struct {
@@ -64,8 +68,9 @@ func (b *bundler) setUpBuiltIns(build api.PluginBuild) {
 		borrowed: func(module string) string {
 			return fmt.Sprintf("module.exports = require(%q).default", unenvName(module))
 		},
-		absent: func(module string) string {
-			return fmt.Sprintf("throw Object.assign(new Error(%q), {code: 'MODULE_NOT_FOUND'})", "there is no module "+module)
+		absent: func(module string) string { return throws("there is no module " + module) },
+		standIn: func(module string) string {
+			return fmt.Sprintf("module.exports = require(%q)(%q)", script.Lacking, module)
 		},
 	} {
 		build.OnLoad(api.OnLoadOptions{Filter: ".", Namespace: namespace}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
@@ -78,12 +83,12 @@ func (b *bundler) setUpBuiltIns(build api.PluginBuild) {
 // esbuild, which takes a package of that name, follows the field browser, or reports an error.
 func (b *bundler) resolveBuiltIn(args api.OnResolveArgs) api.OnResolveResult {
 	module := fullName(args.Path)
-	inProject := func() bool { return b.find(args.Path, args.ResolveDir) != "" }
+	inProject := func() bool { return !b.Settings.Process && b.find(args.Path, args.ResolveDir) != "" }
 	if module != args.Path && !b.Settings.Node && inProject() {
 		return api.OnResolveResult{}
 	}
 	isRequire := args.Kind == api.ResolveJSRequireCall
-	if _, ok := script.Exports(module); ok {
+	if _, ok := script.Exports(module); ok && (b.Settings.Process || !likeUnenv.MatchString(module) || b.inUnenv(module) == "") {
 		return api.OnResolveResult{Path: module, Namespace: b.namespaceFor(args, module)}
 	}
 	if path := b.inUnenv(module); path != "" {
@@ -92,8 +97,13 @@ func (b *bundler) resolveBuiltIn(args api.OnResolveArgs) api.OnResolveResult {
 		}
 		return api.OnResolveResult{Path: path, SideEffects: api.SideEffectsFalse}
 	}
-	// Packages for several platforms ask for modules in branches that never run here.
-	if (isRequire || args.Kind == api.ResolveJSDynamicImport) && isInPackage(args.Importer) && !inProject() {
+	switch {
+	case !isInPackage(args.Importer) && !b.Settings.Process, inProject():
+	case b.Settings.Process && installedIn(args.Path, args.ResolveDir) != "": // such as punycode
+		return api.OnResolveResult{Path: b.find(args.Path+"/", args.ResolveDir)}
+	case b.Settings.Node && isOfNode(module):
+		return api.OnResolveResult{Path: module, Namespace: standIn}
+	case isRequire || args.Kind == api.ResolveJSDynamicImport: // in branches for other platforms
 		return api.OnResolveResult{Path: module, Namespace: absent}
 	}
 	return api.OnResolveResult{}
@@ -101,10 +111,12 @@ func (b *bundler) resolveBuiltIn(args api.OnResolveArgs) api.OnResolveResult {
 
 // namespaceFor chooses the form of a module that nodes have. unenv builds on these modules, so it
 // must not get itself. import() would add all of unenv's version to the bundle.
-func (b *builtIns) namespaceFor(args api.OnResolveArgs, module string) string {
+func (b *bundler) namespaceFor(args api.OnResolveArgs, module string) string {
 	fromUnenv := args.Namespace == extended || strings.Contains(filepath.ToSlash(args.Importer), "/unenv/dist/")
 	switch {
 	case args.Kind == api.ResolveJSRequireCall:
+		return required
+	case b.Settings.Process && (isInPackage(args.Importer) || module == "node:process"): // they import names that few apps need
 		return required
 	case args.Kind == api.ResolveJSDynamicImport, fromUnenv, b.inUnenv(module) == "":
 		return imported
@@ -179,8 +191,16 @@ func usedModules(out bundle, source []byte) []string {
 			used = append(used, module)
 		}
 	}
-	slices.Sort(used)
-	return slices.Compact(used)
+	return used
+}
+
+// needsGlobals reports whether a bundle gets the globals of Node.js without asking for them. Packages
+// for several platforms may try node:fs and the like, and must not take such globals for Node.js.
+func needsGlobals(out bundle, used []string) bool {
+	return slices.ContainsFunc(used, func(module string) bool {
+		_, isImported := out.Inputs[imported+":"+module]
+		return module == "cloudflare:node" || isOfNode(module) && (isImported || !script.IsExtended(module))
+	})
 }
 
 var unenvFile = regexp.MustCompile(`(?:^|/)unenv/dist/runtime/node/(` + bareModules + `|sqlite)\.mjs$`)
@@ -191,7 +211,7 @@ func substitutes(out bundle) (notes []string) {
 	for _, input := range slices.Sorted(maps.Keys(out.Inputs)) {
 		if match := unenvFile.FindStringSubmatch(input); match != nil {
 			module := fullName(match[1])
-			if _, ok := script.Exports(module); ok {
+			if _, ok := script.Exports(module); ok && !likeUnenv.MatchString(module) {
 				module = "parts of " + module
 			}
 			fromUnenv = append(fromUnenv, module)
@@ -203,6 +223,9 @@ func substitutes(out bundle) (notes []string) {
 	}
 	if missing := modulesIn(out, absent); len(missing) > 0 {
 		notes = append(notes, "packages may load "+strings.Join(missing, ", ")+", which nodes lack, and then get an error")
+	}
+	if missing := modulesIn(out, standIn); len(missing) > 0 {
+		notes = append(notes, "nodes lack "+strings.Join(missing, ", ")+"; the app or a package loads that, and its functions throw")
 	}
 	return notes
 }

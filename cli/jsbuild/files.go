@@ -15,7 +15,7 @@ import (
 
 // Rule says how some files are imported.
 type Rule struct {
-	// Type is Text for a string, or Data for an ArrayBuffer. Rules of other types are ignored.
+	// Type is Text for a string, Data for an ArrayBuffer, or CompiledWasm. Other rules are ignored.
 	Type string
 	// Globs match paths in the project, in any case. A star matches any text, also with slashes.
 	Globs []string
@@ -24,12 +24,15 @@ type Rule struct {
 const (
 	textRule = "Text"
 	dataRule = "Data"
+	wasmRule = "CompiledWasm"
 )
 
 // maxFile is the size of the largest module. Bundling a file takes many times its size in memory.
 const maxFile = 256 << 20
 
-var defaultRules = []Rule{{textRule, []string{"*.txt", "*.html", "*.sql"}}, {dataRule, []string{"*.bin"}}}
+var defaultRules = []Rule{
+	{textRule, []string{"*.txt", "*.html", "*.sql"}}, {dataRule, []string{"*.bin"}}, {wasmRule, []string{"*.wasm"}},
+}
 
 func (r Rule) pattern() *regexp.Regexp {
 	globs := make([]string, len(r.Globs))
@@ -43,7 +46,7 @@ func (r Rule) pattern() *regexp.Regexp {
 // setUpFiles has esbuild report the files that it reads, and follow the rules.
 func (b *bundler) setUpFiles(build api.PluginBuild) {
 	rules := slices.DeleteFunc(slices.Concat(b.Rules, defaultRules), func(r Rule) bool {
-		return r.Type != textRule && r.Type != dataRule
+		return r.Type != textRule && r.Type != dataRule && r.Type != wasmRule
 	})
 	patterns := make([]*regexp.Regexp, len(rules))
 	for n, r := range rules {
@@ -65,25 +68,26 @@ func (b *bundler) setUpFiles(build api.PluginBuild) {
 		// wrangler matches the text of the import, so */docs/* includes the project's own docs.
 		n := slices.IndexFunc(patterns, func(p *regexp.Regexp) bool { return p.MatchString(path) || p.MatchString("./"+path) })
 		switch {
+		case n < 0 && len(args.With) == 0 && b.Settings.Process:
+			return b.loadPlaced(args.Path)
 		case args.With["type"] == "json" || n < 0 && len(args.With) == 0:
 			return loadSource(args.Path)
 		case len(args.With) > 0:
 			return api.OnLoadResult{}, nil
+		case rules[n].Type == wasmRule:
+			return b.wasm.load(args.Path, path)
 		default:
 			return load(args.Path, rules[n].Type)
 		}
 	})
-	refuse := func(filter, why string) {
-		build.OnResolve(api.OnResolveOptions{Filter: filter}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
-			if args.Kind == api.ResolveCSSImportRule || args.Kind == api.ResolveCSSURLToken || b.Alias[args.Path] != "" {
-				return api.OnResolveResult{}, nil
-			}
-			return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(why, args.Path)}}}, nil
-		})
+	build.OnResolve(api.OnResolveOptions{Filter: `^(https?:)?//`}, b.refuseURL)
+}
+
+func (b *bundler) refuseURL(args api.OnResolveArgs) (api.OnResolveResult, error) {
+	if args.Kind == api.ResolveCSSImportRule || args.Kind == api.ResolveCSSURLToken || b.Alias[args.Path] != "" {
+		return api.OnResolveResult{}, nil
 	}
-	refuse(`\.wasm(\?module)?$`, "%s is WebAssembly, which scripts can't load: "+
-		"use a package in plain JavaScript, or run the module as a component of its own")
-	refuse(`^(https?:)?//`, "%s is a URL: install the package, or copy the file into the project")
+	return api.OnResolveResult{}, fmt.Errorf("%s is a URL: install the package, or copy the file into the project", args.Path)
 }
 
 func load(path, kind string) (api.OnLoadResult, error) {

@@ -2,7 +2,6 @@ package jsbuild
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -73,7 +72,7 @@ func (b *bundler) explain(m api.Message) string {
 	switch name := packageOf(path); {
 	case name == "":
 		return "there is no file " + path
-	case strings.HasPrefix(path, "cloudflare:"):
+	case strings.HasPrefix(path, "cloudflare:"), strings.HasPrefix(path, "wasmatrix:"):
 		return "wasmatrix has no module " + path
 	case builtInName.MatchString(path):
 		b.awaits(b.entry, "unenv")
@@ -81,20 +80,11 @@ func (b *bundler) explain(m api.Message) string {
 			"run `npm install unenv@2.0.0-rc.24`", fullName(path))
 	case !packageName.MatchString(name):
 		return fmt.Sprintf("%s is neither a file nor a package; check the paths in tsconfig.json", path)
-	case !isInstalled(name, importer):
+	case installedIn(name, filepath.Dir(importer)) == "":
 		return fmt.Sprintf("the package %s is not installed; run `npm install`, or `npm install %[1]s` if it is new", name)
 	default:
 		return fmt.Sprintf("the package %s has no file for the import %s; check its version, and that it is built", name, path)
 	}
-}
-
-func isInstalled(name, importer string) bool {
-	for dir := range upwards(filepath.Dir(importer)) {
-		if _, err := os.Stat(filepath.Join(dir, "node_modules", name)); err == nil {
-			return true
-		}
-	}
-	return false
 }
 
 // place returns the beginning of a message, with a path that editors and terminals can open.

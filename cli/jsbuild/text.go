@@ -17,6 +17,7 @@ import (
 var loaders = map[string]api.Loader{
 	".js": api.LoaderJSX, ".mjs": api.LoaderJSX, ".cjs": api.LoaderJSX, ".jsx": api.LoaderJSX,
 	".ts": api.LoaderTS, ".mts": api.LoaderTS, ".cts": api.LoaderTS, ".tsx": api.LoaderTSX, ".json": api.LoaderJSON,
+	"": api.LoaderJS,
 }
 
 func extensionOf(path string) string { return strings.ToLower(filepath.Ext(path)) }

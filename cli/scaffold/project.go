@@ -17,15 +17,18 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// IsGoProject reports whether a directory has a module of Go.
-func IsGoProject(dir string) bool {
+// IsProject reports whether a directory has a module of Go, or a server for Node.js.
+func IsProject(dir string) bool { return isGoProject(dir) || readNodeProject(dir) != nil }
+
+func isGoProject(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "go.mod"))
 	return err == nil
 }
 
-// project is what the source of a Go program suggests.
+// project is what the source of a program suggests.
 type project struct {
-	programs []string // directories of package main
+	programs []string // directories of package main, or a script
+	files    []string // directories that the program seems to read
 	imports  strings.Builder
 	serve    bool // it seems to have a command of this name
 }
@@ -35,21 +38,23 @@ var servers = []struct {
 	imports *regexp.Regexp
 	port    int
 }{
-	{regexp.MustCompile(`smtp|mailyak|go-?mail`), 587},
-	{regexp.MustCompile(`jackc/pgx|lib/pq|driver/postgres`), 5432},
+	{regexp.MustCompile(`smtp|mailyak|go-?mail|nodemailer`), 587},
+	{regexp.MustCompile(`jackc/pgx|lib/pq|driver/postgres|"pg"|"postgres"`), 5432},
 	{regexp.MustCompile(`mysql`), 3306},
 	{regexp.MustCompile(`redis|redigo|valkey`), 6379},
 }
 
-// Adopt writes the app file for a Go project. It returns the name of the app, and the project's
+// Adopt writes the app file for such a project. It returns the name of the app, and the project's
 // programs, of which the file has the first one.
 func Adopt(dir string) (app string, programs []string, err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return "", nil, err
 	}
-	p, err := readProject(os.DirFS(dir))
-	if err != nil {
-		return "", nil, err
+	p := readNodeProject(dir)
+	if p == nil || isGoProject(dir) {
+		if p, err = readProject(os.DirFS(dir)); err != nil {
+			return "", nil, err
+		}
 	}
 	if len(p.programs) == 0 {
 		return "", nil, rpc.Errorf(rpc.InvalidRequest,
@@ -103,6 +108,12 @@ func (p *project) appFile(app string) string {
 	text := fmt.Sprintf("app: %q\nprivate-subjects: true\ncomponents:\n  web:\n    module: %q\n", app, p.programs[0])
 	if p.serve {
 		text += "    args: [serve]\n"
+	}
+	if len(p.files) > 0 {
+		text += "    files: # the bundle has only code; these are the directories that it reads\n"
+	}
+	for _, dir := range p.files {
+		text += fmt.Sprintf("      - %q\n", dir+":/"+dir)
 	}
 	text += `    process: true # it runs once, all the time, with all requests
     volume: / # all files last, except for /tmp

@@ -14,7 +14,8 @@ func processFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.BoolFlag{
 			Name: "process", EnvVars: flags.Env("process"),
-			Usage: "run a Go program as on a host: once, all the time, with all requests; it gets 512MiB of memory by default",
+			Usage: "run a program in Go or for Node.js as on a host: once, all the time, with all requests; " +
+				"it gets 512MiB of memory by default",
 		},
 		&cli.StringFlag{
 			Name: "volume", EnvVars: flags.Env("volume"),

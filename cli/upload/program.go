@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/gobuild"
 	"github.com/wasmatrix/wasmatrix/cli/jsbuild"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
-	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
@@ -21,7 +21,7 @@ import (
 // with JavaScript or TypeScript.
 type Program struct {
 	Path string
-	// Kind is how a Go program runs.
+	// Kind is how it runs. For a script, only [gobuild.Process] matters.
 	Kind gobuild.Kind
 	// Script says how JavaScript is bundled. Its Entry is ignored.
 	Script jsbuild.Options
@@ -54,15 +54,12 @@ type Builder struct {
 	Development bool
 	Reads       func(path string)
 
-	bundles map[string]*script.Script // by their options
+	bundles map[string]func() (*script.Script, error) // by their options
 }
 
 // Open builds a program, and opens its module.
 func (b *Builder) Open(ctx context.Context, c *client.Client, p Program) (_ *File, err error) {
-	if p.Path = filepath.Clean(p.Path); p.Kind == gobuild.Process && jsbuild.Is(p.Path) {
-		return nil, rpc.Errorf(rpc.InvalidRequest,
-			"%s is a script, and only Go programs can be a process; remove that setting", p.Path)
-	}
+	p.Path = filepath.Clean(p.Path)
 	dir := b.Keep
 	if dir == "" {
 		if dir, err = os.MkdirTemp("", "wasmatrix-module-"); err != nil {
@@ -94,11 +91,18 @@ func (b *Builder) Open(ctx context.Context, c *client.Client, p Program) (_ *Fil
 // LacksHandler reports whether a program is a script that surely has no handler with a name. Open
 // reports why a script can't be bundled.
 func (b *Builder) LacksHandler(ctx context.Context, c *client.Client, p Program, handler string) bool {
-	if p.Path = filepath.Clean(p.Path); !jsbuild.Is(p.Path) {
+	if p.Path = filepath.Clean(p.Path); !jsbuild.Is(p.Path) || p.Kind == gobuild.Process {
 		return false
 	}
 	s, err := b.bundled(ctx, c, p)
 	return err == nil && jsbuild.LacksHandler(s.Source, handler)
+}
+
+// Connects reports whether a script may open connections.
+func (b *Builder) Connects(ctx context.Context, c *client.Client, p Program) bool {
+	p.Path = filepath.Clean(p.Path)
+	s, err := b.bundled(ctx, c, p)
+	return err == nil && s.Settings.Connects()
 }
 
 // bundled bundles a script. Components that differ only in their bindings or schedules share one
@@ -106,23 +110,25 @@ func (b *Builder) LacksHandler(ctx context.Context, c *client.Client, p Program,
 func (b *Builder) bundled(ctx context.Context, c *client.Client, p Program) (*script.Script, error) {
 	options := p.Script
 	options.Entry, options.Development, options.Reads = p.Path, b.Development, b.Reads
-	options.Settings = script.Settings{Node: p.Script.Settings.Node}
+	options.Settings = script.Settings{Node: p.Script.Settings.Node, Process: p.Kind == gobuild.Process}
 	key := fmt.Sprint(options)
-	if b.bundles[key] == nil {
-		fmt.Fprintf(c.IO.Err, "bundling %s\n", output.Clean(p.Path))
-		result, err := jsbuild.Build(ctx, options)
-		if err != nil {
-			return nil, err
-		}
-		for _, note := range result.Notes {
-			c.IO.Note("%s", note)
-		}
-		if b.bundles == nil {
-			b.bundles = map[string]*script.Script{}
-		}
-		b.bundles[key] = result.Script
+	if b.bundles == nil {
+		b.bundles = map[string]func() (*script.Script, error){}
 	}
-	return b.bundles[key], nil
+	if b.bundles[key] == nil {
+		b.bundles[key] = sync.OnceValues(func() (*script.Script, error) {
+			fmt.Fprintf(c.IO.Err, "bundling %s\n", output.Clean(p.Path))
+			result, err := jsbuild.Build(ctx, options)
+			if err != nil {
+				return nil, err
+			}
+			for _, note := range result.Notes {
+				c.IO.Note("%s", note)
+			}
+			return result.Script, nil
+		})
+	}
+	return b.bundles[key]()
 }
 
 // bundle writes the module of a script.
@@ -131,9 +137,8 @@ func (b *Builder) bundle(ctx context.Context, c *client.Client, p Program, targe
 	if err != nil {
 		return err
 	}
-	s, settings := *shared, p.Script.Settings
-	settings.Modules, settings.Node, settings.Listeners = s.Settings.Modules, s.Settings.Node, s.Settings.Listeners
-	s.Settings = settings
+	s := *shared
+	s.Settings = p.Script.Settings.WithBundle(shared.Settings)
 	s.ResolveVersion()
 	module, err := s.Module()
 	if err == nil {

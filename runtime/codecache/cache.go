@@ -56,6 +56,8 @@ type Rewriting struct {
 	Elements uint32
 	// Part says that the module is a part of a component.
 	Part bool
+	// Whole says that the module must not be compiled apart from its image.
+	Whole bool
 	// Do returns the rewritten module. [meter.Rewrite] must be the last step. If it is nil, the module
 	// must be in the cache, or else the result is [context.Canceled].
 	Do func(ctx context.Context, module []byte) ([]byte, error)
@@ -73,7 +75,7 @@ const separately = 1 << 20
 // ctx says whether the code relies on guard pages: see [guard.With]. Code of both kinds stays until
 // all modules with the same WebAssembly are closed.
 func (c *Cache) Compile(ctx context.Context, module []byte, r Rewriting) (*Module, error) {
-	if r.Part || len(module) >= separately {
+	if r.Part || len(module) >= separately && !r.Whole {
 		rest, image, ok := meter.Split(module)
 		if ok {
 			m, err := c.share(ctx, rest, r)

@@ -62,6 +62,9 @@ func readPlaces(sourceMap []byte) *sourcemap.Consumer {
 // Settings returns the settings of the script. The caller must not change them.
 func (a *App) Settings() *script.Settings { return &a.script.Settings }
 
+// Imported returns the WebAssembly that the script imports.
+func (a *App) Imported() []script.File { return a.script.Imported }
+
 var placeInBundle = regexp.MustCompile(`(\bat |\()` + regexp.QuoteMeta(appFile) + `:(\d{1,9}):(\d{1,9})`)
 
 // longestMapped is the length of the longest text whose places are mapped. Stacks are far shorter.

@@ -36,6 +36,6 @@ func init() { //nolint:gochecknoinits // it must come before the first guest
 				return text, nil
 			}), nil
 		}})
-	source, err := library()
-	library = func() ([]byte, error) { return append([]byte("globalThis.testHost = __host;"), source...), err }
+	source, err := usualLibrary.source()
+	usualLibrary.source = func() ([]byte, error) { return append([]byte("globalThis.testHost = __host;"), source...), err }
 }

@@ -5,11 +5,18 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/compression"
 	"github.com/wasmatrix/wasmatrix/runtime/js/crypto"
 	"github.com/wasmatrix/wasmatrix/runtime/js/encoding"
+	jsfs "github.com/wasmatrix/wasmatrix/runtime/js/fs"
+	jshtml "github.com/wasmatrix/wasmatrix/runtime/js/html"
 	jshttp "github.com/wasmatrix/wasmatrix/runtime/js/http"
 	"github.com/wasmatrix/wasmatrix/runtime/js/intl"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+	jsnet "github.com/wasmatrix/wasmatrix/runtime/js/net"
 	"github.com/wasmatrix/wasmatrix/runtime/js/node"
+	"github.com/wasmatrix/wasmatrix/runtime/js/nodehttp"
+	"github.com/wasmatrix/wasmatrix/runtime/js/process"
+	"github.com/wasmatrix/wasmatrix/runtime/js/sqlite"
 	"github.com/wasmatrix/wasmatrix/runtime/js/url"
+	"github.com/wasmatrix/wasmatrix/runtime/js/wasm"
 	jswebsocket "github.com/wasmatrix/wasmatrix/runtime/js/websocket"
 )
 
@@ -25,4 +32,11 @@ var parts = []native.Functions{
 	bindings.Functions,
 	node.Functions,
 	intl.Functions,
+	process.Functions,
+	jsnet.Functions,
+	nodehttp.Functions,
+	jsfs.Functions,
+	sqlite.Functions,
+	wasm.Functions,
+	jshtml.Functions,
 }

@@ -1,15 +1,20 @@
 package js
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	goruntime "runtime"
+	"slices"
 	"time"
 
 	"github.com/tetratelabs/wazero/api"
 
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
+	"github.com/wasmatrix/wasmatrix/runtime/js/script"
+	"github.com/wasmatrix/wasmatrix/runtime/js/wasm"
 )
 
 // Guest runs an app in one guest. All of the script's state is in the guest's memory, so the guest
@@ -49,25 +54,40 @@ func (g *Guest) ForgetFunctions() { g.engine.ForgetFunctions() }
 // have a handler with the given name, unless that is empty.
 func (g *Guest) Load(r *native.Run, s Scheduler, handler string) error {
 	r.Loading = true
+	return g.run(r, s, func(l *loop) error { return l.load("load", handler) })
+}
+
+// RunProcess is like [Guest.Load] for a process, and returns when that has exited.
+func (g *Guest) RunProcess(r *native.Run, s Scheduler) error {
 	return g.run(r, s, func(l *loop) error {
-		e := g.engine
-		if err := e.Start(); err != nil {
-			return err //nolint:wrapcheck // it explains itself
-		}
-		if err := l.loadLibrary(); err != nil {
-			return fmt.Errorf("load the Web APIs: %w", err)
-		}
-		module := e.Compile(appFile, g.app.script.Source, true)
-		evaluated := e.Evaluate(e.Keep(module))
-		if evaluated.Threw() {
-			return l.caught()
-		}
-		exports := e.Exports(module)
-		if err := l.tell("load", evaluated, exports, e.From(handler)); err != nil {
-			return err
-		}
-		return l.finish()
+		l.expectOperations()
+		r.Process.Open(func() { wake.Up(l.wakeUp) })
+		return l.load("startProcess", "")
 	})
+}
+
+// load evaluates the app, gives the result to an export of the library, and finishes the run.
+func (l *loop) load(then, handler string) error {
+	e := l.engine
+	if err := e.Start(); err != nil {
+		return err //nolint:wrapcheck // it explains itself
+	}
+	if err := l.loadLibrary(); err != nil {
+		return fmt.Errorf("load the Web APIs: %w", err)
+	}
+	isModule, exports := !l.run.Settings.CommonJS, quickjs.Undefined
+	code := e.Compile(appFile, l.app.script.Source, isModule)
+	evaluated := e.Evaluate(e.Keep(code))
+	if evaluated.Threw() {
+		return l.caught()
+	}
+	if isModule {
+		exports = e.Exports(code)
+	}
+	if err := l.tell(then, evaluated, exports, e.From(handler)); err != nil {
+		return err
+	}
+	return l.finish()
 }
 
 // Handle calls the app's handler for a request, a job or message, or else a schedule. It returns
@@ -105,7 +125,10 @@ func (g *Guest) run(r *native.Run, s Scheduler, do func(*loop) error) (err error
 	}()
 	g.engine.Begin(r.Ctx, l)
 	defer g.engine.End()
-	if err = do(l); err == nil && r.BeforeSnapshot {
+	if err = do(l); wasm.HasInstances(r) { // a snapshot, or the next run of a reused guest, needs their state
+		err = cmp.Or(err, l.tell("suspendInstances"))
+	}
+	if err == nil && r.BeforeSnapshot {
 		g.engine.Tidy(uint32(min(r.MemoryLimit/8, garbageBytes)))
 	}
 	return err
@@ -126,8 +149,12 @@ func (l *loop) loadLibrary() error {
 	if !ok {
 		return quickjs.ErrMemory
 	}
-	if libraryBytecode.Load() == nil {
-		source, err := library()
+	chosen := usualLibrary
+	if l.run.Settings.Extended() {
+		chosen = extendedLibrary
+	}
+	if chosen.bytecode.Load() == nil {
+		source, err := chosen.source()
 		if err != nil {
 			return err
 		}
@@ -139,14 +166,16 @@ func (l *loop) loadLibrary() error {
 		if e.Free(code); bytecode == nil {
 			return quickjs.ErrMemory
 		}
-		libraryBytecode.Store(&bytecode)
+		chosen.bytecode.Store(&bytecode)
 	}
-	exports := e.Evaluate(e.ReadBytecode(*libraryBytecode.Load()))
+	exports := e.Evaluate(e.ReadBytecode(*chosen.bytecode.Load()))
 	if exports.Threw() {
 		return l.caughtInLibrary()
 	}
-	e.SetRoot(exports)
-	return nil
+	if e.SetRoot(exports); slices.Contains(l.run.Settings.Modules, script.AsyncHooks) {
+		e.Carry(e.Get(exports, "carry"))
+	}
+	return l.tell("prepare")
 }
 
 // caughtInLibrary returns what was thrown before the library could describe it.

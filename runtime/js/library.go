@@ -8,7 +8,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	esbuild "github.com/evanw/esbuild/pkg/api"
@@ -22,11 +21,25 @@ var sources embed.FS
 // libraryFile is the name of the library in stack traces.
 const libraryFile = "wasmatrix.js"
 
-// library returns main.ts with all that it imports, as a script whose value has its exports. That
-// takes a few milliseconds, so no generated file has to be committed.
-var library = sync.OnceValues(func() ([]byte, error) {
+// library is a file with all that it imports.
+type library struct {
+	// source returns a script whose value has the file's exports. That takes a few milliseconds, so no
+	// generated file has to be committed.
+	source func() ([]byte, error)
+	// bytecode is compiled by the first guest, before any app has run in that guest.
+	bytecode atomic.Pointer[[]byte]
+}
+
+// Code takes time to load, and memory in each app, even if it never runs. So there are two sizes.
+var usualLibrary, extendedLibrary = newLibrary("main"), newLibrary("extended")
+
+func newLibrary(entry string) *library {
+	return &library{source: func() ([]byte, error) { return bundle(entry) }}
+}
+
+func bundle(entry string) ([]byte, error) {
 	built := esbuild.Build(esbuild.BuildOptions{
-		EntryPoints: []string{"main"}, Bundle: true, Format: esbuild.FormatIIFE, GlobalName: "library",
+		EntryPoints: []string{entry}, Bundle: true, Format: esbuild.FormatIIFE, GlobalName: "library",
 		Target: esbuild.ES2024, MinifyWhitespace: true, MinifySyntax: true, LogLevel: esbuild.LogLevelSilent,
 		Banner:  map[string]string{"js": `(() => {"use strict";`},
 		Footer:  map[string]string{"js": `return library})()`},
@@ -36,7 +49,7 @@ var library = sync.OnceValues(func() ([]byte, error) {
 		return nil, errors.New(esbuild.FormatMessages(built.Errors, esbuild.FormatMessagesOptions{})[0])
 	}
 	return built.OutputFiles[0].Contents, nil
-})
+}
 
 func readEmbedded(build esbuild.PluginBuild) {
 	build.OnResolve(esbuild.OnResolveOptions{Filter: "."}, func(a esbuild.OnResolveArgs) (esbuild.OnResolveResult, error) {
@@ -53,10 +66,6 @@ func readEmbedded(build esbuild.PluginBuild) {
 		return esbuild.OnLoadResult{Contents: new(string(source)), Loader: esbuild.LoaderTS}, err
 	})
 }
-
-// libraryBytecode is the compiled library. The first guest compiles it, before any app has run in
-// that guest.
-var libraryBytecode atomic.Pointer[[]byte]
 
 // hostFunction is a function of a part.
 type hostFunction struct {

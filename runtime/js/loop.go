@@ -51,8 +51,8 @@ type operation struct {
 }
 
 const (
-	// mostPending limits the goroutines of a guest.
-	mostPending = 1024
+	// mostPending limits the goroutines of a guest, and mostOfProcess those of a process.
+	mostPending, mostOfProcess = 1024, 8192
 	// mostRejected is how many unhandled rejections of one task are reported.
 	mostRejected = 100
 	// smallResult is the size in bytes up to which mostPending is enough of a limit for results.
@@ -63,7 +63,7 @@ const (
 
 func newLoop(g *Guest, r *native.Run, s Scheduler) *loop {
 	l := &loop{Scheduler: s, progress: native.State[progress](r), engine: g.engine, run: r}
-	l.app = g.app
+	l.app, r.Library = g.app, l
 	r.Ctx, l.cancel = context.WithCancel(r.Ctx)
 	return l
 }
@@ -77,6 +77,9 @@ func (l *loop) finish() error {
 		for _, o := range done {
 			l.settle(o)
 		}
+		if err := l.tendProcess(); err != nil {
+			return err
+		}
 		wait := time.Duration(math.MaxInt64)
 		if !l.wake.IsZero() {
 			wait = time.Until(l.wake)
@@ -88,7 +91,7 @@ func (l *loop) finish() error {
 			if err := l.tell("runTimer"); err != nil {
 				return err
 			}
-		case l.wake.IsZero() && len(l.pending) == 0:
+		case l.wake.IsZero() && len(l.pending) == 0 && l.run.Process == nil:
 			return errStuck
 		default:
 			l.Wait(wait, l.wakeUp)
@@ -101,6 +104,22 @@ func (l *loop) finish() error {
 		return failure(l.failure)
 	}
 	return nil
+}
+
+// tendProcess gives a process its events, and lets it exit if it has nothing left to wait for.
+func (l *loop) tendProcess() error {
+	if l.run.Process == nil {
+		return nil
+	}
+	if l.run.Process.Waiting() > 0 {
+		if err := l.tell("takeEvents"); err != nil {
+			return err
+		}
+	}
+	if l.run.Process.Waiting() > 0 {
+		wake.Up(l.wakeUp)
+	}
+	return l.tell("exitIfDone", l.engine.From(len(l.pending)))
 }
 
 // failure cuts a reason, because nobody counts the time that the node spends on it.
@@ -128,6 +147,15 @@ func (l *loop) ask(name string, args ...quickjs.Value) quickjs.Value {
 	f := e.Get(e.Root(), name)
 	defer e.Free(f)
 	return e.Call(f, args...)
+}
+
+// Ask implements [native.Library].
+func (l *loop) Ask(name string, number int) any {
+	result, reader := l.ask(name, l.engine.From(number)), l.reader()
+	defer l.drop(result)
+	defer reader.Close()
+	read, _ := reader.Read(result) // nil with an error
+	return read
 }
 
 // tell runs a task that calls an export of the library.
@@ -239,7 +267,7 @@ func (l *loop) errorOf(err error) quickjs.Value {
 	}
 	name, message, code := "Error", err.Error(), ""
 	if e, ok := errors.AsType[*native.Error](err); ok {
-		name, message = e.Name, e.Message
+		name, message, code = e.Name, e.Message, e.Code
 	} else if e, ok := errors.AsType[*capability.Error](err); ok {
 		message, code = e.Message, e.Status.String()
 	}
@@ -249,8 +277,8 @@ func (l *loop) errorOf(err error) quickjs.Value {
 
 // start returns the promise of an operation, whose arguments have so many bytes.
 func (l *loop) start(later native.Later, held int) quickjs.Value {
-	if len(l.pending) == mostPending {
-		return l.engine.Throw(l.errorOf(native.RangeError("%d operations are in progress, which is the limit", mostPending)))
+	if n := len(l.pending); n == mostOfProcess || n == mostPending && l.run.Process == nil {
+		return l.engine.Throw(l.errorOf(native.RangeError("%d operations are in progress, which is the limit", n)))
 	}
 	if err := l.run.Hold(held); err != nil {
 		return l.engine.Throw(l.errorOf(err))
@@ -260,9 +288,7 @@ func (l *loop) start(later native.Later, held int) quickjs.Value {
 		_ = l.run.Hold(-held) // releasing never fails
 		return promise
 	}
-	if l.pending == nil {
-		l.pending, l.wakeUp = map[*operation]struct{}{}, make(chan struct{}, 1)
-	}
+	l.expectOperations()
 	o := &operation{resolve: resolve, reject: reject, held: held}
 	l.pending[o] = struct{}{}
 	l.working.Go(func() {
@@ -275,6 +301,12 @@ func (l *loop) start(later native.Later, held int) quickjs.Value {
 		o.result, o.err = later(l.run.Ctx)
 	})
 	return promise
+}
+
+func (l *loop) expectOperations() {
+	if l.pending == nil {
+		l.pending, l.wakeUp = map[*operation]struct{}{}, make(chan struct{}, 1)
+	}
 }
 
 // putDone passes an operation to the guest's goroutine. A script that computes takes no results, so

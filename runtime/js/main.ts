@@ -1,4 +1,4 @@
-// The parts of the library, in the order in which they load.
+// The parts of the library that all scripts get, in the order in which they load.
 
 import './core/corrections';
 import './core/timers';
@@ -16,4 +16,15 @@ import './bindings';
 import './node';
 import './intl';
 
+import { offerListeners } from './bindings/listeners';
+import { host } from './core/host';
+import { loadModule } from './core/modules';
+
 export * from './core/entry';
+
+/** The node calls this before the app loads. */
+export function prepare(): void {
+  offerListeners();
+  // What is evaluated now is in the snapshot, even if the app asks for it only in a request.
+  for (const name of host.settings().modules ?? []) loadModule(name);
+}

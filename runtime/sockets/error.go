@@ -68,3 +68,11 @@ func classify(err error) error {
 	}
 	return &Error{Unknown, err}
 }
+
+// KindOf returns the kind of a failure of any connection or lookup.
+func KindOf(err error) Kind {
+	if e, ok := errors.AsType[*Error](classify(err)); ok {
+		return e.Kind
+	}
+	return Unknown
+}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"fmt"
 	"io"
 	mathrand "math/rand/v2"
@@ -32,7 +31,12 @@ var Functions = native.Functions{
 	"r2CreateUpload": r2CreateUpload, "r2UploadPart": r2UploadPart, "r2CompleteUpload": r2CompleteUpload,
 	"r2AbortUpload": r2AbortUpload,
 
-	"queueSend": queueSend, "queueJob": queueJob,
+	"queueSend": queueSend, "queueSendWithin": queueSendWithin, "queueBatch": queueBatch, "queueVerdict": queueVerdict,
+
+	"messagePublish": messagePublish, "messageRequest": messageRequest, "messageSubscribe": messageSubscribe,
+	"messageReceive": messageReceive, "messageUnsubscribe": messageUnsubscribe,
+
+	"blobSign": blobSign, "rateLimit": rateLimit,
 
 	"cacheMatch": cacheMatch, "cachePut": cachePut, "cacheDelete": cacheDelete,
 }
@@ -130,11 +134,6 @@ func inParallel(ctx context.Context, count int, do func(ctx context.Context, n i
 		})
 	}
 	return group.Wait()
-}
-
-func asJSON(value any) (any, error) {
-	text, err := json.Marshal(value)
-	return native.JSON(text), err
 }
 
 func is(err error, s capability.Status) bool {

@@ -1,6 +1,7 @@
 package bindings
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -33,6 +34,7 @@ type query struct {
 	index      int // in the call
 	statements []string
 	args       capability.Values // of the last one
+	job        *pendingJob       // replaces the statements; may be nil
 
 	result  capability.Result // of the last one
 	changes int64
@@ -41,7 +43,8 @@ type query struct {
 }
 
 // d1Run runs queries in one transaction. Its arguments are the database, the form of the rows, and
-// a list in which each text is followed by a list of its values. Its result is an Answer of d1.ts.
+// a list in which each text is followed by a list of its values, and null by a job. Its result is
+// an Answer of d1.ts.
 func d1Run(c *native.Call) (any, error) {
 	database, form := c.Text(0), c.Text(1)
 	queries, err := queriesOf(c, c.List(2))
@@ -54,7 +57,7 @@ func d1Run(c *native.Call) (any, error) {
 	}
 	conn := native.State[d1Connection](c.Run)
 	failed, err := blocking(c, func(ctx context.Context) (failed int, err error) {
-		if err := conn.open(ctx, p, database); err != nil {
+		if err := cmp.Or(conn.open(ctx, p, database), c.AwaitFiles(ctx)); err != nil {
 			return 0, err
 		}
 		mayWrite := slices.Contains(p.grant.GetPermissions(), capability.SQLWrite)
@@ -68,7 +71,7 @@ func d1Run(c *native.Call) (any, error) {
 	c.Charge(conn.computed)
 	conn.computed = 0
 	if err != nil {
-		return asJSON(map[string]any{"error": d1Message(err), "failed": failed})
+		return native.AsJSON(map[string]any{"error": d1Message(err), "failed": failed})
 	}
 	return encodeResults(c.Run, queries, form)
 }
@@ -79,6 +82,14 @@ func queriesOf(c *native.Call, list []any) (all []query, err error) {
 	for n := 0; n+1 < len(list); n += 2 {
 		text, isText := list[n].(string)
 		values, isList := list[n+1].([]any)
+		if list[n] == (native.Null{}) {
+			job, err := pendingJobOf(&native.Call{Run: c.Run, Args: values})
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, query{index: n / 2, job: job})
+			continue
+		}
 		if !isText || !isList {
 			return nil, native.TypeError("a batch takes only statements from prepare")
 		}
@@ -149,26 +160,14 @@ var (
 
 // transact runs all queries or none. With an error, it returns the index of the failed one.
 func (d *d1Connection) transact(ctx context.Context, queries []query, mayWrite bool, room int) (failed int, err error) {
-	count, begin := 0, "BEGIN"
-	for _, q := range queries {
-		for _, text := range q.statements {
-			switch word, _ := capability.Keyword(text); word {
-			case "BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE":
-				return q.index, errTransaction
-			case "SELECT", "VALUES", "EXPLAIN":
-			default:
-				if mayWrite {
-					begin = "BEGIN IMMEDIATE"
-				}
-			}
-			count++
-		}
-	}
+	begin, failed, err := beginningOf(queries, mayWrite)
 	d.state.Settings = capability.LenientSyntax // in D1, other settings end with their transaction
-	switch count {
-	case 0:
+	switch {
+	case err != nil:
+		return failed, err
+	case len(queries) == 0:
 		return 0, errNoStatements
-	case 1:
+	case len(queries) == 1 && len(queries[0].statements) == 1:
 		return queries[0].index, d.runQuery(ctx, &queries[0])
 	}
 	_, err = d.run(ctx, begin, nil)
@@ -187,7 +186,32 @@ func (d *d1Connection) transact(ctx context.Context, queries []query, mayWrite b
 	return failed, err
 }
 
+// beginningOf returns the statement that begins the transaction of some queries.
+func beginningOf(queries []query, mayWrite bool) (begin string, failed int, err error) {
+	writes := false
+	for _, q := range queries {
+		writes = writes || q.job != nil
+		for _, text := range q.statements {
+			switch word, _ := capability.Keyword(text); word {
+			case "BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE":
+				return "", q.index, errTransaction
+			case "SELECT", "VALUES", "EXPLAIN":
+			default:
+				writes = true
+			}
+		}
+	}
+	if writes && mayWrite {
+		return "BEGIN IMMEDIATE", 0, nil
+	}
+	return "BEGIN", 0, nil
+}
+
 func (d *d1Connection) runQuery(ctx context.Context, q *query) (err error) {
+	if j := q.job; j != nil {
+		_, err = d.session.SendJobIn(ctx, d.Number, j.id, j.queue, j.Job)
+		return err
+	}
 	began, before := time.Now(), d.state
 	for n, text := range q.statements {
 		var args capability.Values

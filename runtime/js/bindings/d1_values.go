@@ -9,6 +9,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/js/encoding"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+	"github.com/wasmatrix/wasmatrix/runtime/js/sqlite"
 )
 
 // sqlValue converts a bound value. As in D1, each number is a real one: columns of integers convert
@@ -127,16 +128,6 @@ func appendText(r *native.Run, out, text []byte) []byte {
 	return append(out, '"')
 }
 
-// The names of the result codes with which SQLite rejects statements.
-var (
-	resultCodes = map[int]string{
-		1: "ERROR", 4: "ABORT", 6: "LOCKED", 8: "READONLY", 18: "TOOBIG", 19: "CONSTRAINT", 20: "MISMATCH", 23: "AUTH", 25: "RANGE",
-	}
-	constraintCodes = map[int]string{
-		1: "CHECK", 3: "FOREIGNKEY", 5: "NOTNULL", 6: "PRIMARYKEY", 7: "TRIGGER", 8: "UNIQUE", 9: "VTAB", 10: "ROWID", 12: "DATATYPE",
-	}
-)
-
 // d1Message returns the text of an error as D1 has it.
 func d1Message(err error) string {
 	e := capability.FromError(err)
@@ -145,11 +136,11 @@ func d1Message(err error) string {
 		return "Wrong number of parameter bindings for SQL query."
 	}
 	code, _ := strconv.Atoi(e.Code) // without one, it has no name
-	switch name, detail := resultCodes[code&0xff], constraintCodes[code>>8]; {
-	case name == "CONSTRAINT" && detail != "":
-		return e.Message + ": SQLITE_CONSTRAINT (extended: SQLITE_CONSTRAINT_" + detail + ")"
+	switch name := sqlite.CodeName(code); {
+	case strings.HasPrefix(name, "SQLITE_CONSTRAINT_"):
+		return e.Message + ": SQLITE_CONSTRAINT (extended: " + name + ")"
 	case name != "":
-		return e.Message + ": SQLITE_" + name
+		return e.Message + ": " + name
 	}
 	return e.Message
 }

@@ -19,11 +19,11 @@ for (let n = 0; n < variables.length; n += 2) define(variables[n]!, variables[n 
 const { bindings } = host.settings();
 
 /** Adds the script's bindings of a kind to env. */
-export function offerKind(kind: string, create: (target: string, name: string) => unknown): void {
+export function offerKind(kind: string, create: (target: string, name: string, delay?: number) => unknown): void {
   for (const binding of bindings ?? []) {
     // A variable or secret of the instance replaces a value from the app's configuration.
     if (binding.kind !== kind || (kind === 'json' && Object.hasOwn(env, binding.name))) continue;
-    define(binding.name, create(binding.target ?? '', binding.name));
+    define(binding.name, create(binding.target ?? '', binding.name, binding.delay));
   }
 }
 

@@ -144,7 +144,7 @@ func kvList(c *native.Call) (any, error) {
 	if err != nil {
 		return nil, kvError("GET", err)
 	}
-	return asJSON(page)
+	return native.AsJSON(page)
 }
 
 func (s namespace) list(ctx context.Context, prefix, after string, limit int) (page kvPage, err error) {

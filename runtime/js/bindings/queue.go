@@ -44,6 +44,9 @@ func queueSend(c *native.Call) (any, error) {
 	}
 	caller := p.session.Caller()
 	return blocking(c, func(ctx context.Context) (any, error) {
+		if err := c.AwaitFiles(ctx); err != nil {
+			return nil, err
+		}
 		for _, job := range jobs {
 			if _, err := p.session.SendJob(ctx, p.id, cmp.Or(name, caller.Database()), job); err != nil {
 				return nil, err
@@ -53,43 +56,100 @@ func queueSend(c *native.Call) (any, error) {
 	})
 }
 
+// pendingJob is a job that is sent in a transaction.
+type pendingJob struct {
+	capability.Job
+	provider
+
+	queue string
+}
+
+// pendingJobOf reads the arguments of [queueSendWithin].
+func pendingJobOf(c *native.Call) (j *pendingJob, err error) {
+	j = &pendingJob{queue: c.Text(3)}
+	if j.Job, err = jobOf(c); err == nil {
+		j.Key = c.Text(4)
+		j.provider, err = providerOf(c, capability.TypeQueue)
+	}
+	return j, err
+}
+
+// queueSendWithin sends a job in the open transaction of node:sqlite. It takes the fields of a
+// message, a queue and a key.
+func queueSendWithin(c *native.Call) (any, error) {
+	j, err := pendingJobOf(c)
+	if err != nil {
+		return nil, err
+	}
+	return blocking(c, func(ctx context.Context) (any, error) {
+		return j.session.SendJobInTransaction(ctx, j.id, j.queue, j.Job)
+	})
+}
+
 func jobOf(message *native.Call) (job capability.Job, err error) {
 	data, ok := wholeBody(message, 0)
-	contentType, seconds := slices.Index(contentTypes, message.Text(1)), message.Number(2)
+	contentType := slices.Index(contentTypes, message.Text(1))
+	delay, err := delayOf(message.Number(2))
 	switch {
 	case !ok || contentType < 0:
 		return job, native.TypeError("a message needs text or bytes, and a content type")
 	case len(data) > capability.MaxJob:
 		return job, capability.JobTooLarge(len(data))
-	case !(seconds >= 0 && seconds <= capability.MaxJobDelay.Seconds()):
-		return job, native.RangeError("delaySeconds is %v: want from 0 to %.0f", seconds, capability.MaxJobDelay.Seconds())
+	case err != nil:
+		return job, err
 	}
 	id, err := uuid.NewV7()
 	id[6], id[15] = typedID<<4|id[6]&0x0f, byte(contentType)
-	return capability.Job{ID: id.String(), Data: data, Delay: time.Duration(seconds * float64(time.Second))}, err
+	return capability.Job{ID: id.String(), Data: data, Delay: delay}, err
 }
 
-// queueJob returns the Job of queue.ts that the run is for.
-func queueJob(c *native.Call) (any, error) {
+func delayOf(seconds float64) (time.Duration, error) {
+	if !(seconds >= 0 && seconds <= capability.MaxJobDelay.Seconds()) {
+		return 0, native.RangeError("delaySeconds is %v: want from 0 to %.0f", seconds, capability.MaxJobDelay.Seconds())
+	}
+	return time.Duration(seconds * float64(time.Second)), nil
+}
+
+// queueBatch returns each Job of queue.ts that the run is for.
+func queueBatch(c *native.Call) (any, error) {
 	if c.Stdin == nil {
 		return nil, native.TypeError("this guest has no job")
 	}
-	data, err := blocking(c, func(context.Context) ([]byte, error) {
-		return io.ReadAll(io.LimitReader(c.Stdin, int64(c.MemoryLimit)))
-	})
-	if err != nil {
-		return nil, err
-	}
-	id, err := uuid.Parse(c.Env["WASMATRIX_JOB_ID"])
-	if err != nil { // messages of a subject have none
-		if id, err = uuid.NewV7(); err != nil {
+	if c.Batch == nil {
+		data, err := blocking(c, func(context.Context) ([]byte, error) {
+			return io.ReadAll(io.LimitReader(c.Stdin, int64(c.MemoryLimit)))
+		})
+		if err != nil {
 			return nil, err
 		}
+		attempt, _ := strconv.Atoi(c.Env["WASMATRIX_JOB_ATTEMPT"]) // messages of a subject have none
+		c.Batch = []*native.Job{{ID: c.Env["WASMATRIX_JOB_ID"], Attempt: max(attempt, 1), Data: data}}
 	}
-	attempt, _ := strconv.Atoi(c.Env["WASMATRIX_JOB_ATTEMPT"]) // the same
-	sent := int64(binary.BigEndian.Uint64(id[:]) >> 16)
-	queue := cmp.Or(c.Env["WASMATRIX_QUEUE"], c.Env["WASMATRIX_SUBJECT"])
-	return []any{queue, id.String(), max(attempt, 1), sent, contentTypeOf(id, data), data}, nil
+	queue, all := cmp.Or(c.Env["WASMATRIX_QUEUE"], c.Env["WASMATRIX_SUBJECT"]), make([]any, len(c.Batch))
+	for n, job := range c.Batch {
+		id, err := uuid.Parse(job.ID)
+		if err != nil { // nor do they have an id
+			id = uuid.Must(uuid.NewV7())
+		}
+		sent := int64(binary.BigEndian.Uint64(id[:]) >> 16)
+		all[n] = []any{queue, id.String(), job.Attempt, sent, contentTypeOf(id, job.Data), job.Data}
+	}
+	return all, nil
+}
+
+func queueVerdict(c *native.Call) (any, error) {
+	n := c.Int(0)
+	if n < 0 || n >= len(c.Batch) {
+		return nil, native.RangeError("the batch has no job %d", n)
+	}
+	if c.Batch[n].Done = c.Bool(1); !c.Has(2) {
+		return nil, nil
+	}
+	delay, err := delayOf(c.Number(2))
+	if err == nil {
+		c.Batch[n].Delay = &delay
+	}
+	return nil, err
 }
 
 // contentTypeOf guesses the type of a job that no script has sent. Only objects and arrays count as

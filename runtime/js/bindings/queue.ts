@@ -1,4 +1,4 @@
-// Queues, over jobs. Each job gets a guest of its own, so a batch has one message.
+// Queues, over jobs.
 
 import { host } from '../core/host';
 import { bytesOf, isBufferSource } from '../core/idl';
@@ -7,14 +7,16 @@ import { utf8DecodeWithoutBOM } from '../encoding';
 import { deserialize, serialize } from './serialize';
 
 type Job = [queue: string, id: string, attempts: number, sent: number, contentType: string, data: Uint8Array];
-type Fields = [content: string | Uint8Array, contentType: string, delaySeconds: number];
+export type Fields = [content: string | Uint8Array, contentType: string, delaySeconds: number];
 
 const usualType = host.settings().clonedJobs ? 'v8' : 'json';
 
 declare module '../core/host' {
   interface Host {
     queueSend(queue: string, messages: Fields[number][]): number;
-    queueJob(): Job;
+    queueBatch(): Job[];
+    /** Marks a job of the batch as done, or sets the delay of its next attempt. */
+    queueVerdict(index: number, done: boolean, delaySeconds: number | undefined): void;
   }
 }
 
@@ -27,7 +29,7 @@ interface SendOptions {
 
 const maxBatch = 100;
 
-function fieldsOf(body: unknown, contentType: string | undefined, delay: number | undefined): Fields {
+export function fieldsOf(body: unknown, contentType: string | undefined, delay: number | undefined): Fields {
   if (body === undefined) throw new TypeError('Message body cannot be undefined');
   const type = `${contentType ?? usualType}`.toLowerCase();
   return [contentOf(body, type), type, Number(delay ?? 0)];
@@ -54,16 +56,21 @@ function contentOf(body: unknown, type: string): string | Uint8Array {
 export class WorkerQueue {
   readonly #name: string;
 
-  constructor(name: string) {
+  readonly #delay: number | undefined;
+
+  constructor(name: string, delay?: number) {
+    this.#delay = delay;
     this.#name = name;
   }
 
   async send(body: unknown, options?: SendOptions): Promise<void> {
-    host.queueSend(options?.queue ?? this.#name, fieldsOf(body, options?.contentType, options?.delaySeconds));
+    host.queueSend(options?.queue ?? this.#name, fieldsOf(body, options?.contentType, options?.delaySeconds ?? this.#delay));
   }
 
   async sendBatch(messages: Iterable<SendOptions & { body: unknown }>, options?: SendOptions): Promise<void> {
-    const all = Array.from(messages, (one) => fieldsOf(one.body, one.contentType, one.delaySeconds ?? options?.delaySeconds));
+    const all = Array.from(messages, (one) =>
+      fieldsOf(one.body, one.contentType, one.delaySeconds ?? options?.delaySeconds ?? this.#delay),
+    );
     if (all.length === 0) throw new TypeError('sendBatch() requires at least one message');
     if (all.length > maxBatch) throw new RangeError(`the batch has ${all.length} messages; the limit is ${maxBatch}`);
     host.queueSend(options?.queue ?? this.#name, all.flat());
@@ -76,19 +83,28 @@ function bodyOf(contentType: string, data: Uint8Array): unknown {
   return contentType === 'text' ? text : contentType === 'json' ? JSON.parse(text) : deserialize(text);
 }
 
+type RetryOptions = { delaySeconds?: number };
+
 triggers.queue = async () => {
-  const [queue, id, attempts, sent, contentType, data] = host.queueJob();
-  let verdict: 'ack' | 'retry' | undefined; // the first call counts
-  const ack = (): void => {
-    verdict ??= 'ack';
+  const jobs = host.queueBatch();
+  const done = jobs.map((): boolean | undefined => undefined);
+  const decide = (index: number, verdict: boolean, options?: RetryOptions): void => {
+    if (done[index] !== undefined) return; // the first call counts
+    host.queueVerdict(index, verdict, options?.delaySeconds === undefined ? undefined : Number(options.delaySeconds));
+    done[index] = verdict;
   };
-  const retry = (): void => {
-    verdict ??= 'retry';
+  const decideAll = (verdict: boolean, options?: RetryOptions): void => {
+    for (const index of jobs.keys()) decide(index, verdict, options);
   };
-  const message = { id, timestamp: new Date(sent), attempts, body: bodyOf(contentType, data), ack, retry };
+  const messages = jobs.map(([, id, attempts, sent, contentType, data], index) => ({
+    ...{ id, timestamp: new Date(sent), attempts, body: bodyOf(contentType, data) },
+    ack: (): void => decide(index, true),
+    retry: (options?: RetryOptions): void => decide(index, false, options),
+  }));
   judgeRun((failure) => {
-    if (verdict === 'retry') return failure ?? 'Retry: the app has asked for another attempt';
-    return verdict === 'ack' ? undefined : failure;
+    decideAll(failure === undefined);
+    return done.includes(false) ? (failure ?? 'Retry: the app has asked for another attempt') : undefined;
   });
-  await callHandler('queue', { queue, messages: [message], ackAll: ack, retryAll: retry });
+  const retryAll = (options?: RetryOptions): void => decideAll(false, options);
+  await callHandler('queue', { queue: jobs[0][0], messages, ackAll: (): void => decideAll(true), retryAll });
 };

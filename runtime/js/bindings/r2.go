@@ -51,7 +51,7 @@ func r2Result[T any](method string, value *T, err error) (any, error) {
 	if err != nil {
 		return nil, r2Error(method, err)
 	}
-	return asJSON(value)
+	return native.AsJSON(value)
 }
 
 // bucket stores the objects of R2 as blobs.
@@ -141,7 +141,7 @@ func r2Get(c *native.Call) (any, error) {
 	if err != nil {
 		return nil, r2Error("get", err)
 	}
-	description, err := asJSON(o)
+	description, err := native.AsJSON(o)
 	return []any{description, content}, err
 }
 

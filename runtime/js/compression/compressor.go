@@ -1,20 +1,28 @@
 package compression
 
-import "bytes"
+import (
+	"bytes"
+	"compress/flate"
+)
 
 type compressor struct {
 	format *format
 	writer writer
+	usual  bool // it has the default settings
 	output bytes.Buffer
 }
 
-func newCompressor(f *format) *compressor {
-	c := &compressor{format: f}
-	if c.writer, _ = f.writers.Get().(writer); c.writer == nil {
-		c.writer = f.newWriter()
+func newCompressor(f *format, level int, dictionary []byte) (c *compressor, err error) {
+	if c = (&compressor{format: f, usual: level == flate.DefaultCompression && dictionary == nil}); c.usual {
+		c.writer, _ = f.writers.Get().(writer)
+	}
+	if c.writer == nil {
+		if c.writer, err = f.newWriter(level, dictionary); err != nil {
+			return nil, err
+		}
 	}
 	c.writer.Reset(&c.output)
-	return c
+	return c, nil
 }
 
 func (c *compressor) step(input []byte, last bool) (output []byte, used int, idle bool, err error) {
@@ -28,6 +36,16 @@ func (c *compressor) step(input []byte, last bool) (output []byte, used int, idl
 	return c.output.Bytes(), used, true, err
 }
 
-func (*compressor) size() int { return 1<<20 + 4*piece }
+func (c *compressor) flush() ([]byte, error) {
+	c.output.Reset()
+	err := c.writer.Flush()
+	return c.output.Bytes(), err
+}
 
-func (c *compressor) close() { c.format.writers.Put(c.writer) }
+func (c *compressor) size() int { return 1<<20 + 4*piece + c.format.writerBytes }
+
+func (c *compressor) close() {
+	if c.usual {
+		c.format.writers.Put(c.writer)
+	}
+}

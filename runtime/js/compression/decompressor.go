@@ -12,9 +12,12 @@ import (
 // their input in chunks. The coroutine pauses when it has a piece of output, or no more input.
 type decompressor struct {
 	name   string
-	resume func() (struct{}, bool)
-	stop   func()
-	pause  func(struct{}) bool
+	format *format
+	// lenient leaves the input behind the end unused, which is otherwise an error.
+	lenient bool
+	resume  func() (struct{}, bool)
+	stop    func()
+	pause   func(struct{}) bool
 
 	input  []byte // the guest's memory, only during a step
 	last   bool
@@ -23,17 +26,17 @@ type decompressor struct {
 	err error
 }
 
-func newDecompressor(name string, f *format) *decompressor {
-	d := &decompressor{name: name}
+func newDecompressor(name string, f *format, dictionary []byte, lenient bool) *decompressor {
+	d := &decompressor{name: name, format: f, lenient: lenient}
 	d.resume, d.stop = iter.Pull(func(pause func(struct{}) bool) {
 		d.pause = pause
-		d.err = d.run(f)
+		d.err = d.run(dictionary)
 	})
 	return d
 }
 
-func (d *decompressor) run(f *format) error {
-	r, err := f.newReader(d)
+func (d *decompressor) run(dictionary []byte) error {
+	r, err := d.format.newReader(d, dictionary)
 	if err != nil {
 		return err
 	}
@@ -64,7 +67,7 @@ func (d *decompressor) step(input []byte, last bool) (output []byte, used int, i
 		return nil, 0, false, native.TypeError("the %s data is incomplete", d.name)
 	case !errors.Is(d.err, io.EOF):
 		return nil, 0, false, native.TypeError("the data is damaged, or its format is not %s: %v", d.name, d.err)
-	case used < len(input):
+	case used < len(input) && !d.lenient:
 		return nil, 0, false, native.TypeError("more bytes follow the end of the %s data", d.name)
 	}
 	return []byte{}, used, true, nil
@@ -99,6 +102,6 @@ func (d *decompressor) ReadByte() (byte, error) {
 }
 
 // size includes the window, the extra field of a gzip header, and the coroutine's stack.
-func (*decompressor) size() int { return 4 * piece }
+func (d *decompressor) size() int { return 4*piece + d.format.readerBytes }
 
 func (d *decompressor) close() { d.stop() }

@@ -1,9 +1,19 @@
 package compression
 
-import "github.com/wasmatrix/wasmatrix/runtime/js/native"
+import (
+	"compress/flate"
+	"hash/crc32"
 
-// Functions are those that index.ts declares.
-var Functions = native.Functions{"compressionOpen": open, "compressionStep": step, "compressionClose": closeCodec}
+	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+)
+
+// Functions are those that index.ts and zlib.ts declare.
+var Functions = native.Functions{
+	"compressionOpen": open, "compressionStep": step, "compressionFlush": flush, "compressionClose": closeCodec,
+	"compressionCRC": func(c *native.Call) (any, error) {
+		return int64(crc32.Update(uint32(c.Int(1)), crc32.IEEETable, c.Bytes(0))), nil
+	},
+}
 
 // piece is the most that a step reads, and about the most that it returns.
 const piece = 64 << 10
@@ -27,17 +37,26 @@ func (all *codecs) Close() {
 	}
 }
 
-// open gets a format and whether to compress, and returns a handle.
+// open gets a format and whether to compress, and returns a handle. node:zlib adds a level and a
+// dictionary.
 func open(c *native.Call) (any, error) {
 	f, known := formats[c.Text(0)]
 	if !known {
 		return nil, native.TypeError("%.40q is not a compression format", c.Text(0))
 	}
+	level, dictionary := flate.DefaultCompression, []byte(nil)
+	if c.Has(2) {
+		if len(c.Bytes(3)) > piece {
+			return nil, native.RangeError("a dictionary can have up to %d KiB", piece>>10)
+		}
+		level, dictionary = c.Int(2), append(dictionary, c.Bytes(3)...)
+	}
 	var opened codec
-	if c.Bool(1) {
-		opened = newCompressor(f)
-	} else {
-		opened = newDecompressor(c.Text(0), f)
+	var err error
+	if !c.Bool(1) {
+		opened = newDecompressor(c.Text(0), f, dictionary, c.Has(2))
+	} else if opened, err = newCompressor(f, level, dictionary); err != nil {
+		return nil, err
 	}
 	if err := c.Hold(opened.size()); err != nil {
 		opened.close()
@@ -59,7 +78,16 @@ func step(c *native.Call) (any, error) {
 		return nil, err
 	}
 	c.Yield()
-	return []any{output, used, idle && !cut}, nil
+	return []any{output, used, idle && (!cut || used < piece)}, nil
+}
+
+// flush returns what a compressor has held back.
+func flush(c *native.Call) (any, error) {
+	found, err := native.State[codecs](c.Run).Get(c.Int(0))
+	if writing, ok := found.(*compressor); ok {
+		return writing.flush()
+	}
+	return []byte{}, err
 }
 
 // closeCodec ignores unknown handles, as a script may cancel a stream of an earlier run.

@@ -8,7 +8,7 @@ import { type Converter, convertWith, type Output } from '../streams/transform-s
 
 declare module '../core/host' {
   interface Host {
-    compressionOpen(format: string, compress: boolean): number;
+    compressionOpen(format: string, compress: boolean, level?: number, dictionary?: Uint8Array): number;
     /** Converts a piece of the input. Unless it says idle, call it again with the rest. */
     compressionStep(handle: number, input: Uint8Array, last: boolean): [output: Uint8Array, used: number, idle: boolean];
     compressionClose(handle: number): void;

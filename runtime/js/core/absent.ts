@@ -2,11 +2,11 @@
 
 const ofNode = "import 'node:process' or another module of Node.js to get it, or set the flag nodejs_compat";
 const ofBrowsers = 'this code is for browsers; scripts run on a server';
-const noFiles = 'a bundle has no files; import the file instead';
+const noFiles = 'a bundle has no files; import the file instead, or run the script as a process';
 
 const reasons: Record<string, string | undefined> = {
-  WebAssembly: "scripts can't load WebAssembly; use plain JavaScript, or run the module as a component of its own",
-  HTMLRewriter: 'wasmatrix lacks it; use a package such as linkedom or cheerio',
+  WebAssembly: 'only scripts that import a .wasm file have it, and nothing is compiled from bytes',
+  HTMLRewriter: 'this script was bundled without it; deploy it again',
   EventSource: "wasmatrix lacks it; read the stream of fetch's response",
   XMLHttpRequest: 'use fetch',
   Worker: 'a script has one thread; use the synchronous functions of the package, or a queue',

@@ -4,6 +4,7 @@ import { describe } from './errors';
 import { host } from './host';
 import { app, missingHandler, type Trigger } from './run';
 
+export { carry } from './context';
 export { describe, report, unhandled } from './errors';
 export { withoutSets } from './regexp';
 export { begin } from './run';

@@ -30,7 +30,9 @@ export interface Settings {
   blobMessages?: boolean;
   clonedJobs?: boolean;
   listeners?: boolean;
-  bindings?: { name: string; kind: string; target?: string }[];
+  process?: boolean;
+  commonJS?: boolean;
+  bindings?: { name: string; kind: string; target?: string; delay?: number }[];
   cron?: string;
 }
 

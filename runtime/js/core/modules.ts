@@ -9,10 +9,15 @@ export function offerModule(name: string, load: () => unknown): void {
   loaders.set(name, load);
 }
 
-Object.defineProperty(globalThis, Symbol.for('wasmatrix.module'), {
-  value(name: string): unknown {
-    const load = loaders.get(name);
-    if (!load) throw new Error(`this node has no module ${name}: upgrade the node`);
-    return load();
-  },
-});
+/** Returns the names of all modules. */
+export function offeredModules(): string[] {
+  return [...loaders.keys()];
+}
+
+export function loadModule(name: string): unknown {
+  const load = loaders.get(name);
+  if (!load) throw new Error(`this node has no module ${name}: upgrade the node`);
+  return load();
+}
+
+Object.defineProperty(globalThis, Symbol.for('wasmatrix.module'), { value: loadModule });

@@ -10,6 +10,12 @@ export const app: { exports: Record<string, unknown>; listeners?: object } = { e
 /** The second argument of handlers. The bindings fill it before the app loads. */
 export const env: Record<string, unknown> = {};
 
+/** The stubs for the app's own entrypoints. bindings/exports.ts provides them. */
+export const loopbacks = {};
+
+/** A process has a single run, in which its top level runs, too. */
+export const isProcess = host.settings().process === true;
+
 export type Trigger = 'fetch' | 'queue' | 'scheduled';
 
 /** What a run does, by its trigger. If the function throws or rejects, the run has failed. */
@@ -22,6 +28,7 @@ export const cleanups: (() => void)[] = [];
 type Judge = (failure: string | undefined) => string | undefined;
 
 let current: { trigger: Trigger; open: number; failure?: string; judge?: Judge } | undefined;
+if (isProcess) current = { trigger: 'fetch', open: 1 };
 
 /** Has a function decide about the current run when all its promises have settled. */
 export function judgeRun(judge: Judge): void {
@@ -61,7 +68,7 @@ export class ExecutionContext {
 
   /** It stays undefined, because packages test for it. */
   get exports(): undefined {
-    host.print(2, 'wasmatrix lacks ctx.exports; import the class or the function, and call it');
+    host.print(2, 'this script was bundled without ctx.exports; write it with exactly these names, and deploy again');
     return undefined;
   }
 

@@ -1,5 +1,6 @@
 // setTimeout and its relatives. Timers end with their run.
 
+import { carry } from './context';
 import { report } from './errors';
 import { host } from './host';
 import { expose } from './idl';
@@ -11,6 +12,8 @@ interface Timer {
   /** The interval, if the timer repeats. */
   every: number | undefined;
   callback: () => void;
+  /** It doesn't keep a process alive. */
+  weak?: boolean;
 }
 
 /** The timers that wait, with the one that is due first at the end. */
@@ -48,7 +51,7 @@ function schedule(timer: Timer, delay: number): void {
 /** Calls a function in a later task, and returns the id of its timer. */
 export function startTimer(callback: () => void, delay: number, repeat = false): number {
   if (!inHandler()) throw new Error("a script can't set a timer while it loads: do that in a handler, such as fetch");
-  const timer = { id: ++lastId, due: 0, every: repeat ? delay : undefined, callback };
+  const timer = { id: ++lastId, due: 0, every: repeat ? delay : undefined, callback: carry(callback) };
   active.set(timer.id, timer);
   schedule(timer, delay);
   return timer.id;
@@ -62,6 +65,17 @@ export function stopTimer(id: number): void {
   if (place < 0) return; // it is running
   waiting.splice(place, 1);
   if (place === waiting.length) wakeForNext();
+}
+
+/** Says whether a process may exit before a timer is due. */
+export function weakenTimer(id: number, weak: boolean): void {
+  const timer = active.get(id);
+  if (timer) timer.weak = weak;
+}
+
+/** Reports whether a timer keeps a process alive. */
+export function hasTimers(): boolean {
+  return waiting.some((timer) => !timer.weak);
 }
 
 /** The node calls this when the next timer is due. */

@@ -24,6 +24,8 @@ var Functions = native.Functions{
 	"cryptoPBKDF2":     derivePBKDF2,
 	"cryptoHKDF":       deriveHKDF,
 	"cryptoScrypt":     deriveScrypt,
+	"cryptoBcrypt":     beginBcrypt,
+	"cryptoBcryptStep": stepBcrypt,
 
 	"cryptoECB":        cryptECB,
 	"cryptoCBC":        cryptCBC,

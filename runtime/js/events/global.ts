@@ -3,6 +3,7 @@
 import { listeners, report } from '../core/errors';
 import { host } from '../core/host';
 import { asInterface, checkInternal, dictionary, required } from '../core/idl';
+import { isProcess } from '../core/run';
 import { startTimer, stopTimer } from '../core/timers';
 import { ErrorEvent, PromiseRejectionEvent } from './event';
 import { type AbortSignal, onAbort } from './signal';
@@ -58,9 +59,9 @@ export class Navigator {
     checkInternal(key);
   }
 
-  /** Libraries compare this name to choose their code for Workers, which is the code that works here. */
+  /** Libraries compare this name to choose the code that works here. */
   get userAgent(): string {
-    return 'Cloudflare-Workers';
+    return isProcess ? 'Node.js/22' : 'Cloudflare-Workers';
   }
 
   get hardwareConcurrency(): number {

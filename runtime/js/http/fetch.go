@@ -17,7 +17,7 @@ const (
 	// httpCapability is the capability that fetch uses, as it has no name for it.
 	httpCapability = "http"
 	// maxWaiting limits the requests of a run that wait for a server. Further ones wait for those.
-	maxWaiting = 16
+	maxWaiting, maxWaitingInProcess = 16, 512
 	// maxUnread limits the responses whose bodies a script has not begun to read, as each has a
 	// connection. Many scripts never read them, so the oldest ones are closed.
 	maxUnread = 128
@@ -124,14 +124,18 @@ func outgoingHeader(list []string, manual bool) []capability.HTTPField {
 // closeUnread closes the oldest responses beyond [maxUnread].
 func closeUnread(r *native.Run) {
 	all := native.State[bodies](r).All
-	if len(all) < maxUnread {
+	most := maxUnread
+	if r.Process != nil { // responses that arrive together are all unread for a moment
+		most += maxWaitingInProcess
+	}
+	if len(all) < most {
 		return
 	}
 	unread := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(handle int) bool {
 		b := all[handle]
 		return b.touched || b.outgoing == nil || !b.outgoing.unread.Load()
 	})
-	for _, handle := range unread[:max(0, len(unread)-maxUnread)] {
+	for _, handle := range unread[:max(0, len(unread)-most)] {
 		release(r, handle)
 	}
 }
@@ -148,7 +152,9 @@ func send(c *native.Call) (any, error) {
 	if out == nil || out.request == nil {
 		return nil, native.TypeError("the request has already been sent")
 	}
-	if all.slots == nil {
+	if all.slots == nil && c.Process != nil {
+		all.slots = make(chan struct{}, maxWaitingInProcess)
+	} else if all.slots == nil {
 		all.slots = make(chan struct{}, maxWaiting)
 	}
 	r, slots := out.request, all.slots

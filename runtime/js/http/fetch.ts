@@ -25,6 +25,12 @@ interface Hop {
   readonly undecoded: boolean;
 }
 
+/** net/websocket.ts replaces this. */
+export const fetching = {
+  upgrade: (_url: string, _list: string[], _signal?: AbortSignal): Promise<Response> =>
+    Promise.reject(new TypeError("fetch can't open a WebSocket unless the script mentions response.webSocket")),
+};
+
 export async function fetch(input: RequestInfo, init: RequestInit | undefined = undefined): Promise<Response> {
   required('fetch', arguments.length, 1);
   return await follow(new Request(input, init), undefined);
@@ -42,9 +48,7 @@ function withoutFragment(url: string): string {
 function firstHop(request: Request, component: string | undefined): Hop {
   const { method, url, signal, cache, undecoded = false } = stateOf(request);
   const list = listIn(request).slice();
-  if (headerValue(list, 'upgrade')?.toLowerCase() === 'websocket') {
-    throw new TypeError("fetch can't open a WebSocket: an app can only accept those of its clients");
-  }
+
   if ((cache === 'no-store' || cache === 'no-cache' || cache === 'reload') && indexOfName(list, 'cache-control') < 0) {
     list.push('cache-control', 'no-cache');
   }
@@ -53,6 +57,10 @@ function firstHop(request: Request, component: string | undefined): Hop {
 
 async function follow(request: Request, component: string | undefined): Promise<Response> {
   const hop = firstHop(request, component);
+  if (headerValue(hop.list, 'upgrade')?.toLowerCase() === 'websocket') {
+    if (component !== undefined) throw new TypeError("fetch can't open a WebSocket to a component: use its public address");
+    return fetching.upgrade(hop.url, hop.list, hop.signal);
+  }
   const { redirect = 'follow' } = stateOf(request);
   for (let redirects = 0; ; redirects++) {
     if (hop.signal?.aborted) {
@@ -74,7 +82,8 @@ async function follow(request: Request, component: string | undefined): Promise<
   }
 }
 
-async function exchange(hop: Hop): Promise<[status: number, text: string, list: string[], body: HostBody]> {
+/** Sends one request, and returns its response. */
+export async function exchange(hop: Hop): Promise<[status: number, text: string, list: string[], body: HostBody]> {
   const upload = hop.content === null ? undefined : new Uploading(hop.content);
   let body: HostBody | undefined;
   let unwatch: (() => void) | undefined;

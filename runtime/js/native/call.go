@@ -22,6 +22,12 @@ type Null struct{}
 // JSON is a result that the engine parses. It is the fastest way to return many values.
 type JSON []byte
 
+// AsJSON returns a value as the result of a [Function].
+func AsJSON(value any) (any, error) {
+	text, err := json.Marshal(value)
+	return JSON(text), err
+}
+
 // Later is a result that becomes a promise. It runs in a goroutine of its own while the script goes
 // on, so it must not use the call's bytes, or the methods of [Run]. It must return soon after ctx
 // ends, which happens when the run ends.
@@ -107,6 +113,22 @@ func (c *Call) Texts(n int) []string {
 		}
 	}
 	return texts
+}
+
+// Chunks returns an array of strings and Uint8Arrays as bytes. They are valid until the function
+// returns.
+func (c *Call) Chunks(n int) (chunks [][]byte) {
+	for _, element := range c.List(n) {
+		switch chunk := element.(type) {
+		case string:
+			chunks = append(chunks, []byte(chunk))
+		case []byte:
+			chunks = append(chunks, chunk)
+		default:
+			panic(wrong(n, "an array of strings and Uint8Arrays"))
+		}
+	}
+	return chunks
 }
 
 // Decode reads a string with at most 32 KiB of JSON into a value.

@@ -9,6 +9,7 @@ type Error struct {
 	// DOMException.
 	Name    string
 	Message string
+	Code    string // such as ENOENT; may be empty
 }
 
 func (e *Error) Error() string { return e.Name + ": " + e.Message }
@@ -23,3 +24,8 @@ func TypeError(format string, args ...any) *Error { return Errorf("TypeError", f
 
 // RangeError returns a RangeError.
 func RangeError(format string, args ...any) *Error { return Errorf("RangeError", format, args...) }
+
+// Coded returns an Error with a code of Node.js.
+func Coded(code, format string, args ...any) *Error {
+	return &Error{Name: "Error", Message: fmt.Sprintf(format, args...), Code: code}
+}

@@ -8,7 +8,9 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
+	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
+	"github.com/wasmatrix/wasmatrix/runtime/live"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
@@ -16,6 +18,7 @@ import (
 // Nothing of it lasts longer: a snapshot contains only the guest's memory.
 type Run struct {
 	Guest
+	Library
 
 	// Ctx ends with the run.
 	Ctx context.Context //nolint:containedctx // functions get nothing else
@@ -39,11 +42,43 @@ type Run struct {
 	// Stdin has the data of a job or a message. It may be nil.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
+	// Batch has the jobs of a queue, and replaces Stdin. It may be nil.
+	Batch []*Job
 	// MemoryLimit is that of the guest in bytes. No result can be larger.
 	MemoryLimit int
+	// Process is nil unless the script runs as one. It has a single run.
+	Process *Process
 
 	held   int
 	states []any
+}
+
+// Process has what only a process gets.
+type Process struct {
+	*live.Guest
+
+	Args []string
+	// Memory has its databases in memory, under the id [capability.MemoryProvider].
+	Memory *capability.Session
+}
+
+// Job is a job in a batch.
+type Job struct {
+	ID      string
+	Attempt int
+	Data    []byte
+
+	// Done says that the job has succeeded, even if the run fails.
+	Done bool
+	// Delay replaces the backoff before the next attempt, unless it is nil.
+	Delay *time.Duration
+}
+
+// Library is the TypeScript in the guest.
+type Library interface {
+	// Ask calls an export with a number. The result is like an argument of a [Call], or nil if the
+	// export throws.
+	Ask(name string, number int) any
 }
 
 // AssetsComponent stands for the instance's own assets. No component can have that name.
@@ -74,6 +109,13 @@ type Guest interface {
 	// EndResponse says that the response is complete, or why it can't be. The client gets it, even
 	// if the script goes on.
 	EndResponse(failure error)
+	// MemoryUsed returns the size of the guest's memory in bytes.
+	MemoryUsed() int
+	// Files returns the guest's file system.
+	Files() *files.FS
+	// AwaitFiles waits until the files that a process has closed are stored. A row or a job may name
+	// them. Any goroutine may call it.
+	AwaitFiles(ctx context.Context) error
 }
 
 // Granted returns the session, or an error while the script loads.

@@ -1,5 +1,5 @@
 import { inspect } from '../console';
-import type { Callback } from './context';
+import type { Callback } from '../core/context';
 import { isDeepEqual } from './equal';
 import { checkFunction } from './errors';
 

@@ -1,45 +1,15 @@
-// AsyncLocalStorage. The engine has no hook for await, so cli/jsbuild rewrites each await of an app
-// that uses this module as a call of then.
+// AsyncLocalStorage. Promises carry its context with the help of quickjs/carry.go.
 
-import { type Callback, type Context, carry, current, within } from './context';
+import { type Callback, type Context, carry, current, enter, within } from '../core/context';
+import { isProcess } from '../core/run';
 import { checkFunction, notImplemented } from './errors';
 
-const { then } = Promise.prototype;
-const { resolve } = Promise;
+enter(new Map());
 
-/** The engine calls the method then of a foreign promise, such as a query, in a task of its own. */
-function carryThenable(value: unknown): unknown {
-  if (current === undefined || typeof value !== 'object' || value === null || value instanceof Promise) return value;
-  const method = (value as { then?: unknown }).then;
-  // biome-ignore lint/suspicious/noThenProperty: it stands for that promise
-  return typeof method === 'function' ? { then: carry(method.bind(value)) } : value;
-}
+const enqueue = queueMicrotask;
+Object.assign(globalThis, { queueMicrotask: (f: () => void): void => enqueue(carry(f)) });
 
-function carryReaction(f: unknown): Callback | undefined {
-  return typeof f === 'function' ? carry((value) => carryThenable(f(value))) : undefined;
-}
-
-Object.assign(Promise.prototype, {
-  // biome-ignore lint/suspicious/noThenProperty: it replaces the engine's
-  then(this: Promise<unknown>, fulfilled?: Callback, rejected?: Callback): Promise<unknown> {
-    if (current === undefined) return then.call(this, fulfilled, rejected);
-    return then.call(this, carryReaction(fulfilled), carryReaction(rejected));
-  },
-});
-
-Object.assign(Promise, {
-  resolve(this: PromiseConstructor, value: unknown): Promise<unknown> {
-    return resolve.call(this, carryThenable(value));
-  },
-});
-
-const globals = globalThis as unknown as Record<string, Callback>;
-for (const name of ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask']) {
-  const schedule = globals[name];
-  globals[name] = Object.defineProperty((f: unknown, ...rest: unknown[]) => schedule(carry(f), ...rest), 'name', { value: name });
-}
-
-/** The source of a function that runs a rewritten async function. */
+/** The bundler of version 0.3 has rewritten async functions. This is the source of a function that runs one. */
 const runAsync = `((self, args, body) => new Promise((resolve, reject) => {
   const steps = body.apply(self, args);
   const resume = (how) => (given) => {
@@ -97,13 +67,15 @@ class AsyncLocalStorage {
     return this.run(undefined, f, ...args);
   }
 
-  // Both would change the context of code that has not asked for it. Workers lack them, too.
-  enterWith(): never {
-    throw notImplemented('enterWith()');
+  // Both change the context of code that has not asked for it, so Workers lack them.
+  enterWith(store: unknown): void {
+    if (!isProcess) throw notImplemented('enterWith()');
+    enter(new Map(current).set(this, store));
   }
 
-  disable(): never {
-    throw notImplemented('disable()');
+  disable(): void {
+    if (!isProcess) throw notImplemented('disable()');
+    this.enterWith(undefined);
   }
 }
 

@@ -1,6 +1,6 @@
 // The methods of Buffer that read and write numbers, such as readUInt32BE.
 
-import type { Callback } from './context';
+import type { Callback } from '../core/context';
 import { checkInteger, invalidType, nodeError, outOfRange } from './errors';
 
 function checkOffset(bytes: Uint8Array, offset: unknown, size: number): void {

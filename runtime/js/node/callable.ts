@@ -22,3 +22,10 @@ export function callable<T extends object, A extends unknown[], C extends new (.
   }
   return Object.setPrototypeOf(construct, type);
 }
+
+/** Returns a class that can also be called without new. */
+export function withoutNew<C extends new (...args: never[]) => object>(type: C): C {
+  const proxy = new Proxy(type, { apply: (_, _self, args) => Reflect.construct(type, args) });
+  Object.defineProperty(type.prototype, 'constructor', { value: proxy });
+  return proxy;
+}

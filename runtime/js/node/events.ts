@@ -2,7 +2,7 @@ import { inspect } from '../console';
 import { host } from '../core/host';
 import type { AbortSignal } from '../events';
 import { callable } from './callable';
-import { type Callback, nextTick } from './context';
+import { type Callback, nextTick } from '../core/context';
 import { abortError, checkFunction, nodeError, outOfRange } from './errors';
 
 type Name = string | symbol;

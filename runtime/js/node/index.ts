@@ -1,7 +1,7 @@
 // The modules of Node.js. esbuild turns each require into a call that evaluates the file once.
 
 import { host } from '../core/host';
-import { offerModule } from '../core/modules';
+import { loadModule, offeredModules, offerModule } from '../core/modules';
 
 declare function require(path: string): Record<string, unknown>;
 
@@ -36,7 +36,7 @@ const { node, nodeTimers, modules: used = [] } = host.settings();
 export function builtIn(name: string): unknown {
   const full = name.startsWith('node:') ? name : `node:${name}`;
   // It would lose its context at each await, unless the bundler has seen it.
-  return full === 'node:async_hooks' && !used.includes(full) ? undefined : modules[full]?.();
+  return (full === 'node:async_hooks' ? used : offeredModules()).includes(full) ? loadModule(full) : undefined;
 }
 
 if (node) {
@@ -49,11 +49,4 @@ if (node) {
 if (nodeTimers) {
   const { promises: _, ...timers } = require('./timers').default as Record<string, unknown>;
   Object.assign(globalThis, timers);
-}
-
-// What is evaluated now is in the snapshot, even if the app asks for it only in a request.
-for (const name of used) {
-  const load = modules[name];
-  if (!load && name.startsWith('node:')) throw new Error(`this node has no module ${name}: upgrade the node`);
-  load?.();
 }

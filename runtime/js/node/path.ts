@@ -1,4 +1,4 @@
-// Paths as on Linux. The working directory is /.
+// Paths as on Linux.
 
 import { checkString, invalidType } from './errors';
 
@@ -30,8 +30,11 @@ function join(...paths: string[]): string {
   return normalize(paths.filter((path) => path !== '').join('/'));
 }
 
+/** Only a process can change it. */
+export const workingDirectory = { path: '/' };
+
 export function resolve(...paths: string[]): string {
-  const rest = paths.slice(Math.max(paths.findLastIndex(isAbsolute), 0));
+  const rest = [workingDirectory.path, ...paths].slice(paths.findLastIndex(isAbsolute) + 1);
   return `/${segments(`/${rest.join('/')}`).join('/')}`;
 }
 

@@ -3,7 +3,7 @@
 import { host } from '../core/host';
 import { inHandler } from '../core/run';
 import { builtIn } from '.';
-import { type Callback, nextTick } from './context';
+import { type Callback, nextTick } from '../core/context';
 import { decode } from './encodings';
 import { checkFunction, nodeError } from './errors';
 import { EventEmitter } from './events';

@@ -1,5 +1,5 @@
 import { callable } from './callable';
-import type { Callback } from './context';
+import type { Callback } from '../core/context';
 import { checkFunction, checkInteger } from './errors';
 import events, { initEmitter } from './events';
 import { addAbortSignal, Closable, type Done, highWaterMarks, Stream } from './stream_base';

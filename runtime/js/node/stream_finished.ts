@@ -1,5 +1,5 @@
 import type { AbortSignal } from '../events';
-import { nextTick } from './context';
+import { nextTick } from '../core/context';
 import { abortError, checkFunction, invalidType, nodeError } from './errors';
 import { listen } from './events';
 import type { Done, Stream } from './stream_base';
@@ -18,7 +18,8 @@ export function finished(stream: Stream & Sides, options: Sides, done: Done): ()
   const state = reading ?? writing;
   const [reads, writes] = [Boolean(reading ?? stream.readable), Boolean(writing ?? stream.writable)];
   let toEnd = reads && options.readable !== false && !reading?.endEmitted;
-  let toFinish = writes && options.writable !== false && !writing?.finished;
+  let toFinish =
+    writes && options.writable !== false && !(stream as { writableFinished?: boolean }).writableFinished && !writing?.finished;
   // The stream's own clean-up may still fail, so its close counts if it is sure to come.
   const ignoresSide = (reads && options.readable === false) || (writes && options.writable === false);
   const closes = state?.autoDestroy && state.emitClose && !ignoresSide;
@@ -50,7 +51,7 @@ export function finished(stream: Stream & Sides, options: Sides, done: Done): ()
   const { signal } = options;
   const stopSignal = signal && listen(signal, 'abort', () => settle(abortError(signal)));
   if (signal?.aborted) nextTick(() => settle(abortError(signal)));
-  else if (state?.closed || state?.errorEmitted) nextTick(closed);
+  else if ((state ?? (stream as { closed?: boolean })).closed || state?.errorEmitted) nextTick(closed);
   else if (state) nextTick(check);
   return () => {
     called = true;

@@ -1,6 +1,6 @@
 import { AbortController, type AbortSignal } from '../events';
 import { ReadableStream, TransformStream, WritableStream } from '../streams';
-import { type Callback, nextTick } from './context';
+import { type Callback, nextTick } from '../core/context';
 import { abortError, nodeError } from './errors';
 import { listen } from './events';
 import type { Closable, Sink } from './stream_base';

@@ -1,5 +1,5 @@
 import { Buffer, wrap } from './buffer';
-import { type Callback, nextTick } from './context';
+import { type Callback, nextTick } from '../core/context';
 import { encodingOf } from './encodings';
 import { abortError, invalidType, nodeError, notImplemented } from './errors';
 import { listen } from './events';

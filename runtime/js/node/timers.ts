@@ -1,12 +1,12 @@
-// Timers as objects, and as promises. Every timer ends with its run, so ref and unref change nothing.
+// Timers as objects, and as promises.
 
-import { startTimer, stopTimer } from '../core/timers';
+import { startTimer, stopTimer, weakenTimer } from '../core/timers';
 import type { AbortSignal } from '../events';
-import { type Callback, carry } from './context';
+import { type Callback, carry } from '../core/context';
 import { abortError, checkFunction } from './errors';
 import { listen } from './events';
 
-class Timeout {
+export class Timeout {
   readonly #start: () => number;
   #id: number;
   #closed = false;
@@ -19,14 +19,18 @@ class Timeout {
     this.#id = this.#start();
   }
 
-  ref(): this {
-    this.#referenced = true;
+  #refer(referenced: boolean): this {
+    this.#referenced = referenced;
+    weakenTimer(this.#id, !referenced);
     return this;
   }
 
+  ref(): this {
+    return this.#refer(true);
+  }
+
   unref(): this {
-    this.#referenced = false;
-    return this;
+    return this.#refer(false);
   }
 
   hasRef(): boolean {
@@ -36,7 +40,7 @@ class Timeout {
   refresh(): this {
     stopTimer(this.#id);
     if (!this.#closed) this.#id = this.#start();
-    return this;
+    return this.#refer(this.#referenced);
   }
 
   close(): this {
@@ -56,9 +60,9 @@ function clear(timer: unknown): void {
   else stopTimer(Number(timer));
 }
 
-type Options = { signal?: AbortSignal };
+type Options = { signal?: AbortSignal; ref?: boolean };
 
-function wait<T>(delay?: number, value?: T, { signal }: Options = {}): Promise<T | undefined> {
+function wait<T>(delay?: number, value?: T, { signal, ref }: Options = {}): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted) throw abortError(signal);
     const ring = (): void => {
@@ -66,6 +70,7 @@ function wait<T>(delay?: number, value?: T, { signal }: Options = {}): Promise<T
       resolve(value);
     };
     const timer = new Timeout(ring, delay, [], false);
+    if (ref === false) timer.unref();
     const abort = (): void => {
       timer.close();
       reject(abortError(signal));

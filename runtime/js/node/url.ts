@@ -95,7 +95,7 @@ function domainToASCII(domain: string): string {
   return parseURL(`http://${domain}`)?.hostname ?? '';
 }
 
-function fileURLToPath(input: string | URL): string {
+export function fileURLToPath(input: string | URL): string {
   if (!(input instanceof URL)) checkString('path', input);
   const { protocol, hostname, pathname } = new URL(`${input}`);
   if (protocol !== 'file:') throw nodeError(TypeError, 'ERR_INVALID_URL_SCHEME', 'The URL must be of scheme file');
@@ -111,4 +111,23 @@ function pathToFileURL(path: string): URL {
   return new URL(`file://${absolute}${path.endsWith('/') && absolute !== '/' ? '/' : ''}`);
 }
 
-export default { URL, URLSearchParams, Url, parse, format, resolve, domainToASCII, fileURLToPath, pathToFileURL };
+export function urlToHttpOptions({ protocol, hostname, port, pathname, search, hash, href, username, password }: URL): object {
+  return {
+    ...{ protocol, hostname: hostname.replace(/^\[(.*)\]$/, '$1'), hash, search, pathname, path: pathname + search, href },
+    ...(port !== '' && { port: Number(port) }),
+    ...((username || password) && { auth: decodeURIComponent(`${username}:${password}`) }),
+  };
+}
+
+export default {
+  URL,
+  URLSearchParams,
+  Url,
+  parse,
+  format,
+  resolve,
+  domainToASCII,
+  fileURLToPath,
+  pathToFileURL,
+  urlToHttpOptions,
+};

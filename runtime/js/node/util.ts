@@ -2,7 +2,7 @@ import { format, formatWithOptions, inspect } from '../console';
 import { host } from '../core/host';
 import { usvString } from '../core/idl';
 import { TextDecoder, TextEncoder } from '../encoding';
-import { type Callback, nextTick } from './context';
+import { type Callback, nextTick } from '../core/context';
 import { isDeepEqual } from './equal';
 import { checkFunction, checkString, invalidType, nodeError } from './errors';
 import process from './process';

@@ -71,11 +71,19 @@ var exports = [functions]string{
 }
 
 // The host calls the engine, which calls the host, which calls the engine to convert values. A
-// getter of the script may then call the host again. A function of wazero can't be called while it
-// runs, so each level has its own functions, and its own place for arguments in the guest.
-const levels, scratchBytes = 4, 16 << 10
+// getter, or an import of WebAssembly, may then call the host again. A function of wazero can't be
+// called while it runs, so each level has its own functions, and its own place for arguments in the
+// guest. Only the first levels have a large one.
+const (
+	levels, usualLevels        = 64, 3
+	largeScratch, smallScratch = 16 << 10, 256
+	allScratches               = usualLevels*largeScratch + (levels-usualLevels)*smallScratch
+)
 
-type level [functions]api.Function
+type level struct {
+	functions [functions]api.Function
+	stack     [mostParams]uint64
+}
 
 var (
 	errNested    = errors.New("getters of the script call the host while it reads arguments, too deeply")
@@ -88,13 +96,13 @@ func (e *Engine) call(f function, args ...uint64) uint64 {
 	for len(e.levels) <= e.level {
 		e.levels = append(e.levels, new(level))
 	}
-	known := &e.levels[e.level][f]
+	known := &e.levels[e.level].functions[f]
 	if *known == nil {
 		if *known = e.module.ExportedFunction(exports[f]); f < initialize {
 			e.host.Watch(*known)
 		}
 	}
-	stack := e.stacks[e.level][:]
+	stack := e.levels[e.level].stack[:]
 	copy(stack, args)
 	if err := (*known).CallWithStack(e.ctx, stack); err != nil {
 		panic(err)
@@ -121,12 +129,14 @@ func (e *Engine) view(at, size uint32) []byte {
 }
 
 // scratch returns the address of the current level's place for arguments.
-func (e *Engine) scratch() uint32 { return e.scratches + uint32(e.level)*scratchBytes }
+func (e *Engine) scratch() uint32 {
+	return e.scratches + uint32(min(e.level, usualLevels)*largeScratch+max(e.level-usualLevels, 0)*smallScratch)
+}
 
 // borrow returns the address of some bytes, which the caller must give back. It returns 0 and
 // throws if the guest has no more memory.
 func (e *Engine) borrow(size int) (at uint32) {
-	if size <= scratchBytes {
+	if size <= smallScratch || size <= largeScratch && e.level < usualLevels {
 		return e.scratch()
 	}
 	if size < 1<<31 {

@@ -28,7 +28,6 @@ type Engine struct {
 
 	level  int // how many calls of the host are in progress
 	levels []*level
-	stacks [levels][mostParams]uint64
 }
 
 // Host is what the engine calls.
@@ -52,7 +51,10 @@ const (
 	scratchesAt
 	randomAt // the address of Math.random's state
 	rootAt
+	carrierAt   // see [Engine.Carry]; zero if there is none
 	argumentsAt // two values, for the functions that [Module] adds
+	_
+	carriedAt // three values, likewise
 )
 
 // New returns the engine of a guest that runs [Module], with metering.
@@ -88,7 +90,7 @@ var ErrMemory = errors.New("the engine has too little memory")
 // Start starts the engine in a new guest.
 func (e *Engine) Start() error {
 	e.call(initialize)
-	stack := uint32(e.call(malloc, stackBytes+levels*scratchBytes))
+	stack := uint32(e.call(malloc, stackBytes+allScratches))
 	if stack == 0 {
 		return ErrMemory
 	}

@@ -17,7 +17,7 @@ const (
 func (e *Engine) Tidy(grow uint32) {
 	e.call(jsRunGC, e.runtime)
 	stack := e.scratches - stackBytes // the first chunk
-	clearWritten(e.view(stack, stackBytes+levels*scratchBytes))
+	clearWritten(e.view(stack, stackBytes+allScratches))
 	var used uint32
 	for at := stack; at < e.memory.Size(); {
 		head := e.numberAt(at - headBytes)

@@ -36,10 +36,20 @@ const (
 
 // The instructions and types of these functions.
 const (
-	opEnd, opCall, opDrop, opLocal = 0x0b, 0x10, 0x1a, 0x20
-	opLoad64, opStore64, opConst   = 0x29, 0x37, 0x41
-	i32, i64, funcType, funcRef    = 0x7f, 0x7e, 0x60, 0x70
+	opEnd, opCall, opDrop, opLocal     = 0x0b, 0x10, 0x1a, 0x20
+	opLoad64, opStore64, opConst       = 0x29, 0x37, 0x41
+	opIf, opElse, opReturn, opSetLocal = 0x04, 0x05, 0x0f, 0x21
+	opConst64, opIsZero64, opEqual64   = 0x42, 0x50, 0x51
+	opAdd, opOr, noResult              = 0x6a, 0x72, 0x40
+	i32, i64, funcType, funcRef        = 0x7f, 0x7e, 0x60, 0x70
 )
+
+// These access a value at an address.
+var load, store = []byte{opLoad64, 3, 0}, []byte{opStore64, 3, 0}
+
+func constant(n int) []byte       { return wasmbin.AppendS64([]byte{opConst}, int64(n)) }
+func value(v Value) []byte        { return wasmbin.AppendS64([]byte{opConst64}, int64(v)) }
+func call(function uint32) []byte { return wasmbin.AppendU32([]byte{opCall}, function) }
 
 var added = []struct{ signature, code []byte }{
 	{ // JSValue native(JSContext *, JSValue this, int argc, JSValue *argv, int magic)
@@ -65,15 +75,25 @@ const trackerMagic, compilerMagic = -1, -2
 // Its body moves to a new export, and one that calls [Engine.compileRegExp] takes its place.
 const compilerIndex = 350
 
-var (
-	compilerSignature = []byte{funcType, 3, i32, i64, i64, 1, i64}
-	atArguments       = append([]byte{opConst}, number(argumentsAt)...)
-	compilerCode      = slices.Concat(
-		[]byte{0}, atArguments, []byte{opLocal, 1, opStore64, 3, 0}, atArguments, []byte{opLocal, 2, opStore64, 3, valueBytes},
-		[]byte{opConst, 0x7e, opConst, 2}, atArguments,
-		[]byte{opConst, 0, opConst, 0, opConst, 0, opCall, importIndex, opLoad64, 3, 0, opEnd},
+func compilerCode(uint32) []byte {
+	at := constant(argumentsAt)
+	return slices.Concat(
+		[]byte{0}, at, []byte{opLocal, 1}, store, at, []byte{opLocal, 2, opStore64, 3, valueBytes},
+		constant(compilerMagic), constant(2), at, constant(0), constant(0), constant(0), call(importIndex), load, []byte{opEnd},
 	)
-)
+}
+
+// replaced are the functions that get new code. Their own code becomes a function behind the added
+// ones.
+var replaced = []struct {
+	index     int
+	signature []byte
+	code      func(original uint32) []byte
+}{
+	{compilerIndex, []byte{funcType, 3, i32, i64, i64, 1, i64}, compilerCode},
+	{thenIndex, []byte{funcType, 4, i32, i64, i32, i32, 1, i32}, carrying(2, 0, 2)},
+	{enqueueIndex, []byte{funcType, 4, i32, i32, i32, i32, 1, i32}, carrying(3, 2, 3)},
+}
 
 // The ids of sections.
 const secCustom, secType, secImport, secFunction, secTable, secExport, secElement, secCode = 0, 1, 2, 3, 4, 7, 9, 10
@@ -91,11 +111,17 @@ var Module = sync.OnceValue(func() []byte {
 				continue
 			}
 		case secType:
-			firstType, body = count, extend(body, added[0].signature, added[1].signature, compilerSignature)
+			firstType, body = count, extend(body, added[0].signature, added[1].signature)
+			for _, f := range replaced {
+				body = extend(body, f.signature)
+			}
 		case secImport:
 			body = bytes.Replace(body, []byte(replacedImport), append(sized([]byte(HostModule)), sized([]byte(HostFunction))...), 1)
 		case secFunction:
-			firstFunction, body = imports+count, extend(body, number(firstType), number(firstType+1), number(firstType+2))
+			firstFunction = imports + count
+			for n := range uint32(len(added) + len(replaced)) {
+				body = extend(body, number(firstType+n))
+			}
 		case secTable:
 			entries := number(tableEntries + uint32(len(added)))
 			body = slices.Concat([]byte{1, funcRef, 1}, entries, entries)
@@ -105,8 +131,11 @@ var Module = sync.OnceValue(func() []byte {
 			at := slices.Concat([]byte{0, opConst}, number(tableEntries), []byte{opEnd})
 			body = extend(body, slices.Concat(at, []byte{2}, number(firstFunction), number(firstFunction+1)))
 		case secCode:
-			changed, compiler := replaceCode(body, compilerIndex-imports, sized(compilerCode))
-			body = extend(changed, sized(added[0].code), sized(added[1].code), compiler)
+			body = extend(body, sized(added[0].code), sized(added[1].code))
+			for n, f := range replaced {
+				changed, former := replaceCode(body, f.index-imports, sized(f.code(firstFunction+uint32(len(added)+n))))
+				body = extend(changed, former)
+			}
 		}
 		out = wasmbin.AppendSection(out, id, body)
 	}

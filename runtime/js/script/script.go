@@ -5,17 +5,26 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
 
 // Script is a bundled app.
 type Script struct {
-	// Source is one ECMAScript module without imports.
+	// Source is one ECMAScript module without imports, unless the settings say CommonJS.
 	Source []byte
 	// SourceMap maps Source to the files of the app. It may be empty.
 	SourceMap []byte
 	Settings  Settings
+	// Imported has the WebAssembly that Source imports.
+	Imported []File
+}
+
+// File is a file of the app.
+type File struct {
+	Name    string
+	Content []byte
 }
 
 // The names of the custom sections.
@@ -23,6 +32,7 @@ const (
 	settingsSection = "wasmatrix.js.settings"
 	sourceSection   = "wasmatrix.js.source"
 	mapSection      = "wasmatrix.js.map"
+	importedSection = "wasmatrix.js.wasm:" // and the name of the file
 )
 
 // prefix begins each script. It imports the function wasmatrix.javascript, which doesn't exist. So
@@ -42,6 +52,9 @@ func (s *Script) Module() ([]byte, error) {
 	}
 	module := appendSection([]byte(prefix), settingsSection, settings)
 	module = appendSection(module, sourceSection, s.Source)
+	for _, f := range s.Imported {
+		module = appendSection(module, importedSection+f.Name, f.Content)
+	}
 	return appendSection(module, mapSection, s.SourceMap), nil
 }
 
@@ -60,7 +73,7 @@ func Read(module []byte) (*Script, error) {
 	if !ok {
 		return nil, errDamaged
 	}
-	sections := map[string][]byte{}
+	s, sections := &Script{}, map[string][]byte{}
 	for r := (wasmbin.Reader{Bytes: rest}); r.More(); {
 		id, section := r.Byte(), r.Sized()
 		name := section.Sized()
@@ -68,8 +81,11 @@ func Read(module []byte) (*Script, error) {
 			return nil, errDamaged
 		}
 		sections[string(name.Bytes)] = section.Rest()
+		if file, ok := strings.CutPrefix(string(name.Bytes), importedSection); ok {
+			s.Imported = append(s.Imported, File{file, section.Rest()})
+		}
 	}
-	s := &Script{SourceMap: sections[mapSection]}
+	s.SourceMap = sections[mapSection]
 	if s.Source, ok = sections[sourceSection]; !ok {
 		return nil, errDamaged
 	}

@@ -1,5 +1,7 @@
 package script
 
+import "slices"
+
 // Settings say what a script finds around it. Nodes reject settings that they don't know, so each
 // field is left out unless it is used.
 type Settings struct {
@@ -15,11 +17,54 @@ type Settings struct {
 	ClonedJobs bool `json:"clonedJobs,omitzero"`
 	// Listeners says that the app has no default export, and calls addEventListener instead.
 	Listeners bool `json:"listeners,omitzero"`
+	// Process says that the script runs as a program of Node.js, and has no handlers.
+	Process bool `json:"process,omitzero"`
+	// CommonJS says that the source of a process is a function of require, module and exports.
+	CommonJS bool `json:"commonJS,omitzero"`
+	// NativeAwait says that the script needs an engine whose await carries an AsyncLocalStorage.
+	// Nodes of version 0.3 lack that, and must reject the script.
+	NativeAwait bool `json:"nativeAwait,omitzero"`
+	// NewKinds says the same for the kinds of its bindings, which those nodes would ignore.
+	NewKinds bool `json:"newKinds,omitzero"`
 	// Bindings are the properties of env, besides variables and secrets. If Bindings is nil, env
 	// has DB, KV, BUCKET and QUEUE for the granted capabilities.
 	Bindings []Binding `json:"bindings,omitzero"`
 	// Cron is what scheduled handlers get as the text of their schedule.
-	Cron string `json:"cron,omitzero"`
+	Cron     string   `json:"cron,omitzero"`
+	Consumer Consumer `json:"consumer,omitzero"`
+}
+
+// Consumer says how a script takes the jobs of a queue.
+type Consumer struct {
+	// BatchSize is the most jobs of one run. The first of them waits up to BatchSeconds for the others.
+	BatchSize    int `json:"batchSize,omitzero"`
+	BatchSeconds int `json:"batchSeconds,omitzero"`
+	// DeadLetters is the queue to which a job moves after its last attempt. It may be empty.
+	DeadLetters string `json:"deadLetters,omitzero"`
+}
+
+// The limits of a [Consumer], as at Cloudflare.
+const MaxBatchSize, MaxBatchSeconds = 100, 60
+
+// WithBundle returns the settings, with those that the bundler has found for the source.
+func (s *Settings) WithBundle(found Settings) Settings {
+	all := *s
+	all.Modules, all.Node, all.Listeners = found.Modules, found.Node, found.Listeners
+	all.Process, all.CommonJS, all.NativeAwait = found.Process, found.CommonJS, found.NativeAwait
+	all.NodeTimers, all.BlobMessages = s.NodeTimers || found.NodeTimers, s.BlobMessages || found.BlobMessages
+	return all
+}
+
+// Connects reports whether the script may open connections.
+func (s *Settings) Connects() bool {
+	return slices.ContainsFunc(s.Modules, func(m string) bool {
+		return m == "cloudflare:sockets" || m == "node:net" || m == "node:tls" || m == WebSocketClient
+	})
+}
+
+// Extended reports whether the script needs the larger library.
+func (s *Settings) Extended() bool {
+	return s.Process || s.NewKinds || slices.ContainsFunc(s.Modules, IsExtended)
 }
 
 // Binding is a property of env.
@@ -29,6 +74,8 @@ type Binding struct {
 	// Target depends on the kind. If it is empty, the binding uses the instance's own database,
 	// bucket or queue.
 	Target string `json:"target,omitzero"`
+	// Delay is the default delay of a queue's jobs, in seconds.
+	Delay int `json:"delay,omitzero"`
 }
 
 // Kind is the API of a binding.
@@ -44,4 +91,11 @@ const (
 	Assets  Kind = "assets"  // none
 	JSON    Kind = "json"    // the value of a variable that is not text
 	Version Kind = "version" // none; see [Script.ResolveVersion]
+)
+
+// These kinds need [Settings.NewKinds].
+const (
+	Hyperdrive Kind = "hyperdrive" // none; the variable with its name has the connection string
+	RateLimit  Kind = "ratelimit"  // the limit, the period in seconds and the namespace, with spaces
+	Absent     Kind = "absent"     // the name of a product that wasmatrix lacks
 )

@@ -1,5 +1,7 @@
 // Checks of the arguments that scripts give to streams.
 
+import { carry } from '../core/context';
+
 export function isObject(value: unknown): value is object {
   return (typeof value === 'object' && value !== null) || typeof value === 'function';
 }
@@ -13,7 +15,7 @@ export function underlying<T extends object>(name: string, value: T | undefined)
 
 export function callback<T>(name: string, value: T): T {
   if (value !== undefined && typeof value !== 'function') throw new TypeError(`${name} must be a function`);
-  return value;
+  return carry(value);
 }
 
 /** Converts a value to a safe integer that isn't negative. */

@@ -1,10 +1,11 @@
 // The two ends of a WebSocketPair. One of them is usually returned in a response, and then stands
 // for the client.
 
+import { carry } from '../core/context';
 import { host } from '../core/host';
 import { bytesOf, internal, isBufferSource, required, usvString } from '../core/idl';
 import { utf8Encode } from '../encoding';
-import { CloseEvent, defineHandlers, ErrorEvent, EventTarget, fire, MessageEvent } from '../events';
+import { CloseEvent, defineHandlers, ErrorEvent, Event, EventTarget, fire, MessageEvent } from '../events';
 import { blobBytes, blobFrom, isBlob } from '../http';
 
 export type Closing = [code: number, reason: string];
@@ -16,7 +17,23 @@ const usualBinaryType: string = host.settings().blobMessages ? 'blob' : 'arraybu
 const noCode = 1005;
 const abnormal = 1006;
 
-const [OPEN, CLOSING, CLOSED] = [1, 2, 3];
+const [CONNECTING, OPEN, CLOSING, CLOSED] = [0, 1, 2, 3];
+
+/** A connection to a server. opened has the protocol that the server has chosen. */
+export interface Dialed {
+  url: string;
+  opened: Promise<string>;
+  /** Passes on the frames of an end, as takeOver describes. */
+  relay(end: object): void;
+  cancel(): void;
+}
+
+/** net/websocket.ts replaces this. */
+export const dialing = {
+  dial(_url: unknown, _protocols: unknown): Dialed {
+    throw new TypeError('this script was bundled without a client for WebSockets: write new WebSocket(url), and deploy it again');
+  },
+};
 
 /**
  * Takes an end that the app has not accepted. send gets what the app sends to it. The result gives
@@ -37,6 +54,10 @@ export class WebSocket extends EventTarget {
   #accepted = false;
   #state = OPEN;
   #binaryType = usualBinaryType;
+  #dialed: Dialed | undefined;
+  #protocol = '';
+  /** Gives a frame to the listeners, in the context of accept. */
+  #deliver: (frame: Frame) => void = this.#dispatch;
 
   static {
     newPair = () => {
@@ -50,13 +71,26 @@ export class WebSocket extends EventTarget {
       if (end.#receiver) throw new TypeError('the webSocket of the response has been accepted: return the other end of the pair');
       const app = end.#peer;
       end.#attach(send);
-      return (frame) => (app.#accepted ? app.#dispatch(frame) : app.#receive(frame));
+      return (frame) => (app.#accepted ? app.#deliver(frame) : app.#receive(frame));
     };
   }
 
-  constructor(key: unknown) {
-    if (key !== internal) throw new TypeError("an app can't open a WebSocket: it can only accept one, with a WebSocketPair");
+  constructor(url: unknown, protocols: unknown = undefined) {
     super();
+    if (url === internal) return;
+    const dialed = dialing.dial(url, protocols);
+    [this.#dialed, this.#state, this.#peer] = [dialed, CONNECTING, new WebSocket(internal)];
+    this.#peer.#peer = this;
+    this.accept();
+    dialed.opened.then(
+      (protocol) => {
+        if (this.#state !== CONNECTING) return this.#dispatch([abnormal, 'the script has closed the WebSocket']);
+        [this.#protocol, this.#state] = [protocol, OPEN];
+        dialed.relay(this.#peer);
+        fire(this, new Event('open'));
+      },
+      (error: Error) => this.#dispatch([abnormal, error.message]),
+    );
   }
 
   #attach(receiver: (frame: Frame) => void): void {
@@ -80,7 +114,7 @@ export class WebSocket extends EventTarget {
     if (this.#state === OPEN && this.#peer.#accepted) this.#peer.#receive(frame); // the host answers for the client
     this.#state = CLOSED;
     if (code === abnormal) {
-      const error = new Error('the connection has ended without a close frame');
+      const error = new Error(reason || 'the connection has ended without a close frame');
       fire(this, new ErrorEvent('error', { error, message: error.message }));
     }
     fire(this, new CloseEvent('close', { code, reason, wasClean: code !== abnormal }));
@@ -91,7 +125,8 @@ export class WebSocket extends EventTarget {
     if (this.#accepted) return;
     if (this.#receiver) throw new TypeError("this end of the WebSocketPair is the client's: accept the other one");
     this.#accepted = true;
-    this.#attach((frame) => void Promise.resolve().then(() => this.#dispatch(frame)));
+    this.#deliver = carry(this.#dispatch);
+    this.#attach((frame) => void Promise.resolve().then(() => this.#deliver(frame)));
   }
 
   #checkAccepted(method: string): void {
@@ -101,6 +136,7 @@ export class WebSocket extends EventTarget {
   send(message: unknown): void {
     required('send', arguments.length, 1);
     this.#checkAccepted('send');
+    if (this.#state === CONNECTING) throw new DOMException('wait for the event open before send()', 'InvalidStateError');
     if (this.#state === CLOSING) throw new TypeError("a WebSocket can't send after close()");
     if (this.#state === CLOSED) return;
     const bytes = isBlob(message) ? blobBytes(message) : isBufferSource(message) ? bytesOf('the message', message) : undefined;
@@ -108,6 +144,10 @@ export class WebSocket extends EventTarget {
   }
 
   close(code: number | undefined = undefined, reason = ''): void {
+    if (this.#state === CONNECTING) {
+      this.#state = CLOSING;
+      this.#dialed!.cancel();
+    }
     if (this.#state !== OPEN) return;
     const text = usvString(reason);
     const number = code === undefined ? (text === '' ? noCode : 1000) : +code;
@@ -132,12 +172,12 @@ export class WebSocket extends EventTarget {
     if (type === 'blob' || type === 'arraybuffer') this.#binaryType = type;
   }
 
-  get url(): null {
-    return null;
+  get url(): string | null {
+    return this.#dialed?.url ?? null;
   }
 
   get protocol(): string {
-    return '';
+    return this.#protocol;
   }
 
   get extensions(): string {

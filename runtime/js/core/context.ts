@@ -1,11 +1,17 @@
 // The values of each AsyncLocalStorage for the code that runs now.
 
+/** It is undefined only in apps without that class. */
 export type Context = ReadonlyMap<object, unknown> | undefined;
 
 // biome-ignore lint/suspicious/noExplicitAny: the callbacks of Node.js take whatever their callers pass
 export type Callback = (this: any, ...args: any[]) => unknown;
 
 export let current: Context;
+
+/** Changes the context for the rest of the current callback. */
+export function enter(context: Context): void {
+  current = context;
+}
 
 /** Calls a function in a context. */
 export function within(context: Context, f: Callback, self: unknown, args: unknown[]): unknown {
@@ -18,7 +24,7 @@ export function within(context: Context, f: Callback, self: unknown, args: unkno
   }
 }
 
-/** Returns a callback for a later task that runs in the current context. Each task begins with none. */
+/** Returns a callback that runs in the current context. The engine calls this for those of promises. */
 export function carry<F>(f: F): F {
   const context = current;
   if (context === undefined || typeof f !== 'function') return f;

@@ -1,0 +1,48 @@
+package jsbuild
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/wasmatrix/wasmatrix/runtime/js/script"
+)
+
+// Globals need no import, so only the text of a bundle shows which of them it may use.
+
+// mentionedModules returns the parts of the larger library that a bundle needs for them.
+func mentionedModules(source []byte) (modules []string) {
+	for module, texts := range map[string][]string{
+		script.HTMLRewriter:    {"HTMLRewriter"},
+		script.WebSocketClient: {"new WebSocket(", ".webSocket", "{webSocket}", ".WebSocket(", "=WebSocket;", "return WebSocket"},
+		script.Loopbacks:       {"ctx.exports", "Ctx.exports", "context.exports", "$exports=", "$withE"},
+		script.AsyncHooks:      {"$withE"},
+	} {
+		if mentions(source, texts...) {
+			modules = append(modules, module)
+		}
+	}
+	return modules
+}
+
+func mentions(source []byte, texts ...string) bool {
+	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(source, []byte(text)) })
+}
+
+// mentionedTrouble returns notes on code that fails or crawls if it runs. Packages may have a
+// fallback.
+func mentionedTrouble(s *script.Script) (notes []string) {
+	for _, name := range []string{"Intl.DisplayNames", "Intl.DurationFormat"} {
+		if mentions(s.Source, "new "+name) {
+			notes = append(notes, "the app or a package mentions "+name+", which nodes lack; that code throws if it runs")
+		}
+	}
+	if s.Imported == nil && mentions(s.Source, "WebAssembly.compile", "WebAssembly.instantiate", "new WebAssembly.Module") {
+		notes = append(notes, "the app or a package mentions WebAssembly, but imports no .wasm file; "+
+			"nothing is compiled from bytes, so that code throws if it runs")
+	}
+	if mentions(s.Source, "Invalid salt revision") {
+		notes = append(notes, "an earlier build has copied bcryptjs into the app, where a password takes seconds; "+
+			"mark that package as external there, and it gets the node's fast version")
+	}
+	return notes
+}

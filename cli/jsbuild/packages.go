@@ -1,0 +1,126 @@
+package jsbuild
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/evanw/esbuild/pkg/api"
+
+	"github.com/wasmatrix/wasmatrix/runtime/js/script"
+)
+
+// The namespaces of the files that stand for packages.
+const (
+	replaced = "replaced" // the node has its API; the path is the name, @, and the major version
+	addOn    = "add-on"   // throws
+)
+
+// Manifest is what a package.json says.
+type Manifest struct {
+	Version      string            `json:"version"`
+	Main         string            `json:"main"`
+	Scripts      map[string]string `json:"scripts"`
+	Dependencies map[string]string `json:"dependencies"`
+}
+
+// ReadManifest reads the package.json in a directory.
+func ReadManifest(dir string) (m Manifest, err error) {
+	loaded, _, err := loadText(filepath.Join(dir, "package.json"), api.LoaderJSON)
+	if err == nil {
+		err = json.Unmarshal([]byte(*loaded.Contents), &m)
+	}
+	return m, err
+}
+
+// setUpPackages replaces the packages that are slow or native, and the loaders of other add-ons.
+func (b *bundler) setUpPackages(build api.PluginBuild) {
+	build.OnResolve(api.OnResolveOptions{Filter: `^(bcrypt|bcryptjs|better-sqlite3)$`}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
+		// Libraries such as Knex ask for all drivers, but only the installed one is meant.
+		dir := installedIn(args.Path, args.ResolveDir)
+		if b.Alias[args.Path] != "" || dir == "" {
+			return api.OnResolveResult{}, nil
+		}
+		m, err := ReadManifest(dir)
+		major, _, _ := strings.Cut(m.Version, ".")
+		return api.OnResolveResult{Path: args.Path + "@" + major, Namespace: replaced}, err
+	})
+	build.OnLoad(api.OnLoadOptions{Filter: ".", Namespace: replaced}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
+		source := fmt.Sprintf("module.exports = require(%q)", script.BetterSQLite)
+		if name, major, _ := strings.Cut(args.Path, "@"); strings.HasPrefix(name, "bcrypt") {
+			source = fmt.Sprintf("module.exports = require(%q)(%q, +%q)", script.Bcrypt, name, major)
+		}
+		return api.OnLoadResult{Contents: &source, ResolveDir: b.Dir}, nil
+	})
+	const loaders = `^(bindings|node-gyp-build(-optional-packages)?|(@mapbox/)?node-pre-gyp|sharp)$`
+	build.OnResolve(api.OnResolveOptions{Filter: loaders}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
+		switch {
+		case b.Alias[args.Path] != "", installedIn(args.Path, args.ResolveDir) == "":
+			return api.OnResolveResult{}, nil
+		case args.Path == "sharp": // it computes the name of its file
+			return api.OnResolveResult{Path: args.Path, Namespace: addOn}, nil
+		}
+		return api.OnResolveResult{Path: ownerOf(args.Importer), Namespace: addOn}, nil
+	})
+	for namespace, filter := range map[string]string{addOn: ".", "file": `\.node$`} {
+		build.OnLoad(api.OnLoadOptions{Filter: filter, Namespace: namespace}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
+			return api.OnLoadResult{Contents: new(throws(ownerOf(args.Path) + " is a native add-on, which scripts can't load"))}, nil
+		})
+	}
+}
+
+// throws returns the source of a module that can't be loaded.
+func throws(why string) string {
+	return fmt.Sprintf("module.exports = {}; throw Object.assign(new Error(%q), {code: 'MODULE_NOT_FOUND'})", why)
+}
+
+var lastPackage = regexp.MustCompile(`^.*node_modules/((?:@[^/]+/)?[^/]+)`)
+
+// ownerOf returns the package that contains a file, or else the name of the file.
+func ownerOf(path string) string {
+	if match := lastPackage.FindStringSubmatch(filepath.ToSlash(path)); match != nil {
+		return match[1]
+	}
+	if filepath.IsAbs(path) {
+		return filepath.Base(path)
+	}
+	return path
+}
+
+// installedIn returns the directory of a package for the files in a directory, or "".
+func installedIn(name, from string) string {
+	for dir := range upwards(from) {
+		if _, err := os.Stat(filepath.Join(dir, "node_modules", name)); err == nil {
+			return filepath.Join(dir, "node_modules", name)
+		}
+	}
+	return ""
+}
+
+// replacements returns notes on the packages that don't run as they are installed.
+func replacements(out bundle) (notes []string) {
+	for _, path := range modulesIn(out, replaced) {
+		name, _, _ := strings.Cut(path, "@")
+		how := "which computes the same hashes natively"
+		if name == "better-sqlite3" {
+			how = "whose files are replicated databases"
+		}
+		notes = append(notes, name+" gets the node's own version, "+how)
+	}
+	addOns := modulesIn(out, addOn)
+	for input := range maps.Keys(out.Inputs) {
+		if strings.HasSuffix(input, ".node") {
+			addOns = append(addOns, ownerOf(input))
+		}
+	}
+	if slices.Sort(addOns); len(addOns) > 0 {
+		notes = append(notes, "scripts can't load the native add-ons of "+strings.Join(slices.Compact(addOns), ", ")+
+			"; unless they are optional, use packages in JavaScript or WebAssembly")
+	}
+	return notes
+}

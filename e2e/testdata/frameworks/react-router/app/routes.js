@@ -1,0 +1,1 @@
+export default [{ index: true, file: 'page.jsx' }, { path: 'api', file: 'api.js' }];

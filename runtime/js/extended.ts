@@ -1,0 +1,52 @@
+// The library with the parts that most scripts don't need. See script.Settings.Extended.
+
+export * from './main';
+
+import { offerKind } from './bindings/kinds';
+import { offerModule } from './core/modules';
+import { isProcess } from './core/run';
+
+type Exports = Record<string, (...args: unknown[]) => unknown>;
+declare function require(path: string): Exports;
+
+const modules: Record<string, () => unknown> = {
+  'cloudflare:node': () => require('./nodehttp/handler').default,
+  'cloudflare:sockets': () => require('./net/connect').default,
+  'node:console': () => require('./node/system').consoleModule,
+  'node:constants': () => require('./fs/constants').constants,
+  'node:diagnostics_channel': () => require('./node/diagnostics').default,
+  'node:dns': () => require('./net/dns').default,
+  'node:dns/promises': () => require('./net/dns').promises,
+  'node:fs': () => require('./fs').default,
+  'node:fs/promises': () => require('./fs/promises').promises,
+  'node:http': () => require('./nodehttp').http,
+  'node:https': () => require('./nodehttp').https,
+  'node:module': () => require('./node/module').default,
+  'node:net': () => require('./net').default,
+  'node:os': () => require('./node/system').os,
+  'node:perf_hooks': () => require('./node/system').perfHooks,
+  'node:sqlite': () => require('./sqlite/node').default,
+  'node:tls': () => require('./net/tls').default,
+  'node:tty': () => require('./node/system').tty,
+  'node:zlib': () => require('./compression/zlib').default,
+  'wasmatrix:app': () => require('./bindings/app').default,
+
+  // Only the bundler asks for these.
+  'wasmatrix:bcrypt': () => require('./crypto/bcrypt').default,
+  'wasmatrix:better-sqlite3': () => require('./sqlite/better').default,
+  'wasmatrix:exports': () => require('./bindings/exports'),
+  'wasmatrix:html': () => require('./html'),
+  'wasmatrix:lacking': () => require('./node/lacking').default,
+  'wasmatrix:wasm': () => require('./wasm').default,
+  'wasmatrix:websocket': () => require('./net/websocket'),
+};
+
+for (const [name, load] of Object.entries(modules)) offerModule(name, load);
+
+offerKind('hyperdrive', (_, name) => require('./net/hyperdrive').hyperdrive(name));
+offerKind('ratelimit', (target) => require('./bindings/ratelimit').rateLimiter(target));
+offerKind('absent', (target, name) => require('./bindings/absent').absent(target, name));
+
+// The node calls these, like those of core/entry.ts.
+export const { startProcess, takeEvents, exitIfDone }: Exports = isProcess ? require('./process') : {};
+export { callImport, growMemory, suspendInstances } from './wasm/callbacks';

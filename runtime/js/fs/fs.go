@@ -1,0 +1,196 @@
+package jsfs
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+)
+
+// Functions are those that host.ts declares.
+var Functions = native.Functions{
+	"fsOpen": atPath(open), "fsClose": ofFile(closeFile), "fsRead": ofFile(read), "fsWrite": ofFile(write),
+	"fsResize": ofFile(func(c *native.Call, f *file) (any, error) { return nil, f.SetSize(int64(c.Int(1))) }),
+	"fsSync":   ofFile(func(c *native.Call, f *file) (any, error) { return nil, f.Sync(c.Ctx) }),
+	"fsInfo":   ofFile(func(_ *native.Call, f *file) (any, error) { return describe(f.Info(), nil) }),
+	"fsTouch":  ofFile(touch), "fsList": ofFile(list), "fsChange": atPath(change),
+	"fsLookup": atPath(func(c *native.Call, root *files.File, path string) (any, error) {
+		return describe(root.Lookup(path, c.Bool(1)))
+	}),
+	"fsReadLink": atPath(func(_ *native.Call, root *files.File, path string) (any, error) { return root.ReadLink(path) }),
+}
+
+// The flags of open, as on Linux.
+const (
+	writeOnly, readWrite, create, exclusive       = 0o1, 0o2, 0o100, 0o200
+	truncate, appends, syncs, directory, noFollow = 0o1000, 0o2000, 0o10000, 0o200000, 0o400000
+)
+
+// file is an open file.
+type file struct {
+	*files.File
+
+	flags    int
+	position int64
+}
+
+// descriptors are the open files of a run.
+type descriptors struct{ native.Handles[*file] }
+
+// firstDescriptor leaves room for those of input and output.
+const firstDescriptor = 3
+
+// Close closes all files.
+func (all *descriptors) Close() {
+	for _, f := range all.All {
+		f.Close()
+	}
+}
+
+var (
+	codes = map[files.Error]string{
+		files.ErrNotExist: "ENOENT", files.ErrExist: "EEXIST", files.ErrNotDirectory: "ENOTDIR", files.ErrIsDirectory: "EISDIR",
+		files.ErrNotEmpty: "ENOTEMPTY", files.ErrLoop: "ELOOP", files.ErrNameTooLong: "ENAMETOOLONG", files.ErrNotUTF8: "EILSEQ",
+		files.ErrInvalid: "EINVAL", files.ErrNotPermitted: "EPERM", files.ErrTooLarge: "EFBIG", files.ErrNoSpace: "ENOSPC",
+		files.ErrTooManyOpen: "EMFILE", files.ErrBusy: "EBUSY", files.ErrReadOnly: "EROFS", files.ErrOtherDevice: "EXDEV",
+	}
+	errDescriptor = native.Coded("EBADF", "bad file descriptor")
+)
+
+func coded(result any, err error) (any, error) {
+	if err == nil || errors.As(err, new(*native.Error)) {
+		return result, err
+	}
+	cause, _ := errors.AsType[files.Error](err)
+	if cause == files.ErrExist {
+		return nil, native.Coded("EEXIST", "file already exists")
+	}
+	return nil, native.Coded(cmp.Or(codes[cause], "EIO"), "%v", err)
+}
+
+// atPath adapts a function whose first argument is an absolute path.
+func atPath(f func(c *native.Call, root *files.File, path string) (any, error)) native.Function {
+	return func(c *native.Call) (any, error) {
+		root := c.Files().Root()
+		defer root.Close()
+		return coded(f(c, root, relative(c.Text(0))))
+	}
+}
+
+func relative(path string) string {
+	if path == "/" {
+		return "."
+	}
+	return strings.TrimPrefix(path, "/")
+}
+
+// ofFile adapts a function whose first argument is a descriptor.
+func ofFile(f func(*native.Call, *file) (any, error)) native.Function {
+	return func(c *native.Call) (any, error) {
+		if found := native.State[descriptors](c.Run).All[c.Int(0)-firstDescriptor]; found != nil {
+			return coded(f(c, found))
+		}
+		return nil, errDescriptor
+	}
+}
+
+func open(c *native.Call, root *files.File, path string) (_ any, err error) {
+	f := &file{flags: c.Int(1)}
+	if f.File, err = root.Open(path, files.How{
+		Follow: !f.has(noFollow), Create: f.has(create), Exclusive: f.has(exclusive), Directory: f.has(directory),
+		Truncate: f.has(truncate),
+	}); err != nil {
+		return nil, err
+	}
+	switch kind := f.Info().Kind; {
+	case kind == files.Link:
+		err = files.ErrLoop
+	case kind == files.Directory && f.has(writeOnly|readWrite):
+		err = files.ErrIsDirectory
+	default:
+		return firstDescriptor + native.State[descriptors](c.Run).Add(f), nil
+	}
+	f.Close()
+	return nil, err
+}
+
+func (f *file) has(flags int) bool { return f.flags&flags != 0 }
+
+func closeFile(c *native.Call, f *file) (any, error) {
+	delete(native.State[descriptors](c.Run).All, c.Int(0)-firstDescriptor)
+	f.Close()
+	return nil, nil
+}
+
+// transfer reads or writes at a position, or at the file's own if that is negative.
+func (f *file) transfer(do func([]byte, int64) (int, error), b []byte, position int) (int, error) {
+	if position >= 0 {
+		return do(b, int64(position))
+	}
+	n, err := do(b, f.position)
+	f.position += int64(n)
+	return n, err
+}
+
+func read(c *native.Call, f *file) (any, error) {
+	if f.has(writeOnly) {
+		return nil, errDescriptor
+	}
+	return f.transfer(f.Read, c.Bytes(1), c.Int(2))
+}
+
+func write(c *native.Call, f *file) (any, error) {
+	if !f.has(writeOnly | readWrite) {
+		return nil, errDescriptor
+	}
+	position := c.Int(2)
+	if f.has(appends) {
+		position, f.position = -1, f.Info().Size
+	}
+	n, err := f.transfer(f.Write, c.Bytes(1), position)
+	if err == nil && f.has(syncs) {
+		err = f.Sync(c.Ctx)
+	}
+	return n, err
+}
+
+func touch(c *native.Call, f *file) (any, error) {
+	return nil, f.SetTimes(int64(c.Int(1))*1e3, int64(c.Int(2))*1e3)
+}
+
+// describe returns the Info of host.ts.
+func describe(i files.Info, err error) (any, error) {
+	return []any{int(i.Kind), i.Size, int64(i.Inode), int64(i.Links), i.Accessed / 1e3, i.Modified / 1e3, i.Changed / 1e3}, err
+}
+
+func list(c *native.Call, f *file) (any, error) {
+	var entries []any
+	size := 0
+	err := f.List(0, func(e files.Entry) bool {
+		entries, size = append(entries, []any{e.Name, int(e.Kind)}), size+len(e.Name)+100
+		c.Grown(size)
+		return true
+	})
+	return entries, err
+}
+
+// change makes a system call with a path, its name, and perhaps a second path.
+func change(c *native.Call, root *files.File, path string) (any, error) {
+	switch c.Text(1) {
+	case "mkdir":
+		return nil, root.Mkdir(path)
+	case "rmdir":
+		return nil, root.RemoveDirectory(path)
+	case "unlink":
+		return nil, root.Remove(path)
+	case "rename":
+		return nil, root.Rename(path, root, relative(c.Text(2)))
+	case "link":
+		return nil, root.Link(path, root, relative(c.Text(2)))
+	case "symlink":
+		return nil, root.Symlink(c.Text(2), path)
+	}
+	return nil, files.ErrInvalid
+}

@@ -1,0 +1,98 @@
+// The functions of package jsfs, and the arguments and errors of all calls.
+
+import { decode, isEncoding } from '../node/encodings';
+import { abortError, checkInteger, invalidType, invalidValue, type NodeError } from '../node/errors';
+import { resolve } from '../node/path';
+import { fileURLToPath } from '../node/url';
+import type { AbortSignal } from '../events';
+import { URL } from '../url';
+import { errorNumbers } from './constants';
+
+export { host } from '../core/host';
+
+/** The kind is that of package files, and times are in microseconds. */
+export type Info = [
+  kind: number,
+  size: number,
+  inode: number,
+  links: number,
+  accessed: number,
+  modified: number,
+  changed: number,
+];
+
+declare module '../core/host' {
+  interface Host {
+    fsOpen(path: string, flags: number): number;
+    fsClose(fd: number): void;
+    fsRead(fd: number, buffer: Uint8Array, position: number): number;
+    fsWrite(fd: number, bytes: Uint8Array, position: number): number;
+    fsResize(fd: number, size: number): void;
+    fsSync(fd: number): void;
+    fsInfo(fd: number): Info;
+    fsTouch(fd: number, accessed: number, modified: number): void;
+    fsList(fd: number): [name: string, kind: number][];
+    fsLookup(path: string, follow: boolean): Info;
+    fsReadLink(path: string): string;
+    fsChange(path: string, call: string, other: string): void;
+  }
+}
+
+export type Path = string | Uint8Array | URL;
+
+export function textOf(path: unknown): string {
+  const text = path instanceof URL ? fileURLToPath(path) : path instanceof Uint8Array ? decode(path) : path;
+  if (typeof text !== 'string') throw invalidType('path', 'of type string or an instance of Buffer or URL', path);
+  if (text.includes('\0')) throw invalidValue('path', text);
+  return text;
+}
+
+/** Returns a path for the host. An empty one names no file, and not the working directory. */
+export function absolute(path: unknown): string {
+  const text = textOf(path);
+  return text && resolve(text);
+}
+
+/** Returns the error of a system call. */
+export function failure({ code = 'EIO', message }: Partial<NodeError>, syscall: string, ...given: unknown[]): Error {
+  const [path, dest] = given.map(textOf);
+  const text = `${code}: ${message}, ${syscall} ${given.map((one) => `'${textOf(one)}'`).join(' -> ')}`.trim();
+  return Object.assign(
+    new Error(text),
+    { errno: -errorNumbers[code], code, syscall },
+    path !== undefined && { path },
+    dest && { dest },
+  );
+}
+
+/** Calls the host with absolute paths. */
+export function atPaths<T>(syscall: string, paths: unknown[], call: (...paths: string[]) => T): T {
+  const all = paths.map(absolute);
+  try {
+    return call(...all);
+  } catch (error) {
+    throw failure(error as NodeError, syscall, ...paths);
+  }
+}
+
+export function ofFile<T>(syscall: string, fd: unknown, call: (fd: number) => T): T {
+  checkInteger('fd', fd, 0, Number.MAX_SAFE_INTEGER);
+  return atPaths(syscall, [], () => call(fd));
+}
+
+export interface Options
+  extends Partial<Record<'bigint' | 'flush' | 'force' | 'recursive' | 'throwIfNoEntry' | 'withFileTypes', boolean>> {
+  encoding?: string | null;
+  flag?: string | number;
+  signal?: AbortSignal;
+}
+
+/** Returns options, for which an encoding may stand. */
+export function optionsOf<T extends Options>(given: T | string | null | undefined): Partial<T> {
+  const options = (typeof given === 'string' ? { encoding: given } : (given ?? {})) as T;
+  if (typeof options !== 'object') throw invalidType('options', 'one of type string or object', given);
+  const { encoding, signal } = options;
+  if (encoding && encoding !== 'buffer' && !isEncoding(encoding)) throw invalidValue('encoding', encoding);
+  if (signal?.aborted) throw abortError(signal);
+  return options;
+}

@@ -1,0 +1,158 @@
+// The synchronous calls for names and directories. Each export is a function of node:fs.
+
+import { Buffer } from '../node/buffer';
+import { type NodeError, nodeError } from '../node/errors';
+import paths from '../node/path';
+import { constants } from './constants';
+import { copyFile } from './content';
+import { absolute, atPaths, failure, host, type Options, optionsOf, type Path, textOf } from './host';
+import { Dirent, Stats } from './stats';
+
+const optional = { throwIfNoEntry: false };
+
+function look(syscall: string, path: Path, options?: Options): Stats | undefined {
+  try {
+    return new Stats(
+      atPaths(syscall, [path], (at) => host.fsLookup(at, syscall !== 'lstat')),
+      options?.bigint,
+    );
+  } catch (error) {
+    if (options?.throwIfNoEntry === false && /^ENO(ENT|TDIR)$/.test((error as NodeError).code!)) return undefined;
+    throw error;
+  }
+}
+
+function change(syscall: string, ...given: Path[]): void {
+  atPaths(syscall, given, (at, other = '') => host.fsChange(at, syscall, other));
+}
+
+function encoded(name: string, options?: Options | string): string {
+  const { encoding } = optionsOf(options);
+  return (encoding === 'buffer' ? Buffer.from(name) : encoding ? Buffer.from(name).toString(encoding) : name) as string;
+}
+
+export const stat = (path: Path, options?: Options): Stats | undefined => look('stat', path, options);
+export const lstat = (path: Path, options?: Options): Stats | undefined => look('lstat', path, options);
+export const access = (path: Path): void => void look('access', path);
+export const chmod = (path: Path): void => void look('chmod', path);
+export const chown = (path: Path): void => void look('chown', path);
+export const lchown = (path: Path): void => void lstat(path);
+export const unlink = (path: Path): void => change('unlink', path);
+export const rename = (from: Path, to: Path): void => change('rename', from, to);
+export const link = (from: Path, to: Path): void => change('link', from, to);
+export const rmdir = (path: Path, options?: Options): void => (options?.recursive ? rm(path, options) : change('rmdir', path));
+export const readlink = (path: Path, options?: Options): string => encoded(atPaths('readlink', [path], host.fsReadLink), options);
+
+/** The file system has only relative links. */
+export function symlink(target: Path, path: Path): void {
+  const to =
+    textOf(target)[0] === '/' ? paths.relative(realpath(paths.dirname(absolute(path))), textOf(target)) || '.' : textOf(target);
+  atPaths('symlink', [target, path], (_, at) => host.fsChange(at, 'symlink', to));
+}
+
+export function realpath(path: Path, options?: Options): string {
+  look('realpath', path); // also finds circles
+  const real = absolute(path)
+    .split('/')
+    .reduce((dir, name) => {
+      const next = paths.join(dir, name);
+      return lstat(next)!.isSymbolicLink() ? realpath(paths.join(dir, readlink(next))) : next;
+    }, '/');
+  return encoded(real, options);
+}
+
+/** With the option recursive, it returns the first directory that it has created. */
+export function mkdir(path: Path, options?: Options): string | undefined {
+  if (!options?.recursive) return void change('mkdir', path);
+  if (stat(path, optional)?.isDirectory()) return undefined;
+  const parent = paths.dirname(absolute(path));
+  const first = stat(parent, optional) ? undefined : mkdir(parent, options);
+  change('mkdir', path);
+  return first ?? absolute(path);
+}
+
+export function mkdtemp(prefix: Path, options?: Options): string {
+  const path =
+    textOf(prefix) +
+    Math.floor(Math.random() * 36 ** 6)
+      .toString(36)
+      .padStart(6, '0');
+  const result = encoded(path, options);
+  mkdir(path);
+  return result;
+}
+
+function entriesOf(path: string, recursive = false): Dirent[] {
+  const list = atPaths('scandir', [path], (at) => {
+    const fd = host.fsOpen(at, constants.O_DIRECTORY);
+    try {
+      return host.fsList(fd);
+    } finally {
+      host.fsClose(fd);
+    }
+  });
+  const entries = list.sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, kind]) => new Dirent(name, kind, path));
+  return entries.concat(
+    entries.flatMap((one) => (recursive && one.isDirectory() ? entriesOf(paths.join(path, one.name), true) : [])),
+  );
+}
+
+export function readdir(given: Path, options?: Options | string): Dirent[] | string[] {
+  const [path, { withFileTypes, recursive }] = [textOf(given), optionsOf(options)];
+  const entries = entriesOf(path, recursive);
+  if (withFileTypes) return entries;
+  return entries.map(({ name, parentPath }) =>
+    encoded(parentPath === path ? name : `${paths.relative(path, parentPath)}/${name}`, options),
+  );
+}
+
+export function opendir(given: Path, options?: Options): object {
+  const entries = entriesOf(textOf(given), options?.recursive).values();
+  const readSync = (): Dirent | null => entries.next().value ?? null;
+  const later = (call: () => unknown) => (done?: (error: null, result: unknown) => void) =>
+    Promise.try(call).then(done?.bind(undefined, null));
+  return {
+    ...{ path: textOf(given), readSync, read: later(readSync), closeSync(): void {}, close: later(() => {}) },
+    async *[Symbol.asyncIterator](): AsyncGenerator<Dirent> {
+      yield* entries;
+    },
+  };
+}
+
+function needsRecursive(path: Path): Error {
+  return nodeError(Error, 'ERR_FS_EISDIR', `Path is a directory, which needs the option recursive: ${textOf(path)}`);
+}
+
+export function rm(path: Path, options?: Options): void {
+  const found = lstat(path, options?.force ? optional : undefined);
+  if (found?.isDirectory()) {
+    if (!options?.recursive) throw needsRecursive(path);
+    for (const { name } of entriesOf(textOf(path))) rm(paths.join(textOf(path), name), options);
+  }
+  if (found) change(found.isDirectory() ? 'rmdir' : 'unlink', path);
+}
+
+type CopyOptions = Options & { dereference?: boolean; errorOnExist?: boolean; filter?(from: string, to: string): unknown };
+
+export function cp(source: Path, target: Path, options: CopyOptions = {}): void {
+  const [from, to] = [textOf(source), textOf(target)];
+  const wanted = !options.filter || options.filter(from, to);
+  if (wanted instanceof Promise)
+    throw nodeError(TypeError, 'ERR_INVALID_RETURN_VALUE', "wasmatrix's cp needs a filter that returns no promise");
+  if (!wanted) return;
+  if (`${absolute(to)}/`.startsWith(paths.join(absolute(from), '/')))
+    throw nodeError(Error, 'ERR_FS_CP_EINVAL', `cannot copy ${from} into itself`);
+  const found = (options.dereference ? stat : lstat)(from)!;
+  if (found.isDirectory() && !options.recursive) throw needsRecursive(from);
+  mkdir(found.isDirectory() ? to : paths.dirname(to), { recursive: true });
+  if (found.isDirectory()) {
+    for (const { name } of entriesOf(from)) cp(paths.join(from, name), paths.join(to, name), options);
+  } else if (options.force === false && lstat(to, optional)) {
+    if (options.errorOnExist) throw failure({ code: 'EEXIST', message: 'file already exists' }, 'cp', to);
+  } else if (found.isSymbolicLink()) {
+    rm(to, { force: true });
+    symlink(paths.resolve(from, '..', readlink(from)), to);
+  } else {
+    copyFile(from, to);
+  }
+}

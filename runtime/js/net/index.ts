@@ -1,0 +1,27 @@
+// node:net.
+
+import { host } from '../core/host';
+import { withoutNew } from '../node/callable';
+import { Server } from './server';
+import { connect, Socket } from './socket';
+
+const isIP = (text: unknown): number => host.netFamily(`${text}`);
+const [socket, server] = [withoutNew(Socket), withoutNew(Server)];
+
+export default {
+  Socket: socket,
+  Stream: socket,
+  Server: server,
+  createServer: server,
+  connect,
+  createConnection: connect,
+  isIP,
+  isIPv4: (text: unknown): boolean => isIP(text) === 4,
+  isIPv6: (text: unknown): boolean => isIP(text) === 6,
+
+  // The node always tries all addresses of a host.
+  getDefaultAutoSelectFamily: (): boolean => true,
+  setDefaultAutoSelectFamily(): void {},
+  getDefaultAutoSelectFamilyAttemptTimeout: (): number => 300,
+  setDefaultAutoSelectFamilyAttemptTimeout(): void {},
+};

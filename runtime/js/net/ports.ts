@@ -1,0 +1,28 @@
+// The ports on which the script listens. They exist only within its guest.
+
+import { env } from '../core/run';
+import type { Server } from './server';
+
+/** The servers by their port or path, in the order in which they began to listen. */
+export const servers = new Map<number | string, Server>();
+
+/** The variable PORT of a process, as for Go programs. */
+export const usualPort = 8080;
+
+const [firstFree, freePorts] = [32768, 28000];
+let taken = 0;
+
+export function freePort(): number {
+  const port = firstFree + (taken++ % freePorts);
+  return servers.has(port) ? freePort() : port;
+}
+
+/** Returns the server that a connection reaches, if it stays within the script. */
+export function ownServer(name: string, port: number | string): Server | undefined {
+  return /^(localhost|127\.0\.0\.1|0\.0\.0\.0|::1?)$/i.test(name) ? servers.get(port) : undefined;
+}
+
+/** Returns the server that gets the requests of a process: the one on $PORT, or else the first. */
+export function serverForClients(): Server | undefined {
+  return servers.get(Number(env.PORT ?? usualPort)) ?? servers.values().next().value;
+}

@@ -1,0 +1,263 @@
+// Socket of node:net.
+
+import { type Callback, nextTick } from '../core/context';
+import { host } from '../core/host';
+import { startTimer } from '../core/timers';
+import { Buffer } from '../node/buffer';
+import { encode } from '../node/encodings';
+import { checkFunction, invalidType, type NodeError, nodeError, outOfRange } from '../node/errors';
+import { Duplex } from '../node/stream';
+import { addAbortSignal, type Done, type Options } from '../node/stream_base';
+import { initDuplex } from '../node/stream_duplex';
+import { Timeout } from '../node/timers';
+import { hold } from '../process/alive';
+import { freePort, ownServer } from './ports';
+import { type Chunk, Connection, callBack, joinAddress, Pipe, splitAddress, systemError, type Wire } from './wire';
+
+export interface Target extends Options {
+  host?: string;
+  port?: number | string;
+  path?: string | null;
+  timeout?: number;
+  lookup?: Callback;
+}
+
+/** Returns the options and the callback of connect or listen, whose arguments have many forms. */
+export function targetOf<T extends Target>(args: unknown[]): [T, Callback | undefined] {
+  const [first, second] = args;
+  const target = { ...(args.find((argument) => typeof argument === 'object') as T) };
+  if (typeof first === 'string' && !(Number(first) >= 0)) target.path = first;
+  else if (typeof first !== 'object' && typeof first !== 'function') target.port = first as number;
+  if (typeof second === 'string') target.host = second;
+  return [target, args.findLast((argument) => typeof argument === 'function') as Callback];
+}
+
+export function portOf(given: unknown): number {
+  if (typeof given !== 'number' && typeof given !== 'string')
+    throw invalidType('options.port', 'one of type number or string', given);
+  const port = Number(`${given}`.trim() || Number.NaN);
+  if (port !== (port & 0xffff))
+    throw nodeError(RangeError, 'ERR_SOCKET_BAD_PORT', `Port should be >= 0 and < 65536. Received ${given}.`);
+  return port;
+}
+
+const streamOptions = { emitClose: false, decodeStrings: false };
+
+export class Socket extends Duplex {
+  /** It is null unless the socket is connected, or connects. */
+  _handle: Wire | null = null;
+  _host: string | null = null;
+  connecting = false;
+  bytesRead = 0;
+  declare timeout?: number;
+  declare localAddress?: string;
+  declare localFamily?: string;
+  declare localPort?: number;
+  declare remoteAddress?: string;
+  declare remoteFamily?: string;
+  declare remotePort?: number;
+  #written = 0;
+  #weak = false;
+  #timer: Timeout | undefined;
+  /** The calls of the stream that wait for the connection. */
+  #early: (() => void)[] = [];
+
+  constructor(options?: Options) {
+    super({ ...streamOptions, allowHalfOpen: Boolean(options?.allowHalfOpen), highWaterMark: options?.highWaterMark });
+    if (options?.signal) addAbortSignal(options.signal, this);
+  }
+
+  connect(...args: unknown[]): this {
+    const [target, connected] = targetOf(args);
+    if (target.port === undefined && !target.path)
+      throw nodeError(TypeError, 'ERR_MISSING_ARGS', 'The "options" or "port" or "path" argument must be specified');
+    const port = target.path || portOf(target.port);
+    if (this.destroyed) initDuplex(this, { ...streamOptions, allowHalfOpen: this.allowHalfOpen });
+    if (connected) this.once('connect', connected);
+    const name = target.host || 'localhost';
+    [this._host, this.connecting] = [name, true];
+    if (!target.lookup || host.netFamily(name) !== 0) return this.#dial(name, port);
+    target.lookup(name, { all: true }, (error: unknown, found: string | { address: string }[]) => {
+      if (error) this.destroy(error);
+      else if (!this.destroyed) this.#dial(typeof found === 'string' ? found : found[0].address, port);
+    });
+    return this;
+  }
+
+  #dial(name: string, port: number | string): this {
+    const failed = (code: string, why: string): this =>
+      this.destroy(Object.assign(systemError(code, 'connect', `${joinAddress(name, port)}: ${why}`), { address: name, port }));
+    if (ownServer(name, port)) {
+      const [pipe, local] = [new Pipe(), `127.0.0.1:${freePort()}`];
+      startTimer(() => {
+        const server = ownServer(name, port);
+        if (!server) return void failed('ECONNREFUSED', 'the server was closed');
+        startTimer(() => this._open(pipe, local, `127.0.0.1:${port}`), 0);
+        server._accept(pipe.peer, local);
+      }, 0);
+      return this;
+    }
+    if (typeof port === 'string') return failed('ENOENT', "scripts can't reach the host's Unix sockets; connect to a port");
+    const connection = new Connection(joinAddress(name, port));
+    this._handle = connection;
+    callBack(connection.opened, (error, ends) => {
+      if (ends) this._open(connection, ...ends);
+      else failed((error as NodeError).code ?? 'EPERM', (error as Error).message);
+    });
+    return this;
+  }
+
+  /** Begins to use a wire with the addresses of its ends. */
+  _open(wire: Wire, local: string, remote: string): void {
+    if (this.destroyed) {
+      wire.close();
+      return;
+    }
+    const { connecting } = this;
+    [this._handle, this.connecting] = [wire, false];
+    ({ address: this.localAddress, family: this.localFamily, port: this.localPort } = splitAddress(local));
+    ({ address: this.remoteAddress, family: this.remoteFamily, port: this.remotePort } = splitAddress(remote));
+    hold(this, !this.#weak);
+    this.#timer?.refresh();
+    for (const call of this.#early.splice(0)) call();
+    if (connecting) for (const event of ['connect', 'ready']) this.emit(event);
+    nextTick(() => this.isPaused() || this.read(0));
+  }
+
+  /** Gives up the wire, for TLS. */
+  _detach(): Wire | null {
+    const wire = this._handle;
+    this._handle = null;
+    this.setTimeout(0);
+    hold(this, false);
+    return wire;
+  }
+
+  override _read(): void {
+    const wire = this._handle;
+    if (!wire || this.connecting) {
+      this.#early.push(() => this._read());
+      return;
+    }
+    wire.read((error, chunk) => {
+      if (wire !== this._handle) return;
+      if (error) return void this.destroy(error);
+      this.#timer?.refresh();
+      this.bytesRead += chunk?.length ?? 0;
+      this.push(chunk);
+      if (chunk === null) this.read(0);
+    });
+  }
+
+  get bytesWritten(): number {
+    const { buffered } = this._writableState;
+    return buffered.reduce((sum, { chunk, encoding }) => sum + Buffer.byteLength(chunk as Chunk, encoding), this.#written);
+  }
+
+  #write(chunks: Chunk[], done: Done): void {
+    this.#timer?.refresh();
+    if (this.connecting) this.#early.push(() => this.#write(chunks, done));
+    else if (this._handle) this._handle.write(chunks, done);
+    else done(nodeError(Error, 'ERR_SOCKET_CLOSED', 'Socket is closed'));
+  }
+
+  #finish(done: Done): void {
+    if (this.connecting) {
+      this.#early.push(() => this.#finish(done));
+      return;
+    }
+    this._handle?.shutdown();
+    done();
+  }
+
+  static {
+    Socket.prototype._writev = function (this: Socket, writes, done): void {
+      const chunks = writes.map(({ chunk, encoding }) =>
+        typeof chunk === 'string' ? encode(chunk, encoding) : (chunk as Uint8Array),
+      );
+      for (const chunk of chunks) this.#written += chunk.length;
+      this.#write(chunks, done);
+    };
+    Socket.prototype._final = function (this: Socket, done): void {
+      this.#finish(done);
+    };
+  }
+
+  override _destroy(error: unknown, done: Done): void {
+    this.connecting = false;
+    this._detach()?.close();
+    for (const call of this.#early.splice(0)) call();
+    this.#early = [];
+    done(error);
+    nextTick(() => this.emit('close', Boolean(error)));
+  }
+
+  destroySoon(): void {
+    if (this._writableState.finished) this.destroy();
+    else this.end().once('finish', () => this.destroy());
+  }
+
+  resetAndDestroy(): this {
+    if (this._handle instanceof Pipe) this._handle.close(systemError('ECONNRESET', 'read'));
+    return this.destroy();
+  }
+
+  setTimeout(milliseconds: number, callback?: Callback): this {
+    if (typeof milliseconds !== 'number') throw invalidType('msecs', 'number', milliseconds);
+    if (!(milliseconds >= 0 && milliseconds < Infinity)) throw outOfRange('msecs', 'a non-negative finite number', milliseconds);
+    if (callback !== undefined) checkFunction('callback', callback);
+    this.timeout = milliseconds;
+    this.#timer?.close();
+    const runs = milliseconds > 0 && !this.destroyed;
+    this.#timer = runs
+      ? new Timeout(() => this.emit('timeout'), Math.min(milliseconds, 2 ** 31 - 1), [], false).unref()
+      : undefined;
+    if (callback) this[runs ? 'once' : 'removeListener']('timeout', callback);
+    return this;
+  }
+
+  // All connections of the host have these two options.
+  setNoDelay(): this {
+    return this;
+  }
+
+  setKeepAlive(): this {
+    return this;
+  }
+
+  ref(): this {
+    this.#weak = false;
+    hold(this, this._handle !== null);
+    return this;
+  }
+
+  unref(): this {
+    this.#weak = true;
+    hold(this, false);
+    return this;
+  }
+
+  address(): object {
+    return this.pending ? {} : { address: this.localAddress, family: this.localFamily, port: this.localPort };
+  }
+
+  get pending(): boolean {
+    return !this._handle || this.connecting;
+  }
+
+  get bufferSize(): number {
+    return this._writableState.length;
+  }
+
+  get readyState(): string {
+    if (this.connecting) return 'opening';
+    return this.readable ? (this.writable ? 'open' : 'readOnly') : this.writable ? 'writeOnly' : 'closed';
+  }
+}
+
+export function connect(...args: unknown[]): Socket {
+  const [target] = targetOf(args);
+  const socket = new Socket(target);
+  if (target.timeout) socket.setTimeout(target.timeout);
+  return socket.connect(...args);
+}

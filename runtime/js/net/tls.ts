@@ -1,0 +1,180 @@
+// node:tls, for clients.
+
+import { host } from '../core/host';
+import { Buffer } from '../node/buffer';
+import crypto from '../node/crypto';
+import { type NodeError, nodeError } from '../node/errors';
+import process from '../node/process';
+import { Socket, type Target, targetOf } from './socket';
+import { Connection, callBack, type Handshake, joinAddress, type Security, type Wire } from './wire';
+
+type Certificate = { subjectaltname?: string };
+
+export interface SecureOptions extends Target {
+  socket?: Socket;
+  servername?: string;
+  secureContext?: SecureContext;
+  ca?: unknown;
+  cert?: unknown;
+  key?: unknown;
+  pfx?: unknown;
+  crl?: unknown;
+  minVersion?: string;
+  maxVersion?: string;
+  ALPNProtocols?: string[];
+  rejectUnauthorized?: boolean;
+  checkServerIdentity?(name: string, certificate: Certificate): Error | undefined;
+}
+
+function pem(given: unknown): string {
+  return [given ?? []]
+    .flat()
+    .map((one) => Buffer.from(Object(one).pem ?? one).toString())
+    .join('\n');
+}
+
+class SecureContext {
+  readonly context: Partial<Security>;
+
+  constructor({ ca, cert, key, pfx, crl, minVersion, maxVersion }: SecureOptions = {}) {
+    if (pfx || crl)
+      throw nodeError(
+        TypeError,
+        'ERR_OPTION_NOT_IMPLEMENTED',
+        'wasmatrix lacks the options pfx and crl; give cert and key in PEM',
+      );
+    this.context = { roots: pem(ca), cert: pem(cert), key: pem(key), minVersion, maxVersion };
+  }
+}
+
+function checkServerIdentity(name: string, { subjectaltname = '' }: Certificate): Error | undefined {
+  const plain = name.toLowerCase().replace(/\.$/, '');
+  const wanted = host.netFamily(name)
+    ? [`ip address:${plain}`]
+    : [`dns:${plain}`, `dns:${plain.replace(/^[^.]+(?=\..+\.)/, '*')}`];
+  if (
+    subjectaltname
+      .toLowerCase()
+      .split(', ')
+      .some((one) => wanted.includes(one))
+  )
+    return undefined;
+  return nodeError(
+    Error,
+    'ERR_TLS_CERT_ALTNAME_INVALID',
+    `Hostname/IP does not match certificate's altnames: ${name} is not in ${subjectaltname}`,
+  );
+}
+
+export function trustsAll(options: SecureOptions): boolean {
+  return (options.rejectUnauthorized ?? process.env.NODE_TLS_REJECT_UNAUTHORIZED !== '0') === false;
+}
+
+/** It counts as connecting until it trusts the server, so nothing is sent before. */
+class TLSSocket extends Socket {
+  readonly encrypted = true;
+  authorized = false;
+  authorizationError: string | null = null;
+  alpnProtocol: string | false | null = null;
+  servername: string | undefined;
+  readonly #options: SecureOptions;
+  readonly #context: SecureContext;
+  readonly #plain: Socket | undefined;
+  #handshake: Handshake | undefined;
+
+  constructor(plain?: Socket, options: SecureOptions = {}) {
+    super(options);
+    [this.#plain, this.#options, this.#context] = [plain, options, options.secureContext ?? new SecureContext(options)];
+    if (!plain) return;
+    if (!(plain instanceof Socket))
+      throw nodeError(TypeError, 'ERR_INVALID_ARG_TYPE', 'TLS runs in the node, so it needs a socket of node:net');
+    [this._host, this.connecting] = [options.host ?? plain._host, true];
+    plain.on('error', (error) => this.destroy(error)).on('close', () => this.destroy());
+    this.on('close', () => plain.destroy());
+    plain.write('', (error) => {
+      if (error) this.destroy(error);
+      else
+        this._open(
+          plain._detach()!,
+          joinAddress(plain.localAddress!, plain.localPort!),
+          joinAddress(plain.remoteAddress!, plain.remotePort!),
+        );
+    });
+  }
+
+  override _open(wire: Wire, local: string, remote: string): void {
+    this._handle = wire;
+    if (this.destroyed || !(wire instanceof Connection)) {
+      this._detach()?.close();
+      this.destroy(nodeError(Error, 'EPROTO', "the script's own servers have no TLS"));
+      return;
+    }
+    const { servername, ALPNProtocols: protocols, checkServerIdentity: check } = this.#options;
+    const serverName = servername || this._host || 'localhost';
+    const anyServer = trustsAll(this.#options);
+    callBack(
+      wire.startTLS({ ...this.#context.context, serverName, protocols, anyServer, anyName: Boolean(check) }),
+      (error, handshake) => {
+        if (!handshake || this.destroyed) return void this.destroy(error);
+        [this.#handshake, this.servername, this.alpnProtocol] = [handshake, serverName, handshake.protocol || false];
+        const wrong: NodeError | undefined = handshake.distrust ? undefined : check?.(serverName, this.getPeerCertificate());
+        if (wrong && !anyServer) return void this.destroy(wrong);
+        this.authorizationError = handshake.distrust || wrong?.code || wrong?.message || null;
+        this.authorized = !handshake.distrust && !wrong;
+        this.connecting = !this.#plain; // that has emitted connect
+        super._open(wire, local, remote);
+        for (const event of ['secure', 'secureConnect']) this.emit(event);
+      },
+    );
+  }
+
+  getPeerCertificate(): Certificate {
+    if (!this.#handshake) return {};
+    const raw = Buffer.from(this.#handshake.raw, 'base64');
+    const [fingerprint, fingerprint256, fingerprint512] = ['sha1', 'sha256', 'sha512'].map((name) =>
+      (crypto.hash as (name: string, data: Uint8Array) => string)(name, raw).toUpperCase().replace(/..(?!$)/g, '$&:'),
+    );
+    return Object.assign({ raw, fingerprint, fingerprint256, fingerprint512 }, this.#handshake.certificate);
+  }
+
+  getProtocol(): string | null {
+    return this.#handshake?.version ?? null;
+  }
+
+  getCipher(): object | undefined {
+    const { cipher, version } = this.#handshake ?? {};
+    return cipher ? { name: cipher, standardName: cipher, version } : undefined;
+  }
+
+  isSessionReused(): boolean {
+    return false;
+  }
+}
+
+export function connect(...args: unknown[]): Socket {
+  const [options, secured] = targetOf<SecureOptions>(args);
+  const socket = new TLSSocket(options.socket, options);
+  if (secured) socket.once('secureConnect', secured);
+  if (options.timeout) socket.setTimeout(options.timeout);
+  return options.socket ? socket : socket.connect(options);
+}
+
+export function noServer(): never {
+  throw nodeError(
+    Error,
+    'ERR_METHOD_NOT_IMPLEMENTED',
+    'the node handles TLS for clients: use createServer of node:http, and a route with a host',
+  );
+}
+
+export default {
+  TLSSocket,
+  SecureContext,
+  connect,
+  checkServerIdentity,
+  createSecureContext: (options?: SecureOptions) => new SecureContext(options),
+  createServer: noServer,
+  Server: noServer,
+  DEFAULT_MIN_VERSION: 'TLSv1.2',
+  DEFAULT_MAX_VERSION: 'TLSv1.3',
+};

@@ -1,0 +1,127 @@
+// Agents find the socket for a request. The node keeps connections alive, so they keep none.
+
+import type { Callback } from '../core/context';
+import { ownServer } from '../net/ports';
+import { connect, type Socket } from '../net/socket';
+import { connect as connectTLS, type SecureOptions, trustsAll } from '../net/tls';
+import { EventEmitter, initEmitter } from '../node/events';
+import type { ClientRequest } from './client';
+import { gateway } from './gateway';
+
+export interface AgentOptions extends SecureOptions {
+  keepAlive?: boolean;
+  maxSockets?: number;
+  socketPath?: string;
+  /** The request asks for another protocol. */
+  switches?: boolean;
+}
+
+export class Agent extends EventEmitter {
+  declare options: AgentOptions;
+  declare protocol: string;
+  declare defaultPort: number;
+  declare keepAlive: boolean;
+  declare maxSockets: number;
+  declare maxTotalSockets: number;
+  declare sockets: Record<string, Socket[]>;
+  declare freeSockets: Record<string, Socket[]>;
+  /** The requests that wait because of maxSockets. */
+  declare requests: Record<string, (() => void)[]>;
+
+  constructor(options?: AgentOptions) {
+    super();
+    initAgent(this, options);
+  }
+
+  getName({ host, port }: AgentOptions = {}): string {
+    return `${host || 'localhost'}:${port ?? ''}:`;
+  }
+
+  addRequest(request: ClientRequest, given: AgentOptions): void {
+    const options = { ...given, ...this.options, path: given.socketPath };
+    const name = this.getName(options);
+    const begin = (): void => this.createSocket(request, options, (error, socket) => request.onSocket(socket, error));
+    if ((this.sockets[name]?.length ?? 0) < this.maxSockets) begin();
+    else add(this.requests, name, begin);
+  }
+
+  createSocket(_request: ClientRequest, options: AgentOptions, done: Callback): void {
+    const name = this.getName(options);
+    obtain(this.createConnection.bind(this), options, (error, socket?: Socket) => {
+      if (socket) add(this.sockets, name, socket);
+      socket?.once('close', () => {
+        remove(this.sockets, name, socket);
+        const next = this.requests[name]?.[0];
+        remove(this.requests, name, next);
+        next?.();
+      });
+      done(error, socket);
+    });
+  }
+
+  createConnection(options: AgentOptions): Socket {
+    return needsSocket(options) ? connect(options) : gateway('http:', options);
+  }
+
+  destroy(): void {
+    for (const socket of Object.values(this.sockets).flat()) socket.destroy();
+  }
+}
+
+export class SecureAgent extends Agent {
+  constructor(options?: AgentOptions) {
+    super(options);
+    initSecureAgent(this, options);
+  }
+
+  override createConnection(options: AgentOptions): Socket {
+    const { ca, cert, pfx, crl, secureContext, checkServerIdentity, socket } = options;
+    const ownTLS = ca || cert || pfx || crl || secureContext || checkServerIdentity || socket || trustsAll(options);
+    return ownTLS || needsSocket(options) ? connectTLS(options) : gateway('https:', options);
+  }
+}
+
+export function initAgent(agent: Agent, options?: AgentOptions): void {
+  initEmitter(agent);
+  Object.assign(agent, { options: { ...options }, protocol: 'http:', defaultPort: 80, keepAlive: Boolean(options?.keepAlive) });
+  Object.assign(agent, {
+    maxSockets: options?.maxSockets || Infinity,
+    maxTotalSockets: Infinity,
+    sockets: {},
+    freeSockets: {},
+    requests: {},
+  });
+}
+
+export function initSecureAgent(agent: SecureAgent, options?: AgentOptions): void {
+  initAgent(agent, options);
+  Object.assign(agent, { protocol: 'https:', defaultPort: 443 });
+}
+
+/** Reports whether the node can't make a request. Apps use lookup to keep requests from some addresses. */
+function needsSocket({ host, port, path, switches, lookup }: AgentOptions): boolean {
+  return Boolean(path || switches || lookup || ownServer(host!, Number(port)));
+}
+
+/** Calls a function that returns a socket, or passes one to its callback, or both. */
+export function obtain(create: Callback, options: AgentOptions, done: Callback): void {
+  let called = false;
+  const once: Callback = (error, socket) => {
+    if (called) return;
+    called = true;
+    done(error, socket);
+  };
+  const socket = create(options, once);
+  if (socket) once(null, socket);
+}
+
+function add<T>(lists: Record<string, T[]>, name: string, item: T): void {
+  lists[name] ??= [];
+  lists[name].push(item);
+}
+
+function remove<T>(lists: Record<string, T[]>, name: string, item: T): void {
+  const at = lists[name]?.indexOf(item) ?? -1;
+  if (at >= 0) lists[name].splice(at, 1);
+  if (lists[name]?.length === 0) delete lists[name];
+}

@@ -1,0 +1,206 @@
+import { type Callback, nextTick } from '../core/context';
+import { portOf, type Socket } from '../net/socket';
+import { joinAddress } from '../net/wire';
+import { Buffer, wrap } from '../node/buffer';
+import { abortError, checkString, invalidType, nodeError } from '../node/errors';
+import { listen } from '../node/events';
+import { urlToHttpOptions } from '../node/url';
+import { URL } from '../url';
+import { type Agent, type AgentOptions, obtain } from './agent';
+import { checkUnsent, fieldsOf, validateHeaderName } from './headers';
+import { beginMessage, connectionReset, endMessage, IncomingMessage } from './incoming';
+import { OutgoingMessage } from './outgoing';
+import { type Head, Parser } from './parser';
+
+export interface RequestOptions extends AgentOptions {
+  protocol?: string;
+  hostname?: string;
+  defaultPort?: number;
+  method?: string;
+  headers?: object;
+  auth?: string;
+  setHost?: boolean;
+  maxHeaderSize?: number;
+  agent?: Agent | false;
+  createConnection?: Callback;
+  _defaultAgent: Agent;
+}
+
+/** Returns the options and the callback in the arguments of request. */
+export function optionsOf(args: unknown[], _defaultAgent: Agent): [RequestOptions, Callback | undefined] {
+  const parts = args.map((one) => (typeof one === 'string' || one instanceof URL ? urlToHttpOptions(new URL(`${one}`)) : one));
+  const options = Object.assign({ _defaultAgent }, ...parts.filter((part) => typeof part === 'object'));
+  return [options, args.find((one) => typeof one === 'function') as Callback];
+}
+
+export class ClientRequest extends OutgoingMessage {
+  readonly agent: Agent | undefined;
+  readonly protocol: string;
+  readonly method: string;
+  readonly host: string;
+  readonly reusedSocket = false;
+  path: string;
+  res: IncomingMessage | null = null;
+  aborted = false;
+  readonly #parser: Parser;
+  #stops: (() => void)[] = [];
+  #failed = false;
+
+  constructor(options: RequestOptions, responded?: Callback) {
+    super();
+    const { _defaultAgent: usual, signal } = options;
+    this.agent = options.agent || (options.createConnection ? undefined : usual);
+    this.protocol = options.protocol || usual.protocol;
+    this.host = options.hostname || options.host || 'localhost';
+    this.path = options.path || '/';
+    checkString('options.method', options.method ?? '');
+    this.method = options.method?.toUpperCase() || 'GET';
+    this.#check(usual);
+    this.useChunkedEncodingByDefault = !['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE', 'CONNECT'].includes(this.method);
+    this.shouldKeepAlive = false;
+    const port = this.#setHeaders(options);
+    this.#parser = new Parser(
+      {
+        head: (head) => this.#receive(head),
+        body: (chunk) => void (this.res!.push(chunk) || this.socket!.pause()),
+        end: (trailers) => this.#complete(trailers),
+        error: (error) => void this.socket!.destroy(error),
+      },
+      true,
+      options.maxHeaderSize,
+    );
+    if (responded) this.once('response', responded);
+    const timeout = options.timeout ?? this.agent?.options?.timeout;
+    if (timeout) this.setTimeout(timeout);
+    if (signal?.aborted) this.destroy(abortError(signal));
+    else if (signal)
+      this.once(
+        'close',
+        listen(signal, 'abort', () => this.destroy(abortError(signal))),
+      );
+    if (this.hasHeader('expect')) this.flushHeaders();
+    const switches = this.hasHeader('upgrade') || this.path[0] !== '/';
+    const target = { ...options, host: this.host, port, switches, signal: undefined, secureEndpoint: this.protocol === 'https:' };
+    if (this.agent) this.agent.addRequest(this, target);
+    else
+      obtain(options.createConnection!, { ...target, path: options.socketPath }, (error, socket) => this.onSocket(socket, error));
+  }
+
+  #check(usual: Agent): void {
+    if (this.agent && typeof this.agent.addRequest !== 'function')
+      throw invalidType('options.agent', 'one of Agent-like Object, undefined, or false', this.agent);
+    checkString('options.hostname', this.host);
+    validateHeaderName(this.method, 'Method');
+    if (/[^!-\xff]/.test(this.path))
+      throw nodeError(TypeError, 'ERR_UNESCAPED_CHARACTERS', 'Request path contains unescaped characters');
+    if (/[\s/?#@\\]/.test(this.host))
+      throw nodeError(TypeError, 'ERR_INVALID_CHAR', `Invalid character in host ${JSON.stringify(this.host)}`);
+    // The agents of proxies have a getter, which looks for Node's own files in the stack.
+    const expected = this.agent && Object.hasOwn(this.agent, 'protocol') ? this.agent.protocol : usual.protocol;
+    if (this.protocol !== expected)
+      throw nodeError(TypeError, 'ERR_INVALID_PROTOCOL', `Protocol "${this.protocol}" not supported. Expected "${expected}"`);
+  }
+
+  /** Returns the port. */
+  #setHeaders({
+    headers,
+    auth,
+    setHost,
+    port: given,
+    defaultPort = this.protocol === 'https:' ? 443 : 80,
+  }: RequestOptions): number {
+    const port = portOf(given || defaultPort);
+    for (const [name, value] of fieldsOf(headers ?? {})) this[Array.isArray(headers) ? 'appendHeader' : 'setHeader'](name, value);
+    if (setHost !== false && !this.hasHeader('host'))
+      this.setHeader('Host', joinAddress(this.host, port === defaultPort ? '' : port).replace(/:$/, ''));
+    if (auth && !this.hasHeader('authorization'))
+      this.setHeader('Authorization', `Basic ${Buffer.from(auth).toString('base64')}`);
+    return port;
+  }
+
+  override _implicitHeader(): void {
+    checkUnsent(this, 'render');
+    this._storeHeader(`${this.method} ${this.path} HTTP/1.1\r\n`);
+  }
+
+  onSocket(socket: Socket | undefined, error?: unknown): void {
+    if (!socket) {
+      nextTick(() => this.#closed(error));
+      return;
+    }
+    this.#stops = [
+      listen(socket, 'error', (failure) => this.#fail(failure)),
+      listen(socket, 'close', () => this.#closed(this.errored)),
+      listen(socket, 'drain', () => this._drained()),
+      listen(socket, 'timeout', () => [this, this.res].map((each) => each?.emit('timeout'))),
+      listen(socket, 'end', () => {
+        this.#parser.finish();
+        socket.destroy();
+      }),
+    ];
+    nextTick(() => {
+      this.#stops.push(listen(socket, 'data', (chunk) => this.#parser.feed(chunk)));
+      this._attach(socket);
+    });
+  }
+
+  #receive(head: Head): void {
+    const [socket, status] = [this.socket!, head.status!];
+    const response = Object.assign(beginMessage(new IncomingMessage(socket), head), { req: this });
+    if (this.method === 'CONNECT' || (status === 101 && head.upgrade)) {
+      this.#handOver(socket, response);
+      return;
+    }
+    if (this.method === 'HEAD' || status < 200 || status === 204 || status === 304) head.length = 0;
+    if (status === 100) this.emit('continue');
+    if (status < 200) {
+      this.emit('information', response);
+      return;
+    }
+    this.res = response;
+    response.on('end', () => (this.writableFinished ? socket.destroy() : this.once('finish', () => socket.destroy())));
+    if (!this.emit('response', response)) response._dump();
+  }
+
+  #complete(trailers: string[]): void {
+    if (!this.res) return;
+    this.#parser.stop();
+    endMessage(this.res, trailers);
+    this.socket!.resume();
+  }
+
+  /** Gives the socket to the app, for another protocol. */
+  #handOver(socket: Socket, response: IncomingMessage): void {
+    const event = this.method === 'CONNECT' ? 'connect' : 'upgrade';
+    const rest = wrap(this.#parser.stop());
+    this.res = Object.assign(response, { upgrade: true });
+    endMessage(response, []);
+    for (const stop of this.#stops) stop();
+    socket._readableState.flowing = null;
+    if (!this.emit(event, response, socket, rest)) socket.destroy();
+    this._close();
+  }
+
+  #fail(error: unknown): void {
+    if (this.#failed) return;
+    this.#failed = true;
+    this.emit('error', error);
+  }
+
+  #closed(reason: unknown): void {
+    if (!this.res) this.#fail(reason ?? connectionReset('socket hang up'));
+    else if (!this.res.complete) this.res.destroy(connectionReset('aborted'));
+    this._close();
+  }
+
+  abort(): void {
+    if (!this.aborted) nextTick(() => this.emit('abort'));
+    this.aborted = true;
+    this.#failed ||= !this.socket;
+    this.destroy();
+  }
+
+  // All connections of the host have these two options.
+  setNoDelay(): void {}
+  setSocketKeepAlive(): void {}
+}

@@ -1,0 +1,261 @@
+// A response of a server, or a request of a client. Middleware replaces its methods and reads its
+// fields, so they have the names that Node.js uses.
+
+import { type Callback, nextTick } from '../core/context';
+import type { Socket } from '../net/socket';
+import { encode } from '../node/encodings';
+import { invalidType, nodeError, notImplemented } from '../node/errors';
+import { initEmitter } from '../node/events';
+import { type Done, highWaterMarks } from '../node/stream_base';
+import { nullChunk } from '../node/stream_readable';
+import { checkCharacters, fields, fieldsOf, validateHeaderName, WithHeaders } from './headers';
+
+const waiting = Symbol('waiting');
+const needsDrain = Symbol('needsDrain');
+const flushed = Symbol('flushed');
+
+export class OutgoingMessage extends WithHeaders {
+  declare socket: Socket | null;
+  declare finished: boolean;
+  declare writable: boolean;
+  declare destroyed: boolean;
+  declare closed: boolean;
+  declare errored: unknown;
+  declare chunkedEncoding: boolean;
+  declare useChunkedEncodingByDefault: boolean;
+  declare shouldKeepAlive: boolean;
+  declare outputSize: number;
+  declare _headerSent: boolean;
+  declare _hasBody: boolean;
+  declare _contentLength: number | null;
+  declare _trailer: string;
+  /** What was written before there was a socket. */
+  declare [waiting]: [Uint8Array, Done | undefined][];
+  declare [needsDrain]: boolean;
+  declare [flushed]: boolean;
+
+  constructor() {
+    super();
+    initOutgoing(this);
+  }
+
+  _implicitHeader(): void {
+    throw notImplemented('_implicitHeader()');
+  }
+
+  /** Fixes the head, and decides how the end of the body is marked. */
+  _storeHeader(start: string): void {
+    const all = this[fields];
+    let head = start;
+    for (const key in all) {
+      const { 0: name, 1: value } = all[key];
+      if (!Array.isArray(value)) head += `${name}: ${value}\r\n`;
+      else for (const one of key === 'cookie' ? [value.join('; ')] : value) head += `${name}: ${one}\r\n`;
+    }
+    if (this.sendDate && !all.date) head += `Date: ${new Date().toUTCString()}\r\n`;
+    const framing = frame(this);
+    if (!all.connection) head += `Connection: ${this.shouldKeepAlive ? 'keep-alive' : 'close'}\r\n`;
+    else if (/\bclose\b/i.test(`${all.connection[1]}`)) this.shouldKeepAlive = false;
+    this._header = `${head}${framing}\r\n`;
+  }
+
+  flushHeaders(): void {
+    if (!this._header) this._implicitHeader();
+    send(this, nothing);
+  }
+
+  write(chunk: unknown, encoding?: string | Done, done?: Done): boolean {
+    const hasRoom =
+      typeof encoding === 'function' ? write(this, bytesOf(chunk), encoding) : write(this, bytesOf(chunk, encoding), done);
+    this[needsDrain] ||= !hasRoom;
+    return hasRoom;
+  }
+
+  addTrailers(trailers: object): void {
+    this._trailer = '';
+    for (const [name, value] of fieldsOf(trailers)) {
+      validateHeaderName(name, 'Trailer name');
+      checkCharacters(value, `trailer content ["${name}"]`);
+      for (const one of [value].flat()) this._trailer += `${name}: ${one}\r\n`;
+    }
+  }
+
+  end(chunk?: unknown, encoding?: unknown, last?: unknown): this {
+    const done = [chunk, encoding, last].find((argument) => typeof argument === 'function') as Done | undefined;
+    const bytes = chunk && chunk !== done ? bytesOf(chunk, encoding === done ? undefined : encoding) : nothing;
+    if (this.finished) {
+      if (bytes !== nothing) write(this, bytes, done);
+      else if (this[flushed])
+        done?.(nodeError(Error, 'ERR_STREAM_ALREADY_FINISHED', 'Cannot call end after a stream was finished'));
+      else if (done) this.once('finish', done);
+      return this;
+    }
+    if (!this._header) {
+      this._contentLength = bytes.length;
+      this._implicitHeader();
+    }
+    if (done) this.once('finish', done);
+    this.cork();
+    if (this.chunkedEncoding) write(this, bytes);
+    const rest = this.chunkedEncoding ? encode(`0\r\n${this._trailer}\r\n`, 'latin1') : this._hasBody ? bytes : nothing;
+    this.finished = true;
+    send(this, rest, (error) => {
+      this[flushed] = !error;
+      if (!error) this.emit('finish');
+    });
+    for (let corks = this.writableCorked; corks > 0; corks--) this.uncork();
+    return this;
+  }
+
+  /** Sends what has waited for a socket. */
+  _attach(socket: Socket): void {
+    this.socket = Object.assign(socket, { _httpMessage: this });
+    this.emit('socket', socket);
+    this.outputSize = 0;
+    for (const [bytes, done] of this[waiting].splice(0)) socket.write(bytes, done);
+    if (this[needsDrain] && !socket.writableNeedDrain) this._drained();
+  }
+
+  _drained(): void {
+    if (!this.writableNeedDrain) return;
+    this[needsDrain] = false;
+    this.emit('drain');
+  }
+
+  _close(): void {
+    if (this.closed) return;
+    this.closed = this.destroyed = true;
+    this.emit('close');
+  }
+
+  destroy(error?: unknown): this {
+    if (this.destroyed) return this;
+    this.destroyed = true;
+    this.errored = error;
+    withSocket(this, (socket) => socket.destroy(error));
+    return this;
+  }
+
+  setTimeout(milliseconds: number, callback?: Callback): this {
+    if (callback) this.on('timeout', callback);
+    withSocket(this, (socket) => socket.setTimeout(milliseconds));
+    return this;
+  }
+
+  cork(): void {
+    this.socket?.cork();
+  }
+
+  uncork(): void {
+    this.socket?.uncork();
+  }
+
+  get connection(): Socket | null {
+    return this.socket;
+  }
+
+  set connection(socket: Socket | null) {
+    this.socket = socket;
+  }
+
+  get writableEnded(): boolean {
+    return this.finished;
+  }
+
+  get writableFinished(): boolean {
+    return this[flushed];
+  }
+
+  get writableNeedDrain(): boolean {
+    return this[needsDrain] && !this.finished && !this.destroyed;
+  }
+
+  get writableLength(): number {
+    return this.outputSize + (this.socket?._writableState.length ?? 0);
+  }
+
+  get writableCorked(): number {
+    return this.socket?._writableState?.corked ?? 0;
+  }
+
+  get writableHighWaterMark(): number {
+    return this.socket?._writableState.highWaterMark ?? highWaterMarks.bytes;
+  }
+
+  get writableObjectMode(): boolean {
+    return false;
+  }
+}
+
+export function initOutgoing(message: OutgoingMessage): void {
+  initEmitter(message);
+  message[fields] = Object.create(null);
+  message[waiting] = [];
+  message.socket = message._header = message._contentLength = null;
+  message.writable = message.useChunkedEncodingByDefault = message.shouldKeepAlive = message._hasBody = true;
+  message.finished = message.destroyed = message.closed = message.chunkedEncoding = message.sendDate = false;
+  message._headerSent = message[needsDrain] = message[flushed] = false;
+  message.outputSize = 0;
+  message._trailer = '';
+}
+
+const nothing: Uint8Array = new Uint8Array(0);
+const lineEnd = encode('\r\n');
+
+function withSocket(message: OutgoingMessage, use: (socket: Socket) => unknown): void {
+  if (message.socket) use(message.socket);
+  else message.once('socket', use);
+}
+
+/** Returns the header that says where the body ends, unless the app has set one. */
+function frame(message: OutgoingMessage): string {
+  const all = message[fields];
+  const coding = all['transfer-encoding'];
+  if (coding) message.chunkedEncoding = message._hasBody && /\bchunked\b/i.test(`${coding[1]}`);
+  if (coding || all['content-length'] || !message._hasBody) return '';
+  if (!message.useChunkedEncodingByDefault) {
+    message.shouldKeepAlive = false;
+    return '';
+  }
+  message.chunkedEncoding = message._contentLength === null || 'trailer' in all;
+  return message.chunkedEncoding ? 'Transfer-Encoding: chunked\r\n' : `Content-Length: ${message._contentLength}\r\n`;
+}
+
+function bytesOf(chunk: unknown, encoding?: unknown): Uint8Array {
+  if (typeof chunk === 'string') return encode(chunk, encoding || undefined);
+  if (chunk instanceof Uint8Array) return chunk;
+  throw chunk === null ? nullChunk() : invalidType('chunk', 'of type string or an instance of Buffer or Uint8Array', chunk);
+}
+
+/** Sends a part of the body, and reports whether there is room for more. */
+function write(message: OutgoingMessage, bytes: Uint8Array, done?: Done): boolean {
+  if (message.finished || message.destroyed) {
+    const error = message.finished
+      ? nodeError(Error, 'ERR_STREAM_WRITE_AFTER_END', 'write after end')
+      : nodeError(Error, 'ERR_STREAM_DESTROYED', 'Cannot call write after a stream was destroyed');
+    if (done) nextTick(() => done(error));
+    if (!message.destroyed) nextTick(() => message.emit('error', error));
+    return false;
+  }
+  if (!message._header) message._implicitHeader();
+  if (!message._hasBody) return send(message, nothing, done);
+  if (!message.chunkedEncoding || bytes.length === 0) return send(message, bytes, done);
+  message.cork();
+  send(message, encode(`${bytes.length.toString(16)}\r\n`));
+  send(message, bytes);
+  const hasRoom = send(message, lineEnd, done);
+  message.uncork();
+  return hasRoom;
+}
+
+function send(message: OutgoingMessage, bytes: Uint8Array, done?: Done): boolean {
+  if (!message._headerSent) {
+    message._headerSent = true;
+    send(message, encode(message._header!, 'latin1'));
+  }
+  const { socket } = message;
+  if (socket) return socket.writable && socket.write(bytes, done);
+  message[waiting].push([bytes, done]);
+  message.outputSize += bytes.length;
+  return message.outputSize < highWaterMarks.bytes;
+}

@@ -1,0 +1,151 @@
+// Reads the messages of one connection.
+
+import { host } from '../core/host';
+import { concat } from '../http/payload';
+import { decode } from '../node/encodings';
+import { nodeError } from '../node/errors';
+
+export interface Head {
+  size: number;
+  method?: string;
+  url?: string;
+  status?: number;
+  reason: string;
+  minor: number;
+  /** Alternating names and values. */
+  headers: string[];
+  /** The bytes of the body, or one of the constants below. */
+  length: number;
+  keepAlive: boolean;
+  upgrade: boolean;
+}
+
+export const [unknown, chunked] = [-1, -2];
+export const maxHeaderSize = 16 << 10;
+
+declare module '../core/host' {
+  interface Host {
+    nodeHead(bytes: Uint8Array, isResponse: boolean, limit: number): Head | undefined;
+    nodeStatusTexts(): Record<number, string>;
+  }
+}
+
+export interface Listener {
+  /** It may change the head's length, or stop the parser. */
+  head(head: Head): void;
+  body(chunk: Uint8Array): void;
+  end(trailers: string[]): void;
+  error(error: unknown): void;
+}
+
+const empty: Uint8Array = new Uint8Array(0);
+
+export class Parser {
+  /** While it is set, input is only kept. */
+  paused = false;
+  #input = empty;
+  #expected: 'head' | 'body' | 'size' | 'chunk' | 'break' | 'trailer' | 'nothing' = 'head';
+  /** Bytes of the body, the chunk, or the room for trailers. */
+  #left = 0;
+  #trailers: string[] = [];
+
+  constructor(
+    private readonly listener: Listener,
+    private readonly isResponse: boolean,
+    private readonly limit = maxHeaderSize,
+  ) {}
+
+  get buffered(): number {
+    return this.#input.length;
+  }
+
+  feed(chunk = empty): void {
+    if (this.#expected === 'nothing') return;
+    if (chunk.length > 0) this.#input = this.#input.length === 0 ? chunk : concat([this.#input, chunk]);
+    while (this.#input.length > 0 && !this.paused && this.#step());
+  }
+
+  /** Ends a body that lasts as long as its connection. */
+  finish(): void {
+    if (this.#expected === 'body' && this.#left === Infinity) this.#end();
+  }
+
+  /** Returns the input that is left, and reads no more. */
+  stop(): Uint8Array {
+    this.#expected = 'nothing';
+    return this.#take(Infinity);
+  }
+
+  #take(count: number): Uint8Array {
+    const all = this.#input;
+    this.#input = count < all.length ? all.subarray(count) : empty;
+    return count < all.length ? all.subarray(0, count) : all;
+  }
+
+  #fail(error: unknown): false {
+    this.stop();
+    this.listener.error(error);
+    return false;
+  }
+
+  #end(): void {
+    this.#expected = 'head';
+    this.listener.end(this.#trailers.splice(0));
+  }
+
+  /** Reports whether there was enough input. */
+  #step(): boolean {
+    if (this.#expected === 'head') return this.#readHead();
+    if (this.#expected !== 'body' && this.#expected !== 'chunk') return this.#readLine();
+    const chunk = this.#take(this.#left);
+    this.#left -= chunk.length;
+    this.listener.body(chunk);
+    if (this.#left === 0 && this.#expected === 'chunk') this.#expected = 'break';
+    else if (this.#left === 0 && this.#expected === 'body') this.#end();
+    return true;
+  }
+
+  #readHead(): boolean {
+    let head: Head | undefined;
+    try {
+      head = host.nodeHead(this.#input, this.isResponse, this.limit);
+    } catch (error) {
+      return this.#fail(error);
+    }
+    if (!head) return false;
+    this.#take(head.size);
+    try {
+      this.listener.head(head);
+    } finally {
+      if (this.#expected === 'head') this.#beginBody(head.length); // also if a process survives a handler's error
+    }
+    return true;
+  }
+
+  #beginBody(length: number): void {
+    this.#left = length !== unknown ? length : this.isResponse ? Infinity : 0;
+    this.#expected = length === chunked ? 'size' : 'body';
+    if (this.#left === 0) this.#end();
+  }
+
+  #readLine(): boolean {
+    const size = this.#input.indexOf(10) + 1;
+    if (size === 0 && this.#input.length <= this.limit) return false;
+    const line = size > this.limit ? '' : decode(this.#take(size), 'latin1');
+    const trailer = /^([^\s:]+):(.*)\r\n$/.exec(line);
+    if (this.#expected === 'size' && /^[0-9a-f]{1,13}(;.*)?\r\n$/i.test(line)) {
+      const length = Number.parseInt(line, 16);
+      [this.#expected, this.#left] = length > 0 ? ['chunk', length] : ['trailer', this.limit];
+    } else if (this.#expected === 'break' && line === '\r\n') {
+      this.#expected = 'size';
+    } else if (this.#expected === 'trailer' && line === '\r\n') {
+      this.#end();
+    } else if (this.#expected === 'trailer' && trailer && size <= this.#left) {
+      this.#left -= size;
+      this.#trailers.push(trailer[1], trailer[2].trim());
+    } else {
+      return this.#fail(nodeError(Error, 'HPE_INVALID_CHUNK_SIZE', 'Parse Error: Invalid character in chunk size'));
+    }
+    return true;
+  }
+}

@@ -1,0 +1,168 @@
+// The life of a process: its start, its events, errors that nothing catches, and its exit.
+
+import { type Callback, carry, nextTick } from '../core/context';
+import { describe, listeners, report } from '../core/errors';
+import { host } from '../core/host';
+import { hasTimers, startTimer } from '../core/timers';
+import fs from '../fs';
+import { usualPort } from '../net/ports';
+import { nodeError } from '../node/errors';
+import { createRequire } from '../node/module';
+import { resolve, workingDirectory } from '../node/path';
+import base from '../node/process';
+import { Readable } from '../node/stream';
+import { memoryUsage, signals } from '../node/system';
+import { holders, weakOperations } from './alive';
+import { connected, ready } from './clients';
+
+declare module '../core/host' {
+  interface Host {
+    processArguments(): string[];
+    /** Fills a buffer with pairs of an event and its number, and returns their size. */
+    processEvents(buffer: Uint8Array): number;
+    processListen(): void;
+    processExit(code: number): never;
+  }
+}
+
+let exiting = false;
+
+function exit(code?: number | string): never {
+  process.exitCode = code ?? process.exitCode;
+  if (!exiting) {
+    exiting = true;
+    try {
+      process.emit('exit', Number(process.exitCode ?? 0));
+    } catch (error) {
+      crash(error);
+    }
+  }
+  return host.processExit(Number(process.exitCode) | 0);
+}
+
+function crash(error: unknown): never {
+  const text = describe(error);
+  host.print(2, `Uncaught ${text}`);
+  if (text.includes('\n')) host.print(2, `the process has failed: ${text.split('\n', 1)[0]}`); // a deploy shows the last line
+  return exit(1);
+}
+
+function signal(name: string): void {
+  if (!process.emit(name, name, signals[name])) host.processExit(128 + signals[name]);
+}
+
+const process = Object.assign(base, {
+  argv: ['node', '', ...host.processArguments().slice(1)],
+  execPath: '/usr/bin/node',
+  exitCode: undefined as number | string | undefined,
+  stdin: Object.assign(
+    new Readable({
+      read(this: Readable) {
+        this.push(null);
+      },
+    }),
+    { fd: 0 },
+  ),
+  exit,
+  abort: (): never => host.processExit(128 + signals.SIGABRT),
+  memoryUsage,
+  umask: (): number => 0o22,
+  cwd: (): string => workingDirectory.path,
+
+  chdir(path: string): void {
+    fs.readdirSync(path); // throws unless it is a directory
+    workingDirectory.path = resolve(path);
+  },
+
+  kill(pid: number, which: string | number = 'SIGTERM'): true {
+    if (pid !== base.pid) throw nodeError(Error, 'ESRCH', 'kill ESRCH');
+    const name = Object.keys(signals).find((each) => each === which || signals[each] === which);
+    if (name) startTimer(() => signal(name), 0);
+    return true;
+  },
+});
+
+process.env.PORT ??= `${usualPort}`;
+
+function uncaught(error: unknown, origin: string): false {
+  try {
+    process.emit('uncaughtExceptionMonitor', error, origin);
+    return process.emit('uncaughtException', error, origin) ? false : crash(error);
+  } catch (second) {
+    return crash(second);
+  }
+}
+
+listeners.error = (error) => uncaught(error, 'uncaughtException');
+listeners.rejection = (reason, promise) => {
+  if (process.listenerCount('unhandledRejection') === 0) return uncaught(reason, 'unhandledRejection');
+  nextTick(() => process.emit('unhandledRejection', reason, promise));
+  return false;
+};
+
+// Packages take it for the sign of a browser.
+Reflect.deleteProperty(globalThis, 'self');
+
+const require = createRequire('/');
+const main = {
+  id: '.',
+  exports: {},
+  parent: null,
+  paths: [],
+  require,
+  get filename(): string {
+    return process.argv[1];
+  },
+};
+Object.defineProperty(globalThis, 'require', { value: Object.assign(require, { main }), writable: true, configurable: true });
+
+let loading = false;
+let exported: { default?: { fetch?: unknown } } | undefined;
+
+/** Runs the function of a program in CommonJS, or waits for the top level of a module. */
+export function startProcess(program: Callback | Promise<void>, exports: typeof exported): void {
+  exported = exports;
+  if (typeof program === 'function') {
+    nextTick(() => program.call(main.exports, require, main, main.exports));
+    return;
+  }
+  loading = true;
+  program.catch(report).then(() => {
+    loading = false;
+  });
+}
+
+/** What the process does, by the numbers of live.Event. */
+const reactions: Record<number, ((number: number) => void) | undefined> = { 1: connected, 2: ready, 5: () => signal('SIGTERM') };
+
+// Each event is a task of its own, as in Node.js.
+const event = new Uint32Array(2);
+const eventBytes = new Uint8Array(event.buffer);
+
+export function takeEvents(): void {
+  try {
+    if (host.processEvents(eventBytes) > 0) carry(reactions[event[0]])?.(event[1]);
+  } catch (error) {
+    report(error);
+  }
+}
+
+/** beforeExit was emitted, and has started nothing. */
+let warned = false;
+
+/** The node calls this after its tasks, with the number of operations that are in progress. */
+export function exitIfDone(operations: number): void {
+  if (holders.size > 0 || operations > weakOperations || hasTimers()) {
+    warned = false;
+  } else if (!warned) {
+    warned = true;
+    startTimer(() => process.emit('beforeExit', process.exitCode ?? 0), 0);
+  } else if (loading) {
+    host.print(2, 'the top level waits for a promise that nothing can settle');
+    exit(13);
+  } else {
+    if (exported?.default?.fetch)
+      host.print(2, 'a process gets requests only through listen; for export default { fetch }, remove the setting process');
+    exit();
+  }
+}

@@ -1,0 +1,85 @@
+package process
+
+import (
+	"errors"
+
+	"github.com/tetratelabs/wazero/sys"
+
+	"github.com/wasmatrix/wasmatrix/runtime/js/native"
+	"github.com/wasmatrix/wasmatrix/runtime/live"
+)
+
+// Functions are those that the TypeScript of this directory declares.
+var Functions = native.Functions{
+	"processArguments": ofProcess(func(c *native.Call) (any, error) { return c.Process.Args, nil }),
+	"processEvents":    ofProcess(func(c *native.Call) (any, error) { return c.Process.Take(c.Bytes(0)), nil }),
+	"processListen":    ofProcess(listen),
+	"processExit":      ofProcess(func(c *native.Call) (any, error) { panic(sys.NewExitError(uint32(uint8(c.Int(0))))) }),
+	"processMemory":    func(c *native.Call) (any, error) { return []any{c.MemoryUsed(), c.MemoryLimit}, nil },
+
+	"clientPeer":  ofClient(func(_ *native.Call, conn *live.Conn) any { return conn.Peer }),
+	"clientRead":  ofClient(read),
+	"clientWrite": ofClient(write),
+	"clientClose": ofClient(shut),
+}
+
+func ofProcess(f native.Function) native.Function {
+	return func(c *native.Call) (any, error) {
+		if c.Process == nil {
+			return nil, native.TypeError("this script is no process")
+		}
+		return f(c)
+	}
+}
+
+// ofClient adapts a function whose first argument is the number of a connection.
+func ofClient(f func(*native.Call, *live.Conn) any) native.Function {
+	return ofProcess(func(c *native.Call) (any, error) {
+		conn := c.Process.Conn(uint32(c.Int(0)))
+		if conn == nil {
+			return nil, native.Coded("EBADF", "%v", live.ErrClosed)
+		}
+		return f(c, conn), nil
+	})
+}
+
+func listen(c *native.Call) (any, error) {
+	c.Process.Listen()
+	return nil, nil
+}
+
+// buffer is shared by all connections, so that an idle one needs none.
+type buffer [64 << 10]byte
+
+// read returns bytes, which are empty at the end, or nothing until the next event.
+func read(c *native.Call, conn *live.Conn) any {
+	b := native.State[buffer](c.Run)
+	n, err := conn.Receive(b[:])
+	if err != nil {
+		return nil
+	}
+	return b[:n]
+}
+
+// write returns how many bytes must wait for the next event, or -1 if the client has left.
+func write(c *native.Call, conn *live.Conn) any {
+	var err error
+	left := 0
+	for _, chunk := range c.Chunks(1) {
+		for len(chunk) > 0 && err == nil {
+			var n int
+			n, err = conn.Send(chunk)
+			chunk = chunk[n:]
+		}
+		left += len(chunk)
+	}
+	if errors.Is(err, live.ErrClosed) {
+		return -1
+	}
+	return left
+}
+
+func shut(c *native.Call, conn *live.Conn) any {
+	conn.Shut(c.Bool(1))
+	return nil
+}

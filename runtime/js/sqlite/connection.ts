@@ -1,0 +1,187 @@
+// What node:sqlite and better-sqlite3 share.
+
+import type { Callback } from '../core/context';
+import { host } from '../core/host';
+import { bytesOf } from '../core/idl';
+import { cleanups, inHandler } from '../core/run';
+import { resolve } from '../node/path';
+import { Query } from './query';
+
+/** A value for the host. An integer has its upper and its lower 32 bits. */
+type Bound = null | number | string | Uint8Array | [number, number];
+/** A value of the host. A number is an integer, and a blob is in base64. */
+type Cell = null | number | string | { integer?: string; real?: number; blob?: string };
+
+export interface Outcome {
+  /** The statement waits for the function with this declaration, and these arguments. */
+  question?: [string, ...Cell[]];
+  failure?: [message: string, code: number, name: string];
+  inTransaction: boolean;
+  columns: [name: string, type: string][];
+  cells: Cell[];
+  changes: number;
+  lastId: string;
+}
+
+declare module '../core/host' {
+  interface Host {
+    sqliteOpen(path: string, create: boolean): number;
+    sqliteRun(connection: number, text: string, values: Bound[], readOnly: boolean, functions: string): Outcome;
+    sqliteAnswer(connection: number, result: Bound[]): Outcome;
+    sqliteClose(connection: number): void;
+  }
+}
+
+/** What differs between the two APIs. */
+export interface Flavor {
+  failure(message: string, code: number, name: string): Error;
+  unbindable(value: unknown, position: number): Error;
+  blob(bytes: Uint8Array): Uint8Array;
+  /** Converts an integer that no number holds exactly. */
+  unsafe(digits: string): number;
+  rowPrototype: object | null;
+}
+
+/** The connections that the host has. Those of a script that is no process end with each run. */
+const connected = new Set<Connection>();
+cleanups.push(() => {
+  for (const connection of connected) connection.disconnect();
+});
+
+const mostCached = 500;
+
+export class Connection {
+  inTransaction = false;
+  /** It is empty for a database in memory. */
+  readonly path: string;
+  #handle: number | undefined;
+  /** The pragmas of a script's top level, which each run repeats. */
+  readonly #settings: string[] = [];
+  readonly #functions = new Map<string, [Callback, bigints: boolean]>();
+  #declared = '';
+  /** The queries that the database has accepted. */
+  readonly #prepared = new Map<string, Query>();
+
+  constructor(
+    private readonly flavor: Flavor,
+    file: string,
+    private readonly readOnly: boolean,
+    private readonly mustExist = readOnly,
+  ) {
+    this.path =
+      file === '' || /^(file:)?:memory:|[?&]mode=memory/.test(file) ? '' : resolve(file.replace(/^file:([^?]*).*/, '$1'));
+    if (inHandler()) this.#connect();
+  }
+
+  #connect(): number {
+    if (this.#handle === undefined) {
+      this.#handle = host.sqliteOpen(this.path, !this.mustExist);
+      connected.add(this);
+      for (const setting of this.#settings) this.run(setting);
+    }
+    return this.#handle;
+  }
+
+  disconnect(): void {
+    if (this.#handle !== undefined) host.sqliteClose(this.#handle);
+    [this.#handle, this.inTransaction] = [undefined, false];
+    connected.delete(this);
+  }
+
+  /** Returns a query, or throws if the database would reject it. */
+  prepare(text: string): Query {
+    const known = this.#prepared.get(text);
+    if (known) return known;
+    const query = new Query(text);
+    if (!query.isAboutRows || !inHandler()) return query;
+    this.run(
+      `EXPLAIN QUERY PLAN ${query.text}`,
+      query.parameters.map(() => null),
+    );
+    if (this.#prepared.size === mostCached) this.#prepared.clear();
+    this.#prepared.set(text, query);
+    return query;
+  }
+
+  /** Runs statements. The values are those of the parameters, in the order of their numbers. */
+  run(text: string, values: unknown[] = []): Outcome {
+    if (!inHandler() && /^\s*PRAGMA\s[^;]+=[^;]+;?\s*$/i.test(text)) {
+      this.#settings.push(text);
+      return { inTransaction: false, columns: [], cells: [], changes: 0, lastId: '0' };
+    }
+    const handle = this.#connect();
+    let outcome = host.sqliteRun(handle, text, values.map(this.#bind, this), this.readOnly, this.#declared);
+    const thrown: unknown[] = [];
+    while (outcome.question) outcome = host.sqliteAnswer(handle, this.#answer(outcome.question, thrown));
+    this.inTransaction = outcome.inTransaction;
+    if (outcome.failure) throw thrown.length > 0 ? thrown[0] : this.flavor.failure(...outcome.failure);
+    return outcome;
+  }
+
+  #answer([declaration, ...cells]: [string, ...Cell[]], thrown: unknown[]): Bound[] {
+    try {
+      const [f, bigints] = this.#functions.get(declaration.trim())!;
+      return [this.#bind(f(...cells.map((cell) => this.value(cell, bigints))) ?? null, 0)];
+    } catch (error) {
+      thrown.push(error);
+      return [null, 'the function has thrown'];
+    }
+  }
+
+  define(name: string, f: Callback, { varargs = false, deterministic = false }, bigints: boolean): void {
+    const signature = `${JSON.stringify(name)} ${varargs ? -1 : f.length}`;
+    this.#functions.delete(`${signature} ${!deterministic}`);
+    this.#functions.set(`${signature} ${Boolean(deterministic)}`, [f, bigints]);
+    this.#declared = [...this.#functions.keys()].map((line) => `${line}\n`).join('');
+  }
+
+  #bind(value: unknown, index: number): Bound {
+    if (value === null || typeof value === 'string' || typeof value === 'number') return value;
+    if (ArrayBuffer.isView(value)) return bytesOf('a blob', value);
+    if (typeof value === 'bigint' && BigInt.asIntN(64, value) === value)
+      return [Number(value >> 32n), Number(value & 0xffffffffn)];
+    throw this.flavor.unbindable(value, index + 1);
+  }
+
+  value(cell: Cell, bigints: boolean): unknown {
+    if (typeof cell === 'number') return bigints ? BigInt(cell) : cell;
+    if (typeof cell !== 'object' || cell === null) return cell;
+    if (cell.integer) return bigints ? BigInt(cell.integer) : this.flavor.unsafe(cell.integer);
+    return cell.real ?? this.flavor.blob(Uint8Array.fromBase64(cell.blob!));
+  }
+
+  /** Returns up to some rows of an outcome, as objects or arrays. */
+  rows({ columns, cells }: Outcome, arrays: boolean, bigints: boolean, most = Infinity): unknown[] {
+    const keys = columns.map(([name], n) => (arrays ? n : name));
+    const rows = [];
+    for (let at = 0; at < cells.length && rows.length < most; ) {
+      const row = arrays ? [] : Object.create(this.flavor.rowPrototype);
+      for (let n = 0; n < keys.length; n++) {
+        const cell = cells[at++];
+        row[keys[n]] = bigints || typeof cell === 'object' ? this.value(cell, bigints) : cell;
+      }
+      rows.push(row);
+    }
+    return rows;
+  }
+
+  /** Describes the columns of a query without changing anything. The host doesn't know their tables. */
+  columns(query: Query): object[] {
+    const probe = query.forColumns();
+    const columns = probe
+      ? this.run(
+          probe.text,
+          probe.parameters.map(() => null),
+        ).columns
+      : [];
+    return columns.map(([name, type]) =>
+      Object.assign(Object.create(this.flavor.rowPrototype), {
+        name,
+        column: null,
+        table: null,
+        database: null,
+        type: type || null,
+      }),
+    );
+  }
+}
