@@ -45,7 +45,8 @@ func describe(t *Translation) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s %s: %s", c.Name, v.Setting, strings.Join(v.Words, " ")))
 		}
 		s := t.Scripts[c.Name]
-		lines = append(lines, fmt.Sprintf("%s bindings: %v", c.Name, s.Bindings),
+		lines = append(lines, strings.ReplaceAll(fmt.Sprintf("%s bindings: %v", c.Name, s.Bindings), " 0}", "}"), // no delay
+			fmt.Sprintf("%s consumer: %v", c.Name, s.Consumer),
 			fmt.Sprintf("%s node %t, cron %q", c.Name, s.Node, s.Cron))
 	}
 	for _, d := range t.Databases {
@@ -124,6 +125,17 @@ var translations = []struct {
 			"worker bindings: [{Q queue mail}]", "queue-mail queue: mail", "queue-mail attempts: 4", "queue-mail backoff: 30s",
 			"queue-mail concurrency: 2", "queue-b attempts: 1", "worker capability: http=http:request queue=queue:send",
 		}},
+	{"batches", start + `queues.producers = [{binding = "Q", queue = "a", delivery_delay = 9}]
+		queues.consumers = [{queue = "a", max_batch_size = "3", dead_letter_queue = "b"}, {queue = "b", max_batch_timeout = 1}]`,
+		Options{}, []string{"worker bindings: [{Q queue a 9}]", "queue-a consumer: {3 5 b}", "queue-b consumer: {10 1 }", "!note"}},
+	{"products", start + `hyperdrive = [{binding = "PG", id = "1", localConnectionString = "postgres://localhost/a"}]
+		ratelimits = [{name = "L", namespace_id = 7, simple = {limit = 5, period = "60"}}]
+		images.binding = "I"`, Options{Connects: true}, []string{
+		"worker bindings: [{PG hyperdrive } {L ratelimit 5 60 7} {I absent Cloudflare Images}]", "secret PG", "!localhost",
+		"worker capability: http=http:request tcp=tcp:connect:*:*",
+	}},
+	{"a script with few hosts gets no others", start + `wasmatrix.capability.http = ["http:request", "http:domain:a.com"]`,
+		Options{Connects: true}, []string{"!tcp"}},
 	{"routes", start + `routes = ["A.com/*", "https://b.com/api/*", "*c.com/x*", "d.com/only", {pattern = "e.com", custom_domain = true},
 		{pattern = "f.com", custom_domain = true, enabled = false}, {pattern = "*.g.com/*", zone_name = "g.com"}]`, Options{}, []string{
 		"worker http: a.com/ b.com/api c.com/x *.c.com/x d.com=/only e.com/ *.g.com/",

@@ -118,6 +118,10 @@ func Build(ctx context.Context, o Options) (*Result, error) {
 		build, b.Settings.Node = b.buildProcess, true
 	}
 	built := build(ctx)
+	if len(built.Errors) > 0 && !b.Settings.Node && b.usesNode.Load() { // its packages may import what only gets a stand-in
+		b.Settings.Node = true
+		built = build(ctx)
+	}
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("bundle %s: %w", o.Entry, context.Cause(ctx))
 	}
@@ -231,7 +235,7 @@ func (b *bundler) finish(built api.BuildResult) (*Result, error) {
 	}
 	set.Modules = slices.Compact(slices.Sorted(slices.Values(append(used, mentionedModules(s.Source)...))))
 	set.NativeAwait = slices.Contains(set.Modules, script.AsyncHooks)
-	notes := slices.Concat(b.warnings(built.Warnings), substitutes(out), replacements(out), mentionedTrouble(s))
+	notes := slices.Concat(b.warnings(built.Warnings), substitutes(out), replacements(out), mentionedTrouble(s), b.lostTypes(s))
 	return &Result{Script: s, Notes: notes}, nil
 }
 

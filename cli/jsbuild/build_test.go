@@ -101,7 +101,7 @@ func TestMistakesSayWhereTheyAreAndWhatToDo(t *testing.T) {
 		"import 'dgram'":                                        "wasmatrix has no module node:dgram",
 		"await import('node:cluster')":                          "wasmatrix has no module node:cluster",
 		"import 'cloudflare:other'":                             "wasmatrix has no module cloudflare:other",
-		"import './a.wasm'":                                     "./a.wasm is WebAssembly, which scripts can't load",
+		"import './a.wasm'":                                     "a.wasm can't be imported",
 		"import 'https://example.com/a.js'":                     "https://example.com/a.js is a URL",
 		"import a from './a.png'; export default a":             ".png files can't be imported",
 		"export const fetch = () => 1":                          "index.ts has no default export",
@@ -156,5 +156,12 @@ func TestOnlySourceFilesAreScripts(t *testing.T) {
 		if got := jsbuild.Is(filepath.Join(dir, name)); got != want {
 			t.Errorf("Is(%s) = %t, want %t", name, got, want)
 		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/evanw/esbuild/pkg/api"
 
@@ -34,13 +35,15 @@ const bareModules = `assert|assert/strict|async_hooks|buffer|child_process|clust
 var builtInName = regexp.MustCompile(`^(node:.*|cloudflare:.*|wasmatrix:.*|` + bareModules + `)$`)
 
 // These modules need little of the host. wrangler takes them from unenv, whose versions have more.
-var likeUnenv = regexp.MustCompile(`^node:(console|constants|os|perf_hooks|tty)$`)
+var likeUnenv = regexp.MustCompile(`^node:(console|constants|os|perf_hooks|punycode|tty)$`)
 
 // builtIns finds the modules that come with the platform.
 type builtIns struct {
 	build api.PluginBuild
 	// unenvDir returns a directory from which the project's unenv can be imported.
 	unenvDir func() string
+	// usesNode says that the app imports a module of Node.js that needs the host.
+	usesNode atomic.Bool
 }
 
 // probe marks the plugin's own calls of Resolve.
@@ -88,7 +91,10 @@ func (b *bundler) resolveBuiltIn(args api.OnResolveArgs) api.OnResolveResult {
 		return api.OnResolveResult{}
 	}
 	isRequire := args.Kind == api.ResolveJSRequireCall
-	if _, ok := script.Exports(module); ok && (b.Settings.Process || !likeUnenv.MatchString(module) || b.inUnenv(module) == "") {
+	if _, ok := script.Exports(module); ok && (!likeUnenv.MatchString(module) || b.inUnenv(module) == "") {
+		if module == "node:net" || module == "node:http" {
+			b.usesNode.Store(true)
+		}
 		return api.OnResolveResult{Path: module, Namespace: b.namespaceFor(args, module)}
 	}
 	if path := b.inUnenv(module); path != "" {
@@ -99,8 +105,7 @@ func (b *bundler) resolveBuiltIn(args api.OnResolveArgs) api.OnResolveResult {
 	}
 	switch {
 	case !isInPackage(args.Importer) && !b.Settings.Process, inProject():
-	case b.Settings.Process && installedIn(args.Path, args.ResolveDir) != "": // such as punycode
-		return api.OnResolveResult{Path: b.find(args.Path+"/", args.ResolveDir)}
+
 	case b.Settings.Node && isOfNode(module):
 		return api.OnResolveResult{Path: module, Namespace: standIn}
 	case isRequire || args.Kind == api.ResolveJSDynamicImport: // in branches for other platforms
@@ -129,9 +134,10 @@ func (b *builtIns) find(path, dir string) string {
 	return b.build.Resolve(path, api.ResolveOptions{ResolveDir: dir, Kind: api.ResolveJSImportStatement, PluginData: probe{}}).Path
 }
 
-// inUnenv returns the file of a module in the project's unenv, or "".
-func (b *builtIns) inUnenv(module string) string {
-	if !isOfNode(module) {
+// inUnenv returns the file of a module in the project's unenv, or "". A process doesn't use it: its
+// functions would do nothing where ours throw.
+func (b *bundler) inUnenv(module string) string {
+	if !isOfNode(module) || b.Settings.Process {
 		return ""
 	}
 	return b.find(unenvName(module), b.unenvDir())

@@ -36,6 +36,8 @@ func init() { //nolint:gochecknoinits // it must come before the first guest
 				return text, nil
 			}), nil
 		}})
-	source, err := usualLibrary.source()
-	usualLibrary.source = func() ([]byte, error) { return append([]byte("globalThis.testHost = __host;"), source...), err }
+	for _, l := range []*library{usualLibrary, extendedLibrary} {
+		source, err := l.source()
+		l.source = func() ([]byte, error) { return append([]byte("globalThis.testHost = __host;"), source...), err }
+	}
 }

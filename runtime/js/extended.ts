@@ -2,6 +2,7 @@
 
 export * from './main';
 
+import './node/callsites';
 import { offerKind } from './bindings/kinds';
 import { offerModule } from './core/modules';
 import { isProcess } from './core/run';
@@ -25,6 +26,9 @@ const modules: Record<string, () => unknown> = {
   'node:net': () => require('./net').default,
   'node:os': () => require('./node/system').os,
   'node:perf_hooks': () => require('./node/system').perfHooks,
+  'node:punycode': () => require('./node/punycode').default,
+  'node:readline': () => require('./node/readline').default,
+  'node:readline/promises': () => require('./node/readline').default,
   'node:sqlite': () => require('./sqlite/node').default,
   'node:tls': () => require('./net/tls').default,
   'node:tty': () => require('./node/system').tty,

@@ -23,6 +23,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/runtime/js"
 	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
+	"github.com/wasmatrix/wasmatrix/runtime/js/script"
+	"github.com/wasmatrix/wasmatrix/runtime/live"
 )
 
 // declaration is a function in the interface Host.
@@ -203,6 +205,27 @@ func (c *client) WriteHeader(int) {
 	}
 }
 
+func (c *client) Accept() (io.ReadWriteCloser, error) { return c.Upgrade() }
+
+// inProcess makes calls in a process, once that has a client.
+func inProcess(t *testing.T, p *jstest.Providers, calls map[string]string) (runtime.Exit, string) {
+	t.Helper()
+	process := &runtime.Process{Guest: live.New()}
+	go func() {
+		select {
+		case <-process.Listening(): // the calls may spoil the response
+			_ = process.Serve(t.Context(), &client{ResponseRecorder: httptest.NewRecorder(), t: t},
+				httptest.NewRequest(http.MethodGet, "/", http.NoBody))
+		case <-t.Context().Done():
+		}
+	}()
+	return p.RunProcess(t.Context(), t, jstest.App{
+		Source: `import app from './testdata/fuzz.js';
+			require('node:http').createServer((r) => app.fetch(r).then(() => process.exit())).listen(1)`,
+		Spec: runtime.Spec{Process: process, Env: calls},
+	})
+}
+
 // Scripts can change the classes that call the host, so its functions can get any arguments. None
 // may panic, or go on after the run has ended. An input is some calls of one part, in a real guest
 // that has a request and all grants but those for the network.
@@ -223,9 +246,12 @@ func FuzzHostFunctions(f *testing.F) {
 			f.Add(uint8(n), data)
 		}
 	}
+	providers := jstest.OpenProviders(f, true)
 	guests := jstest.Start(f, jstest.App{
-		Source: "export { default } from './testdata/fuzz.js'", Session: jstest.OpenProviders(f, true).Session,
-		Spec: runtime.Spec{MemoryLimit: 32 << 20, Stdout: io.Discard, Stderr: io.Discard},
+		Source: "export { default } from './testdata/fuzz.js'", Session: providers.Session,
+		Settings: script.Settings{Modules: []string{script.WebAssembly}},
+		Imported: []script.File{{Name: "a.wasm", Content: []byte(jstest.SmallModule)}},
+		Spec:     runtime.Spec{MemoryLimit: 32 << 20, Scratch: 1 << 20, Stdout: io.Discard, Stderr: io.Discard},
 	})
 	f.Fuzz(func(t *testing.T, first uint8, data []byte) {
 		var calls [][]any
@@ -247,6 +273,11 @@ func FuzzHostFunctions(f *testing.F) {
 			s.Request.Header.Set("Accept-Encoding", "gzip")
 			s.Response = &client{ResponseRecorder: httptest.NewRecorder(), t: t, sent: data}
 		})
+		if n := int(first); n < len(all) && all[n].part == "process" && exit.Trap == "" {
+			var output string
+			exit, output = inProcess(t, providers, map[string]string{"CALLS": string(program)})
+			printed.WriteString(output)
+		}
 		if exit.Trap != "" || strings.Contains(printed.String(), "BUG in") {
 			t.Errorf("%+v\n%.2000s\nafter %.2000s", exit, printed.String(), program)
 		}

@@ -27,7 +27,7 @@ func TestLargeMiniflareAndORMsGiveTheGoldenAnswers(t *testing.T) {
 	if output, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("npm install: %v\n%s", err, output)
 	}
-	for app, names := range map[string][]string{"app.js": ofApp, "orm.js": ofORM} {
+	for app, names := range map[string][]string{"app.js": ofApp, "orm.js": ofORM, "platform.js": ofPlatform} {
 		url := startMiniflare(t, dir, app)
 		for _, name := range names {
 			got := get(t, url+"/"+name)
@@ -45,6 +45,7 @@ func startMiniflare(t *testing.T, dir, app string) (url string) {
 	bundle := filepath.Join(dir, "bundled-"+app)
 	built := esbuild.Build(esbuild.BuildOptions{
 		EntryPoints: []string{filepath.Join(dir, app)}, Bundle: true, Format: esbuild.FormatESModule, Outfile: bundle, Write: true,
+		External: []string{"node:*", "cloudflare:*"},
 	})
 	if len(built.Errors) > 0 {
 		t.Fatal(esbuild.FormatMessages(built.Errors, esbuild.FormatMessagesOptions{}))

@@ -1,6 +1,7 @@
 package bindings_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,21 +13,26 @@ import (
 
 const scripts = "testdata/compare"
 
-// The scripts of the two apps. received needs the messages of queue.
+// The scripts of the apps. received needs the messages of queue.
 var (
-	ofApp = []string{"d1", "kv", "r2", "cache", "queue", "received"}
-	ofORM = []string{"drizzle", "kysely"}
+	ofApp      = []string{"d1", "kv", "r2", "cache", "queue", "received"}
+	ofORM      = []string{"drizzle", "kysely"}
+	ofPlatform = []string{"context", "html"}
 )
 
 func TestBindingsAnswerAsMiniflareHas(t *testing.T) {
 	compareOurs(t, scripts, "app.js", ofApp)
 }
 
-func compareOurs(t *testing.T, dir, file string, names []string) {
+func TestContextsAndHTMLRewriterAnswerAsMiniflareHas(t *testing.T) {
+	compareOurs(t, scripts, "platform.js", ofPlatform, script.AsyncHooks, script.HTMLRewriter, script.Loopbacks)
+}
+
+func compareOurs(t *testing.T, dir, file string, names []string, modules ...string) {
 	t.Helper()
 	p := newProviders(t, true)
-	app := jstest.App{Source: "export { default } from './" + file + "'", Dir: dir, Session: p.Session}
-	app.Spec.MemoryLimit = 256 << 20
+	app := jstest.App{Source: fmt.Sprintf("export { default } from %q; export * from %[1]q", "./"+file), Dir: dir, Session: p.Session}
+	app.Spec.MemoryLimit, app.Settings.Modules = 256<<20, modules
 	app.Settings.Bindings = []script.Binding{
 		{Name: "DB", Kind: script.D1},
 		{Name: "KV", Kind: script.KV, Target: "named"},

@@ -16,9 +16,10 @@ import (
 // direct is a guest that nothing interrupts.
 type direct struct{ native.Guest }
 
-func (direct) Yield()               {}
-func (direct) Block(wait func())    { wait() }
-func (direct) Charge(time.Duration) {}
+func (direct) Yield()                           {}
+func (direct) Block(wait func())                { wait() }
+func (direct) Charge(time.Duration)             {}
+func (direct) AwaitFiles(context.Context) error { return nil }
 
 // The fuzz target of package js rarely gets past the options of these functions. An input is a name
 // and a list of arguments in JSON. Each result in JSON must be valid.

@@ -25,7 +25,11 @@ func convert(c codec, input []byte, size int) ([]byte, error) {
 
 func FuzzChunksDecompressLikeTheWhole(f *testing.F) {
 	for _, format := range formats {
-		packed, err := convert(newCompressor(format), bytes.Repeat([]byte("abc"), piece), piece)
+		c, err := newCompressor(format, -1, nil)
+		if err != nil {
+			f.Fatal(err)
+		}
+		packed, err := convert(c, bytes.Repeat([]byte("abc"), piece), piece)
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -37,11 +41,14 @@ func FuzzChunksDecompressLikeTheWhole(f *testing.F) {
 		for name, format := range formats {
 			rest := bytes.NewReader(input)
 			var want []byte
-			r, wantErr := format.newReader(rest)
+			r, wantErr := format.newReader(rest, nil)
 			if wantErr == nil {
 				want, wantErr = io.ReadAll(r)
 			}
-			got, err := convert(newDecompressor(name, format), input, int(size)+1)
+			got, err := convert(newDecompressor(name, format, nil, false), input, int(size)+1)
+			if name == "brotli" && err != nil && wantErr != nil {
+				continue // its output before an error depends on the chunks
+			}
 			if valid := wantErr == nil && rest.Len() == 0; valid != (err == nil) || !bytes.Equal(got, want) {
 				t.Fatalf("%s: got %d bytes and %v, want %d and %v with %d left", name, len(got), err, len(want), wantErr, rest.Len())
 			}

@@ -29,7 +29,12 @@ export function carry<F>(f: F): F {
   const context = current;
   if (context === undefined || typeof f !== 'function') return f;
   return function (this: unknown, ...args: unknown[]) {
-    return within(context, f as Callback, this, args);
+    const result = within(context, f as Callback, this, args);
+    // A promise calls the method then of the result when the context has ended. Lazy queries begin there.
+    const then = (result as PromiseLike<unknown> | undefined)?.then;
+    if (typeof then !== 'function' || then === Promise.prototype.then) return result;
+    // biome-ignore lint/suspicious/noThenProperty: it stands for such an object
+    return { then: (...settlers: unknown[]) => within(context, then, result, settlers) };
   } as F;
 }
 

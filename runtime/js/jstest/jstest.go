@@ -35,6 +35,7 @@ type App struct {
 	// Script replaces Source and Settings, if the test has bundled the app itself.
 	Script   *script.Script
 	Settings script.Settings
+	Imported []script.File
 	// Spec is that of each guest. The memory limit is 128 MiB by default, and the output goes to
 	// the test's log.
 	Spec runtime.Spec
@@ -82,14 +83,16 @@ func bundle(t testing.TB, app App) *script.Script {
 		Bundle: true, Format: esbuild.FormatESModule, Target: esbuild.ES2024, AbsWorkingDir: dir, Outfile: "app.js",
 		Sourcemap: esbuild.SourceMapExternal, Conditions: []string{"workerd", "worker"}, LogLevel: esbuild.LogLevelSilent,
 		Plugins: []esbuild.Plugin{{Name: "jstest", Setup: func(b esbuild.PluginBuild) {
-			b.OnResolve(esbuild.OnResolveOptions{Filter: "^(jstest$|node:|cloudflare:)"}, resolveBuiltIn)
+			b.OnResolve(esbuild.OnResolveOptions{Filter: "^(jstest$|node:|cloudflare:|wasmatrix:)"}, resolveBuiltIn)
 			b.OnLoad(esbuild.OnLoadOptions{Filter: ".", Namespace: "builtin"}, loadBuiltIn)
 		}}},
 	})
 	if len(built.Errors) > 0 {
 		t.Fatal(esbuild.FormatMessages(built.Errors, esbuild.FormatMessagesOptions{}))
 	}
-	return &script.Script{SourceMap: built.OutputFiles[0].Contents, Source: built.OutputFiles[1].Contents, Settings: app.Settings}
+	return &script.Script{
+		SourceMap: built.OutputFiles[0].Contents, Source: built.OutputFiles[1].Contents, Settings: app.Settings, Imported: app.Imported,
+	}
 }
 
 func resolveBuiltIn(a esbuild.OnResolveArgs) (esbuild.OnResolveResult, error) {

@@ -10,11 +10,13 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	blobmemory "github.com/wasmatrix/wasmatrix/capability/blob/memory"
+	httpclient "github.com/wasmatrix/wasmatrix/capability/http"
 	"github.com/wasmatrix/wasmatrix/capability/kv"
 	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
+	"github.com/wasmatrix/wasmatrix/capability/tcp"
 )
 
-// Providers are real providers of a new app. None of them reaches the network.
+// Providers are real providers of a new app. Only further grants reach the network.
 type Providers struct {
 	Caller capability.Caller
 	// Grants are those of later sessions, such as "kv=kv:read,kv:write". At first they allow
@@ -40,6 +42,10 @@ func OpenProviders(t testing.TB, withSQL bool) *Providers {
 		},
 		engines: engines{capability.TypeKV: keys, capability.TypeBlob: &blobmemory.Blobs{}},
 	}
+	client, err := httpclient.New(httpclient.Config{})
+	must(t, err)
+	t.Cleanup(client.Close)
+	p.engines[capability.TypeHTTP], p.engines[capability.TypeTCP] = client, tcp.New(tcp.Config{})
 	if withSQL {
 		databases := sqltest.Open(t)
 		p.engines[capability.TypeSQL], p.engines[capability.TypeQueue] = databases, sqltest.Queues(t, databases)

@@ -2,6 +2,7 @@
 
 import { host } from '../core/host';
 import { withoutNew } from '../node/callable';
+import { lacks } from '../node/lacking';
 import { Server } from './server';
 import { connect, Socket } from './socket';
 
@@ -9,6 +10,7 @@ const isIP = (text: unknown): number => host.netFamily(`${text}`);
 const [socket, server] = [withoutNew(Socket), withoutNew(Server)];
 
 export default {
+  ...lacks('net', 'BlockList SocketAddress'),
   Socket: socket,
   Stream: socket,
   Server: server,

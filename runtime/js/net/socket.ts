@@ -58,6 +58,8 @@ export class Socket extends Duplex {
   declare remotePort?: number;
   #written = 0;
   #weak = false;
+  /** The reads and writes in progress. Only these keep a process alive. */
+  #waits = 0;
   #timer: Timeout | undefined;
   /** The calls of the stream that wait for the connection. */
   #early: (() => void)[] = [];
@@ -72,16 +74,31 @@ export class Socket extends Duplex {
     if (target.port === undefined && !target.path)
       throw nodeError(TypeError, 'ERR_MISSING_ARGS', 'The "options" or "port" or "path" argument must be specified');
     const port = target.path || portOf(target.port);
-    if (this.destroyed) initDuplex(this, { ...streamOptions, allowHalfOpen: this.allowHalfOpen });
+    if (this.destroyed) this.#renew();
     if (connected) this.once('connect', connected);
     const name = target.host || 'localhost';
     [this._host, this.connecting] = [name, true];
     if (!target.lookup || host.netFamily(name) !== 0) return this.#dial(name, port);
-    target.lookup(name, { all: true }, (error: unknown, found: string | { address: string }[]) => {
-      if (error) this.destroy(error);
-      else if (!this.destroyed) this.#dial(typeof found === 'string' ? found : found[0].address, port);
+    checkFunction('options.lookup', target.lookup);
+    target.lookup(name, { all: true }, (error: unknown, found?: string | { address: string }[]) => {
+      const address = `${typeof found === 'string' ? found : found?.[0]?.address}`;
+      this.emit('lookup', error, address, host.netFamily(address), name);
+      if (error || !host.netFamily(address)) this.destroy(error ?? nodeError(TypeError, 'ERR_INVALID_IP_ADDRESS', `Invalid IP address: ${address}`));
+      else if (!this.destroyed) this.#dial(address, port);
     });
     return this;
+  }
+
+  #renew(): void {
+    const { encoding } = this._readableState;
+    initDuplex(this, { ...streamOptions, allowHalfOpen: this.allowHalfOpen, encoding: encoding ?? undefined });
+    this.bytesRead = this.#written = this.#waits = 0;
+    if (this.listenerCount('data') > 0) this.resume();
+  }
+
+  #wait(change: number): void {
+    this.#waits += change;
+    hold(this, this.#waits > 0 && !this.#weak && this._handle !== null);
   }
 
   #dial(name: string, port: number | string): this {
@@ -117,7 +134,6 @@ export class Socket extends Duplex {
     [this._handle, this.connecting] = [wire, false];
     ({ address: this.localAddress, family: this.localFamily, port: this.localPort } = splitAddress(local));
     ({ address: this.remoteAddress, family: this.remoteFamily, port: this.remotePort } = splitAddress(remote));
-    hold(this, !this.#weak);
     this.#timer?.refresh();
     for (const call of this.#early.splice(0)) call();
     if (connecting) for (const event of ['connect', 'ready']) this.emit(event);
@@ -139,8 +155,10 @@ export class Socket extends Duplex {
       this.#early.push(() => this._read());
       return;
     }
+    this.#wait(1);
     wire.read((error, chunk) => {
       if (wire !== this._handle) return;
+      this.#wait(-1);
       if (error) return void this.destroy(error);
       this.#timer?.refresh();
       this.bytesRead += chunk?.length ?? 0;
@@ -157,8 +175,16 @@ export class Socket extends Duplex {
   #write(chunks: Chunk[], done: Done): void {
     this.#timer?.refresh();
     if (this.connecting) this.#early.push(() => this.#write(chunks, done));
-    else if (this._handle) this._handle.write(chunks, done);
+    else if (this._handle) this.#send(this._handle, chunks, done);
     else done(nodeError(Error, 'ERR_SOCKET_CLOSED', 'Socket is closed'));
+  }
+
+  #send(wire: Wire, chunks: Chunk[], done: Done): void {
+    this.#wait(1);
+    wire.write(chunks, (error) => {
+      if (wire === this._handle) this.#wait(-1);
+      done(error);
+    });
   }
 
   #finish(done: Done): void {
@@ -227,7 +253,7 @@ export class Socket extends Duplex {
 
   ref(): this {
     this.#weak = false;
-    hold(this, this._handle !== null);
+    this.#wait(0);
     return this;
   }
 

@@ -22,7 +22,6 @@ const functions: Record<string, string | undefined> = {
   domain: 'Domain create',
   http2: 'Http2ServerRequest Http2ServerResponse connect createSecureServer createServer',
   inspector: 'Session open',
-  readline: 'Interface clearLine createInterface cursorTo emitKeypressEvents moveCursor',
   v8: 'deserialize getHeapSpaceStatistics getHeapStatistics serialize writeHeapSnapshot',
   vm: 'Script compileFunction createContext runInContext runInNewContext runInThisContext',
   worker_threads: 'Worker',

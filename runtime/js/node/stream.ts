@@ -78,6 +78,15 @@ function onFinished(stream: Stream, options: Sides | Done | undefined, done?: Do
   return typeof options === 'function' ? finished(stream, {}, options) : finished(stream, options ?? {}, done!);
 }
 
+function duplexPair(): Duplex[] {
+  const [there, back] = [new PassThrough(), new PassThrough()];
+  return [[there, back], [back, there]].map(([to, from]) => {
+    const end = new Duplex({ read: () => from.resume(), write: to.write.bind(to), final: to.end.bind(to) });
+    from.on('data', (chunk) => end.push(chunk) || from.pause()).on('end', () => end.push(null));
+    return end;
+  });
+}
+
 const stream = callable('Stream', Stream, initEmitter);
 Object.defineProperty(Closable.prototype, 'constructor', { value: stream });
 
@@ -100,6 +109,7 @@ export default Object.assign(stream, {
   finished: Object.assign(onFinished, { [promisified]: promises.finished }),
   promises,
   addAbortSignal,
+  duplexPair,
   isReadable: (value?: Readable): boolean => value?.readable === true,
   isWritable: (value?: Writable): boolean => value?.writable === true,
   isErrored: (value?: Closable): boolean => Boolean(value?.errored),

@@ -51,7 +51,8 @@ export const os = {
 export const tty = { isatty: () => false, ...lacks('tty', 'ReadStream WriteStream') };
 
 export const perfHooks = {
-  performance,
+  // Node.js answers with zeros, too, while it has no measurement.
+  performance: Object.assign(performance, { eventLoopUtilization: () => ({ idle: 0, active: 0, utilization: 0 }) }),
   constants: {},
   ...lacks('perf_hooks', 'PerformanceObserver createHistogram monitorEventLoopDelay'),
 };

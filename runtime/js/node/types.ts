@@ -49,6 +49,7 @@ const types: Record<string, Test> = {
   isWeakSet: accepts(WeakSet, 'has'),
   isNativeError: Error.isError,
   isPromise: (value) => value instanceof Promise,
+  isProxy: () => false, // the engine doesn't tell
   isArgumentsObject: tagged('Arguments'),
   isAsyncFunction: tagged('AsyncFunction', 'AsyncGeneratorFunction'),
   isGeneratorFunction: tagged('GeneratorFunction', 'AsyncGeneratorFunction'),

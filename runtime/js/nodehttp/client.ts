@@ -28,7 +28,7 @@ export interface RequestOptions extends AgentOptions {
 
 /** Returns the options and the callback in the arguments of request. */
 export function optionsOf(args: unknown[], _defaultAgent: Agent): [RequestOptions, Callback | undefined] {
-  const parts = args.map((one) => (typeof one === 'string' || one instanceof URL ? urlToHttpOptions(new URL(`${one}`)) : one));
+  const parts = args.map((one) => (typeof one === 'string' || one instanceof URL ? { ...(typeof one === 'object' && one), ...urlToHttpOptions(new URL(`${one}`)) } : one));
   const options = Object.assign({ _defaultAgent }, ...parts.filter((part) => typeof part === 'object'));
   return [options, args.find((one) => typeof one === 'function') as Callback];
 }
@@ -96,7 +96,7 @@ export class ClientRequest extends OutgoingMessage {
     if (/[\s/?#@\\]/.test(this.host))
       throw nodeError(TypeError, 'ERR_INVALID_CHAR', `Invalid character in host ${JSON.stringify(this.host)}`);
     // The agents of proxies have a getter, which looks for Node's own files in the stack.
-    const expected = this.agent && Object.hasOwn(this.agent, 'protocol') ? this.agent.protocol : usual.protocol;
+    const expected = Object.getOwnPropertyDescriptor(this.agent ?? {}, 'protocol')?.value ?? usual.protocol;
     if (this.protocol !== expected)
       throw nodeError(TypeError, 'ERR_INVALID_PROTOCOL', `Protocol "${this.protocol}" not supported. Expected "${expected}"`);
   }
@@ -128,17 +128,19 @@ export class ClientRequest extends OutgoingMessage {
       nextTick(() => this.#closed(error));
       return;
     }
+    if (this.destroyed) socket.destroy();
     this.#stops = [
       listen(socket, 'error', (failure) => this.#fail(failure)),
       listen(socket, 'close', () => this.#closed(this.errored)),
       listen(socket, 'drain', () => this._drained()),
-      listen(socket, 'timeout', () => [this, this.res].map((each) => each?.emit('timeout'))),
+      listen(socket, 'timeout', () => this.destroyed || [this, this.res].map((each) => each?.emit('timeout'))),
       listen(socket, 'end', () => {
         this.#parser.finish();
         socket.destroy();
       }),
     ];
     nextTick(() => {
+      if (this.closed) return;
       this.#stops.push(listen(socket, 'data', (chunk) => this.#parser.feed(chunk)));
       this._attach(socket);
     });
@@ -191,6 +193,16 @@ export class ClientRequest extends OutgoingMessage {
     if (!this.res) this.#fail(reason ?? connectionReset('socket hang up'));
     else if (!this.res.complete) this.res.destroy(connectionReset('aborted'));
     this._close();
+  }
+
+  override destroy(error?: unknown): this {
+    this.#parser.stop();
+    this.res?._dump();
+    return super.destroy(error);
+  }
+
+  clearTimeout(): void {
+    this.setTimeout(0);
   }
 
   abort(): void {

@@ -59,6 +59,10 @@ export class OutgoingMessage extends WithHeaders {
     this._header = `${head}${framing}\r\n`;
   }
 
+  _send(chunk: unknown, encoding?: string, done?: Done): boolean {
+    return send(this, bytesOf(chunk, encoding), done);
+  }
+
   flushHeaders(): void {
     if (!this._header) this._implicitHeader();
     send(this, nothing);

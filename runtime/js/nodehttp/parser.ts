@@ -1,5 +1,6 @@
 // Reads the messages of one connection.
 
+import { nextTick } from '../core/context';
 import { host } from '../core/host';
 import { concat } from '../http/payload';
 import { decode } from '../node/encodings';
@@ -62,7 +63,12 @@ export class Parser {
   feed(chunk = empty): void {
     if (this.#expected === 'nothing') return;
     if (chunk.length > 0) this.#input = this.#input.length === 0 ? chunk : concat([this.#input, chunk]);
+    try {
     while (this.#input.length > 0 && !this.paused && this.#step());
+    } catch (error) {
+      nextTick(() => this.feed()); // a process may survive the error of a listener
+      throw error;
+    }
   }
 
   /** Ends a body that lasts as long as its connection. */
@@ -117,7 +123,7 @@ export class Parser {
     try {
       this.listener.head(head);
     } finally {
-      if (this.#expected === 'head') this.#beginBody(head.length); // also if a process survives a handler's error
+      if (this.#expected === 'head') this.#beginBody(head.length);
     }
     return true;
   }

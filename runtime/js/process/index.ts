@@ -7,6 +7,7 @@ import { hasTimers, startTimer } from '../core/timers';
 import fs from '../fs';
 import { usualPort } from '../net/ports';
 import { nodeError } from '../node/errors';
+import { lacks } from '../node/lacking';
 import { createRequire } from '../node/module';
 import { resolve, workingDirectory } from '../node/path';
 import base from '../node/process';
@@ -66,6 +67,9 @@ const process = Object.assign(base, {
   exit,
   abort: (): never => host.processExit(128 + signals.SIGABRT),
   memoryUsage,
+  ...lacks('process', 'binding cpuUsage dlopen loadEnvFile resourceUsage'),
+  getuid: (): number => 0,
+  getgid: (): number => 0,
   umask: (): number => 0o22,
   cwd: (): string => workingDirectory.path,
 

@@ -67,7 +67,7 @@ var modules = map[string]string{
 		listeners nextTick off on once pid platform ppid release removeAllListeners removeListener stderr
 		stdout title uptime version versions`,
 	"node:querystring": `decode encode escape parse stringify unescape`,
-	"node:stream": `Duplex PassThrough Readable Stream Transform Writable addAbortSignal finished
+	"node:stream": `Duplex PassThrough Readable Stream Transform Writable addAbortSignal duplexPair finished
 		getDefaultHighWaterMark isDisturbed isErrored isReadable isWritable pipeline promises
 		setDefaultHighWaterMark`,
 	"node:stream/consumers": `arrayBuffer blob buffer json text`,
@@ -114,13 +114,16 @@ var extendedModules = map[string]string{
 		get globalAgent maxHeaderSize request validateHeaderName validateHeaderValue`,
 	"node:https":  "Agent Server createServer get globalAgent request",
 	"node:module": "Module SourceMap builtinModules createRequire findSourceMap isBuiltin register syncBuiltinESMExports",
-	"node:net":    "Server Socket connect createConnection createServer isIP isIPv4 isIPv6 setDefaultAutoSelectFamily",
+	"node:net":    "BlockList Server Socket connect createConnection createServer isIP isIPv4 isIPv6 setDefaultAutoSelectFamily",
 	"node:os": `EOL arch availableParallelism constants cpus devNull endianness freemem homedir hostname loadavg machine
 		networkInterfaces platform release tmpdir totalmem type uptime userInfo version`,
-	"node:perf_hooks": "PerformanceObserver constants createHistogram monitorEventLoopDelay performance",
-	"node:sqlite":     "DatabaseSync StatementSync backup constants",
-	"node:tls":        "SecureContext Server TLSSocket checkServerIdentity connect createSecureContext createServer",
-	"node:tty":        "ReadStream WriteStream isatty",
+	"node:perf_hooks":        "PerformanceObserver constants createHistogram monitorEventLoopDelay performance",
+	"node:punycode":          "decode encode toASCII toUnicode ucs2",
+	"node:readline":          "Interface clearLine createInterface cursorTo emitKeypressEvents moveCursor",
+	"node:readline/promises": "Interface createInterface",
+	"node:sqlite":            "DatabaseSync StatementSync backup constants",
+	"node:tls":               "SecureContext Server TLSSocket checkServerIdentity connect createSecureContext createServer",
+	"node:tty":               "ReadStream WriteStream isatty",
 	"node:zlib": forms("brotliCompress brotliDecompress deflate deflateRaw gunzip gzip inflate inflateRaw unzip", "", "Sync") +
 		forms("BrotliCompress BrotliDecompress Deflate DeflateRaw Gunzip Gzip Inflate InflateRaw Unzip", "create", "") +
 		"codes constants crc32",

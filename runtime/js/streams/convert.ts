@@ -1,7 +1,5 @@
 // Checks of the arguments that scripts give to streams.
 
-import { carry } from '../core/context';
-
 export function isObject(value: unknown): value is object {
   return (typeof value === 'object' && value !== null) || typeof value === 'function';
 }
@@ -15,7 +13,7 @@ export function underlying<T extends object>(name: string, value: T | undefined)
 
 export function callback<T>(name: string, value: T): T {
   if (value !== undefined && typeof value !== 'function') throw new TypeError(`${name} must be a function`);
-  return carry(value);
+  return value;
 }
 
 /** Converts a value to a safe integer that isn't negative. */

@@ -43,7 +43,7 @@ test('Array.fromAsync makes ordinary arrays', async () => {
 
 test('absent globals stay undefined, and their errors say why', () => {
   assert.equal(typeof WebAssembly, 'undefined');
-  assert.throws(() => new HTMLRewriter(), /^ReferenceError: HTMLRewriter is not defined: wasmatrix lacks it/);
+  assert.throws(() => new HTMLRewriter(), /^ReferenceError: HTMLRewriter is not defined: this script was bundled without it/);
   assert.throws(() => Buffer.from(''), /nodejs_compat/);
   assert.throws(() => mistyped, /^ReferenceError: mistyped is not defined$/);
 });

@@ -7,6 +7,7 @@ export default {
       if (Array.isArray(v)) return v.map(valueOf);
       if (v?.earlier) return earlier[v.earlier].at(-1 - (v.index % earlier[v.earlier].length));
       if (v?.bytes !== undefined) return Uint8Array.fromBase64(v.bytes);
+      if (v?.zeros) return (earlier[v.zeros] ??= new Uint8Array(v.zeros)); // an instance's memory must stay
       if (v?.number) return Number(v.number);
       return v ?? undefined;
     };

@@ -9,7 +9,7 @@ export async function use({ database, mail }) {
   const failure = await client.query('SELECT 1/0').catch((error) => error.code);
   await client.end();
 
-  const sql = postgres(database);
+  const sql = postgres(database.split('&')[0]);
   const [{ long }] = await sql.begin((tx) => tx`SELECT repeat(${'ab'}, 200000) AS long`);
   await sql.end();
 

@@ -25,6 +25,6 @@ test('mistakes are named', () => {
   assert.throws(() => a.close(1000, 'é'.repeat(62)), 'SyntaxError');
   a.close();
   assert.throws(() => a.send('x'), /after close/);
-  assert.throws(() => new WebSocket('ws://a.test/'), /can't open a WebSocket/);
+  assert.throws(() => new WebSocket('ws://a.test/'), /without a client for WebSockets/);
   assert.throws(() => new Response(null, { webSocket: a }), /status 101/);
 });

@@ -11,6 +11,7 @@ const miniflare = new Miniflare(
     modules: true,
     script: readFileSync(process.argv[2], 'utf8'),
     compatibilityDate: '2026-06-01',
+    compatibilityFlags: ['nodejs_compat'],
     d1Databases: ['DB'],
     kvNamespaces: ['KV'],
     r2Buckets: ['BUCKET'],

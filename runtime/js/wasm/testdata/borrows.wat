@@ -1,0 +1,3 @@
+(module
+  (import "js" "memory" (memory 2 3))
+  (data (i32.const 65536) "a"))
