@@ -221,9 +221,14 @@ WAZERO_FLAGS ?=
 # With our version of Go, this test fails without the patch, too, and also in wazero's interpreter.
 NOT_OF_WAZERO := ^TestEngine/before_listener_stack_iterator_offsets
 
+IN_WAZERO = CGO_ENABLED=0 go -C $(dir $(PATCHED))wazero
+# TestE2E of this package runs no code. Its listings for arm64 have the registers that the stock allocator chooses.
+LISTINGS := internal/engine/wazevo/backend
+
 test-wazero: ## run wazero's own tests with our patches
-	CGO_ENABLED=0 go -C $(dir $(PATCHED))wazero test -vet=off -timeout 0 -skip '$(NOT_OF_WAZERO)' $(WAZERO_FLAGS) \
-		. ./internal/engine/... ./internal/integration_test/... ./internal/wasmdebug ./experimental/...
+	$(IN_WAZERO) test -vet=off $(if $(filter arm64,$(shell go env GOARCH)),-skip '^TestE2E$$') $(WAZERO_FLAGS) ./$(LISTINGS)
+	$(IN_WAZERO) test -vet=off -timeout 0 -skip '$(NOT_OF_WAZERO)' $(WAZERO_FLAGS) \
+		$$($(IN_WAZERO) list . ./internal/engine/... ./internal/integration_test/... ./internal/wasmdebug ./experimental/... | grep -v '$(LISTINGS)$$')
 
 chaos: setup ## inject random faults into a real cluster and check for lost or duplicate instances and transactions
 	$(TESTS_PLAIN) -timeout 0 -count=1 -parallel 1 -v -run 'Storm' ./e2e/chaos -chaos.rounds $(CHAOS_ROUNDS) -chaos.seed $(CHAOS_SEED) $(CHAOS_FLAGS)

@@ -98,8 +98,9 @@ func (j *jobs) bury(job *pb.Job) bool {
 	id, _ := uuid.Parse(job.GetId()) // people may have stored any id, and the hash has all of it
 	sum := sha256.Sum256([]byte(job.GetId()))
 	copy(id[9:15], sum[:]) // the other bytes have the job's time and the type of its content
-	if _, err := session.SendJob(j.life, capability.TypeQueue, queue, capability.Job{ID: id.String(), Data: job.GetData()}); err != nil {
-		j.out.remarkFor(job.GetId(), "job %s stays dead in its queue, because it can't move to %s: %s", job.GetId(), queue, clip(err.Error()))
+	letter := capability.Job{ID: id.String(), Data: job.GetData()}
+	if _, err := session.SendJob(j.life, capability.TypeQueue, queue, letter); err != nil {
+		j.out.remarkFor(job.GetId(), "job %s stays dead, because it can't move to %s: %s", job.GetId(), queue, clip(err.Error()))
 		return false
 	}
 	j.out.remarkFor(job.GetId(), "job %s has moved to queue %s as %s", job.GetId(), queue, id)

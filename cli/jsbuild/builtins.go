@@ -200,7 +200,7 @@ func usedModules(out bundle, source []byte) []string {
 	return used
 }
 
-// needsGlobals reports whether a bundle gets the globals of Node.js without asking for them. Packages
+// needsGlobals reports whether a bundle gets the globals of Node.js without asking. Packages
 // for several platforms may try node:fs and the like, and must not take such globals for Node.js.
 func needsGlobals(out bundle, used []string) bool {
 	return slices.ContainsFunc(used, func(module string) bool {

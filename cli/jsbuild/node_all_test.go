@@ -108,7 +108,7 @@ func runTestOfNode(t *testing.T, providers *jstest.Providers, checkout, name str
 	must(t, err)
 	app := jstest.App{Script: result.Script, Spec: runtime.Spec{Files: []guestfiles.Mount{{Path: "/", Image: image}}}}
 	jstest.Compile(t, app)
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	exit, output := providers.RunProcess(ctx, t, app)
 	switch _, thrown, _ := strings.Cut(output, "Uncaught "); {

@@ -40,7 +40,8 @@ func ReadManifest(dir string) (m Manifest, err error) {
 
 // setUpPackages replaces the packages that are slow or native, and the loaders of other add-ons.
 func (b *bundler) setUpPackages(build api.PluginBuild) {
-	build.OnResolve(api.OnResolveOptions{Filter: `^(bcrypt|bcryptjs|better-sqlite3)$`}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
+	const names = `^(bcrypt|bcryptjs|better-sqlite3)$`
+	build.OnResolve(api.OnResolveOptions{Filter: names}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
 		// Libraries such as Knex ask for all drivers, but only the installed one is meant.
 		dir := installedIn(args.Path, args.ResolveDir)
 		if b.Alias[args.Path] != "" || dir == "" {

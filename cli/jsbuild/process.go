@@ -85,7 +85,8 @@ func (b *bundler) asProcess(o *api.BuildOptions, mode string) {
 	maps.Copy(o.Define, b.Define)
 	start := fmt.Sprintf("globalThis.process.env.NODE_ENV??=%s;globalThis.process.argv[1]=%q;", mode, b.inGuest(b.entry))
 	if o.Banner = map[string]string{"js": start}; !b.isModule {
-		o.Format, o.Banner["js"], o.Footer = api.FormatCommonJS, start+"(function(require,module,exports){", map[string]string{"js": "})"}
+		o.Format, o.Footer = api.FormatCommonJS, map[string]string{"js": "})"}
+		o.Banner["js"] += "(function(require,module,exports){"
 	}
 	if b.named != nil {
 		o.Inject = []string{registry}
@@ -95,7 +96,8 @@ func (b *bundler) asProcess(o *api.BuildOptions, mode string) {
 
 func (b *bundler) setUpProcess(build api.PluginBuild) {
 	for _, name := range b.missing {
-		build.OnResolve(api.OnResolveOptions{Filter: "^" + regexp.QuoteMeta(name) + "$"}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
+		exactly := api.OnResolveOptions{Filter: "^" + regexp.QuoteMeta(name) + "$"}
+		build.OnResolve(exactly, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
 			late := isInPackage(args.Importer) && args.Kind != api.ResolveJSImportStatement
 			return api.OnResolveResult{External: late && b.find(name, args.ResolveDir) == ""}, nil
 		})

@@ -56,7 +56,7 @@ func TestOtherEncodingsAreNamed(t *testing.T) {
 func TestAbsentAPIsGetANote(t *testing.T) {
 	const app = "export default { fetch: () => [new Intl.DisplayNames(), WebAssembly.compile(), typeof HTMLRewriter] }"
 	notes := build(t, project(t, files{"src/index.ts": app})).Notes
-	if len(notes) != 1 || !strings.Contains(notes[0], "mentions Intl.DisplayNames, WebAssembly, which") {
+	if len(notes) != 2 || !strings.Contains(notes[0], "Intl.DisplayNames") || !strings.Contains(notes[1], "imports no .wasm") {
 		t.Errorf("the notes are %q", notes)
 	}
 }

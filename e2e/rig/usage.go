@@ -46,13 +46,16 @@ func (n *Node) PSS() (uint64, error) {
 
 // CPUTime returns the CPU time used by the process's threads. It reads the scheduler's statistics,
 // because /proc/PID/stat is inaccurate for processes that often run for a very short time.
-func (n *Node) CPUTime() (time.Duration, error) {
-	files, err := filepath.Glob(filepath.Join("/proc", strconv.Itoa(n.PID()), "task", "*", "schedstat"))
+func (n *Node) CPUTime() (time.Duration, error) { return CPUTime(n.PID()) }
+
+// CPUTime is like [Node.CPUTime], for any process.
+func CPUTime(pid int) (time.Duration, error) {
+	files, err := filepath.Glob(filepath.Join("/proc", strconv.Itoa(pid), "task", "*", "schedstat"))
 	if err != nil {
 		return 0, err
 	}
 	if len(files) == 0 {
-		return 0, fmt.Errorf("%s has no threads in /proc", n.Name)
+		return 0, fmt.Errorf("process %d has no threads in /proc", pid)
 	}
 	var used time.Duration
 	for _, file := range files {
@@ -65,7 +68,7 @@ func (n *Node) CPUTime() (time.Duration, error) {
 		}
 		var ns int64
 		if _, err := fmt.Sscan(string(raw), &ns); err != nil {
-			return 0, fmt.Errorf("invalid schedstat of %s: %q", n.Name, raw)
+			return 0, fmt.Errorf("invalid %s: %q", file, raw)
 		}
 		used += time.Duration(ns)
 	}

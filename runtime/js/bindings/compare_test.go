@@ -31,7 +31,8 @@ func TestContextsAndHTMLRewriterAnswerAsMiniflareHas(t *testing.T) {
 func compareOurs(t *testing.T, dir, file string, names []string, modules ...string) {
 	t.Helper()
 	p := newProviders(t, true)
-	app := jstest.App{Source: fmt.Sprintf("export { default } from %q; export * from %[1]q", "./"+file), Dir: dir, Session: p.Session}
+	source := fmt.Sprintf("export { default } from %q; export * from %[1]q", "./"+file)
+	app := jstest.App{Source: source, Dir: dir, Session: p.Session}
 	app.Spec.MemoryLimit, app.Settings.Modules = 256<<20, modules
 	app.Settings.Bindings = []script.Binding{
 		{Name: "DB", Kind: script.D1},

@@ -15,7 +15,7 @@ import { hasNoBody, isRedirect, type Response, responseFrom } from './response';
 const maxRedirects = 20;
 
 /** One request in a chain of redirects. */
-interface Hop {
+export interface Hop {
   method: string;
   url: string;
   list: string[];
@@ -25,8 +25,11 @@ interface Hop {
   readonly undecoded: boolean;
 }
 
-/** net/websocket.ts replaces this. */
+export type Reply<Content = Payload> = [status: number, text: string, list: string[], body: Content];
+
+/** nodehttp/own.ts and net/websocket.ts replace these. */
 export const fetching = {
+  exchange: exchange as (hop: Hop) => Promise<Reply>,
   upgrade: (_url: string, _list: string[], _signal?: AbortSignal): Promise<Response> =>
     Promise.reject(new TypeError("fetch can't open a WebSocket unless the script mentions response.webSocket")),
 };
@@ -68,13 +71,14 @@ async function follow(request: Request, component: string | undefined): Promise<
       throw hop.signal.reason;
     }
     if (redirects === 0 && component === undefined && hop.url.startsWith('data:')) return dataResponse(hop);
-    const [status, statusText, list, body] = await exchange(hop);
+    const [status, statusText, list, body] = await fetching.exchange(hop);
     const location = isRedirect(status) && redirect !== 'manual' ? headerValue(list, 'location') : null;
     const empty = location !== null || hop.method === 'HEAD' || hasNoBody(status);
-    if (empty || body.length === 0) body.cancel();
+    const content = body instanceof HostBody && body.length === 0 ? '' : body;
+    if (empty || content === '') discard(body);
     if (location === null) {
       const state = { status, statusText, url: hop.url, redirected: redirects > 0 };
-      return responseFrom([state, empty ? null : body.length === 0 ? '' : body, list, true]);
+      return responseFrom([state, empty ? null : content, list, true]);
     }
     if (redirect === 'error') throw new TypeError(`the server redirects with status ${status}, and redirect is "error"`);
     if (redirects === maxRedirects) throw new TypeError(`the request was redirected more than ${maxRedirects} times`);
@@ -82,8 +86,13 @@ async function follow(request: Request, component: string | undefined): Promise<
   }
 }
 
+function discard(body: Payload): void {
+  if (body instanceof HostBody) body.cancel();
+  else if (isStream(body)) cancelStream(body, undefined).catch(() => {}); // nobody wants its content
+}
+
 /** Sends one request, and returns its response. */
-export async function exchange(hop: Hop): Promise<[status: number, text: string, list: string[], body: HostBody]> {
+export async function exchange(hop: Hop): Promise<Reply<HostBody>> {
   const upload = hop.content === null ? undefined : new Uploading(hop.content);
   let body: HostBody | undefined;
   let unwatch: (() => void) | undefined;

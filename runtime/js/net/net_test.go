@@ -32,7 +32,9 @@ func TestScriptsConnectWithinTheirGrants(t *testing.T) {
 	defer secure.Close()
 	roots := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
 	echo := startEcho(t, secure.TLS, func() { session.Load().SetGrants(nil) })
-	env := map[string]string{"ECHO": echo, "WEB": web.Listener.Addr().String(), "SECURE": secure.Listener.Addr().String(), "CLOSED": freeport.Addr(t)}
+	env := map[string]string{
+		"ECHO": echo, "WEB": web.Listener.Addr().String(), "SECURE": secure.Listener.Addr().String(), "CLOSED": freeport.Addr(t),
+	}
 	tcp := "tcp="
 	for _, address := range env {
 		tcp += "tcp:connect:" + address + ","
@@ -41,7 +43,8 @@ func TestScriptsConnectWithinTheirGrants(t *testing.T) {
 	defer onlyHTTP.Close()
 	env["HTTP"], env["ROOTS"], env["HYPERDRIVE"] = onlyHTTP.Listener.Addr().String(), string(roots), "postgres://u:p%40@"+echo+"/d\n"
 	p := jstest.OpenProviders(t, false)
-	p.Grants = []string{strings.TrimSuffix(tcp, ","), "http=http:request,http:domain:" + env["HTTP"] + ",http:domain:" + env["CLOSED"]}
+	p.Grants = []string{strings.TrimSuffix(tcp, ","),
+		"http=http:request,http:domain:" + env["HTTP"] + ",http:domain:" + env["CLOSED"]}
 	jstest.Suite(t, "testdata/net.js", jstest.App{
 		Spec: runtime.Spec{Env: env},
 		Session: func() *capability.Session {
@@ -49,7 +52,8 @@ func TestScriptsConnectWithinTheirGrants(t *testing.T) {
 			return session.Load()
 		},
 		Settings: script.Settings{
-			Node: true, Modules: []string{script.WebSocketClient}, Bindings: []script.Binding{{Name: "HYPERDRIVE", Kind: script.Hyperdrive}},
+			Node: true, Modules: []string{script.WebSocketClient},
+			Bindings: []script.Binding{{Name: "HYPERDRIVE", Kind: script.Hyperdrive}},
 		},
 	})
 }

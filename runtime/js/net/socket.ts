@@ -83,7 +83,8 @@ export class Socket extends Duplex {
     target.lookup(name, { all: true }, (error: unknown, found?: string | { address: string }[]) => {
       const address = `${typeof found === 'string' ? found : found?.[0]?.address}`;
       this.emit('lookup', error, address, host.netFamily(address), name);
-      if (error || !host.netFamily(address)) this.destroy(error ?? nodeError(TypeError, 'ERR_INVALID_IP_ADDRESS', `Invalid IP address: ${address}`));
+      if (error || !host.netFamily(address))
+        this.destroy(error ?? nodeError(TypeError, 'ERR_INVALID_IP_ADDRESS', `Invalid IP address: ${address}`));
       else if (!this.destroyed) this.#dial(address, port);
     });
     return this;

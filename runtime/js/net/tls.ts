@@ -132,7 +132,9 @@ class TLSSocket extends Socket {
     if (!this.#handshake) return {};
     const raw = Buffer.from(this.#handshake.raw, 'base64');
     const [fingerprint, fingerprint256, fingerprint512] = ['sha1', 'sha256', 'sha512'].map((name) =>
-      (crypto.hash as (name: string, data: Uint8Array) => string)(name, raw).toUpperCase().replace(/..(?!$)/g, '$&:'),
+      (crypto.hash as (name: string, data: Uint8Array) => string)(name, raw)
+        .toUpperCase()
+        .replace(/..(?!$)/g, '$&:'),
     );
     return Object.assign({ raw, fingerprint, fingerprint256, fingerprint512 }, this.#handshake.certificate);
   }

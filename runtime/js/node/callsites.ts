@@ -13,7 +13,8 @@ hooks.prepareStackTrace = (_: Error, sites: Site[]): Site => Object.getPrototype
 const prototype = new Error().stack as unknown as Site;
 hooks.prepareStackTrace = usual;
 
-for (const name of ['isAsync', 'isConstructor', 'isEval', 'isPromiseAll', 'isToplevel']) Reflect.set(prototype, name, () => false);
+for (const name of ['isAsync', 'isConstructor', 'isEval', 'isPromiseAll', 'isToplevel'])
+  Reflect.set(prototype, name, () => false);
 for (const name of ['getEvalOrigin', 'getMethodName', 'getThis', 'getTypeName']) Reflect.set(prototype, name, () => null);
 
 export default Object.assign(prototype, {

@@ -9,8 +9,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
-// Functions are those that the TypeScript of this directory declares. Those that don't yield work at
-// about the speed of memory.
+// Functions are those that the TypeScript of this directory declares. Those that don't yield work
+// at about the speed of memory.
 var Functions = native.Functions{
 	"nodeCompare":   func(c *native.Call) (any, error) { return bytes.Compare(c.Bytes(0), c.Bytes(1)), nil },
 	"nodeIsUTF8":    func(c *native.Call) (any, error) { return utf8.Valid(c.Bytes(0)), nil },

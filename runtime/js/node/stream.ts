@@ -80,7 +80,10 @@ function onFinished(stream: Stream, options: Sides | Done | undefined, done?: Do
 
 function duplexPair(): Duplex[] {
   const [there, back] = [new PassThrough(), new PassThrough()];
-  return [[there, back], [back, there]].map(([to, from]) => {
+  return [
+    [there, back],
+    [back, there],
+  ].map(([to, from]) => {
     const end = new Duplex({ read: () => from.resume(), write: to.write.bind(to), final: to.end.bind(to) });
     from.on('data', (chunk) => end.push(chunk) || from.pause()).on('end', () => end.push(null));
     return end;

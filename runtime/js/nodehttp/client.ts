@@ -28,7 +28,11 @@ export interface RequestOptions extends AgentOptions {
 
 /** Returns the options and the callback in the arguments of request. */
 export function optionsOf(args: unknown[], _defaultAgent: Agent): [RequestOptions, Callback | undefined] {
-  const parts = args.map((one) => (typeof one === 'string' || one instanceof URL ? { ...(typeof one === 'object' && one), ...urlToHttpOptions(new URL(`${one}`)) } : one));
+  const parts = args.map((one) =>
+    typeof one === 'string' || one instanceof URL
+      ? { ...(typeof one === 'object' && one), ...urlToHttpOptions(new URL(`${one}`)) }
+      : one,
+  );
   const options = Object.assign({ _defaultAgent }, ...parts.filter((part) => typeof part === 'object'));
   return [options, args.find((one) => typeof one === 'function') as Callback];
 }

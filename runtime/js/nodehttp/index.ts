@@ -1,5 +1,7 @@
 // node:http and node:https.
 
+import { isProcess } from '../core/run';
+import { fetching } from '../http/fetch';
 import { noServer } from '../net/tls';
 import { callable, withoutNew } from '../node/callable';
 import { Agent, initAgent, initSecureAgent, SecureAgent } from './agent';
@@ -7,9 +9,12 @@ import { ClientRequest as Request, optionsOf } from './client';
 import { validateHeaderName, validateHeaderValue } from './headers';
 import { IncomingMessage, initIncoming } from './incoming';
 import { initOutgoing, OutgoingMessage } from './outgoing';
+import { exchangeInProcess } from './own';
 import { maxHeaderSize } from './parser';
 import { initResponse, ServerResponse, statusTexts } from './response';
 import { Server } from './server';
+
+if (isProcess) fetching.exchange = exchangeInProcess;
 
 class ClientRequest extends Request {
   constructor(...args: unknown[]) {

@@ -64,7 +64,7 @@ export class Parser {
     if (this.#expected === 'nothing') return;
     if (chunk.length > 0) this.#input = this.#input.length === 0 ? chunk : concat([this.#input, chunk]);
     try {
-    while (this.#input.length > 0 && !this.paused && this.#step());
+      while (this.#input.length > 0 && !this.paused && this.#step());
     } catch (error) {
       nextTick(() => this.feed()); // a process may survive the error of a listener
       throw error;

@@ -51,3 +51,15 @@ func TestProcessesEndAsInNode(t *testing.T) {
 		})
 	}
 }
+
+func TestFetchReachesTheServerOfItsProcess(t *testing.T) {
+	_, output := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, jstest.App{Source: `
+		const server = require('node:http').createServer((q, r) =>
+			q.url == '/' ? r.writeHead(307, { location: '/echo' }).end() : q.pipe(r.setHeader('a', q.headers.host))).listen(3000);
+		const r = await fetch('http://localhost:3000', { method: 'POST', body: 'ä' });
+		console.log(r.url, r.headers.get('a'), await r.text());
+		server.close()`})
+	if want := "http://localhost:3000/echo localhost:3000 ä\n"; output != want {
+		t.Errorf("got %q, want %q", output, want)
+	}
+}

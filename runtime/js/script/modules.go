@@ -80,7 +80,8 @@ var modules = map[string]string{
 	"node:string_decoder":  `StringDecoder`,
 	"node:timers":          `clearImmediate clearInterval clearTimeout promises setImmediate setInterval setTimeout`,
 	"node:timers/promises": `scheduler setImmediate setInterval setTimeout`,
-	"node:url":             `URL URLSearchParams Url domainToASCII fileURLToPath format parse pathToFileURL resolve urlToHttpOptions`,
+	"node:url": `URL URLSearchParams Url domainToASCII fileURLToPath format parse pathToFileURL resolve
+		urlToHttpOptions`,
 	"node:util": `TextDecoder TextEncoder _extend callbackify debug debuglog deprecate format formatWithOptions
 		inherits inspect isArray isDeepStrictEqual promisify stripVTControlCharacters styleText toUSVString
 		types`,
@@ -88,7 +89,7 @@ var modules = map[string]string{
 		isBigIntObject isBigUint64Array isBooleanObject isBoxedPrimitive isCryptoKey isDataView isDate
 		isExternal isFloat16Array isFloat32Array isFloat64Array isGeneratorFunction isGeneratorObject
 		isInt16Array isInt32Array isInt8Array isKeyObject isMap isMapIterator isModuleNamespaceObject
-		isNativeError isNumberObject isPromise isRegExp isSet isSetIterator isSharedArrayBuffer
+		isNativeError isNumberObject isPromise isProxy isRegExp isSet isSetIterator isSharedArrayBuffer
 		isStringObject isSymbolObject isTypedArray isUint16Array isUint32Array isUint8Array
 		isUint8ClampedArray isWeakMap isWeakSet`,
 }

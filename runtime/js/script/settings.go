@@ -36,7 +36,7 @@ type Settings struct {
 
 // Consumer says how a script takes the jobs of a queue.
 type Consumer struct {
-	// BatchSize is the most jobs of one run. The first of them waits up to BatchSeconds for the others.
+	// BatchSize is the most jobs of one run. The first waits up to BatchSeconds for the others.
 	BatchSize    int `json:"batchSize,omitzero"`
 	BatchSeconds int `json:"batchSeconds,omitzero"`
 	// DeadLetters is the queue to which a job moves after its last attempt. It may be empty.

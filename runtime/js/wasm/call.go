@@ -32,12 +32,12 @@ type call struct {
 
 type callKey struct{}
 
-// callExport takes an instance, the number of an export, and the slots. It returns nothing, the text
-// of a trap, or false if an import has thrown.
+// callExport takes an instance, the number of an export, and the slots. It returns nothing, the
+// text of a trap, or false if an import has thrown.
 func callExport(c *native.Call, i *instance) (any, error) {
 	all, number, this := native.State[instances](c.Run), c.Int(1), &call{i, c.Bytes(2)}
 	if all.depth == deepest || len(this.slots) < mostValues*slotBytes {
-		return nil, native.RangeError("Maximum call stack size exceeded: JavaScript and WebAssembly can call each other %d times", deepest)
+		return nil, native.RangeError("Maximum call stack size exceeded: calls of WebAssembly can be nested %d times", deepest)
 	}
 	f, err := i.take(number)
 	if err != nil {

@@ -102,7 +102,8 @@ func instantiate(c *native.Call) (_ any, err error) {
 		i.Pages != nil && (pages < int(i.Pages[0]) || pages > int(i.Pages[1])) {
 		return nil, native.RangeError("a memory of %d bytes doesn't fit the module", len(i.memory))
 	}
-	ctx := experimental.WithImportResolver(experimental.WithMemoryAllocator(guard.With(c.Ctx, false), i), func(name string) api.Module {
+	ctx := experimental.WithMemoryAllocator(guard.With(c.Ctx, false), i)
+	ctx = experimental.WithImportResolver(ctx, func(name string) api.Module {
 		if name == importsModule {
 			return i.imports
 		}

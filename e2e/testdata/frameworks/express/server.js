@@ -59,7 +59,7 @@ app.get('/passwords', async (req, res) => {
 // The server is its own client.
 app.get('/clients', async (req, res) => {
   const own = `127.0.0.1:${server.address().port}`;
-  const socket = new WebSocket(`ws://${own}/echo`);
+  const socket = new WebSocket(`ws://${own}/socket`);
   await once(socket, 'open');
   socket.send('ä'.repeat(100_000));
   const [echo] = await once(socket, 'message');
@@ -78,7 +78,7 @@ app.use((error, req, res, next) => res.status(error.status ?? 409).json(error.co
 const server = require('http').Server(app);
 const echoes = new WebSocketServer({ noServer: true, perMessageDeflate: true });
 server.on('upgrade', (req, socket, head) => {
-  if (req.url === '/echo') echoes.handleUpgrade(req, socket, head, (ws) => ws.on('message', (data, binary) => ws.send(data, { binary })));
+  if (req.url === '/socket') echoes.handleUpgrade(req, socket, head, (ws) => ws.on('message', (data, binary) => ws.send(data, { binary })));
 });
 require('socket.io')(server).on('connection', (client) => client.on('add', (a, b, reply) => reply(a + b)));
 
