@@ -226,7 +226,7 @@ IN_WAZERO = CGO_ENABLED=0 go -C $(dir $(PATCHED))wazero
 LISTINGS := internal/engine/wazevo/backend
 
 test-wazero: ## run wazero's own tests with our patches
-	$(IN_WAZERO) test -vet=off $(if $(filter arm64,$(shell go env GOARCH)),-skip '^TestE2E$$') $(WAZERO_FLAGS) ./$(LISTINGS)
+	$(IN_WAZERO) test -vet=off $(if $(filter arm64,$(or $(GOARCH),$(shell go env GOARCH))),-skip '^TestE2E$$') $(WAZERO_FLAGS) ./$(LISTINGS)
 	$(IN_WAZERO) test -vet=off -timeout 0 -skip '$(NOT_OF_WAZERO)' $(WAZERO_FLAGS) \
 		$$($(IN_WAZERO) list . ./internal/engine/... ./internal/integration_test/... ./internal/wasmdebug ./experimental/... | grep -v '$(LISTINGS)$$')
 

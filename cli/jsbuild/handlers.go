@@ -19,7 +19,7 @@ var (
 // literal that nothing else uses.
 func LacksHandler(bundle []byte, handler string) bool {
 	if !bytes.Contains(bundle, []byte(handler)) {
-		return !bytes.Contains(bundle, []byte("Proxy"))
+		return !mentions(bundle, "Proxy", "httpServerHandler")
 	}
 	end := bytes.LastIndex(bundle, []byte("export{"))
 	m := defaultExport.FindSubmatch(bundle[max(end, 0):])

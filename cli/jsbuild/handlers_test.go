@@ -22,6 +22,7 @@ func TestHandlerIsMissingOnlyIfThatIsCertain(t *testing.T) {
 		"const key = 'fetch'; export default { [key]() {} }":                             false,
 		"const app = {}; app.fetch = () => {}; export default app":                       false,
 		"const app = { queue() {} }; app.fetch = () => {}; export { app as default }":    false,
+		"import { httpServerHandler as h } from 'cloudflare:node'; export default h(1)":  false,
 		"export default { a: { fetch() {} } }.a":                                         false,
 		"export default new Proxy({}, { get: () => () => new Response() })":              false,
 		"addEventListener('fetch', (event) => event.respondWith(new Response('older')))": false,

@@ -40,6 +40,9 @@ func mentionedTrouble(s *script.Script) (notes []string) {
 		notes = append(notes, "the app or a package mentions WebAssembly, but imports no .wasm file; "+
 			"nothing is compiled from bytes, so that code throws if it runs")
 	}
+	if mentions(s.Source, "decodeBase64AsWasm") {
+		notes = append(notes, `Prisma's client compiles from bytes; set runtime = "workerd" in its generator, also for a process`)
+	}
 	if mentions(s.Source, "Invalid salt revision") {
 		notes = append(notes, "an earlier build has copied bcryptjs into the app, where a password takes seconds; "+
 			"mark that package as external there, and it gets the node's fast version")

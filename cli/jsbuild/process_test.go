@@ -13,7 +13,7 @@ func TestProcessesAreBundledAsNodeLoadsThem(t *testing.T) {
 	o := project(t, files{
 		"package.json": `{"dependencies": {"views": "1"}}`,
 		"src/index.ts": `sloppy = require('server');
-			console.log(__dirname, require.main === module, sloppy.file, sloppy.load('views'), sloppy.load('other'), sloppy.optional())`,
+			console.log(__dirname, require.main === module, sloppy.file, sloppy.load('other'), sloppy.load('views'), sloppy.optional())`,
 		"node_modules/server/package.json": `{"exports": {"workerd": "./none.js", "node": "./node.js"}}`,
 		"node_modules/server/node.js": `'use strict'; const code = (f) => { try { return f() } catch (e) { return e.code } };
 			module.exports = { file: __filename, load: (name) => code(() => require(name)), optional: () => code(() => require('x')) }`,
@@ -21,7 +21,7 @@ func TestProcessesAreBundledAsNodeLoadsThem(t *testing.T) {
 	})
 	o.Settings.Process = true
 	_, got := jstest.OpenProviders(t, false).RunProcess(t.Context(), t, jstest.App{Script: build(t, o).Script})
-	if want := "/src true /node_modules/server/node.js named MODULE_NOT_FOUND MODULE_NOT_FOUND\n"; got != want {
+	if want := "/src true /node_modules/server/node.js MODULE_NOT_FOUND named MODULE_NOT_FOUND\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -57,8 +57,9 @@ export function absolute(path: unknown): string {
 export function failure({ code = 'EIO', message }: Partial<NodeError>, syscall: string, ...given: unknown[]): Error {
   const [path, dest] = given.map(textOf);
   const text = `${code}: ${message}, ${syscall} ${given.map((one) => `'${textOf(one)}'`).join(' -> ')}`.trim();
+  const own = code === 'ENOENT' && /^\/node_modules\/(@[^/]+\/)?[^/]+/.exec(path ?? '')?.[0];
   return Object.assign(
-    new Error(text),
+    new Error(own ? `${text}; the bundle has only code, so add "${own.slice(1)}:${own}" to the setting files` : text),
     { errno: -errorNumbers[code], code, syscall },
     path !== undefined && { path },
     dest && { dest },

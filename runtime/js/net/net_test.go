@@ -65,7 +65,7 @@ func startEcho(t *testing.T, config *tls.Config, revoke func()) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { l.Close() })
+	t.Cleanup(func() { _ = l.Close() })
 	serve := func(conn net.Conn) {
 		defer func() { conn.Close() }()
 		from := bufio.NewReader(conn)

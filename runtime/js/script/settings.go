@@ -44,7 +44,10 @@ type Consumer struct {
 }
 
 // The limits of a [Consumer], as at Cloudflare.
-const MaxBatchSize, MaxBatchSeconds = 100, 60
+const (
+	MaxBatchSize    = 100
+	MaxBatchSeconds = 60
+)
 
 // WithBundle returns the settings, with those that the bundler has found for the source.
 func (s *Settings) WithBundle(found Settings) Settings {

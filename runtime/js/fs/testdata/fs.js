@@ -42,3 +42,6 @@ test('a stream has closed its file when it finishes', async () => {
   assert.equal(await text(fs.createReadStream('/tmp/a', { start: 1, end: 2 })), 'ne');
   assert.equal((await Array.fromAsync(createInterface({ input: fs.createReadStream('/tmp/a') }))).join(''), `one${'ü'.repeat(30_000)}`);
 });
+
+test('a missing file of a package gets advice', () =>
+  assert.throws(() => fs.readFileSync('/node_modules/@a/b/c'), /add "node_modules\/@a\/b:.* to the setting files/));
