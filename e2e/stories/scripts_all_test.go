@@ -39,6 +39,7 @@ func TestNodeServerIsAProcess(t *testing.T) {
 	serves(t, s.node, "/file/stopped", "200 in order")
 	must(t, contains(answer(http.Get(ingress(s.node)+"/hang")), "50"))
 	serves(t, s.node, "/", "200 one")
+	s.types("wasmatrix update --run-timeout 2m chat.web", 0, "")
 
 	rig.WaitReady(t, s.cluster.Nodes()...)
 	host := s.host(t)
@@ -55,20 +56,20 @@ func TestWorkersGetBatchesAndDeadLetters(t *testing.T) {
 			{"queue": "mail", "max_batch_size": 2, "max_batch_timeout": 60, "max_retries": 1, "dead_letter_queue": "dead"}]}}`,
 		"a.js", `export default {
 		async fetch(r, env) {
-			await env.MAIL.sendBatch([true, false, true, false].map((good) => ({ body: { good, sent: Date.now() } })));
+			await env.MAIL.sendBatch([true, false].map((good) => ({ body: { good, sent: Date.now() } })));
 			return new Response('sent') },
 		queue({ queue, messages }) {
 			const delayed = messages.every((m) => Date.now() - m.body.sent >= 3000);
 			if (queue == 'dead') return messages.forEach((m) => console.log('buried', m.body.good, delayed));
 			console.log('a batch of', messages.length);
-			for (const m of messages) m.body.good ? m.ack() : m.retry({ delaySeconds: 3 });
+			for (const m of messages) m.body.good && m.attempts == 2 ? m.ack() : m.retry({ delaySeconds: 3 });
 			throw new Error('too late to matter') } }`)
 	p.types("wasmatrix deploy", 0, "")
 	serves(t, p.node, "/", "200 sent")
 	rig.Wait(t, "the dead letters", patience, func() error {
 		logs := run(t, p.node, "logs", "shop")
-		got := [2]int{strings.Count(logs, "a batch of 2"), strings.Count(logs, "buried false true")}
-		return rig.Want("the number of batches and dead letters in "+logs, got, [2]int{3, 2})
+		got := [3]int{strings.Count(logs, "a batch of 2"), strings.Count(logs, "buried"), strings.Count(logs, "buried false true")}
+		return rig.Want("the number of batches and dead letters in "+logs, got, [3]int{2, 1, 1})
 	})
 }
 

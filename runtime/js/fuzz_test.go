@@ -228,11 +228,21 @@ func inProcess(t *testing.T, p *jstest.Providers, calls map[string]string) (runt
 
 // Scripts can change the classes that call the host, so its functions can get any arguments. None
 // may panic, or go on after the run has ended. An input is some calls of one part, in a real guest
-// that has a request and all grants but those for the network.
+// that has a request and all grants. Of the network, it reaches only the test's own server.
 func FuzzHostFunctions(f *testing.F) {
 	all, words := declarations(f)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+			defer conn.Close()
+			_, _ = conn.Write(append(websocket.Acceptance(r.Header, http.Header{}), "\x81\x01a"...)) // the guest may end first
+			_, _ = io.Copy(io.Discard, conn)
+		}
+	}))
+	defer server.Close()
+	address := server.Listener.Addr().String()
 	var examples [][][]any
-	if text, err := os.ReadFile("testdata/fuzz.json"); err != nil || json.Unmarshal(text, &examples) != nil {
+	text, err := os.ReadFile("testdata/fuzz.json")
+	if err != nil || json.Unmarshal(bytes.ReplaceAll(text, []byte("SERVER"), []byte(address)), &examples) != nil {
 		f.Fatal("testdata/fuzz.json is missing or invalid:", err)
 	}
 	seeds := rand.NewChaCha8([32]byte{})
@@ -247,6 +257,7 @@ func FuzzHostFunctions(f *testing.F) {
 		}
 	}
 	providers := jstest.OpenProviders(f, true)
+	providers.Grants = append(providers.Grants, "tcp=tcp:connect:"+address)
 	guests := jstest.Start(f, jstest.App{
 		Source: "export { default } from './testdata/fuzz.js'", Session: providers.Session,
 		Settings: script.Settings{Modules: []string{script.WebAssembly}},
