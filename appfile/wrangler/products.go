@@ -74,8 +74,8 @@ func (t *translator) bindRateLimiter(name string, n *tree.Node) {
 	t.note(n.Place, "each node counts the calls of %.40s by itself, as each of Cloudflare's locations does", name)
 }
 
-// allowConnections lets a script connect to all public hosts, as at Cloudflare, unless the key
-// wasmatrix says which hosts it may reach.
+// allowConnections lets a script connect to all public hosts, as at Cloudflare, unless its
+// capability setting lists the allowed hosts.
 func (t *translator) allowConnections() {
 	restricted := slices.ContainsFunc(t.tool, func(v appfile.Value) bool {
 		words := strings.Join(v.Words, " ")
