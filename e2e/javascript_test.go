@@ -111,7 +111,7 @@ export default {
 	}
 	for source, want := range map[string]string{
 		"export default {\n  fetch( {":              "broken.ts:2:11: ",
-		"import 'node:fs'; export default {}":       "wasmatrix has no module node:fs",
+		"import 'node:nothing'; export default {}":  "node:nothing",
 		"export default {};\nthrow new Error('no')": "src/broken.ts:2:",
 	} {
 		r := n.CLI("run", "--http", "/broken", p.write("src/broken.ts", source))

@@ -251,6 +251,9 @@ func (s *Server) tryInstances(to *route, w *response, r *http.Request) error {
 			to = now
 		}
 		next := s.choose(to, tried, silent)
+		if next == nil && errors.Is(last, errUnsent) && s.cfg.Alive(tried[len(tried)-1].nodeID) {
+			next = tried[len(tried)-1] // on a busy host, a burst of handshakes can outlast their time limit
+		}
 		if next == nil && last == nil {
 			return rpc.Errorf(rpc.ResourceExhausted, "no instance of this route can be reached")
 		}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -45,8 +46,22 @@ type devNode struct {
 	err    error
 }
 
+// portTries is how often ports are chosen. Another process may take one after it was found free.
+const portTries = 10
+
 // add starts another node and waits until it has joined the cluster.
 func (d *devCluster) add(ctx context.Context) error {
+	for try, before := 1, len(d.nodes); ; try++ {
+		err := d.start(ctx)
+		// memberlist keeps only the text of the error.
+		if err == nil || try == portTries || !strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) {
+			return err
+		}
+		d.nodes = d.nodes[:before]
+	}
+}
+
+func (d *devCluster) start(ctx context.Context) error {
 	number := len(d.nodes) + 1
 	ports, err := devPorts(number == 1)
 	if err != nil {
@@ -65,7 +80,7 @@ func (d *devCluster) add(ctx context.Context) error {
 	cfg := node.Config{
 		NodeName: name, DataDir: filepath.Join(d.dir, name), Bind: "127.0.0.1", JoinToken: &d.token,
 		GossipPort: ports[0], RPCPort: ports[1], HTTPPort: ports[2], NATSPort: ports[3], NATSRoutePort: ports[4],
-		IngressPort: ingress, IngressOptional: true, IngressWrap: d.page.before,
+		IngressPort: ingress, IngressWrap: d.page.before,
 		Voters: 3, MinVoters: 3, GossipProfile: node.GossipLocal, TimingMultiplier: 1,
 		Version: d.build.Version, Commit: d.build.Commit, KeepLogs: logbook.DefaultKeep,
 		Log: d.log, Ready: func(info node.Info) { ready <- info },
@@ -188,8 +203,7 @@ func devPorts(usual bool) (ports [5]int, err error) {
 			return ports, nil
 		}
 	}
-	const tries = 10 // another process may take a port after it was found free
-	for range tries {
+	for range portTries {
 		var held []net.Listener
 		for n := range ports {
 			l, listenErr := net.Listen("tcp", "127.0.0.1:0")
