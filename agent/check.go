@@ -108,7 +108,7 @@ func (hs *handlers) ask(ctx context.Context, i *instance, r *requests, method, p
 	defer cancel()
 	withoutQuery, _, _ := strings.Cut(path, "?")
 	route := routeFor(i.rec.Load().GetSpec(), withoutQuery)
-	host := strings.TrimPrefix(route.GetHost(), "*.")
+	host := strings.TrimPrefix(fact.URLHost(route), "*.")
 	host = cmp.Or(host, "localhost")
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+host+strings.TrimPrefix(path, "*"), http.NoBody)
 	if err != nil {

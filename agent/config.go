@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/agent/crashlog"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/runtime/objects"
 )
 
 // Config configures an agent. Zero fields get their defaults.
@@ -62,9 +62,9 @@ type Config struct {
 	// Requests returns how many HTTP requests this node has received, for the reports to the voters.
 	// Default: not reported.
 	Requests func() []*pb.RouteRequests
-	// Call lets an instance with a name answer the request of a guest. Default: guests can't call the
-	// components of their app.
-	Call func(name string, r *http.Request) (*http.Response, error)
+	// Cluster carries the calls of guests, and has the databases of objects. Default: guests can't
+	// call components, apps or objects.
+	Cluster objects.Cluster
 	// Foreign reports whether an order comes from the leader of another cluster. Optional.
 	Foreign func(*pb.Fence) bool
 	// OnLeader is called when an order comes from a newer leader than the last one. Optional.

@@ -111,7 +111,7 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 	if c := fact.SpinComponentOf(s.Env); c != nil {
 		s.Env, s.App = c.Env(), c
 	}
-	s.MemoryLimit, s.Fuel = spec.GetMemoryLimitBytes(), spec.GetFuel()
+	s.MemoryLimit, s.Fuel, s.Classes = spec.GetMemoryLimitBytes(), spec.GetFuel(), i.classes
 	s.OutOfMemory, s.Links, s.Components = i.outOfMemory, i.links, &i.components
 	if spec.GetProcess() || s.Request != nil && i.pooled {
 		s.LosesFile = i.losesFile
@@ -199,6 +199,20 @@ func (g *guests) newPool(ctx context.Context, i *instance, module *wasm.Module, 
 		return err
 	})
 	return pool, err
+}
+
+// fromPool returns a guest of a pool, and instantiates one if none is idle.
+func (g *guests) fromPool(ctx context.Context, i *instance, pool *wasm.Pool, s wasm.Spec) (guest *wasm.Instance, err error) {
+	if guest = pool.Reuse(ctx, s); guest != nil {
+		return guest, nil
+	}
+	err = g.instantiate(ctx, i, pool.Loads(), func(ctx context.Context) (err error) {
+		if guest = pool.Reuse(ctx, s); guest == nil { // another request may have ended meanwhile
+			guest, err = pool.Instantiate(ctx, s)
+		}
+		return err
+	})
+	return guest, err
 }
 
 // begin counts a guest that is about to run.

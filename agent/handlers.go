@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/runtime/objects"
 )
 
 // handlers answers the HTTP requests of all instances. Their guests share the node's memory.
@@ -20,15 +21,21 @@ type handlers struct {
 	guests *guests
 	life   context.Context // ends with the agent
 
-	memory *budget.Budget
-	lanes  lanes
+	memory  *budget.Budget
+	lanes   lanes
+	objects *objects.Host
 }
 
 func newHandlers(a *Agent) *handlers {
 	a.guests.handlers = &handlers{
 		self: a.self, engine: a.engine, guests: a.guests, life: a.life, memory: budget.New(a.memoryForRequests, a.engine.LimitIdle),
 	}
-	return a.guests.handlers
+	hs := a.guests.handlers
+	hs.objects = objects.NewHost(a.cfg.NodeID, a.cfg.Cluster, func() bool {
+		most := a.memoryForRequests()
+		return most > 0 && hs.memory.Used() > most/2
+	})
+	return hs
 }
 
 // answerRequests makes an instance available for HTTP requests until it is stopped. No guest runs
@@ -52,7 +59,7 @@ func (s *supervisor) answerRequests() end {
 		}
 	}
 	r, notWarm := s.agent.handlers.warm(s.instance, r)
-	s.requests.Store(r)
+	s.agent.handlers.publish(s.instance, r)
 	rec := running(s.rec.Load(), s.restarts)
 	if r.pool != nil {
 		rec.NotRestored, rec.NotWarm = clip(r.pool.WhyNew()), notWarm
@@ -74,7 +81,10 @@ func (hs *handlers) openRequests(i *instance, module *wasm.Module, env map[strin
 		r.site = redirect(spec.GetRedirect())
 	case fact.Handler, fact.Command, fact.Scheduled, fact.Worker, fact.Process:
 		r.goesOn, r.env = module.MayGoOn(), i.withBlobToken(env)
-		r.pool, err = hs.guests.tryOut(i, module, r.env)
+		if r.pool, err = hs.guests.tryOut(i, module, r.env); err == nil && module.Script() != nil {
+			r.program = hs.newProgram(i, r)
+			i.untried.Store(r)
+		}
 	}
 	return r, err
 }
@@ -96,6 +106,9 @@ func (hs *handlers) finishRequests(r *requests, within time.Duration) {
 	defer late.Stop()
 	defer context.AfterFunc(hs.life, func() { late.Reset(lastRequests) })() // the node is shutting down
 	r.ended.Wait()
+	if r.program != nil {
+		hs.objects.Withdraw(r.program)
+	}
 	if r.pool != nil {
 		r.pool.Close()
 	}
@@ -130,6 +143,9 @@ func (g *guests) tryOut(i *instance, module *wasm.Module, env map[string]string)
 // If the code of the error is INSTANCE_NOT_FOUND, RESOURCE_EXHAUSTED or INVALID_REQUEST, no guest
 // has seen the request. Otherwise w may have a part of the response.
 func (a *Agent) Serve(instanceID string, w http.ResponseWriter, request *http.Request) error {
+	if to, ok := w.(objects.Response); ok && request.Header[fact.CallHeader] != nil {
+		return a.serveCall(instanceID, to, request)
+	}
 	i := a.find(instanceID)
 	if i == nil {
 		return a.self.notFound(instanceID)
@@ -231,29 +247,20 @@ func (hs *handlers) answer(i *instance, r *requests, x *exchange, memory wasm.Bu
 	session := hs.guests.openSession(i)
 	defer hs.guests.closeSession(i, session)
 	x.timing.watch(session)
+	session.CallApp = i.components.appCaller(fact.CauseOf(x.request))
 	defer x.stdout.close()
 	defer x.stderr.close()
-	ctx, pool := x.ctx, r.pool
-	s := i.guestSpec(wasm.Spec{
+	guest, err := hs.guests.fromPool(x.ctx, i, r.pool, i.guestSpec(wasm.Spec{
 		Session: session, Request: x.request, Response: x, Detach: x.detach, Stdout: &x.stdout, Stderr: &x.stderr, Env: r.env,
 		Budget: memory, Owner: i.owner(),
-	})
-	guest := pool.Reuse(ctx, s)
-	if guest == nil {
-		err := hs.guests.instantiate(ctx, i, pool.Loads(), func(ctx context.Context) (err error) {
-			if guest = pool.Reuse(ctx, s); guest == nil { // another request may have ended meanwhile
-				guest, err = pool.Instantiate(ctx, s)
-			}
-			return err
-		})
-		if err != nil {
-			return hs.unanswered(x, i.notBegun(err))
-		}
+	}))
+	if err != nil {
+		return hs.unanswered(x, i.notBegun(err))
 	}
 	x.guest.Store(guest)
 	hs.guests.begin(i, guest)
 	x.timing.begin(guest)
-	e := hs.guests.run(ctx, i, guest)
+	e := hs.guests.run(x.ctx, i, guest)
 	x.timing.end()
 	if guest.Answered() {
 		return hs.answered(x, e)

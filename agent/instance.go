@@ -12,6 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/agent/static"
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -65,8 +66,9 @@ type instance struct {
 	out        *output
 	links      *links.Links
 	components components
-	resumes    bool // it already ran before the agent restarted
-	relocated  bool // it ran on another node before
+	classes    map[string]fact.Class // of its objects, by binding
+	resumes    bool                  // it already ran before the agent restarted
+	relocated  bool                  // it ran on another node before
 
 	pooled   bool         // its module is a Go server; set before any guest starts
 	lostFile atomic.Bool  // the log says that files are lost
@@ -95,6 +97,7 @@ type instance struct {
 	secrets *secrets // nil if it has none
 
 	requests atomic.Pointer[requests] // nil unless it serves HTTP requests, and before it runs
+	untried  atomic.Pointer[requests] // those of a script while they are checked
 	schedule atomic.Pointer[schedule] // nil unless it has one, and before it runs
 	worker   atomic.Pointer[worker]   // nil unless it is one, and before it runs
 
@@ -115,6 +118,7 @@ func newInstance(life context.Context, rec *pb.Instance, o *order, out *output) 
 		starting:   context.Background(),
 		labels:     guestOf(rec).Labels(),
 		out:        out,
+		classes:    fact.BoundClasses(rec.GetSpec()),
 		secrets:    newSecrets(rec.GetSpec()),
 		left:       make(chan struct{}),
 		done:       make(chan struct{}),

@@ -163,6 +163,6 @@ func (hs *handlers) replaceGuests(i *instance, old *requests, env *environment) 
 	}
 	r, _ = hs.warm(i, r) // the log has the reason
 	i.secrets.now.Store(env)
-	i.requests.Store(r)
+	hs.publish(i, r)
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
+	"github.com/wasmatrix/wasmatrix/runtime/objects"
 )
 
 // lastRequests is how long the requests of a stopped instance may take to finish, unless the order
@@ -34,6 +35,7 @@ var (
 type requests struct {
 	module  *wasm.Module
 	pool    *wasm.Pool
+	program *objects.Program  // nil unless the pool has a script
 	process *live.Guest       // answers instead of pool; nil unless the instance is a process
 	server  *wasm.Instance    // the guest of that process
 	calls   *recentCalls      // of that process

@@ -22,6 +22,10 @@ func (hs *handlers) warm(i *instance, cold *requests) (r *requests, whyNot strin
 		}
 		return cold, i.shown(err.Error())
 	}
+	if cold.program != nil {
+		r.program = hs.newProgram(i, r)
+		hs.objects.Offer(r.program)
+	}
 	hs.finishRequests(cold, 0)
 	return r, ""
 }

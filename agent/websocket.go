@@ -44,6 +44,23 @@ func (x *exchange) Upgrade() (*websocket.Conn, error) {
 	return conn, nil
 }
 
+// HandOver is like Upgrade, for a connection that outlasts the guest and its instance.
+func (x *exchange) HandOver() (*websocket.Conn, error) {
+	to, ok := x.ResponseWriter.(wasm.Upgrader)
+	if !ok {
+		return nil, errNoWebSockets
+	}
+	conn, err := to.Upgrade()
+	if err != nil {
+		x.cancel(err)
+		return nil, err //nolint:wrapcheck // it has the whole reason
+	}
+	x.among.mu.Lock()
+	defer x.among.mu.Unlock()
+	x.left = true
+	return conn, nil
+}
+
 // Accept implements [live.Response].
 func (x *exchange) Accept() (io.ReadWriteCloser, error) { return x.Upgrade() }
 

@@ -53,3 +53,6 @@ type HTTPResponse struct {
 type HTTP interface {
 	Do(ctx context.Context, r *HTTPRequest) (*HTTPResponse, error)
 }
+
+// AppCaller lets an app of the cluster answer a request.
+type AppCaller func(ctx context.Context, app string, r *HTTPRequest) (*HTTPResponse, error)

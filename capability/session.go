@@ -27,6 +27,8 @@ type Observer interface {
 type Session struct {
 	// Watch is told of each call that has ended. It may be nil, and is set before the first call.
 	Watch func(Step)
+	// CallApp lets another app answer a request. It may be nil, and is set before the first call.
+	CallApp AppCaller
 
 	caller    Caller
 	directory Directory

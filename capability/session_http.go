@@ -27,6 +27,24 @@ func (s *Session) request(ctx context.Context, capabilityID string, r *HTTPReque
 	if err != nil {
 		return nil, err
 	}
+	m := internalURL.FindStringSubmatch(r.URL)
+	if m == nil || s.CallApp == nil {
+		return s.requestOutside(ctx, right, r)
+	}
+	app, lacking := right.App(m[1])
+	if lacking == nil {
+		return s.CallApp(ctx, app, r)
+	}
+	resp, err := s.requestOutside(ctx, right, r)
+	if e := FromError(err); e != nil {
+		explained := *e
+		explained.Message += "; to call the app " + clip(m[1]) + ", grant " + HTTPApp + clip(m[1])
+		return nil, &explained
+	}
+	return resp, nil
+}
+
+func (s *Session) requestOutside(ctx context.Context, right *Right, r *HTTPRequest) (*HTTPResponse, error) {
 	if err := right.need(HTTPAsk); err != nil {
 		return nil, err
 	}
@@ -35,7 +53,7 @@ func (s *Session) request(ctx context.Context, capabilityID string, r *HTTPReque
 		return nil, err
 	}
 	r.Allow = func(host, port string) (Reach, error) {
-		now, err := s.rights.Load().Of(capabilityID, TypeHTTP)
+		now, err := s.rights.Load().Of(right.Grant.GetCapabilityId(), TypeHTTP)
 		if err != nil {
 			return 0, err
 		}
@@ -44,12 +62,12 @@ func (s *Session) request(ctx context.Context, capabilityID string, r *HTTPReque
 	return h.Do(ctx, r)
 }
 
-// MayCall returns an error unless requests may go to a component of the caller's app. They need no
-// provider, as the nodes pass them on.
-func (s *Session) MayCall(capabilityID, component string) error {
+// MayCall returns an error unless requests may go to a component of the caller's app, or to another
+// app. permission is [HTTPComponent] or [HTTPApp]. They need no provider, as nodes pass them on.
+func (s *Session) MayCall(capabilityID, permission, name string) error {
 	right, err := s.rights.Load().Of(capabilityID, TypeHTTP)
 	if err == nil {
-		err = right.matching(HTTPComponent, component)
+		err = right.matching(permission, name)
 	}
 	if err != nil {
 		s.observer.Denied(s.caller, capabilityID, "request", FromError(err))

@@ -59,7 +59,7 @@ func (s *Session) CheckDatabase(ctx context.Context, capabilityID, database stri
 func (s *Session) Run(ctx context.Context, id Connection, st Statement) (r Result, err error) {
 	ctx, began := s.begin(ctx, TypeSQL, "statement")
 	var c *connection
-	if err = st.validate(); err == nil {
+	if err = st.Validate(); err == nil {
 		c, err = s.connection(id, &st)
 	}
 	if err == nil {

@@ -186,11 +186,11 @@ func CheckStatement(c Call, rights *Rights, database string, s *Statement) error
 		return err
 	}
 	s.ReadOnly = s.ReadOnly || !right.has(SQLWrite)
-	return s.validate()
+	return s.Validate()
 }
 
-// validate returns an error if a statement is malformed or exceeds a limit.
-func (s *Statement) validate() error {
+// Validate returns an error if a statement is malformed or exceeds a limit.
+func (s *Statement) Validate() error {
 	size := len(s.Text) + len(s.Functions.Declared)
 	for _, name := range s.Names {
 		size += len(name) + 1

@@ -1,6 +1,10 @@
 package capability
 
-import "time"
+import (
+	"regexp"
+	"strings"
+	"time"
+)
 
 // TypeHTTP is the type of the providers that implement [HTTP].
 const TypeHTTP = "http"
@@ -11,6 +15,8 @@ const (
 	httpHost = "http:domain:" // restricts http:request to this host
 	// HTTPComponent lets a script send requests to a component of its app. The name may end with *.
 	HTTPComponent = "http:component:"
+	// HTTPApp lets a guest call another app, at NAME.internal. The name may end with *.
+	HTTPApp = "http:app:"
 )
 
 // ConfigMaxBody is the key of the limit of a request's or response's body.
@@ -21,15 +27,17 @@ const maxBody = 1 << 40
 var _ = register(providerType{
 	name: TypeHTTP,
 	help: Help{
-		Provides:    "HTTP",
-		Permissions: "http:request for all hosts; add http:domain:HOST to allow only some; http:component:NAME for scripts",
-		Backends:    "direct:",
-		Settings:    "max_body (such as 10MiB)",
+		Provides: "HTTP",
+		Permissions: "http:request for all hosts; add http:domain:HOST to allow only some; " +
+			"http:app:NAME for http://NAME.internal/; http:component:NAME for scripts",
+		Backends: "direct:",
+		Settings: "max_body (such as 10MiB)",
 	},
 	permissions: []permission{
 		{name: HTTPAsk},
 		{name: httpHost, argument: "HOST", parse: parsedBy(parseHost), restricts: HTTPAsk},
 		{name: HTTPComponent, argument: "NAME", parse: parseName},
+		{name: HTTPApp, argument: "NAME", parse: parseName},
 	},
 	backends:       []backend{{name: BackendDirect, placement: OnNodes}},
 	defaults:       Settings{},     // without a timeout, requests have [UsualHTTPLimits]
@@ -50,6 +58,21 @@ func (r *Right) Host(host, port string) (Reach, error) {
 	}
 	return reach, nil
 }
+
+// App returns the name of an app as the grant spells it, or an error unless it may be called.
+func (r *Right) App(name string) (string, error) {
+	for _, a := range r.arguments(HTTPApp) {
+		pattern := a.(namePattern) //nolint:forcetypeassert // see parseName
+		if namePattern(strings.ToLower(string(pattern))).matches(strings.ToLower(name)) {
+			spelled := strings.TrimSuffix(string(pattern), "*")
+			return spelled + name[min(len(spelled), len(name)):], nil
+		}
+	}
+	return "", r.lacks(HTTPApp + clip(name))
+}
+
+// internalURL matches the URLs of apps. Other hosts below .internal belong to private networks.
+var internalURL = regexp.MustCompile(`^(?i)https?://([\w-]+)\.internal\.?(:80|:443)?([/?#]|$)`)
 
 func (s *Settings) readMaxBody(key, value string) (err error) {
 	s.MaxBody, err = readSize(key, value, maxBody)

@@ -31,7 +31,7 @@ func newApp(stdout, stderr io.Writer, build Build) *cli.App {
 			membersCommand(), statusCommand(), topCommand(), uiCommand(), nodeCommand(),
 			joinTokenCommand(), tokenCommand(), loginCommand(), logoutCommand(),
 			capabilityCommand(), providerCommand(), secretCommand(), sqlCommand(),
-			kvCommand(), blobCommand(), volumeCommand(), queueCommand(), moduleCommand(),
+			kvCommand(), blobCommand(), volumeCommand(), objectCommand(), queueCommand(), moduleCommand(),
 			backupCommand(), operatorCommand(),
 			completionCommand(), completeCommand(), manCommand(build),
 			versionCommand(build), licensesCommand(),

@@ -41,7 +41,9 @@ func (s *Server) describeCertificates(routes []*pb.RouteStatus) {
 		return
 	}
 	for _, r := range routes {
-		r.Certificates = s.cfg.Certificates(r.GetRoute().GetHost())
+		if !fact.IsInternal(r.GetRoute()) {
+			r.Certificates = s.cfg.Certificates(r.GetRoute().GetHost())
+		}
 	}
 }
 

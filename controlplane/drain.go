@@ -75,7 +75,7 @@ func (mv *mover) moveAll(ctx context.Context, nodeID string) *pb.DrainNodeRespon
 		g.Go(func() error {
 			ctx, span := tracing.Start(ctx, "move instance", tracing.InstanceID.String(i.GetInstanceId()),
 				tracing.InstanceName.String(i.GetSpec().GetName()))
-			moved, err := mv.move(ctx, i)
+			moved, err := mv.move(ctx, i, "drain", mv.placer.choose(i.GetSpec()))
 			rpc.EndSpan(span, err)
 			mu.Lock()
 			defer mu.Unlock()
@@ -98,7 +98,7 @@ func (mv *mover) moveAll(ctx context.Context, nodeID string) *pb.DrainNodeRespon
 // move starts an instance on another node with the next generation, then stops it on its present
 // one. It returns nil if there is nothing left to move. If the leader dies in between, the next
 // leader finds the instance twice and stops the lower generation.
-func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error) {
+func (mv *mover) move(ctx context.Context, i *pb.Instance, reason string, choose ledger.Choose) (*pb.Instance, error) {
 	if err := mv.term.waitStarted(ctx, i.GetInstanceId()); err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error)
 	if err := mv.leases.waitEnded(ctx, i.GetSpec()); err != nil { // an earlier leader may have moved it already
 		return nil, err
 	}
-	call, err := mv.plans.Move(i.GetInstanceId(), from, mv.placer.choose(i.GetSpec()))
+	call, err := mv.plans.Move(i.GetInstanceId(), from, choose)
 	switch {
 	case errors.Is(err, ledger.ErrOver):
 		return nil, mv.nodes.notLeading()
@@ -164,7 +164,7 @@ func (mv *mover) move(ctx context.Context, i *pb.Instance) (*pb.Instance, error)
 	mv.local.RecordEvent(&pb.Event{
 		Type: "instance.relocated", NodeId: reserved.GetNodeId(), InstanceId: i.GetInstanceId(), Name: i.GetSpec().GetName(),
 		Details: tracing.Details(ctx, map[string]string{"from": i.GetNodeName(), "to": reserved.GetNodeName(),
-			"reason": "drain"}),
+			"reason": reason}),
 	})
 	return call.Instance, nil
 }

@@ -64,6 +64,11 @@ func (k *providerKeeper) readyGrants(ctx context.Context, spec *pb.InstanceSpec,
 			return err
 		}
 	}
+	if first && len(spec.GetObjects()) > 0 {
+		if err := k.foundReplicasFor(ctx, []*pb.Grant{{CapabilityId: capability.TypeSQL, ProviderType: capability.TypeSQL}}); err != nil {
+			return err
+		}
+	}
 	if len(spec.GetGrants()) == 0 {
 		return nil
 	}

@@ -22,6 +22,8 @@ type placer struct {
 	metrics  *metrics
 	notary   *notary
 	recovery *recovery
+
+	objectHosts func() (nodeIDs []string)
 }
 
 // choose returns a function that places instances of a spec on any nodes except the given ones.
@@ -61,6 +63,10 @@ func (p *placer) candidates(now ledger.Now, spec *pb.InstanceSpec) []placement.C
 	}
 	spread := placement.Spread(now, spec)
 	var all []placement.Candidate
+	var hosts []string
+	if fact.RunsObjects(spec) {
+		hosts = p.objectHosts()
+	}
 	for _, n := range p.fsm.Nodes() {
 		if n.GetState() == pb.NodeState_NODE_STATE_LEFT || slices.Contains(now.Except, n.GetNodeId()) {
 			continue
@@ -75,6 +81,9 @@ func (p *placer) candidates(now ledger.Now, spec *pb.InstanceSpec) []placement.C
 			MaxCPU:       uint64(n.GetLimits().GetMaxCpuMillicores()),
 			SameName:     spread[n.GetNodeId()],
 			BadDisk:      p.board.node(n.GetNodeId()).GetDiskProblem() != "",
+		}
+		if at := slices.Index(hosts, c.NodeID); at >= 0 {
+			c.Wanted = len(hosts) - at
 		}
 		m, known := members[n.GetNodeId()]
 		switch {

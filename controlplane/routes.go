@@ -243,6 +243,7 @@ func routesOf(records []*pb.Instance, member func(nodeID string) cluster.Member)
 				byText[fact.RouteText(r)] = route
 			}
 			route.Process = route.GetProcess() || i.GetSpec().GetProcess()
+			route.Redirects = i.GetSpec().GetRedirect() != ""
 			// New static files also have the scripts of old pages, but old ones lack those of new pages.
 			outdated := slices.Contains(newest[route.GetName()+" "+fact.RouteText(r)].GetEarlierFiles(), i.GetSpec().GetModuleHash())
 			if runs(i) && route.GetName() == i.GetSpec().GetName() && !outdated {

@@ -64,6 +64,8 @@ type Config struct {
 	Restoring func() error
 	// HistoryTime is the clock of the histories of data. Default: that of this node.
 	HistoryTime func() time.Time
+	// ObjectHosts returns the nodes that may run Durable Objects, the present one first. Default: none.
+	ObjectHosts func() (nodeIDs []string)
 	// DataCopies returns how many good copies the data has, and warnings about that; nil for nothing.
 	DataCopies func() ([]*pb.DataCopies, problem.List)
 	Log        *slog.Logger
@@ -77,6 +79,9 @@ func (c Config) withDefaults() Config {
 	c.RecoveryWindow = cmp.Or(c.RecoveryWindow, 2*time.Second)
 	c.NodeLossGrace = cmp.Or(c.NodeLossGrace, 2*time.Second)
 	c.ModuleRound = cmp.Or(c.ModuleRound, 10*time.Second)
+	if c.ObjectHosts == nil {
+		c.ObjectHosts = func() []string { return nil }
+	}
 	if c.HistoryTime == nil {
 		c.HistoryTime = time.Now
 	}

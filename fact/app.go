@@ -100,7 +100,7 @@ func ValidateApp(app string, components []*pb.Component) error {
 	if size > MaxAppBytes {
 		return fmt.Errorf("the settings take %d bytes: at most %d; put large values into files or secrets", size, MaxAppBytes)
 	}
-	return nil
+	return validateClasses(OwnClasses(SpecsOf(components)...))
 }
 
 func validateComponent(app string, c *pb.Component) error {

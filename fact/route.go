@@ -54,7 +54,7 @@ func RouteText(r *pb.HTTPRoute) string { return r.GetHost() + r.GetPath() }
 func ValidHost(host string) bool { return len(host) <= 253 && hostNamePattern.MatchString(host) }
 
 func validateRoute(r *pb.HTTPRoute) error {
-	if r.GetHost() != "" && !ValidHost(r.GetHost()) {
+	if r.GetHost() != "" && !ValidHost(r.GetHost()) && !IsInternal(r) {
 		return fmt.Errorf("route %q: want a host such as example.com or *.example.com, without a port", RouteText(r))
 	}
 	if p := strings.TrimPrefix(r.GetPath(), Exact); len(p) > MaxRoutePath || !path.IsAbs(p) || path.Clean(p) != p ||
@@ -69,7 +69,9 @@ func validateRoute(r *pb.HTTPRoute) error {
 // their host is lost.
 func withHTTPDefaults(s *pb.InstanceSpec) {
 	for _, r := range s.GetHttp() {
-		r.Host = strings.ToLower(r.GetHost())
+		if r.Host = strings.ToLower(r.GetHost()); IsInternal(r) {
+			r.Host = AppOf(s.GetName()) + Internal
+		}
 		if strings.TrimPrefix(r.GetPath(), Exact) != "/" {
 			r.Path = strings.TrimSuffix(r.GetPath(), "/")
 		}

@@ -124,7 +124,7 @@ func ValidateSpec(s *pb.InstanceSpec) error {
 	}
 	for _, validate := range []func(*pb.InstanceSpec) error{
 		validateComputing, validateFiles, validateWorker, validateStatic, validateHTTP, validateRouteRules, validateSchedule,
-		validateSecrets, validateStep, validateUpdate, validateSpin, validateProcess,
+		validateSecrets, validateStep, validateUpdate, validateSpin, validateProcess, validateObjects,
 	} {
 		if err := validate(s); err != nil {
 			return err

@@ -6,37 +6,58 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
+	"time"
 
 	"go.opentelemetry.io/otel/propagation"
 
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// Call lets an instance with a name answer a guest's request, whatever its URL is. The instance
+// Call lets an instance of an app answer a guest's request. The instance must have a route. Of the
+// route's rules, only its password applies.
 // must have a route. Of the route's rules, only its password applies.
 //
 // The request takes the way of those that nodes pass on, also to an instance on this node. Call
 // owns the request's header. The caller must close the response's body.
-func (s *Server) Call(name string, r *http.Request) (*http.Response, error) {
+func (s *Server) Call(c fact.Call, r *http.Request) (*http.Response, error) {
 	t := s.firstTable(r.Context())
 	if t == nil {
 		return nil, errors.New("this node does not know the routes yet")
 	}
-	resp, err := s.callInstances(t.names[name], name, r)
-	ctx, cancel := context.WithTimeout(r.Context(), newRoutesWithin)
-	defer cancel()
-	for isAbsent(err) && isRepeatable(r) && t.awaitNewer(ctx) { // see pass
-		t = s.table.Load()
-		resp, err = s.callInstances(t.names[name], name, r)
+	for began := time.Now(); ; t = s.table.Load() {
+		name := fact.ComponentName(c.App, c.Component)
+		to, patience := t.names[name], newRoutesWithin // see pass
+		if to == nil && (c.Component == "" || c.App != fact.AppOf(c.Caller)) {
+			to, name = t.findInApp(c.App, r.URL.Path), c.App
+		}
+		resp, err := s.callInstances(to, name, c, r)
+		again := isAbsent(err) && isRepeatable(r)
+		if to != nil && to.process {
+			again, patience = again || errors.Is(err, errUnsent) || len(to.targets) == 0 && isAbsent(err), processWithin
+		}
+		if !again || time.Since(began) > patience || !retry.Pause(r.Context(), processAgain) {
+			return resp, err
+		}
 	}
-	return resp, err
+}
+
+// CallNode is like Call, for a receiver that a node's [Guests] know. unsent reports whether the
+// request has surely not reached it.
+func (s *Server) CallNode(nodeID, addr, receiver string, c fact.Call, r *http.Request) (_ *http.Response, unsent bool, _ error) {
+	resp, err := s.callInstance(&target{instanceID: receiver, nodeID: nodeID, addr: addr, busy: new(atomic.Int64)}, "/", c, r)
+	return resp, unseen(err), err
 }
 
 func isRepeatable(r *http.Request) bool { return r.Body == nil || r.GetBody != nil }
 
 // callInstances is like tryInstances.
-func (s *Server) callInstances(to *route, name string, r *http.Request) (resp *http.Response, err error) {
+func (s *Server) callInstances(to *route, name string, c fact.Call, r *http.Request) (resp *http.Response, err error) {
 	err = rpc.Errorf(rpc.InstanceNotFound, "no instance of %s runs and has a route: see `wasmatrix routes`", name)
 	if to == nil {
 		return nil, err
@@ -52,7 +73,7 @@ func (s *Server) callInstances(to *route, name string, r *http.Request) (resp *h
 			break
 		}
 		tried = append(tried, next)
-		resp, err = s.callInstance(next, to.prefix, r)
+		resp, err = s.callInstance(next, to.prefix, c, r)
 		if errors.Is(err, errUnsent) || errors.Is(err, errLost) {
 			silent = append(silent, next.nodeID)
 		}
@@ -70,13 +91,28 @@ func mayCallAgain(err error, r *http.Request) bool {
 	return again && r.Context().Err() == nil
 }
 
-func (s *Server) callInstance(to *target, prefix string, r *http.Request) (*http.Response, error) {
-	out := r.Clone(context.WithValue(r.Context(), nodeKey{}, to.nodeID))
+func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Request) (*http.Response, error) {
+	ctx := context.WithValue(r.Context(), nodeKey{}, to.nodeID)
+	var link net.Conn
+	if c.Upgrade {
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { link = got.Conn }})
+	}
+	out := r.Clone(ctx)
 	out.URL.Scheme, out.URL.Host, out.Host = "http", to.addr, ""
 	for _, name := range []string{longBody, upgradeHeader, redirectsHeader, "X-Forwarded-Port"} {
 		delete(out.Header, name)
 	}
 	out.Header[aboutRequest] = []string{to.instanceID, prefix, cmp.Or(r.RemoteAddr, "0.0.0.0:0"), "HTTP/1.1", r.URL.Host}
+	if c.Envelope != "" || c.Component == "" || c.App != fact.AppOf(c.Caller) { // version 0.3 takes only the other calls
+		out.Header[aboutRequest] = append(out.Header[aboutRequest], c.CallerID, c.Caller, c.Envelope)
+	}
+	if c.Envelope != "" && !isRepeatable(r) { // its stream begins when the call has arrived
+		out.Header.Set(longBody, "1")
+	}
+	if c.Upgrade {
+		out.Header.Set(upgradeHeader, "websocket")
+	}
+	keepFromRepeating(out.Header)
 	out.Header.Set("X-Forwarded-Proto", r.URL.Scheme)
 	out.Header.Set("X-Forwarded-Host", r.URL.Host)
 	out.Header.Set("User-Agent", r.UserAgent()) // or else the transport sets its own
@@ -96,6 +132,9 @@ func (s *Server) callInstance(to *target, prefix string, r *http.Request) (*http
 		return nil, err //nolint:wrapcheck // the caller says what was called
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", errLost, err)
+	case resp.StatusCode == http.StatusSwitchingProtocols && link != nil:
+		rpc.Uncount(link)
+		return resp, nil
 	case resp.StatusCode != notAnswered:
 		return resp, nil
 	}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 // addressHeaders are the other headers in which proxies name their client. Frameworks believe them.
@@ -38,7 +40,7 @@ func (s *Server) identify(r *http.Request) (trusted bool) {
 		plain := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
 		known := strings.HasPrefix(plain, "x-forwarded-") || slices.Contains(addressHeaders, plain) ||
 			strings.HasPrefix(plain, "cf-") && cloudflareHeaders.MatchString(plain)
-		if plain == "forwarded" || known && (!trusted || strings.Contains(name, "_")) {
+		if plain == "forwarded" || isOfNodes(name) || known && (!trusted || strings.Contains(name, "_")) {
 			delete(r.Header, name)
 		}
 	}
@@ -61,6 +63,12 @@ func (s *Server) identify(r *http.Request) (trusted bool) {
 		r.RemoteAddr = netip.AddrPortFrom(s.sender(path), 0).String() // its port is unknown
 	}
 	return trusted
+}
+
+// isOfNodes reports whether only nodes may set a header.
+func isOfNodes(name string) bool {
+	name = strings.ReplaceAll(name, "_", "-")
+	return strings.EqualFold(name, fact.CallerHeader) || strings.EqualFold(name, fact.CallHeader)
 }
 
 // locate corrects the scheme and the host in the URL of a request that came through a proxy. They

@@ -26,7 +26,7 @@ import (
 
 // Nodes pass requests on with HTTP/1.1, as gRPC takes longer. The header aboutRequest has what the
 // request itself doesn't tell: the instance, the path of the route, the client's address, its
-// protocol and the host.
+// protocol and the host. The calls of guests add the caller's id and name, and an envelope.
 const aboutRequest = "Wasmatrix-Request"
 
 // longBody marks requests whose body the node must ask for with status 100. It does so when a guest
@@ -179,12 +179,7 @@ func passOn(to *target, r *http.Request) *http.Request {
 	if _, given := header["User-Agent"]; !given {
 		header["User-Agent"] = []string{""} // or else the transport sets its own
 	}
-	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
-		if values, given := header[name]; given { // the transport would repeat the request, whatever its method is
-			delete(header, name)
-			header[strings.ToLower(name)] = values
-		}
-	}
+	keepFromRepeating(header)
 	out := &http.Request{Method: r.Method, URL: &url, Header: header, ContentLength: r.ContentLength, Trailer: r.Trailer}
 	if short := r.Body.(*body).short; short != nil {
 		// The transport sends it again if the connection has just been closed.
@@ -201,6 +196,16 @@ func passOn(to *target, r *http.Request) *http.Request {
 		out.Body, out.GetBody = http.NoBody, nil
 	}
 	return out
+}
+
+// keepFromRepeating hides the headers for which the transport repeats a request of any method.
+func keepFromRepeating(header http.Header) {
+	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
+		if values, given := header[name]; given {
+			delete(header, name)
+			header[strings.ToLower(name)] = values
+		}
+	}
 }
 
 // lentBody is the body of a request that the transport reads when the other node asks for it. The

@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/fact/vitals"
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
@@ -55,6 +56,8 @@ type Config struct {
 	Alive func(nodeID string) bool
 	// IsNode reports whether an address belongs to a node of the cluster.
 	IsNode func(netip.Addr) bool
+	// AllowCall returns an error unless a node that can't vote may make a call of an instance here.
+	AllowCall func(ctx context.Context, nodeID string, c fact.Call, instanceID string) error
 	// Certificates is a directory with pairs of NAME.crt and NAME.key. If it is set, the server
 	// speaks HTTPS.
 	Certificates string

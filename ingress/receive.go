@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"strconv"
@@ -13,7 +14,9 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
 // RunForNodes lets instances of this node answer requests that other nodes pass on, until ctx ends.
@@ -21,14 +24,45 @@ func (s *Server) RunForNodes(ctx context.Context, ln net.Listener) error {
 	server := &http.Server{
 		Handler: http.HandlerFunc(s.answer), MaxHeaderBytes: 2 * maxHead, ErrorLog: s.debugLog(),
 		ReadHeaderTimeout: 2 * nodeConnIdle, // the other node should close unused connections first
+		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
+			return context.WithValue(ctx, connKey{}, conn)
+		},
 	}
 	return run(ctx, server, func() error { return server.Serve(ln) })
 }
 
+// connKey is the key of a context for the connection from another node.
+type connKey struct{}
+
+// The number of values of [aboutRequest].
+const aboutClient, aboutCall = 5, 8
+
+// identifyCaller sets the headers that say which guest calls. Older nodes would pass on those of
+// clients.
+func (s *Server) identifyCaller(r *http.Request, about []string) error {
+	maps.DeleteFunc(r.Header, func(name string, _ []string) bool { return isOfNodes(name) })
+	if len(about) == aboutClient {
+		return nil
+	}
+	c := fact.Call{CallerID: about[5], Caller: about[6], Envelope: about[7]}
+	if r.Header.Set(fact.CallerHeader, c.Caller); c.Envelope != "" {
+		r.Header.Set(fact.CallHeader, c.Envelope)
+	}
+	if from, ok := r.Context().Value(connKey{}).(rpc.FromNode); ok {
+		if peer, known := from.Peer(); known && peer.Role != identity.Voter {
+			return s.cfg.AllowCall(r.Context(), peer.ID, c, about[0])
+		}
+	}
+	return nil
+}
+
+// Acknowledge tells another node that its call has arrived.
+func (w *response) Acknowledge() { w.ResponseWriter.WriteHeader(http.StatusProcessing) }
+
 // answer lets an instance answer a request from another node.
 func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 	about := r.Header[aboutRequest]
-	if len(about) != 5 {
+	if len(about) != aboutClient && len(about) != aboutCall {
 		http.Error(w, "only nodes of the cluster may use this connection", http.StatusBadRequest)
 		return
 	}
@@ -50,6 +84,9 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 	} else {
 		delete(r.Header, longBody)
 		r, err = answer.askForBody(r)
+	}
+	if err == nil {
+		err = s.identifyCaller(r, about)
 	}
 	if err == nil {
 		err = s.cfg.Guests.Serve(about[0], answer, r)

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 // maxAnswer limits the body that [Server.Get] returns, in bytes.
@@ -19,7 +21,7 @@ func (s *Server) Hosts() (hosts []string, changed <-chan struct{}, ok bool) {
 		return nil, s.known, false
 	}
 	for _, r := range t.routes {
-		if host := r.route.GetHost(); host != "" {
+		if host := r.route.GetHost(); host != "" && !fact.IsInternal(r.route) {
 			hosts = append(hosts, host)
 		}
 	}

@@ -22,6 +22,7 @@ type table struct {
 	routes        map[string]*route
 	hosts         map[string]map[string][]*route // by host and prefix; the host of *.example.com is .example.com
 	names         map[string]*route              // one route of each name
+	apps          map[string][]*route            // in the order in which they get the calls of other apps
 	targets       map[string]*target             // by instance id
 	gone          map[string][]*pb.FailedRequest // of removed routes
 	outdated      chan struct{}                  // closed when there is a newer table
@@ -53,7 +54,8 @@ type target struct {
 func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *table {
 	t := &table{
 		term: req.GetFence().GetTerm(), version: req.GetVersion(), routes: map[string]*route{}, targets: map[string]*target{},
-		hosts: map[string]map[string][]*route{}, names: map[string]*route{}, outdated: make(chan struct{}),
+		hosts: map[string]map[string][]*route{}, names: map[string]*route{}, apps: map[string][]*route{},
+		outdated: make(chan struct{}),
 	}
 	for _, r := range req.GetRoutes() {
 		one := &route{text: fact.RouteText(r.GetRoute()), prefix: fact.RoutePrefix(r.GetRoute()), route: r.GetRoute()}
@@ -76,6 +78,12 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 		if known := t.names[r.GetName()]; known == nil || len(known.targets) < len(one.targets) {
 			t.names[r.GetName()] = one
 		}
+		if app := fact.AppOf(r.GetName()); !r.GetRedirects() {
+			t.apps[app] = append(t.apps[app], one)
+		}
+		if fact.IsInternal(r.GetRoute()) {
+			continue
+		}
 		host := strings.TrimPrefix(r.GetRoute().GetHost(), "*")
 		if t.hosts[host] == nil {
 			t.hosts[host] = map[string][]*route{}
@@ -84,8 +92,29 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 		at, _ := slices.BinarySearchFunc(others, one, func(a, b *route) int { return fact.CompareRoutes(a.route, b.route) })
 		t.hosts[host][one.prefix] = slices.Insert(others, at, one)
 	}
+	for _, routes := range t.apps {
+		slices.SortStableFunc(routes, func(a, b *route) int { return b.rank() - a.rank() })
+	}
 	t.gone = t.removed(before)
 	return t
+}
+
+// rank puts internal routes before public ones, and then long paths before short ones.
+func (r *route) rank() int {
+	if fact.IsInternal(r.route) {
+		return 2*fact.MaxRoutePath + len(r.route.GetPath())
+	}
+	return len(r.route.GetPath())
+}
+
+// findInApp returns the route of an app for a path, whatever its host is, or nil.
+func (t *table) findInApp(app, urlPath string) *route {
+	for _, r := range t.apps[app] {
+		if fact.Covers(r.route.GetPath(), path.Clean("/"+urlPath)) {
+			return r
+		}
+	}
+	return nil
 }
 
 // awaitNewer waits until a leader has sent a newer table. It returns false if ctx ends first.

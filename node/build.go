@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"path/filepath"
 	goruntime "runtime"
 	"strconv"
@@ -120,7 +119,8 @@ func (n *node) openIdentity(ctx context.Context) (err error) {
 		GossipAddr: n.addr(n.cfg.GossipPort), RpcAddr: n.addr(n.cfg.RPCPort), HttpAddr: n.addr(n.cfg.HTTPPort),
 		State: pb.NodeState_NODE_STATE_ACTIVE,
 		Capabilities: append(capability.Types(), fact.Schedules, fact.StaticFiles, fact.Secrets, fact.RouteRules, fact.ReleaseSteps,
-			fact.ExactRoutes, fact.Proofs, fact.Spin, fact.Workers, fact.PrivateSubjects, fact.Processes, fact.Logbook, fact.Alerts),
+			fact.ExactRoutes, fact.Proofs, fact.Spin, fact.Workers, fact.PrivateSubjects, fact.Processes, fact.Logbook, fact.Alerts,
+			fact.Objects),
 	}
 	return nil
 }
@@ -224,15 +224,18 @@ func (n *node) openProviders(context.Context) (err error) {
 		return err
 	}
 	n.replicas.Room = n.budget.ForRecovery
-	if n.databases, err = sqlreplica.New(n.groupConfig("databases", "rows", disk.Rows, n.port.DatabaseStream)); err != nil {
+	databases := n.groupConfig("databases", "rows", disk.Rows, n.port.DatabaseStream)
+	databases.Unfit = func(nodeID string) bool { return n.control.RefusesObjects(nodeID) }
+	if n.databases, err = sqlreplica.New(databases); err != nil {
 		return err
 	}
 	n.databases.Now, n.databases.Short = n.replicas.Now, n.budget.Filling
 	if err := n.openBlobs(); err != nil {
 		return err
 	}
+	n.guard = guard.New(n.queryInstance)
 	n.providers = provider.New(provider.Config{
-		Allow: guard.New(n.queryInstance).Allow, Blobs: n.blobsForGuests,
+		Allow: n.guard.Allow, Blobs: n.blobsForGuests,
 		Keys: keys{n.replicas}, Databases: n.databases, Registerer: n.metrics,
 		NodeID: n.id, NodeName: cfg.NodeName, Path: filepath.Join(cfg.DataDir, "providers"), Log: cfg.Log,
 		Open: provider.Engines{NodeName: cfg.NodeName, Messages: n.messages.Dial, IsNode: n.isNode, Log: cfg.Log}.Open,
@@ -271,7 +274,7 @@ func (n *node) openAgent(ctx context.Context) (err error) {
 		MaxInstances: limits.Instances, MaxMemory: limits.Memory, MaxCPU: limits.CPU,
 		Process: n.process, Requests: n.requests, OnLeader: n.cluster.SetLeaderHint, Foreign: n.isForeignLeader, Log: n.cfg.Log,
 		Registerer: n.metrics, Tracer: n.traces.Tracer(),
-		Call: func(name string, r *http.Request) (*http.Response, error) { return n.ingress.Call(name, r) }, // it is opened next
+		Cluster: objectCluster{n.databases, n},
 	}, n.engine, n.store, n.peers, voters{n.cluster})
 	return err
 }
@@ -287,7 +290,7 @@ func (n *node) openControlPlane(context.Context) (err error) {
 		NodeID: n.id, NodeName: cfg.NodeName, RPCAddr: n.addr(cfg.RPCPort), Version: cfg.Version, Authenticated: n.identity != nil,
 		NodeLossGrace: cfg.NodeLossGrace, CopiesPath: filepath.Join(cfg.DataDir, "copies"),
 		ClaimsPath: filepath.Join(cfg.DataDir, "claims"), Certificates: n.describeCertificates, Backup: n.backups.Status,
-		HistoryTime: n.replicas.Now, Logbook: n.logbook,
+		HistoryTime: n.replicas.Now, Logbook: n.logbook, ObjectHosts: objectCluster{n.databases, n}.Voters,
 		Warnings: n.warnings, Data: func(ctx context.Context) (problem.Data, error) { return n.data.Survey(ctx) },
 		Restoring: func() error { return n.operator.Restoring() },
 		Standbys:  n.cluster.Standbys, DataCopies: func() ([]*pb.DataCopies, problem.List) { return n.operator.Copies() },

@@ -18,6 +18,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/kv/replica"
 	"github.com/wasmatrix/wasmatrix/capability/messaging/mesh"
 	"github.com/wasmatrix/wasmatrix/capability/provider"
+	"github.com/wasmatrix/wasmatrix/capability/provider/guard"
 	sqlreplica "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane"
@@ -93,6 +94,7 @@ type node struct {
 	databases *sqlreplica.Group
 	blobs     *blobreplica.Engine
 	providers *provider.Host
+	guard     *guard.Guard
 	mirror    *mirror.Mirror // nil without etcd
 	traces    *otlp.Provider // nil without tracing
 	notifier  *notify.Notifier
@@ -143,6 +145,7 @@ func (n *node) run(ctx context.Context) error {
 	parts.start("blobs", n.blobs.Run)
 	parts.start("providers", n.runProviders)
 	parts.start("requests of other nodes", func(ctx context.Context) error { return n.ingress.RunForNodes(ctx, n.passed) })
+	parts.start("objects", n.agent.RunObjects)
 	parts.start("agent", n.agent.Run)
 	parts.start("control plane", n.control.Run)
 	if n.public != nil {

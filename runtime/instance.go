@@ -15,12 +15,14 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/component"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
+	"github.com/wasmatrix/wasmatrix/runtime/objects"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
@@ -92,6 +94,10 @@ type Spec struct {
 	Links *links.Links
 	// Components lets a script call the other components of its app. It may be nil.
 	Components native.Components
+	// Classes are those of the objects that a script may call, by binding.
+	Classes map[string]fact.Class
+	// Object is nil unless a script runs as one, or answers the call of an entrypoint.
+	Object *objects.Guest
 	// Process is nil unless the guest runs as one.
 	Process *Process
 	// LosesFile is called when the guest changes a file outside of /tmp that ends with it. It may be

@@ -83,6 +83,12 @@ func (m *Module) Script() *script.Settings {
 	return nil
 }
 
+// Exports reports whether the module is a script with an export.
+func (m *Module) Exports(name string) bool {
+	code, ok := m.compiled.(*scriptCode)
+	return ok && code.app.Exports(name)
+}
+
 // offerScriptCall provides the function that the engine imports. Other modules can't import it.
 func offerScriptCall(ctx context.Context, r wazero.Runtime) error {
 	called := func(ctx context.Context, stack []uint64) { ctx.Value(hostKey{}).(*host).script.Called(stack) }
@@ -115,7 +121,7 @@ func (i *Instance) instantiateScript(ctx context.Context, r wazero.Runtime, code
 	defer i.work.countLoading(ctx)()
 	run := i.newScriptRun(ctx)
 	run.BeforeSnapshot = true
-	run.Session, run.Request, run.Response, run.Stdin = nil, nil, nil, nil
+	run.Session, run.Request, run.Response, run.Stdin, run.Object = nil, nil, nil, nil, nil
 	if err = i.script.Load(&run.Run, run, s.Handler); err != nil {
 		_ = i.module.Close(context.WithoutCancel(ctx)) // it has no files to close
 	}
@@ -133,13 +139,18 @@ func (i *Instance) runScript(ctx context.Context) (code int32, err error) {
 		run.Process = &native.Process{Guest: p.Guest, Args: i.host.spec.Args, Memory: p.Memory}
 		what, do = "process", i.script.RunProcess
 	}
+	if run.Object != nil {
+		i.work.lingers, i.work.spending.held = true, func() uint64 { return uint64(run.Held()) }
+	}
 	err = do(&run.Run, run)
 	i.work.pausing = nil
 	thrown, ok := errors.AsType[*js.ScriptError](err)
 	if !ok {
 		return 0, err //nolint:wrapcheck // the caller explains it
 	}
-	if run.answer != nil {
+	if run.Object != nil {
+		run.Object.Fail(errors.New(i.memory.explain(thrown.Text)))
+	} else if run.answer != nil {
 		run.answer.failure = cmp.Or(run.answer.failure, err)
 	} else if run.Stderr != nil { // the last line of a failed job says why
 		_, _ = fmt.Fprintln(run.Stderr, "the", what, "has failed:", thrown.Text) // the exit code says it, too
@@ -195,7 +206,7 @@ func (i *Instance) newScriptRun(ctx context.Context) *scriptRun {
 		Ctx: ctx, Env: s.Env, Session: s.Session, Links: s.Links, Request: s.Request, Response: s.Response,
 		Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr, MemoryLimit: int(min(s.MemoryLimit, math.MaxInt32)),
 	}}
-	r.Guest, r.Components, r.Batch = r, s.Components, s.Batch
+	r.Guest, r.Components, r.Batch, r.Classes, r.Object = r, s.Components, s.Batch, s.Classes, s.Object
 	r.answer, _ = i.answer.(*scriptAnswer)
 	r.BeforeSnapshot = s.starting != nil
 	return r
@@ -215,6 +226,15 @@ func (r *scriptRun) Files() *files.FS                { return r.host.openFiles()
 func (r *scriptRun) AwaitFiles(ctx context.Context) error { return awaitClosedFiles(ctx, r.host) }
 
 func (r *scriptRun) Wait(d time.Duration, wake <-chan struct{}) { r.host.work.wait(r.ctx, d, wake) }
+
+// Renew implements [js.Scheduler].
+func (r *scriptRun) Renew() {
+	w := r.host.work
+	if w.noteWait(); w.fuel.budget > 0 {
+		w.fuel.note()
+		w.fuel.budget = int64(w.fuel.used.Load() + min(r.host.spec.Fuel, math.MaxInt64/2))
+	}
+}
 
 // scriptRandom is the name under which warming notes that a script has used crypto.
 const scriptRandom = "crypto"

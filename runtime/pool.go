@@ -121,7 +121,7 @@ func (p *Pool) Instantiate(ctx context.Context, s Spec) (*Instance, error) {
 // waiting. One guest for each of them would fill the caches of the processor and make each garbage
 // collection longer.
 func (p *Pool) Reuse(ctx context.Context, s Spec) *Instance {
-	if p.snapshot == nil && !p.reuse && p.warming == nil {
+	if p.snapshot == nil && !p.reuse && p.warming == nil || p.reuse && s.Object != nil {
 		return nil
 	}
 	work := p.engine.newWork(p.module, s)

@@ -56,6 +56,7 @@ var consolePages = map[string]struct {
 	show, act consoleHandler
 }{
 	"tables":  {"tables", showTables, nil},
+	"objects": {"tables", showObjects, nil},
 	"row":     {"tables", showRow, changeRow},
 	"sql":     {"tables", showSQL, runSQL},
 	"csv":     {"tables", exportTable, nil},

@@ -123,16 +123,32 @@ func (c tableColumn) parse(text string, before capability.Value) capability.Valu
 	return capability.Value{Kind: capability.Text, Bytes: withBreaksOf(before.Bytes, text)}
 }
 
-func showTables(v *visit) (g.Node, error) {
+// chooseDatabase is like choose. An app may have too many Durable Objects for a form.
+func (v *visit) chooseDatabase() (g.Node, error) {
 	all, err := ask(v, v.s.cfg.Data.ListDatabases, &pb.ListDatabasesRequest{})
 	var stores []string
+	classes := v.classes()
 	for _, d := range all.GetDatabases() {
+		if _, _, isObject := objectOf(classes, d); isObject {
+			continue
+		}
 		if v.owns(d.GetName()) || d.GetOwner() == v.app.GetName() && !fact.NamedAfter(d.GetOwner(), d.GetName()) {
 			stores = append(stores, d.GetProviderId()+"/"+d.GetName())
 		}
 	}
 	others := v.choose("Database",
 		append(stores, v.grantedStores(capability.TypeSQL, func(string) string { return v.app.GetName() })...))
+	if others != nil && len(classes) > 0 {
+		others = g.Group{others, h.P(link("./objects", "Durable Objects"))}
+	}
+	return others, err
+}
+
+func showTables(v *visit) (g.Node, error) {
+	others, err := v.chooseDatabase()
+	if err == nil && others == nil && len(v.classes()) > 0 {
+		return showObjects(v)
+	}
 	if err != nil || others == nil {
 		return g.If(err == nil, empty("The app has no database.")), err
 	}

@@ -2,6 +2,7 @@ package wrangler
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -31,18 +32,8 @@ func (t *translator) readBindings() {
 
 	}
 	for _, n := range t.list(t.config.Get("services")) {
-		switch name, ok := t.binding(n, "service", "environment", "entrypoint", "props"); {
-		case !ok:
-		case appfile.FitName(t.need(n, "service")) != t.File.App:
-			t.lack(name, n.Place, "bindings to other Workers")
-		case t.text(n.Get("entrypoint")) != "" && n.Get("entrypoint").Text != "default":
-			t.lack(name, n.Place, "bindings to named entrypoints")
-		default:
-			if props := n.Get("props"); !isEmpty(props) {
-				t.note(props.Place, "props has no effect: ctx.props is empty")
-			}
-			t.bind(name, script.Service, Component)
-			t.grant(n.Place, capability.TypeHTTP, capability.HTTPComponent+Component)
+		if name, ok := t.binding(n, "service", "environment", "entrypoint", "props"); ok && t.need(n, "service") != "" {
+			t.bindService(name, n)
 		}
 	}
 	if n := t.config.Get("version_metadata"); !isEmpty(n) {
@@ -54,6 +45,31 @@ func (t *translator) readBindings() {
 		t.bind(n.Text, script.Assets, "")
 		t.Assets.Bound = true
 	}
+}
+
+// bindService binds an entrypoint of this Worker, or of another one.
+func (t *translator) bindService(binding string, n *tree.Node) {
+	to, permission := map[string]any{"target": Component}, capability.HTTPComponent+Component
+	app := t.otherWorker(n, "service")
+	if app != "" {
+		to["target"], permission = app+"/"+Component, capability.HTTPApp+app
+	}
+	t.grant(n.Place, capability.TypeHTTP, permission)
+	if entrypoint := t.text(n.Get("entrypoint")); entrypoint != "" && entrypoint != "default" {
+		to["entrypoint"] = entrypoint
+	}
+	if props := n.Get("props"); !isEmpty(props) {
+		to["props"] = json.RawMessage(props.AppendJSON(nil))
+	}
+	if app == "" && to["entrypoint"] == nil && !t.HasEntrypoints { // the smaller library is enough
+		if t.bind(binding, script.Service, Component); to["props"] != nil {
+			t.note(n.Get("props").Place, "props has no effect, since the script has no class that extends WorkerEntrypoint")
+		}
+		return
+	}
+	target, _ := json.Marshal(to) // it has only strings and valid JSON
+	t.bind(binding, script.Entrypoint, string(target))
+	t.settings.NewKinds = true
 }
 
 // bindProducer binds a queue of the app, or the one that the key wasmatrix assigns.

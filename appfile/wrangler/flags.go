@@ -16,6 +16,7 @@ var (
 	jsonMessages = change{"2024-03-18", "queues_json_messages", "no_queues_json_messages"}
 	navigation   = change{"2025-04-01", "assets_navigation_prefers_asset_serving", "assets_navigation_has_no_effect"}
 	nodeTimers   = change{"2026-02-10", "enable_nodejs_global_timers", "no_nodejs_global_timers"}
+	wipesAlarm   = change{"2026-02-24", "delete_all_deletes_alarm", "delete_all_preserves_alarm"}
 	blobMessages = change{"2026-03-17", "websocket_standard_binary_type", "no_websocket_standard_binary_type"}
 	nodeCompat   = change{"2026-08-04", "nodejs_compat", "no_nodejs_compat"}
 )
@@ -26,7 +27,7 @@ const standardSince = "2022-10-31"
 // usualFlags ask for what scripts always get.
 var usualFlags = strings.Fields(`nodejs_compat_v2 no_nodejs_compat_v2 nodejs_als nodejs_compat_populate_process_env
 	global_fetch_strictly_public url_standard streams_enable_constructors transformstream_enable_standard_constructor
-	formdata_parser_supports_files`)
+	formdata_parser_supports_files enable_ctx_exports js_rpc web_socket_auto_reply_to_close`)
 
 // applies reports whether the configuration has a change.
 func (t *translator) applies(c change) bool {
@@ -47,6 +48,7 @@ func (t *translator) readFlags() {
 	s.Node = t.applies(nodeCompat) || slices.Contains(t.flags, "nodejs_compat_v2") || old != nil && old.Text == "true"
 	s.NodeTimers = s.Node && t.applies(nodeTimers)
 	s.BlobMessages = t.applies(blobMessages)
+	s.WipesAlarm = t.HasObjects && t.applies(wipesAlarm)
 	s.ClonedJobs = (t.date() != "" || slices.Contains(t.flags, jsonMessages.off)) && !t.applies(jsonMessages) &&
 		slices.ContainsFunc(s.Bindings, func(b script.Binding) bool { return b.Kind == script.Queue })
 }
@@ -54,7 +56,7 @@ func (t *translator) readFlags() {
 // noteFlags names the flags that have no effect, and a date that is too early.
 func (t *translator) noteFlags() {
 	known := slices.Clone(usualFlags)
-	for _, c := range []change{jsonMessages, navigation, nodeTimers, blobMessages, nodeCompat} {
+	for _, c := range []change{jsonMessages, navigation, nodeTimers, blobMessages, wipesAlarm, nodeCompat} {
 		known = append(known, c.on, c.off)
 	}
 	for _, flag := range t.list(t.config.Get("compatibility_flags")) {

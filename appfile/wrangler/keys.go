@@ -16,10 +16,10 @@ var (
 	// inherited keys apply to all environments that don't have their own.
 	inherited = strings.Fields(`name main compatibility_date compatibility_flags node_compat route routes workers_dev tsconfig
 		jsx_factory jsx_fragment triggers rules build assets version_metadata alias site wasm_modules text_blobs data_blobs
-		addresses pages_build_output_dir wasmatrix`)
+		addresses pages_build_output_dir migrations exports wasmatrix`)
 	// own keys apply only where they stand.
 	own = strings.Fields(`env define vars secrets d1_databases kv_namespaces r2_buckets queues services hyperdrive ratelimits
-		images`)
+		images durable_objects`)
 )
 
 // harmless has the keys that don't change what an app does, by the reason for that.
@@ -31,7 +31,7 @@ var harmless = map[string]string{
 	"nodes always keep logs, metrics and source maps": `observability upload_source_maps`,
 	"the code stays the same": `minify keep_names no_bundle preserve_file_names base_dir type
 		webpack_config`,
-	"they only describe what is reported as lacking": `python_modules migrations cloudchamber`,
+	"they only describe what is reported as lacking": `python_modules cloudchamber`,
 	"build tools write them about their own procedure": `configPath userConfigPath topLevelName definedEnvironments
 		targetEnvironment legacy_env`,
 }
@@ -40,7 +40,6 @@ var harmless = map[string]string{
 var withoutEffect = map[string]string{
 	"access":                  "nothing checks who sends a request; basic-auth in the key wasmatrix sets a password",
 	"cache":                   "each request reaches the script",
-	"exports":                 "only the default export runs",
 	"find_additional_modules": "the bundle has only the files that imports name",
 	"keep_vars":               "each deploy replaces all variables, and keeps the secrets",
 	"limits":                  "cpu, fuel and run-timeout in the key wasmatrix set limits",

@@ -13,7 +13,7 @@ import (
 // lacking describes the keys that wasmatrix doesn't support. An unknown key with bindings counts,
 // too, so the many products that have the usual form need no entry.
 var lacking = map[string]string{
-	"durable_objects": "Durable Objects", "ai": "Workers AI", "analytics_engine_datasets": "Analytics Engine",
+	"ai": "Workers AI", "analytics_engine_datasets": "Analytics Engine",
 	"workflows": "Workflows", "vectorize": "Vectorize", "browser": "Browser Rendering",
 	"send_email": "bindings for email", "addresses": "incoming email",
 	"containers": "containers", "connect": "incoming sockets", "site": "Workers Sites", "unsafe": "unsafe bindings",

@@ -35,7 +35,7 @@ func (t *translator) readProducts() {
 			t.note(n.Place, "wasmatrix lacks Cloudflare Images, so the methods of %.40s throw; --without %.40[1]s leaves it out", name)
 		}
 	}
-	t.settings.NewKinds = len(t.settings.Bindings) > before
+	t.settings.NewKinds = t.settings.NewKinds || len(t.settings.Bindings) > before
 }
 
 // localConnection begins the variables that replace localConnectionString.

@@ -45,7 +45,9 @@ type Options struct {
 	NoFetch bool
 	// Connects says that the script may open connections.
 	Connects bool
-	Earlier  Earlier
+	// HasEntrypoints says that it has classes that other Workers may call.
+	HasEntrypoints bool
+	Earlier        Earlier
 	// Without names bindings and other parts to leave out.
 	Without []string
 	// Routes replace those of the file.
@@ -70,6 +72,10 @@ type Translation struct {
 	Scripts   map[string]script.Settings
 	Assets    *Assets // nil if there are none
 	Databases []Database
+	// HasObjects says that the app has classes of Durable Objects. The objects of DeletedClasses, which
+	// have no app, should be deleted.
+	HasObjects     bool
+	DeletedClasses []fact.Class
 	// BuildDir is where the build command runs.
 	BuildDir string
 	// Secrets are the names of the variables that secrets must provide, with their places.
@@ -235,6 +241,7 @@ func (t *translator) readScript(main *tree.Node) {
 	}
 	t.Secrets = map[string]appfile.Place{}
 	t.readBindings()
+	t.readObjects()
 	t.readProducts()
 	t.readVariables()
 	t.allowConnections()
@@ -277,7 +284,12 @@ func (t *translator) addHandler() {
 	c := t.component(Component, t.config.Get("main").Place)
 	c.Add("count", c.Place, count)
 	c.Add("run-timeout", c.Place, responseTime)
-	if !t.addRoutes(&c, true) {
+	switch called := t.HasObjects || t.HasEntrypoints || !t.NoFetch; {
+	case t.addRoutes(&c, true):
+	case called && (t.HasObjects || !t.leftOut(Component)):
+		c.Values = slices.DeleteFunc(c.Values, func(v appfile.Value) bool { return v.Setting == "http" })
+		c.Add("http", c.Place, fact.Internal+"/")
+	default:
 		for _, b := range t.settings.Bindings {
 			if b.Kind == script.Service {
 				t.note(t.names[b.Name], "requests to %.40s fail unless the app has a route", b.Name)

@@ -82,7 +82,7 @@ func (t *translator) addUsualRoute(c *appfile.Component) bool {
 		t.note(at, "%s, but the app keeps its route / for all hosts; a deploy with --without %s ends that", why, Component)
 		c.Add("http", c.Place, "/")
 	} else if !t.NoFetch {
-		t.note(at, "%s, so the app has no route; --route gives it one", why)
+		t.note(at, "%s, so the app has no public route; --route gives it one", why)
 	}
 	return t.KeptRoute
 }

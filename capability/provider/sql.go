@@ -132,6 +132,21 @@ func limitsOf(e *entry, owner string) replica.Limits {
 	return replica.Limits{Quota: s.DatabaseQuota, Patience: s.Timeout, Owner: owner, MaxDatabases: s.MaxDatabases}
 }
 
+// ObjectLimits returns the limits for the databases of an app's Durable Objects, or an error if the
+// default provider can't store them.
+func (h *Host) ObjectLimits(app string) (replica.Limits, error) {
+	e, err := h.find(capability.Call{Grant: defaultDatabases}, capability.TypeSQL)
+	if err != nil {
+		return replica.Limits{}, err
+	}
+	if !e.databases {
+		return replica.Limits{}, capability.Errorf(capability.InvalidRequest, "objects need the backend raft: for the provider sql")
+	}
+	return limitsOf(e, app), nil
+}
+
+var defaultDatabases = &capability.Grant{CapabilityId: capability.TypeSQL}
+
 func newCall() replica.Call {
 	call := replica.Call{Began: time.Now()}
 	rand.Read(call.ID[:])

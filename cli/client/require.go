@@ -17,6 +17,8 @@ import (
 func (c *Client) RequireFor(ctx context.Context, specs ...*pb.InstanceSpec) error {
 	var feature, plural string
 	switch {
+	case slices.ContainsFunc(specs, fact.NeedsObjects):
+		feature, plural = fact.Objects, "objects and calls between apps"
 	case slices.ContainsFunc(specs, (*pb.InstanceSpec).GetProcess):
 		feature, plural = fact.Processes, "processes"
 	case slices.ContainsFunc(specs, (*pb.InstanceSpec).GetPrivateSubjects):

@@ -33,6 +33,9 @@ type Resolved struct {
 	secrets    map[string]string // the names of a Worker's secrets, by variable
 	assets     string            // the hash of its assets, or ""
 
+	exported map[string]bool // the classes of objects that a component with routes may export
+	deleting []fact.Class    // their objects are deleted after the release
+
 	provenance *pb.Provenance
 	apps       []*pb.App                      // all that the cluster has
 	databases  func() ([]*pb.Database, error) // likewise; it asks the cluster once
@@ -41,7 +44,7 @@ type Resolved struct {
 // Resolve checks the components of an app, and reads their modules and files. The caller must
 // close the result.
 func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err error) {
-	r := &Resolved{source: a, builder: a.Builder, modules: map[string]*upload.File{}}
+	r := &Resolved{source: a, builder: a.Builder, modules: map[string]*upload.File{}, exported: map[string]bool{}}
 	defer func() {
 		if err != nil {
 			r.Close()
@@ -96,6 +99,9 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 			return nil, err
 		}
 	}
+	if len(problems) == 0 {
+		problems = r.classesWithoutCode()
+	}
 	problems = append(problems, r.readMigrations(c)...)
 	if len(problems) > 0 {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", problems)
@@ -107,16 +113,13 @@ func Resolve(ctx context.Context, c *client.Client, a *Source) (_ *Resolved, err
 		}
 		return nil, rpc.Errorf(rpc.InvalidRequest, "%w", appfile.Problems{{Place: at, Message: err.Error()}})
 	}
-	var specs []*pb.InstanceSpec
-	for _, component := range r.Components {
-		specs = append(specs, component.GetSpec())
-	}
 	if a.worker == nil { // mistakes in the file are reported without a cluster
 		if err := r.askCluster(ctx, c); err != nil {
 			return nil, err
 		}
 	}
-	return r, c.RequireFor(ctx, specs...)
+	r.followForeignClasses()
+	return r, c.RequireFor(ctx, fact.SpecsOf(r.Components)...)
 }
 
 // askCluster fetches what the app is compared with.
@@ -188,6 +191,7 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 		}
 		req.Spec.ModuleHash = r.modules[req.Module].Hash
 	}
+	r.noteExports(ctx, c, one)
 	packed, err := upload.Pack(c, one.request)
 	if err == nil {
 		r.Components, r.packed = append(r.Components, one.message()), append(r.packed, packed...)
@@ -199,6 +203,7 @@ func (r *Resolved) add(ctx context.Context, c *client.Client, one appComponent) 
 func (r *Resolved) handlerOf(one appComponent) string {
 	switch spec, w := one.request.Spec, r.source.worker; {
 	case one.message().GetCount() == 0:
+	case len(spec.GetHttp()) == 1 && fact.IsInternal(spec.GetHttp()[0]) && (w != nil || fact.RunsObjects(spec)):
 	case fact.IsWorker(spec):
 		return "queue"
 	case fact.HasSchedule(spec):

@@ -136,6 +136,9 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 		}
 	}
 	whole := fact.WithDefaults(req.Spec)
+	if fact.RunsObjects(whole) && from.Text("count") == "" {
+		count = usualVoters
+	}
 	return appComponent{from, req, uint32(count)}, cmp.Or(fact.ValidateSpec(whole), fact.ValidateCopies(whole, count))
 }
 

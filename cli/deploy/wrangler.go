@@ -24,6 +24,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/textfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
 // worker is an app for Cloudflare Workers.
@@ -158,8 +159,11 @@ func (r *Resolved) adaptWorker(ctx context.Context, c *client.Client) error {
 	}
 	if first := a.Components[0]; len(a.Scripts) > 0 {
 		program := upload.Program{Path: a.Local(first.Text("module")), Script: a.Scripts[first.Name]}
-		w.options.Connects = r.builder.Connects(ctx, c, program)
-		w.options.NoFetch = w.UsualRoute && w.Assets == nil && len(a.Components) > 1 && r.builder.LacksHandler(ctx, c, program, "fetch")
+		found := r.builder.Script(ctx, c, program).Settings
+		w.options.Connects, w.options.HasEntrypoints = found.Connects(), slices.Contains(found.Modules, script.Objects)
+		hasOtherWork := len(a.Components) > 1 || w.HasObjects || w.options.HasEntrypoints
+		w.options.NoFetch = (w.UsualRoute || w.KeptRoute) && w.Assets == nil && hasOtherWork &&
+			r.builder.LacksHandler(ctx, c, program, "fetch")
 	}
 	if err := a.translate(); err != nil {
 		return rpc.Errorf(rpc.InvalidRequest, "%w", err)

@@ -15,6 +15,7 @@ func mentionedModules(source []byte) (modules []string) {
 		script.HTMLRewriter:    {"HTMLRewriter"},
 		script.WebSocketClient: {"new WebSocket(", ".webSocket", "{webSocket}", ".WebSocket(", "=WebSocket;", "return WebSocket"},
 		script.Loopbacks:       {"ctx.exports", "Ctx.exports", "context.exports", "$exports=", "$withE"},
+		script.Objects:         {"$WorkerEntrypoint=", ".WorkerEntrypoint"},
 		script.AsyncHooks:      {"$withE"},
 	} {
 		if mentions(source, texts...) {
@@ -39,6 +40,14 @@ func mentionedTrouble(s *script.Script) (notes []string) {
 	if s.Imported == nil && mentions(s.Source, "WebAssembly.compile", "WebAssembly.instantiate", "new WebAssembly.Module") {
 		notes = append(notes, "the app or a package mentions WebAssembly, but imports no .wasm file; "+
 			"nothing is compiled from bytes, so that code throws if it runs")
+	}
+	for _, lacking := range [][2]string{
+		{"ctx.facets", "facets of Durable Objects"}, {"$RpcTarget=", "RpcTarget as the argument or result of a call"},
+		{".getBookmarkForTime(", "bookmarks of Durable Objects"}, {".jurisdiction(", "jurisdictions"},
+	} {
+		if mentions(s.Source, lacking[0]) {
+			notes = append(notes, "the app or a package may use "+lacking[1]+", which nodes lack; that code throws if it runs")
+		}
 	}
 	if mentions(s.Source, "decodeBase64AsWasm") {
 		notes = append(notes, `Prisma's client compiles from bytes; set runtime = "workerd" in its generator, also for a process`)

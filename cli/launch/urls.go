@@ -66,6 +66,10 @@ func urlsAt(c *client.Client, ingress string, routes []*pb.HTTPRoute) (urls []st
 	}
 	host, port := at.Hostname(), at.Port()
 	for _, r := range routes {
+		if fact.IsInternal(r) {
+			urls = append(urls, "http://"+fact.URLHost(r)+fact.RoutePath(r))
+			continue
+		}
 		at.Host = net.JoinHostPort(host, port)
 		if r.GetHost() != "" {
 			at.Host = net.JoinHostPort(r.GetHost(), port)

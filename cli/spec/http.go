@@ -18,7 +18,8 @@ func httpFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
 			Name: "http", EnvVars: flags.Env("http"),
-			Usage: "serve HTTP requests for this `[HOST]/PATH` and all paths below it, on the --ingress-port of every node; repeatable",
+			Usage: "serve HTTP requests for this `[HOST]/PATH` and all paths below it, on the --ingress-port of every node; " +
+				"the word internal serves only other apps; repeatable",
 		},
 		&cli.BoolFlag{
 			Name: "http-reuse", EnvVars: flags.Env("http-reuse"),
@@ -40,7 +41,13 @@ func readRoutes(c *cli.Context, spec *pb.InstanceSpec) error {
 	spec.HttpReuse, spec.HttpCheck = c.Bool("http-reuse"), c.String("http-check")
 	spec.Warm = c.StringSlice("warm")
 	for _, text := range c.StringSlice("http") {
+		if strings.EqualFold(strings.TrimPrefix(strings.TrimSpace(text), "@"), "internal") {
+			text = fact.Internal + "/"
+		}
 		host, path, found := strings.Cut(text, "/")
+		if strings.EqualFold(host, "internal") || strings.HasSuffix(strings.ToLower(host), ".internal") {
+			warn(c, "--http %q serves all clients that ask for this host; for other apps only, write %q", text, fact.Internal+"/"+path)
+		}
 		if !found {
 			return usage.Errorf(c, "--http %q: must be [HOST]/PATH, for example /api or example.com/api", text)
 		}

@@ -54,7 +54,7 @@ func Flags() []cli.Flag {
 			Name: "capability", EnvVars: flags.Env("capability"),
 			Usage: "grant permissions for a provider, as `ID=PERM[,PERM...]`; repeatable; see wasmatrix capability grant --help",
 		},
-	}, processFlags(), filesFlags(), httpFlags(), ruleFlags(), staticFlags(), []cli.Flag{scheduleFlag()},
+	}, processFlags(), filesFlags(), httpFlags(), ruleFlags(), staticFlags(), []cli.Flag{objectsFlag(), scheduleFlag()},
 		workerFlags(), limitFlags())
 }
 
@@ -134,7 +134,7 @@ func Read(c *cli.Context, command string, words []string) (*Request, error) {
 		return nil, err
 	}
 	for _, read := range []func(*cli.Context, *pb.InstanceSpec) error{
-		readLimits, readRoutes, readRules, readSchedule, readWorker, readSecrets, readProcess,
+		readLimits, readRoutes, readRules, readSchedule, readWorker, readSecrets, readProcess, readObjects,
 	} {
 		if err := read(c, spec); err != nil {
 			return nil, err

@@ -14,7 +14,7 @@ import (
 )
 
 // GuestFields are the paths of a spec that an update to static files or to a redirect clears.
-var GuestFields = []string{"args", "env", "secrets", "grants", "files", "http_reuse", "warm"}
+var GuestFields = []string{"args", "env", "secrets", "grants", "files", "http_reuse", "warm", "objects"}
 
 func staticFlags() []cli.Flag {
 	return []cli.Flag{

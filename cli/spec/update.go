@@ -25,6 +25,7 @@ var FieldsOf = map[string]string{
 	"cpu-hard":     "cpu_hard",
 	"fuel":         "fuel",
 	"http":         "http",
+	"objects":      "objects",
 	"volume":       "volume",
 	"volume-size":  "volume_bytes",
 	"http-reuse":   "http_reuse",

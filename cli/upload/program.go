@@ -98,11 +98,15 @@ func (b *Builder) LacksHandler(ctx context.Context, c *client.Client, p Program,
 	return err == nil && jsbuild.LacksHandler(s.Source, handler)
 }
 
-// Connects reports whether a script may open connections.
-func (b *Builder) Connects(ctx context.Context, c *client.Client, p Program) bool {
-	p.Path = filepath.Clean(p.Path)
-	s, err := b.bundled(ctx, c, p)
-	return err == nil && s.Settings.Connects()
+// Script returns the bundle of a program, or an empty one if it is no script or can't be bundled.
+// Open reports why.
+func (b *Builder) Script(ctx context.Context, c *client.Client, p Program) *script.Script {
+	if p.Path = filepath.Clean(p.Path); jsbuild.Is(p.Path) {
+		if s, err := b.bundled(ctx, c, p); err == nil {
+			return s
+		}
+	}
+	return &script.Script{}
 }
 
 // bundled bundles a script. Components that differ only in their bindings or schedules share one

@@ -29,6 +29,8 @@ type Config struct {
 	Spare func(used int64) int64
 	// Cramped reports whether a node's disk is nearly full, so that it shouldn't lead. nil for never.
 	Cramped func(nodeID string) bool
+	// Unfit reports whether a node can't do the work that comes with the leadership. nil for never.
+	Unfit func(nodeID string) bool
 	// Missing names the missing ones of these voters and says what to do, or returns "". nil for
 	// nothing.
 	Missing func(voters []string) string
@@ -52,6 +54,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Spare == nil {
 		c.Spare = func(int64) int64 { return 1 << 30 }
+	}
+	if c.Unfit == nil {
+		c.Unfit = func(string) bool { return false }
 	}
 	if c.Cramped == nil {
 		c.Cramped = func(string) bool { return false }

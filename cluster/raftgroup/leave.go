@@ -34,13 +34,14 @@ func (g *Group[S]) Resign(ctx context.Context) error {
 	return err
 }
 
-// stepBack hands the leadership over if this node is leaving, or if its disk is nearly full and
-// that of another voter isn't.
+// stepBack hands the leadership over if this node is leaving or unfit, or if its disk is nearly
+// full and that of another voter isn't.
 func (g *Group[S]) stepBack(ctx context.Context, s *Seat[S]) error {
 	g.mu.Lock()
 	leaving := g.leaving
 	g.mu.Unlock()
-	if !leaving && !g.cfg.Cramped(g.cfg.NodeID) {
+	unfit := g.cfg.Unfit(g.cfg.NodeID)
+	if !leaving && !unfit && !g.cfg.Cramped(g.cfg.NodeID) {
 		return nil
 	}
 	select {
@@ -49,7 +50,9 @@ func (g *Group[S]) stepBack(ctx context.Context, s *Seat[S]) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return s.copy.HandOver(ctx, func(id string) bool { return leaving || !g.cfg.Cramped(id) && g.cfg.Full() == nil })
+	return s.copy.HandOver(ctx, func(id string) bool {
+		return leaving || !g.cfg.Unfit(id) && (unfit || !g.cfg.Cramped(id) && g.cfg.Full() == nil)
+	})
 }
 
 // Leave waits until another node has this node's vote, and so its data. Call it when the node has

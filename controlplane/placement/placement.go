@@ -38,6 +38,8 @@ type Candidate struct {
 	BadDisk bool
 	// It has compiled the module. Only set for instances that are away, and should return quickly.
 	Ready bool
+	// How urgently the Durable Objects of the spec need an instance on it; 0 if they don't.
+	Wanted int
 }
 
 // Spread returns how many live instances with the name of a spec each node has. During an update,
@@ -88,9 +90,9 @@ func (e *Unplaceable) Error() string {
 // spec give the same answer. Each chosen instance counts when the next one is placed.
 //
 // Place first drops the nodes that can't take the instance. Of the others it prefers, in this
-// order: a good disk, the fewest instances of the same name, a compiled module, the least reserved
-// memory, the lowest share of reserved CPU, the fewest instances, the lowest node id. For a spec
-// that requests CPU, the share of CPU comes before memory.
+// order: a good disk, the fewest instances of the same name, a voter for objects, a compiled
+// module, the least reserved memory, the lowest share of reserved CPU, the fewest instances, the
+// lowest node id. For a spec that requests CPU, the share of CPU comes before memory.
 func Place(candidates []Candidate, spec *pb.InstanceSpec, count int) ([]ledger.Node, error) {
 	nodes := slices.Clone(candidates)
 	chosen := make([]ledger.Node, 0, count)
@@ -134,6 +136,7 @@ func better(a, b Candidate, spec *pb.InstanceSpec) bool {
 	}
 	return cmp.Or(
 		cmp.Compare(a.SameName, b.SameName),
+		cmp.Compare(b.Wanted, a.Wanted),
 		ready,
 		first, second,
 		cmp.Compare(a.Instances, b.Instances),
@@ -198,6 +201,8 @@ func lacks(c Candidate, spec *pb.InstanceSpec) string {
 		return "private subjects"
 	case spec.GetProcess() && !slices.Contains(c.Capabilities, fact.Processes):
 		return "processes"
+	case fact.NeedsObjects(spec) && !slices.Contains(c.Capabilities, fact.Objects):
+		return "objects and calls between apps"
 	}
 	return ""
 }

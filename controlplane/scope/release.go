@@ -18,7 +18,7 @@ func (apps Apps) CheckRelease(next, current *pb.Release, routed []*pb.Instance) 
 	var hosts, allowed []string
 	for _, i := range routed {
 		for _, r := range i.GetSpec().GetHttp() {
-			if !apps.Own(i.GetSpec().GetApp()) && !slices.Contains(hosts, r.GetHost()) {
+			if !apps.Own(i.GetSpec().GetApp()) && !slices.Contains(hosts, r.GetHost()) && !fact.IsInternal(r) {
 				hosts = append(hosts, r.GetHost())
 			}
 		}
@@ -46,7 +46,7 @@ func (apps Apps) beyond(spec *pb.InstanceSpec, hosts []string) (all []string) {
 	}
 	for _, r := range spec.GetHttp() {
 		shared := slices.ContainsFunc(hosts, func(h string) bool { return includes(h, r.GetHost()) || includes(r.GetHost(), h) })
-		add(!shared, "the route "+fact.RouteText(r)+", whose host another app serves")
+		add(!shared || fact.IsInternal(r), "the route "+fact.RouteText(r)+", whose host another app serves")
 	}
 	for _, name := range fact.SecretsOf(spec) {
 		add(apps.Own(name), "the secret "+name+", which isn't named APP.NAME")
@@ -83,7 +83,7 @@ func (apps Apps) allows(permission string) bool {
 		return true
 	}
 	switch name := parts[2]; parts[0] + ":" + parts[1] {
-	case "sql:database", "kv:bucket", "blob:bucket", "queue:send":
+	case "sql:database", "kv:bucket", "blob:bucket", "queue:send", "http:app":
 		return apps.Own(name)
 	case "http:component":
 		return true

@@ -62,6 +62,9 @@ func readPlaces(sourceMap []byte) *sourcemap.Consumer {
 // Settings returns the settings of the script. The caller must not change them.
 func (a *App) Settings() *script.Settings { return &a.script.Settings }
 
+// Exports reports whether the script has an export.
+func (a *App) Exports(name string) bool { return a.script.Exports(name) }
+
 // Imported returns the WebAssembly that the script imports.
 func (a *App) Imported() []script.File { return a.script.Imported }
 

@@ -20,6 +20,8 @@ var coreFunctions = native.Functions{
 
 // progress is what the library has told the event loop.
 type progress struct {
+	gates
+
 	app      *App
 	wake     time.Time // when the timers are due; zero if there are none
 	finished bool

@@ -10,6 +10,9 @@ import { isProcess } from './core/run';
 type Exports = Record<string, (...args: unknown[]) => unknown>;
 declare function require(path: string): Exports;
 
+let loaded: Exports | undefined;
+const objects = (): Exports => (loaded ??= require('./objects'));
+
 const modules: Record<string, () => unknown> = {
   'cloudflare:node': () => require('./nodehttp/handler').default,
   'cloudflare:sockets': () => require('./net/connect').default,
@@ -41,6 +44,7 @@ const modules: Record<string, () => unknown> = {
   'wasmatrix:exports': () => require('./bindings/exports'),
   'wasmatrix:html': () => require('./html'),
   'wasmatrix:lacking': () => require('./node/lacking').default,
+  'wasmatrix:objects': objects,
   'wasmatrix:wasm': () => require('./wasm').default,
   'wasmatrix:websocket': () => require('./net/websocket'),
 };
@@ -49,8 +53,11 @@ for (const [name, load] of Object.entries(modules)) offerModule(name, load);
 
 offerKind('hyperdrive', (_, name) => require('./net/hyperdrive').hyperdrive(name));
 offerKind('ratelimit', (target) => require('./bindings/ratelimit').rateLimiter(target));
+offerKind('entrypoint', (target) => objects().entrypoint!(target));
 offerKind('absent', (target, name) => require('./bindings/absent').absent(target, name));
 
 // The node calls these, like those of core/entry.ts.
 export const { startProcess, takeEvents, exitIfDone }: Exports = isProcess ? require('./process') : {};
+export const takeObjectEvent = (event: unknown): unknown => objects().takeEvent!(event);
+export const afterObjectTask = (): unknown => objects().afterTask!();
 export { callImport, growMemory, suspendInstances } from './wasm/callbacks';

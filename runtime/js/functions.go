@@ -13,6 +13,7 @@ import (
 	jsnet "github.com/wasmatrix/wasmatrix/runtime/js/net"
 	"github.com/wasmatrix/wasmatrix/runtime/js/node"
 	"github.com/wasmatrix/wasmatrix/runtime/js/nodehttp"
+	jsobjects "github.com/wasmatrix/wasmatrix/runtime/js/objects"
 	"github.com/wasmatrix/wasmatrix/runtime/js/process"
 	"github.com/wasmatrix/wasmatrix/runtime/js/sqlite"
 	"github.com/wasmatrix/wasmatrix/runtime/js/url"
@@ -39,4 +40,6 @@ var parts = []native.Functions{
 	sqlite.Functions,
 	wasm.Functions,
 	jshtml.Functions,
+	jsobjects.Functions,
+	gateFunctions,
 }

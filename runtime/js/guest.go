@@ -33,6 +33,8 @@ type Scheduler interface {
 	Watch(f api.Function)
 	// Leave lets others compute, because the script won't go on in this run.
 	Leave()
+	// Renew gives the guest its limits of time and fuel anew, for another event.
+	Renew()
 }
 
 // ScriptError is an error that a script has not caught.
@@ -68,6 +70,10 @@ func (g *Guest) RunProcess(r *native.Run, s Scheduler) error {
 
 // load evaluates the app, gives the result to an export of the library, and finishes the run.
 func (l *loop) load(then, handler string) error {
+	if len(l.run.Classes) > 0 {
+		l.run.Settings = new(*l.run.Settings)
+		l.run.Settings.Modules = append(slices.Clip(l.run.Settings.Modules), script.Objects)
+	}
 	e := l.engine
 	if err := e.Start(); err != nil {
 		return err //nolint:wrapcheck // it explains itself
@@ -95,12 +101,18 @@ func (l *loop) load(then, handler string) error {
 func (g *Guest) Handle(r *native.Run, s Scheduler) error {
 	trigger := "scheduled"
 	switch {
+	case r.Object != nil:
+		trigger = "object"
 	case r.Request != nil:
 		trigger = "fetch"
 	case r.Stdin != nil:
 		trigger = "queue"
 	}
 	return g.run(r, s, func(l *loop) error {
+		if r.Object != nil {
+			l.expectOperations()
+			r.Object.Open(func() { wake.Up(l.wakeUp) })
+		}
 		if err := l.tell("begin", g.engine.From(trigger)); err != nil {
 			return err
 		}

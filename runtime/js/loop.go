@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
@@ -48,10 +49,14 @@ type operation struct {
 	result          any
 	size            int64 // of the result, if it is large
 	err             error
+
+	// Only those of an object have these.
+	number int
+	cause  *fact.Cause
 }
 
 const (
-	// mostPending limits the goroutines of a guest, and mostOfProcess those of a process.
+	// mostPending limits the goroutines of a guest, and mostOfProcess those of a live one.
 	mostPending, mostOfProcess = 1024, 8192
 	// mostRejected is how many unhandled rejections of one task are reported.
 	mostRejected = 100
@@ -77,21 +82,20 @@ func (l *loop) finish() error {
 		for _, o := range done {
 			l.settle(o)
 		}
-		if err := l.tendProcess(); err != nil {
+		wait, err := l.tend()
+		if err != nil {
 			return err
 		}
-		wait := time.Duration(math.MaxInt64)
 		if !l.wake.IsZero() {
-			wait = time.Until(l.wake)
+			wait = min(wait, time.Until(l.wake))
 		}
 		switch {
 		case l.finished:
 		case wait <= 0:
-			l.wake = time.Time{}
-			if err := l.tell("runTimer"); err != nil {
+			if err := l.runTimer(); err != nil {
 				return err
 			}
-		case l.wake.IsZero() && len(l.pending) == 0 && l.run.Process == nil:
+		case l.wake.IsZero() && len(l.pending) == 0 && !l.isLive():
 			return errStuck
 		default:
 			l.Wait(wait, l.wakeUp)
@@ -104,6 +108,24 @@ func (l *loop) finish() error {
 		return failure(l.failure)
 	}
 	return nil
+}
+
+// isLive reports whether the run takes one event after another.
+func (l *loop) isLive() bool { return l.run.Process != nil || l.run.Object != nil }
+
+// tend gives a live guest its events, and returns how long it may wait for more.
+func (l *loop) tend() (time.Duration, error) {
+	if l.run.Object != nil {
+		return l.tendObject()
+	}
+	return math.MaxInt64, l.tendProcess()
+}
+
+func (l *loop) runTimer() error {
+	if l.wake = (time.Time{}); l.run.Object != nil {
+		l.run.Object.GuessCause()
+	}
+	return l.tell("runTimer")
 }
 
 // tendProcess gives a process its events, and lets it exit if it has nothing left to wait for.
@@ -177,6 +199,9 @@ func (l *loop) endTask() {
 			continue
 		}
 		if len(l.rejected) == 0 || l.run.Loading && l.failure != "" { // they would repeat that failure
+			if l.commit() {
+				continue
+			}
 			return
 		}
 		first := l.rejected[0]
@@ -277,7 +302,7 @@ func (l *loop) errorOf(err error) quickjs.Value {
 
 // start returns the promise of an operation, whose arguments have so many bytes.
 func (l *loop) start(later native.Later, held int) quickjs.Value {
-	if n := len(l.pending); n == mostOfProcess || n == mostPending && l.run.Process == nil {
+	if n := len(l.pending); n == mostOfProcess || n == mostPending && !l.isLive() {
 		return l.engine.Throw(l.errorOf(native.RangeError("%d operations are in progress, which is the limit", n)))
 	}
 	if err := l.run.Hold(held); err != nil {
@@ -290,7 +315,7 @@ func (l *loop) start(later native.Later, held int) quickjs.Value {
 	}
 	l.expectOperations()
 	o := &operation{resolve: resolve, reject: reject, held: held}
-	l.pending[o] = struct{}{}
+	l.pending[o], later = struct{}{}, l.gated(o, later)
 	l.working.Go(func() {
 		defer l.putDone(o)
 		defer func() {
@@ -354,7 +379,7 @@ func (l *loop) takeDone() (done []*operation) {
 
 // settle runs the task of an operation that is done, unless the run has finished.
 func (l *loop) settle(o *operation) {
-	if l.finished {
+	if l.finished || !l.admits(o) {
 		return
 	}
 	l.run.Yield()

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
@@ -44,15 +45,45 @@ func (g *Guard) Allow(ctx context.Context, c *pb.CapabilityCaller) error {
 	if !authenticated || caller.Node != nil && caller.Node.Role == identity.Voter {
 		return nil
 	}
-	g.mu.Lock()
-	known := g.known[c.GetInstanceId()]
-	g.mu.Unlock()
-	if caller.Node != nil && time.Since(known.at) < recordKept && covers(known.Instance, caller.Node.ID, c) {
-		return nil
+	allowed, err := g.check(ctx, c.GetInstanceId(), func(i *pb.Instance) bool {
+		return caller.Node != nil && covers(i, caller.Node.ID, c)
+	})
+	if err == nil && !allowed {
+		return capability.Errorf(capability.PermissionDenied, "%s may not use %q for instance %s", caller,
+			c.GetGrant().GetCapabilityId(), c.GetInstanceId())
 	}
-	now, err := g.query(ctx, c.GetInstanceId())
+	return err
+}
+
+// AllowCall returns an error unless a node runs an instance with a name, which may call an app.
+func (g *Guard) AllowCall(ctx context.Context, nodeID, instanceID, name, app string) error {
+	allowed, err := g.check(ctx, instanceID, func(i *pb.Instance) bool {
+		granted := slices.ContainsFunc(i.GetGrants(), func(grant *pb.Grant) bool {
+			right, err := capability.Compile([]*pb.Grant{grant}).Of(grant.GetCapabilityId(), capability.TypeHTTP)
+			if err == nil {
+				_, err = right.App(app)
+			}
+			return err == nil
+		})
+		return i.GetNodeId() == nodeID && i.GetSpec().GetName() == name && (granted || fact.AppOf(name) == app)
+	})
+	if err == nil && !allowed {
+		return capability.Errorf(capability.PermissionDenied, "node %s may not call %q for instance %s", nodeID, app, instanceID)
+	}
+	return err
+}
+
+// check reports whether a recent record of an instance allows a call.
+func (g *Guard) check(ctx context.Context, instanceID string, allows func(*pb.Instance) bool) (bool, error) {
+	g.mu.Lock()
+	known := g.known[instanceID]
+	g.mu.Unlock()
+	if time.Since(known.at) < recordKept && allows(known.Instance) {
+		return true, nil
+	}
+	now, err := g.query(ctx, instanceID)
 	if err != nil {
-		return capability.Errorf(capability.Unavailable, "look up the guest that calls: %s", rpc.FromError(err).Message)
+		return false, capability.Errorf(capability.Unavailable, "look up the guest that calls: %s", rpc.FromError(err).Message)
 	}
 	g.mu.Lock()
 	for id, old := range g.known {
@@ -60,13 +91,9 @@ func (g *Guard) Allow(ctx context.Context, c *pb.CapabilityCaller) error {
 			delete(g.known, id)
 		}
 	}
-	g.known[c.GetInstanceId()] = record{now, time.Now()}
+	g.known[instanceID] = record{now, time.Now()}
 	g.mu.Unlock()
-	if caller.Node == nil || !covers(now, caller.Node.ID, c) {
-		return capability.Errorf(capability.PermissionDenied, "%s may not use %q for instance %s", caller,
-			c.GetGrant().GetCapabilityId(), c.GetInstanceId())
-	}
-	return nil
+	return allows(now), nil
 }
 
 // covers reports whether an instance runs on a node, and has the names and the grant of a call.

@@ -145,7 +145,7 @@ func (s *stored) attach(dir *pages.Dir, d *pb.StoredDatabase) error {
 			return err
 		}
 	}
-	s.base = content.GetName()
+	s.base, s.alarm = content.GetName(), d.Alarm //nolint:protogetter // it may be unknown
 	s.file.Attach(disk, content.GetSize(), d.GetTransactions(), checksums)
 	s.keep(d, s.file.State())
 	if cause != "" {
@@ -249,7 +249,7 @@ func (s *stored) describe() *pb.StoredDatabase {
 	}
 	if now.Size > 0 {
 		d.Content = &pb.StoredFile{Name: s.base, Size: now.Size, Checksums: encodeChecksums(checksums)}
-		d.Damage, d.Disputed = cause, disputed
+		d.Damage, d.Disputed, d.Alarm = cause, disputed, s.alarm
 	}
 	if s.stagedSize > 0 {
 		d.Staged = &pb.StoredFile{Name: s.staged.Base(), Size: s.stagedSize, Checksums: slices.Clip(s.stagedSums)}

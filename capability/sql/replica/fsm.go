@@ -71,8 +71,9 @@ type fsm struct {
 	owned   census
 	retired []*pages.Disk // files that the last snapshot may still name
 	calls   *calls
-	origin  string   // of the manifest that named the files
-	horizon *horizon // of the current files; nil after Close
+	alarms  *alarmWatch // nil unless this node leads
+	origin  string      // of the manifest that named the files
+	horizon *horizon    // of the current files; nil after Close
 }
 
 // stored is a database on this node.
@@ -87,6 +88,7 @@ type stored struct {
 
 	counted bool   // in the census, since it exists
 	owner   string // whose quota it counts against; "" for nobody's
+	alarm   *int64 // of a Durable Object; nil if only the file has it
 	// described is the database in the last manifest, or nil. It serves again while the file has the
 	// state describedAt.
 	described   *pb.StoredDatabase
@@ -294,7 +296,14 @@ func (f *fsm) commit(s *stored, e *pb.DatabaseEntry) error {
 	next := pages.Commit{Size: c.GetSize(), Transactions: c.GetTransactions(), Replaces: c.GetReplaces()}
 	next.Partial = (s.stagedSize+int64(len(e.GetBlocks())))/record < int64(pages.Blocks(next.Size))
 	next.Deferred = s.deferStaged(next.Size)
-	err := s.file.Apply(next, func(write pages.WriteFunc) error {
+	var alarm *int64
+	err := s.file.Apply(next, func(toFile pages.WriteFunc) error {
+		write := func(n, checksum uint32, block []byte) error {
+			if n == 0 && s.isObject() {
+				alarm = alarmIn(block)
+			}
+			return toFile(n, checksum, block)
+		}
 		if err := s.eachStaged(next.Deferred != nil, write); err != nil {
 			return err
 		}
@@ -316,6 +325,9 @@ func (f *fsm) commit(s *stored, e *pb.DatabaseEntry) error {
 	defer f.mu.Unlock()
 	f.unstageLocked(s)
 	f.owned.update(s, c.GetOwner())
+	if s.isObject() {
+		f.noteAlarmLocked(s, alarm)
+	}
 	for _, call := range c.GetCalls() {
 		f.calls.add(call)
 	}

@@ -14,6 +14,8 @@ import (
 func (c *Conn) authorize(action sqlite3.AuthorizerActionCode, name, value, schema, _ string) sqlite3.AuthorizerReturnCode {
 	switch {
 	case c.own:
+	case c.asObject && !c.allowsObject(action, strings.ToLower(name), strings.ToLower(value), schema):
+		return sqlite3.AUTH_DENY
 	case action == sqlite3.AUTH_ATTACH && (!c.stepping || name != ""): // VACUUM attaches a temporary file while it runs
 		return c.deny("ATTACH and VACUUM INTO are not available, because guests have no files on the voters; " +
 			"open a second connection for another database, and copy one with wasmatrix sql --dump")

@@ -60,6 +60,7 @@ type Conn struct {
 	text     string // begins with the statement that is prepared
 	pragma   pragma // of that statement
 	own      bool   // the statement isn't the guest's
+	asObject bool
 	stepping bool
 	failure  error // of the source, a file or the authorizer; SQLite knows only a code
 	hasState bool

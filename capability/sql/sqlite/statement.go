@@ -93,7 +93,9 @@ func optionsOf(keyword, rest string) []option {
 func (s *Stmt) prepare(text string) (err error) {
 	c := s.conn
 	c.text, c.pragma = text, pragma{}
-	s.stmt, s.tail, err = s.compile(text)
+	if s.stmt, s.tail, err = s.compile(text); c.asObject {
+		err = withOffset(err, text)
+	}
 	c.text, s.text = "", text[:len(text)-len(s.tail)]
 	if word, rest := capability.Keyword(s.tail); word == "" && rest == "" {
 		s.tail = ""

@@ -7,11 +7,12 @@
 package wasmatrixv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -133,7 +134,9 @@ type Route struct {
 	// A process serves it, so requests wait while that is replaced, restarted or moved.
 	Process bool `protobuf:"varint,7,opt,name=process,proto3" json:"process,omitempty"`
 	// The app of the instances; empty for none.
-	App           string `protobuf:"bytes,8,opt,name=app,proto3" json:"app,omitempty"`
+	App string `protobuf:"bytes,8,opt,name=app,proto3" json:"app,omitempty"`
+	// It only redirects, so the calls of other apps take another route.
+	Redirects     bool `protobuf:"varint,9,opt,name=redirects,proto3" json:"redirects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -224,6 +227,13 @@ func (x *Route) GetApp() string {
 	return ""
 }
 
+func (x *Route) GetRedirects() bool {
+	if x != nil {
+		return x.Redirects
+	}
+	return false
+}
+
 // RouteTarget is an instance that serves a route.
 type RouteTarget struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -303,7 +313,7 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12+\n" +
 	"\x06routes\x18\x02 \x03(\v2\x13.wasmatrix.v1.RouteR\x06routes\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\"\x13\n" +
-	"\x11SetRoutesResponse\"\xe4\x02\n" +
+	"\x11SetRoutesResponse\"\x82\x03\n" +
 	"\x05Route\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x123\n" +
@@ -313,7 +323,8 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"rate_limit\x18\x05 \x01(\tR\trateLimit\x12 \n" +
 	"\vmaintenance\x18\x06 \x01(\bR\vmaintenance\x12\x18\n" +
 	"\aprocess\x18\a \x01(\bR\aprocess\x12\x10\n" +
-	"\x03app\x18\b \x01(\tR\x03app\x1a:\n" +
+	"\x03app\x18\b \x01(\tR\x03app\x12\x1c\n" +
+	"\tredirects\x18\t \x01(\bR\tredirects\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +

@@ -7,12 +7,13 @@
 package wasmatrixv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 )
 
 const (
@@ -1085,7 +1086,10 @@ type StoredDatabase struct {
 	Disputed []uint32 `protobuf:"varint,8,rep,packed,name=disputed,proto3" json:"disputed,omitempty"`
 	// The app, or the instance outside of an app, that has created it; empty if an operator has. Data
 	// format 2 has none.
-	Owner         string `protobuf:"bytes,9,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner string `protobuf:"bytes,9,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The alarm of a Durable Object, in milliseconds since 1970, or 0. It repeats the header of the file,
+	// which is read if this is not set. Data format 3 drops it.
+	Alarm         *int64 `protobuf:"varint,10,opt,name=alarm,proto3,oneof" json:"alarm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1181,6 +1185,13 @@ func (x *StoredDatabase) GetOwner() string {
 		return x.Owner
 	}
 	return ""
+}
+
+func (x *StoredDatabase) GetAlarm() int64 {
+	if x != nil && x.Alarm != nil {
+		return *x.Alarm
+	}
+	return 0
 }
 
 // StoredFile is a file beside a manifest.
@@ -1724,7 +1735,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x0fcalls_forgotten\x18\t \x01(\bR\x0ecallsForgotten\x12\x18\n" +
 	"\aapplied\x18\n" +
 	" \x01(\x04R\aapplied\x12\x18\n" +
-	"\apatches\x18\v \x01(\tR\apatches\"\xba\x02\n" +
+	"\apatches\x18\v \x01(\tR\apatches\"\xdf\x02\n" +
 	"\x0eStoredDatabase\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x12\n" +
@@ -1736,7 +1747,10 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"stagedTerm\x12\x16\n" +
 	"\x06damage\x18\a \x01(\tR\x06damage\x12\x1a\n" +
 	"\bdisputed\x18\b \x03(\rR\bdisputed\x12\x14\n" +
-	"\x05owner\x18\t \x01(\tR\x05owner\"f\n" +
+	"\x05owner\x18\t \x01(\tR\x05owner\x12\x19\n" +
+	"\x05alarm\x18\n" +
+	" \x01(\x03H\x00R\x05alarm\x88\x01\x01B\b\n" +
+	"\x06_alarm\"f\n" +
 	"\n" +
 	"StoredFile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -1878,6 +1892,7 @@ func file_wasmatrix_v1_sql_proto_init() {
 	}
 	file_wasmatrix_v1_capability_proto_init()
 	file_wasmatrix_v1_history_proto_init()
+	file_wasmatrix_v1_sql_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

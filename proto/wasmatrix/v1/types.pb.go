@@ -9,13 +9,14 @@
 package wasmatrixv1
 
 import (
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
+
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
 )
 
 const (
@@ -646,7 +647,10 @@ type InstanceSpec struct {
 	VolumeBytes uint64 `protobuf:"varint,52,opt,name=volume_bytes,json=volumeBytes,proto3" json:"volume_bytes,omitempty"`
 	// The number of the release that has started the instance, or else was current then. The leader
 	// sets it when the instance starts.
-	Release       uint32 `protobuf:"varint,53,opt,name=release,proto3" json:"release,omitempty"`
+	Release uint32 `protobuf:"varint,53,opt,name=release,proto3" json:"release,omitempty"`
+	// The Durable Objects that a script may call, by binding: [APP/]CLASS[@STORED]. STORED is the name
+	// under which a renamed class has its data. Instances with routes run the classes that they export.
+	Objects       map[string]string `protobuf:"bytes,54,rep,name=objects,proto3" json:"objects,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -987,6 +991,13 @@ func (x *InstanceSpec) GetRelease() uint32 {
 		return x.Release
 	}
 	return 0
+}
+
+func (x *InstanceSpec) GetObjects() map[string]string {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -3307,7 +3318,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x97\x0f\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x96\x10\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3360,7 +3371,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\aprocess\x182 \x01(\bR\aprocess\x12\x16\n" +
 	"\x06volume\x183 \x01(\tR\x06volume\x12!\n" +
 	"\fvolume_bytes\x184 \x01(\x04R\vvolumeBytes\x12\x18\n" +
-	"\arelease\x185 \x01(\rR\arelease\x1a6\n" +
+	"\arelease\x185 \x01(\rR\arelease\x12A\n" +
+	"\aobjects\x186 \x03(\v2'.wasmatrix.v1.InstanceSpec.ObjectsEntryR\aobjects\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -3371,6 +3383,9 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
+	"\fObjectsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x16\n" +
 	"\x14_scratch_limit_bytes\"?\n" +
@@ -3690,7 +3705,7 @@ func file_wasmatrix_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_wasmatrix_v1_types_proto_goTypes = []any{
 	(InstanceStatus)(0),           // 0: wasmatrix.v1.InstanceStatus
 	(PolicyType)(0),               // 1: wasmatrix.v1.PolicyType
@@ -3729,81 +3744,83 @@ var file_wasmatrix_v1_types_proto_goTypes = []any{
 	nil,                           // 34: wasmatrix.v1.InstanceSpec.ConstraintsEntry
 	nil,                           // 35: wasmatrix.v1.InstanceSpec.SecretsEntry
 	nil,                           // 36: wasmatrix.v1.InstanceSpec.HeadersEntry
-	nil,                           // 37: wasmatrix.v1.SecretState.VersionsEntry
-	nil,                           // 38: wasmatrix.v1.SecretState.FailedVersionsEntry
-	nil,                           // 39: wasmatrix.v1.Event.DetailsEntry
-	nil,                           // 40: wasmatrix.v1.Node.LabelsEntry
-	nil,                           // 41: wasmatrix.v1.Provider.ConfigEntry
-	nil,                           // 42: wasmatrix.v1.Provider.ConstraintsEntry
-	(*durationpb.Duration)(nil),   // 43: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 44: google.protobuf.Timestamp
+	nil,                           // 37: wasmatrix.v1.InstanceSpec.ObjectsEntry
+	nil,                           // 38: wasmatrix.v1.SecretState.VersionsEntry
+	nil,                           // 39: wasmatrix.v1.SecretState.FailedVersionsEntry
+	nil,                           // 40: wasmatrix.v1.Event.DetailsEntry
+	nil,                           // 41: wasmatrix.v1.Node.LabelsEntry
+	nil,                           // 42: wasmatrix.v1.Provider.ConfigEntry
+	nil,                           // 43: wasmatrix.v1.Provider.ConstraintsEntry
+	(*durationpb.Duration)(nil),   // 44: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 45: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_types_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.RestartPolicy.policy_type:type_name -> wasmatrix.v1.PolicyType
-	43, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
+	44, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
 	33, // 2: wasmatrix.v1.InstanceSpec.env:type_name -> wasmatrix.v1.InstanceSpec.EnvEntry
 	8,  // 3: wasmatrix.v1.InstanceSpec.restart_policy:type_name -> wasmatrix.v1.RestartPolicy
 	34, // 4: wasmatrix.v1.InstanceSpec.constraints:type_name -> wasmatrix.v1.InstanceSpec.ConstraintsEntry
 	2,  // 5: wasmatrix.v1.InstanceSpec.on_partition:type_name -> wasmatrix.v1.OnPartition
 	13, // 6: wasmatrix.v1.InstanceSpec.grants:type_name -> wasmatrix.v1.Grant
-	43, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
+	44, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
 	11, // 8: wasmatrix.v1.InstanceSpec.files:type_name -> wasmatrix.v1.FileMount
 	12, // 9: wasmatrix.v1.InstanceSpec.http:type_name -> wasmatrix.v1.HTTPRoute
 	9,  // 10: wasmatrix.v1.InstanceSpec.previous:type_name -> wasmatrix.v1.InstanceSpec
 	35, // 11: wasmatrix.v1.InstanceSpec.secrets:type_name -> wasmatrix.v1.InstanceSpec.SecretsEntry
 	36, // 12: wasmatrix.v1.InstanceSpec.headers:type_name -> wasmatrix.v1.InstanceSpec.HeadersEntry
 	10, // 13: wasmatrix.v1.InstanceSpec.origin:type_name -> wasmatrix.v1.Origin
-	9,  // 14: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
-	0,  // 15: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
-	3,  // 16: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
-	44, // 17: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
-	44, // 18: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
-	44, // 19: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
-	44, // 20: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
-	44, // 21: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
-	13, // 22: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
-	19, // 23: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
-	43, // 24: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
-	17, // 25: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
-	16, // 26: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
-	15, // 27: wasmatrix.v1.Instance.proof:type_name -> wasmatrix.v1.Proof
-	37, // 28: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
-	38, // 29: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
-	44, // 30: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
-	44, // 31: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
-	44, // 32: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
-	44, // 33: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
-	4,  // 34: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
-	7,  // 35: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
-	43, // 36: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
-	19, // 37: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
-	44, // 38: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
-	39, // 39: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
-	40, // 40: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
-	23, // 41: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
-	5,  // 42: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
-	44, // 43: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
-	43, // 44: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
-	43, // 45: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
-	28, // 46: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
-	43, // 47: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
-	26, // 48: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
-	32, // 49: wasmatrix.v1.NodeLoad.disk:type_name -> wasmatrix.v1.DiskBudget
-	12, // 50: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
-	27, // 51: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
-	44, // 52: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
-	43, // 53: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
-	43, // 54: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
-	43, // 55: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
-	32, // 56: wasmatrix.v1.NodeVitals.disk:type_name -> wasmatrix.v1.DiskBudget
-	41, // 57: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
-	6,  // 58: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
-	42, // 59: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	37, // 14: wasmatrix.v1.InstanceSpec.objects:type_name -> wasmatrix.v1.InstanceSpec.ObjectsEntry
+	9,  // 15: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
+	0,  // 16: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
+	3,  // 17: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
+	45, // 18: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
+	45, // 19: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
+	45, // 20: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
+	45, // 21: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
+	45, // 22: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
+	13, // 23: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
+	19, // 24: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
+	44, // 25: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
+	17, // 26: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
+	16, // 27: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
+	15, // 28: wasmatrix.v1.Instance.proof:type_name -> wasmatrix.v1.Proof
+	38, // 29: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
+	39, // 30: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
+	45, // 31: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
+	45, // 32: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
+	45, // 33: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
+	45, // 34: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
+	4,  // 35: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
+	7,  // 36: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
+	44, // 37: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
+	19, // 38: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
+	45, // 39: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
+	40, // 40: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
+	41, // 41: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
+	23, // 42: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
+	5,  // 43: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
+	45, // 44: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
+	44, // 45: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
+	44, // 46: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
+	28, // 47: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
+	44, // 48: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
+	26, // 49: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
+	32, // 50: wasmatrix.v1.NodeLoad.disk:type_name -> wasmatrix.v1.DiskBudget
+	12, // 51: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
+	27, // 52: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
+	45, // 53: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
+	44, // 54: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
+	44, // 55: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
+	44, // 56: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
+	32, // 57: wasmatrix.v1.NodeVitals.disk:type_name -> wasmatrix.v1.DiskBudget
+	42, // 58: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
+	6,  // 59: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
+	43, // 60: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_types_proto_init() }
@@ -3819,7 +3836,7 @@ func file_wasmatrix_v1_types_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_types_proto_rawDesc), len(file_wasmatrix_v1_types_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

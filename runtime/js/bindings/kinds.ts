@@ -9,7 +9,7 @@ declare module '../core/host' {
   }
 }
 
-function define(name: string, value: unknown): void {
+export function define(name: string, value: unknown): void {
   Object.defineProperty(env, name, { value, writable: true, enumerable: true, configurable: true });
 }
 

@@ -20,7 +20,9 @@ const views: Record<string, new (buffer: ArrayBuffer) => object> = {
 };
 const errors: Record<string, ErrorConstructor> = { EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError };
 
-export function serialize(root: unknown): string {
+/** special may return the array for an object. Durable Objects store this format, so it can only grow. */
+export function serialize(root: unknown, special?: (value: object) => unknown[] | undefined): string {
+  if (Number.isInteger(root) && root !== 0) return `${root as number}`;
   const seen = new Map<unknown, number>();
   const encode = (value: unknown): unknown => {
     if (value === null || typeof value === 'string' || typeof value === 'boolean') return value;
@@ -30,6 +32,8 @@ export function serialize(root: unknown): string {
     if (typeof value === 'number') return Number.isFinite(value) ? value : ['number', `${value}`];
     if (seen.has(value)) return ['ref', seen.get(value)];
     seen.set(value, seen.size);
+    const own = special?.(value);
+    if (own) return own;
     if (Array.isArray(value)) return ['Array', Array.from(value, encode)];
     if (value instanceof Set) return ['Set', Array.from(value, encode)];
     if (value instanceof Map) return ['Map', Array.from(value, (pair) => pair.map(encode))];
@@ -39,12 +43,14 @@ export function serialize(root: unknown): string {
     const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
     if (type === 'ArrayBuffer' || Object.hasOwn(views, type)) return [type, bytesOf(type, value).toBase64()];
     if (type === 'Object') return [type, Object.entries(value).map(([key, member]) => [key, encode(member)])];
-    throw new DOMException(`a message can't contain a value of type ${type}`, 'DataCloneError');
+    throw new DOMException(`a message or a key can't contain a value of type ${type}`, 'DataCloneError');
   };
   return JSON.stringify(encode(root));
 }
 
-export function deserialize(text: string): unknown {
+/** special is asked for the types that are unknown here. */
+export function deserialize(text: string, special?: (type: string, content: unknown) => unknown): unknown {
+  if (text[0] !== '[') return JSON.parse(text);
   const seen: unknown[] = [];
   const note = <T>(value: T): T => {
     seen.push(value);
@@ -93,6 +99,8 @@ export function deserialize(text: string): unknown {
         return object;
       }
     }
+    const own = special?.(type, content);
+    if (own) return note(own);
     const view = views[type];
     if (!view)
       throw new TypeError(`the message contains a value of type ${type}, which this node doesn't know: upgrade the node`);

@@ -1,4 +1,4 @@
-// The modules of Workers. Durable Objects, Workflows, RPC and email are absent, but apps can use
+// The modules of Workers. Workflows, stubs as values and email are absent, but apps can use
 // their classes. So an app loads if those bindings are left out.
 
 import { type Callback, current, within } from '../core/context';
@@ -13,14 +13,14 @@ class Entrypoint {
   ) {}
 }
 
-class WorkerEntrypoint extends Entrypoint {}
+export class WorkerEntrypoint extends Entrypoint {}
 class DurableObject extends Entrypoint {}
 class WorkflowEntrypoint extends Entrypoint {}
 class RpcTarget {}
 
 class RpcStub {
   constructor() {
-    throw new TypeError('RpcStub is not available: call other components with fetch');
+    throw new TypeError('RpcStub is not available: calls pass copies of plain data here');
   }
 }
 

@@ -34,6 +34,7 @@ export interface Settings {
   commonJS?: boolean;
   bindings?: { name: string; kind: string; target?: string; delay?: number }[];
   cron?: string;
+  wipesAlarm?: boolean;
 }
 
 // The node removes this global before the app loads.

@@ -16,7 +16,7 @@ export const loopbacks = {};
 /** A process has a single run, in which its top level runs, too. */
 export const isProcess = host.settings().process === true;
 
-export type Trigger = 'fetch' | 'queue' | 'scheduled';
+export type Trigger = 'fetch' | 'queue' | 'scheduled' | 'object';
 
 /** What a run does, by its trigger. If the function throws or rejects, the run has failed. */
 export const triggers: Partial<Record<Trigger, () => unknown>> = {};
@@ -50,7 +50,7 @@ export function waitUntil(promise: unknown): void {
     (error: unknown) => {
       const text = `a promise of waitUntil was rejected: ${describe(error)}`;
       host.print(2, text);
-      if (run.trigger !== 'fetch') run.failure ??= text.split('\n', 1)[0]; // a response doesn't wait for it
+      if (run.trigger !== 'fetch' && run.trigger !== 'object') run.failure ??= text.split('\n', 1)[0]; // a response doesn't wait for it
       settle(run);
     },
   );

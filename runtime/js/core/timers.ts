@@ -67,6 +67,17 @@ export function stopTimer(id: number): void {
   if (place === waiting.length) wakeForNext();
 }
 
+let held: Timer[] = [];
+
+/** Holds back the timers below an id, by default all so far, and lets the others run. It returns that id. */
+export function holdTimers(below: number = lastId + 1): number {
+  const all = [...waiting, ...held.filter((timer) => active.has(timer.id))].sort((a, b) => b.due - a.due || b.id - a.id);
+  waiting = all.filter((timer) => timer.id >= below);
+  held = all.filter((timer) => timer.id < below);
+  wakeForNext();
+  return below;
+}
+
 /** Says whether a process may exit before a timer is due. */
 export function weakenTimer(id: number, weak: boolean): void {
   const timer = active.get(id);

@@ -286,6 +286,11 @@ var errTooLarge = errors.New("too large")
 
 func textLength(c *native.Call) (any, error) { return len(c.Text(0)), nil }
 
+func arrived(c *native.Call) (any, error) {
+	b := native.State[bodies](c.Run).All[c.Int(0)]
+	return b != nil && b.short, nil
+}
+
 func closeBody(c *native.Call) (any, error) {
 	release(c.Run, c.Int(0))
 	return nil, nil

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
@@ -89,12 +90,12 @@ func transportOf(c *native.Call) (transport, error) {
 	if c.Has(6) {
 		return toComponent(c.Run, c.Text(6)), nil
 	}
-	session := c.Session
+	session, cause := c.Session, c.Cause()
 	return func(ctx context.Context, r *capability.HTTPRequest) (*capability.HTTPResponse, error) {
 		if session == nil {
 			return nil, capability.Errorf(capability.UnknownGrant, "this instance has no grants")
 		}
-		return session.Request(ctx, httpCapability, r)
+		return session.Request(fact.WithCause(ctx, cause), httpCapability, r)
 	}, nil
 }
 

@@ -58,7 +58,12 @@ function firstHop(request: Request, component: string | undefined): Hop {
   return { method, url: withoutFragment(url), list, content: takeBody(request), component, signal, undecoded };
 }
 
-async function follow(request: Request, component: string | undefined): Promise<Response> {
+/** Sends a request, and follows its redirects. */
+export async function follow(
+  request: Request,
+  component: string | undefined,
+  send: typeof fetching.exchange = fetching.exchange,
+): Promise<Response> {
   const hop = firstHop(request, component);
   if (headerValue(hop.list, 'upgrade')?.toLowerCase() === 'websocket') {
     if (component !== undefined) throw new TypeError("fetch can't open a WebSocket to a component: use its public address");
@@ -71,7 +76,7 @@ async function follow(request: Request, component: string | undefined): Promise<
       throw hop.signal.reason;
     }
     if (redirects === 0 && component === undefined && hop.url.startsWith('data:')) return dataResponse(hop);
-    const [status, statusText, list, body] = await fetching.exchange(hop);
+    const [status, statusText, list, body] = await send(hop);
     const location = isRedirect(status) && redirect !== 'manual' ? headerValue(list, 'location') : null;
     const empty = location !== null || hop.method === 'HEAD' || hasNoBody(status);
     const content = body instanceof HostBody && body.length === 0 ? '' : body;

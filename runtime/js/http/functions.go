@@ -18,6 +18,7 @@ var Functions = native.Functions{
 	"httpLength":  textLength,
 	"httpRead":    read,
 	"httpReadAll": readAll,
+	"httpArrived": arrived,
 	"httpClose":   closeBody,
 
 	"httpPipe":      openPipe,

@@ -31,6 +31,8 @@ declare module '../core/host' {
     httpRead(body: number): Promise<Uint8Array | undefined>;
     /** Returns a string only if it is wanted, and the body is valid UTF-8. */
     httpReadAll(body: number, asText: boolean): string | Uint8Array | Promise<string | Uint8Array>;
+    /** Reports whether httpReadAll needs no promise. */
+    httpArrived(body: number): boolean;
     httpClose(body: number): void;
 
     /** Returns a body that the script writes. */

@@ -156,7 +156,7 @@ export class Request extends Body {
   }
 }
 
-function requestFrom(parts: Parts): Request {
+export function requestFrom(parts: Parts): Request {
   return new Request(internal, parts as RequestInit);
 }
 

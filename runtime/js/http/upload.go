@@ -88,6 +88,8 @@ func endPipe(c *native.Call) (any, error) {
 	var failure error
 	if c.Bool(1) {
 		failure = errors.New("the stream of the body has failed")
+	} else if c.Object != nil { // the receiver must not learn of the end before the gate opens
+		return native.Later(func(context.Context) (any, error) { return nil, b.pipe.to.Close() }), nil
 	}
 	return nil, b.pipe.to.CloseWithError(failure) //nolint:wrapcheck // it never fails
 }

@@ -8,9 +8,11 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
+	"github.com/wasmatrix/wasmatrix/runtime/objects"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
@@ -49,6 +51,11 @@ type Run struct {
 	// Process is nil unless the script runs as one. It has a single run.
 	Process *Process
 
+	// Classes are those of the objects that the script may call, by binding.
+	Classes map[string]fact.Class
+	// Object is nil unless the script runs as one, or answers the call of an entrypoint.
+	Object *objects.Guest
+
 	held   int
 	states []any
 }
@@ -84,10 +91,15 @@ type Library interface {
 // AssetsComponent stands for the instance's own assets. No component can have that name.
 const AssetsComponent = "(assets)"
 
-// Components are the components of an app.
+// Components carries the calls within the cluster that a session allows. A service is COMPONENT or
+// APP/COMPONENT. Any goroutine may call its methods.
 type Components interface {
-	// Call lets a component answer a request. Any goroutine may call it.
-	Call(component string, r *http.Request) (*http.Response, error)
+	// Fetch lets a service answer a request.
+	Fetch(
+		ctx context.Context, s *capability.Session, service string, cause fact.Cause, r *capability.HTTPRequest,
+	) (*capability.HTTPResponse, error)
+	// Send calls an object, or an entrypoint of a service. It takes the call's stream.
+	Send(ctx context.Context, s *capability.Session, service string, c *objects.Call) (objects.Message, error)
 }
 
 // Guest is what the runtime does for the functions of a guest.
@@ -118,8 +130,32 @@ type Guest interface {
 	AwaitFiles(ctx context.Context) error
 }
 
-// Granted returns the session, or an error while the script loads.
+// Cause returns the request for which the script works.
+func (r *Run) Cause() fact.Cause {
+	if r.Object != nil {
+		return r.Object.Cause
+	}
+	return fact.CauseOf(r.Request)
+}
+
+// Commit passes on the writes of an object. If that fails, it ends the guest.
+func (r *Run) Commit() {
+	if o := r.Object; o != nil && o.Storage != nil && o.Storage.Busy() {
+		r.Block(func() { _ = o.CheckStorage(o.Storage.Commit(r.Ctx)) }) // an error resets the object
+	}
+}
+
+// Granted returns the session, or an error while the script loads. In an object, it first waits
+// until the writes so far are replicated.
 func (r *Run) Granted() (*capability.Session, error) {
+	if r.Commit(); r.Object != nil {
+		r.Block(func() { _ = r.Object.Gate()(r.Ctx) }) // an error resets the object
+	}
+	return r.GrantedLater()
+}
+
+// GrantedLater is like Granted, for a session that only a [Later] uses. That waits by itself.
+func (r *Run) GrantedLater() (*capability.Session, error) {
 	if err := r.InHandler("use a binding or fetch"); err != nil {
 		return nil, err
 	}

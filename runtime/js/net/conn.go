@@ -64,7 +64,7 @@ func connect(c *native.Call) (any, error) {
 	if len(all.All) >= maxOpen {
 		return nil, native.Coded("EMFILE", "%d connections are open, which is the limit: close some", maxOpen)
 	}
-	session, err := c.Granted()
+	session, err := c.GrantedLater()
 	var link *capability.Link
 	if err == nil {
 		link, err = session.Link(c.Ctx, capability.TypeTCP, address)

@@ -11,7 +11,7 @@ import (
 // lookup returns a promise of the addresses of a host.
 func lookup(c *native.Call) (any, error) {
 	name := c.Text(0)
-	session, err := c.Granted()
+	session, err := c.GrantedLater()
 	return native.Later(func(ctx context.Context) (any, error) {
 		addrs, err := session.Resolve(ctx, name)
 		if err != nil {
@@ -28,7 +28,7 @@ func lookup(c *native.Call) (any, error) {
 // records returns a promise of the records of a type and a name.
 func records(c *native.Call) (any, error) {
 	kind, name := c.Text(0), c.Text(1)
-	session, err := c.Granted()
+	session, err := c.GrantedLater()
 	return native.Later(func(ctx context.Context) (any, error) {
 		found, err := session.Records(ctx, net.DefaultResolver, kind, name)
 		return found, coded(err)

@@ -33,6 +33,7 @@ const (
 	Loopbacks       = "wasmatrix:exports"
 	HTMLRewriter    = "wasmatrix:html"
 	Lacking         = "wasmatrix:lacking"
+	Objects         = "wasmatrix:objects"
 	WebAssembly     = "wasmatrix:wasm"
 	WebSocketClient = "wasmatrix:websocket"
 )
@@ -96,7 +97,7 @@ var modules = map[string]string{
 
 // extendedModules is like modules, for extended.ts.
 var extendedModules = map[string]string{
-	Bcrypt: "", BetterSQLite: "", Loopbacks: "", HTMLRewriter: "", Lacking: "", WebAssembly: "", WebSocketClient: "",
+	Bcrypt: "", BetterSQLite: "", Loopbacks: "", HTMLRewriter: "", Lacking: "", WebAssembly: "", WebSocketClient: "", Objects: "",
 
 	"cloudflare:node":    "handleAsNodeRequest httpServerHandler",
 	"cloudflare:sockets": "connect",

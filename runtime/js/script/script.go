@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
@@ -99,4 +100,19 @@ func Read(module []byte) (*Script, error) {
 			"upgrade the node, or build the script with the command line of its version", err)
 	}
 	return s, nil
+}
+
+// Exports reports whether the source has an export. The bundler lists them all at its end.
+func (s *Script) Exports(name string) bool {
+	at := bytes.LastIndex(s.Source, []byte("export{"))
+	if at < 0 {
+		return false
+	}
+	list, _, _ := bytes.Cut(s.Source[at+len("export{"):], []byte("}"))
+	for item := range strings.SplitSeq(string(list), ",") {
+		if text, err := strconv.Unquote(`"` + item[strings.LastIndexByte(item, ' ')+1:] + `"`); err == nil && text == name {
+			return true
+		}
+	}
+	return false
 }

@@ -32,6 +32,9 @@ type Settings struct {
 	// Cron is what scheduled handlers get as the text of their schedule.
 	Cron     string   `json:"cron,omitzero"`
 	Consumer Consumer `json:"consumer,omitzero"`
+	// WipesAlarm says that deleteAll of a Durable Object deletes its alarm, too. Scripts without a list
+	// of bindings always do that.
+	WipesAlarm bool `json:"wipesAlarm,omitzero"`
 }
 
 // Consumer says how a script takes the jobs of a queue.
@@ -100,5 +103,6 @@ const (
 const (
 	Hyperdrive Kind = "hyperdrive" // none; the variable with its name has the connection string
 	RateLimit  Kind = "ratelimit"  // the limit, the period in seconds and the namespace, with spaces
+	Entrypoint Kind = "entrypoint" // JSON with the service, COMPONENT or APP/COMPONENT, the entrypoint and the props
 	Absent     Kind = "absent"     // the name of a product that wasmatrix lacks
 )

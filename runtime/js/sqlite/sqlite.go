@@ -94,7 +94,7 @@ func run(c *native.Call) (any, error) {
 	if conn.running != nil {
 		return nil, native.TypeError("This database connection is busy executing a query")
 	}
-	st := capability.Statement{Text: c.Text(1), Args: valuesOf(c.List(2)), ReadOnly: c.Bool(3), State: &conn.state}
+	st := capability.Statement{Text: c.Text(1), Args: ValuesOf(c.List(2)), ReadOnly: c.Bool(3), State: &conn.state}
 	s := &statement{}
 	do := func() {
 		if capability.MayCommit(st.Text) {
@@ -153,7 +153,7 @@ func answer(c *native.Call) (any, error) {
 	if err != nil || conn.running == nil || len(conn.running.answers) > 0 {
 		return nil, native.TypeError("no statement waits for a function")
 	}
-	conn.running.answers <- valuesOf(c.List(1))
+	conn.running.answers <- ValuesOf(c.List(1))
 	return conn.await(c.Run)
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
-// valuesOf converts the Bound values of connection.ts.
-func valuesOf(list []any) (values capability.Values) {
+// ValuesOf converts the Bound values of connection.ts.
+func ValuesOf(list []any) (values capability.Values) {
 	for _, given := range list {
 		var v capability.Value
 		switch given := given.(type) {

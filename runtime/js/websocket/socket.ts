@@ -40,6 +40,9 @@ export const dialing = {
  * the app a frame at once.
  */
 export let takeOver: (end: object, send: (frame: Frame) => void) => (frame: Frame) => void;
+/** Accepts an end whose frames the node passes on, without events. It returns the other end. */
+export let detach: (end: WebSocket, send: (frame: Frame) => void) => object;
+export let markClosed: (end: WebSocket) => void;
 let newPair: () => [WebSocket, WebSocket];
 
 function isCloseCode(code: number): boolean {
@@ -65,6 +68,15 @@ export class WebSocket extends EventTarget {
       a.#peer = b;
       b.#peer = a;
       return [a, b];
+    };
+    detach = (end, send) => {
+      if (end.#receiver) throw new Error('Cannot call `acceptWebSocket()` if the WebSocket was already accepted');
+      const other = end.#peer;
+      [end.#peer, end.#receiver, end.#accepted] = [end, send, true];
+      return other;
+    };
+    markClosed = (end) => {
+      end.#state = CLOSED;
     };
     takeOver = (end, send) => {
       if (!(#peer in end)) throw new TypeError('the webSocket of a response must be an end of a WebSocketPair');

@@ -1,0 +1,102 @@
+package controlplane
+
+import (
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
+	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+const (
+	// objectsLook is how often the instances with Durable Objects are compared with the voters.
+	objectsLook = time.Second
+	// objectsAgain is the delay after such an instance could not be moved.
+	objectsAgain = 10 * time.Second
+)
+
+// followVoters moves instances with Durable Objects to the voters that lack one, while this node
+// leads. So the next leader of the databases has the code, the grants and the secrets already.
+func (mv *mover) followVoters() {
+	ctx := mv.term.ctx
+	if mv.recovery.waitRecovered(ctx) != nil {
+		return
+	}
+	for failedAt := map[string]*time.Time{}; retry.Pause(ctx, objectsLook); {
+		hosts := mv.placer.objectHosts()
+		if len(hosts) == 0 {
+			continue
+		}
+		var moves errgroup.Group
+		moves.SetLimit(moveAtOnce)
+		for name, named := range mv.settledWithObjects() {
+			if failedAt[name] == nil {
+				failedAt[name] = new(time.Time)
+			}
+			if at := failedAt[name]; time.Since(*at) > objectsAgain {
+				moves.Go(func() error {
+					if err := mv.moveToVoter(named, hosts); err != nil && ctx.Err() == nil {
+						*at = time.Now()
+						mv.log.Warn("a voter lacks an instance, so its objects can't run there; retrying", "name", name, "err", err)
+					}
+					return nil
+				})
+			}
+		}
+		_ = moves.Wait() // failures are logged
+	}
+}
+
+// settledWithObjects returns the running instances with objects by their names, unless some of a
+// name are being started or replaced.
+func (mv *mover) settledWithObjects() map[string][]*pb.Instance {
+	all := map[string][]*pb.Instance{}
+	for _, i := range mv.ledger.Routed() {
+		if name := i.GetSpec().GetName(); fact.Live(i.GetStatus()) && fact.RunsObjects(i.GetSpec()) && mv.nodes.orderable(i.GetNodeId()) {
+			all[name] = append(all[name], i)
+		}
+	}
+	starts := func(i *pb.Instance) bool { return i.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_RUNNING }
+	var newest []*pb.Release
+	if len(all) > 0 {
+		newest = mv.fsm.NewestReleases()
+	}
+	for name, named := range all {
+		deploys := func(r *pb.Release) bool { return r.GetApp() == fact.AppOf(name) && release.InProgress(r) }
+		if u := mv.fsm.Update(name); u != nil && !updateEnded(u) || slices.ContainsFunc(named, starts) || slices.ContainsFunc(newest, deploys) {
+			delete(all, name)
+		}
+	}
+	return all
+}
+
+// moveToVoter moves one instance, if a host lacks one.
+func (mv *mover) moveToVoter(named []*pb.Instance, hosts []string) error {
+	for _, host := range hosts {
+		i := placement.Spare(named, hosts, host)
+		if n, ok := mv.fsm.Node(host); i == nil || !ok || !mv.nodes.orderable(host) || !mv.recovery.hasAnswered(host) ||
+			mv.nodes.isDraining(n) || gone(n) {
+			continue
+		}
+		_, err := mv.move(mv.term.ctx, i, "its objects run on the voters", func(now ledger.Now, count int) ([]ledger.Node, error) {
+			others := func(c placement.Candidate) bool { return c.NodeID != host }
+			return placement.Place(slices.DeleteFunc(mv.placer.candidates(now, i.GetSpec()), others), i.GetSpec(), count)
+		})
+		return err
+	}
+	return nil
+}
+
+// RefusesObjects reports whether the cluster has Durable Objects, and a node takes no instances for
+// them. It should not lead the databases then.
+func (s *Server) RefusesObjects(nodeID string) bool {
+	n, known := s.fsm.Node(nodeID)
+	refuses := known && (s.isDraining(n) || !slices.Contains(n.GetCapabilities(), fact.Objects))
+	return refuses && slices.ContainsFunc(s.ledger.Routed(), func(i *pb.Instance) bool { return fact.RunsObjects(i.GetSpec()) })
+}

@@ -1,0 +1,111 @@
+package objects
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
+)
+
+const (
+	// Receiver begins what the ingress gets in place of an instance's id. The app follows.
+	Receiver = "objects:"
+	// findWithin is how long a call waits for a node that runs its object.
+	findWithin = 20 * time.Second
+	// leaderLook is how often a node with calls and sockets is checked.
+	leaderLook = 250 * time.Millisecond
+)
+
+// Send makes a call, and takes its stream. It never repeats a call that may have been delivered.
+func (h *Host) Send(ctx context.Context, c *Call) (m Message, err error) {
+	defer func() {
+		if err != nil {
+			c.Discard()
+		}
+	}()
+	if c.Database == "" {
+		return exchange(ctx, context.Background(), c, h.cluster.Call)
+	}
+	again := retry.Backoff{First: 2 * time.Millisecond, Most: 100 * time.Millisecond}
+	for began := time.Now(); ; {
+		nodeID := h.finder.choose()
+		if m, err = h.sendTo(ctx, nodeID, c); failureOf(err) != elsewhere {
+			return m, err
+		}
+		if h.finder.doubt(nodeID); time.Since(began) > findWithin || !again.Wait(ctx) {
+			return m, Errorf(Retryable, "the Durable Object can't be reached: %s", err)
+		}
+	}
+}
+
+func (h *Host) sendTo(ctx context.Context, nodeID string, c *Call) (Message, error) {
+	if nodeID == h.nodeID || nodeID == "" {
+		return h.Deliver(ctx, c)
+	}
+	return exchange(ctx, h.finder.watch(nodeID), c, func(call fact.Call, r *http.Request) (*http.Response, error) {
+		resp, unsent, err := h.cluster.CallNode(nodeID, Receiver+c.App, call, r)
+		if unsent {
+			return nil, Errorf(elsewhere, "%s", err)
+		}
+		return resp, err
+	})
+}
+
+// finder finds the node that runs objects. Only voters know it, so other nodes try them in turn.
+type finder struct {
+	cluster Cluster
+	life    context.Context //nolint:containedctx // ends the watches
+	end     context.CancelFunc
+
+	mu      sync.Mutex // guards the fields below
+	guess   string
+	watched map[string]context.Context
+}
+
+// choose returns the node to ask, or "".
+func (f *finder) choose() string {
+	if leader, _ := f.cluster.Leader(); leader != "" {
+		return leader
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.guess
+}
+
+// doubt notes that a node has not taken a call.
+func (f *finder) doubt(nodeID string) {
+	voters := slices.DeleteFunc(f.cluster.Voters(), func(id string) bool { return !f.cluster.Alive(id) })
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.guess == nodeID && len(voters) > 0 {
+		f.guess = voters[(slices.Index(voters, nodeID)+1)%len(voters)]
+	}
+}
+
+// watch returns a context that ends soon after a node has ceased to run objects. The kernel of a
+// frozen node keeps its connections open.
+func (f *finder) watch(nodeID string) context.Context {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if ctx := f.watched[nodeID]; ctx != nil && ctx.Err() == nil {
+		return ctx
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	f.watched[nodeID] = ctx
+	go func() {
+		defer cancel()
+		for doubts := 0; retry.Pause(f.life, leaderLook); {
+			if leader, _ := f.cluster.Leader(); leader == nodeID || leader == "" && f.cluster.Alive(nodeID) {
+				doubts = 0
+			} else if doubts++; doubts > 1 { // its last replies may be on their way
+				f.doubt(nodeID)
+				return
+			}
+		}
+	}()
+	return ctx
+}
