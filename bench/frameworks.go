@@ -19,22 +19,23 @@ type observed struct {
 	pid int
 }
 
+func (s observed) used(b *bench) time.Duration {
+	t, err := rig.CPUTime(s.pid)
+	if err != nil {
+		b.Fatal(err)
+	}
+	return t
+}
+
 // turn returns the CPU time and the duration of a request, for one client.
 func (s observed) turn(b *bench, path string) (cpu, took time.Duration) {
-	used := func() time.Duration {
-		t, err := rig.CPUTime(s.pid)
-		if err != nil {
-			b.Fatal(err)
-		}
-		return t
-	}
-	before, began, count := used(), time.Now(), time.Duration(0)
+	before, began, count := s.used(b), time.Now(), time.Duration(0)
 	for ; time.Since(began) < time.Second; count++ {
 		if err := getOK(s.url + path); err != nil {
 			b.Fatal(err)
 		}
 	}
-	return (used() - before) / count, time.Since(began) / count
+	return (s.used(b) - before) / count, time.Since(began) / count
 }
 
 // compareCPU reports the medians of turns, after two in which V8 compiles.
@@ -57,7 +58,7 @@ func deployBeside(b *bench, f rig.Frameworks, app, script string) (n *rig.Node, 
 	dir := f.Build(b, app)
 	n = b.formed(1).Any()
 	address, pid := f.Serve(b, app, script)
-	if script == rig.InWorkerd {
+	if script == rig.InWorkerd || script == counterPeer {
 		pid, _ = strconv.Atoi(strings.TrimSpace(runIn(b, dir, "pgrep", "-P", fmt.Sprint(pid), "workerd"))) // 0 has no threads
 	} else {
 		runIn(b, dir, "sh", "-c", `rm -f wasmatrix.yaml && "$0" init`, b.product.Client)

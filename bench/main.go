@@ -96,6 +96,10 @@ var figures = []figure{
 	{"blobs/upload", blobUpload},
 	{"blobs/memory", blobMemory},
 	{"queues", queues},
+	{"objects/calls", callObject},
+	{"objects/memory", keepObjects},
+	{"objects/sockets", keepSockets},
+	{"objects/many", loseObjects},
 	{"components", components},
 	{"http", httpRequests},
 	{"http-javascript", starlingMonkey},
@@ -133,7 +137,7 @@ func main() {
 	database := flag.Int("database", 1024, "size of the database in the figures sql/large and backup, in `MiB`")
 	commits := flag.Int("commits", 1_000_000, "number of later commits in the figure backup")
 	keys := flag.Int("keys", 1_000_000, "number of keys in the figure keys")
-	tenants := flag.Int("tenants", 100_000, "number of databases in the figure sql/tenants")
+	tenants := flag.Int("tenants", 100_000, "number of databases in the figures sql/tenants and objects/many")
 	blobMiB := flag.Int("blob", 5120, "size of the blob in the figure blobs/memory, in `MiB`")
 	against := flag.String("against", "", "`binary` of another version, for the figures work, streams, sql/against, backup, logs")
 	disk := flag.String("serve-slow-disk", "", "internal: simulate a slow disk at `MEMORY:MOUNTPOINT`")

@@ -86,6 +86,7 @@ func (r *run) overlappingRound(ctx context.Context, round Round) error {
 	var clients sync.WaitGroup
 	clients.Go(func() { r.load.during(loaded, round.Number) })
 	clients.Go(func() { r.post.during(loaded, round.Number) })
+	clients.Go(func() { r.counters.during(loaded, round.Number) })
 	for n, c := range r.clerks {
 		clients.Go(func() { c.Work(loaded, rand.New(rand.NewPCG(r.Seed, uint64(round.Number)<<32|0xc10000|uint64(n)))) })
 	}

@@ -41,6 +41,8 @@ type Storm struct {
 	Keys string
 	// Path of the script that uses D1, KV and R2 in such a storm (scripts.go).
 	Script string
+	// Path of the script with Durable Objects (counters.go) in a storm with customers, or "".
+	Counters string
 	// Directory of a Go server that keeps files in a volume then, or "".
 	Process string
 	// Whether such a storm first makes the voters take snapshots, which takes about a minute.
@@ -111,7 +113,7 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 	}
 	if s.Customers > 0 {
 		r.post = &post{run: r}
-		if err := r.post.open(ctx); err != nil {
+		if err := errors.Join(r.post.open(ctx), r.openCounters()); err != nil {
 			t.Fatalf("before the storm: %v", err)
 		}
 	}
@@ -157,13 +159,14 @@ func (keeper) Failed() bool { return false }
 type run struct {
 	Storm
 
-	field   *field
-	nemesis *nemesis
-	load    *load
-	traffic *traffic
-	bank    *bank // nil without customers
-	post    *post // the same
-	clerks  []*Clerk
+	field    *field
+	nemesis  *nemesis
+	load     *load
+	traffic  *traffic
+	bank     *bank // nil without customers
+	post     *post // the same
+	clerks   []*Clerk
+	counters *counters // may be nil
 	// Violations of earlier rounds.
 	found []Violation
 }
@@ -194,6 +197,7 @@ func (r *run) round(ctx context.Context, round Round) error {
 	var clients sync.WaitGroup
 	clients.Go(func() { r.load.during(loaded, round.Number) })
 	clients.Go(func() { r.post.during(loaded, round.Number) })
+	clients.Go(func() { r.counters.during(loaded, round.Number) })
 	clients.Go(func() { r.load.keepUpdating(loaded, round.Number, groups) })
 	err = r.nemesis.strike(ctx, round)
 	r.field.history.Add(Event{What: Healed})
@@ -236,12 +240,12 @@ func (r *run) round(ctx context.Context, round Round) error {
 	return nil
 }
 
-// audit returns the new violations of the bank and the queue.
+// audit returns the new violations of the bank, the queue and the objects.
 func (r *run) audit(ctx context.Context, round int) (found []Violation) {
 	if r.bank == nil {
 		return nil
 	}
-	for _, v := range append(r.post.audit(ctx), r.bank.audit(ctx, r.SettlesWithin)...) {
+	for _, v := range slices.Concat(r.post.audit(ctx), r.bank.audit(ctx, r.SettlesWithin), r.counters.check(ctx)) {
 		if v.Round = round; v.Instance == "" || !slices.ContainsFunc(r.found, v.same) {
 			found = append(found, v)
 		}

@@ -175,6 +175,11 @@ func storm(t *testing.T, s Storm) {
 	s.Job, s.Servers = guest.C(t, filepath.Join("testdata", "job.c")), cmp.Or(s.Servers, 2)
 	s.Teller = guest.C(t, filepath.Join("testdata", "teller.c"))
 	s.Courier = guest.C(t, filepath.Join("testdata", "courier.c"))
+	if s.Shape.Overlaps() || s.AtDatabases {
+		if s.Counters, err = filepath.Abs(filepath.Join("testdata", "counters.js")); err != nil {
+			t.Fatal(err)
+		}
+	}
 	if s.Shape.Overlaps() {
 		s.Keys = guest.C(t, filepath.Join("testdata", "keys.c"))
 		if s.Script, err = filepath.Abs(filepath.Join("testdata", "shelves.js")); err != nil {
