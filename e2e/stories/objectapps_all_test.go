@@ -133,7 +133,8 @@ func TestLargeChatDemoOutlastsItsHost(t *testing.T) {
 func TestLargeTldrawOutlastsItsHost(t *testing.T) {
 	dir := checkout(t, "tldraw-sync-cloudflare")
 	host, others := objectHostOf(t, func(p project) {
-		p.types("cd "+dir+" && { test -e dist || { "+npmInstall+" && npx vite build; }; } && wasmatrix deploy --route /", 0, "")
+		const same = "--no-save tldraw@5.4.2 @tldraw/sync@5.4.2 @tldraw/sync-core@5.4.2 @tldraw/tlschema@5.4.2" // or else the page fails
+		p.types("cd "+dir+" && { test -e dist || { "+npmInstall+same+" && npx vite build; }; } && wasmatrix deploy --route /", 0, "")
 	})
 	join := func(n *rig.Node) *browser.Page {
 		page := browser.Start(t).Open(ingress(n)+"/room", 1200, 800)

@@ -20,21 +20,41 @@ const views: Record<string, new (buffer: ArrayBuffer) => object> = {
 };
 const errors: Record<string, ErrorConstructor> = { EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError };
 
+/** Reports whether a value is itself in the text. */
+export function isLiteral(value: unknown): boolean {
+  if (typeof value === 'number') return value - value === 0 && (value !== 0 || 1 / value > 0);
+  return typeof value === 'string' || typeof value === 'boolean' || value === null;
+}
+
+// The loops for arrays and objects use no iterators, which take the engine several times as long.
+
+function encodeElements(array: unknown[], encode: (value: unknown) => unknown): unknown[] {
+  const all = [];
+  for (let n = 0; n < array.length; n++) all[n] = encode(array[n]);
+  return ['Array', all];
+}
+
+function encodeMembers(object: object, encode: (value: unknown) => unknown): unknown[] {
+  const all = Object.entries(object);
+  for (let n = 0; n < all.length; n++) all[n]![1] = encode(all[n]![1]);
+  return ['Object', all];
+}
+
 /** special may return the array for an object. Durable Objects store this format, so it can only grow. */
 export function serialize(root: unknown, special?: (value: object) => unknown[] | undefined): string {
-  if (Number.isInteger(root) && root !== 0) return `${root as number}`;
+  if (isLiteral(root)) return JSON.stringify(root);
   const seen = new Map<unknown, number>();
   const encode = (value: unknown): unknown => {
-    if (value === null || typeof value === 'string' || typeof value === 'boolean') return value;
+    if (isLiteral(value)) return value;
     if (value === undefined) return ['undefined'];
     if (typeof value === 'bigint') return ['bigint', `${value}`];
-    if (Object.is(value, -0)) return ['number', '-0'];
-    if (typeof value === 'number') return Number.isFinite(value) ? value : ['number', `${value}`];
+    if (typeof value === 'number') return ['number', value === 0 ? '-0' : `${value}`];
     if (seen.has(value)) return ['ref', seen.get(value)];
     seen.set(value, seen.size);
-    const own = special?.(value);
+    if (Array.isArray(value)) return encodeElements(value, encode);
+    if (Object.getPrototypeOf(value) === Object.prototype) return encodeMembers(value!, encode);
+    const own = special?.(value!);
     if (own) return own;
-    if (Array.isArray(value)) return ['Array', Array.from(value, encode)];
     if (value instanceof Set) return ['Set', Array.from(value, encode)];
     if (value instanceof Map) return ['Map', Array.from(value, (pair) => pair.map(encode))];
     if (value instanceof Date) return ['Date', encode(value.getTime())];
@@ -42,7 +62,7 @@ export function serialize(root: unknown, special?: (value: object) => unknown[] 
     if (value instanceof Error) return ['Error', [value.name, value.message, value.stack]];
     const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
     if (type === 'ArrayBuffer' || Object.hasOwn(views, type)) return [type, bytesOf(type, value).toBase64()];
-    if (type === 'Object') return [type, Object.entries(value).map(([key, member]) => [key, encode(member)])];
+    if (type === 'Object') return encodeMembers(value!, encode);
     throw new DOMException(`a message or a key can't contain a value of type ${type}`, 'DataCloneError');
   };
   return JSON.stringify(encode(root));
@@ -58,7 +78,8 @@ export function deserialize(text: string, special?: (type: string, content: unkn
   };
   const decode = (encoded: unknown): unknown => {
     if (!Array.isArray(encoded)) return encoded;
-    const [type, content] = encoded;
+    const type = encoded[0];
+    const content = encoded[1];
     switch (type) {
       case 'undefined':
         return undefined;
@@ -76,11 +97,10 @@ export function deserialize(text: string, special?: (type: string, content: unkn
         return Object.defineProperty(note(new (errors[content[0]] ?? Error)(content[1])), 'stack', { value: content[2] });
       case 'ArrayBuffer':
         return note(Uint8Array.fromBase64(content).buffer);
-      case 'Array': {
-        const array = note<unknown[]>([]);
-        for (const element of content) array.push(decode(element));
-        return array;
-      }
+      case 'Array':
+        note(content);
+        for (let n = 0; n < content.length; n++) content[n] = decode(content[n]);
+        return content;
       case 'Set': {
         const set = note(new Set());
         for (const element of content) set.add(decode(element));
@@ -92,9 +112,11 @@ export function deserialize(text: string, special?: (type: string, content: unkn
         return map;
       }
       case 'Object': {
-        const object = note({});
-        for (const [key, member] of content) {
-          Object.defineProperty(object, key, { value: decode(member), writable: true, enumerable: true, configurable: true });
+        const object = note<Record<string, unknown>>({});
+        for (let n = 0; n < content.length; n++) {
+          const key = content[n][0];
+          if (key in object) Object.defineProperty(object, key, { writable: true, enumerable: true, configurable: true });
+          object[key] = decode(content[n][1]);
         }
         return object;
       }

@@ -16,7 +16,12 @@ type Content = null | string | [string] | number;
 /** Longer bodies go as a stream, if the message has none yet. */
 const longestInline = 256 << 10;
 
-const clonedClasses = [Array, Map, Set, Date, RegExp, ArrayBuffer];
+const clonedClasses = [Map, Set, Date, RegExp, ArrayBuffer];
+
+/** Returns the text for arrays that have only literals, as most messages do. A space marks it as plain JSON. */
+export function asLiterals(value: unknown[]): string {
+  return ` ${JSON.stringify(value)}`;
+}
 
 /** A value on its way out. */
 export class Outgoing {
@@ -31,7 +36,7 @@ export class Outgoing {
 
   #encode(value: object): unknown[] | undefined {
     const prototype = Object.getPrototypeOf(value);
-    if (prototype === Array.prototype || prototype === Object.prototype || prototype === null) return undefined;
+    if (prototype === null) return undefined;
     if (isRequest(value)) {
       const { method, url, redirect } = stateOf(value);
       return ['Request', [{ method, url, redirect, cf: value.cf }, this.#content(takeBody(value)), listIn(value)]];
@@ -113,6 +118,7 @@ function errorFrom([isOfDOM, name, message, members]: ErrorParts): Error {
 
 /** Returns the value of a message. */
 export function decode(text: string, body?: HostBody, webSocket?: object): unknown {
+  if (text[0] === ' ') return JSON.parse(text);
   const payloadOf = (content: Content): Payload | null => {
     if (typeof content === 'number') return Object.assign(body!, { length: content });
     return Array.isArray(content) ? Uint8Array.fromBase64(content[0]) : content;

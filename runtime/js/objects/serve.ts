@@ -1,6 +1,7 @@
 // The trigger of an object, and of the call of an entrypoint.
 
 import type { Callback } from '../core/context';
+import { isLiteral } from '../bindings/serialize';
 import { WorkerEntrypoint } from '../bindings/workers';
 import { describe, report } from '../core/errors';
 import { internal } from '../core/idl';
@@ -12,7 +13,7 @@ import { isUnusable } from '../http/payload';
 import { runAlarm } from './alarm';
 import { host, type ObjectEvent } from './host';
 import { linkOf } from './link';
-import { decode, Outgoing } from './message';
+import { asLiterals, decode, Outgoing } from './message';
 import { DurableObjectId } from './namespace';
 import { receiveFrame, releaseUnreturned, returnSocket } from './sockets';
 import { DurableObjectState, resetFor } from './state';
@@ -90,6 +91,10 @@ function signed(request: Request, caller: string): Request {
 }
 
 function reply(call: number, value: ReplyValue, request?: Request): Promise<void> | undefined {
+  if (value[1] === undefined || isLiteral(value[1])) {
+    host.objectReply(call, asLiterals(value[1] === undefined ? [value[0]] : value));
+    return undefined;
+  }
   const out = new Outgoing(value);
   const { webSocket } = out;
   if (webSocket && !(request && asksForSocket(request))) {

@@ -1,5 +1,6 @@
 // Stubs call the methods of an object, or of an entrypoint of another script.
 
+import { isLiteral } from '../bindings/serialize';
 import { onAbort } from '../events';
 import { fetchComponent, HostBody, Request, type RequestInfo, type RequestInit, type Response } from '../http';
 import { listIn, takeBody } from '../http/body';
@@ -9,7 +10,7 @@ import { requestFrom, stateOf } from '../http/request';
 import { responseState } from '../http/response';
 import { host } from './host';
 import { linkedSocket } from './link';
-import { decode, errorOf, Outgoing } from './message';
+import { asLiterals, decode, errorOf, Outgoing } from './message';
 
 /** Where the calls of a stub go. */
 export interface Address {
@@ -35,10 +36,10 @@ const marks: Record<string, object | undefined> = {
 };
 
 function post(to: Address, value: CallValue, upgrade: boolean): ReturnType<typeof host.objectCall> {
-  const out = new Outgoing(value);
-  void out.startStream();
+  const out = value.length === 2 && value[1]?.every(isLiteral) ? undefined : new Outgoing(value);
+  void out?.startStream();
   try {
-    return host.objectCall(to.target, to.id, to.name, out.text, upgrade);
+    return host.objectCall(to.target, to.id, to.name, out ? out.text : asLiterals(value), upgrade);
   } catch (error) {
     host.objectUncall();
     throw error;
