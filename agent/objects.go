@@ -97,7 +97,8 @@ func (a *Agent) serveCall(instanceID string, w objects.Response, request *http.R
 		return a.handlers.noRequests(i)
 	}
 	defer r.end(x)
-	if spec := i.rec.Load().GetSpec(); r.program == nil || len(spec.GetObjects()) == 0 && !slices.Contains(r.module.Script().Modules, script.Objects) {
+	spec := i.rec.Load().GetSpec()
+	if r.program == nil || len(spec.GetObjects()) == 0 && !slices.Contains(r.module.Script().Modules, script.Objects) {
 		return rpc.Errorf(rpc.InvalidRequest, "%s takes only plain requests; for methods, entrypoints and WebSockets, "+
 			"it must be a Worker with a class that extends WorkerEntrypoint, and be deployed with this version", spec.GetName())
 	}

@@ -216,7 +216,7 @@ func (a *Agent) admitLocked(spec *pb.InstanceSpec, so *pb.StartOrder, o *order) 
 	}
 	accepted := a.acceptLocked(spec, so)
 	i := newInstance(a.life, accepted, o, a.outputFor(accepted))
-	i.links, i.components = a.newLinks(i.id), components{i, a}
+	i.links, i.components = a.newLinks(i.id), components{of: i, agent: a}
 	if from := so.GetMovedFrom(); from != nil {
 		i.relocated = true
 		why := from.GetLastError() // its node was lost

@@ -62,7 +62,7 @@ func (a *Agent) recover(rec *pb.Instance) {
 	rec.Status, rec.RestartAt = pb.InstanceStatus_INSTANCE_STATUS_RESTARTING, nil
 	rec.LastError = fact.NodeDown + "; waiting for the cluster to confirm the restart"
 	i := newInstance(a.life, rec, &order{hash: hash, cause: context.Background()}, a.outputFor(rec))
-	i.links, i.components = a.newLinks(i.id), components{i, a}
+	i.links, i.components = a.newLinks(i.id), components{of: i, agent: a}
 	i.resumes, i.lease.held = true, true
 	close(i.left) // it is past starting: requests get its record
 	a.live[i.id] = i

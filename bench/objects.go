@@ -80,7 +80,8 @@ func keepObjects(b *bench) {
 		name, goal := s.title(ours)
 		callEach(b, s.url+"/write/asleep", 0, 100, 1)
 		settle(hibernation)
-		report(b, "waking an object for a read, p50"+name, callEach(b, s.url+"/read/asleep", 0, 100, 1), time.Duration(goal)*10*time.Millisecond, "")
+		waking := callEach(b, s.url+"/read/asleep", 0, 100, 1)
+		report(b, "waking an object for a read, p50"+name, waking, time.Duration(goal)*10*time.Millisecond, "")
 		settle(2 * hibernation)
 		before := s.memory(b)
 		callEach(b, s.url+"/stay/", 0, count, 4)
@@ -149,7 +150,7 @@ func keepSockets(b *bench) {
 			conn, _, err := websocket.Dial(context.Background(), s.url+"/socket/0", //nolint:bodyclose // Dial does that
 				&websocket.DialOptions{HTTPClient: &http.Client{Transport: &http.Transport{DialContext: from.DialContext}}})
 			if err != nil {
-				b.Fatal(err)
+				b.Fatal(fmt.Errorf("socket %d%s: %w", n, name, err))
 			}
 			room.conns = append(room.conns, conn)
 		}

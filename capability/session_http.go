@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/url"
+	"strings"
 	"time"
 )
 
@@ -62,9 +63,14 @@ func (s *Session) requestOutside(ctx context.Context, right *Right, r *HTTPReque
 	return h.Do(ctx, r)
 }
 
-// MayCall returns an error unless requests may go to a component of the caller's app, or to another
-// app. permission is [HTTPComponent] or [HTTPApp]. They need no provider, as nodes pass them on.
-func (s *Session) MayCall(capabilityID, permission, name string) error {
+// MayCall returns an error unless requests may go to a service: a COMPONENT of the caller's app, or
+// APP/COMPONENT. They need no provider, as the nodes pass them on.
+func (s *Session) MayCall(capabilityID, service string) error {
+	permission := HTTPComponent
+	name, _, foreign := strings.Cut(service, "/")
+	if foreign {
+		permission = HTTPApp
+	}
 	right, err := s.rights.Load().Of(capabilityID, TypeHTTP)
 	if err == nil {
 		err = right.matching(permission, name)

@@ -84,9 +84,11 @@ func chosenClasses(ctx context.Context, c *client.Client) ([]fact.Class, []*pb.D
 	case !renamed && len(database.ObjectsOf(all, former)) > 0:
 		return []fact.Class{former}, all, nil
 	case at < 0:
-		return nil, nil, rpc.Errorf(rpc.AppNotFound, "there is no app %q; see `wasmatrix app ls`, or name the CLASS of an instance", app)
+		return nil, nil, rpc.Errorf(rpc.AppNotFound,
+			"there is no app %q; see `wasmatrix app ls`, or name the CLASS of an instance", app)
 	}
-	return nil, nil, rpc.Errorf(rpc.InvalidRequest, "%s has no class %q; it has %s", app, name, cmp.Or(strings.Join(names, ", "), "none"))
+	return nil, nil, rpc.Errorf(rpc.InvalidRequest, "%s has no class %q; it has %s",
+		app, name, cmp.Or(strings.Join(names, ", "), "none"))
 }
 
 func listObjects(ctx context.Context, c *client.Client) error {

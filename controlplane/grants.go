@@ -65,7 +65,8 @@ func (k *providerKeeper) readyGrants(ctx context.Context, spec *pb.InstanceSpec,
 		}
 	}
 	if first && len(spec.GetObjects()) > 0 {
-		if err := k.foundReplicasFor(ctx, []*pb.Grant{{CapabilityId: capability.TypeSQL, ProviderType: capability.TypeSQL}}); err != nil {
+		databases := []*pb.Grant{{CapabilityId: capability.TypeSQL, ProviderType: capability.TypeSQL}}
+		if err := k.foundReplicasFor(ctx, databases); err != nil {
 			return err
 		}
 	}

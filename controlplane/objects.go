@@ -58,7 +58,8 @@ func (mv *mover) followVoters() {
 func (mv *mover) settledWithObjects() map[string][]*pb.Instance {
 	all := map[string][]*pb.Instance{}
 	for _, i := range mv.ledger.Routed() {
-		if name := i.GetSpec().GetName(); fact.Live(i.GetStatus()) && fact.RunsObjects(i.GetSpec()) && mv.nodes.orderable(i.GetNodeId()) {
+		name := i.GetSpec().GetName()
+		if fact.Live(i.GetStatus()) && fact.RunsObjects(i.GetSpec()) && mv.nodes.orderable(i.GetNodeId()) {
 			all[name] = append(all[name], i)
 		}
 	}
@@ -69,7 +70,8 @@ func (mv *mover) settledWithObjects() map[string][]*pb.Instance {
 	}
 	for name, named := range all {
 		deploys := func(r *pb.Release) bool { return r.GetApp() == fact.AppOf(name) && release.InProgress(r) }
-		if u := mv.fsm.Update(name); u != nil && !updateEnded(u) || slices.ContainsFunc(named, starts) || slices.ContainsFunc(newest, deploys) {
+		u := mv.fsm.Update(name)
+		if u != nil && !updateEnded(u) || slices.ContainsFunc(named, starts) || slices.ContainsFunc(newest, deploys) {
 			delete(all, name)
 		}
 	}

@@ -64,7 +64,7 @@ type Config struct {
 	Restoring func() error
 	// HistoryTime is the clock of the histories of data. Default: that of this node.
 	HistoryTime func() time.Time
-	// ObjectHosts returns the nodes that may run Durable Objects, the present one first. Default: none.
+	// ObjectHosts returns the nodes for Durable Objects, the present one first. Default: none.
 	ObjectHosts func() (nodeIDs []string)
 	// DataCopies returns how many good copies the data has, and warnings about that; nil for nothing.
 	DataCopies func() ([]*pb.DataCopies, problem.List)

@@ -38,6 +38,17 @@ type operatorPage struct {
 	node    *rig.Node
 }
 
+func openAsOperator(t *testing.T, n *rig.Node, path string) operatorPage {
+	t.Helper()
+	token, err := n.Token("operator")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := browser.Start(t)
+	b.SignIn(n.HTTP(), token.Reveal())
+	return operatorPage{b.Open(n.HTTP()+path, 1200, 600), t, b, n}
+}
+
 // click clicks the first link or button with a text, and waits for the next page.
 func (p operatorPage) click(texts ...string) {
 	p.t.Helper()
@@ -123,13 +134,7 @@ func TestFaultsOfYesterdayAreFoundAndMendedInTheBrowser(t *testing.T) {
 	waitPrints(t, n, `reading product 1 with \[secret\]`, "logs", "store")
 	waitPrints(t, n, `^$`, "logs", "--level", "debug", "--search", "sesame", "store")
 
-	token, err := n.Token("operator")
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := browser.Start(t)
-	b.SignIn(n.HTTP(), token.Reveal())
-	p := operatorPage{b.Open(n.HTTP()+"/apps/store?range=1h", 1200, 600), t, b, n}
+	p := openAsOperator(t, n, "/apps/store?range=1h")
 	p.sees("app", "Dead jobs", "release 2", "reading product 2")
 	p.mendRow()
 	p.mendKey()
@@ -350,4 +355,29 @@ func TestKeysAndDirectoriesOfBlobsFromTheCommandLine(t *testing.T) {
 	tells(t, n, 1, "would delete 5 blobs", "blob", "rm", "-r", "shop", "src")
 	tells(t, n, 0, "", "blob", "rm", "-r", "--yes", "shop", "src")
 	waitPrints(t, n, "MODIFIED\nsrc2 [^\n]*\n$", "blob", "ls", "shop")
+}
+
+func TestConsoleLeadsToTheTablesOfObjects(t *testing.T) {
+	t.Parallel()
+	n, dir := product.WithJavaScript(t).Form(t, 1).Any(), t.TempDir()
+	addToApp(t, dir, map[string]string{
+		"wasmatrix.yaml": "app: chat\ncomponents: {rooms: {module: a.js, http: /, count: 1, objects: {ROOM: Room}}}",
+		"a.js": `import { DurableObject } from 'cloudflare:workers';
+			export class Room extends DurableObject {
+				open() { this.ctx.storage.put('topic', 'gardens'); this.ctx.storage.setAlarm(Date.UTC(2100, 0)) }
+				alarm() {}
+			}
+			export default { async fetch(_, env) {
+				for (let n = 0; n < 30; n++) await env.ROOM.getByName("<b>it's " + n).open();
+				return new Response('opened') } }`,
+	})
+	tells(t, n, 0, "", "deploy", dir)
+	waitServes(t, n, "/", "opened")
+	p := openAsOperator(t, n, "/apps/chat")
+	p.click("Tables", "Next")
+	p.Wait(`document.querySelectorAll("#objects li").length === 5`)
+	p.sees("objects", "alarm at 2100-01-01")
+	p.fill("name", "<b>it's 7")
+	p.click("Find", "Room <b>it's 7")
+	p.sees("object", "gardens")
 }

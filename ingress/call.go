@@ -69,7 +69,7 @@ func (s *Server) callInstances(to *route, name string, c fact.Call, r *http.Requ
 	var silent []string
 	for range mostAttempts {
 		next := s.choose(to, tried, silent)
-		if next == nil {
+		if next = cmp.Or(next, s.busyTarget(tried, err)); next == nil {
 			break
 		}
 		tried = append(tried, next)
@@ -99,6 +99,7 @@ func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Re
 	}
 	out := r.Clone(ctx)
 	out.URL.Scheme, out.URL.Host, out.Host = "http", to.addr, ""
+	removeHop(out.Header)
 	for _, name := range []string{longBody, upgradeHeader, redirectsHeader, "X-Forwarded-Port"} {
 		delete(out.Header, name)
 	}
@@ -120,6 +121,9 @@ func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Re
 	over := s.nodes.short
 	if r.Body != nil {
 		over, out.Body = s.nodes.long, io.NopCloser(r.Body)
+	}
+	if c.Envelope != "" {
+		over = s.nodes.calls
 	}
 	if r.GetBody != nil {
 		out.Body, _ = r.GetBody() // it is in memory

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -21,18 +22,18 @@ func TestCallsGoToAnotherInstanceIfThatIsSafe(t *testing.T) {
 		t.Fatal(err)
 	}
 	plain := &http.Transport{DisableKeepAlives: true}
-	s.nodes = transports{plain, plain}
+	s.nodes = transports{plain, plain, plain}
 	node := httptest.NewServer(http.HandlerFunc(s.answer))
 	defer node.Close()
 	crashing := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer crashing.Close()
 	route := func(name string, first *httptest.Server) *pb.Route { // its own node comes first
-		return &pb.Route{Name: name, Route: &pb.HTTPRoute{Path: "/" + name}, Targets: []*pb.RouteTarget{
+		return &pb.Route{Name: "a." + name, Route: &pb.HTTPRoute{Path: "/" + name}, Targets: []*pb.RouteTarget{
 			{InstanceId: name, NodeId: "n1", RpcAddr: first.Listener.Addr().String()},
 			{InstanceId: "there", NodeId: "n2", RpcAddr: node.Listener.Addr().String()},
 		}}
 	}
-	routes := []*pb.Route{route("moved", node), route("lost", crashing), {Name: "paused", Maintenance: true}}
+	routes := []*pb.Route{route("moved", node), route("lost", crashing), {Name: "a.paused", Maintenance: true}}
 	if _, err := s.SetRoutes(t.Context(), &pb.SetRoutesRequest{Routes: routes}); err != nil {
 		t.Fatal(err)
 	}
@@ -41,10 +42,10 @@ func TestCallsGoToAnotherInstanceIfThatIsSafe(t *testing.T) {
 		{"GET", "lost", "there"},
 		{"POST", "lost", "was lost"},
 		{"GET", "paused", "in maintenance"},
-		{"GET", "unknown", "no instance of unknown"},
+		{"GET", "unknown", "no instance of a.unknown"},
 	} {
 		r, _ := http.NewRequestWithContext(t.Context(), c.method, "http://any.test/", strings.NewReader("body"))
-		resp, err := s.Call(c.name, r)
+		resp, err := s.Call(fact.Call{Caller: "a.caller", App: "a", Component: c.name}, r)
 		var got []byte
 		if err == nil {
 			got, err = io.ReadAll(resp.Body)

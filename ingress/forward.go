@@ -45,6 +45,8 @@ const (
 	// nodeConns limits the requests that are passed on to a node at the same time. Each needs a
 	// connection, and package rpc limits those from an address.
 	nodeConns = 1024
+	// callConns is the same for the calls of objects and entrypoints.
+	callConns = 768
 	// nodeSilence is how long a node may take to acknowledge a request, before it counts as lost.
 	nodeSilence = 5 * time.Second
 	// lossCheck is how often a long request checks that its node is still there.
@@ -70,11 +72,16 @@ type transports struct {
 	// short is for requests whose whole body is known, and long for others and for WebSockets. A
 	// guest may pause before it reads more of those, which looks like a lost node.
 	short, long *http.Transport
+	// calls is for objects and entrypoints. Slow ones must leave connections for requests.
+	calls *http.Transport
 }
 
 func newTransports(links *rpc.RaftStream) transports {
 	open := &rpc.Limit{PerAddr: nodeConns, Total: math.MaxInt}
-	return transports{newTransport(links, open, nodeSilence), newTransport(links, open, stall)}
+	return transports{
+		newTransport(links, open, nodeSilence), newTransport(links, open, stall),
+		newTransport(links, &rpc.Limit{PerAddr: callConns, Total: math.MaxInt}, stall),
+	}
 }
 
 func newTransport(links *rpc.RaftStream, open *rpc.Limit, silence time.Duration) *http.Transport {
@@ -86,7 +93,7 @@ func newTransport(links *rpc.RaftStream, open *rpc.Limit, silence time.Duration)
 				return nil, fmt.Errorf("%w: %w", errUnsent, err)
 			}
 			if conn = open.Hold(conn); conn == nil {
-				return nil, rpc.Errorf(rpc.ResourceExhausted, "the node at %s already has %d requests from this one", addr, nodeConns)
+				return nil, rpc.Errorf(rpc.ResourceExhausted, "the node at %s already has %d requests from this one", addr, open.PerAddr)
 			}
 			return conn, nil
 		},

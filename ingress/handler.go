@@ -250,10 +250,7 @@ func (s *Server) tryInstances(to *route, w *response, r *http.Request) error {
 		if now := s.table.Load().routes[to.text]; now != nil {
 			to = now
 		}
-		next := s.choose(to, tried, silent)
-		if next == nil && errors.Is(last, errUnsent) && s.cfg.Alive(tried[len(tried)-1].nodeID) {
-			next = tried[len(tried)-1] // on a busy host, a burst of handshakes can outlast their time limit
-		}
+		next := cmp.Or(s.choose(to, tried, silent), s.busyTarget(tried, last))
 		if next == nil && last == nil {
 			return rpc.Errorf(rpc.ResourceExhausted, "no instance of this route can be reached")
 		}
@@ -318,6 +315,15 @@ func (s *Server) choose(to *route, tried []*target, silent []string) *target {
 		return b
 	}
 	return a
+}
+
+// busyTarget returns the last instance if it is worth another try, or nil. On a busy host, a burst
+// of handshakes can outlast their time limit.
+func (s *Server) busyTarget(tried []*target, err error) *target {
+	if errors.Is(err, errUnsent) && s.cfg.Alive(tried[len(tried)-1].nodeID) {
+		return tried[len(tried)-1]
+	}
+	return nil
 }
 
 // unseen reports whether a request failed before a guest could see it.

@@ -383,3 +383,28 @@ func TestBodyWithoutALengthIsRefusedAtTheLimit(t *testing.T) {
 		t.Errorf("got %s", resp.Status)
 	}
 }
+
+// In a burst of 100 requests on a busy host, a handshake took too long, and its client got 503.
+func TestLiveNodeGetsAnotherHandshake(t *testing.T) {
+	_, second := pair(t, func(http.ResponseWriter, *http.Request) error { return nil })
+	over := second.Config.Handler.(*Server).nodes.short
+	dial, tried := over.DialContext, atomic.Bool{}
+	over.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if !tried.Swap(true) {
+			return nil, errUnsent
+		}
+		return dial(ctx, network, addr)
+	}
+	if resp, body := second.send(t, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"); resp.StatusCode != http.StatusOK {
+		t.Error(body)
+	}
+}
+
+// A node of version 0.3 passes on these headers of its clients.
+func TestOnlyCallsHaveACaller(t *testing.T) {
+	r := httptest.NewRequest(http.MethodGet, "/", http.NoBody)
+	r.Header = http.Header{"Wasmatrix-Caller": {"admin"}, "Wasmatrix_caller": {"admin"}, "Wasmatrix-Call": {"size=0"}}
+	if err := new(Server).identifyCaller(r, make([]string, aboutClient)); err != nil || len(r.Header) > 0 {
+		t.Error(err, r.Header)
+	}
+}

@@ -20,7 +20,7 @@ func (v *visit) classes() []fact.Class {
 	return fact.OwnClasses(fact.SpecsOf(v.app.GetComponents())...)
 }
 
-// objectOf returns the class and the id of the object with a database, and reports whether it is one.
+// objectOf returns the class and the id of a database's object, and reports whether it has one.
 func objectOf(classes []fact.Class, d *pb.Database) (_ fact.Class, id string, ok bool) {
 	for _, class := range classes {
 		if id, ok := class.ID(d.GetName()); ok && d.GetProviderId() == capability.TypeSQL {

@@ -72,8 +72,8 @@ type Translation struct {
 	Scripts   map[string]script.Settings
 	Assets    *Assets // nil if there are none
 	Databases []Database
-	// HasObjects says that the app has classes of Durable Objects. The objects of DeletedClasses, which
-	// have no app, should be deleted.
+	// HasObjects says that the app has classes of Durable Objects. The objects of DeletedClasses,
+	// which have no app, should be deleted.
 	HasObjects     bool
 	DeletedClasses []fact.Class
 	// BuildDir is where the build command runs.

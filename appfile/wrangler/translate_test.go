@@ -164,7 +164,9 @@ var translations = []struct {
 		[]string{"!note"}},
 	{"migrations", start + `d1_databases = [{binding = "DB", migrations_dir = "./db/", migrations_pattern = "db/*/a.sql",
 		migrations_table = "applied"}]`, Options{}, []string{"pattern */a.sql, table applied"}},
-	{"private", start + "workers_dev = false\n[env.live]\n" + hourly, Options{Environment: "live"}, []string{"!worker http"}},
+	{"private", start + "workers_dev = false\n[env.live]\n" + hourly, Options{Environment: "live"}, []string{
+		"worker http: @internal/", "!worker http: /",
+	}},
 	{"no handler", start + hourly, Options{NoFetch: true}, []string{"!worker http", "!note"}},
 	{"published by 0.3", start + "workers_dev = false", Options{Earlier: Earlier{KeepsRoute: true}}, []string{
 		"worker http: /",
@@ -226,11 +228,11 @@ var mistakes = map[string]string{
 	start + `assets = {directory = ".", html_handling = "x"}`:        `3:28: html_handling "x": must be one of`,
 	start + `assets = {directory = ".", run_worker_first = ["api"]}`: `3:28: run_worker_first "api"`,
 	start + `ai.binding = "AI"
-durable_objects.bindings = [{name = "ROOM", class_name = "Room"}]
-services = [{binding = "AUTH", service = "auth"}]
+workflows = [{binding = "FLOW", name = "flow", class_name = "Flow"}]
+vectorize = [{binding = "INDEX", index_name = "index"}]
 something_new = [{binding = "NEW"}]
-tail_consumers = [{service = "logs"}]`: `(?s)3:4: AI: .*AI.*4:30: ROOM: .*Durable Objects.*5:13: AUTH: .*other Workers.*` +
-		`6:19: NEW: .*7:1: tail_consumers: .*--without AI,ROOM,AUTH,NEW,tail_consumers$`,
+tail_consumers = [{service = "logs"}]`: `(?s)3:4: AI: .*AI.*4:15: FLOW: .*Workflows.*5:15: INDEX: .*Vectorize.*` +
+		`6:19: NEW: .*7:1: tail_consumers: .*--without AI,FLOW,INDEX,NEW,tail_consumers$`,
 }
 
 func TestMistakesHaveTheirPlace(t *testing.T) {

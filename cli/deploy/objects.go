@@ -47,7 +47,8 @@ func (r *Resolved) classesWithoutCode() (problems appfile.Problems) {
 			}
 			known[name] = true
 			problems = append(problems, appfile.Problem{
-				Place: r.source.Components[n].Get("objects").Place, Message: fmt.Sprintf("%s names the class %s, but %s", binding, name, advice),
+				Place:   r.source.Components[n].Get("objects").Place,
+				Message: fmt.Sprintf("%s names the class %s, but %s", binding, name, advice),
 			})
 		}
 	}

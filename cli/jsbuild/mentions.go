@@ -49,6 +49,14 @@ func mentionedTrouble(s *script.Script) (notes []string) {
 			notes = append(notes, "the app or a package may use "+lacking[1]+", which nodes lack; that code throws if it runs")
 		}
 	}
+	for _, differing := range [][2]string{
+		{"chmod", "files have no modes, so chmod has no effect"}, {".isProxy(", "util.types.isProxy is always false"},
+		{"eventLoopUtilization(", "eventLoopUtilization is always 0"}, {"BROTLI_PARAM_QUALITY", "Brotli's quality is at most 6"},
+	} {
+		if s.Settings.Node && mentions(s.Source, differing[0]) {
+			notes = append(notes, "the app or a package may notice that "+differing[1])
+		}
+	}
 	if mentions(s.Source, "decodeBase64AsWasm") {
 		notes = append(notes, `Prisma's client compiles from bytes; set runtime = "workerd" in its generator, also for a process`)
 	}

@@ -99,7 +99,7 @@ func runTestOfNode(t *testing.T, providers *jstest.Providers, checkout, name str
 		Settings: script.Settings{Process: true},
 	})
 	if err != nil {
-		t.Skip(err) // it needs more of Node's helpers
+		return "it can't be bundled: " + regexp.MustCompile(`"[^"/]*/?[^"]*"|$`).FindString(strings.ReplaceAll(err.Error(), dir, ""))
 	}
 	var packed bytes.Buffer
 	_, err = guestfiles.Packing{}.Pack(&packed, dir, 1<<30)

@@ -20,12 +20,15 @@ components:
   barred: {module: a.js, http: /barred, capability: {http: ["http:app:other"]}}
   public: {module: users/a.js, http: /public}
   node: {module: server.js, process: true, http: /node, `+grant+`}
+  loop: {module: loop.js, process: true, http: /loop, capability: {http: ["http:app:shop"]}}
   go: {module: ./caller, process: true, http: /go, `+grant+`}`,
 		"a.js", `export default { fetch: (r) => fetch('http://users.internal' + new URL(r.url).pathname,
 			{ method: 'POST', body: 'body', headers: { 'wasmatrix-caller': 'admin' } }).catch((e) => new Response(e.message)) }`,
 		"server.js", `const http = require('http');
 			http.createServer((r, w) => http.get('http://users.internal/', { headers: { 'x-request-id': r.headers['x-request-id'] } },
 				(got) => got.pipe(w)).on('error', (e) => w.end(e.message))).listen(3000)`,
+		"loop.js", `require('http').createServer(async (r, w) =>
+			w.end(await fetch('http://shop.internal/loop').then((got) => got.text(), (e) => e.message))).listen(3000)`,
 		"caller/go.mod", "module caller\n\ngo 1.24\n",
 		"caller/main.go", `package main
 			import ("fmt"; "io"; "net/http"; "strings")
@@ -41,6 +44,7 @@ components:
 		"/script": "^shop.script mine http://users.internal/script body$",
 		"/node":   "^shop.node mine http://users.internal/ $", "/go": "^shop.go mine http://users.internal/ body$",
 		"/public": "^ mine ", "/barred": "grant http:app:users", "/script/circle": "16 components wait for each other",
+		"/loop":                       "256 calls of this instance wait",
 		"/ -H 'Host: users.internal'": "no route", "/ -H 'Host: Users@internal'": "no route|Bad Request",
 	} {
 		p.types(curl+rest, 0, want)

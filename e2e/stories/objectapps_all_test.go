@@ -56,7 +56,8 @@ func TestLargeObjectTestsOfWorkerd(t *testing.T) {
 			fmt.Sprintf(`{"name": %q, "main": "runner.js", "compatibility_date": "2026-06-01", "wasmatrix": {"count": 1},
 			"alias": {"node:assert": "./assert.js", "workerd:unsafe": "./unsafe.js"}, "vars": {"EXPECT_ALARM_DELETED": true},
 			"durable_objects": {"bindings": [{"name": "ns", "class_name": %q}, {"name": "NS", "class_name": %[2]q}]}}`, app, class))
-		p.types("echo '"+class+".prototype.evict = function () { this.ctx.abort() }' >>test.js && wasmatrix deploy --route /"+app, 0, "")
+		p.types("echo '"+class+".prototype.evict = function () { this.ctx.abort() }' >>test.js", 0, "")
+		p.types("wasmatrix deploy --route /"+app, 0, "")
 		answers(t, p.node, "/"+app, "200")
 		p.types("wasmatrix logs "+app, 0, "finished with [1-9]")
 		for _, m := range regexp.MustCompile(`failed: (?:(\w+) throws|.*?test\.js:(\d+))?.*`).FindAllStringSubmatch(
@@ -89,7 +90,7 @@ func TestLargeObjectTestsOfYPartyserver(t *testing.T) {
 		must(t, os.CopyFS(p.dir, os.DirFS(dir)))
 		dir = p.dir
 		p.has("package.json", "{}")
-p.types("rm */tsconfig.json", 0, "")
+		p.types("rm */tsconfig.json", 0, "")
 		p.types(npmInstall+"partyserver@0.5.8 lib0@0.2 lodash.debounce@4 nanoid@5 y-protocols@1 yjs@13 ws@8 vitest@3 && "+
 			"wasmatrix deploy tests/integration-wrangler.jsonc", 0, "")
 	})
@@ -133,7 +134,8 @@ func TestLargeChatDemoOutlastsItsHost(t *testing.T) {
 func TestLargeTldrawOutlastsItsHost(t *testing.T) {
 	dir := checkout(t, "tldraw-sync-cloudflare")
 	host, others := objectHostOf(t, func(p project) {
-		const same = "--no-save tldraw@5.4.2 @tldraw/sync@5.4.2 @tldraw/sync-core@5.4.2 @tldraw/tlschema@5.4.2" // or else the page fails
+		// The page fails if these packages have different versions.
+		const same = "--no-save tldraw@5.4.2 @tldraw/sync@5.4.2 @tldraw/sync-core@5.4.2 @tldraw/tlschema@5.4.2"
 		p.types("cd "+dir+" && { test -e dist || { "+npmInstall+same+" && npx vite build; }; } && wasmatrix deploy --route /", 0, "")
 	})
 	join := func(n *rig.Node) *browser.Page {

@@ -47,6 +47,44 @@ func TestNodeServerIsAProcess(t *testing.T) {
 	host.Kill()
 	serves(t, s.cluster.Any(), "/", "200 one,two")
 	serves(t, s.cluster.Any(), "/file/said", "200 onetwo")
+
+	s.node = s.cluster.Any()
+	before := s.types("date -u +%FT%T.%NZ", 0, `\S+`)
+	answers(t, s.node, "/say/three", "200 said")
+	s.types("wasmatrix app restore chat --yes --to "+before, 0, "")
+	serves(t, s.node, "/", "200 one,two")
+	answers(t, s.node, "/say/four", "200 said")
+	serves(t, s.node, "/file/said", "200 onetwofour")
+	s.types("wasmatrix app clone chat copy && wasmatrix app rm --yes --data chat && "+
+		"sed -i 's/^app: .*/app: copy/' wasmatrix.yaml && wasmatrix deploy", 0, "")
+	serves(t, s.node, "/", "200 one,two,four")
+	serves(t, s.node, "/file/said", "200 onetwofour")
+}
+
+// The node dies while a batch gathers, and then while its dead letters move.
+func TestBatchesOutlastTheirNode(t *testing.T) {
+	p := newProject(t)
+	p.has("wrangler.json", `{"name": "shop", "main": "a.js", "kv_namespaces": [{"binding": "KV", "id": ""}],
+		"queues": {"producers": [{"binding": "MAIL", "queue": "mail"}], "consumers": [{"queue": "dead", "max_batch_timeout": 1},
+			{"queue": "mail", "max_batch_size": 100, "max_batch_timeout": 2, "max_retries": 0, "dead_letter_queue": "dead"}]}}`,
+		"a.js", `export default {
+		async fetch(r, env) {
+			if (r.url.endsWith('/send')) await env.MAIL.sendBatch(Array.from({ length: 99 }, (_, body) => ({ body })));
+			return new Response((await env.KV.list()).keys.length + ' buried') },
+		async queue({ queue, messages }, env) {
+			if (queue == 'mail') throw new Error('no');
+			for (const m of messages) await env.KV.put('k' + m.body, '') } }`)
+	p.types("wasmatrix deploy", 0, "")
+	answers(t, p.node, "/send", "200 0 buried")
+	rig.Wait(t, "a batch to gather", patience, func() error {
+		return contains(run(t, p.node, "queue", "ls")+run(t, p.node, "logs", "shop"), "99")
+	})
+	p.node.Kill()
+	p.node.Restart()
+	prints(t, p.node, "has moved to queue dead", "logs", "shop")
+	p.node.Kill()
+	p.node.Restart()
+	serves(t, p.node, "/", "200 99 buried")
 }
 
 func TestWorkersGetBatchesAndDeadLetters(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"io"
 	"io/fs"
+	"math"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -25,6 +26,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
+	"github.com/wasmatrix/wasmatrix/runtime/objects"
 )
 
 // declaration is a function in the interface Host.
@@ -226,6 +228,18 @@ func inProcess(t *testing.T, p *jstest.Providers, calls map[string]string) (runt
 	})
 }
 
+// inObject makes calls in a Durable Object. A trap fails the test.
+func inObject(t *testing.T, host *jstest.Objects, guests *jstest.Guests, calls map[string]string) {
+	t.Helper()
+	host.Deploy(t, guests, "", calls)
+	database, _ := jstest.Class.Database(jstest.Class.UniqueID())
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	call := &objects.Call{Database: database, Message: objects.Message{Value: ` ["run",[]]`}, Delivered: func() {}}
+	m, _ := host.Send(ctx, call) // the calls may spoil the reply
+	m.Discard()
+}
+
 // Scripts can change the classes that call the host, so its functions can get any arguments. None
 // may panic, or go on after the run has ended. An input is some calls of one part, in a real guest
 // that has a request and all grants. Of the network, it reaches only the test's own server.
@@ -258,12 +272,17 @@ func FuzzHostFunctions(f *testing.F) {
 	}
 	providers := jstest.OpenProviders(f, true)
 	providers.Grants = append(providers.Grants, "tcp=tcp:connect:"+address)
-	guests := jstest.Start(f, jstest.App{
-		Source: "export { default } from './testdata/fuzz.js'", Session: providers.Session,
+	host := jstest.OpenObjects(f)
+	guests := jstest.Start(f, host.Bind(jstest.App{
+		Session: providers.Session, Source: `import app from './testdata/fuzz.js';
+			export default app; export class Tested { run() { return app.fetch({}) } }`,
 		Settings: script.Settings{Modules: []string{script.WebAssembly}},
 		Imported: []script.File{{Name: "a.wasm", Content: []byte(jstest.SmallModule)}},
 		Spec:     runtime.Spec{MemoryLimit: 32 << 20, Scratch: 1 << 20, Stdout: io.Discard, Stderr: io.Discard},
-	})
+	}))
+	if len(all)+len(examples) > math.MaxUint8 {
+		f.Fatal("a byte can't choose among so many functions")
+	}
 	f.Fuzz(func(t *testing.T, first uint8, data []byte) {
 		var calls [][]any
 		if n := int(first) % (len(all) + len(examples)); n < len(all) {
@@ -288,6 +307,10 @@ func FuzzHostFunctions(f *testing.F) {
 			var output string
 			exit, output = inProcess(t, providers, map[string]string{"CALLS": string(program)})
 			printed.WriteString(output)
+		}
+		needsObject := func(d declaration) bool { return d.name == calls[0][0] && d.part == "objects" }
+		if len(calls) > 0 && slices.ContainsFunc(all, needsObject) {
+			inObject(t, host, guests, map[string]string{"CALLS": string(program)})
 		}
 		if exit.Trap != "" || strings.Contains(printed.String(), "BUG in") {
 			t.Errorf("%+v\n%.2000s\nafter %.2000s", exit, printed.String(), program)

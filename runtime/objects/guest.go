@@ -234,8 +234,8 @@ func (g *Guest) CheckStorage(err error) error {
 	if err == nil || failureOf(err) != "" {
 		return err
 	}
-	failure := Retryable
-	if s := capability.FromError(err).Status; s == capability.InvalidRequest || s == capability.Exhausted || s == capability.Internal {
+	failure, s := Retryable, capability.FromError(err).Status
+	if s == capability.InvalidRequest || s == capability.Exhausted || s == capability.Internal {
 		failure = Reset
 	}
 	err = Errorf(failure, "the Durable Object was reset to what it has stored: %s", err)

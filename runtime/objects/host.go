@@ -64,6 +64,7 @@ type Host struct {
 	cluster Cluster
 	crowded func() bool
 	finder  finder
+	places  places
 	alarms  alarms
 
 	mu       sync.Mutex // guards the fields below, and most of objects, guests and programs
@@ -80,7 +81,7 @@ func NewHost(nodeID string, c Cluster, crowded func() bool) *Host {
 	h := &Host{nodeID: nodeID, cluster: c, crowded: crowded, programs: map[string][]*Program{}, objects: map[string]*object{}}
 	h.finder = finder{cluster: c, watched: map[string]context.Context{}}
 	h.finder.life, h.finder.end = context.WithCancel(context.Background())
-	h.alarms.ring = h.ring
+	h.alarms.ring, h.places.all = h.ring, map[string]*receiverPlaces{}
 	return h
 }
 

@@ -28,7 +28,7 @@ func (h *Host) Send(ctx context.Context, c *Call) (m Message, err error) {
 		}
 	}()
 	if c.Database == "" {
-		return exchange(ctx, context.Background(), c, h.cluster.Call)
+		return h.exchange(ctx, context.Background(), c, h.cluster.Call)
 	}
 	again := retry.Backoff{First: 2 * time.Millisecond, Most: 100 * time.Millisecond}
 	for began := time.Now(); ; {
@@ -46,13 +46,56 @@ func (h *Host) sendTo(ctx context.Context, nodeID string, c *Call) (Message, err
 	if nodeID == h.nodeID || nodeID == "" {
 		return h.Deliver(ctx, c)
 	}
-	return exchange(ctx, h.finder.watch(nodeID), c, func(call fact.Call, r *http.Request) (*http.Response, error) {
+	return h.exchange(ctx, h.finder.watch(nodeID), c, func(call fact.Call, r *http.Request) (*http.Response, error) {
 		resp, unsent, err := h.cluster.CallNode(nodeID, Receiver+c.App, call, r)
 		if unsent {
 			return nil, Errorf(elsewhere, "%s", err)
 		}
 		return resp, err
 	})
+}
+
+// mostRemote limits the calls and streams of this node to one object on another, or to the
+// entrypoints of one app. Each has a connection, and other receivers need some, too.
+const mostRemote = 256
+
+// places has the places for those calls.
+type places struct {
+	mu  sync.Mutex // guards all, and the users of each
+	all map[string]*receiverPlaces
+}
+
+type receiverPlaces struct {
+	taken chan struct{}
+	users int
+}
+
+// take waits for a place.
+func (p *places) take(ctx context.Context, receiver string) (leave func(), _ error) {
+	own := p.use(receiver, 1)
+	select {
+	case own.taken <- struct{}{}:
+		return sync.OnceFunc(func() { <-own.taken; p.use(receiver, -1) }), nil
+	case <-ctx.Done():
+	case <-time.After(findWithin):
+	}
+	p.use(receiver, -1)
+	return nil, Errorf(Overloaded, "this node has had %d calls and streams to the same receiver for %s, which is the limit",
+		mostRemote, findWithin)
+}
+
+func (p *places) use(receiver string, more int) *receiverPlaces {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	own := p.all[receiver]
+	if own == nil {
+		own = &receiverPlaces{taken: make(chan struct{}, mostRemote)}
+		p.all[receiver] = own
+	}
+	if own.users += more; own.users == 0 {
+		delete(p.all, receiver)
+	}
+	return own
 }
 
 // finder finds the node that runs objects. Only voters know it, so other nodes try them in turn.

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,9 +54,16 @@ func readMessage(e url.Values, body io.ReadCloser) (m Message, _ error) {
 	return m, nil
 }
 
+// sender passes a call to the ingress.
+type sender func(fact.Call, *http.Request) (*http.Response, error)
+
 // exchange makes a call over the network. It ends with ctx until its reply has come, and at any
 // time with line.
-func exchange(ctx, line context.Context, c *Call, send func(fact.Call, *http.Request) (*http.Response, error)) (Message, error) {
+func (h *Host) exchange(ctx, line context.Context, c *Call, send sender) (Message, error) {
+	leave, err := h.places.take(ctx, cmp.Or(c.Database, c.App))
+	if err != nil {
+		return Message{}, err
+	}
 	line, cancel := context.WithCancel(line)
 	defer context.AfterFunc(ctx, cancel)()
 	var connected atomic.Bool
@@ -78,7 +86,9 @@ func exchange(ctx, line context.Context, c *Call, send func(fact.Call, *http.Req
 	if err == nil && c.Stream != nil {
 		context.AfterFunc(line, c.Discard)
 	}
-	if m.Stream == nil && m.Socket == nil {
+	if m.Stream != nil {
+		context.AfterFunc(line, leave)
+	} else if leave(); m.Socket == nil {
 		cancel()
 	}
 	switch {

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"context"
 	"testing"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -37,5 +38,27 @@ func TestForgedProviderCallsAreRecognized(t *testing.T) {
 	web.Spec.App = "shop"
 	if !covers(web, "a", &pb.CapabilityCaller{Name: "web", Grant: web.GetGrants()[0]}) {
 		t.Error("a node of the first release, which sends no app, is refused")
+	}
+}
+
+func TestForgedCallsOfAppsAreRecognized(t *testing.T) {
+	g := New(func(context.Context, string) (*pb.Instance, error) {
+		return &pb.Instance{NodeId: "a", Spec: &pb.InstanceSpec{Name: "shop.web"}, Grants: []*pb.Grant{
+			{CapabilityId: "http", ProviderType: "http", Permissions: []string{"http:request", "http:app:users"}},
+		}}, nil
+	})
+	for _, call := range []struct {
+		node, name, app string
+		allowed         bool
+	}{
+		{"a", "shop.web", "users", true},
+		{"a", "shop.web", "shop", true},
+		{"a", "shop.web", "bank", false},
+		{"a", "bank.web", "bank", false},
+		{"b", "shop.web", "users", false},
+	} {
+		if err := g.AllowCall(t.Context(), call.node, "id", call.name, call.app); (err == nil) != call.allowed {
+			t.Errorf("%+v: got %v", call, err)
+		}
 	}
 }

@@ -218,8 +218,9 @@ func (o *Object) Gate() func(context.Context) error {
 
 // DeleteIfEmpty deletes the database if it has neither tables nor an alarm. Only Close may follow.
 func (o *Object) DeleteIfEmpty(ctx context.Context) error {
-	r, err := o.Run(ctx, capability.Statement{Text: `SELECT 1 FROM sqlite_schema WHERE name != '_cf_NAME' AND name NOT GLOB 'sqlite_*'
-		UNION ALL SELECT 1 FROM pragma_user_version, pragma_application_id WHERE user_version OR application_id`}, true)
+	const content = `SELECT 1 FROM sqlite_schema WHERE name != '_cf_NAME' AND name NOT GLOB 'sqlite_*'
+		UNION ALL SELECT 1 FROM pragma_user_version, pragma_application_id WHERE user_version OR application_id`
+	r, err := o.Run(ctx, capability.Statement{Text: content}, true)
 	if err != nil || len(r.Rows) > 0 || o.open != nil || o.conn.db.tip().size == 0 {
 		return err
 	}

@@ -1,15 +1,18 @@
 package bindings_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
+	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
@@ -83,13 +86,17 @@ func TestAppWithClassesOfWorkersLoads(t *testing.T) {
 }
 
 // components answers for each component with what it has got.
-type components struct{}
+type components struct{ native.Components }
 
-func (components) Call(component string, r *http.Request) (*http.Response, error) {
-	w := httptest.NewRecorder()
-	fmt.Fprintln(w, component, r.Method, r.URL, r.Header.Get("Token"))
-	_, err := io.Copy(w, r.Body)
-	return w.Result(), err
+func (components) Fetch(
+	_ context.Context, service string, _ fact.Cause, r *capability.HTTPRequest,
+) (*capability.HTTPResponse, error) {
+	header := http.Header{}
+	for _, f := range r.Header {
+		header.Add(f.Name, f.Value)
+	}
+	head := strings.NewReader(fmt.Sprintln(service, r.Method, r.URL, header.Get("Token")))
+	return &capability.HTTPResponse{Status: http.StatusOK, Body: io.NopCloser(io.MultiReader(head, r.Body))}, nil
 }
 
 func TestServicePassesRequestsToItsComponent(t *testing.T) {

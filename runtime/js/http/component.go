@@ -16,9 +16,14 @@ func toComponent(run *native.Run, service string) transport {
 		if components == nil {
 			return nil, errors.New("this guest is not a component of an app")
 		}
-		if service != native.AssetsComponent && noSession != nil {
-			return nil, noSession
+		if service != native.AssetsComponent {
+			if noSession != nil {
+				return nil, noSession
+			}
+			if err := session.MayCall(httpCapability, service); err != nil {
+				return nil, err
+			}
 		}
-		return components.Fetch(ctx, session, service, cause, r)
+		return components.Fetch(ctx, service, cause, r)
 	}
 }

@@ -91,15 +91,13 @@ type Library interface {
 // AssetsComponent stands for the instance's own assets. No component can have that name.
 const AssetsComponent = "(assets)"
 
-// Components carries the calls within the cluster that a session allows. A service is COMPONENT or
-// APP/COMPONENT. Any goroutine may call its methods.
+// Components carries calls within the cluster, after [capability.Session.MayCall] has allowed them.
+// Any goroutine may call its methods.
 type Components interface {
 	// Fetch lets a service answer a request.
-	Fetch(
-		ctx context.Context, s *capability.Session, service string, cause fact.Cause, r *capability.HTTPRequest,
-	) (*capability.HTTPResponse, error)
+	Fetch(ctx context.Context, service string, cause fact.Cause, r *capability.HTTPRequest) (*capability.HTTPResponse, error)
 	// Send calls an object, or an entrypoint of a service. It takes the call's stream.
-	Send(ctx context.Context, s *capability.Session, service string, c *objects.Call) (objects.Message, error)
+	Send(ctx context.Context, service string, c *objects.Call) (objects.Message, error)
 }
 
 // Guest is what the runtime does for the functions of a guest.

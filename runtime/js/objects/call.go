@@ -118,11 +118,8 @@ func call(c *native.Call) (any, error) {
 		return nil, cmp.Or(err, errors.New("this guest can't call others"))
 	}
 	out := &objects.Call{Call: fact.Call{Upgrade: c.Bool(4)}, Cause: c.Cause()}
-	if c.Has(1) {
-		class, bound := c.Classes[target]
-		if out.Database, _ = class.Database(c.Text(1)); out.Database == "" || !bound {
-			return nil, native.TypeError("Durable Object ID is not valid for this namespace.")
-		}
+	if out.Database, err = allowedDatabase(c, session); err != nil {
+		return nil, err
 	}
 	if c.Has(2) && len(c.Text(2)) <= objects.MaxName {
 		out.Name = new(c.Text(2))
@@ -141,12 +138,29 @@ func call(c *native.Call) (any, error) {
 				return nil, ctx.Err()
 			}
 		}
-		m, err := components.Send(ctx, session, target, out)
+		m, err := components.Send(ctx, target, out)
 		if session.Watch != nil {
 			session.Watch(capability.Step{Type: "call", Operation: target, Took: time.Since(began), Failed: err != nil})
 		}
 		return all.outcome(m, err)
 	}), nil
+}
+
+// allowedDatabase returns the database of the object that is called, or "" for an entrypoint. It
+// returns an error unless the script may call that.
+func allowedDatabase(c *native.Call, session *capability.Session) (string, error) {
+	if !c.Has(1) {
+		return "", session.MayCall(capability.TypeHTTP, c.Text(0))
+	}
+	class, bound := c.Classes[c.Text(0)]
+	switch database, valid := class.Database(c.Text(1)); {
+	case !valid || !bound:
+		return "", native.TypeError("Durable Object ID is not valid for this namespace.")
+	case class.App != fact.AppOf(session.Caller().Name):
+		return database, session.MayCall(capability.TypeHTTP, class.App+"/")
+	default:
+		return database, nil
+	}
 }
 
 // line puts a call behind the last one to its object. It returns nil, or a channel that is closed

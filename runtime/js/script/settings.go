@@ -32,7 +32,7 @@ type Settings struct {
 	// Cron is what scheduled handlers get as the text of their schedule.
 	Cron     string   `json:"cron,omitzero"`
 	Consumer Consumer `json:"consumer,omitzero"`
-	// WipesAlarm says that deleteAll of a Durable Object deletes its alarm, too. Scripts without a list
+	// WipesAlarm says that deleteAll of an object deletes its alarm, too. Scripts without a list
 	// of bindings always do that.
 	WipesAlarm bool `json:"wipesAlarm,omitzero"`
 }

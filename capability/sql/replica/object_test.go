@@ -1,0 +1,112 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+)
+
+func (n *node) openObject(t *testing.T, database string) *Object {
+	t.Helper()
+	o, err := n.OpenObject(t.Context(), database, func() (Limits, error) {
+		return Limits{Quota: capability.DefaultDatabaseQuota, Patience: patience}, nil
+	})
+	must(t, err)
+	t.Cleanup(func() { o.Close(nil) })
+	return o
+}
+
+// answerAfter runs a task, and returns nil if its result may leave the object.
+func answerAfter(ctx context.Context, o *Object, text string) error {
+	_, err := o.Run(ctx, statement(text), true)
+	gate := o.Gate()
+	if err = errors.Join(err, o.Commit(ctx)); err != nil {
+		return err
+	}
+	return gate(ctx)
+}
+
+func TestObjectsOfADisconnectedLeaderAnswerNothing(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 3)
+	old := c.leader()
+	writer, reader := old.openObject(t, "writer.o"), old.openObject(t, "reader.o")
+	for _, o := range []*Object{writer, reader} {
+		must(t, answerAfter(t.Context(), o, "CREATE TABLE t(v); INSERT INTO t VALUES (1)"))
+	}
+	old.stream.Load().Cut()
+	expired := time.After(lease)
+	if answerAfter(t.Context(), writer, "UPDATE t SET v = 2") == nil {
+		t.Error("a write on one disk has passed the gate")
+	}
+	<-expired
+	if reader.Gate()(t.Context()) == nil {
+		t.Error("an answer from memory has passed the gate")
+	}
+	if got := c.do("writer.o", "SELECT v FROM t"); got != "1" {
+		t.Errorf("the next leader has %s", got)
+	}
+}
+
+func (c *cluster) reportsAlarms(t *testing.T, want map[string]int64) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	got := map[string]int64{}
+	for ctx.Err() == nil {
+		turn, end := context.WithTimeout(ctx, time.Second) // a busy machine may hold an election
+		c.leader().Lead(turn, func() {}, func(database string, due int64) {
+			if got[database] = due; due == 0 {
+				delete(got, database)
+			}
+			if maps.Equal(got, want) {
+				cancel()
+			}
+		})
+		end()
+	}
+	if !maps.Equal(got, want) {
+		t.Fatalf("the alarms are %v, want %v", got, want)
+	}
+}
+
+func TestNextLeaderKnowsTheAlarms(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 3)
+	c.do("early.o", "PRAGMA application_id = 1; PRAGMA user_version = 2")
+	c.do("ordinary", "PRAGMA user_version = 3")
+	c.do("rung.o", "PRAGMA user_version = 4")
+	c.converged("rung.o")
+	c.forgetLog()
+	c.do("rung.o", "PRAGMA user_version = 0")
+	c.do("late.o", "PRAGMA user_version = 5")
+	for _, n := range c.all() {
+		c.restart(n, func() {})
+		c.reportsAlarms(t, map[string]int64{"early.o": 1<<31 + 2, "late.o": 5})
+	}
+}
+
+// A voter of version 0.3 copies the databases of objects, and writes manifests without alarms.
+func TestAlarmsThatTheManifestLacksComeFromTheFiles(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 1)
+	c.do("a.o", "PRAGMA user_version = 7")
+	c.forgetLog()
+	path := c.leader().Current().State.snapshots.path
+	c.restart(c.leader(), func() {
+		m, err := decodeManifest(readFile(t, path))
+		must(t, err)
+		if alarm := m.GetDatabases()[0].GetAlarm(); alarm != 7 {
+			t.Errorf("the manifest has the alarm %d", alarm)
+		}
+		m.Databases[0].Alarm = nil
+		raw, err := encodeManifest(m)
+		must(t, errors.Join(err, os.WriteFile(path, raw, 0o600)))
+	})
+	c.reportsAlarms(t, map[string]int64{"a.o": 7})
+}
