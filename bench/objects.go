@@ -138,10 +138,14 @@ func callEach(b *bench, prefix string, from, to, atOnce int) time.Duration {
 
 // keepSockets opens WebSockets to an object from several addresses, and lets it hibernate.
 func keepSockets(b *bench) {
-	const count, perAddress = 10_000, 2000
+	const perAddress = 2000
 	_, ours, peer := deployBeside(b, rig.InstallFrameworks(b), "counter", counterPeer)
 	for _, s := range []observed{ours, peer} {
 		name, goal := s.title(ours)
+		count := 10_000
+		if s == peer { // it needs two descriptors for each, and a process may have only 20,000
+			count = 9900
+		}
 		callEach(b, s.url+"/read/", 0, 1, 1)
 		var room chatRoom
 		before := s.memory(b)
@@ -155,7 +159,8 @@ func keepSockets(b *bench) {
 			room.conns = append(room.conns, conn)
 		}
 		settle(hibernation)
-		report(b, "memory (PSS) of a hibernating socket, with 10,000"+name, (s.memory(b)-before)/count, goal*60, "KiB")
+		each := (s.memory(b) - before) / float64(count)
+		report(b, fmt.Sprint("memory (PSS) of a hibernating socket, with ", count, name), each, goal*60, "KiB")
 		report(b, "one message to all of them"+name, room.broadcast(b), 0, "")
 		room.close()
 	}

@@ -375,7 +375,7 @@ func TestConsoleLeadsToTheTablesOfObjects(t *testing.T) {
 	waitServes(t, n, "/", "opened")
 	p := openAsOperator(t, n, "/apps/chat")
 	p.click("Tables", "Next")
-	p.Wait(`document.querySelectorAll("#objects li").length === 5`)
+	p.Wait(`document.querySelectorAll("main li").length === 5`)
 	p.sees("objects", "alarm at 2100-01-01")
 	p.fill("name", "<b>it's 7")
 	p.click("Find", "Room <b>it's 7")

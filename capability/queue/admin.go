@@ -15,6 +15,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
+	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -53,7 +54,8 @@ func (qs *Queues) List(ctx context.Context) ([]*pb.Queue, error) {
 	defer qs.without.mu.Unlock()
 	none := map[string]uint64{}
 	for _, db := range databases {
-		if len(databases) > fewDatabases && db.Owner != "" && db.Owner != db.Name && !worked[db.Name] {
+		unlikely := len(databases) > fewDatabases || strings.HasSuffix(db.Name, fact.ObjectEnding)
+		if unlikely && db.Owner != "" && db.Owner != db.Name && !worked[db.Name] {
 			continue
 		}
 		found := false

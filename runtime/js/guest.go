@@ -31,6 +31,7 @@ type Scheduler interface {
 	Wait(d time.Duration, wake <-chan struct{})
 	// Watch gets each function whose call stack may grow.
 	Watch(f api.Function)
+	Unwatch(f api.Function)
 	// Leave lets others compute, because the script won't go on in this run.
 	Leave()
 	// Renew gives the guest its limits of time and fuel anew, for another event.

@@ -97,6 +97,8 @@ func (l *loop) finish() error {
 			}
 		case l.wake.IsZero() && len(l.pending) == 0 && !l.isLive():
 			return errStuck
+		case l.run.Object != nil && wait > keepsStacks && l.engine.HasFunctions():
+			l.releaseStacksIfIdle()
 		default:
 			l.Wait(wait, l.wakeUp)
 		}

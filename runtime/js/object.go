@@ -65,6 +65,16 @@ func (l *loop) tendObject() (time.Duration, error) {
 	return stays, nil
 }
 
+// keepsStacks is how long an idle object keeps its call stacks, which take about 200 KiB.
+const keepsStacks = 250 * time.Millisecond
+
+func (l *loop) releaseStacksIfIdle() {
+	began := time.Now()
+	if l.Wait(keepsStacks, l.wakeUp); time.Since(began) >= keepsStacks {
+		l.engine.ForgetFunctions()
+	}
+}
+
 // release settles the operations that a critical section has held back.
 func (l *loop) release() {
 	for !l.finished {

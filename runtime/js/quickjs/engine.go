@@ -42,6 +42,8 @@ type Host interface {
 	WithoutSets(pattern Value) Value
 	// Watch gets each function whose stack may grow.
 	Watch(f api.Function)
+	// Unwatch gets each function that the engine has forgotten during a run.
+	Unwatch(f api.Function)
 }
 
 // The engine doesn't use the first 1024 bytes of its memory. The host has these addresses there.
@@ -78,7 +80,19 @@ func (e *Engine) reseed() {
 }
 
 // ForgetFunctions releases the call stacks.
-func (e *Engine) ForgetFunctions() { e.levels = nil }
+func (e *Engine) ForgetFunctions() {
+	for _, l := range e.levels {
+		for _, f := range l.functions[:initialize] {
+			if f != nil && e.host != nil {
+				e.host.Unwatch(f)
+			}
+		}
+	}
+	e.levels = nil
+}
+
+// HasFunctions reports whether there are call stacks to release.
+func (e *Engine) HasFunctions() bool { return e.levels != nil }
 
 // The release has a stack of 64 KiB, and doesn't check it. Ours is enough for about 2,000 calls.
 // Below the limit, C functions that don't check it have a margin.
