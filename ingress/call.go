@@ -21,7 +21,6 @@ import (
 
 // Call lets an instance of an app answer a guest's request. The instance must have a route. Of the
 // route's rules, only its password applies.
-// must have a route. Of the route's rules, only its password applies.
 //
 // The request takes the way of those that nodes pass on, also to an instance on this node. Call
 // owns the request's header. The caller must close the response's body.

@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"path"
@@ -93,18 +94,18 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 		t.hosts[host][one.prefix] = slices.Insert(others, at, one)
 	}
 	for _, routes := range t.apps {
-		slices.SortStableFunc(routes, func(a, b *route) int { return b.rank() - a.rank() })
+		slices.SortStableFunc(routes, func(a, b *route) int { return cmp.Or(b.rank()-a.rank(), fact.CompareRoutes(a.route, b.route)) })
 	}
 	t.gone = t.removed(before)
 	return t
 }
 
-// rank puts internal routes before public ones, and then long paths before short ones.
+// rank puts internal routes before public ones, and then long prefixes before short ones.
 func (r *route) rank() int {
 	if fact.IsInternal(r.route) {
-		return 2*fact.MaxRoutePath + len(r.route.GetPath())
+		return 2*fact.MaxRoutePath + len(r.prefix)
 	}
-	return len(r.route.GetPath())
+	return len(r.prefix)
 }
 
 // findInApp returns the route of an app for a path, whatever its host is, or nil.

@@ -42,20 +42,22 @@ type without struct {
 
 // List returns the queues that have had jobs or have workers, sorted by name.
 func (qs *Queues) List(ctx context.Context) ([]*pb.Queue, error) {
-	databases, err := qs.group.Select(ctx, func(i *replica.Info) bool { return i.Provider == capability.QueueDatabases })
-	if err != nil {
-		return nil, err
-	}
 	all, worked := qs.withWorkers(), map[string]bool{}
 	for q := range all {
 		worked[q.Database] = true
+	}
+	databases, err := qs.group.Select(ctx, func(i *replica.Info) bool {
+		ofObject := strings.HasSuffix(i.Name, fact.ObjectEnding) && i.Owner != i.Name && !worked[i.Name]
+		return i.Provider == capability.QueueDatabases && !ofObject
+	})
+	if err != nil {
+		return nil, err
 	}
 	qs.without.mu.Lock()
 	defer qs.without.mu.Unlock()
 	none := map[string]uint64{}
 	for _, db := range databases {
-		unlikely := len(databases) > fewDatabases || strings.HasSuffix(db.Name, fact.ObjectEnding)
-		if unlikely && db.Owner != "" && db.Owner != db.Name && !worked[db.Name] {
+		if len(databases) > fewDatabases && db.Owner != "" && db.Owner != db.Name && !worked[db.Name] {
 			continue
 		}
 		found := false

@@ -35,7 +35,9 @@ var (
 		"nuxt": ofPages, "tanstack": ofPages, "koa": ofPages,
 		"next": append(ofPages, action, visit{"/cached/one", "", "MISS <main>one"}, visit{"/cached/one", "", eventually + "HIT"},
 			visit{"/", "word=two", "303"}, visit{"/cached/one", "", "HIT <main>one"},
-			visit{"/", "word=renewed", "303"}, visit{"/cached/one", "", eventually + "HIT <main>renewed"}),
+			visit{"/", "word=renewed", "303"}, visit{"/cached/one", "", eventually + "HIT <main>renewed"},
+			visit{"/timed/one", "", "MISS <main>renewed"}, visit{"/timed/one", "", eventually + "STALE <main>renewed"},
+			visit{"/", "word=later", "303"}, visit{"/timed/one", "", eventually + "STALE <main>later"}),
 		"prisma":    {{"/", `{"email":"a"}`, `"id":1`}, {"/", `{"email":"a"}`, "P2002"}, {"/", "", "Grüße"}},
 		"libraries": {{"/login", "", "true"}, {"/picture", "", "PNG"}, {"/picture", "", "PNG"}, {"/limit", "", "true"}},
 	}
