@@ -91,7 +91,7 @@ func TestMalformedStatementsAreRefused(t *testing.T) {
 		"cut off":      {Args: one[:5]},
 		"have 2 names": {Args: one, Names: []string{"a", "b"}},
 	} {
-		if err := s.validate(); err == nil || !strings.Contains(err.Error(), want) {
+		if err := s.Validate(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -41,7 +41,7 @@ const aboutClient, aboutCall = 5, 8
 // clients.
 func (s *Server) identifyCaller(r *http.Request, about []string) error {
 	maps.DeleteFunc(r.Header, func(name string, _ []string) bool { return isOfNodes(name) })
-	if len(about) == aboutClient {
+	if len(about) < aboutCall {
 		return nil
 	}
 	c := fact.Call{CallerID: about[5], Caller: about[6], Envelope: about[7]}

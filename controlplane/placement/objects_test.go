@@ -9,11 +9,11 @@ import (
 
 func TestObjectsGetAnInstanceWhereTheyMayRun(t *testing.T) {
 	for _, test := range []struct{ has, host, from string }{
-		{"leader leader b", "c", "leader"}, {"leader agent", "b", "agent"}, {"b c", "leader", "b"},
-		{"leader b", "c", ""}, {"leader leader", "leader", ""}, {"", "leader", ""},
+		{"leader,leader,b", "c", "leader"}, {"leader,agent", "b", "agent"}, {"b,c", "leader", "b"},
+		{"leader,b", "c", ""}, {"leader,leader", "leader", ""}, {"", "leader", ""},
 	} {
 		var named []*pb.Instance
-		for node := range strings.FieldsSeq(test.has) {
+		for node := range strings.FieldsSeq(strings.ReplaceAll(test.has, ",", " ")) {
 			named = append(named, &pb.Instance{NodeId: node})
 		}
 		if from := Spare(named, []string{"leader", "b", "c"}, test.host).GetNodeId(); from != test.from {

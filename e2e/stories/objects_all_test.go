@@ -247,6 +247,6 @@ func TestMigrationsRenameAndDeleteClasses(t *testing.T) {
 	answers(t, p.node, "/a/add", "200 undefined 1")
 	p.types("wasmatrix deploy && wasmatrix object rm chat Room", 1, `\(1\); add --yes`)
 	p.types("wasmatrix object rm --yes chat Room", 0, "")
-	answers(t, p.node, "/a", "200 undefined undefined")
+	answers(t, p.node, "/a/add", "200 undefined 1")
 	p.types("sed -i 's/export class/class/' a.js && wasmatrix deploy", 2, "wrangler.json:2:.* the script doesn't export it")
 }

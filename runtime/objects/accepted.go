@@ -106,8 +106,9 @@ func (g *Guest) AutoResponse() *[2]string {
 
 // SetAutoResponse replaces that.
 func (g *Guest) SetAutoResponse(texts *[2]string) {
+	gate := g.Gate()
 	defer g.lock()()
-	g.object.autoText = texts
+	g.object.autoText, g.object.autoGate = texts, gate
 }
 
 // Send implements [Socket]. It returns when the guest has taken the frame.
@@ -127,7 +128,7 @@ func (s *Accepted) post(e *Event) bool {
 	}
 	if auto := o.autoText; auto != nil && s.hibernates && e.Frame.Op == websocket.OpText && string(e.Frame.Data) == auto[0] {
 		s.AutoAnswered.Store(time.Now().UnixMilli())
-		s.enqueue(outgoing{Frame: Frame{websocket.OpText, []byte(auto[1])}})
+		s.enqueue(outgoing{Frame{websocket.OpText, []byte(auto[1])}, o.autoGate})
 		return false
 	}
 	err := o.postLocked(o.programLocked(), e)

@@ -113,7 +113,7 @@ func (g *Guest) end() {
 	g.cancel(nil)
 	g.unlistLocked()
 	delete(g.program.guests, g)
-	o.guest = nil
+	o.guest, o.autoGate = nil, nil
 	switch p := o.programLocked(); {
 	case len(o.queue) == 0:
 		o.forgetIfUnusedLocked()

@@ -32,6 +32,8 @@ type object struct {
 	plain    int         // how many of them can't hibernate
 	autoText *[2]string  // a message that needs no guest, and its answer
 	unsent   atomic.Int64
+	// autoGate holds that answer back. It is nil after the guest that has set it.
+	autoGate func(context.Context) error
 }
 
 // EventKind says what an [Event] is. Scripts know these numbers.

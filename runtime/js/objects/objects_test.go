@@ -51,7 +51,7 @@ func TestNothingLeavesBeforeTheWritesAreReplicated(t *testing.T) {
 	app.Session, app.Spec.Stdout, app.Spec.Stderr = providers.Session, written, io.Discard
 	app.Spec.Env = map[string]string{"OUTSIDE": outside.URL}
 	all.Deploy(t, jstest.Start(t, app), "", app.Spec.Env)
-	server, ways := jstest.Serve(t, app), strings.Fields("result error read chunk end frame close request key call")
+	server, ways := jstest.Serve(t, app), strings.Fields("result error read chunk end frame close auto request key call")
 	noticed := make(chan string, len(ways))
 	all.Replication.Lock()
 	for _, way := range ways {

@@ -12,6 +12,7 @@ export class Tested {
     if (way === 'end') this.stream.close();
     if (way === 'frame') this.ctx.getWebSockets()[0].send('a');
     if (way === 'close') this.ctx.getWebSockets()[0].close();
+    if (way === 'auto') this.ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair('ping', 'pong'));
     if (way === 'request') fetch(this.env.OUTSIDE, { method: 'POST' });
     if (way === 'key') this.env.KV.put('a', 'b');
     if (way === 'call') this.env.OBJECTS.getByName('other').remember(true);
@@ -20,6 +21,8 @@ export class Tested {
   remember(more) {
     return (this.remembered ||= more);
   }
+
+  webSocketMessage() {}
 
   open() {
     return new ReadableStream({ start: (stream) => void (this.stream = stream) });
@@ -49,6 +52,10 @@ export default {
       end: () => stream.getReader().read(),
       frame: () => new Promise((resolve) => (webSocket.onmessage = resolve)),
       close: () => new Promise((resolve) => (webSocket.onclose = resolve)),
+      auto() {
+        setInterval(() => webSocket.send('ping'), 20);
+        return this.frame();
+      },
       request: () => until(async () => (await fetch(env.OUTSIDE)).json()),
       key: () => until(() => env.KV.get('a')),
       call: () => until(() => env.OBJECTS.getByName('other').remember()),
