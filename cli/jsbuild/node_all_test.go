@@ -99,7 +99,8 @@ func runTestOfNode(t *testing.T, providers *jstest.Providers, checkout, name str
 		Settings: script.Settings{Process: true},
 	})
 	if err != nil {
-		return "it can't be bundled: " + regexp.MustCompile(`"[^"/]*/?[^"]*"|$`).FindString(strings.ReplaceAll(err.Error(), dir, ""))
+		t.Log(err)
+		return "it can't be bundled"
 	}
 	var packed bytes.Buffer
 	_, err = guestfiles.Packing{}.Pack(&packed, dir, 1<<30)
