@@ -46,7 +46,7 @@ type Instance struct {
 	Volume      string `json:"volume"`
 	VolumeBytes uint64 `json:"volume_bytes"`
 	// The classes of Durable Objects that it may call, by binding.
-	Objects map[string]string `json:"objects,omitempty"`
+	Objects map[string]string `json:"objects"`
 	// The HTTP requests that it serves.
 	HTTP []HTTPRoute `json:"http"`
 	// Whether a guest answers one request after another.
@@ -187,7 +187,7 @@ func FromInstance(i *pb.Instance) Instance {
 		Process:           spec.GetProcess(),
 		Volume:            spec.GetVolume(),
 		VolumeBytes:       spec.GetVolumeBytes(),
-		Objects:           spec.GetObjects(),
+		Objects:           notNil(spec.GetObjects()),
 		HTTPReuse:         spec.GetHttpReuse(),
 		HTTPCheck:         spec.GetHttpCheck(),
 		Warm:              append([]string{}, spec.GetWarm()...),

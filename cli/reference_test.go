@@ -29,7 +29,7 @@ func flagOnly(command, flag string) bool {
 	}
 	if slices.Contains(strings.Fields(map[string]string{
 		"logs": "until level status path release request slow errors", "status": "check", "alert add": "format", "kv put": "value ttl",
-		"app restore": "plan",
+		"app restore": "plan", "object ls": "limit",
 	}[command]), flag) {
 		return true
 	}
