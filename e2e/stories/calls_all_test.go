@@ -3,7 +3,10 @@
 package stories
 
 import (
+	"strings"
 	"testing"
+
+	"github.com/wasmatrix/wasmatrix/internal/guest"
 )
 
 func TestAppsCallEachOther(t *testing.T) {
@@ -50,4 +53,13 @@ components:
 		p.types(curl+rest, 0, want)
 	}
 	p.types("wasmatrix capability revoke shop.script http && "+curl+"/script", 0, "no grant")
+}
+
+func TestComponentsStreamToOtherApps(t *testing.T) {
+	caller := guest.ComponentC(t, "../../runtime/testdata/components/fetch.c")
+	p := newProject(t)
+	p.has("wasmatrix.yaml", "app: echo\ncomponents: {api: {module: a.js, http: internal}}", "a.js", `export default {
+		fetch: async (r) => new Response(await r.text(), { headers: { 'x-asked': r.headers.get('wasmatrix-caller') } }) }`)
+	p.types("wasmatrix deploy && wasmatrix run --attach --name task --capability http=http:app:echo "+caller+
+		" -- PUT echo.internal / "+strings.Repeat("x", 1000), 0, "asked: task\nbody: 1000000, end: 1")
 }

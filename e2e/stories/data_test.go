@@ -42,21 +42,28 @@ func TestBlobsJobsAndWebSocketsWorkThroughAnyNode(t *testing.T) {
 
 func TestBackupBringsAnAppToANewHost(t *testing.T) {
 	t.Parallel()
-	old, url := deployBoard(t, 1).Any(), "file://"+t.TempDir()
+	old := deployBoard(t, 1).Any()
+	hasCat(t, throughBackup(t, old, func() { serves(t, old, "/api/store/cat", "200 stored") }))
+}
+
+// throughBackup backs up a node and a later change, kills the node, and returns its successor.
+func throughBackup(t *testing.T, old *rig.Node, change func()) *rig.Node {
+	t.Helper()
+	url := "file://" + t.TempDir()
 	var started struct{ Key string }
 	old.JSON(&started, "backup", "start", url)
-	serves(t, old, "/api/store/cat", "200 stored")
+	change()
 	stored := time.Now()
 	rig.Wait(t, "the backup", patience, func() error {
 		var b api.Backup
 		err := old.TryJSON(&b, "backup", "status")
-		return errors.Join(err, rig.Want("that it has the post", b.GoodAt != nil && b.GoodAt.After(stored), true))
+		return errors.Join(err, rig.Want("that it has the change", b.GoodAt != nil && b.GoodAt.After(stored), true))
 	})
 	old.Kill()
 
 	n := product.New(t).Node("new")
 	n.Start("--bootstrap-from", url, "--backup-key", started.Key, "--join-token", "")
-	hasCat(t, n)
+	return n
 }
 
 // hasCat checks the row, the blob and the key of /api/store/cat.

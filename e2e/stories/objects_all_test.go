@@ -197,6 +197,20 @@ func TestObjectsBelongToTheirApp(t *testing.T) {
 	answers(t, p.node, "/a", "200 copy 10")
 }
 
+func TestBackupBringsObjectsAndAlarmsToANewHost(t *testing.T) {
+	p := newProject(t)
+	p.hasRooms("chat", "env: {VERSION: quiet}, count: 1")
+	p.types("wasmatrix deploy", 0, "")
+	p.node = throughBackup(t, p.node, func() {
+		answers(t, p.node, "/a/add", "200 quiet 1")
+		answers(t, p.node, "/asleep/ring/0", "200")
+	})
+	serves(t, p.node, "/a", "200 quiet 1")
+	p.hasRooms("chat", "env: {VERSION: loud}, count: 1")
+	p.types("wasmatrix deploy", 0, "")
+	prints(t, p.node, "rang in asleep", "logs", "chat")
+}
+
 func TestFailingObjectsHarmOnlyThemselves(t *testing.T) {
 	p := newProject(t)
 	p.hasRooms("chat", "fuel: 12000000000, count: 1, http-reuse: true")

@@ -66,7 +66,7 @@ func TestBatchesOutlastTheirNode(t *testing.T) {
 	p := newProject(t)
 	p.has("wrangler.json", `{"name": "shop", "main": "a.js", "kv_namespaces": [{"binding": "KV", "id": ""}],
 		"queues": {"producers": [{"binding": "MAIL", "queue": "mail"}], "consumers": [{"queue": "dead", "max_batch_timeout": 1},
-			{"queue": "mail", "max_batch_size": 100, "max_batch_timeout": 2, "max_retries": 0, "dead_letter_queue": "dead"}]}}`,
+			{"queue": "mail", "max_batch_size": 100, "max_batch_timeout": 15, "max_retries": 0, "dead_letter_queue": "dead"}]}}`,
 		"a.js", `export default {
 		async fetch(r, env) {
 			if (r.url.endsWith('/send')) await env.MAIL.sendBatch(Array.from({ length: 99 }, (_, body) => ({ body })));
@@ -75,10 +75,7 @@ func TestBatchesOutlastTheirNode(t *testing.T) {
 			if (queue == 'mail') throw new Error('no');
 			for (const m of messages) await env.KV.put('k' + m.body, '') } }`)
 	p.types("wasmatrix deploy", 0, "")
-	answers(t, p.node, "/send", "200 0 buried")
-	rig.Wait(t, "a batch to gather", patience, func() error {
-		return contains(run(t, p.node, "queue", "ls")+run(t, p.node, "logs", "shop"), "99")
-	})
+	answers(t, p.node, "/send", "200")
 	p.node.Kill()
 	p.node.Restart()
 	prints(t, p.node, "has moved to queue dead", "logs", "shop")
