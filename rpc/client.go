@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"strconv"
 	"strings"
 	"sync"
@@ -86,7 +87,8 @@ func dialAs(agent, addr string, security credentials.TransportCredentials, more 
 	options = append(options, more...)
 	if strings.HasPrefix(addr, SocketScheme) {
 		options = append(options, grpc.WithContextDialer(dialSocket), grpc.WithAuthority("localhost"))
-		return grpc.NewClient("passthrough:///"+addr, options...)
+		target := url.URL{Scheme: "passthrough", Path: "/" + addr} // a directory may have # or % in its name
+		return grpc.NewClient(target.String(), options...)
 	}
 	if err := CheckAddr(addr); err != nil {
 		return nil, err

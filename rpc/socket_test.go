@@ -11,8 +11,9 @@ import (
 )
 
 func TestSocketWorksBelowAnyDataDirectory(t *testing.T) {
-	for _, depth := range []int{0, 4} { // the path of the second one is too long for the kernel
-		dir := filepath.Join(t.TempDir(), strings.Repeat(strings.Repeat("x", 50)+"/", depth))
+	tooLongForKernel := strings.Repeat(strings.Repeat("x", 50)+"/", 4)
+	for _, name := range []string{"", tooLongForKernel, "C#", "why?", "100% ä"} {
+		dir := filepath.Join(t.TempDir(), name)
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
