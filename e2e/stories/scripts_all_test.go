@@ -76,6 +76,7 @@ func TestBatchesOutlastTheirNode(t *testing.T) {
 			for (const m of messages) await env.KV.put('k' + m.body, '') } }`)
 	p.types("wasmatrix deploy", 0, "")
 	answers(t, p.node, "/send", "200")
+	prints(t, p.node, `"running": 99`, "queue", "ls", "--output", "json")
 	p.node.Kill()
 	p.node.Restart()
 	prints(t, p.node, "has moved to queue dead", "logs", "shop")
