@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/runtime/guard"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
+	"github.com/wasmatrix/wasmatrix/runtime/optimize"
 )
 
 // Cache holds the code of modules. Its methods are safe for concurrent use.
@@ -25,7 +26,7 @@ type Cache struct {
 	codes map[key]*code // those with users
 }
 
-// key identifies code by its WebAssembly and by the limit for its tables.
+// key identifies code by its WebAssembly, the limit for its tables, and the omitted passes.
 type key = [sha256.Size]byte
 
 // code is compiled code that any number of modules use.
@@ -54,6 +55,9 @@ type Rewriting struct {
 	// Elements is the maximum number of elements in the module's tables. Modules that were rewritten
 	// with different limits don't share their code.
 	Elements uint32
+	// Omitted has the passes that would be wrong for this module, and that Do leaves out. The module
+	// shares no code with one that had them.
+	Omitted optimize.Passes
 	// Part says that the module is a part of a component.
 	Part bool
 	// Whole says that the module must not be compiled apart from its image.
@@ -96,6 +100,9 @@ func (c *Cache) Compile(ctx context.Context, module []byte, r Rewriting) (*Modul
 func (c *Cache) share(ctx context.Context, module []byte, r Rewriting) (*Module, error) {
 	sum := sha256.New()
 	sum.Write(binary.LittleEndian.AppendUint32(nil, r.Elements))
+	if r.Omitted != 0 { // every module begins with a zero
+		sum.Write([]byte{byte(r.Omitted)})
+	}
 	sum.Write(module)
 	k := key(sum.Sum(nil))
 

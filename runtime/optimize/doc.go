@@ -11,8 +11,8 @@
 // One step is no pass, and always runs: it avoids a mistake of wazero's compiler (masks.go).
 //
 // An optimized function has the same results, makes the same calls, leaves the same memory and
-// globals, and traps for the same cause. It may trap a few instructions earlier, so the memory
-// after a trap may lack the last stores. Invalid code stays invalid.
+// globals, and traps for the same cause. With [Probes], it may trap a few instructions earlier, so
+// the memory and the globals after a trap may lack the last stores. Invalid code stays invalid.
 //
 // The package works on lists of instructions. Package meter reads and writes them, and adds
 // metering afterwards, so a mistake here can't let a guest run without it.

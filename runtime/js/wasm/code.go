@@ -13,11 +13,16 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/guard"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
+	"github.com/wasmatrix/wasmatrix/runtime/optimize"
 )
 
 // mostElements limits the tables of an instance. All live instances of a script then have about as
 // many elements as another guest.
 const mostElements = 1 << 17
+
+// omitted is the pass that moves a trap before earlier stores. A trap ends other guests, but a
+// script can catch it, and then sees the memory and the globals.
+const omitted = optimize.Probes
 
 // Code is a compiled module that a script imports.
 type Code struct {
@@ -32,7 +37,7 @@ type Code struct {
 // Compile compiles a module. ctx is as for [codecache.Cache.Compile]. Unless anew is set, the
 // metered module must be in the cache.
 func Compile(ctx context.Context, r wazero.Runtime, cache *codecache.Cache, module []byte, anew bool) (_ *Code, err error) {
-	c, rewriting := &Code{runtime: r}, codecache.Rewriting{Elements: mostElements, Whole: true}
+	c, rewriting := &Code{runtime: r}, codecache.Rewriting{Elements: mostElements, Whole: true, Omitted: omitted}
 	if c.adapter, module, err = adapt(module); err != nil {
 		return nil, err
 	}
@@ -42,7 +47,7 @@ func Compile(ctx context.Context, r wazero.Runtime, cache *codecache.Cache, modu
 			if err != nil {
 				return nil, err
 			}
-			return meter.Rewrite(bounded)
+			return meter.RewriteWith(bounded, optimize.All&^omitted)
 		}
 	}
 	ctx = guard.With(ctx, false)

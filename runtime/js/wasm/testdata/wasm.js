@@ -38,6 +38,13 @@ test("an instance reaches only its own memory, within the script's limit", () =>
   assert.equal(load(65532), 0);
 });
 
+test('a trap keeps all earlier stores, and no part of its own', () => {
+  const { straddle, wipe, load, count } = create();
+  assert.throws(() => straddle(65532), WebAssembly.RuntimeError);
+  assert.throws(() => wipe(65520), WebAssembly.RuntimeError);
+  assert.deepEqual([load(65532), count.value], [5, 40n]);
+});
+
 test('errors and endless recursion can be caught', () => {
   assert.equal(assert.throws(() => create(() => { throw thing; }).around(0)), thing);
   const { around } = create((n) => (n === 0 ? 0 : around(n - 1) + 1));
