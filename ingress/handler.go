@@ -142,7 +142,9 @@ func prepare(r *http.Request, w *response) (*http.Request, error) {
 	if r.Trailer == nil {
 		r.Trailer = http.Header{} // or else copies of the request would not get the trailers
 	}
-	long := &body{from: http.MaxBytesReader(w.ResponseWriter, r.Body, limit), response: w}
+	// Given the writer, the reader would set a header while another goroutine writes the response
+	// (CVE-2026-97054). WriteHeader closes the connection of a body that wasn't read to its end.
+	long := &body{from: http.MaxBytesReader(nil, r.Body, limit), response: w}
 	short, err := io.ReadAll(io.LimitReader(long, shortBody+1))
 	if err != nil {
 		return nil, bodyError(err)

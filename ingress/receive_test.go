@@ -384,6 +384,25 @@ func TestBodyWithoutALengthIsRefusedAtTheLimit(t *testing.T) {
 	}
 }
 
+// Guests read and answer in different goroutines. A concurrent write of the map ends the process.
+func TestReadingPastTheLimitLeavesTheHeaderAlone(t *testing.T) {
+	first, _ := pair(t, func(w http.ResponseWriter, r *http.Request) error {
+		_, err := io.Copy(io.Discard, r.Body)
+		if set := w.Header().Get("Connection"); set != "" {
+			t.Errorf("reading the body has set Connection: %s", set)
+		}
+		return err
+	})
+	resp, err := first.Client().Post(first.URL, "", io.LimitReader(zeroes{}, maxBody+1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusRequestEntityTooLarge || !resp.Close {
+		t.Errorf("got %s, and the connection closes: %t", resp.Status, resp.Close)
+	}
+}
+
 // In a burst of 100 requests on a busy host, a handshake took too long, and its client got 503.
 func TestLiveNodeGetsAnotherHandshake(t *testing.T) {
 	_, second := pair(t, func(http.ResponseWriter, *http.Request) error { return nil })

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"io"
+	"math"
 	"mime"
 	"mime/multipart"
 	"net/http"
@@ -71,11 +72,15 @@ func uploadForm(address string, fields ...g.Node) g.Node {
 		h.Label(g.Text("File"), h.Input(h.Type("file"), h.Name("file"), h.Required())), button("upload", "Upload")))
 }
 
-// upload reads such a form up to its file.
+// upload reads such a form up to its file. That part has a limit of its own, so that it doesn't
+// depend on those of Go's parser (CVE-2026-97048).
 func (v *visit) upload() (file *multipart.Part, _ error) {
+	body := &io.LimitedReader{R: v.r.Body, N: 2 * maxHeader}
+	v.r.Body = io.NopCloser(body) // the server closes the original
 	parts, err := v.r.MultipartReader()
 	for v.r.PostForm = (url.Values{}); err == nil && len(v.r.PostForm) < fewRows; {
 		if file, err = parts.NextPart(); err == nil && file.FileName() != "" {
+			body.N = math.MaxInt64
 			return file, nil
 		} else if err == nil {
 			var value []byte

@@ -7,6 +7,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
+	"io"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -140,8 +141,12 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 		return
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, maxHeader)
-	token, next := strings.TrimSpace(r.PostFormValue("token")), r.PostFormValue("next")
+	fields, err := readSignIn(w, r)
+	if err != nil {
+		s.signInPage(w, r, signIn{Problem: "the form can't be read: " + err.Error() + "; enter the token again"})
+		return
+	}
+	token, next := strings.TrimSpace(fields.Get("token")), fields.Get("next")
 	_, user, err := s.cfg.Session(r.Context(), token, r.RemoteAddr)
 	if err != nil {
 		s.signInPage(w, r, signIn{Problem: rpc.FromError(err).Message, Next: next})
@@ -159,6 +164,16 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Location", to+"#key="+key)
 	w.WriteHeader(http.StatusSeeOther)
+}
+
+// readSignIn reads a short, URL-encoded form. Anybody can send one, so it avoids the parsers that
+// net/http would choose by the Content-Type (CVE-2026-97048).
+func readSignIn(w http.ResponseWriter, r *http.Request) (url.Values, error) {
+	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxHeader))
+	if err != nil {
+		return nil, err
+	}
+	return url.ParseQuery(string(text))
 }
 
 // consolePage matches the address of a page of the console, with what follows its key.
