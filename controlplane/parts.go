@@ -87,7 +87,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 	}
 	l.mover = &mover{
 		term: t, nodes: nodes, cluster: s.cluster, fsm: s.fsm, peers: s.peers, local: s.local, ledger: s.ledger, plans: t.plans,
-		usages: s.usages, usage: s.usage, metrics: s.metrics, log: log, tracer: s.cfg.Tracer,
+		usages: s.usages, usage: s.usage, metrics: s.metrics, log: log, tracer: s.cfg.Tracer, spareNodes: s.cfg.SpareNodes,
 		leases: l.leases, modules: l.modules, orders: l.orders, placer: l.placer, recovery: l.recovery, router: l.router,
 	}
 	l.replacer = &replacer{

@@ -75,6 +75,8 @@ type mover struct {
 	placer   *placer
 	recovery *recovery
 	router   *router
+
+	spareNodes func() (nodeIDs []string)
 }
 
 // relocate starts the instances of lost nodes on other nodes, while this node leads. Instances that
@@ -173,12 +175,13 @@ func (mv *mover) reserveRelocation(i *pb.Instance) *ledger.Call {
 	if fact.StopsOnPartition(i.GetSpec()) && i.GetNodeId() == "" && time.Now().Before(mv.leases.endsBy(mv.leases.over)) {
 		return nil // the lost node may still run it
 	}
-	suspected := mv.checkLosses(i)
+	only, suspected := mv.checkLosses(i)
 	call, err := mv.plans.Relocate(i, mv.nodes.orderable, func(now ledger.Now, count int) ([]ledger.Node, error) {
 		if suspected != nil {
 			return nil, suspected
 		}
-		return placement.Place(mv.modules.markReady(mv.placer.candidates(now, i.GetSpec()), i.GetSpec()), i.GetSpec(), count)
+		candidates := placement.OnlySpare(mv.placer.candidates(now, i.GetSpec()), only)
+		return placement.Place(mv.modules.markReady(candidates, i.GetSpec()), i.GetSpec(), count)
 	})
 	if err != nil && !errors.Is(err, ledger.ErrOver) { // the instance's record has the reason
 		mv.placer.countRefusal(err)
@@ -186,11 +189,11 @@ func (mv *mover) reserveRelocation(i *pb.Instance) *ledger.Call {
 	return call
 }
 
-// checkLosses returns an error if an instance must wait, because its guest may have ended the nodes
-// that it had. Nodes don't count once they are back, or an operator has dealt with them.
-func (mv *mover) checkLosses(i *pb.Instance) error {
+// checkLosses applies [placement.CheckLosses] to an instance. Lost nodes don't count once they are
+// back, or an operator has dealt with them.
+func (mv *mover) checkLosses(i *pb.Instance) (only []string, _ error) {
 	if len(i.GetLostNodeIds()) < 2 {
-		return nil
+		return nil, nil
 	}
 	var down []placement.Loss
 	for _, id := range i.GetLostNodeIds() {
@@ -205,13 +208,13 @@ func (mv *mover) checkLosses(i *pb.Instance) error {
 			alive++
 		}
 	}
-	return placement.CheckLosses(down, alive, time.Now())
+	return placement.CheckLosses(down, alive, mv.spareNodes(), time.Now())
 }
 
 // warnings names the first instances that wait because they may have ended their nodes.
 func (mv *mover) warnings() (all []string) {
 	for _, i := range mv.ledger.OnNode("") {
-		if err := mv.checkLosses(i); err != nil && fact.Live(i.GetStatus()) {
+		if _, err := mv.checkLosses(i); err != nil && fact.Live(i.GetStatus()) {
 			all = append(all, fmt.Sprintf("an instance of %s waits: %v", i.GetSpec().GetName(), err))
 		}
 	}

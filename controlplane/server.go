@@ -66,6 +66,8 @@ type Config struct {
 	HistoryTime func() time.Time
 	// ObjectHosts returns the nodes for Durable Objects, the present one first. Default: none.
 	ObjectHosts func() (nodeIDs []string)
+	// SpareNodes returns the live nodes whose loss would end no quorum. Default: none.
+	SpareNodes func() (nodeIDs []string)
 	// DataCopies returns how many good copies the data has, and warnings about that; nil for nothing.
 	DataCopies func() ([]*pb.DataCopies, problem.List)
 	Log        *slog.Logger
@@ -81,6 +83,9 @@ func (c Config) withDefaults() Config {
 	c.ModuleRound = cmp.Or(c.ModuleRound, 10*time.Second)
 	if c.ObjectHosts == nil {
 		c.ObjectHosts = func() []string { return nil }
+	}
+	if c.SpareNodes == nil {
+		c.SpareNodes = func() []string { return nil }
 	}
 	if c.HistoryTime == nil {
 		c.HistoryTime = time.Now

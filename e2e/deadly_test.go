@@ -40,23 +40,24 @@ func TestGuestThatEndsNodesStopsMoving(t *testing.T) {
 		return rig.Want("other nodes with it", len(first.Inspect("deadly").ReadyNodes), 4)
 	})
 	first.Kill()
-	rig.Wait(t, "the instance to end a second node, and to wait", 4*movedWithin, func() error {
-		return hasInstance(c, i, "restarting", suspected+first.Name+", ")
+	rig.Wait(t, "the instance to end two more nodes, and to wait", 6*movedWithin, func() error {
+		return errors.Join(hasInstance(c, i, "restarting", suspected+first.Name+", "), hasInstance(c, i, "restarting", untilBack))
 	})
-	rig.Hold(t, "three nodes survive", 3*time.Second, func() error { return rig.Want("nodes", len(c.Running()), 3) })
+	rig.Hold(t, "two nodes survive", 3*time.Second, func() error { return rig.Want("nodes", len(c.Running()), 2) })
 	if said := c.Any().CLI("status"); !strings.Contains(said.Stdout+said.Stderr, "an instance of deadly waits: "+suspected) {
 		t.Errorf("status doesn't warn: %+v", said)
 	}
 }
 
-const suspected = "its guest may be what ended the nodes "
+const suspected, untilBack = "its guest may be what ended the nodes ", "doesn't move until one of them is back"
 
-func TestSuspectedInstanceMovesWhenANodeIsBackOrRemoved(t *testing.T) {
+// After its second loss, an instance waited for a minute, although three healthy voters were left.
+func TestSuspectedInstanceMovesWhenANodeIsSpareBackOrRemoved(t *testing.T) {
 	t.Parallel()
-	c := product.Form(t, 5, "--voters", "5")
-	waitVoters(t, c, 5)
+	c := product.Form(t, 5)
 	i := c.Any().Run("--restart", "always", actor(t), "--", "forever")[0]
 	kill := func() *rig.Node {
+		waitVoters(t, c, 3)
 		n := c.Get(i.NodeName)
 		n.Kill()
 		return n
@@ -69,21 +70,25 @@ func TestSuspectedInstanceMovesWhenANodeIsBackOrRemoved(t *testing.T) {
 		i = all[0]
 		return nil
 	}
-	waits := func() error { return hasInstance(c, i, "restarting", suspected) }
+	waits := func() error { return hasInstance(c, i, "restarting", untilBack) }
 
 	first := kill()
 	rig.Wait(t, "the instance to move", 2*movedWithin, moves)
 	second := kill()
+	rig.Wait(t, "the instance to move to a spare node", 2*movedWithin, moves)
+	third := kill()
 	rig.Wait(t, "the instance to wait", 2*movedWithin, waits)
 	first.Restart()
 	rig.Wait(t, "the instance to move after a node's return", 2*movedWithin, moves)
-	c.WaitFormed(4)
+	c.WaitFormed(3)
 	kill()
 	rig.Wait(t, "the instance to wait again", 2*movedWithin, waits)
-	if err := c.Any().CLI("node", "remove", second.Name).Err(); err != nil {
-		t.Fatal(err)
+	for _, n := range []*rig.Node{second, third} {
+		if err := c.Any().CLI("node", "remove", n.Name).Err(); err != nil {
+			t.Fatal(err)
+		}
 	}
-	rig.Wait(t, "the instance to move after a node's removal", 2*movedWithin, moves)
+	rig.Wait(t, "the instance to move after the removals", 2*movedWithin, moves)
 }
 
 // systemd restarts a node before its instances move.

@@ -292,8 +292,8 @@ func (n *node) openControlPlane(context.Context) (err error) {
 		ClaimsPath: filepath.Join(cfg.DataDir, "claims"), Certificates: n.describeCertificates, Backup: n.backups.Status,
 		HistoryTime: n.replicas.Now, Logbook: n.logbook, ObjectHosts: objectCluster{n.databases, n}.Voters,
 		Warnings: n.warnings, Data: func(ctx context.Context) (problem.Data, error) { return n.data.Survey(ctx) },
-		Restoring: func() error { return n.operator.Restoring() },
-		Standbys:  n.cluster.Standbys, DataCopies: func() ([]*pb.DataCopies, problem.List) { return n.operator.Copies() },
+		Restoring: func() error { return n.operator.Restoring() }, SpareNodes: func() []string { return n.operator.SpareNodes() },
+		Standbys: n.cluster.Standbys, DataCopies: func() ([]*pb.DataCopies, problem.List) { return n.operator.Copies() },
 		Log: cfg.Log, Registerer: n.metrics, Tracer: n.traces.Tracer(),
 	}, n.cluster, n.fsm, n.peers, n.agent)
 	if len(cfg.Etcd.Endpoints) > 0 {

@@ -44,15 +44,33 @@ func (c *census) set(now, before states) {
 // Copies returns how many good, current copies each group has, and what an operator should do about
 // it. It returns nothing unless this node leads and has asked the voters.
 func (s *Service) Copies() (_ []*pb.DataCopies, all problem.List) {
+	t, ok := s.lastTally()
+	if !ok {
+		return nil, nil
+	}
+	all.AddTexts(problem.Critical, problem.Quorum, s.quorumWarnings(t)...)
+	return t.count(), append(all, t.warnings()...)
+}
+
+// SpareNodes returns the live nodes that the cluster can lose, one at a time, and still have a
+// quorum in each group. It returns none unless this node leads and has asked the voters.
+func (s *Service) SpareNodes() (nodeIDs []string) {
+	t, ok := s.lastTally()
+	if !ok {
+		return nil
+	}
+	return t.spare(s.cluster.Members())
+}
+
+// lastTally returns the latest reports, if this node leads and has any.
+func (s *Service) lastTally() (_ tally, ok bool) {
 	s.census.mu.Lock()
 	now, before := s.census.now, s.census.before
 	s.census.mu.Unlock()
 	if now == nil || !s.cluster.Leadership().Self {
-		return nil, nil
+		return tally{}, false
 	}
-	t := tally{Groups: s.groups(), Holders: s.holders(), Now: now, Before: before}
-	all.AddTexts(problem.Critical, problem.Quorum, s.quorumWarnings(t)...)
-	return t.count(), append(all, t.warnings()...)
+	return tally{Groups: s.groups(), Holders: s.holders(), Now: now, Before: before}, true
 }
 
 // quorumWarnings names the groups that can't elect a leader, although the metadata has one.
@@ -110,7 +128,8 @@ func (s *Service) keepCensus(ctx context.Context) {
 	}
 }
 
-// takeCensus asks the holders, and reports whether all live ones have good, current copies.
+// takeCensus asks the holders, and reports whether all live ones have good, current copies, and
+// no group is about to drop a former voter.
 func (s *Service) takeCensus(ctx context.Context, t tally) (complete bool) {
 	ask := func() bool {
 		t.Now = s.askHolders(ctx, t.Holders)
@@ -129,7 +148,7 @@ func (s *Service) takeCensus(ctx context.Context, t tally) (complete bool) {
 		}
 	}
 	s.census.set(t.Now, t.Before)
-	return complete
+	return complete && !slices.ContainsFunc(t.Groups, func(g group) bool { return t.votes(g) > len(t.voters()) })
 }
 
 // askHolders returns the states of the live nodes among some.

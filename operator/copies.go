@@ -96,6 +96,47 @@ func (t tally) count() (all []*pb.DataCopies) {
 	return all
 }
 
+// spare returns the ids of the live members without which most voters of each group still have a
+// good, current copy.
+func (t tally) spare(members []cluster.Member) (nodeIDs []string) {
+	needed := map[string]bool{}
+	for _, g := range t.Groups {
+		good := slices.DeleteFunc(t.voters(), func(m cluster.Member) bool { return t.lack(m, g) != "" })
+		switch quorum := t.votes(g)/2 + 1; {
+		case len(good) < quorum:
+			return nil
+		case len(good) == quorum:
+			for _, m := range good {
+				needed[m.NodeID] = true
+			}
+		}
+	}
+	for _, m := range members {
+		if m.State == "alive" && !needed[m.NodeID] {
+			nodeIDs = append(nodeIDs, m.NodeID)
+		}
+	}
+	return nodeIDs
+}
+
+// voters returns the holders that vote on the metadata.
+func (t tally) voters() []cluster.Member {
+	return slices.DeleteFunc(slices.Clone(t.Holders), func(m cluster.Member) bool { return !m.Voter })
+}
+
+// votes returns how many voters a group has, or is about to have. It follows the voters of the
+// metadata with a delay, and adds a new voter before it drops a former one.
+func (t tally) votes(g group) int {
+	_, newest := t.Now.newest(g.Name)
+	count := len(newest.GetVoterIds())
+	for _, m := range t.voters() {
+		if !slices.Contains(newest.GetVoterIds(), m.NodeID) {
+			count++
+		}
+	}
+	return count
+}
+
 // lack returns why a node has no good, current copy of a group, or "" if it has one.
 func (t tally) lack(m cluster.Member, g group) string {
 	state, asked := t.Now[m.NodeID]

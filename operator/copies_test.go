@@ -66,6 +66,31 @@ func TestOnlyGoodCurrentCopiesCount(t *testing.T) {
 	}
 }
 
+func TestSpareNodesAreThoseThatNoQuorumNeeds(t *testing.T) {
+	vote := func(t *tally, ids ...string) { t.Now.copyOf("a", keys).VoterIds = ids }
+	for _, test := range []struct {
+		name   string
+		change func(*tally)
+		want   string
+	}{
+		{"all is well", func(*tally) {}, "a b c agent"},
+		{"an older version", func(t *tally) { t.Now["c"].Copies = nil }, "a b c agent"},
+		{"a voter is dead", func(t *tally) { t.Holders[2].State = "dead" }, "agent"},
+		{"a voter is behind", func(t *tally) { t.Now.copyOf("c", keys).LastIndex = 99 }, "c agent"},
+		{"a former voter still counts", func(t *tally) { vote(t, "a", "b", "c", "former") }, "agent"},
+		{"a voter is being replaced", func(t *tally) { vote(t, "a", "b", "former") }, ""},
+		{"a single voter", func(t *tally) { t.Holders = t.Holders[:2]; t.Holders[1].Voter = false; vote(t, "a") }, "b agent"},
+	} {
+		tl := tally{Groups: []group{keys}}
+		tl.Holders, tl.Now = threeCopies()
+		_, tl.Before = threeCopies()
+		test.change(&tl)
+		if got := strings.Join(tl.spare(append(tl.Holders, cluster.Member{NodeID: "agent", State: "alive"})), " "); got != test.want {
+			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
+		}
+	}
+}
+
 func TestGroupWithoutQuorumContinuesWithItsNewestCopy(t *testing.T) {
 	of := func(s *survey, id string) *pb.DataCopy { return states(s.States).copyOf(id, keys) }
 	die := func(s *survey, id string) { s.Members[id[0]-'a'].State = "dead"; delete(s.States, id) }
