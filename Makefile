@@ -4,7 +4,7 @@ SHELL := /bin/bash
 
 # Many systems set GOTOOLCHAIN=local, which ignores the toolchain line in go.mod. Older versions of Go have
 # vulnerabilities that our code reaches.
-export GOTOOLCHAIN := $(shell sed -n 's/^toolchain //p' go.mod)
+export GOTOOLCHAIN := $(shell scripts/go-version.sh)
 
 # Without the path of this directory, the results of the compiler, the linter and the tests are also cached for other
 # clones.

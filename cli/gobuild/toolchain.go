@@ -52,7 +52,7 @@ func findGo(ctx context.Context, dir, scratch string) (*toolchain, error) {
 		return nil, t.failed(err)
 	}
 	if release, _, _ := strings.Cut(env.GOVERSION, " "); version.IsValid(release) && version.Compare(release, oldestGo) < 0 {
-		return nil, invalid("building %s needs %s or later, not %s: install it from https://go.dev/dl, or set GOTOOLCHAIN=%[2]s.0",
+		return nil, invalid("building %s needs %s or later, not %s: install the latest release from https://go.dev/dl",
 			dir, oldestGo, release)
 	}
 	if env.GOMOD == "" || env.GOMOD == os.DevNull {
