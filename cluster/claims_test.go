@@ -18,13 +18,14 @@ import (
 // announce tells nodes by gossip about a node that doesn't exist.
 func announce(t *testing.T, nodes []*testNode, id string, meta *pb.GossipMeta) {
 	t.Helper()
-	meta.Name, meta.Protocol, meta.ClusterId, meta.RpcPort = "ghost-"+id, Protocol, nodes[0].ClusterID(), 7401
+	ip, port := host(t)
+	meta.Name, meta.Protocol, meta.ClusterId, meta.RpcPort = "ghost-"+id, Protocol, nodes[0].ClusterID(), uint32(port+1)
 	raw, err := proto.Marshal(meta)
 	if err != nil {
 		t.Fatal(err)
 	}
 	message := encoded(t, aliveType, map[string]any{
-		"Incarnation": 1, "Node": id, "Addr": net.ParseIP(host()).To4(), "Port": 7400, "Meta": raw,
+		"Incarnation": 1, "Node": id, "Addr": net.ParseIP(ip).To4(), "Port": port, "Meta": raw,
 		"Vsn": []uint8{memberlist.ProtocolVersionMin, memberlist.ProtocolVersionMax, 2, 0, 0, 0},
 	})
 	for _, n := range nodes {

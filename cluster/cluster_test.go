@@ -90,7 +90,7 @@ func returnWithoutVote(t *testing.T, ahead uint64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	back := start(t, again(gone.cfg))
+	back := start(t, again(t, gone.cfg))
 	waitFor(t, "the returned node to find the leader", func() string {
 		if l := back.Leadership(); l.NodeID != leader.cfg.NodeID {
 			return fmt.Sprintf("%+v", l)
@@ -118,10 +118,10 @@ func TestWholeClusterReturnsWithNewAddresses(t *testing.T) {
 	for _, n := range nodes {
 		n.kill()
 	}
-	first := again(nodes[0].cfg)
+	first := again(t, nodes[0].cfg)
 	back := []*testNode{start(t, first)}
 	for _, n := range nodes[1:] {
-		cfg := again(n.cfg)
+		cfg := again(t, n.cfg)
 		cfg.Join = []string{gossipAddr(first)}
 		back = append(back, start(t, cfg))
 	}
@@ -191,7 +191,7 @@ func TestHostThatLostItsDataReturnsAtOnce(t *testing.T) {
 	lost := nodes[2]
 	lost.kill()
 	cfg := config(t, lost.cfg.NodeName, gossipAddr(nodes[0].cfg))
-	cfg.Bind, cfg.Advertise = lost.cfg.Bind, lost.cfg.Advertise
+	cfg.moveTo(lost.cfg.Bind, lost.cfg.GossipPort)
 	waitSettled(t, []*testNode{nodes[0], nodes[1], start(t, cfg)})
 }
 

@@ -13,7 +13,7 @@ func TestCopyOfARunningNodeIsRejected(t *testing.T) {
 	t.Parallel()
 	nodes := founded(t, 2)
 	running := nodes[1]
-	again := again(running.cfg)
+	again := again(t, running.cfg)
 	again.DataDir, again.Join = t.TempDir(), []string{gossipAddr(nodes[0].cfg)}
 	second, err := New(again, raftfsm.New(), func() StreamLayer {
 		t.Error("it opened its log")

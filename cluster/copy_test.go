@@ -149,7 +149,7 @@ func TestHostWithANewDiskDoesNotVoteForItsFormerNode(t *testing.T) {
 	wiped.kill()
 	good.kill()
 	fresh := config(t, wiped.cfg.NodeName, gossipAddr(stale.cfg))
-	fresh.Bind, fresh.Advertise = wiped.cfg.Bind, wiped.cfg.Advertise
+	fresh.moveTo(wiped.cfg.Bind, wiped.cfg.GossipPort)
 	stale, wiped = start(t, stale.cfg), start(t, fresh)
 	waitFor(t, "the stale node to be refused", func() string {
 		if stale.Leadership().Self {
@@ -270,7 +270,7 @@ func TestReceivedSnapshotReplacesTheWholeLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	late = start(t, again(late.cfg))
+	late = start(t, again(t, late.cfg))
 	set(t, others, "three")
 	waitValue(t, "three", late)
 	if first, err := late.seats.current().bolt.FirstIndex(); err != nil || first <= had {

@@ -25,7 +25,7 @@ func TestNodeReturnsWithANewAddressBeforeItsDeathIsNoticed(t *testing.T) {
 	nodes := founded(t, 3)
 	gone := nodes[2]
 	gone.kill()
-	cfg := again(gone.cfg)
+	cfg := again(t, gone.cfg)
 	cfg.Join = []string{gossipAddr(nodes[0].cfg)}
 	back := start(t, cfg)
 	killed := time.Now()

@@ -16,7 +16,7 @@ import (
 // listener is full.
 func hostWithoutPower(t *testing.T) string {
 	t.Helper()
-	at := netip.AddrPortFrom(netip.MustParseAddr(host()), 7400)
+	at := netip.MustParseAddrPort(hostPort(host(t)))
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +41,8 @@ func hostWithoutPower(t *testing.T) string {
 
 func TestHostWithoutPowerIsGivenUpSoon(t *testing.T) {
 	t.Parallel()
-	transport, err := newProbeTransport(host(), 7400, Config{}.withDefaults().timing(), nil, log.New(io.Discard, "", 0))
+	ip, port := host(t)
+	transport, err := newProbeTransport(ip, port, Config{}.withDefaults().timing(), nil, log.New(io.Discard, "", 0))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 // echo answers each byte on every connection, and returns its address.
 func echo(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", net.JoinHostPort(host(), "7400"))
+	l, err := net.Listen("tcp", hostPort(host(t)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,8 @@ func echo(t *testing.T) string {
 // long this process is not scheduled before it reads the answer.
 func probe(t *testing.T, left, pause time.Duration) error {
 	t.Helper()
-	transport, err := newProbeTransport(host(), 7400, Config{}.withDefaults().timing(), nil, log.New(io.Discard, "", 0))
+	ip, port := host(t)
+	transport, err := newProbeTransport(ip, port, Config{}.withDefaults().timing(), nil, log.New(io.Discard, "", 0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,13 +77,14 @@ func TestDelayOfThisProcessDoesNotFailItsProbes(t *testing.T) {
 // Otherwise the cluster would notice dead hosts later.
 func TestProbeOfSilentNodeEndsInTime(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", net.JoinHostPort(host(), "7400")) // accepts, but never answers
+	l, err := net.Listen("tcp", hostPort(host(t))) // accepts, but never answers
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = l.Close() }()
 	timing := Config{TimingMultiplier: 4}.withDefaults().timing() // tolerates delays of a busy test machine
-	transport, err := newProbeTransport(host(), 7400, timing, nil, log.New(io.Discard, "", 0))
+	ip, port := host(t)
+	transport, err := newProbeTransport(ip, port, timing, nil, log.New(io.Discard, "", 0))
 	if err != nil {
 		t.Fatal(err)
 	}

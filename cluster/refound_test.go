@@ -106,7 +106,7 @@ func TestOldVotersThatReturnTogetherFollowTheNewQuorum(t *testing.T) {
 	term := waitLeads(t, left).Term
 	var back []*testNode
 	for _, n := range dead {
-		cfg := again(n.cfg)
+		cfg := again(t, n.cfg)
 		cfg.Join = []string{gossipAddr(left.cfg)}
 		back = append(back, start(t, cfg))
 	}
@@ -131,8 +131,8 @@ func TestOldQuorumWithALeaderYieldsToTheNewOne(t *testing.T) {
 	}
 	term := waitLeads(t, left).Term
 	forget(t, dead)
-	first := again(dead[0].cfg)
-	second := again(dead[1].cfg)
+	first := again(t, dead[0].cfg)
+	second := again(t, dead[1].cfg)
 	first.Join, second.Join = nil, []string{gossipAddr(first)}
 	back := []*testNode{start(t, first), start(t, second)}
 	old := leaderOf(t, back)
@@ -210,7 +210,7 @@ func TestFoundingCanBeRepeatedAfterACrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	left.kill()
-	back := start(t, again(left.cfg))
+	back := start(t, again(t, left.cfg))
 	if back.Quorum() != (Quorum{}) {
 		t.Fatalf("it belongs to quorum %+v", back.Quorum())
 	}
@@ -219,7 +219,7 @@ func TestFoundingCanBeRepeatedAfterACrash(t *testing.T) {
 	}
 	waitLeads(t, back)
 	back.kill()
-	later := start(t, again(back.cfg))
+	later := start(t, again(t, back.cfg))
 	waitLeads(t, later)
 	if _, ok := later.fsm.Node("some"); !ok || later.Quorum().Generation != 1 {
 		t.Fatalf("after a restart it belongs to quorum %+v and has %v", later.Quorum(), later.fsm.Nodes())
@@ -302,7 +302,7 @@ func TestQuorumFoundedAfterADeadFounderReplacesItsQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitLeads(t, second)
-	cfg := again(first.cfg)
+	cfg := again(t, first.cfg)
 	cfg.Join = []string{gossipAddr(second.cfg)}
 	back := start(t, cfg)
 	waitFor(t, "the first founder to follow the second", func() string {
@@ -326,7 +326,7 @@ func TestLeaderConfirmsTheQuorumOfADeadFounder(t *testing.T) {
 	quorum := founder.Quorum()
 	founder.kill()
 	rest = without(rest, founder)
-	cfg := again(dead[0].cfg)
+	cfg := again(t, dead[0].cfg)
 	cfg.Join = []string{gossipAddr(rest[0].cfg)}
 	rest = append(rest, start(t, cfg))
 	for _, n := range rest {

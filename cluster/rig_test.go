@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/google/uuid"
 
+	"github.com/wasmatrix/wasmatrix/internal/freeport"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -21,10 +23,18 @@ const patience = 20 * time.Second
 
 var lastHost atomic.Uint32
 
-// host returns a loopback address that no other node of this test run uses.
-func host() string {
+// host returns a loopback address and a gossip port that no other node of this test run uses.
+func host(t testing.TB) (ip string, port int) {
+	t.Helper()
 	n := lastHost.Add(1)
-	return fmt.Sprintf("127.%d.%d.%d", 60+n/60000, n/250%240+1, n%250+1)
+	return freeport.Host(t, fmt.Sprintf("127.%d.%d.%d", 60+n/60000, n/250%240+1, n%250+1))
+}
+
+func hostPort(ip string, port int) string { return net.JoinHostPort(ip, strconv.Itoa(port)) }
+
+// moveTo sets the address and the ports.
+func (c *Config) moveTo(ip string, port int) {
+	c.Bind, c.Advertise, c.GossipPort, c.RPCPort, c.HTTPPort = ip, ip, port, port+1, port+2
 }
 
 // testNode is one Cluster with a port of its own, as in a separate process.
@@ -53,10 +63,10 @@ func (s *streams) Restore() { s.now.Load().Restore() }
 
 func config(t testing.TB, name string, join ...string) Config {
 	t.Helper()
-	ip := host()
+	ip, port := host(t)
 	return Config{
 		NodeID: uuid.NewString(), NodeName: name, Version: "test", DataDir: t.TempDir(),
-		Bind: ip, Advertise: ip, GossipPort: 7400, RPCPort: 7401, HTTPPort: 7402, Join: join,
+		Bind: ip, Advertise: ip, GossipPort: port, RPCPort: port + 1, HTTPPort: port + 2, Join: join,
 		Log: slog.New(slog.DiscardHandler),
 	}
 }
@@ -65,11 +75,11 @@ func config(t testing.TB, name string, join ...string) Config {
 func start(t testing.TB, cfg Config) *testNode {
 	t.Helper()
 	n := &testNode{cfg: cfg, fsm: raftfsm.New(), ended: make(chan error, 1)}
-	port, err := rpc.Listen(net.JoinHostPort(cfg.Bind, "7401"), nil, cfg.Log)
+	port, err := rpc.Listen(hostPort(cfg.Bind, cfg.GossipPort+1), nil, cfg.Log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.stream = &streams{open: func() *rpc.RaftStream { return port.RaftStream(net.JoinHostPort(cfg.Advertise, "7401")) }}
+	n.stream = &streams{open: func() *rpc.RaftStream { return port.RaftStream(hostPort(cfg.Advertise, cfg.GossipPort+1)) }}
 	if n.Cluster, err = New(cfg, n.fsm, n.stream.next); err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +116,7 @@ func start(t testing.TB, cfg Config) *testNode {
 	return n
 }
 
-func gossipAddr(cfg Config) string { return net.JoinHostPort(cfg.Advertise, "7400") }
+func gossipAddr(cfg Config) string { return hostPort(cfg.Advertise, cfg.GossipPort) }
 
 // founded starts a cluster of n nodes and waits until they agree on the leader and the voters.
 func founded(t testing.TB, n int) []*testNode {
@@ -181,9 +191,9 @@ func without(nodes []*testNode, gone *testNode) []*testNode {
 }
 
 // again returns the configuration of a node that restarts with another address.
-func again(cfg Config) Config {
-	cfg.Bind = host()
-	cfg.Advertise = cfg.Bind
+func again(t *testing.T, cfg Config) Config {
+	t.Helper()
+	cfg.moveTo(host(t))
 	return cfg
 }
 

@@ -3,7 +3,6 @@ package cluster
 import (
 	"bytes"
 	"log/slog"
-	"net"
 	"testing"
 
 	"github.com/google/uuid"
@@ -16,7 +15,7 @@ import (
 // rogue returns a Raft transport of a process that is not a member.
 func rogue(t *testing.T) *raft.NetworkTransport {
 	t.Helper()
-	addr := net.JoinHostPort(host(), "7401")
+	addr := hostPort(host(t))
 	port, err := rpc.Listen(addr, nil, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -63,5 +62,5 @@ func TestVoterSurvivesRaftRequestsThatDoNotDecode(t *testing.T) {
 	}
 	waitLeads(t, n)
 	n.kill()
-	waitLeads(t, start(t, again(n.cfg)))
+	waitLeads(t, start(t, again(t, n.cfg)))
 }

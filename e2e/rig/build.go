@@ -64,10 +64,16 @@ var raceFlags = []string{
 	"-gcflags=github.com/ncruces/go-sqlite3-wasm/...=-race=false -dwarf=false",
 }
 
-const (
-	wazevo = "github.com/tetratelabs/wazero/internal/engine/wazevo"
-	tags   = "-tags=urfave_cli_no_docs,grpcnotrace,all"
-)
+const wazevo = "github.com/tetratelabs/wazero/internal/engine/wazevo"
+
+// tags follows the Makefile.
+var tags = func() string {
+	const usual = "-tags=urfave_cli_no_docs,grpcnotrace,all"
+	if os.Getenv("PORTABLE") != "" {
+		return usual + ",portable"
+	}
+	return usual
+}()
 
 // PlainFlags are those of `make build`, so that other builds share the cache. They go with
 // CGO_ENABLED=0. The tag all only adds tests and benchmarks.

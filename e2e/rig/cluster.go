@@ -7,10 +7,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/freeport"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
@@ -97,7 +99,7 @@ func (c *Cluster) form() {
 		if i == 0 {
 			n.Start()
 		} else {
-			n.Start("--join", c.nodes[0].IP)
+			n.Start("--join", strings.TrimSuffix(c.nodes[0].Gossip(), ":7400")) // as people type it
 		}
 	}
 	c.WaitFormed(len(c.nodes))
@@ -110,8 +112,9 @@ func (c *Cluster) Node(name string) *Node {
 
 // NodeOn adds a node on a host, without starting it.
 func (c *Cluster) NodeOn(name string, host Host) *Node {
+	ip, port := freeport.Host(c.t, cmp.Or(host.IP, c.Address(len(c.nodes)+11)))
 	n := &Node{
-		Name: name, IP: cmp.Or(host.IP, c.Address(len(c.nodes)+11)), enter: host.enter, cluster: c, t: c.t,
+		Name: name, IP: ip, shift: port - gossipPort, enter: host.enter, cluster: c, t: c.t,
 		DataDir: cmp.Or(host.DataDir, filepath.Join(c.dir, name)), logPath: filepath.Join(c.dir, name+".log"),
 	}
 	c.nodes = append(c.nodes, n)

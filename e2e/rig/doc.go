@@ -13,4 +13,6 @@
 //
 // The package has its own copy of the JSON types, so that tests notice accidental changes to the
 // API.
+//
+// On a system with only 127.0.0.1, each node has other ports. The stories work there, too.
 package rig

@@ -21,11 +21,11 @@ func (n *Node) HTTP() string {
 	if n.cluster.product.JoinToken == "" {
 		return n.PlainHTTP()
 	}
-	return "https://" + net.JoinHostPort(n.IP, "7402")
+	return "https://" + net.JoinHostPort(n.IP, n.port(httpPort))
 }
 
 // PlainHTTP returns the base URL without TLS.
-func (n *Node) PlainHTTP() string { return "http://" + net.JoinHostPort(n.IP, "7402") }
+func (n *Node) PlainHTTP() string { return "http://" + net.JoinHostPort(n.IP, n.port(httpPort)) }
 
 // Get requests a path from the node's HTTP port, signed in as a viewer. Health checks and metrics
 // work without that. It doesn't follow redirects.

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -34,6 +35,7 @@ type Node struct {
 	product *Product // overrides the cluster's, if not nil
 	t       T
 	enter   []string // see Host
+	shift   int      // of its ports from the defaults, if all nodes share an address
 	logPath string
 	flags   []string // of the last start
 
@@ -61,7 +63,7 @@ func (n *Node) Start(flags ...string) {
 	args := slices.Concat([]string{"agent", "--name", n.Name, "--bind", n.IP, "--data-dir", n.DataDir}, n.cluster.flags, flags)
 	cmd := n.command(context.Background(), n.installed().Node, args)
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = slices.Concat(cmd.Env, []string{"GORACE=halt_on_error=1 atexit_sleep_ms=0"}, n.Env)
+	cmd.Env = slices.Concat(cmd.Env, []string{"GORACE=halt_on_error=1 atexit_sleep_ms=0"}, n.portEnv(), n.Env)
 	started, exited := make(chan error), make(chan struct{})
 	go func() {
 		defer close(exited)
@@ -174,10 +176,36 @@ func (n *Node) Signal(signal syscall.Signal) {
 func (n *Node) Move(ip string) { n.IP = ip }
 
 // RPC returns the address of the node's gRPC port.
-func (n *Node) RPC() string { return net.JoinHostPort(n.IP, "7401") }
+func (n *Node) RPC() string { return net.JoinHostPort(n.IP, n.port(rpcPort)) }
 
 // Gossip returns the address of the node's gossip port.
-func (n *Node) Gossip() string { return net.JoinHostPort(n.IP, "7400") }
+func (n *Node) Gossip() string { return net.JoinHostPort(n.IP, n.port(gossipPort)) }
+
+// Ingress returns the address at which the node takes HTTP requests for guests.
+func (n *Node) Ingress() string { return net.JoinHostPort(n.IP, n.port(ingressPort)) }
+
+// The default ports.
+const gossipPort, rpcPort, httpPort, routePort, ingressPort = 7400, 7401, 7402, 7404, 8080
+
+// port returns the port that the node uses in place of a default one.
+func (n *Node) port(usual int) string {
+	if usual == ingressPort && n.shift != 0 {
+		usual = routePort + 1 // the node's ports are consecutive
+	}
+	return strconv.Itoa(usual + n.shift)
+}
+
+// portEnv returns variables for the ports that aren't the default ones. Flags override them.
+func (n *Node) portEnv() []string {
+	if n.shift == 0 {
+		return nil
+	}
+	return []string{
+		"WASMATRIX_GOSSIP_PORT=" + n.port(gossipPort), "WASMATRIX_RPC_PORT=" + n.port(rpcPort),
+		"WASMATRIX_HTTP_PORT=" + n.port(httpPort), "WASMATRIX_NATS_ROUTE_PORT=" + n.port(routePort),
+		"WASMATRIX_INGRESS_PORT=" + n.port(ingressPort),
+	}
+}
 
 // Log returns the complete log of the node, including earlier runs.
 func (n *Node) Log() string {

@@ -49,13 +49,13 @@ func TestHostsAndUsersNeedTheirTokens(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 1)
 	first, second := c.Any(), c.Node("second")
-	second.Start("--join", first.IP, "--join-token", identity.NewJoinToken(identity.Voter).Reveal())
+	second.Start("--join", first.Gossip(), "--join-token", identity.NewJoinToken(identity.Voter).Reveal())
 	if code := second.WaitExit(patience); code == 0 || !strings.Contains(second.Log(), "join token") {
 		t.Errorf("with another cluster's token, the exit code is %d", code)
 	}
 	var join, viewer struct{ Token string }
 	first.JSON(&join, "join-token")
-	second.Start("--join", first.IP, "--join-token", join.Token)
+	second.Start("--join", first.Gossip(), "--join-token", join.Token)
 	c.WaitFormed(2)
 
 	first.JSON(&viewer, "token", "create", "--name", "me", "--role", "viewer")

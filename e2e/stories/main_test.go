@@ -86,7 +86,7 @@ func serves(t *testing.T, n *rig.Node, path, want string) {
 	})
 }
 
-func ingress(n *rig.Node) string { return "http://" + n.IP + ":8080" }
+func ingress(n *rig.Node) string { return "http://" + n.Ingress() }
 
 // answer returns the status code and the body of a response, or the text of an error.
 func answer(resp *http.Response, err error) string {

@@ -17,6 +17,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/e2e/pebble"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/internal/freeport"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -153,6 +154,9 @@ func TestNamesOnDemandLeaveOrdersForRoutes(t *testing.T) {
 
 func TestSilentNodeBlocksNoOrderAndIsNamed(t *testing.T) {
 	t.Parallel()
+	if freeport.OneAddress() {
+		t.Skip("it needs a second loopback address")
+	}
 	w := newWorld(t, sites{hosts: []string{site, "other.example.test"}})
 	w.authority.Name("127.93.255.1", "other.example.test") // nothing listens there
 	dial := w.cfg.Dial

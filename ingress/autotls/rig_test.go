@@ -24,6 +24,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/kv"
 	"github.com/wasmatrix/wasmatrix/e2e/pebble"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/internal/freeport"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -60,7 +61,11 @@ type world struct {
 	ip        string
 }
 
-var worlds atomic.Int32
+var (
+	worlds atomic.Int32
+	// onlyAddress is held by the world that has 127.0.0.1, because the authority's ports are fixed.
+	onlyAddress sync.Mutex
+)
 
 func newWorld(t *testing.T, routes sites) *world {
 	t.Helper()
@@ -69,6 +74,11 @@ func newWorld(t *testing.T, routes sites) *world {
 		t.Fatal(err)
 	}
 	w := &world{t: t, ip: fmt.Sprintf("127.93.%d.%d", os.Getpid()%250, worlds.Add(1)%250+1)}
+	if freeport.OneAddress() {
+		onlyAddress.Lock()
+		t.Cleanup(onlyAddress.Unlock)
+		w.ip = "127.0.0.1"
+	}
 	w.authority = pebble.Start(t, pebble.Config{})
 	w.authority.Name(w.ip, routes.hosts...)
 	w.cfg = Config{

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os"
+	"sync"
 	"sync/atomic"
 )
 
@@ -28,13 +30,42 @@ type T interface {
 // Addr returns a loopback address with a port that nothing else uses.
 func Addr(tb T) string {
 	tb.Helper()
+	return loopback(consecutive(tb, 1))
+}
+
+// OneAddress reports whether 127.0.0.1 is the only loopback address, as on macOS. Linux has all of
+// 127.0.0.0/8, but `make PORTABLE=1` does without them.
+var OneAddress = sync.OnceValue(func() bool { return os.Getenv("PORTABLE") != "" || !free("127.0.0.2:0") })
+
+// Host returns the address of a node, and the first of six consecutive ports for it. These are ip
+// and the default ports, unless there is only one address.
+func Host(tb T, ip string) (_ string, port int) {
+	tb.Helper()
+	if !OneAddress() {
+		return ip, 7400
+	}
+	return "127.0.0.1", consecutive(tb, 6)
+}
+
+// consecutive returns the first of some ports that nothing else uses.
+func consecutive(tb T, ports int) int {
+	tb.Helper()
 	for range count {
-		addr := fmt.Sprintf("127.0.0.1:%d", first+(offset+next.Add(1))%count)
-		if ln, err := net.Listen("tcp", addr); err == nil {
-			_ = ln.Close()
-			return addr
+		from, found := int(first+(offset+next.Add(uint32(ports))-uint32(ports))%count), 0
+		for found < ports && free(loopback(from+found)) {
+			found++
+		}
+		if found == ports {
+			return from
 		}
 	}
 	tb.Fatal("no port is free")
-	return ""
+	return 0
+}
+
+func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
+
+func free(addr string) bool {
+	ln, err := net.Listen("tcp", addr)
+	return err == nil && ln.Close() == nil
 }
