@@ -14,6 +14,10 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 COMMIT  := $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 # These tags exclude unused code: the Markdown generator of urfave/cli, and gRPC's tracing, which OpenTelemetry replaces.
 TAGS    := urfave_cli_no_docs,grpcnotrace
+# PORTABLE=1 selects the code for other systems on Linux. The demo and the tests then use only 127.0.0.1, as on macOS.
+ifdef PORTABLE
+TAGS    := $(TAGS),portable
+endif
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
 # Builds and tests use wazero with our patches: see docs/decisions/019-patched-compiler.md.

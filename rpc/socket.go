@@ -80,10 +80,5 @@ func withShort(path string, do func(short string) error) error {
 	if len(path) <= longestSocket {
 		return do(path)
 	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return do(fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path)))
+	return withAlias(filepath.Dir(path), func(alias string) error { return do(filepath.Join(alias, filepath.Base(path))) })
 }

@@ -231,19 +231,6 @@ func firstLine(s string) string {
 	return first
 }
 
-// ThisProgram returns the path of the running program. On Linux, that path still works if the file
-// was replaced by a newer version, whose code this process could not use.
-func ThisProgram() (string, error) {
-	if goruntime.GOOS == "linux" {
-		return "/proc/self/exe", nil
-	}
-	path, err := os.Executable()
-	if err != nil {
-		return "", fmt.Errorf("find this program: %w", err)
-	}
-	return path, nil
-}
-
 // identifyProgram returns text that is different for another version of the program.
 func identifyProgram() (string, error) {
 	path, err := ThisProgram()

@@ -1,11 +1,24 @@
-//go:build !linux
+//go:build !linux || portable
 
 package runtime
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 )
+
+// ThisProgram returns the path of the running program.
+func ThisProgram() (string, error) {
+	path, err := os.Executable()
+	if err != nil {
+		return "", fmt.Errorf("find this program: %w", err)
+	}
+	return path, nil
+}
+
+// limitCompilerMemory does nothing: only Linux applies a limit to mapped memory.
+func limitCompilerMemory(uint64) error { return nil }
 
 // endWithNode does nothing: the child ends when it notices that its input is closed.
 func endWithNode(*exec.Cmd) {}

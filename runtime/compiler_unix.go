@@ -4,9 +4,6 @@ package runtime
 
 import (
 	"errors"
-	"fmt"
-	"io/fs"
-	"os"
 	"os/exec"
 	"syscall"
 	"time"
@@ -25,15 +22,5 @@ func restrict(memory uint64, nice int) error {
 	if errors.Is(err, unix.EACCES) {                 // the node's own priority is even lower
 		err = nil
 	}
-	err = errors.Join(err, unix.Setrlimit(unix.RLIMIT_CPU, &unix.Rlimit{Cur: seconds, Max: seconds}))
-	statm, unread := os.ReadFile("/proc/self/statm")
-	if errors.Is(unread, fs.ErrNotExist) { // only Linux can limit the memory
-		return err
-	}
-	var total, resident, shared, text, library, data uint64 // pages
-	_, malformed := fmt.Sscan(string(statm), &total, &resident, &shared, &text, &library, &data)
-	memory += data * uint64(os.Getpagesize()) // the race detector maps terabytes at the start
-	return errors.Join(err, unread, malformed,
-		unix.Setrlimit(unix.RLIMIT_DATA, &unix.Rlimit{Cur: memory, Max: memory}),
-		os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)) // if memory runs out, end this process before the node
+	return errors.Join(err, unix.Setrlimit(unix.RLIMIT_CPU, &unix.Rlimit{Cur: seconds, Max: seconds}), limitCompilerMemory(memory))
 }

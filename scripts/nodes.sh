@@ -1,7 +1,7 @@
 # Functions to run several nodes on this machine. demo.sh and local-cluster.sh source this file.
 #
 # On Linux, each node has its own address in 127.0.0.0/8 and uses the default ports. Other systems
-# have only 127.0.0.1, so each node uses different ports.
+# have only 127.0.0.1, so each node uses different ports. PORTABLE=1 does that on Linux, too.
 
 if [[ -z ${BASH_VERSION:-} || -z ${repo:-} ]]; then
 	echo 'nodes.sh must be sourced by another script' >&2
@@ -14,13 +14,15 @@ data=
 pids=()
 token=$("$binary" join-token --generate)
 
+has_subnet() { [[ $(uname -s) == Linux && -z ${PORTABLE:-} ]]; }
+
 node_ip() {
-	if [[ $(uname -s) == Linux ]]; then echo "$subnet.$((10 + $1))"; else echo 127.0.0.1; fi
+	if has_subnet; then echo "$subnet.$((10 + $1))"; else echo 127.0.0.1; fi
 }
 
 # node_port NODE DEFAULT
 node_port() {
-	if [[ $(uname -s) == Linux ]]; then echo "$2"; else echo "$(($2 + 10 * $1))"; fi
+	if has_subnet; then echo "$2"; else echo "$(($2 + 10 * $1))"; fi
 }
 
 node_gossip() { echo "$(node_ip "$1"):$(node_port "$1" 7400)"; }

@@ -1,11 +1,7 @@
-//go:build !linux
+//go:build !darwin && (!linux || portable)
 
 package agent
 
-import (
-	"fmt"
-	"runtime"
-)
-
-// HostMemory is implemented only for Linux, where clusters run.
-func HostMemory() (uint64, error) { return 0, fmt.Errorf("unknown on %s", runtime.GOOS) }
+// HostMemory returns the memory of a small host in bytes, because systems have no common way to
+// ask for it.
+func HostMemory() (uint64, error) { return 4 << 30, nil }

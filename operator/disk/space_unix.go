@@ -1,3 +1,5 @@
+//go:build unix
+
 package disk
 
 import "golang.org/x/sys/unix"
