@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"html"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -167,6 +168,8 @@ func (p operatorPage) mendRow() {
 	query(p.t, p.node, "store", "UPDATE products SET price = 5 WHERE id = 2")
 	p.fill("value:options", `{"color": "blue"}`)
 	p.click("Save")
+	p.Shows("Save into this row?", "price: 5.0")
+	p.click("Yes")
 	waitServes(p.t, p.node, "/products/2", "blue")
 	p.fill("sql", "DELETE FROM products WHERE id = 3;\nSELECT 'costs ' || price AS text FROM products")
 	p.click("Run")
@@ -330,6 +333,84 @@ func TestConsoleAndCommandsReachOnlyTheDataOfTheirToken(t *testing.T) {
 	own("board/sql?in=sql/board", url.Values{"sql": {"WITH a AS (SELECT 1) DELETE FROM posts"}}, "200.*Change the database")
 	own("board/sql?in=sql/board", url.Values{"sql": {"BEGIN; DELETE FROM posts"}, "confirmed": {"yes"}}, "400.*rolled back")
 	hasPost(t, n, "old")
+}
+
+var (
+	formField = regexp.MustCompile(`(?s)<(?:input type="hidden"|textarea|select) name="([^"]+)"` +
+		`(?: value="([^"]*)"| [^>]*>\n(.*?)</textarea>|>.*?value="(\w+)" selected)`)
+	editLink = regexp.MustCompile(`href="\./(row[^"]*)">Edit`)
+)
+
+// filled returns the form of a page as a browser sends it, with some fields changed.
+func filled(page string, changes url.Values) url.Values {
+	form := url.Values{}
+	for _, m := range formField.FindAllStringSubmatch(page, -1) {
+		form.Set(m[1], m[2]+m[3]+m[4])
+	}
+	maps.Copy(form, changes)
+	return form
+}
+
+func TestConsoleStoresWhatWasTypedInTheRowThatWasOpened(t *testing.T) {
+	t.Parallel()
+	n := product.WithJavaScript(t).Form(t, 1).Any()
+	deployPosts(t, n)
+	token, err := n.Token("operator")
+	if err != nil {
+		t.Fatal(err)
+	}
+	visit := func(page string, form url.Values, want string) string {
+		t.Helper()
+		got := askConsole(t, n, http.Header{"Authorization": {"Bearer " + token.Reveal()}}, "board/"+page, form)
+		if !strings.Contains(got, want) {
+			t.Fatalf("%s %v: %.3000s; want %s", page, form, got, want)
+		}
+		return got
+	}
+	run := func(script, want string) string {
+		t.Helper()
+		return visit("sql?in=sql/board", url.Values{"sql": {script}, "do": {"csv"}, "confirmed": {"yes"}}, want)
+	}
+	const table, saved, asks = "?in=sql/board&table=t", "303 ", "Save into this row?"
+	run("CREATE TABLE t(a, b);\r\nINSERT INTO t VALUES ('x\r\ny', ''), (NULL, 2.0), ('7', x'00'), (7, 'z')", "200 ")
+	const all = "200 a,b\n\"x\ny\",\"\"\n,2.0\n\"7\",x'00'\n7,z\n<nil>"
+	visit("csv"+table, nil, all)
+	run("BEGIN; SELECT * FROM t; COMMIT", all)
+	run("SELECT 1;\r\n\r\nwrong", "line 3")
+	visit("csv"+table+"&column=a&is=%3D&value=7", nil, "a,b\n\"7\",x'00'\n7,z\n")
+	visit("csv"+table+"&column=a&is=%E2%89%A0&value=7", nil, ",2.0\n<nil>")
+
+	const replace = "DELETE FROM t; INSERT INTO t(a, b) VALUES ('new', 'x')"
+	for _, c := range []struct{ columns, row, meanwhile, form, answer, stored string }{
+		{"a TEXT PRIMARY KEY, b", "'old', 'x'", replace, "value:b=y", "a has changed", "x"},
+		{"id INTEGER PRIMARY KEY, a, b", "1, 'old', 'x'", replace, "value:b=y", asks, "x"},
+		{"id TEXT PRIMARY KEY, a, b", "NULL, 'old', 'x'", replace, "value:b=y", asks, "x"},
+		{"a, b", "x'00', 'x'", replace, "value:b=y", asks, "x"},
+		{"id TEXT PRIMARY KEY, a, b", "'k', 1, 'x'", "UPDATE t SET a = 2", "value:b=y", saved, "y"},
+		{"a", "'x'", "ALTER TABLE t RENAME a TO b", "value:a=y", "no column", "x"},
+		{"b", "10", "UPDATE t SET b = 13", "do=delete&confirmed=yes", "has changed", "13"},
+		{"b", "NULL", "", "value:b=12", saved, `"12"`},
+		{"b", "NULL), (1", "", "value:b=12", saved, "12"},
+		{"b", "NULL), (1), ('x'", "", "value:b=12", saved, `"12"`},
+		{"b", "1.5", "", "value:b=2.0", saved, "2.0"},
+		{"b", "12", "", "kind:b=text", saved, `"12"`},
+		{"b", "'12'", "", "kind:b=number", saved, "12"},
+		{"b", "12", "", "value:b=007", "save it as text", "12"},
+		{"b STRING", "'x'", "", "value:b=007", `would store "007" as 7`, "x"},
+		{"b TEXT", "'x'", "", "value:b=007", saved, `"007"`},
+	} {
+		run("DROP TABLE t; CREATE TABLE t("+c.columns+"); INSERT INTO t VALUES ("+c.row+")", "200 ")
+		row := editLink.FindStringSubmatch(visit("tables"+table, nil, "Edit"))[1]
+		changes, _ := url.ParseQuery(c.form)
+		form := filled(visit(row, nil, "A row of t"), changes)
+		run(c.meanwhile, "200 ")
+		answer := visit(row, form, c.answer)
+		if run("SELECT b FROM t", "200 b\n"+c.stored+"\n"); c.answer == asks {
+			run("UPDATE t SET a = 'newer'", "200 ")
+			visit(row, filled(answer, url.Values{"confirmed": {"yes"}}), saved)
+			run("SELECT a, b FROM t", "newer,y")
+		}
+	}
 }
 
 func TestKeysAndDirectoriesOfBlobsFromTheCommandLine(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/sqlshell/csvfile"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
@@ -67,7 +68,7 @@ func objectItem(v *visit, class fact.Class, label string, of *pb.Database) (g.No
 			about += ", alarm at " + time.UnixMilli(row[0].Int).UTC().Format(time.DateTime) + " UTC"
 		}
 		if row[1].Kind == capability.Text {
-			label = valueText(row[1])
+			label = csvfile.Text(row[1])
 		}
 	}
 	return h.Li(link(v.at("tables"), foreign(class.Name+" "+label)), g.Text(about)), err

@@ -2,19 +2,16 @@ package web
 
 import (
 	"context"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
-	"strconv"
-	"strings"
 
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/sqlshell/csvfile"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -76,24 +73,8 @@ func textValue(text string) capability.Value {
 	return capability.Value{Kind: capability.Text, Bytes: []byte(text)}
 }
 
-// valueText returns a value as forms and CSV files have it.
-func valueText(v capability.Value) string {
-	switch v.Kind {
-	case capability.Integer, capability.Boolean:
-		return strconv.FormatInt(v.Int, 10)
-	case capability.Real:
-		if size := math.Abs(v.Float); size < 1e-6 || size > 1e20 {
-			return strconv.FormatFloat(v.Float, 'g', -1, 64)
-		}
-		return strconv.FormatFloat(v.Float, 'f', -1, 64)
-	case capability.Blob:
-		return fmt.Sprintf("x'%x'", v.Bytes)
-	}
-	return string(v.Bytes)
-}
-
 func valueCell(v capability.Value) g.Node {
-	return h.Td(either(v.Kind == capability.Null, classed("muted", "NULL"), foreignCode(shortened(valueText(v), longestCell))))
+	return h.Td(either(v.Kind == capability.Null, classed("muted", "NULL"), foreignCode(shortened(csvfile.Text(v), longestCell))))
 }
 
 // scrolling returns a table that keeps its columns on a narrow screen.
@@ -117,25 +98,28 @@ func runSQL(v *visit) (g.Node, error) {
 		return page, err
 	}
 	d.writes = v.field("confirmed") != ""
-	var statements []sqltext.Statement
-	splitter := sqltext.Splitter{Dialect: string(d.dialect)}
-	for line := range strings.Lines(v.field("sql")) {
-		statements = append(statements, splitter.Add(line)...)
-	}
 	var r result
-	for n, s := range append(statements, splitter.Rest()...) {
+	var results []result
+	for _, s := range sqltext.Split(string(d.dialect), v.field("sql")) {
 		if r, err = d.run(s.Text); r.GetErrorStatus() == capability.PermissionDenied.String() && !d.writes {
 			return v.unconfirmed("Change the database?", v.at("tables"), preformatted(v.field("sql"))), nil
 		} else if err != nil {
 			return page, fmt.Errorf("line %d: %w", s.Line, err)
 		}
-		page = append(page, resultCard(n, r))
+		page, results = append(page, resultCard(len(results), r)), append(results, r)
 	}
 	if r.GetInTransaction() {
 		return sqlForm(v), rpc.Errorf(rpc.InvalidRequest, "the transaction has no COMMIT, so it was rolled back")
 	}
 	if v.field("do") == "csv" {
-		return v.download("result.csv", "", func(to io.Writer) error { return writeCSV(to, r.GetColumns(), r.rows, 0) })
+		return v.download("result.csv", "", func(to io.Writer) error {
+			for _, r := range results {
+				if err := csvfile.Write(to, r.GetColumns(), r.GetRows(), csvfile.Style{}); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
 	}
 	return page, nil
 }
@@ -150,22 +134,6 @@ func resultCard(n int, r result) g.Node {
 		scrolling(rows(r.rows[:min(len(r.rows), shownResults)], row,
 			g.Map(r.GetColumns(), func(name string) g.Node { return th(foreign(name)) }))),
 		g.If(len(r.rows) > shownResults, empty("These are the first ", shownResults, ". The export has all.")))
-}
-
-// writeCSV writes a head if there is one, and rows without some first columns.
-func writeCSV(to io.Writer, head []string, rows [][]capability.Value, skip int) error {
-	var records [][]string
-	if head != nil {
-		records = append(records, head)
-	}
-	for _, row := range rows {
-		var record []string
-		for _, value := range row[skip:] {
-			record = append(record, valueText(value))
-		}
-		records = append(records, record)
-	}
-	return csv.NewWriter(to).WriteAll(records)
 }
 
 func exportDatabase(v *visit) (g.Node, error) {

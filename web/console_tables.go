@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -16,7 +15,9 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/cli/sqlshell/csvfile"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -24,10 +25,11 @@ import (
 // longestCell is how much of a value a list of rows shows, in bytes.
 const longestCell = 200
 
-// comparisons are those of the filter, by their names.
+// comparisons are those of the filter, by their names. Those with two parameters match a value
+// both as a number and as text.
 var comparisons = map[string]string{
-	"=": "%s = ?", "≠": "%s IS NOT ?", "<": "%s < ?", ">": "%s > ?", "contains": "instr(lower(%s), lower(?))",
-	"is null": "%s IS NULL",
+	"=": "%s IN (?, ?)", "≠": "(%s IN (?, ?)) IS NOT 1", "<": "%s < ?", ">": "%s > ?",
+	"contains": "instr(lower(%s), lower(?))", "is null": "%s IS NULL",
 }
 
 // table is a table or a view of SQLite. Its statements contain only names from the schema, quoted.
@@ -41,9 +43,9 @@ type table struct {
 type tableColumn struct {
 	name, declared      string
 	required, generated bool
+	naming              bool // it is part of a primary key other than the rowid
+	untyped             bool // SQLite stores text and numbers in it as they come
 }
-
-func quoted(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
 func (v *visit) table() (*table, error) {
 	d, err := v.database()
@@ -54,20 +56,24 @@ func (v *visit) table() (*table, error) {
 }
 
 func (d *database) table(name string) (*table, error) {
-	found, err := d.run(`SELECT c.name, c.type, c."notnull", c.hidden, c.pk, t.wr, t.type = 'view'
+	found, err := d.run(`SELECT c.name, c.type, c."notnull", c.hidden, c.pk, t.wr, t.type = 'view',
+		c.pk AND EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'), t.strict OR upper(c.type) != 'ANY'
 		FROM pragma_table_list(?1) t, pragma_table_xinfo(?1) c WHERE c.hidden != 1 ORDER BY c.cid`, textValue(name))
 	if len(found.rows) == 0 {
 		return nil, cmp.Or[error](err, rpc.Errorf(rpc.InvalidRequest, "the database has no table %q", name))
 	}
 	t, rowids := &table{database: d, name: name}, []string{"rowid", "_rowid_", "oid"}
 	for _, c := range found.rows {
-		t.columns = append(t.columns, tableColumn{valueText(c[0]), valueText(c[1]), c[2].Int != 0, c[3].Int != 0})
-		rowids = slices.DeleteFunc(rowids, func(id string) bool { return strings.EqualFold(id, valueText(c[0])) })
+		t.columns = append(t.columns, tableColumn{
+			name: csvfile.Text(c[0]), declared: csvfile.Text(c[1]), required: c[2].Int != 0, generated: c[3].Int != 0,
+			naming: c[7].Int != 0, untyped: csvfile.IsAnyType(csvfile.Text(c[1])) && c[8].Int != 0,
+		})
+		rowids = slices.DeleteFunc(rowids, func(id string) bool { return strings.EqualFold(id, csvfile.Text(c[0])) })
 	}
 	slices.SortFunc(found.rows, func(x, y []capability.Value) int { return cmp.Compare(x[4].Int, y[4].Int) })
 	for _, c := range found.rows {
 		if c[4].Int != 0 {
-			t.keys = append(t.keys, quoted(valueText(c[0])))
+			t.keys = append(t.keys, sqltext.Identifier(csvfile.Text(c[0])))
 		}
 	}
 	if withoutRowid, view := found.rows[0][5].Int != 0, found.rows[0][6].Int != 0; !withoutRowid && !view && len(rowids) > 0 {
@@ -87,9 +93,9 @@ func (t *table) names() (all []string) {
 func (t *table) selecting(expression string) string {
 	all := slices.Clone(t.keys)
 	for _, name := range t.names() {
-		all = append(all, fmt.Sprintf(expression, quoted(name)))
+		all = append(all, fmt.Sprintf(expression, sqltext.Identifier(name)))
 	}
-	return "SELECT " + strings.Join(all, ", ") + " FROM " + quoted(t.name) + " WHERE "
+	return "SELECT " + strings.Join(all, ", ") + " FROM " + sqltext.Identifier(t.name) + " WHERE "
 }
 
 // byKeys compares the keys with parameters.
@@ -99,28 +105,16 @@ func (t *table) byKeys(operator string) string {
 
 // filter returns the condition that the address asks for.
 func (t *table) filter(query url.Values) (condition string, args []capability.Value) {
-	n, comparison := slices.Index(t.names(), query.Get("column")), comparisons[query.Get("is")]
-	if strings.Contains(comparison, "?") && n >= 0 {
-		args = []capability.Value{t.columns[n].parse(query.Get("value"), capability.Value{})}
-	}
-	if n < 0 || comparison == "" || args != nil && query.Get("value") == "" {
+	n, comparison, text := slices.Index(t.names(), query.Get("column")), comparisons[query.Get("is")], query.Get("value")
+	parameters := strings.Count(comparison, "?")
+	if n < 0 || comparison == "" || parameters > 0 && text == "" {
 		return "1", nil
 	}
-	return fmt.Sprintf(comparison, quoted(t.columns[n].name)), args
-}
-
-// parse returns the value for a text from a form. SQLite converts it if the column has a type.
-func (c tableColumn) parse(text string, before capability.Value) capability.Value {
-	if slices.Contains([]string{"", "ANY", "BLOB"}, strings.ToUpper(c.declared)) && before.Kind != capability.Text {
-		whole, _ := strconv.ParseInt(text, 10, 64) // the comparison fails then
-		fraction, _ := strconv.ParseFloat(text, 64)
-		for _, number := range []capability.Value{{Kind: capability.Integer, Int: whole}, {Kind: capability.Real, Float: fraction}} {
-			if valueText(number) == text && !math.IsNaN(fraction) {
-				return number
-			}
-		}
+	args = []capability.Value{textValue(text), textValue(text)}
+	if number, exact := csvfile.Number(text); exact && t.columns[n].untyped && query.Get("is") != "contains" {
+		args[0] = number
 	}
-	return capability.Value{Kind: capability.Text, Bytes: withBreaksOf(before.Bytes, text)}
+	return fmt.Sprintf(comparison, sqltext.Identifier(t.columns[n].name)), args[:parameters]
 }
 
 // chooseDatabase is like choose. An app may have too many Durable Objects for a form.
@@ -162,14 +156,14 @@ func showTables(v *visit) (g.Node, error) {
 		GROUP BY tbl_name COLLATE NOCASE ORDER BY tbl_name GLOB 'wasmatrix_*' OR tbl_name GLOB '_*', tbl_name`)
 	var chips, chosen g.Group
 	for _, row := range found.rows {
-		name := valueText(row[0])
+		name := csvfile.Text(row[0])
 		current := chosen == nil && cmp.Or(v.query.Get("table"), name) == name
 		if chips = append(chips, link(v.at("tables", "table", name), g.If(current, h.Aria("current", "page")),
 			foreign(name))); current {
 			var page g.Node
 			page, err = showTable(v, d, name)
 			chosen = g.Group{
-				page, card("schema", "Schema", preformatted(valueText(row[1])), h.P(link(v.at("dump"), "Export the database"))),
+				page, card("schema", "Schema", preformatted(csvfile.Text(row[1])), h.P(link(v.at("dump"), "Export the database"))),
 			}
 		}
 	}
@@ -195,7 +189,7 @@ func showTable(v *visit, d *database, name string) (g.Node, error) {
 		order, direction = "DESC", "descending"
 	}
 	if slices.Contains(t.names(), q.Get("sort")) {
-		condition += " ORDER BY " + quoted(q.Get("sort")) + " " + order
+		condition += " ORDER BY " + sqltext.Identifier(q.Get("sort")) + " " + order
 	}
 	shorten := fmt.Sprintf("iif(octet_length(%%[1]s) > %d, substr(%%[1]s, 1, %[1]d), %%[1]s)", longestCell+1)
 	found, err := d.run(fmt.Sprint(t.selecting(shorten), condition, " LIMIT ", perPage+1, " OFFSET ", (page-1)*perPage), args...)
@@ -230,7 +224,7 @@ func exportTable(v *visit) (g.Node, error) {
 	condition, args := t.filter(v.query)
 	return v.download(t.name+".csv", "", func(to io.Writer) error {
 		var last []capability.Value
-		for head, limit, sent := t.names(), 4096, 0; ; {
+		for limit, sent := 4096, 0; ; {
 			rest := fmt.Sprint(" ORDER BY ", strings.Join(t.keys, ", "), " LIMIT ", limit)
 			if t.keys == nil {
 				rest = fmt.Sprint(" LIMIT ", limit, " OFFSET ", sent)
@@ -242,10 +236,15 @@ func exportTable(v *visit) (g.Node, error) {
 				limit /= 8
 				continue
 			}
-			if err := cmp.Or(err, writeCSV(to, head, part.rows, len(t.keys))); err != nil || len(part.rows) < limit {
+			var values capability.Values
+			for _, row := range part.rows {
+				values = append(values, encoded(row[len(t.keys):])...)
+			}
+			err = cmp.Or(err, csvfile.Write(to, t.names(), values, csvfile.Style{NoHeader: sent > 0}))
+			if err != nil || len(part.rows) < limit {
 				return err
 			}
-			head, last, sent = nil, part.rows[limit-1][:len(t.keys)], sent+limit
+			last, sent = part.rows[limit-1][:len(t.keys)], sent+limit
 		}
 	})
 }

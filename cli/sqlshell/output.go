@@ -130,20 +130,10 @@ func jsonValue(v capability.Value) any {
 }
 
 func textValue(v capability.Value) string {
-	switch v.Kind {
-	case capability.Null:
-		return "NULL"
-	case capability.Integer:
-		return strconv.FormatInt(v.Int, 10)
-	case capability.Boolean:
-		return strconv.FormatBool(v.Int != 0)
-	case capability.Real:
-		return csvfile.Real(v.Float)
-	case capability.Blob:
-		return fmt.Sprintf("x'%x'", v.Bytes)
-	default:
-		return escaped(string(v.Bytes), "")
+	if v.Kind == capability.Null {
+		return csvfile.Null
 	}
+	return escaped(csvfile.Text(v), "")
 }
 
 // escaped writes what could control the terminal as escapes such as \n and \x1b, except for some

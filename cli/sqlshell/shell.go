@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/cli/sqlshell/csvfile"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -304,7 +305,7 @@ func (s *shell) dotCommand(ctx context.Context, words []string) error {
 	case command == ".schema" && len(words) <= 2:
 		query = `SELECT sql || ';' AS sql FROM sqlite_schema WHERE sql NOT NULL AND name NOT GLOB 'sqlite_*'`
 		if len(words) == 2 {
-			query += ` AND tbl_name LIKE '` + strings.ReplaceAll(strings.Trim(words[1], `"'`), "'", "''") + `'`
+			query += ` AND tbl_name LIKE ` + csvfile.Quote(strings.Trim(words[1], `"'`))
 		}
 	case command == ".tables" || command == ".schema":
 		return wrong("unexpected argument %q; see .help", words[len(words)-1])

@@ -8,6 +8,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/sqlshell/csvfile"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -26,8 +27,6 @@ type column struct {
 	required bool   // it is NOT NULL, and has no default
 }
 
-func identifier(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
-
 // design chooses the columns of a new table.
 func (t *table) design(file *csvfile.File) error {
 	conversions, err := file.Convert(nil)
@@ -43,9 +42,9 @@ func (t *table) design(file *csvfile.File) error {
 func (t *table) definition() string {
 	var columns []string
 	for _, c := range t.columns {
-		columns = append(columns, identifier(c.name)+" "+c.Type)
+		columns = append(columns, sqltext.Identifier(c.name)+" "+c.Type)
 	}
-	return fmt.Sprintf("CREATE TABLE %s (%s)", identifier(t.name), strings.Join(columns, ", "))
+	return fmt.Sprintf("CREATE TABLE %s (%s)", sqltext.Identifier(t.name), strings.Join(columns, ", "))
 }
 
 // columnsQuery returns the query whose rows match takes.
@@ -103,9 +102,9 @@ func squeezed(name string) string {
 func (t *table) insertInto() string {
 	var names []string
 	for _, c := range t.columns {
-		names = append(names, identifier(c.name))
+		names = append(names, sqltext.Identifier(c.name))
 	}
-	return fmt.Sprintf("INSERT INTO %s (%s) ", identifier(t.name), strings.Join(names, ","))
+	return fmt.Sprintf("INSERT INTO %s (%s) ", sqltext.Identifier(t.name), strings.Join(names, ","))
 }
 
 // tuple returns a row of the file as a list of values.
@@ -169,10 +168,10 @@ func (k foreignKey) orphanQuery(values string) string {
 	var given, equal []string
 	for n, name := range k.to {
 		given = append(given, fmt.Sprintf("v.column%d NOT NULL", n+2))
-		equal = append(equal, fmt.Sprintf("p.%s = v.column%d", identifier(name), n+2))
+		equal = append(equal, fmt.Sprintf("p.%s = v.column%d", sqltext.Identifier(name), n+2))
 	}
 	return fmt.Sprintf("SELECT * FROM (%s) v WHERE %s AND NOT EXISTS (SELECT 1 FROM %s p WHERE %s) ORDER BY 1 LIMIT 1",
-		values, strings.Join(given, " AND "), identifier(k.parent), strings.Join(equal, " AND "))
+		values, strings.Join(given, " AND "), sqltext.Identifier(k.parent), strings.Join(equal, " AND "))
 }
 
 // violation returns the error for the result of orphanQuery.

@@ -11,6 +11,15 @@ type Statement struct {
 	Line int    // where it begins, from 1
 }
 
+// Split returns the statements of a whole script. The last one needs no semicolon.
+func Split(dialect, script string) (all []Statement) {
+	s := Splitter{Dialect: dialect}
+	for line := range strings.SplitSeq(script, "\n") {
+		all = append(all, s.Add(line)...)
+	}
+	return append(all, s.Rest()...)
+}
+
 // Splitter collects the lines of a script, and returns its statements.
 type Splitter struct {
 	Dialect string // "postgres", "mysql", or anything else for SQLite

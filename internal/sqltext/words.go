@@ -17,3 +17,6 @@ func Words(text string, count int) (words []string) {
 	}
 	return words
 }
+
+// Identifier returns the name of a table or a column in quotes, for SQLite.
+func Identifier(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }

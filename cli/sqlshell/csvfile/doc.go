@@ -9,5 +9,6 @@
 // number, a blob or NULL. Package encoding/csv doesn't tell whether a field was quoted, and it
 // changes the line breaks in fields, so this package has its own scanner.
 //
-// It runs no statements: package sqlshell does.
+// It runs no statements: package sqlshell does. The console uses this package, too, so that it
+// shows, reads and exports values as the command line does.
 package csvfile

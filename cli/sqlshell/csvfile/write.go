@@ -2,10 +2,8 @@ package csvfile
 
 import (
 	"bufio"
-	"fmt"
 	"io"
 	"math"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -55,32 +53,14 @@ func Write(w io.Writer, columns []string, rows capability.Values, style Style) e
 
 func fieldOf(v capability.Value) string {
 	switch {
-	case v.Kind == capability.Null:
-		return ""
-	case v.Kind == capability.Integer:
-		return strconv.FormatInt(v.Int, 10)
-	case v.Kind == capability.Boolean:
-		return strconv.FormatBool(v.Int != 0)
 	case v.Kind == capability.Real && math.IsInf(v.Float, 0):
 		return strings.Replace(strings.TrimPrefix(Real(v.Float), "+"), "Inf", "9.0e+999", 1) // as SQLite writes it
-	case v.Kind == capability.Real:
-		return Real(v.Float)
-	case v.Kind == capability.Blob, !utf8.Valid(v.Bytes):
-		return fmt.Sprintf("x'%x'", v.Bytes)
+	case !utf8.Valid(v.Bytes):
+		v.Kind = capability.Blob
+	case v.Kind == capability.Text, v.Kind == capability.Time:
+		return textField(Text(v))
 	}
-	return textField(string(v.Bytes))
-}
-
-// Real returns the shortest text for a floating-point number that doesn't look like an integer.
-func Real(f float64) string {
-	size := math.Abs(f)
-	switch {
-	case size != 0 && size < 1e-4 || size >= 1e15 || math.IsNaN(size):
-		return strconv.FormatFloat(f, 'g', -1, 64)
-	case f == math.Trunc(f):
-		return strconv.FormatFloat(f, 'f', 1, 64)
-	}
-	return strconv.FormatFloat(f, 'f', -1, 64)
+	return Text(v)
 }
 
 func textField(text string) string {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -62,7 +63,6 @@ func (run Run) columnsOf(name string) ([]string, error) {
 }
 
 // quote returns a name for use in a statement.
-func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
 // Failure is an error that another attempt would not help. Nothing was changed.
 type Failure struct {
@@ -141,7 +141,7 @@ func withRows(run Run, tables []string) (filled []string, err error) {
 		if !slices.Contains(tables, strings.ToLower(name)) {
 			continue
 		}
-		if rows, err := run.rows("SELECT 1 FROM " + quote(name) + " LIMIT 1"); err != nil {
+		if rows, err := run.rows("SELECT 1 FROM " + sqltext.Identifier(name) + " LIMIT 1"); err != nil {
 			return nil, err
 		} else if len(rows) > 0 {
 			filled = append(filled, strings.ToLower(name))

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 )
 
 // brokenReferences counts the rows whose parent is missing, by their table and the parent's.
@@ -66,10 +68,10 @@ func replaceTable(run Run, rename, from, to string) error {
 	}
 	var drop, create []string
 	for _, u := range users {
-		drop, create = append(drop, "DROP "+u[0]+" IF EXISTS "+quote(u[1])), append(create, u[2])
+		drop, create = append(drop, "DROP "+u[0]+" IF EXISTS "+sqltext.Identifier(u[1])), append(create, u[2])
 	}
 	// Renaming once more has SQLite check that they fit the new table.
-	back := "ALTER TABLE " + quote(to) + " RENAME TO " + quote(from)
+	back := "ALTER TABLE " + sqltext.Identifier(to) + " RENAME TO " + sqltext.Identifier(from)
 	return run.do(slices.Concat(drop, []string{rename}, create,
 		[]string{"SAVEPOINT fit", back, "ROLLBACK TO fit", "RELEASE fit"})...)
 }

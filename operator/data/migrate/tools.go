@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -117,7 +118,8 @@ func wrangler(m *pb.Migration) tool {
 	name := cmp.Or(m.GetD1Table(), "d1_migrations")
 	return tool{
 		table: name, columns: []string{"name"}, key: (*pb.Migration).GetName,
-		ran: "SELECT name FROM " + quote(name), record: "INSERT OR IGNORE INTO " + quote(name) + " (name) VALUES (?1)",
+		ran:    "SELECT name FROM " + sqltext.Identifier(name),
+		record: "INSERT OR IGNORE INTO " + sqltext.Identifier(name) + " (name) VALUES (?1)",
 	}
 }
 
