@@ -81,7 +81,7 @@ func (g *Guest) Hibernating() []*Accepted {
 
 // Write sends a frame of the object, after its gate.
 func (g *Guest) Write(s *Accepted, f Frame) {
-	if !s.enqueue(outgoing{f, g.Gate()}) {
+	if !s.enqueue(outgoing{f, g.gate(true)}) {
 		g.program.Remark("%s has closed a WebSocket, because up to %d MiB may wait for a client, and %d MiB for all", g,
 			mostUnsent>>20, mostUnsentOfAll>>20)
 	}
@@ -106,7 +106,7 @@ func (g *Guest) AutoResponse() *[2]string {
 
 // SetAutoResponse replaces that.
 func (g *Guest) SetAutoResponse(texts *[2]string) {
-	gate := g.Gate()
+	gate := g.gate(true)
 	defer g.lock()()
 	g.object.autoText, g.object.autoGate = texts, gate
 }

@@ -72,7 +72,7 @@ func Errorf(f Failure, format string, args ...any) *Error {
 var (
 	errMoved    = Errorf(Retryable, "the Durable Object was reset, because its node no longer leads the databases")
 	errNewCode  = Errorf(Retryable, "the Durable Object was reset, because its instance was replaced or stopped")
-	errRestored = Errorf(Retryable, "the Durable Object was reset, because its database was replaced")
+	errOutdated = Errorf(Retryable, "the Durable Object was reset, because its database was replaced or changed from outside")
 )
 
 // failureOf returns "" for other errors than an [*Error].

@@ -137,10 +137,10 @@ func (g *Guest) lock() (unlock func()) {
 
 // Next returns the next event, or nil.
 func (g *Guest) Next() *Event {
-	replaced := g.Storage != nil && g.Storage.Replaced()
+	outdated := g.Storage != nil && g.Storage.Outdated()
 	defer g.lock()()
-	if replaced {
-		g.retireLocked(errRestored)
+	if outdated {
+		g.retireLocked(errOutdated)
 	}
 	if g.ctx.Err() != nil || g.retiring != nil && g.Storage != nil {
 		return nil
@@ -171,7 +171,7 @@ func (g *Guest) GuessCause() {
 
 // Reply answers a call or an alarm.
 func (g *Guest) Reply(number int, m Message) {
-	r, unlock := reply{Message: m, gate: g.Gate()}, g.lock()
+	r, unlock := reply{Message: m, gate: g.gate(m.Stream == nil)}, g.lock()
 	e := g.object.open[number]
 	if delete(g.object.open, number); e != nil {
 		e.reply <- r
@@ -214,11 +214,17 @@ func (g *Guest) Stays(hasTimers, hasOperations bool) time.Duration {
 
 // Gate returns a function that waits until others may learn what the object has done so far. Any
 // goroutine may call that function.
-func (g *Guest) Gate() func(context.Context) error {
+//
+// The function doesn't wait for the end of storage.transaction(), which may itself wait for the
+// request or the stream that is about to leave.
+func (g *Guest) Gate() func(context.Context) error { return g.gate(false) }
+
+// gate is like Gate. withHeld is for what the script can't wait for: whole results, and frames.
+func (g *Guest) gate(withHeld bool) func(context.Context) error {
 	if g.Storage == nil {
 		return func(context.Context) error { return nil }
 	}
-	wait := g.Storage.Gate()
+	wait := g.Storage.Gate(withHeld)
 	return func(ctx context.Context) error {
 		err := wait(ctx)
 		if ctx.Err() != nil {

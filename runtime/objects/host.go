@@ -34,9 +34,9 @@ type Storage interface {
 	Busy() bool
 	Writing() bool
 	Commit(ctx context.Context) error
-	Gate() func(context.Context) error
+	Gate(withHeld bool) func(context.Context) error
 	Err() error
-	Replaced() bool
+	Outdated() bool
 	DeleteIfEmpty(ctx context.Context) error
 	Close(why error)
 }

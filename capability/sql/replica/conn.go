@@ -280,6 +280,7 @@ func (c *Conn) settle(ctx context.Context, call Call, changes *pages.Changes, r 
 	}
 	switch {
 	case changes != nil:
+		c.db.edits.Add(1)
 		c.txn.hasTurn = false
 		return cmp.Or(c.db.commit(changes, remember(call, r), nil).wait(ctx), failure)
 	case c.txn.hasTurn && (c.sql.Conn == nil || !c.sql.Reading()):

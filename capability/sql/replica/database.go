@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -30,6 +31,8 @@ type database struct {
 	turn   chan struct{} // full while somebody writes
 	ended  chan struct{}
 	ending sync.Once
+
+	edits atomic.Uint64 // counts the transactions of others than an [Object], within their turns
 
 	watching sync.Mutex    // guards watched
 	watched  chan struct{} // of [Conn.NextCommit]; nil if nobody waits

@@ -24,7 +24,8 @@ type Object struct {
 	limits func() (Limits, error)
 	name   *string // that the next transaction stores, or nil
 	open   *pending
-	held   bool // the transaction outlasts Commit
+	held   bool   // the transaction outlasts Commit
+	edits  uint64 // those of the database at the first statement
 	err    error
 
 	flushed atomic.Bool // it is closed, and all its commits are replicated
@@ -32,9 +33,10 @@ type Object struct {
 
 // pending is a transaction that gates wait for.
 type pending struct {
-	ended chan struct{}
-	batch *batch // set before ended is closed, like err
-	err   error
+	written bool // it has run a statement that writes, after its beginning
+	ended   chan struct{}
+	batch   *batch // set before ended is closed, like err
+	err     error
 }
 
 // OpenObject opens a database of the default provider.
@@ -63,8 +65,15 @@ func (o *Object) Name(ctx context.Context, given *string) (*string, error) {
 // Err returns why the object's memory may no longer match its database, or nil.
 func (o *Object) Err() error { return o.err }
 
-// Replaced reports whether somebody has loaded, restored or deleted the database.
-func (o *Object) Replaced() bool { return o.conn.db.file.State().Epoch != o.conn.txn.epoch }
+// Outdated reports whether somebody else has changed, loaded, restored or deleted the database.
+func (o *Object) Outdated() bool {
+	return o.edited() || o.conn.db.file.State().Epoch != o.conn.txn.epoch
+}
+
+// edited reports whether somebody else has written since the object's first statement.
+func (o *Object) edited() bool { return o.conn.sql.Conn != nil && o.conn.db.edits.Load() != o.edits }
+
+var errEdited = capability.Errorf(capability.Conflict, "its database was changed from outside; try it again")
 
 // Run runs statements. own says that they come from the node. The result's Changes include those of
 // triggers.
@@ -103,7 +112,12 @@ func (o *Object) takeTurn(ctx context.Context) (err error) {
 	if t.hasTurn = err == nil; err == nil && c.sql.Conn == nil {
 		if c.sql.Conn, err = sqlite.Open(t, c.db.pool.dir, c.db.pool.budget); err == nil {
 			c.sql.Use(t, &c.state)
+			o.edits = c.db.edits.Load()
 		}
+	}
+	if err == nil && o.edited() { // the object would write what it remembers over the edit
+		t.endTurn()
+		return errEdited
 	}
 	return err
 }
@@ -119,7 +133,12 @@ func (o *Object) runFirst(
 	}
 	if o.open == nil && (stmt.Writes() || needsTransaction(text)) {
 		stmt.Close()
-		return text, o.begin(ctx)
+		err = o.begin(ctx)
+		o.open.written = false
+		return text, err
+	}
+	if o.open != nil && !o.open.written {
+		o.open.written = stmt.Writes()
 	}
 	began := time.Now()
 	err = stmt.Run(ctx, args, r)
@@ -157,13 +176,13 @@ func (o *Object) begin(ctx context.Context) error {
 	return o.do(ctx, "CREATE VIEW IF NOT EXISTS _cf_NAME AS SELECT CAST(x'"+name+"' AS TEXT) AS name")
 }
 
-// Hold says whether the next transaction lasts through calls of Commit. Gates don't wait for it.
+// Hold says whether the next transaction lasts through calls of Commit.
 func (o *Object) Hold(held bool) { o.held = held }
 
 // Busy reports whether Commit has something to do.
 func (o *Object) Busy() bool { return !o.held && (o.conn.txn.hasTurn || o.open != nil) }
 
-// Writing reports whether gates wait for the next Commit.
+// Writing reports whether all gates wait for the next Commit.
 func (o *Object) Writing() bool { return o.open != nil && !o.held }
 
 // Commit ends the transaction, and lets others write.
@@ -190,10 +209,12 @@ func (o *Object) endTransaction(err error) {
 
 // Gate returns a function that waits until all writes so far are replicated, and until it is
 // certain that no other copy of the object has run. Any goroutine may call that function.
-func (o *Object) Gate() func(context.Context) error {
+//
+// The function waits for the writes of a held transaction only if withHeld is set.
+func (o *Object) Gate(withHeld bool) func(context.Context) error {
 	d, failure, last := o.conn.db, o.err, o.conn.db.newest()
 	var open *pending
-	if o.Writing() {
+	if o.Writing() || withHeld && o.open != nil && o.open.written {
 		open = o.open
 	}
 	return func(ctx context.Context) error {

@@ -24,7 +24,7 @@ func (n *node) openObject(t *testing.T, database string) *Object {
 // answerAfter runs a task, and returns nil if its result may leave the object.
 func answerAfter(ctx context.Context, o *Object, text string) error {
 	_, err := o.Run(ctx, statement(text), true)
-	gate := o.Gate()
+	gate := o.Gate(false)
 	if err = errors.Join(err, o.Commit(ctx)); err != nil {
 		return err
 	}
@@ -45,11 +45,35 @@ func TestObjectsOfADisconnectedLeaderAnswerNothing(t *testing.T) {
 		t.Error("a write on one disk has passed the gate")
 	}
 	<-expired
-	if reader.Gate()(t.Context()) == nil {
+	if reader.Gate(false)(t.Context()) == nil {
 		t.Error("an answer from memory has passed the gate")
 	}
 	if got := c.do("writer.o", "SELECT v FROM t"); got != "1" {
 		t.Errorf("the next leader has %s", got)
+	}
+}
+
+func TestObjectCannotOverwriteAnEdit(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 1)
+	c.do("a.o", "CREATE TABLE t(v)")
+	o := c.leader().openObject(t, "a.o")
+	c.do("a.o", "INSERT INTO t VALUES (0)")
+	must(t, answerAfter(t.Context(), o, "UPDATE t SET v = 1"))
+	c.do("a.o", "SELECT v FROM t")
+	c.do("a.o", "DELETE FROM t WHERE v = 7")
+	must(t, answerAfter(t.Context(), o, "UPDATE t SET v = 2"))
+	if o.Outdated() {
+		t.Error("the object is outdated without an edit")
+	}
+	if c.do("a.o", "UPDATE t SET v = 500"); !o.Outdated() {
+		t.Error("the object would take another call")
+	}
+	if err := answerAfter(t.Context(), o, "UPDATE t SET v = 3"); !errors.Is(err, errEdited) {
+		t.Errorf("a write after the edit returns %v", err)
+	}
+	if got := c.do("a.o", "UPDATE t SET v = v + 1 RETURNING v"); got != "501" {
+		t.Errorf("the value is %s", got)
 	}
 }
 

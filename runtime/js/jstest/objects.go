@@ -107,8 +107,8 @@ func (d *delayed) Commit(ctx context.Context) error {
 	return d.Object.Commit(ctx)
 }
 
-func (d *delayed) Gate() func(context.Context) error {
-	wait, written := d.Object.Gate(), d.written || d.Writing()
+func (d *delayed) Gate(withHeld bool) func(context.Context) error {
+	wait, written := d.Object.Gate(withHeld), d.written || d.Writing()
 	return func(ctx context.Context) error {
 		if written {
 			d.replication.RLock()

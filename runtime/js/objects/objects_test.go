@@ -116,3 +116,30 @@ func TestOneGuestRunsThroughDeploysAndAborts(t *testing.T) {
 		t.Errorf("only %d calls have succeeded", len(seen))
 	}
 }
+
+// serveObjects runs a file of testdata, and returns its address.
+func serveObjects(t *testing.T, file string) string {
+	t.Helper()
+	all := jstest.OpenObjects(t)
+	app := all.Bind(jstest.App{
+		Source:  fmt.Sprintf("export * from %[1]q; export { default } from %[1]q", "./testdata/"+file),
+		Session: jstest.OpenProviders(t, false).Session,
+	})
+	app.Spec.MemoryLimit = 32 << 20
+	all.Deploy(t, jstest.Start(t, app), "", nil)
+	return jstest.Serve(t, app).URL + "/"
+}
+
+// An object told a waiting caller "saved" from within a transaction, which a crash then undid.
+func TestAnswersWaitForTheirTransaction(t *testing.T) {
+	address := serveObjects(t, "transaction.js")
+	for path, want := range map[string]string{
+		"result/commit": "saved 1", "result/abort": "failed undefined", "result/rollback": "saved undefined",
+		"frame/commit": "saved 1", "frame/abort": "failed undefined",
+		"stream/await": "saved 1", "reading/await": "saved undefined",
+	} {
+		if got := get(t, address+path); got != want {
+			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
+	}
+}
