@@ -221,6 +221,7 @@ func (r *scriptRun) Unwatch(f api.Function)          { r.host.work.stack.unwatch
 func (r *scriptRun) Retire(m api.Module)             { r.host.work.fuel.retire(m) }
 func (r *scriptRun) Imported(name string) *wasm.Code { return r.of.imported[name] }
 func (r *scriptRun) MemoryUsed() int                 { return int(r.of.memory.now.Load()) }
+func (r *scriptRun) MemoryRefusals() int             { return r.of.memory.refusals }
 func (r *scriptRun) Files() *files.FS                { return r.host.openFiles() }
 
 func (r *scriptRun) AwaitFiles(ctx context.Context) error { return awaitClosedFiles(ctx, r.host) }

@@ -19,8 +19,9 @@ type allocator struct {
 	need  uint64 // the module's initial memory, if it exceeds the limit
 	err   error  // why the operating system has refused memory
 
-	full    bool   // the last attempt to grow has exceeded the limit
-	reached func() // see [Spec.OutOfMemory]; nil once it has been called
+	full     bool   // the last attempt to grow has exceeded the limit
+	refusals int    // counts such attempts
+	reached  func() // see [Spec.OutOfMemory]; nil once it has been called
 
 	ask func(size uint64) // returns when the guest may grow to this size; may be nil
 
@@ -49,6 +50,7 @@ func (a *allocator) Allocate(_, most uint64) experimental.LinearMemory {
 // refuse notes that the guest has asked for more memory than its limit allows.
 func (a *allocator) refuse() {
 	a.full = true
+	a.refusals++
 	if tell := a.reached; tell != nil {
 		a.reached = nil
 		tell()

@@ -59,5 +59,6 @@ offerKind('absent', (target, name) => require('./bindings/absent').absent(target
 // The node calls these, like those of core/entry.ts.
 export const { startProcess, takeEvents, exitIfDone }: Exports = isProcess ? require('./process') : {};
 export const takeObjectEvent = (event: unknown): unknown => objects().takeEvent!(event);
+export const allocateInObject = (bytes: number): unknown => objects().allocate!(bytes);
 export const afterObjectTask = (): unknown => objects().afterTask!();
 export { callImport, growMemory, suspendInstances } from './wasm/callbacks';

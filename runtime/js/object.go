@@ -119,6 +119,7 @@ func (l *loop) gated(o *operation, later native.Later) native.Later {
 
 // commit ends the task of an object, and reports whether the library has begun another one.
 func (l *loop) commit() bool {
+	jsobjects.CheckMemory(l.run)
 	if l.run.Commit(); !l.again || l.run.Object == nil {
 		return false
 	}

@@ -121,6 +121,8 @@ type Guest interface {
 	EndResponse(failure error)
 	// MemoryUsed returns the size of the guest's memory in bytes.
 	MemoryUsed() int
+	// MemoryRefusals returns how often the limit has kept that memory from growing.
+	MemoryRefusals() int
 	// Files returns the guest's file system.
 	Files() *files.FS
 	// AwaitFiles waits until the files that a process has closed are stored. A row or a job may name

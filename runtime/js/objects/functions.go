@@ -12,7 +12,7 @@ var Functions = native.Functions{
 	"linkReceive": linkReceive, "linkSend": linkSend, "linkHandOver": linkHandOver,
 
 	"objectSelf": inGuest(self), "objectReply": inGuest(reply), "objectAbort": inGuest(abort),
-	"objectStreams": inGuest(countStreams),
+	"objectStreams": inGuest(countStreams), "objectOutOfMemory": inObject(outOfMemory),
 
 	"storageRun": inObject(run), "storageHold": inObject(hold), "storageSync": inObject(awaitGate),
 	"storageWriting": inObject(writing), "storageEmptied": inObject(emptied),

@@ -39,6 +39,7 @@ func self(_ *native.Call, g *objects.Guest) (any, error) {
 // reply takes the number of a call and a value. That of an accepted socket, or of a link, may
 // follow.
 func reply(c *native.Call, g *objects.Guest) (any, error) {
+	CheckMemory(c.Run)
 	number := c.Int(0)
 	m, err := takeMessage(c, 1)
 	switch {

@@ -42,6 +42,8 @@ declare module '../core/host' {
     objectSelf(): [className: string, id: string, name?: string] | undefined;
     objectReply(call: number, value: string, accepted?: number, link?: number): void;
     objectAbort(reason: string): never;
+    /** Resets the object if it has reached its memory limit. */
+    objectOutOfMemory(): void;
     objectStreams(more: number): void;
     /** Has the node call afterTask when the current task has ended and committed. */
     objectAgain(): void;

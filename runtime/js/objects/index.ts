@@ -15,6 +15,7 @@ import { isObject } from './serve';
 import { WebSocketRequestResponsePair } from './state';
 import { Fetcher } from './stub';
 
+export { allocate } from './memory';
 export { afterTask } from './sections';
 export { takeEvent } from './serve';
 

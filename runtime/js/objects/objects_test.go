@@ -143,3 +143,17 @@ func TestAnswersWaitForTheirTransaction(t *testing.T) {
 		}
 	}
 }
+
+// An object that had filled its memory stayed full, and failed all later calls.
+func TestObjectWithoutMemoryIsReset(t *testing.T) {
+	address := serveObjects(t, "memory.js")
+	const reset, kept = "reset, 0 in memory, 1 stored", "not reset, 2 in memory, 2 stored"
+	for way, want := range map[string]string{
+		"buffers": reset, "crumbs": reset, "caught": reset, "local": reset, "timer": reset, "promise": reset,
+		"freed": kept, "null": kept,
+	} {
+		if got := get(t, address+way); got != want {
+			t.Errorf("%s: got %q, want %q", way, got, want)
+		}
+	}
+}

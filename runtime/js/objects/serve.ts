@@ -13,6 +13,7 @@ import { isUnusable } from '../http/payload';
 import { runAlarm } from './alarm';
 import { host, type ObjectEvent } from './host';
 import { linkOf } from './link';
+import { watchMemory } from './memory';
 import { asLiterals, decode, Outgoing } from './message';
 import { DurableObjectId } from './namespace';
 import { receiveFrame, releaseUnreturned, returnSocket } from './sockets';
@@ -33,6 +34,7 @@ triggers.object = () => {
   const self = host.objectSelf();
   if (self) {
     isObject = true;
+    watchMemory();
     const storage = new DurableObjectStorage(() => !object || typeof object.alarm === 'function');
     const ctx = new DurableObjectState(new DurableObjectId(internal, self[1], self[2]), storage);
     try {
