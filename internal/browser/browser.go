@@ -106,7 +106,8 @@ func (b *Browser) SignIn(url, token string) {
 		field.value = %q;
 		field.form.requestSubmit();
 	}`, token)))
-	p.Wait(`!document.querySelector("#token") && document.querySelector("main")`)
+	// The deferred script of the page stores the key of the console.
+	p.Wait(`!document.querySelector("#token") && document.querySelector("main") && document.readyState === "complete"`)
 }
 
 // Tab opens an empty tab with the given viewport size.
