@@ -229,7 +229,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	if n.databases, err = sqlreplica.New(databases); err != nil {
 		return err
 	}
-	n.databases.Now, n.databases.Short = n.replicas.Now, n.budget.Filling
+	n.databases.Now, n.databases.Short, n.databases.Room = n.replicas.Now, n.budget.Filling, n.disks().lend
 	if err := n.openBlobs(); err != nil {
 		return err
 	}

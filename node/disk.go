@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -22,28 +23,59 @@ type disks struct {
 // keys or rows of guests, have space for them.
 func (d disks) votersFull(data string) func() error {
 	return func() error {
-		voters := d.cluster.Voters()
-		var full []string
-		for _, id := range voters {
-			if d.cramped(id) {
-				m, _ := d.cluster.Member(id)
-				full = append(full, m.Name)
-			}
-		}
+		full := d.lacking(d.cramped)
 		if len(full) == 0 {
-			return nil
-		}
-		roomy := slices.DeleteFunc(slices.Clone(voters), func(id string) bool {
-			m, _ := d.cluster.Member(id)
-			return m.State != "alive" || slices.Contains(full, m.Name)
-		})
-		if len(roomy) > len(voters)/2 {
 			return nil
 		}
 		return capability.Errorf(capability.Exhausted,
 			"the disk of node %s is nearly full; guests can only delete %s until there is space in its data directory",
 			strings.Join(full, " and node "), data)
 	}
+}
+
+// lend returns an error unless this node and most voters have room for a transaction that deletes
+// rows.
+func (d disks) lend(here, elsewhere int64) error {
+	lacks := func(id string) bool {
+		cramped := d.cramped(id) // which also asks this node's histories for their room
+		if id == d.nodeID {
+			return !disk.Lends(d.own.Report(), here)
+		}
+		report := d.vitals(id).GetDisk() // nodes before version 0.4 send none
+		return report == nil && cramped || !disk.Lends(report, elsewhere)
+	}
+	full := d.lacking(lacks)
+	if len(full) == 0 && lacks(d.nodeID) {
+		m, _ := d.cluster.Member(d.nodeID)
+		full = []string{m.Name}
+	}
+	if len(full) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the disk of node %s is too full", strings.Join(full, " and node "))
+}
+
+// lacking returns the names of the voters that lack room, or nil if most voters are alive and have
+// it.
+func (d disks) lacking(lacks func(nodeID string) bool) (full []string) {
+	voters := d.cluster.Voters()
+	for _, id := range voters {
+		if lacks(id) {
+			m, _ := d.cluster.Member(id)
+			full = append(full, m.Name)
+		}
+	}
+	if len(full) == 0 {
+		return nil
+	}
+	roomy := slices.DeleteFunc(slices.Clone(voters), func(id string) bool {
+		m, _ := d.cluster.Member(id)
+		return m.State != "alive" || slices.Contains(full, m.Name)
+	})
+	if len(roomy) > len(voters)/2 {
+		return nil
+	}
+	return full
 }
 
 // cramped reports whether the disk of a voter is nearly full. Other voters report that every few

@@ -73,12 +73,14 @@ func (b *Budget) look() (s state) {
 	if size == 0 { // it is unknown
 		free, size = math.MaxInt64/2, 10*mostReserve
 	}
-	s.free, s.size, s.reserve = int64(free), int64(size), max(leastReserve, min(mostReserve, int64(size/10)))
+	s.free, s.size, s.reserve = int64(free), int64(size), reserveOf(int64(size))
 	for n := range b.used {
 		s.history += b.used[n].Load()
 	}
 	return s
 }
+
+func reserveOf(size int64) int64 { return max(leastReserve, min(mostReserve, size/10)) }
 
 // NearlyFull returns how much space the disk has if that is less than the reserve, or "".
 func (b *Budget) NearlyFull() string {
@@ -147,6 +149,13 @@ func (b *Budget) ForRecovery(bytes int64) error {
 			sizeOf(bytes), b.dir, sizeOf(s.free), sizeOf(s.reserve/2), syscall.ENOSPC)
 	}
 	return nil
+}
+
+// Lends reports whether a disk has room for a transaction that deletes rows. That may take half of
+// the reserve, and what the histories return. A disk of unknown size, nil, has room.
+func Lends(r *pb.DiskBudget, bytes int64) bool {
+	spare := r.GetFree() + r.GetReserve() - reserveOf(r.GetSize())/2
+	return r == nil || spare >= 0 && spare+r.GetHistory() >= bytes
 }
 
 // Filling reports whether [Budget.Report] has a warning.

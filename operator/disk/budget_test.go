@@ -67,3 +67,17 @@ func TestDiskOfUnknownSizeIsNotFull(t *testing.T) {
 		t.Errorf("it is described as %v", b.Report())
 	}
 }
+
+func TestDeletingMayUseHalfOfTheReserve(t *testing.T) {
+	free := int64(gib)
+	b := diskWith(&free)
+	if r := b.Report(); !Lends(r, gib/2) || Lends(r, gib/2+1) {
+		t.Errorf("%v doesn't lend half of its reserve", r)
+	}
+	if b.Spare(Rows)(gib); !Lends(b.Report(), 3*gib/2) {
+		t.Error("the history keeps its room")
+	}
+	if free = gib / 4; Lends(b.Report(), 0) {
+		t.Error("the disk lends room that the history hasn't returned yet")
+	}
+}

@@ -153,6 +153,12 @@ func Difference(old, wanted Reader, dir string, more func() error) (_ *Changes, 
 	return c, nil
 }
 
+// Discard gives the room of written blocks back to the file system. They must not be read again.
+func (c *Changes) Discard(numbers []uint32) { c.written.discard(numbers) }
+
+// Base returns what the changes were written on top of.
+func (c *Changes) Base() Reader { return c.base }
+
 // Detach drops the base, so that only the written blocks remain.
 func (c *Changes) Detach() { c.base = nil }
 

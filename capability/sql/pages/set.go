@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
@@ -182,6 +183,24 @@ func (s *set) drop(n uint32) {
 	}
 	s.free = append(s.free, s.slots[n])
 	delete(s.slots, n)
+}
+
+// discard gives the room of some blocks in the file back. Reading them fails afterwards.
+func (s *set) discard(numbers []uint32) {
+	var places []uint32
+	for _, n := range numbers {
+		if slot, ok := s.slot(n); ok && slot >= inMemory {
+			places, s.checksums[slot-inMemory] = append(places, slot-inMemory), ^emptyChecksum
+		}
+	}
+	for slices.Sort(places); len(places) > 0; {
+		count := 1
+		for count < len(places) && places[count] == places[count-1]+1 {
+			count++
+		}
+		atomicfile.Free(s.file, int64(places[0])*BlockSize, int64(count)*BlockSize)
+		places = places[count:]
+	}
 }
 
 // close frees all blocks, and deletes the file.

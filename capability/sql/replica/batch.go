@@ -54,7 +54,7 @@ func (d *database) commit(changes *pages.Changes, call *pb.CommittedCall, r *Rep
 	}
 	defer d.mu.Unlock()
 	if !alone {
-		defer func() { <-d.turn }()
+		defer d.passTurn()
 	}
 	var b *batch
 	if len(d.batches) > 1 {
@@ -133,7 +133,7 @@ func (d *database) replicate(b *batch) {
 		d.mu.Unlock()
 		if b.alone { // others may still be part of a writer's tip
 			_ = b.changes.Close() // nothing in it is needed
-			<-d.turn
+			d.passTurn()
 		}
 		close(b.done)
 		d.wakeWatchers()
@@ -148,6 +148,7 @@ func (d *database) propose(b *batch) error {
 		staged   int64
 	)
 	left, pace := b.changes.Written(), &d.seat.State.pace
+	kept := left // the blocks that still take room in the changes
 	rest := pace.resting()
 	for past := d.recordOf(b, left); ; {
 		e := &pb.DatabaseEntry{Term: d.term, ProviderId: d.provider, Name: d.name, Staged: staged}
@@ -162,7 +163,10 @@ func (d *database) propose(b *batch) error {
 		}
 		if count == len(left) && past.done() {
 			e.Commit, e.History = b.commit, past.commit(e.GetHistory())
-		} else if err := d.group.Full(); err != nil && b.grows {
+		} else if err := d.mayStage(b); err != nil {
+			if staged > 0 {
+				d.unstage()
+			}
 			return err
 		}
 		raw, err := encodeEntry(e, b.changes, left[:count])
@@ -172,6 +176,10 @@ func (d *database) propose(b *batch) error {
 		left, staged = left[count:], staged+int64(count*record)
 		if e.GetCommit() != nil {
 			return d.proposeCommit(raw, inFlight)
+		}
+		if b.alone && staged > checkEvery && d.group.short() { // the staged file gets their room
+			b.changes.Discard(kept[:len(kept)-len(left)])
+			kept = left
 		}
 		inFlight = append(inFlight, d.seat.Raft.Apply(raw, 0))
 		yields := staged > entriesInFlight*entryBlocks*record && pace.hasNeighbors()
@@ -185,6 +193,13 @@ func (d *database) propose(b *batch) error {
 		if yields {
 			rest()
 		}
+	}
+}
+
+// unstage makes the replicas drop the blocks of an abandoned batch, by beginning an empty one.
+func (d *database) unstage() {
+	if raw, err := encodeEntry(&pb.DatabaseEntry{Term: d.term, ProviderId: d.provider, Name: d.name}, nil, nil); err == nil {
+		_ = d.applied(d.seat.Raft.Apply(raw, 0)) // the first entry of another leader drops them, too
 	}
 }
 

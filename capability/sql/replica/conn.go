@@ -220,6 +220,11 @@ func (c *Conn) repeat(ctx context.Context, call Call) (r capability.Result, done
 func (c *Conn) runFirst(
 	ctx context.Context, text string, args *sqlite.Arguments, r *capability.Result,
 ) (tail string, changes *pages.Changes, err error) {
+	if word, _ := capability.Keyword(text); word == "VACUUM" && !c.txn.readOnly && (c.sql.Conn == nil || !c.sql.InTransaction()) {
+		if err := c.makeRoomForVacuum(ctx); err != nil {
+			return "", nil, err
+		}
+	}
 	if c.sql.Conn == nil {
 		// Writers that wait without a connection all use the same one, and find its cache warm.
 		if writes(text) {

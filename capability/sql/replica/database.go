@@ -31,6 +31,8 @@ type database struct {
 	turn   chan struct{} // full while somebody writes
 	ended  chan struct{}
 	ending sync.Once
+	// borrowed is the room that a large deleting transaction needs. The turn guards it.
+	borrowed int64
 
 	edits atomic.Uint64 // counts the transactions of others than an [Object], within their turns
 
@@ -159,6 +161,13 @@ func (d *database) endTurn() {
 	d.mu.Lock()
 	d.writer = nil
 	d.mu.Unlock()
+	d.passTurn()
+}
+
+func (d *database) passTurn() {
+	if d.borrowed > 0 {
+		d.borrow(0)
+	}
 	<-d.turn
 }
 

@@ -252,13 +252,13 @@ func (f *fsm) prepare(e *pb.DatabaseEntry) (s *stored, err error) {
 		f.term = e.GetTerm()
 		for _, s := range f.stored {
 			if s.stagedTerm != f.term {
-				f.unstageLocked(s)
+				f.retireStagedLocked(s)
 			}
 		}
 	}
 	k := key{e.GetProviderId(), e.GetName()}
 	if s = f.storedLocked(k); e.GetStaged() == 0 {
-		f.unstageLocked(s)
+		f.retireStagedLocked(s)
 	}
 	switch {
 	case e.GetStaged() != s.stagedSize:
@@ -282,6 +282,12 @@ func (f *fsm) prepare(e *pb.DatabaseEntry) (s *stored, err error) {
 // createFile creates a file with a new name. So no file that a snapshot names is ever reused.
 func createFile(dir *pages.Dir, k key, suffix string) (*pages.Disk, error) {
 	return dir.Create(fmt.Sprintf("%s.%s.%s%s", k.provider, k.name, strings.ToLower(rand.Text()[:12]), suffix))
+}
+
+// retireStagedLocked leaves a staged file to the next snapshot, which is due sooner for it.
+func (f *fsm) retireStagedLocked(s *stored) {
+	f.logged += s.stagedSize
+	f.unstageLocked(s)
 }
 
 func (f *fsm) unstageLocked(s *stored) {
@@ -320,10 +326,9 @@ func (f *fsm) commit(s *stored, e *pb.DatabaseEntry) error {
 	if c.GetReplaces() && damaged { // which ends the damage
 		f.heal.send()
 	}
-	f.logged += s.stagedSize // the next snapshot deletes that file
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.unstageLocked(s)
+	f.retireStagedLocked(s)
 	f.owned.update(s, c.GetOwner())
 	if s.isObject() {
 		f.noteAlarmLocked(s, alarm)

@@ -45,6 +45,9 @@ type Group struct {
 	Now func() time.Time
 	// Short reports whether other data lacks room on this node's disk. It may be replaced before Run.
 	Short func() bool
+	// Room returns an error unless this node and most voters can lend so many bytes to a transaction
+	// that deletes. It may be replaced before Run.
+	Room func(here, elsewhere int64) error
 
 	mostDatabases int           // of the cluster
 	tidyEvery     time.Duration // for the history; 0 for its default
@@ -56,6 +59,7 @@ type Group struct {
 	lessor   lessor
 	lessee   lessee
 	ownReads atomic.Uint64 // calls that this node has answered as a follower
+	borrowed atomic.Int64  // the sum for the databases
 
 	mu        sync.Mutex // guards the fields below, and the users of the databases
 	databases map[key]*database
@@ -66,7 +70,10 @@ type Group struct {
 func New(cfg Config) (g *Group, err error) {
 	g = &Group{nodeID: cfg.NodeID, cores: sqlite.NewCores(runtime.GOMAXPROCS(0)), databases: map[key]*database{}}
 	g.mostDatabases, g.lessee.wanted, g.Now = capability.ClusterDatabases, newSignal(), time.Now
-	g.Short = func() bool { return false }
+	g.Short, g.Room = func() bool { return false }, func(int64, int64) error { return g.Full() }
+	if cramped := cfg.Cramped; cramped != nil { // another leader would begin the same transaction again
+		cfg.Cramped = func(id string) bool { return cramped(id) && (id != g.nodeID || g.borrowed.Load() == 0) }
+	}
 	g.Group, err = raftgroup.New(cfg, g.kind(cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))))
 	if err == nil && cfg.Registerer != nil {
 		err = cfg.Registerer.Register(collector{g})

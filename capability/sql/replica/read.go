@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -128,7 +129,7 @@ func (q *query) Grow(int64) error { return q.Write() }
 
 // Spill allows as much as on the leader. If this node's disk is full, the leader's may have space.
 func (q *query) Spill(size int64) error {
-	err := q.group.maySpill(size, max(q.limits.Quota, q.view.Size()))
+	err := cmp.Or(spillQuota(size, max(q.limits.Quota, q.view.Size())), q.group.maySpill(size))
 	q.unfit = q.unfit || err != nil
 	return err
 }

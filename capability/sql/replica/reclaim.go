@@ -33,7 +33,7 @@ const (
 func (g *Group) keepReclaiming(ctx context.Context, s *seat) {
 	done := map[key]uint64{} // the transactions that each database had when it was last looked at
 	for retry.Pause(ctx, reclaimEvery) {
-		if !s.Leads() || !g.Short() && g.Full() == nil {
+		if !s.Leads() || !g.short() {
 			continue
 		}
 		for _, db := range s.State.databases() {
@@ -57,6 +57,10 @@ func (g *Group) reclaim(ctx context.Context, k key) error {
 		return err
 	}
 	defer g.release(d)
+	return d.reclaim(ctx)
+}
+
+func (d *database) reclaim(ctx context.Context) error {
 	for {
 		if err := d.takeTurn(ctx, nil, adminPatience); err != nil {
 			return err
@@ -104,7 +108,7 @@ func eachFreeBlock(of pages.Reader, each func(n uint32) bool) error {
 	if _, err := file.ReadAt(header, 0); err != nil {
 		return err
 	}
-	size := int64(header[filePageSize])<<8 | int64(header[filePageSize+1])<<16 // 1 stands for 65,536
+	size := pageSizeIn(header)
 	if size == 0 || size%pages.BlockSize != 0 {
 		return nil
 	}
@@ -131,4 +135,8 @@ func eachFreeBlock(of pages.Reader, each func(n uint32) bool) error {
 		}
 	}
 	return nil
+}
+
+func pageSizeIn(header []byte) int64 {
+	return int64(header[filePageSize])<<8 | int64(header[filePageSize+1])<<16 // 1 stands for 65,536
 }

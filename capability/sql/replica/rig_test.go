@@ -39,6 +39,7 @@ type node struct {
 	id, dir string
 	stream  atomic.Pointer[rpc.RaftStream]
 	full    atomic.Bool
+	lends   atomic.Int64 // to transactions that delete, while it is full
 	spare   atomic.Int64 // for the history; 0 for plenty
 	stop    func()
 }
@@ -117,6 +118,12 @@ func (c *cluster) startAt(addr, id, dir string) *node {
 		c.t.Fatal(err)
 	}
 	n.tidyEvery = 100 * time.Millisecond
+	n.Room = func(here, elsewhere int64) error {
+		if max(here, elsewhere) < n.lends.Load() {
+			return nil
+		}
+		return n.Full()
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
 	for _, run := range []func(context.Context) error{port.Run, n.Run} {

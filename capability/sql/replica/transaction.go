@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 )
@@ -90,68 +88,6 @@ func (t *transaction) Write() error {
 	if outdated() {
 		t.endTurn()
 		return errOutdated
-	}
-	return nil
-}
-
-// checkEvery is how much a file may grow before the disks are checked again.
-const checkEvery = 1 << 20
-
-// Grow checks the quota and the disks.
-func (t *transaction) Grow(size int64) error {
-	db := t.conn.db
-	if size > t.limits.Quota && size > db.tip().size { // a rollback may restore a size above a lowered quota
-		return quotaError(db.key, t.limits.Quota)
-	}
-	if size <= t.checked {
-		return nil
-	}
-	if size > db.tip().size {
-		if err := db.group.Full(); err != nil {
-			return err
-		}
-		t.checked = size + checkEvery
-	}
-	return db.mayCreate(t.limits)
-}
-
-// Overwrite implements [sqlite.Sparse].
-func (t *transaction) Overwrite(at int64) error {
-	if db := t.conn.db; db.file.IsEmpty(uint32(at / pages.BlockSize)) { // see reclaim.go
-		return db.group.Full()
-	}
-	return nil
-}
-
-func quotaError(k key, quota int64) error {
-	return capability.Errorf(capability.Exhausted, "database %s would exceed its quota of %s; "+
-		"delete rows, or run wasmatrix provider update %s --set %s=SIZE",
-		k.name, humanize.IBytes(uint64(quota)), k.provider, capability.ConfigQuota)
-}
-
-// leastSpill is how large temporary files may be even on a full disk, so that rows can be deleted.
-const leastSpill = 16 << 20
-
-// Spill checks the size of temporary files.
-func (t *transaction) Spill(size int64) error {
-	return t.conn.group.maySpill(size, max(t.limits.Quota, t.conn.db.tip().size))
-}
-
-// maySpill allows what VACUUM needs: a copy of the database and a journal, with some to spare.
-func (g *Group) maySpill(size, quota int64) error {
-	if size <= leastSpill {
-		return nil
-	}
-	if limit := leastSpill + 3*quota; size > limit {
-		return capability.Errorf(capability.Exhausted,
-			"temporary tables and sorting need more than %s, which is three times the quota; work with fewer rows at once",
-			humanize.IBytes(uint64(limit)))
-	}
-	if size%checkEvery < pages.BlockSize*16 { // SQLite's largest page
-		if err := g.Full(); err != nil {
-			return capability.Errorf(capability.FromError(err).Status, "%w; a statement can change only %s until then, so delete in steps",
-				err, humanize.IBytes(leastSpill))
-		}
 	}
 	return nil
 }

@@ -54,6 +54,9 @@ type Conn struct {
 	committed bool           // SQLite has committed main
 	commit    *pages.Changes // until Committed takes it
 	spilled   int64          // bytes of temporary files
+	undoing   []byte         // a buffer for a page; nil unless SQLite has read a large journal back
+	vacuum    *vacuum        // nil unless one runs
+	adds      bool           // the transaction has a statement that may add data
 
 	cache    map[string]*Stmt // by the text from which they were prepared
 	peeker   *sqlite3.Stmt
@@ -133,6 +136,12 @@ func (c *Conn) InTransaction() bool { return !c.broken && !c.db.GetAutocommit() 
 
 // Reading reports whether a transaction has begun to read the database.
 func (c *Conn) Reading() bool { return c.main != nil }
+
+// OnlyDeletes reports whether the transaction writes with nothing but DELETE, DROP or VACUUM.
+func (c *Conn) OnlyDeletes() bool { return !c.adds }
+
+// Vacuums reports whether the running statement is VACUUM.
+func (c *Conn) Vacuums() bool { return c.vacuum != nil }
 
 // HasState reports whether the connection has something of its guest that a [capability.SQLState]
 // can't hold, such as temporary tables.

@@ -23,7 +23,15 @@ func (f files) Open(name string, flags vfs.OpenFlag) (vfs.File, vfs.OpenFlag, er
 	case flags&(vfs.OPEN_MAIN_DB|vfs.OPEN_WAL) != 0:
 		return nil, flags, sqlite3.CANTOPEN
 	}
-	return &temporary{plain: plain(f), content: pages.NewChanges(nil, f.conn.dir)}, flags, nil
+	c := f.conn
+	t := &temporary{plain: plain(f), content: pages.NewChanges(nil, c.dir)}
+	switch {
+	case flags&vfs.OPEN_MAIN_JOURNAL != 0 && c.main != nil:
+		return &journal{temporary: t, before: pages.NewChanges(c.main.Base(), "")}, flags, nil
+	case flags&vfs.OPEN_TEMP_DB != 0 && c.vacuum != nil:
+		c.vacuum.rebuilt = t.content
+	}
+	return t, flags, nil
 }
 
 func (files) Delete(string, bool) error                   { return nil }
@@ -103,7 +111,7 @@ func (c *Conn) endTransaction() {
 	} else {
 		_ = c.main.Close() // nothing in it is needed
 	}
-	c.main, c.committed = nil, false
+	c.main, c.committed, c.undoing = nil, false, nil
 	c.source.Done()
 }
 
@@ -125,19 +133,60 @@ func (d database) ReadAt(to []byte, at int64) (int, error) {
 type Sparse interface {
 	// Overwrite is like Grow, for a write within the file.
 	Overwrite(at int64) error
+	// Change is like Spill, for the blocks that the transaction has written.
+	Change(size int64) error
+	// Short reports whether room should be given back as early as possible.
+	Short() bool
 }
 
 func (d database) WriteAt(from []byte, at int64) (_ int, err error) {
-	c := d.conn
-	if end := at + int64(len(from)); end > c.main.Size() {
+	c, end := d.conn, at+int64(len(from))
+	// A rollback writes all pages of the journal, also the freed ones, which were never changed.
+	if c.undoing != nil && end <= c.main.Base().Size() && holds(c.main, from, at, c.undoing) {
+		return d.io(len(from), nil)
+	}
+	sparse, isSparse := c.source.(Sparse)
+	switch {
+	case end > c.main.Size():
 		err = c.source.Grow(end)
-	} else if sparse, ok := c.source.(Sparse); ok {
+	case isSparse && c.vacuum != nil: // it cuts off at least as many blocks as it fills
+		c.vacuum.copied(uint32(at/pages.BlockSize), sparse)
+	case isSparse:
 		err = sparse.Overwrite(at)
+	}
+	if err == nil && isSparse {
+		if err = sparse.Change(int64(c.main.Len()) * pages.BlockSize); err != nil {
+			c.broken = true // a rollback would write, too
+		}
 	}
 	if err != nil {
 		return 0, c.fail(err, sqlite3.FULL)
 	}
 	return d.io(c.main.WriteAt(from, at))
+}
+
+// vacuum is a VACUUM that runs. SQLite rebuilds the database in a temporary file, and then copies
+// that over the database, from the first page to the last.
+type vacuum struct {
+	rebuilt            *pages.Changes // nil while it is in SQLite's memory
+	checked, discarded uint32         // numbers of blocks
+}
+
+// copied notes that SQLite has copied the blocks before n. If room is short, they leave the
+// temporary file, so that the disk holds each row once more instead of twice.
+func (v *vacuum) copied(n uint32, disk Sparse) {
+	const step = 256
+	if v.rebuilt == nil || n < v.checked+step {
+		return
+	}
+	if v.checked = n; !disk.Short() {
+		return
+	}
+	var numbers []uint32
+	for v.discarded = max(v.discarded, step); v.discarded < n; v.discarded++ { // SQLite needs the first page again
+		numbers = append(numbers, v.discarded)
+	}
+	v.rebuilt.Discard(numbers)
 }
 
 func (d database) Truncate(size int64) error {

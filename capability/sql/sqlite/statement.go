@@ -153,6 +153,15 @@ func (c *Conn) keep(text string, s *Stmt) {
 // Writes reports whether the statement may change a database.
 func (s *Stmt) Writes() bool { return !s.stmt.ReadOnly() }
 
+// adds reports whether the statement may add data, apart from what its triggers do.
+func (s *Stmt) adds() bool {
+	switch s.keyword {
+	case "DELETE", "DROP", "VACUUM", "BEGIN":
+		return false
+	}
+	return s.Writes()
+}
+
 // Close releases a statement that isn't run.
 func (s *Stmt) Close() {
 	if !s.cached && !s.conn.broken {
@@ -191,7 +200,11 @@ func (s *Stmt) Run(ctx context.Context, args *Arguments, r *capability.Result) e
 
 func (s *Stmt) run(r *capability.Result) error {
 	c, step := s.conn, func() error { return s.step(r) }
+	c.adds = s.adds() || c.adds && c.InTransaction()
 	switch s.keyword {
+	case "VACUUM":
+		c.vacuum = &vacuum{}
+		defer func() { c.vacuum = nil }()
 	case "DROP":
 		return c.drop(s.text, step)
 	case "COMMIT", "END", "RELEASE":

@@ -1,0 +1,67 @@
+package replica
+
+import (
+	"testing"
+
+	"github.com/wasmatrix/wasmatrix/capability"
+)
+
+const (
+	fillTable = "CREATE TABLE t(id INTEGER PRIMARY KEY, v); " +
+		"INSERT INTO t SELECT value, printf('%1000d', value) FROM generate_series(1, ?)"
+	intactRows = "SELECT count(*) FROM t WHERE v = printf('%1000d', id)"
+)
+
+// SQLite's journal had a copy of each deleted page, so a full disk refused to delete more than
+// 16 MiB. It refused VACUUM, too.
+func TestFullDiskDeletesHalfOfATableAndVacuums(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	g := n.connect(t, "db")
+	g.do(fillTable, 38000)
+	n.full.Store(true)
+	g.fails("DELETE FROM t WHERE id % 2", capability.Exhausted, "delete in smaller steps")
+	g.want("BEGIN; DELETE FROM t WHERE id <= 19000; ROLLBACK; "+intactRows, "38000")
+	g.do("DELETE FROM t WHERE id <= 19000")
+
+	g.limits.Patience = patience / 100 // VACUUM waits that long for room
+	g.fails("VACUUM", capability.Exhausted, "delete more rows first")
+	g.limits.Patience = patience
+	n.lends.Store(20 << 20)
+	g.fails("UPDATE t SET v = replace(v, ' ', '-')", capability.Exhausted, "only 16 MiB")
+	g.want("VACUUM; SELECT page_count < 4800 FROM pragma_page_count", "1")
+	g.want(intactRows, "19000")
+	g.want("PRAGMA integrity_check", "ok")
+	if left := n.borrowed.Load(); left != 0 {
+		t.Errorf("%d bytes are still borrowed", left)
+	}
+}
+
+func TestLargeJournalRollsBack(t *testing.T) {
+	t.Parallel()
+	g := founded(t, 1).leader().connect(t, "db")
+	g.do(fillTable, 8000)
+	g.do("BEGIN; DELETE FROM t WHERE id <= 2000; SAVEPOINT s")
+	for _, change := range []string{"UPDATE t SET v = v || 'longer than before'", "DELETE FROM t WHERE id > 3000", "DROP TABLE t"} {
+		g.want(change+"; ROLLBACK TO s; "+intactRows, "6000")
+	}
+	g.want("UPDATE t SET v = 1 WHERE id = 8000; COMMIT; "+intactRows, "5999")
+	g.fails("UPDATE t SET v = replace(v, ' ', '-'), id = iif(id = 8000, 7999, id)", capability.InvalidRequest, "UNIQUE")
+	g.want(intactRows, "5999")
+	g.want("PRAGMA integrity_check", "ok")
+}
+
+// A DELETE was refused if its trigger or a full-text index needed a page.
+func TestDeleteMayTakePagesOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	g := n.connect(t, "db")
+	g.do(fillTable, 10)
+	const insert = "INSERT INTO audit VALUES (randomblob(20000));"
+	g.do("CREATE TABLE audit(v); CREATE TRIGGER r AFTER DELETE ON t BEGIN " + insert + " END")
+	n.full.Store(true)
+	n.lends.Store(32 << 20)
+	g.fails(insert, capability.Exhausted, "the disk is full")
+	g.want("BEGIN IMMEDIATE; DELETE FROM t WHERE id = 1; COMMIT; "+intactRows, "9")
+	g.fails("BEGIN; "+insert+" DELETE FROM t WHERE id = 2; COMMIT", capability.Exhausted, "the disk is full")
+}
