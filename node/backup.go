@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	blobreplica "github.com/wasmatrix/wasmatrix/capability/blob/replica"
@@ -27,6 +28,15 @@ func (n *node) openBackups(context.Context) error {
 	})
 	n.registration.Capabilities = append(n.registration.Capabilities, backup.Feature, fact.AppData)
 	return n.metrics.Register(n.backups)
+}
+
+// unsaved says which changes a history keeps for the backup on a full disk.
+func (n *node) unsaved(used int64) (since time.Time, room int64) {
+	since, exists := backup.Unsaved(n.fsm)
+	if !exists {
+		return since, 0
+	}
+	return since, n.budget.ForUnsaved(used)
 }
 
 // backupSources reads a node's copies for the backup.

@@ -253,7 +253,7 @@ func (n *node) groupConfig(dir, data string, past disk.History, stream func(addr
 	return replica.Config{
 		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, dir), TimingMultiplier: n.cfg.TimingMultiplier,
 		OpenStream: func() replica.StreamLayer { return n.cluster.Screen(stream(n.addr(n.cfg.RPCPort))) }, Addr: n.rpcAddr,
-		Full: n.disks().votersFull(data), Spare: n.budget.Spare(past), Cramped: n.disks().cramped,
+		Full: n.disks().votersFull(data), Spare: n.budget.Spare(past), Unsaved: n.unsaved, Cramped: n.disks().cramped,
 		Missing: func(voters []string) string { return n.control.Missing(voters) }, Event: n.damageEvent,
 		Log: n.cfg.Log, Registerer: n.metrics,
 	}

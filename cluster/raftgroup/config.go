@@ -27,6 +27,9 @@ type Config struct {
 	// Spare returns how many bytes this node's disk has for data that the group can do without, of
 	// which it uses some already. nil for 1 GiB.
 	Spare func(used int64) int64
+	// Unsaved returns the time from which a backup may still need such data, and how many bytes that
+	// part may take even if none are spare. nil for no backup.
+	Unsaved func(used int64) (since time.Time, room int64)
 	// Cramped reports whether a node's disk is nearly full, so that it shouldn't lead. nil for never.
 	Cramped func(nodeID string) bool
 	// Unfit reports whether a node can't do the work that comes with the leadership. nil for never.

@@ -67,6 +67,8 @@ type Opening struct {
 	Damage *damage.List
 	// Spare is [Config.Spare].
 	Spare func(used int64) int64
+	// Unsaved is [Config.Unsaved].
+	Unsaved func(used int64) (since time.Time, room int64)
 }
 
 // State is a group's state machine on one node.

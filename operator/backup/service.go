@@ -94,8 +94,18 @@ func New(cfg Config) *Service {
 func (s *Service) Register(g grpc.ServiceRegistrar) { pb.RegisterBackupServiceServer(g, s) }
 
 // settings returns the running backup, or nil.
-func (s *Service) settings() *pb.BackupSettings {
-	if b := s.cfg.Metadata.BackupSettings(); b.GetClusterId() == s.cfg.Metadata.ClusterID() {
+func (s *Service) settings() *pb.BackupSettings { return settingsIn(s.cfg.Metadata) }
+
+// Unsaved returns the time from which the backup may still need the changes in the histories, and
+// reports whether the cluster has a backup. Any voter may be the next to write it.
+func Unsaved(metadata *raftfsm.FSM) (since time.Time, exists bool) {
+	const margin = 30 * time.Second // for clocks that differ, and the first entries of a large commit
+	b := settingsIn(metadata)
+	return b.GetGoodAt().AsTime().Add(-margin), b != nil
+}
+
+func settingsIn(metadata *raftfsm.FSM) *pb.BackupSettings {
+	if b := metadata.BackupSettings(); b.GetClusterId() == metadata.ClusterID() {
 		return b
 	}
 	return nil

@@ -114,6 +114,14 @@ func (b *Budget) share(used int64, restoring bool) int64 {
 	return max(0, min(most, max(all/int64(histories), all-(s.history-used))))
 }
 
+// ForUnsaved returns how large a history may be, given its size, while the backup still needs it.
+// Without it, the backup would copy all data again and again.
+func (b *Budget) ForUnsaved(used int64) int64 {
+	s := b.look()
+	quarter := s.reserve / 4
+	return max(0, min(quarter, used+s.free-(s.reserve-quarter)))
+}
+
 // Undoable returns how many bytes of deleted blobs the history keeps at most.
 func (b *Budget) Undoable() int64 { return b.look().size / 10 }
 

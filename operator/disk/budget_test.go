@@ -81,3 +81,11 @@ func TestDeletingMayUseHalfOfTheReserve(t *testing.T) {
 		t.Error("the disk lends room that the history hasn't returned yet")
 	}
 }
+
+func TestUnsavedChangesLeaveRoomForDeleting(t *testing.T) {
+	for free, want := range map[int64]int64{50 * gib: gib / 4, gib: gib / 4, 7 * gib / 8: gib / 8, gib / 2: 0} {
+		if got := diskWith(&free).ForUnsaved(0); got != want {
+			t.Errorf("with %d bytes free, they may have %d, want %d", free, got, want)
+		}
+	}
+}

@@ -73,7 +73,9 @@ func New(cfg Config) (g *Group, err error) {
 			if err != nil {
 				return nil, nil, err
 			}
-			past := history.Config{Dir: filepath.Join(o.Dir, "history"), Room: o.Spare, Log: log.With("group", raftgroup.Keys)}
+			past := history.Config{
+				Dir: filepath.Join(o.Dir, "history"), Room: o.Spare, Unsaved: o.Unsaved, Log: log.With("group", raftgroup.Keys),
+			}
 			if err := f.past.begin(past, func() (uint64, error) { return newestIndex(snapshots) }); err != nil {
 				return nil, nil, errors.Join(err, f.Close())
 			}

@@ -334,3 +334,16 @@ func FuzzReplay(f *testing.F) {
 		}
 	})
 }
+
+func TestLogWithoutRoomKeepsOnlyWhatABackupNeeds(t *testing.T) {
+	r, saved, most := newReplica(t), uint64(3), int64(1<<20)
+	r.room, r.cfg.Unsaved = 0, func(int64) (time.Time, int64) { return at(saved), most }
+	r.commit(12)
+	r.wantReach(3)
+	saved = 7
+	r.Tidy(time.Now())
+	r.wantReach(6)
+	most = 4000 // one segment
+	r.Tidy(time.Now())
+	r.wantReach(9)
+}

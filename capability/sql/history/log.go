@@ -23,6 +23,9 @@ type Config struct {
 	Dir string
 	// Room returns how many bytes the files may have, which have some already.
 	Room func(used int64) int64
+	// Unsaved returns the time from which a backup may still need the changes, and how many bytes
+	// those may have even if Room allows less. nil for no backup.
+	Unsaved func(used int64) (since time.Time, room int64)
 	// Holed is called when the log has lost a segment. It must not use the log.
 	Holed func()
 	Log   *slog.Logger
@@ -49,6 +52,9 @@ type Log struct {
 // Open opens the history of a replica that will apply the entries after one. No entry up to that
 // one is newer than since.
 func Open(cfg Config, applied uint64, since time.Time) *Log {
+	if cfg.Unsaved == nil {
+		cfg.Unsaved = func(int64) (time.Time, int64) { return time.Time{}, 0 }
+	}
 	l := &Log{cfg: cfg}
 	files, err := os.ReadDir(cfg.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -206,6 +212,9 @@ func (l *Log) Tidy(now time.Time) {
 // trimLocked drops the oldest segments for which there is no room.
 func (l *Log) trimLocked() {
 	for room := l.cfg.Room(l.bytes); !l.closed && len(l.segments) > 0 && l.bytes > room; {
+		if since, most := l.cfg.Unsaved(l.bytes); l.bytes <= most && time.Unix(0, l.segments[0].GetNewest()).After(since) {
+			return
+		}
 		l.dropLocked(0)
 	}
 }
@@ -249,6 +258,14 @@ func (l *Log) Usage() (used, room int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.bytes, l.cfg.Room(l.bytes)
+}
+
+// UnsavedRoom returns how large the changes may become that a backup still needs.
+func (l *Log) UnsavedRoom() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, room := l.cfg.Unsaved(l.bytes)
+	return room
 }
 
 // Close ends all changes of the directory, so that another log can use it.

@@ -49,8 +49,9 @@ func openFSM(o raftgroup.Opening, log *slog.Logger) (*fsm, error) {
 	f := &fsm{
 		dir: dir, log: log, snapshots: snapshots, recovering: o.Recovering, due: make(chan uint64, 1), broke: make(chan struct{}),
 		damage: cmp.Or(o.Damage, &damage.List{}), heal: newSignal(), compare: newSignal(), comparing: make(chan struct{}, 1),
-		spare: o.Spare, refill: newSignal(),
+		refill: newSignal(),
 	}
+	f.past = history.Config{Dir: filepath.Join(o.Dir, "history"), Room: o.Spare, Unsaved: o.Unsaved, Holed: f.refill.send, Log: log}
 	snapshots.state = f
 	if err := f.load(false); err != nil {
 		return nil, errors.Join(err, f.Close())

@@ -32,7 +32,7 @@ type fsm struct {
 	breaking   sync.Once
 
 	history atomic.Pointer[history.Log] // of the current files
-	spare   func(used int64) int64      // the room for it
+	past    history.Config              // for opening it
 	refill  signal                      // wakes its keeper
 	delta   []byte                      // a buffer; only Raft's goroutine uses it
 

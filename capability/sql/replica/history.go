@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
@@ -18,8 +17,7 @@ func (f *fsm) openHistory() {
 	if info, err := os.Stat(f.snapshots.path); err == nil { // it was written after all entries that it has
 		since = info.ModTime()
 	}
-	cfg := history.Config{Dir: filepath.Join(filepath.Dir(f.dir), "history"), Room: f.spare, Holed: f.refill.send, Log: f.log}
-	f.history.Store(history.Open(cfg, f.applied.Load(), since))
+	f.history.Store(history.Open(f.past, f.applied.Load(), since))
 }
 
 // History returns this node's history, or nil if it has no copy of the databases.

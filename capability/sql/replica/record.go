@@ -52,7 +52,7 @@ func (d *database) recordOf(b *batch, written []uint32) *recording {
 		r.cut = uint32(changes.Size() / pages.BlockSize)
 	}
 	if blocks := len(written) + int(pages.Blocks(before.Size())-r.cut); blocks > entryBlocks {
-		r.lost = int64(blocks)*pages.BlockSize > d.recordable(before.Size() == 0 && b.commit.GetReplaces())
+		r.lost = int64(blocks)*pages.BlockSize > d.recordable(b.commit.GetReplaces(), before.Size() == 0)
 		r.until = b.recordUntil
 	}
 	return r
@@ -61,10 +61,13 @@ func (d *database) recordOf(b *batch, written []uint32) *recording {
 // recordable returns the size of the largest batch that the history records. A large copy would
 // displace the history that it was made from. Nothing needs its first delta, unless it brings a
 // deleted database back.
-func (d *database) recordable(copied bool) int64 {
+func (d *database) recordable(replaces, creates bool) int64 {
 	const share = 16
 	f := d.seat.State
-	if copied {
+	if !replaces { // without the delta, a backup would copy the whole database
+		return max(f.undoable(), f.history.Load().UnsavedRoom()/2)
+	}
+	if creates {
 		if _, revived := f.history.Load().Reach().Deletions()[d.inHistory()]; !revived {
 			return f.undoable() / share
 		}

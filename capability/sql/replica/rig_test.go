@@ -41,6 +41,7 @@ type node struct {
 	full    atomic.Bool
 	lends   atomic.Int64 // to transactions that delete, while it is full
 	spare   atomic.Int64 // for the history; 0 for plenty
+	unsaved atomic.Int64 // for the changes that a backup needs
 	stop    func()
 }
 
@@ -103,7 +104,8 @@ func (c *cluster) startAt(addr, id, dir string) *node {
 			}
 			return nil
 		},
-		Spare: func(used int64) int64 { return cmp.Or(n.spare.Load(), roomy(used)) },
+		Spare:   func(used int64) int64 { return cmp.Or(n.spare.Load(), roomy(used)) },
+		Unsaved: func(int64) (time.Time, int64) { return time.Time{}, n.unsaved.Load() },
 		OpenStream: func() raftgroup.StreamLayer {
 			n.stream.Store(port.DatabaseStream(port.Addr().String()))
 			return n.stream.Load()

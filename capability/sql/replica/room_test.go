@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -64,4 +66,26 @@ func TestDeleteMayTakePagesOnAFullDisk(t *testing.T) {
 	g.fails(insert, capability.Exhausted, "the disk is full")
 	g.want("BEGIN IMMEDIATE; DELETE FROM t WHERE id = 1; COMMIT; "+intactRows, "9")
 	g.fails("BEGIN; "+insert+" DELETE FROM t WHERE id = 2; COMMIT", capability.Exhausted, "the disk is full")
+}
+
+// A full disk dropped each change before the backup had read it, and recorded no large one. So the
+// backup copied all databases every few seconds.
+func TestExportStaysIncrementalOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 1)
+	b := &backup{t: t, from: c.leader()}
+	b.from.spare.Store(1)
+	b.from.unsaved.Store(16 << 20)
+	c.do("db", "CREATE TABLE t AS SELECT randomblob(1500000)")
+	b.update()
+	base := len(b.packs)
+	c.do("db", "INSERT INTO t VALUES (randomblob(1500000))")
+	b.update()
+	if size := len(slices.Concat(b.packs[base:]...)); size > 2000000 {
+		t.Errorf("the increment has %d bytes", size)
+	}
+	want := c.version("the insert")
+	if good, bad := b.replay(want.at); !bytes.Equal(good["db"], want.content) {
+		t.Errorf("the backup has other content: %v", bad)
+	}
 }
