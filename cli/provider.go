@@ -62,12 +62,13 @@ func providerCommand() *cli.Command {
 				Action:      client.Action(stopProvider),
 			},
 			{
-				Name:        "update",
-				Usage:       "change a provider's backend, configuration or nodes",
-				ArgsUsage:   "ID",
-				Description: "Guests that use it keep running. Changing the backend doesn't copy any data.\n" + backendHelp(),
-				Flags:       client.Flags(providerFlags()...),
-				Action:      client.Action(updateProvider),
+				Name:      "update",
+				Usage:     "change a provider's backend, configuration or nodes",
+				ArgsUsage: "ID",
+				Description: "Guests that use it keep running. Changing the backend doesn't copy any data. The command names\n" +
+					"the data that stays behind, and asks on a terminal.\n\n" + backendHelp(),
+				Flags:  client.Flags(providerFlags()...),
+				Action: client.Action(updateProvider),
 			},
 		},
 	}
@@ -87,6 +88,7 @@ func providerFlags() []cli.Flag {
 			Name: "set", EnvVars: flags.Env("set"),
 			Usage: "set the option `K=V`: " + settingsHelp() + "; repeatable",
 		},
+		&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "change the backend without asking, even if data stays behind"},
 	}
 }
 
@@ -126,12 +128,26 @@ func startProvider(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
+	done := func() {}
+	if len(config)+len(on) > 0 { // these replace all settings of a stopped provider, also its backend
+		known, err := client.Ask(ctx, c, c.Providers.ListProviders, &pb.ListProvidersRequest{})
+		for _, s := range known.GetProviders() {
+			if p := s.GetProvider(); p.GetProviderId() == c.String("id") && p.GetProviderType() == args[0] &&
+				p.GetState() == pb.ProviderState_PROVIDER_STATE_STOPPED {
+				done, err = confirmBackend(ctx, c, p, config[capability.ConfigBackend])
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
 	resp, err := client.Ask(ctx, c, c.Providers.StartProvider, &pb.StartProviderRequest{Provider: &pb.Provider{
 		ProviderId: c.String("id"), ProviderType: args[0], Config: config, Constraints: on,
 	}})
 	if err != nil {
 		return err
 	}
+	done()
 	return printProvider(c, resp.GetProvider())
 }
 
@@ -160,10 +176,23 @@ func updateProvider(ctx context.Context, c *client.Client) error {
 	if c.IsSet("on") {
 		req.On = &pb.ProviderNodes{Constraints: on}
 	}
+	done := func() {}
+	if backend, changes := config[capability.ConfigBackend]; changes {
+		known, err := client.Ask(ctx, c, c.Providers.ListProviders, &pb.ListProvidersRequest{ProviderId: args[0]})
+		for _, s := range known.GetProviders() {
+			if s.GetProvider().GetProviderId() == args[0] {
+				done, err = confirmBackend(ctx, c, s.GetProvider(), backend)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
 	resp, err := client.Ask(ctx, c, c.Providers.UpdateProvider, req)
 	if err != nil {
 		return err
 	}
+	done()
 	return printProvider(c, resp.GetProvider())
 }
 

@@ -177,6 +177,7 @@ func (s *processStory) movesFiles() {
 	s.has("large", large)
 	s.types("wasmatrix volume get shop.web / out && cmp large out/large", 0, "4 files")
 	s.types("mv out/copy out/main.db && mv out/large out/moved", 0, "")
+	s.types("wasmatrix provider update blob --backend 's3://k:s@media?endpoint=http://127.0.0.1:1'", 1, "volume of shop.web … --yes")
 	s.types("wasmatrix volume get shop.web large .", 1, "large exists")
 	s.types("wasmatrix volume put shop.web out /", 1, `would replace database "shop" … --yes`)
 	s.types("wasmatrix volume put shop.web out /tmp", 1, "is not in the volume")

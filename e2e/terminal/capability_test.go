@@ -29,3 +29,25 @@ func TestRevokingAgainIsHarmless(t *testing.T) {
 		line{typed: "wasmatrix capability revoke revoked messaging", shows: "note: revoked doesn't have messaging"},
 	)
 }
+
+// Changing a backend hid the provider's data without a word.
+func TestChangingABackendNamesTheDataThatStaysBehind(t *testing.T) {
+	t.Parallel()
+	const update, get = "wasmatrix provider update moving --backend ", "wasmatrix kv get --provider moving carts a"
+	u := newUserAt(t, product.Form(t, 1).Any()) // other tests count the providers
+	u.types(
+		line{typed: "wasmatrix provider start kv --id moving"},
+		line{typed: "wasmatrix kv put --provider moving carts a --value kept"},
+	)
+	x := u.starts(update + "memory:")
+	enter(x, "[y/N]", "n\r")
+	x.Exited()
+	u.types(
+		line{typed: get, shows: "kept"},
+		line{typed: update + "memory: </dev/null", shows: "no data is copied … carts (keys"},
+		line{typed: update + "raft: --yes", shows: "deletes them"},
+		line{typed: get, shows: "kept"},
+		line{typed: "wasmatrix provider stop moving"},
+		line{typed: "wasmatrix provider start kv --id moving --backend memory: --yes", shows: "carts (keys"},
+	)
+}
