@@ -122,6 +122,7 @@ func (r *restoration) confirm(ctx context.Context, c *client.Client, then *pb.Da
 	}
 	if r.target == r.name {
 		r.noteEffects(ctx, c, then)
+		r.noteBuckets(ctx, c)
 	}
 	return mayDestroy(c, "replace", r.old, then.GetSizeBytes())
 }
@@ -139,6 +140,27 @@ func (r *restoration) noteEffects(ctx context.Context, c *client.Client, then *p
 		for _, effect := range database.Effects(d.GetNow(), cmp.Or(then, d.GetThen())) {
 			c.IO.Remark("%s", effect)
 		}
+	}
+}
+
+// noteBuckets says that the keys and blobs of the database's app stay, if they may have changed.
+func (r *restoration) noteBuckets(ctx context.Context, c *client.Client) {
+	if c.IO.JSON {
+		return
+	}
+	prefix, _, _ := strings.Cut(r.name, ".")
+	app := cmp.Or(r.old.GetOwner(), prefix)
+	req := &pb.RestoreBucketsRequest{App: app, Target: app, At: timestamppb.New(r.at), DryRun: true}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	resp, err := c.Data.RestoreBuckets(ctx, req)
+	if err != nil || c.IsSet("from") { // the history can't tell, so the present buckets count
+		req.At, req.Clear = nil, true
+		resp, _ = c.Data.RestoreBuckets(ctx, req) // earlier versions can't restore an app
+	}
+	if slices.ContainsFunc(resp.GetBuckets(), func(b *pb.BucketChange) bool { return b.GetWritten()+b.GetDeleted() > 0 }) {
+		c.IO.Remark("the blobs and keys of %s stay as they are, and may not match the restored rows; "+
+			"`wasmatrix app restore %s` restores all of them together", app, app)
 	}
 }
 

@@ -49,7 +49,8 @@ func TestDataOfAnAppIsRestoredClonedDeletedAndErased(t *testing.T) {
 	query(t, n, "board", "INSERT INTO wasmatrix_migrations (name, version, checksum) VALUES ('2.sql', 2, '')")
 	waitServes(t, n, "/api/store/new", "stored")
 
-	tells(t, n, 1, "undone.*2.sql.*1 job that waited.*--yes", "sql", "--restore", "board", "--to", then)
+	tells(t, n, 1, "undone.*2.sql.*1 job that waited.*blobs and keys.*app restore board.*--yes",
+		"sql", "--restore", "board", "--to", then)
 	tells(t, n, 1, "board.later: delete.*undone.*2.sql.*1 job that waited.*--yes", "app", "restore", "board", "--to", then)
 	tells(t, n, 1, "had no replicated data", "app", "restore", "board", "--to", "1h", "--yes")
 	undo := tells(t, n, 0, `--to (\S+)`, "app", "restore", "board", "--to", then, "--yes")[1]
