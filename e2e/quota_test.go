@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -72,6 +73,33 @@ func TestGuestsCannotFillTheDisk(t *testing.T) {
 
 	disk.Free() // the node notices it within seconds
 	waitPrinted(t, n, runStoring(t, n, "greedy", "count", "n"), "increment n = ", 0)
+}
+
+// The disk has room for one copy of the remaining rows, and only with that of the deleted ones.
+func TestDeleteAndVacuumFreeAFullDisk(t *testing.T) {
+	t.Parallel()
+	disk, err := rig.NewVolume(t, filepath.Join(t.TempDir(), "disk"), 1<<30)
+	if err != nil {
+		t.Skip(err)
+	}
+	c := product.New(t)
+	n := c.NodeOn("n1", rig.Host{DataDir: disk.Path()})
+	n.Start()
+	c.WaitFormed(1)
+	tells(t, n, 0, "", "sql", "shop", "CREATE TABLE t AS SELECT zeroblob(1000) FROM generate_series(1, 80000)")
+	rig.Wait(t, "the staged file to go", time.Minute, func() error {
+		files, err := filepath.Glob(filepath.Join(n.DataDir, "databases", "*", "files", "*.staged"))
+		return errors.Join(err, rig.Want("their number", len(files), 0))
+	})
+	disk.Leave(50 << 20)
+	const insert = "INSERT INTO t VALUES (zeroblob(10000))"
+	tells(t, n, 1, "nearly full", "sql", "shop", insert)
+	tells(t, n, 0, "", "sql", "shop", "DELETE FROM t WHERE rowid <= 40000; VACUUM")
+	rig.Wait(t, "room for rows", time.Minute, func() error { return n.CLI("sql", "shop", insert).Err() })
+	got := query(t, n, "shop", "SELECT count(*) || (SELECT * FROM pragma_integrity_check) FROM t")
+	if !strings.Contains(got, "40001ok") {
+		t.Errorf("the database has %s", got)
+	}
 }
 
 // The host with the full disk runs the fewest instances, so it would attract all new ones.

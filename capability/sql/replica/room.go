@@ -18,6 +18,8 @@ const (
 	checkEvery = 1 << 20
 	// leastSpill is how large changes and temporary files may be on any disk.
 	leastSpill = 16 << 20
+	// overQuota is how far a transaction that deletes may take a database beyond its quota.
+	overQuota = 1 << 20
 )
 
 // checkDue reports whether changes or temporary files have reached a size at which the disks are
@@ -40,7 +42,8 @@ func (t *transaction) deletes() bool {
 // Grow checks the quota and the disks.
 func (t *transaction) Grow(size int64) error {
 	db := t.conn.db
-	if size > t.limits.Quota && size > db.tip().size { // a rollback may restore a size above a lowered quota
+	// A rollback may restore a size above a lowered quota.
+	if over := size - t.limits.Quota; over > 0 && size > db.tip().size && (over > overQuota || !t.deletes()) {
 		return quotaError(db.key, t.limits.Quota)
 	}
 	if size <= t.checked {

@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -39,22 +40,30 @@ func TestFullDiskDeletesHalfOfATableAndVacuums(t *testing.T) {
 	}
 }
 
-func TestLargeJournalRollsBack(t *testing.T) {
+func TestLargeRollbacksAndVacuumsWorkWithAllKindsOfPages(t *testing.T) {
 	t.Parallel()
-	g := founded(t, 1).leader().connect(t, "db")
-	g.do(fillTable, 8000)
-	g.do("BEGIN; DELETE FROM t WHERE id <= 2000; SAVEPOINT s")
-	for _, change := range []string{"UPDATE t SET v = v || 'longer than before'", "DELETE FROM t WHERE id > 3000", "DROP TABLE t"} {
-		g.want(change+"; ROLLBACK TO s; "+intactRows, "6000")
+	n := founded(t, 1).leader()
+	n.lends.Store(32 << 20)
+	g := n.connect(t, "db")
+	for _, pragma := range []string{"page_size = 4096", "page_size = 512", "page_size = 65536", "auto_vacuum = FULL"} {
+		file := sqliteFile(t, "PRAGMA "+pragma+"; "+strings.Replace(fillTable, "?", "6000", 1))
+		must(t, n.Load(t.Context(), "sql", "db", bytes.NewReader(file), 1<<30))
+		g.do("BEGIN; DELETE FROM t WHERE id <= 1500; SAVEPOINT s")
+		for _, change := range []string{"UPDATE t SET v = v || 'longer than before'", "DELETE FROM t WHERE id > 2000", "DROP TABLE t"} {
+			g.want(change+"; ROLLBACK TO s; "+intactRows, "4500")
+		}
+		g.want("UPDATE t SET v = 1 WHERE id = 6000; COMMIT; "+intactRows, "4499")
+		g.fails("UPDATE t SET v = replace(v, ' ', '-'), id = iif(id = 6000, 5999, id)", capability.InvalidRequest, "UNIQUE")
+		g.want("PRAGMA integrity_check", "ok")
+		n.full.Store(true)
+		g.want("VACUUM; "+intactRows, "4499")
+		g.want("PRAGMA integrity_check", "ok")
+		n.full.Store(false)
 	}
-	g.want("UPDATE t SET v = 1 WHERE id = 8000; COMMIT; "+intactRows, "5999")
-	g.fails("UPDATE t SET v = replace(v, ' ', '-'), id = iif(id = 8000, 7999, id)", capability.InvalidRequest, "UNIQUE")
-	g.want(intactRows, "5999")
-	g.want("PRAGMA integrity_check", "ok")
 }
 
 // A DELETE was refused if its trigger or a full-text index needed a page.
-func TestDeleteMayTakePagesOnAFullDisk(t *testing.T) {
+func TestDeleteMayTakePagesOnAFullDiskAndAtTheQuota(t *testing.T) {
 	t.Parallel()
 	n := founded(t, 1).leader()
 	g := n.connect(t, "db")
@@ -66,6 +75,10 @@ func TestDeleteMayTakePagesOnAFullDisk(t *testing.T) {
 	g.fails(insert, capability.Exhausted, "the disk is full")
 	g.want("BEGIN IMMEDIATE; DELETE FROM t WHERE id = 1; COMMIT; "+intactRows, "9")
 	g.fails("BEGIN; "+insert+" DELETE FROM t WHERE id = 2; COMMIT", capability.Exhausted, "the disk is full")
+	n.full.Store(false)
+	g.limits.Quota = g.db.tip().size
+	g.want("DELETE FROM t WHERE id = 2; "+intactRows, "8")
+	g.fails(insert, capability.Exhausted, "quota")
 }
 
 // A full disk dropped each change before the backup had read it, and recorded no large one. So the
