@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -103,8 +104,11 @@ func (a *Agent) regrant(ctx context.Context, i *instance, req *pb.ChangeGrantsRe
 	if !fact.Live(before.GetStatus()) {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "instance %s has ended", i.id)
 	}
+	if req.GetProof() != nil && !fact.SameGrants(grants, req.GetProven()) {
+		return nil, rpc.Errorf(rpc.CommunicationFailure, "the leader lacks the latest grants of instance %s; try again", i.id)
+	}
 	rec := revise(before)
-	rec.Grants = grants
+	rec.Grants, rec.Proof = grants, cmp.Or(req.GetProof(), before.GetProof())
 	i.rec.Store(rec)
 	a.recorder.put(rec, nil)
 	for _, g := range req.GetAssign() {

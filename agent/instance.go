@@ -130,10 +130,10 @@ func newInstance(life context.Context, rec *pb.Instance, o *order, out *output) 
 }
 
 // followLocked makes rec the instance's newest record. It fills in the current usage and takes the
-// grants from the previous record, since they may have changed after rec was derived from it.
+// grants and their proof from the previous record: they may have changed after rec was derived.
 func (i *instance) followLocked(rec *pb.Instance) {
 	before := i.rec.Load()
-	rec.Grants, rec.Usage, rec.Revision = before.GetGrants(), i.usage(), before.GetRevision()+1
+	rec.Grants, rec.Proof, rec.Usage, rec.Revision = before.GetGrants(), before.GetProof(), i.usage(), before.GetRevision()+1
 	if i.secrets != nil {
 		rec.SecretState = i.secrets.state.Load()
 	}

@@ -6,11 +6,23 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"slices"
 	"strings"
+
+	"github.com/wasmatrix/wasmatrix/fact"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // The agent applies the rules of a route that must hold whichever node has received the request.
 // Package ingress applies the others.
+
+// IsPublic reports whether an instance has a route at which clients can ask for a path.
+func (a *Agent) IsPublic(instanceID, urlPath string) bool {
+	i := a.find(instanceID)
+	return i != nil && slices.ContainsFunc(i.rec.Load().GetSpec().GetHttp(), func(r *pb.HTTPRoute) bool {
+		return !fact.IsInternal(r) && fact.Covers(r.GetPath(), path.Clean("/"+urlPath))
+	})
+}
 
 // admits reports whether a request has one of the instance's passwords, or needs none. Otherwise it
 // answers the request.

@@ -122,6 +122,11 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 	}
 	one := []*pb.Instance{found.GetInstance()}
 	id := one[0].GetInstanceId()
+	done, err := l.takeGrantsTurn(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	l.plans.StopsBegan(one)
 	defer l.plans.StopsEnded(one)
 	if err := l.waitStarted(ctx, id); err != nil {
@@ -148,6 +153,9 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 	if err := s.registry.checkRevoked(i.GetGrants(), order.GetRevoke()); err != nil {
 		return nil, err
 	}
+	if err := l.notary.signChange(i, order); err != nil {
+		return nil, err
+	}
 	agent := s.agent(m)
 	order.InstanceId, order.Generation = id, i.GetGeneration()
 	resp, err := witnessed(ctx, l.term, m.NodeID, func(ctx context.Context, fence *pb.Fence) (*pb.ChangeGrantsResponse, error) {
@@ -165,4 +173,20 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 		return nil, err
 	}
 	return durable(s.local, s.selfID, []*pb.Instance{resp.GetInstance()})[0], nil
+}
+
+// takeGrantsTurn waits for other changes of an instance's grants, because the proof of a change
+// covers the results of the earlier ones.
+func (l *lead) takeGrantsTurn(ctx context.Context, id string) (done func(), _ error) {
+	for own := make(chan struct{}); ; {
+		other, taken := l.regranting.LoadOrStore(id, own)
+		if !taken {
+			return func() { l.regranting.Delete(id); close(own) }, nil
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return nil, rpc.Errorf(rpc.CommunicationFailure, "another change of the grants of instance %s has not ended; try again", id)
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,7 +32,7 @@ func (s *Server) FollowLogs(req *pb.FollowLogsRequest, stream pb.ControlPlaneSer
 		return err
 	}
 	i := found.GetInstance()
-	if err := scope.Of(ctx).CheckInstance(i); err != nil {
+	if err := cmp.Or(scope.Of(ctx).CheckInstance(i), checkLogReader(ctx, i.GetNodeId())); err != nil {
 		return err
 	}
 	if i.GetNodeId() == "" {
@@ -55,6 +56,14 @@ func (s *Server) FollowLogs(req *pb.FollowLogsRequest, stream pb.ControlPlaneSer
 			i.GetInstanceId(), i.GetNodeName())
 	}
 	return s.passLogs(m, i, req, stream)
+}
+
+// checkLogReader returns an error if a node with the role agent asks for the logs of another node.
+func checkLogReader(ctx context.Context, nodeID string) error {
+	if rpc.OnlyNode(ctx, nodeID) != nil {
+		return rpc.Errorf(rpc.PermissionDenied, "a node with role agent may read only its own logs; use `wasmatrix login` or --token")
+	}
+	return nil
 }
 
 // memberCheck is how often an open stream of output checks that its node is still there. TCP takes

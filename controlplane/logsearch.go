@@ -70,6 +70,9 @@ func (l *logService) ask(ctx context.Context, m cluster.Member, req *pb.SearchLo
 	case registered && !slices.Contains(n.GetCapabilities(), fact.Logbook):
 		return nil, errors.New("its version keeps no logs")
 	}
+	if err := checkLogReader(ctx, m.NodeID); err != nil {
+		return nil, err
+	}
 	ctx, done := s.whileReachable(ctx, m)
 	defer done()
 	resp, err := pb.NewLogServiceClient(s.peers.Conn(m.NodeID, m.RPCAddr)).ReadLogbook(ctx, &pb.ReadLogbookRequest{Search: req})
@@ -89,6 +92,9 @@ func (l *logService) ask(ctx context.Context, m cluster.Member, req *pb.SearchLo
 
 // ReadLogbook implements the RPC of that name.
 func (l *logService) ReadLogbook(ctx context.Context, req *pb.ReadLogbookRequest) (*pb.ReadLogbookResponse, error) {
+	if err := checkLogReader(ctx, l.server.cfg.NodeID); err != nil {
+		return nil, err
+	}
 	if l.server.cfg.Logbook == nil {
 		return &pb.ReadLogbookResponse{}, nil
 	}

@@ -4,12 +4,16 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -17,8 +21,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// A node can report any record. So the leader signs what it orders, and gives secrets only for a
-// record with that proof. What it derives from a record without a proof gets none either.
+// A node can report any record. So the leader signs what it orders, and only a record with that
+// proof gets secrets, data and requests. What follows from a record without a proof has none.
 //
 // Older versions neither make nor keep proofs, so all records count as proven while one is in the
 // cluster. Then the leader adopts the instances that lack a proof, and asks for proofs from then
@@ -40,31 +44,61 @@ type notary struct {
 	storing sync.Mutex // held from deciding about the setting until the rules follow it
 }
 
-// proofRules is what follows from a value of [raftfsm.SettingAdopted].
+// proofKind is a part of a proof. Each came with another version, so each has its own adoption.
+type proofKind struct {
+	feature string // of the nodes that make and keep it
+	setting string // exists while the leader asks for it
+	adopt   func(*fact.Signer, []*pb.Instance) []byte
+}
+
+var (
+	instanceProofs = proofKind{fact.Proofs, raftfsm.SettingAdopted, (*fact.Signer).Adopt}
+	grantProofs    = proofKind{fact.GrantProofs, raftfsm.SettingAdoptedGrants, (*fact.Signer).AdoptGrants}
+	proofKinds     = []proofKind{instanceProofs, grantProofs}
+)
+
+func (k proofKind) keptBy(n *pb.Node) bool { return slices.Contains(n.GetCapabilities(), k.feature) }
+
+// proofRules is what follows from the settings of all kinds.
 type proofRules struct {
 	*fact.Signer
 
-	setting string
+	settings map[string]string
 }
 
 // follow brings the rules up to date with the metadata.
 func (n *notary) follow() {
-	setting := n.fsm.Setting(raftfsm.SettingAdopted)
-	if now := n.rules.Load(); now != nil && now.setting == setting {
+	settings := map[string]string{}
+	for _, k := range proofKinds {
+		settings[k.setting] = n.fsm.Setting(k.setting)
+	}
+	if now := n.rules.Load(); now != nil && maps.Equal(now.settings, settings) {
 		return
 	}
-	adopted, err := raftfsm.ReadAdopted(setting)
-	if err != nil {
-		n.log.Error("could not read which instances older versions have started; start those with secrets again", "err", err)
+	var adopted []byte
+	for _, value := range settings {
+		list, err := raftfsm.ReadAdopted(value)
+		if err != nil {
+			n.log.Error("could not read which instances older versions have started; start those without a proof again", "err", err)
+			continue
+		}
+		adopted = append(adopted, list...)
 	}
-	n.rules.Store(&proofRules{fact.NewSigner(n.fsm.Security().GetAuthorityKey(), adopted), setting})
+	n.rules.Store(&proofRules{fact.NewSigner(n.fsm.Security().GetAuthorityKey(), adopted), settings})
 }
 
-// asks reports whether records need a proof.
-func (n *notary) asks() bool { return n.rules.Load().setting != "" }
+// asks reports whether records need a kind of proof.
+func (n *notary) asks(k proofKind) bool { return n.rules.Load().settings[k.setting] != "" }
 
 // proven reports whether a record counts as what a leader has ordered.
-func (n *notary) proven(i *pb.Instance) bool { return !n.asks() || n.rules.Load().Proves(i) }
+func (n *notary) proven(i *pb.Instance) bool {
+	return (!n.asks(instanceProofs) || n.rules.Load().Proves(i)) && (!n.asks(grantProofs) || n.rules.Load().ProvesGrants(i))
+}
+
+// onlyProven removes the records that are not proven.
+func (n *notary) onlyProven(records []*pb.Instance) []*pb.Instance {
+	return slices.DeleteFunc(records, func(i *pb.Instance) bool { return !n.proven(i) })
+}
 
 // doubted returns the first of some records that is not proven, or nil.
 func (n *notary) doubted(records []*pb.Instance) *pb.Instance {
@@ -84,18 +118,48 @@ func (n *notary) sign(reserved *pb.Instance, sources []*pb.Instance) *pb.Proof {
 	return n.rules.Load().Sign(reserved)
 }
 
-// checkSources returns an error for the user if a spec needs secrets, and is derived from a record
-// that is not proven.
-func (n *notary) checkSources(spec *pb.InstanceSpec, sources []*pb.Instance) error {
-	if i := n.doubted(sources); i != nil && len(fact.SecretsOf(spec)) > 0 {
+// signChange gives an order the proof for the grants to which it leads. A record that is not proven
+// can only lose permissions.
+func (n *notary) signChange(i *pb.Instance, order *pb.ChangeGrantsRequest) (err error) {
+	changed := proto.CloneOf(i)
+	grants := capability.Revoke(capability.Assign(i.GetGrants(), order.GetAssign()), order.GetRevoke())
+	if changed.Grants, err = capability.Normalize(grants); err != nil {
+		return rpc.Errorf(rpc.InvalidRequest, "%w", err)
+	}
+	order.Proof, order.Proven = n.sign(changed, []*pb.Instance{i}), changed.GetGrants()
+	if order.GetProof() == nil && len(order.GetAssign()) > 0 {
 		return rpc.Errorf(rpc.InvalidRequest, "%s", noProof(i))
 	}
 	return nil
 }
 
+// checkSources returns an error for the user if a spec needs a proof, and is derived from a record
+// that is not proven.
+func (n *notary) checkSources(spec *pb.InstanceSpec, sources []*pb.Instance) error {
+	if i := n.doubted(sources); i != nil && needsProof(spec) {
+		return rpc.Errorf(rpc.InvalidRequest, "%s", noProof(i))
+	}
+	return nil
+}
+
+// checkMove is like checkSources, for an instance that would move. On a voter, nothing would check
+// its calls.
+func (n *notary) checkMove(i *pb.Instance) error {
+	if !n.proven(i) && (needsProof(i.GetSpec()) || len(i.GetGrants()) > 0) {
+		return rpc.Errorf(rpc.InvalidRequest, "%s", noProof(i))
+	}
+	return nil
+}
+
+// needsProof reports whether the guests of a spec get secrets, data or requests.
+func needsProof(spec *pb.InstanceSpec) bool {
+	return len(fact.SecretsOf(spec))+len(spec.GetGrants())+len(spec.GetHttp())+len(spec.GetObjects()) > 0 ||
+		spec.GetVolume()+spec.GetQueue()+spec.GetOnMessage() != ""
+}
+
 func noProof(i *pb.Instance) string {
-	return fmt.Sprintf("instance %s of %q has no proof that the cluster has started it with these settings, so it gets no secrets: "+
-		"run `wasmatrix stop %[1]s`, and start it again. If nobody has started it, see SECURITY.md",
+	return fmt.Sprintf("instance %s of %q has no proof that the cluster has started it with these settings, so it gets no secrets, "+
+		"data or requests: run `wasmatrix stop %[1]s`, and start it again. If nobody has started it, see SECURITY.md",
 		i.GetInstanceId(), i.GetSpec().GetName())
 }
 
@@ -107,12 +171,14 @@ func (n *notary) run() {
 	present := map[string]time.Time{} // by id, when an older node was last in the cluster
 	for n.term.ctx.Err() == nil {
 		changed := n.fsm.Changed()
-		if err := n.adopt(present); err != nil && n.term.ctx.Err() == nil {
-			n.log.Warn("could not begin to ask for the proofs of instances; retrying", "err", err)
-		}
 		var again <-chan time.Time
-		if !n.asks() {
-			again = time.After(adoptLook)
+		for _, k := range proofKinds {
+			if err := n.adopt(k, present); err != nil && n.term.ctx.Err() == nil {
+				n.log.Warn("could not begin to ask for the proofs of instances; retrying", "err", err)
+			}
+			if !n.asks(k) {
+				again = time.After(adoptLook)
+			}
 		}
 		select {
 		case <-changed:
@@ -124,14 +190,14 @@ func (n *notary) run() {
 
 // adopt stores the list of the instances without a proof, if all of them are known, and no node can
 // add more. An older node that is gone may only be restarting, so it counts for some time.
-func (n *notary) adopt(present map[string]time.Time) error {
+func (n *notary) adopt(k proofKind, present map[string]time.Time) error {
 	n.storing.Lock()
 	defer n.storing.Unlock()
-	if n.follow(); n.asks() {
+	if n.follow(); n.asks(k) {
 		return nil
 	}
 	waits := false
-	for _, node := range n.olderNodes() {
+	for _, node := range n.olderNodes(k) {
 		id := node.GetNodeId()
 		if !gone(node) || present[id].IsZero() {
 			present[id] = time.Now()
@@ -142,14 +208,14 @@ func (n *notary) adopt(present map[string]time.Time) error {
 		return nil
 	}
 	defer n.follow()
-	return n.cluster.Apply(n.term.ctx, raftfsm.PutAdopted(n.rules.Load().Adopt(n.ledger.Copies())))
+	return n.cluster.Apply(n.term.ctx, raftfsm.PutAdopted(k.setting, k.adopt(n.rules.Load().Signer, n.ledger.Copies())))
 }
 
 // olderNodes returns the nodes whose version lacks proofs, and that may run instances again.
-func (n *notary) olderNodes() []*pb.Node {
+func (n *notary) olderNodes(k proofKind) []*pb.Node {
 	revoked := n.fsm.Security().GetRevokedNodeIds()
 	return slices.DeleteFunc(n.fsm.Nodes(), func(node *pb.Node) bool {
-		return keepsProofs(node) || slices.Contains(revoked, node.GetNodeId()) ||
+		return k.keptBy(node) || slices.Contains(revoked, node.GetNodeId()) ||
 			n.fsm.Setting(raftfsm.SettingRemoved(node.GetNodeId())) == raftfsm.Removed
 	})
 }
@@ -161,18 +227,22 @@ func (n *notary) silentNodes() []*pb.Node {
 	})
 }
 
-func keepsProofs(n *pb.Node) bool { return slices.Contains(n.GetCapabilities(), fact.Proofs) }
-
 // admitVoter stops asking for proofs if a node that may lead has an older version. The caller must
 // be sure of its role: any node can claim to be old.
 func (n *notary) admitVoter(ctx context.Context, nodeID string) error {
 	n.storing.Lock()
 	defer n.storing.Unlock()
-	if node, known := n.fsm.Node(nodeID); !known || keepsProofs(node) || n.fsm.Setting(raftfsm.SettingAdopted) == "" {
-		return nil
-	}
 	defer n.follow()
-	return putSetting(ctx, n.cluster, raftfsm.SettingAdopted, "")
+	node, known := n.fsm.Node(nodeID)
+	for _, k := range proofKinds {
+		if !known || k.keptBy(node) || n.fsm.Setting(k.setting) == "" {
+			continue
+		}
+		if err := putSetting(ctx, n.cluster, k.setting, ""); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // isVoterItself reports whether a call comes directly from a node that may vote.
@@ -183,11 +253,11 @@ func isVoterItself(ctx context.Context, nodeID string) bool {
 
 // warnings names the nodes because of which secrets need no proof.
 func (n *notary) warnings() []string {
-	if n.asks() || len(n.fsm.Secrets()) == 0 {
+	if n.asks(instanceProofs) || len(n.fsm.Secrets()) == 0 {
 		return nil
 	}
 	var names []string
-	for _, node := range slices.Concat(n.olderNodes(), n.silentNodes()) {
+	for _, node := range slices.Concat(n.olderNodes(instanceProofs), n.silentNodes()) {
 		names = append(names, node.GetName())
 	}
 	slices.Sort(names)

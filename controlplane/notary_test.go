@@ -61,16 +61,18 @@ func (n notarized) install(nodeID string, current bool) {
 	node, _ := n.fsm.Node(nodeID)
 	node = proto.CloneOf(node)
 	if node.Capabilities = []string{fact.Secrets}; current {
-		node.Capabilities = append(node.Capabilities, fact.Proofs)
+		node.Capabilities = append(node.Capabilities, fact.Proofs, fact.GrantProofs)
 	}
 	write(n.t, n.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: node}}})
 }
 
 func (n notarized) look(present map[string]time.Time) (asks bool) {
-	if err := n.notary.adopt(present); err != nil {
-		n.t.Fatal(err)
+	for _, k := range proofKinds {
+		if err := n.notary.adopt(k, present); err != nil {
+			n.t.Fatal(err)
+		}
 	}
-	return n.notary.asks()
+	return n.notary.asks(instanceProofs)
 }
 
 // reports lets a node report an instance that needs the secret, and so did its previous version.
@@ -195,7 +197,7 @@ func TestProofsAreNeededOnceOlderNodesAreGoneForAnHour(t *testing.T) {
 		n.reports("n1", false)
 		time.Sleep(2 * ledger.KeepLost)
 		if warned := n.notary.warnings(); n.look(present) || len(warned) != 1 || !strings.HasSuffix(warned[0], "remove n1") {
-			t.Fatalf("with an older node, asks is %t, and the warnings are %q", n.notary.asks(), warned)
+			t.Fatalf("with an older node, asks is %t, and the warnings are %q", n.notary.asks(instanceProofs), warned)
 		}
 		lose(t, n.s, "n1")
 		if time.Sleep(ledger.KeepLost - time.Second); n.look(present) {
@@ -207,7 +209,7 @@ func TestProofsAreNeededOnceOlderNodesAreGoneForAnHour(t *testing.T) {
 		n.install("n1", false)
 		if _, err := n.plans.Relocate(n.s.ledger.Get(onceID), n.s.orderable,
 			n.placer.choose(n.s.ledger.Get(onceID).GetSpec(), "me", "n2", "n3")); err == nil || !n.look(present) {
-			t.Errorf("after its return, asks is %t, and a start there returns %v", n.notary.asks(), err)
+			t.Errorf("after its return, asks is %t, and a start there returns %v", n.notary.asks(instanceProofs), err)
 		}
 	})
 }
@@ -218,6 +220,69 @@ func TestAdoptionWaitsForSilentNodes(t *testing.T) {
 	delete(n.recovery.answered, "n2")
 	if n.look(map[string]time.Time{}) || len(n.notary.warnings()) != 1 {
 		t.Errorf("n2 may run instances without a proof, but asks is %t, and the warnings are %q",
-			n.notary.asks(), n.notary.warnings())
+			n.notary.asks(instanceProofs), n.notary.warnings())
+	}
+}
+
+func keyGrant(permissions ...string) []*pb.Grant {
+	return []*pb.Grant{{CapabilityId: "kv", ProviderType: "kv", Permissions: permissions}}
+}
+
+// reportsGrants lets n1 report an instance that it was sent without grants, and that has some.
+func (n notarized) reportsGrants(assigned, reported []*pb.Grant) *pb.Instance {
+	i, order := once("n1", 1, 10), &pb.ChangeGrantsRequest{Assign: assigned}
+	i.Spec.OnPartition = pb.OnPartition_ON_PARTITION_KEEP
+	i.Proof = n.notary.sign(i, nil)
+	if err := n.notary.signChange(i, order); err != nil {
+		n.t.Fatal(err)
+	}
+	i.Proof, i.Grants = order.GetProof(), reported
+	n.s.ledger.Heard(i)
+	return i
+}
+
+// A node could add grants to its record, use them, or drain itself to have a voter use them.
+func TestOnlyGrantsFromALeaderCountAndMove(t *testing.T) {
+	for reported, want := range map[string]bool{"kv:read": true, "kv:bucket:* kv:read": false} {
+		for _, lost := range []bool{false, true} {
+			n := leadsWithOlder(t)
+			i := n.reportsGrants(keyGrant("kv:read"), keyGrant(strings.Fields(reported)...))
+			if err := n.notary.signChange(i, &pb.ChangeGrantsRequest{Assign: keyGrant("kv:write")}); (err == nil) != want {
+				t.Errorf("%s: a further grant returns %v", reported, err)
+			}
+			var call *ledger.Call
+			var err error
+			if lost {
+				lose(t, n.s, "n1")
+				call, err = n.plans.Relocate(n.s.ledger.Get(onceID), n.s.orderable, onNode("n2"))
+			} else {
+				call, err = n.plans.Move(onceID, "n1", onNode("n2"))
+			}
+			if n.notary.proven(i) != want || (call != nil) != want || want && !n.notary.proven(call.Reserved()) {
+				t.Errorf("%s: lost is %t, proven is %t, and the move is %v, %v", reported, lost, n.notary.proven(i), call, err)
+			}
+		}
+	}
+}
+
+// Versions 0.3 and 0.4 sign instances, but no changes of their grants.
+func TestGrantsFromOlderLeadersAreAdoptedWhileSecretsStillNeedProofs(t *testing.T) {
+	n := leadsWithOlder(t)
+	older, _ := n.fsm.Node("n2")
+	older = proto.CloneOf(older)
+	older.Capabilities = []string{fact.Proofs}
+	write(t, n.fsm, &pb.Command{Op: &pb.Command_PutNode{PutNode: &pb.PutNode{Node: older}}})
+	if err := n.notary.admitVoter(t.Context(), "n2"); err != nil {
+		t.Fatal(err)
+	}
+	i := n.reportsGrants(nil, keyGrant("kv:read"))
+	if !n.look(map[string]time.Time{}) || n.notary.asks(grantProofs) || !n.notary.proven(i) {
+		t.Fatalf("during the upgrade, the settings are %q", n.notary.rules.Load().settings)
+	}
+	n.install("n2", true)
+	n.look(map[string]time.Time{})
+	wider := proto.CloneOf(i)
+	if wider.Grants = keyGrant("kv:write"); !n.notary.proven(i) || n.notary.proven(wider) {
+		t.Errorf("afterwards, proven is %t for its grants, and %t for others", n.notary.proven(i), n.notary.proven(wider))
 	}
 }

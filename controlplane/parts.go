@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -28,6 +29,8 @@ type lead struct {
 	rollouts  *rollouts
 	registrar *registrar
 	members   *memberWatch
+
+	regranting sync.Map // by instance id: a channel that is closed when its change of grants has ended
 }
 
 // newLead creates the parts of a leadership. Each gets only what it uses, and of the other
@@ -48,7 +51,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 	}
 	l.notary = &notary{term: t, cluster: s.cluster, fsm: s.fsm, ledger: s.ledger, log: log, recovery: l.recovery}
 	l.notary.follow()
-	t.plans.Sign = l.notary.sign
+	t.plans.Sign, t.plans.CheckMove = l.notary.sign, l.notary.checkMove
 	l.members = &memberWatch{term: t, cluster: s.cluster, fsm: s.fsm, local: s.local, log: log, seen: map[string]string{}}
 	l.leases = &leases{
 		term: t, nodes: nodes, fsm: s.fsm, plans: t.plans,
@@ -65,7 +68,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 	}
 	l.router = &router{
 		term: t, nodes: nodes, cluster: s.cluster, peers: s.peers, ledger: s.ledger, log: log,
-		recovery: l.recovery, more: make(chan struct{}, 1), sent: map[string]*pb.SetRoutesRequest{},
+		notary: l.notary, recovery: l.recovery, more: make(chan struct{}, 1), sent: map[string]*pb.SetRoutesRequest{},
 	}
 	l.providers = &providerKeeper{
 		term: t, nodes: nodes, cluster: s.cluster, fsm: s.fsm, board: s.board, log: log, version: s.cfg.Version,

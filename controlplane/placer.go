@@ -93,8 +93,8 @@ func (p *placer) candidates(now ledger.Now, spec *pb.InstanceSpec) []placement.C
 			c.Refusal = "it is not alive"
 		case !p.recovery.hasAnswered(n.GetNodeId()): // its load is unknown, so it may have no capacity left
 			c.Refusal = "it has not reported its instances to the new leader yet"
-		case !keepsProofs(n) && p.notary.asks() && len(fact.SecretsOf(spec)) > 0:
-			c.Refusal = "its version can't prove which secrets it needs: upgrade it"
+		case !instanceProofs.keptBy(n) && p.notary.asks(instanceProofs) && needsProof(spec):
+			c.Refusal = "its version can't prove which instances it was sent: upgrade it"
 		}
 		all = append(all, c)
 	}

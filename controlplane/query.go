@@ -36,10 +36,11 @@ func (s *Server) QueryInstance(ctx context.Context, req *pb.QueryInstanceRequest
 	}
 	now, preparation := s.usage.now(ctx, durable(s.local, s.selfID, []*pb.Instance{i})[0])
 	now = proto.CloneOf(from.shown(now))
+	resp := &pb.QueryInstanceResponse{Instance: now, Preparation: preparation, Copy: from.copy}
 	if from.lead != nil {
-		now.ReadyNodes = from.lead.modules.readyFor(now)
+		now.ReadyNodes, resp.Unproven = from.lead.modules.readyFor(now), !from.lead.notary.proven(i)
 	}
-	return &pb.QueryInstanceResponse{Instance: now, Preparation: preparation, Copy: from.copy}, nil
+	return resp, nil
 }
 
 // ListInstances streams the requested instances. It always sends at least one message.

@@ -41,6 +41,7 @@ type router struct {
 	peers    *rpc.Peers
 	ledger   *ledger.Ledger
 	log      *slog.Logger
+	notary   *notary
 	recovery *recovery
 
 	more chan struct{} // has a token when the routes should be sent again
@@ -135,7 +136,7 @@ func (rt *router) sendRoutes(ctx context.Context) (failed int) {
 	rt.mu.Lock()
 	rt.version++
 	routed := slices.DeleteFunc(rt.ledger.Routed(), func(i *pb.Instance) bool { return rt.withheld[i.GetInstanceId()] })
-	table := &pb.SetRoutesRequest{Routes: rt.nodes.routes(routed), Version: rt.version}
+	table := &pb.SetRoutesRequest{Routes: rt.nodes.routes(rt.notary.onlyProven(routed)), Version: rt.version}
 	rt.mu.Unlock()
 	var g errgroup.Group
 	g.SetLimit(sendAtOnce)
@@ -301,7 +302,11 @@ func (s *Server) ListRoutes(ctx context.Context, _ *pb.ListRoutesRequest) (*pb.L
 		return nil, err
 	}
 	resp := &pb.ListRoutesResponse{Copy: from.copy}
-	for _, r := range s.routes(from.ledger.Routed()) {
+	routed := from.ledger.Routed()
+	if from.lead != nil {
+		routed = from.lead.notary.onlyProven(routed)
+	}
+	for _, r := range s.routes(routed) {
 		running := 0
 		for _, target := range r.GetTargets() {
 			if from.silent[target.GetNodeId()] == nil {

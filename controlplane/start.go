@@ -58,7 +58,7 @@ func (st *starter) start(ctx context.Context, req *pb.StartInstanceRequest,
 	req.Spec.App, req.Spec.EarlierFiles = st.apps.owner(req.GetSpec().GetName()), nil
 	req.Spec.Release = st.apps.releaseOf(req.GetSpec())
 	if fact.TraitsOf(req.GetSpec()).Files {
-		req.Spec.EarlierFiles = fact.EarlierFiles(req.GetSpec(), st.ledger.Routed())
+		req.Spec.EarlierFiles = fact.EarlierFiles(req.GetSpec(), st.notary.onlyProven(st.ledger.Routed()))
 	}
 	ctx, cancel := st.term.whileLeading(ctx)
 	defer cancel()

@@ -4,6 +4,8 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
+	"math"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,6 +14,9 @@ import (
 
 // Proofs is what nodes that keep the proofs of their instances list among their capabilities.
 const Proofs = "proofs"
+
+// GrantProofs is the same for the proofs of changed grants.
+const GrantProofs = "grant-proofs"
 
 const (
 	signatureBytes = 16
@@ -39,9 +44,9 @@ func NewSigner(authorityKey, adopted []byte) *Signer {
 	return s
 }
 
-// Sign returns the proof for the id, node, generation and spec of a record.
+// Sign returns the proof for the id, node, generation, spec and grants of a record.
 func (s *Signer) Sign(i *pb.Instance) *pb.Proof {
-	return &pb.Proof{Signature: s.signature(i, i.GetNodeId(), i.GetGeneration())}
+	return &pb.Proof{Signature: s.signature(i, i.GetNodeId(), i.GetGeneration()), GrantsSignature: s.grantsSignature(i)}
 }
 
 // Proves reports whether a leader has signed or adopted a record. For an instance without a node,
@@ -54,8 +59,17 @@ func (s *Signer) Proves(i *pb.Instance) bool {
 }
 
 func (s *Signer) accepts(i *pb.Instance, nodeID string, generation uint64) bool {
-	want := s.signature(i, nodeID, generation)
-	return want != nil && (hmac.Equal(want, i.GetProof().GetSignature()) || s.adopted[string(want[:adoptedBytes])])
+	return s.matches(s.signature(i, nodeID, generation), i.GetProof().GetSignature())
+}
+
+func (s *Signer) matches(want, got []byte) bool {
+	return want != nil && (hmac.Equal(want, got) || s.adopted[string(want[:adoptedBytes])])
+}
+
+// ProvesGrants reports whether a record has the grants of its spec, or grants that a leader has
+// signed or adopted. Fewer permissions need a proof, too, because some restrict others.
+func (s *Signer) ProvesGrants(i *pb.Instance) bool {
+	return SameGrants(i.GetGrants(), i.GetSpec().GetGrants()) || s.matches(s.grantsSignature(i), i.GetProof().GetGrantsSignature())
 }
 
 // Adopt returns a list of the live instances that lack a proof, for [NewSigner].
@@ -77,6 +91,27 @@ func (s *Signer) Adopt(records []*pb.Instance) (list []byte) {
 	return list
 }
 
+// AdoptGrants is like [Signer.Adopt], for the records whose grants lack a proof.
+func (s *Signer) AdoptGrants(records []*pb.Instance) (list []byte) {
+	for _, i := range records {
+		if signature := s.grantsSignature(i); signature != nil && !s.ProvesGrants(i) {
+			list = append(list, signature[:adoptedBytes]...)
+		}
+	}
+	return list
+}
+
+// grantsSignature returns nil for the grants of the spec. It holds on any node, and its generation
+// keeps it apart from the signatures of records.
+func (s *Signer) grantsSignature(i *pb.Instance) []byte {
+	if i.GetSpec() == nil || SameGrants(i.GetGrants(), i.GetSpec().GetGrants()) {
+		return nil
+	}
+	granted := &pb.Instance{InstanceId: i.GetInstanceId(), Spec: proto.CloneOf(i.GetSpec())}
+	granted.Spec.Grants = i.GetGrants()
+	return s.signature(granted, "", math.MaxUint64)
+}
+
 // signature returns nil if the spec can't be encoded, and so can't be sent to a node either.
 func (s *Signer) signature(i *pb.Instance, nodeID string, generation uint64) []byte {
 	signed := binary.BigEndian.AppendUint64(nil, generation)
@@ -95,5 +130,13 @@ func (s *Signer) signature(i *pb.Instance, nodeID string, generation uint64) []b
 // OrphanedProof returns the proof that an instance has after its node was lost. It names the node
 // and the generation of the record, whatever the node has put there.
 func OrphanedProof(i *pb.Instance) *pb.Proof {
-	return &pb.Proof{Signature: i.GetProof().GetSignature(), LostNodeId: i.GetNodeId(), LostGeneration: i.GetGeneration()}
+	return &pb.Proof{
+		Signature: i.GetProof().GetSignature(), GrantsSignature: i.GetProof().GetGrantsSignature(),
+		LostNodeId: i.GetNodeId(), LostGeneration: i.GetGeneration(),
+	}
+}
+
+// SameGrants reports whether two lists have equal grants in the same order.
+func SameGrants(a, b []*pb.Grant) bool {
+	return slices.EqualFunc(a, b, func(a, b *pb.Grant) bool { return proto.Equal(a, b) })
 }

@@ -57,7 +57,10 @@ type Config struct {
 	// IsNode reports whether an address belongs to a node of the cluster.
 	IsNode func(netip.Addr) bool
 	// AllowCall returns an error unless a node that can't vote may make a call of an instance here.
+	// A call without a caller must be from a component of the same app.
 	AllowCall func(ctx context.Context, nodeID string, c fact.Call, instanceID string) error
+	// IsPublic reports whether clients can ask an instance of this node for a path.
+	IsPublic func(instanceID, urlPath string) bool
 	// Certificates is a directory with pairs of NAME.crt and NAME.key. If it is set, the server
 	// speaks HTTPS.
 	Certificates string

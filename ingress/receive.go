@@ -39,21 +39,31 @@ const aboutClient, aboutCall = 5, 8
 
 // identifyCaller sets the headers that say which guest calls. Older nodes would pass on those of
 // clients.
-func (s *Server) identifyCaller(r *http.Request, about []string) error {
+func identifyCaller(r *http.Request, about []string) fact.Call {
 	maps.DeleteFunc(r.Header, func(name string, _ []string) bool { return isOfNodes(name) })
 	if len(about) < aboutCall {
-		return nil
+		return fact.Call{}
 	}
 	c := fact.Call{CallerID: about[5], Caller: about[6], Envelope: about[7]}
 	if r.Header.Set(fact.CallerHeader, c.Caller); c.Envelope != "" {
 		r.Header.Set(fact.CallHeader, c.Envelope)
 	}
-	if from, ok := r.Context().Value(connKey{}).(rpc.FromNode); ok {
-		if peer, known := from.Peer(); known && peer.Role != identity.Voter {
-			return s.cfg.AllowCall(r.Context(), peer.ID, c, about[0])
-		}
+	return c
+}
+
+// checkNode returns an error if a node that can't vote asks for more than a client could, and has
+// no instance that may do so. The routes have only proven instances, and need no leader.
+func (s *Server) checkNode(r *http.Request, c fact.Call, instanceID string) error {
+	from, ok := r.Context().Value(connKey{}).(rpc.FromNode)
+	if !ok {
+		return nil
 	}
-	return nil
+	peer, known := from.Peer()
+	if !known || peer.Role == identity.Voter ||
+		c == (fact.Call{}) && (s.cfg.IsPublic(instanceID, r.URL.Path) || s.table.Load().sharesApp(peer.ID, instanceID)) {
+		return nil
+	}
+	return s.cfg.AllowCall(r.Context(), peer.ID, c, instanceID)
 }
 
 // Acknowledge tells another node that its call has arrived.
@@ -86,7 +96,7 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 		r, err = answer.askForBody(r)
 	}
 	if err == nil {
-		err = s.identifyCaller(r, about)
+		err = s.checkNode(r, identifyCaller(r, about), about[0])
 	}
 	if err == nil {
 		err = s.cfg.Guests.Serve(about[0], answer, r)

@@ -423,7 +423,7 @@ func TestLiveNodeGetsAnotherHandshake(t *testing.T) {
 func TestOnlyCallsHaveACaller(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/", http.NoBody)
 	r.Header = http.Header{"Wasmatrix-Caller": {"admin"}, "Wasmatrix_caller": {"admin"}, "Wasmatrix-Call": {"size=0"}}
-	if err := new(Server).identifyCaller(r, make([]string, aboutClient)); err != nil || len(r.Header) > 0 {
-		t.Error(err, r.Header)
+	if identifyCaller(r, make([]string, aboutClient)); len(r.Header) > 0 {
+		t.Error(r.Header)
 	}
 }

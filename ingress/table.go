@@ -47,6 +47,7 @@ type route struct {
 // target is an instance.
 type target struct {
 	instanceID, nodeID, addr string
+	app                      string
 	busy                     *atomic.Int64 // requests from this node
 	log                      *logbook.Source
 }
@@ -67,7 +68,7 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 			known := t.targets[to.GetInstanceId()]
 			if known == nil {
 				log := book.Source(r.GetApp(), &pb.LogSource{Name: r.GetName(), InstanceId: to.GetInstanceId(), Release: to.GetRelease()})
-				known = &target{to.GetInstanceId(), to.GetNodeId(), to.GetRpcAddr(), new(atomic.Int64), log}
+				known = &target{to.GetInstanceId(), to.GetNodeId(), to.GetRpcAddr(), fact.AppOf(r.GetName()), new(atomic.Int64), log}
 				if old := before.target(to.GetInstanceId()); old != nil {
 					known.busy = old.busy
 				}
@@ -116,6 +117,14 @@ func (t *table) findInApp(app, urlPath string) *route {
 		}
 	}
 	return nil
+}
+
+// sharesApp reports whether a node serves a route of an instance's app.
+func (t *table) sharesApp(nodeID, instanceID string) bool {
+	to := t.target(instanceID)
+	return to != nil && slices.ContainsFunc(t.apps[to.app], func(r *route) bool {
+		return slices.ContainsFunc(r.targets, func(other *target) bool { return other.nodeID == nodeID })
+	})
 }
 
 // awaitNewer waits until a leader has sent a newer table. It returns false if ctx ends first.

@@ -84,12 +84,6 @@ func (n *node) servesControlPlane(ctx context.Context) error {
 	return cmp.Or(n.stray.check(ctx), n.operator.Ready(ctx, status))
 }
 
-// queryInstance returns the leader's record of an instance.
-func (n *node) queryInstance(ctx context.Context, id string) (*pb.Instance, error) {
-	resp, err := n.self.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: id})
-	return resp.GetInstance(), err
-}
-
 // isForeignLeader reports whether an order comes from the leader of another cluster. Without TLS,
 // that leader takes this node for the one that its host used to be.
 func (n *node) isForeignLeader(f *pb.Fence) bool {

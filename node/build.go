@@ -120,7 +120,7 @@ func (n *node) openIdentity(ctx context.Context) (err error) {
 		State: pb.NodeState_NODE_STATE_ACTIVE,
 		Capabilities: append(capability.Types(), fact.Schedules, fact.StaticFiles, fact.Secrets, fact.RouteRules, fact.ReleaseSteps,
 			fact.ExactRoutes, fact.Proofs, fact.Spin, fact.Workers, fact.PrivateSubjects, fact.Processes, fact.Logbook, fact.Alerts,
-			fact.Objects),
+			fact.Objects, fact.GrantProofs),
 	}
 	return nil
 }
@@ -233,7 +233,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	if err := n.openBlobs(); err != nil {
 		return err
 	}
-	n.guard = guard.New(n.queryInstance)
+	n.guard = guard.New(n.self)
 	n.providers = provider.New(provider.Config{
 		Allow: n.guard.Allow, Blobs: n.blobsForGuests,
 		Keys: keys{n.replicas}, Databases: n.databases, Registerer: n.metrics,

@@ -57,5 +57,8 @@ func (n *node) allowCall(ctx context.Context, nodeID string, c fact.Call, instan
 	if app == "" {
 		return rpc.Errorf(rpc.InstanceNotFound, "node %s has no instance %s", n.cfg.NodeName, instanceID)
 	}
+	if c.Caller == "" {
+		return n.guard.AllowComponent(ctx, nodeID, app)
+	}
 	return n.guard.AllowCall(ctx, nodeID, c.CallerID, c.Caller, app)
 }

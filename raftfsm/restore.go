@@ -30,7 +30,8 @@ func KeepCurrent(now, saved *pb.Metadata) {
 	isMark := func(key, _ string) bool {
 		return strings.HasPrefix(key, drainedPrefix) || strings.HasPrefix(key, updatePrefix) || strings.HasPrefix(key, releasePrefix) ||
 			strings.HasPrefix(key, removedPrefix) || key == SettingLeastVoters || key == SettingReplicas || key == SettingDatabases ||
-			key == SettingAdopted || key == settingBackup || key == settingErasures || strings.HasPrefix(key, stagedPrefix)
+			key == SettingAdopted || key == SettingAdoptedGrants || key == settingBackup || key == settingErasures ||
+			strings.HasPrefix(key, stagedPrefix)
 	}
 	maps.DeleteFunc(saved.GetSettings(), isMark)
 	for key, value := range now.GetSettings() {

@@ -27,6 +27,7 @@ type Caller struct {
 	role pb.Caller
 
 	local bool // uses the node's socket
+	self  bool // is the called node
 }
 
 // String describes the caller for logs and errors.
@@ -198,6 +199,7 @@ func (g *gate) callerOf(ctx context.Context, header metadata.MD) (context.Contex
 		return ctx, Caller{User: user, role: RoleOf(user.GetRole())}, nil
 	}
 	node, err := g.nodeOf(ctx)
+	node.self = node.Node != nil && node.Node.ID == g.cfg.Self.ID
 	return ctx, node, err
 }
 

@@ -140,9 +140,19 @@ func (f *forwarder) target(ctx context.Context, method string) (target, error) {
 	case len(metadata.ValueFromIncomingContext(ctx, forwardedHeader)) > 0:
 		return target{}, Errorf(NoLeader,
 			"this node is not the leader, and the request was already forwarded once; try again").With("leader_addr", addr)
+	case fromOtherAgent(ctx):
+		return target{}, Errorf(NoLeader,
+			"this node is not the leader, and forwards no requests of nodes with role agent; try again").With("leader_addr", addr)
 	}
 	conn := f.peers.Conn(nodeID, addr)
 	return target{copy: fromCopy, addr: addr, conn: conn}, nil
+}
+
+// fromOtherAgent reports whether another node with the role agent calls. The leader would take a
+// forwarded call for one of this node, and give it this node's rights.
+func fromOtherAgent(ctx context.Context) bool {
+	c, _ := CallerOf(ctx)
+	return c.Node != nil && !c.IsVoter() && !c.self
 }
 
 // fromCopy reports whether a voter may answer a call while there is no leader.

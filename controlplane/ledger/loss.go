@@ -229,7 +229,7 @@ func (t *Term) Relocate(i *pb.Instance, reachable func(nodeID string) bool, choo
 		c.Repeated = true
 		return c, nil
 	case Waiting:
-		nodes, err := choose(Now{ledger: g}, 1)
+		nodes, err := t.chooseFor(i, Now{ledger: g}, choose)
 		if err != nil {
 			e.wait("waiting: "+err.Error(), 0)
 			return nil, err

@@ -37,7 +37,7 @@ func (t *Term) Move(id, from string, choose Choose) (*Call, error) {
 	for _, i := range append(slices.Clone(e.duplicates), e.record, e.hidden) {
 		runs.Except = append(runs.Except, i.GetNodeId())
 	}
-	nodes, err := choose(runs, 1)
+	nodes, err := t.chooseFor(now, runs, choose)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,8 @@ import (
 type Term struct {
 	// Sign gives reservations their proofs. Set it before the first plan; nil for no proofs.
 	Sign Sign
+	// CheckMove returns an error if an instance must not get another node. Set it with Sign.
+	CheckMove func(*pb.Instance) error
 
 	ledger *Ledger
 	// Has a token when there is another start without an answer.
@@ -151,6 +153,16 @@ func (e *entry) reserve(reserved *pb.Instance) *Call {
 	p := e.plan()
 	p.reserved, p.call, p.unanswered = reserved, c, time.Time{}
 	return c
+}
+
+// chooseFor chooses the next node of an instance, if it may get one.
+func (t *Term) chooseFor(i *pb.Instance, now Now, choose Choose) ([]Node, error) {
+	if t.CheckMove != nil {
+		if err := t.CheckMove(i); err != nil {
+			return nil, err
+		}
+	}
+	return choose(now, 1)
 }
 
 // reservation returns the record that counts until the node reports its own. from is the instance's

@@ -246,7 +246,7 @@ func (l *life) registerOnce(ctx context.Context) error {
 	self := &pb.Node{
 		NodeId: l.node.id, Name: l.node.name, RpcAddr: l.addr, State: pb.NodeState_NODE_STATE_ACTIVE,
 		Limits:       &pb.NodeLimits{MaxInstances: 1000, MaxMemoryBytes: 1 << 40, MaxCpuMillicores: 4000},
-		Capabilities: []string{fact.Schedules, fact.Secrets, fact.ReleaseSteps, fact.Proofs},
+		Capabilities: []string{fact.Schedules, fact.Secrets, fact.ReleaseSteps, fact.Proofs, fact.GrantProofs},
 		Labels:       map[string]string{"on": l.node.name},
 	}
 	return retry(ctx, l.random, func(ctx context.Context) error {

@@ -21,7 +21,7 @@ const recordKept = 5 * time.Second
 
 // Guard checks the calls of other nodes.
 type Guard struct {
-	query func(ctx context.Context, instanceID string) (*pb.Instance, error)
+	leader pb.ControlPlaneServiceClient
 
 	mu    sync.Mutex // guards known
 	known map[string]record
@@ -33,9 +33,9 @@ type record struct {
 	at time.Time // when it was asked for
 }
 
-// New returns a guard. query returns the leader's record of an instance.
-func New(query func(ctx context.Context, instanceID string) (*pb.Instance, error)) *Guard {
-	return &Guard{query: query, known: map[string]record{}}
+// New returns a guard that asks the leader for records.
+func New(leader pb.ControlPlaneServiceClient) *Guard {
+	return &Guard{leader: leader, known: map[string]record{}}
 }
 
 // Allow returns an error unless the calling node runs the guest, and the guest has the permissions
@@ -73,7 +73,44 @@ func (g *Guard) AllowCall(ctx context.Context, nodeID, instanceID, name, app str
 	return err
 }
 
-// check reports whether a recent record of an instance allows a call.
+// AllowComponent returns an error unless a node runs an instance of an app. The calls between the
+// components of an app don't say which instance makes them.
+func (g *Guard) AllowComponent(ctx context.Context, nodeID, app string) error {
+	belongs := func(i *pb.Instance) bool { return i.GetNodeId() == nodeID && fact.AppOf(i.GetSpec().GetName()) == app }
+	if g.remembers(belongs) {
+		return nil
+	}
+	for some, err := range rpc.Messages(g.leader.ListInstances(ctx, &pb.ListInstancesRequest{Node: nodeID, Filter: app})) {
+		if err != nil {
+			return lookupError(err)
+		}
+		for _, i := range slices.DeleteFunc(some.GetInstances(), func(i *pb.Instance) bool { return !belongs(i) }) {
+			if allowed, err := g.check(ctx, i.GetInstanceId(), belongs); allowed || err != nil {
+				return err
+			}
+		}
+	}
+	return capability.Errorf(capability.PermissionDenied, "node %s may not call %q, because it runs no instance of it", nodeID, app)
+}
+
+// remembers reports whether any recent record allows a call.
+func (g *Guard) remembers(allows func(*pb.Instance) bool) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, known := range g.known {
+		if time.Since(known.at) < recordKept && allows(known.Instance) {
+			return true
+		}
+	}
+	return false
+}
+
+func lookupError(err error) error {
+	return capability.Errorf(capability.Unavailable, "look up the guest that calls: %s", rpc.FromError(err).Message)
+}
+
+// check reports whether a recent record of an instance allows a call. It returns an error for a
+// record without a proof.
 func (g *Guard) check(ctx context.Context, instanceID string, allows func(*pb.Instance) bool) (bool, error) {
 	g.mu.Lock()
 	known := g.known[instanceID]
@@ -81,10 +118,15 @@ func (g *Guard) check(ctx context.Context, instanceID string, allows func(*pb.In
 	if time.Since(known.at) < recordKept && allows(known.Instance) {
 		return true, nil
 	}
-	now, err := g.query(ctx, instanceID)
+	resp, err := g.leader.QueryInstance(ctx, &pb.QueryInstanceRequest{Ref: instanceID})
 	if err != nil {
-		return false, capability.Errorf(capability.Unavailable, "look up the guest that calls: %s", rpc.FromError(err).Message)
+		return false, lookupError(err)
 	}
+	if resp.GetUnproven() {
+		return false, capability.Errorf(capability.PermissionDenied,
+			"instance %s has no proof that the cluster has given it these settings and grants: stop it, and start it again", instanceID)
+	}
+	now := resp.GetInstance()
 	g.mu.Lock()
 	for id, old := range g.known {
 		if time.Since(old.at) > recordKept {

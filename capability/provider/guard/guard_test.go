@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"google.golang.org/grpc"
+
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -41,12 +43,24 @@ func TestForgedProviderCallsAreRecognized(t *testing.T) {
 	}
 }
 
+// leader knows one instance.
+type leader struct {
+	pb.ControlPlaneServiceClient
+	unproven bool
+}
+
+func (l leader) QueryInstance(context.Context, *pb.QueryInstanceRequest, ...grpc.CallOption) (*pb.QueryInstanceResponse, error) {
+	return &pb.QueryInstanceResponse{Unproven: l.unproven, Instance: &pb.Instance{
+		NodeId: "a", Spec: &pb.InstanceSpec{Name: "shop.web"},
+		Grants: []*pb.Grant{{CapabilityId: "http", ProviderType: "http", Permissions: []string{"http:request", "http:app:users"}}},
+	}}, nil
+}
+
 func TestForgedCallsOfAppsAreRecognized(t *testing.T) {
-	g := New(func(context.Context, string) (*pb.Instance, error) {
-		return &pb.Instance{NodeId: "a", Spec: &pb.InstanceSpec{Name: "shop.web"}, Grants: []*pb.Grant{
-			{CapabilityId: "http", ProviderType: "http", Permissions: []string{"http:request", "http:app:users"}},
-		}}, nil
-	})
+	if New(leader{unproven: true}).AllowCall(t.Context(), "a", "id", "shop.web", "shop") == nil {
+		t.Error("a record without a proof allows a call")
+	}
+	g := New(leader{})
 	for _, call := range []struct {
 		node, name, app string
 		allowed         bool

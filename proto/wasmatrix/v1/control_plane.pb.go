@@ -665,7 +665,10 @@ type QueryInstanceResponse struct {
 	// Set while the instance's module is fetched or compiled.
 	Preparation *Preparation `protobuf:"bytes,2,opt,name=preparation,proto3" json:"preparation,omitempty"`
 	// Set if there is no leader.
-	Copy          *Copy `protobuf:"bytes,3,opt,name=copy,proto3" json:"copy,omitempty"`
+	Copy *Copy `protobuf:"bytes,3,opt,name=copy,proto3" json:"copy,omitempty"`
+	// The instance's node reports settings or grants that no leader has ordered. Only the leader
+	// sets it.
+	Unproven      bool `protobuf:"varint,4,opt,name=unproven,proto3" json:"unproven,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -719,6 +722,13 @@ func (x *QueryInstanceResponse) GetCopy() *Copy {
 		return x.Copy
 	}
 	return nil
+}
+
+func (x *QueryInstanceResponse) GetUnproven() bool {
+	if x != nil {
+		return x.Unproven
+	}
+	return false
 }
 
 type ListInstancesRequest struct {
@@ -3581,11 +3591,12 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\tinstances\x18\x01 \x03(\v2\x16.wasmatrix.v1.InstanceR\tinstances\x12\x14\n" +
 	"\x05notes\x18\x02 \x03(\tR\x05notes\"(\n" +
 	"\x14QueryInstanceRequest\x12\x10\n" +
-	"\x03ref\x18\x01 \x01(\tR\x03ref\"\xb0\x01\n" +
+	"\x03ref\x18\x01 \x01(\tR\x03ref\"\xcc\x01\n" +
 	"\x15QueryInstanceResponse\x122\n" +
 	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance\x12;\n" +
 	"\vpreparation\x18\x02 \x01(\v2\x19.wasmatrix.v1.PreparationR\vpreparation\x12&\n" +
-	"\x04copy\x18\x03 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"\xb2\x02\n" +
+	"\x04copy\x18\x03 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\x12\x1a\n" +
+	"\bunproven\x18\x04 \x01(\bR\bunproven\"\xb2\x02\n" +
 	"\x14ListInstancesRequest\x12\x10\n" +
 	"\x03all\x18\x01 \x01(\bR\x03all\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +

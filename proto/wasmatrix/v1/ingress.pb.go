@@ -135,7 +135,9 @@ type Route struct {
 	// The app of the instances; empty for none.
 	App string `protobuf:"bytes,8,opt,name=app,proto3" json:"app,omitempty"`
 	// It only redirects, so the calls of other apps take another route.
-	Redirects     bool `protobuf:"varint,9,opt,name=redirects,proto3" json:"redirects,omitempty"`
+	Redirects bool `protobuf:"varint,9,opt,name=redirects,proto3" json:"redirects,omitempty"`
+	// Its guests have secrets, which the URLs of its requests may contain.
+	Secrets       bool `protobuf:"varint,10,opt,name=secrets,proto3" json:"secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -233,6 +235,13 @@ func (x *Route) GetRedirects() bool {
 	return false
 }
 
+func (x *Route) GetSecrets() bool {
+	if x != nil {
+		return x.Secrets
+	}
+	return false
+}
+
 // RouteTarget is an instance that serves a route.
 type RouteTarget struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -312,7 +321,7 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12+\n" +
 	"\x06routes\x18\x02 \x03(\v2\x13.wasmatrix.v1.RouteR\x06routes\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\"\x13\n" +
-	"\x11SetRoutesResponse\"\x82\x03\n" +
+	"\x11SetRoutesResponse\"\x9c\x03\n" +
 	"\x05Route\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x123\n" +
@@ -323,7 +332,9 @@ const file_wasmatrix_v1_ingress_proto_rawDesc = "" +
 	"\vmaintenance\x18\x06 \x01(\bR\vmaintenance\x12\x18\n" +
 	"\aprocess\x18\a \x01(\bR\aprocess\x12\x10\n" +
 	"\x03app\x18\b \x01(\tR\x03app\x12\x1c\n" +
-	"\tredirects\x18\t \x01(\bR\tredirects\x1a:\n" +
+	"\tredirects\x18\t \x01(\bR\tredirects\x12\x18\n" +
+	"\asecrets\x18\n" +
+	" \x01(\bR\asecrets\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +

@@ -30,7 +30,8 @@ const (
 // LogService searches what the nodes keep about the last days: output, requests, runs and slow
 // statements.
 type LogServiceClient interface {
-	// SearchLogs asks all nodes, and merges their answers.
+	// SearchLogs asks all nodes, and merges their answers. A node with the role agent gets only its
+	// own records, here and below.
 	SearchLogs(ctx context.Context, in *SearchLogsRequest, opts ...grpc.CallOption) (*SearchLogsResponse, error)
 	// ReadLogbook asks only the called node.
 	ReadLogbook(ctx context.Context, in *ReadLogbookRequest, opts ...grpc.CallOption) (*ReadLogbookResponse, error)
@@ -71,7 +72,8 @@ func (c *logServiceClient) ReadLogbook(ctx context.Context, in *ReadLogbookReque
 // LogService searches what the nodes keep about the last days: output, requests, runs and slow
 // statements.
 type LogServiceServer interface {
-	// SearchLogs asks all nodes, and merges their answers.
+	// SearchLogs asks all nodes, and merges their answers. A node with the role agent gets only its
+	// own records, here and below.
 	SearchLogs(context.Context, *SearchLogsRequest) (*SearchLogsResponse, error)
 	// ReadLogbook asks only the called node.
 	ReadLogbook(context.Context, *ReadLogbookRequest) (*ReadLogbookResponse, error)

@@ -867,7 +867,11 @@ type ChangeGrantsRequest struct {
 	// Permissions to add to the instance's grants.
 	Assign []*Grant `protobuf:"bytes,4,rep,name=assign,proto3" json:"assign,omitempty"`
 	// Permissions to remove after that. A grant without permissions is removed completely.
-	Revoke        []*Grant `protobuf:"bytes,5,rep,name=revoke,proto3" json:"revoke,omitempty"`
+	Revoke []*Grant `protobuf:"bytes,5,rep,name=revoke,proto3" json:"revoke,omitempty"`
+	// For the changed record. It is unset if the present one has no proof.
+	Proof *Proof `protobuf:"bytes,6,opt,name=proof,proto3" json:"proof,omitempty"`
+	// The grants that this proof covers. The order fails if it would lead to others.
+	Proven        []*Grant `protobuf:"bytes,7,rep,name=proven,proto3" json:"proven,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -933,6 +937,20 @@ func (x *ChangeGrantsRequest) GetAssign() []*Grant {
 func (x *ChangeGrantsRequest) GetRevoke() []*Grant {
 	if x != nil {
 		return x.Revoke
+	}
+	return nil
+}
+
+func (x *ChangeGrantsRequest) GetProof() *Proof {
+	if x != nil {
+		return x.Proof
+	}
+	return nil
+}
+
+func (x *ChangeGrantsRequest) GetProven() []*Grant {
+	if x != nil {
+		return x.Proven
 	}
 	return nil
 }
@@ -1334,7 +1352,7 @@ const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"\tafter_seq\x18\x04 \x01(\x04R\bafterSeq\x12\x16\n" +
 	"\x06search\x18\x05 \x01(\tR\x06search\"F\n" +
 	"\x12StreamLogsResponse\x120\n" +
-	"\aentries\x18\x01 \x03(\v2\x16.wasmatrix.v1.LogEntryR\aentries\"\xdb\x01\n" +
+	"\aentries\x18\x01 \x03(\v2\x16.wasmatrix.v1.LogEntryR\aentries\"\xb3\x02\n" +
 	"\x13ChangeGrantsRequest\x12)\n" +
 	"\x05fence\x18\x01 \x01(\v2\x13.wasmatrix.v1.FenceR\x05fence\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -1343,7 +1361,9 @@ const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\x12+\n" +
 	"\x06assign\x18\x04 \x03(\v2\x13.wasmatrix.v1.GrantR\x06assign\x12+\n" +
-	"\x06revoke\x18\x05 \x03(\v2\x13.wasmatrix.v1.GrantR\x06revoke\"J\n" +
+	"\x06revoke\x18\x05 \x03(\v2\x13.wasmatrix.v1.GrantR\x06revoke\x12)\n" +
+	"\x05proof\x18\x06 \x01(\v2\x13.wasmatrix.v1.ProofR\x05proof\x12+\n" +
+	"\x06proven\x18\a \x03(\v2\x13.wasmatrix.v1.GrantR\x06proven\"J\n" +
 	"\x14ChangeGrantsResponse\x122\n" +
 	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance\"a\n" +
 	"\x13RenewSecretsRequest\x12)\n" +
@@ -1466,43 +1486,45 @@ var file_wasmatrix_v1_node_agent_proto_depIdxs = []int32{
 	20, // 22: wasmatrix.v1.ChangeGrantsRequest.fence:type_name -> wasmatrix.v1.Fence
 	32, // 23: wasmatrix.v1.ChangeGrantsRequest.assign:type_name -> wasmatrix.v1.Grant
 	32, // 24: wasmatrix.v1.ChangeGrantsRequest.revoke:type_name -> wasmatrix.v1.Grant
-	22, // 25: wasmatrix.v1.ChangeGrantsResponse.instance:type_name -> wasmatrix.v1.Instance
-	20, // 26: wasmatrix.v1.RenewSecretsRequest.fence:type_name -> wasmatrix.v1.Fence
-	20, // 27: wasmatrix.v1.StartRunRequest.fence:type_name -> wasmatrix.v1.Fence
-	22, // 28: wasmatrix.v1.StartRunResponse.instance:type_name -> wasmatrix.v1.Instance
-	0,  // 29: wasmatrix.v1.NodeAgentService.StartInstance:input_type -> wasmatrix.v1.NodeAgentServiceStartInstanceRequest
-	4,  // 30: wasmatrix.v1.NodeAgentService.StopInstance:input_type -> wasmatrix.v1.NodeAgentServiceStopInstanceRequest
-	6,  // 31: wasmatrix.v1.NodeAgentService.QueryInstance:input_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceRequest
-	16, // 32: wasmatrix.v1.NodeAgentService.TryInstance:input_type -> wasmatrix.v1.TryInstanceRequest
-	14, // 33: wasmatrix.v1.NodeAgentService.RenewSecrets:input_type -> wasmatrix.v1.RenewSecretsRequest
-	18, // 34: wasmatrix.v1.NodeAgentService.StartRun:input_type -> wasmatrix.v1.StartRunRequest
-	8,  // 35: wasmatrix.v1.NodeAgentService.ListInstances:input_type -> wasmatrix.v1.NodeAgentServiceListInstancesRequest
-	10, // 36: wasmatrix.v1.NodeAgentService.StreamLogs:input_type -> wasmatrix.v1.StreamLogsRequest
-	12, // 37: wasmatrix.v1.NodeAgentService.ChangeGrants:input_type -> wasmatrix.v1.ChangeGrantsRequest
-	33, // 38: wasmatrix.v1.NodeAgentService.SetProviders:input_type -> wasmatrix.v1.SetProvidersRequest
-	34, // 39: wasmatrix.v1.NodeAgentService.InvokeCapability:input_type -> wasmatrix.v1.InvokeCapabilityRequest
-	35, // 40: wasmatrix.v1.NodeAgentService.SubscribeCapability:input_type -> wasmatrix.v1.SubscribeCapabilityRequest
-	36, // 41: wasmatrix.v1.NodeAgentService.ExchangeHTTP:input_type -> wasmatrix.v1.ExchangeHTTPRequest
-	37, // 42: wasmatrix.v1.NodeAgentService.RunSQL:input_type -> wasmatrix.v1.RunSQLRequest
-	3,  // 43: wasmatrix.v1.NodeAgentService.StartInstance:output_type -> wasmatrix.v1.NodeAgentServiceStartInstanceResponse
-	5,  // 44: wasmatrix.v1.NodeAgentService.StopInstance:output_type -> wasmatrix.v1.NodeAgentServiceStopInstanceResponse
-	7,  // 45: wasmatrix.v1.NodeAgentService.QueryInstance:output_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceResponse
-	17, // 46: wasmatrix.v1.NodeAgentService.TryInstance:output_type -> wasmatrix.v1.TryInstanceResponse
-	15, // 47: wasmatrix.v1.NodeAgentService.RenewSecrets:output_type -> wasmatrix.v1.RenewSecretsResponse
-	19, // 48: wasmatrix.v1.NodeAgentService.StartRun:output_type -> wasmatrix.v1.StartRunResponse
-	9,  // 49: wasmatrix.v1.NodeAgentService.ListInstances:output_type -> wasmatrix.v1.NodeAgentServiceListInstancesResponse
-	11, // 50: wasmatrix.v1.NodeAgentService.StreamLogs:output_type -> wasmatrix.v1.StreamLogsResponse
-	13, // 51: wasmatrix.v1.NodeAgentService.ChangeGrants:output_type -> wasmatrix.v1.ChangeGrantsResponse
-	38, // 52: wasmatrix.v1.NodeAgentService.SetProviders:output_type -> wasmatrix.v1.SetProvidersResponse
-	39, // 53: wasmatrix.v1.NodeAgentService.InvokeCapability:output_type -> wasmatrix.v1.InvokeCapabilityResponse
-	40, // 54: wasmatrix.v1.NodeAgentService.SubscribeCapability:output_type -> wasmatrix.v1.SubscribeCapabilityResponse
-	41, // 55: wasmatrix.v1.NodeAgentService.ExchangeHTTP:output_type -> wasmatrix.v1.ExchangeHTTPResponse
-	42, // 56: wasmatrix.v1.NodeAgentService.RunSQL:output_type -> wasmatrix.v1.RunSQLResponse
-	43, // [43:57] is the sub-list for method output_type
-	29, // [29:43] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	24, // 25: wasmatrix.v1.ChangeGrantsRequest.proof:type_name -> wasmatrix.v1.Proof
+	32, // 26: wasmatrix.v1.ChangeGrantsRequest.proven:type_name -> wasmatrix.v1.Grant
+	22, // 27: wasmatrix.v1.ChangeGrantsResponse.instance:type_name -> wasmatrix.v1.Instance
+	20, // 28: wasmatrix.v1.RenewSecretsRequest.fence:type_name -> wasmatrix.v1.Fence
+	20, // 29: wasmatrix.v1.StartRunRequest.fence:type_name -> wasmatrix.v1.Fence
+	22, // 30: wasmatrix.v1.StartRunResponse.instance:type_name -> wasmatrix.v1.Instance
+	0,  // 31: wasmatrix.v1.NodeAgentService.StartInstance:input_type -> wasmatrix.v1.NodeAgentServiceStartInstanceRequest
+	4,  // 32: wasmatrix.v1.NodeAgentService.StopInstance:input_type -> wasmatrix.v1.NodeAgentServiceStopInstanceRequest
+	6,  // 33: wasmatrix.v1.NodeAgentService.QueryInstance:input_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceRequest
+	16, // 34: wasmatrix.v1.NodeAgentService.TryInstance:input_type -> wasmatrix.v1.TryInstanceRequest
+	14, // 35: wasmatrix.v1.NodeAgentService.RenewSecrets:input_type -> wasmatrix.v1.RenewSecretsRequest
+	18, // 36: wasmatrix.v1.NodeAgentService.StartRun:input_type -> wasmatrix.v1.StartRunRequest
+	8,  // 37: wasmatrix.v1.NodeAgentService.ListInstances:input_type -> wasmatrix.v1.NodeAgentServiceListInstancesRequest
+	10, // 38: wasmatrix.v1.NodeAgentService.StreamLogs:input_type -> wasmatrix.v1.StreamLogsRequest
+	12, // 39: wasmatrix.v1.NodeAgentService.ChangeGrants:input_type -> wasmatrix.v1.ChangeGrantsRequest
+	33, // 40: wasmatrix.v1.NodeAgentService.SetProviders:input_type -> wasmatrix.v1.SetProvidersRequest
+	34, // 41: wasmatrix.v1.NodeAgentService.InvokeCapability:input_type -> wasmatrix.v1.InvokeCapabilityRequest
+	35, // 42: wasmatrix.v1.NodeAgentService.SubscribeCapability:input_type -> wasmatrix.v1.SubscribeCapabilityRequest
+	36, // 43: wasmatrix.v1.NodeAgentService.ExchangeHTTP:input_type -> wasmatrix.v1.ExchangeHTTPRequest
+	37, // 44: wasmatrix.v1.NodeAgentService.RunSQL:input_type -> wasmatrix.v1.RunSQLRequest
+	3,  // 45: wasmatrix.v1.NodeAgentService.StartInstance:output_type -> wasmatrix.v1.NodeAgentServiceStartInstanceResponse
+	5,  // 46: wasmatrix.v1.NodeAgentService.StopInstance:output_type -> wasmatrix.v1.NodeAgentServiceStopInstanceResponse
+	7,  // 47: wasmatrix.v1.NodeAgentService.QueryInstance:output_type -> wasmatrix.v1.NodeAgentServiceQueryInstanceResponse
+	17, // 48: wasmatrix.v1.NodeAgentService.TryInstance:output_type -> wasmatrix.v1.TryInstanceResponse
+	15, // 49: wasmatrix.v1.NodeAgentService.RenewSecrets:output_type -> wasmatrix.v1.RenewSecretsResponse
+	19, // 50: wasmatrix.v1.NodeAgentService.StartRun:output_type -> wasmatrix.v1.StartRunResponse
+	9,  // 51: wasmatrix.v1.NodeAgentService.ListInstances:output_type -> wasmatrix.v1.NodeAgentServiceListInstancesResponse
+	11, // 52: wasmatrix.v1.NodeAgentService.StreamLogs:output_type -> wasmatrix.v1.StreamLogsResponse
+	13, // 53: wasmatrix.v1.NodeAgentService.ChangeGrants:output_type -> wasmatrix.v1.ChangeGrantsResponse
+	38, // 54: wasmatrix.v1.NodeAgentService.SetProviders:output_type -> wasmatrix.v1.SetProvidersResponse
+	39, // 55: wasmatrix.v1.NodeAgentService.InvokeCapability:output_type -> wasmatrix.v1.InvokeCapabilityResponse
+	40, // 56: wasmatrix.v1.NodeAgentService.SubscribeCapability:output_type -> wasmatrix.v1.SubscribeCapabilityResponse
+	41, // 57: wasmatrix.v1.NodeAgentService.ExchangeHTTP:output_type -> wasmatrix.v1.ExchangeHTTPResponse
+	42, // 58: wasmatrix.v1.NodeAgentService.RunSQL:output_type -> wasmatrix.v1.RunSQLResponse
+	45, // [45:59] is the sub-list for method output_type
+	31, // [31:45] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_node_agent_proto_init() }

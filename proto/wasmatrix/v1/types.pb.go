@@ -1526,8 +1526,10 @@ type Proof struct {
 	// For an instance without a node: the node and the generation that it had last. Voters set them.
 	LostNodeId     string `protobuf:"bytes,2,opt,name=lost_node_id,json=lostNodeId,proto3" json:"lost_node_id,omitempty"`
 	LostGeneration uint64 `protobuf:"varint,3,opt,name=lost_generation,json=lostGeneration,proto3" json:"lost_generation,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Covers the instance's id, spec and grants. The grants of the spec itself need none.
+	GrantsSignature []byte `protobuf:"bytes,4,opt,name=grants_signature,json=grantsSignature,proto3" json:"grants_signature,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Proof) Reset() {
@@ -1579,6 +1581,13 @@ func (x *Proof) GetLostGeneration() uint64 {
 		return x.LostGeneration
 	}
 	return 0
+}
+
+func (x *Proof) GetGrantsSignature() []byte {
+	if x != nil {
+		return x.GrantsSignature
+	}
+	return nil
 }
 
 // SecretState identifies the values of an instance's secrets, without revealing them.
@@ -3448,12 +3457,13 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x05proof\x18  \x01(\v2\x13.wasmatrix.v1.ProofR\x05proof\x12\"\n" +
 	"\rlost_node_ids\x18! \x03(\tR\vlostNodeIdsB\f\n" +
 	"\n" +
-	"_exit_code\"p\n" +
+	"_exit_code\"\x9b\x01\n" +
 	"\x05Proof\x12\x1c\n" +
 	"\tsignature\x18\x01 \x01(\fR\tsignature\x12 \n" +
 	"\flost_node_id\x18\x02 \x01(\tR\n" +
 	"lostNodeId\x12'\n" +
-	"\x0flost_generation\x18\x03 \x01(\x04R\x0elostGeneration\"\xc0\x02\n" +
+	"\x0flost_generation\x18\x03 \x01(\x04R\x0elostGeneration\x12)\n" +
+	"\x10grants_signature\x18\x04 \x01(\fR\x0fgrantsSignature\"\xc0\x02\n" +
 	"\vSecretState\x12C\n" +
 	"\bversions\x18\x01 \x03(\v2'.wasmatrix.v1.SecretState.VersionsEntryR\bversions\x12V\n" +
 	"\x0ffailed_versions\x18\x02 \x03(\v2-.wasmatrix.v1.SecretState.FailedVersionsEntryR\x0efailedVersions\x12\x14\n" +
