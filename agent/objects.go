@@ -103,6 +103,10 @@ func (a *Agent) serveCall(instanceID string, w objects.Response, request *http.R
 			"it must be a Worker with a class that extends WorkerEntrypoint, and be deployed with this version", spec.GetName())
 	}
 	return objects.Serve(w, request.WithContext(x.ctx), func(ctx context.Context, c *objects.Call) (objects.Message, error) {
+		if !i.admitsCall(c) {
+			return c.Respond(http.StatusUnauthorized, loginAdvice+"\n",
+				"content-type", "text/plain; charset=utf-8", "www-authenticate", loginChallenge)
+		}
 		return host.Enter(ctx, r.program, c)
 	})
 }

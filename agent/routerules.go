@@ -11,6 +11,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/runtime/objects"
 )
 
 // The agent applies the rules of a route that must hold whichever node has received the request.
@@ -24,18 +25,40 @@ func (a *Agent) IsPublic(instanceID, urlPath string) bool {
 	})
 }
 
+// The parts of the response to a request without the right password.
+const (
+	loginChallenge = `Basic realm="restricted", charset="UTF-8"`
+	loginAdvice    = "this site needs a user name and a password"
+)
+
+func (i *instance) needsLogin() bool {
+	return i.secrets != nil && i.rec.Load().GetSpec().GetBasicAuth() != ""
+}
+
+func (i *instance) hasLogin(r *http.Request) bool {
+	user, password, given := r.BasicAuth()
+	return given && isLogin(i.secrets.now.Load().logins, user, password)
+}
+
 // admits reports whether a request has one of the instance's passwords, or needs none. Otherwise it
 // answers the request.
 func (i *instance) admits(w http.ResponseWriter, r *http.Request) bool {
-	if i.secrets == nil || i.rec.Load().GetSpec().GetBasicAuth() == "" {
+	if !i.needsLogin() || i.hasLogin(r) {
 		return true
 	}
-	if user, password, given := r.BasicAuth(); given && isLogin(i.secrets.now.Load().logins, user, password) {
-		return true
-	}
-	w.Header().Set("WWW-Authenticate", `Basic realm="restricted", charset="UTF-8"`)
-	http.Error(w, "this site needs a user name and a password", http.StatusUnauthorized)
+	w.Header().Set("WWW-Authenticate", loginChallenge)
+	http.Error(w, loginAdvice, http.StatusUnauthorized)
 	return false
+}
+
+// admitsCall reports the same for the call of an entrypoint. Other methods than fetch have no place
+// for a password, and need only the caller's grant.
+func (i *instance) admitsCall(c *objects.Call) bool {
+	if !i.needsLogin() {
+		return true
+	}
+	header, isFetch := c.Fetch()
+	return !isFetch || i.hasLogin(&http.Request{Header: header})
 }
 
 // isLogin reports whether the value of a secret has a line USER:PASSWORD. A line without a colon is
