@@ -27,7 +27,9 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 	if h.Paused() && next.GetRollbackTo() == 0 {
 		return rpc.Errorf(rpc.InvalidRequest, "%s", pausedAdvice(h[0]))
 	}
-	own, routed := h.Components(next), a.server.ledger.Routed()
+	// Earlier versions gave away the routes of stopped apps. The apps that took them may keep them.
+	claimed := a.server.apps.claims(func(r *pb.Release) bool { return r.GetApp() != next.GetApp() }, h.Claims())
+	own, routed := h.Components(next), append(a.server.ledger.Routed(), claimed...)
 	if err := scope.Of(ctx).CheckRelease(next, h.Current(), routed); err != nil {
 		return err
 	}

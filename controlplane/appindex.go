@@ -25,7 +25,9 @@ type appIndex struct {
 // The old one serves it until it is stopped or replaced.
 func (x *appIndex) checkRoutes(routed []*pb.Instance, spec *pb.InstanceSpec) error {
 	err := checkClaims(routed, spec)
-	if err == nil {
+	if err == nil && spec.GetApp() == "" { // releases were checked when they began
+		return checkClaims(x.claims(release.Pauses, nil), spec)
+	} else if err == nil {
 		return nil
 	}
 	goals := release.Goals(x.releasing(spec.GetName()))
@@ -34,6 +36,31 @@ func (x *appIndex) checkRoutes(routed []*pb.Instance, spec *pb.InstanceSpec) err
 			return g.ID == spec.GetUpdateId() && g.Name == i.GetSpec().GetName()
 		})
 	}), spec)
+}
+
+// claims returns the routes that the releases of some apps own, as records of their components. of
+// chooses the apps by their newest releases. The routes of the specs in except are left out.
+func (x *appIndex) claims(of func(newest *pb.Release) bool, except []*pb.InstanceSpec) (all []*pb.Instance) {
+	excepted := map[string]bool{}
+	for _, spec := range except {
+		for _, r := range spec.GetHttp() {
+			excepted[fact.RouteText(r)] = true
+		}
+	}
+	for _, newest := range x.fsm.NewestReleases() {
+		if !of(newest) {
+			continue
+		}
+		h := release.History{newest}
+		if h.Current() == nil {
+			h = x.history(newest.GetApp())
+		}
+		for _, spec := range h.Claims() {
+			routes := slices.DeleteFunc(slices.Clone(spec.GetHttp()), func(r *pb.HTTPRoute) bool { return excepted[fact.RouteText(r)] })
+			all = append(all, &pb.Instance{Spec: &pb.InstanceSpec{App: newest.GetApp(), Name: spec.GetName(), Http: routes}})
+		}
+	}
+	return all
 }
 
 func (x *appIndex) history(app string) release.History { return x.fsm.Releases(app) }

@@ -96,6 +96,18 @@ func (h History) Stored() map[string]uint32 {
 	return stored
 }
 
+// Claims returns the specs whose routes belong to the app, whether or not their instances run. A
+// release in progress may succeed or be undone, and a pause returns to what ran before it.
+func (h History) Claims() (all []*pb.InstanceSpec) {
+	for _, c := range h.Current().GetComponents() {
+		all = append(all, c.GetSpec())
+	}
+	if h.Paused() || h.Active() != nil {
+		all = append(all, specs(h[0])...)
+	}
+	return all
+}
+
 func specs(r *pb.Release) (all []*pb.InstanceSpec) {
 	for _, c := range r.GetComponents() {
 		all = append(all, c.GetSpec())

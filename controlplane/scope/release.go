@@ -10,7 +10,7 @@ import (
 )
 
 // CheckRelease returns an error if a release would reach beyond the apps in a way that the current
-// one doesn't. current may be nil. routed has the cluster's instances with routes.
+// one doesn't. current may be nil. routed has the instances and components that own routes.
 func (apps Apps) CheckRelease(next, current *pb.Release, routed []*pb.Instance) error {
 	if len(apps) == 0 {
 		return nil
