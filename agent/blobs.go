@@ -105,7 +105,7 @@ func (hs *handlers) serveSigned(i *instance, w http.ResponseWriter, request *htt
 // know that yet.
 func (i *instance) transferred(request *http.Request, err error) error {
 	if err != nil && request.Context().Err() == nil {
-		i.out.remarkFor(request.Header.Get(fact.RequestID), "%s %s: %s", request.Method, clip(request.URL.EscapedPath()),
+		i.out.remarkFor(request.Header.Get(fact.RequestID), "%s %s: %s", request.Method, i.out.shownPath(request),
 			i.shown(err.Error()))
 	}
 	if errors.Is(err, links.ErrIncomplete) {

@@ -105,7 +105,7 @@ func (x *exchange) detach(send func() error) {
 
 // remark writes what has happened to the request into the instance's log.
 func (x *exchange) remark(what string) {
-	x.among.out.remarkFor(x.stderr.to.request, "%s %s: %s", x.request.Method, clip(x.request.URL.EscapedPath()), what)
+	x.among.out.remarkFor(x.stderr.to.request, "%s %s: %s", x.request.Method, x.among.out.shownPath(x.request), what)
 }
 
 // WriteHeader implements [http.ResponseWriter].

@@ -2,6 +2,8 @@ package agent
 
 import (
 	"maps"
+	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -64,6 +66,23 @@ func (m *mask) hide(text string) string {
 	return m.replacer.Replace(text)
 }
 
+var urlPart = regexp.MustCompile(`[^?&]+`)
+
+// hideURL also hides the values that are escaped in a path or a query.
+func (m *mask) hideURL(uri string) string {
+	if uri = m.hide(uri); m == nil || !strings.ContainsAny(uri, "%+") {
+		return uri
+	}
+	return urlPart.ReplaceAllStringFunc(uri, func(part string) string {
+		for _, unescape := range []func(string) (string, error){url.PathUnescape, url.QueryUnescape} {
+			if plain, err := unescape(part); err == nil && m.hide(plain) != plain {
+				return strings.ReplaceAll((&url.URL{Path: m.hide(plain)}).EscapedPath(), url.PathEscape(masked), masked)
+			}
+		}
+		return part
+	})
+}
+
 var quote = regexp.MustCompile(`"(\\.|[^"\\])*"`)
 
 // hideQuote also hides the first quotation of an error. It is output of the guest, but cut and
@@ -80,3 +99,18 @@ func (m *mask) hideQuote(text string) string {
 
 // shown returns a text that may quote the guest, as records and events may have it.
 func (i *instance) shown(text string) string { return clip(i.out.mask.Load().hide(text)) }
+
+// shownPath returns the path of a request, as the log may have it.
+func (o *output) shownPath(r *http.Request) string {
+	return clip(o.mask.Load().hideURL(r.URL.EscapedPath()))
+}
+
+// HideSecrets returns a path with its query, without the secrets of an instance. It returns "" if
+// this node doesn't have them.
+func (a *Agent) HideSecrets(instanceID, uri string) string {
+	i := a.find(instanceID)
+	if i == nil || i.secrets != nil && i.out.mask.Load() == nil {
+		return ""
+	}
+	return i.out.mask.Load().hideURL(uri)
+}

@@ -27,3 +27,17 @@ func TestMaskHidesValuesAndTheirLines(t *testing.T) {
 		t.Errorf("the mask has grown to %d values", len(m.ages))
 	}
 }
+
+func TestMaskHidesEscapedValuesInURLs(t *testing.T) {
+	m := (*mask)(nil).with([]string{"12:a+b/c", "two words"})
+	for uri, want := range map[string]string{
+		"/hook/12:a+b/c?a=%20":    "/hook/[secret]?a=%20",
+		"/a%0Ab/12%3aa+b%2Fc":     "/a%0Ab/[secret]",
+		"/?a=%&key=two+words&b=1": "/?a=%&key=[secret]&b=1",
+		"/a%2Fb?c=d+e":            "/a%2Fb?c=d+e",
+	} {
+		if got := m.hideURL(uri); got != want {
+			t.Errorf("%q became %q, want %q", uri, got, want)
+		}
+	}
+}

@@ -58,7 +58,10 @@ func withPausedRoutes(all []*pb.Route, newest []*pb.Release) []*pb.Route {
 		for _, c := range r.GetChanges() {
 			for _, route := range c.GetSpecBefore().GetHttp() {
 				if !slices.ContainsFunc(all, func(other *pb.Route) bool { return proto.Equal(other.GetRoute(), route) }) {
-					all = append(all, &pb.Route{Route: route, Name: c.GetSpecBefore().GetName(), App: r.GetApp(), Maintenance: true})
+					all = append(all, &pb.Route{
+						Route: route, Name: c.GetSpecBefore().GetName(), App: r.GetApp(), Maintenance: true,
+						Secrets: len(c.GetSpecBefore().GetSecrets()) > 0,
+					})
 				}
 			}
 		}

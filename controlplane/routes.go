@@ -244,6 +244,7 @@ func routesOf(records []*pb.Instance, member func(nodeID string) cluster.Member)
 				byText[fact.RouteText(r)] = route
 			}
 			route.Process = route.GetProcess() || i.GetSpec().GetProcess()
+			route.Secrets = route.GetSecrets() || len(i.GetSpec().GetSecrets()) > 0
 			route.Redirects = i.GetSpec().GetRedirect() != ""
 			// New static files also have the scripts of old pages, but old ones lack those of new pages.
 			outdated := slices.Contains(newest[route.GetName()+" "+fact.RouteText(r)].GetEarlierFiles(), i.GetSpec().GetModuleHash())

@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -104,8 +105,8 @@ type entry struct {
 func newEntry(w *response, status int, route string, began time.Time, took time.Duration, why string) entry {
 	r := w.request
 	return entry{
-		Time: began, Client: clientOf(r), Method: r.Method, Host: r.Host, URI: links.Redact(r.RequestURI), Protocol: r.Proto,
-		Status: status, Bytes: w.written, Seconds: took.Seconds(), Route: route,
+		Time: began, Client: clientOf(r), Method: r.Method, Host: r.Host, URI: links.Redact(cmp.Or(w.shown, r.RequestURI)),
+		Protocol: r.Proto, Status: status, Bytes: w.written, Seconds: took.Seconds(), Route: route,
 		Referer: r.Referer(), UserAgent: r.UserAgent(), Error: why, RequestID: w.requestID(),
 	}
 }

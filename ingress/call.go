@@ -99,7 +99,7 @@ func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Re
 	out := r.Clone(ctx)
 	out.URL.Scheme, out.URL.Host, out.Host = "http", to.addr, ""
 	removeHop(out.Header)
-	for _, name := range []string{longBody, upgradeHeader, redirectsHeader, "X-Forwarded-Port"} {
+	for _, name := range []string{longBody, upgradeHeader, redirectsHeader, shownHeader, "X-Forwarded-Port"} {
 		delete(out.Header, name)
 	}
 	out.Header[aboutRequest] = []string{to.instanceID, prefix, cmp.Or(r.RemoteAddr, "0.0.0.0:0"), "HTTP/1.1", r.URL.Host}

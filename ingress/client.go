@@ -49,6 +49,7 @@ func (s *Server) identify(r *http.Request) (trusted bool) {
 	delete(r.Header, longBody)
 	delete(r.Header, upgradeHeader)
 	delete(r.Header, redirectsHeader)
+	delete(r.Header, shownHeader)
 	path := strings.Join(append(r.Header["X-Forwarded-For"], clientOf(r)), ", ")
 	r.Header.Set("X-Forwarded-For", path)
 	if r.Header.Get("X-Forwarded-Host") == "" {

@@ -110,6 +110,9 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 	if w.redirects > 0 {
 		out.Header.Set(redirectsHeader, strconv.Itoa(w.redirects))
 	}
+	if w.awaitsShown() {
+		out.Header.Set(shownHeader, "1")
+	}
 	var link net.Conn
 	if w.upgrade.asked {
 		out.Header.Set(upgradeHeader, "websocket")
@@ -137,6 +140,7 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 		return fmt.Errorf("%w: %w", errLost, err)
 	}
 	defer func() { _ = resp.Body.Close() }() // errors of reading matter
+	w.takeShown(resp.Header)
 	if resp.StatusCode == notAnswered {
 		return readError(resp.Header.Get(errorHeader))
 	}

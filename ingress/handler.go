@@ -47,7 +47,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	trusted := s.identify(r)
 	to, err := s.route(r)
 	answer.upgrade = upgrade{asked: asked, route: to, began: began}
-	answer.id, answer.rules = tag(r), to.headers
+	answer.id, answer.rules, answer.hides = tag(r), to.headers, to.secrets
 	completed := false
 	span := trace.SpanFromContext(r.Context()) // records nothing
 	defer func() { s.finish(to, answer, began, err, completed, span) }()
@@ -281,6 +281,9 @@ func (s *Server) passTo(to *target, w *response, r *http.Request) error {
 	to.busy.Add(1)
 	defer to.busy.Add(-1)
 	if to.nodeID == s.cfg.NodeID {
+		if w.awaitsShown() {
+			w.hideSecrets(to.instanceID)
+		}
 		return s.cfg.Guests.Serve(to.instanceID, w, r)
 	}
 	return s.forward(to, w, r)

@@ -61,6 +61,9 @@ type Config struct {
 	AllowCall func(ctx context.Context, nodeID string, c fact.Call, instanceID string) error
 	// IsPublic reports whether clients can ask an instance of this node for a path.
 	IsPublic func(instanceID, urlPath string) bool
+	// HideSecrets returns a path with its query, without the secrets of an instance of this node. It
+	// returns "" if the node doesn't have them.
+	HideSecrets func(instanceID, uri string) string
 	// Certificates is a directory with pairs of NAME.crt and NAME.key. If it is set, the server
 	// speaks HTTPS.
 	Certificates string

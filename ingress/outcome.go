@@ -36,6 +36,7 @@ func (s *Server) finish(to *route, w *response, began time.Time, err error, comp
 		why = w.reason(status, err)
 	}
 	endSpan(span, status, why)
+	w.settleShown(to)
 	if s.access != nil {
 		s.access.add(newEntry(w, status, to.text, began, took, why))
 	}
@@ -54,7 +55,7 @@ func (w *response) record(to *route, status int, began time.Time, took time.Dura
 	e := logbook.Entry{
 		Time: began.Add(took), Kind: logbook.Request, Level: logbook.Info, Status: status, Took: took, RequestID: w.requestID(),
 	}
-	e.Text = append(append(append(room[:0], clip(w.request.Method)...), ' '), clip(w.request.URL.EscapedPath())...)
+	e.Text = append(append(append(room[:0], clip(w.request.Method)...), ' '), w.shownPath()...)
 	switch {
 	case why != "":
 		e.Level, e.Detail = logbook.Error, &pb.LogDetail{Error: clip(why)}

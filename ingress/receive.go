@@ -87,6 +87,10 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 	delete(r.Header, redirectsHeader)
 	answer.upgrade.asked = r.Header[upgradeHeader] != nil
 	delete(r.Header, upgradeHeader)
+	if answer.tellShown = r.Header[shownHeader] != nil; answer.tellShown {
+		delete(r.Header, shownHeader)
+		answer.hideSecrets(about[0])
+	}
 	defer answer.close()
 	var err error
 	if r.Header[longBody] == nil {

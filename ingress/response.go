@@ -55,6 +55,10 @@ type response struct {
 	id    []string          // the header with the id of the request
 	rules map[string]string // the headers of the route
 
+	hides     bool   // the URL may contain secrets
+	shown     string // the URL without them, or ""; see shownHeader
+	tellShown bool   // to the node that has passed the request on
+
 	bodyRead     atomic.Bool // up to its end
 	bodyTooLarge atomic.Bool
 	writeStopped atomic.Bool

@@ -62,6 +62,9 @@ func (w *response) addOwnHeaders() {
 	if w.id != nil && h[fact.RequestID] == nil {
 		h[fact.RequestID] = w.id
 	}
+	if w.tellShown {
+		h.Set(shownHeader, w.shown)
+	}
 	for name, value := range w.rules {
 		switch {
 		case w.ours && (name == "Cache-Control" || name == "Content-Type"): // they describe the app's responses

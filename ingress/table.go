@@ -42,6 +42,7 @@ type route struct {
 	limiter     *limiter          // nil without a rate limit
 	maintenance bool
 	process     bool // requests wait while it has no instance
+	secrets     bool // its guests have some
 }
 
 // target is an instance.
@@ -63,6 +64,7 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 		one := &route{text: fact.RouteText(r.GetRoute()), prefix: fact.RoutePrefix(r.GetRoute()), route: r.GetRoute()}
 		one.traffic, one.maintenance, one.process = before.trafficOf(one.text), r.GetMaintenance(), r.GetProcess()
 		one.headers, one.limiter = r.GetHeaders(), limiterFor(r.GetRateLimit(), before.route(one.text))
+		one.secrets = r.GetSecrets()
 		one.log = book.Source(r.GetApp(), &pb.LogSource{Name: r.GetName()})
 		for _, to := range r.GetTargets() {
 			known := t.targets[to.GetInstanceId()]

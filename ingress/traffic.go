@@ -39,7 +39,7 @@ func (t *traffic) count(status int) { t.responses[min(status/100, len(t.response
 func (t *traffic) keep(w *response, status int, began time.Time, took time.Duration, why string) {
 	failed := &pb.FailedRequest{
 		Time: timestamppb.New(began), Duration: durationpb.New(took), Method: clip(w.request.Method),
-		Path: clip(w.request.URL.EscapedPath()), Status: uint32(status), Reason: clip(why), InstanceId: w.instanceID,
+		Path: w.shownPath(), Status: uint32(status), Reason: clip(why), InstanceId: w.instanceID,
 		RequestId: w.requestID(),
 	}
 	t.mu.Lock()

@@ -31,7 +31,7 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 	n.passed = n.port.RequestStream(n.addr(n.cfg.RPCPort))
 	n.ingress, err = ingress.New(ingress.Config{
 		NodeID: n.registration.GetNodeId(), Guests: n.agent, Links: n.passed, Obey: n.agent.Obey, Log: n.cfg.Log,
-		Alive: objectCluster{node: n}.Alive, AllowCall: n.allowCall, IsPublic: n.agent.IsPublic,
+		Alive: objectCluster{node: n}.Alive, AllowCall: n.allowCall, IsPublic: n.agent.IsPublic, HideSecrets: n.agent.HideSecrets,
 		IsNode: func(addr netip.Addr) bool {
 			return slices.ContainsFunc(n.cluster.Members(), func(m cluster.Member) bool {
 				known, err := netip.ParseAddrPort(m.GossipAddr)
