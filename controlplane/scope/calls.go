@@ -8,6 +8,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/blob"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -50,11 +51,12 @@ func (Calls) Request(user *pb.User, message any) error {
 		return apps.Check("the app", req.GetApp())
 	case *pb.RestoreBucketsRequest:
 		return cmp.Or(apps.Check("the app", req.GetApp()), apps.Check("the app", req.GetTarget()))
-	case *pb.UseDatabaseRequest:
-		if req.GetProviderId()+req.GetDatabase() == "" { // only the first message names the database, and must do so
+	case *pb.UseDatabaseRequest, *pb.LoadDatabaseRequest:
+		named := req.(database)
+		if named.GetProviderId()+named.GetDatabase() == "" { // only the first message names the database, and must do so
 			return nil
 		}
-		return apps.checkDatabase(req)
+		return apps.checkDatabase(named)
 	}
 	return apps.checkData(message)
 }
@@ -73,6 +75,8 @@ func (apps Apps) checkData(message any) error {
 			return apps.refusal("can't call for a guest")
 		}
 		return apps.checkBucket(capability.TypeBlob, at.GetProviderId(), at.GetBucket())
+	case *blob.Receiver: // the content of an upload, after the message with its target
+		return nil
 	case *pb.ListJobsRequest, *pb.ChangeJobsRequest, *pb.SendJobRequest:
 		name := req.(interface{ GetName() string }).GetName()
 		if !strings.Contains(name, "/") {

@@ -62,6 +62,7 @@ func TestRequestsNameNothingOfOtherApps(t *testing.T) {
 		&pb.ApplyMigrationRequest{ProviderId: "mysql", Database: "shop"},
 		&pb.DeleteDatabaseRequest{ProviderId: "sql", Database: "bank"},
 		&pb.DumpDatabaseRequest{ProviderId: "sql", Database: "bank"},
+		&pb.LoadDatabaseRequest{ProviderId: "sql", Database: "bank"}, &pb.LoadDatabaseRequest{ProviderId: "other", Database: "shop"},
 	} {
 		if (Calls{}).Request(&pb.User{Apps: shop}, req) == nil {
 			t.Errorf("%T %[1]v is allowed", req)
