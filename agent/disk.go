@@ -19,9 +19,8 @@ import (
 const (
 	// diskEvery is how often a process checks that it still has its volume.
 	diskEvery = time.Second
-	// Blobs of deleted files stay for garbageFor, for those who are copying the volume. Blobs without
-	// a row stay for orphansFor, so that a restore of the rows can be undone.
-	garbageFor, orphansFor = time.Minute, 7 * 24 * time.Hour
+	// Blobs without a row stay for orphansFor, so that a restore of the rows can be undone.
+	orphansFor = 7 * 24 * time.Hour
 )
 
 // disk is what one run of a process stores: its volume and its SQLite files.
@@ -154,11 +153,12 @@ func yieldsVolume(cause error) bool {
 	return errors.Is(cause, volume.ErrReserved) || errors.Is(cause, volume.ErrTaken)
 }
 
-// collect deletes unused blobs until ctx ends.
+// collect deletes unused blobs until ctx ends. It begins at once, because a program may not run for
+// long on a full disk.
 func (d *disk) collect(ctx context.Context) {
 	run := d.tables(collecting)
-	for rounds := 0; retry.Pause(ctx, 5*diskEvery); rounds++ {
-		err := d.volume.Collect(ctx, run, garbageFor)
+	for rounds := 0; rounds == 0 || retry.Pause(ctx, 5*diskEvery); rounds++ {
+		err := d.volume.Collect(ctx, run, volume.GarbageFor)
 		if time.Duration(rounds)*5*diskEvery == orphansFor {
 			err = errors.Join(err, d.volume.FindOrphans(ctx, run, time.Now().Add(-orphansFor)))
 		}
@@ -172,7 +172,7 @@ func (d *disk) collect(ctx context.Context) {
 func (d *disk) close() {
 	d.guests.closeSession(d.of, d.guest)
 	defer d.own.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), lastRequests)
+	ctx, cancel := context.WithTimeout(context.Background(), volume.StoreWithin)
 	defer cancel()
 	if d.Volume != nil {
 		if err := d.Volume.Sync(ctx); err != nil {
@@ -182,7 +182,7 @@ func (d *disk) close() {
 	d.stop()
 	d.parts.Wait()
 	if d.writer != 0 {
-		ctx, cancel := context.WithTimeout(ctx, diskEvery)
+		ctx, cancel := context.WithTimeout(context.Background(), 2*diskEvery)
 		defer cancel()
 		_ = d.writer.Leave(ctx, d.tables(checking)) // it only shortens the wait of `volume put`
 	}

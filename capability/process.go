@@ -1,12 +1,41 @@
 package capability
 
 import (
+	"slices"
 	"strings"
 )
 
 // VolumeOf returns the name of the database and of the bucket that hold the volume of a process.
 // The database's user_version is the [Caller.Writer] of the copy that may write.
-func VolumeOf(name string) string { return name + ".volume" }
+func VolumeOf(name string) string { return name + volumeEnding }
+
+const volumeEnding = ".volume"
+
+// IsVolume reports whether a database or a bucket of blobs has the provider and the name of a
+// volume.
+func IsVolume(providerID, name string) bool {
+	return (providerID == TypeSQL || providerID == TypeBlob) && strings.HasSuffix(name, volumeEnding)
+}
+
+// VolumeQuota replaces the quota of the provider for the database of a volume. No volume reaches
+// it, because its writer enforces the volume's own size.
+const VolumeQuota = 4 * maxQuota
+
+// KeepsVolume reports whether a call stores a volume, so that the provider's quotas don't apply. A
+// guest that may choose names, such as shop.*, can't escape the quotas with the name of a volume.
+func (c Call) KeepsVolume(name string) bool {
+	if !IsVolume(c.Grant.GetCapabilityId(), name) {
+		return false
+	}
+	return c.Caller.Name == Operator || name == VolumeOf(c.Caller.Name) &&
+		slices.ContainsFunc(c.Caller.DiskGrants(), func(g *Grant) bool {
+			return slices.Equal(g.GetPermissions(), c.Grant.GetPermissions())
+		})
+}
+
+// AskVolumeRoom is a statement for the database of a volume. The leader answers how many bytes the
+// disks have for small files and for large ones. Version 0.4 runs it as it is, and returns no row.
+const AskVolumeRoom = "SELECT 0 AS room_for_rows, 0 AS room_for_blobs WHERE 0"
 
 // CatalogOf returns the name of the database that lists the SQLite files of an app's processes.
 func CatalogOf(app string) string { return app + ".catalog" }

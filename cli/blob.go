@@ -125,7 +125,11 @@ func listBuckets(ctx context.Context, c *client.Client) error {
 	}
 	var rows [][]string
 	for _, b := range all {
-		rows = append(rows, []string{b.Name, b.ProviderID, fmt.Sprint(b.Blobs), output.Size(b.SizeBytes), output.Size(b.QuotaBytes)})
+		quota := "-"
+		if b.QuotaBytes > 0 {
+			quota = output.Size(b.QuotaBytes)
+		}
+		rows = append(rows, []string{b.Name, b.ProviderID, fmt.Sprint(b.Blobs), output.Size(b.SizeBytes), quota})
 	}
 	return output.Table(c.IO.Out, []output.Column{
 		{Heading: "BUCKET"}, {Heading: "PROVIDER"}, {Heading: "BLOBS"}, {Heading: "SIZE"}, {Heading: "QUOTA"},

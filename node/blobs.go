@@ -90,7 +90,8 @@ func (b blobs) OfGuest(ctx context.Context, caller *pb.CapabilityCaller) (capabi
 func (b blobs) Buckets(ctx context.Context) ([]*pb.BlobBucket, error) {
 	all, err := b.engine.Buckets(ctx)
 	for _, bucket := range all {
-		if settings, ok := b.providers.Settings(bucket.GetProviderId()); ok {
+		if settings, ok := b.providers.Settings(bucket.GetProviderId()); ok &&
+			!capability.IsVolume(bucket.GetProviderId(), bucket.GetName()) {
 			bucket.QuotaBytes = min(settings.Quota.Bucket, settings.Quota.Provider)
 		}
 	}

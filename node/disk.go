@@ -86,3 +86,14 @@ func (d disks) cramped(nodeID string) bool {
 	}
 	return d.vitals(nodeID).GetDiskNearlyFull()
 }
+
+// volumeRoom returns how many more bytes of volumes most voters can store.
+func (d disks) volumeRoom() (forRows, forBlobs int64) {
+	voters, reports := d.cluster.Voters(), []*pb.DiskBudget{d.own.Report()}
+	for _, id := range voters {
+		if m, _ := d.cluster.Member(id); id != d.nodeID && m.State == "alive" {
+			reports = append(reports, d.vitals(id).GetDisk())
+		}
+	}
+	return disk.ForVolumes(reports, len(voters)/2+1)
+}

@@ -2,6 +2,8 @@ package provider
 
 import (
 	"context"
+	"io"
+	"math"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
@@ -30,15 +32,38 @@ func (e Engines) blobs(ctx context.Context, d Definition) (Engine, error) {
 }
 
 // replicatedBlobs returns nil unless this node can use the provider's blobs on the voters.
-func (h *Host) replicatedBlobs(e *entry) capability.Blobs {
+func (h *Host) replicatedBlobs(e *entry, call capability.Call) capability.Blobs {
 	if !e.keys || h.cfg.Blobs == nil {
 		return nil
 	}
-	return h.cfg.Blobs(e.def.ID, e.def.Settings.Quota, e.def.Settings.Timeout)
+	store := h.cfg.Blobs(e.def.ID, e.def.Settings.Quota, e.def.Settings.Timeout)
+	if store == nil {
+		return nil
+	}
+	unlimited := capability.Quota{Provider: math.MaxInt64, Bucket: math.MaxInt64}
+	return withVolumes{store, h.cfg.Blobs(e.def.ID, unlimited, e.def.Settings.Timeout), call}
+}
+
+// withVolumes exempts the blobs of volumes from the provider's quotas.
+type withVolumes struct {
+	capability.Blobs
+
+	unlimited capability.Blobs
+	call      capability.Call
+}
+
+// Put implements [capability.Blobs].
+func (w withVolumes) Put(
+	ctx context.Context, bucket, key string, body io.Reader, o capability.PutOptions,
+) (capability.BlobInfo, error) {
+	if w.call.KeepsVolume(bucket) {
+		return w.unlimited.Put(ctx, bucket, key, body, o)
+	}
+	return w.Blobs.Put(ctx, bucket, key, body, o)
 }
 
 func remoteBlobs(r remote) any {
-	if store := r.host.replicatedBlobs(r.entry); store != nil {
+	if store := r.host.replicatedBlobs(r.entry, r.call); store != nil {
 		return store
 	}
 	return &blob.Client{
@@ -75,7 +100,7 @@ func (h blobsHere) Find(c capability.Call) (any, error) {
 	if e.here != nil {
 		return asItIs(h.Host, e, c)
 	}
-	if store := h.replicatedBlobs(e); store != nil {
+	if store := h.replicatedBlobs(e, c); store != nil {
 		return store, nil
 	}
 	return nil, h.elsewhere(e)

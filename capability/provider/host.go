@@ -40,6 +40,8 @@ type Config struct {
 	Databases *replica.Group
 	// Blobs is its part in the replicated blobs, or nil.
 	Blobs ReplicatedBlobs
+	// VolumeRoom answers [capability.AskVolumeRoom]; nil if the room is unknown.
+	VolumeRoom func() (forRows, forBlobs int64)
 	// Allow returns an error if a call from another node is forged; nil to trust all nodes.
 	Allow func(context.Context, *pb.CapabilityCaller) error
 	Log   *slog.Logger

@@ -118,7 +118,7 @@ func (c *sqlConn) Run(ctx context.Context, s capability.Statement) (capability.R
 // read runs a statement on this node's copy if it is a follower's, and needs nothing of the link.
 func (c *sqlConn) read(ctx context.Context, e *entry, s capability.Statement) (capability.Result, error) {
 	group := c.host.cfg.Databases
-	if !e.databases || group == nil || c.inTransaction || c.hasState {
+	if !e.databases || group == nil || c.inTransaction || c.hasState || s.Text == capability.AskVolumeRoom {
 		return capability.Result{}, replica.ErrElsewhere
 	}
 	if _, self := group.Leader(); self {
@@ -252,7 +252,7 @@ func mayCommit(s capability.Statement, inTransaction bool, dialect capability.Di
 
 // open returns a link on this node if it serves the provider, otherwise on another.
 func (c *sqlConn) open(e *entry, leader string) (link, error) {
-	if l, err := c.host.localLink(e, c.call.Caller, c.name); l != nil || err != nil {
+	if l, err := c.host.localLink(e, c.call, c.name); l != nil || err != nil {
 		return l, err
 	}
 	if e.databases && leader == "" {
@@ -271,13 +271,13 @@ func (c *sqlConn) open(e *entry, leader string) (link, error) {
 }
 
 // localLink returns a link if this node serves the provider, otherwise nil.
-func (h *Host) localLink(e *entry, caller *capability.Caller, name string) (link, error) {
-	own := caller.Database()
+func (h *Host) localLink(e *entry, call capability.Call, name string) (link, error) {
+	caller, own := call.Caller, call.Caller.Database()
 	switch {
 	case e.databases && h.cfg.Databases != nil:
 		if _, self := h.cfg.Databases.Leader(); self {
 			fence := replica.Fence{Database: capability.VolumeOf(caller.Name), Writer: caller.Writer}
-			return replicaLink{h.cfg.Databases.Connect(e.def.ID, name), own, fence}, nil
+			return replicaLink{h.cfg.Databases.Connect(e.def.ID, name), own, fence, call.KeepsVolume(name), h.cfg.VolumeRoom}, nil
 		}
 	case e.here != nil:
 		<-e.here.tried
@@ -298,6 +298,9 @@ type replicaLink struct {
 
 	owner string
 	fence replica.Fence
+
+	keepsVolume bool
+	volumeRoom  func() (forRows, forBlobs int64)
 }
 
 func (l replicaLink) run(ctx context.Context, e *entry, call replica.Call, s capability.Statement) answer {
@@ -306,6 +309,16 @@ func (l replicaLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 	}
 	limits := limitsOf(e, l.owner)
 	limits.Fence = l.fence
+	if l.keepsVolume {
+		limits.Quota = capability.VolumeQuota
+		if s.Text == capability.AskVolumeRoom && l.volumeRoom != nil {
+			forRows, forBlobs := l.volumeRoom()
+			s.Text, s.Args = "SELECT ?, ?", nil
+			for _, room := range []int64{forRows, forBlobs} {
+				s.Args = s.Args.Append(capability.Value{Kind: capability.Integer, Int: room})
+			}
+		}
+	}
 	r, hasState, err := l.Run(ctx, call, s, limits)
 	return answer{Result: r, hasState: hasState, err: capability.FromError(err), again: errors.Is(err, replica.ErrAgain)}
 }

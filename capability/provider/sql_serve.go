@@ -157,7 +157,7 @@ func (s *served) admit(ctx context.Context, c *pb.SQLCall, st *capability.Statem
 	if err != nil || s.link != nil {
 		return e, err
 	}
-	if s.link, err = s.host.localLink(e, call.Caller, cmp.Or(s.database, call.Caller.Database())); s.link == nil && err == nil {
+	if s.link, err = s.host.localLink(e, call, cmp.Or(s.database, call.Caller.Database())); s.link == nil && err == nil {
 		err = s.host.elsewhere(e)
 		if e.databases {
 			err = capability.Errorf(capability.Unavailable, "%w", replica.ErrAgain)

@@ -81,20 +81,16 @@ func specOf(ctx context.Context, c *client.Client, name string) (_ *pb.InstanceS
 func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	c, name := d.client, capability.VolumeOf(d.spec.GetName())
 	cfg := volume.Config{
-		Read:  database.Connect(ctx, d.client, capability.TypeSQL, name),
-		Write: database.Connect(ctx, d.client, capability.TypeSQL, name), Bucket: name, Writer: writer, Explain: c.IO.Remark,
+		Read: d.tables(ctx), Write: d.tables(ctx), Bucket: name, Writer: writer, Explain: c.IO.Remark,
 		Quota: int64(d.spec.GetVolumeBytes()), Blobs: &blob.Client{
 			ProviderID: capability.TypeBlob, Timeout: c.Timeout,
 			Nodes: func() []pb.BlobServiceClient { return []pb.BlobServiceClient{c.Blobs} },
 		},
 	}
 	if writer == 0 {
-		_, err = cfg.Read(ctx, capability.Statement{Text: "BEGIN"})
+		cfg.Read = volume.Snapshot(ctx, cfg.Read)
 	}
-	if err == nil {
-		d.volume, err = volume.Open(ctx, cfg)
-	}
-	if err != nil {
+	if d.volume, err = volume.Open(ctx, cfg); err != nil {
 		return err
 	}
 	d.fs = files.New(files.Config{
@@ -103,6 +99,11 @@ func (d *disk) mount(ctx context.Context, writer volume.Writer) (err error) {
 	})
 	d.root = d.fs.Root()
 	return nil
+}
+
+// tables returns a new connection to the volume's database.
+func (d *disk) tables(ctx context.Context) volume.Run {
+	return database.Connect(ctx, d.client, capability.TypeSQL, capability.VolumeOf(d.spec.GetName()))
 }
 
 // resolve returns a path of the guest as the root takes it. Relative ones begin at the volume.

@@ -8,13 +8,16 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/api"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
+	"github.com/wasmatrix/wasmatrix/runtime/volume"
 )
 
 func readDisk(ctx context.Context, c *client.Client, name string) (*disk, error) {
@@ -23,6 +26,23 @@ func readDisk(ctx context.Context, c *client.Client, name string) (*disk, error)
 		return nil, err
 	}
 	return d, d.mount(ctx, 0)
+}
+
+// retain keeps the process from deleting the contents that the disk shows, until stop is called.
+func (d *disk) retain(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var retaining sync.WaitGroup
+	retaining.Go(func() {
+		for run := d.tables(ctx); retry.Pause(ctx, volume.GarbageFor/6); {
+			if err := d.volume.Retain(ctx, run); err != nil && ctx.Err() == nil {
+				d.client.IO.Remark("can't keep the files that the process changes during the copy; retrying: %s", err)
+			}
+		}
+	})
+	return func() {
+		cancel()
+		retaining.Wait()
+	}
 }
 
 // List describes the files in a directory of a process, or one file.
@@ -59,6 +79,7 @@ func Get(ctx context.Context, c *client.Client, name, from, to string) (_ *Copie
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, d.fs.Close()) }()
+	defer d.retain(ctx)()
 	from, to = d.resolve(from), filepath.Clean(to)
 	if info, err := os.Stat(to); err == nil && info.IsDir() {
 		to = filepath.Join(to, path.Base(from))
@@ -93,6 +114,7 @@ func Print(ctx context.Context, c *client.Client, name, from string) (err error)
 		return err
 	}
 	defer func() { err = errors.Join(err, d.fs.Close()) }()
+	defer d.retain(ctx)()
 	source, err := d.root.Open(d.resolve(from), files.How{Follow: true})
 	if err == nil {
 		defer source.Close()

@@ -18,14 +18,22 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/database"
+	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/volume"
 )
 
-// stopsWithin is longer than a process takes to stop. One that has died never says that it has.
-const stopsWithin = 30 * time.Second
+const (
+	// stopsWithin is longer than a process takes to stop. One that has died never says that it has.
+	stopsWithin = 25*time.Second + volume.StoreWithin
+	// reserveEvery is how often the reservation is renewed.
+	reserveEvery = 500 * time.Millisecond
+	// filesAtOnce limits a transaction to about 2 MiB. The reservation can't be renewed during one,
+	// and the command may have a thin link.
+	filesAtOnce = 64
+)
 
 // item is a local file, and its path in the guest.
 type item struct {
@@ -54,8 +62,12 @@ func Put(
 	copied := &Copied{progress: c.IO.Progress()}
 	defer copied.progress.End()
 	return copied, d.alone(ctx, func(ctx context.Context) error {
-		for _, it := range items {
-			if err := cmp.Or(d.failed(it.to, d.put(ctx, it, copied)), ctx.Err()); err != nil {
+		for n, it := range items {
+			err := d.failed(it.to, d.put(ctx, it, copied))
+			if err == nil && (n+1)%filesAtOnce == 0 {
+				err = d.volume.Sync(ctx)
+			}
+			if err = cmp.Or(context.Cause(ctx), err); err != nil {
 				return fmt.Errorf("copy %s: %w; the volume may have a part of the files, so run the command again", it.from, err)
 			}
 		}
@@ -80,16 +92,21 @@ func Remove(ctx context.Context, c *client.Client, name, file string) error {
 	if database := d.catalog.Name("/" + file); database != "" {
 		return rpc.Errorf(rpc.InvalidRequest, "/%s is the database %s; delete that with `wasmatrix sql --delete`", file, database)
 	}
-	return d.alone(ctx, func(context.Context) error {
+	return d.alone(ctx, func(ctx context.Context) error {
 		if info.Kind == files.Directory {
 			return d.failed(file, d.root.RemoveDirectory(file))
 		}
-		return d.failed(file, d.root.Remove(file))
+		if err := cmp.Or(d.failed(file, d.root.Remove(file)), d.volume.Sync(ctx)); err != nil || !d.volume.Short() {
+			return err
+		}
+		return d.volume.Collect(ctx, d.tables(ctx), 0) // the process may be unable to run until there is room
 	})
 }
 
 // plan lists what to copy. Databases come last, since their rows may name the files.
 func (d *disk) plan(ctx context.Context, from, given string) ([]item, error) {
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
 	if err := d.mount(ctx, 0); err != nil {
 		return nil, err
 	}
@@ -174,15 +191,15 @@ func (d *disk) confirm(ctx context.Context, items []item, mayReplace func(*pb.Da
 
 // alone has the process stop, and lets a function change its volume.
 func (d *disk) alone(ctx context.Context, change func(context.Context) error) (err error) {
-	const pause = 500 * time.Millisecond
-	writer, run := volume.NewWriter(), database.Connect(ctx, d.client, capability.TypeSQL, capability.VolumeOf(d.spec.GetName()))
+	writer, run := volume.NewWriter(), d.tables(ctx)
 	d.client.IO.Remark("%s stops until this is done", d.spec.GetName())
-	for began := time.Now(); ; <-time.After(pause) {
-		if left, err := writer.Reserve(ctx, run); err != nil {
-			return err
-		} else if left || time.Since(began) > stopsWithin {
-			break
-		}
+	left, err := reserve(ctx, writer, run)
+	for began := time.Now(); err == nil && !left && time.Since(began) < stopsWithin; {
+		<-time.After(reserveEvery)
+		left, err = reserve(ctx, writer, run)
+	}
+	if err != nil {
+		return err
 	}
 	defer func() { err = cmp.Or(err, writer.Leave(ctx, run)) }()
 	if err := writer.Take(ctx, run); err != nil {
@@ -193,8 +210,8 @@ func (d *disk) alone(ctx context.Context, change func(context.Context) error) (e
 	held, lost := context.WithCancelCause(ctx)
 	defer lost(nil)
 	parts.Go(func() {
-		for ; held.Err() == nil; <-time.After(pause) {
-			if _, err := writer.Reserve(held, run); err != nil {
+		for ; held.Err() == nil; <-time.After(reserveEvery) {
+			if _, err := reserve(held, writer, run); err != nil {
 				lost(err)
 			}
 		}
@@ -204,6 +221,17 @@ func (d *disk) alone(ctx context.Context, change func(context.Context) error) (e
 	}
 	parts.Go(func() { lost(d.volume.Run(held)) })
 	return cmp.Or(change(held), d.volume.Sync(held))
+}
+
+// reserve is like [volume.Writer.Reserve], but outwaits the long transactions of a busy writer.
+func reserve(ctx context.Context, writer volume.Writer, run volume.Run) (left bool, err error) {
+	for began := time.Now(); ; {
+		left, err = writer.Reserve(ctx, run)
+		if err == nil || rpc.CodeOf(err) != rpc.Code(capability.Conflict.String()) || time.Since(began) > stopsWithin ||
+			!retry.Pause(ctx, reserveEvery) {
+			return left, err
+		}
+	}
 }
 
 func (d *disk) put(ctx context.Context, it item, copied *Copied) (err error) {

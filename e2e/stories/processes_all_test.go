@@ -57,7 +57,7 @@ components:
     capability: {sql: [sql:read, sql:write], http: [http:request, "http:domain:%s"], tcp: "tcp:connect:%[2]s"}}`,
 		source, s.other.Listener.Addr()))
 	s.types("V=1 COUNT=2 wasmatrix deploy", 2, "a process with a volume or with sql:write runs once")
-	s.types("V=1 wasmatrix deploy", 0, "")
+	s.types("V=1 wasmatrix deploy && wasmatrix provider update blob --set bucket_quota=1MiB", 0, "") // not for volumes
 	for _, step := range []struct {
 		name string
 		run  func()
@@ -186,6 +186,9 @@ func (s *processStory) movesFiles() {
 	s.answers("/files/in/main.db", "", "+01:00ada")
 	s.types("cat large ./large >twice && wasmatrix volume put shop.web twice /", 1, "quota of 8.0 MiB")
 	s.answers("/files/twice", "", "404")
+	must(t, contains(answer(http.Post(ingress(s.node)+"/files/twice", "", strings.NewReader(strings.Repeat("x", 3<<20+100_000)))),
+		"o space left"))
+	must(t, contains(answer(http.Post(ingress(s.node)+"/files/twice", "", strings.NewReader("fits"))), "4 <nil>"))
 	s.types("sed 's|volume: /|&data|' wasmatrix.yaml >moved.yaml && V=1 wasmatrix deploy --plan moved.yaml", 0, "keep their paths")
 }
 

@@ -126,7 +126,9 @@ func (r *bucketRestore) add(ctx context.Context, k keys.Key, changed bool) (err 
 		return nil
 	}
 	c.DroppedBytes += uint64(now.GetSizeBytes())
-	r.growth[k.Provider] += k.Counted()
+	if !c.GetBlobs() || !capability.IsVolume(c.GetProviderId(), k.Bucket) {
+		r.growth[k.Provider] += k.Counted()
+	}
 	switch k.Value = bytes.Clone(k.Value); {
 	case then == nil:
 		k.Revision = 0

@@ -153,7 +153,7 @@ func (s *Service) load(
 		return nil, rpc.Errorf(rpc.InvalidRequest, "only a restore can load a part of a database")
 	}
 	if !first.GetRestore() {
-		if quota, err = s.quota(ctx, first.GetProviderId()); err != nil {
+		if quota, err = s.quota(ctx, first.GetProviderId(), first.GetDatabase()); err != nil {
 			return nil, err
 		}
 	}
@@ -168,12 +168,15 @@ func (s *Service) load(
 	return resp, err
 }
 
-// quota returns the greatest size of a provider's databases, which must be replicated.
-func (s *Service) quota(ctx context.Context, providerID string) (int64, error) {
+// quota returns the greatest size of a database, which must be replicated.
+func (s *Service) quota(ctx context.Context, providerID, database string) (int64, error) {
 	p, err := s.provider(ctx, providerID)
 	if err == nil && !p.GetReplicated() {
 		err = rpc.Errorf(rpc.InvalidRequest,
 			"provider %q keeps its databases on a server outside of the cluster; use the tools of that server", providerID)
+	}
+	if capability.IsVolume(providerID, database) {
+		return capability.VolumeQuota, err
 	}
 	return p.GetQuotaBytes(), err
 }

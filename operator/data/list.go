@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -45,7 +46,7 @@ func (s *Service) list(ctx context.Context, req *pb.ListDatabasesRequest) (*pb.L
 	page := func(total int) (from, to int) { return pageOf(req, total) }
 	some, total, err := s.cfg.Databases.List(ctx, req.GetDeleted(), filterOf(req, quotaOf), page)
 	for _, d := range some {
-		d.QuotaBytes = quotaOf(d.GetProviderId())
+		d.QuotaBytes = quotaOf(d.GetProviderId(), d.GetName())
 		for _, slow := range d.GetSlowStatements() {
 			slow.Text = sqltext.Redact(slow.GetText())
 		}
@@ -53,11 +54,14 @@ func (s *Service) list(ctx context.Context, req *pb.ListDatabasesRequest) (*pb.L
 	return &pb.ListDatabasesResponse{Databases: some, Total: uint32(total), Now: timestamppb.New(s.cfg.Databases.Time())}, err
 }
 
-// quotas returns a function that returns the quota of a provider's databases, or 0 if that is
+// quotas returns a function that returns the quota of a database, or 0 for a volume or if it is
 // unknown. Only the leader of the metadata knows it, and the list must not depend on that leader.
-func (s *Service) quotas(ctx context.Context) func(providerID string) uint64 {
+func (s *Service) quotas(ctx context.Context) func(providerID, name string) uint64 {
 	known, left := map[string]uint64{}, quotasWithin
-	return func(providerID string) uint64 {
+	return func(providerID, name string) uint64 {
+		if capability.IsVolume(providerID, name) {
+			return 0
+		}
 		quota, asked := known[providerID]
 		if !asked {
 			began := time.Now()
@@ -74,20 +78,20 @@ func (s *Service) quotas(ctx context.Context) func(providerID string) uint64 {
 // Choose returns the response to a request, given all existing databases with their quotas.
 func Choose(all []*pb.Database, req *pb.ListDatabasesRequest) *pb.ListDatabasesResponse {
 	all = slices.DeleteFunc(slices.Clone(all), func(d *pb.Database) bool {
-		keep := filterOf(req, func(string) uint64 { return d.GetQuotaBytes() })
+		keep := filterOf(req, func(_, _ string) uint64 { return d.GetQuotaBytes() })
 		return req.GetDeleted() || !keep(d.GetProviderId(), d.GetName(), d.GetSizeBytes(), len(d.GetSlowStatements()) > 0)
 	})
 	from, to := pageOf(req, len(all))
 	return &pb.ListDatabasesResponse{Databases: all[from:to], Total: uint32(len(all))}
 }
 
-func filterOf(req *pb.ListDatabasesRequest, quotaOf func(providerID string) uint64) Filter {
+func filterOf(req *pb.ListDatabasesRequest, quotaOf func(providerID, name string) uint64) Filter {
 	return func(providerID, name string, size uint64, slow bool) bool {
 		switch {
 		case req.GetName() != "" && name != req.GetName(), req.GetSlow() && !slow:
 			return false
 		case req.GetMinQuotaUsed() > 0:
-			quota := quotaOf(providerID)
+			quota := quotaOf(providerID, name)
 			return quota > 0 && float64(size)/float64(quota) >= req.GetMinQuotaUsed()
 		}
 		return true

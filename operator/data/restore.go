@@ -52,7 +52,7 @@ func (s *Service) restore(ctx context.Context, req *pb.RestoreDatabaseRequest) (
 	if err := s.checkPast(at); err != nil {
 		return nil, err
 	}
-	quota, err := s.quota(ctx, req.GetProviderId())
+	quota, err := s.quota(ctx, req.GetProviderId(), req.GetTarget())
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"container/list"
 	"fmt"
 	"io"
@@ -91,13 +92,14 @@ func (v *Volume) Write(number uint64, b []byte, at int64) (written int, _ error)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for f := v.files[number]; written < len(b); {
+		from := int(at % chunkSize)
+		part := b[written:min(len(b), written+chunkSize-from)]
+		size := max(f.size, at+int64(len(part)))
 		c, err := v.changeLocked(f, at)
-		if err != nil {
+		if err := cmp.Or(v.fitsLocked(size, len(part)), err); err != nil {
 			return written, err
 		}
-		from := int(at - c.at)
-		part := b[written:min(len(b), written+chunkSize-from)]
-		if err := v.growLocked(f, max(f.size, at+int64(len(part)))); err != nil {
+		if err := v.growLocked(f, size); err != nil {
 			return written, err
 		}
 		c.data = overwrite(c.data, from, part)

@@ -5,6 +5,9 @@
 // node collects changes in memory, and stores all of them in one transaction. So after a crash, a
 // volume is as it was at one moment. One writer has it at a time: see writer.go.
 //
+// The writer enforces the volume's size, and the quotas of the providers don't apply. It also
+// refuses a write for which the disks have no room: see room.go.
+//
 // SQLite's files are not in the volume. Each is a database of its own, which a [Catalog] finds.
 // Package files decides what paths mean.
 package volume

@@ -5,25 +5,78 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/wasmatrix/wasmatrix/capability"
 )
 
-// Collect deletes some of the blobs that files have not used for a time.
+const (
+	// GarbageFor is how long the blobs of deleted files stay, for those who are copying the volume.
+	GarbageFor = time.Minute
+	// keysAtOnce is how many blobs one statement names.
+	keysAtOnce = 256
+)
+
+// Collect deletes the blobs that files have not used for a time.
 func (v *Volume) Collect(ctx context.Context, run Run, unusedFor time.Duration) error {
-	rows, err := run.rows(ctx, "SELECT blob FROM garbage WHERE since <= unixepoch() - ? LIMIT 256", int64(unusedFor.Seconds()))
-	if len(rows) == 0 {
-		return err
-	}
-	var keys []any
-	for _, r := range rows {
-		if _, err := v.cfg.Blobs.Delete(ctx, v.cfg.Bucket, string(r[0].Bytes), ""); err != nil {
+	for {
+		keys, err := run.keys(ctx, "SELECT blob FROM garbage WHERE since <= unixepoch() - ? LIMIT ?",
+			int64(unusedFor.Seconds()), keysAtOnce)
+		if len(keys) == 0 {
 			return err
 		}
+		var deleting errgroup.Group
+		deleting.SetLimit(blobsAtOnce) // as fast as they are written
+		for _, key := range keys {
+			deleting.Go(func() error {
+				_, err := v.cfg.Blobs.Delete(ctx, v.cfg.Bucket, key.(string), "")
+				return err
+			})
+		}
+		if err := deleting.Wait(); err != nil {
+			return err
+		}
+		if _, err := run.rows(ctx, "DELETE FROM garbage WHERE blob IN "+listOf(keys), keys...); err != nil {
+			return err
+		}
+	}
+}
+
+// Retain delays the deletion of the blobs that a [Snapshot] has, and whose files the writer has
+// changed since. A reader must call it several times within [GarbageFor]. run is another
+// connection.
+func (v *Volume) Retain(ctx context.Context, run Run) error {
+	if exists, err := v.cfg.Read.has(ctx, "contents"); !exists {
+		return err
+	}
+	for after := any(""); ; {
+		keys, err := run.keys(ctx, "SELECT blob FROM garbage WHERE blob > ? AND since <= unixepoch() ORDER BY blob LIMIT ?",
+			after, keysAtOnce)
+		if len(keys) == 0 {
+			return err
+		}
+		after = keys[len(keys)-1]
+		keys, err = v.cfg.Read.keys(ctx, "SELECT data FROM contents WHERE NOT is_page AND data IN "+listOf(keys), keys...)
+		if len(keys) > 0 {
+			_, err = run.rows(ctx, "UPDATE garbage SET since = unixepoch() + ? WHERE blob IN "+listOf(keys),
+				append([]any{int64(GarbageFor.Seconds())}, keys...)...)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// keys returns the first column of a query, as arguments for another one.
+func (run Run) keys(ctx context.Context, text string, args ...any) (keys []any, _ error) {
+	rows, err := run.rows(ctx, text, args...)
+	for _, r := range rows {
 		keys = append(keys, string(r[0].Bytes))
 	}
-	_, err = run.rows(ctx, "DELETE FROM garbage WHERE blob IN ("+strings.Repeat(",?", len(keys))[1:]+")", keys...)
-	return err
+	return keys, err
 }
+
+func listOf(args []any) string { return "(" + strings.Repeat(",?", len(args))[1:] + ")" }
 
 // FindOrphans marks as garbage the blobs that earlier writers sent before some time, and that no
 // row names. A crash leaves them.

@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -40,21 +39,39 @@ type batch struct {
 
 	upTo   uint64
 	rows   []change
-	blobs  map[string][]byte
+	blobs  []*upload
+	bytes  int64 // of its contents
 	cuts   map[*file]int64
 	chunks []*chunk
+}
+
+// upload is a chunk that should become a blob.
+type upload struct {
+	file uint64
+	at   int64
+	key  string
+	data []byte
+
+	sent bool // the bucket may have it
 }
 
 // Run stores changes until ctx ends, or until it returns [ErrTaken].
 func (v *Volume) Run(ctx context.Context) error {
 	var unused []change // the blobs of failed batches
-	for number := int64(1); v.gather(ctx); number++ {
+	measuring := time.Tick(measureEvery)
+	for number := int64(1); v.gather(ctx, measuring); number++ {
 		b := v.begin(number)
 		if b == nil {
 			continue
 		}
 		b.rows = append(b.rows, unused...)
-		err := v.store(ctx, b)
+		var err error
+		if len(unused) > 0 { // while the database is away, further blobs would only fill the disks
+			err = v.measure(ctx)
+		}
+		if err == nil {
+			err = v.store(ctx, b)
+		}
 		if err != nil && strings.Contains(err.Error(), notTheWriter) {
 			err = ErrTaken
 		}
@@ -67,8 +84,10 @@ func (v *Volume) Run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			continue
 		}
-		for key := range b.blobs {
-			unused = append(unused, change{"garbage", 0, key})
+		for _, u := range b.blobs {
+			if u.sent {
+				unused = append(unused, change{"garbage", 0, u.key})
+			}
 		}
 		v.cfg.Explain("can't store the changes of the volume; retrying: %s", err)
 		// Each attempt takes room in the bucket.
@@ -77,11 +96,22 @@ func (v *Volume) Run(ctx context.Context) error {
 	return nil
 }
 
-// gather waits until a batch is due. It reports false if ctx ends.
-func (v *Volume) gather(ctx context.Context) bool {
-	select {
-	case <-v.wake:
-	case <-ctx.Done():
+// gather waits until a batch is due, and keeps the room up to date. It reports false if ctx ends.
+func (v *Volume) gather(ctx context.Context, measuring <-chan time.Time) bool {
+	for changed := false; !changed; {
+		select {
+		case <-measuring:
+			if v.measure(ctx) == nil { // the next batch reports a failure that lasts
+				v.probe(ctx)
+			}
+			if len(v.wake) > 0 { // slow answers must not hold a batch back
+				measuring = nil
+			}
+		case <-v.wake:
+			changed = true
+		case <-ctx.Done():
+			return false
+		}
 	}
 	select {
 	case <-v.hurry:
@@ -99,7 +129,7 @@ func (v *Volume) begin(number int64) *batch {
 	if v.stored == v.changed {
 		return nil
 	}
-	b := &batch{changes: v.unstored, upTo: v.changed, blobs: map[string][]byte{}, cuts: map[*file]int64{}}
+	b := &batch{changes: v.unstored, upTo: v.changed, cuts: map[*file]int64{}}
 	v.unstored = noChanges()
 	b.add("batch", int(v.cfg.Writer), number, v.batch) // refuses an attempt that arrives after the next one
 	for n, file := range b.names {
@@ -143,15 +173,26 @@ func (b *batch) addChunk(c *chunk, w Writer) {
 		b.add("cut", number, c.at, c.at+chunkSize)
 	}
 	if asBlob {
-		key := w.prefix() + rand.Text()
-		b.blobs[key], pages = slices.Clone(c.data), 0
-		b.add("content", number, c.at, 0, key)
+		b.blobs = append(b.blobs, &upload{file: number, at: c.at, key: w.prefix() + rand.Text(), data: slices.Clone(c.data)})
+		b.bytes, pages = b.bytes+int64(len(c.data)), 0
 	}
+	b.bytes += int64(min(len(c.data), bits.OnesCount64(pages)*pageSize))
 	for ; pages != 0; pages &= pages - 1 {
 		from := bits.TrailingZeros64(pages) * pageSize
 		b.add("content", number, c.at+int64(from), 1, slices.Clone(c.data[from:min(from+pageSize, len(c.data))]))
 	}
 	c.pages, c.whole, c.storing, b.chunks = 0, false, true, append(b.chunks, c)
+}
+
+// addUpload adds the row of a blob, or its pages if the bucket had no room.
+func (b *batch) addUpload(u *upload) {
+	if u.sent {
+		b.add("content", u.file, u.at, 0, u.key)
+		return
+	}
+	for from := 0; from < len(u.data); from += pageSize {
+		b.add("content", u.file, u.at+int64(from), 1, u.data[from:min(from+pageSize, len(u.data))])
+	}
 }
 
 // prefix begins the keys of the writer's blobs.
@@ -161,15 +202,23 @@ func (w Writer) prefix() string { return fmt.Sprintf("%08x/", uint32(w)) }
 func (v *Volume) store(ctx context.Context, b *batch) error {
 	sending, sendCtx := errgroup.WithContext(ctx)
 	sending.SetLimit(blobsAtOnce)
-	for key, data := range b.blobs {
+	for _, u := range b.blobs {
 		sending.Go(func() error {
-			_, err := v.cfg.Blobs.Put(sendCtx, v.cfg.Bucket, key, bytes.NewReader(data),
-				capability.PutOptions{Size: new(int64(len(data)))})
+			if err := sendCtx.Err(); err != nil {
+				return err
+			}
+			err := v.putBlob(sendCtx, u.key, u.data)
+			if u.sent = !isFull(err); !u.sent {
+				return nil
+			}
 			return err
 		})
 	}
 	if err := sending.Wait(); err != nil {
 		return err
+	}
+	for _, u := range b.blobs {
+		b.addUpload(u)
 	}
 	write := func() error {
 		for rows := range slices.Chunk(b.rows, rowsAtOnce) {
@@ -206,6 +255,7 @@ func (v *Volume) end(b *batch, number int64, err error) {
 	close(v.attempted)
 	if v.failure, v.attempted = err, make(chan struct{}); err == nil {
 		v.stored, v.batch = b.upTo, number
+		v.room.rows, v.room.blobs = v.room.rows-b.bytes, v.room.blobs-b.bytes
 		for f := range b.files {
 			f.valid = f.cut
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 )
@@ -56,6 +57,22 @@ func (run Run) rows(ctx context.Context, text string, args ...any) ([][]capabili
 		return nil, err
 	}
 	return slices.Collect(slices.Chunk(slices.Collect(r.Rows.All()), len(r.Columns))), nil
+}
+
+// Snapshot returns a connection that reads one moment of a database, and is safe for concurrent
+// use. An error may have ended the transaction, so all later statements return it, too.
+func Snapshot(ctx context.Context, run Run) Run {
+	var mu sync.Mutex
+	_, err := run.rows(ctx, "BEGIN")
+	return func(ctx context.Context, st capability.Statement) (r capability.Result, _ error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if err == nil {
+			r, err = run(ctx, st)
+			r.Rows = slices.Clone(r.Rows) // the next statement may reuse them
+		}
+		return r, err
+	}
 }
 
 // within runs a function in a transaction, which a statement begins.

@@ -47,6 +47,7 @@ type Volume struct {
 	names    int
 	unstored changes
 	cache    cache
+	room     room
 
 	// Changes are numbered: the last one, the last one that a commit must wait for, and the last
 	// stored one.
@@ -90,6 +91,7 @@ func Open(ctx context.Context, cfg Config) (*Volume, error) {
 	v := &Volume{
 		cfg: cfg, life: ctx, initial: map[uint64][]files.Stored{}, files: map[uint64]*file{}, last: files.VolumeRoot,
 		wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1), attempted: make(chan struct{}), unstored: noChanges(),
+		room: room{rows: end, blobs: end},
 	}
 	exists, err := cfg.Read.has(ctx, "names")
 	for from := (name{}); exists && err == nil; {
@@ -97,6 +99,11 @@ func Open(ctx context.Context, cfg Config) (*Volume, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the names in %s: %w", cfg.Bucket, err)
+	}
+	if cfg.Writer != 0 {
+		if err := v.measure(ctx); err != nil {
+			return nil, err
+		}
 	}
 	return v, nil
 }
@@ -147,6 +154,12 @@ func (v *Volume) Room() error {
 	if max(v.names, len(v.unstored.names), len(v.unstored.files)) >= maxNames {
 		v.cfg.Explain("the volume has %d files and directories, which is the limit", maxNames)
 		return files.ErrNoSpace
+	}
+	if err := v.fitsLocked(0, nameBytes); err != nil {
+		return err
+	}
+	if v.givenUpLocked() {
+		return files.ErrIO // Run has said why
 	}
 	return nil
 }

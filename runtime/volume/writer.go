@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"time"
 )
 
 // Writer identifies one run of a process, or one command that changes its volume. Only the writer
@@ -18,6 +19,9 @@ type Writer uint32
 
 // reservedFor is how long a reservation lasts unless it is renewed, in seconds.
 const reservedFor = 15
+
+// StoreWithin is how long a process that has ended may take to store its last changes.
+const StoreWithin = 30 * time.Second
 
 var (
 	// ErrReserved means that a command is changing the volume, or waits for that.

@@ -107,7 +107,7 @@ func (s *Store) Used(bucket string) (ofProvider, ofBucket int64) {
 	u := at.State.usage()
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.used[scope{provider: s.provider}], u.used[scope{s.provider, bucket}]
+	return u.ofProviderLocked(scope{s.provider, bucket}), u.used[scope{s.provider, bucket}]
 }
 
 // Scan is like [Store.List] with values, for keys that don't expire. It calls each until that

@@ -16,9 +16,10 @@ import (
 type usage struct {
 	mu sync.Mutex // guards what follows
 
-	total  int64
-	used   map[scope]int64
-	claims map[CallID]claim // writes in flight; they are included in used
+	total   int64
+	used    map[scope]int64
+	volumes int64            // the part of used that is in the buckets of volumes
+	claims  map[CallID]claim // writes in flight; they are included in used
 
 	weights map[scope]Weight // of the buckets of blobs; used includes what they count
 	stamp   uint64           // see [Group.BlobStamp]
@@ -43,6 +44,23 @@ func (u *usage) addLocked(at scope, more int64) {
 			delete(u.used, s)
 		}
 	}
+	if at.provider == volumeProvider && capability.IsVolume(capability.TypeBlob, at.bucket) {
+		u.volumes += more
+	}
+}
+
+// volumeProvider has the names of the blobs of volumes.
+const volumeProvider = capability.BlobNames + capability.TypeBlob
+
+// ofProviderLocked returns what counts against the provider's quota for a write to a bucket.
+// Volumes take nothing from other buckets. They count for a guest that gives its bucket the name of
+// a volume.
+func (u *usage) ofProviderLocked(at scope) int64 {
+	used := u.used[scope{provider: at.provider}]
+	if at.provider == volumeProvider && !capability.IsVolume(capability.TypeBlob, at.bucket) {
+		used -= u.volumes
+	}
+	return used
 }
 
 // applied records that a write has changed the size of a bucket.
@@ -67,7 +85,7 @@ func (u *usage) claim(id CallID, at scope, more int64, quota capability.Quota) e
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.settleLocked(id) // a repetition may overlap with the first attempt
-	if err := quota.Check(at.provider, at.bucket, u.used[scope{provider: at.provider}], u.used[at], more); err != nil {
+	if err := quota.Check(at.provider, at.bucket, u.ofProviderLocked(at), u.used[at], more); err != nil {
 		return err
 	}
 	more = max(more, 0) // bytes are free only after the write
