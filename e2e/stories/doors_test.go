@@ -138,7 +138,7 @@ var doors = []door{
 	{name: "DataService/ApplyMigration", who: "operator admin voter token:own"},
 	{name: "DataService/UseDatabase", who: "operator admin voter token:own"},
 	{name: "DataService/DumpDatabase", who: "operator admin voter token:own"},
-	{name: "DataService/LoadDatabase", who: "operator admin voter"},
+	{name: "DataService/LoadDatabase", who: "operator admin voter token:own"},
 	{name: "DataService/CompareDatabases", who: "operator admin voter token:own"},
 	{name: "DataService/RestoreBuckets", who: "operator admin voter token:own"},
 	{name: "AppService/EraseHistory", who: "admin voter"},
