@@ -310,7 +310,7 @@ func (l replicaLink) run(ctx context.Context, e *entry, call replica.Call, s cap
 	limits := limitsOf(e, l.owner)
 	limits.Fence = l.fence
 	if l.keepsVolume {
-		limits.Quota = capability.VolumeQuota
+		limits.Quota, limits.Volume = capability.VolumeQuota, true
 		if s.Text == capability.AskVolumeRoom && l.volumeRoom != nil {
 			forRows, forBlobs := l.volumeRoom()
 			s.Text, s.Args = "SELECT ?, ?", nil

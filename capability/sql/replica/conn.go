@@ -23,6 +23,8 @@ type Limits struct {
 	Owner        string
 	MaxDatabases int
 	Fence        Fence
+	// Volume is set for the writer of a volume, whose transactions may use the reserve of the disks.
+	Volume bool
 }
 
 // Conn is a guest's connection to a database, on the leader. It takes one of SQLite's connections

@@ -12,6 +12,8 @@ import (
 
 // A transaction that adds data stops at the reserve of the disks. One that only deletes may use
 // half of the reserve, since it is the way out of a full disk. VACUUM counts as deleting.
+// So do the transactions of a volume: they mix deletions with writes that have succeeded already,
+// and the volume refuses further writes long before the reserve.
 
 const (
 	// checkEvery is how much a file may grow before the disks are checked again.
@@ -36,7 +38,7 @@ func (g *Group) short() bool { return g.Short() || g.Full() != nil }
 func (t *transaction) Short() bool { return t.conn.group.short() }
 
 func (t *transaction) deletes() bool {
-	return t.hasTurn && t.conn.sql.OnlyDeletes() && t.conn.db.tip().size > 0
+	return t.hasTurn && (t.limits.Volume || t.conn.sql.OnlyDeletes()) && t.conn.db.tip().size > 0
 }
 
 // Grow checks the quota and the disks.
@@ -163,9 +165,9 @@ func (c *Conn) makeRoomForVacuum(ctx context.Context) error {
 // mayStage returns an error unless the disks have room for another entry of a large batch.
 func (d *database) mayStage(b *batch) error {
 	switch {
-	case b.grows:
+	case b.grows && !capability.IsVolume(d.provider, d.name):
 		return d.group.Full()
-	case b.alone && d.borrowed > 0:
+	case b.grows, b.alone && d.borrowed > 0:
 		if err := d.group.Room(0, 0); err != nil {
 			return capability.Errorf(capability.Exhausted, "the transaction was rolled back, because %w; delete in smaller steps", err)
 		}

@@ -81,6 +81,21 @@ func TestDeleteMayTakePagesOnAFullDiskAndAtTheQuota(t *testing.T) {
 	g.fails(insert, capability.Exhausted, "quota")
 }
 
+func TestVolumeStoresItsLastWritesInTheReserve(t *testing.T) {
+	t.Parallel()
+	n := founded(t, 1).leader()
+	g := n.connect(t, capability.VolumeOf("shop.web"))
+	g.do(fillTable, 1)
+	const insert = "INSERT INTO t (v) SELECT printf('%16000d', value) FROM generate_series(1, 1200)"
+	n.full.Store(true)
+	n.lends.Store(32 << 20)
+	g.fails(insert, capability.Exhausted, "the disk is full")
+	g.limits.Volume = true
+	g.want(insert+"; SELECT count(*) FROM t", "1201")
+	n.lends.Store(0)
+	g.fails(insert, capability.Exhausted, "the disk is full")
+}
+
 // A full disk dropped each change before the backup had read it, and recorded no large one. So the
 // backup copied all databases every few seconds.
 func TestExportStaysIncrementalOnAFullDisk(t *testing.T) {
