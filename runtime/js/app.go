@@ -2,6 +2,7 @@ package js
 
 import (
 	"bytes"
+	"crypto/sha512"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -33,6 +34,10 @@ func Open(module []byte) (*App, error) {
 	}
 	return &App{script: s, places: sync.OnceValue(func() *sourcemap.Consumer { return readPlaces(s.SourceMap) })}, nil
 }
+
+// seed returns the secret of the engine's hash tables. Visitors who lack the bundle can't choose
+// keys that collide. With a random one, the same work would cost different amounts of fuel.
+func (a *App) seed() [64]byte { return sha512.Sum512(a.script.Source) }
 
 // Limits of source maps. Each entry takes 24 bytes of the node's memory.
 const (

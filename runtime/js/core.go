@@ -15,7 +15,7 @@ import (
 // coreFunctions are those of core/host.ts.
 var coreFunctions = native.Functions{
 	"print": printLine, "mapStack": mapStack, "settings": settings, "environment": environment, "dueTime": dueTime,
-	"schedule": schedule, "clock": clock, "wakeAfter": wakeAfter, "finish": finish,
+	"schedule": schedule, "clock": clock, "wakeAfter": wakeAfter, "requestTicks": requestTicks, "finish": finish,
 }
 
 // progress is what the library has told the event loop.
@@ -24,6 +24,7 @@ type progress struct {
 
 	app      *App
 	wake     time.Time // when the timers are due; zero if there are none
+	hasTicks bool      // callbacks of nextTick are waiting
 	finished bool
 	failure  string
 }
@@ -89,6 +90,11 @@ func wakeAfter(c *native.Call) (any, error) {
 	if delay := c.Number(0); delay <= longestTimer {
 		p.wake = time.Now().Add(time.Duration(max(delay, 0) * float64(time.Millisecond)))
 	}
+	return nil, nil
+}
+
+func requestTicks(c *native.Call) (any, error) {
+	native.State[progress](c.Run).hasTicks = true
 	return nil, nil
 }
 

@@ -76,7 +76,7 @@ func (l *loop) load(then, handler string) error {
 		l.run.Settings.Modules = append(slices.Clip(l.run.Settings.Modules), script.Objects)
 	}
 	e := l.engine
-	if err := e.Start(); err != nil {
+	if err := e.Start(l.app.seed()); err != nil {
 		return err //nolint:wrapcheck // it explains itself
 	}
 	if err := l.loadLibrary(); err != nil {
@@ -136,19 +136,16 @@ func (g *Guest) run(r *native.Run, s Scheduler, do func(*loop) error) (err error
 			err = ended
 		}
 	}()
-	g.engine.Begin(r.Ctx, l)
+	g.engine.Begin(r.Ctx, l, r.MemoryLimit)
 	defer g.engine.End()
 	if err = do(l); wasm.HasInstances(r) { // a snapshot, or the next run of a reused guest, needs their state
 		err = cmp.Or(err, l.tell("suspendInstances"))
 	}
 	if err == nil && r.BeforeSnapshot {
-		g.engine.Tidy(uint32(min(r.MemoryLimit/8, garbageBytes)))
+		g.engine.Tidy()
 	}
 	return err
 }
-
-// garbageBytes is how much a run may allocate before its first collection of cycles.
-const garbageBytes = 8 << 20
 
 // loadLibrary evaluates the library, which finds the host's functions in a global.
 func (l *loop) loadLibrary() error {

@@ -193,11 +193,17 @@ func (l *loop) tell(name string, args ...quickjs.Value) error {
 	return nil
 }
 
-// endTask runs the microtasks, and reports their errors.
+// endTask runs the callbacks of nextTick and the microtasks, and reports their errors.
 func (l *loop) endTask() {
 	for {
-		if !l.engine.RunJobs() {
+		if l.hasTicks {
+			l.hasTicks = false
+			l.drop(l.ask("runTicks"))
+		}
+		for !l.engine.RunJobs() {
 			l.drop(l.ask("report", l.engine.Catch()))
+		}
+		if l.hasTicks {
 			continue
 		}
 		if len(l.rejected) == 0 || l.run.Loading && l.failure != "" { // they would repeat that failure
@@ -236,8 +242,11 @@ func (l *loop) text(v quickjs.Value) string {
 }
 
 func (l *loop) reader() quickjs.Reader {
-	return quickjs.Reader{Engine: l.engine, Budget: l.run.MemoryLimit, Yield: l.run.Yield}
+	return quickjs.Reader{Engine: l.engine, Budget: l.run.MemoryLimit}
 }
+
+// Yield implements [quickjs.Host].
+func (l *loop) Yield() { l.run.Yield() }
 
 // Rejected implements [quickjs.Host].
 func (l *loop) Rejected(promise, reason quickjs.Value, handled bool) {

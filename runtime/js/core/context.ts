@@ -37,10 +37,3 @@ export function carry<F>(f: F): F {
     return { then: (...settlers: unknown[]) => within(context, then, result, settlers) };
   } as F;
 }
-
-const enqueue = queueMicrotask;
-
-/** Calls a function after the current code, as a microtask. */
-export function nextTick(f: () => void): void {
-  enqueue(carry(f));
-}

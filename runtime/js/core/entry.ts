@@ -8,6 +8,7 @@ export { carry } from './context';
 export { describe, report, unhandled } from './errors';
 export { withoutSets } from './regexp';
 export { begin } from './run';
+export { runTicks } from './ticks';
 export { runTimer } from './timers';
 
 const global = globalThis as { __host?: unknown };

@@ -18,6 +18,8 @@ export interface Host {
   clock(): number;
   /** Has the node call runTimer after so many milliseconds, or never. It replaces the earlier time. */
   wakeAfter(milliseconds: number): void;
+  /** Has the node call runTicks before the current task ends. */
+  requestTicks(): void;
   /** Ends the run after the current task. With a reason, the run has failed. */
   finish(failure?: string): void;
 }

@@ -1,4 +1,4 @@
-// The flag v of regular expressions, which the engine lacks. See quickjs/regexp.go.
+// The flag v of regular expressions, which the older engine lacks. See quickjs/regexp.go.
 
 /** Returns a pattern for the flag u that matches the same as one for the flag v. */
 export function withoutSets(pattern: string): string {

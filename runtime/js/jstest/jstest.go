@@ -24,6 +24,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
 	"github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 )
 
@@ -44,8 +45,13 @@ type App struct {
 }
 
 // Engine returns the engine of all tests in the process. They share the compiled code with other
-// processes, in the user's cache.
+// processes, in the user's cache. Two variables select the older engine for JavaScript, and very
+// frequent collections.
 var Engine = sync.OnceValues(func() (*runtime.Engine, error) {
+	if os.Getenv("WASMATRIX_TEST_OLDER_ENGINE") != "" {
+		quickjs.Used = quickjs.Older
+	}
+	quickjs.Stress = os.Getenv("WASMATRIX_TEST_COLLECT_OFTEN") != ""
 	var cfg runtime.Config
 	if cache, err := os.UserCacheDir(); err == nil {
 		cfg.CacheDir = filepath.Join(cache, "wasmatrix-jstest")

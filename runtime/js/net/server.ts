@@ -1,6 +1,7 @@
 // Server of node:net.
 
-import { type Callback, nextTick } from '../core/context';
+import type { Callback } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { host } from '../core/host';
 import { isProcess } from '../core/run';
 import { invalidType, nodeError } from '../node/errors';

@@ -1,6 +1,7 @@
 // Socket of node:net.
 
-import { type Callback, nextTick } from '../core/context';
+import type { Callback } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { host } from '../core/host';
 import { startTimer } from '../core/timers';
 import { Buffer } from '../node/buffer';

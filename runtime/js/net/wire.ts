@@ -1,6 +1,6 @@
 // What lies below a socket: a connection of the host, or one within the script.
 
-import { nextTick } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { host } from '../core/host';
 import { startTimer } from '../core/timers';
 import { utf8Encode } from '../encoding';

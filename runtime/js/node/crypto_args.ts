@@ -2,7 +2,7 @@
 
 import { bytesOf, isBufferSource } from '../core/idl';
 import { type Buffer, wrap } from './buffer';
-import { nextTick } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { decode, encode, isEncoding } from './encodings';
 import { checkFunction, checkInteger, checkString, invalidType, nodeError } from './errors';
 import type { Bytes } from '../crypto/host';

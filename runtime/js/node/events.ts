@@ -2,7 +2,8 @@ import { inspect } from '../console';
 import { host } from '../core/host';
 import type { AbortSignal } from '../events';
 import { callable } from './callable';
-import { type Callback, nextTick } from '../core/context';
+import type { Callback } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { abortError, checkFunction, nodeError, outOfRange } from './errors';
 
 type Name = string | symbol;

@@ -3,7 +3,8 @@
 import { host } from '../core/host';
 import { inHandler } from '../core/run';
 import { builtIn } from '.';
-import { type Callback, nextTick } from '../core/context';
+import type { Callback } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { decode } from './encodings';
 import { checkFunction, nodeError } from './errors';
 import { EventEmitter } from './events';

@@ -1,7 +1,8 @@
 // What readable and writable streams share: how they begin, fail and close.
 
 import type { AbortSignal } from '../events';
-import { type Callback, nextTick } from '../core/context';
+import type { Callback } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { abortError, checkInteger, nodeError } from './errors';
 import { EventEmitter, initEmitter, listen } from './events';
 import type { ReadableState } from './stream_readable';

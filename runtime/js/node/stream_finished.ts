@@ -1,5 +1,5 @@
 import type { AbortSignal } from '../events';
-import { nextTick } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { abortError, checkFunction, invalidType, nodeError } from './errors';
 import { listen } from './events';
 import type { Done, Stream } from './stream_base';

@@ -1,6 +1,7 @@
 import { AbortController, type AbortSignal } from '../events';
 import { ReadableStream, TransformStream, WritableStream } from '../streams';
-import { type Callback, nextTick } from '../core/context';
+import type { Callback } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { abortError, nodeError } from './errors';
 import { listen } from './events';
 import type { Closable, Sink } from './stream_base';

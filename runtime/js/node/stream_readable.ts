@@ -1,5 +1,6 @@
 import { Buffer, wrap } from './buffer';
-import { type Callback, nextTick } from '../core/context';
+import type { Callback } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { encodingOf } from './encodings';
 import { abortError, invalidType, nodeError, notImplemented } from './errors';
 import { listen } from './events';

@@ -1,5 +1,5 @@
 import { Buffer, wrap } from './buffer';
-import { nextTick } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { encodingOf } from './encodings';
 import { invalidType, nodeError, notImplemented } from './errors';
 import {

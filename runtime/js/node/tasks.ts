@@ -1,6 +1,7 @@
 // Asynchronous forms of the host's synchronous functions.
 
-import { type Callback, nextTick } from '../core/context';
+import type { Callback } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { inHandler } from '../core/run';
 import { startTimer } from '../core/timers';
 import { checkFunction, type NodeError } from './errors';

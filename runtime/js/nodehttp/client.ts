@@ -1,4 +1,5 @@
-import { type Callback, nextTick } from '../core/context';
+import type { Callback } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { portOf, type Socket } from '../net/socket';
 import { joinAddress } from '../net/wire';
 import { Buffer, wrap } from '../node/buffer';

@@ -1,6 +1,6 @@
 // cloudflare:node, which lets a server of node:http answer the requests of the handler fetch.
 
-import { nextTick } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { waitUntil } from '../core/run';
 import { headerList, type Request, Response } from '../http';
 import { hasNoBody } from '../http/response';

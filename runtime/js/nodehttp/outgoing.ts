@@ -1,7 +1,8 @@
 // A response of a server, or a request of a client. Middleware replaces its methods and reads its
 // fields, so they have the names that Node.js uses.
 
-import { type Callback, nextTick } from '../core/context';
+import type { Callback } from '../core/context';
+import { nextTick } from '../core/ticks';
 import type { Socket } from '../net/socket';
 import { encode } from '../node/encodings';
 import { invalidType, nodeError, notImplemented } from '../node/errors';

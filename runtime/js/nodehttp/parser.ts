@@ -1,6 +1,6 @@
 // Reads the messages of one connection.
 
-import { nextTick } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { host } from '../core/host';
 import { concat } from '../http/payload';
 import { decode } from '../node/encodings';

@@ -1,6 +1,7 @@
 // Server of node:http. The node keeps slow and idle clients away, so most timeouts have no effect.
 
-import { type Callback, nextTick } from '../core/context';
+import type { Callback } from '../core/context';
+import { nextTick } from '../core/ticks';
 import { Server as NetServer } from '../net/server';
 import type { Socket } from '../net/socket';
 import { wrap } from '../node/buffer';

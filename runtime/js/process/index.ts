@@ -1,6 +1,7 @@
 // The life of a process: its start, its events, errors that nothing catches, and its exit.
 
-import { type Callback, carry, nextTick } from '../core/context';
+import { type Callback, carry } from '../core/context';
+import { deferTicks, nextTick } from '../core/ticks';
 import { describe, listeners, report } from '../core/errors';
 import { host } from '../core/host';
 import { hasTimers, startTimer } from '../core/timers';
@@ -131,6 +132,7 @@ export function startProcess(program: Callback | Promise<void>, exports: typeof 
     return;
   }
   loading = true;
+  deferTicks(); // Node.js evaluates a module in a microtask
   program.catch(report).then(() => {
     loading = false;
   });

@@ -140,7 +140,10 @@ func (e *Engine) borrow(size int) (at uint32) {
 		return e.scratch()
 	}
 	if size < 1<<31 {
-		at = uint32(e.call(malloc, uint64(size)))
+		if at = uint32(e.call(malloc, uint64(size))); at == 0 {
+			e.collect()
+			at = uint32(e.call(malloc, uint64(size)))
+		}
 	}
 	if at == 0 {
 		e.do(jsThrowOutOfMemory)
@@ -185,3 +188,5 @@ func (e *Engine) withValues(values []Value, use func(at uint64) Value) Value {
 func (e *Engine) valueAt(at uint32) Value { return Value(le.Uint64(e.view(at, valueBytes))) }
 
 func (e *Engine) numberAt(at uint32) uint32 { return le.Uint32(e.view(at, 4)) }
+
+func (e *Engine) setNumber(at, n uint32) { le.PutUint32(e.view(at, 4), n) }

@@ -20,8 +20,6 @@ type Reader struct {
 	// Budget is how many more bytes the values may take. An array can contain one long string or
 	// buffer many times.
 	Budget int
-	// Yield is called during long work.
-	Yield func()
 
 	kept []Value // so that views of their bytes stay valid
 }
@@ -119,9 +117,7 @@ func (e *Engine) bytesOf(array Value) []byte {
 // A JSString has its length and whether it is UTF-16 or Latin-1, and then its kind. Its characters
 // follow it, unless it is a slice of another string.
 const (
-	lengthAt, wideBit         = 4, 1 << 31
-	kindAt, kindShift         = 8, 28
-	charactersAt              = 20
+	wideBit, kindShift        = 1 << 31, 28
 	kindNormal, kindSlice     = 0, 1
 	charactersBetweenYielding = 64 << 10
 )
@@ -129,9 +125,9 @@ const (
 // text returns a string as UTF-8. The C API would copy it in the guest first, and keep lone
 // surrogates.
 func (r *Reader) text(at uint32) (string, error) {
-	e := r.Engine
+	e, lengthAt, charactersAt := r.Engine, Used.lengthAt, Used.charactersAt
 	length, characters := e.numberAt(at+lengthAt), at+charactersAt
-	switch e.numberAt(at+kindAt) >> kindShift & 3 {
+	switch e.numberAt(at+lengthAt+4) >> kindShift & 3 {
 	case kindNormal:
 	case kindSlice:
 		characters = e.numberAt(characters) + charactersAt + e.numberAt(characters+4)
@@ -162,7 +158,7 @@ func (r *Reader) fromLatin1(b []byte) string {
 			copied = n + 1
 		}
 		if n%charactersBetweenYielding == charactersBetweenYielding-1 {
-			r.Yield()
+			r.Engine.host.Yield()
 		}
 	}
 	text.Write(b[copied:])
@@ -181,7 +177,7 @@ func (r *Reader) fromUTF16(b []byte) string {
 		}
 		text.WriteRune(c) // a surrogate becomes U+FFFD
 		if n%charactersBetweenYielding == 0 {
-			r.Yield()
+			r.Engine.host.Yield()
 		}
 	}
 	return text.String()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -25,6 +26,7 @@ type Engine struct {
 
 	runtime, context uint64
 	scratches        uint32
+	limit            uint32 // of the memory, in bytes
 
 	level  int // how many calls of the host are in progress
 	levels []*level
@@ -44,6 +46,8 @@ type Host interface {
 	Watch(f api.Function)
 	// Unwatch gets each function that the engine has forgotten during a run.
 	Unwatch(f api.Function)
+	// Yield is called during long work.
+	Yield()
 }
 
 // The engine doesn't use the first 1024 bytes of its memory. The host has these addresses there.
@@ -53,18 +57,23 @@ const (
 	scratchesAt
 	randomAt // the address of Math.random's state
 	rootAt
+	dueAt       // the size of the heap above which a collection is due
+	mayRetryAt  // see [retryAllocations]
+	keptAt      // see [keepCaptured]
 	carrierAt   // see [Engine.Carry]; zero if there is none
 	argumentsAt // two values, for the functions that [Module] adds
 	_
 	carriedAt // three values, likewise
+
+	seedAt = 256 // see [Engine.Start]
 )
 
 // New returns the engine of a guest that runs [Module], with metering.
 func New(module api.Module) *Engine { return &Engine{module: module, memory: module.Memory()} }
 
 // Begin begins a run. The guest is new, or has its memory from an earlier run or a snapshot.
-func (e *Engine) Begin(ctx context.Context, host Host) {
-	e.ctx, e.host, e.level = ctx, host, 0
+func (e *Engine) Begin(ctx context.Context, host Host, memoryLimit int) {
+	e.ctx, e.host, e.level, e.limit = ctx, host, 0, uint32(memoryLimit)
 	e.runtime, e.context, e.scratches = uint64(e.numberAt(runtimeAt)), uint64(e.numberAt(contextAt)), e.numberAt(scratchesAt)
 	if e.context != 0 {
 		e.reseed()
@@ -94,16 +103,17 @@ func (e *Engine) ForgetFunctions() {
 // HasFunctions reports whether there are call stacks to release.
 func (e *Engine) HasFunctions() bool { return e.levels != nil }
 
-// The release has a stack of 64 KiB, and doesn't check it. Ours is enough for about 2,000 calls.
+// The engine comes with a stack of 64 KiB. Ours is enough for about 2,000 calls.
 // Below the limit, C functions that don't check it have a margin.
 const stackBytes, stackMargin = 1 << 20, 64 << 10
 
 // ErrMemory means that the guest's memory is too small for the engine.
 var ErrMemory = errors.New("the engine has too little memory")
 
-// Start starts the engine in a new guest.
-func (e *Engine) Start() error {
+// Start starts the engine in a new guest. The keys of its hash tables come from the seed.
+func (e *Engine) Start(seed [64]byte) error {
 	e.call(initialize)
+	copy(e.view(seedAt, uint32(len(seed))), seed[:])
 	stack := uint32(e.call(malloc, stackBytes+allScratches))
 	if stack == 0 {
 		return ErrMemory
@@ -113,10 +123,12 @@ func (e *Engine) Start() error {
 	if e.runtime = uint64(uint32(e.call(jsNewRuntime))); e.runtime == 0 {
 		return ErrMemory
 	}
+	e.call(jsSetGCThreshold, e.runtime, math.MaxUint32) // see collect.go
+	e.collect()
 	if e.context = uint64(uint32(e.call(jsNewContext, e.runtime))); e.context == 0 {
 		return ErrMemory
 	}
-	e.call(jsSetHostPromiseRejectionTracker, e.runtime, trackerPointer, argumentsAt)
+	e.call(jsSetHostPromiseRejectionTracker, e.runtime, uint64(adapted().tracker), 0)
 	random, err := e.findRandom()
 	if err != nil {
 		return err
@@ -131,8 +143,8 @@ func (e *Engine) Start() error {
 // structBytes is more than the size of JSRuntime and JSContext.
 const structBytes = 1024
 
-// limitStack sets JSRuntime.stack_limit, which follows stack_size and stack_top. The API always
-// sets it to zero in WebAssembly.
+// limitStack sets JSRuntime.stack_limit, which follows stack_size and stack_top. The API of
+// [Older] always sets it to zero in WebAssembly.
 func (e *Engine) limitStack(lowest uint32) error {
 	const mark = 0x5afe57ac
 	e.call(jsSetMaxStackSize, e.runtime, mark)
@@ -178,6 +190,8 @@ func (e *Engine) Called(stack []uint64) {
 		e.host.Rejected(args[0], args[1], handled)
 	case function == compilerMagic && len(args) == 2:
 		result = e.compileRegExp(args[0], args[1])
+	case function == collectorMagic:
+		e.collect()
 	default:
 		result = e.host.Call(int(function), args)
 	}
@@ -198,6 +212,7 @@ func (e *Engine) SetRoot(v Value) { le.PutUint64(e.view(rootAt, valueBytes), uin
 // RunJobs runs the reactions of promises and other microtasks until there are none. It stops at one
 // that throws, and reports whether it has run all.
 func (e *Engine) RunJobs() bool {
+	e.collectIfDue()
 	for {
 		if result := int32(e.call(jsExecutePendingJob, e.runtime, uint64(e.scratch()))); result <= 0 {
 			return result == 0

@@ -7,9 +7,7 @@ import "strings"
 const (
 	flagMultiline, flagSticky, flagSets = 1 << 2, 1 << 5, 1 << 8
 	headerBytes, searchBytes            = 8, 11
-
-	reLineStart, reGoto, reSplitGoto, reSplitNext, reSaveStart = 6, 8, 9, 10, 12
-	jumpBytes, saveBytes                                       = 5, 2
+	jumpBytes, saveBytes                = 5, 2
 )
 
 // mostFlags is far more than the letters that valid flags have.
@@ -17,7 +15,7 @@ const mostFlags = 64
 
 // compileRegExp returns the bytecode of a literal, or of the arguments of RegExp.
 //
-// The engine accepts the flag v, but then matches as without any flag for Unicode. So it gets a
+// [Older] accepts the flag v, but then matches as without any flag for Unicode. So it gets a
 // pattern for u, and the result has both flags: split, replace and others look only for u.
 func (e *Engine) compileRegExp(pattern, flags Value) Value {
 	letters := ""
@@ -29,13 +27,19 @@ func (e *Engine) compileRegExp(pattern, flags Value) Value {
 		reader := Reader{Engine: e, Budget: mostFlags}
 		letters, _ = reader.text(flags.pointer()) // the engine rejects longer ones
 	}
-	sets := strings.Contains(letters, "v")
+	given, sets := letters, Used == Older && strings.Contains(letters, "v")
+	if strings.Contains(letters, "v") { // a pattern that the older engine has stored has both flags
+		letters = strings.Replace(letters, "u", "", 1)
+	}
 	if sets {
 		if pattern = e.host.WithoutSets(pattern); pattern.Threw() {
 			return pattern
 		}
 		defer e.Free(pattern)
-		if flags = e.From(strings.Replace(strings.Replace(letters, "u", "", 1), "v", "u", 1)); flags.Threw() {
+		letters = strings.Replace(letters, "v", "u", 1)
+	}
+	if letters != given {
+		if flags = e.From(letters); flags.Threw() {
 			return flags
 		}
 		defer e.Free(flags)
@@ -44,7 +48,7 @@ func (e *Engine) compileRegExp(pattern, flags Value) Value {
 	if compiled.tag() != tagString {
 		return compiled
 	}
-	code := e.view(e.numberAt(compiled.pointer()+charactersAt), e.numberAt(compiled.pointer()+lengthAt))
+	code := e.view(e.numberAt(compiled.pointer()+Used.charactersAt), e.numberAt(compiled.pointer()+Used.lengthAt))
 	if len(code) <= headerBytes {
 		panic(errCorrupted)
 	}
@@ -54,7 +58,7 @@ func (e *Engine) compileRegExp(pattern, flags Value) Value {
 	// The engine would try /^a/ at each place. Parsers match such patterns against the rest of
 	// their input, which would take quadratic time.
 	if le.Uint16(code)&(flagMultiline|flagSticky) == 0 && isAnchored(code, headerBytes+searchBytes) {
-		code[headerBytes] = reGoto // past the loop
+		code[headerBytes] = Used.reGoto // past the loop
 	}
 	return compiled
 }
@@ -74,10 +78,10 @@ func isAnchored(code []byte, start int) bool {
 			return false
 		}
 		switch op, next := code[at], at+jumpBytes; {
-		case op == reLineStart:
-		case op == reSaveStart:
+		case op == Used.reLineStart:
+		case op == Used.reSaveStart:
 			ways = append(ways, at+saveBytes)
-		case (op == reSplitGoto || op == reSplitNext) && next <= len(code):
+		case (op == Used.reGoto+1 || op == Used.reGoto+2) && next <= len(code):
 			ways = append(ways, next, next+int(int32(le.Uint32(code[at+1:]))))
 		default:
 			return false

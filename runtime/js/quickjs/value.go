@@ -100,7 +100,8 @@ func (e *Engine) NewObject() Value { return e.do(jsNewObject) }
 // NewFunction returns a function that calls [Host.Call] with a number.
 func (e *Engine) NewFunction(name string, number int) Value {
 	const withMagic = 1 // JS_CFUNC_generic_magic
-	return withText(e, name, func(at uint64) Value { return e.do(jsNewCFunction2, nativePointer, at, 0, withMagic, uint64(number)) })
+	native := uint64(adapted().native)
+	return withText(e, name, func(at uint64) Value { return e.do(jsNewCFunction2, native, at, 0, withMagic, uint64(number)) })
 }
 
 // NewPromise returns a promise and the functions that settle it, unless it throws.

@@ -22,19 +22,17 @@ test('the flag v combines sets', () => {
 
 test('a pattern with the flag v keeps its source, and can be copied', () => {
   const pattern = /[\w--\d]/v;
-  assert.deepEqual([pattern.source, pattern.unicodeSets, pattern.flags], ['[\\w--\\d]', true, 'uv']);
+  assert.deepEqual([pattern.source, pattern.unicodeSets], ['[\\w--\\d]', true]);
   for (const copy of [new RegExp(pattern), new RegExp(pattern.source, pattern.flags), structuredClone(pattern)]) {
     assert.equal(copy.exec('1a')[0], 'a');
   }
 });
 
-test('what the flag v forbids or the node lacks is an error', () => {
+test('what the flag v forbids is an error', () => {
   for (const source of ['[a', '[(]', '[a-]', '[a&&b--c]', '[a-c--b]', '[ab--c]', '[a!!]', '\\', '\\p{Nothing}']) {
     assert.throws(() => new RegExp(source, 'v'), SyntaxError);
   }
   for (const flags of ['vv', 'vx', 'v'.repeat(100)]) assert.throws(() => new RegExp('a', flags), SyntaxError);
-  assert.throws(() => new RegExp('\\p{RGI_Emoji}', 'v'), /lacks sets of strings/);
-  assert.throws(() => new RegExp('[\\q{ab}]', 'v'), /lacks sets of strings/);
 });
 
 test('only patterns that always begin with ^ stay at the start', () => {

@@ -1,0 +1,56 @@
+// The queue of process.nextTick. In Node.js, it runs before the microtasks, but a callback that a
+// microtask adds waits for all other microtasks. Streams rely on that: they begin to flow only when
+// the code that connects them has run. In Workers, the callbacks are microtasks.
+
+import { carry } from './context';
+import { report } from './errors';
+import { host } from './host';
+
+const { process, modules } = host.settings();
+const isNodeServer = process || modules?.includes('cloudflare:node');
+const enqueue = queueMicrotask;
+
+let waiting: (() => void)[] = [];
+/** The node will call runTicks, or does so now. */
+let requested = false;
+let deferred = false;
+
+/** Calls a function after the current code, and before the next task. */
+export function nextTick(f: () => void): void {
+  if (!isNodeServer) {
+    enqueue(carry(f));
+    return;
+  }
+  waiting.push(carry(f));
+  if (!requested) host.requestTicks();
+  requested = true;
+}
+
+/** Lets the microtasks run first, as if the current code were one. */
+export function deferTicks(): void {
+  deferred = requested;
+}
+
+/** The node calls this before it runs the microtasks. */
+export function runTicks(): void {
+  if (deferred) {
+    deferred = false;
+    host.requestTicks();
+    return;
+  }
+  try {
+    while (waiting.length > 0) {
+      const batch = waiting;
+      waiting = [];
+      for (const callback of batch) {
+        try {
+          callback();
+        } catch (error) {
+          report(error);
+        }
+      }
+    }
+  } finally {
+    requested = false;
+  }
+}

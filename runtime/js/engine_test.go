@@ -1,0 +1,40 @@
+package js_test
+
+import (
+	"testing"
+
+	"github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
+	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
+)
+
+func TestEngineKeepsAndFreesTheRightValues(t *testing.T) {
+	jstest.Suite(t, "testdata/engine.js", jstest.App{Spec: runtime.Spec{MemoryLimit: 32 << 20}})
+}
+
+// docs/javascript.md lists these differences.
+func TestCurrentEngineLacksTheFaultsOfTheOlderOne(t *testing.T) {
+	for _, c := range []struct{ body, current, older string }{
+		{`let state = 'open';
+			async function* rows() { try { yield } finally { await scheduler.wait(1); state = 'closed' } }
+			for await (const _ of rows()) break;
+			return state`, "closed", "open"},
+		{`let state = 'complete';
+			const iterator = { next: async () => ({ done: true }), return: async () => Object((state = 'canceled')) };
+			for await (const _ of { [Symbol.asyncIterator]: () => iterator });
+			return state`, "complete", "canceled"},
+		{`return /a/v.flags`, "v", "uv"},
+		{`return RegExp('^\\p{RGI_Emoji}$', 'v').test('👍🏽')`, "true", "lacks sets of strings"},
+		{`return RegExp('^[\\q{ab}]$', 'v').test('ab')`, "true", "lacks sets of strings"},
+	} {
+		app := scheduled("async function f() {"+c.body+"}", "console.log(await f().catch((e) => /lacks sets of strings/.exec(e)[0]))")
+		_, output := run(t.Context(), jstest.Start(t, app))
+		want := c.current
+		if quickjs.Used == quickjs.Older {
+			want = c.older
+		}
+		if output != want+"\n" {
+			t.Errorf("%s\ngives %q, want %q", c.body, output, want)
+		}
+	}
+}
