@@ -5,7 +5,7 @@ project_name: wasmatrix
 
 before:
   hooks:
-    - env SOURCE_DATE_EPOCH={{ .CommitTimestamp }} make man notices
+    - env SOURCE_DATE_EPOCH={{ .CommitTimestamp }} make engine man notices
 
 builds:
   - &build

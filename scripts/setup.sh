@@ -6,6 +6,7 @@
 # With --generate, it installs only what `make generate` needs, unless npm is missing.
 #
 #   clang, lld, wasi-libc, rustc, node    build guests in C, Rust and AssemblyScript
+#   cargo, npm                            download the engine for JavaScript and its compiler
 #   jco                                   builds components, and has the packages of WASI for `make generate`
 #   componentize-js, esbuild, Hono        build guests in JavaScript
 #   QuickJS and CPython for WASI          run as large guests
@@ -69,6 +70,7 @@ missing() {
 	command -v gcc >/dev/null || command -v clang >/dev/null || echo 'a C compiler'
 	have_wasi_rust || echo 'rustc for wasm32-wasi'
 	command -v npm >/dev/null || echo npm
+	command -v cargo >/dev/null || echo cargo
 	python3 -c 'import ensurepip' 2>/dev/null || echo python3-venv
 	command -v redis-server >/dev/null || echo redis-server
 	command -v etcd >/dev/null || echo etcd
@@ -160,12 +162,12 @@ if command -v apt-get >/dev/null; then
 	as_root env DEBIAN_FRONTEND=noninteractive apt-get update -q
 	# RUNLEVEL=1 keeps Debian from starting the servers: the tests start their own.
 	as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -q --no-install-recommends clang lld wasi-libc gcc libc6-dev iproute2 strace python3-venv \
-		rustc libstd-rust-dev-wasm32 redis-server etcd-server postgresql pgbouncer mariadb-server-core mariadb-client-core curl $(have_chromium || echo chromium) prometheus sqlite3 zsh fish mandoc shellcheck $(command -v npm >/dev/null || echo nodejs npm) "$@"
+		rustc cargo libstd-rust-dev-wasm32 redis-server etcd-server postgresql pgbouncer mariadb-server-core mariadb-client-core curl $(have_chromium || echo chromium) prometheus sqlite3 zsh fish mandoc shellcheck $(command -v npm >/dev/null || echo nodejs npm) "$@"
 	have_registry || registry_from_apt
 elif command -v dnf >/dev/null; then
-	as_root dnf install -y python3 clang lld wasi-libc-devel wasi-libc-static gcc curl iproute strace rust rust-std-static-wasm32-wasip1 redis etcd postgresql-server pgbouncer mariadb-server docker-distribution chromium golang-github-prometheus sqlite zsh fish mandoc ShellCheck nodejs npm "$@"
+	as_root dnf install -y python3 clang lld wasi-libc-devel wasi-libc-static gcc curl iproute strace rust cargo rust-std-static-wasm32-wasip1 redis etcd postgresql-server pgbouncer mariadb-server docker-distribution chromium golang-github-prometheus sqlite zsh fish mandoc ShellCheck nodejs npm "$@"
 elif command -v apk >/dev/null; then
-	as_root apk add python3 clang lld wasi-libc wasi-compiler-rt gcc musl-dev curl iproute2 strace rust rust-wasm redis etcd postgresql pgbouncer mariadb mariadb-client docker-registry chromium prometheus sqlite zsh fish mandoc shellcheck nodejs npm "$@"
+	as_root apk add python3 clang lld wasi-libc wasi-compiler-rt gcc musl-dev curl iproute2 strace rust cargo rust-wasm redis etcd postgresql pgbouncer mariadb mariadb-client docker-registry chromium prometheus sqlite zsh fish mandoc shellcheck nodejs npm "$@"
 elif command -v brew >/dev/null; then
 	brew install python llvm lld wasi-libc wasi-runtimes rustup redis etcd postgresql@17 pgbouncer mariadb prometheus sqlite zsh fish mandoc shellcheck node "$@"
 	have_postgres || brew link postgresql@17
@@ -173,7 +175,7 @@ elif command -v brew >/dev/null; then
 	have_chromium || brew install --cask chromium
 	echo "setup: add $(brew --prefix llvm)/bin to PATH, because Xcode's clang can't build WebAssembly"
 else
-	echo "setup: no supported package manager (apt-get, dnf, apk or brew); install these by hand: clang, lld, wasi-libc, rustc for wasm32-wasip1, redis, etcd, PostgreSQL, PgBouncer, MariaDB, docker-registry, chromium, promtool, sqlite3, zsh, fish, mandoc, shellcheck and npm" >&2
+	echo "setup: no supported package manager (apt-get, dnf, apk or brew); install these by hand: clang, lld, wasi-libc, rustc for wasm32-wasip1, redis, etcd, PostgreSQL, PgBouncer, MariaDB, docker-registry, chromium, promtool, sqlite3, zsh, fish, mandoc, shellcheck, cargo and npm" >&2
 	exit 1
 fi
 

@@ -7,13 +7,15 @@
 #
 # Use the host network: other nodes must reach this node's ports at its own address.
 FROM golang:1.27 AS build
+# These download the engine for JavaScript and its compiler.
+RUN apt-get update && apt-get install -y --no-install-recommends cargo npm
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG VERSION=container
 ARG COMMIT=unknown
-RUN scripts/patch-wazero.sh \
+RUN make engine \
  && CGO_ENABLED=0 go build -trimpath -modfile=bin/.patched/go.mod -tags urfave_cli_no_docs,grpcnotrace -ldflags "-s -w -X main.version=${VERSION} -X main.commit=${COMMIT}" -o /image/wasmatrix . \
  && make notices && cp LICENSE bin/THIRD_PARTY_NOTICES /image \
  && mkdir -m 0700 -p /image/data

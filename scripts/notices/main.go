@@ -23,6 +23,7 @@ const preface = `wasmatrix is licensed under the Apache License 2.0. It contains
 // remarks say what the name of a module doesn't.
 var remarks = map[string]string{
 	"github.com/aperturerobotics/go-quickjs-wasi-reactor": "It contains QuickJS-NG, which is linked with wasi-libc.\n" +
+		"The binary also has a later version, built by scripts/engine, under the same licenses.\n" +
 		"The licenses of wasi-libc are at https://github.com/WebAssembly/wasi-libc.",
 	"github.com/tetratelabs/wazero": "Its compiler is changed by runtime/patch/wazero, in the source of wasmatrix.",
 }

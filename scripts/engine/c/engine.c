@@ -1,0 +1,37 @@
+// QuickJS-NG, in the shape that package runtime/js/quickjs expects.
+#include "quickjs.h"
+
+struct JSObject;
+struct JSShape;
+struct JSProperty;
+struct JSString;
+
+// The node changes these functions, so each call must reach them with the declared parameters.
+#define CHANGED __attribute__((noinline, used))
+CHANGED int JS_EnqueueJob(JSContext *, JSJobFunc *, int, JSValue *);
+CHANGED static int perform_promise_then(JSContext *, JSValue, JSValue *, JSValue *);
+CHANGED static JSValue js_compile_regexp(JSContext *, JSValue, JSValue);
+CHANGED static JSValue JS_NewObjectFromShape(JSContext *, struct JSShape *, JSClassID, struct JSProperty *);
+CHANGED static struct JSString *js_alloc_string_rt(JSRuntime *, int, int);
+CHANGED static int expand_fast_array(JSContext *, struct JSObject *, uint32_t);
+CHANGED static JSValue js_array_buffer_constructor3(JSContext *, JSValue, uint64_t, uint64_t *, JSClassID, uint8_t *,
+                                                    JSReallocArrayBufferDataFunc *, void *, bool);
+
+#include "quickjs.c"
+
+// version.go and collect.go have these numbers.
+_Static_assert(QJS_VERSION_MINOR == 18, "Name");
+_Static_assert(offsetof(JSRuntime, malloc_state.malloc_size) == 24, "allocatedAt");
+_Static_assert(offsetof(JSRuntime, in_out_of_memory) == 704, "throwingAt");
+_Static_assert(offsetof(JSRuntime, in_build_stack_trace) == 705, "throwingAt");
+_Static_assert(sizeof(JSString) == 16, "charactersAt");
+
+// The keys of hash tables come from the node, which writes them to seedAt of engine.go.
+int getentropy(void *to, size_t size) {
+    memcpy(to, (const void *)256, size);
+    return 0;
+}
+
+// The node puts its own import in the place of this one.
+__attribute__((import_module("wasi_snapshot_preview1"), import_name("path_rename"))) int host(int, int, int, int, int, int);
+__attribute__((export_name("keep_import"))) int keep_import(void) { return host(0, 0, 0, 0, 0, 0); }

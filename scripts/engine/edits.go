@@ -1,0 +1,47 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+)
+
+// edit replaces each match of a pattern in a file of the engine. There must be so many.
+type edit struct {
+	file                 string
+	matches              int
+	pattern, replacement string
+}
+
+// edits keep the results that scripts got from our releases. runtime/js/testdata/engine.js tests
+// them.
+var edits = []edit{
+	// An error's stack is its own property, as in V8. With the engine's accessor, a stack that a
+	// script has changed appears in JSON, and a deleted one stays.
+	{"quickjs.c", 1, `(has_filter_func)(\W+Error.captureStackTrace)`, "$1 || can_store_error_stack(error_obj)$2"},
+	{"quickjs.c", 1, `.*"stack", js_error_get_stack.*`, ""},
+	// Scripts can catch "out of memory". The engine would skip their finally blocks, and never
+	// settle the promise of an async function.
+	{"quickjs.c", 1, `(is_uncatchable_error =) flag`, "$1 false"},
+	// A class can have private members although its base class freezes the object.
+	{"quickjs.c", 2, `!p1?->extensible(\W+(JS_FreeAtom.*\s+)?JS_ThrowTypeError\(ctx, "object is not ext)`, "false$1"},
+	// take and drop accept Number.MAX_VALUE.
+	{"quickjs.c", 1, `(dlimit > MAX_SAFE_INTEGER\W+)goto range_error`, "${1}dlimit = INFINITY"},
+	// See c/regexp.c.
+	{"libregexp.c", 2, `CHECK_STACK_SPACE\(3\);\s+.*pc1;`, "PUSH_TO_SERIES $0"},
+	{"libregexp.c", 1, `(?s)no_match:.*?sp -= 2;\s+}`, "$0 POP_FROM_SERIES"},
+	{"libregexp.c", 1, `SAVE_CAPTURE_CHECK.*\s+if \(val2 > limit`, "if (MUST_COUNT) $0"},
+}
+
+func (e edit) apply(dir string) error {
+	path, pattern := filepath.Join(dir, e.file), regexp.MustCompile(e.pattern)
+	source, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if n := len(pattern.FindAllIndex(source, -1)); n != e.matches {
+		return fmt.Errorf("%s has %d matches of %s instead of %d: adapt the edit to this version", e.file, n, pattern, e.matches)
+	}
+	return os.WriteFile(path, pattern.ReplaceAll(source, []byte(e.replacement)), 0o600)
+}
