@@ -158,6 +158,10 @@ func inNodes(b *bench, wasm string, variants []variant, flags ...string) []serve
 
 // inNode starts a node, and runs an app with these arguments on it.
 func inNode(b *bench, name string, product rig.Product, args ...string) server {
+	return server{name, observeInNode(b, product, args...).url}
+}
+
+func observeInNode(b *bench, product rig.Product, args ...string) observed {
 	node := product.Form(b, 1).Any()
 	rig.Wait(b, "the table", time.Minute, func() error { return sql(node, "work", workTable) })
 	if why := node.Run(append([]string{"--name", "work", "--http", "/", "--timeout", "5m"}, args...)...)[0].NotWarm; why != "" {
@@ -165,7 +169,7 @@ func inNode(b *bench, name string, product rig.Product, args ...string) server {
 	}
 	url := "http://" + node.IP + ":8080"
 	rig.Wait(b, "the route", time.Minute, func() error { return getHello(http.DefaultClient, url) })
-	return server{name, url}
+	return observed{url: url, pid: node.PID()}
 }
 
 // compareServers reports how many requests per second each server answers. It also returns these
