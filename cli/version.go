@@ -9,13 +9,14 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/cli/flags"
 	"github.com/wasmatrix/wasmatrix/cli/output"
+	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
 	"github.com/wasmatrix/wasmatrix/runtime/patch"
 )
 
 func versionCommand(build Build) *cli.Command {
 	return &cli.Command{
 		Name:      "version",
-		Usage:     "print the version, the commit, and the versions of Go and wazero",
+		Usage:     "print the version, the commit, and the versions of Go, wazero and the engine for JavaScript",
 		ArgsUsage: " ",
 		Flags:     []cli.Flag{flags.Output()},
 		Action: func(c *cli.Context) error {
@@ -35,13 +36,18 @@ func printVersion(w io.Writer, build Build, json bool) error {
 			Commit    string `json:"commit"`
 			GoVersion string `json:"go_version"`
 			Wazero    string `json:"wazero_version"`
-		}{build.Version, build.Commit, runtime.Version(), patch.Compiler()})
+			QuickJS   string `json:"quickjs_version"`
+		}{build.Version, build.Commit, runtime.Version(), patch.Compiler(), quickjs.Used.Name})
 	}
 	compiler := "patched"
 	if patch.Name() == "" {
 		compiler = "stock"
 	}
-	_, err := fmt.Fprintf(w, "wasmatrix %s (commit %s, %s) with %s wazero %s\n", build.Version, build.Commit, runtime.Version(),
-		compiler, patch.Compiler())
+	engine := quickjs.Used.Name
+	if quickjs.Used == quickjs.Older {
+		engine += " (the older engine)"
+	}
+	_, err := fmt.Fprintf(w, "wasmatrix %s (commit %s, %s) with %s wazero %s and QuickJS-NG %s\n", build.Version, build.Commit,
+		runtime.Version(), compiler, patch.Compiler(), engine)
 	return err
 }

@@ -267,6 +267,9 @@ func runs(t *testing.T, binary string) {
 	if err != nil || !bytes.HasPrefix(said, []byte("wasmatrix v")) || !bytes.Contains(said, []byte("with patched wazero")) {
 		t.Errorf("%s version: %v, %q", binary, err, said)
 	}
+	if !bytes.Contains(said, []byte("QuickJS-NG")) || bytes.Contains(said, []byte("older")) {
+		t.Errorf("%s lacks the current engine for JavaScript: %q", binary, said)
+	}
 	printsNotices(t, exec.Command(binary, "licenses"), binary)
 }
 

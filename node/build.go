@@ -37,6 +37,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/runtime"
+	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
 	"github.com/wasmatrix/wasmatrix/web"
 )
 
@@ -121,6 +122,9 @@ func (n *node) openIdentity(ctx context.Context) (err error) {
 		Capabilities: append(capability.Types(), fact.Schedules, fact.StaticFiles, fact.Secrets, fact.RouteRules, fact.ReleaseSteps,
 			fact.ExactRoutes, fact.Proofs, fact.Spin, fact.Workers, fact.PrivateSubjects, fact.Processes, fact.Logbook, fact.Alerts,
 			fact.Objects, fact.GrantProofs),
+	}
+	if quickjs.Used != quickjs.Older {
+		n.registration.Capabilities = append(n.registration.Capabilities, quickjs.Feature)
 	}
 	return nil
 }

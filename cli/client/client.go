@@ -32,6 +32,8 @@ type Client struct {
 	IO      output.IO
 	To      destination.Destination
 	Timeout time.Duration // how long the cluster may not answer
+	// NotedEngine keeps `dev` from naming the older engine for JavaScript at each change.
+	NotedEngine bool
 
 	// The services of the node. They share conn.
 	Access       pb.AccessServiceClient

@@ -224,7 +224,7 @@ func (r *Resolved) upload(ctx context.Context, c *client.Client) (holders []stri
 		}
 		holders = append(holders, more...)
 	}
-	return holders, nil
+	return holders, upload.NoteOlderEngine(ctx, c, slices.Collect(maps.Values(r.modules)))
 }
 
 // Close closes the modules, and removes the packed directories.

@@ -82,7 +82,7 @@ func EnsureAll(ctx context.Context, c *client.Client, all []*File) (holders []st
 		}
 		holders = append(holders, more...)
 	}
-	return holders, nil
+	return holders, NoteOlderEngine(ctx, c, all)
 }
 
 // Ensure makes sure that the node at --addr stores a module, and returns the nodes known to

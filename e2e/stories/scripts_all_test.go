@@ -22,7 +22,10 @@ func TestNodeServerIsAProcess(t *testing.T) {
 	must(t, os.CopyFS(s.dir+"/chat", os.DirFS("testdata/node")))
 	s.dir += "/chat"
 	s.has("package.json", "{}")
-	s.types("wasmatrix init && wasmatrix deploy", 0, "")
+	said := s.types("wasmatrix version && wasmatrix init && wasmatrix deploy", 0, "(?s).*")
+	if strings.Count(said, "(the older engine)") != strings.Count(said, "run in the older engine") {
+		t.Errorf("version and deploy disagree about the engine:\n%s", said)
+	}
 	s.node = s.cluster.Nodes()[(slices.Index(s.cluster.Nodes(), s.host(t))+1)%3]
 	serves(t, s.node, "/sockets", "200 0")
 
