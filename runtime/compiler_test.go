@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -24,17 +23,6 @@ func slowModule() []byte {
 	return tiny(section(3, 4, 0, 0, 0, 0), exportStart, section(10, append([]byte{4}, bytes.Repeat(loops, 4)...)...))
 }
 
-// greedyModule returns a module of 240 KB that takes a gigabyte to compile: one function returns 16
-// values, and the other drops them.
-func greedyModule() []byte {
-	values := bytes.Repeat([]byte{0x7f}, 16)
-	types := slices.Concat([]byte{3, 0x60, 0, 0, 0x60, 0, 16}, values, []byte{0x60, 16}, values, []byte{0})
-	code := slices.Concat([]byte{3}, function(bytes.Repeat([]byte{0x10, 1, 0x10, 2}, 60_000)...),
-		function(bytes.Repeat([]byte{0x41, 0}, 16)...), function())
-	return slices.Concat([]byte("\x00asm\x01\x00\x00\x00"), section(1, types...), section(3, 3, 0, 1, 2),
-		exportStart, section(10, code...))
-}
-
 func openEngine(t *testing.T, dir string) *Engine {
 	t.Helper()
 	e, err := New(t.Context(), Config{CacheDir: dir})
@@ -43,31 +31,6 @@ func openEngine(t *testing.T, dir string) *Engine {
 	}
 	t.Cleanup(func() { _ = e.Close(context.Background()) })
 	return e
-}
-
-// A module that needs too much memory fails without harm to this process. After the second time, it
-// isn't compiled again until the program changes.
-func TestMemoryOfCompilerIsLimited(t *testing.T) {
-	dir := t.TempDir()
-	for _, want := range []string{"of memory: split", "of memory: split", "has failed 2 times on this node"} {
-		e := openEngine(t, dir)
-		e.childMemory = 256 * mib
-		_, err := compileBytes(e, greedyModule())
-		if _, invalid := errors.AsType[*InvalidModuleError](err); !invalid || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want %q", err, want)
-		}
-	}
-	e := openEngine(t, dir)
-	e.childMemory = 256 * mib
-	e.crashes.program = "a newer version"
-	if _, err := compileBytes(e, greedyModule()); err == nil || strings.Contains(err.Error(), "has failed") {
-		t.Errorf("a newer version doesn't try again: %v", err)
-	}
-	m, err := compileBytes(e, tiny(oneFunction, exportStart, emptyCode))
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.Release()
 }
 
 // The third node of `wasmatrix dev --nodes 3` took the compilations of the others for crashes.

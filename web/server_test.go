@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/api"
+	"github.com/wasmatrix/wasmatrix/internal/freeport"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/tracing"
@@ -344,11 +345,13 @@ func TestHealthChecksWorkDuringOverload(t *testing.T) {
 		decode[api.Error](t, body).ErrorCode != "RESOURCE_EXHAUSTED" {
 		t.Errorf("%d %v %s", resp.StatusCode, resp.Header, body)
 	}
-	other := &http.Client{Transport: &http.Transport{
-		DialContext: (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).DialContext, DisableKeepAlives: true,
-	}}
-	if resp, err := other.Get(base + "/v1/status"); err != nil || resp.StatusCode != http.StatusOK || resp.Body.Close() != nil {
-		t.Errorf("from another address: %v, %v", resp, err)
+	if !freeport.OneAddress() {
+		other := &http.Client{Transport: &http.Transport{
+			DialContext: (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).DialContext, DisableKeepAlives: true,
+		}}
+		if resp, err := other.Get(base + "/v1/status"); err != nil || resp.StatusCode != http.StatusOK || resp.Body.Close() != nil {
+			t.Errorf("from another address: %v, %v", resp, err)
+		}
 	}
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 		if resp, body := get(t, base+path); resp.StatusCode != http.StatusOK {

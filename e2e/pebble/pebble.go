@@ -116,6 +116,7 @@ func Start(t T, cfg Config) *Authority {
 	t.Cleanup(func() { server.CloseClientConnections(); server.Close() })
 	a.OwnFile = trusted
 	a.URL, a.Env = server.URL+wfe.DirectoryPath, []string{"SSL_CERT_FILE=" + trusted, "NO_PROXY=*"}
+	a.Env = append(a.Env, "GODEBUG=x509sslcertoverrideplatform=1") // macOS ignores the file without it
 	return a
 }
 
