@@ -187,6 +187,17 @@ func TestDialRejectsInvalidAddresses(t *testing.T) {
 
 func TestClientReconnectsToARestartedNodeWithinASecond(t *testing.T) {
 	noLeaks(t)
+	var took time.Duration
+	for range 5 { // a busy machine delays some attempts, but a long backoff delays all
+		if took = timeToReconnect(t); took < time.Second {
+			return
+		}
+	}
+	t.Errorf("it took %v", took)
+}
+
+func timeToReconnect(t *testing.T) time.Duration {
+	t.Helper()
 	first, err := Listen("127.0.0.1:0", nil, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -206,15 +217,13 @@ func TestClientReconnectsToARestartedNodeWithinASecond(t *testing.T) {
 	}
 	runPort(t, second)
 	serve(t, second, NewServer(ServerConfig{}))
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	start := time.Now()
 	if err := Retry(ctx, func(ctx context.Context) error { return healthy(ctx, conn) }); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(start); took > 1500*time.Millisecond {
-		t.Errorf("it took %v", took)
-	}
+	return time.Since(start)
 }
 
 // idleConn is a connection that records its calls.

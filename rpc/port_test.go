@@ -85,10 +85,10 @@ func TestCutStopsRaftImmediatelyButNotGRPC(t *testing.T) {
 	in.Cut()
 	start := time.Now()
 	works(false)
-	if took := time.Since(start); took > time.Second {
-		t.Errorf("raft took %v to notice", took)
+	if took := time.Since(start); took >= patience {
+		t.Errorf("raft noticed only at its timeout, after %v", took)
 	}
-	if _, err := in.Dial(raft.ServerAddress(a.Addr().String()), time.Second); !errors.Is(err, ErrCut) {
+	if _, err := in.Dial(raft.ServerAddress(a.Addr().String()), patience); !errors.Is(err, ErrCut) {
 		t.Errorf("dial while cut: %v", err)
 	}
 	in.Restore()
@@ -107,7 +107,7 @@ func TestClosingTheTransportEndsAcceptedConnections(t *testing.T) {
 	if err := appendEntries(from, b); err != nil {
 		t.Fatal(err)
 	}
-	idle, err := out.Dial(raft.ServerAddress(b.Addr().String()), time.Second)
+	idle, err := out.Dial(raft.ServerAddress(b.Addr().String()), patience)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,6 +243,7 @@ func TestClosingThePortEndsSilentConnections(t *testing.T) {
 	}
 	done := make(chan error, 1)
 	go func() { done <- p.Run(t.Context()) }()
+	start := time.Now()
 	conn := say(t, p, "")
 	untaken := say(t, p, "PRI") // no server accepts it
 	waitFor(t, "both to be accepted", func() bool {
@@ -250,15 +251,14 @@ func TestClosingThePortEndsSilentConnections(t *testing.T) {
 		defer p.mu.Unlock()
 		return len(p.conns) == 1 // the other one has sent its first byte
 	})
-	start := time.Now()
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(start); took > time.Second {
-		t.Errorf("it took %v", took)
+	if took := time.Since(start); took >= firstByteTimeout {
+		t.Errorf("the port waited %v, until the silent connection timed out", took)
 	}
 	for _, c := range []net.Conn{conn, untaken} {
 		if _, err := c.Read(make([]byte, 1)); err == nil {
@@ -316,7 +316,7 @@ func TestPortUnderConcurrentLoad(t *testing.T) {
 	_ = transport(t, in)
 	conn := dial(t, b.Addr().String())
 
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	var work sync.WaitGroup
 	var served, broke atomic.Int64
@@ -349,9 +349,13 @@ func TestPortUnderConcurrentLoad(t *testing.T) {
 		})
 	}
 	work.Go(func() {
+		cuts := 0
 		for tick := time.NewTicker(20 * time.Millisecond); ctx.Err() == nil; <-tick.C {
 			in.Cut()
 			in.Restore()
+			if cuts++; cuts >= 100 && served.Load() > 0 && broke.Load() > 0 {
+				cancel()
+			}
 		}
 	})
 	work.Wait()

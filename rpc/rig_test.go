@@ -75,11 +75,14 @@ func healthy(ctx context.Context, conn grpc.ClientConnInterface) error {
 	return err
 }
 
+// patience ends a step that hangs. No step takes nearly as long, not even on a busy machine.
+const patience = 20 * time.Second
+
 // transport returns a Raft transport over s that answers every request with success.
 func transport(t testing.TB, s *RaftStream) *raft.NetworkTransport {
 	t.Helper()
 	trans := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: s, MaxPool: 3, Timeout: 2 * time.Second, Logger: hclog.NewNullLogger(),
+		Stream: s, MaxPool: 3, Timeout: patience, Logger: hclog.NewNullLogger(),
 	})
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {

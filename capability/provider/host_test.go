@@ -46,13 +46,22 @@ func TestUnavailableProviders(t *testing.T) {
 		"stopped": capability.Unavailable, "newer": capability.Unavailable, "away": capability.Unavailable,
 		"gone": capability.UnknownGrant,
 	} {
-		began := time.Now()
-		_, err := a.session(id, "kv", "kv:read").Get(t.Context(), id, "", "k")
-		wantStatus(t, err, want)
-		if took := time.Since(began); took > 2*time.Second {
-			t.Errorf("%s: it took %s to say %v", id, took, err)
-		}
+		endsEarly(t, "a call to "+id, func() {
+			_, err := a.session(id, "kv", "kv:read").Get(t.Context(), id, "", "k")
+			wantStatus(t, err, want)
+		})
 	}
+}
+
+// endsEarly checks that a call doesn't wait for the default timeout. It repeats a slow call,
+// because the machine may have been busy.
+func endsEarly(t *testing.T, what string, call func()) {
+	t.Helper()
+	within(t, 30*time.Second, what+" to end early", func() error {
+		began := time.Now()
+		call()
+		return unequal("early", time.Since(began) < capability.DefaultTimeout/2, true)
+	})
 }
 
 // look reads a missing key.

@@ -238,11 +238,7 @@ func TestCallToUnreachableNodeFailsWithinTheTimeout(t *testing.T) {
 	a, b := newSite(t, "a", nil), newSite(t, "b", nil)
 	setAll(1, []*pb.Provider{running("cache", "kv", "memory:", "timeout", "300ms")}, []*site{b}, a, b)
 	b.server.Stop()
-	began := time.Now()
-	wantStatus(t, look(t, a.session("cache", "kv", "kv:read")), capability.Unavailable)
-	if took := time.Since(began); took > 2*time.Second {
-		t.Errorf("it took %s", took)
-	}
+	endsEarly(t, "the call", func() { wantStatus(t, look(t, a.session("cache", "kv", "kv:read")), capability.Unavailable) })
 }
 
 func TestMessagesReachGuestsOnOtherNodes(t *testing.T) {

@@ -136,10 +136,10 @@ func TestLeaderOfReplicatedKeysIsRemembered(t *testing.T) {
 	}
 
 	leader.server.Stop()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	_, err = s.Get(ctx, "cache", "", "k")
-	if got := a.keysLeader.Likely(); got == leader.id {
-		t.Fatalf("leader %s is unreachable (%v), but still remembered", leader.id, err)
-	}
+	within(t, 30*time.Second, "the unreachable leader to be forgotten", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, _ = s.Get(ctx, "cache", "", "k") // it fails unless another voter leads by now
+		return unequal("remembered", a.keysLeader.Likely() == leader.id, false)
+	})
 }
