@@ -1,21 +1,28 @@
 package cluster
 
 import (
+	"fmt"
 	"testing"
 	"time"
 )
 
-// Gossip's regular ticks alone would take a second.
+// An announcement is complete after four packets. Between two ticks, gossip and its probes send too
+// few packets for three announcements. A busy machine may need several attempts.
 func TestAnnouncementsDoNotWaitForGossipTicks(t *testing.T) {
 	t.Parallel()
 	nodes := founded(t, 2)
-	before := time.Now()
-	if err := nodes[0].gossip.tell(); err != nil {
-		t.Fatal(err)
-	}
-	if took := time.Since(before); took > 3*nodes[0].cfg.timing().gossipInterval {
-		t.Errorf("the announcement took %s", took)
-	}
+	waitFor(t, "three announcements within one tick", func() string {
+		before := time.Now()
+		for range 3 {
+			if err := nodes[0].gossip.tell(); err != nil {
+				return err.Error()
+			}
+		}
+		if took := time.Since(before); took >= nodes[0].cfg.timing().gossipInterval {
+			return fmt.Sprint("they took ", took)
+		}
+		return ""
+	})
 }
 
 // A container that restarts quickly has a new address before the others miss it. They once ignored

@@ -308,14 +308,23 @@ func TestOnlyTheLeaderConnects(t *testing.T) {
 	s := leading(t)
 	s.lead(0)
 	r := run(t, s, Etcd{Endpoints: []string{etcd.addr}})
-	time.Sleep(3 * settle)
-	if got, err := keysAndValues(etcd.client()); err != nil || len(got) != 0 || r.up() != 0 {
-		t.Errorf("a follower wrote %v, %v", got, err)
+	r.stop() // the test runs the rounds, so it knows when each has ended
+	defer r.mirror.leave()
+	round := func(term uint64) error {
+		s.lead(term)
+		return r.mirror.round(t.Context())
 	}
-	s.lead(7)
-	r.waitUp()
-	s.lead(0)
-	eventually(t, "the metric to fall", func() bool { return r.up() == 0 })
+
+	etcd.signal(syscall.SIGSTOP) // any call would fail
+	err := round(0)
+	etcd.signal(syscall.SIGCONT)
+	if err != nil || r.mirror.session != nil || r.up() != 0 {
+		t.Fatalf("a follower has connected: %v", err)
+	}
+	eventually(t, "the leader to connect", func() bool { return round(7) == nil && r.mirror.session != nil && r.up() == 1 })
+	if err := round(0); err != nil || r.mirror.session != nil || r.up() != 0 {
+		t.Errorf("a former leader is still connected: %v", err)
+	}
 }
 
 // Both nodes consider themselves the leader, and know different things.
