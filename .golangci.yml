@@ -135,6 +135,9 @@ linters:
       # The test rig starts processes and reads arbitrary files by design.
       - path: ^(e2e|internal|bench)/
         linters: [gosec]
+      # It passes its own arguments on to go test.
+      - path: ^scripts/testtimes/
+        linters: [gosec]
       # The stand-ins for SQLite drivers have the names of the originals, and register themselves as those do.
       - path: ^cli/gobuild/guest/(mattn|modernc|ncruces)/
         linters: [gochecknoinits, revive, staticcheck]

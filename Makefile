@@ -51,12 +51,12 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build engine generate check-generated cldr fmt check-fmt lint vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-stock test-engines test-arm64 test-wazero large chaos sim sim-data man notices package demo screenshots bench fuzz clean
+.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-stock test-engines test-arm64 test-wazero large chaos sim sim-data man notices package demo screenshots bench fuzz clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-build engine test setup setup-and-compile sim sim-data test-arm64 test-wazero fuzz: $(PATCHED)
+build engine check lint test setup setup-and-compile sim sim-data test-arm64 test-wazero fuzz: $(PATCHED)
 
 $(PATCHED): go.mod go.sum runtime/patch/wazero $(wildcard runtime/patch/wazero/*) scripts/patch-wazero.sh
 	@scripts/patch-wazero.sh
@@ -97,11 +97,30 @@ check-fmt: ## fail if code is not formatted
 
 # proto/released.binpb.gz is the API of version 0.1, which programs use. It must not break.
 lint: ## run golangci-lint, which includes go vet, deadcode, buf, and the linters of TypeScript and the templates
+	$(TESTS_PLAIN) -run GoLinesFitTheScreen ./internal/conventions
 	$(GOLANGCI) run --build-tags '$(TAGS),all'
 	cd proto && $(BUF) lint && $(BUF) breaking --against released.binpb.gz
 	scripts/lint-deadcode.sh '$(TAGS)'
 	scripts/lint-templates.sh
 	scripts/lint-js.sh
+
+# `make check BASE=HEAD~3` also covers the last three commits.
+BASE ?= main
+
+check: check-fmt check-generated ## check format, generated code and conventions; lint and test the packages changed since BASE
+	$(TESTS_PLAIN) -count=1 ./internal/conventions
+	@changed=$$(scripts/changed-packages.sh '$(BASE)') || exit; \
+	if [[ -z $$changed ]]; then echo 'no package has changed since $(BASE)'; exit; fi; \
+	$(MAKE) --no-print-directory check-packages CHANGED="$$(echo $$changed)"
+
+.PHONY: check-packages
+check-packages: TEST_TAGS = $(TAGS)
+check-packages:
+	$(GOLANGCI) run --build-tags '$(TAGS),all' $(CHANGED)
+	$(if $(filter ./proto%,$(CHANGED)),cd proto && $(BUF) lint && $(BUF) breaking --against released.binpb.gz)
+	$(if $(filter ./runtime/js%,$(CHANGED)),scripts/lint-js.sh)
+	$(if $(filter ./cli/scaffold ./examples% ./bench,$(CHANGED)),scripts/lint-templates.sh)
+	$(TESTS_PLAIN) $(if $(filter ./e2e%,$(CHANGED)),-count=1) $(CHANGED)
 
 vuln: ## check the dependencies for known vulnerabilities
 	$(VULN) ./...
@@ -126,10 +145,20 @@ setup-and-compile:
 		scripts/setup.sh && wait
 	@$(ENGINE)
 
+# TEST_TIMES=FILE makes `make test` and `make test-all` append the time of each test to a file.
+GO_TEST := go test
+ifdef TEST_TIMES
+GO_TEST := bin/.testtimes '$(TEST_TIMES)'
+test setup setup-and-compile: bin/.testtimes
+endif
+
+bin/.testtimes: scripts/testtimes/main.go
+	CGO_ENABLED=0 go build -o $@ ./scripts/testtimes
+
 # `make lint` includes go vet, so the tests don't: that saves a first run from analyzing all dependencies. Compilers are
 # faster with more memory. The time limit is for tests that hang: compiling the guests of ./runtime takes two minutes of
 # CPU time, and many times as long on a slow, busy machine.
-TESTS = go test -vet=off -timeout 30m -toolexec 'env GOGC=400' -tags '$(TEST_TAGS)'
+TESTS = $(GO_TEST) -vet=off -timeout 30m -toolexec 'env GOGC=400' -tags '$(TEST_TAGS)'
 
 # Tests with the tag all need more than Go, or much time. Only `make test` omits them.
 TEST_TAGS = $(TAGS),all
@@ -151,6 +180,26 @@ TESTS_RACE = GORACE=atexit_sleep_ms=0 $(TESTS) -modfile=$(PATCHED) -race -gcflag
 # These tests take several times as long with the race detector. They have hardly any concurrency, or short timeouts.
 WITHOUT_RACE := ./internal/conventions ./e2e/sim ./e2e/sim/data ./runtime/meter ./runtime/optimize ./runtime/patch
 
+# The same goes for these files of ./runtime. They check what a single guest does.
+SEQUENTIAL := $(patsubst %,./runtime/%_test.go,budget check codecache component_interfaces documented files guardpages_linux \
+	imports_blob_all imports_doc imports_fuzz memory_linux programs runtime sandbox sandbox_all sdk snapshot_all_linux \
+	snapshot_linux snapshot_start spin sql sql_servers_linux stack tables trap wasi worlds)
+
+# These functions return the test files of directories, the tests in files, and a pattern that matches tests.
+files-in = $(wildcard $(addsuffix /*_test.go,$1))
+tests-in = $(filter-out func,$(shell grep -ohE '^func (Test|Fuzz|Example)[[:alnum:]_]*' /dev/null $1))
+pattern  = '^($(subst $() ,|,$(sort $1)))$$'
+
+# TESTED=1 says that `make lint test` has passed. `make test-all RACE=1` then omits what it would run in the same way.
+untested = $(if $(TESTED),$(filter-out ./internal/conventions/width_test.go,$(shell grep -lwE '^//go:build (.*[^a-z])?all' $1)),$1)
+
+# This function returns the arguments of go test that select the tests in files.
+select = -run $(call pattern,$(call tests-in,$1)) $(sort $(dir $1))
+
+# -skip applies to all packages, so it must not have a name that another file uses, too.
+OTHER_FILES = $(filter-out $(SEQUENTIAL:./%=%),$(wildcard $(shell git ls-files -co --exclude-standard '*_test.go')))
+SKIP_SEQUENTIAL = -skip $(call pattern,$(filter-out $(call tests-in,$(OTHER_FILES)),$(call tests-in,$(SEQUENTIAL))))
+
 # These take the longest, so they run first.
 SLOWEST := ./runtime ./cluster ./web ./internal/guest
 
@@ -164,8 +213,8 @@ SIMS := ./e2e/sim/...
 
 # Many tests mostly wait, so more packages run in parallel than there are cores.
 ifdef RACE
-UNIT_TESTS = $(TESTS_PLAIN) $(WITHOUT_RACE) && \
-	$(TESTS_RACE) -p 3 $(SLOWEST) $$(echo "$(UNITS)" | grep -vxF "$$(go list $(WITHOUT_RACE))")
+UNIT_TESTS = $(TESTS_PLAIN) $(call select,$(call untested,$(SEQUENTIAL) $(call files-in,$(WITHOUT_RACE)))) && \
+	$(TESTS_RACE) -p 3 $(SKIP_SEQUENTIAL) $(SLOWEST) $$(echo "$(UNITS)" | grep -vxF "$$(go list $(WITHOUT_RACE))")
 else
 UNIT_TESTS = $(TESTS_PLAIN) -p 4 $(SLOWEST) $(SIMS) $(UNITS)
 endif
@@ -179,7 +228,7 @@ test-all: ## install compilers, servers and a browser, and run the next five tar
 	$(MAKE) -j1 test-unit test-stock test-engines test-e2e test-slow
 
 test-unit: $(if $(RACE),setup,setup-and-compile) ## run all tests except end-to-end tests
-	$(UNIT_TESTS)
+	@$(UNIT_TESTS)
 
 # This many end-to-end tests run at once. They wait for most of the time, so a core carries three.
 CLUSTERS ?= $$((3 * $$(getconf _NPROCESSORS_ONLN)))
@@ -200,7 +249,8 @@ SLOW  := ^Test($(subst $() ,|,$(strip $(ALONE) $(LONG))))
 # the race detector, ./e2e takes half as long again.
 test-e2e: setup ## run end-to-end tests with real clusters on loopback
 	$(NICE) $(TESTS_PLAIN) -count=1 -parallel $(CLUSTERS) -skip '$(SLOW)' ./e2e
-	$(NICE) $(TESTS_PLAIN) -count=1 -p 1 -parallel $(CLUSTERS) $$(go list ./e2e/... | grep -v -e '/e2e$$' -e '/chaos$$' -e '/pages$$' -e '/e2e/sim')
+	@$(NICE) $(TESTS_PLAIN) -count=1 -p 1 -parallel $(CLUSTERS) $(call select,$(call untested,$(call files-in,./e2e/rig ./e2e/stories)))
+	$(NICE) $(TESTS_PLAIN) -count=1 -p 1 -parallel $(CLUSTERS) $$(go list ./e2e/... | grep -vE '/(e2e|chaos|pages|rig|stories)$$|/e2e/sim')
 
 # ./e2e/pages runs the commands of the manual one after another, for two minutes.
 # The storms in ./e2e/chaos find races between nodes. They would use up the CPU time of any other test.

@@ -1,3 +1,5 @@
+//go:build all
+
 package conventions
 
 import (
@@ -12,6 +14,7 @@ const (
 	maxCommentLine = 100
 )
 
+// `make lint` runs this test. A long line is no reason for `make test` to fail.
 func TestGoLinesFitTheScreen(t *testing.T) {
 	for _, p := range packages(t) {
 		for _, name := range slices.Concat(p.GoFiles, p.TestGoFiles, p.XTestGoFiles) {

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestReportShowsSummariesAndFailuresAndTimesWhatRan(t *testing.T) {
+	const events = `no JSON
+{"Action":"build-output","Output":"syntax error\n"}
+{"Action":"output","Package":"bad","Test":"TestFine","Output":"    noise\n"}
+{"Action":"output","Package":"bad","Test":"TestFine","Output":"WARNING: DATA RACE\n"}
+{"Action":"pass","Package":"bad","Test":"TestFine","Elapsed":1}
+{"Action":"output","Package":"good","Test":"TestA/b","Output":"noise\n"}
+{"Action":"pass","Package":"good","Test":"TestA/b","Elapsed":2}
+{"Action":"pass","Package":"good","Test":"TestA"}
+{"Action":"output","Package":"good","Output":"ok good 2s\n"}
+{"Action":"pass","Package":"good"}
+{"Action":"pass","Package":"old","Test":"TestOld","Elapsed":9}
+{"Action":"output","Package":"old","Output":"ok old (cached)\n"}
+{"Action":"pass","Package":"old"}
+{"Action":"output","Package":"bad","Test":"TestHangs","Output":"    last words\n"}
+{"Action":"output","Package":"bad","Output":"FAIL bad\n"}
+{"Action":"fail","Package":"bad"}
+`
+	const want = `no JSON
+syntax error
+ok good 2s
+ok old (cached)
+=== NAME  TestFine
+WARNING: DATA RACE
+=== NAME  TestHangs
+    last words
+FAIL bad
+`
+	var out, times strings.Builder
+	if err := (report{out: &out, times: &times}).read(strings.NewReader(events)); err != nil {
+		t.Fatal(err)
+	}
+	if out.String() != want {
+		t.Errorf("the output is:\n%s", &out)
+	}
+	if times.String() != "    2.0 s  good TestA\n    1.0 s  bad TestFine\n" {
+		t.Errorf("the times are:\n%s", &times)
+	}
+}
