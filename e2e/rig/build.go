@@ -1,11 +1,14 @@
 package rig
 
 import (
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -100,8 +103,9 @@ func BuildClient(dir string) (Product, error) {
 	return NewProduct(binary), build(root, binary, "CGO_ENABLED=0", PlainFlags...)
 }
 
-// BuildRevision builds a git revision into dir, with the tags of its Makefile and without the race
-// detector. It returns an error if the clone doesn't have the revision.
+// BuildRevision puts the binary of a commit into dir, and its source into dir/source. The user's
+// cache keeps the binary under the commit's hash, so revision must not be a branch. It returns an
+// error if the clone doesn't have the commit.
 func BuildRevision(revision, dir string) (Product, error) {
 	root, err := Root()
 	if err != nil {
@@ -116,16 +120,44 @@ func BuildRevision(revision, dir string) (Product, error) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return Product{}, fmt.Errorf("get revision %s: %w\n%s", revision, err, out)
 	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		cache = dir
+	}
+	cached := filepath.Join(cache, "wasmatrix-releases", revision+"-"+runtime.GOOS+"-"+runtime.GOARCH, "wasmatrix")
+	if _, err := os.Stat(cached); err != nil {
+		if err := buildRelease(source, cached); err != nil {
+			return Product{}, fmt.Errorf("revision %s: %w", revision, err)
+		}
+	}
+	// Tests write files beside the binary, and those don't belong in the cache.
+	binary := filepath.Join(dir, "wasmatrix")
+	return NewProduct(binary), os.Symlink(cached, binary)
+}
+
+// buildRelease builds with the tags and the patches of the Makefile in source. The binary appears
+// at once, because other test runs may look for it meanwhile.
+func buildRelease(source, binary string) error {
 	makefile, err := os.ReadFile(filepath.Join(source, "Makefile"))
 	if err != nil {
-		return Product{}, err
+		return err
 	}
 	tags := regexp.MustCompile(`(?m)^TAGS +:= (\S+)$`).FindSubmatch(makefile)
 	if tags == nil {
-		return Product{}, fmt.Errorf("the Makefile of revision %s sets no TAGS", revision)
+		return errors.New("the Makefile sets no TAGS")
 	}
-	binary := filepath.Join(dir, "wasmatrix")
-	return NewProduct(binary), build(source, binary, "CGO_ENABLED=0", "-trimpath", "-tags="+string(tags[1]))
+	flags := []string{"-trimpath", "-tags=" + string(tags[1])}
+	if patched := regexp.MustCompile(`(?m)^PATCHED +:= (\S+)$`).FindSubmatch(makefile); patched != nil {
+		if out, err := exec.Command(filepath.Join(source, "scripts", "patch-wazero.sh")).CombinedOutput(); err != nil {
+			return fmt.Errorf("patch wazero: %w\n%s", err, out)
+		}
+		flags = append(flags, "-modfile="+string(patched[1]))
+	}
+	partial := binary + "." + rand.Text()
+	if err := build(source, partial, "CGO_ENABLED=0", flags...); err != nil {
+		return err
+	}
+	return os.Rename(partial, binary)
 }
 
 func build(root, binary, env string, flags ...string) error {
