@@ -95,11 +95,13 @@ fmt: ## format the code and sort imports
 check-fmt: ## fail if code is not formatted
 	$(GOLANGCI) fmt --diff
 
-# proto/released.binpb.gz is the API of version 0.1, which programs use. It must not break.
+# proto/released has the APIs of released versions, which programs use. They must not break.
+LINT_PROTO = cd proto && $(BUF) lint && for api in released/*; do $(BUF) breaking --against $$api || exit; done
+
 lint: ## run golangci-lint, which includes go vet, deadcode, buf, and the linters of TypeScript and the templates
 	$(TESTS_PLAIN) -run GoLinesFitTheScreen ./internal/conventions
 	$(GOLANGCI) run --build-tags '$(TAGS),all'
-	cd proto && $(BUF) lint && $(BUF) breaking --against released.binpb.gz
+	$(LINT_PROTO)
 	scripts/lint-deadcode.sh '$(TAGS)'
 	scripts/lint-templates.sh
 	scripts/lint-js.sh
@@ -117,7 +119,7 @@ check: check-fmt check-generated ## check format, generated code and conventions
 check-packages: TEST_TAGS = $(TAGS)
 check-packages:
 	$(GOLANGCI) run --build-tags '$(TAGS),all' $(CHANGED)
-	$(if $(filter ./proto%,$(CHANGED)),cd proto && $(BUF) lint && $(BUF) breaking --against released.binpb.gz)
+	$(if $(filter ./proto%,$(CHANGED)),$(LINT_PROTO))
 	$(if $(filter ./runtime/js%,$(CHANGED)),scripts/lint-js.sh)
 	$(if $(filter ./cli/scaffold ./examples% ./bench,$(CHANGED)),scripts/lint-templates.sh)
 	$(TESTS_PLAIN) $(if $(filter ./e2e%,$(CHANGED)),-count=1) $(CHANGED)

@@ -2,7 +2,9 @@ package conventions
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -10,27 +12,55 @@ import (
 	"testing"
 )
 
-// testdata/released.txt lists what commit 64ca27c gave to users: commands, flags with their
-// defaults, JSON fields, metrics, events, error codes, functions for guests, and the variables of
-// deploy/. Programs use these names, so they must not go away. Other tests compare the pages that
-// this test reads with the program, and `make lint` compares the gRPC API.
+var (
+	recordTree = flag.String("record.tree", "", "the source of a release, for scripts/record-release.sh")
+	recordFile = flag.String("record.file", "", "where to write the names of that release")
+)
+
+// Each file in testdata/released lists what a release gave to users: commands, flags with their
+// defaults, keys of the app file, JSON fields, metrics, events, error codes, functions for guests,
+// the SDKs, and the variables of deploy/. Programs use these names, so they must not go away. Other
+// tests compare the pages that this test reads with the program, and `make lint` compares the gRPC
+// API.
 func TestReleasedNamesStay(t *testing.T) {
+	if *recordTree != "" {
+		t.Chdir(filepath.Join(*recordTree, "internal", "conventions"))
+		if err := os.WriteFile(*recordFile, []byte(strings.Join(published(t), "\n")+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
 	now := published(t)
-	released := strings.Split(strings.TrimSpace(read(t, "internal/conventions/testdata/released.txt")), "\n")
-	for _, name := range released {
-		if !slices.Contains(now, name) {
-			t.Errorf("released, and gone or changed: %s", name)
+	for _, file := range glob(t, "internal/conventions/testdata/released/*.txt") {
+		released := strings.Split(strings.TrimSpace(read(t, file)), "\n")
+		for _, name := range released {
+			if _, found := slices.BinarySearch(now, name); !found {
+				t.Errorf("released in %s, and gone or changed: %s", strings.TrimSuffix(filepath.Base(file), ".txt"), name)
+			}
+		}
+		if len(released) < 900 {
+			t.Errorf("%s has only %d names: is it complete?", file, len(released))
 		}
 	}
-	if len(released) < 900 {
-		t.Errorf("only %d names were released: is the file complete?", len(released))
+}
+
+func TestLatestReleaseIsRecorded(t *testing.T) {
+	rows := matches(t, "docs/upgrading.md", "(?m)^\\| ([\\d.]+) \\| `(\\w+)` \\|")
+	if len(rows) == 0 {
+		return
+	}
+	version, commit := rows[0][1], rows[0][2]
+	for _, pattern := range []string{"internal/conventions/testdata/released/%s.txt", "proto/released/%s.binpb.gz"} {
+		if file := fmt.Sprintf(pattern, version); len(glob(t, file)) == 0 {
+			t.Errorf("%s is missing: run scripts/record-release.sh %s %s", file, version, commit)
+		}
 	}
 }
 
 // published lists the names that users see, one per line and sorted.
 func published(t *testing.T) []string {
 	t.Helper()
-	names := slices.Concat(publishedCommands(t), publishedJSON(t))
+	names := slices.Concat(publishedCommands(t), publishedJSON(t), publishedKeys(t), publishedGo(t), publishedOtherSDKs(t))
 	for _, m := range matches(t, "docs/metrics.md", "(?m)^\\| `(wasmatrix_\\w+)` \\| (\\w+) \\| ([^|]*) \\|") {
 		names = append(names, "metric "+m[1]+" "+m[2])
 		for label := range strings.FieldsSeq(strings.NewReplacer("`", "", ",", "", "none", "").Replace(m[3])) {
@@ -90,6 +120,38 @@ func publishedCommands(t *testing.T) (names []string) {
 			flag = strings.Trim(placeholder.ReplaceAllString(flag, " VALUE"), "`")
 			names = append(names, "flag "+command+" "+flag+fallback+", variable "+strings.Trim(m[4], "`"))
 		}
+	}
+	return names
+}
+
+// schema is the part of a JSON schema that names keys.
+type schema struct {
+	Properties, Definitions, PatternProperties map[string]schema
+	AllOf, AnyOf                               []schema
+}
+
+// publishedKeys lists the keys of the app file.
+func publishedKeys(t *testing.T) []string {
+	t.Helper()
+	var s schema
+	if err := json.Unmarshal([]byte(read(t, "wasmatrix.schema.json")), &s); err != nil {
+		t.Fatal(err)
+	}
+	return s.keys("key ")
+}
+
+func (s schema) keys(prefix string) (names []string) {
+	for name, inner := range s.Properties {
+		names = append(append(names, prefix+name), inner.keys(prefix+name+".")...)
+	}
+	for name, inner := range s.Definitions {
+		names = append(names, inner.keys(prefix+name+".")...)
+	}
+	for pattern := range s.PatternProperties {
+		names = append(names, prefix+pattern)
+	}
+	for _, inner := range slices.Concat(s.AllOf, s.AnyOf) {
+		names = append(names, inner.keys(prefix)...)
 	}
 	return names
 }
