@@ -74,7 +74,7 @@ func (s *Server) leadTerm(ctx context.Context, term uint64) {
 	s.ledger.EpochsRaised(s.fsm.Nodes(), s.reporters.reporting, time.Now())
 	l := s.newLead(ctx, term, began)
 	defer l.plans.End()
-	for l.notary.admitVoter(ctx, s.cfg.NodeID) != nil { // before this node registers its new version
+	for l.notary.admitVoters(ctx) != nil { // before they register their new versions
 		if !retry.Pause(ctx, adoptLook) {
 			return
 		}

@@ -245,6 +245,17 @@ func (n *notary) admitVoter(ctx context.Context, nodeID string) error {
 	return nil
 }
 
+// admitVoters does that for this node and all voters, when a leadership begins. After a downgrade,
+// an older leader may have registered them.
+func (n *notary) admitVoters(ctx context.Context) error {
+	for _, id := range append([]string{n.term.fence.GetLeaderId()}, n.cluster.Voters()...) {
+		if err := n.admitVoter(ctx, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // isVoterItself reports whether a call comes directly from a node that may vote.
 func isVoterItself(ctx context.Context, nodeID string) bool {
 	caller, authenticated := rpc.CallerOf(ctx)

@@ -286,3 +286,20 @@ func TestGrantsFromOlderLeadersAreAdoptedWhileSecretsStillNeedProofs(t *testing.
 		t.Errorf("afterwards, proven is %t for its grants, and %t for others", n.notary.proven(i), n.notary.proven(wider))
 	}
 }
+
+// fixedVoters has the voters me, n1 and n2.
+type fixedVoters struct{ Cluster }
+
+func (fixedVoters) Voters() []string { return []string{"me", "n1", "n2"} }
+
+// A leader that was downgraded and elected again starts instances without proofs.
+func TestNewLeaderAsksForNoProofsAfterAnOlderOne(t *testing.T) {
+	n := leadsWithOlder(t)
+	n.notary.cluster = fixedVoters{n.notary.cluster}
+	for _, older := range []string{"n3", "n1"} {
+		n.install(older, false)
+		if err := n.notary.admitVoters(t.Context()); err != nil || n.notary.asks(instanceProofs) != (older == "n3") {
+			t.Errorf("with an older %s, asks is %t: %v", older, n.notary.asks(instanceProofs), err)
+		}
+	}
+}
