@@ -224,7 +224,8 @@ func (r *Resolved) upload(ctx context.Context, c *client.Client) (holders []stri
 		}
 		holders = append(holders, more...)
 	}
-	return holders, upload.NoteOlderEngine(ctx, c, slices.Collect(maps.Values(r.modules)))
+	upload.NoteOlderEngine(ctx, c, slices.Collect(maps.Values(r.modules)))
+	return holders, nil
 }
 
 // Close closes the modules, and removes the packed directories.

@@ -14,17 +14,18 @@ import (
 
 // NoteOlderEngine prints a note if one of the files is a script, and a node would run it in the
 // older engine for JavaScript.
-func NoteOlderEngine(ctx context.Context, c *client.Client, files []*File) error {
+func NoteOlderEngine(ctx context.Context, c *client.Client, files []*File) {
 	if c.IO.JSON || c.NotedEngine || !slices.ContainsFunc(files, (*File).isScript) {
-		return nil
+		return
 	}
 	resp, err := client.Ask(ctx, c, c.Control.ListMembers, &pb.ListMembersRequest{})
-	if nodes := withOlderEngine(resp.GetMembers()); nodes != "" {
+	if err != nil {
+		c.IO.Note("can't tell which engine for JavaScript the nodes have: %s", err)
+	} else if nodes := withOlderEngine(resp.GetMembers()); nodes != "" {
 		c.NotedEngine = true
 		c.IO.Note("scripts on %s run in the older engine, QuickJS-NG %s, which is slower and has faults in `for await`; "+
 			"install a current package there, or build wasmatrix with `make engine build`", nodes, quickjs.Older.Name)
 	}
-	return err
 }
 
 func (f *File) isScript() bool {

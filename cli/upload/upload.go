@@ -82,7 +82,8 @@ func EnsureAll(ctx context.Context, c *client.Client, all []*File) (holders []st
 		}
 		holders = append(holders, more...)
 	}
-	return holders, NoteOlderEngine(ctx, c, all)
+	NoteOlderEngine(ctx, c, all)
+	return holders, nil
 }
 
 // Ensure makes sure that the node at --addr stores a module, and returns the nodes known to

@@ -41,7 +41,9 @@ var commands = []string{
 }
 
 // recipe returns everything that the engine's bytes depend on.
-func recipe() []byte { return fmt.Append(nil, crateSum, clangSum, commands, edits, engineUnit, regexpUnit) }
+func recipe() []byte {
+	return fmt.Append(nil, crateSum, clangSum, commands, edits, engineUnit, regexpUnit)
+}
 
 // build downloads the packages, and returns the engine.
 func build(ctx context.Context) (_ []byte, err error) {
@@ -60,7 +62,7 @@ func build(ctx context.Context) (_ []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprintln(os.Stderr, "compiling the engine for JavaScript; this takes a minute or two, once")
+	fmt.Fprintln(os.Stderr, "compiling the engine for JavaScript; this takes about two minutes, once")
 	if err := runClang(ctx, dir); err != nil {
 		return nil, err
 	}

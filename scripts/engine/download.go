@@ -33,6 +33,7 @@ func download(ctx context.Context, dir string) error {
 			return fmt.Errorf("the current one needs cargo and npm for two downloads, and %s is not installed", client)
 		}
 	}
+	fmt.Fprintln(os.Stderr, "downloading the engine for JavaScript and its compiler")
 	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
 	defer cancel()
 	if err := downloadCrate(ctx, dir); err != nil {

@@ -28,6 +28,8 @@ var edits = []edit{
 	{"quickjs.c", 2, `!p1?->extensible(\W+(JS_FreeAtom.*\s+)?JS_ThrowTypeError\(ctx, "object is not ext)`, "false$1"},
 	// take and drop accept Number.MAX_VALUE.
 	{"quickjs.c", 1, `(dlimit > MAX_SAFE_INTEGER\W+)goto range_error`, "${1}dlimit = INFINITY"},
+	// sort doesn't compare identical values. With a > b ? 1 : -1, it would take ten times as long.
+	{"quickjs.c", 1, `psc->has_method\) {`, "psc->has_method && ap->val == bp->val) { cmp = 0; } else if ($0"},
 	// See c/regexp.c.
 	{"libregexp.c", 2, `CHECK_STACK_SPACE\(3\);\s+.*pc1;`, "PUSH_TO_SERIES $0"},
 	{"libregexp.c", 1, `(?s)no_match:.*?sp -= 2;\s+}`, "$0 POP_FROM_SERIES"},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -42,31 +43,33 @@ func install(ctx context.Context, dir, cache string) error {
 		return err
 	}
 	sum := strings.TrimSpace(string(pinned))
-	target := filepath.Join(dir, sum+".wasm")
+	target, stamp := filepath.Join(dir, sum+".wasm"), filepath.Join(dir, ".recipe")
+	// A changed recipe must prove that it still gives the pinned bytes.
+	_, otherRecipe := readChecked(stamp, checksum(recipe()))
+	if _, otherEngine := readChecked(target, sum); otherRecipe == nil && otherEngine == nil {
+		return nil
+	}
 	earlier, err := filepath.Glob(filepath.Join(dir, "*.wasm"))
 	for _, file := range earlier {
-		if _, wrong := readChecked(file, sum); wrong != nil {
-			err = errors.Join(err, os.Remove(file))
-		}
+		err = errors.Join(err, os.Remove(file))
 	}
-	if _, missing := os.Stat(target); err != nil || missing == nil {
+	if err != nil {
 		return err
 	}
-	// A changed recipe must prove that it still gives the pinned bytes.
 	cached := filepath.Join(cache, checksum(recipe())+".wasm")
 	engine, err := readChecked(cached, sum)
 	if err != nil {
 		if engine, err = build(ctx); err != nil {
 			return err
 		}
-		if err := errors.Join(os.MkdirAll(cache, 0o700), atomicfile.Write(cached, engine)); err != nil {
-			return err
+		if err := cmp.Or(os.MkdirAll(cache, 0o700), atomicfile.Write(cached, engine)); err != nil {
+			fmt.Fprintln(os.Stderr, "note: other clones will compile the engine again:", err)
 		}
 	}
 	if got := checksum(engine); got != sum {
 		return fmt.Errorf("the result has the checksum %s; if you have changed the engine, write that to %s/sha256", got, dir)
 	}
-	return atomicfile.Write(target, engine)
+	return errors.Join(atomicfile.Write(target, engine), atomicfile.Write(stamp, recipe()))
 }
 
 func checksum(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }

@@ -10,7 +10,13 @@ const { process, modules } = host.settings();
 const isNodeServer = process || modules?.includes('cloudflare:node');
 const enqueue = queueMicrotask;
 
-let waiting: (() => void)[] = [];
+interface Tick {
+  callback: () => void;
+  next: Tick | undefined;
+}
+
+let first: Tick | undefined;
+let last: Tick | undefined;
 /** The node will call runTicks, or does so now. */
 let requested = false;
 let deferred = false;
@@ -21,7 +27,10 @@ export function nextTick(f: () => void): void {
     enqueue(carry(f));
     return;
   }
-  waiting.push(carry(f));
+  const tick: Tick = { callback: carry(f), next: undefined };
+  if (last) last.next = tick;
+  else first = tick;
+  last = tick;
   if (!requested) host.requestTicks();
   requested = true;
 }
@@ -39,18 +48,18 @@ export function runTicks(): void {
     return;
   }
   try {
-    while (waiting.length > 0) {
-      const batch = waiting;
-      waiting = [];
-      for (const callback of batch) {
-        try {
-          callback();
-        } catch (error) {
-          report(error);
-        }
+    while (first) {
+      const { callback, next } = first;
+      first = next;
+      if (!next) last = undefined;
+      try {
+        callback();
+      } catch (error) {
+        report(error);
       }
     }
   } finally {
-    requested = false;
+    requested = first !== undefined; // report throws if the guest has no memory left
+    if (requested) host.requestTicks();
   }
 }

@@ -21,9 +21,15 @@ func mend(m *editor) {
 func countBytes(m *editor) {
 	chunk := apply(opAnd, field(plus(local(0), -headBytes), 0), constant(^flagBits))
 	m.prepend("js__malloc_usable_size", when(local(0), apply(opReturn, plus(chunk, -headBytes))))
+
+	// Once it knows that a string has room, the engine would append in place, even to the name of a
+	// property. It doesn't while the string has another reference.
+	m.wrap("JS_ConcatString2", func(original code, _ byte) []code {
+		return []code{setField(this, 0, plus(field(this, 0), 1)), original, m.call("JS_FreeValue", local(0), local(1))}
+	})
 }
 
-// this is the address of the object in the second parameter.
+// this is the address of the value in the second parameter.
 var this = apply(opWrap, local(1))
 
 var isFastArray = apply(opAnd, access(opLoad8, flagsAt, this), constant(fastArrayBit))

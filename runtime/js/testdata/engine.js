@@ -63,6 +63,19 @@ test('push leaves holes empty', () => {
   }
 });
 
+test('appending to the name of a property gives another name', () => {
+  for (let length = 1; length < 30; length++) {
+    const name = () => Object.keys(JSON.parse(`{"${'z'.repeat(length)}":1}`))[0];
+    assert.equal(Object.keys({ [name() + 's']: 1, [name() + 's']: 2 }).length, 1);
+  }
+});
+
+test('sort keeps identical values in their order without asking', () => {
+  let calls = 0;
+  Array(100).fill(1).sort(() => ++calls);
+  assert.equal(calls, 0);
+});
+
 test('asUintN is never negative', () => {
   assert.deepEqual([64, 32, '8', 0].map((bits) => BigInt.asUintN(bits, -2n)), [2n ** 64n - 2n, 2n ** 32n - 2n, 254n, 0n]);
   assert.throws(() => BigInt.asUintN(-1, 1n), RangeError);
