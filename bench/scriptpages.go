@@ -14,11 +14,10 @@ const releaseWithOlderEngine = "983dede2"
 func renderInScripts(b *bench) {
 	other := rig.NewProduct(b.against)
 	if b.against == "" {
-		dir := b.TempDir()
-		runIn(b, dir, "git", "clone", "--quiet", "--shared", "--no-checkout", b.root, ".")
-		runIn(b, dir, "git", "checkout", "--quiet", releaseWithOlderEngine)
-		runIn(b, dir, "make", "build") // with its patched compiler
-		other = rig.NewProduct(filepath.Join(dir, "bin", "wasmatrix"))
+		var err error
+		if other, err = rig.BuildRevision(releaseWithOlderEngine, b.TempDir()); err != nil {
+			b.Fatal(err)
+		}
 	}
 	args := []string{"--memory", "128MiB", filepath.Join(javaScriptDir(b), "all.js")}
 	ours, peer := observeInNode(b, b.product, args...), observeInNode(b, other, args...)
