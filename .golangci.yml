@@ -138,6 +138,10 @@ linters:
       # It passes its own arguments on to go test.
       - path: ^scripts/testtimes/
         linters: [gosec]
+      # The engine's build takes its paths from the repository, and unpacks only archives with pinned checksums.
+      - path: ^scripts/engine/
+        text: G305|G703
+        linters: [gosec]
       # The stand-ins for SQLite drivers have the names of the originals, and register themselves as those do.
       - path: ^cli/gobuild/guest/(mattn|modernc|ncruces)/
         linters: [gochecknoinits, revive, staticcheck]

@@ -12,7 +12,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
-// stores stores one batch.
+// stores writes one batch.
 func (m mounted) stores() {
 	m.Helper()
 	number := m.volume.Batch() + 1
