@@ -26,7 +26,7 @@ var edits = []edit{
 	{"quickjs.c", 1, `(is_uncatchable_error =) flag`, "$1 false"},
 	// A class can have private members although its base class freezes the object.
 	{"quickjs.c", 2, `!p1?->extensible(\W+(JS_FreeAtom.*\s+)?JS_ThrowTypeError\(ctx, "object is not ext)`, "false$1"},
-	// take and drop accept Number.MAX_VALUE.
+	// take and drop accept limits above 2^53.
 	{"quickjs.c", 1, `(dlimit > MAX_SAFE_INTEGER\W+)goto range_error`, "${1}dlimit = INFINITY"},
 	// sort doesn't compare identical values. With a > b ? 1 : -1, it would take ten times as long.
 	{"quickjs.c", 1, `psc->has_method\) {`, "psc->has_method && ap->val == bp->val) { cmp = 0; } else if ($0"},

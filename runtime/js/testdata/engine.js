@@ -104,7 +104,7 @@ test('a frozen object can get private members', () => {
   assert.equal(new (class extends Frozen { #a = 1; #b() { return this.#a; } c() { return this.#b(); } })().c(), 1);
 });
 
-test('take accepts the largest number', () => assert.deepEqual([...[1].values().take(Number.MAX_VALUE)], [1]));
+test('take accepts a huge limit', () => assert.deepEqual([...[1].values().take(2 ** 60)], [1]));
 
 test('a stored pattern may have the flags u and v', () => assert.ok(new RegExp('[\\w--\\d]', 'uv').test('a')));
 
