@@ -14,8 +14,8 @@ type edit struct {
 	pattern, replacement string
 }
 
-// edits keep the results that scripts got from our releases. runtime/js/testdata/engine.js tests
-// them.
+// edits keep the results and the speed that scripts got from our releases.
+// runtime/js/testdata/engine.js tests the results.
 var edits = []edit{
 	// An error's stack is its own property, as in V8. With the engine's accessor, a stack that a
 	// script has changed appears in JSON, and a deleted one stays.
@@ -30,6 +30,10 @@ var edits = []edit{
 	{"quickjs.c", 1, `(dlimit > MAX_SAFE_INTEGER\W+)goto range_error`, "${1}dlimit = INFINITY"},
 	// sort doesn't compare identical values. With a > b ? 1 : -1, it would take ten times as long.
 	{"quickjs.c", 1, `psc->has_method\) {`, "psc->has_method && ap->val == bp->val) { cmp = 0; } else if ($0"},
+	// The last arena of a size stays, or a loop with a temporary value would create one each time.
+	{"quickjs.c", 1, `ar->n_used_blocks == 0`, "$0 && ar->free_link.next != ar->free_link.prev"},
+	// See c/engine.c.
+	{"quickjs.c", 1, `str = js_malloc_rt(\(.*max_len.*\));`, "$0 if (unlikely(!str)) str = retry_string$1;"},
 	// See c/regexp.c.
 	{"libregexp.c", 2, `CHECK_STACK_SPACE\(3\);\s+.*pc1;`, "PUSH_TO_SERIES $0"},
 	{"libregexp.c", 1, `(?s)no_match:.*?sp -= 2;\s+}`, "$0 POP_FROM_SERIES"},

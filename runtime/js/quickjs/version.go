@@ -26,7 +26,7 @@ var (
 	Current = &Version{
 		Name: "0.18.0", read: func() ([]byte, error) { return built.ReadFile(builtFile) },
 		lengthAt: 0, charactersAt: 16, throwingAt: 704, reLineStart: 9, reGoto: 13, reSaveStart: 19,
-		allocators: []string{"js_alloc_string_rt", "js_array_buffer_realloc"},
+		allocators: []string{"retry_string", "js_array_buffer_realloc"},
 	}
 	// Older is the newest engine that exists as a Go module. mend.go corrects its worst faults.
 	Older = &Version{

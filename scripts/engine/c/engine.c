@@ -4,7 +4,6 @@
 struct JSObject;
 struct JSShape;
 struct JSProperty;
-struct JSString;
 
 // The node changes these functions, so each call must reach them with the declared parameters.
 #define CHANGED __attribute__((noinline, used))
@@ -12,10 +11,12 @@ CHANGED int JS_EnqueueJob(JSContext *, JSJobFunc *, int, JSValue *);
 CHANGED static int perform_promise_then(JSContext *, JSValue, JSValue *, JSValue *);
 CHANGED static JSValue js_compile_regexp(JSContext *, JSValue, JSValue);
 CHANGED static JSValue JS_NewObjectFromShape(JSContext *, struct JSShape *, JSClassID, struct JSProperty *);
-CHANGED static struct JSString *js_alloc_string_rt(JSRuntime *, int, int);
 CHANGED static int expand_fast_array(JSContext *, struct JSObject *, uint32_t);
 CHANGED static JSValue js_array_buffer_constructor3(JSContext *, JSValue, uint64_t, uint64_t *, JSClassID, uint8_t *,
                                                     JSReallocArrayBufferDataFunc *, void *, bool);
+
+// Strings take this way only after a failure, so that the usual way stays inlined.
+CHANGED static void *retry_string(JSRuntime *rt, size_t size) { return js_malloc_rt(rt, size); }
 
 #include "quickjs.c"
 
