@@ -88,6 +88,26 @@ func (x excerpt) has(e *pb.LogEntry) bool {
 	return e.GetSeq() == 0 || !e.GetTime().AsTime().Before(x.since) && found
 }
 
+// last removes the lines before the tail of each instance. The lines in memory and the stored ones
+// are read at different moments, so their tails may differ.
+func (x excerpt) last(lines []logLine) []logLine {
+	if x.tail == 0 {
+		return lines
+	}
+	var kept []logLine
+	counts := map[string]uint32{}
+	for _, l := range slices.Backward(lines) {
+		if id := l.instance.GetInstanceId(); l.entry.GetSeq() != 0 {
+			if counts[id]++; counts[id] > x.tail {
+				continue
+			}
+		}
+		kept = append(kept, l)
+	}
+	slices.Reverse(kept)
+	return kept
+}
+
 // outputsOf returns the instances that ref stands for. If ref is a name, it returns that too, with
 // all instances of the name, the oldest first.
 func outputsOf(ctx context.Context, c *client.Client, ref string) (found []*pb.Instance, name string, err error) {
@@ -149,7 +169,7 @@ func printLogs(ctx context.Context, c *client.Client, found []*pb.Instance, want
 	failures = slices.DeleteFunc(failures, func(err error) bool {
 		return err == nil || len(found) > 1 && rpc.CodeOf(err) == rpc.InstanceNotFound // deleted a moment ago
 	})
-	lines := withStored(outputs, storedFor(ctx, c, found, want))
+	lines := want.last(withStored(outputs, storedFor(ctx, c, found, want)))
 	if len(failures) == len(found) && len(lines) == 0 {
 		return failures[0]
 	}
