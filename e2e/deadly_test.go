@@ -55,7 +55,11 @@ const suspected, untilBack = "its guest may be what ended the nodes ", "doesn't 
 func TestSuspectedInstanceMovesWhenANodeIsSpareBackOrRemoved(t *testing.T) {
 	t.Parallel()
 	c := product.Form(t, 5)
+	waitVoters(t, c, 3)
 	i := c.Any().Run("--restart", "always", actor(t), "--", "forever")[0]
+	rig.Wait(t, "other nodes to have the module", 2*time.Minute, func() error {
+		return rig.Want("other nodes with it, up to two", min(2, len(c.Any().Inspect(i.InstanceID).ReadyNodes)), 2)
+	})
 	kill := func() *rig.Node {
 		waitVoters(t, c, 3)
 		n := c.Get(i.NodeName)

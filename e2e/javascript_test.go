@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
 )
 
 // scriptProject is a directory with source files.
@@ -92,7 +93,11 @@ export default {
 	if resp, body := exchange(t, n, request(t, http.MethodGet, "/fail", nil)); resp.StatusCode < 500 {
 		t.Errorf("a handler that throws gives %s: %s", resp.Status, body)
 	}
-	awaitLogs(t, n, "app", "TypeError", "at sum (src/cart.ts:3:", "at fetch (src/app.ts:6:")
+	inSum := "at sum (src/cart.ts:4:"
+	if quickjs.Used == quickjs.Older { // it records no place for that expression
+		inSum = "at sum (src/cart.ts:3:"
+	}
+	awaitLogs(t, n, "app", "TypeError", inSum, "at fetch (src/app.ts:6:")
 
 	p.write("src/word.txt", "second")
 	n.JSON(new(any), "update", "app", app)

@@ -27,7 +27,7 @@ interface CallSite {
   getFunction(): { lineNumber?: number; columnNumber?: number } | null;
 }
 
-/** The engine knows no place in a function that only returns a property. It then gives column 1 of its line. */
+/** The older engine knows no place in a function that only returns a property. It then gives column 1 of its line. */
 function columnOf(site: CallSite): number {
   const [column, f] = [site.getColumnNumber(), site.getFunction()];
   return column === 1 && f?.lineNumber === site.getLineNumber() ? f.columnNumber || 1 : column;
