@@ -140,7 +140,8 @@ func (s *processStory) goroutinesGoOn() {
 		t.Error("an endless statement has ended")
 	}
 	prints(t, s.node, "generate_series(?, ?)", "logs", "--slow", "shop")
-	prints(t, s.node, "waiting", "logs", "--request", "slow", "shop")
+	// The step is the statement if that ends before the request does, and "waiting" otherwise.
+	prints(t, s.node, `"steps"`, "logs", "--request", "slow", "shop")
 }
 
 func (s *processStory) usesNetwork() {
