@@ -12,7 +12,7 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
-// confirmBackend says which data guests would lose if a provider got a backend, and asks on a
+// confirmBackend lists the data that a new backend would hide from guests, and asks on a
 // terminal. Scripts go on, unless the change would damage a volume that is in use. The caller calls
 // done after the change.
 func confirmBackend(ctx context.Context, c *client.Client, p *pb.Provider, backend string) (done func(), _ error) {

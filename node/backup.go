@@ -30,7 +30,7 @@ func (n *node) openBackups(context.Context) error {
 	return n.metrics.Register(n.backups)
 }
 
-// unsaved says which changes a history keeps for the backup on a full disk.
+// unsaved returns the start and the size limit of the history that the backup still needs.
 func (n *node) unsaved(used int64) (since time.Time, room int64) {
 	since, exists := backup.Unsaved(n.fsm)
 	if !exists {

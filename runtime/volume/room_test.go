@@ -52,7 +52,7 @@ func (fullBucket) Put(context.Context, string, string, io.Reader, capability.Put
 	return capability.BlobInfo{}, errFull
 }
 
-// A refused blob was retried for ever. It held back all later changes, including deletions.
+// A refused blob was retried forever. It held back all later changes, including deletions.
 func TestFullBucketLosesNothingAndBlocksNoDeletion(t *testing.T) {
 	r := newRig(t)
 	m, large := r.mount(), bytes.Repeat([]byte("seven b"), chunkSize/3)

@@ -1,10 +1,3 @@
-// Testtimes runs go test, and appends the time of each test to a file:
-//
-//	testtimes FILE [arguments of go test]
-//
-// Only the verbose output of go test has these times. Testtimes reduces that output to the usual
-// one: a line for each package, and what failed tests have printed. It exits with the code of go
-// test. Cached results are not recorded.
 package main
 
 import (

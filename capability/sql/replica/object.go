@@ -176,7 +176,7 @@ func (o *Object) begin(ctx context.Context) error {
 	return o.do(ctx, "CREATE VIEW IF NOT EXISTS _cf_NAME AS SELECT CAST(x'"+name+"' AS TEXT) AS name")
 }
 
-// Hold says whether the next transaction lasts through calls of Commit.
+// Hold keeps the next transaction open across calls of Commit, while held is true.
 func (o *Object) Hold(held bool) { o.held = held }
 
 // Busy reports whether Commit has something to do.

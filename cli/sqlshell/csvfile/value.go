@@ -37,7 +37,7 @@ func Real(f float64) string {
 }
 
 // Number reads a number as SQL writes it, and returns NULL for any other text. exact reports
-// whether the number says all that the text does, which is not so for 007 or +4930123.
+// whether the conversion loses nothing. It is false for 007 and +4930123.
 func Number(text string) (v capability.Value, exact bool) {
 	n, ok := parseNumber(text, Point)
 	f, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
