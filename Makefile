@@ -40,6 +40,10 @@ CHAOS_ROUNDS ?= 20
 CHAOS_SEED   ?= 0
 CHAOS_FLAGS  ?=
 
+# `make soak SOAK_TIME=5m` is shorter. See e2e/soak for SOAK_FLAGS.
+SOAK_TIME  ?= 30m
+SOAK_FLAGS ?=
+
 # `make sim SIM_SEED=4711 SIM_RUNS=1` repeats a schedule. See e2e/sim/sim_test.go for SIM_FLAGS.
 SIM_RUNS  ?= 500
 SIM_SEED  ?= 0
@@ -51,7 +55,7 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-stock test-engines test-arm64 test-wazero large chaos sim sim-data man notices package demo screenshots bench fuzz clean
+.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-stock test-engines test-arm64 test-wazero large chaos soak sim sim-data man notices package demo screenshots bench fuzz clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -304,6 +308,9 @@ test-wazero: ## run wazero's own tests with our patches
 
 chaos: setup ## inject random faults into a real cluster and check for lost or duplicate instances and transactions
 	$(TESTS_PLAIN) -timeout 0 -count=1 -parallel 1 -v -run 'Storm' ./e2e/chaos -chaos.rounds $(CHAOS_ROUNDS) -chaos.seed $(CHAOS_SEED) $(CHAOS_FLAGS)
+
+soak: setup ## run a month's work on three small hosts in 30 minutes
+	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run Month ./e2e/soak -soak.time $(SOAK_TIME) $(SOAK_FLAGS)
 
 sim: ## run SIM_RUNS random schedules of simulated clusters with the same checks
 	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run 'ManySchedules' ./e2e/sim -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_FLAGS)
