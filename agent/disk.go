@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -16,12 +17,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/volume"
 )
 
-const (
-	// diskEvery is how often a process checks that it still has its volume.
-	diskEvery = time.Second
-	// Blobs without a row stay for orphansFor, so that a restore of the rows can be undone.
-	orphansFor = 7 * 24 * time.Hour
-)
+// diskEvery is how often a process checks that it still has its volume.
+const diskEvery = time.Second
 
 // disk is what one run of a process stores: its volume and its SQLite files.
 type disk struct {
@@ -74,7 +71,7 @@ func (g *guests) openDisk(ctx, life context.Context, i *instance, lost context.C
 	if d.volume != nil {
 		d.Volume = d.volume
 		d.parts.Go(func() { lost(d.volume.Run(work)) })
-		d.parts.Go(func() { d.collect(work) })
+		d.parts.Go(func() { d.volume.Tidy(work, d.tables(collecting), history.Kept) })
 	}
 	if d.writer != 0 {
 		d.parts.Go(func() { lost(d.watch(work)) })
@@ -151,21 +148,6 @@ func (d *disk) watch(ctx context.Context) error {
 // yieldsVolume reports whether a process has stopped for another writer, which is no failure.
 func yieldsVolume(cause error) bool {
 	return errors.Is(cause, volume.ErrReserved) || errors.Is(cause, volume.ErrTaken)
-}
-
-// collect deletes unused blobs until ctx ends. It begins at once, because a program may not run for
-// long on a full disk.
-func (d *disk) collect(ctx context.Context) {
-	run := d.tables(collecting)
-	for rounds := 0; rounds == 0 || retry.Pause(ctx, 5*diskEvery); rounds++ {
-		err := d.volume.Collect(ctx, run, volume.GarbageFor)
-		if time.Duration(rounds)*5*diskEvery == orphansFor {
-			err = errors.Join(err, d.volume.FindOrphans(ctx, run, time.Now().Add(-orphansFor)))
-		}
-		if err != nil && ctx.Err() == nil {
-			d.Explain("can't free the space of deleted files; retrying: %s", err)
-		}
-	}
 }
 
 // close stores what the guest has written, also if it has crashed.

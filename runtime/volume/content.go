@@ -91,6 +91,7 @@ func (v *Volume) Read(number uint64, b []byte, at int64) error {
 func (v *Volume) Write(number uint64, b []byte, at int64) (written int, _ error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.awaitRoomLocked()
 	for f := v.files[number]; written < len(b); {
 		from := int(at % chunkSize)
 		part := b[written:min(len(b), written+chunkSize-from)]

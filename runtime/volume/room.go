@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
@@ -15,6 +16,8 @@ const (
 	// measureEvery is how often a writer asks for the room, and probeEvery how often it tries a
 	// bucket that has refused a blob.
 	measureEvery, probeEvery = time.Second, 5 * time.Second
+	// idleAfter is how often a writer asks without a change, before it stops asking.
+	idleAfter = 5
 	// nameBytes is about what the rows of a name take.
 	nameBytes = 512
 )
@@ -28,6 +31,44 @@ type room struct {
 	rows, blobs int64 // bytes, before the changes that aren't stored yet
 	refusal     error // of the bucket, until it takes a blob again
 	probed      time.Time
+	// outdated is set when the writer becomes idle, and closed when it has measured the room again.
+	outdated chan struct{}
+}
+
+// awaitRoomLocked has the room measured if the writer was idle, and releases the lock meanwhile. If
+// the leader is slow to answer, the last known room applies.
+func (v *Volume) awaitRoomLocked() {
+	outdated := v.room.outdated
+	if outdated == nil {
+		return
+	}
+	v.room.outdated = nil
+	wake.Up(v.wake)
+	v.mu.Unlock()
+	defer v.mu.Lock()
+	select {
+	case <-outdated:
+	case <-time.After(measureEvery):
+	}
+}
+
+// idle waits for the next change without asking for the room, and then measures it. It reports
+// false at once if the bucket has yet to be probed.
+func (v *Volume) idle(ctx context.Context) bool {
+	v.mu.Lock()
+	if v.room.refusal != nil {
+		v.mu.Unlock()
+		return false
+	}
+	v.room.outdated = make(chan struct{})
+	defer close(v.room.outdated)
+	v.mu.Unlock()
+	select {
+	case <-v.wake:
+		_ = v.measure(ctx) // the next batch reports a failure that lasts
+	case <-ctx.Done():
+	}
+	return true
 }
 
 // fitsLocked returns an error unless the cluster can store more bytes of a file with some size.

@@ -6,7 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -44,6 +48,35 @@ func TestWriteTakesItsRoomBeforeItSucceeds(t *testing.T) {
 	r.must(m.Rename("data/0", m.File, "data/first"), m.Remove("data/1"), write(m.File, "data/stored", 5, nil))
 	m.stores()
 	r.same(r.tree(r.mount().File, "data"), r.tree(m.File, "data"))
+}
+
+func TestIdleWriterAsksForRoomOnlyBeforeItsNextWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asked, free atomic.Int64
+		leader := func(_ context.Context, st capability.Statement) (r capability.Result, _ error) {
+			if st.Text == capability.AskVolumeRoom {
+				asked.Add(1)
+				r.Columns = slices.Grow(r.Columns, 2)[:2]
+				r.Rows = r.Rows.Append(valueOf(free.Load())).Append(valueOf(free.Load()))
+			}
+			return r, nil
+		}
+		v, err := Open(t.Context(), Config{Read: leader, Write: leader, Writer: 1, Explain: t.Logf})
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() { _ = v.Run(t.Context()) }()
+		for _, room := range []int64{chunkSize, 0, chunkSize} {
+			asked.Store(0)
+			if time.Sleep(time.Hour); asked.Load() > idleAfter {
+				t.Errorf("the writer asked %d times in an idle hour", asked.Load())
+			}
+			free.Store(room)
+			if err := v.Room(); (err == nil) != (room > 0) {
+				t.Errorf("with room for %d bytes, got %v", room, err)
+			}
+		}
+	})
 }
 
 type fullBucket struct{ capability.Blobs }

@@ -98,7 +98,7 @@ func (v *Volume) Run(ctx context.Context) error {
 
 // gather waits until a batch is due, and keeps the room up to date. It reports false if ctx ends.
 func (v *Volume) gather(ctx context.Context, measuring <-chan time.Time) bool {
-	for changed := false; !changed; {
+	for changed, asked := false, 0; !changed; {
 		select {
 		case <-measuring:
 			if v.measure(ctx) == nil { // the next batch reports a failure that lasts
@@ -106,6 +106,8 @@ func (v *Volume) gather(ctx context.Context, measuring <-chan time.Time) bool {
 			}
 			if len(v.wake) > 0 { // slow answers must not hold a batch back
 				measuring = nil
+			} else if asked++; asked >= idleAfter {
+				changed = v.idle(ctx)
 			}
 		case <-v.wake:
 			changed = true

@@ -151,6 +151,7 @@ func (v *Volume) Together() (end func()) {
 func (v *Volume) Room() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.awaitRoomLocked()
 	if max(v.names, len(v.unstored.names), len(v.unstored.files)) >= maxNames {
 		v.cfg.Explain("the volume has %d files and directories, which is the limit", maxNames)
 		return files.ErrNoSpace

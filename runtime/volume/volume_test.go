@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/memory"
@@ -234,7 +233,7 @@ func TestLargeFileNeedsLittleMemoryAndIsNotRewritten(t *testing.T) {
 	_, err := r.blobs.Put(ctx, "b", "orphan", strings.NewReader(""), capability.PutOptions{})
 	m = r.start()
 	r.must(err, write(m.File, "data/log", chunkSize, nil), m.volume.Sync(ctx),
-		m.volume.FindOrphans(ctx, r.tables(), time.Now()), m.volume.Collect(ctx, r.tables(), 0))
+		m.volume.FindOrphans(ctx, r.tables(), 0), m.volume.Collect(ctx, r.tables(), 0))
 	if r.countBlobs() != 1 {
 		t.Errorf("%d blobs are left for one mebibyte", r.countBlobs())
 	}
