@@ -81,7 +81,7 @@ func (f Fault) String() string {
 	}
 	switch f.Kind {
 	case Slow:
-		who += fmt.Sprintf(" by %s and %d %% lost", f.Weather.Delay.Round(time.Millisecond), f.Weather.Lost)
+		who += fmt.Sprintf(" by %s and %g %% lost", f.Weather.Delay.Round(time.Millisecond), f.Weather.Lost)
 	case ClockStep:
 		who += fmt.Sprintf(" by %s", f.Step)
 	default:
@@ -190,7 +190,7 @@ func (p planner) fault(kind Kind) Fault {
 	}
 	switch kind {
 	case Slow:
-		f.Weather = rig.Weather{Delay: p.between(20*time.Millisecond, slowest), Lost: 1 + p.IntN(10),
+		f.Weather = rig.Weather{Delay: p.between(20*time.Millisecond, slowest), Lost: float64(1 + p.IntN(10)),
 			Doubled: p.IntN(5), HeldUp: p.IntN(10), Seed: p.Uint64()}
 	case ClockStep:
 		f.Step = time.Second * time.Duration(1+p.IntN(1<<p.IntN(13))) // an hour at most, and mostly far less

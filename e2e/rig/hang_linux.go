@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -143,24 +142,4 @@ func traced(pid, tracer int) error {
 		}
 	}
 	return nil
-}
-
-// ofThreads returns the content of a /proc file for each thread of a process.
-func ofThreads(pid int, file string) ([]string, error) {
-	paths, err := filepath.Glob(filepath.Join("/proc", strconv.Itoa(pid), "task", "*", file))
-	if err != nil || len(paths) == 0 {
-		return nil, errors.Join(err, fmt.Errorf("process %d has no threads in /proc", pid))
-	}
-	var all []string
-	for _, path := range paths {
-		raw, err := os.ReadFile(path)
-		if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
-			continue // a thread that just ended
-		}
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, string(raw))
-	}
-	return all, nil
 }

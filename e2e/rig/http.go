@@ -30,7 +30,7 @@ func (n *Node) PlainHTTP() string { return "http://" + net.JoinHostPort(n.IP, n.
 // Get requests a path from the node's HTTP port, signed in as a viewer. Health checks and metrics
 // work without that. It doesn't follow redirects.
 func (n *Node) Get(path string) (code int, body string, err error) {
-	client, url := http.DefaultClient, n.PlainHTTP()+path
+	client, url := &http.Client{Transport: n.transport()}, n.PlainHTTP()+path
 	if path != "/healthz" && path != "/readyz" && path != "/metrics" {
 		url = n.HTTP() + path
 		if client, err = n.HTTPClient(); err != nil {
@@ -91,7 +91,7 @@ func (n *Node) HTTPClient() (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{DisableKeepAlives: true}
+	transport := n.transport()
 	client := &http.Client{
 		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // networks counts the networks of this process, to give their namespaces unique names.
@@ -26,6 +27,9 @@ type Network struct {
 	made   []string // names of all namespaces
 	cut    []string // the router's rules, as arguments of `ip rule add`
 	detour *detour  // carries packets of slow nodes; nil until Slow is called
+
+	nearer   []func()      // undo the last SetRoundTrip
+	overhead time.Duration // what the detour itself adds to a round trip, once Rent has measured it
 }
 
 // NewNetwork creates a network that lasts as long as the test. It returns an error if this process

@@ -22,7 +22,16 @@ type Host struct {
 	IP      string   // by default, the next address of the cluster's subnet
 	DataDir string   // by default, a directory of the cluster
 	enter   []string // command prefix that enters the host's namespace; empty for this machine
+
+	start func(*exec.Cmd) error // starts a node on simulated hardware; nil for that of this machine
 }
+
+// The properties of a rented host.
+const (
+	RentedRoundTrip = time.Millisecond     // to any other host
+	RentedSync      = 5 * time.Millisecond // added to each fsync and fdatasync
+	RentedMemory    = 1 << 30              // what a node finds and plans with; nothing enforces it
+)
 
 // Node is a node of a cluster, whether it is running or not.
 type Node struct {
@@ -34,8 +43,9 @@ type Node struct {
 	cluster *Cluster
 	product *Product // overrides the cluster's, if not nil
 	t       T
-	enter   []string // see Host
-	shift   int      // of its ports from the defaults, if all nodes share an address
+	enter   []string              // see Host
+	start   func(*exec.Cmd) error // see Host
+	shift   int                   // of its ports from the defaults, if all nodes share an address
 	logPath string
 	flags   []string // of the last start
 
@@ -70,7 +80,11 @@ func (n *Node) Start(flags ...string) {
 		// The kernel kills the node when this thread ends, so no other goroutine may get it.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
-		started <- cmd.Start()
+		if n.start != nil {
+			started <- n.start(cmd)
+		} else {
+			started <- cmd.Start()
+		}
 		_ = cmd.Wait() // see WaitExit for the exit code
 	}()
 	if err := <-started; err != nil {

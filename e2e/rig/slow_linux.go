@@ -1,32 +1,87 @@
 package rig
 
 import (
-	"container/heap"
 	"errors"
 	"fmt"
-	"os"
+	"net"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// Slow degrades the link of a node in both directions, until restore is called.
+// Slow degrades the link of a node's host in both directions, until restore is called. The weather
+// adds to any that the link already has.
 //
 // It works without netem, which many kernels lack: the router sends the node's packets through a
 // TUN device, and this process delays them. Other packets don't take this detour.
 func (n *Network) Slow(node *Node, w Weather) (restore func()) {
 	n.t.Helper()
-	if n.detour == nil {
-		n.detour = n.newDetour()
+	return n.slow(node.IP, w)
+}
+
+// SetRoundTrip sets the time of a round trip between any two hosts.
+func (n *Network) SetRoundTrip(d time.Duration) {
+	n.t.Helper()
+	earlier := n.nearer
+	n.nearer = nil
+	for _, host := range n.hosts {
+		n.nearer = append(n.nearer, n.slow(host.IP, Weather{Delay: max(0, d-n.overhead) / 4})) // two links, there and back
 	}
-	rules := []string{detourRule + "from " + node.IP + detourRoute, detourRule + "to " + node.IP + detourRoute}
-	n.detour.set(node.IP, newLink(w))
-	n.rules("rule add ", rules)
+	for _, restore := range earlier {
+		restore()
+	}
+}
+
+// RoundTrip measures round trips between two hosts whose links lose nothing. It returns the lower
+// quartile, which other load on the machine hardly affects.
+func (n *Network) RoundTrip(a, b Host) time.Duration {
+	n.t.Helper()
+	here, there := n.listenUDP(a), n.listenUDP(b)
+	defer here.Close()
+	defer there.Close()
+	pass := func(from, to *net.UDPConn) {
+		packet := []byte{0}
+		_, err := from.WriteTo(packet, to.LocalAddr())
+		n.must(errors.Join(err, to.SetReadDeadline(time.Now().Add(time.Minute))))
+		_, err = to.Read(packet)
+		n.must(err)
+	}
+	took := make([]time.Duration, 40)
+	for i := range took {
+		began := time.Now()
+		pass(here, there)
+		pass(there, here)
+		took[i] = time.Since(began)
+	}
+	slices.Sort(took)
+	return took[len(took)/4]
+}
+
+func (n *Network) listenUDP(host Host) (conn *net.UDPConn) {
+	n.t.Helper()
+	n.must(inNamespace(host.enter[len(host.enter)-1], func() (err error) {
+		conn, err = net.ListenUDP("udp4", &net.UDPAddr{IP: net.ParseIP(host.IP)})
+		return err
+	}))
+	return conn
+}
+
+func (n *Network) slow(ip string, w Weather) (restore func()) {
+	n.t.Helper()
+	n.must(n.openDetour())
+	rules := []string{detourRule + "from " + ip + detourRoute, detourRule + "to " + ip + detourRoute}
+	addr, l := netip.MustParseAddr(ip), newLink(w)
+	if first := n.detour.add(addr, l); first {
+		n.rules("rule add ", rules)
+	}
 	return func() {
 		n.t.Helper()
-		n.rules("rule del ", rules)
-		n.detour.set(node.IP, nil)
+		if last := n.detour.remove(addr, l); last {
+			n.rules("rule del ", rules)
+		}
 	}
 }
 
@@ -41,167 +96,100 @@ const (
 
 // detour delays packets of the router.
 type detour struct {
-	device *os.File
+	relay
 
-	// mu guards what follows.
-	mu    sync.Mutex
-	links map[string]*link // by address
-	under queue            // delayed packets
-	count uint64
-	next  *time.Timer // for the first delayed packet
+	buffer [1 << 16]byte
+
+	mu    sync.Mutex // guards links
+	links map[netip.Addr][]*link
 }
 
-// newDetour creates the TUN device and its routes, and starts to forward packets.
-func (n *Network) newDetour() *detour {
+// openDetour creates the TUN device and its routes, and starts to forward packets. Further calls do
+// nothing.
+func (n *Network) openDetour() error {
 	n.t.Helper()
-	var device *os.File
-	err := inNamespace(n.router, func() error {
-		fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if n.detour != nil {
+		return nil
+	}
+	d := &detour{links: map[netip.Addr][]*link{}}
+	d.take, d.give = d.read, d.write
+	err := inNamespace(n.router, func() (err error) {
+		d.fd, err = unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 		if err != nil {
 			return err
 		}
 		request, err := unix.NewIfreq("detour")
 		if err == nil {
 			request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
-			err = unix.IoctlIfreq(fd, unix.TUNSETIFF, request)
+			err = unix.IoctlIfreq(d.fd, unix.TUNSETIFF, request)
 		}
 		if err != nil {
-			return errors.Join(err, unix.Close(fd))
+			return errors.Join(err, unix.Close(d.fd))
 		}
-		device = os.NewFile(uintptr(fd), "detour") // only now can the runtime poll it
 		return nil
 	})
 	if err != nil {
-		n.t.Fatalf("create a TUN device: %v", err)
+		return fmt.Errorf("create a TUN device: %w", err)
 	}
+	d.start(n.t, "delay packets")
 	// Disable the reverse path filter, which would drop packets from the device.
 	n.must(ip("", "netns", "exec", n.router, "sh",
 		"-c", "for f in all detour; do echo 0 >/proc/sys/net/ipv4/conf/$f/rp_filter; done"))
-	n.must(ip("link set detour up\nroute add default dev detour table 87\nrule add "+backRule, "-n", n.router, "-batch", "-"))
-	d := &detour{device: device, links: map[string]*link{}, next: time.NewTimer(time.Hour)}
-	var work sync.WaitGroup
-	ended := make(chan struct{})
-	work.Go(func() { n.check(d.take()) })
-	work.Go(func() { n.check(d.give(ended)) })
-	n.t.Cleanup(func() {
-		close(ended)
-		n.check(device.Close())
-		work.Wait()
-	})
-	return d
+	// With a short queue, the device would drop packets whenever this process waits for a core.
+	n.must(ip("link set detour up txqueuelen 20000\nroute add default dev detour table 87\nrule add "+backRule,
+		"-n", n.router, "-batch", "-"))
+	n.detour = d
+	return nil
 }
 
-// check fails the test if the detour had an error. Closing it is not one.
-func (n *Network) check(err error) {
-	if err != nil && !errors.Is(err, os.ErrClosed) {
-		n.t.Errorf("delay packets: %v", err)
-	}
-}
-
-func (d *detour) set(address string, l *link) {
+func (d *detour) add(addr netip.Addr, l *link) (first bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if l == nil {
-		delete(d.links, address)
-	} else {
-		d.links[address] = l
-	}
+	d.links[addr] = append(d.links[addr], l)
+	return len(d.links[addr]) == 1
 }
 
-// take reads packets until the device is closed.
-func (d *detour) take() error {
-	buffer := make([]byte, 1<<16)
-	for {
-		size, err := d.device.Read(buffer)
+func (d *detour) remove(addr netip.Addr, l *link) (last bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.links[addr] = slices.DeleteFunc(d.links[addr], func(other *link) bool { return other == l })
+	return len(d.links[addr]) == 0
+}
+
+// read takes packets from the device, but not so many that others miss their time.
+func (d *detour) read() error {
+	for range 64 {
+		size, err := unix.Read(d.fd, d.buffer[:])
+		if errors.Is(err, unix.EAGAIN) {
+			break
+		}
 		if err != nil {
 			return err
 		}
-		if size < 20 || buffer[0]>>4 != 4 {
-			continue // ignore the device's own IPv6 packets
+		if size >= 20 && d.buffer[0]>>4 == 4 { // ignore the device's own IPv6 packets
+			d.route(slices.Clone(d.buffer[:size]))
 		}
-		d.hold(append([]byte(nil), buffer[:size]...), time.Now())
 	}
+	return nil
 }
 
-// hold delays, drops or duplicates a packet, as determined by the links at both ends.
-func (d *detour) hold(packet []byte, now time.Time) {
-	from := fmt.Sprintf("%d.%d.%d.%d", packet[12], packet[13], packet[14], packet[15])
-	to := fmt.Sprintf("%d.%d.%d.%d", packet[16], packet[17], packet[18], packet[19])
+// route delays, drops or duplicates a packet, as determined by the links at both ends.
+func (d *detour) route(packet []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, up := range d.links[from].fate() {
-		for _, down := range d.links[to].fate() {
-			d.count++
-			heap.Push(&d.under, held{now.Add(up + down), d.count, packet})
-		}
+	copies := []time.Time{time.Now()}
+	for _, l := range d.links[netip.AddrFrom4([4]byte(packet[12:]))] {
+		copies = l.carry(outbound, len(packet), copies)
 	}
-	if len(d.under) > 0 {
-		d.next.Reset(time.Until(d.under[0].at))
+	for _, l := range d.links[netip.AddrFrom4([4]byte(packet[16:]))] {
+		copies = l.carry(inbound, len(packet), copies)
 	}
-}
-
-// give forwards each packet once its delay is over.
-func (d *detour) give(ended <-chan struct{}) error {
-	for {
-		select {
-		case <-ended:
-			return nil
-		case <-d.next.C:
-		}
-		for _, packet := range d.due(time.Now()) {
-			if _, err := d.device.Write(packet); err != nil {
-				return err
-			}
-		}
+	for _, at := range copies {
+		d.hold(packet, at)
 	}
 }
 
-// due returns the packets whose delay is over, and sets the timer for the next one.
-func (d *detour) due(now time.Time) [][]byte {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	var packets [][]byte
-	for len(d.under) > 0 && !d.under[0].at.After(now) {
-		packets = append(packets, heap.Pop(&d.under).(held).packet)
-	}
-	if len(d.under) > 0 {
-		d.next.Reset(d.under[0].at.Sub(now))
-	}
-	return packets
-}
-
-// held is a delayed packet.
-type held struct {
-	at     time.Time
-	number uint64 // orders packets with the same time
-	packet []byte
-}
-
-// queue is a heap of packets ordered by their time.
-type queue []held
-
-var _ heap.Interface = (*queue)(nil)
-
-// Len returns the number of packets.
-func (q queue) Len() int { return len(q) }
-
-// Less reports whether packet i is due before packet j.
-func (q queue) Less(i, j int) bool {
-	if q[i].at.Equal(q[j].at) {
-		return q[i].number < q[j].number
-	}
-	return q[i].at.Before(q[j].at)
-}
-
-// Swap swaps two packets.
-func (q queue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-
-// Push adds a packet.
-func (q *queue) Push(one any) { *q = append(*q, one.(held)) }
-
-// Pop removes the last packet.
-func (q *queue) Pop() any {
-	last := (*q)[len(*q)-1]
-	*q = (*q)[:len(*q)-1]
-	return last
+func (d *detour) write(packet []byte) error {
+	_, err := unix.Write(d.fd, packet)
+	return err
 }

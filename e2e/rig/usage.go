@@ -44,6 +44,65 @@ func (n *Node) PSS() (uint64, error) {
 	return sum.Pss, err
 }
 
+// Memory is the memory of a node and its compilers, in bytes.
+type Memory struct {
+	PSS       uint64 // counts a page once however many guests or processes share it
+	Anonymous uint64 // not backed by a file, so the kernel can't drop it
+	Compilers uint64 // the compilers' part of PSS
+}
+
+// Memory returns the memory of the node's process and its children, which are the compilers.
+func (n *Node) Memory() (Memory, error) { return MemoryOf(n.PID()) }
+
+// MemoryOf is like [Node.Memory], for any process.
+func MemoryOf(pid int) (Memory, error) {
+	process, err := procfs.NewProc(pid)
+	if err != nil {
+		return Memory{}, err
+	}
+	own, err := process.ProcSMapsRollup()
+	if err != nil {
+		return Memory{}, err
+	}
+	children, err := ofThreads(pid, "children")
+	if err != nil {
+		return Memory{}, err
+	}
+	m := Memory{PSS: own.Pss, Anonymous: own.Anonymous}
+	for child := range strings.FieldsSeq(strings.Join(children, " ")) {
+		if err := unlessGone(m.addChild(child)); err != nil {
+			return Memory{}, err
+		}
+	}
+	return m, nil
+}
+
+func (m *Memory) addChild(id string) error {
+	pid, err := strconv.Atoi(id)
+	if err != nil {
+		return err
+	}
+	child, err := procfs.NewProc(pid)
+	if err != nil {
+		return err
+	}
+	const beforeExec = 0x40 // PF_FORKNOEXEC: the child still shows its parent's memory
+	if stat, err := child.Stat(); err != nil || stat.Flags&beforeExec != 0 {
+		return err
+	}
+	sum, err := child.ProcSMapsRollup()
+	m.PSS, m.Anonymous, m.Compilers = m.PSS+sum.Pss, m.Anonymous+sum.Anonymous, m.Compilers+sum.Pss
+	return err
+}
+
+// unlessGone returns nil if an error only says that a process, or its system call, has ended.
+func unlessGone(err error) error {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
+		return nil
+	}
+	return err
+}
+
 // CPUTime returns the CPU time used by the process's threads. It reads the scheduler's statistics,
 // because /proc/PID/stat is inaccurate for processes that often run for a very short time.
 func (n *Node) CPUTime() (time.Duration, error) { return CPUTime(n.PID()) }
@@ -106,9 +165,7 @@ func (n *Node) Connections() (int, error) {
 // Metric returns the value of a metric, for example wasmatrix_instances{status="running"}, or 0 if
 // it doesn't exist.
 func (n *Node) Metric(series string) (value float64, err error) {
-	// The node's address may exist only in its network namespace.
-	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return n.Dial(ctx, address) }
-	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+	client := http.Client{Timeout: 5 * time.Second, Transport: n.transport()}
 	resp, err := client.Get(n.PlainHTTP() + "/metrics")
 	if err != nil {
 		return 0, err
@@ -124,4 +181,31 @@ func (n *Node) Metric(series string) (value float64, err error) {
 		}
 	}
 	return 0, lines.Err()
+}
+
+// transport opens a connection for each request. It does so on the node's host, because the node's
+// address may exist only in its network namespace.
+func (n *Node) transport() *http.Transport {
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return n.Dial(ctx, address) }
+	return &http.Transport{DialContext: dial, DisableKeepAlives: true}
+}
+
+// ofThreads returns the content of a /proc file for each thread of a process.
+func ofThreads(pid int, file string) ([]string, error) {
+	paths, err := filepath.Glob(filepath.Join("/proc", strconv.Itoa(pid), "task", "*", file))
+	if err != nil || len(paths) == 0 {
+		return nil, errors.Join(err, fmt.Errorf("process %d has no threads in /proc", pid))
+	}
+	var all []string
+	for _, path := range paths {
+		raw, err := os.ReadFile(path)
+		if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
+			continue // a thread that just ended
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, string(raw))
+	}
+	return all, nil
 }

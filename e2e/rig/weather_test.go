@@ -31,21 +31,17 @@ func TestWeatherMatchesItsRates(t *testing.T) {
 			}
 		}
 	}
-	carried := packets * (100 - w.Lost) / 100
+	carried := packets * (100 - int(w.Lost)) / 100
 	for _, c := range []struct {
 		what       string
 		got, about int
 	}{
-		{"lost", lost, packets * w.Lost / 100},
+		{"lost", lost, packets * int(w.Lost) / 100},
 		{"doubled", doubled, carried * w.Doubled / 100},
 		{"held up", heldUp, carried * w.HeldUp / 100},
 	} {
 		if c.got < c.about*9/10 || c.got > c.about*11/10 {
 			t.Errorf("%d of %d packets were %s, want about %d", c.got, packets, c.what, c.about)
 		}
-	}
-	var good *link
-	if arrives := good.fate(); !slices.Equal(arrives, []time.Duration{0}) {
-		t.Errorf("a packet on a perfect link has the delays %v", arrives)
 	}
 }
