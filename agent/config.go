@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/wasmatrix/wasmatrix/agent/crashlog"
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/runtime/objects"
@@ -102,10 +103,10 @@ func (c Config) withDefaults() Config {
 	c.LogRate = orDefault(c.LogRate, 1<<20)
 	c.LogBurst = orDefault(c.LogBurst, max(4<<20, c.LogRate))
 	c.StartTimeout = orDefault(c.StartTimeout, 10*time.Minute)
-	c.KeepEnded = orDefault(c.KeepEnded, time.Hour)
+	c.KeepEnded = orDefault(c.KeepEnded, calendar.Hour)
 	c.KeepRecords = orDefault(c.KeepRecords, 1000)
 	c.KeepLogs = orDefault(c.KeepLogs, 100)
-	c.KeepModules = orDefault(c.KeepModules, time.Hour)
+	c.KeepModules = orDefault(c.KeepModules, calendar.Hour)
 	if c.Providers == nil {
 		c.Providers = noProviders{}
 	}

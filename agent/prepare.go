@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
@@ -18,7 +19,7 @@ const (
 	// on another node, so this one probably lacks something.
 	prepareAgain = 10 * time.Minute
 	// checkPrepared is how often it loads compiled code, which would be deleted as unused otherwise.
-	checkPrepared = 24 * time.Hour
+	checkPrepared = calendar.Day
 )
 
 // preparer compiles modules whose instances run on other nodes, so that this node can take them

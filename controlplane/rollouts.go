@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/controlplane/rollout"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
@@ -26,7 +27,7 @@ const (
 	startAtOnce = 64
 	// keepUpdates is how long the result of an update is known, so that callers who repeat their
 	// request learn it.
-	keepUpdates = time.Hour
+	keepUpdates = calendar.Hour
 )
 
 // rollouts is the [deployer.Leader]. It also has what updates and releases do alike.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime"
 )
@@ -20,10 +21,10 @@ import (
 // These files are only caches and leftovers. They are limited so that they can't fill the disk of a
 // node that runs many different modules.
 const (
-	tidyEvery = time.Hour
+	tidyEvery = calendar.Hour
 	// How long compiled code is kept after its last use. Missing code is compiled again, which takes
 	// 0.75 s for a large Go module.
-	compiledFor = 30 * 24 * time.Hour
+	compiledFor = 30 * calendar.Day
 	// After this time, a partially written file must be from a process that died.
 	unfinishedFor = time.Hour
 )

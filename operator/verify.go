@@ -6,11 +6,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -19,10 +19,10 @@ import (
 const (
 	// verifyFirst is the longest time from a node's start to its first search for damage. Hosts may be
 	// restarted every day.
-	verifyFirst = time.Hour
+	verifyFirst = calendar.Hour
 	// verifyEvery is the time between two searches. With the time that one takes, damage is found
 	// within a day.
-	verifyEvery = 8 * time.Hour
+	verifyEvery = 8 * calendar.Hour
 )
 
 // keepVerifying reads this node's copies in the background.

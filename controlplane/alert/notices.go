@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -20,7 +21,7 @@ const (
 	// within repeatedWithin, which keeps a problem that comes and goes open.
 	endsAfter, repeatedEndsAfter, repeatedWithin = 20 * time.Second, 10 * time.Minute, time.Hour
 	// keepEnded is how long a receiver that can't be reached still hears of an ended problem.
-	keepEnded = 24 * time.Hour
+	keepEnded = calendar.Day
 )
 
 // beginsAfter returns how long a problem must last. Some are a normal part of deploys and restarts.

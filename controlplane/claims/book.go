@@ -13,13 +13,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 	"github.com/wasmatrix/wasmatrix/internal/keptfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // Nobody tells a voter that a schedule has ended, so it forgets the oldest claims.
 const (
-	keepFor  = 30 * 24 * time.Hour
+	keepFor  = 30 * calendar.Day
 	keepMost = 20_000
 )
 

@@ -16,13 +16,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 )
 
 const (
 	// DefaultKeep is how long entries are kept unless a node says otherwise.
-	DefaultKeep = 7 * 24 * time.Hour
+	DefaultKeep = 7 * calendar.Day
 	// KeepSamples is how long the counts of requests are kept.
-	KeepSamples = 30 * 24 * time.Hour
+	KeepSamples = 30 * calendar.Day
 	// mostBytes limits all segments, also on a large disk.
 	mostBytes = 4 << 30
 	// withoutApp is the directory of the instances outside of apps. No app can have this name.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 )
 
 const (
@@ -14,7 +16,7 @@ const (
 	// the data.
 	leastGrowth = 64 << 20
 	// tidyEvery is how often the storage is checked and pruned. An idle cluster sends nothing else.
-	tidyEvery = time.Hour
+	tidyEvery = calendar.Hour
 	// choreAgain is how long a failed chore waits. A new base sends all data again.
 	choreAgain = 15 * time.Minute
 )

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 )
 
 // The rule for old entries.
 const (
-	day = 24 * time.Hour
+	day = calendar.Day
 	// All entries are kept that a restore to a time within keepAll needs.
 	keepAll = 7 * day
 	// The first base of each day is kept for keepDaily.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
@@ -16,7 +17,7 @@ const (
 	// answer.
 	tidyEvery = 30 * time.Second
 	// refillEvery is the time between attempts to fill holes that no replica could fill.
-	refillEvery = time.Hour
+	refillEvery = calendar.Hour
 	// fetchTimeout is how long a replica may take to send a segment.
 	fetchTimeout = 30 * time.Second
 )

@@ -12,11 +12,12 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 // Kept is how long changes are kept if there is room.
-const Kept = 7 * 24 * time.Hour
+const Kept = 7 * calendar.Day
 
 // Config configures a Log.
 type Config struct {

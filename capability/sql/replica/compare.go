@@ -14,13 +14,14 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/calendar"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const (
 	// compareEvery is the time between comparisons.
-	compareEvery = time.Hour
+	compareEvery = calendar.Hour
 	// compareAgain is the longest time between comparisons while a replica doesn't take part.
 	compareAgain = 30 * time.Second
 	// The sums are compared up to sumRounds times while more than fewDiffer of them differ. Most of

@@ -1,0 +1,11 @@
+//go:build !shortdays
+
+package calendar
+
+import "time"
+
+// The units have their usual lengths.
+const (
+	Hour = time.Hour
+	Day  = 24 * time.Hour
+)
