@@ -30,6 +30,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	"github.com/wasmatrix/wasmatrix/operator"
 	"github.com/wasmatrix/wasmatrix/operator/disk"
@@ -156,8 +157,10 @@ func (n *node) openRuntime(ctx context.Context) (err error) {
 	if err := n.metrics.Register(n.budget); err != nil {
 		return err
 	}
+	n.memory = ram.New(0)
+	n.limitMemory(n.cfg.MaxMemory)
 	n.engine, err = runtime.New(ctx, runtime.Config{
-		CacheDir: n.cfg.codeDir(), ScratchDir: filepath.Join(dir, "scratch"),
+		CacheDir: n.cfg.codeDir(), ScratchDir: filepath.Join(dir, "scratch"), Memory: n.memory,
 		DiskFull:        func() bool { return n.budget.NearlyFull() != "" },
 		RaiseProcessors: n.cfg.RaiseProcessors, BoundsChecks: n.cfg.BoundsChecks, Log: n.cfg.Log, Registerer: n.metrics,
 	})

@@ -28,6 +28,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/controlplane/notify"
 	"github.com/wasmatrix/wasmatrix/ingress"
 	"github.com/wasmatrix/wasmatrix/ingress/autotls"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/logging"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	"github.com/wasmatrix/wasmatrix/operator"
@@ -68,6 +69,7 @@ type node struct {
 	stray    *strayCheck
 	store    *modulestore.Store
 	budget   *disk.Budget
+	memory   *ram.Budget
 	logbook  *logbook.Book
 	engine   *runtime.Engine
 	agent    *agent.Agent

@@ -39,6 +39,7 @@ func (n *node) followChanges(ctx context.Context) error {
 
 func (n *node) tune(t Tunable) {
 	n.tuned.Store(&t)
+	n.limitMemory(t.MaxMemory)
 	n.agent.SetLimits(n.limits(&t))
 	n.control.SetNodeLossGrace(t.NodeLossGrace)
 	wake.Up(n.retuned) // register tells the leader

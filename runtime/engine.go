@@ -16,6 +16,7 @@ import (
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/experimental"
 
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/guard"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview1"
@@ -31,6 +32,8 @@ type Config struct {
 	ScratchDir string
 	// DiskFull reports whether guests may not use more space in ScratchDir. It may be nil.
 	DiskFull func() bool
+	// Memory is the budget of the node. It may be nil.
+	Memory *ram.Budget
 	// MaxCompiles is the number of modules that are loaded from the cache at the same time, or
 	// compiled in this process. The default is one less than the number of cores, but at least one,
 	// so that compiling never takes the whole machine.
@@ -59,6 +62,7 @@ type Engine struct {
 	code       *codecache.Cache
 	runtime    wazero.Runtime
 	room       *guard.Room // nil without guard pages
+	memory     *ram.Budget // may be nil
 	turns      *turns
 	tally      *tally
 	idle       *idleGuests
@@ -95,6 +99,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 		log:         cfg.Log,
 		compiling:   make(chan struct{}, cfg.MaxCompiles),
 		children:    make(chan struct{}, maxChildren),
+		memory:      cfg.Memory,
 		cacheDir:    cfg.CacheDir,
 		garbage:     newGarbageTimer(),
 		scratchDir:  cfg.ScratchDir,
@@ -165,3 +170,6 @@ func (e *Engine) Close(ctx context.Context) error {
 
 // ScratchDir returns the directory for the temporary files of guests.
 func (e *Engine) ScratchDir() string { return e.scratchDir }
+
+// Memory returns the budget of the node, or nil.
+func (e *Engine) Memory() *ram.Budget { return e.memory }

@@ -1958,7 +1958,9 @@ type GetClusterStatusResponse struct {
 	// Of the voters, by name.
 	Disks map[string]*DiskBudget `protobuf:"bytes,16,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// They include the warnings. An earlier version doesn't set this.
-	Problems      *Problems `protobuf:"bytes,17,opt,name=problems,proto3" json:"problems,omitempty"`
+	Problems *Problems `protobuf:"bytes,17,opt,name=problems,proto3" json:"problems,omitempty"`
+	// Of the live nodes that report one, by name.
+	MemoryBudgets map[string]*MemoryBudget `protobuf:"bytes,18,rep,name=memory_budgets,json=memoryBudgets,proto3" json:"memory_budgets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2108,6 +2110,13 @@ func (x *GetClusterStatusResponse) GetDisks() map[string]*DiskBudget {
 func (x *GetClusterStatusResponse) GetProblems() *Problems {
 	if x != nil {
 		return x.Problems
+	}
+	return nil
+}
+
+func (x *GetClusterStatusResponse) GetMemoryBudgets() map[string]*MemoryBudget {
+	if x != nil {
+		return x.MemoryBudgets
 	}
 	return nil
 }
@@ -3702,7 +3711,7 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x06events\x18\x01 \x03(\v2\x13.wasmatrix.v1.EventR\x06events\x12&\n" +
 	"\x04copy\x18\x02 \x01(\v2\x12.wasmatrix.v1.CopyR\x04copy\"/\n" +
 	"\x17GetClusterStatusRequest\x12\x14\n" +
-	"\x05check\x18\x01 \x01(\bR\x05check\"\xbe\a\n" +
+	"\x05check\x18\x01 \x01(\bR\x05check\"\xfe\b\n" +
 	"\x18GetClusterStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -3725,7 +3734,8 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x06copies\x18\x0e \x03(\v2\x18.wasmatrix.v1.DataCopiesR\x06copies\x122\n" +
 	"\x06backup\x18\x0f \x01(\v2\x1a.wasmatrix.v1.BackupStatusR\x06backup\x12G\n" +
 	"\x05disks\x18\x10 \x03(\v21.wasmatrix.v1.GetClusterStatusResponse.DisksEntryR\x05disks\x122\n" +
-	"\bproblems\x18\x11 \x01(\v2\x16.wasmatrix.v1.ProblemsR\bproblems\x1a:\n" +
+	"\bproblems\x18\x11 \x01(\v2\x16.wasmatrix.v1.ProblemsR\bproblems\x12`\n" +
+	"\x0ememory_budgets\x18\x12 \x03(\v29.wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntryR\rmemoryBudgets\x1a:\n" +
 	"\fMembersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a<\n" +
@@ -3735,7 +3745,10 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\n" +
 	"DisksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12.\n" +
-	"\x05value\x18\x02 \x01(\v2\x18.wasmatrix.v1.DiskBudgetR\x05value:\x028\x01\"*\n" +
+	"\x05value\x18\x02 \x01(\v2\x18.wasmatrix.v1.DiskBudgetR\x05value:\x028\x01\x1a\\\n" +
+	"\x12MemoryBudgetsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.wasmatrix.v1.MemoryBudgetR\x05value:\x028\x01\"*\n" +
 	"\x12ListMembersRequest\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\bR\x05local\"a\n" +
 	"\x13ListMembersResponse\x12.\n" +
@@ -3914,7 +3927,7 @@ func file_wasmatrix_v1_control_plane_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_control_plane_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wasmatrix_v1_control_plane_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_wasmatrix_v1_control_plane_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_wasmatrix_v1_control_plane_proto_goTypes = []any{
 	(InstanceSort)(0),                // 0: wasmatrix.v1.InstanceSort
 	(*Copy)(nil),                     // 1: wasmatrix.v1.Copy
@@ -3972,160 +3985,164 @@ var file_wasmatrix_v1_control_plane_proto_goTypes = []any{
 	nil,                              // 53: wasmatrix.v1.GetClusterStatusResponse.MembersEntry
 	nil,                              // 54: wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
 	nil,                              // 55: wasmatrix.v1.GetClusterStatusResponse.DisksEntry
-	nil,                              // 56: wasmatrix.v1.Member.LabelsEntry
-	nil,                              // 57: wasmatrix.v1.HistorySample.InstancesEntry
-	nil,                              // 58: wasmatrix.v1.KeptCopies.SilentForEntry
-	(*durationpb.Duration)(nil),      // 59: google.protobuf.Duration
-	(*InstanceSpec)(nil),             // 60: wasmatrix.v1.InstanceSpec
-	(*Instance)(nil),                 // 61: wasmatrix.v1.Instance
-	(*Update)(nil),                   // 62: wasmatrix.v1.Update
-	(*Preparation)(nil),              // 63: wasmatrix.v1.Preparation
-	(InstanceStatus)(0),              // 64: wasmatrix.v1.InstanceStatus
-	(*Grant)(nil),                    // 65: wasmatrix.v1.Grant
-	(*Node)(nil),                     // 66: wasmatrix.v1.Node
-	(*JournalState)(nil),             // 67: wasmatrix.v1.JournalState
-	(*Fence)(nil),                    // 68: wasmatrix.v1.Fence
-	(*Event)(nil),                    // 69: wasmatrix.v1.Event
-	(*NodeLoad)(nil),                 // 70: wasmatrix.v1.NodeLoad
-	(*InstanceUsage)(nil),            // 71: wasmatrix.v1.InstanceUsage
-	(*timestamppb.Timestamp)(nil),    // 72: google.protobuf.Timestamp
-	(*DataCopies)(nil),               // 73: wasmatrix.v1.DataCopies
-	(*BackupStatus)(nil),             // 74: wasmatrix.v1.BackupStatus
-	(*Problems)(nil),                 // 75: wasmatrix.v1.Problems
-	(*NodeLimits)(nil),               // 76: wasmatrix.v1.NodeLimits
-	(*NodeVitals)(nil),               // 77: wasmatrix.v1.NodeVitals
-	(*HTTPRoute)(nil),                // 78: wasmatrix.v1.HTTPRoute
-	(*FailedRequest)(nil),            // 79: wasmatrix.v1.FailedRequest
-	(*HostCertificate)(nil),          // 80: wasmatrix.v1.HostCertificate
-	(*DiskBudget)(nil),               // 81: wasmatrix.v1.DiskBudget
+	nil,                              // 56: wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry
+	nil,                              // 57: wasmatrix.v1.Member.LabelsEntry
+	nil,                              // 58: wasmatrix.v1.HistorySample.InstancesEntry
+	nil,                              // 59: wasmatrix.v1.KeptCopies.SilentForEntry
+	(*durationpb.Duration)(nil),      // 60: google.protobuf.Duration
+	(*InstanceSpec)(nil),             // 61: wasmatrix.v1.InstanceSpec
+	(*Instance)(nil),                 // 62: wasmatrix.v1.Instance
+	(*Update)(nil),                   // 63: wasmatrix.v1.Update
+	(*Preparation)(nil),              // 64: wasmatrix.v1.Preparation
+	(InstanceStatus)(0),              // 65: wasmatrix.v1.InstanceStatus
+	(*Grant)(nil),                    // 66: wasmatrix.v1.Grant
+	(*Node)(nil),                     // 67: wasmatrix.v1.Node
+	(*JournalState)(nil),             // 68: wasmatrix.v1.JournalState
+	(*Fence)(nil),                    // 69: wasmatrix.v1.Fence
+	(*Event)(nil),                    // 70: wasmatrix.v1.Event
+	(*NodeLoad)(nil),                 // 71: wasmatrix.v1.NodeLoad
+	(*InstanceUsage)(nil),            // 72: wasmatrix.v1.InstanceUsage
+	(*timestamppb.Timestamp)(nil),    // 73: google.protobuf.Timestamp
+	(*DataCopies)(nil),               // 74: wasmatrix.v1.DataCopies
+	(*BackupStatus)(nil),             // 75: wasmatrix.v1.BackupStatus
+	(*Problems)(nil),                 // 76: wasmatrix.v1.Problems
+	(*NodeLimits)(nil),               // 77: wasmatrix.v1.NodeLimits
+	(*NodeVitals)(nil),               // 78: wasmatrix.v1.NodeVitals
+	(*HTTPRoute)(nil),                // 79: wasmatrix.v1.HTTPRoute
+	(*FailedRequest)(nil),            // 80: wasmatrix.v1.FailedRequest
+	(*HostCertificate)(nil),          // 81: wasmatrix.v1.HostCertificate
+	(*DiskBudget)(nil),               // 82: wasmatrix.v1.DiskBudget
+	(*MemoryBudget)(nil),             // 83: wasmatrix.v1.MemoryBudget
 }
 var file_wasmatrix_v1_control_plane_proto_depIdxs = []int32{
-	59,  // 0: wasmatrix.v1.Copy.leaderless_for:type_name -> google.protobuf.Duration
+	60,  // 0: wasmatrix.v1.Copy.leaderless_for:type_name -> google.protobuf.Duration
 	2,   // 1: wasmatrix.v1.Copy.silent_nodes:type_name -> wasmatrix.v1.SilentNode
-	59,  // 2: wasmatrix.v1.SilentNode.silent_for:type_name -> google.protobuf.Duration
-	60,  // 3: wasmatrix.v1.StartInstanceRequest.spec:type_name -> wasmatrix.v1.InstanceSpec
-	61,  // 4: wasmatrix.v1.StartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	60,  // 2: wasmatrix.v1.SilentNode.silent_for:type_name -> google.protobuf.Duration
+	61,  // 3: wasmatrix.v1.StartInstanceRequest.spec:type_name -> wasmatrix.v1.InstanceSpec
+	62,  // 4: wasmatrix.v1.StartInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
 	5,   // 5: wasmatrix.v1.StartInstanceResponse.failures:type_name -> wasmatrix.v1.StartFailure
-	62,  // 6: wasmatrix.v1.UpdateInstancesRequest.update:type_name -> wasmatrix.v1.Update
-	62,  // 7: wasmatrix.v1.UpdateInstancesResponse.update:type_name -> wasmatrix.v1.Update
-	61,  // 8: wasmatrix.v1.UpdateInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
-	61,  // 9: wasmatrix.v1.StopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
-	61,  // 10: wasmatrix.v1.QueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
-	63,  // 11: wasmatrix.v1.QueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
+	63,  // 6: wasmatrix.v1.UpdateInstancesRequest.update:type_name -> wasmatrix.v1.Update
+	63,  // 7: wasmatrix.v1.UpdateInstancesResponse.update:type_name -> wasmatrix.v1.Update
+	62,  // 8: wasmatrix.v1.UpdateInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
+	62,  // 9: wasmatrix.v1.StopInstanceResponse.instances:type_name -> wasmatrix.v1.Instance
+	62,  // 10: wasmatrix.v1.QueryInstanceResponse.instance:type_name -> wasmatrix.v1.Instance
+	64,  // 11: wasmatrix.v1.QueryInstanceResponse.preparation:type_name -> wasmatrix.v1.Preparation
 	1,   // 12: wasmatrix.v1.QueryInstanceResponse.copy:type_name -> wasmatrix.v1.Copy
-	64,  // 13: wasmatrix.v1.ListInstancesRequest.statuses:type_name -> wasmatrix.v1.InstanceStatus
+	65,  // 13: wasmatrix.v1.ListInstancesRequest.statuses:type_name -> wasmatrix.v1.InstanceStatus
 	0,   // 14: wasmatrix.v1.ListInstancesRequest.sort:type_name -> wasmatrix.v1.InstanceSort
-	61,  // 15: wasmatrix.v1.ListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
+	62,  // 15: wasmatrix.v1.ListInstancesResponse.instances:type_name -> wasmatrix.v1.Instance
 	1,   // 16: wasmatrix.v1.ListInstancesResponse.copy:type_name -> wasmatrix.v1.Copy
-	65,  // 17: wasmatrix.v1.AssignCapabilityRequest.grants:type_name -> wasmatrix.v1.Grant
-	61,  // 18: wasmatrix.v1.AssignCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
-	61,  // 19: wasmatrix.v1.RevokeCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
-	66,  // 20: wasmatrix.v1.RegisterNodeRequest.node:type_name -> wasmatrix.v1.Node
+	66,  // 17: wasmatrix.v1.AssignCapabilityRequest.grants:type_name -> wasmatrix.v1.Grant
+	62,  // 18: wasmatrix.v1.AssignCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
+	62,  // 19: wasmatrix.v1.RevokeCapabilityResponse.instance:type_name -> wasmatrix.v1.Instance
+	67,  // 20: wasmatrix.v1.RegisterNodeRequest.node:type_name -> wasmatrix.v1.Node
 	50,  // 21: wasmatrix.v1.RegisterNodeRequest.resuming:type_name -> wasmatrix.v1.RegisterNodeRequest.ResumingEntry
-	67,  // 22: wasmatrix.v1.RegisterNodeRequest.journal:type_name -> wasmatrix.v1.JournalState
+	68,  // 22: wasmatrix.v1.RegisterNodeRequest.journal:type_name -> wasmatrix.v1.JournalState
 	51,  // 23: wasmatrix.v1.RegisterNodeRequest.resuming_names:type_name -> wasmatrix.v1.RegisterNodeRequest.ResumingNamesEntry
-	61,  // 24: wasmatrix.v1.RegisterNodeResponse.ended:type_name -> wasmatrix.v1.Instance
+	62,  // 24: wasmatrix.v1.RegisterNodeResponse.ended:type_name -> wasmatrix.v1.Instance
 	52,  // 25: wasmatrix.v1.RenewContactRequest.waiting:type_name -> wasmatrix.v1.RenewContactRequest.WaitingEntry
-	68,  // 26: wasmatrix.v1.RenewContactResponse.fence:type_name -> wasmatrix.v1.Fence
-	59,  // 27: wasmatrix.v1.RenewContactResponse.valid_for:type_name -> google.protobuf.Duration
-	61,  // 28: wasmatrix.v1.ReportStatusRequest.instances:type_name -> wasmatrix.v1.Instance
-	69,  // 29: wasmatrix.v1.ReportStatusRequest.events:type_name -> wasmatrix.v1.Event
-	70,  // 30: wasmatrix.v1.ReportStatusRequest.load:type_name -> wasmatrix.v1.NodeLoad
-	71,  // 31: wasmatrix.v1.ReportStatusRequest.usages:type_name -> wasmatrix.v1.InstanceUsage
-	67,  // 32: wasmatrix.v1.ReportStatusRequest.journal:type_name -> wasmatrix.v1.JournalState
-	61,  // 33: wasmatrix.v1.DrainNodeResponse.moved:type_name -> wasmatrix.v1.Instance
+	69,  // 26: wasmatrix.v1.RenewContactResponse.fence:type_name -> wasmatrix.v1.Fence
+	60,  // 27: wasmatrix.v1.RenewContactResponse.valid_for:type_name -> google.protobuf.Duration
+	62,  // 28: wasmatrix.v1.ReportStatusRequest.instances:type_name -> wasmatrix.v1.Instance
+	70,  // 29: wasmatrix.v1.ReportStatusRequest.events:type_name -> wasmatrix.v1.Event
+	71,  // 30: wasmatrix.v1.ReportStatusRequest.load:type_name -> wasmatrix.v1.NodeLoad
+	72,  // 31: wasmatrix.v1.ReportStatusRequest.usages:type_name -> wasmatrix.v1.InstanceUsage
+	68,  // 32: wasmatrix.v1.ReportStatusRequest.journal:type_name -> wasmatrix.v1.JournalState
+	62,  // 33: wasmatrix.v1.DrainNodeResponse.moved:type_name -> wasmatrix.v1.Instance
 	5,   // 34: wasmatrix.v1.DrainNodeResponse.unmoved:type_name -> wasmatrix.v1.StartFailure
-	72,  // 35: wasmatrix.v1.WatchEventsRequest.since:type_name -> google.protobuf.Timestamp
-	69,  // 36: wasmatrix.v1.WatchEventsResponse.events:type_name -> wasmatrix.v1.Event
+	73,  // 35: wasmatrix.v1.WatchEventsRequest.since:type_name -> google.protobuf.Timestamp
+	70,  // 36: wasmatrix.v1.WatchEventsResponse.events:type_name -> wasmatrix.v1.Event
 	1,   // 37: wasmatrix.v1.WatchEventsResponse.copy:type_name -> wasmatrix.v1.Copy
 	53,  // 38: wasmatrix.v1.GetClusterStatusResponse.members:type_name -> wasmatrix.v1.GetClusterStatusResponse.MembersEntry
 	54,  // 39: wasmatrix.v1.GetClusterStatusResponse.instances:type_name -> wasmatrix.v1.GetClusterStatusResponse.InstancesEntry
 	1,   // 40: wasmatrix.v1.GetClusterStatusResponse.copy:type_name -> wasmatrix.v1.Copy
-	73,  // 41: wasmatrix.v1.GetClusterStatusResponse.copies:type_name -> wasmatrix.v1.DataCopies
-	74,  // 42: wasmatrix.v1.GetClusterStatusResponse.backup:type_name -> wasmatrix.v1.BackupStatus
+	74,  // 41: wasmatrix.v1.GetClusterStatusResponse.copies:type_name -> wasmatrix.v1.DataCopies
+	75,  // 42: wasmatrix.v1.GetClusterStatusResponse.backup:type_name -> wasmatrix.v1.BackupStatus
 	55,  // 43: wasmatrix.v1.GetClusterStatusResponse.disks:type_name -> wasmatrix.v1.GetClusterStatusResponse.DisksEntry
-	75,  // 44: wasmatrix.v1.GetClusterStatusResponse.problems:type_name -> wasmatrix.v1.Problems
-	32,  // 45: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
-	56,  // 46: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
-	76,  // 47: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
-	77,  // 48: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
-	78,  // 49: wasmatrix.v1.GetHistoryRequest.routes:type_name -> wasmatrix.v1.HTTPRoute
-	35,  // 50: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
-	59,  // 51: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
-	59,  // 52: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
-	72,  // 53: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
-	72,  // 54: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
-	59,  // 55: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
-	57,  // 56: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
-	36,  // 57: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
-	36,  // 58: wasmatrix.v1.HistorySample.requests:type_name -> wasmatrix.v1.CallRates
-	59,  // 59: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
-	59,  // 60: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
-	59,  // 61: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
-	59,  // 62: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
-	59,  // 63: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
-	61,  // 64: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
-	71,  // 65: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
-	67,  // 66: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
-	72,  // 67: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
-	42,  // 68: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
-	58,  // 69: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
-	46,  // 70: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
-	72,  // 71: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	72,  // 72: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
-	49,  // 73: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
-	1,   // 74: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
-	78,  // 75: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
-	36,  // 76: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
-	79,  // 77: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
-	80,  // 78: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
-	81,  // 79: wasmatrix.v1.GetClusterStatusResponse.DisksEntry.value:type_name -> wasmatrix.v1.DiskBudget
-	59,  // 80: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
-	3,   // 81: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
-	8,   // 82: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
-	6,   // 83: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
-	10,  // 84: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
-	12,  // 85: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
-	14,  // 86: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
-	16,  // 87: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
-	18,  // 88: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
-	20,  // 89: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
-	22,  // 90: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
-	24,  // 91: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
-	26,  // 92: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
-	28,  // 93: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
-	30,  // 94: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
-	47,  // 95: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
-	33,  // 96: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
-	37,  // 97: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
-	39,  // 98: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
-	41,  // 99: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
-	44,  // 100: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
-	4,   // 101: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
-	9,   // 102: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
-	7,   // 103: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
-	11,  // 104: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
-	13,  // 105: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
-	15,  // 106: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
-	17,  // 107: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
-	19,  // 108: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
-	21,  // 109: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
-	23,  // 110: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
-	25,  // 111: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
-	27,  // 112: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
-	29,  // 113: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
-	31,  // 114: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
-	48,  // 115: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
-	34,  // 116: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
-	38,  // 117: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
-	40,  // 118: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
-	42,  // 119: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
-	45,  // 120: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
-	101, // [101:121] is the sub-list for method output_type
-	81,  // [81:101] is the sub-list for method input_type
-	81,  // [81:81] is the sub-list for extension type_name
-	81,  // [81:81] is the sub-list for extension extendee
-	0,   // [0:81] is the sub-list for field type_name
+	76,  // 44: wasmatrix.v1.GetClusterStatusResponse.problems:type_name -> wasmatrix.v1.Problems
+	56,  // 45: wasmatrix.v1.GetClusterStatusResponse.memory_budgets:type_name -> wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry
+	32,  // 46: wasmatrix.v1.ListMembersResponse.members:type_name -> wasmatrix.v1.Member
+	57,  // 47: wasmatrix.v1.Member.labels:type_name -> wasmatrix.v1.Member.LabelsEntry
+	77,  // 48: wasmatrix.v1.Member.limits:type_name -> wasmatrix.v1.NodeLimits
+	78,  // 49: wasmatrix.v1.Member.vitals:type_name -> wasmatrix.v1.NodeVitals
+	79,  // 50: wasmatrix.v1.GetHistoryRequest.routes:type_name -> wasmatrix.v1.HTTPRoute
+	35,  // 51: wasmatrix.v1.GetHistoryResponse.samples:type_name -> wasmatrix.v1.HistorySample
+	60,  // 52: wasmatrix.v1.GetHistoryResponse.period:type_name -> google.protobuf.Duration
+	60,  // 53: wasmatrix.v1.GetHistoryResponse.window:type_name -> google.protobuf.Duration
+	73,  // 54: wasmatrix.v1.GetHistoryResponse.since:type_name -> google.protobuf.Timestamp
+	73,  // 55: wasmatrix.v1.HistorySample.time:type_name -> google.protobuf.Timestamp
+	60,  // 56: wasmatrix.v1.HistorySample.span:type_name -> google.protobuf.Duration
+	58,  // 57: wasmatrix.v1.HistorySample.instances:type_name -> wasmatrix.v1.HistorySample.InstancesEntry
+	36,  // 58: wasmatrix.v1.HistorySample.calls:type_name -> wasmatrix.v1.CallRates
+	36,  // 59: wasmatrix.v1.HistorySample.requests:type_name -> wasmatrix.v1.CallRates
+	60,  // 60: wasmatrix.v1.CallRates.latency_p50:type_name -> google.protobuf.Duration
+	60,  // 61: wasmatrix.v1.CallRates.latency_p99:type_name -> google.protobuf.Duration
+	60,  // 62: wasmatrix.v1.CheckNodeRequest.silent_for:type_name -> google.protobuf.Duration
+	60,  // 63: wasmatrix.v1.CheckNodeResponse.silent_for:type_name -> google.protobuf.Duration
+	60,  // 64: wasmatrix.v1.ListCopiesResponse.silent_for:type_name -> google.protobuf.Duration
+	62,  // 65: wasmatrix.v1.ListCopiesResponse.instances:type_name -> wasmatrix.v1.Instance
+	72,  // 66: wasmatrix.v1.ListCopiesResponse.usages:type_name -> wasmatrix.v1.InstanceUsage
+	68,  // 67: wasmatrix.v1.ListCopiesResponse.recovered:type_name -> wasmatrix.v1.JournalState
+	73,  // 68: wasmatrix.v1.KeptCopies.written_at:type_name -> google.protobuf.Timestamp
+	42,  // 69: wasmatrix.v1.KeptCopies.copies:type_name -> wasmatrix.v1.ListCopiesResponse
+	59,  // 70: wasmatrix.v1.KeptCopies.silent_for:type_name -> wasmatrix.v1.KeptCopies.SilentForEntry
+	46,  // 71: wasmatrix.v1.FollowLogsResponse.entries:type_name -> wasmatrix.v1.LogEntry
+	73,  // 72: wasmatrix.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	73,  // 73: wasmatrix.v1.LogEntry.run_due_at:type_name -> google.protobuf.Timestamp
+	49,  // 74: wasmatrix.v1.ListRoutesResponse.routes:type_name -> wasmatrix.v1.RouteStatus
+	1,   // 75: wasmatrix.v1.ListRoutesResponse.copy:type_name -> wasmatrix.v1.Copy
+	79,  // 76: wasmatrix.v1.RouteStatus.route:type_name -> wasmatrix.v1.HTTPRoute
+	36,  // 77: wasmatrix.v1.RouteStatus.requests:type_name -> wasmatrix.v1.CallRates
+	80,  // 78: wasmatrix.v1.RouteStatus.failures:type_name -> wasmatrix.v1.FailedRequest
+	81,  // 79: wasmatrix.v1.RouteStatus.certificates:type_name -> wasmatrix.v1.HostCertificate
+	82,  // 80: wasmatrix.v1.GetClusterStatusResponse.DisksEntry.value:type_name -> wasmatrix.v1.DiskBudget
+	83,  // 81: wasmatrix.v1.GetClusterStatusResponse.MemoryBudgetsEntry.value:type_name -> wasmatrix.v1.MemoryBudget
+	60,  // 82: wasmatrix.v1.KeptCopies.SilentForEntry.value:type_name -> google.protobuf.Duration
+	3,   // 83: wasmatrix.v1.ControlPlaneService.StartInstance:input_type -> wasmatrix.v1.StartInstanceRequest
+	8,   // 84: wasmatrix.v1.ControlPlaneService.StopInstance:input_type -> wasmatrix.v1.StopInstanceRequest
+	6,   // 85: wasmatrix.v1.ControlPlaneService.UpdateInstances:input_type -> wasmatrix.v1.UpdateInstancesRequest
+	10,  // 86: wasmatrix.v1.ControlPlaneService.QueryInstance:input_type -> wasmatrix.v1.QueryInstanceRequest
+	12,  // 87: wasmatrix.v1.ControlPlaneService.ListInstances:input_type -> wasmatrix.v1.ListInstancesRequest
+	14,  // 88: wasmatrix.v1.ControlPlaneService.AssignCapability:input_type -> wasmatrix.v1.AssignCapabilityRequest
+	16,  // 89: wasmatrix.v1.ControlPlaneService.RevokeCapability:input_type -> wasmatrix.v1.RevokeCapabilityRequest
+	18,  // 90: wasmatrix.v1.ControlPlaneService.RegisterNode:input_type -> wasmatrix.v1.RegisterNodeRequest
+	20,  // 91: wasmatrix.v1.ControlPlaneService.RenewContact:input_type -> wasmatrix.v1.RenewContactRequest
+	22,  // 92: wasmatrix.v1.ControlPlaneService.ReportStatus:input_type -> wasmatrix.v1.ReportStatusRequest
+	24,  // 93: wasmatrix.v1.ControlPlaneService.DrainNode:input_type -> wasmatrix.v1.DrainNodeRequest
+	26,  // 94: wasmatrix.v1.ControlPlaneService.WatchEvents:input_type -> wasmatrix.v1.WatchEventsRequest
+	28,  // 95: wasmatrix.v1.ControlPlaneService.GetClusterStatus:input_type -> wasmatrix.v1.GetClusterStatusRequest
+	30,  // 96: wasmatrix.v1.ControlPlaneService.ListMembers:input_type -> wasmatrix.v1.ListMembersRequest
+	47,  // 97: wasmatrix.v1.ControlPlaneService.ListRoutes:input_type -> wasmatrix.v1.ListRoutesRequest
+	33,  // 98: wasmatrix.v1.ControlPlaneService.GetHistory:input_type -> wasmatrix.v1.GetHistoryRequest
+	37,  // 99: wasmatrix.v1.ControlPlaneService.CheckNode:input_type -> wasmatrix.v1.CheckNodeRequest
+	39,  // 100: wasmatrix.v1.ControlPlaneService.CheckTerm:input_type -> wasmatrix.v1.CheckTermRequest
+	41,  // 101: wasmatrix.v1.ControlPlaneService.ListCopies:input_type -> wasmatrix.v1.ListCopiesRequest
+	44,  // 102: wasmatrix.v1.ControlPlaneService.FollowLogs:input_type -> wasmatrix.v1.FollowLogsRequest
+	4,   // 103: wasmatrix.v1.ControlPlaneService.StartInstance:output_type -> wasmatrix.v1.StartInstanceResponse
+	9,   // 104: wasmatrix.v1.ControlPlaneService.StopInstance:output_type -> wasmatrix.v1.StopInstanceResponse
+	7,   // 105: wasmatrix.v1.ControlPlaneService.UpdateInstances:output_type -> wasmatrix.v1.UpdateInstancesResponse
+	11,  // 106: wasmatrix.v1.ControlPlaneService.QueryInstance:output_type -> wasmatrix.v1.QueryInstanceResponse
+	13,  // 107: wasmatrix.v1.ControlPlaneService.ListInstances:output_type -> wasmatrix.v1.ListInstancesResponse
+	15,  // 108: wasmatrix.v1.ControlPlaneService.AssignCapability:output_type -> wasmatrix.v1.AssignCapabilityResponse
+	17,  // 109: wasmatrix.v1.ControlPlaneService.RevokeCapability:output_type -> wasmatrix.v1.RevokeCapabilityResponse
+	19,  // 110: wasmatrix.v1.ControlPlaneService.RegisterNode:output_type -> wasmatrix.v1.RegisterNodeResponse
+	21,  // 111: wasmatrix.v1.ControlPlaneService.RenewContact:output_type -> wasmatrix.v1.RenewContactResponse
+	23,  // 112: wasmatrix.v1.ControlPlaneService.ReportStatus:output_type -> wasmatrix.v1.ReportStatusResponse
+	25,  // 113: wasmatrix.v1.ControlPlaneService.DrainNode:output_type -> wasmatrix.v1.DrainNodeResponse
+	27,  // 114: wasmatrix.v1.ControlPlaneService.WatchEvents:output_type -> wasmatrix.v1.WatchEventsResponse
+	29,  // 115: wasmatrix.v1.ControlPlaneService.GetClusterStatus:output_type -> wasmatrix.v1.GetClusterStatusResponse
+	31,  // 116: wasmatrix.v1.ControlPlaneService.ListMembers:output_type -> wasmatrix.v1.ListMembersResponse
+	48,  // 117: wasmatrix.v1.ControlPlaneService.ListRoutes:output_type -> wasmatrix.v1.ListRoutesResponse
+	34,  // 118: wasmatrix.v1.ControlPlaneService.GetHistory:output_type -> wasmatrix.v1.GetHistoryResponse
+	38,  // 119: wasmatrix.v1.ControlPlaneService.CheckNode:output_type -> wasmatrix.v1.CheckNodeResponse
+	40,  // 120: wasmatrix.v1.ControlPlaneService.CheckTerm:output_type -> wasmatrix.v1.CheckTermResponse
+	42,  // 121: wasmatrix.v1.ControlPlaneService.ListCopies:output_type -> wasmatrix.v1.ListCopiesResponse
+	45,  // 122: wasmatrix.v1.ControlPlaneService.FollowLogs:output_type -> wasmatrix.v1.FollowLogsResponse
+	103, // [103:123] is the sub-list for method output_type
+	83,  // [83:103] is the sub-list for method input_type
+	83,  // [83:83] is the sub-list for extension type_name
+	83,  // [83:83] is the sub-list for extension extendee
+	0,   // [0:83] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_control_plane_proto_init() }
@@ -4146,7 +4163,7 @@ func file_wasmatrix_v1_control_plane_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_control_plane_proto_rawDesc), len(file_wasmatrix_v1_control_plane_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   58,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

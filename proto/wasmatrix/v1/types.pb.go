@@ -2441,7 +2441,9 @@ type NodeLoad struct {
 	// In the last minute, HTTP requests have failed or waited long because their guests lacked memory.
 	ShortOfMemory bool `protobuf:"varint,17,opt,name=short_of_memory,json=shortOfMemory,proto3" json:"short_of_memory,omitempty"`
 	// Not set by data formats up to 3.
-	Disk          *DiskBudget `protobuf:"bytes,18,opt,name=disk,proto3" json:"disk,omitempty"`
+	Disk *DiskBudget `protobuf:"bytes,18,opt,name=disk,proto3" json:"disk,omitempty"`
+	// Not set by versions up to 0.4.
+	MemoryBudget  *MemoryBudget `protobuf:"bytes,25,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2598,6 +2600,13 @@ func (x *NodeLoad) GetShortOfMemory() bool {
 func (x *NodeLoad) GetDisk() *DiskBudget {
 	if x != nil {
 		return x.Disk
+	}
+	return nil
+}
+
+func (x *NodeLoad) GetMemoryBudget() *MemoryBudget {
+	if x != nil {
+		return x.MemoryBudget
 	}
 	return nil
 }
@@ -2897,8 +2906,9 @@ type NodeVitals struct {
 	// The ids of live nodes that don't answer this one over UDP; only some if there are many.
 	UdpSilentIds []string `protobuf:"bytes,12,rep,name=udp_silent_ids,json=udpSilentIds,proto3" json:"udp_silent_ids,omitempty"`
 	// As in NodeLoad.
-	ShortOfMemory bool        `protobuf:"varint,13,opt,name=short_of_memory,json=shortOfMemory,proto3" json:"short_of_memory,omitempty"`
-	Disk          *DiskBudget `protobuf:"bytes,14,opt,name=disk,proto3" json:"disk,omitempty"`
+	ShortOfMemory bool          `protobuf:"varint,13,opt,name=short_of_memory,json=shortOfMemory,proto3" json:"short_of_memory,omitempty"`
+	Disk          *DiskBudget   `protobuf:"bytes,14,opt,name=disk,proto3" json:"disk,omitempty"`
+	MemoryBudget  *MemoryBudget `protobuf:"bytes,20,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3027,6 +3037,13 @@ func (x *NodeVitals) GetShortOfMemory() bool {
 func (x *NodeVitals) GetDisk() *DiskBudget {
 	if x != nil {
 		return x.Disk
+	}
+	return nil
+}
+
+func (x *NodeVitals) GetMemoryBudget() *MemoryBudget {
+	if x != nil {
+		return x.MemoryBudget
 	}
 	return nil
 }
@@ -3219,6 +3236,69 @@ func (x *Fence) GetVoterIds() []string {
 	return nil
 }
 
+// MemoryBudget says what takes the memory of a node, in bytes.
+type MemoryBudget struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Limit int64                  `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	// By purpose, such as "guests" or "caches".
+	Purposes map[string]int64 `protobuf:"bytes,2,rep,name=purposes,proto3" json:"purposes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// By app, for those that hold the most. An instance without an app has its own name.
+	Apps          map[string]int64 `protobuf:"bytes,3,rep,name=apps,proto3" json:"apps,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemoryBudget) Reset() {
+	*x = MemoryBudget{}
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemoryBudget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemoryBudget) ProtoMessage() {}
+
+func (x *MemoryBudget) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemoryBudget.ProtoReflect.Descriptor instead.
+func (*MemoryBudget) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *MemoryBudget) GetLimit() int64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *MemoryBudget) GetPurposes() map[string]int64 {
+	if x != nil {
+		return x.Purposes
+	}
+	return nil
+}
+
+func (x *MemoryBudget) GetApps() map[string]int64 {
+	if x != nil {
+		return x.Apps
+	}
+	return nil
+}
+
 // DiskBudget says what takes the disk of a node, in bytes.
 type DiskBudget struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3239,7 +3319,7 @@ type DiskBudget struct {
 
 func (x *DiskBudget) Reset() {
 	*x = DiskBudget{}
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[24]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3251,7 +3331,7 @@ func (x *DiskBudget) String() string {
 func (*DiskBudget) ProtoMessage() {}
 
 func (x *DiskBudget) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_types_proto_msgTypes[24]
+	mi := &file_wasmatrix_v1_types_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3264,7 +3344,7 @@ func (x *DiskBudget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBudget.ProtoReflect.Descriptor instead.
 func (*DiskBudget) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{24}
+	return file_wasmatrix_v1_types_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DiskBudget) GetSize() int64 {
@@ -3559,7 +3639,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x12max_cpu_millicores\x18\x03 \x01(\rR\x10maxCpuMillicores\"F\n" +
 	"\fJournalState\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1c\n" +
-	"\trecovered\x18\x02 \x01(\bR\trecovered\"\x9a\x06\n" +
+	"\trecovered\x18\x02 \x01(\bR\trecovered\"\xdb\x06\n" +
 	"\bNodeLoad\x12\x1c\n" +
 	"\tinstances\x18\x01 \x01(\rR\tinstances\x124\n" +
 	"\x16committed_memory_bytes\x18\x02 \x01(\x04R\x14committedMemoryBytes\x120\n" +
@@ -3579,7 +3659,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\fdisk_problem\x18\x0f \x01(\tR\vdiskProblem\x12$\n" +
 	"\x0eudp_silent_ids\x18\x10 \x03(\tR\fudpSilentIds\x12&\n" +
 	"\x0fshort_of_memory\x18\x11 \x01(\bR\rshortOfMemory\x12,\n" +
-	"\x04disk\x18\x12 \x01(\v2\x18.wasmatrix.v1.DiskBudgetR\x04disk\"\xe7\x01\n" +
+	"\x04disk\x18\x12 \x01(\v2\x18.wasmatrix.v1.DiskBudgetR\x04disk\x12?\n" +
+	"\rmemory_budget\x18\x19 \x01(\v2\x1a.wasmatrix.v1.MemoryBudgetR\fmemoryBudget\"\xe7\x01\n" +
 	"\rRouteRequests\x12-\n" +
 	"\x05route\x18\x01 \x01(\v2\x17.wasmatrix.v1.HTTPRouteR\x05route\x12\x16\n" +
 	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12\x18\n" +
@@ -3605,7 +3686,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12\x16\n" +
 	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12\x18\n" +
-	"\alatency\x18\x03 \x03(\x04R\alatency\"\xc3\x04\n" +
+	"\alatency\x18\x03 \x03(\x04R\alatency\"\x84\x05\n" +
 	"\n" +
 	"NodeVitals\x12$\n" +
 	"\x0ecpu_used_cores\x18\x01 \x01(\x01R\fcpuUsedCores\x12\x1b\n" +
@@ -3622,7 +3703,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\fdisk_problem\x18\v \x01(\tR\vdiskProblem\x12$\n" +
 	"\x0eudp_silent_ids\x18\f \x03(\tR\fudpSilentIds\x12&\n" +
 	"\x0fshort_of_memory\x18\r \x01(\bR\rshortOfMemory\x12,\n" +
-	"\x04disk\x18\x0e \x01(\v2\x18.wasmatrix.v1.DiskBudgetR\x04disk\"\xd4\x03\n" +
+	"\x04disk\x18\x0e \x01(\v2\x18.wasmatrix.v1.DiskBudgetR\x04disk\x12?\n" +
+	"\rmemory_budget\x18\x14 \x01(\v2\x1a.wasmatrix.v1.MemoryBudgetR\fmemoryBudget\"\xd4\x03\n" +
 	"\bProvider\x12\x1f\n" +
 	"\vprovider_id\x18\x01 \x01(\tR\n" +
 	"providerId\x12#\n" +
@@ -3646,7 +3728,17 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"leaderAddr\x12\x1d\n" +
 	"\n" +
 	"node_epoch\x18\x04 \x01(\x04R\tnodeEpoch\x12\x1b\n" +
-	"\tvoter_ids\x18\x05 \x03(\tR\bvoterIds\"\xb0\x01\n" +
+	"\tvoter_ids\x18\x05 \x03(\tR\bvoterIds\"\x9a\x02\n" +
+	"\fMemoryBudget\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\x03R\x05limit\x12D\n" +
+	"\bpurposes\x18\x02 \x03(\v2(.wasmatrix.v1.MemoryBudget.PurposesEntryR\bpurposes\x128\n" +
+	"\x04apps\x18\x03 \x03(\v2$.wasmatrix.v1.MemoryBudget.AppsEntryR\x04apps\x1a;\n" +
+	"\rPurposesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a7\n" +
+	"\tAppsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xb0\x01\n" +
 	"\n" +
 	"DiskBudget\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x03R\x04size\x12\x12\n" +
@@ -3714,7 +3806,7 @@ func file_wasmatrix_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_wasmatrix_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_wasmatrix_v1_types_proto_goTypes = []any{
 	(InstanceStatus)(0),           // 0: wasmatrix.v1.InstanceStatus
 	(PolicyType)(0),               // 1: wasmatrix.v1.PolicyType
@@ -3748,88 +3840,95 @@ var file_wasmatrix_v1_types_proto_goTypes = []any{
 	(*NodeVitals)(nil),            // 29: wasmatrix.v1.NodeVitals
 	(*Provider)(nil),              // 30: wasmatrix.v1.Provider
 	(*Fence)(nil),                 // 31: wasmatrix.v1.Fence
-	(*DiskBudget)(nil),            // 32: wasmatrix.v1.DiskBudget
-	nil,                           // 33: wasmatrix.v1.InstanceSpec.EnvEntry
-	nil,                           // 34: wasmatrix.v1.InstanceSpec.ConstraintsEntry
-	nil,                           // 35: wasmatrix.v1.InstanceSpec.SecretsEntry
-	nil,                           // 36: wasmatrix.v1.InstanceSpec.HeadersEntry
-	nil,                           // 37: wasmatrix.v1.InstanceSpec.ObjectsEntry
-	nil,                           // 38: wasmatrix.v1.SecretState.VersionsEntry
-	nil,                           // 39: wasmatrix.v1.SecretState.FailedVersionsEntry
-	nil,                           // 40: wasmatrix.v1.Event.DetailsEntry
-	nil,                           // 41: wasmatrix.v1.Node.LabelsEntry
-	nil,                           // 42: wasmatrix.v1.Provider.ConfigEntry
-	nil,                           // 43: wasmatrix.v1.Provider.ConstraintsEntry
-	(*durationpb.Duration)(nil),   // 44: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 45: google.protobuf.Timestamp
+	(*MemoryBudget)(nil),          // 32: wasmatrix.v1.MemoryBudget
+	(*DiskBudget)(nil),            // 33: wasmatrix.v1.DiskBudget
+	nil,                           // 34: wasmatrix.v1.InstanceSpec.EnvEntry
+	nil,                           // 35: wasmatrix.v1.InstanceSpec.ConstraintsEntry
+	nil,                           // 36: wasmatrix.v1.InstanceSpec.SecretsEntry
+	nil,                           // 37: wasmatrix.v1.InstanceSpec.HeadersEntry
+	nil,                           // 38: wasmatrix.v1.InstanceSpec.ObjectsEntry
+	nil,                           // 39: wasmatrix.v1.SecretState.VersionsEntry
+	nil,                           // 40: wasmatrix.v1.SecretState.FailedVersionsEntry
+	nil,                           // 41: wasmatrix.v1.Event.DetailsEntry
+	nil,                           // 42: wasmatrix.v1.Node.LabelsEntry
+	nil,                           // 43: wasmatrix.v1.Provider.ConfigEntry
+	nil,                           // 44: wasmatrix.v1.Provider.ConstraintsEntry
+	nil,                           // 45: wasmatrix.v1.MemoryBudget.PurposesEntry
+	nil,                           // 46: wasmatrix.v1.MemoryBudget.AppsEntry
+	(*durationpb.Duration)(nil),   // 47: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 48: google.protobuf.Timestamp
 }
 var file_wasmatrix_v1_types_proto_depIdxs = []int32{
 	1,  // 0: wasmatrix.v1.RestartPolicy.policy_type:type_name -> wasmatrix.v1.PolicyType
-	44, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
-	33, // 2: wasmatrix.v1.InstanceSpec.env:type_name -> wasmatrix.v1.InstanceSpec.EnvEntry
+	47, // 1: wasmatrix.v1.RestartPolicy.backoff:type_name -> google.protobuf.Duration
+	34, // 2: wasmatrix.v1.InstanceSpec.env:type_name -> wasmatrix.v1.InstanceSpec.EnvEntry
 	8,  // 3: wasmatrix.v1.InstanceSpec.restart_policy:type_name -> wasmatrix.v1.RestartPolicy
-	34, // 4: wasmatrix.v1.InstanceSpec.constraints:type_name -> wasmatrix.v1.InstanceSpec.ConstraintsEntry
+	35, // 4: wasmatrix.v1.InstanceSpec.constraints:type_name -> wasmatrix.v1.InstanceSpec.ConstraintsEntry
 	2,  // 5: wasmatrix.v1.InstanceSpec.on_partition:type_name -> wasmatrix.v1.OnPartition
 	13, // 6: wasmatrix.v1.InstanceSpec.grants:type_name -> wasmatrix.v1.Grant
-	44, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
+	47, // 7: wasmatrix.v1.InstanceSpec.run_timeout:type_name -> google.protobuf.Duration
 	11, // 8: wasmatrix.v1.InstanceSpec.files:type_name -> wasmatrix.v1.FileMount
 	12, // 9: wasmatrix.v1.InstanceSpec.http:type_name -> wasmatrix.v1.HTTPRoute
 	9,  // 10: wasmatrix.v1.InstanceSpec.previous:type_name -> wasmatrix.v1.InstanceSpec
-	35, // 11: wasmatrix.v1.InstanceSpec.secrets:type_name -> wasmatrix.v1.InstanceSpec.SecretsEntry
-	36, // 12: wasmatrix.v1.InstanceSpec.headers:type_name -> wasmatrix.v1.InstanceSpec.HeadersEntry
+	36, // 11: wasmatrix.v1.InstanceSpec.secrets:type_name -> wasmatrix.v1.InstanceSpec.SecretsEntry
+	37, // 12: wasmatrix.v1.InstanceSpec.headers:type_name -> wasmatrix.v1.InstanceSpec.HeadersEntry
 	10, // 13: wasmatrix.v1.InstanceSpec.origin:type_name -> wasmatrix.v1.Origin
-	37, // 14: wasmatrix.v1.InstanceSpec.objects:type_name -> wasmatrix.v1.InstanceSpec.ObjectsEntry
+	38, // 14: wasmatrix.v1.InstanceSpec.objects:type_name -> wasmatrix.v1.InstanceSpec.ObjectsEntry
 	9,  // 15: wasmatrix.v1.Instance.spec:type_name -> wasmatrix.v1.InstanceSpec
 	0,  // 16: wasmatrix.v1.Instance.status:type_name -> wasmatrix.v1.InstanceStatus
 	3,  // 17: wasmatrix.v1.Instance.durability:type_name -> wasmatrix.v1.Durability
-	45, // 18: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
-	45, // 19: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
-	45, // 20: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
-	45, // 21: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
-	45, // 22: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
+	48, // 18: wasmatrix.v1.Instance.created_at:type_name -> google.protobuf.Timestamp
+	48, // 19: wasmatrix.v1.Instance.placed_at:type_name -> google.protobuf.Timestamp
+	48, // 20: wasmatrix.v1.Instance.started_at:type_name -> google.protobuf.Timestamp
+	48, // 21: wasmatrix.v1.Instance.finished_at:type_name -> google.protobuf.Timestamp
+	48, // 22: wasmatrix.v1.Instance.restart_at:type_name -> google.protobuf.Timestamp
 	13, // 23: wasmatrix.v1.Instance.grants:type_name -> wasmatrix.v1.Grant
 	19, // 24: wasmatrix.v1.Instance.usage:type_name -> wasmatrix.v1.Usage
-	44, // 25: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
+	47, // 25: wasmatrix.v1.Instance.silent_for:type_name -> google.protobuf.Duration
 	17, // 26: wasmatrix.v1.Instance.scheduled_runs:type_name -> wasmatrix.v1.ScheduledRuns
 	16, // 27: wasmatrix.v1.Instance.secret_state:type_name -> wasmatrix.v1.SecretState
 	15, // 28: wasmatrix.v1.Instance.proof:type_name -> wasmatrix.v1.Proof
-	38, // 29: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
-	39, // 30: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
-	45, // 31: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
-	45, // 32: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
-	45, // 33: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
-	45, // 34: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
+	39, // 29: wasmatrix.v1.SecretState.versions:type_name -> wasmatrix.v1.SecretState.VersionsEntry
+	40, // 30: wasmatrix.v1.SecretState.failed_versions:type_name -> wasmatrix.v1.SecretState.FailedVersionsEntry
+	48, // 31: wasmatrix.v1.ScheduledRuns.next_at:type_name -> google.protobuf.Timestamp
+	48, // 32: wasmatrix.v1.ScheduledRuns.last_due_at:type_name -> google.protobuf.Timestamp
+	48, // 33: wasmatrix.v1.ScheduledRuns.last_started_at:type_name -> google.protobuf.Timestamp
+	48, // 34: wasmatrix.v1.ScheduledRuns.last_finished_at:type_name -> google.protobuf.Timestamp
 	4,  // 35: wasmatrix.v1.ScheduledRuns.last_result:type_name -> wasmatrix.v1.RunResult
 	7,  // 36: wasmatrix.v1.Preparation.phase:type_name -> wasmatrix.v1.Preparation.Phase
-	44, // 37: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
+	47, // 37: wasmatrix.v1.Usage.cpu_time:type_name -> google.protobuf.Duration
 	19, // 38: wasmatrix.v1.InstanceUsage.usage:type_name -> wasmatrix.v1.Usage
-	45, // 39: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
-	40, // 40: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
-	41, // 41: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
+	48, // 39: wasmatrix.v1.Event.time:type_name -> google.protobuf.Timestamp
+	41, // 40: wasmatrix.v1.Event.details:type_name -> wasmatrix.v1.Event.DetailsEntry
+	42, // 41: wasmatrix.v1.Node.labels:type_name -> wasmatrix.v1.Node.LabelsEntry
 	23, // 42: wasmatrix.v1.Node.limits:type_name -> wasmatrix.v1.NodeLimits
 	5,  // 43: wasmatrix.v1.Node.state:type_name -> wasmatrix.v1.NodeState
-	45, // 44: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
-	44, // 45: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
-	44, // 46: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
+	48, // 44: wasmatrix.v1.Node.lost_at:type_name -> google.protobuf.Timestamp
+	47, // 45: wasmatrix.v1.NodeLoad.up_for:type_name -> google.protobuf.Duration
+	47, // 46: wasmatrix.v1.NodeLoad.cpu_time:type_name -> google.protobuf.Duration
 	28, // 47: wasmatrix.v1.NodeLoad.calls:type_name -> wasmatrix.v1.ProviderCalls
-	44, // 48: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
+	47, // 48: wasmatrix.v1.NodeLoad.guest_cpu_time:type_name -> google.protobuf.Duration
 	26, // 49: wasmatrix.v1.NodeLoad.requests:type_name -> wasmatrix.v1.RouteRequests
-	32, // 50: wasmatrix.v1.NodeLoad.disk:type_name -> wasmatrix.v1.DiskBudget
-	12, // 51: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
-	27, // 52: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
-	45, // 53: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
-	44, // 54: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
-	44, // 55: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
-	44, // 56: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
-	32, // 57: wasmatrix.v1.NodeVitals.disk:type_name -> wasmatrix.v1.DiskBudget
-	42, // 58: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
-	6,  // 59: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
-	43, // 60: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	33, // 50: wasmatrix.v1.NodeLoad.disk:type_name -> wasmatrix.v1.DiskBudget
+	32, // 51: wasmatrix.v1.NodeLoad.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
+	12, // 52: wasmatrix.v1.RouteRequests.route:type_name -> wasmatrix.v1.HTTPRoute
+	27, // 53: wasmatrix.v1.RouteRequests.failures:type_name -> wasmatrix.v1.FailedRequest
+	48, // 54: wasmatrix.v1.FailedRequest.time:type_name -> google.protobuf.Timestamp
+	47, // 55: wasmatrix.v1.FailedRequest.duration:type_name -> google.protobuf.Duration
+	47, // 56: wasmatrix.v1.NodeVitals.up_for:type_name -> google.protobuf.Duration
+	47, // 57: wasmatrix.v1.NodeVitals.guest_cpu_time:type_name -> google.protobuf.Duration
+	33, // 58: wasmatrix.v1.NodeVitals.disk:type_name -> wasmatrix.v1.DiskBudget
+	32, // 59: wasmatrix.v1.NodeVitals.memory_budget:type_name -> wasmatrix.v1.MemoryBudget
+	43, // 60: wasmatrix.v1.Provider.config:type_name -> wasmatrix.v1.Provider.ConfigEntry
+	6,  // 61: wasmatrix.v1.Provider.state:type_name -> wasmatrix.v1.ProviderState
+	44, // 62: wasmatrix.v1.Provider.constraints:type_name -> wasmatrix.v1.Provider.ConstraintsEntry
+	45, // 63: wasmatrix.v1.MemoryBudget.purposes:type_name -> wasmatrix.v1.MemoryBudget.PurposesEntry
+	46, // 64: wasmatrix.v1.MemoryBudget.apps:type_name -> wasmatrix.v1.MemoryBudget.AppsEntry
+	65, // [65:65] is the sub-list for method output_type
+	65, // [65:65] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_types_proto_init() }
@@ -3845,7 +3944,7 @@ func file_wasmatrix_v1_types_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_types_proto_rawDesc), len(file_wasmatrix_v1_types_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   36,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,50 @@
+package ram
+
+import "time"
+
+// Usage returns the memory of each app that has any. What apps share has the empty name.
+func (b *Budget) Usage() map[string]Amounts {
+	if b == nil {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	all := make(map[string]Amounts, len(b.apps))
+	for name, a := range b.apps {
+		if a.used == (Amounts{}) {
+			delete(b.apps, name) // not at once, because each request would create it again
+		} else {
+			all[name] = a.used
+		}
+	}
+	return all
+}
+
+// Short reports whether something was recently refused or ended for lack of memory.
+func (b *Budget) Short() bool {
+	if b == nil {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return !b.refusedAt.IsZero() && time.Since(b.refusedAt) < shortFor
+}
+
+// ForHeap returns what the charges outside of Go's heap leave of the limit. The purpose [Node]
+// doesn't count.
+func (b *Budget) ForHeap() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.limit - (b.used.Total() - b.heap - b.used[Node])
+}
+
+// Moved gets a value when the result of [Budget.ForHeap] may have changed noticeably.
+func (b *Budget) Moved() <-chan struct{} { return b.moved }
+
+// HeapPeak returns the largest sum of the charges on Go's heap since the last call.
+func (b *Budget) HeapPeak() (bytes int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	bytes, b.heapPeak = b.heapPeak, b.heap
+	return bytes
+}
