@@ -3,6 +3,7 @@ package agent
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,6 +16,10 @@ const (
 	longestSilence = time.Minute
 	// silenceShare shortens that gap if modules are kept for less than an hour.
 	silenceShare = 4
+	// While unreferenced modules take more than mostUnreferenced bytes, retired ones are only kept
+	// for retiredFor. Frequent deploys would fill a small disk within an hour.
+	mostUnreferenced = 64 << 20
+	retiredFor       = time.Minute
 )
 
 // keeper tracks which modules are in use or were referenced recently, and deletes the others.
@@ -34,11 +39,14 @@ type keeper struct {
 	wanted map[modulestore.Hash]time.Time // last reference
 	heard  time.Time                      // last complete list from a leader
 	since  time.Time                      // when the current time without gaps between lists started
+	// listed has the modules that nobody has asked for since a leader listed them. They are retired
+	// once leaders omit them. A module that was only pushed is never retired.
+	listed map[modulestore.Hash]bool
 }
 
 func newKeeper(store *modulestore.Store, keep time.Duration) *keeper {
 	return &keeper{store: store, keep: keep, onDelete: func() {}, uses: map[modulestore.Hash]int{},
-		wanted: map[modulestore.Hash]time.Time{}}
+		wanted: map[modulestore.Hash]time.Time{}, listed: map[modulestore.Hash]bool{}}
 }
 
 // use keeps a module from being deleted until release is called, and for a while afterwards.
@@ -46,6 +54,7 @@ func (k *keeper) use(h modulestore.Hash) (release func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.uses[h]++
+	delete(k.listed, h)
 	return func() { k.unuse(h) }
 }
 
@@ -65,6 +74,7 @@ func (k *keeper) has(h modulestore.Hash) (size int64, ok bool) {
 	defer k.mu.Unlock()
 	if size, ok = k.store.Has(h); ok {
 		k.wanted[h] = time.Now()
+		delete(k.listed, h)
 	}
 	return size, ok
 }
@@ -75,7 +85,7 @@ func (k *keeper) hear(referenced []modulestore.Hash, complete bool, now time.Tim
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, h := range referenced {
-		k.wanted[h] = now
+		k.wanted[h], k.listed[h] = now, true
 	}
 	if !complete {
 		return
@@ -97,16 +107,33 @@ func (k *keeper) idle(held []modulestore.Info, now time.Time) []modulestore.Hash
 	defer k.mu.Unlock()
 	k.forgetLocked(held, now)
 	var idle []modulestore.Hash
+	var bytes int64
+	var retired []modulestore.Info
 	for _, m := range held {
-		if k.idleLocked(m.Hash, now) {
+		switch {
+		case k.idleLocked(m.Hash, now, k.keep):
+			idle = append(idle, m.Hash)
+		case k.retiredLocked(m.Hash, now):
+			retired = append(retired, m)
+		case k.idleLocked(m.Hash, now, retiredFor):
+			bytes += m.Size
+		}
+	}
+	slices.SortFunc(retired, func(a, b modulestore.Info) int { return k.wanted[b.Hash].Compare(k.wanted[a.Hash]) })
+	for _, m := range retired {
+		if bytes += m.Size; bytes > mostUnreferenced {
 			idle = append(idle, m.Hash)
 		}
 	}
 	return idle
 }
 
-func (k *keeper) idleLocked(h modulestore.Hash, now time.Time) bool {
-	return k.uses[h] == 0 && !k.silentLocked(now) && now.Sub(k.since) >= k.keep && now.Sub(k.wanted[h]) >= k.keep
+func (k *keeper) retiredLocked(h modulestore.Hash, now time.Time) bool {
+	return k.listed[h] && k.idleLocked(h, now, retiredFor)
+}
+
+func (k *keeper) idleLocked(h modulestore.Hash, now time.Time, least time.Duration) bool {
+	return k.uses[h] == 0 && !k.silentLocked(now) && now.Sub(k.since) >= least && now.Sub(k.wanted[h]) >= least
 }
 
 // forgetLocked drops what is known about modules that are no longer stored.
@@ -119,13 +146,14 @@ func (k *keeper) forgetLocked(held []modulestore.Info, now time.Time) {
 		_, ok := here[h]
 		return !ok && now.Sub(at) >= k.keep
 	})
+	maps.DeleteFunc(k.listed, func(h modulestore.Hash, _ bool) bool { return k.wanted[h].IsZero() })
 }
 
 // deleteIdle deletes a module unless it has been referenced since idle returned it.
 func (k *keeper) deleteIdle(h modulestore.Hash, now time.Time) (deleted bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !k.idleLocked(h, now) {
+	if !k.idleLocked(h, now, k.keep) && !k.retiredLocked(h, now) {
 		return false, nil
 	}
 	return true, k.deleteLocked(h)

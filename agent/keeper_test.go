@@ -138,3 +138,21 @@ func TestKeeperForgetsModulesThatAreGone(t *testing.T) {
 		t.Fatalf("the keeper remembers %v", s.wanted)
 	}
 }
+
+func TestRetiredModulesAreLimitedByBytes(t *testing.T) {
+	s := newStory(t)
+	var held []modulestore.Info
+	for _, h := range []modulestore.Hash{"pushed", "first", "second", "running"} {
+		held = append(held, modulestore.Info{Hash: h, Size: mostUnreferenced / 2})
+	}
+	s.led(time.Minute, true, "first", "pushed")
+	s.use("pushed")()
+	s.led(retiredFor/2, true, "second")
+	if idle := s.idle(held, s.now); len(idle) > 0 {
+		t.Errorf("idle at once: %v", idle)
+	}
+	s.led(retiredFor, true, "running")
+	if idle := s.idle(held, s.now); len(idle) != 1 || idle[0] != "first" {
+		t.Errorf("idle: %v, want only the first version", idle)
+	}
+}

@@ -18,6 +18,7 @@ func (s *moduleService) KeepModules(ctx context.Context, req *pb.KeepModulesRequ
 	}
 	now := time.Now()
 	a.modules.keeper.hear(parseHashes(req.GetModuleHashes()), req.GetComplete(), now)
+	a.engine.Keep(req.GetPrepareHashes(), req.GetComplete())
 	a.modules.deleteIdleModules(now)
 	held, err := a.modules.heldModules()
 	if err != nil {

@@ -28,8 +28,7 @@ type modules struct {
 	peers   *rpc.Peers
 	voters  VoterFinder
 	metrics *metrics
-	facts   *facts        // say which modules this node's instances need
-	keepFor time.Duration // how long an unused module stays
+	facts   *facts // say which modules this node's instances need
 
 	life context.Context // ends with the agent
 	work *sync.WaitGroup // the agent waits for it
@@ -46,7 +45,7 @@ type modules struct {
 func newModules(a *Agent, store *modulestore.Store) *modules {
 	ms := &modules{
 		self: a.self, log: a.log, engine: a.engine, peers: a.peers, voters: a.voters, metrics: a.metrics,
-		facts: a.facts, keepFor: a.cfg.KeepModules, life: a.life, work: &a.work,
+		facts: a.facts, life: a.life, work: &a.work,
 		store:  store,
 		keeper: newKeeper(store, a.cfg.KeepModules),
 		images: &images{store: store, open: map[modulestore.Hash]*image{}},
@@ -99,17 +98,20 @@ func (ms *modules) deleteIdleModules(now time.Time) {
 		case err != nil:
 			ms.log.Warn("could not delete an unused module", "module", string(hash), "err", err)
 		case deleted:
-			ms.log.Info("deleted an unused module", "module", string(hash), "duration", ms.keepFor)
+			ms.log.Info("deleted an unused module", "module", string(hash))
 		}
 	}
 }
 
 // referencedHere returns the modules and files in this node's records, including those of ended
-// instances.
+// instances. Releases keep those of apps.
 func (ms *modules) referencedHere() map[modulestore.Hash]struct{} {
 	_, records := ms.facts.snapshot()
 	hashes := map[modulestore.Hash]struct{}{}
 	for _, rec := range records {
+		if rec.GetSpec().GetApp() != "" && rec.GetStatus() == pb.InstanceStatus_INSTANCE_STATUS_STOPPED {
+			continue
+		}
 		for _, hash := range fact.Referenced(rec.GetSpec()) {
 			hashes[modulestore.Hash(hash)] = struct{}{}
 		}

@@ -18,7 +18,7 @@ const (
 	// prepareAgain is when the agent tries again to compile a module that failed. Its instance runs
 	// on another node, so this one probably lacks something.
 	prepareAgain = 10 * time.Minute
-	// checkPrepared is how often it loads compiled code, which would be deleted as unused otherwise.
+	// checkPrepared is how often it loads compiled code, to find damaged and missing files.
 	checkPrepared = calendar.Day
 )
 

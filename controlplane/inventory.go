@@ -43,8 +43,14 @@ func (u *moduleUse) add(i *pb.Instance) {
 		u.nodes[i.GetNodeId()] = struct{}{}
 	default:
 		u.ended++
-		u.needed = true
+		u.needed = u.needed || keepsModules(i)
 	}
+}
+
+// keepsModules reports whether nodes must keep the modules of an instance. Each deploy leaves
+// stopped instances behind, and the app's releases say which of their modules are still needed.
+func keepsModules(i *pb.Instance) bool {
+	return i.GetSpec().GetApp() == "" || i.GetStatus() != pb.InstanceStatus_INSTANCE_STATUS_STOPPED
 }
 
 // moduleUses returns the use of each module, and of all packed files, that an instance or a
@@ -66,7 +72,7 @@ func (iv *inventory) moduleUses() map[string]*moduleUse {
 			}
 			if slices.Contains(fact.Stored(i.GetSpec()), hash) {
 				use.add(i)
-			} else {
+			} else if keepsModules(i) {
 				use.needed = true // for a rollback
 			}
 		}

@@ -130,6 +130,7 @@ func (k *moduleKeeper) reachableVoters() []string {
 func (k *moduleKeeper) moduleRound(care *moduleRepairs, voters []string) {
 	complete := k.recovery.knowsAll() // check this first: then the ledger already has everything it covers
 	uses := k.inventory.moduleUses()
+	maps.DeleteFunc(uses, func(_ string, use *moduleUse) bool { return !use.needed && use.live == 0 })
 	referenced, prepare := slices.Sorted(maps.Keys(uses)), k.prepare(voters, uses)
 	held := k.inventory.askHoldings(k.term.ctx,
 		func(ctx context.Context, m cluster.Member, c pb.ModuleServiceClient) (stock, error) {

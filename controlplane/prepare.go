@@ -22,7 +22,7 @@ import (
 const (
 	// mostPrepared is on how many nodes a module is compiled.
 	mostPrepared = 5
-	// mostLoaded is how many modules without instances a node keeps in memory.
+	// mostLoaded is how many modules without instances a node loads in advance.
 	mostLoaded = 8
 )
 

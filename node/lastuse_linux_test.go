@@ -21,7 +21,7 @@ func TestCompiledCodeIsKeptWhileItIsUsed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := tidyCompiled(dir, now, 1000); err != nil {
+	if err := tidyCompiled(dir, now, 1000, 1000, needing(now)); err != nil {
 		t.Fatal(err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 || left[0].Name() != "used" {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,7 +22,9 @@ import (
 // These files are only caches and leftovers. They are limited so that they can't fill the disk of a
 // node that runs many different modules.
 const (
-	tidyEvery = calendar.Hour
+	tidyEvery = min(time.Minute, calendar.Hour)
+	// mostSpareCode limits the compiled code that no running instance needs, in bytes.
+	mostSpareCode = 256 << 20
 	// How long compiled code is kept after its last use. Missing code is compiled again, which takes
 	// 0.75 s for a large Go module.
 	compiledFor = 30 * calendar.Day
@@ -29,13 +32,17 @@ const (
 	unfinishedFor = time.Hour
 )
 
-// tidy deletes old files at startup and then every hour.
+// tidy deletes old files at startup and then every minute.
 func tidy(ctx context.Context, cfg Config, store *modulestore.Store, engine *runtime.Engine, compiledMost int64) error {
+	spare := int64(mostSpareCode)
+	if cfg.CodeDir != "" { // it has the code of other projects, too
+		spare = compiledMost
+	}
 	for range wake.Every(ctx, tidyEvery) {
 		now := time.Now()
-		err := errors.Join(store.Sweep(now), tidyCompiled(cfg.codeDir(), now, compiledMost))
+		err := errors.Join(store.Sweep(now), tidyCompiled(cfg.codeDir(), now, compiledMost, spare, engine.NeededCode()))
 		if err != nil {
-			cfg.Log.WarnContext(ctx, "could not delete some old files; retrying in an hour", "err", err)
+			cfg.Log.WarnContext(ctx, "could not delete some old files; retrying in a minute", "err", err)
 		}
 		engine.CompiledFilesChanged()
 	}
@@ -55,11 +62,12 @@ type compiledFile struct {
 }
 
 // tidyCompiled deletes compiled code that is too old, and then the least recently used until at
-// most limit bytes are left.
-func tidyCompiled(dir string, now time.Time, limit int64) error {
+// most limit bytes are left, and at most spareLimit bytes that aren't needed. Needed code stays.
+func tidyCompiled(dir string, now time.Time, limit, spareLimit int64, needed runtime.NeededCode) error {
 	var (
-		all   []compiledFile
-		total int64
+		all          []compiledFile
+		total, spare int64
+		errs         []error
 	)
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) { // another process may have deleted it
@@ -69,8 +77,13 @@ func tidyCompiled(dir string, now time.Time, limit int64) error {
 			return err
 		}
 		if info, err := e.Info(); err == nil {
-			all = append(all, compiledFile{path, info.Size(), lastUse(info)})
 			total += info.Size()
+			if needed.Paths[path] { // code in memory is in use, though nothing reads its file
+				errs = append(errs, os.Chtimes(path, now, now))
+			} else if info.ModTime().Before(needed.Since) {
+				all = append(all, compiledFile{path, info.Size(), lastUse(info)})
+				spare += info.Size()
+			}
 		}
 		return nil
 	})
@@ -80,18 +93,18 @@ func tidyCompiled(dir string, now time.Time, limit int64) error {
 	slices.SortFunc(all, func(a, b compiledFile) int {
 		return cmp.Or(a.used.Compare(b.used), strings.Compare(a.path, b.path))
 	})
-	var errs []error
 	for _, f := range all {
 		age := now.Sub(f.used)
 		unfinished := strings.HasSuffix(f.path, ".tmp") && age > unfinishedFor
-		if age <= compiledFor && total <= limit && !unfinished {
+		tooMuch := needed.Complete && (total > limit || spare > spareLimit)
+		if age <= compiledFor && !tooMuch && !unfinished {
 			continue
 		}
 		if err := atomicfile.Remove(f.path); err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		total -= f.size
+		total, spare = total-f.size, spare-f.size
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("delete old compiled code: %w", err)

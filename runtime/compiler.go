@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -154,7 +155,7 @@ func (e *Engine) compileInChild(ctx context.Context, hash string, load func(cont
 	if !crashed {
 		return errors.Join(err, e.crashes.forget(hash))
 	}
-	e.log.ErrorContext(ctx, "the compiler was killed", "module", hash, "err", err)
+	e.log.ErrorContext(ctx, "the compiler has failed", "module", hash, "err", err)
 	return errors.Join(err, e.crashes.explain(hash, err))
 }
 
@@ -214,12 +215,20 @@ func (e *Engine) runCompiler(life context.Context, hash string, module []byte, p
 		return false, &InvalidModuleError{Reason: said}
 	case said != "":
 		return false, errors.New(said)
-	case state.UserTime()+state.SystemTime() >= compilerTime:
+	case state.UserTime()+state.SystemTime() >= compilerTime*19/20: // the kernel counts less exactly for the limit
 		return true, invalid("compiling the module takes more than %s of CPU time: %s", compilerTime, smallerHint)
 	case lacksMemory.MatchString(first):
 		return true, invalid("compiling the module takes more than %s of memory: %s", humanize.IBytes(uint64(memory)), smallerHint)
+	case wasKilled(state): // the module may compile when the host has more memory
+		return false, fmt.Errorf("the compiler was killed, perhaps because this node has too little free memory: %w", err)
 	}
-	return true, fmt.Errorf("the compiler was killed, perhaps because this node has too little free memory: %w %s", err, first)
+	return true, fmt.Errorf("the compiler has crashed: %w %s", err, first)
+}
+
+// wasKilled reports whether the kernel or another process has ended a child.
+func wasKilled(state *os.ProcessState) bool {
+	status, ok := state.Sys().(syscall.WaitStatus)
+	return ok && status.Signaled() && (status.Signal() == syscall.SIGKILL || status.Signal() == syscall.SIGTERM)
 }
 
 // lacksMemory matches what a child writes when it gets no more memory, also for a thread. The words

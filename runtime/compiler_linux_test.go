@@ -191,3 +191,25 @@ func TestMemoryOfCompilerIsLimited(t *testing.T) {
 	}
 	m.Release()
 }
+
+// A host that ran out of memory twice refused the module for good.
+func TestKilledCompilerDoesNotBanItsModule(t *testing.T) {
+	dir := t.TempDir()
+	e := openEngine(t, dir)
+	for range maxCrashes + 1 {
+		done := make(chan error, 1)
+		go func() {
+			_, err := compileBytes(e, slowModule())
+			done <- err
+		}()
+		await(t, "the compilation ends", func() bool {
+			if pid := compilerIn(dir); pid != 0 {
+				_ = unix.Kill(pid, unix.SIGKILL) // it may have ended
+			}
+			return len(done) > 0
+		})
+		if err := <-done; errors.As(err, new(*InvalidModuleError)) || !strings.Contains(err.Error(), "was killed") {
+			t.Fatal(err)
+		}
+	}
+}

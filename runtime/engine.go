@@ -48,17 +48,13 @@ type Config struct {
 	Registerer prometheus.Registerer
 }
 
-// keepUnused is the number of unused compiled modules to keep in memory. The code of a Go guest
-// takes about 20 MB, and reading it from disk takes about 30 ms.
-const keepUnused = 8
-
 // maxChildren limits the memory of all compilers, and lets small modules pass a large one.
 const maxChildren = 2
 
 // Engine compiles and runs modules. Its methods are safe for concurrent use.
 type Engine struct {
 	log        *slog.Logger
-	cache      wazero.CompilationCache // nil for none
+	cache      *codecache.Compiled // nil for none
 	code       *codecache.Cache
 	runtime    wazero.Runtime
 	room       *guard.Room // nil without guard pages
@@ -84,9 +80,14 @@ type Engine struct {
 	metrics         metrics
 	garbage         *time.Timer // see returnGarbage
 
+	dropping sync.Mutex // held while unused modules are closed, which Close waits for
+
 	mu      sync.Mutex // guards the fields below
 	modules map[string]*Module
 	unused  []*Module // compiled modules without users, least recently used first
+	// expiry drops unused modules when they are too old.
+	expiry *time.Timer
+	needed map[string]bool // by hash; nil until [Engine.Keep] has had a complete list
 }
 
 // New returns an engine.
@@ -113,6 +114,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 		raiseProcessors: processorRaiser(cfg.RaiseProcessors),
 	}
 	e.life, e.stop = context.WithCancel(context.WithoutCancel(ctx))
+	e.expiry = time.AfterFunc(unusedFor, e.dropExpired)
 	e.turns = newTurns(goruntime.GOMAXPROCS(0))
 	if !cfg.BoundsChecks {
 		e.openRoom(ctx)
@@ -128,7 +130,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 		if e.cache, err = codecache.OpenCompiled(cfg.CacheDir, cfg.Log); err != nil {
 			return nil, err //nolint:wrapcheck // it names the cache
 		}
-		rc = rc.WithCompilationCache(e.cache)
+		rc = rc.WithCompilationCache(e.cache.CompilationCache)
 	}
 	e.runtime = wazero.NewRuntimeWithConfig(ctx, rc)
 	err = errors.Join(preview1.Offer(ctx, e.runtime, findGuest), e.offerImports(ctx, e.runtime),
@@ -136,7 +138,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, errors.Join(err, e.Close(ctx))
 	}
-	if e.code, err = codecache.Open(cfg.CacheDir, e.runtime, cfg.Log); err != nil {
+	if e.code, err = codecache.Open(cfg.CacheDir, e.runtime, e.cache, cfg.Log); err != nil {
 		return nil, errors.Join(err, e.Close(ctx))
 	}
 	if e.crashes, err = openCrashes(e.code.Dir()); err != nil {
@@ -156,6 +158,8 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 func (e *Engine) Close(ctx context.Context) error {
 	e.stop()
 	e.work.Wait()
+	e.DropIdleCode()
+	e.expiry.Stop()
 	e.turns.watch.Wait()
 	e.garbage.Stop()
 	err := e.runtime.Close(ctx)

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	goruntime "runtime"
 	"runtime/debug"
 	"time"
 )
@@ -14,7 +15,8 @@ const (
 	returnAfter = 5 * time.Second
 )
 
-// returnGarbage returns unused memory to the operating system soon after a large module was loaded.
+// returnGarbage returns unused memory to the operating system soon after a large module was loaded
+// or dropped.
 func (e *Engine) returnGarbage(moduleSize int) {
 	if moduleSize >= muchGarbage {
 		e.garbage.Reset(returnAfter)
@@ -23,7 +25,13 @@ func (e *Engine) returnGarbage(moduleSize int) {
 
 // newGarbageTimer returns a timer that has not been started.
 func newGarbageTimer() *time.Timer {
-	timer := time.AfterFunc(time.Hour, debug.FreeOSMemory)
+	timer := time.AfterFunc(time.Hour, freeMemory)
 	timer.Stop()
 	return timer
+}
+
+// freeMemory collects twice, because finalizers and pools keep objects for one more collection.
+func freeMemory() {
+	goruntime.GC()
+	debug.FreeOSMemory()
 }

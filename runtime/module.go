@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/tetratelabs/wazero"
 	"golang.org/x/sync/singleflight"
@@ -40,7 +41,10 @@ type Module struct {
 	// units is how many units of metering its guests use in a quantum, or 0 before that is known.
 	units atomic.Int64
 
-	users int // guarded by Engine.mu
+	size int64 // roughly the bytes of memory that it takes
+
+	users    int       // guarded by Engine.mu
+	released time.Time // when the last user left; guarded by Engine.mu
 }
 
 // program is compiled code: a [codecache.Module], a [component.Code] or a [scriptCode].
@@ -59,7 +63,12 @@ func (e *Engine) Compile(ctx context.Context, hash string, load func(context.Con
 		m.load = load
 		// The compilation continues if the caller gives up, as others may be waiting for it.
 		e.work.Go(func() {
-			m.compiled, m.err = e.compile(guard.With(context.WithoutCancel(ctx), e.room != nil), hash, load)
+			measure := func(ctx context.Context) ([]byte, error) {
+				module, err := load(ctx)
+				m.size = loadedPerByte * int64(len(module))
+				return module, err
+			}
+			m.compiled, m.err = e.compile(guard.With(context.WithoutCancel(ctx), e.room != nil), hash, measure)
 			m.entry, m.server = entryOf(m.compiled), isServer(m.compiled)
 			if c, ok := m.compiled.(*component.Code); ok && m.err == nil {
 				m.command, m.handler = command(c.Plan), handler(c.Plan)
@@ -113,6 +122,12 @@ func (e *Engine) compile(
 		if p := recover(); p != nil { // a compiler bug must affect only this module
 			e.log.ErrorContext(ctx, "the compiler panicked", "module", hash, "err", p)
 			compiled, err = nil, invalid("the compiler failed for this module (%v)", p)
+		}
+	}()
+	ctx, record := e.recordFiles(ctx, hash)
+	defer func() {
+		if compiled != nil {
+			record()
 		}
 	}()
 	if !e.compilesInChild(hash) {
@@ -201,32 +216,6 @@ func (e *Engine) meter(ctx context.Context, module []byte) ([]byte, error) {
 		return nil, invalid("%v: rename them", err)
 	}
 	return metered, err
-}
-
-// Release releases the module. Its code stays in memory for some time.
-func (m *Module) Release() {
-	e := m.engine
-	var drop *Module
-	e.mu.Lock()
-	m.users--
-	switch {
-	case m.users > 0:
-	case m.err != nil: // the next caller tries again
-		delete(e.modules, m.hash)
-	default:
-		e.unused = append(e.unused, m)
-		if len(e.unused) > keepUnused {
-			drop = e.unused[0]
-			e.unused = e.unused[1:]
-			delete(e.modules, drop.hash)
-		}
-	}
-	e.mu.Unlock()
-	if drop != nil {
-		if err := drop.compiled.Close(context.Background()); err != nil {
-			e.log.Warn("failed to release compiled code", "module", drop.hash, "err", err)
-		}
-	}
 }
 
 // SpeaksCGI reports whether the module is a command. These answer HTTP requests as CGI programs.

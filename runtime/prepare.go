@@ -19,9 +19,10 @@ func (e *Engine) Prepare(ctx context.Context, hash string, load func(context.Con
 		}
 		return err
 	}
-	ctx = guard.With(ctx, e.room != nil)
+	ctx, record := e.recordFiles(guard.With(ctx, e.room != nil), hash)
 	code, err := e.compileHere(onlyCached(ctx), func(context.Context) ([]byte, error) { return load(ctx) }, false)
 	if err == nil {
+		record()
 		return code.Close(ctx)
 	}
 	if !errors.Is(err, context.Canceled) {

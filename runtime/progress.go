@@ -47,6 +47,19 @@ func (p *progress) end(hash string, used time.Duration) {
 	}
 }
 
+// oldest returns when the oldest running compilation began, or else the current time.
+func (p *progress) oldest() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	began := time.Now()
+	for _, c := range p.running {
+		if c.began.Before(began) {
+			began = c.began
+		}
+	}
+	return began
+}
+
 // Compiled returns about how many percent of a module are compiled, or 0 if it is not being
 // compiled.
 func (e *Engine) Compiled(hash string) int {

@@ -19,8 +19,9 @@ import (
 
 // Cache holds the code of modules. Its methods are safe for concurrent use.
 type Cache struct {
-	runtime wazero.Runtime
-	disk    disk
+	runtime  wazero.Runtime
+	disk     disk
+	compiled *Compiled
 
 	mu    sync.Mutex
 	codes map[key]*code // those with users
@@ -32,6 +33,7 @@ type key = [sha256.Size]byte
 // code is compiled code that any number of modules use.
 type code struct {
 	users int // guarded by Cache.mu
+	files fileSet
 
 	// Instances read these while the other kind is compiled.
 	checked, guarded atomic.Pointer[wazero.CompiledModule]
@@ -41,10 +43,10 @@ type code struct {
 }
 
 // Open opens the cache in a directory, which may be shared with other processes. Without a
-// directory, code is only kept in memory.
-func Open(dir string, r wazero.Runtime, log *slog.Logger) (*Cache, error) {
+// directory, code is only kept in memory. compiled is the cache of the runtime, or nil.
+func Open(dir string, r wazero.Runtime, compiled *Compiled, log *slog.Logger) (*Cache, error) {
 	d, err := openDisk(dir, DirPrefix, log)
-	return &Cache{runtime: r, disk: d, codes: map[key]*code{}}, err
+	return &Cache{runtime: r, disk: d, compiled: compiled, codes: map[key]*code{}}, err
 }
 
 // Dir returns the directory with the rewritten modules, or "" if there is none.
@@ -115,10 +117,11 @@ func (c *Cache) share(ctx context.Context, module []byte, r Rewriting) (*Module,
 	shared.users++
 	c.mu.Unlock()
 
-	compiled, err := shared.get(ctx, func() (wazero.CompiledModule, error) { return c.compile(ctx, k, module, r) })
+	compiled, err := shared.get(ctx, func() (wazero.CompiledModule, error) { return c.compile(ctx, k, module, r, &shared.files) })
 	if err != nil {
 		return nil, errors.Join(err, c.release(ctx, k))
 	}
+	noteFiles(ctx, shared.files.all()...)
 	return &Module{CompiledModule: compiled, cache: c, key: k, code: shared, memories: meter.Memories(module)}, nil
 }
 
@@ -144,11 +147,13 @@ func (c *code) kind(ctx context.Context) *atomic.Pointer[wazero.CompiledModule] 
 	return &c.checked
 }
 
-// compile compiles a module, or loads its code from disk.
-func (c *Cache) compile(ctx context.Context, k key, module []byte, r Rewriting) (wazero.CompiledModule, error) {
+// compile compiles a module, or loads its code from disk. It adds the code's files to a set.
+func (c *Cache) compile(ctx context.Context, k key, module []byte, r Rewriting, files *fileSet) (wazero.CompiledModule, error) {
 	if guard.In(ctx) { // it is rewritten differently
 		k = sha256.Sum256(k[:])
 	}
+	files.add(c.disk.path(k))
+	defer c.compiled.watch(files)()
 	if rewritten, ok := c.disk.read(k); ok {
 		return c.runtime.CompileModule(ctx, rewritten) //nolint:wrapcheck // the caller explains it
 	}
@@ -182,7 +187,7 @@ func (c *Cache) release(ctx context.Context, k key) error {
 	var err error
 	for _, compiled := range []*wazero.CompiledModule{shared.checked.Load(), shared.guarded.Load()} {
 		if unused && compiled != nil {
-			err = errors.Join(err, (*compiled).Close(ctx))
+			err = errors.Join(err, closeCode(ctx, *compiled))
 		}
 	}
 	return err

@@ -43,7 +43,7 @@ func open(t *testing.T, dir string) *Cache {
 	t.Helper()
 	r := wazero.NewRuntime(t.Context())
 	t.Cleanup(func() { _ = r.Close(context.Background()) })
-	c, err := Open(dir, r, slog.New(slog.DiscardHandler))
+	c, err := Open(dir, r, nil, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

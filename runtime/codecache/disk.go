@@ -25,8 +25,9 @@ const DirPrefix = "metered-"
 // disk is a directory of files that can be made again. Each ends with a checksum, and a damaged
 // one counts as missing.
 type disk struct {
-	dir string // empty without a cache
-	log *slog.Logger
+	dir    string // empty without a cache
+	suffix string // of the names of files
+	log    *slog.Logger
 }
 
 // openDisk opens the directory for this rewriting, compiler and platform. So a node never runs code
@@ -91,7 +92,7 @@ func (d disk) write(k key, content io.Reader) error {
 	return nil
 }
 
-func (d disk) path(k key) string { return filepath.Join(d.dir, hex.EncodeToString(k[:])) }
+func (d disk) path(k key) string { return filepath.Join(d.dir, hex.EncodeToString(k[:])+d.suffix) }
 
 // newChecksum includes the key, so that a file is not accepted for another module. The polynomial
 // differs from that of wazero's checksum inside the content, which would cancel it out.

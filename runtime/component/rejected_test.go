@@ -34,7 +34,7 @@ func compile(t *testing.T, wasm []byte) error {
 // compiler compiles core modules without metering.
 func compiler(ctx context.Context, r wazero.Runtime, elements uint32) func(wasm []byte) (*codecache.Module, error) {
 	return func(wasm []byte) (*codecache.Module, error) {
-		c, err := codecache.Open("", r, slog.New(slog.DiscardHandler))
+		c, err := codecache.Open("", r, nil, slog.New(slog.DiscardHandler))
 		if err != nil {
 			return nil, err
 		}

@@ -1,0 +1,38 @@
+package codecache
+
+import (
+	"context"
+	"reflect"
+	"sync"
+
+	"github.com/tetratelabs/wazero"
+)
+
+// private follows unexported fields of wazero's types, and returns the last one so that it can be
+// set. The result is invalid if a field doesn't exist, as with wazero's interpreter.
+func private(v reflect.Value, names ...string) reflect.Value {
+	for _, name := range names {
+		for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
+			v = v.Elem()
+		}
+		if v = v.FieldByName(name); !v.IsValid() {
+			break
+		}
+		v = reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Elem()
+	}
+	return v
+}
+
+// closeCode closes compiled code. wazero removes the code from a list, but leaves a pointer behind
+// the end of that list, which would keep the code in memory.
+func closeCode(ctx context.Context, m wazero.CompiledModule) error {
+	err := m.Close(ctx)
+	engine := private(reflect.ValueOf(m), "compiledEngine")
+	if list := private(engine, "sortedCompiledModules"); list.IsValid() {
+		mu := private(engine, "mux").Addr().Interface().(sync.Locker)
+		mu.Lock()
+		defer mu.Unlock()
+		list.Slice(list.Len(), list.Cap()).Clear()
+	}
+	return err
+}
