@@ -50,12 +50,19 @@ func TestMain(m *testing.M) {
 // deployBoard starts a cluster, and deploys the app in testdata/board.
 func deployBoard(t *testing.T, nodes int) *rig.Cluster {
 	t.Helper()
+	c := formVoters(t, nodes)
+	run(t, c.Any(), "deploy", board)
+	return c
+}
+
+// formVoters starts a cluster, and waits until all its nodes vote.
+func formVoters(t *testing.T, nodes int) *rig.Cluster {
+	t.Helper()
 	c := product.Form(t, nodes)
 	rig.Wait(t, "all nodes to vote", patience, func() error {
 		status, err := c.Any().TryStatus()
 		return errors.Join(err, rig.Want("the number of voters", len(status.Voters), nodes))
 	})
-	run(t, c.Any(), "deploy", board)
 	return c
 }
 
@@ -86,6 +93,12 @@ func serves(t *testing.T, n *rig.Node, path, want string) {
 	})
 }
 
+// answers sends one request.
+func answers(t *testing.T, n *rig.Node, path, want string) {
+	t.Helper()
+	must(t, contains(answer(http.Get(ingress(n)+path)), want))
+}
+
 func ingress(n *rig.Node) string { return "http://" + n.Ingress() }
 
 // answer returns the status code and the body of a response, or the text of an error.
@@ -114,6 +127,13 @@ func write(t *testing.T, dir, name, content string) string {
 	path := filepath.Join(dir, name)
 	must(t, os.WriteFile(path, []byte(content), 0o600))
 	return path
+}
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	must(t, err)
+	return string(content)
 }
 
 func must(t *testing.T, err error) {

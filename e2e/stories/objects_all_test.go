@@ -48,25 +48,6 @@ func isAsInWorkerd(t *testing.T, got string) {
 	}
 }
 
-func read(t *testing.T, path string) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	must(t, err)
-	return string(content)
-}
-
-// hasRooms writes the app of testdata/rooms.js, with further settings.
-func (p project) hasRooms(app, settings string) {
-	p.has("rooms.js", read(p.t, "testdata/rooms.js"), "wasmatrix.yaml",
-		"app: "+app+"\ncomponents: {rooms: {module: rooms.js, http: /, objects: {ROOM: Room}, "+settings+"}}")
-}
-
-// answers sends one request.
-func answers(t *testing.T, n *rig.Node, path, want string) {
-	t.Helper()
-	must(t, contains(answer(http.Get(ingress(n)+path)), want))
-}
-
 // objectHost returns the node that runs objects, and the others.
 func objectHost(t *testing.T, among []*rig.Node) (host *rig.Node, others []*rig.Node) {
 	t.Helper()
