@@ -31,7 +31,7 @@ func TestRollingUpgradeAndDowngrade(t *testing.T) {
 	old, source := buildReleased(t, released)
 	upgraded := product
 	upgraded.Client = old.Client
-	c := old.Form(t, 3)
+	c := old.Precompiled(t, "run", "--http", "/", notesOf(t, source)).Form(t, 3)
 	waitVoters(t, c, 3)
 	data := store(t, c, source)
 	data.check(t, c, "before the upgrade")
@@ -130,16 +130,19 @@ type stored struct {
 	snapshot string
 }
 
+// notesOf builds an example from the source of a release.
+func notesOf(t *testing.T, source string) string {
+	t.Helper()
+	return guest.Go(t, filepath.Join(source, "examples", "notes", "go"), "-buildmode=c-shared")
+}
+
 func store(t *testing.T, c *rig.Cluster, source string) stored {
 	t.Helper()
 	files := t.TempDir()
 	if err := os.WriteFile(filepath.Join(files, "greeting"), []byte("hello\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	notes, err := guest.BuildGo(t.Context(), filepath.Join(source, "examples", "notes", "go"), "-buildmode=c-shared")
-	if err != nil {
-		t.Fatal(err)
-	}
+	notes := notesOf(t, source)
 	n := c.Any()
 	s := stored{notes: notes, snapshot: filepath.Join(t.TempDir(), "snapshot")}
 	s.kept = byID(n.Run("--name", "kept", "--count", "6", "--restart", "always", "--files", files+":/etc", actor(t), "--",

@@ -48,6 +48,7 @@ type shop struct {
 func TestRollingUpgradeKeepsAllData(t *testing.T) {
 	t.Parallel()
 	old, source := buildReleased(t, releasedWithData)
+	old = old.Precompiled(t, "run", "--http", "/", notesOf(t, source))
 	s := &shop{acmeCluster: formACME(t, old, 3, pebble.Config{}), old: old}
 	waitVoters(t, s.Cluster, 3)
 	s.fill(t, source)
@@ -75,10 +76,7 @@ func TestRollingUpgradeKeepsAllData(t *testing.T) {
 
 func (s *shop) fill(t *testing.T, source string) {
 	t.Helper()
-	notes, err := guest.BuildGo(t.Context(), filepath.Join(source, "examples", "notes", "go"), "-buildmode=c-shared")
-	if err != nil {
-		t.Fatal(err)
-	}
+	notes := notesOf(t, source)
 	s.appFile, s.backup = filepath.Join(t.TempDir(), "wasmatrix.yaml"), filepath.Join(t.TempDir(), "backup")
 	app := fmt.Sprintf(`app: shop
 components:

@@ -90,12 +90,12 @@ func TestWebSocketsOfRustAndComponents(t *testing.T) {
 func TestRollingUpgradeExplainsWhyWebSocketsFail(t *testing.T) {
 	t.Parallel()
 	oldProduct, _ := buildReleased(t, released)
-	c := oldProduct.Form(t, 1, "--label", "version=old")
+	module := webSocketGuest(t)
+	c := oldProduct.Precompiled(t, "run", "--http", "/", module).Form(t, 1, "--label", "version=old")
 	old, current := c.Any(), c.Node("n2")
-	current.Install(product)
+	current.Install(serving(t, module))
 	current.Start("--join", old.IP, "--label", "version=new")
 	c.WaitFormed(2)
-	module := webSocketGuest(t)
 	for _, version := range []string{"old", "new"} {
 		old.Run("--name", version, "--http", version+".example/", "--constraint", "version="+version, "--timeout", "5m", module)
 	}

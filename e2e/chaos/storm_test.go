@@ -176,6 +176,7 @@ func storm(t *testing.T, s Storm) {
 	s.Teller = guest.C(t, filepath.Join("testdata", "teller.c"))
 	s.Courier = guest.C(t, filepath.Join("testdata", "courier.c"))
 	if s.Shape.Overlaps() || s.AtDatabases {
+		s.Product = s.Product.WithJavaScript(t)
 		if s.Counters, err = filepath.Abs(filepath.Join("testdata", "counters.js")); err != nil {
 			t.Fatal(err)
 		}

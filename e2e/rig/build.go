@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,7 +24,9 @@ type Product struct {
 	// JoinToken lets nodes join; empty for clusters without authentication.
 	JoinToken string
 
-	code string // a directory with compiled guests; see Precompiled
+	built   string // the client that was built from the same source as the test, if any
+	code    string // a directory with compiled guests; see Precompiled
+	codeKey string // the name of that code in the user's cache
 }
 
 // NewProduct returns a product with one binary for nodes and commands.
@@ -56,7 +59,7 @@ func Build(dir string) (Product, error) {
 		return p, err
 	}
 	p.Node += "-race"
-	return p, build(root, p.Node, "CGO_ENABLED=1", withPatch(raceFlags...)...)
+	return p, rebuild(root, p.Node, "CGO_ENABLED=1", withPatch(raceFlags...)...)
 }
 
 // raceFlags are those of `make test`, so that both builds share the cache. The Makefile explains
@@ -66,6 +69,9 @@ var raceFlags = []string{
 	"-gcflags=" + wazevo + "/ssa=-race=false -dwarf=false", "-gcflags=" + wazevo + "/backend/...=-race=false -dwarf=false",
 	"-gcflags=github.com/ncruces/go-sqlite3-wasm/...=-race=false -dwarf=false",
 }
+
+// raceOptions end a node at its first data race. The Makefile explains the others.
+const raceOptions = "GORACE=halt_on_error=1 atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216"
 
 const wazevo = "github.com/tetratelabs/wazero/internal/engine/wazevo"
 
@@ -96,11 +102,12 @@ func BuildClient(dir string) (Product, error) {
 	if err != nil {
 		return Product{}, err
 	}
-	binary := filepath.Join(dir, "wasmatrix")
+	p := NewProduct(filepath.Join(dir, "wasmatrix"))
+	p.built = p.Client
 	if patch.Name() == "" { // a plain `go test` has just compiled all packages without flags
-		return NewProduct(binary), build(root, binary, "CGO_ENABLED="+os.Getenv("CGO_ENABLED"))
+		return p, build(root, p.Client, "CGO_ENABLED="+os.Getenv("CGO_ENABLED"))
 	}
-	return NewProduct(binary), build(root, binary, "CGO_ENABLED=0", PlainFlags...)
+	return p, rebuild(root, p.Client, "CGO_ENABLED=0", PlainFlags...)
 }
 
 // BuildRevision puts the binary of a commit into dir, and its source into dir/source. The user's
@@ -158,6 +165,40 @@ func buildRelease(source, binary string) error {
 		return err
 	}
 	return os.Rename(partial, binary)
+}
+
+// rebuild is like build, but starts from a copy of its last result. If that is up to date, Go
+// doesn't link again, which takes seconds.
+func rebuild(root, binary, env string, flags ...string) error {
+	last := filepath.Join(root, "bin", ".rig", filepath.Base(binary))
+	if err := copyProgram(last, binary); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := build(root, binary, env, flags...); err != nil {
+		return err
+	}
+	return copyProgram(binary, last)
+}
+
+// copyProgram makes a copy that appears at once.
+func copyProgram(from, to string) error {
+	source, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+		return err
+	}
+	partial, err := os.CreateTemp(filepath.Dir(to), "partial-")
+	if err != nil {
+		return err
+	}
+	_, err = partial.ReadFrom(source)
+	if err = errors.Join(err, partial.Chmod(0o755), partial.Close()); err != nil {
+		return errors.Join(err, os.Remove(partial.Name()))
+	}
+	return os.Rename(partial.Name(), to)
 }
 
 func build(root, binary, env string, flags ...string) error {

@@ -143,7 +143,7 @@ func (n *Node) TryRun(args ...string) ([]Instance, error) {
 	return started, err
 }
 
-// PS lists instances with `wasmatrix ps`.
+// PS lists instances like `wasmatrix ps`.
 func (n *Node) PS(args ...string) []Instance {
 	n.t.Helper()
 	listed, err := n.TryPS(args...)
@@ -157,7 +157,7 @@ func (n *Node) PS(args ...string) []Instance {
 func (n *Node) TryPS(args ...string) ([]Instance, error) {
 	n.t.Helper()
 	var listed []Instance
-	err := n.TryJSON(&listed, append([]string{"ps"}, args...)...)
+	err := n.ask(&listed, queryInstances(args), "", append([]string{"ps"}, args...)...)
 	return listed, err
 }
 
@@ -165,7 +165,9 @@ func (n *Node) TryPS(args ...string) ([]Instance, error) {
 func (n *Node) Inspect(ref string) Instance {
 	n.t.Helper()
 	var i Instance
-	n.JSON(&i, "inspect", ref)
+	if err := n.ask(&i, queryInstance(ref), "", "inspect", ref); err != nil {
+		n.t.Fatal(err)
+	}
 	return i
 }
 
@@ -183,7 +185,7 @@ func (n *Node) Members() map[string]Member {
 func (n *Node) TryMembers() (map[string]Member, error) {
 	n.t.Helper()
 	var list []Member
-	if err := n.TryJSON(&list, "members"); err != nil {
+	if err := n.ask(&list, queryMembers, "", "members"); err != nil {
 		return nil, err
 	}
 	members := make(map[string]Member, len(list))
@@ -211,7 +213,7 @@ func (n *Node) Status() Status {
 func (n *Node) TryStatus() (Status, error) {
 	n.t.Helper()
 	var status Status
-	err := n.TryJSON(&status, "status", "--timeout", "2s")
+	err := n.ask(&status, queryStatus, "2s", "status")
 	return status, err
 }
 

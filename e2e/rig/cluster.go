@@ -39,7 +39,7 @@ func (p Product) New(t T, flags ...string) *Cluster {
 	t.Helper()
 	c := &Cluster{
 		t: t, product: p, dir: t.TempDir(), flags: flags,
-		subnet: freeSubnet(), tokens: map[string]*identity.UserToken{},
+		subnet: freeSubnet(t), tokens: map[string]*identity.UserToken{},
 	}
 	if p.JoinToken == "" {
 		c.flags = append([]string{"--insecure"}, flags...)
@@ -51,15 +51,16 @@ func (p Product) New(t T, flags ...string) *Cluster {
 }
 
 // freeSubnet returns an unused subnet of 127.0.0.0/8. The second octet depends on the process, the
-// third on the cluster.
-func freeSubnet() string {
+// third on the cluster. A listener reserves the subnet until the test ends, because other processes
+// run tests at the same time.
+func freeSubnet(t T) string {
 	for try := 0; ; try++ {
 		subnet := fmt.Sprintf("127.%d.%d", 64+(os.Getpid()+try)%128, clusters.Add(1)%250+1)
-		free, err := net.Listen("tcp", subnet+".11:7401")
+		reservation, err := net.Listen("tcp", subnet+".254:7399")
 		if err == nil {
-			_ = free.Close()
+			t.Cleanup(func() { _ = reservation.Close() })
 		}
-		if err == nil || try == 10 { // after 10 attempts, let the node report the error
+		if err == nil || try == 10 { // the system may have only 127.0.0.1
 			return subnet
 		}
 	}

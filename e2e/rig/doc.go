@@ -3,7 +3,8 @@
 // Each [Cluster] has its own subnet of 127.0.0.0/8, so all nodes can use the default ports. Nodes
 // can be killed, paused, shut down and restarted, also with a different address. Tests use the
 // command line with -o json, like a script would. They wait for conditions with a deadline, and
-// never sleep.
+// never sleep. For status, members, ps and inspect, the methods of [Node] make the command's call
+// themselves, which is much cheaper. [Node.CLI] and [Node.JSON] always run the binary.
 //
 // To simulate network failures, nodes can run on the hosts of a [Network]. Its hosts are Linux
 // network namespaces, which need root and iproute2.

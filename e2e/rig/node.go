@@ -73,7 +73,7 @@ func (n *Node) Start(flags ...string) {
 	args := slices.Concat([]string{"agent", "--name", n.Name, "--bind", n.IP, "--data-dir", n.DataDir}, n.cluster.flags, flags)
 	cmd := n.command(context.Background(), n.installed().Node, args)
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = slices.Concat(cmd.Env, []string{"GORACE=halt_on_error=1 atexit_sleep_ms=0"}, n.portEnv(), n.Env)
+	cmd.Env = slices.Concat(cmd.Env, []string{raceOptions}, n.portEnv(), n.Env)
 	started, exited := make(chan error), make(chan struct{})
 	go func() {
 		defer close(exited)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 )
 
 // precompilations maps a product and a command to a function that returns the directory with their
@@ -16,14 +17,20 @@ var precompilations sync.Map
 
 // Precompiled returns a product whose new nodes already have the code of the guests that a command
 // starts. The first call runs the command on a node of its own, without a time limit. So the
-// deadlines of tests include no build, and their nodes don't all compile the same guest.
+// deadlines of tests include no build, and their nodes don't all compile the same guest. The user's
+// cache keeps the code for other packages and later runs.
 func (p Product) Precompiled(t T, command ...string) Product {
 	t.Helper()
+	cached, err := p.cachedCode(command)
+	if err != nil {
+		t.Fatal(err)
+	}
 	once, _ := precompilations.LoadOrStore(fmt.Sprintf("%q %q %q", p.Client, p.code, command),
-		sync.OnceValue(func() string { return p.precompile(command) }))
+		sync.OnceValue(func() string { return p.precompile(command, cached) }))
 	if p.code = once.(func() string)(); p.code == "" {
 		t.Fatalf("could not compile the guests of %q; the reason is above", command)
 	}
+	p.codeKey = filepath.Base(cached)
 	return p
 }
 
@@ -38,7 +45,11 @@ func (p Product) WithJavaScript(t T) Product {
 }
 
 // precompile returns a directory beside the binary, or "" if it has failed.
-func (p Product) precompile(command []string) (dir string) {
+func (p Product) precompile(command []string, cached string) (dir string) {
+	found := os.Chtimes(cached, time.Now(), time.Now()) == nil
+	if found {
+		p.code = cached
+	}
 	var s Scope
 	ok := s.Do(func() {
 		n := p.WithoutRace().Form(&s, 1).Any()
@@ -52,6 +63,12 @@ func (p Product) precompile(command []string) (dir string) {
 			s.Fatal(err)
 		}
 		if err := os.CopyFS(dir, os.DirFS(n.codeDir())); err != nil {
+			s.Fatal(err)
+		}
+		if found {
+			return
+		}
+		if err := storeCode(dir, cached); err != nil {
 			s.Fatal(err)
 		}
 	})
