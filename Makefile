@@ -55,7 +55,7 @@ SIM_DATA_FLAGS ?=
 BENCH_FLAGS ?=
 
 .DEFAULT_GOAL := build
-.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-stock test-engines test-arm64 test-wazero large chaos soak sim sim-data man notices package demo screenshots bench fuzz clean
+.PHONY: help build engine generate check-generated cldr fmt check-fmt check lint vuln tidy check-tidy setup setup-and-compile test test-all test-unit test-e2e test-slow test-long test-alone test-stock test-engines test-arm64 test-wazero large chaos soak sim sim-data man notices package dist test-dist demo screenshots bench fuzz clean
 
 help: ## list all targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -164,7 +164,11 @@ bin/.testtimes: scripts/testtimes/main.go
 # `make lint` includes go vet, so the tests don't: that saves a first run from analyzing all dependencies. Compilers are
 # faster with more memory. The time limit is for tests that hang: compiling the guests of ./runtime takes two minutes of
 # CPU time, and many times as long on a slow, busy machine.
-TESTS = $(GO_TEST) -vet=off -timeout 30m -toolexec 'env GOGC=400' -tags '$(TEST_TAGS)'
+TESTS = $(GO_TEST) -vet=off -timeout 30m -toolexec '$(TOOL_ENV) GOGC=400' -tags '$(TEST_TAGS)'
+
+# Where many packages run, compilers and linkers yield to the tests. So the next package starts only when a core is free.
+TOOL_ENV = env
+test test-unit test-engines: TOOL_ENV = $(NICE)
 
 # Tests with the tag all need more than Go, or much time. Only `make test` omits them.
 TEST_TAGS = $(TAGS),all
@@ -177,9 +181,11 @@ TESTS_PLAIN = CGO_ENABLED=0 $(TESTS) -modfile=$(PATCHED)
 # same goes for SQLite, which is generated code without goroutines. Don't exclude other packages: they could contain the
 # program's only copy of generic code from package sync.
 # Stack traces don't need DWARF, and compiling is faster without it.
-# Programs with the race detector sleep for a second before they exit.
+# Programs with the race detector sleep for a second before they exit. For each large allocation, the detector maps its
+# own memory anew, and the page faults take a third of the time of tests with databases. Clearing that memory is faster.
+RACE_OPTIONS := atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216
 WAZEVO := github.com/tetratelabs/wazero/internal/engine/wazevo
-TESTS_RACE = GORACE=atexit_sleep_ms=0 $(TESTS) -modfile=$(PATCHED) -race -gcflags=all=-dwarf=false \
+TESTS_RACE = GORACE='$(RACE_OPTIONS)' $(TESTS) -modfile=$(PATCHED) -race -gcflags=all=-dwarf=false \
 	-gcflags='$(WAZEVO)/ssa=-race=false -dwarf=false' -gcflags='$(WAZEVO)/backend/...=-race=false -dwarf=false' \
 	-gcflags='github.com/ncruces/go-sqlite3-wasm/...=-race=false -dwarf=false'
 
@@ -207,7 +213,7 @@ OTHER_FILES = $(filter-out $(SEQUENTIAL:./%=%),$(wildcard $(shell git ls-files -
 SKIP_SEQUENTIAL = -skip $(call pattern,$(filter-out $(call tests-in,$(OTHER_FILES)),$(call tests-in,$(SEQUENTIAL))))
 
 # These take the longest, so they run first.
-SLOWEST := ./runtime ./cluster ./web ./internal/guest
+SLOWEST := ./runtime ./cluster ./capability/sql/replica ./runtime/js ./web ./internal/guest
 
 # RACE=1 adds the race detector, which needs a C compiler. The first time, it compiles six minutes longer.
 RACE ?=
@@ -220,7 +226,7 @@ SIMS := ./e2e/sim/...
 # Many tests mostly wait, so more packages run in parallel than there are cores.
 ifdef RACE
 UNIT_TESTS = $(TESTS_PLAIN) $(call select,$(call untested,$(SEQUENTIAL) $(call files-in,$(WITHOUT_RACE)))) && \
-	$(TESTS_RACE) -p 3 $(SKIP_SEQUENTIAL) $(SLOWEST) $$(echo "$(UNITS)" | grep -vxF "$$(go list $(WITHOUT_RACE))")
+	$(TESTS_RACE) -p 4 $(SKIP_SEQUENTIAL) $(SLOWEST) $$(echo "$(UNITS)" | grep -vxF "$$(go list $(WITHOUT_RACE))")
 else
 UNIT_TESTS = $(TESTS_PLAIN) -p 4 $(SLOWEST) $(SIMS) $(UNITS)
 endif
@@ -230,7 +236,8 @@ test: ## run the tests that need only Go, and a story with real nodes for each f
 	$(UNIT_TESTS)
 	$(TESTS_PLAIN) -count=1 ./e2e/stories ./e2e/chaos ./e2e/rig
 
-test-all: ## install compilers, servers and a browser, and run the next five targets; RACE=1 adds the race detector
+# .ci/run names the same targets, to run some of them side by side.
+test-all: ## install compilers, servers and a browser, and run the next seven targets; RACE=1 adds the race detector
 	$(MAKE) -j1 test-unit test-stock test-engines test-e2e test-slow
 
 test-unit: $(if $(RACE),setup,setup-and-compile) ## run all tests except end-to-end tests
@@ -248,22 +255,36 @@ NICE := nice -n 10 env
 ALONE := OnQuietMachine SpinningGuests LeaderKilledUnderLoad PausedLeaderIsReplaced ThirtyNodes RollingRestartRejects \
 	HostileGuestsCause OtherNodesCompile NomadRuns
 LONG  := RollingUpgrade ClusterReunites SlowRelocation StartWaitsForCompilation EventStreamsLast EmptyClusterIsReady \
-	OnPartitionStop GoTemplate
-SLOW  := ^Test($(subst $() ,|,$(strip $(ALONE) $(LONG))))
+	OnPartitionStop
+
+# This function returns a pattern for the tests whose names begin with one of some words.
+beginning = '^Test($(subst $() ,|,$(strip $1)))'
+
+TESTS_E2E = $(NICE) $(TESTS_PLAIN) -count=1 -p 1 -parallel $(CLUSTERS)
 
 # These run after the unit tests: on a busy machine, healthy clusters may hold elections, which the tests reject. With
-# the race detector, ./e2e takes half as long again.
+# the race detector, ./e2e takes half as long again. In these targets, a failure doesn't keep the other packages from running.
 test-e2e: setup ## run end-to-end tests with real clusters on loopback
-	$(NICE) $(TESTS_PLAIN) -count=1 -parallel $(CLUSTERS) -skip '$(SLOW)' ./e2e
-	@$(NICE) $(TESTS_PLAIN) -count=1 -p 1 -parallel $(CLUSTERS) $(call select,$(call untested,$(call files-in,./e2e/rig ./e2e/stories)))
-	$(NICE) $(TESTS_PLAIN) -count=1 -p 1 -parallel $(CLUSTERS) $$(go list ./e2e/... | grep -vE '/(e2e|chaos|pages|rig|stories)$$|/e2e/sim')
+	@code=0; \
+	$(TESTS_E2E) -skip $(call beginning,$(ALONE) $(LONG)) ./e2e || code=1; \
+	$(TESTS_E2E) $(call select,$(call untested,$(call files-in,./e2e/rig ./e2e/stories))) || code=1; \
+	$(TESTS_E2E) $$(go list ./e2e/... | grep -vE '/(e2e|chaos|pages|rig|stories)$$|/e2e/sim') && exit $$code
 
-# ./e2e/pages runs the commands of the manual one after another, for two minutes.
+test-slow: ## run the next two targets
+	$(MAKE) -j1 -k test-long test-alone
+
+# CI runs these beside test-e2e, so they must not use fixed ports of 127.0.0.1. ./e2e/pages runs the commands of the manual one
+# after another.
+test-long: setup ## run the end-to-end tests that wait for minutes
+	@code=0; \
+	$(TESTS_E2E) -run $(call beginning,$(LONG)) ./e2e || code=1; \
+	$(TESTS_E2E) ./e2e/pages && exit $$code
+
 # The storms in ./e2e/chaos find races between nodes. They would use up the CPU time of any other test.
-test-slow: setup ## run the end-to-end tests that wait for minutes or need a quiet machine; RACE=1 as above
-	$(NICE) $(TESTS_PLAIN) -count=1 -parallel $(CLUSTERS) -run '$(SLOW)' ./e2e
-	$(NICE) $(TESTS_PLAIN) -count=1 ./e2e/pages
-	$(NICE) $(TESTS_MOST) -count=1 ./e2e/chaos
+test-alone: setup ## run the end-to-end tests that need a quiet machine, and a few storms; RACE=1 as above
+	@code=0; \
+	$(TESTS_E2E) -run $(call beginning,$(ALONE)) ./e2e || code=1; \
+	$(NICE) $(TESTS_MOST) -count=1 ./e2e/chaos && exit $$code
 
 test-stock: setup ## test the sandbox with the compiler that `go install` uses
 	CGO_ENABLED=0 $(TESTS) -run Sandbox ./runtime ./runtime/patch
@@ -330,11 +351,16 @@ notices: ## write the licenses of everything in the binary to bin/THIRD_PARTY_NO
 PLATFORMS ?= linux-amd64
 RELEASER  := CGO_ENABLED=0 go tool -modfile=$(CURDIR)/tools/release/go.mod goreleaser
 
-package: setup ## build a release without publishing it, and test its archive, packages and image
+package: dist ## build a release without publishing it, and test its archive, packages and image
+	$(MAKE) test-dist
+
+dist: setup
 	$(RELEASER) check
 	@# goreleaser requires a remote, which a clone may not have.
 	GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=remote.origin.url GIT_CONFIG_VALUE_0=https://github.com/wasmatrix/wasmatrix \
 	PLATFORMS=$(PLATFORMS) $(RELEASER) release --snapshot --clean
+
+test-dist: setup
 	$(TESTS_PLAIN) -count=1 ./deploy -dist $(CURDIR)/dist
 
 demo: build ## deploy an app on three local nodes, kill the leader, and undo a DELETE

@@ -54,6 +54,8 @@ func productSource(t *testing.T) string {
 			return err
 		case d.IsDir() && (d.Name() == "node_modules" || d.Name() == ".git" || d.Name() == "examples"):
 			return filepath.SkipDir
+		case d.IsDir() && strings.HasPrefix(d.Name(), ".lint"): // `make lint` may be installing its tools
+			return filepath.SkipDir
 		case filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go"):
 			return nil
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -45,12 +46,14 @@ func run(args []string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	times := bufio.NewWriter(file)
+	times := &bytes.Buffer{}
 	r := report{out: os.Stdout, times: times}
 	if slices.Contains(args, "-race") {
 		r.remark = " (race)"
 	}
-	return errors.Join(r.read(events), cmd.Wait(), times.Flush())
+	err = errors.Join(r.read(events), cmd.Wait())
+	_, unwritten := times.WriteTo(file) // at once, because other runs append to the same file
+	return errors.Join(err, unwritten)
 }
 
 // event is a line of go test -json.
