@@ -30,7 +30,7 @@ type Config struct {
 	// MaxInstances is the maximum number of live instances. Default 10,000, which take 600 MiB at
 	// 60 KiB each.
 	MaxInstances int
-	// MaxMemory is the maximum sum of the memory limits of live instances, in bytes. Default: no
+	// MaxMemory is the maximum sum of the planned memory of live instances, in bytes. Default: no
 	// limit.
 	MaxMemory uint64
 	// MaxCPU is the maximum sum of the CPU shares of live instances, in millicores. Default: no

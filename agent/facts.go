@@ -34,7 +34,7 @@ type facts struct {
 	tombstones  int    // number of rows without a record
 	counts      map[pb.InstanceStatus]int
 	live        int             // number of live instances
-	memory      uint64          // sum of the memory limits of live instances
+	memory      fact.MemorySum  // of live instances
 	cpu         uint64          // sum of the CPU shares of live instances, in millicores
 	eventCount  uint64          // number of events so far
 	events      []recordedEvent // a ring once it is full
@@ -68,7 +68,7 @@ type recordedEvent struct {
 // load is the sum of what live instances need.
 type load struct {
 	instances int
-	memory    uint64
+	memory    uint64 // reserved
 	cpu       uint64 // in millicores
 }
 
@@ -294,8 +294,22 @@ func (f *facts) recordsLocked() []*pb.Instance {
 	return records
 }
 
+// heldMemory returns the sum of the memory limits of the instances that hold memory.
+func (f *facts) heldMemory() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.memory.Held
+}
+
+// memorySum returns a copy of the memory of live instances.
+func (f *facts) memorySum() *fact.MemorySum {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.memory.Clone()
+}
+
 func (f *facts) loadLocked() load {
-	return load{f.live, f.memory, f.cpu}
+	return load{f.live, f.memory.Reserved(), f.cpu}
 }
 
 // setLocked changes the record of a row and updates the counts. The row must not be in the list.
@@ -318,8 +332,8 @@ func (f *facts) countLocked(rec *pb.Instance, by int) {
 	f.counts[rec.GetStatus()] += by
 	if fact.Live(rec.GetStatus()) {
 		f.live += by
-		f.memory += uint64(by) * fact.ReservedMemory(rec.GetSpec()) // two's complement subtracts
-		f.cpu += uint64(by) * uint64(rec.GetSpec().GetCpuMillicores())
+		f.memory.Add(rec, by)
+		f.cpu += uint64(by) * uint64(rec.GetSpec().GetCpuMillicores()) // two's complement subtracts
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // Limits restrict what runs on the node at the same time: the number of live instances, the sum of
-// their memory limits in bytes, and the sum of their CPU shares in millicores. A sum of 0 means no
+// their planned memory in bytes, and the sum of their CPU shares in millicores. A sum of 0 means no
 // limit.
 type Limits struct {
 	Instances int
@@ -35,12 +35,11 @@ func (a *Agent) limits() Limits {
 }
 
 // checkLimitsLocked returns an error if one more instance would exceed the limits. If the instance
-// replaces another one, that one doesn't count.
-func (a *Agent) checkLimitsLocked(spec *pb.InstanceSpec, replaced *instance) *rpc.Error {
+// replaces another one, that one doesn't count. used is the usage on earlier nodes.
+func (a *Agent) checkLimitsLocked(spec *pb.InstanceSpec, used *pb.Usage, replaced *instance) *rpc.Error {
 	now := a.facts.load()
 	if replaced != nil {
 		now.instances--
-		now.memory -= fact.ReservedMemory(replaced.rec.Load().GetSpec())
 		now.cpu -= uint64(replaced.rec.Load().GetSpec().GetCpuMillicores())
 	}
 	if now.instances >= a.cfg.MaxInstances {
@@ -48,13 +47,8 @@ func (a *Agent) checkLimitsLocked(spec *pb.InstanceSpec, replaced *instance) *rp
 			a.cfg.NodeName, now.instances, a.cfg.MaxInstances).
 			With("instances", strconv.Itoa(now.instances)).With("max_instances", strconv.Itoa(a.cfg.MaxInstances))
 	}
-	need := spec.GetMemoryLimitBytes() // requests need it, too
-	if a.cfg.MaxMemory > 0 && (need > a.cfg.MaxMemory || now.memory > a.cfg.MaxMemory-need) {
-		return rpc.Errorf(rpc.ResourceExhausted,
-			"the instance needs %d bytes of memory, but node %s has already committed %d of %d bytes; see --max-memory",
-			need, a.cfg.NodeName, now.memory, a.cfg.MaxMemory).
-			With("committed_memory", strconv.FormatUint(now.memory, 10)).
-			With("max_memory", strconv.FormatUint(a.cfg.MaxMemory, 10))
+	if err := a.checkMemoryLocked(&pb.Instance{Spec: spec, Usage: used}, replaced); err != nil {
+		return err
 	}
 	if need, most := uint64(spec.GetCpuMillicores()), uint64(a.cfg.MaxCPU); need > 0 && most > 0 && now.cpu+need > most {
 		return rpc.Errorf(rpc.ResourceExhausted,
@@ -63,6 +57,41 @@ func (a *Agent) checkLimitsLocked(spec *pb.InstanceSpec, replaced *instance) *rp
 			With("committed_cpu", strconv.FormatUint(now.cpu, 10)).With("max_cpu", strconv.FormatUint(most, 10))
 	}
 	return nil
+}
+
+func (a *Agent) checkMemoryLocked(next *pb.Instance, replaced *instance) *rpc.Error {
+	most, g := a.cfg.MaxMemory, a.gaugeLocked()
+	if most == 0 || a.facts.heldMemory()+next.GetSpec().GetMemoryLimitBytes() <= most {
+		return nil // measuring thousands of guests for each start would be slow
+	}
+	planned, freed := a.facts.memorySum().Planned(g), g.Inherited(next.GetSpec(), a.cfg.NodeID)
+	if replaced != nil {
+		freed = max(freed, g.Planned(replaced.rec.Load()))
+	}
+	if need := fact.NeededMemory(next.GetSpec(), g.Peak(next)); need > freed && planned+need-freed > most {
+		return rpc.Errorf(rpc.ResourceExhausted,
+			"the instance needs %d bytes of memory, but node %s has already committed %d of %d bytes; see --max-memory",
+			need-freed, a.cfg.NodeName, planned, most).
+			With("committed_memory", strconv.FormatUint(planned, 10)).With("max_memory", strconv.FormatUint(most, 10))
+	}
+	return nil
+}
+
+// gaugeLocked estimates memory from the guests of this node. The lock must be held during its use.
+func (a *Agent) gaugeLocked() fact.Gauge {
+	return fact.Gauge{Get: a.facts.get, Measured: func(id string) uint64 {
+		if i := a.live[id]; i != nil {
+			return i.usage().GetMemoryPeakBytes()
+		}
+		return 0
+	}}
+}
+
+// plannedMemory returns with how much memory the live instances count when another one is admitted.
+func (a *Agent) plannedMemory() uint64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.facts.memorySum().Planned(a.gaugeLocked())
 }
 
 // noteFuelEvery is the interval at which the journal records the fuel used by instances with a

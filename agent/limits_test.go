@@ -46,6 +46,17 @@ func TestLimitsCountLiveInstances(t *testing.T) {
 	}
 }
 
+func TestDefaultMemoryIsAdmittedByItsUse(t *testing.T) {
+	h := newHost(t, "n1", nil, func(c *Config) { c.MaxMemory = 128 << 20 })
+	s := spec(h.push(actor(t)), "sleep", "1000000")
+	s.MemoryLimitBytes, s.MemoryUnreserved = 64<<20, true
+	for range 4 { // each counts with a little over 16 MiB, and the next one needs 64
+		h.mustStart(s, newID())
+	}
+	_, err := h.start(s, newID(), 1)
+	wantCode(t, err, rpc.ResourceExhausted)
+}
+
 func TestCPUSharesAreLimited(t *testing.T) {
 	h := newHost(t, "n1", nil, func(c *Config) { c.MaxCPU = 1000 })
 	asks := func(cpu uint32) *pb.InstanceSpec {

@@ -130,9 +130,10 @@ func (m *metrics) register(reg prometheus.Registerer, a *Agent) error {
 	gauge("wasmatrix_instances_limit",
 		"Maximum number of live instances on this node.", func() float64 { return float64(a.limits().Instances) })
 	gauge("wasmatrix_memory_committed_bytes",
-		"Sum of the memory limits of the live instances on this node.", func() float64 { return float64(a.facts.load().memory) })
+		"Memory that is reserved or planned for the live instances on this node.",
+		func() float64 { return float64(a.plannedMemory()) })
 	gauge("wasmatrix_memory_limit_bytes",
-		"Maximum sum of the memory limits of instances on this node, or 0 for no limit.", func() float64 {
+		"Maximum memory for the instances on this node, or 0 for no limit.", func() float64 {
 			return float64(
 				a.limits().Memory)
 		})

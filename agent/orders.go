@@ -211,7 +211,7 @@ func (a *Agent) admitLocked(spec *pb.InstanceSpec, so *pb.StartOrder, o *order) 
 		}
 		return admission{rec: a.takeStoppedLocked(spec, so, o)}
 	}
-	if failure := a.checkLimitsLocked(spec, before); failure != nil {
+	if failure := a.checkLimitsLocked(spec, so.GetMovedFrom().GetUsage(), before); failure != nil {
 		return admission{failure: failure}
 	}
 	accepted := a.acceptLocked(spec, so)

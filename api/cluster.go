@@ -19,7 +19,7 @@ type Member struct {
 	Labels     map[string]string `json:"labels"`
 	Version    string            `json:"version"`
 
-	// Sum of the memory limits of its instances.
+	// Memory that is reserved or planned for its instances.
 	CommittedMemoryBytes uint64 `json:"committed_memory_bytes"`
 	// Sum of the CPU shares of its instances, in thousandths of a core.
 	CommittedCPUMillicores uint32 `json:"committed_cpu_millicores"`

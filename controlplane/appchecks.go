@@ -50,6 +50,7 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 			return rpc.Errorf(rpc.CodeOf(err), "component %s: %w", c.GetName(), err)
 		}
 		spec.Grants = grants
+		spec = h.KeepReservation(c.GetName(), spec)
 		all = append(all, &pb.Component{Name: c.GetName(), Spec: spec, Count: c.GetCount()})
 		specs = append(specs, spec)
 	}
@@ -78,7 +79,14 @@ func (a *appService) checkStored(ctx context.Context, h release.History, old *pb
 
 // fit returns an error if the nodes can't take the instances of a release.
 func (ro *rollouts) fit(r *pb.Release) error {
-	var nodes []placement.Candidate
-	ro.ledger.Look(func(now ledger.Now) { nodes = ro.starter.placer.candidates(now, &pb.InstanceSpec{}) })
-	return placement.Fit(nodes, release.Goals(r), ro.apps.records)
+	_, _, err := ro.try(r)
+	return err
+}
+
+// try returns the nodes as they would be after a release.
+func (ro *rollouts) try(r *pb.Release) (nodes []placement.Candidate, _ placement.Outcome, _ error) {
+	p := ro.starter.placer
+	ro.ledger.Look(func(now ledger.Now) { nodes = p.candidates(now, nil) })
+	outcome, err := placement.Fit(nodes, release.Goals(r), ro.apps.records, p.usages.gauge(ro.ledger.Get))
+	return nodes, outcome, err
 }

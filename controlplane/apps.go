@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -45,9 +46,12 @@ func (a *appService) PlanRelease(ctx context.Context, req *pb.PlanReleaseRequest
 	resp := &pb.PlanReleaseResponse{}
 	if h.Plan(next, a.server.apps.records) {
 		resp.Release = release.Shown(next)
-		if err := l.rollouts.fit(next); err != nil {
-			resp.Misfit = err.Error()
-		}
+	}
+	if nodes, outcome, err := l.rollouts.try(next); err != nil {
+		resp.Misfit = err.Error()
+	} else {
+		s := a.server
+		resp.FailoverWarning = placement.CheckFailover(nodes, outcome.Apply(s.ledger.All()), s.usages.gauge(s.ledger.Get))
 	}
 	return resp, nil
 }

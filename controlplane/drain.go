@@ -75,7 +75,7 @@ func (mv *mover) moveAll(ctx context.Context, nodeID string) *pb.DrainNodeRespon
 		g.Go(func() error {
 			ctx, span := tracing.Start(ctx, "move instance", tracing.InstanceID.String(i.GetInstanceId()),
 				tracing.InstanceName.String(i.GetSpec().GetName()))
-			moved, err := mv.move(ctx, i, "drain", mv.placer.choose(i.GetSpec()))
+			moved, err := mv.move(ctx, i, "drain", mv.placer.choose(i))
 			rpc.EndSpan(span, err)
 			mu.Lock()
 			defer mu.Unlock()

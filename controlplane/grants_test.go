@@ -78,7 +78,7 @@ func TestInstancesAreOnlyPlacedWhereTheirCapabilitiesWork(t *testing.T) {
 	}
 	var chosen []ledger.Node
 	var err error
-	s.ledger.Look(func(now ledger.Now) { chosen, err = l.placer.choose(spec)(now, 8) })
+	s.ledger.Look(func(now ledger.Now) { chosen, err = l.placer.choose(&pb.Instance{Spec: spec})(now, 8) })
 	if err != nil {
 		t.Fatal(err)
 	}

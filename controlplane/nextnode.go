@@ -34,7 +34,7 @@ func (st *starter) nextAfterRefusal(ctx context.Context, call *ledger.Call, out 
 	default:
 		return nil
 	}
-	next, err := st.plans.TryNext(call, generation, st.placer.choose(i.GetSpec(), refused.by...))
+	next, err := st.plans.TryNext(call, generation, st.placer.choose(i, refused.by...))
 	if err != nil {
 		return nil // the agent's error is more helpful
 	}

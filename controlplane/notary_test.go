@@ -208,7 +208,7 @@ func TestProofsAreNeededOnceOlderNodesAreGoneForAnHour(t *testing.T) {
 		}
 		n.install("n1", false)
 		if _, err := n.plans.Relocate(n.s.ledger.Get(onceID), n.s.orderable,
-			n.placer.choose(n.s.ledger.Get(onceID).GetSpec(), "me", "n2", "n3")); err == nil || !n.look(present) {
+			n.placer.choose(n.s.ledger.Get(onceID), "me", "n2", "n3")); err == nil || !n.look(present) {
 			t.Errorf("after its return, asks is %t, and a start there returns %v", n.notary.asks(instanceProofs), err)
 		}
 	})

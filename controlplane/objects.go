@@ -88,7 +88,7 @@ func (mv *mover) moveToVoter(named []*pb.Instance, hosts []string) error {
 		}
 		_, err := mv.move(mv.term.ctx, i, "its objects run on the voters", func(now ledger.Now, count int) ([]ledger.Node, error) {
 			others := func(c placement.Candidate) bool { return c.NodeID != host }
-			return placement.Place(slices.DeleteFunc(mv.placer.candidates(now, i.GetSpec()), others), i.GetSpec(), count)
+			return placement.Place(slices.DeleteFunc(mv.placer.candidates(now, i), others), i.GetSpec(), count)
 		})
 		return err
 	}

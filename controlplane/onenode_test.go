@@ -258,7 +258,7 @@ func TestMoveWaitsForNodesThatHaveNotReported(t *testing.T) {
 		delete(l.recovery.answered, "n3")
 		ctx, cancel := context.WithTimeout(t.Context(), contactFor)
 		defer cancel()
-		if moved, err := l.mover.move(ctx, i, "drain", l.mover.placer.choose(i.GetSpec())); rpc.CodeOf(err) != rpc.Timeout {
+		if moved, err := l.mover.move(ctx, i, "drain", l.mover.placer.choose(i)); rpc.CodeOf(err) != rpc.Timeout {
 			t.Errorf("n3 may run it, but a move returned %v, %v", moved, err)
 		}
 	})

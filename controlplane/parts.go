@@ -58,7 +58,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 		recovery: l.recovery, orders: l.orders, granted: map[grant]time.Time{},
 	}
 	l.placer = &placer{
-		nodes: nodes, cluster: s.cluster, fsm: s.fsm, board: s.board, metrics: s.metrics,
+		nodes: nodes, cluster: s.cluster, fsm: s.fsm, board: s.board, metrics: s.metrics, usages: s.usages,
 		objectHosts: s.cfg.ObjectHosts, notary: l.notary, recovery: l.recovery,
 	}
 	l.modules = &moduleKeeper{

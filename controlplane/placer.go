@@ -19,6 +19,7 @@ type placer struct {
 	cluster  Cluster
 	fsm      *raftfsm.FSM
 	board    *board
+	usages   *usages
 	metrics  *metrics
 	notary   *notary
 	recovery *recovery
@@ -26,11 +27,11 @@ type placer struct {
 	objectHosts func() (nodeIDs []string)
 }
 
-// choose returns a function that places instances of a spec on any nodes except the given ones.
-func (p *placer) choose(spec *pb.InstanceSpec, except ...string) ledger.Choose {
+// choose returns a function that places instances like i on any nodes except the given ones.
+func (p *placer) choose(i *pb.Instance, except ...string) ledger.Choose {
 	return func(now ledger.Now, count int) ([]ledger.Node, error) {
 		now.Except = append(now.Except, except...)
-		return placement.Place(p.candidates(now, spec), spec, count)
+		return placement.Place(p.candidates(now, i), i.GetSpec(), count)
 	}
 }
 
@@ -55,8 +56,9 @@ func (p *placer) countRefusal(err error) {
 	}
 }
 
-// candidates describes the registered nodes that may be chosen for instances of a spec.
-func (p *placer) candidates(now ledger.Now, spec *pb.InstanceSpec) []placement.Candidate {
+// candidates describes the registered nodes that may be chosen for an instance, which may be nil.
+func (p *placer) candidates(now ledger.Now, i *pb.Instance) []placement.Candidate {
+	spec := i.GetSpec()
 	members := map[string]cluster.Member{}
 	for _, m := range p.cluster.Members() {
 		members[m.NodeID] = m
@@ -75,7 +77,7 @@ func (p *placer) candidates(now ledger.Now, spec *pb.InstanceSpec) []placement.C
 		c := placement.Candidate{
 			NodeID: n.GetNodeId(), Name: n.GetName(), Epoch: n.GetEpoch(),
 			Labels: n.GetLabels(), Capabilities: n.GetCapabilities(),
-			Instances: usage.Instances, Memory: usage.Memory, CPU: usage.CPU,
+			Instances: usage.Instances, Memory: p.usages.planned(now, n), CPU: usage.CPU,
 			MaxInstances: int(n.GetLimits().GetMaxInstances()),
 			MaxMemory:    n.GetLimits().GetMaxMemoryBytes(),
 			MaxCPU:       uint64(n.GetLimits().GetMaxCpuMillicores()),
@@ -98,5 +100,5 @@ func (p *placer) candidates(now ledger.Now, spec *pb.InstanceSpec) []placement.C
 		}
 		all = append(all, c)
 	}
-	return all
+	return placement.Weigh(all, i, p.usages.gauge(now.Get))
 }

@@ -80,7 +80,7 @@ func (s *Server) checkProblems(ctx context.Context, from *source, resp *pb.GetCl
 		if err != nil {
 			return err
 		}
-		all = slices.Concat(all, ofApps, s.problemsOfData(ctx))
+		all = slices.Concat(all, ofApps, s.problemsOfFailover(from.lead), s.problemsOfData(ctx))
 	}
 	if err := ctx.Err(); err != nil { // the list may be incomplete
 		return err

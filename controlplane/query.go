@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -172,6 +173,7 @@ func (s *Server) members() []*pb.Member {
 		if n, ok := s.fsm.Node(m.NodeID); ok {
 			member.Labels, member.Limits, member.IngressUrl = n.GetLabels(), n.GetLimits(), n.GetIngressUrl()
 			member.Capabilities = n.GetCapabilities()
+			s.ledger.Look(func(now ledger.Now) { member.CommittedMemoryBytes = s.usages.planned(now, n) })
 			switch {
 			case m.State != "alive":
 			case s.suspected(m.NodeID) || !hears(m):

@@ -180,7 +180,7 @@ func (mv *mover) reserveRelocation(i *pb.Instance) *ledger.Call {
 		if suspected != nil {
 			return nil, suspected
 		}
-		candidates := placement.OnlySpare(mv.placer.candidates(now, i.GetSpec()), only)
+		candidates := placement.OnlySpare(mv.placer.candidates(now, i), only)
 		return placement.Place(mv.modules.markReady(candidates, i.GetSpec()), i.GetSpec(), count)
 	})
 	if err != nil && !errors.Is(err, ledger.ErrOver) { // the instance's record has the reason

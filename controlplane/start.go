@@ -188,7 +188,7 @@ func (st *starter) reserveStarts(req *pb.StartInstanceRequest,
 				"a node that was just declared lost may still run the instance, which must not run twice "+
 					"(on_partition stop); try again")
 		}
-		nodes, err := st.placer.choose(spec)(now, count)
+		nodes, err := st.placer.choose(&pb.Instance{Spec: spec})(now, count)
 		if err != nil {
 			return nil, st.placer.unplaced(err)
 		}

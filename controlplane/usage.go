@@ -33,6 +33,8 @@ type usages struct {
 	mu sync.Mutex // guards newest
 
 	newest map[string]used // by instance id
+
+	sums memorySums
 }
 
 // used is the usage of one instance. It is small, as there may be 100,000 of them.

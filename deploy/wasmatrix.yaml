@@ -46,7 +46,7 @@
 
 # Limits for the instances on this node.
 #max-instances: 10000
-#max-memory: 8GiB # sum of their memory limits; default: 80% of RAM
+#max-memory: 8GiB # what they reserve or use; default: 80% of RAM
 #max-cpu: 4000 # sum of their CPU reservations in millicores; default: 1000 per core
 
 # Cluster behavior. Use the same values on all nodes.

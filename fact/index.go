@@ -17,6 +17,7 @@ type Index struct {
 	byNode map[string]map[string]struct{} // node id → ids
 	count  map[pb.InstanceStatus]int
 	usage  map[string]Usage          // node id → usage by live instances
+	memory map[string]*MemorySum     // node id → memory of live instances
 	spread map[string]map[string]int // name → node id → live instances
 	routed map[string]struct{}       // ids of live instances that serve HTTP requests or replace others
 
@@ -40,6 +41,7 @@ func NewIndex() *Index {
 		byNode: map[string]map[string]struct{}{},
 		count:  map[pb.InstanceStatus]int{},
 		usage:  map[string]Usage{},
+		memory: map[string]*MemorySum{},
 		spread: map[string]map[string]int{},
 		routed: map[string]struct{}{},
 	}
@@ -104,6 +106,10 @@ func (x *Index) Routed() []*pb.Instance { return x.collect(x.routed) }
 
 // Usage returns the sum of what the live instances of a node need.
 func (x *Index) Usage(nodeID string) Usage { return x.usage[nodeID] }
+
+// Memory returns the memory of a node's live instances, or nil if it has none. It changes with the
+// index.
+func (x *Index) Memory(nodeID string) *MemorySum { return x.memory[nodeID] }
 
 // Spread returns the number of live instances with a name on each node. Nodes without any are
 // omitted.
@@ -251,9 +257,15 @@ func (x *Index) charge(i *pb.Instance, n int) {
 	name, node := i.GetSpec().GetName(), i.GetNodeId()
 	u := x.usage[node]
 	u.Instances += n
-	u.Memory += uint64(n) * ReservedMemory(i.GetSpec()) // wraps to a subtraction for -1
+	u.Memory += uint64(n) * HeldMemory(i.GetSpec()) // wraps to a subtraction for -1
 	u.CPU += uint64(n) * uint64(i.GetSpec().GetCpuMillicores())
 	x.usage[node] = u
+	if x.memory[node] == nil {
+		x.memory[node] = &MemorySum{}
+	}
+	if x.memory[node].Add(i, n); u.Instances == 0 {
+		delete(x.memory, node)
+	}
 	if x.spread[name] == nil {
 		x.spread[name] = map[string]int{}
 	}

@@ -48,9 +48,6 @@ func ValidateCopies(s *pb.InstanceSpec, count int) error {
 }
 
 func withProcessDefaults(s *pb.InstanceSpec) {
-	if s.GetMemoryLimitBytes() == 0 {
-		s.MemoryLimitBytes = ProcessMemory
-	}
 	if s.ScratchLimitBytes == nil {
 		s.ScratchLimitBytes = new(uint64(ProcessScratch))
 	}

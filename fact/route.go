@@ -30,15 +30,6 @@ var hostNamePattern = regexp.MustCompile(`^(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(
 // ServesHTTP reports whether the instances of a spec serve HTTP requests.
 func ServesHTTP(s *pb.InstanceSpec) bool { return TraitsOf(s).Routed }
 
-// ReservedMemory returns how much memory a live instance reserves on its node, in bytes. Guests
-// for requests, jobs and messages share what the others leave.
-func ReservedMemory(s *pb.InstanceSpec) uint64 {
-	if ServesHTTP(s) && !s.GetProcess() || IsWorker(s) {
-		return 0
-	}
-	return s.GetMemoryLimitBytes()
-}
-
 // Covers reports whether a route's path includes the path of a request.
 func Covers(route, path string) bool {
 	if pattern, exact := strings.CutPrefix(route, Exact); exact {

@@ -1,7 +1,6 @@
 package fact
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -87,7 +86,7 @@ func WithDefaults(s *pb.InstanceSpec) *pb.InstanceSpec {
 	if s.OnPartition == pb.OnPartition_ON_PARTITION_UNSPECIFIED {
 		s.OnPartition = pb.OnPartition_ON_PARTITION_KEEP
 	}
-	s.MemoryLimitBytes = cmp.Or(s.MemoryLimitBytes, DefaultMemory)
+	withMemoryDefaults(s)
 	s.ScratchLimitBytes = proto.Uint64(ScratchLimit(s))
 	return s
 }

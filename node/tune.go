@@ -13,7 +13,7 @@ import (
 type Tunable struct {
 	// The node's labels, for placing instances and providers.
 	Labels map[string]string
-	// The most that the node accepts: the number of instances, the sum of their memory limits in
+	// The most that the node accepts: the number of instances, the sum of their planned memory in
 	// bytes, and the sum of their CPU requests in millicores (0 for all cores). If a new limit is
 	// lower than the present use, running instances continue.
 	MaxInstances int

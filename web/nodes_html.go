@@ -30,7 +30,7 @@ func nodeLoad(n api.Member) g.Node {
 	memory, cpu, v := n.CommittedMemoryBytes, n.CommittedCPUMillicores, n.Vitals
 	return h.Dl(h.Class("load"),
 		term("instances", count(n.Instances), g.If(n.MaxInstances > 0, mix(" of ", count(n.MaxInstances)))),
-		measure("memory", "sum of the memory limits of its instances", shareOf(memory, n.MaxMemoryBytes),
+		measure("memory", "reserved or planned for its instances", shareOf(memory, n.MaxMemoryBytes),
 			either(memory > 0, size(memory), "none"), g.If(n.MaxMemoryBytes > 0, mix(" of ", size(n.MaxMemoryBytes)))),
 		g.If(cpu > 0, measure("CPU reserved", "sum of the CPU shares of its instances, in cores", shareOf(cpu, n.MaxCPUMillicores),
 			millicores(cpu), " of ", millicores(n.MaxCPUMillicores))),

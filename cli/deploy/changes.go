@@ -55,6 +55,12 @@ func changeLines(out output.Screen, r *pb.Release) string {
 
 // difference describes how a field of a spec changes. before is nil if the release has ended.
 func difference(path string, before, after *pb.InstanceSpec) string {
+	if path == "memory_unreserved" {
+		if after.GetMemoryUnreserved() {
+			return "memory: reserved → only a limit"
+		}
+		return "memory: only a limit → reserved"
+	}
 	name := strings.Replace(path, "private_subjects", "private-subjects", 1)
 	for flag, field := range spec.FieldsOf {
 		if key, ok := strings.CutPrefix(path, field+"."); ok {

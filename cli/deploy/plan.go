@@ -53,6 +53,9 @@ func (r *Resolved) Plan(ctx context.Context, c *client.Client) error {
 		App: r.source.App, Changed: next != nil || len(pending) > 0, Changes: api.FromRelease(next).Changes,
 		Fits: resp.GetMisfit() == "", Migrations: pending, Steps: []string{}, Cautions: announce(c, r.cautions(ctx, c, all)),
 	}
+	if warning := resp.GetFailoverWarning(); warning != "" {
+		p.Cautions = append(p.Cautions, announce(c, []caution{{warning, noted}})...)
+	}
 	for _, step := range next.GetSteps() {
 		p.Steps = append(p.Steps, step.GetComponent())
 	}

@@ -41,9 +41,6 @@ func readProcess(c *cli.Context, spec *pb.InstanceSpec) (err error) {
 	if spec.Process = c.Bool("process"); !spec.GetProcess() {
 		return err
 	}
-	if !c.IsSet("memory") {
-		spec.MemoryLimitBytes = 0
-	}
 	if !c.IsSet("scratch") {
 		spec.ScratchLimitBytes = nil
 	}

@@ -44,8 +44,8 @@ func Flags() []cli.Flag {
 			Usage: "set the environment variable `K=V` for the guest; K=@FILE reads the value from a file; repeatable",
 		},
 		secretFlag(),
-		&cli.StringFlag{Name: "memory", Value: "64MiB", Usage: "memory limit of each instance, a `SIZE`",
-			EnvVars: flags.Env("memory")},
+		&cli.StringFlag{Name: "memory", Value: "64MiB", EnvVars: flags.Env("memory"),
+			Usage: "memory limit of each instance, a `SIZE`; nodes reserve it only if it is set"},
 		&cli.StringSliceFlag{
 			Name: "constraint", EnvVars: flags.Env("constraint"),
 			Usage: "run only on nodes with the label `K=V`; repeatable or comma-separated",
@@ -123,6 +123,9 @@ func Read(c *cli.Context, command string, words []string) (*Request, error) {
 	}
 	if spec.MemoryLimitBytes, err = flags.Size(c, "memory"); err != nil {
 		return nil, err
+	}
+	if !c.IsSet("memory") {
+		spec.MemoryLimitBytes = 0 // the cluster reserves a stated limit, but not its default
 	}
 	scratch, err := flags.Size(c, "scratch")
 	if err != nil {

@@ -93,6 +93,12 @@ type Now struct {
 // Usage returns the resources that the live instances of a node reserve.
 func (n Now) Usage(nodeID string) fact.Usage { return n.ledger.index.Usage(nodeID) }
 
+// Memory returns the memory of a node's live instances, or nil if it has none.
+func (n Now) Memory(nodeID string) *fact.MemorySum { return n.ledger.index.Memory(nodeID) }
+
+// Get returns the record with which an instance counts on a node, or nil.
+func (n Now) Get(id string) *pb.Instance { return n.ledger.index.Get(id) }
+
 // Spread returns the number of live instances with a name on each node that has any.
 func (n Now) Spread(name string) map[string]int { return n.ledger.index.Spread(name) }
 

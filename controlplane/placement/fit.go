@@ -9,9 +9,21 @@ import (
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
+// Outcome describes what a release would change.
+type Outcome struct {
+	started []*pb.Instance
+	stopped map[string]bool
+}
+
+// Apply changes records to what they would be after the release.
+func (o Outcome) Apply(records []*pb.Instance) []*pb.Instance {
+	return append(slices.DeleteFunc(records, func(i *pb.Instance) bool { return o.stopped[i.GetInstanceId()] }), o.started...)
+}
+
 // Fit places the instances of goals on the nodes, which it changes. Like a release, it stops
 // surplus instances to make room, and those that are replaced only after the new ones run.
-func Fit(nodes []Candidate, goals []rollout.Goal, records func(name string) []*pb.Instance) error {
+func Fit(nodes []Candidate, goals []rollout.Goal, records func(name string) []*pb.Instance, gauge fact.Gauge) (Outcome, error) {
+	o := Outcome{stopped: map[string]bool{}}
 	var starts []rollout.Start
 	live := map[string]*pb.Instance{}
 	for _, g := range goals {
@@ -23,7 +35,7 @@ func Fit(nodes []Candidate, goals []rollout.Goal, records func(name string) []*p
 			step = rollout.Reach(g, named)
 		}
 		for _, i := range slices.Concat(first, step.Surplus) {
-			vacate(nodes, i)
+			o.vacate(nodes, i, gauge)
 		}
 		for _, i := range named {
 			live[i.GetInstanceId()] = i
@@ -31,28 +43,49 @@ func Fit(nodes []Candidate, goals []rollout.Goal, records func(name string) []*p
 		starts = append(starts, step.Starts...)
 	}
 	slices.SortStableFunc(starts, func(a, b rollout.Start) int { return len(b.Spec.GetReplaces()) - len(a.Spec.GetReplaces()) })
+	type place struct{ name, nodeID string }
+	spread := map[place]int{}
 	for _, start := range starts {
-		chosen, err := Place(nodes, start.Spec, 1)
+		name := start.Spec.GetName()
+		for n := range nodes {
+			nodes[n].SameName = spread[place{name, nodes[n].NodeID}]
+		}
+		i := &pb.Instance{Spec: start.Spec, Status: pb.InstanceStatus_INSTANCE_STATUS_RUNNING}
+		nodeID, err := occupy(nodes, i, gauge)
 		if err != nil {
-			return fmt.Errorf("%s does not fit: %w", start.Spec.GetName(), err)
+			return o, fmt.Errorf("%s does not fit: %w", name, err)
 		}
-		n := &nodes[slices.IndexFunc(nodes, func(c Candidate) bool { return c.NodeID == chosen[0].ID })]
-		n.Instances++
-		n.Memory += fact.ReservedMemory(start.Spec)
-		n.CPU += uint64(start.Spec.GetCpuMillicores())
+		spread[place{name, nodeID}]++
 		for _, id := range start.Spec.GetReplaces() {
-			vacate(nodes, live[id])
+			o.vacate(nodes, live[id], gauge)
 		}
+		i.NodeId, i.Usage = nodeID, &pb.Usage{MemoryPeakBytes: gauge.Peak(i)}
+		i.Spec.Replaces = nil // their memory is free, and can't be taken over again
+		o.started = append(o.started, i)
 	}
-	return nil
+	for n := range nodes {
+		nodes[n].SameName = 0
+	}
+	return o, nil
 }
 
-// vacate frees what an instance reserves on its node.
-func vacate(nodes []Candidate, i *pb.Instance) {
+// occupy places an instance, and counts it on its node.
+func occupy(nodes []Candidate, i *pb.Instance, gauge fact.Gauge) (nodeID string, _ error) {
+	chosen, err := Place(Weigh(nodes, i, gauge), i.GetSpec(), 1)
+	if err != nil {
+		return "", err
+	}
+	nodes[slices.IndexFunc(nodes, func(c Candidate) bool { return c.NodeID == chosen[0].ID })].add(i.GetSpec())
+	return chosen[0].ID, nil
+}
+
+// vacate frees what an instance takes on its node.
+func (o Outcome) vacate(nodes []Candidate, i *pb.Instance, gauge fact.Gauge) {
+	o.stopped[i.GetInstanceId()] = true
 	if at := slices.IndexFunc(nodes, func(c Candidate) bool { return c.NodeID == i.GetNodeId() }); at >= 0 {
 		n := &nodes[at]
 		n.Instances--
-		n.Memory -= min(n.Memory, fact.ReservedMemory(i.GetSpec()))
+		n.Memory -= min(n.Memory, n.planned(i.GetSpec(), gauge.Peak(i)))
 		n.CPU -= min(n.CPU, uint64(i.GetSpec().GetCpuMillicores()))
 	}
 }

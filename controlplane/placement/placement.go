@@ -25,7 +25,7 @@ type Candidate struct {
 	// The types of capabilities that its guests can use.
 	Capabilities []string
 	Instances    int    // live ones, including those being started
-	Memory       uint64 // sum of their memory limits in bytes
+	Memory       uint64 // sum of their planned memory in bytes
 	CPU          uint64 // sum of their CPU requests in millicores
 	// The node's limits; zero means no limit.
 	MaxInstances int
@@ -40,6 +40,42 @@ type Candidate struct {
 	Ready bool
 	// How urgently the Durable Objects of the spec need an instance on it; 0 if they don't.
 	Wanted int
+
+	// The peak of the instance that is being placed, and the memory that it takes over here.
+	peak, inherited uint64
+}
+
+// Weigh tells the candidates how much memory the instance takes that is being placed.
+func Weigh(nodes []Candidate, i *pb.Instance, g fact.Gauge) []Candidate {
+	peak := g.Peak(i)
+	for n := range nodes {
+		nodes[n].peak, nodes[n].inherited = peak, g.Inherited(i.GetSpec(), nodes[n].NodeID)
+	}
+	return nodes
+}
+
+// needed returns how much memory the node must have free for an instance.
+func (c *Candidate) needed(spec *pb.InstanceSpec) uint64 {
+	if !slices.Contains(c.Capabilities, fact.MeasuredMemory) {
+		return spec.GetMemoryLimitBytes()
+	}
+	need := fact.NeededMemory(spec, c.peak)
+	return need - min(need, c.inherited)
+}
+
+// planned returns with how much memory an instance counts on the node.
+func (c *Candidate) planned(spec *pb.InstanceSpec, peak uint64) uint64 {
+	if !slices.Contains(c.Capabilities, fact.MeasuredMemory) {
+		return fact.HeldMemory(spec)
+	}
+	return fact.PlannedMemory(spec, peak)
+}
+
+// add counts the instance that is being placed.
+func (c *Candidate) add(spec *pb.InstanceSpec) {
+	c.Instances++
+	c.Memory += c.planned(spec, c.peak)
+	c.CPU += uint64(spec.GetCpuMillicores())
 }
 
 // Spread returns how many live instances with the name of a spec each node has. During an update,
@@ -91,7 +127,7 @@ func (e *Unplaceable) Error() string {
 //
 // Place first drops the nodes that can't take the instance. Of the others it prefers, in this
 // order: a good disk, the fewest instances of the same name, a voter for objects, a compiled
-// module, the least reserved memory, the lowest share of reserved CPU, the fewest instances, the
+// module, the least planned memory, the lowest share of reserved CPU, the fewest instances, the
 // lowest node id. For a spec that requests CPU, the share of CPU comes before memory.
 func Place(candidates []Candidate, spec *pb.InstanceSpec, count int) ([]ledger.Node, error) {
 	nodes := slices.Clone(candidates)
@@ -110,9 +146,7 @@ func Place(candidates []Candidate, spec *pb.InstanceSpec, count int) ([]ledger.N
 			return nil, unplaceable(nodes, spec)
 		}
 		nodes[best].SameName++
-		nodes[best].Instances++
-		nodes[best].Memory += fact.ReservedMemory(spec)
-		nodes[best].CPU += uint64(spec.GetCpuMillicores())
+		nodes[best].add(spec)
 		chosen = append(chosen, ledger.Node{ID: nodes[best].NodeID, Name: nodes[best].Name, Epoch: nodes[best].Epoch})
 	}
 	return chosen, nil
@@ -176,8 +210,8 @@ func Refuses(c Candidate, spec *pb.InstanceSpec) (reason string, full bool) {
 	if c.MaxInstances > 0 && c.Instances >= c.MaxInstances {
 		return fmt.Sprintf("it already has %d of at most %d instances", c.Instances, c.MaxInstances), true
 	}
-	if need := spec.GetMemoryLimitBytes(); c.MaxMemory > 0 && (c.Memory > c.MaxMemory || need > c.MaxMemory-c.Memory) {
-		return fmt.Sprintf("%s of its %s memory are reserved, and the instance needs %s",
+	if need := c.needed(spec); c.MaxMemory > 0 && need > c.MaxMemory-min(c.Memory, c.MaxMemory) {
+		return fmt.Sprintf("%s of its %s memory are reserved or in use, and the instance needs %s",
 			humanize.IBytes(c.Memory), humanize.IBytes(c.MaxMemory), humanize.IBytes(need)), true
 	}
 	if need := uint64(spec.GetCpuMillicores()); need > 0 && (c.CPU > c.MaxCPU || need > c.MaxCPU-c.CPU) {

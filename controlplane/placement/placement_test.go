@@ -152,7 +152,7 @@ func TestUnplaceableNamesTheReasonOfEachNode(t *testing.T) {
 		t.Errorf("only capacity is missing, but: %v", err)
 	}
 	for _, want := range []string{"full: it already has 2 of at most 2 instances",
-		"small: 32 MiB of its 64 MiB memory are reserved, and the instance needs 64 MiB", "drained: it is draining",
+		"small: 32 MiB of its 64 MiB memory are reserved or in use, and the instance needs 64 MiB", "drained: it is draining",
 		"busy: 1500 of its 2000 CPU millicores are reserved, and the instance needs 800"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q in %v", want, err)

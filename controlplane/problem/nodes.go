@@ -9,7 +9,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/api"
 )
 
-// mostReserved is the share of its memory that a node may reserve without a warning.
+// mostReserved is the share of its memory that a node may reserve or plan without a warning.
 const mostReserved = 0.9
 
 // OfNodes returns the problems of the nodes, and of their copies.

@@ -55,6 +55,17 @@ func (h History) PlanProven(next *pb.Release, records Records, proven func(*pb.I
 	return needed
 }
 
+// KeepReservation returns the spec of a component, which keeps its reserved memory if nothing else
+// changes. Versions up to 0.4 reserved the default, too. After an upgrade, deploying the same files
+// must not restart the app or repeat its tasks.
+func (h History) KeepReservation(component string, spec *pb.InstanceSpec) *pb.InstanceSpec {
+	reserving := proto.CloneOf(spec)
+	if reserving.MemoryUnreserved = false; proto.Equal(reserving, componentOf(h.Current(), component).GetSpec()) {
+		return reserving
+	}
+	return spec
+}
+
 // Components returns the sorted names of the components that the next release is responsible for:
 // its own, those of the current release, and what failed releases have left since then.
 func (h History) Components(next *pb.Release) (names []string) {
@@ -89,6 +100,9 @@ func compare(was, will *pb.Component, named []*pb.Instance) *pb.Change {
 		c.Kind = pb.Change_KIND_ADDED
 	default:
 		c.Fields = differences(c.GetSpecBefore().ProtoReflect(), will.GetSpec().ProtoReflect(), "")
+		if fact.HeldMemory(c.GetSpecBefore()) != fact.HeldMemory(will.GetSpec()) { // the limit or the kind says it
+			c.Fields = slices.DeleteFunc(c.Fields, func(path string) bool { return path == "memory_unreserved" })
+		}
 		missing := int(lasting(will)) - len(live)
 		complete := missing == 0 || missing > 0 && proto.Equal(was, will) && haveRun(will.GetSpec(), missing, named)
 		if complete && len(c.GetFields()) == 0 {

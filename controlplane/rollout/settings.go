@@ -15,7 +15,7 @@ import (
 // fixed are the fields of a spec that no update names.
 var fixed = []string{
 	"name", "replaces", "previous", "update_id", "try_first", "app", "earlier_files", "release_step", "origin", "private_subjects",
-	"process", "release",
+	"process", "release", "memory_unreserved",
 }
 
 // CheckFields returns an error for the user if a path does not name a setting of an instance.
@@ -53,6 +53,9 @@ func change(now, to *pb.InstanceSpec, fields []string) *pb.InstanceSpec {
 	}
 	if slices.Contains(fields, "module_hash") { // leaders of earlier versions would reject a path of its own
 		next.Origin = to.GetOrigin()
+	}
+	if slices.Contains(fields, "memory_limit_bytes") {
+		next.MemoryUnreserved = false
 	}
 	for _, path := range fields {
 		set(next.ProtoReflect(), to.ProtoReflect(), strings.Split(path, "."))

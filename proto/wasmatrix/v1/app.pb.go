@@ -998,9 +998,11 @@ type PlanReleaseResponse struct {
 	// Missing if the app runs like this already.
 	Release *Release `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"`
 	// Why the nodes can't take the instances; empty if they fit.
-	Misfit        string `protobuf:"bytes,2,opt,name=misfit,proto3" json:"misfit,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Misfit string `protobuf:"bytes,2,opt,name=misfit,proto3" json:"misfit,omitempty"`
+	// What the loss of one node would leave without a place afterwards; empty if all would fit.
+	FailoverWarning string `protobuf:"bytes,3,opt,name=failover_warning,json=failoverWarning,proto3" json:"failover_warning,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PlanReleaseResponse) Reset() {
@@ -1043,6 +1045,13 @@ func (x *PlanReleaseResponse) GetRelease() *Release {
 func (x *PlanReleaseResponse) GetMisfit() string {
 	if x != nil {
 		return x.Misfit
+	}
+	return ""
+}
+
+func (x *PlanReleaseResponse) GetFailoverWarning() string {
+	if x != nil {
+		return x.FailoverWarning
 	}
 	return ""
 }
@@ -2095,10 +2104,11 @@ const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x127\n" +
 	"\n" +
 	"components\x18\x02 \x03(\v2\x17.wasmatrix.v1.ComponentR\n" +
-	"components\"^\n" +
+	"components\"\x89\x01\n" +
 	"\x13PlanReleaseResponse\x12/\n" +
 	"\arelease\x18\x01 \x01(\v2\x15.wasmatrix.v1.ReleaseR\arelease\x12\x16\n" +
-	"\x06misfit\x18\x02 \x01(\tR\x06misfit\"\xfd\x03\n" +
+	"\x06misfit\x18\x02 \x01(\tR\x06misfit\x12)\n" +
+	"\x10failover_warning\x18\x03 \x01(\tR\x0ffailoverWarning\"\xfd\x03\n" +
 	"\x13StartReleaseRequest\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +

@@ -649,9 +649,12 @@ type InstanceSpec struct {
 	Release uint32 `protobuf:"varint,53,opt,name=release,proto3" json:"release,omitempty"`
 	// The Durable Objects that a script may call, by binding: [APP/]CLASS[@STORED]. STORED is the name
 	// under which a renamed class has its data. Instances with routes run the classes that they export.
-	Objects       map[string]string `protobuf:"bytes,54,rep,name=objects,proto3" json:"objects,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Objects map[string]string `protobuf:"bytes,54,rep,name=objects,proto3" json:"objects,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The memory limit is the default, and the instance counts on its node with what it uses. The leader
+	// sets it if memory_limit_bytes is zero.
+	MemoryUnreserved bool `protobuf:"varint,55,opt,name=memory_unreserved,json=memoryUnreserved,proto3" json:"memory_unreserved,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *InstanceSpec) Reset() {
@@ -997,6 +1000,13 @@ func (x *InstanceSpec) GetObjects() map[string]string {
 		return x.Objects
 	}
 	return nil
+}
+
+func (x *InstanceSpec) GetMemoryUnreserved() bool {
+	if x != nil {
+		return x.MemoryUnreserved
+	}
+	return false
 }
 
 // Origin is the image in an OCI registry from which a module was taken.
@@ -2409,7 +2419,7 @@ type NodeLoad struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Instances that are starting, running or restarting.
 	Instances uint32 `protobuf:"varint,1,opt,name=instances,proto3" json:"instances,omitempty"`
-	// The sum of their memory limits.
+	// The memory that they reserve.
 	CommittedMemoryBytes uint64 `protobuf:"varint,2,opt,name=committed_memory_bytes,json=committedMemoryBytes,proto3" json:"committed_memory_bytes,omitempty"`
 	// How long the agent has been running. It is set together with the following fields, every few
 	// seconds. Counters start at 0 with the agent, so the difference of two reports is what happened
@@ -3406,7 +3416,7 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"policyType\x12\x1f\n" +
 	"\vmax_retries\x18\x02 \x01(\rR\n" +
 	"maxRetries\x123\n" +
-	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\x96\x10\n" +
+	"\abackoff\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\abackoff\"\xc3\x10\n" +
 	"\fInstanceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmodule_hash\x18\x02 \x01(\tR\n" +
@@ -3460,7 +3470,8 @@ const file_wasmatrix_v1_types_proto_rawDesc = "" +
 	"\x06volume\x183 \x01(\tR\x06volume\x12!\n" +
 	"\fvolume_bytes\x184 \x01(\x04R\vvolumeBytes\x12\x18\n" +
 	"\arelease\x185 \x01(\rR\arelease\x12A\n" +
-	"\aobjects\x186 \x03(\v2'.wasmatrix.v1.InstanceSpec.ObjectsEntryR\aobjects\x1a6\n" +
+	"\aobjects\x186 \x03(\v2'.wasmatrix.v1.InstanceSpec.ObjectsEntryR\aobjects\x12+\n" +
+	"\x11memory_unreserved\x187 \x01(\bR\x10memoryUnreserved\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
