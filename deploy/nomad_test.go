@@ -122,6 +122,13 @@ func TestNomadJobAllowsGracefulShutdown(t *testing.T) {
 	}
 }
 
+// The job had 512 MiB, while its node planned with 80 % of the host.
+func TestNomadJobAndItsNodeAgreeOnTheMemory(t *testing.T) {
+	if !regexp.MustCompile(`(?s)"--max-memory", "[^"]*var\.memory.*\smemory += var\.memory\n`).MatchString(read(t, jobFile)) {
+		t.Error("--max-memory and the task's memory must both come from the variable memory")
+	}
+}
+
 func TestNomadJobUsesExistingFlags(t *testing.T) {
 	reference := read(t, "../docs/cli.md")
 	used := regexp.MustCompile(`"(--[a-z-]+)"`).FindAllStringSubmatch(read(t, jobFile), -1)

@@ -31,6 +31,12 @@ func TestSystemdAcceptsTheUnit(t *testing.T) {
 	}
 }
 
+func TestUnitOutlivesAKilledCompiler(t *testing.T) {
+	if !strings.Contains(read(t, unitFile), "\nOOMPolicy=continue\n") {
+		t.Error("systemd would stop the node when the kernel kills a compiler")
+	}
+}
+
 func TestUnitExposureDoesNotGrow(t *testing.T) {
 	analyze := program(t, "systemd-analyze")
 	said, err := exec.Command(analyze, "security", "--offline=true", "--no-pager", unitFile).CombinedOutput()

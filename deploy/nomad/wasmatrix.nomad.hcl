@@ -25,6 +25,12 @@ variable "data_dir" {
   default     = "/var/lib/wasmatrix"
 }
 
+variable "memory" {
+  description = "Memory of each node with its guests and compilers, in MiB. The default fits a host with 1 GB."
+  type        = number
+  default     = 900
+}
+
 variable "datacenters" {
   description = "Datacenters in which to run nodes."
   type        = list(string)
@@ -113,6 +119,8 @@ job "wasmatrix" {
           "--data-dir", var.data_dir,
           "--bootstrap-expect", "${var.expect}",
           "--drain-timeout", "25s",
+          # The usual share. Not every client enforces the limit below in a cgroup that the node can see.
+          "--max-memory", "${floor(var.memory * 0.8)}MiB",
         ]
       }
 
@@ -130,7 +138,7 @@ job "wasmatrix" {
 
       resources {
         cpu    = 500
-        memory = 512
+        memory = var.memory
       }
     }
   }
