@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/tracing"
@@ -44,7 +45,14 @@ type guests struct {
 	calls  *calls
 	counts counts
 	// Scripts that load have a gate of their own, so that they don't hold up the guests of requests.
-	starting, loading *gate
+	starting, loading gate
+}
+
+// gate lets a few guests start at the same time, each within a time limit.
+type gate struct {
+	turns *share.Pool
+	limit time.Duration
+	slow  error // ends a start that reaches the limit
 }
 
 func newGuests(a *Agent) *guests {
@@ -53,8 +61,8 @@ func newGuests(a *Agent) *guests {
 		calls:  newCalls(a),
 		counts: counts{began: time.Now(), cores: runtime.GOMAXPROCS(0)},
 
-		starting: newGate(runtime.NumCPU(), runtime.NumCPU(), instantiateTimeout, errSlowInstantiation),
-		loading:  newGate(2*runtime.NumCPU(), 1, loadTimeout, errSlowLoad),
+		starting: gate{share.NewPool(share.Limits{Size: runtime.NumCPU(), Spare: 1}), instantiateTimeout, errSlowInstantiation},
+		loading:  gate{share.NewPool(share.Limits{Size: 2 * runtime.NumCPU(), PerApp: 1}), loadTimeout, errSlowLoad},
 	}
 }
 
@@ -117,6 +125,9 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 		s.LosesFile = i.losesFile
 	}
 	s.Share, s.Cap = int(spec.GetCpuMillicores()), spec.GetCpuHard()
+	if s.Share == 0 { // a reservation belongs to its instance
+		s.Owner = cmp.Or(s.Owner, spec.GetApp())
+	}
 	s.Files, s.Scratch, s.Reuse = i.mounts(), fact.ScratchLimit(spec), s.Reuse || spec.GetHttpReuse()
 	return s
 }
@@ -148,16 +159,17 @@ func (g *guests) instantiate(ctx context.Context, i *instance, loads bool, creat
 	if loads {
 		through, limited = g.loading, wasm.WithLoadLimit
 	}
-	leave, err := through.enter(ctx, i.owner())
-	if err != nil {
-		return err
+	app := cmp.Or(i.owner(), i.id)
+	if !through.turns.Take(ctx, app, 1) {
+		return context.Cause(ctx)
 	}
-	defer leave()
+	defer through.turns.Give(app, 1)
 	ctx, cancel := limited(ctx, through.limit, through.slow)
 	defer cancel()
 	i.labelGoroutine()
 	defer unlabelGoroutine()
-	if err = create(ctx); err == nil {
+	err := create(ctx)
+	if err == nil {
 		return nil
 	}
 	if begun, _ := errors.AsType[*wasm.StartError](err); begun != nil {

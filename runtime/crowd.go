@@ -2,7 +2,7 @@ package runtime
 
 import "time"
 
-// crowd is the guests of one app's requests that compute or want to. Together they get no more than
+// crowd is the guests of one app that compute or want to. Together they get no more than
 // one guest for each core would, so an app with 500 clients doesn't take 500 shares. The lock of
 // [turns] guards it, and the callers of this file's functions hold that.
 type crowd struct {
