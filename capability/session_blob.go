@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"unicode/utf8"
+
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 // Blobs returns the blobs of a capability. Each call is checked against the grants at that time. An
@@ -54,7 +56,7 @@ func (b sessionBlobs) call(
 	ctx, began := b.session.begin(ctx, TypeBlob, operation)
 	engine, err := b.engine(does, bucket)
 	if err == nil {
-		err = do(ctx, engine)
+		err = do(share.WithApp(ctx, b.session.caller.Database()), engine)
 	}
 	return b.session.observed(ctx, TypeBlob, operation, b.id, began, err)
 }

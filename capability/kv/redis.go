@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/kv/decimal"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 // redisEngine stores each key of a bucket as a hash {v: value, r: revision} with a Redis TTL. Redis
@@ -24,6 +25,7 @@ import (
 type redisEngine struct {
 	backend capability.Backend
 	prefix  string
+	conns   share.Pools // by the address of a server
 
 	mu     sync.Mutex // guards what follows
 	pools  map[string]*redis.Pool
@@ -51,6 +53,7 @@ func openRedis(cfg Config) Engine {
 	return &redisEngine{
 		backend: cfg.Backend, prefix: "wasmatrix:{" + escape(cfg.ProviderID, '%', "-._") + ":",
 		pools: map[string]*redis.Pool{}, servers: slices.Clone(cfg.Backend.Hosts), owners: map[uint16]string{},
+		conns: share.Pools{Limits: share.Limits{Size: redisConns}},
 	}
 }
 

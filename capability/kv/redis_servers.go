@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/gomodule/redigo/redis"
+
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 // pool returns the connections to a server.
@@ -50,13 +52,18 @@ func (e *redisEngine) pool(addr string) (*redis.Pool, error) {
 func (e *redisEngine) do(ctx context.Context, key string, call func(c redis.Conn, addr string) error) error {
 	slot := redisSlot(key)
 	addr, _ := e.owner(slot)
-	ask := false
+	app, ask := share.AppIn(ctx), false
 	for hop := 1; ; hop++ {
+		if !e.conns.Take(ctx, addr, app) {
+			return ctx.Err()
+		}
 		pool, err := e.pool(addr)
 		if err != nil {
+			e.conns.Give(addr, app)
 			return err
 		}
 		broken, err := redisCall(ctx, pool, ask, func(c redis.Conn) error { return call(c, addr) })
+		e.conns.Give(addr, app)
 		said, _ := errors.AsType[redis.Error](err)
 		switch to := strings.Fields(string(said)); {
 		case broken:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/kv"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -26,22 +27,28 @@ func (e Engines) keys(ctx context.Context, d Definition) (Engine, error) {
 	}, nil
 }
 
-func localKV(h *Host, e *entry, _ capability.Call) (any, error) {
+func localKV(h *Host, e *entry, c capability.Call) (any, error) {
+	app := c.Caller.Database()
 	if e.keys {
-		return boundedKV{bounded{e.def.Settings.Timeout, h.life}, h.cfg.Keys.Store(e.def.ID, e.def.Settings.Quota)}, nil
+		return boundedKV{bounded{e.def.Settings.Timeout, h.life}, h.cfg.Keys.Store(e.def.ID, e.def.Settings.Quota), app}, nil
 	}
 	engine, err := e.serving()
 	if err != nil || engine.Prompt {
 		return engine.Calls, err
 	}
-	return boundedKV{bounded{e.def.Settings.Timeout, e.here.ctx}, engine.Calls.(capability.KV)}, nil
+	return boundedKV{bounded{e.def.Settings.Timeout, e.here.ctx}, engine.Calls.(capability.KV), app}, nil
 }
 
-// boundedKV applies the timeout to each call.
+// boundedKV applies the timeout to each call, and tells the engine whose call it is.
 type boundedKV struct {
 	bounded
 
-	kv capability.KV
+	kv  capability.KV
+	app string
+}
+
+func (b boundedKV) begin(ctx context.Context) (context.Context, func(*error)) {
+	return b.bounded.begin(share.WithApp(ctx, b.app))
 }
 
 func (b boundedKV) Get(ctx context.Context, bucket, key string) (_ capability.Entry, err error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 // Attempts is how often a request is sent if the server doesn't answer or is busy.
@@ -48,7 +49,7 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := &transport{Transport: connections}
+	transport := &transport{Transport: connections, pauses: map[string]pause{}}
 	client, err := minio.New(u.Host, &minio.Options{
 		Creds:  credentials.NewStaticV4(cfg.AccessKey, cfg.Secret, cfg.SessionToken),
 		Secure: u.Scheme == "https", Region: cfg.Region, MaxRetries: Attempts, Transport: transport,
@@ -67,7 +68,7 @@ func (c *Client) Close() { c.transport.CloseIdleConnections() }
 func (c *Client) Patiently(ctx context.Context, call func() error) error {
 	for deadline := time.Now().Add(patience); ; {
 		began := time.Now()
-		err, until := call(), c.transport.pausedUntil()
+		err, until := call(), c.transport.pausedUntil(share.AppIn(ctx))
 		if err == nil || refused(minio.ToErrorResponse(err).StatusCode) || until.Before(began) || until.After(deadline) ||
 			!retry.Pause(ctx, time.Until(until)) {
 			return err

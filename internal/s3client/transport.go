@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 const (
@@ -17,14 +18,19 @@ const (
 	longestPause = 2 * time.Minute
 )
 
-// transport adds what the library lacks. It pauses all requests when the service is busy, because
-// limits apply to a whole bucket or account. And it follows the attempts of a [Write].
+// transport adds what the library lacks. It follows the attempts of a [Write], and it pauses all
+// requests of an app when the service tells one of them to slow down. Other apps go on until they
+// are told so, too, because many limits apply to a single key or prefix.
 type transport struct {
 	*http.Transport
 
-	mu    sync.Mutex // guards the fields below
+	mu     sync.Mutex       // guards pauses
+	pauses map[string]pause // by app
+}
+
+type pause struct {
 	until time.Time
-	pause time.Duration // the last one; 0 after another answer
+	last  time.Duration // 0 after another answer
 }
 
 // Write describes a conditional write.
@@ -43,7 +49,8 @@ func (w *Write) In(ctx context.Context) context.Context { return context.WithVal
 
 // RoundTrip implements [http.RoundTripper].
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if wait := time.Until(t.pausedUntil()); wait > 0 && !retry.Pause(r.Context(), wait) {
+	app := share.AppIn(r.Context())
+	if wait := time.Until(t.pausedUntil(app)); wait > 0 && !retry.Pause(r.Context(), wait) {
 		return nil, fmt.Errorf("it has asked to slow down: %w", r.Context().Err())
 	}
 	w, conditional := r.Context().Value(writeKey{}).(*Write)
@@ -53,7 +60,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	resp, err := t.Transport.RoundTrip(r)
 	if err == nil {
-		t.observe(resp)
+		t.observe(app, resp)
 	}
 	// A proxy may answer 503 after the write, and a response with 200 may contain an error.
 	if conditional && (err != nil || resp.StatusCode/100 != 4) {
@@ -62,24 +69,28 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-func (t *transport) pausedUntil() time.Time {
+func (t *transport) pausedUntil(app string) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.until
+	return t.pauses[app].until
 }
 
-func (t *transport) observe(resp *http.Response) {
+func (t *transport) observe(app string, resp *http.Response) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if resp.StatusCode != http.StatusServiceUnavailable && resp.StatusCode != http.StatusTooManyRequests {
-		t.pause = 0
-		return
+	p, now := t.pauses[app], time.Now()
+	switch {
+	case resp.StatusCode == http.StatusServiceUnavailable || resp.StatusCode == http.StatusTooManyRequests:
+		if now.After(p.until) { // requests that were sent together count once
+			p.last = retry.Backoff{First: time.Second / 2, Most: 15 * time.Second}.After(p.last)
+		}
+		p.until = now.Add(max(p.until.Sub(now), p.last, min(retryAfter(resp.Header, now), longestPause)))
+		t.pauses[app] = p
+	case now.Sub(p.until) < patience: // [Client.Patiently] may still ask for it
+		t.pauses[app] = pause{until: p.until}
+	default:
+		delete(t.pauses, app)
 	}
-	now := time.Now()
-	if now.After(t.until) { // requests that were sent together count once
-		t.pause = retry.Backoff{First: time.Second / 2, Most: 15 * time.Second}.After(t.pause)
-	}
-	t.until = now.Add(max(t.until.Sub(now), t.pause, min(retryAfter(resp.Header, now), longestPause)))
 }
 
 func retryAfter(h http.Header, now time.Time) time.Duration {

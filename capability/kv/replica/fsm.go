@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/kv/decimal"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 )
 
@@ -39,7 +39,7 @@ type fsm struct {
 	applying sync.Mutex // held while the store and the history change
 	past     past
 
-	pending *semaphore.Weighted // bytes of writes in flight
+	pending *share.Pool // bytes of writes in flight
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -52,7 +52,7 @@ func newFSM(dir string, log *slog.Logger, damaged *damage.List) (*fsm, error) {
 	}
 	f := &fsm{
 		dir: dir, log: log, damage: damaged, calls: newCalls(maxCalls),
-		grown: make(chan uint64, 1), broke: make(chan struct{}), pending: semaphore.NewWeighted(maxPendingBytes),
+		grown: make(chan uint64, 1), broke: make(chan struct{}), pending: share.NewPool(share.Limits{Size: maxPendingBytes}),
 	}
 	f.store.Store(store)
 	return f, nil

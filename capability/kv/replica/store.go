@@ -11,6 +11,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 func (g *Group) notLeader() error {
@@ -210,9 +211,9 @@ func (s *Store) write(ctx context.Context, c *command) (uint64, error) {
 	} else {
 		c.CallID = NewCallID()
 	}
-	weight := int64(len(c.Value)) + callOverhead
-	if err := at.State.pending.Acquire(ctx, weight); err != nil {
-		return 0, ended(err)
+	app, weight := share.AppIn(ctx), len(c.Value)+callOverhead
+	if !at.State.pending.Take(ctx, app, weight) {
+		return 0, ended(ctx.Err())
 	}
 	type outcome struct {
 		number uint64
@@ -220,7 +221,7 @@ func (s *Store) write(ctx context.Context, c *command) (uint64, error) {
 	}
 	done := make(chan outcome, 1)
 	go func() { // leaks if a stopped Raft doesn't complete the write
-		defer at.State.pending.Release(weight)
+		defer at.State.pending.Give(app, weight)
 		number, err := s.apply(ctx, at, c)
 		done <- outcome{number, err}
 	}()

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 // conn is a guest's connection. It implements [capability.SQLConn].
@@ -16,6 +17,7 @@ type conn struct {
 
 	mu   sync.Mutex // held during a statement; guards all below
 	link *link      // nil before the first statement, and after a failure
+	app  string     // that holds the place of the link
 	// canceled is set once a statement was canceled. The request may arrive late, so the link must not
 	// serve another guest.
 	canceled bool
@@ -52,7 +54,8 @@ func (c *conn) prepare(ctx context.Context, st capability.Statement) (err error)
 		return capability.Errorf(capability.InvalidRequest,
 			"the server has no named parameters; pass the arguments in order, for $1, $2 in PostgreSQL or ? in MySQL")
 	case c.link == nil:
-		if c.link, err = c.server.borrow(ctx, c.database, !st.ReadOnly); err == nil {
+		c.app = share.AppIn(ctx)
+		if c.link, err = c.server.borrow(ctx, c.app, c.database, !st.ReadOnly); err == nil {
 			c.unwatch = context.AfterFunc(c.server.life, c.Close)
 		}
 	case c.link.hasNews():
@@ -133,5 +136,5 @@ func (c *conn) release() {
 		l = nil
 	}
 	c.link, c.canceled, c.doubt = nil, false, false
-	c.server.pool.release(l)
+	c.server.pool.release(c.app, l)
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 const (
@@ -22,7 +24,7 @@ type dialer func(ctx context.Context, database string) (*link, error)
 type pool struct {
 	dial   dialer
 	test   func(l *link, limit time.Duration) error
-	places chan struct{} // holds one value per reserved place
+	places *share.Pool // without spare ones, as the server may allow no more links
 
 	mu      sync.Mutex // guards all below
 	idle    []*link    // oldest first
@@ -30,29 +32,7 @@ type pool struct {
 }
 
 func newPool(size int, dial dialer, test func(*link, time.Duration) error) *pool {
-	return &pool{dial: dial, test: test, places: make(chan struct{}, size)}
-}
-
-func (p *pool) size() int { return cap(p.places) }
-
-// reserve waits for a place, and reports whether it got one before ctx ended.
-func (p *pool) reserve(ctx context.Context) bool {
-	select {
-	case p.places <- struct{}{}:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// tryReserve reserves a place if one is free, and reports whether it did.
-func (p *pool) tryReserve() bool {
-	select {
-	case p.places <- struct{}{}:
-		return true
-	default:
-		return false
-	}
+	return &pool{dial: dial, test: test, places: share.NewPool(share.Limits{Size: size})}
 }
 
 // take returns a link to a database, or to any if the name is empty. It tests a link that has been
@@ -90,20 +70,20 @@ func (p *pool) pop(database string) (l, surplus *link) {
 			return l, nil
 		}
 	}
-	if len(p.idle)+len(p.places) > p.size() {
+	if len(p.idle)+p.places.Held() > p.places.Size {
 		surplus = p.idle[0]
 		p.idle = slices.Delete(p.idle, 0, 1)
 	}
 	return nil, surplus
 }
 
-// release frees a place, and keeps its link for the next user unless it is nil.
-func (p *pool) release(l *link) {
+// release frees an app's place, and keeps its link for the next user unless it is nil.
+func (p *pool) release(app string, l *link) {
 	p.mu.Lock()
 	if l != nil && l.opened.Before(p.retired) {
 		p.mu.Unlock()
 		l.close()
-		<-p.places
+		p.places.Give(app, 1)
 		return
 	}
 	defer p.mu.Unlock()
@@ -111,7 +91,7 @@ func (p *pool) release(l *link) {
 		l.idleSince = time.Now()
 		p.idle = append(p.idle, l)
 	}
-	<-p.places
+	p.places.Give(app, 1)
 }
 
 // retire keeps all present links from being used again, unless that was done since l was opened.
@@ -144,8 +124,6 @@ func (p *pool) closeIdle(since time.Time) {
 
 // close waits for all places, keeps them, and closes all links.
 func (p *pool) close() {
-	for range p.size() {
-		p.places <- struct{}{}
-	}
+	p.places.Take(context.Background(), "", p.places.Size)
 	p.closeIdle(time.Now())
 }

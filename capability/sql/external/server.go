@@ -75,7 +75,7 @@ func (s *Server) Check(ctx context.Context) error {
 	if s.life.Err() != nil {
 		return errStopped
 	}
-	if !s.pool.tryReserve() {
+	if !s.pool.places.TryTake("", 1) {
 		if s.health() == nil || s.findsWritable(ctx, s.backend.DatabaseName) {
 			return nil
 		}
@@ -85,13 +85,13 @@ func (s *Server) Check(ctx context.Context) error {
 	defer cancel()
 	l, err := s.pool.take(ctx, s.backend.DatabaseName, 0)
 	if err != nil {
-		s.pool.release(nil)
+		s.pool.release("", nil)
 		return s.unreachable(err)
 	}
 	if seeking, _ := s.role.state(); seeking && l.readOnly {
 		s.leave(ctx, l)
 	}
-	s.pool.release(l)
+	s.pool.release("", l)
 	return s.health()
 }
 
@@ -102,13 +102,13 @@ func (s *Server) Close() {
 }
 
 // borrow returns a link to a database. The caller releases it to the pool.
-func (s *Server) borrow(ctx context.Context, database string, writer bool) (*link, error) {
+func (s *Server) borrow(ctx context.Context, app, database string, writer bool) (*link, error) {
 	waiting, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	if !s.pool.reserve(waiting) {
+	if !s.pool.places.Take(waiting, app, 1) {
 		return nil, capability.Errorf(capability.Exhausted,
 			"guests have used all %d connections of this node to %s for %s; close connections sooner, or raise the provider's %s",
-			s.pool.size(), s.backend, s.timeout, capability.ConfigMaxConnections)
+			s.pool.places.Size, s.backend, s.timeout, capability.ConfigMaxConnections)
 	}
 	dialing, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -121,7 +121,7 @@ func (s *Server) borrow(ctx context.Context, database string, writer bool) (*lin
 		l, err = s.pool.take(dialing, database, trustIdle)
 	}
 	if err != nil {
-		s.pool.release(nil)
+		s.pool.release(app, nil)
 		return nil, s.unreachable(err)
 	}
 	s.role.update(func() { s.role.written = s.role.written || writer && !l.readOnly })

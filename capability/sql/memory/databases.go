@@ -208,6 +208,9 @@ func (c *conn) Spill(size int64) error {
 
 func (*conn) Patience() time.Duration { return capability.DefaultTimeout }
 
+// App returns no name, since each process has a core of its own for these databases.
+func (*conn) App() string { return "" }
+
 func (c *conn) Done() {
 	if c.reads {
 		c.reads = false

@@ -137,5 +137,8 @@ func (q *query) Spill(size int64) error {
 // Patience returns the provider's timeout.
 func (q *query) Patience() time.Duration { return q.limits.Patience }
 
+// App returns the app that runs the statement.
+func (q *query) App() string { return q.limits.Owner }
+
 // Done does nothing, since the view lasts for the call.
 func (*query) Done() {}

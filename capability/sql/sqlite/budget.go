@@ -6,15 +6,14 @@ import "sync/atomic"
 type Budget struct {
 	used atomic.Int64 // bytes
 
-	cores  slots // of the node
+	cores  Cores // of the node
 	places slots
-	// next admits one slow statement at a time to the queues for cores and places. So databases share
-	// the cores however many statements they have, and a new statement has few ahead of it.
+	// next admits one slow statement at a time to the queues for cores and places. So the databases
+	// of an app take turns however many statements they have, and a new statement has few ahead of it.
 	next slots
 }
 
 // NewBudget returns the budget of a database.
 func NewBudget(cores Cores) *Budget {
-	places := max(leastPlaces, placesPerCore*cap(cores.slots))
-	return &Budget{cores: cores.slots, places: make(slots, places), next: make(slots, 1)}
+	return &Budget{cores: cores, places: make(slots, cores.perDatabase), next: make(slots, 1)}
 }

@@ -68,5 +68,6 @@ func (r readOnly) Read() (pages.Reader, error) { return r.file, nil }
 func (readOnly) Write() error                  { return errors.ErrUnsupported }
 func (readOnly) Grow(int64) error              { return errors.ErrUnsupported }
 func (readOnly) Spill(int64) error             { return nil }
+func (readOnly) App() string                   { return "" }
 func (readOnly) Patience() time.Duration       { return 0 }
 func (readOnly) Done()                         {}

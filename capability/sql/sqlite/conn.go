@@ -28,6 +28,8 @@ type Source interface {
 	Spill(size int64) error
 	// Patience is how long a statement may wait before it begins.
 	Patience() time.Duration
+	// App returns the app whose share of the cores a statement uses.
+	App() string
 	// Done ends the transaction.
 	Done()
 }
@@ -195,7 +197,7 @@ func (c *Conn) guard(ctx context.Context, call func() error) (err error) {
 		}
 	}()
 	if c.db != nil {
-		if err := c.cpu.begin(ctx, c.source.Patience()); err != nil {
+		if err := c.cpu.begin(ctx, c.source.App(), c.source.Patience()); err != nil {
 			return err
 		}
 		defer c.cpu.end()

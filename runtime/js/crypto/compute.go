@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
@@ -38,12 +39,14 @@ func brief(f native.Function) native.Function {
 
 // A gate limits how much work that can't be interrupted runs on the node. Such work keeps its place
 // until it ends, even if its guest has ended. So guests that are stopped can't pile it up.
-type gate chan struct{}
+type gate struct{ places *share.Pool }
+
+func newGate(size int) gate { return gate{share.NewPool(share.Limits{Size: size})} }
 
 var (
-	workers = make(gate, runtime.GOMAXPROCS(0))
+	workers = newGate(runtime.GOMAXPROCS(0))
 	// An RSA key can take seconds, for which signatures must not wait.
-	generators = make(gate, max(1, runtime.GOMAXPROCS(0)/2))
+	generators = newGate(max(1, runtime.GOMAXPROCS(0)/2))
 )
 
 // apart runs a function that can't yield beside the guest, so that the guest can end before it. The
@@ -53,7 +56,8 @@ func apart(g gate, f native.Function) native.Function {
 		if size := sizeOf(c.Args); size > maxAtOnce {
 			return nil, failed("this algorithm takes at most %d MiB at once, but got %d bytes: split the data", maxAtOnce>>20, size)
 		}
-		if err := g.enter(c.Run); err != nil {
+		app := appOf(c.Run)
+		if err := g.enter(c.Run, app); err != nil {
 			return nil, err
 		}
 		copied := &native.Call{Args: copyOf(c.Args)}
@@ -64,7 +68,7 @@ func apart(g gate, f native.Function) native.Function {
 			compute = c.ComputeLong
 		}
 		err := compute(func() {
-			defer g.leave()
+			defer g.leave(app)
 			result, failure = copied.Invoke(f)
 		})
 		if err != nil {
@@ -85,26 +89,18 @@ func apartIfLarge(f native.Function) native.Function {
 	}
 }
 
-func (g gate) enter(r *native.Run) error {
+func (g gate) enter(r *native.Run, app string) error {
 	r.Yield()
-	select {
-	case g <- struct{}{}:
+	if g.places.TryTake(app, 1) {
 		return nil
-	default:
 	}
 	inside, returned := false, false
 	defer func() {
 		if inside && !returned { // Block has ended the guest
-			g.leave()
+			g.leave(app)
 		}
 	}()
-	r.Block(func() {
-		select {
-		case g <- struct{}{}:
-			inside = true
-		case <-r.Ctx.Done():
-		}
-	})
+	r.Block(func() { inside = g.places.Take(r.Ctx, app, 1) })
 	returned = true
 	if !inside {
 		return r.Ctx.Err()
@@ -112,7 +108,16 @@ func (g gate) enter(r *native.Run) error {
 	return nil
 }
 
-func (g gate) leave() { <-g }
+func (g gate) leave(app string) { g.places.Give(app, 1) }
+
+// appOf returns the app of a script, or "" while it loads.
+func appOf(r *native.Run) string {
+	if r.Session == nil {
+		return ""
+	}
+	caller := r.Session.Caller()
+	return caller.Database()
+}
 
 func sizeOf(args []any) (size int) {
 	for _, arg := range args {

@@ -176,7 +176,7 @@ func TestNewKeysOfRSACountWithoutKeepingTheTurn(t *testing.T) {
 func TestStoppedGuestsCannotPileUpWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var began atomic.Int32
-		slow := apart(make(gate, 2), func(*native.Call) (any, error) {
+		slow := apart(newGate(2), func(*native.Call) (any, error) {
 			began.Add(1)
 			time.Sleep(time.Minute)
 			return "done", nil
