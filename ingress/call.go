@@ -117,12 +117,16 @@ func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Re
 	out.Header.Set("X-Forwarded-Host", r.URL.Host)
 	out.Header.Set("User-Agent", r.UserAgent()) // or else the transport sets its own
 	propagation.TraceContext{}.Inject(r.Context(), propagation.HeaderCarrier(out.Header))
-	over := s.nodes.short
+	over, conns := s.nodes.short, &s.shares.requests
 	if r.Body != nil {
 		over, out.Body = s.nodes.long, io.NopCloser(r.Body)
 	}
 	if c.Envelope != "" {
-		over = s.nodes.calls
+		over, conns = s.nodes.calls, &s.shares.calls
+	}
+	leave, err := takeConn(conns, to, fact.AppOf(c.Caller))
+	if err != nil {
+		return nil, err
 	}
 	if r.GetBody != nil {
 		out.Body, _ = r.GetBody() // it is in memory
@@ -130,6 +134,7 @@ func (s *Server) callInstance(to *target, prefix string, c fact.Call, r *http.Re
 	to.busy.Add(1)
 	defer to.busy.Add(-1)
 	resp, err := over.RoundTrip(out)
+	leaveAfter(ctx, resp, leave)
 	switch {
 	case unseen(err) || err != nil && r.Context().Err() != nil:
 		return nil, err //nolint:wrapcheck // the caller says what was called

@@ -21,6 +21,7 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -42,8 +43,8 @@ const (
 )
 
 const (
-	// nodeConns limits the requests that are passed on to a node at the same time. Each needs a
-	// connection, and package rpc limits those from an address.
+	// nodeConns limits the requests of an app that are passed on to a node at the same time. Each
+	// needs a connection, and package rpc limits those from an address.
 	nodeConns = 1024
 	// callConns is the same for the calls of objects and entrypoints.
 	callConns = 768
@@ -76,26 +77,32 @@ type transports struct {
 	calls *http.Transport
 }
 
-func newTransports(links *rpc.RaftStream) transports {
-	open := &rpc.Limit{PerAddr: nodeConns, Total: math.MaxInt}
-	return transports{
-		newTransport(links, open, nodeSilence), newTransport(links, open, stall),
-		newTransport(links, &rpc.Limit{PerAddr: callConns, Total: math.MaxInt}, stall),
-	}
+func newTransports(links *rpc.RaftStream) (all transports) {
+	requests := &rpc.Limit{PerAddr: share.WithSpare(nodeConns).Total(), Total: math.MaxInt}
+	calls := &rpc.Limit{PerAddr: share.WithSpare(callConns).Total(), Total: math.MaxInt}
+	all.short = newTransport(links, requests, nodeSilence, func() { all.long.CloseIdleConnections() })
+	all.long = newTransport(links, requests, stall, all.short.CloseIdleConnections)
+	all.calls = newTransport(links, calls, stall, func() {})
+	return all
 }
 
-func newTransport(links *rpc.RaftStream, open *rpc.Limit, silence time.Duration) *http.Transport {
+// newTransport returns a transport whose connections count in a limit. makeRoom closes the idle
+// connections of other transports with the same limit.
+func newTransport(links *rpc.RaftStream, open *rpc.Limit, silence time.Duration, makeRoom func()) *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			nodeID, _ := ctx.Value(nodeKey{}).(string)
-			conn, err := links.DialNode(nodeID, addr, silence)
-			if err != nil {
-				return nil, fmt.Errorf("%w: %w", errUnsent, err)
+			for range 2 {
+				conn, err := links.DialNode(nodeID, addr, silence)
+				if err != nil {
+					return nil, fmt.Errorf("%w: %w", errUnsent, err)
+				}
+				if conn = open.Hold(conn); conn != nil {
+					return conn, nil
+				}
+				makeRoom()
 			}
-			if conn = open.Hold(conn); conn == nil {
-				return nil, rpc.Errorf(rpc.ResourceExhausted, "the node at %s already has %d requests from this one", addr, open.PerAddr)
-			}
-			return conn, nil
+			return nil, rpc.Errorf(rpc.ResourceExhausted, "the node at %s already has %d requests from this one", addr, open.PerAddr)
 		},
 		DisableCompression: true, MaxIdleConnsPerHost: nodeConns, IdleConnTimeout: nodeConnIdle,
 	}
@@ -103,6 +110,11 @@ func newTransport(links *rpc.RaftStream, open *rpc.Limit, silence time.Duration)
 
 // forward lets an instance on another node answer a request.
 func (s *Server) forward(to *target, w *response, r *http.Request) error {
+	leave, err := takeConn(&s.shares.requests, to, to.app)
+	if err != nil {
+		return err
+	}
+	defer leave()
 	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), nodeKey{}, to.nodeID))
 	defer cancel()
 	defer time.AfterFunc(lossCheck, func() { s.awaitLoss(ctx, to); cancel() }).Stop()
@@ -146,6 +158,7 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 	}
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		defer context.AfterFunc(ctx, func() { _ = resp.Body.Close() })() // the transport has let go of it
+		leave()
 		return relay(w, resp, link)
 	}
 	maps.Copy(w.Header(), resp.Header)

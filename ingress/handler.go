@@ -43,14 +43,15 @@ const (
 // ServeHTTP implements [http.Handler].
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began, answer := time.Now(), s.newResponse(w, r)
-	asked := websocket.Asked(r) // identify removes those headers
+	asked, peer := websocket.Asked(r), r.RemoteAddr // identify changes both
 	trusted := s.identify(r)
 	to, err := s.route(r)
-	answer.upgrade = upgrade{asked: asked, route: to, began: began}
+	answer.upgrade = upgrade{asked: asked, app: to.app, route: to, began: began}
 	answer.id, answer.rules, answer.hides = tag(r), to.headers, to.secrets
 	completed := false
 	span := trace.SpanFromContext(r.Context()) // records nothing
 	defer func() { s.finish(to, answer, began, err, completed, span) }()
+	defer answer.upgrade.place.leave()
 	defer answer.close()
 	request := r
 	if err == nil && strings.ContainsAny(r.RequestURI, `"<>`) {
@@ -58,6 +59,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err == nil {
 		err = to.admit(r, began)
+	}
+	if err == nil {
+		answer.upgrade.place, err = s.shares.admitClient(r, peer, to.app)
 	}
 	if err == nil {
 		r.Pattern = to.prefix

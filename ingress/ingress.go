@@ -7,6 +7,7 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"net/netip"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/fact/vitals"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
 	"github.com/wasmatrix/wasmatrix/logging/logbook"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
@@ -59,6 +61,8 @@ type Config struct {
 	// AllowCall returns an error unless a node that can't vote may make a call of an instance here.
 	// A call without a caller must be from a component of the same app.
 	AllowCall func(ctx context.Context, nodeID string, c fact.Call, instanceID string) error
+	// AppOf returns the app of what Guests serve. Without it, they count as one app.
+	AppOf func(instanceID string) string
 	// IsPublic reports whether clients can ask an instance of this node for a path.
 	IsPublic func(instanceID, urlPath string) bool
 	// HideSecrets returns a path with its query, without the secrets of an instance of this node. It
@@ -89,6 +93,7 @@ type Server struct {
 
 	cfg     Config
 	nodes   transports
+	shares  *shares
 	secure  *certificates // nil without files for HTTPS
 	access  *accessLog    // nil if it is off
 	counts  vitals.Calls  // by route
@@ -106,9 +111,10 @@ type Server struct {
 
 // New returns a server without routes.
 func New(cfg Config) (*Server, error) {
-	s := &Server{cfg: cfg, nodes: newTransports(cfg.Links), known: make(chan struct{})}
+	s := &Server{cfg: cfg, nodes: newTransports(cfg.Links), shares: newShares(), known: make(chan struct{})}
 	s.webSockets = webSockets{
-		limit: rpc.Limit{PerAddr: maxClientWebSockets, Total: maxWebSockets}, open: map[*websocket.Conn]struct{}{},
+		limit: rpc.Limit{PerAddr: maxClientWebSockets, Total: math.MaxInt}, open: map[*websocket.Conn]struct{}{},
+		places: share.Pool{Limits: share.WithSpare(maxWebSockets)},
 	}
 	var err error
 	if cfg.Certificates != "" {

@@ -85,7 +85,9 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 	answer := s.newResponse(w, r)
 	answer.redirects, _ = strconv.Atoi(r.Header.Get(redirectsHeader)) // 0 if there is none
 	delete(r.Header, redirectsHeader)
-	answer.upgrade.asked = r.Header[upgradeHeader] != nil
+	if answer.upgrade.asked = r.Header[upgradeHeader] != nil; answer.upgrade.asked && s.cfg.AppOf != nil {
+		answer.upgrade.app = s.cfg.AppOf(about[0])
+	}
 	delete(r.Header, upgradeHeader)
 	if answer.tellShown = r.Header[shownHeader] != nil; answer.tellShown {
 		delete(r.Header, shownHeader)

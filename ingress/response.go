@@ -105,6 +105,9 @@ func (w *response) fail(err error) {
 	w.writeStopped.Store(false)
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
+	if errors.Is(err, errManyClients) { // an idle connection would take the place of another app
+		w.Header().Set("Connection", "close")
+	}
 	if errors.Is(err, errMaintenance) {
 		text = maintenancePage
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")

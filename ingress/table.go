@@ -33,6 +33,7 @@ type table struct {
 type route struct {
 	text    string // as users write it
 	prefix  string // of all its paths
+	app     string
 	route   *pb.HTTPRoute
 	targets []*target
 	traffic *traffic
@@ -64,13 +65,13 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 		one := &route{text: fact.RouteText(r.GetRoute()), prefix: fact.RoutePrefix(r.GetRoute()), route: r.GetRoute()}
 		one.traffic, one.maintenance, one.process = before.trafficOf(one.text), r.GetMaintenance(), r.GetProcess()
 		one.headers, one.limiter = r.GetHeaders(), limiterFor(r.GetRateLimit(), before.route(one.text))
-		one.secrets = r.GetSecrets()
+		one.app, one.secrets = fact.AppOf(r.GetName()), r.GetSecrets()
 		one.log = book.Source(r.GetApp(), &pb.LogSource{Name: r.GetName()})
 		for _, to := range r.GetTargets() {
 			known := t.targets[to.GetInstanceId()]
 			if known == nil {
 				log := book.Source(r.GetApp(), &pb.LogSource{Name: r.GetName(), InstanceId: to.GetInstanceId(), Release: to.GetRelease()})
-				known = &target{to.GetInstanceId(), to.GetNodeId(), to.GetRpcAddr(), fact.AppOf(r.GetName()), new(atomic.Int64), log}
+				known = &target{to.GetInstanceId(), to.GetNodeId(), to.GetRpcAddr(), one.app, new(atomic.Int64), log}
 				if old := before.target(to.GetInstanceId()); old != nil {
 					known.busy = old.busy
 				}
@@ -82,8 +83,8 @@ func newTable(req *pb.SetRoutesRequest, before *table, book *logbook.Book) *tabl
 		if known := t.names[r.GetName()]; known == nil || len(known.targets) < len(one.targets) {
 			t.names[r.GetName()] = one
 		}
-		if app := fact.AppOf(r.GetName()); !r.GetRedirects() {
-			t.apps[app] = append(t.apps[app], one)
+		if !r.GetRedirects() {
+			t.apps[one.app] = append(t.apps[one.app], one)
 		}
 		if fact.IsInternal(r.GetRoute()) {
 			continue

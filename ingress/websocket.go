@@ -13,13 +13,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
 const (
-	// A node carries up to maxWebSockets, and maxClientWebSockets of one client. They don't count
-	// against the limits for other connections.
+	// A node carries up to maxWebSockets of one app, and maxClientWebSockets of one client. They
+	// don't count against the limits for other connections.
 	maxWebSockets, maxClientWebSockets = 10_000, 2048
 	// lastWebSockets is the time over which a node that stops closes its WebSockets.
 	lastWebSockets = 2 * time.Second
@@ -53,9 +54,11 @@ func refusesWebSocket(err error) bool {
 
 // upgrade is the part of a response that may turn its connection into a WebSocket.
 type upgrade struct {
-	asked bool // by the client
+	asked bool   // by the client
+	app   string // that gets the request
 
-	// Only the node that has received the request sets these two.
+	// Only the node that has received the request sets these three.
+	place clientPlace
 	route *route
 	began time.Time
 
@@ -72,7 +75,7 @@ func (w *response) Upgrade() (*websocket.Conn, error) {
 		return nil, errBadHandshake
 	}
 	all := &w.server.webSockets
-	release, err := all.admit(w.request.RemoteAddr)
+	release, err := all.admit(w.request.RemoteAddr, w.upgrade.app)
 	if err != nil {
 		return nil, err
 	}
@@ -85,6 +88,7 @@ func (w *response) Upgrade() (*websocket.Conn, error) {
 		return nil, fmt.Errorf("take over the connection: %w", err)
 	}
 	rpc.Uncount(raw)
+	w.upgrade.place.leave()
 	_ = raw.SetWriteDeadline(time.Now().Add(stall)) // every connection has deadlines
 	if _, err := raw.Write(acceptance); err != nil {
 		_ = raw.Close() // the guest learns from its first read that the client is gone
@@ -146,8 +150,9 @@ func relay(w *response, resp *http.Response, link net.Conn) error {
 
 // webSockets are the WebSockets that pass through a node, or end at its guests.
 type webSockets struct {
-	limit rpc.Limit
-	ended sync.WaitGroup
+	limit  rpc.Limit // by client
+	places share.Pool
+	ended  sync.WaitGroup
 
 	mu       sync.Mutex // guards the fields below
 	open     map[*websocket.Conn]struct{}
@@ -155,7 +160,7 @@ type webSockets struct {
 }
 
 // admit takes a place for a client's WebSocket.
-func (all *webSockets) admit(client string) (release func(), err error) {
+func (all *webSockets) admit(client, app string) (release func(), err error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.stopping {
@@ -165,8 +170,13 @@ func (all *webSockets) admit(client string) (release func(), err error) {
 	if !ok {
 		return nil, errManyWebSockets
 	}
+	if !all.places.TryTake(app, 1) {
+		giveBack()
+		return nil, errManyWebSockets
+	}
 	all.ended.Add(1)
 	return func() {
+		all.places.Give(app, 1)
 		giveBack()
 		all.ended.Done()
 	}, nil

@@ -17,11 +17,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// Limits of open connections to the ingress. All clients of a proxy have its address.
+// Limits of open connections to the port for plain HTTP. All clients of a proxy have its address.
 const (
-	maxIngressPerAddr = 4096
-	maxIngress        = 16_384
-
 	maxRedirectsPerAddr = 1024
 	maxRedirects        = 4096
 )
@@ -40,7 +37,7 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 		},
 		TrustedProxies: n.cfg.IngressTrustedProxies, Wrap: n.cfg.IngressWrap,
 		Certificates: n.cfg.IngressTLS, AccessLog: n.cfg.AccessLog, AccessFormat: n.cfg.IngressLog, Registerer: n.metrics,
-		Tracer: n.traces.Tracer(), Logbook: n.logbook,
+		Tracer: n.traces.Tracer(), Logbook: n.logbook, AppOf: n.agent.AppOf,
 	})
 	if err != nil || n.cfg.IngressPort == 0 {
 		return err
@@ -49,7 +46,7 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
 	switch {
 	case err == nil:
-		n.public = rpc.LimitConns(ln, &rpc.Limit{PerAddr: maxIngressPerAddr, Total: maxIngress}, n.cfg.Log)
+		n.public = rpc.LimitConns(ln, ingress.ConnLimit(), n.cfg.Log)
 		n.registration.IngressUrl = n.ingressURL()
 		return n.openRedirects(ctx)
 	case n.cfg.IngressOptional && errors.Is(err, syscall.EADDRINUSE):

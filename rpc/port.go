@@ -41,8 +41,9 @@ const (
 	// first, so this only has to allow for a lost packet or a paused host.
 	firstByteTimeout = 5 * time.Second
 	// maxConnsPerAddr and maxConns limit open connections, including those of Raft. Many agents may
-	// share an address: package bench simulates 1,000 on one host, with a connection each.
-	maxConnsPerAddr = 2048
+	// share an address: package bench simulates 1,000 on one host, with a connection each. The
+	// ingress of one node opens up to 2,688.
+	maxConnsPerAddr = 3072
 	maxConns        = 16384
 	// acceptBackoff is the delay after a failed accept, for example without free file descriptors.
 	// It doubles up to acceptBackoffMax, as in net/http.

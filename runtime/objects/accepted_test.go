@@ -27,21 +27,3 @@ func TestSocketEndsInsteadOfSkippingAFrame(t *testing.T) {
 		})
 	}
 }
-
-func TestSlowReceiverTakesOnlyItsOwnPlaces(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := places{all: map[string]*receiverPlaces{}}
-		for n := range mostRemote + 1 {
-			if _, err := p.take(t.Context(), "slow"); (failureOf(err) == Overloaded) != (n == mostRemote) {
-				t.Fatal(n, err)
-			}
-		}
-		leave, err := p.take(t.Context(), "other")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if leave(); len(p.all) != 1 {
-			t.Error("a receiver without calls is remembered")
-		}
-	})
-}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 // Cluster is what a host needs from the rest of its node.
@@ -64,7 +65,7 @@ type Host struct {
 	cluster Cluster
 	crowded func() bool
 	finder  finder
-	places  places
+	places  share.Pools // for calls over the network, by receiver
 	alarms  alarms
 
 	mu       sync.Mutex // guards the fields below, and most of objects, guests and programs
@@ -81,7 +82,7 @@ func NewHost(nodeID string, c Cluster, crowded func() bool) *Host {
 	h := &Host{nodeID: nodeID, cluster: c, crowded: crowded, programs: map[string][]*Program{}, objects: map[string]*object{}}
 	h.finder = finder{cluster: c, watched: map[string]context.Context{}}
 	h.finder.life, h.finder.end = context.WithCancel(context.Background())
-	h.alarms.ring, h.places.all = h.ring, map[string]*receiverPlaces{}
+	h.alarms.ring, h.places.Limits = h.ring, share.WithSpare(mostRemote)
 	return h
 }
 

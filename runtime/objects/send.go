@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -31,12 +32,15 @@ func (h *Host) Send(ctx context.Context, c *Call) (m Message, err error) {
 		return h.exchange(ctx, context.Background(), c, h.cluster.Call)
 	}
 	again := retry.Backoff{First: 2 * time.Millisecond, Most: 100 * time.Millisecond}
-	for began := time.Now(); ; {
-		nodeID := h.finder.choose()
-		if m, err = h.sendTo(ctx, nodeID, c); failureOf(err) != elsewhere {
+	for began, nodeID := time.Now(), ""; ; {
+		nodeID = h.finder.choose(nodeID)
+		if m, err = h.sendTo(ctx, nodeID, c); err == nil {
+			h.finder.found(nodeID)
+		}
+		if failureOf(err) != elsewhere {
 			return m, err
 		}
-		if h.finder.doubt(nodeID); time.Since(began) > findWithin || !again.Wait(ctx) {
+		if time.Since(began) > findWithin || !again.Wait(ctx) {
 			return m, Errorf(Retryable, "the Durable Object can't be reached: %s", err)
 		}
 	}
@@ -59,43 +63,16 @@ func (h *Host) sendTo(ctx context.Context, nodeID string, c *Call) (Message, err
 // entrypoints of one app. Each has a connection, and other receivers need some, too.
 const mostRemote = 256
 
-// places has the places for those calls.
-type places struct {
-	mu  sync.Mutex // guards all, and the users of each
-	all map[string]*receiverPlaces
-}
-
-type receiverPlaces struct {
-	taken chan struct{}
-	users int
-}
-
-// take waits for a place.
-func (p *places) take(ctx context.Context, receiver string) (leave func(), _ error) {
-	own := p.use(receiver, 1)
-	select {
-	case own.taken <- struct{}{}:
-		return sync.OnceFunc(func() { <-own.taken; p.use(receiver, -1) }), nil
-	case <-ctx.Done():
-	case <-time.After(findWithin):
+// takePlace waits until a call is within that limit.
+func (h *Host) takePlace(ctx context.Context, c *Call) (leave func(), _ error) {
+	ctx, cancel := context.WithTimeout(ctx, findWithin)
+	defer cancel()
+	receiver, app := cmp.Or(c.Database, c.App), fact.AppOf(c.Caller)
+	if !h.places.Take(ctx, receiver, app) {
+		return nil, Errorf(Overloaded, "this node has had %d calls and streams to the same receiver for %s, which is the limit",
+			mostRemote, findWithin)
 	}
-	p.use(receiver, -1)
-	return nil, Errorf(Overloaded, "this node has had %d calls and streams to the same receiver for %s, which is the limit",
-		mostRemote, findWithin)
-}
-
-func (p *places) use(receiver string, more int) *receiverPlaces {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	own := p.all[receiver]
-	if own == nil {
-		own = &receiverPlaces{taken: make(chan struct{}, mostRemote)}
-		p.all[receiver] = own
-	}
-	if own.users += more; own.users == 0 {
-		delete(p.all, receiver)
-	}
-	return own
+	return sync.OnceFunc(func() { h.places.Give(receiver, app) }), nil
 }
 
 // finder finds the node that runs objects. Only voters know it, so other nodes try them in turn.
@@ -105,27 +82,42 @@ type finder struct {
 	end     context.CancelFunc
 
 	mu      sync.Mutex // guards the fields below
-	guess   string
+	guess   string     // the node that has last answered a call, or ""
 	watched map[string]context.Context
 }
 
-// choose returns the node to ask, or "".
-func (f *finder) choose() string {
+// choose returns the node to ask, or "". refused is the last node that has not taken this call, or
+// "". Other calls don't learn of a refusal, since it may concern only one app.
+func (f *finder) choose(refused string) string {
 	if leader, _ := f.cluster.Leader(); leader != "" {
 		return leader
 	}
 	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.guess
+	guess := f.guess
+	f.mu.Unlock()
+	if refused == "" && guess != "" {
+		return guess
+	}
+	voters := slices.DeleteFunc(f.cluster.Voters(), func(id string) bool { return !f.cluster.Alive(id) })
+	if len(voters) == 0 {
+		return refused
+	}
+	return voters[(slices.Index(voters, refused)+1)%len(voters)]
 }
 
-// doubt notes that a node has not taken a call.
-func (f *finder) doubt(nodeID string) {
-	voters := slices.DeleteFunc(f.cluster.Voters(), func(id string) bool { return !f.cluster.Alive(id) })
+// found notes that a node has answered a call.
+func (f *finder) found(nodeID string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.guess == nodeID && len(voters) > 0 {
-		f.guess = voters[(slices.Index(voters, nodeID)+1)%len(voters)]
+	f.guess = nodeID
+}
+
+// forget notes that a node has ceased to run objects.
+func (f *finder) forget(nodeID string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.guess == nodeID {
+		f.guess = ""
 	}
 }
 
@@ -145,7 +137,7 @@ func (f *finder) watch(nodeID string) context.Context {
 			if leader, _ := f.cluster.Leader(); leader == nodeID || leader == "" && f.cluster.Alive(nodeID) {
 				doubts = 0
 			} else if doubts++; doubts > 1 { // its last replies may be on their way
-				f.doubt(nodeID)
+				f.forget(nodeID)
 				return
 			}
 		}

@@ -1,7 +1,6 @@
 package objects
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,7 +59,7 @@ type sender func(fact.Call, *http.Request) (*http.Response, error)
 // exchange makes a call over the network. It ends with ctx until its reply has come, and at any
 // time with line.
 func (h *Host) exchange(ctx, line context.Context, c *Call, send sender) (Message, error) {
-	leave, err := h.places.take(ctx, cmp.Or(c.Database, c.App))
+	leave, err := h.takePlace(ctx, c)
 	if err != nil {
 		return Message{}, err
 	}
