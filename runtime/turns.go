@@ -270,7 +270,7 @@ func (s *turns) advance() {
 	least, total := time.Duration(math.MaxInt64), time.Duration(0)
 	for _, t := range s.holders {
 		total += t.count()
-		if t.calls.Load()%2 == 0 { // otherwise it may be resting
+		if t.calls.Load()%2 == 0 || t.cpu.running() { // a guest in another call may be resting
 			least = min(least, t.used)
 		}
 	}
@@ -349,7 +349,7 @@ func (s *turns) retake() {
 		for n := 0; n < len(s.holders); n++ {
 			t := s.holders[n]
 			calls := t.calls.Load()
-			if calls%2 == 0 || calls != t.seen {
+			if calls%2 == 0 || calls != t.seen || t.computesInCall() {
 				t.seen = calls
 				continue
 			}

@@ -38,6 +38,8 @@ type stopwatch struct {
 
 func (w *stopwatch) now() time.Duration { return time.Since(w.origin) }
 
+func (w *stopwatch) running() bool { return w.state.Load()&1 != 0 }
+
 // start starts the stopwatch, and adds a duration to what it has measured.
 func (w *stopwatch) start(now, and time.Duration) {
 	w.state.Store(2*int64(counted(w.state.Load(), now)+and-now) + 1)

@@ -249,6 +249,11 @@ func (w *work) endCall(ctx context.Context) {
 	if w.lingers && w.turn.cpu.now()-w.turn.began >= longCall {
 		w.noteWait()
 	}
+	w.returnFromCall(ctx)
+}
+
+// returnFromCall gets the guest its memory and a slot again, or ends it.
+func (w *work) returnFromCall(ctx context.Context) {
 	woke := w.spending.wake()
 	if w.turn.endCall(ctx) != nil || !woke {
 		interrupt()

@@ -215,6 +215,10 @@ func TestFailingObjectsHarmOnlyThemselves(t *testing.T) {
 	answers(t, p.node, "/spin/spin", "50")
 	prints(t, p.node, "has computed for 1s without waiting", "logs", "chat")
 	serves(t, p.node, "/spin", "200 undefined 1")
+	for _, inSQL := range []string{"cycle", "recount", "search"} {
+		answers(t, p.node, "/spin/"+inSQL, "50")
+		serves(t, p.node, "/spin", "200 undefined 1")
+	}
 }
 
 func TestMigrationsRenameAndDeleteClasses(t *testing.T) {

@@ -25,6 +25,23 @@ export class Room extends DurableObject {
     console.log(this.kv.get('rang'));
   }
 
+  cycle() {
+    this.add();
+    this.ctx.storage.sql.exec('WITH RECURSIVE up(n) AS (SELECT 1 UNION ALL SELECT n FROM up) SELECT count(*) FROM up');
+  }
+
+  // Each statement is long enough to look like a wait.
+  recount() {
+    this.add();
+    for (;;) this.ctx.storage.sql.exec('WITH up(n) AS (SELECT 1 UNION ALL SELECT n FROM up LIMIT 1e5) SELECT count(*) FROM up');
+  }
+
+  // SQLite can't be paused within this function.
+  search() {
+    this.add();
+    this.ctx.storage.sql.exec("SELECT instr(printf('%.*c', 8e6, 'a'), printf('%.*c', 4e6, 'a') || 'b')");
+  }
+
   spin() {
     for (this.add(); ; );
   }

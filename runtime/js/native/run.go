@@ -108,6 +108,9 @@ type Guest interface {
 	// Block runs a function that waits, such as a call of the session. The script doesn't go on
 	// meanwhile. Block doesn't return if the run is over then.
 	Block(wait func())
+	// RunSQL is like Block, for the statements of an object. With the given context, they compute as
+	// a part of the guest.
+	RunSQL(run func(context.Context))
 	// Charge counts what providers have computed during the session's last calls as the guest's
 	// time.
 	Charge(computed time.Duration)

@@ -22,12 +22,12 @@ func run(c *native.Call, g *objects.Guest) (any, error) {
 	var r capability.Result
 	began, err := time.Now(), s.Validate()
 	if err == nil {
-		c.Block(func() {
-			r, err = g.Storage.Run(c.Ctx, s, own)
+		c.RunSQL(func(ctx context.Context) {
+			r, err = g.Storage.Run(ctx, s, own)
 			_ = g.CheckStorage(g.Storage.Err()) // an error resets the object
 		})
 	}
-	if c.Charge(r.Computed); c.Session != nil && c.Session.Watch != nil {
+	if c.Session != nil && c.Session.Watch != nil {
 		c.Session.Watch(capability.Step{Type: capability.TypeSQL, Operation: "statement", Text: s.Text, Took: time.Since(began)})
 	}
 	if err != nil {
