@@ -14,13 +14,18 @@ import (
 
 // Dial connects to an address as a process on the node's host would.
 func (n *Node) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return Host{enter: n.enter}.Dial(ctx, address)
+}
+
+// Dial connects to an address as a process on the host would.
+func (h Host) Dial(ctx context.Context, address string) (net.Conn, error) {
 	var dialer net.Dialer
-	if len(n.enter) == 0 {
+	if len(h.enter) == 0 {
 		return dialer.DialContext(ctx, "tcp", address)
 	}
 	// For an IP address, DialContext opens the socket on the calling thread.
 	var conn net.Conn
-	err := inNamespace(n.enter[len(n.enter)-1], func() (err error) {
+	err := inNamespace(h.namespace(), func() (err error) {
 		conn, err = dialer.DialContext(ctx, "tcp", address)
 		return err
 	})

@@ -7,7 +7,12 @@
 // themselves, which is much cheaper. [Node.CLI] and [Node.JSON] always run the binary.
 //
 // To simulate network failures, nodes can run on the hosts of a [Network]. Its hosts are Linux
-// network namespaces, which need root and iproute2.
+// network namespaces, which need root and iproute2. Links can be cut, or get a [Weather]: a delay,
+// a rate, loss, and a largest packet. [Network.Client] adds a user's computer behind such a link.
+//
+// [Product.FormRented] forms a cluster on hosts like small rented servers: 1 ms apart, with 5 ms
+// more for each sync, and with 1 GiB of memory. Nodes plan with that memory, but nothing enforces
+// it, so check [Node.Memory]. A node's commands and [Node.Dial] reach it without delay.
 //
 // All processes end with the test. It fails if a node panicked or had a data race. The logs of a
 // failed test's nodes are printed.

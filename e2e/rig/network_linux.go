@@ -46,12 +46,12 @@ func NewNetwork(t T, hosts int) (*Network, error) {
 	if err := n.namespace(n.router); err != nil {
 		return nil, err
 	}
-	for i := 1; i <= hosts; i++ {
-		host := fmt.Sprintf("%shost%d", name, i)
-		if err := n.namespace(host); err != nil {
+	for range hosts {
+		host, err := n.addHost()
+		if err != nil {
 			return nil, err
 		}
-		n.wire(host, i)
+		n.hosts = append(n.hosts, host)
 	}
 	// Not every machine with ip also has sysctl.
 	n.must(ip("", "netns", "exec", n.router, "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward"))
@@ -73,17 +73,27 @@ func HostOf(t T, pid int) Host {
 // Hosts returns all hosts.
 func (n *Network) Hosts() []Host { return n.hosts }
 
+// Start starts a command on a host of a network, also one that runs as another user.
+func (h Host) Start(cmd *exec.Cmd) error {
+	if h.start != nil {
+		return h.start(cmd)
+	}
+	return inNamespace(h.namespace(), cmd.Start)
+}
+
+func (h Host) namespace() string { return h.enter[len(h.enter)-1] }
+
 // AddAddr gives a host another IPv4 address, which all hosts can reach.
 func (n *Network) AddAddr(host Host, addr string) {
 	n.t.Helper()
-	n.must(ip("", "-n", host.enter[len(host.enter)-1], "addr", "add", addr+"/32", "dev", "uplink"))
+	n.must(ip("", "-n", host.namespace(), "addr", "add", addr+"/32", "dev", "uplink"))
 	n.must(ip("", "-n", n.router, "route", "add", addr, "via", host.IP))
 }
 
 // Beside returns another address of a host, which only the host itself can reach.
 func (n *Network) Beside(host Host, addr string) Host {
 	n.t.Helper()
-	n.must(ip("", "-n", host.enter[len(host.enter)-1], "addr", "add", addr, "dev", "lo"))
+	n.must(ip("", "-n", host.namespace(), "addr", "add", addr, "dev", "lo"))
 	host.IP = addr
 	return host
 }
@@ -94,7 +104,7 @@ const hostsDir = "/etc/netns"
 // Name gives addresses a name on a host, for the nodes that start there from now on.
 func (n *Network) Name(host Host, name string, addrs ...string) {
 	n.t.Helper()
-	dir := filepath.Join(hostsDir, host.enter[len(host.enter)-1])
+	dir := filepath.Join(hostsDir, host.namespace())
 	lines := "127.0.0.1 localhost\n"
 	for _, addr := range addrs {
 		lines += addr + " " + name + "\n"
@@ -150,16 +160,21 @@ func (n *Network) rules(verb string, rules []string) {
 	n.must(ip(verb+strings.Join(rules, "\n"+verb), "-n", n.router, "-batch", "-"))
 }
 
-// wire connects a host to the router, in a subnet of its own.
-func (n *Network) wire(host string, i int) {
+// addHost creates a host, and connects it to the router in a subnet of its own.
+func (n *Network) addHost() (Host, error) {
 	n.t.Helper()
+	i := len(n.made) // the router is the first
+	host := fmt.Sprintf("%shost%d", strings.TrimSuffix(n.router, "router"), i)
+	if err := n.namespace(host); err != nil {
+		return Host{}, err
+	}
 	subnet, port := fmt.Sprintf("10.87.%d.", i), fmt.Sprintf("host%d", i)
 	n.must(ip("", "link", "add", "name", "uplink", "netns", host, "type", "veth", "peer", "name", port, "netns", n.router))
 	n.must(ip("addr add "+subnet+"1/24 dev "+port+"\nlink set "+port+" up", "-n", n.router, "-batch", "-"))
 	n.must(ip("link set lo up\naddr add "+subnet+"2/24 dev uplink\nlink set uplink up\nroute add default via "+subnet+"1",
 		"-n", host, "-batch", "-"))
 	// `ip netns exec` replaces itself with the command, so signals reach the command.
-	n.hosts = append(n.hosts, Host{IP: subnet + "2", enter: []string{"ip", "netns", "exec", host}})
+	return Host{IP: subnet + "2", enter: []string{"ip", "netns", "exec", host}}, nil
 }
 
 func (n *Network) namespace(name string) error {

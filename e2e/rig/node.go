@@ -23,7 +23,7 @@ type Host struct {
 	DataDir string   // by default, a directory of the cluster
 	enter   []string // command prefix that enters the host's namespace; empty for this machine
 
-	start func(*exec.Cmd) error // starts a node on simulated hardware; nil for that of this machine
+	start func(*exec.Cmd) error // starts a process on simulated hardware; nil for that of this machine
 }
 
 // The properties of a rented host.
@@ -228,6 +228,13 @@ func (n *Node) Log() string {
 		return err.Error()
 	}
 	return string(raw)
+}
+
+// CLIFrom is like [Node.CLIAs], but runs the command on another host.
+func (n *Node) CLIFrom(host Host, token string, args ...string) Result {
+	n.t.Helper()
+	remote := &Node{IP: n.IP, shift: n.shift, enter: host.enter, cluster: n.cluster, product: n.product, t: n.t}
+	return remote.CLIAs(token, args...)
 }
 
 // command returns a command that runs on the node's host and ends with the test.

@@ -15,7 +15,6 @@ import (
 type relay struct {
 	fd   int
 	take func() error // is called when fd is readable, and calls hold
-	give func(message []byte) error
 
 	under queue
 	count uint64
@@ -47,7 +46,7 @@ func (r *relay) run(stop int) error {
 	fds := []unix.PollFd{{Fd: int32(r.fd), Events: unix.POLLIN}, {Fd: int32(stop), Events: unix.POLLIN}}
 	for {
 		for len(r.under) > 0 && time.Until(r.under[0].at) <= 0 {
-			if err := r.give(heap.Pop(&r.under).(held).message); err != nil {
+			if err := heap.Pop(&r.under).(held).give(); err != nil {
 				return err
 			}
 		}
@@ -69,10 +68,10 @@ func (r *relay) run(stop int) error {
 	}
 }
 
-// hold keeps a message until its time.
-func (r *relay) hold(message []byte, until time.Time) {
+// hold calls give at a later time.
+func (r *relay) hold(until time.Time, give func() error) {
 	r.count++
-	heap.Push(&r.under, held{until, r.count, message})
+	heap.Push(&r.under, held{until, r.count, give})
 }
 
 // punctually calls do on a thread with exact timers and a short time slice. Since Linux 6.12, such
@@ -95,11 +94,11 @@ func punctually(do func() error) error {
 	return errors.Join(err, set(usual, 0))
 }
 
-// held is a delayed message.
+// held is a delayed message: a packet, or the reply to a system call.
 type held struct {
-	at      time.Time
-	number  uint64 // orders messages with the same time
-	message []byte
+	at     time.Time
+	number uint64 // orders messages with the same time
+	give   func() error
 }
 
 // queue is a heap of messages ordered by their time.

@@ -1,7 +1,6 @@
 package rig
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -34,7 +33,7 @@ func (n *Network) Rent() error {
 		return err
 	}
 	for i := range n.hosts {
-		start, err := newHardware(n.t, RentedSync, RentedMemory)
+		start, err := newHardware(n.t, n.hosts[i].namespace())
 		if err != nil {
 			return err
 		}
@@ -49,21 +48,18 @@ func (n *Network) Rent() error {
 	return nil
 }
 
-// hardware gives processes a slow disk and little memory. A seccomp filter passes their calls of
-// fsync, fdatasync and sysinfo to this process. Unlike strace, it costs nothing for other calls and
-// for signals, and it leaves the only place for a tracer to [Node.HangDisk].
+// hardware gives processes the disk and the memory of a rented host. A seccomp filter passes their
+// calls of fsync, fdatasync and sysinfo to this process. Unlike strace, it stops for no signal, and
+// it leaves the only place for a tracer to [Node.HangDisk].
 type hardware struct {
 	relay
-
-	sync   time.Duration
-	memory uint64
 }
 
-// newHardware returns a function that starts a command on such hardware.
-func newHardware(t T, sync time.Duration, memory uint64) (start func(*exec.Cmd) error, err error) {
+// newHardware returns a function that starts a command on such hardware, in a network namespace.
+func newHardware(t T, namespace string) (start func(*exec.Cmd) error, err error) {
 	t.Helper()
-	h := &hardware{sync: sync, memory: memory}
-	h.take, h.give = h.receive, h.answer
+	h := &hardware{}
+	h.take = h.receive
 	filtered, work := make(chan error), make(chan func())
 	go func() {
 		// Commands inherit the filter from this thread, which can't drop it. The thread must not end
@@ -80,7 +76,7 @@ func newHardware(t T, sync time.Duration, memory uint64) (start func(*exec.Cmd) 
 	h.start(t, "simulate a host's disk and memory")
 	return func(cmd *exec.Cmd) error {
 		started := make(chan error)
-		work <- func() { started <- cmd.Start() }
+		work <- func() { started <- inNamespace(namespace, cmd.Start) }
 		return <-started
 	}, nil
 }
@@ -119,21 +115,13 @@ type systemCall struct {
 	Args      [6]uint64
 }
 
-// reply returns the kernel's struct seccomp_notif_resp, with the result 0.
-func (c *systemCall) reply(flags uint32) []byte {
-	reply := make([]byte, 24)
-	binary.NativeEndian.PutUint64(reply, c.ID)
-	binary.NativeEndian.PutUint32(reply[20:], flags)
-	return reply
-}
-
 func (h *hardware) receive() error {
 	var call systemCall
 	if err := h.ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&call)); err != nil {
 		return unlessGone(err)
 	}
 	if call.Number != unix.SYS_SYSINFO {
-		h.hold(call.reply(unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE), time.Now().Add(h.sync))
+		h.hold(time.Now().Add(RentedSync), func() error { return h.answer(call, unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE) })
 		return nil
 	}
 	var info unix.Sysinfo_t
@@ -141,7 +129,7 @@ func (h *hardware) receive() error {
 		return err
 	}
 	for _, amount := range []*uint64{&info.Totalram, &info.Freeram} {
-		*amount = min(*amount, h.memory/uint64(info.Unit))
+		*amount = min(*amount, RentedMemory/uint64(info.Unit))
 	}
 	const size = unsafe.Sizeof(info)
 	_, err := unix.ProcessVMWritev(int(call.Thread), []unix.Iovec{{Base: (*byte)(unsafe.Pointer(&info)), Len: uint64(size)}},
@@ -149,11 +137,16 @@ func (h *hardware) receive() error {
 	if err != nil {
 		return unlessGone(err)
 	}
-	return h.answer(call.reply(0))
+	return h.answer(call, 0)
 }
 
-func (h *hardware) answer(reply []byte) error {
-	return unlessGone(h.ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&reply[0])))
+// answer ends a call with the result 0, unless the flags pass it on to the kernel.
+func (h *hardware) answer(call systemCall, flags uint32) error {
+	reply := struct { // seccomp_notif_resp
+		ID, _    uint64
+		_, Flags uint32
+	}{ID: call.ID, Flags: flags}
+	return unlessGone(h.ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&reply)))
 }
 
 func (h *hardware) ioctl(request uintptr, arg unsafe.Pointer) error {

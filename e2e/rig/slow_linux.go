@@ -22,6 +22,16 @@ func (n *Network) Slow(node *Node, w Weather) (restore func()) {
 	return n.slow(node.IP, w)
 }
 
+// Client adds a user's computer with a link of its own, such as a slow uplink. It is not among the
+// [Network.Hosts]. Use it with [Host.Dial] and [Node.CLIFrom].
+func (n *Network) Client(w Weather) Host {
+	n.t.Helper()
+	host, err := n.addHost()
+	n.must(err)
+	n.slow(host.IP, w)
+	return host
+}
+
 // SetRoundTrip sets the time of a round trip between any two hosts.
 func (n *Network) SetRoundTrip(d time.Duration) {
 	n.t.Helper()
@@ -62,7 +72,7 @@ func (n *Network) RoundTrip(a, b Host) time.Duration {
 
 func (n *Network) listenUDP(host Host) (conn *net.UDPConn) {
 	n.t.Helper()
-	n.must(inNamespace(host.enter[len(host.enter)-1], func() (err error) {
+	n.must(inNamespace(host.namespace(), func() (err error) {
 		conn, err = net.ListenUDP("udp4", &net.UDPAddr{IP: net.ParseIP(host.IP)})
 		return err
 	}))
@@ -112,7 +122,7 @@ func (n *Network) openDetour() error {
 		return nil
 	}
 	d := &detour{links: map[netip.Addr][]*link{}}
-	d.take, d.give = d.read, d.write
+	d.take = d.read
 	err := inNamespace(n.router, func() (err error) {
 		d.fd, err = unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 		if err != nil {
@@ -167,29 +177,50 @@ func (d *detour) read() error {
 			return err
 		}
 		if size >= 20 && d.buffer[0]>>4 == 4 { // ignore the device's own IPv6 packets
-			d.route(slices.Clone(d.buffer[:size]))
+			packet := slices.Clone(d.buffer[:size])
+			d.send(packet, d.path(packet), time.Now())
 		}
 	}
 	return nil
 }
 
-// route delays, drops or duplicates a packet, as determined by the links at both ends.
-func (d *detour) route(packet []byte) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	copies := []time.Time{time.Now()}
-	for _, l := range d.links[netip.AddrFrom4([4]byte(packet[12:]))] {
-		copies = l.carry(outbound, len(packet), copies)
-	}
-	for _, l := range d.links[netip.AddrFrom4([4]byte(packet[16:]))] {
-		copies = l.carry(inbound, len(packet), copies)
-	}
-	for _, at := range copies {
-		d.hold(packet, at)
-	}
+// hop is a link on the path of a packet.
+type hop struct {
+	link *link
+	way  direction
 }
 
-func (d *detour) write(packet []byte) error {
-	_, err := unix.Write(d.fd, packet)
-	return err
+// path returns the links of a packet's sender, and then those of its receiver.
+func (d *detour) path(packet []byte) (path []hop) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, l := range d.links[netip.AddrFrom4([4]byte(packet[12:]))] {
+		path = append(path, hop{l, outbound})
+	}
+	for _, l := range d.links[netip.AddrFrom4([4]byte(packet[16:]))] {
+		path = append(path, hop{l, inbound})
+	}
+	return path
+}
+
+// send delays, drops or duplicates a packet that enters a path at some time.
+func (d *detour) send(packet []byte, path []hop, at time.Time) {
+	if len(path) == 0 {
+		d.hold(at, func() error {
+			_, err := unix.Write(d.fd, packet)
+			return err
+		})
+		return
+	}
+	cross := func() {
+		for _, later := range path[0].link.carry(path[0].way, len(packet), at) {
+			d.send(packet, path[1:], later)
+		}
+	}
+	if path[0].link.Rate == 0 {
+		cross()
+		return
+	}
+	// A packet from far away must not take its place in the queue before it arrives.
+	d.hold(at, func() error { cross(); return nil })
 }

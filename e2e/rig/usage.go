@@ -33,17 +33,6 @@ func (n *Node) RSS() (uint64, error) {
 	return pages * uint64(os.Getpagesize()), err
 }
 
-// PSS returns the process's memory in bytes. Unlike [Node.RSS], it counts a page once however many
-// guests share it.
-func (n *Node) PSS() (uint64, error) {
-	process, err := procfs.NewProc(n.PID())
-	if err != nil {
-		return 0, err
-	}
-	sum, err := process.ProcSMapsRollup()
-	return sum.Pss, err
-}
-
 // Memory is the memory of a node and its compilers, in bytes.
 type Memory struct {
 	PSS       uint64 // counts a page once however many guests or processes share it
@@ -64,11 +53,22 @@ func MemoryOf(pid int) (Memory, error) {
 	if err != nil {
 		return Memory{}, err
 	}
+	m, err := ofChildren(pid)
+	m.PSS, m.Anonymous = m.PSS+own.Pss, m.Anonymous+own.Anonymous
+	return m, err
+}
+
+// CompilersPSS returns only that part of [Node.Memory]. It is cheap however large the node is.
+func (n *Node) CompilersPSS() (uint64, error) {
+	m, err := ofChildren(n.PID())
+	return m.PSS, err
+}
+
+func ofChildren(pid int) (m Memory, err error) {
 	children, err := ofThreads(pid, "children")
 	if err != nil {
 		return Memory{}, err
 	}
-	m := Memory{PSS: own.Pss, Anonymous: own.Anonymous}
 	for child := range strings.FieldsSeq(strings.Join(children, " ")) {
 		if err := unlessGone(m.addChild(child)); err != nil {
 			return Memory{}, err

@@ -48,24 +48,22 @@ type link struct {
 
 func newLink(w Weather) *link { return &link{Weather: w, random: rand.New(rand.NewPCG(w.Seed, 0))} }
 
-// carry takes the times at which the copies of a packet enter the link, and returns the times at
-// which copies leave it.
-func (l *link) carry(way direction, size int, enter []time.Time) (leave []time.Time) {
+// carry returns the times at which the copies of a packet leave the link. If the link has a rate,
+// packets must enter it in the order of their times.
+func (l *link) carry(way direction, size int, at time.Time) (leave []time.Time) {
 	if l.Largest > 0 && size > l.Largest {
 		return nil
 	}
-	for _, at := range enter {
-		if l.Rate > 0 {
-			wait := max(0, l.busy[way].Sub(at))
-			if wait > cmp.Or(l.Queue, 50*time.Millisecond) {
-				continue
-			}
-			at = at.Add(wait + time.Duration(int64(size)*8*int64(time.Second)/l.Rate))
-			l.busy[way] = at
+	if l.Rate > 0 {
+		wait := max(0, l.busy[way].Sub(at))
+		if wait > cmp.Or(l.Queue, 50*time.Millisecond) {
+			return nil
 		}
-		for _, delay := range l.fate() {
-			leave = append(leave, at.Add(delay))
-		}
+		at = at.Add(wait + time.Duration(int64(size)*8*int64(time.Second)/l.Rate))
+		l.busy[way] = at
+	}
+	for _, delay := range l.fate() {
+		leave = append(leave, at.Add(delay))
 	}
 	return leave
 }

@@ -45,3 +45,41 @@ func TestWeatherMatchesItsRates(t *testing.T) {
 		}
 	}
 }
+
+func TestWeatherLosesAFractionOfAPercent(t *testing.T) {
+	l, lost := newLink(Weather{Lost: 0.3, Seed: 1}), 0
+	for range 100_000 {
+		lost += 1 - len(l.fate())
+	}
+	if lost < 250 || lost > 350 {
+		t.Errorf("%d packets were lost, want about 300", lost)
+	}
+}
+
+func TestNarrowLinkQueuesAndDropsPackets(t *testing.T) {
+	const ms, dropped = time.Millisecond, 0
+	l, began := newLink(Weather{Rate: 8 * Mbit, Queue: 2 * ms, Delay: 10 * ms, Largest: 1000}), time.Now()
+	for _, c := range []struct {
+		what           string
+		way            direction
+		size           int
+		enters, leaves time.Duration
+	}{
+		{"too large", outbound, 1001, 0, dropped},
+		{"first", outbound, 1000, 0, 11 * ms},
+		{"second", outbound, 1000, 0, 12 * ms},
+		{"third", outbound, 1000, 0, 13 * ms},
+		{"the queue is full", outbound, 1000, 0, dropped},
+		{"in the other direction", inbound, 1000, 0, 11 * ms},
+		{"the queue has room again", outbound, 1000, ms, 14 * ms},
+		{"after a pause", outbound, 500, 100 * ms, 110*ms + ms/2},
+	} {
+		var leaves time.Duration
+		for _, at := range l.carry(c.way, c.size, began.Add(c.enters)) {
+			leaves += at.Sub(began)
+		}
+		if leaves != c.leaves {
+			t.Errorf("%s: the packet leaves after %s, want %s", c.what, leaves, c.leaves)
+		}
+	}
+}
