@@ -161,7 +161,7 @@ func runMoreApps(b *bench) {
 	n := c.Any()
 	usage := func() (rss, disk float64) {
 		settle(130 * time.Second) // an idle node collects its garbage every two minutes
-		return float64(b.rss(n)) / mib, float64(sizeOf(b, n.DataDir)) / mib
+		return float64(b.ownRSS(n)) / mib, float64(sizeOf(b, n.DataDir)) / mib
 	}
 	start := func(version string) {
 		name := "app-" + version

@@ -171,7 +171,7 @@ func remove(b *bench, path string) {
 // bootstrap measures a new node until it serves the rows of a backup.
 func bootstrap(b *bench, url, key string, rows int) {
 	empty := b.formed(1).Any()
-	idle := b.rss(empty)
+	idle := b.ownRSS(empty)
 	empty.Kill()
 	n := b.product.New(b).Node("new")
 	began, most := time.Now(), idle

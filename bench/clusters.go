@@ -100,7 +100,26 @@ func (b *bench) request(client pb.ControlPlaneServiceClient, req *pb.StartInstan
 	}
 }
 
+// rss returns the resident memory of a node, and what its compilers add.
 func (b *bench) rss(n *rig.Node) uint64 {
+	rss, err := withCompilers(n)
+	if err != nil {
+		b.Fatal(err)
+	}
+	return rss
+}
+
+func withCompilers(n *rig.Node) (uint64, error) {
+	rss, err := n.RSS()
+	if err != nil {
+		return 0, err
+	}
+	compilers, err := n.CompilersPSS()
+	return rss + compilers, err
+}
+
+// ownRSS leaves out the compilers. They would distort a baseline, or the cost of one more item.
+func (b *bench) ownRSS(n *rig.Node) uint64 {
 	rss, err := n.RSS()
 	if err != nil {
 		b.Fatal(err)

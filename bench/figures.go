@@ -129,12 +129,12 @@ func tenThousandIdle(b *bench) {
 	client := b.dial(n)
 	settle(2 * time.Second)
 	const instances = 9_990 // --max-instances is 10,000, including the instance from warm
-	before := b.rss(n)
+	before := b.ownRSS(n)
 	for range instances / 999 {
 		b.start(client, hash, 999)
 	}
 	settle(5 * time.Second)
-	after := b.rss(n)
+	after := b.ownRSS(n)
 	report(b, "memory (RSS) per instance, with 10,000 idle ones", float64(after-before)/instances/kib, 60, "KiB")
 	var took []time.Duration
 	for range 5 {

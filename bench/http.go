@@ -110,12 +110,12 @@ func idleRoutes(b *bench) {
 	}
 	start(routes)
 	settle(idleGuests)
-	before := b.rss(c.Any())
+	before := b.ownRSS(c.Any())
 	for n := range routes {
 		start(n)
 	}
 	settle(idleGuests)
-	report(b, "memory (RSS) per idle route, with 100 modules in C", float64(b.rss(c.Any())-before)/routes/mib, 1, "MiB")
+	report(b, "memory (RSS) per idle route, with 100 modules in C", float64(b.ownRSS(c.Any())-before)/routes/mib, 1, "MiB")
 	for i := range others {
 		o := &others[i]
 		for n := range 5 {

@@ -86,6 +86,7 @@ var figures = []figure{
 	{"sql/tenants", sqlTenants},
 	{"sql/against", sqlAgainst},
 	{"sql/binary", binarySize},
+	{"distance", distance},
 	{"backup/inserts", backupInserts},
 	{"backup/restore", backupRestore},
 	{"backup/clone", cloneApp},

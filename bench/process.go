@@ -104,7 +104,7 @@ func idleSockets(b *bench, n *rig.Node, server string) {
 	const clients, each = 10, 1000 // a node limits the WebSockets of one address
 	var room chatRoom
 	defer room.close()
-	before := memoryOf(b, n)
+	before := ownPSS(b, n)
 	for client := range byte(clients) {
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2+client)}}
 		options := &websocket.DialOptions{HTTPClient: &http.Client{Transport: &http.Transport{DialContext: dialer.DialContext}}}
@@ -117,7 +117,7 @@ func idleSockets(b *bench, n *rig.Node, server string) {
 		}
 	}
 	report(b, "memory (PSS) of the node per idle WebSocket, with 10,000",
-		float64(memoryOf(b, n)-before)/(clients*each)/1024, 100, "KiB")
+		float64(ownPSS(b, n)-before)/(clients*each)/1024, 100, "KiB")
 }
 
 func replaceUnderLoad(b *bench, n *rig.Node, server string) {

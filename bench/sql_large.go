@@ -147,7 +147,7 @@ func openCopy(n *rig.Node) (*os.File, error) {
 func watchMemory(b *bench, c *rig.Cluster) func() float64 {
 	before := map[*rig.Node]uint64{}
 	for _, n := range c.Running() {
-		before[n] = b.rss(n)
+		before[n] = b.ownRSS(n)
 	}
 	stop, most := make(chan struct{}), make(chan float64, 1)
 	b.Cleanup(func() { close(stop) })
@@ -161,7 +161,7 @@ func watchMemory(b *bench, c *rig.Cluster) func() float64 {
 			case <-tick:
 			}
 			for n, first := range before {
-				if now, err := n.RSS(); err == nil { // it may have left
+				if now, err := withCompilers(n); err == nil { // it may have left
 					grown = max(grown, (float64(now)-float64(first))/mib)
 				}
 			}

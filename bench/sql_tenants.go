@@ -31,7 +31,7 @@ func sqlTenants(b *bench) {
 	what := humanize.Comma(int64(count)) + " databases: "
 	before := map[*rig.Node]uint64{}
 	for _, n := range c.Nodes() {
-		before[n] = b.rss(n)
+		before[n] = b.ownRSS(n)
 	}
 	reportMemory := func(when string) {
 		var most uint64

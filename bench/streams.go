@@ -32,7 +32,7 @@ func eventStreams(b *bench) {
 	node.Run("--name", "work", "--http", "/", "--memory", "256MiB", "--timeout", "5m", module)
 	url := "http://" + node.IP + ":8080"
 	rig.Wait(b, "the route", time.Minute, func() error { return getHello(http.DefaultClient, url) })
-	alone, before := askFor(b, 2*time.Second, url+"/json", workConns), memoryOf(b, node)
+	alone, before := askFor(b, 2*time.Second, url+"/json", workConns), ownPSS(b, node)
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var s streams
@@ -47,7 +47,7 @@ func eventStreams(b *bench) {
 		what: "streams that are still open after 30 s, on a node with 1,600 MiB", result: strconv.FormatInt(open, 10),
 		target: "≥ 1,000", missed: open < wantedStreams,
 	})
-	report(b, "memory (PSS) per stream", float64(memoryOf(b, node)-before)/float64(max(open, 1))/(1<<20), 0, "MiB")
+	report(b, "memory (PSS) per stream", float64(ownPSS(b, node)-before)/float64(max(open, 1))/(1<<20), 0, "MiB")
 	b.add(row{
 		what: "requests per second for JSON", result: fmt.Sprintf("beside the streams: %.0f; alone: %.0f", beside.rate, alone.rate),
 	})
@@ -55,22 +55,28 @@ func eventStreams(b *bench) {
 	most := uint64(0)
 	for range 20 {
 		s.add(ctx, url+"/events", wantedStreams/10)
-		most = max(most, memoryOf(b, node))
+		most = max(most, memoryOf(b, node).PSS)
 	}
 	full := askFor(b, 10*time.Second, url+"/json", workConns)
 	b.add(row{
 		what:   "after 2,000 more streams",
 		result: fmt.Sprintf("%d are open; %.0f requests per second for JSON", s.open.Load(), full.rate),
 	})
-	report(b, "memory (PSS) of the node meanwhile, at most", float64(max(most, memoryOf(b, node)))/(1<<20), streamsMemory, "MiB")
+	report(b, "memory (PSS) of the node meanwhile, at most", float64(max(most, memoryOf(b, node).PSS))/mib, streamsMemory, "MiB")
 }
 
-func memoryOf(b *bench, node *rig.Node) uint64 {
-	pss, err := node.PSS()
+func memoryOf(b *bench, node *rig.Node) rig.Memory {
+	m, err := node.Memory()
 	if err != nil {
 		b.Fatal(err)
 	}
-	return pss
+	return m
+}
+
+// ownPSS leaves out the compilers, like ownRSS.
+func ownPSS(b *bench, node *rig.Node) uint64 {
+	m := memoryOf(b, node)
+	return m.PSS - m.Compilers
 }
 
 // streams are responses that a client keeps reading.

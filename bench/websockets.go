@@ -32,7 +32,7 @@ func webSockets(b *bench) {
 		"--timeout", "5m", module)[0].NodeName)
 	url := "http://" + node.IP + ":8080"
 	rig.Wait(b, "the route", time.Minute, func() error { return getOK(url) })
-	alone, before := askFor(b, 2*time.Second, url, workConns), memoryOf(b, node)
+	alone, before := askFor(b, 2*time.Second, url, workConns), ownPSS(b, node)
 
 	var room chatRoom
 	defer room.close()
@@ -46,7 +46,7 @@ func webSockets(b *bench) {
 		target: "≥ 1,000", missed: len(room.conns) < wantedWebSockets,
 	})
 	perConn := func() float64 {
-		return float64(memoryOf(b, node)-before) / float64(max(len(room.conns), 1)) / (1 << 20)
+		return float64(ownPSS(b, node)-before) / float64(max(len(room.conns), 1)) / (1 << 20)
 	}
 	report(b, "memory (PSS) per WebSocket", perConn(), 0, "MiB")
 	took := make([]time.Duration, broadcasts)
@@ -66,7 +66,7 @@ func webSockets(b *bench) {
 	room.broadcast(b) // fails if one was closed
 	b.add(row{what: "open WebSockets after 1,000 more were tried", result: strconv.Itoa(len(room.conns))})
 	b.add(row{what: "requests per second", result: fmt.Sprintf("beside those: %.0f; alone: %.0f", beside.rate, alone.rate)})
-	report(b, "memory (PSS) of the node then", float64(memoryOf(b, node))/(1<<20), streamsMemory, "MiB")
+	report(b, "memory (PSS) of the node then", float64(memoryOf(b, node).PSS)/(1<<20), streamsMemory, "MiB")
 }
 
 func getOK(url string) error {

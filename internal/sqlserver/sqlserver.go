@@ -39,7 +39,7 @@ type T interface {
 // Server is a running server. It ends with its test.
 type Server struct {
 	Scheme string // postgres or mysql
-	Addr   string // 127.0.0.1:PORT
+	Addr   string // 127.0.0.1:PORT, unless it has moved
 	CA     string // its certificate as PEM, which is valid for 127.0.0.1
 
 	t      T
@@ -47,6 +47,7 @@ type Server struct {
 	serve  []string       // the command of the server
 	client []string       // the administrator's command, without the statement
 	stop   syscall.Signal // ends the server and its children at once
+	start  func(*exec.Cmd) error
 	cmd    *exec.Cmd
 	exited chan struct{}
 }
@@ -102,6 +103,22 @@ func (s *Server) Standby(t T) *Server {
 	return standby
 }
 
+// Move restarts PostgreSQL on a simulated host, where start starts commands. It trusts all clients
+// there.
+func (s *Server) Move(ip string, start func(*exec.Cmd) error) {
+	s.t.Helper()
+	s.Stop()
+	const rules = "local all all trust\nhost all,replication all all trust\n"
+	if err := os.WriteFile(filepath.Join(s.dir, "data", "pg_hba.conf"), []byte(rules), 0o600); err != nil {
+		s.t.Fatal(err)
+	}
+	_, port, _ := net.SplitHostPort(s.Addr)
+	s.Addr, s.start = net.JoinHostPort(ip, port), start
+	// After a crash, it would sync each of its files.
+	s.serve = append(s.serve, "-h", ip, "--recovery_init_sync_method=syncfs")
+	s.Start()
+}
+
 // PgBouncer starts a pooler before PostgreSQL, with a pool_mode. It has no administrator.
 func (s *Server) PgBouncer(t T, mode string) *Server {
 	t.Helper()
@@ -131,7 +148,7 @@ func newServer(t T, scheme string, stop syscall.Signal) (s *Server, port string)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s = &Server{Scheme: scheme, Addr: freeport.Addr(t), t: t, dir: dir, stop: stop}
+	s = &Server{Scheme: scheme, Addr: freeport.Addr(t), t: t, dir: dir, stop: stop, start: (*exec.Cmd).Start}
 	t.Cleanup(func() {
 		s.Stop()
 		_ = os.RemoveAll(dir)
@@ -193,7 +210,7 @@ func (s *Server) Start() {
 		runtime.LockOSThread()         // the parent is this thread
 		defer runtime.UnlockOSThread() // if it ended, the kernel would kill the other processes that it has started
 		defer close(exited)
-		started <- cmd.Start()
+		started <- s.start(cmd)
 		_ = cmd.Wait()
 	}()
 	if err := <-started; err != nil {
