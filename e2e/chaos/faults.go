@@ -25,6 +25,8 @@ var injectors = map[Kind]Injector{
 	CutPairs:  cutPairs{},
 	BlockUDP:  blockUDP{},
 	Slow:      slow{},
+	Narrow:    slow{},
+	DropLarge: slow{},
 	FullDisk:  fullDisk{},
 	HangDisk:  spoilDisk{},
 	LockDisk:  spoilDisk{},

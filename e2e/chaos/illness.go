@@ -6,7 +6,7 @@ import "github.com/wasmatrix/wasmatrix/e2e/rig"
 
 type slow struct{}
 
-// Inject degrades the link of a node.
+// Inject degrades the link of a node. All kinds of weather share a mark.
 func (slow) Inject(n *nemesis, f Fault, nodes []*rig.Node) ([]*rig.Node, []step) {
 	node := n.fresh(Slow, nodes)
 	if node == nil {

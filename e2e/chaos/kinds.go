@@ -33,6 +33,10 @@ const (
 	BlockUDP Kind = "block-udp"
 	// Slow delays the packets of a node, and loses, duplicates and reorders some.
 	Slow Kind = "slow"
+	// Narrow limits the link of a node to a few megabits per second, and loses up to 1 % of packets.
+	Narrow Kind = "narrow"
+	// DropLarge drops the large packets of a node, like a tunnel with a wrong MTU.
+	DropLarge Kind = "drop-large"
 	// FullDisk fills the disk of a node.
 	FullDisk Kind = "full-disk"
 	// HangDisk makes the disk of a node hang.
@@ -58,7 +62,8 @@ const (
 	Truncate Kind = "truncate"
 )
 
-// Faults are the kinds of faults that storms combine.
+// Faults are the kinds of faults that storms combine. A change of this list changes the meaning of
+// all seeds.
 var Faults = slices.Concat(networkFaults,
 	[]Kind{Kill, Pause, PowerLoss, Slow, FullDisk, HangDisk, LockDisk, ClockStep, Rotate, Renew, Rollback})
 

@@ -9,7 +9,7 @@ import (
 )
 
 // newMeans returns the tools for these faults, and the hosts for the nodes.
-func newMeans(t rig.T, hosts int, faults []Kind, dir string) (means, []rig.Host) {
+func newMeans(t rig.T, hosts int, rented bool, faults []Kind, dir string) (means, []rig.Host) {
 	t.Helper()
 	m := means{disks: map[string]disk{}, lacking: map[Kind]error{}, step: (*rig.Node).StepClock}
 	m.spoil = func(n *rig.Node, kind Kind) (func(), error) {
@@ -24,10 +24,17 @@ func newMeans(t rig.T, hosts int, faults []Kind, dir string) (means, []rig.Host)
 		return d.Repair, nil
 	}
 	all := make([]rig.Host, hosts)
-	if network, err := rig.NewNetwork(t, hosts); err == nil {
+	network, err := rig.NewNetwork(t, hosts)
+	if rented && err == nil {
+		err = network.Rent()
+	}
+	if rented && err != nil {
+		t.Fatalf("simulate rented hosts: %v", err)
+	}
+	if err == nil {
 		m.wires, all = network, network.Hosts()
 	} else {
-		for _, kind := range append(slices.Clone(networkFaults), Slow) {
+		for _, kind := range append(slices.Clone(networkFaults), Slow, Narrow, DropLarge) {
 			m.lacking[kind] = err
 		}
 	}

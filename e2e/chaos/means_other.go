@@ -9,7 +9,10 @@ import (
 )
 
 // newMeans returns the tools for these faults, and the hosts for the nodes.
-func newMeans(_ rig.T, hosts int, faults []Kind, _ string) (means, []rig.Host) {
+func newMeans(t rig.T, hosts int, rented bool, faults []Kind, _ string) (means, []rig.Host) {
+	if rented {
+		t.Fatal("simulating rented hosts needs Linux")
+	}
 	m := means{lacking: map[Kind]error{}}
 	for _, kind := range faults {
 		if kind != Kill && kind != Pause && kind != PowerLoss {

@@ -51,7 +51,7 @@ type Fault struct {
 	Starts []time.Duration `json:"starts,omitempty"`
 	// For CutPairs.
 	Pairs [][2]int `json:"pairs,omitempty"`
-	// For Slow.
+	// For Slow, Narrow and DropLarge.
 	Weather rig.Weather `json:"weather,omitzero"`
 	// For ClockStep: the offset in whole seconds.
 	Step time.Duration `json:"step,omitempty"`
@@ -82,6 +82,10 @@ func (f Fault) String() string {
 	switch f.Kind {
 	case Slow:
 		who += fmt.Sprintf(" by %s and %g %% lost", f.Weather.Delay.Round(time.Millisecond), f.Weather.Lost)
+	case Narrow:
+		who += fmt.Sprintf(" to %d Mbit/s and %g %% lost", f.Weather.Rate/rig.Mbit, f.Weather.Lost)
+	case DropLarge:
+		who += fmt.Sprintf(" above %d bytes", f.Weather.Largest)
 	case ClockStep:
 		who += fmt.Sprintf(" by %s", f.Step)
 	default:
@@ -192,6 +196,11 @@ func (p planner) fault(kind Kind) Fault {
 	case Slow:
 		f.Weather = rig.Weather{Delay: p.between(20*time.Millisecond, slowest), Lost: float64(1 + p.IntN(10)),
 			Doubled: p.IntN(5), HeldUp: p.IntN(10), Seed: p.Uint64()}
+	case Narrow:
+		f.Weather = rig.Weather{Rate: rig.Mbit << p.IntN(5), Queue: p.between(20*time.Millisecond, 500*time.Millisecond),
+			Delay: p.between(0, 10*time.Millisecond), Lost: float64(p.IntN(11)) / 10, Seed: p.Uint64()}
+	case DropLarge:
+		f.Weather = rig.Weather{Largest: 1280 + p.IntN(200)}
 	case ClockStep:
 		f.Step = time.Second * time.Duration(1+p.IntN(1<<p.IntN(13))) // an hour at most, and mostly far less
 		if p.IntN(2) == 0 {

@@ -21,6 +21,8 @@ type Storm struct {
 	Seed    uint64
 	Shape   Shape
 	Product rig.Product
+	// The nodes run on rented hosts; see [rig.Network.Rent].
+	Rented bool
 	// Path of the guest that the clients run.
 	Module string
 	// Path of the guest that answers HTTP requests (traffic.go).
@@ -77,7 +79,7 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 			t.Errorf("%v", err)
 		}
 	})
-	means, hosts := newMeans(t, s.Shape.Nodes, s.Shape.Faults, s.Dir)
+	means, hosts := newMeans(t, s.Shape.Nodes, s.Rented, s.Shape.Faults, s.Dir)
 	s.Shape.Faults = slices.DeleteFunc(slices.Clone(s.Shape.Faults), func(k Kind) bool {
 		if why := means.lacking[k]; why != nil {
 			t.Logf("without %s: %v", k, why)

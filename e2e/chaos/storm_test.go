@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +24,7 @@ var (
 	rounds = flag.Int("chaos.rounds", 0, "number of rounds of the long storm (0: skip it)")
 	nodes  = flag.Int("chaos.nodes", 5, "number of nodes in the long storm")
 	only   = flag.String("chaos.faults", "", "comma-separated kinds of faults (default: all)")
+	rented = flag.Bool("chaos.rented", false, "use hosts that are 1 ms apart, with slow syncs and 1 GiB of memory")
 	goOn   = flag.Bool("chaos.on", false, "continue after violations")
 	keep   = flag.Bool("chaos.keep", false, "keep history, logs and data even if there are no violations")
 )
@@ -90,6 +92,22 @@ func TestStormOfTransfers(t *testing.T) {
 	})
 }
 
+// Three rented hosts get narrow and broken links, while nodes are killed and disks hang.
+func TestStormOnRentedHosts(t *testing.T) {
+	if *rounds == 0 {
+		t.Skip("needs -chaos.rounds")
+	}
+	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
+		t.Skip("rented hosts need Linux and root")
+	}
+	faults := chosen(t, []Kind{Narrow, Narrow, DropLarge, Slow, Kill, CutLeader, HangDisk})
+	storm(t, Storm{
+		Shape:  Shape{Nodes: 3, Rounds: *rounds, Strike: 15 * time.Second, LongestPause: 15 * time.Second, Faults: faults},
+		Rented: true, Clients: 2, Customers: 1, CommandTimeout: 10 * time.Second, Aftermath: time.Second,
+		FormsWithin: 2 * time.Minute, SettlesWithin: time.Minute, Watch: 2 * time.Second,
+	})
+}
+
 // On three hosts, two faults overlap in each round, and most rounds destroy data of a voter.
 // -chaos.faults selects among both kinds.
 func TestStormOfOverlappingFaults(t *testing.T) {
@@ -148,7 +166,7 @@ func chosen(t *testing.T, usual []Kind) (faults []Kind) {
 
 func storm(t *testing.T, s Storm) {
 	t.Helper()
-	s.Seed, s.GoOn = *seed, *goOn
+	s.Seed, s.GoOn, s.Rented = *seed, *goOn, s.Rented || *rented
 	for s.Seed == 0 {
 		s.Seed = rand.Uint64N(1 << 32) // short enough to be typed
 	}
