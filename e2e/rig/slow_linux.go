@@ -87,11 +87,13 @@ func (n *Network) slow(ip string, w Weather) (restore func()) {
 	if first := n.detour.add(addr, l); first {
 		n.rules("rule add ", rules)
 	}
+	n.must(n.detour.setOffload())
 	return func() {
 		n.t.Helper()
 		if last := n.detour.remove(addr, l); last {
 			n.rules("rule del ", rules)
 		}
+		n.must(n.detour.setOffload())
 	}
 }
 
@@ -104,11 +106,14 @@ const (
 	detourRoute = " lookup 87"
 )
 
+// offloadHeader is the size of the kernel's struct virtio_net_hdr, which precedes each packet.
+const offloadHeader = 10
+
 // detour delays packets of the router.
 type detour struct {
 	relay
 
-	buffer [1 << 16]byte
+	buffer [offloadHeader + 1<<16]byte
 
 	mu    sync.Mutex // guards links
 	links map[netip.Addr][]*link
@@ -130,7 +135,7 @@ func (n *Network) openDetour() error {
 		}
 		request, err := unix.NewIfreq("detour")
 		if err == nil {
-			request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
+			request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI | unix.IFF_VNET_HDR)
 			err = unix.IoctlIfreq(d.fd, unix.TUNSETIFF, request)
 		}
 		if err != nil {
@@ -166,6 +171,20 @@ func (d *detour) remove(addr netip.Addr, l *link) (last bool) {
 	return len(d.links[addr]) == 0
 }
 
+// setOffload lets TCP pass 64 KiB as one packet while the links only delay. Packets of the real
+// size take so much CPU that an upload would hold up the packets of all hosts.
+func (d *detour) setOffload() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	offload := unix.TUN_F_CSUM | unix.TUN_F_TSO4
+	for _, links := range d.links {
+		if slices.ContainsFunc(links, func(l *link) bool { return l.Weather != Weather{Delay: l.Delay} }) {
+			offload = 0
+		}
+	}
+	return unix.IoctlSetInt(d.fd, unix.TUNSETOFFLOAD, offload)
+}
+
 // read takes packets from the device, but not so many that others miss their time.
 func (d *detour) read() error {
 	for range 64 {
@@ -176,9 +195,9 @@ func (d *detour) read() error {
 		if err != nil {
 			return err
 		}
-		if size >= 20 && d.buffer[0]>>4 == 4 { // ignore the device's own IPv6 packets
+		if size >= offloadHeader+20 && d.buffer[offloadHeader]>>4 == 4 { // ignore the device's own IPv6 packets
 			packet := slices.Clone(d.buffer[:size])
-			d.send(packet, d.path(packet), time.Now())
+			d.send(packet, d.path(packet[offloadHeader:]), time.Now())
 		}
 	}
 	return nil
@@ -213,7 +232,7 @@ func (d *detour) send(packet []byte, path []hop, at time.Time) {
 		return
 	}
 	cross := func() {
-		for _, later := range path[0].link.carry(path[0].way, len(packet), at) {
+		for _, later := range path[0].link.carry(path[0].way, len(packet)-offloadHeader, at) {
 			d.send(packet, path[1:], later)
 		}
 	}
