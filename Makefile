@@ -197,6 +197,10 @@ SEQUENTIAL := $(patsubst %,./runtime/%_test.go,budget check codecache component_
 	imports_blob_all imports_doc imports_fuzz memory_linux programs runtime sandbox sandbox_all sdk snapshot_all_linux \
 	snapshot_linux snapshot_start spin sql sql_servers_linux stack tables trap wasi worlds)
 
+# These files run both ways. The run without the detector leaves the code of their guests in the cache. With the detector,
+# compiling them would take five minutes.
+LARGE_GUESTS := $(patsubst %,./runtime/%_test.go,examples handler handler_examples programs_http queue sockets)
+
 # These functions return the test files of directories, the tests in files, and a pattern that matches tests.
 files-in = $(wildcard $(addsuffix /*_test.go,$1))
 tests-in = $(filter-out func,$(shell grep -ohE '^func (Test|Fuzz|Example)[[:alnum:]_]*' /dev/null $1))
@@ -225,7 +229,7 @@ SIMS := ./e2e/sim/...
 
 # Many tests mostly wait, so more packages run in parallel than there are cores.
 ifdef RACE
-UNIT_TESTS = $(TESTS_PLAIN) $(call select,$(call untested,$(SEQUENTIAL) $(call files-in,$(WITHOUT_RACE)))) && \
+UNIT_TESTS = $(TESTS_PLAIN) $(call select,$(call untested,$(SEQUENTIAL) $(LARGE_GUESTS) $(call files-in,$(WITHOUT_RACE)))) && \
 	$(TESTS_RACE) -p 4 $(SKIP_SEQUENTIAL) $(SLOWEST) $$(echo "$(UNITS)" | grep -vxF "$$(go list $(WITHOUT_RACE))")
 else
 UNIT_TESTS = $(TESTS_PLAIN) -p 4 $(SLOWEST) $(SIMS) $(UNITS)
