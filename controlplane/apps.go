@@ -12,6 +12,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
 	"github.com/wasmatrix/wasmatrix/controlplane/release"
+	"github.com/wasmatrix/wasmatrix/controlplane/scope"
 	"github.com/wasmatrix/wasmatrix/fact"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -50,8 +51,8 @@ func (a *appService) PlanRelease(ctx context.Context, req *pb.PlanReleaseRequest
 	if nodes, outcome, err := l.rollouts.try(next); err != nil {
 		resp.Misfit = err.Error()
 	} else {
-		s := a.server
-		resp.FailoverWarning = placement.CheckFailover(nodes, outcome.Apply(s.ledger.All()), s.usages.gauge(s.ledger.Get))
+		records, gauge := outcome.Apply(a.server.ledger.All()), a.server.usages.gauge(a.server.ledger.Get)
+		resp.FailoverWarning = placement.CheckFailover(nodes, records, gauge, scope.Of(ctx).Own)
 	}
 	return resp, nil
 }

@@ -20,8 +20,8 @@ const (
 
 // CheckFailover returns a warning if the loss of one node would leave a name without any instance,
 // because the other nodes are full. An instance that no other node could ever take causes no
-// warning: its user has chosen that.
-func CheckFailover(nodes []Candidate, records []*pb.Instance, g fact.Gauge) string {
+// warning: its user has chosen that. The warning has only the names that its reader may see.
+func CheckFailover(nodes []Candidate, records []*pb.Instance, g fact.Gauge, visible func(name string) bool) string {
 	nodes = slices.SortedFunc(slices.Values(nodes), func(a, b Candidate) int {
 		return cmp.Or(cmp.Compare(b.Memory, a.Memory), cmp.Compare(a.NodeID, b.NodeID))
 	})
@@ -43,6 +43,9 @@ func CheckFailover(nodes []Candidate, records []*pb.Instance, g fact.Gauge) stri
 		full, _ := relocate(others, moving, g)
 		for name, count := range full {
 			if count == copies[name] {
+				if !visible(name) {
+					name = "other apps"
+				}
 				needed, names = append(needed, lost.Name), append(names, name)
 			}
 		}

@@ -91,21 +91,25 @@ func TestVersionsOfAProcessCountOnceUnlessTheyRunTogether(t *testing.T) {
 
 func TestLackOfRoomForAFailoverIsKnownBeforehand(t *testing.T) {
 	h := smallHosts{fact.NewIndex()}
+	all, none := func(string) bool { return true }, func(string) bool { return false }
 	h.run("a", process("twice", 500), 0)
 	h.run("b", process("twice", 500), 0)
 	h.run("c", process("small", 0), 8)
 	h.run("c", process("medium", 260), 0)
 	nodes := h.nodes("a", "b", "c")
-	if got := CheckFailover(nodes, h.All(), h.gauge()); got != "" {
+	if got := CheckFailover(nodes, h.All(), h.gauge(), all); got != "" {
 		t.Errorf("each name keeps an instance, but %s", got)
 	}
 	outcome, err := Fit(nodes, []rollout.Goal{{ID: "1", Name: "large", Spec: process("large", 300), Count: 1}}, h.Named, h.gauge())
 	const want = "the loss of node c would leave no room for large:"
-	if got := CheckFailover(nodes, outcome.Apply(h.All()), h.gauge()); err != nil || !strings.HasPrefix(got, want) {
+	if got := CheckFailover(nodes, outcome.Apply(h.All()), h.gauge(), all); err != nil || !strings.HasPrefix(got, want) {
 		t.Errorf("the plan has %q, %v", got, err)
 	}
 	h.run("c", process("large", 0), 200)
-	if got := CheckFailover(h.nodes("a", "b", "c"), h.All(), h.gauge()); !strings.HasPrefix(got, want) {
+	if got := CheckFailover(h.nodes("a", "b", "c"), h.All(), h.gauge(), all); !strings.HasPrefix(got, want) {
 		t.Errorf("after a process has grown, got %q", got)
+	}
+	if got := CheckFailover(h.nodes("a", "b", "c"), h.All(), h.gauge(), none); !strings.Contains(got, "for other apps:") {
+		t.Errorf("a token for another app got %q", got)
 	}
 }
