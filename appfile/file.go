@@ -28,6 +28,8 @@ type Value struct {
 	Setting string
 	Words   []string // one for each time that the flag would be given
 	Place   Place
+	// Default is set if a translation has chosen the value, and not the file.
+	Default bool
 }
 
 // Get returns the value of a setting. If the component lacks it, the value has no words, and the

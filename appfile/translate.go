@@ -43,6 +43,11 @@ func (c *Component) Add(setting string, at Place, words ...string) {
 	c.Values[n].Words = append(c.Values[n].Words, words...)
 }
 
+// AddDefault adds a single value that the file doesn't state.
+func (c *Component) AddDefault(setting string, at Place, word string) {
+	c.Values = append(c.Values, Value{Setting: setting, Words: []string{word}, Place: at, Default: true})
+}
+
 // Apply is like Add, but a single value replaces an earlier one.
 func (c *Component) Apply(v Value, all []Setting) {
 	if slices.ContainsFunc(all, func(s Setting) bool { return s.Name == v.Setting && s.Kind == Single }) {

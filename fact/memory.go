@@ -10,6 +10,9 @@ import (
 // add up [HeldMemory].
 const MeasuredMemory = "measured-memory"
 
+// TranslatedMemory is the default memory limit of Spin apps and Workers, in bytes.
+const TranslatedMemory = 256 << 20
+
 // spareMemory is planned for each measured instance, since small guests easily double.
 const spareMemory = 16 << 20
 
@@ -25,7 +28,7 @@ func HeldMemory(s *pb.InstanceSpec) uint64 {
 // IsMeasured reports whether the instances of a spec count with what they use. It also checks the
 // limit, because a leader of an earlier version keeps the mark when it updates the limit.
 func IsMeasured(s *pb.InstanceSpec) bool {
-	return s.GetMemoryUnreserved() && HeldMemory(s) == defaultMemory(s)
+	return s.GetMemoryUnreserved() && (HeldMemory(s) == defaultMemory(s) || HasSchedule(s) && HeldMemory(s) == TranslatedMemory)
 }
 
 func defaultMemory(s *pb.InstanceSpec) uint64 {

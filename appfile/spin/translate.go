@@ -19,7 +19,7 @@ const (
 	count = "3"
 	// memory is more than our default, because Spin has no limit and its JavaScript and Python guests
 	// are large.
-	memory = "256MiB"
+	memory = "256MiB" // [fact.TranslatedMemory]
 	// maxSettings ends the translation of an app that is far too large for the cluster, in bytes.
 	maxSettings     = 2 * fact.MaxAppBytes
 	tooManySettings = "the settings of all components may have %d KiB together; put long values into files"
@@ -166,7 +166,7 @@ func (t *translator) complete(c *appfile.Component, from Component) {
 	from.Source.Digest = strings.ToLower(from.Source.Digest)
 	t.source(c, from.Source)
 	t.build(c, from.Build)
-	c.Add("memory", c.Place, memory)
+	c.AddDefault("memory", c.Place, memory)
 	c.Add("env", c.Place, fact.SpinApp+"="+t.File.App)
 	t.environment(c, from.Environment)
 	t.componentVariables(c, from.Variables)

@@ -21,7 +21,7 @@ const (
 	// count is the number of its instances.
 	count = "3"
 	// memory is twice Cloudflare's limit, because a guest also holds its engine.
-	memory = "256MiB"
+	memory = "256MiB" // [fact.TranslatedMemory]
 	// responseTime is more than our default, because Cloudflare limits only the time for computing.
 	responseTime = "2m"
 	// jobTime is Cloudflare's limit for a cron trigger or a batch of messages.
@@ -230,7 +230,7 @@ func (t *translator) readScript(main *tree.Node) {
 			main.Text)
 	}
 	t.shared.Add("module", main.Place, main.Text)
-	t.shared.Add("memory", main.Place, memory)
+	t.shared.AddDefault("memory", main.Place, memory)
 	t.Bundle = Bundle{
 		Define: t.pairs(t.config.Get("define")), Alias: t.pairs(t.config.Get("alias")), TSConfig: t.text(t.config.Get("tsconfig")),
 		JSXFactory: t.text(t.config.Get("jsx_factory")), JSXFragment: t.text(t.config.Get("jsx_fragment")),
@@ -315,7 +315,8 @@ func (t *translator) addSite() {
 func (t *translator) component(name string, at appfile.Place) appfile.Component {
 	c := appfile.Component{Name: appfile.FitName(name), Place: at}
 	for _, v := range t.shared.Values {
-		c.Values = append(c.Values, appfile.Value{Setting: v.Setting, Words: slices.Clip(v.Words), Place: v.Place})
+		v.Words = slices.Clip(v.Words)
+		c.Values = append(c.Values, v)
 	}
 	return c
 }

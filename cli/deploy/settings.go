@@ -135,6 +135,7 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 			return c, errors.New("a release step runs once to its end, so it has no --http, --schedule or --restart")
 		}
 	}
+	req.Spec.MemoryUnreserved = from.Get("memory").Default && fact.HasSchedule(req.Spec)
 	whole := fact.WithDefaults(req.Spec)
 	if fact.RunsObjects(whole) && from.Text("count") == "" {
 		count = usualVoters

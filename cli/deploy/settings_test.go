@@ -10,8 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/appfile"
+	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
+	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 func TestComponentsMeanTheSameAsFlags(t *testing.T) {
@@ -48,5 +50,25 @@ func TestComponentsMeanTheSameAsFlags(t *testing.T) {
 				t.Errorf("got  %v\nwant %v", got.request.Spec, want.Spec)
 			}
 		})
+	}
+}
+
+// Three cron triggers filled a host with 1 GB.
+func TestCronTriggerReservesOnlyStatedMemory(t *testing.T) {
+	for stated, want := range map[string]uint64{"": 0, "wasmatrix.memory = '256MiB'": 256 << 20} {
+		text := "name = 'a'\nmain = 'a.js'\ntriggers.crons = ['0 * * * *']\n" + stated
+		var opts wrangler.Options
+		opts.Settings, opts.Similar, opts.Getenv = Settings(), usage.Similar, os.Getenv
+		app, err := wrangler.Translate("wrangler.toml", []byte(text), opts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cron, err := (&Source{File: app.File}).component(app.File.Components[1], io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fact.ReservedMemory(fact.WithDefaults(cron.request.Spec)); got != want {
+			t.Errorf("with %q, it reserves %d bytes, want %d", stated, got, want)
+		}
 	}
 }
