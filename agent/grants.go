@@ -45,6 +45,7 @@ func (g *guests) openSessionFor(i *instance, writer uint32) *capability.Session 
 	caller := capability.CallerOf(i.id, rec.GetSpec())
 	caller.Writer = writer
 	session := capability.NewSession(caller, rec.GetGrants(), g.providers, g.calls.of(i))
+	session.ChargeTo(g.engine.Memory())
 	session.CallApp = i.components.appCaller(fact.Cause{})
 	i.access.sessions = append(i.access.sessions, session)
 	return session

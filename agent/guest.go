@@ -120,6 +120,7 @@ func (i *instance) guestSpec(s wasm.Spec) wasm.Spec {
 		s.Env, s.App = c.Env(), c
 	}
 	s.MemoryLimit, s.Fuel, s.Classes = spec.GetMemoryLimitBytes(), spec.GetFuel(), i.classes
+	s.ChargedTo, s.Reserved = i.owner(), fact.ReservedMemory(spec) > 0
 	s.OutOfMemory, s.Links, s.Components = i.outOfMemory, i.links, &i.components
 	if spec.GetProcess() || s.Request != nil && i.pooled {
 		s.LosesFile = i.losesFile

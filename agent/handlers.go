@@ -28,13 +28,13 @@ type handlers struct {
 
 func newHandlers(a *Agent) *handlers {
 	a.guests.handlers = &handlers{
-		self: a.self, engine: a.engine, guests: a.guests, life: a.life, memory: budget.New(a.memoryForRequests, a.engine.LimitIdle),
+		self: a.self, engine: a.engine, guests: a.guests, life: a.life,
+		memory: budget.New(a.engine.Memory(), a.memoryForRequests, a.engine.LimitIdle),
 	}
 	hs := a.guests.handlers
-	hs.objects = objects.NewHost(a.cfg.NodeID, a.cfg.Cluster, func() bool {
-		most := a.memoryForRequests()
-		return most > 0 && hs.memory.Used() > most/2
-	})
+	hs.objects = objects.NewHost(a.cfg.NodeID, a.cfg.Cluster, func() bool { return hs.memory.Used() > hs.memory.Total()/2 })
+	context.AfterFunc(a.life, a.engine.Memory().OnShortage(hs.memory.Shrink))
+	context.AfterFunc(a.life, a.engine.Memory().OnShortage(hs.objects.Shrink))
 	return hs
 }
 
@@ -92,7 +92,7 @@ func (hs *handlers) openRequests(i *instance, module *wasm.Module, env map[strin
 func newRequests(i *instance, module *wasm.Module, env map[string]string) *requests {
 	spec := i.rec.Load().GetSpec()
 	return &requests{
-		module: module, env: env, out: i.out, assets: i.assets, spin: fact.SpinRoutesOf(spec),
+		module: module, env: env, out: i.out, assets: i.assets, spin: fact.SpinRoutesOf(spec), memory: budget.Account{App: i.owner()},
 		limit: spec.GetRunTimeout().AsDuration(), after: afterResponse, open: true, active: map[*exchange]struct{}{},
 	}
 }

@@ -33,9 +33,9 @@ func (a *Agent) RunObjects(ctx context.Context) error { return a.handlers.object
 
 // newProgram returns what runs the objects and entrypoints of some requests' instance.
 func (hs *handlers) newProgram(i *instance, r *requests) *objects.Program {
-	spec, account := i.rec.Load().GetSpec(), &budget.Account{}
+	spec, account := i.rec.Load().GetSpec(), &budget.Account{App: i.owner()}
 	p := &objects.Program{
-		Classes: map[string]fact.Class{}, Remark: i.out.remark,
+		Classes: map[string]fact.Class{}, Remark: i.out.remark, Memory: hs.engine.Memory(), App: i.owner(),
 		Run: func(ctx context.Context, g *objects.Guest) error { return hs.runObject(ctx, i, r, account, g) },
 	}
 	for _, c := range fact.OwnClasses(spec) {

@@ -67,7 +67,7 @@ func (g *guests) runProcess(ctx context.Context, clock *clock, i *instance, modu
 	calls.watch(d.guest, i.out)
 	s := i.guestSpec(wasm.Spec{Stdout: i.out.stdout(), Stderr: i.out.stderr(), Session: d.guest, Env: p.environment()})
 	s.Fuel, s.Process = fuel, &wasm.Process{Guest: p.guest, Disk: d.Disk,
-		Memory: memory.NewSession(d.guest.Caller(), g.calls.of(i), g.engine.ScratchDir(), int64(s.MemoryLimit))}
+		Memory: memory.NewSession(d.guest.Caller(), g.calls.of(i), g.engine.ScratchDir(), int64(s.MemoryLimit), g.engine.Memory())}
 	defer s.Process.Memory.Close()
 	if err := g.launch(ctx, i, module, func(ctx context.Context) (err error) {
 		p.running, err = g.engine.Instantiate(ctx, module, s)

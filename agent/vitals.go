@@ -17,6 +17,7 @@ type Process struct {
 	// How much space the disk with the node's data has, if that is little. Otherwise empty.
 	DiskNearlyFull string
 	Disk           *pb.DiskBudget
+	Memory         *pb.MemoryBudget
 	// The ids of live nodes that don't answer this one over UDP.
 	UDPSilent []string
 }
@@ -38,7 +39,7 @@ func (a *Agent) vitals() *pb.NodeLoad {
 		p := a.cfg.Process()
 		m.CpuTime, m.ResidentBytes = durationpb.New(p.CPU), p.Resident
 		m.DiskNearlyFull, m.DiskProblem = p.DiskNearlyFull != "", p.DiskNearlyFull
-		m.UdpSilentIds, m.Disk = p.UDPSilent, p.Disk
+		m.UdpSilentIds, m.Disk, m.MemoryBudget = p.UDPSilent, p.Disk, p.Memory
 	}
 	if a.recorder.journal != nil {
 		if trouble := a.recorder.journal.Trouble(); trouble != nil {
@@ -50,7 +51,7 @@ func (a *Agent) vitals() *pb.NodeLoad {
 	if a.cfg.Requests != nil {
 		m.Requests = a.cfg.Requests()
 	}
-	m.ShortOfMemory = a.handlers.memory.Short()
+	m.ShortOfMemory = a.handlers.memory.Short() || a.engine.Memory().Short()
 	guests := a.engine.Totals()
 	m.GuestCpuTime, m.GuestMemoryBytes = durationpb.New(guests.CPU), guests.Memory
 	return m

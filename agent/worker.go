@@ -87,7 +87,7 @@ func (s *supervisor) openWorker(ctx context.Context) (*worker, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &worker{instance: s.instance, agent: s.agent, spec: spec}
+	w := &worker{instance: s.instance, agent: s.agent, spec: spec, memory: budget.Account{App: s.owner()}}
 	if settings := s.module.Script(); settings != nil {
 		w.consumer = settings.Consumer
 	}

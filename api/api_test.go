@@ -66,13 +66,14 @@ func TestJSONMatchesTheGoldenFiles(t *testing.T) {
 			Vitals: &pb.NodeVitals{
 				CpuUsedCores: 0.25, CpuCores: 2, ResidentBytes: 90 << 20, UpFor: durationpb.New(time.Minute),
 				Starts: 5, Crashes: 1, GuestCpuUsedCores: 0.2, GuestMemoryBytes: 20 << 20, GuestCpuTime: durationpb.New(3 * time.Second),
-				DiskProblem: "only 9.0 MiB of 1.0 GiB are free in /var/lib/wasmatrix", ShortOfMemory: true,
+				DiskProblem: "only 9.0 MiB of 1.0 GiB are free in /var/lib/wasmatrix", ShortOfMemory: true, MemoryBudget: memoryBudget,
 			},
 		}),
 		"status": FromStatus(&pb.GetClusterStatusResponse{
 			ClusterId: "c-1", ClusterName: "paris", LeaderId: "n-1", LeaderName: "a", Term: 4, Voters: []string{"a", "b", "c"},
-			Members:   map[string]uint32{"alive": 2, "draining": 1, "suspect": 1, "dead": 1},
-			Instances: map[string]uint32{"running": 5}, Version: "v1",
+			MemoryBudgets: map[string]*pb.MemoryBudget{"a": memoryBudget},
+			Members:       map[string]uint32{"alive": 2, "draining": 1, "suspect": 1, "dead": 1},
+			Instances:     map[string]uint32{"running": 5}, Version: "v1",
 		}),
 		"provider": FromProvider(&pb.ProviderStatus{
 			Provider: &pb.Provider{
@@ -146,4 +147,9 @@ func TestStatusNames(t *testing.T) {
 			t.Errorf("%s is %q, want %q", status, got, want)
 		}
 	}
+}
+
+var memoryBudget = &pb.MemoryBudget{
+	Limit: 800 << 20, Purposes: map[string]int64{"guests": 20 << 20, "node": 90 << 20, "work": 0},
+	Apps: map[string]int64{"shop": 20 << 20},
 }

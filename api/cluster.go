@@ -86,6 +86,8 @@ type Status struct {
 	Backup *Backup `json:"backup"`
 	// Those of the live voters, the fullest first.
 	Disks []Disk `json:"disks"`
+	// That of the live nodes, the fullest first. Nodes of versions up to 0.4 are missing.
+	Memory []NodeMemory `json:"memory"`
 	// The open problems, the worst first. They include the warnings.
 	Problems []Problem `json:"problems"`
 }
@@ -135,6 +137,7 @@ func FromStatus(s *pb.GetClusterStatusResponse) Status {
 		Copies:      fromDataCopies(s.GetCopies()),
 		Backup:      backup,
 		Disks:       fromDisks(s.GetDisks()),
+		Memory:      fromMemories(s.GetMemoryBudgets()),
 		Problems:    problemsOf(s),
 	}
 }

@@ -24,8 +24,10 @@ type Vitals struct {
 	GuestCPUSeconds   float64 `json:"guest_cpu_seconds"`
 	// Why new instances may fail on this node; empty if its disk is fine.
 	DiskProblem string `json:"disk_problem"`
-	// In the last minute, HTTP requests have failed or waited long for lack of memory.
+	// In the last minute, work has failed or waited long for lack of memory.
 	ShortOfMemory bool `json:"short_of_memory"`
+	// Null for nodes of versions up to 0.4.
+	Memory *Memory `json:"memory"`
 }
 
 func fromVitals(v *pb.NodeVitals) *Vitals {
@@ -44,6 +46,7 @@ func fromVitals(v *pb.NodeVitals) *Vitals {
 		GuestCPUSeconds:   v.GetGuestCpuTime().AsDuration().Seconds(),
 		DiskProblem:       v.GetDiskProblem(),
 		ShortOfMemory:     v.GetShortOfMemory(),
+		Memory:            fromMemory(v.GetMemoryBudget()),
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 )
 
 // Limits of one instance. When its inbox is full, new messages are dropped and counted, as NATS
@@ -23,6 +25,7 @@ type inbox struct {
 	subs    map[uint32]*subscription
 	waiting []arrival
 	bytes   int
+	memory  *ram.Account // follows bytes
 	dropped uint64
 	changed chan struct{} // closed and replaced when a message may have arrived; nil while nobody waits
 	asked   *asked        // the message received last, if it expects a reply
@@ -97,7 +100,7 @@ func (b *inbox) deliver(sub *subscription, m Message) bool {
 	if b.closed || sub.refuse != nil || b.subs[sub.id] != sub {
 		return true // the subscription has ended
 	}
-	if len(b.waiting) >= maxWaiting || b.bytes+len(m.Data) > maxWaitingBytes {
+	if len(b.waiting) >= maxWaiting || b.bytes+len(m.Data) > maxWaitingBytes || !b.memory.Try(int64(len(m.Data))) {
 		b.dropped++
 		return false
 	}
@@ -105,6 +108,11 @@ func (b *inbox) deliver(sub *subscription, m Message) bool {
 	b.bytes += len(m.Data)
 	b.wakeLocked()
 	return true
+}
+
+func (b *inbox) releaseLocked(bytes int) {
+	b.bytes -= bytes
+	b.memory.Give(int64(bytes))
 }
 
 func (b *inbox) wakeLocked() {
@@ -146,7 +154,7 @@ func (b *inbox) dropLocked(sub *subscription) {
 		if a.sub != sub {
 			return false
 		}
-		b.bytes -= len(a.msg.Data)
+		b.releaseLocked(len(a.msg.Data))
 		return true
 	})
 }
@@ -220,7 +228,7 @@ func (b *inbox) take(id uint32) (arrival, <-chan struct{}, error) {
 			continue
 		}
 		b.waiting = slices.Delete(b.waiting, n, n+1)
-		b.bytes -= len(a.msg.Data)
+		b.releaseLocked(len(a.msg.Data))
 		b.asked = nil
 		if a.msg.Reply != "" {
 			b.asked = &asked{capabilityID: a.sub.capabilityID, pattern: a.sub.subject, subject: a.msg.Reply}
@@ -265,7 +273,8 @@ func (b *inbox) close() {
 			handles = append(handles, sub.handle)
 		}
 	}
-	b.subs, b.waiting, b.bytes = nil, nil, 0
+	b.releaseLocked(b.bytes)
+	b.subs, b.waiting = nil, nil
 	b.wakeLocked()
 	b.mu.Unlock()
 	for _, h := range handles {

@@ -3,6 +3,8 @@ package capability
 import (
 	"context"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 )
 
 // messaging returns the provider of a messaging capability, unless allow returns an error.
@@ -161,11 +163,9 @@ func (s *Session) WatchMessages(arrived func()) {
 	s.inbox.watcher = arrived
 }
 
-// Unreceived returns the size of the messages that wait for the guest, in bytes.
-func (s *Session) Unreceived() uint64 {
-	s.inbox.mu.Lock()
-	defer s.inbox.mu.Unlock()
-	return uint64(s.inbox.bytes)
+// ChargeTo charges the messages that wait for the guest. It must precede the first call.
+func (s *Session) ChargeTo(budget *ram.Budget) {
+	s.inbox.memory = budget.Open(ram.Use{App: s.caller.Database(), For: ram.Messages, Heap: true})
 }
 
 // Dropped returns how many messages were dropped because the inbox was full.

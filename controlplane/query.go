@@ -100,6 +100,7 @@ func (s *Server) GetClusterStatus(ctx context.Context, req *pb.GetClusterStatusR
 		Recovering: from.recovering(), MissingNodes: s.missingFrom(from),
 		Members: map[string]uint32{}, Instances: from.counts(), Version: s.cfg.Version,
 		Warnings: s.warnings(members).Texts(), Copy: from.copy, Disks: map[string]*pb.DiskBudget{},
+		MemoryBudgets: map[string]*pb.MemoryBudget{},
 	}
 	if from.lead != nil {
 		resp.LeaderId, resp.LeaderName, resp.Term = s.cfg.NodeID, s.cfg.NodeName, from.lead.fence.GetTerm()
@@ -108,6 +109,9 @@ func (s *Server) GetClusterStatus(ctx context.Context, req *pb.GetClusterStatusR
 		resp.Members[m.GetState()]++
 		if disk := m.GetVitals().GetDisk(); disk != nil && m.GetRole() != "agent" && m.GetState() == "alive" {
 			resp.Disks[m.GetName()] = disk
+		}
+		if memory := m.GetVitals().GetMemoryBudget(); memory != nil && m.GetState() == "alive" {
+			resp.MemoryBudgets[m.GetName()] = memory
 		}
 	}
 	for _, m := range s.vacancy.allVoters() {

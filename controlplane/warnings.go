@@ -77,11 +77,11 @@ func fullDisks(members []*pb.Member) (all []string) {
 	return all
 }
 
-// shortOfMemory names the nodes whose HTTP requests have lacked memory in the last minute.
+// shortOfMemory names the nodes whose apps have lacked memory in the last minute.
 func shortOfMemory(members []*pb.Member) (all []string) {
 	for _, m := range members {
 		if m.GetVitals().GetShortOfMemory() && m.GetState() != "dead" && m.GetState() != "left" {
-			all = append(all, fmt.Sprintf("node %s is short of memory for HTTP requests, so some wait or fail: "+
+			all = append(all, fmt.Sprintf("node %s is short of memory, so some work waits or fails: "+
 				"raise its --max-memory, or add nodes and instances", m.GetName()))
 		}
 	}

@@ -159,6 +159,9 @@ func (n *node) openRuntime(ctx context.Context) (err error) {
 	}
 	n.memory = ram.New(0)
 	n.limitMemory(n.cfg.MaxMemory)
+	if err := n.metrics.Register(memoryMetrics{n.memory}); err != nil {
+		return err
+	}
 	n.engine, err = runtime.New(ctx, runtime.Config{
 		CacheDir: n.cfg.codeDir(), ScratchDir: filepath.Join(dir, "scratch"), Memory: n.memory,
 		DiskFull:        func() bool { return n.budget.NearlyFull() != "" },
@@ -236,6 +239,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	if n.databases, err = sqlreplica.New(databases); err != nil {
 		return err
 	}
+	n.databases.Memory = n.memory
 	n.databases.Now, n.databases.Short, n.databases.Room = n.replicas.Now, n.budget.Filling, n.disks().lend
 	if err := n.openBlobs(); err != nil {
 		return err

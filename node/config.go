@@ -94,6 +94,8 @@ type Config struct {
 	// Receives changed settings while the node runs; may be nil.
 	Changes <-chan Tunable
 
+	// The default of MaxMemory on this host, or 0 if it is unknown.
+	UsableMemory uint64
 	// Whether Go may use more processors than there are cores once guests run.
 	RaiseProcessors bool
 	// Whether guests get bounds checks even where guard pages could replace them.

@@ -209,8 +209,10 @@ func TestNodeMetrics(t *testing.T) {
 		}
 		after := series(n)
 		for name := range after {
-			// The first call of a gRPC method adds a series. There are only a few methods.
-			if !before[name] && !strings.HasPrefix(name, "wasmatrix_api_request") {
+			// The first call of a gRPC method adds a series. There are only a few methods, and ten
+			// largest apps.
+			if !before[name] && !strings.HasPrefix(name, "wasmatrix_memory_app") &&
+				!strings.HasPrefix(name, "wasmatrix_api_request") {
 				t.Errorf("running instances added the series %s", name)
 			}
 		}

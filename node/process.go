@@ -13,7 +13,7 @@ import (
 func (n *node) process() agent.Process {
 	return agent.Process{
 		CPU: cpuTime(), Resident: resident(), DiskNearlyFull: n.budget.NearlyFull(), Disk: n.budget.Report(),
-		UDPSilent: n.cluster.UDPSilent(),
+		UDPSilent: n.cluster.UDPSilent(), Memory: memoryReport(n.memory),
 	}
 }
 

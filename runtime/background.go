@@ -82,6 +82,7 @@ type call struct {
 	written []byte // for the guest's memory
 	at      uint32
 	held    int64
+	charged int64 // the part of held in the node's budget
 
 	question atomic.Pointer[question]
 	done     atomic.Bool
@@ -147,6 +148,11 @@ func (b *backgroundCalls) begin(f hostFunction, layout string) (err error) {
 	if c.on.busy != nil {
 		return invalidArgument("another call for %d is in progress", c.first)
 	}
+	defer func() {
+		if err != nil {
+			b.main.work.charges.buffers.Give(c.charged)
+		}
+	}()
 	if err := b.copyArguments(c, layout); err != nil {
 		return err
 	}
@@ -228,6 +234,10 @@ func (b *backgroundCalls) copyArguments(c *call, layout string) error {
 			if c.held += int64(len(given)); b.held.Load()+c.held > maxHeld {
 				return errHeld
 			}
+			if err := from.work.take(from.ctx, from.work.charges.buffers, chargeFor(given)); err != nil {
+				return capability.Errorf(capability.Exhausted, "%v", err)
+			}
+			c.charged += chargeFor(given)
 			args = append(args, uint64(len(memory.bytes)), uint64(len(given)))
 			memory.bytes = append(memory.bytes, given...)
 		case 'w':
@@ -248,6 +258,8 @@ func (b *backgroundCalls) work(c *call) {
 		if c.held += size; b.held.Add(size) > maxHeld && size > keptSQL {
 			c.on.result, c.err = nil, errHeld.AfterCommit("this one has run, but its result is lost")
 		}
+		b.main.work.charges.buffers.Add(chargeFor(c.on.result))
+		c.charged += chargeFor(c.on.result)
 		c.done.Store(true)
 		b.main.spec.Process.Post(live.Finished, c.number)
 		if c = nil; b.spare.Add(1) <= spareWorkers {
@@ -297,6 +309,7 @@ func (b *backgroundCalls) finish(c *call) (int64, error) {
 	h, r := b.main, c.on
 	delete(b.calls, c.number)
 	b.held.Add(-c.held)
+	h.work.charges.buffers.Give(c.charged)
 	h.result, h.number, h.sql.code = r.result, r.number, r.sql.code
 	r.result, r.sql.buffer, r.memory, r.busy = nil, nil, nil, nil
 	h.work.chargeLater(r.computed)

@@ -18,6 +18,8 @@ type Budget interface {
 	Rest(resident func() uint64)
 	// Settle follows Rest if the guest will probably wait for long. It may call resident.
 	Settle()
+	// End cancels the run for lack of memory. Any goroutine may call it.
+	End(cause error)
 }
 
 // spending keeps a running guest within its budget. Without a budget, its methods do nothing.
@@ -26,9 +28,6 @@ type spending struct {
 	memory   *allocator
 	resident func() uint64
 	stack    int // bytes of the call stack when the guest began to rest
-
-	held func() uint64 // returns further bytes that the host keeps for the guest; may be nil
-	kept uint64        // its result when the guest began to rest
 }
 
 // spend puts a guest under its budget, if it has one, until [spending.end]. It reports whether
@@ -40,7 +39,7 @@ func (w *work) spend(ctx context.Context, i *Instance) bool {
 	}
 	s := &w.spending
 	s.budget, s.memory = b, memory
-	s.resident = func() uint64 { return memory.resident() + i.objects() + onHeap(s.stack) + s.kept + requestCost }
+	s.resident = func() uint64 { return memory.resident() + i.objects() + onHeap(s.stack) + requestCost }
 	memory.ask = func(size uint64) {
 		if !w.ask(ctx, size) {
 			interrupt()
@@ -65,7 +64,7 @@ func (w *work) ask(ctx context.Context, size uint64) bool {
 // rest lets others have the memory that the guest has not touched.
 func (s *spending) rest(stack *callStack) {
 	if s.budget != nil {
-		s.stack, s.kept = stack.size(), s.further()
+		s.stack = stack.size()
 		s.budget.Rest(s.resident)
 	}
 }
@@ -76,14 +75,7 @@ func (s *spending) settle() {
 	}
 }
 
-func (s *spending) further() uint64 {
-	if s.held == nil {
-		return 0
-	}
-	return s.held()
-}
-
-func (s *spending) size() uint64 { return s.memory.now.Load() + s.further() }
+func (s *spending) size() uint64 { return s.memory.now.Load() }
 
 // has reports whether the guest may touch all of its memory again. It doesn't wait.
 func (s *spending) has() bool { return s.budget == nil || s.budget.Has(s.size()) }

@@ -39,6 +39,8 @@ func (b *fixedBudget) Rest(resident func() uint64) {
 
 func (b *fixedBudget) Settle() {}
 
+func (b *fixedBudget) End(error) {}
+
 func underBudget(t *testing.T, most uint64, url string) (_ *fixedBudget, _ Exit, body string) {
 	t.Helper()
 	e := newEngine(t)

@@ -210,6 +210,6 @@ func (i *Instance) worldConfig(s Spec) world.Config {
 		Stdin: s.Stdin, Stdout: s.Stdout, Stderr: s.Stderr, Session: s.Session,
 		Yield: i.host.work.yield, Sleep: i.host.work.wait, Block: i.host.work.block, Charge: i.host.work.charge,
 		Sockets: &i.host.sockets, Request: s.Request, Response: s.Response, Detach: s.Detach, Starting: s.starting,
-		Blobs: &i.host.blobs, Upgrade: i.host.upgrade,
+		Blobs: &i.host.blobs, Upgrade: i.host.upgrade, Holding: i.host.work.charges.hold,
 	}
 }

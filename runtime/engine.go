@@ -19,6 +19,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/guard"
+	"github.com/wasmatrix/wasmatrix/runtime/js/bindings"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/preview1"
 )
 
@@ -108,7 +109,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 		childMemory: compilerMemory,
 		modules:     map[string]*Module{},
 		tally:       newTally(),
-		idle:        newIdleGuests(),
+		idle:        newIdleGuests(cfg.Memory),
 		progress:    newProgress(),
 
 		raiseProcessors: processorRaiser(cfg.RaiseProcessors),
@@ -116,6 +117,8 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	e.life, e.stop = context.WithCancel(context.WithoutCancel(ctx))
 	e.expiry = time.AfterFunc(unusedFor, e.dropExpired)
 	e.turns = newTurns(goruntime.GOMAXPROCS(0))
+	context.AfterFunc(e.life, e.memory.OnShortage(e.idle.shrink))
+	context.AfterFunc(e.life, bindings.ChargeCache(e.memory))
 	if !cfg.BoundsChecks {
 		e.openRoom(ctx)
 	}

@@ -172,7 +172,7 @@ func (e *Engine) hostCall(f hostFunction) func(context.Context, api.Module, []ui
 			h.work.beginCall()
 		}
 		value, err := e.guarded(ctx, *f, h)
-		if waits {
+		if h.work.keepResult(h.result); waits {
 			h.work.endCall(ctx)
 			h.work.charge(ctx, h.computed)
 		}

@@ -56,6 +56,9 @@ type Spec struct {
 	OutOfMemory func()
 	// Budget restricts the memory further while the guest runs. It may be nil.
 	Budget Budget
+	// ChargedTo is the app in the node's budget. Reserved says that the node has promised the limit.
+	ChargedTo string
+	Reserved  bool
 	// Share is the guest's share of the CPU while guests compete for it, in thousandths of a core.
 	// The default is 100. A guest never uses more than one core.
 	Share int
@@ -170,6 +173,8 @@ func (e *Engine) Instantiate(ctx context.Context, m *Module, s Spec) (_ *Instanc
 	i, s := e.newInstance(ctx, m, s, &host{engine: e}, e.newWork(m, s))
 	i.sandbox = &sandbox{}
 	work, memory := i.work, i.memory
+	i.openCharges(ctx, nil)
+	defer i.closeCharges()
 	defer func() {
 		if err != nil {
 			e.tally.end(i)
@@ -290,9 +295,7 @@ func tooLittleMemory(need, limit uint64) error {
 // flagSize formats a size for --memory, rounded up to MiB.
 func flagSize(bytes uint64) string { return fmt.Sprintf("%dMiB", (bytes+1<<20-1)>>20) }
 
-// Run runs the guest to its end and releases its resources. If ctx is canceled, the guest ends at
-// once, whatever it is doing.
-func (i *Instance) Run(ctx context.Context) (exit Exit) {
+func (i *Instance) runCharged(ctx context.Context) (exit Exit) {
 	defer func() {
 		if p := recover(); p != nil { // a bug in the host must end only this guest
 			exit = Exit{Trap: fmt.Sprintf("internal error while running the guest: %v", p)}

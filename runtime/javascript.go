@@ -140,7 +140,7 @@ func (i *Instance) runScript(ctx context.Context) (code int32, err error) {
 		what, do = "process", i.script.RunProcess
 	}
 	if run.Object != nil {
-		i.work.lingers, i.work.spending.held = true, func() uint64 { return uint64(run.Held()) }
+		i.work.lingers = true
 	}
 	err = do(&run.Run, run)
 	i.work.pausing = nil
@@ -208,7 +208,7 @@ func (i *Instance) newScriptRun(ctx context.Context) *scriptRun {
 	}}
 	r.Guest, r.Components, r.Batch, r.Classes, r.Object = r, s.Components, s.Batch, s.Classes, s.Object
 	r.answer, _ = i.answer.(*scriptAnswer)
-	r.BeforeSnapshot = s.starting != nil
+	r.BeforeSnapshot, r.Buffers = s.starting != nil, h.work.charges.buffers
 	return r
 }
 
@@ -247,7 +247,7 @@ func (r *scriptRun) Drew() {
 }
 
 func (r *scriptRun) Upgrade(notify func()) (*sockets.Socket, error) {
-	return r.host.upgrade(notify, func() int { return r.Held() })
+	return r.host.upgrade(notify)
 }
 
 // EndResponse implements [native.Guest]. Most scripts end right afterwards. If one waits or

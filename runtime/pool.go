@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/wasi/world"
 )
 
@@ -60,7 +61,7 @@ func (e *Engine) NewPool(ctx context.Context, m *Module, s Spec) (*Pool, error) 
 		generators, err = start.generators(first.sandbox)
 	}
 	if err == nil {
-		p.snapshot, err = takeSnapshot(first.sandbox, generators)
+		p.snapshot, err = takeSnapshot(first.sandbox, generators, first.snapshotAccount())
 	}
 	if err != nil {
 		p.why = err.Error()
@@ -213,22 +214,23 @@ func (p *Pool) Close() {
 func (e *Engine) LimitIdle(bytes uint64) {
 	e.idle.most.Store(bytes)
 	if e.idle.bytes.Load() > bytes {
-		e.idle.trim()
+		e.idle.trim(bytes)
 	}
 }
 
 // idleGuests are the guests of all pools that wait for a request.
 type idleGuests struct {
-	most  atomic.Uint64 // bytes
-	bytes atomic.Uint64 // changes only under mu
+	most   atomic.Uint64 // bytes
+	bytes  atomic.Uint64 // changes only under mu
+	charge *ram.Account  // follows bytes
 
 	mu     sync.Mutex         // guards the fields below, and some of Pool
 	pools  map[*Pool]struct{} // those with idle guests
 	sweeps bool               // a timer for sweep runs
 }
 
-func newIdleGuests() *idleGuests {
-	g := &idleGuests{pools: map[*Pool]struct{}{}}
+func newIdleGuests(budget *ram.Budget) *idleGuests {
+	g := &idleGuests{pools: map[*Pool]struct{}{}, charge: budget.Open(ram.Use{For: ram.Caches})}
 	g.most.Store(math.MaxUint64)
 	return g
 }
@@ -246,7 +248,7 @@ func (g *idleGuests) take(p *Pool) *sandbox {
 func (g *idleGuests) removeLocked(p *Pool, n int) *sandbox {
 	s := p.idle[n]
 	p.idle = append(p.idle[:n], p.idle[n+1:]...)
-	g.bytes.Add(-s.cost())
+	g.charge.Set(int64(g.bytes.Add(-s.cost())))
 	if len(p.idle) == 0 {
 		delete(g.pools, p)
 	}
@@ -264,21 +266,25 @@ func (g *idleGuests) put(p *Pool, s *sandbox) {
 	p.idle = append(p.idle, s)
 	g.pools[p] = struct{}{}
 	full := g.bytes.Add(s.cost()) > g.most.Load()
+	g.charge.Set(int64(g.bytes.Load()))
 	if !g.sweeps {
 		g.sweeps = true
 		time.AfterFunc(idleTime, g.sweep)
 	}
 	g.mu.Unlock()
 	if full {
-		g.trim()
+		g.trim(g.most.Load())
 	}
 }
 
-// trim closes guests until the others fit into the limit.
-func (g *idleGuests) trim() {
+// shrink closes guests that have so many bytes.
+func (g *idleGuests) shrink(bytes int64) { g.trim(uint64(max(int64(g.bytes.Load())-bytes, 0))) }
+
+// trim closes guests until the others fit into a limit.
+func (g *idleGuests) trim(most uint64) {
 	var closing []*sandbox
 	g.mu.Lock()
-	for g.bytes.Load() > g.most.Load() {
+	for g.bytes.Load() > most {
 		var oldest *Pool
 		for p := range g.pools {
 			if oldest == nil || p.idle[0].since.Before(oldest.idle[0].since) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tetratelabs/wazero/api"
 
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
 	"github.com/wasmatrix/wasmatrix/runtime/js"
 	"github.com/wasmatrix/wasmatrix/runtime/js/wasm"
@@ -46,6 +47,7 @@ type snapshot struct {
 	images     []*image
 	globals    []uint64
 	generators []int // addresses in the first memory
+	charge     *ram.Account
 }
 
 // sharedBytes is the size of all snapshots that guests map.
@@ -106,8 +108,8 @@ func (s *sandbox) findState(memories []*memory) error {
 
 // takeSnapshot copies the state of a sandbox whose code doesn't run. The generators at these
 // addresses get new seeds for each request.
-func takeSnapshot(from *sandbox, generators []int) (_ *snapshot, err error) {
-	s := &snapshot{generators: generators}
+func takeSnapshot(from *sandbox, generators []int, charge *ram.Account) (_ *snapshot, err error) {
+	s := &snapshot{generators: generators, charge: charge}
 	defer func() {
 		if err != nil {
 			s.close()
@@ -122,11 +124,13 @@ func takeSnapshot(from *sandbox, generators []int) (_ *snapshot, err error) {
 			return nil, fmt.Errorf("take a snapshot: %w", err)
 		}
 		s.images = append(s.images, i)
+		charge.Add(int64(i.used)) // it replaces the memory of the guest
 	}
 	return s, nil
 }
 
 func (s *snapshot) close() {
+	s.charge.Close()
 	for _, i := range s.images {
 		i.close()
 	}

@@ -6,12 +6,12 @@ import "bytes"
 
 // image is the content of a memory in a snapshot.
 type image struct {
-	size uint64
-	data []byte
+	size, used uint64
+	data       []byte
 }
 
 func newImage(memory []byte) (*image, error) {
-	return &image{size: uint64(len(memory)), data: bytes.Clone(memory)}, nil
+	return &image{size: uint64(len(memory)), used: uint64(len(memory)), data: bytes.Clone(memory)}, nil
 }
 
 func (i *image) close() {}

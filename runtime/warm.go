@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 )
 
 // warming is the state of a pool whose one guest answers the requests that warm it. Like all later
@@ -21,6 +22,7 @@ type warming struct {
 	generators []int  // those of Go's runtime
 	random     string // the first function that has given it random numbers
 	kept       kept
+	charge     *ram.Account // for its snapshot
 }
 
 // kept describes what a warm guest remembers of the host's handles. Its connections to databases go
@@ -70,7 +72,7 @@ func (p *Pool) EndWarming() (err error) {
 		// Each request would draw the same numbers from a generator with that seed.
 		return fmt.Errorf("it calls %s, and only Go's own generators of random numbers can get new seeds", w.random)
 	}
-	if p.snapshot, err = takeSnapshot(w.guest, w.generators); err != nil {
+	if p.snapshot, err = takeSnapshot(w.guest, w.generators, w.charge); err != nil {
 		return err
 	}
 	w.close()
@@ -94,7 +96,7 @@ func (w *warming) begin(i *Instance) {
 	if w.begun { // it replaces a guest that has failed
 		w.err = cmp.Or(w.err, errNotAtRest)
 	}
-	w.begun = true
+	w.begun, w.charge = true, i.snapshotAccount()
 	if err := i.findState(i.memory.memories); err != nil {
 		w.err = cmp.Or(w.err, err)
 		return

@@ -26,7 +26,7 @@ type Upgrader interface {
 func (h *host) acceptWebSocket(x *handling) (int64, error) {
 	wasi := h.preview1()
 	notify := wasi.Notifier()
-	client, err := h.upgrade(notify, func() int { return 0 })
+	client, err := h.upgrade(notify)
 	if err != nil {
 		return 0, err
 	}
@@ -40,10 +40,8 @@ func (h *host) acceptWebSocket(x *handling) (int64, error) {
 	return int64(descriptor), nil
 }
 
-// upgrade turns the connection of the guest's request into a WebSocket. held returns how many bytes
-// the host keeps for it. They count as the guest's memory, and so do the messages that wait for the
-// guest. So a slow client can't take the memory of others.
-func (h *host) upgrade(notify func(), held func() int) (*sockets.Socket, error) {
+// upgrade turns the connection of the guest's request into a WebSocket.
+func (h *host) upgrade(notify func()) (*sockets.Socket, error) {
 	to, ok := h.spec.Response.(Upgrader)
 	if !ok {
 		return nil, invalidArgument("this request can't become a WebSocket")
@@ -52,13 +50,7 @@ func (h *host) upgrade(notify func(), held func() int) (*sockets.Socket, error) 
 	if err != nil {
 		return nil, capability.Errorf(capability.Unavailable, "accept the WebSocket: %v", err)
 	}
-	session := h.spec.Session
-	h.work.lingers, h.work.spending.held = true, func() uint64 {
-		if session == nil {
-			return uint64(held())
-		}
-		return uint64(held()) + session.Unreceived()
-	}
+	h.work.lingers = true
 	h.work.noteWait()
 	return h.sockets.Adopt(conn, notify), nil
 }

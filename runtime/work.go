@@ -33,6 +33,7 @@ type work struct {
 	runs  bool // the guest has a slot or waits for one
 
 	spending spending
+	charges  charges
 	lingers  bool         // the guest has a WebSocket; thousands of such guests may wake at once
 	waited   atomic.Int64 // CPU time when such a guest last waited
 

@@ -72,7 +72,10 @@ func busyCluster(instances int) *plainCluster {
 	}
 	c.history = quarterOfAnHour(time.Now(), 100)
 	c.members[0].Limits, c.members[0].Vitals = &pb.NodeLimits{MaxInstances: 100, MaxMemoryBytes: 330 << 20, MaxCpuMillicores: 2000},
-		&pb.NodeVitals{CpuUsedCores: 1.5, CpuCores: 2, ResidentBytes: 200 << 20, GuestCpuUsedCores: 1.25, GuestMemoryBytes: 150 << 20}
+		&pb.NodeVitals{CpuUsedCores: 1.5, CpuCores: 2, ResidentBytes: 200 << 20, GuestCpuUsedCores: 1.25, GuestMemoryBytes: 150 << 20,
+			MemoryBudget: &pb.MemoryBudget{
+				Limit: 800 << 20, Purposes: map[string]int64{"guests": 150 << 20}, Apps: map[string]int64{"shop": 150 << 20},
+			}}
 	names := []string{"web", "worker", "import", "mail"}
 	for n := range instances {
 		name := names[n%len(names)]

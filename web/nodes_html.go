@@ -63,8 +63,23 @@ func vitalTerms(v *api.Vitals) g.Node {
 		term("guest CPU", cores(v.GuestCPUUsedCores), " cores"),
 		term("guest memory", either(v.GuestMemoryBytes > 0, size(v.GuestMemoryBytes), "no guest runs")),
 		term("process memory", size(v.ResidentBytes)),
+		memoryTerms(v.Memory),
 		term("uptime", age(time.Duration(v.UpSeconds*float64(time.Second)))),
 		term("since start", count(v.Starts), " starts, ", count(v.Crashes), " crashes"),
+	}
+}
+
+func memoryTerms(m *api.Memory) g.Node {
+	if m == nil {
+		return nil
+	}
+	list := func(all []api.Holding) g.Node {
+		return g.Map(all, func(one api.Holding) g.Node { return h.Div(mix(size(uint64(one.Bytes)), " ", foreign(one.Name))) })
+	}
+	return g.Group{
+		term("memory budget", size(uint64(m.UsedBytes)), " of ", size(uint64(m.LimitBytes))),
+		term("by purpose", list(m.Parts)),
+		g.If(len(m.Apps) > 0, term("by app", list(m.Apps))),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -27,12 +28,14 @@ const (
 
 // Budget is the memory for the guests of all instances. It is safe for concurrent use.
 type Budget struct {
+	node  *ram.Budget
 	limit func() uint64
 	taken func(free uint64)
 
 	mu sync.Mutex // guards the fields below, all accounts, and some fields of claims
 	state
 
+	most     uint64 // what the total is if nothing else takes memory
 	claims   []*Claim
 	waiting  []*wish // the oldest comes first
 	relieved bool    // relieve runs
@@ -49,10 +52,11 @@ type wish struct {
 	granted chan struct{} // closed under Budget.mu
 }
 
-// New returns a budget of as many bytes as limit returns, or an unlimited one while it returns 0.
+// New returns a budget of what others leave of the node's memory. It has at most as many bytes as
+// limit returns, unless that is 0.
 // The budget calls taken whenever less memory is free than before. taken must not use the budget.
-func New(limit func() uint64, taken func(free uint64)) *Budget {
-	return &Budget{limit: limit, taken: taken}
+func New(node *ram.Budget, limit func() uint64, taken func(free uint64)) *Budget {
+	return &Budget{node: node, limit: limit, taken: taken}
 }
 
 // Admit waits until there is memory for the guest of a request. limit is the most that the guest
@@ -61,6 +65,7 @@ func New(limit func() uint64, taken func(free uint64)) *Budget {
 // Admit returns an error with the code RESOURCE_EXHAUSTED if the instance is overloaded.
 func (b *Budget) Admit(ctx context.Context, account *Account, limit uint64, guest Guest) (*Claim, error) {
 	c := &Claim{budget: b, guest: guest, over: ctx.Done(), holding: holding{account: account, limit: limit}}
+	c.charge = b.node.Open(ram.Use{App: account.App, For: ram.Guests, End: c.End})
 	if b.tryOrWait(c, 0) {
 		return c, nil
 	}
@@ -125,17 +130,23 @@ func (b *Budget) tell(c *Claim, size, free uint64) {
 
 // lockWithTotal locks the budget, and updates its total.
 func (b *Budget) lockWithTotal() {
-	total := b.limit()
-	total = cmp.Or(total, unlimited)
+	most := cmp.Or(b.limit(), unlimited)
 	b.mu.Lock()
-	b.total = total
+	b.most = most
+	b.updateTotalLocked()
+}
+
+func (b *Budget) updateTotalLocked() {
+	free, wanted := b.node.Free(ram.Guests)
+	b.total = min(b.most, uint64(max(int64(b.used)+free, 1)))
+	b.wanted = min(uint64(wanted), b.total/2)
 }
 
 // enqueue returns a new wish, or nil if waiting is of no use.
 func (b *Budget) enqueue(c *Claim, size uint64) *wish {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if size > b.total || size == 0 && b.queueIsFullLocked(c.account) {
+	if size > b.most || size == 0 && b.queueIsFullLocked(c.account) {
 		return nil
 	}
 	w := &wish{claim: c, size: size, since: time.Now(), granted: make(chan struct{})}
@@ -171,7 +182,8 @@ func (b *Budget) dequeueLocked(w *wish) {
 // of the instance whose guests use the least, so an overloaded instance doesn't slow down others.
 // But a stream that wakes waits half as long as a request that streams have crowded out.
 func (b *Budget) serveLocked() {
-	for {
+	for len(b.waiting) > 0 {
+		b.updateTotalLocked()
 		var next *wish
 		yield := b.crowdedOutLocked() / 2
 		for _, w := range b.waiting {
@@ -252,6 +264,13 @@ func (b *Budget) Short() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return !b.shortAt.IsZero() && time.Since(b.shortAt) < shortFor
+}
+
+// Total returns how many bytes all claims may have at the moment.
+func (b *Budget) Total() uint64 {
+	b.lockWithTotal()
+	defer b.mu.Unlock()
+	return b.total
 }
 
 // Used returns the sum of all claims in bytes.

@@ -15,7 +15,9 @@ import (
 
 const mib = 1 << 20
 
-func newBudget(total uint64) *Budget { return New(func() uint64 { return total }, func(uint64) {}) }
+func newBudget(total uint64) *Budget {
+	return New(nil, func() uint64 { return total }, func(uint64) {})
+}
 
 // visitor is a request and its guest.
 type visitor struct {

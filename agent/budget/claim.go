@@ -107,6 +107,11 @@ func (c *Claim) Await(size uint64) bool {
 	return false
 }
 
+// End ends the guest because another app needs its memory. Any goroutine may call it.
+func (c *Claim) End(cause error) {
+	c.guest.End(rpc.Errorf(rpc.Internal, "%v", cause).With(rpc.ShortOfMemory, "true"))
+}
+
 // Release gives back the memory of a guest that has ended, or could not start.
 func (c *Claim) Release() {
 	c.Has(0)

@@ -16,6 +16,6 @@
 // wake, they let such a request go first. WebSockets count as such responses, and new ones are
 // refused before others would have to end.
 //
-// The package doesn't count instances that run a guest all the time. They reserve their limits,
-// and the budget is what they leave.
+// Each claim is charged to the node's budget in package ram. The memory for all claims is what the
+// other charges leave, and at most what instances haven't reserved.
 package budget

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -38,13 +39,43 @@ func (b *Budget) relieve() {
 		if len(surplus) > 0 {
 			cause = b.lackLocked(rpc.Internal)
 		}
+		starved, need := b.starvedLocked()
 		b.mu.Unlock()
+		starved.MakeRoom(int64(need))
 		for _, c := range surplus {
 			c.guest.End(cause)
 		}
 		for _, c := range claims {
 			c.measure()
 		}
+	}
+}
+
+// starvedLocked returns the account of a wish that has waited long, and that others leave too
+// little even if all other requests end. It also returns the missing bytes. The account may be nil.
+func (b *Budget) starvedLocked() (_ *ram.Account, need uint64) {
+	var smallest *Claim
+	for _, w := range b.waiting {
+		if time.Since(w.since) < ram.EndAfter {
+			break
+		}
+		if w.size > b.total && (smallest == nil || w.size < need) {
+			smallest, need = w.claim, w.size
+		}
+	}
+	if smallest == nil {
+		return nil, 0
+	}
+	return smallest.charge, need - min(need, smallest.has)
+}
+
+// Shrink lowers the claims of the guests that have been waiting since the last call.
+func (b *Budget) Shrink(int64) {
+	b.mu.Lock()
+	claims := slices.Clone(b.claims)
+	b.mu.Unlock()
+	for _, c := range claims {
+		c.measure()
 	}
 }
 

@@ -1,6 +1,10 @@
 package budget
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/wasmatrix/wasmatrix/internal/ram"
+)
 
 // This file decides who gets how much. It doesn't wait, and has no locks.
 
@@ -13,12 +17,16 @@ const (
 // state is the memory of all guests, in bytes.
 type state struct {
 	total, used uint64
+	wanted      uint64 // what new guests leave for others who wait for the node's memory
 	outgrown    uint64 // the sum of the limits of the guests that need much more than usual
 	resting     uint64 // the sum of what streams and WebSockets keep while they wait
 }
 
 // Account is the memory of the guests of one instance. Its zero value is ready for use.
 type Account struct {
+	// App is charged for it in the node's budget.
+	App string
+
 	used    uint64
 	streams uint64 // the part of used for guests that have waited during their response
 	usual   uint64 // the moving average of the sizes that its guests reach; 0 before the first one
@@ -30,6 +38,7 @@ type Account struct {
 // holding is the memory of one guest, in bytes.
 type holding struct {
 	account *Account
+	charge  *ram.Account // follows has
 	limit   uint64
 	has     uint64
 	// expected is how large the guest may grow without taking a turn.
@@ -64,6 +73,9 @@ func (s *state) fits(h *holding, size uint64) bool {
 		// An instance leaves a quarter for others, not counting its streams, which others can end. All
 		// instances leave an eighth for guests to grow.
 		need, a := s.first(h), h.account
+		if a.active > 0 && s.used+need+s.wanted > s.total {
+			return false
+		}
 		return s.used+need <= s.total && (a.used == 0 || a.used-a.streams+need <= s.total/4*3 && s.used+need <= s.total/8*7)
 	}
 	switch {
@@ -185,6 +197,7 @@ func (s *state) set(h *holding, has uint64) {
 		h.account.streams += has - h.has
 	}
 	h.has = has
+	h.charge.Set(int64(has))
 }
 
 // streamsShare returns how much memory streams may keep while others wait.

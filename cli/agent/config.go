@@ -109,6 +109,9 @@ func nodeConfig(s *settings, build Build) (node.Config, error) {
 		errs = append(errs, err)
 		cfg.MaxMemory = 1 << 30 // any valid value, so that Validate doesn't report it again
 	}
+	if total, err := HostMemory(); err == nil {
+		cfg.UsableMemory = uint64(float64(total) * MemoryShare)
+	}
 	errs = append(errs, readExternalAccount(s, &cfg))
 	return cfg, errors.Join(append(errs, cfg.Validate())...)
 }

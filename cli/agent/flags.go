@@ -154,7 +154,7 @@ func Flags() []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "max-memory", DefaultText: "80% of RAM", EnvVars: flags.Env("max-memory"),
-			Usage: "accept instances until their reserved or used memory adds up to `SIZE`",
+			Usage: "limit the memory of the node and its instances to `SIZE`",
 		},
 		&cli.GenericFlag{
 			Name: "max-cpu", Value: flags.Millicores(), DefaultText: "1000 per core", EnvVars: flags.Env("max-cpu"),

@@ -148,8 +148,13 @@ func (Calls) Response(user *pb.User, message any) error {
 		return apps.CheckInstance(resp.GetInstance())
 	case *pb.ListMembersResponse:
 		resp.Warnings = nil // they may be about any app
+		for _, m := range resp.GetMembers() {
+			if v := m.GetVitals(); v != nil {
+				v.MemoryBudget = nil // it names other apps
+			}
+		}
 	case *pb.GetClusterStatusResponse:
-		resp.Warnings, resp.Backup, resp.Disks = nil, nil, nil
+		resp.Warnings, resp.Backup, resp.Disks, resp.MemoryBudgets = nil, nil, nil, nil
 		resp.Problems = &pb.Problems{All: owned(apps, resp.GetProblems().GetAll(), (*pb.Problem).GetApp)}
 	}
 	return nil

@@ -132,7 +132,7 @@ func (b *Board) Node(nodeID string, now time.Time) *pb.NodeVitals {
 		UpFor: n.last.GetUpFor(), Starts: n.last.GetStarts(), Crashes: n.last.GetCrashes(),
 		GuestCpuUsedCores: n.guests, GuestMemoryBytes: n.last.GetGuestMemoryBytes(), GuestCpuTime: n.last.GetGuestCpuTime(),
 		DiskNearlyFull: n.last.GetDiskNearlyFull(), DiskProblem: n.last.GetDiskProblem(), Disk: n.last.GetDisk(),
-		UdpSilentIds: n.last.GetUdpSilentIds(), ShortOfMemory: n.last.GetShortOfMemory(),
+		UdpSilentIds: n.last.GetUdpSilentIds(), ShortOfMemory: n.last.GetShortOfMemory(), MemoryBudget: n.last.GetMemoryBudget(),
 	}
 }
 

@@ -46,9 +46,10 @@ type Account struct {
 	use    Use
 
 	// Guarded by Budget.mu.
-	held   int64
-	ended  bool // End was called, and the account has not been empty since
-	closed bool
+	held      int64
+	ended     bool // End was called, and the account has not been empty since
+	closed    bool
+	preferred bool
 }
 
 // Open returns an empty account.
@@ -79,12 +80,22 @@ func (a *Account) Try(bytes int64) bool {
 	return b.grantLocked(a, bytes)
 }
 
+// Prefer frees the account from its app's share for work. It is for a holder that gives back much
+// more when it has finished.
+func (a *Account) Prefer() {
+	if a != nil {
+		a.budget.mu.Lock()
+		defer a.budget.mu.Unlock()
+		a.preferred = true
+	}
+}
+
 // Refuse returns the [*Error] for a caller that gives up after [Account.Try].
 func (a *Account) Refuse(bytes int64) error {
 	b := a.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.refuseLocked(a.use.For, bytes)
+	return b.refuseLocked(a.use.App, a.use.For, bytes)
 }
 
 // Add charges bytes even if they don't fit. It is for memory that exists already.

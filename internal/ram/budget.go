@@ -100,7 +100,10 @@ func (b *Budget) Free(p Purpose) (free, wanted int64) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.freeLocked(p), b.wantedLocked()
+	if wanted = b.wantedLocked(); wanted > 0 {
+		wanted += b.forApps / spareShare
+	}
+	return b.freeLocked(p), wanted
 }
 
 func (b *Budget) freeLocked(p Purpose) int64 {
@@ -131,14 +134,18 @@ func (b *Budget) appLocked(name string) *app {
 func (b *Budget) grantLocked(a *Account, bytes int64) bool {
 	p, of := a.use.For, b.appLocked(a.use.App)
 	left := b.freeLocked(p) - bytes
+	spare, isSmall := b.forApps/spareShare, a.held+bytes <= small
+	if isSmall { // a short message must not fail because another client of the app is slow
+		spare /= 4
+	}
 	switch {
 	case bytes <= 0 || a.closed:
 	case left < 0:
 		return false
 	case p >= Code || a.use.Reserved:
-	case left < b.forApps/spareShare && b.isGreedyLocked(of, bytes):
+	case left < spare && b.isGreedyLocked(of, bytes):
 		return false
-	case p != Work && p != Messages || of.used[p]+bytes <= left || a.held+bytes <= small:
+	case p != Work && p != Messages || of.used[p]+bytes <= left || isSmall || a.preferred:
 	case p == Work && (of.turn == nil || of.turn == a):
 		of.turn = a
 	default:
@@ -194,7 +201,7 @@ func (b *Budget) countLocked(a *Account, of *app, bytes int64) {
 	}
 	if a.use.Heap {
 		b.heap += bytes
-		b.heapPeak = max(b.heapPeak, b.heap)
+		b.heapPeak = max(b.heapPeak, b.heap-b.used[Node])
 	} else if now := b.used.Total() - b.heap; max(now-b.reported, b.reported-now) > b.limit/movedShare {
 		b.reported = now
 		wake.Up(b.moved)

@@ -26,7 +26,8 @@ const (
 type Error struct {
 	For          Purpose
 	Bytes, Limit int64
-	// Largest is the app that holds the most, and Holds how much. It is empty if there is none.
+	// Largest is the app that holds the most, and Holds how much. It is empty unless that app gets
+	// the error, because apps must not learn about each other.
 	Largest string
 	Holds   int64
 }
@@ -41,9 +42,11 @@ func (e *Error) Error() string {
 		size(e.Bytes), e.For, size(e.Limit), who)
 }
 
-func (b *Budget) refuseLocked(p Purpose, bytes int64) error {
+func (b *Budget) refuseLocked(app string, p Purpose, bytes int64) error {
 	e := &Error{For: p, Bytes: bytes, Limit: b.limitForLocked(p)}
-	e.Largest, e.Holds = b.largestLocked()
+	if name, holds := b.largestLocked(); name == app {
+		e.Largest, e.Holds = name, holds
+	}
 	b.refusedAt = time.Now()
 	return e
 }
@@ -111,7 +114,7 @@ func (b *Budget) expireLocked(w *waiter) {
 		b.setLocked(a, a.held+w.bytes)
 		b.finishLocked(w, nil)
 	} else {
-		b.finishLocked(w, b.refuseLocked(a.use.For, w.bytes))
+		b.finishLocked(w, b.refuseLocked(a.use.App, a.use.For, w.bytes))
 	}
 }
 
@@ -152,9 +155,16 @@ func (b *Budget) rankLocked(a *Account, bytes int64) int64 {
 // wantedLocked returns the largest charge that waits.
 func (b *Budget) wantedLocked() (bytes int64) {
 	for _, w := range b.waiting {
-		bytes = max(bytes, w.bytes)
+		if !b.followsCompilerLocked(w.account) {
+			bytes = max(bytes, w.bytes)
+		}
 	}
 	return bytes
+}
+
+// followsCompilerLocked reports whether an account is that of a new compiler while another runs.
+func (b *Budget) followsCompilerLocked(a *Account) bool {
+	return a.use.For == Compilers && a.held == 0 && b.used[Compilers] > 0
 }
 
 // missing returns by how many bytes caches should shrink.
@@ -207,7 +217,7 @@ func (b *Budget) review(left int64) (stuck []*waiter, goOn bool) {
 	for _, w := range slices.Clone(b.waiting) {
 		a := w.account
 		switch waited := time.Since(w.since); {
-		case a.use.For == Compilers && a.held == 0 && b.used[Compilers] > 0:
+		case b.followsCompilerLocked(a):
 			w.since = time.Now()
 		case waited >= longestWait:
 			b.expireLocked(w)
@@ -261,5 +271,5 @@ func (b *Budget) chooseToEnd(a *Account, bytes int64) (ending []*Account, cause 
 		}
 	}
 	b.endedAt = time.Now()
-	return ending, b.refuseLocked(a.use.For, bytes)
+	return ending, b.refuseLocked(ending[0].use.App, a.use.For, bytes)
 }

@@ -30,21 +30,22 @@ func (b *Budget) Short() bool {
 	return !b.refusedAt.IsZero() && time.Since(b.refusedAt) < shortFor
 }
 
-// ForHeap returns what the charges outside of Go's heap leave of the limit. The purpose [Node]
-// doesn't count.
-func (b *Budget) ForHeap() int64 {
+// ForHeap returns what the charges outside of Go's heap leave of the limit. But it returns at least
+// the charges on the heap, with own bytes for the purpose [Node].
+func (b *Budget) ForHeap(own int64) int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.limit - (b.used.Total() - b.heap - b.used[Node])
+	return b.heap + max(b.limit-b.used.Total(), own-b.used[Node])
 }
 
 // Moved gets a value when the result of [Budget.ForHeap] may have changed noticeably.
 func (b *Budget) Moved() <-chan struct{} { return b.moved }
 
-// HeapPeak returns the largest sum of the charges on Go's heap since the last call.
+// HeapPeak returns the largest sum of the charges on Go's heap since the last call, without the
+// purpose [Node].
 func (b *Budget) HeapPeak() (bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	bytes, b.heapPeak = b.heapPeak, b.heap
+	bytes, b.heapPeak = b.heapPeak, b.heap-b.used[Node]
 	return bytes
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 	"github.com/wasmatrix/wasmatrix/runtime/js/quickjs"
@@ -49,6 +50,7 @@ type operation struct {
 	result          any
 	size            int64 // of the result, if it is large
 	err             error
+	memory          *ram.Loan
 
 	// Only those of an object have these.
 	number int
@@ -274,12 +276,14 @@ func (l *loop) Call(function int, args []quickjs.Value) quickjs.Value {
 	result, err := l.invoke(hostFunctions[function].call, &reader, args)
 	var v quickjs.Value
 	if later, ok := result.(native.Later); ok && err == nil {
+		l.run.EndCall()
 		v = l.start(later, l.run.MemoryLimit-reader.Budget)
 	} else if err != nil {
 		v = l.engine.Throw(l.errorOf(err))
 	} else {
 		v = l.engine.From(result)
 	}
+	l.run.EndCall()
 	reader.Close()
 	return v
 }
@@ -291,6 +295,10 @@ func (l *loop) invoke(f native.Function, reader *quickjs.Reader, args []quickjs.
 		if c.Args[n], err = reader.Read(arg); err != nil {
 			return nil, err
 		}
+	}
+	// Most functions copy their arguments, or return about as much.
+	if err := l.run.HoldInCall(sizeOfAll(c.Args)); err != nil {
+		return nil, err
 	}
 	defer l.run.Yield() // fuel doesn't count the host's work, so the next refill may be far away
 	return c.Invoke(f)
@@ -325,7 +333,7 @@ func (l *loop) start(later native.Later, held int) quickjs.Value {
 		return promise
 	}
 	l.expectOperations()
-	o := &operation{resolve: resolve, reject: reject, held: held}
+	o := &operation{resolve: resolve, reject: reject, held: held, memory: l.run.Buffers.Lend(l.run.Ctx)}
 	l.pending[o], later = struct{}{}, l.gated(o, later)
 	l.working.Go(func() {
 		defer l.putDone(o)
@@ -334,7 +342,7 @@ func (l *loop) start(later native.Later, held int) quickjs.Value {
 				o.err = capability.Errorf(capability.Internal, "internal error: %v", p)
 			}
 		}()
-		o.result, o.err = later(l.run.Ctx)
+		o.result, o.err = later(o.memory)
 	})
 	return promise
 }
@@ -356,6 +364,7 @@ func (l *loop) putDone(o *operation) {
 				l.run.MemoryLimit>>20)
 		}
 	}
+	o.memory.Keep(o.size)
 	l.mu.Lock()
 	l.done = append(l.done, o)
 	l.mu.Unlock()
@@ -374,9 +383,14 @@ func sizeOf(result any) (size int) {
 			size += len(text)
 		}
 	case []any:
-		for _, element := range r {
-			size += sizeOf(element)
-		}
+		return sizeOfAll(r)
+	}
+	return size
+}
+
+func sizeOfAll(values []any) (size int) {
+	for _, v := range values {
+		size += sizeOf(v)
 	}
 	return size
 }
@@ -406,6 +420,7 @@ func (l *loop) settle(o *operation) {
 	}
 	o.result = nil
 	l.unsettled.Add(-o.size)
+	o.memory.Keep(0)
 	if v.Threw() {
 		v = e.Catch()
 	}

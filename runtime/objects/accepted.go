@@ -8,14 +8,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
 )
 
 const (
 	// mostSockets limits the WebSockets of an object, as at Cloudflare.
 	mostSockets = 32_768
-	// A socket is closed if more bytes wait for it, or for all sockets of its object.
-	mostUnsent, mostUnsentOfAll = 32 << 20, 256 << 20
+	// A socket is closed if more bytes wait for it.
+	mostUnsent = 32 << 20
 	// frameCost is about what a waiting frame takes beside its data, in bytes.
 	frameCost = 200
 )
@@ -32,13 +33,14 @@ type Accepted struct {
 	AutoAnswered atomic.Int64
 
 	object     *object
+	memory     *ram.Account // for the queue, and the frame that is being sent
 	hibernates bool
 	ended      bool // the other end has closed; the lock of the host guards it
 
 	mu      sync.Mutex // guards the fields below; comes after the host's
 	receive func(Frame)
 	queue   []outgoing
-	unsent  int
+	unsent  int64
 	sending bool // a goroutine empties the queue
 	closed  bool // the queue has had a close frame
 }
@@ -63,6 +65,7 @@ func (g *Guest) Accept(hibernates bool, tags []string) (*Accepted, error) {
 		o.plain++
 	}
 	s := &Accepted{Number: o.host.last, Tags: tags, object: o, hibernates: hibernates}
+	s.chargeTo(g.program)
 	o.sockets = append(o.sockets, s)
 	return s, nil
 }
@@ -81,9 +84,11 @@ func (g *Guest) Hibernating() []*Accepted {
 
 // Write sends a frame of the object, after its gate.
 func (g *Guest) Write(s *Accepted, f Frame) {
-	if !s.enqueue(outgoing{f, g.gate(true)}) {
-		g.program.Remark("%s has closed a WebSocket, because up to %d MiB may wait for a client, and %d MiB for all", g,
-			mostUnsent>>20, mostUnsentOfAll>>20)
+	switch queued, short := s.enqueue(outgoing{f, g.gate(true)}); {
+	case short:
+		g.program.Remark("%s has closed a WebSocket, because %s", g, s.memory.Refuse(f.cost()))
+	case !queued:
+		g.program.Remark("%s has closed a WebSocket, because up to %d MiB may wait for a client", g, mostUnsent>>20)
 	}
 }
 
@@ -150,27 +155,21 @@ func (s *Accepted) Listen(receive func(Frame)) {
 	s.sendLocked()
 }
 
-// enqueue adds a frame, and reports whether there was room. If not, it closes the socket.
-func (s *Accepted) enqueue(f outgoing) bool {
+// enqueue adds a frame, and reports whether there was room. If not, it closes the socket, and short
+// says whether the node lacked the memory.
+func (s *Accepted) enqueue(f outgoing) (queued, short bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return true
+		return true, false
 	}
-	fits := f.closes() || s.unsent <= mostUnsent && s.object.unsent.Load() <= mostUnsentOfAll
-	if !fits {
-		s.countLocked(-s.unsent)
-		s.queue, f = nil, outgoing{Frame: CloseFrame(websocket.TryAgainLater, "the client takes its messages too slowly")}
+	if slow := s.unsent > mostUnsent && !f.closes(); slow || !s.memory.Try(f.cost()) {
+		s.abortLocked()
+		return false, !slow
 	}
-	s.queue, s.closed = append(s.queue, f), f.closes()
-	s.countLocked(len(f.Data) + frameCost)
+	s.queue, s.unsent, s.closed = append(s.queue, f), s.unsent+f.cost(), f.closes()
 	s.sendLocked()
-	return fits
-}
-
-func (s *Accepted) countLocked(bytes int) {
-	s.unsent += bytes
-	s.object.unsent.Add(int64(bytes))
+	return true, false
 }
 
 // sendLocked starts a goroutine that lasts while frames wait, as most sockets are idle.
@@ -182,6 +181,7 @@ func (s *Accepted) sendLocked() {
 	receive := s.receive
 	go func() {
 		for f, ok := s.next(); ok; f, ok = s.next() {
+			cost := f.cost()
 			if f.gate != nil {
 				if err := f.gate(context.Background()); err != nil {
 					f.Frame = closingFor(err)
@@ -189,6 +189,7 @@ func (s *Accepted) sendLocked() {
 				}
 			}
 			receive(f.Frame)
+			s.memory.Give(cost)
 		}
 	}()
 }
@@ -201,7 +202,7 @@ func (s *Accepted) next() (f outgoing, ok bool) {
 		return f, false
 	}
 	f, s.queue[0], s.queue = s.queue[0], outgoing{}, s.queue[1:]
-	s.countLocked(-len(f.Data) - frameCost)
+	s.unsent -= f.cost()
 	return f, true
 }
 
@@ -209,6 +210,10 @@ func (s *Accepted) next() (f outgoing, ok bool) {
 func (s *Accepted) drop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.countLocked(-s.unsent)
-	s.queue, s.closed = nil, true
+	s.dropLocked()
+}
+
+func (s *Accepted) dropLocked() {
+	s.memory.Give(s.unsent)
+	s.queue, s.unsent, s.closed = nil, 0, true
 }

@@ -21,8 +21,8 @@ func TestSocketEndsInsteadOfSkippingAFrame(t *testing.T) {
 			}
 			var got []Frame
 			s.Listen(func(f Frame) { got = append(got, f) })
-			if synctest.Wait(); len(got) != 1 || websocket.ParseClosing(got[0].Data).Code != want || s.object.unsent.Load() != 0 {
-				t.Errorf("got %d frames, and %d bytes count; want only the code %d", len(got), s.object.unsent.Load(), want)
+			if synctest.Wait(); len(got) != 1 || websocket.ParseClosing(got[0].Data).Code != want || s.unsent != 0 {
+				t.Errorf("got %d frames, and %d bytes count; want only the code %d", len(got), s.unsent, want)
 			}
 		})
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
@@ -52,6 +53,9 @@ type Program struct {
 	Run func(ctx context.Context, g *Guest) error
 	// Remark writes to the instance's log.
 	Remark func(format string, args ...any)
+	// Memory is charged with the messages of App. It may be nil.
+	Memory *ram.Budget
+	App    string
 
 	// The lock of the host guards these fields.
 	guests             map[*Guest]struct{}

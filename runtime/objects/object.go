@@ -3,9 +3,9 @@ package objects
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 )
 
 const (
@@ -25,13 +25,13 @@ type object struct {
 
 	queue  []*Event
 	queued int            // bytes
+	memory *ram.Account   // follows queued
 	calls  int            // in the queue
 	open   map[int]*Event // the calls that the guest has taken, by their numbers
 
 	sockets  []*Accepted // in the order of their numbers
 	plain    int         // how many of them can't hibernate
 	autoText *[2]string  // a message that needs no guest, and its answer
-	unsent   atomic.Int64
 	// autoGate holds that answer back. It is nil after the guest that has set it.
 	autoGate func(context.Context) error
 }
@@ -125,6 +125,12 @@ func (o *object) postLocked(p *Program, e *Event) error {
 	case o.queued+e.size() > mostQueued && !e.Frame.closes():
 		return Errorf(Overloaded, "the Durable Object is overloaded: %d MiB of calls and messages wait for it", mostQueued>>20)
 	}
+	if o.memory == nil && p != nil {
+		o.memory = p.messages(nil)
+	}
+	if size := int64(e.size()); !e.Frame.closes() && !o.memory.Try(size) {
+		return Errorf(Overloaded, "the Durable Object is overloaded: %v", o.memory.Refuse(size))
+	}
 	if e.object, e.reply = o, make(chan reply, 1); e.Kind != FrameEvent {
 		o.host.last++
 		e.Number, o.calls = o.host.last, o.calls+1
@@ -142,6 +148,7 @@ func (o *object) takeLocked() *Event {
 	for len(o.queue) > 0 {
 		e := o.queue[0]
 		o.queue[0], o.queue, o.queued = nil, o.queue[1:], o.queued-e.size()
+		o.memory.Set(int64(o.queued))
 		if e.Kind == FrameEvent {
 			if e.reply <- (reply{}); o.socketLocked(e.Number) == nil {
 				continue
@@ -168,6 +175,7 @@ func (o *object) resetLocked(why *Error) {
 		}
 	}
 	o.queue, o.queued, o.calls = nil, 0, 0
+	o.memory.Set(0)
 	o.forgetIfUnusedLocked()
 }
 

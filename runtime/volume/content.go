@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
@@ -37,6 +38,8 @@ type chunk struct {
 type cache struct {
 	recent       list.List
 	clean, dirty int
+
+	forClean, forDirty *ram.Account
 }
 
 // file counts a chunk again, after it was used.
@@ -45,12 +48,10 @@ func (all *cache) file(c *chunk) {
 	all.forget(c)
 	if c.counted = cap(c.data) + overhead; c.pages != 0 || c.whole || c.storing {
 		all.dirty += c.counted
-		return
+	} else {
+		c.recent, all.clean = all.recent.PushBack(c), all.clean+c.counted
 	}
-	c.recent, all.clean = all.recent.PushBack(c), all.clean+c.counted
-	for all.clean > cleanBytes {
-		all.drop(all.recent.Front().Value.(*chunk))
-	}
+	all.shrink(cleanBytes)
 }
 
 func (all *cache) forget(c *chunk) {
@@ -150,6 +151,7 @@ func (v *Volume) cutLocked(f *file, at int64) {
 			v.cache.drop(c)
 		}
 	}
+	v.cache.shrink(cleanBytes)
 }
 
 // changeLocked is like chunkLocked, once there is room for another changed chunk.
@@ -157,7 +159,7 @@ func (v *Volume) changeLocked(f *file, at int64) (*chunk, error) {
 	if v.cache.dirty > dirtyBytes/2 {
 		wake.Up(v.hurry)
 	}
-	if v.givenUpLocked() || v.awaitLocked(v.life, func() bool { return v.cache.dirty < dirtyBytes }) != nil {
+	if v.givenUpLocked() || v.awaitLocked(v.life, v.cache.admits) != nil {
 		return nil, files.ErrIO // Run has said why
 	}
 	return v.chunkLocked(f, at)

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -10,11 +11,12 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
-// maxNames limits the names in a volume. Each takes about a kibibyte of the node's memory.
+// maxNames limits the names in a volume.
 const maxNames = 1_000_000
 
 // Config configures a volume.
@@ -26,6 +28,9 @@ type Config struct {
 	// Writer must have taken the volume.
 	Writer Writer
 	Quota  int64 // bytes
+	// Memory is charged for App. It may be nil.
+	Memory *ram.Budget
+	App    string
 	// Explain is told about failures. The guest gets only their codes.
 	Explain func(format string, args ...any)
 }
@@ -45,6 +50,7 @@ type Volume struct {
 	last     uint64
 	used     int64 // bytes
 	names    int
+	forNames *ram.Account
 	unstored changes
 	cache    cache
 	room     room
@@ -87,12 +93,18 @@ type file struct {
 const end int64 = math.MaxInt64
 
 // Open reads the names of a volume. Reads and writes fail after ctx has ended.
-func Open(ctx context.Context, cfg Config) (*Volume, error) {
+func Open(ctx context.Context, cfg Config) (_ *Volume, err error) {
 	v := &Volume{
 		cfg: cfg, life: ctx, initial: map[uint64][]files.Stored{}, files: map[uint64]*file{}, last: files.VolumeRoot,
 		wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1), attempted: make(chan struct{}), unstored: noChanges(),
 		room: room{rows: end, blobs: end},
 	}
+	release := v.openAccounts()
+	defer func() {
+		if err != nil {
+			release()
+		}
+	}()
 	exists, err := cfg.Read.has(ctx, "names")
 	for from := (name{}); exists && err == nil; {
 		from, exists, err = v.readNames(ctx, from)
@@ -115,6 +127,9 @@ func (v *Volume) readNames(ctx context.Context, after name) (last name, more boo
 	rows, err := v.cfg.Read.rows(ctx, `SELECT dir, name, file, kind, size, modified, target FROM names JOIN files USING (file)
 		WHERE (dir, name) > (?, ?) AND kind BETWEEN 0 AND 2 AND size >= 0 AND file > 1 ORDER BY dir, name LIMIT ?`,
 		after.dir, after.text, page)
+	if err := cmp.Or(err, v.forNames.Take(ctx, int64(len(rows))*nameMemory)); err != nil {
+		return last, false, err
+	}
 	for _, r := range rows {
 		last = name{uint64(r[0].Int), string(r[1].Bytes)}
 		s := files.Stored{
@@ -132,7 +147,7 @@ func (v *Volume) readNames(ctx context.Context, after name) (last name, more boo
 	if v.names > 2*maxNames {
 		return last, false, fmt.Errorf("there are more than %d", maxNames)
 	}
-	return last, len(rows) == page, err
+	return last, len(rows) == page, nil
 }
 
 // Names implements [files.Volume].
@@ -162,6 +177,11 @@ func (v *Volume) Room() error {
 	if v.givenUpLocked() {
 		return files.ErrIO // Run has said why
 	}
+	if !v.forNames.Try(nameMemory) {
+		v.cfg.Explain("the volume can't get another file: %s", v.forNames.Refuse(nameMemory))
+		return files.ErrNoSpace
+	}
+	v.forNames.Give(nameMemory) // the operation may still fail
 	return nil
 }
 
@@ -185,6 +205,7 @@ func (v *Volume) setName(n name, file uint64, more int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.unstored.names[n], v.names = file, v.names+more
+	v.forNames.Set(int64(v.names) * nameMemory)
 	v.touchLocked(v.files[n.dir])
 	v.closed = v.changed
 }

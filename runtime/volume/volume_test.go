@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/memory"
 	"github.com/wasmatrix/wasmatrix/capability/sql/sqltest"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
 
@@ -23,8 +24,9 @@ import (
 type rig struct {
 	*testing.T
 
-	sql   capability.SQL
-	blobs memory.Blobs
+	sql    capability.SQL
+	blobs  memory.Blobs
+	memory *ram.Budget // may be nil
 }
 
 func newRig(t *testing.T) *rig {
@@ -72,6 +74,7 @@ func (r *rig) mount() mounted {
 	r.must(w.Take(r.Context(), r.tables()))
 	v, err := Open(r.Context(), Config{
 		Read: r.tables(), Write: r.tables(), Blobs: &r.blobs, Bucket: "b", Writer: w, Quota: 100 << 20, Explain: r.Logf,
+		Memory: r.memory,
 	})
 	catalog, unread := OpenCatalog(r.Context(), "shop", r.connect, r.Logf)
 	r.must(err, unread)

@@ -12,6 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/s3client"
 )
 
@@ -27,7 +28,9 @@ const (
 func (s *Store) Put(
 	ctx context.Context, bucket, key string, body io.Reader, o capability.PutOptions,
 ) (none capability.BlobInfo, err error) {
-	u := &upload{Store: s, body: body}
+	charged := &ram.Buffering{Ctx: ctx, From: body, Most: partSize}
+	defer charged.Release()
+	u := &upload{Store: s, body: charged}
 	if u.name, err = s.object(bucket, key); err != nil {
 		return none, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
 	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 )
 
 // maxOpen limits the connections of a process. Each has an SQLite of its own.
@@ -30,13 +31,14 @@ type databases struct {
 }
 
 // NewSession returns a session for [capability.MemoryProvider]. Its databases may have limit bytes
-// together. dir is for temporary files.
-func NewSession(caller capability.Caller, o capability.Observer, dir string, limit int64) *capability.Session {
+// together. dir is for temporary files. The node's budget may be nil.
+func NewSession(caller capability.Caller, o capability.Observer, dir string, limit int64, node *ram.Budget) *capability.Session {
 	grant := &capability.Grant{
 		CapabilityId: capability.MemoryProvider, ProviderType: capability.TypeSQL,
 		Permissions: []string{capability.SQLRead, capability.SQLWrite, "sql:database:*"},
 	}
 	ds := &databases{dir: dir, limit: limit, budget: sqlite.NewBudget(sqlite.NewCores(1)), all: map[string]*database{}}
+	ds.budget.ChargeTo(node, caller.Database())
 	return capability.NewSession(caller, []*capability.Grant{grant}, ds, o)
 }
 

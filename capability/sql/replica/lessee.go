@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
-	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -47,12 +46,12 @@ type leased struct {
 
 // view returns the database as it is now in the whole cluster, or nil if this node doesn't know
 // that its copy is current.
-func (r *lessee) view(s *seat, k key, cores sqlite.Cores) (*pages.View, *pool) {
+func (r *lessee) view(s *seat, k key, g *Group) (*pages.View, *pool) {
 	stored := s.State.withFile(k)
 	if stored == nil || !s.State.catchUp(s) || s.State.isBroken() || stored.file.Damage() != nil {
 		return nil, nil
 	}
-	l, current := r.current(k, stored, func() *pool { return newPool(s.State.dir, cores) })
+	l, current := r.current(k, stored, func() *pool { return g.newPool(s.State.dir, k) })
 	if l == nil {
 		return nil, nil
 	}

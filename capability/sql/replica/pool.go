@@ -8,6 +8,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/sql/sqlite"
+	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 const (
@@ -17,6 +18,8 @@ const (
 	// maxIdle is how many of SQLite's connections are kept for the next guests, for idleKept.
 	maxIdle  = 16
 	idleKept = 30 * time.Second
+	// idleIfShort replaces idleKept while the node is short of memory.
+	idleIfShort = 250 * time.Millisecond
 )
 
 // pool holds SQLite's connections to a database.
@@ -38,8 +41,9 @@ type pooled struct {
 	used  time.Time
 }
 
-func newPool(dir string, cores sqlite.Cores) *pool {
-	return &pool{dir: dir, budget: sqlite.NewBudget(cores), busy: make(chan struct{}, maxBusy)}
+func (g *Group) newPool(dir string, k key) *pool {
+	budget := sqlite.NewBudget(g.cores).ChargeTo(g.Memory, fact.AppOf(k.name))
+	return &pool{dir: dir, budget: budget, busy: make(chan struct{}, maxBusy)}
 }
 
 // take returns a connection, preferably one with the settings. It must be given back.
@@ -119,4 +123,18 @@ func (p *pool) close() {
 	p.closed = true
 	p.mu.Unlock()
 	p.trim(0)
+}
+
+// closeIdle closes the idle connections of all pools.
+func (g *Group) closeIdle(int64) {
+	g.lessee.mu.Lock()
+	for _, l := range g.lessee.of {
+		l.pool.trim(idleIfShort)
+	}
+	g.lessee.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, d := range g.databases {
+		d.pool.trim(idleIfShort)
+	}
 }

@@ -1,9 +1,15 @@
 package sqlite
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/wasmatrix/wasmatrix/internal/ram"
+)
 
 // Budget limits the memory and the CPU time of all connections to a database.
 type Budget struct {
+	node *ram.Budget  // may be nil
+	app  string       // is charged there
 	used atomic.Int64 // bytes
 
 	cores  Cores // of the node

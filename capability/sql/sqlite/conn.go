@@ -82,6 +82,9 @@ func Open(source Source, dir string, budget *Budget) (_ *Conn, err error) {
 		name: "wasmatrix" + strconv.FormatUint(opened.Add(1), 10), dir: dir, memory: memory{budget: budget},
 		cpu: computing{budget: budget}, source: source, state: &capability.SQLState{}, cache: map[string]*Stmt{},
 	}
+	if err := c.memory.open(); err != nil {
+		return nil, err
+	}
 	vfs.Register(c.name, files{c})
 	err = c.guard(context.Background(), func() (err error) {
 		c.db, err = sqlite3.OpenContext(sqlite3.WithMaxMemory(context.Background(), maxMemory), "file:main?vfs="+c.name)
@@ -219,7 +222,11 @@ type interrupt struct {
 
 // Err returns an error if the statement should end. It may let others compute first.
 func (i interrupt) Err() error {
-	if err := i.conn.memory.charge(); err != nil {
+	err := i.conn.memory.charge()
+	if err == nil {
+		err = i.conn.memory.await(i.Context)
+	}
+	if err != nil {
 		i.conn.broken = true
 		return i.conn.fail(err, sqlite3.INTERRUPT)
 	}

@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 )
 
 const (
@@ -19,6 +21,8 @@ const (
 	// counts against its budget, which is maxMemory, too.
 	freeMemory = 6<<20 + stackSize
 	maxMemory  = 256 << 20
+	// openMemory is about what a new connection takes.
+	openMemory = 1 << 20
 	// stackSize is enough for statements at SQLite's limits. Only the used part takes memory.
 	stackSize = 2 << 20
 	// stackGuard is larger than any frame, and a multiple of the size of pages.
@@ -38,6 +42,47 @@ type memory struct {
 	result  int64 // bytes of the rows that the current statement has returned
 	charged int64
 	guard   []byte // below the stack; nil for none
+
+	account *ram.Account
+	held    int64 // by the account
+}
+
+// ChargeTo charges the budget's connections to an app in the node's budget. It returns b.
+func (b *Budget) ChargeTo(node *ram.Budget, app string) *Budget {
+	b.node, b.app = node, app
+	return b
+}
+
+// open waits until the node has memory for a new connection.
+func (m *memory) open() error {
+	m.account = m.budget.node.Open(ram.Use{App: m.budget.app, For: ram.Databases})
+	return m.take(context.Background(), openMemory)
+}
+
+func (m *memory) take(ctx context.Context, size int64) error {
+	if err := m.account.Take(ctx, size-m.held); err != nil {
+		return cmp.Or[error](ctx.Err(), capability.Errorf(capability.Exhausted, "%v", err))
+	}
+	m.held = size
+	return nil
+}
+
+// size returns about how many bytes of the node's memory the connection takes.
+func (m *memory) size() int64 { return max(int64(len(m.env.Buf))+m.result-stackSize, openMemory) }
+
+// await holds up a statement that has grown large, until the node has the memory.
+func (m *memory) await(ctx context.Context) error {
+	if size := m.size(); m.charged > 0 && size > m.held {
+		return m.take(ctx, size)
+	}
+	return nil
+}
+
+// settle charges the node after a statement, which may have committed and so must not fail.
+func (m *memory) settle() {
+	size := m.size()
+	m.account.Add(size - m.held)
+	m.held = size
 }
 
 // find gets access to the memory. The library shows it only to extensions.
@@ -102,6 +147,7 @@ func (m *memory) charge() error {
 }
 
 func (m *memory) release() {
+	m.account.Close()
 	m.budget.used.Add(-m.charged)
 	m.charged = 0
 }

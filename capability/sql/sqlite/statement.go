@@ -188,6 +188,7 @@ func (s *Stmt) Run(ctx context.Context, args *Arguments, r *capability.Result) e
 		return err
 	})
 	if !c.broken {
+		c.memory.settle()
 		if over := c.memory.charge(); over != nil {
 			c.broken, err = true, over
 		}

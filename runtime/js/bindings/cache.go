@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	jshttp "github.com/wasmatrix/wasmatrix/runtime/js/http"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
@@ -84,8 +85,10 @@ func cachePut(c *native.Call) (any, error) {
 		cache.remove(key, time.Now()) // likewise
 		return nil, nil
 	}
-	return withBody(c, 5, func(_ context.Context, body io.Reader) (any, error) {
-		switch data, err := io.ReadAll(io.LimitReader(body, maxCached+1)); {
+	return withBody(c, 5, func(ctx context.Context, body io.Reader) (any, error) {
+		charged := &ram.Buffering{Ctx: ctx, From: body, Most: maxCached}
+		defer charged.Release()
+		switch data, err := io.ReadAll(io.LimitReader(charged, maxCached+1)); {
 		case err != nil:
 			return nil, err
 		case len(data) > maxCached:

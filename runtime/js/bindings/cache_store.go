@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"sync"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 )
 
 // Limits of the cache in bytes.
@@ -18,6 +20,18 @@ const (
 // cache is the cache of the node. Its guests are fresh, and its apps come and go, so it belongs to
 // the process.
 var cache = newCacheStore(cacheOfNode, cacheOfApp)
+
+// ChargeCache charges the cache to a budget, and lets it shrink until remove is called.
+func ChargeCache(budget *ram.Budget) (remove func()) {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	cache.budget = budget
+	return budget.OnShortage(func(bytes int64) {
+		cache.mu.Lock()
+		defer cache.mu.Unlock()
+		cache.trimLocked(max(cache.size-int(bytes), 0))
+	})
+}
 
 // cacheKey identifies a response.
 type cacheKey struct {
@@ -51,6 +65,7 @@ type cacheStore struct {
 
 	mu      sync.Mutex // guards the fields below
 	size    int
+	budget  *ram.Budget // may be nil
 	entries map[cacheKey]*list.Element
 	shares  map[cacheOwner]*cacheShare
 }
@@ -59,7 +74,8 @@ type cacheStore struct {
 type cacheShare struct {
 	list.List
 
-	size int
+	size   int
+	charge *ram.Account
 }
 
 func newCacheStore(most, mostOfOwner int) *cacheStore {
@@ -89,17 +105,22 @@ func (s *cacheStore) put(e *cached) {
 	s.removeLocked(e.key)
 	share := s.shares[e.key.owner]
 	if share == nil {
-		share = new(cacheShare)
+		share = &cacheShare{charge: s.budget.Open(ram.Use{App: e.key.owner.app, For: ram.Caches, Heap: true})}
 		s.shares[e.key.owner] = share
 	}
 	s.entries[e.key] = share.PushFront(e)
 	share.size += e.size()
 	s.size += e.size()
+	share.charge.Add(int64(e.size()))
 	for share.size > s.mostOfOwner {
 		s.removeLocked(entryIn(share.Back()).key)
 	}
-	for s.size > s.most {
-		largest := share
+	s.trimLocked(s.most)
+}
+
+func (s *cacheStore) trimLocked(most int) {
+	for s.size > most {
+		largest := new(cacheShare)
 		for _, other := range s.shares {
 			if other.size > largest.size {
 				largest = other
@@ -129,6 +150,7 @@ func (s *cacheStore) removeLocked(key cacheKey) *cached {
 	delete(s.entries, key)
 	share.Remove(element)
 	s.size -= e.size()
+	share.charge.Give(int64(e.size()))
 	if share.size -= e.size(); share.Len() == 0 {
 		delete(s.shares, key.owner)
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 )
 
 const (
@@ -100,6 +101,10 @@ func (s namespace) get(ctx context.Context, key string) (*kvEntry, error) {
 }
 
 func (s namespace) readParts(ctx context.Context, head kvHead) ([]byte, error) {
+	if err := ram.Borrow(ctx, int64(head.Size)); err != nil {
+		return nil, err
+	}
+	defer ram.Repay(ctx, int64(head.Size)) // the result counts from then on
 	value := make([]byte, head.Size)
 	parts := slices.Collect(slices.Chunk(value, capability.MaxValue))
 	return value, inParallel(ctx, len(parts), func(ctx context.Context, n int) error {

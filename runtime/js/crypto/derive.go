@@ -98,9 +98,12 @@ func deriveScrypt(c *native.Call) (any, error) {
 		return nil, err
 	}
 	needed := 128 * float64(width) * float64(cost+lanes+1)
-	if needed > float64(c.MemoryLimit) || c.Hold(int(needed)) != nil {
+	if needed > float64(c.MemoryLimit-c.Held()) {
 		return nil, native.RangeError("scrypt needs %.0f MiB with these parameters, but %d MiB are left: lower N, or raise --memory",
 			needed/(1<<20), (c.MemoryLimit-c.Held())>>20)
+	}
+	if err := c.Hold(int(needed)); err != nil {
+		return nil, err
 	}
 	defer c.Hold(-int(needed)) //nolint:errcheck // releasing can't fail
 

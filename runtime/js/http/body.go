@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
@@ -241,8 +241,8 @@ func readAll(c *native.Call) (any, error) {
 		return nil, err
 	}
 	all, limit := native.State[bodies](c.Run), int64(c.MemoryLimit)
-	whole := func(context.Context) (any, error) {
-		data, err := b.rest(&all.buffered, limit)
+	whole := func(ctx context.Context) (any, error) {
+		data, err := b.rest(ctx, &all.buffered, limit)
 		if err == nil && asText && utf8.Valid(data) {
 			return string(bytes.TrimPrefix(data, []byte("\uFEFF"))), nil
 		}
@@ -253,19 +253,24 @@ func readAll(c *native.Call) (any, error) {
 	}
 	defer b.busy.Store(false)
 	var result any
-	c.Block(func() { result, err = whole(c.Ctx) })
+	loan := c.Buffers.Lend(c.Ctx)
+	defer loan.Keep(0)
+	c.Block(func() { result, err = whole(loan) })
 	return result, err
 }
 
 // rest reads to the end. The bytes count in a sum of the run until the body is released.
-func (b *body) rest(sum *atomic.Int64, limit int64) ([]byte, error) {
+func (b *body) rest(ctx context.Context, sum *atomic.Int64, limit int64) ([]byte, error) {
 	length, _ := b.form()
 	data := make([]byte, 0, min(max(length+1, bytes.MinRead), chunkSize))
 	for {
 		n, err := b.Read(data[len(data):cap(data)])
-		data = slices.Grow(data[:len(data)+n], 1)
+		data = data[:len(data)+n]
 		if sum.Add(int64(n)) > limit {
 			err = errTooLarge
+		}
+		if err == nil && len(data) == cap(data) {
+			data, err = enlarge(ctx, data, length, limit)
 		}
 		switch {
 		case errors.Is(err, io.EOF):
@@ -280,6 +285,23 @@ func (b *body) rest(sum *atomic.Int64, limit int64) ([]byte, error) {
 		}
 		return nil, incomplete(err)
 	}
+}
+
+// enlarge moves a body into a larger buffer. The announced length alone gets no memory, because a
+// client may never send it.
+func enlarge(ctx context.Context, data []byte, length, limit int64) ([]byte, error) {
+	old := int64(len(data))
+	size := min(old+old/2, limit+1)
+	if length >= old {
+		size = min(4*old, length+1, limit+1)
+	}
+	if err := ram.Borrow(ctx, size); err != nil {
+		return data, err
+	}
+	if old > chunkSize { // the first buffer was not charged
+		defer ram.Repay(ctx, old)
+	}
+	return append(make([]byte, 0, size), data...), nil
 }
 
 var errTooLarge = errors.New("too large")

@@ -30,7 +30,8 @@ func AsJSON(value any) (any, error) {
 
 // Later is a result that becomes a promise. It runs in a goroutine of its own while the script goes
 // on, so it must not use the call's bytes, or the methods of [Run]. It must return soon after ctx
-// ends, which happens when the run ends.
+// ends, which happens when the run ends. What it charges with ram.Borrow is released when the
+// script has the result.
 type Later func(ctx context.Context) (any, error)
 
 // Call is a call of a function. Its methods return arguments by their index. If an argument has
@@ -59,7 +60,7 @@ func (c *Call) Invoke(f Function) (result any, err error) {
 }
 
 // refusal is a panic that ends a function with an error.
-type refusal struct{ err *Error }
+type refusal struct{ err error }
 
 func wrong(n int, want string) refusal {
 	return refusal{TypeError("argument %d must be %s", n+1, want)}

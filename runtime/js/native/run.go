@@ -9,6 +9,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob/links"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/js/script"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
@@ -48,6 +49,8 @@ type Run struct {
 	Batch []*Job
 	// MemoryLimit is that of the guest in bytes. No result can be larger.
 	MemoryLimit int
+	// Buffers is charged with what the host holds for the run. It may be nil.
+	Buffers *ram.Account
 	// Process is nil unless the script runs as one. It has a single run.
 	Process *Process
 
@@ -56,8 +59,8 @@ type Run struct {
 	// Object is nil unless the script runs as one, or answers the call of an entrypoint.
 	Object *objects.Guest
 
-	held   int
-	states []any
+	held, inCall int // bytes
+	states       []any
 }
 
 // Process has what only a process gets.
@@ -122,6 +125,8 @@ type Guest interface {
 	// EndResponse says that the response is complete, or why it can't be. The client gets it, even
 	// if the script goes on.
 	EndResponse(failure error)
+	// Reserve charges bytes to the run's Buffers. It waits like Block if the node is short of memory.
+	Reserve(bytes int) error
 	// MemoryUsed returns the size of the guest's memory in bytes.
 	MemoryUsed() int
 	// MemoryRefusals returns how often the limit has kept that memory from growing.
@@ -192,6 +197,9 @@ func (r *Run) Grown(bytes int) {
 	if r.Yield(); bytes > r.MemoryLimit {
 		panic(refusal{RangeError("the result needs more than %d MiB: use less data at once, or raise --memory", r.MemoryLimit>>20)})
 	}
+	if err := r.HoldInCall(bytes); err != nil {
+		panic(refusal{err})
+	}
 }
 
 // Compute runs a library's function that can't call Yield, and that ends by itself within a second.
@@ -233,19 +241,6 @@ func (r *Run) await(done <-chan any) error {
 		return r.Ctx.Err()
 	}
 }
-
-// Hold counts memory that the host keeps for the guest between calls, or releases it if bytes is
-// negative. It returns a RangeError if that would be more than the guest's own limit.
-func (r *Run) Hold(bytes int) error {
-	if bytes > 0 && bytes > r.MemoryLimit-r.held {
-		return RangeError("the open streams and requests need more than %d MiB: close some, or raise --memory", r.MemoryLimit>>20)
-	}
-	r.held += bytes
-	return nil
-}
-
-// Held returns the sum of all calls of [Run.Hold].
-func (r *Run) Held() int { return r.held }
 
 // State returns the run's only value of a type, which is zero at first. If it has a method Close(),
 // that is called when the run has ended and each [Later] has returned.

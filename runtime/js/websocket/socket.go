@@ -88,8 +88,11 @@ func closeConn(c *native.Call, ws *conn) (any, error) {
 
 func (ws *conn) send(r *native.Run, op websocket.Opcode, payload []byte) error {
 	header := websocket.Header{Opcode: op, Final: true, Length: uint64(len(payload))}.Append(nil)
-	if r.Hold(len(header)+len(payload)) != nil {
+	if len(header)+len(payload) > r.MemoryLimit-r.Held() {
 		return native.RangeError("the client takes its messages too slowly, and they fill the memory: send less, or raise --memory")
+	}
+	if err := r.Hold(len(header) + len(payload)); err != nil {
+		return err
 	}
 	ws.held += len(header) + len(payload)
 	ws.out = append(append(ws.out, header...), payload...)

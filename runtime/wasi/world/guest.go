@@ -49,8 +49,10 @@ type Config struct {
 	// Detach runs a function that sends the response, while the guest goes on. It doesn't wait for it.
 	Detach func(send func() error)
 	// Upgrade answers the request with status 101, and returns its WebSocket. Other goroutines call
-	// notify when that has changed. held returns the memory of the host that the guest holds.
-	Upgrade func(notify func(), held func() int) (*sockets.Socket, error)
+	// notify when that has changed.
+	Upgrade func(notify func()) (*sockets.Socket, error)
+	// Holding is told how many bytes of headers and messages the guest holds. It may be nil.
+	Holding func(bytes int)
 	// Starting is called for each function that the guest calls, without its arguments. It may be nil.
 	Starting func(function string, args []uint64)
 }
@@ -132,6 +134,9 @@ const maxHeld = 8 << 20
 func (g *Guest) Hold(bytes int) {
 	if g.held += bytes; g.held > maxHeld {
 		abi.Fail("the HTTP headers and messages of the guest have more than %d bytes", maxHeld)
+	}
+	if g.Holding != nil {
+		g.Holding(g.held)
 	}
 }
 

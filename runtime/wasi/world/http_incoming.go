@@ -123,7 +123,7 @@ func (g *Guest) AcceptWebSocket(ctx context.Context, header http.Header) (socket
 		return nil, errors.New("there is no request without a response, so none can become a WebSocket")
 	}
 	maps.Copy(a.to.Header(), header)
-	g.Block(ctx, func() { socket, err = g.Upgrade(g.Notify, func() int { return g.held }) })
+	g.Block(ctx, func() { socket, err = g.Upgrade(g.Notify) })
 	a.upgraded = err == nil
 	return socket, err
 }

@@ -1,0 +1,38 @@
+package native
+
+// chargeStep is the unit in which a run charges the node's budget, in bytes. Most runs hold less,
+// and charge nothing.
+const chargeStep = 64 << 10
+
+// Hold counts memory that the host keeps for the guest between calls, or releases it if bytes is
+// negative. It waits while the node is short of memory. It returns a RangeError if that lasts, or
+// if the host would keep more than the guest's own limit.
+func (r *Run) Hold(bytes int) error {
+	if bytes > 0 && bytes > r.MemoryLimit-r.held {
+		return RangeError("the open streams and requests need more than %d MiB: close some, or raise --memory", r.MemoryLimit>>20)
+	}
+	return r.count(r.held+bytes, r.inCall)
+}
+
+// Held returns the sum of all calls of [Run.Hold].
+func (r *Run) Held() int { return r.held }
+
+// HoldInCall says that the current call needs at least so many bytes, until [Run.EndCall]. It waits
+// like [Run.Hold].
+func (r *Run) HoldInCall(bytes int) error { return r.count(r.held, max(bytes, r.inCall)) }
+
+// EndCall releases the memory of [Run.HoldInCall].
+func (r *Run) EndCall() { _ = r.count(r.held, 0) } // releasing never fails
+
+func (r *Run) count(held, inCall int) error {
+	switch more := ((held+inCall)/chargeStep - (r.held+r.inCall)/chargeStep) * chargeStep; {
+	case more < 0:
+		r.Buffers.Give(int64(-more))
+	case more > 0 && r.Buffers != nil:
+		if err := r.Reserve(more); err != nil {
+			return RangeError("%v", err)
+		}
+	}
+	r.held, r.inCall = held, inCall
+	return nil
+}
