@@ -13,9 +13,9 @@ const (
 	// block: 20 KB with loops and a thousand locals took 1.6 GB. The highest value in QuickJS is
 	// 126,825.
 	maxCrossings = 4_000_000
-	// maxBranching limits the sum of the squares of each function's branches. The compile time may
-	// grow with it, to several minutes at this limit: 50 KB of empty loops took longer than that. A
-	// Go module of 10 MB has 140 million.
+	// maxBranching limits the square of a function's branches. The compile time may grow with it, to
+	// several minutes at this limit: 50 KB of empty loops took longer than that. Most functions take
+	// far less, so a whole module is only limited by the compiler's CPU time.
 	maxBranching = 4_000_000_000
 )
 
@@ -88,8 +88,9 @@ func (e *effort) add(body *reader) error {
 		return e.tooLarge("%d branches and reads %d locals in other blocks than it writes them, "+
 			"which would take too much memory to compile", branches, crossing)
 	}
-	if e.squares += uint64(branches) * uint64(branches); e.squares > maxBranching {
-		return e.tooLarge("%d branches, which together with the other functions would take minutes to compile", branches)
+	square := uint64(branches) * uint64(branches)
+	if e.squares += square; square > maxBranching {
+		return e.tooLarge("%d branches, which would take minutes to compile", branches)
 	}
 	return nil
 }

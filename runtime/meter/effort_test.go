@@ -42,7 +42,7 @@ func TestFunctionsThatAreTooLargeAreRejected(t *testing.T) {
 		"branches":  {defining(1, rep(70_000, opLocalGet, 0, opBrIf, 0)), 0},
 		"a table of branches": {defining(1, slices.Concat([]byte{opLocalGet, 0, opBrTable}, wasmbin.AppendU32(nil, 100_000),
 			rep(100_001, 0))), 0},
-		"loops in many functions": {defining(1, slices.Repeat([][]byte{rep(10_000, opLoop, blockEmpty, opEnd)}, 5)...), 4},
+		"loops in many functions": {defining(1, slices.Repeat([][]byte{rep(10_000, opLoop, blockEmpty, opEnd)}, 5)...), -1},
 		"locals and loops":        {defining(1000, append(rep(2000, opLoop, blockEmpty, opEnd), each(1000)...)), 0},
 		"locals and few loops":    {defining(1000, append(rep(1000, opLoop, blockEmpty, opEnd), each(1000)...)), -1},
 		"locals where they are set": {defining(1000, append(rep(2000, opLoop, blockEmpty, opEnd),

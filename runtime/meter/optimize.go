@@ -55,7 +55,7 @@ func optimizeAll(all []original, passes optimize.Passes) []optimized {
 	var added effort
 	var o optimizer
 	for n, f := range results {
-		if f.branchy > 0 && added.add(readerAt(f.raw, f.branchy)) != nil {
+		if f.branchy > 0 && (added.add(readerAt(f.raw, f.branchy)) != nil || added.squares > maxBranching) {
 			results[n] = o.run(all[n], passes&^optimize.Jumps)
 		}
 	}
