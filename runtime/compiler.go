@@ -21,6 +21,7 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/guard"
 )
 
@@ -78,8 +79,7 @@ func compileStdin(cfg Config, hash string, numbers []string) (exit int, err erro
 		return 1, fmt.Errorf("read the arguments: %w", err)
 	}
 	goruntime.GOMAXPROCS(workers) // otherwise, the garbage collector uses all cores
-	// Collecting garbage rarely saves a sixth of the time, except shortly before the limit is reached.
-	debug.SetGCPercent(400)
+	collectSoon()
 	debug.SetMemoryLimit(int64(limit) * 3 / 4)
 	if err := restrict(uint64(limit), nice); err != nil {
 		return 1, fmt.Errorf("limit the compiler: %w", err)
@@ -89,8 +89,8 @@ func compileStdin(cfg Config, hash string, numbers []string) (exit int, err erro
 			return 1, err
 		}
 	}
-	module := make([]byte, size)
-	if _, err := io.ReadFull(os.Stdin, module); err != nil {
+	module, err := codecache.Receive(cfg.CacheDir, os.Stdin, size)
+	if err != nil {
 		return 1, fmt.Errorf("receive the module: %w", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())

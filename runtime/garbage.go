@@ -3,6 +3,7 @@ package runtime
 import (
 	goruntime "runtime"
 	"runtime/debug"
+	gometrics "runtime/metrics"
 	"time"
 )
 
@@ -13,6 +14,9 @@ const (
 	// returnAfter is how long after the last such module its garbage is returned to the operating
 	// system. Go would keep most of it on an idle node.
 	returnAfter = 5 * time.Second
+	// A compiler collects when its garbage reaches compilerGC percent of its live memory, plus
+	// leastGarbage bytes. Without the latter, small modules would take longer.
+	compilerGC, leastGarbage = 50, 32 << 20
 )
 
 // returnGarbage returns unused memory to the operating system soon after a large module was loaded
@@ -34,4 +38,13 @@ func newGarbageTimer() *time.Timer {
 func freeMemory() {
 	goruntime.GC()
 	debug.FreeOSMemory()
+}
+
+// collectSoon sets the pace of a compiler's garbage collector, now and after each collection.
+func collectSoon() {
+	const leastHeap = 4 << 20 // Go applies the percentage to at least this
+	live := []gometrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	gometrics.Read(live)
+	debug.SetGCPercent(compilerGC + int(100*leastGarbage/max(live[0].Value.Uint64(), leastHeap)))
+	goruntime.AddCleanup(new([64]byte), func(again func()) { again() }, collectSoon)
 }

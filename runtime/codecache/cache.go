@@ -6,7 +6,9 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -86,7 +88,7 @@ func (c *Cache) Compile(ctx context.Context, module []byte, r Rewriting) (*Modul
 		if ok {
 			m, err := c.share(ctx, rest, r)
 			if err == nil {
-				m.image = m.code.sharePages(image)
+				m.keepImage(ctx, image, r)
 				return m, nil
 			}
 			// Code that refers to its data can't do without. That is only known once it is rewritten.
@@ -106,7 +108,7 @@ func (c *Cache) share(ctx context.Context, module []byte, r Rewriting) (*Module,
 		sum.Write([]byte{byte(r.Omitted)})
 	}
 	sum.Write(module)
-	k := key(sum.Sum(nil))
+	k, memories := key(sum.Sum(nil)), meter.Memories(module) // the module is garbage once it is rewritten
 
 	c.mu.Lock()
 	shared := c.codes[k]
@@ -122,7 +124,7 @@ func (c *Cache) share(ctx context.Context, module []byte, r Rewriting) (*Module,
 		return nil, errors.Join(err, c.release(ctx, k))
 	}
 	noteFiles(ctx, shared.files.all()...)
-	return &Module{CompiledModule: compiled, cache: c, key: k, code: shared, memories: meter.Memories(module)}, nil
+	return &Module{CompiledModule: compiled, cache: c, key: k, code: shared, memories: memories}, nil
 }
 
 // get returns the compiled code. If it failed for another user, it tries again.
@@ -155,7 +157,7 @@ func (c *Cache) compile(ctx context.Context, k key, module []byte, r Rewriting, 
 	files.add(c.disk.path(k))
 	defer c.compiled.watch(files)()
 	if rewritten, ok := c.disk.read(k); ok {
-		return c.runtime.CompileModule(ctx, rewritten) //nolint:wrapcheck // the caller explains it
+		return c.load(ctx, rewritten)
 	}
 	if r.Do == nil {
 		return nil, context.Canceled
@@ -164,13 +166,28 @@ func (c *Cache) compile(ctx context.Context, k key, module []byte, r Rewriting, 
 	if err != nil {
 		return nil, err
 	}
+	// Writing it first frees its memory for the compiler. It only gets its name if it compiles.
+	finish, unwritten := c.disk.stage(k, bytes.NewReader(rewritten))
+	compiled, err := c.load(ctx, rewritten)
+	if unwritten == nil {
+		unwritten = finish(err == nil)
+	}
+	if unwritten != nil {
+		c.disk.log.WarnContext(ctx, "failed to cache the metered module", "path", c.disk.path(k), "err", unwritten)
+	}
+	return compiled, err
+}
+
+// load returns the machine code of a rewritten module.
+func (c *Cache) load(ctx context.Context, rewritten []byte) (wazero.CompiledModule, error) {
 	compiled, err := c.runtime.CompileModule(ctx, rewritten)
+	if err != nil && strings.HasPrefix(err.Error(), "compilationcache:") { // wazero doesn't wrap the cause
+		return nil, fmt.Errorf("%w: %w", ErrNotStored, err)
+	}
 	if err != nil {
 		return nil, err //nolint:wrapcheck // the caller explains it
 	}
-	if err := c.disk.write(k, bytes.NewReader(rewritten)); err != nil {
-		c.disk.log.WarnContext(ctx, "failed to cache the metered module", "path", c.disk.path(k), "err", err)
-	}
+	dropBodies(compiled)
 	return compiled, nil
 }
 

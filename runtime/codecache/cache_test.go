@@ -30,7 +30,7 @@ func appOf(value byte, size int) []byte {
 	}
 	wasm := []byte("\x00asm\x01\x00\x00\x00")
 	for _, s := range [][]byte{
-		section(1, 1, 0x60, 0, 1, 0x7f), section(3, 1, 0), section(5, 1, 0, 20),
+		section(1, 1, 0x60, 0, 1, 0x7f), section(3, 1, 0), section(5, 1, 0, 40),
 		section(7, 1, 3, 'g', 'e', 't', 0, 0), section(10, 1, 7, 0, 0x41, 0, 0x2d, 0, 0, 0x0b), // i32.load8_u
 		section(11, append(binary.AppendUvarint([]byte{1, 0, 0x41, 0, 0x0b}, uint64(size)), data...)...),
 	} {

@@ -1,7 +1,6 @@
 package codecache
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -59,8 +58,8 @@ func (c *Compiled) Get(k key) (_ io.ReadCloser, ok bool, _ error) {
 	for files := range c.watchers.Range {
 		files.(*fileSet).add(c.disk.path(k))
 	}
-	content, ok := c.disk.read(k)
-	return io.NopCloser(bytes.NewReader(content)), ok, nil
+	content, ok := c.disk.open(k)
+	return content, ok, nil
 }
 
 // Add stores code.

@@ -1,7 +1,6 @@
 package codecache
 
 import (
-	"bytes"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -46,57 +45,82 @@ func openDisk(cacheDir, prefix string, log *slog.Logger) (disk, error) {
 
 // read returns the content of a file, if it exists and is undamaged.
 func (d disk) read(k key) (content []byte, ok bool) {
+	f, ok := d.open(k)
+	if !ok {
+		return nil, false
+	}
+	defer f.Close()
+	content = make([]byte, f.left)
+	_, err := io.ReadFull(f, content)
+	return content, d.usable(k, err)
+}
+
+// open opens a file, if it exists and is undamaged.
+func (d disk) open(k key) (_ *checkedFile, ok bool) {
 	if d.dir == "" {
 		return nil, false
 	}
-	raw, err := os.ReadFile(d.path(k))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, false
+	f, err := openChecked(d.path(k), k)
+	return f, d.usable(k, err)
+}
+
+// usable reports whether a file was read without an error, and logs damage.
+func (d disk) usable(k key, err error) bool {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		d.log.Warn("a file in the cache of compiled code is damaged; making it again", "path", d.path(k), "err", err)
 	}
-	if err == nil {
-		end, sum := max(0, len(raw)-crc32.Size), newChecksum(k)
-		if sum.Write(raw[:end]); bytes.Equal(sum.Sum(nil), raw[end:]) {
-			return raw[:end], true
-		}
-		err = errors.New("its checksum is wrong")
-	}
-	d.log.Warn("a file in the cache of compiled code is damaged; making it again", "path", d.path(k), "err", err)
-	return nil, false
+	return err == nil
 }
 
 // write replaces a file. Another process may do the same. It doesn't need fsync, as read detects
 // incomplete files.
-//
-//nolint:wrapcheck // the errors name the path
 func (d disk) write(k key, content io.Reader) error {
-	if d.dir == "" {
-		return nil
-	}
-	if err := os.MkdirAll(d.dir, 0o700); err != nil { // people delete caches while nodes run
-		return err
-	}
-	f, err := os.CreateTemp(d.dir, "*.tmp")
+	finish, err := d.stage(k, content)
 	if err != nil {
 		return err
+	}
+	return finish(true)
+}
+
+// stage writes a temporary file. finish gives the file its name, or deletes it.
+func (d disk) stage(k key, content io.Reader) (finish func(keep bool) error, err error) {
+	if d.dir == "" {
+		return func(bool) error { return nil }, nil
+	}
+	f, err := createTemp(d.dir)
+	if err != nil {
+		return nil, err
 	}
 	sum := newChecksum(k)
 	if _, err = io.Copy(io.MultiWriter(f, sum), content); err == nil {
 		_, err = f.Write(sum.Sum(nil))
 	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), d.path(k))
+	if err = errors.Join(err, f.Close()); err != nil {
+		return nil, errors.Join(err, os.Remove(f.Name()))
 	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
+	return func(keep bool) error {
+		if !keep {
+			return os.Remove(f.Name())
+		}
+		if err := os.Rename(f.Name(), d.path(k)); err != nil {
+			return errors.Join(err, os.Remove(f.Name()))
+		}
+		return nil
+	}, nil
+}
+
+func createTemp(dir string) (*os.File, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil { // people delete caches while nodes run
+		return nil, err
 	}
-	return nil
+	return os.CreateTemp(dir, "*.tmp")
 }
 
 func (d disk) path(k key) string { return filepath.Join(d.dir, hex.EncodeToString(k[:])+d.suffix) }
 
 // newChecksum includes the key, so that a file is not accepted for another module. The polynomial
 // differs from that of wazero's checksum inside the content, which would cancel it out.
-func newChecksum(k key) hash.Hash {
+func newChecksum(k key) hash.Hash32 {
 	sum := crc32.NewIEEE()
 	sum.Write(k[:])
 	return sum

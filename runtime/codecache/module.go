@@ -3,6 +3,7 @@ package codecache
 import (
 	"context"
 	"errors"
+	"os"
 
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/api"
@@ -15,6 +16,8 @@ type Module struct {
 	wazero.CompiledModule
 
 	image    meter.Image
+	data     *os.File // the start of the memory, or nil if the image has the segments
+	dataSize uint32
 	cache    *Cache
 	key      key
 	code     *code
@@ -25,6 +28,22 @@ type Module struct {
 // restored from a snapshot, which contains the image. ctx selects the kind of code, as it does for
 // [Cache.Compile].
 func (m *Module) Instantiate(ctx context.Context, r wazero.Runtime, cfg wazero.ModuleConfig, blank bool) (api.Module, error) {
+	if blank {
+		return m.instantiate(ctx, r, cfg, m.image.Grow)
+	}
+	return m.instantiate(ctx, r, cfg, func(guest api.Module) error { return m.load(guest, readInto) })
+}
+
+// InstantiateMapped creates a guest whose large data only takes memory where the guest writes it.
+// The allocator in ctx must use mmap. The guest must never be restored from a snapshot, because
+// discarded pages don't become zero.
+func (m *Module) InstantiateMapped(ctx context.Context, r wazero.Runtime, cfg wazero.ModuleConfig) (api.Module, error) {
+	return m.instantiate(ctx, r, cfg, func(guest api.Module) error { return m.load(guest, mapInto) })
+}
+
+func (m *Module) instantiate(
+	ctx context.Context, r wazero.Runtime, cfg wazero.ModuleConfig, fill func(api.Module) error,
+) (api.Module, error) {
 	compiled := m.code.kind(ctx).Load()
 	if compiled == nil {
 		return nil, errors.New("the module was compiled for another kind of memory")
@@ -32,10 +51,6 @@ func (m *Module) Instantiate(ctx context.Context, r wazero.Runtime, cfg wazero.M
 	guest, err := r.InstantiateModule(ctx, *compiled, cfg)
 	if err != nil {
 		return nil, err //nolint:wrapcheck // it may be a trap, which the caller explains
-	}
-	fill := m.image.Load
-	if blank {
-		fill = m.image.Grow
 	}
 	if err := fill(guest); err != nil {
 		return nil, errors.Join(err, guest.Close(ctx))
@@ -50,4 +65,9 @@ func (m *Module) Memories() int { return m.memories }
 func (m *Module) Pages() uint32 { return m.image.Pages }
 
 // Close releases the code. Other modules may still use it.
-func (m *Module) Close(ctx context.Context) error { return m.cache.release(ctx, m.key) }
+func (m *Module) Close(ctx context.Context) (err error) {
+	if m.data != nil {
+		err = m.data.Close()
+	}
+	return errors.Join(err, m.cache.release(ctx, m.key))
+}

@@ -11,11 +11,18 @@ import (
 // engine's own data, which is the same in all of them.
 const pageBytes = 4 << 10
 
+// segmentCost is the memory that a segment takes besides its content, in bytes.
+const segmentCost = 32
+
 // sharePages returns an equal image that shares memory with those of other modules with this code.
-// The first one is kept as long as the code.
+// The first one is kept as long as the code. The result doesn't refer to the bytes of i.
 func (c *code) sharePages(i meter.Image) meter.Image {
 	pages := pagesOf(i)
 	if pages == nil {
+		i.Segments = slices.Clone(i.Segments)
+		for n, s := range i.Segments {
+			i.Segments[n].Bytes = bytes.Clone(s.Bytes)
+		}
 		return i
 	}
 	c.mu.Lock()
@@ -42,7 +49,7 @@ func pagesOf(i meter.Image) map[uint32][]byte {
 	}
 	pages, total := map[uint32][]byte{}, 0
 	for _, s := range i.Segments {
-		total += len(s.Bytes)
+		total += len(s.Bytes) + segmentCost
 		end := uint64(s.Offset) + uint64(len(s.Bytes))
 		if end > 1<<32 { // loading it fails
 			return nil

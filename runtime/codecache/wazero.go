@@ -23,6 +23,13 @@ func private(v reflect.Value, names ...string) reflect.Value {
 	return v
 }
 
+// dropBodies releases the WebAssembly of functions that have machine code.
+func dropBodies(m wazero.CompiledModule) {
+	if v := reflect.ValueOf(m); private(v, "compiledEngine", "sortedCompiledModules").IsValid() {
+		private(v, "module", "CodeSection").Clear()
+	}
+}
+
 // closeCode closes compiled code. wazero removes the code from a list, but leaves a pointer behind
 // the end of that list, which would keep the code in memory.
 func closeCode(ctx context.Context, m wazero.CompiledModule) error {

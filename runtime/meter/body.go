@@ -3,6 +3,7 @@ package meter
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/wasmatrix/wasmatrix/internal/wasmbin"
 )
@@ -76,6 +77,7 @@ func (m *module) readCode(r *reader) error {
 		}
 		bodies = append(bodies, original{body.Bytes, m.params[m.types[at]]})
 	}
+	m.functions = make([]function, 0, len(bodies))
 	for n, body := range optimizeAll(bodies, m.passes) {
 		f, err := m.readFunction(body, bodies[n].params)
 		if err != nil {
@@ -100,7 +102,7 @@ func (m *module) readFunction(body optimized, params int) (function, error) {
 	}
 	f.locals, f.code = uint32(locals), r.At
 	f.charges = []charge{{cost: 1}}
-	f.edits = []edit{{instruction: instruction{at: r.At, end: r.At}, kind: atEntry}}
+	f.edits = append(m.edits[:0], edit{instruction: instruction{at: r.At, end: r.At}, kind: atEntry})
 	open := []label{{}}
 	var block basicBlock
 	for len(open) > 0 {
@@ -176,6 +178,7 @@ func (m *module) readFunction(body optimized, params int) (function, error) {
 		}
 		m.avoidMistakes(&f, &i)
 	}
+	m.edits, f.edits = f.edits, slices.Clone(f.edits)
 	f.cost = f.charges[0].cost
 	f.leaf = f.leaf && f.cost <= leafMost
 	return f, r.whole()

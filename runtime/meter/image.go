@@ -67,8 +67,15 @@ func (i Image) Load(guest api.Module) error {
 // Split separates a module into its code, which is another module, and its image, which fits to the
 // rewritten code. It reports false if only a whole module can work: if it runs before the host can
 // write the image, or if the place of some data is only known then. The module needn't be valid.
+// The image's segments are parts of the module, not copies.
 func Split(module []byte) (code []byte, image Image, ok bool) {
-	s := &splitter{code: append(make([]byte, 0, len(module)), header...), ownsMemory: true}
+	size := len(module)
+	for r := readerAt(module, len(header)); r.More(); {
+		if id, body := r.Byte(), r.sized(); id == secData && r.Err == nil {
+			size -= len(body.Bytes)
+		}
+	}
+	s := &splitter{code: append(make([]byte, 0, size), header...), ownsMemory: true}
 	for r := readerAt(module, len(header)); r.More(); {
 		id := r.Byte()
 		body := r.sized().Bytes
@@ -124,7 +131,7 @@ func (s *splitter) take(id byte, body []byte) bool {
 	case secGlobal:
 		body = s.takeGlobals(r)
 	case secData:
-		return s.takeData(body)
+		return len(s.image.Segments) == 0 && s.takeData(body)
 	}
 	s.code = wasmbin.AppendSection(s.code, id, body)
 	return r.Err == nil
@@ -207,37 +214,20 @@ func zeroOf(typ byte) []byte {
 	return append(zero, opEnd)
 }
 
-// maxSegments limits the segments of an image. After merging, a Go module has hundreds of them.
-const maxSegments = 1 << 16
-
 // takeData moves the data segments to the image. It reports false if their place is only known when
 // the module starts.
 func (s *splitter) takeData(body []byte) bool {
-	if !s.ownsMemory { // nothing is merged then, and the image must not keep the code in memory
-		body = slices.Clone(body)
-	}
-	m := &module{ownsMemory: s.ownsMemory}
-	if m.readData(readerAt(body, 0)) != nil {
-		return false
-	}
-	s.segments = m.segments
-	merged, err := m.writeData(body)
-	r := readerAt(merged, 0)
-	n := r.Count()
-	if err != nil || n > maxSegments {
-		return false
-	}
-	for range n {
-		if r.U32() != 0 {
+	m, r := &module{}, readerAt(body, 0)
+	s.segments = r.Count()
+	s.image.Segments = slices.Grow(s.image.Segments, int(s.segments))
+	for range s.segments {
+		d, err := m.dataSegment(r)
+		if err != nil || !d.known {
 			return false
 		}
-		at := r.At
-		r.expression()
-		offset, constant := constantOf(r.Bytes[at:r.At])
-		if !constant {
-			return false
+		for at := 0; at == 0 || at < len(d.data); at += segmentBytes {
+			s.image.Segments = append(s.image.Segments, Segment{d.offset + uint32(at), d.data[at:min(at+segmentBytes, len(d.data))]})
 		}
-		s.image.Segments = append(s.image.Segments, Segment{offset, r.Take(r.U32())})
 	}
-	return r.Err == nil
+	return r.whole() == nil
 }

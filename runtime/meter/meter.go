@@ -133,6 +133,7 @@ type module struct {
 	mutable         []uint32 // mutable globals that are not imported and hold numbers
 	lasting         string   // what the code can change besides them and the memory
 	functions       []function
+	edits           []edit // reused for each function that is read
 	passes          optimize.Passes
 	pieces          []piece // instructions that are split into pieces
 	pieceAt         map[piece]uint32

@@ -37,16 +37,26 @@ func (m *module) write() ([]byte, error) {
 		}
 		ensure(order[s.id])
 		made[s.id] = true
-		body, err := m.section(s)
-		if err != nil {
+		var err error
+		if out, err = m.appendSection(out, s); err != nil {
 			return nil, fmt.Errorf("section %d: %w", s.id, err)
 		}
-		out = wasmbin.AppendSection(out, s.id, body)
 	}
 	if !m.named && m.added() > 0 {
 		out = wasmbin.AppendSection(out, secCustom, m.names(readerAt(nil, 0)))
 	}
 	return out, nil
+}
+
+// appendSection appends a rewritten section. The code is written in place, because it is large.
+func (m *module) appendSection(out []byte, s section) ([]byte, error) {
+	if s.id != secCode {
+		body, err := m.section(s)
+		return wasmbin.AppendSection(out, s.id, body), err
+	}
+	at := len(out)
+	out = m.appendCode(out)
+	return slices.Insert(out, at, wasmbin.AppendU32([]byte{secCode}, uint32(len(out)-at))...), m.references.check()
 }
 
 // section returns the new content of a section.
@@ -73,8 +83,6 @@ func (m *module) section(s section) ([]byte, error) {
 		return m.writeData(s.body)
 	case secCount:
 		return wasmbin.AppendU32(nil, m.data.moved(r.U32())), r.whole()
-	case secCode:
-		return m.code(), m.references.check()
 	}
 	return s.body, nil
 }
@@ -261,12 +269,8 @@ func (m *module) expression(to []byte, r *reader) ([]byte, error) {
 	}
 }
 
-func (m *module) code() []byte {
-	size := 0
-	for at := range m.functions {
-		size += len(m.functions[at].raw)
-	}
-	out := wasmbin.AppendU32(make([]byte, 0, size+size/4), uint32(len(m.functions))+m.added())
+func (m *module) appendCode(out []byte) []byte {
+	out = wasmbin.AppendU32(out, uint32(len(m.functions))+m.added())
 	var body []byte
 	for at := range m.functions {
 		body = m.functions[at].write(body[:0], m)

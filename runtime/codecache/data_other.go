@@ -1,0 +1,13 @@
+//go:build !linux || portable
+
+package codecache
+
+import (
+	"errors"
+	"os"
+)
+
+const canMap = false
+
+func mapFile(*os.File, int) ([]byte, error) { return nil, errors.ErrUnsupported }
+func mapInto(*os.File, []byte) error        { return errors.ErrUnsupported }
