@@ -22,3 +22,10 @@ func wasmatrixPoll() {
 	injectglist(&ready)
 	netpollAdjustWaiters(delta)
 }
+
+// With one thread, requests wait for the garbage collector. By default, it runs at a heap of 4 MiB.
+func init() {
+	if gogetenv("GOGC") == "" {
+		gcController.heapMinimum = max(gcController.heapMinimum, min(16<<20, uint64(readGOMEMLIMIT())/8))
+	}
+}
