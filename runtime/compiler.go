@@ -21,6 +21,7 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/guard"
 )
@@ -35,6 +36,8 @@ const (
 	// compilerMemory is the maximum memory of a child, beside some copies of the module. CPython 3.14
 	// has 850 MB in use at once. With a limit of 1 GiB, collecting garbage takes most of the time.
 	compilerMemory, copies = 2 << 30, 4
+	// largeModule is the size in bytes from which the node frees its copies while a child compiles.
+	largeModule = 16 << 20
 	// compilerTime is the maximum CPU time of a child. CPython needs 20 s.
 	compilerTime = 5 * time.Minute
 	// exitInvalid is the exit code of a child if the module can't run. The reason is in its output.
@@ -168,6 +171,11 @@ func (e *Engine) runCompiler(life context.Context, hash string, module []byte, p
 	if err != nil {
 		return false, err
 	}
+	peak, account := e.codeShare(CompilerPeak(module)), e.memory.Open(ram.Use{For: ram.Compilers})
+	defer account.Close()
+	if err := account.Take(life, peak); err != nil {
+		return false, fmt.Errorf("start the compiler: %w", err)
+	}
 	memory := e.childMemory + copies*len(module)
 	var output, trace bytes.Buffer
 	child := exec.CommandContext(life, program) //nolint:gosec // it is this program
@@ -189,15 +197,21 @@ func (e *Engine) runCompiler(life context.Context, hash string, module []byte, p
 		return false, fmt.Errorf("start the compiler: %w", err)
 	}
 	e.progress.begin(hash, compilation{pid: child.Process.Pid, size: len(module), began: time.Now()})
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ended := make(chan struct{})
+	defer close(ended)
+	watching.Go(func() { e.chargeCompiler(account, peak, child.Process.Pid, ended) })
 	if p == background {
-		var holding sync.WaitGroup
-		defer holding.Wait()
-		ended := make(chan struct{})
-		defer close(ended)
-		holding.Go(func() { spareNode(child.Process, ended) })
+		defer e.memory.OnShortage(e.endPreparation)()
+		watching.Go(func() { spareNode(child.Process, ended) })
 	}
+	large := len(module) >= largeModule
 	_, _ = input.Write(module) // fails if the child ends first
-	err = child.Wait()         // closes the pipe
+	if large {                 // the child needs the memory of this process's copies
+		debug.FreeOSMemory()
+	}
+	err = child.Wait() // closes the pipe
 	var used time.Duration
 	if err == nil {
 		used = child.ProcessState.UserTime() + child.ProcessState.SystemTime()

@@ -144,6 +144,8 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	if e.code, err = codecache.Open(cfg.CacheDir, e.runtime, e.cache, cfg.Log); err != nil {
 		return nil, errors.Join(err, e.Close(ctx))
 	}
+	e.code.Memory = e.memory.Open(ram.Use{For: ram.Code})
+	context.AfterFunc(e.life, e.memory.OnShortage(e.shrinkCode))
 	if e.crashes, err = openCrashes(e.code.Dir()); err != nil {
 		return nil, errors.Join(err, e.Close(ctx))
 	}

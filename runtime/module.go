@@ -12,6 +12,7 @@ import (
 	"github.com/tetratelabs/wazero"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/component"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
@@ -168,6 +169,11 @@ func (e *Engine) compileHere(ctx context.Context, load func(context.Context) ([]
 	defer e.returnGarbage(len(bytes))
 	if err := Check(bytes); err != nil {
 		return nil, err
+	}
+	loading := e.memory.Open(ram.Use{For: ram.Code, Heap: true})
+	defer loading.Close()
+	if err := loading.Take(e.life, e.codeShare(loadingPeak(bytes))); err != nil {
+		return nil, fmt.Errorf("load the module: %w", err)
 	}
 	if script.Is(bytes) {
 		return e.compileScript(ctx, bytes, anew)

@@ -3,6 +3,8 @@
 package runtime
 
 import (
+	"fmt"
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,4 +20,14 @@ func processTime(pid int) time.Duration {
 		return 0
 	}
 	return time.Duration(used.Nano())
+}
+
+// anonymousMemory returns the bytes of a process that no file backs, or 0 if it has ended.
+func anonymousMemory(pid int) int64 {
+	statm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
+	var total, resident, shared int64 // pages
+	if _, err := fmt.Sscan(string(statm), &total, &resident, &shared); err != nil {
+		return 0
+	}
+	return (resident - shared) * int64(os.Getpagesize())
 }

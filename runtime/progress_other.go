@@ -9,3 +9,6 @@ import "time"
 func cpuTime(c compilation) time.Duration {
 	return time.Since(c.began) * time.Duration(foreground.workers)
 }
+
+// anonymousMemory returns 0: only Linux shows the memory of another process in a file.
+func anonymousMemory(int) int64 { return 0 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tetratelabs/wazero"
 
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/guard"
 	"github.com/wasmatrix/wasmatrix/runtime/meter"
 	"github.com/wasmatrix/wasmatrix/runtime/optimize"
@@ -21,6 +22,9 @@ import (
 
 // Cache holds the code of modules. Its methods are safe for concurrent use.
 type Cache struct {
+	// Memory is charged for machine code. It may be set before the cache is used.
+	Memory *ram.Account
+
 	runtime  wazero.Runtime
 	disk     disk
 	compiled *Compiled
@@ -188,6 +192,7 @@ func (c *Cache) load(ctx context.Context, rewritten []byte) (wazero.CompiledModu
 		return nil, err //nolint:wrapcheck // the caller explains it
 	}
 	dropBodies(compiled)
+	c.Memory.Add(codeBytes(compiled))
 	return compiled, nil
 }
 
@@ -204,6 +209,7 @@ func (c *Cache) release(ctx context.Context, k key) error {
 	var err error
 	for _, compiled := range []*wazero.CompiledModule{shared.checked.Load(), shared.guarded.Load()} {
 		if unused && compiled != nil {
+			c.Memory.Give(codeBytes(*compiled))
 			err = errors.Join(err, closeCode(ctx, *compiled))
 		}
 	}

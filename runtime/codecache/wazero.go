@@ -30,15 +30,33 @@ func dropBodies(m wazero.CompiledModule) {
 	}
 }
 
+// codeBytes returns the size of a module's machine code, which is outside of Go's heap.
+func codeBytes(m wazero.CompiledModule) int64 {
+	v := reflect.ValueOf(m)
+	all := private(v, "compiledEngine", "compiledModules")
+	if !all.IsValid() {
+		return 0
+	}
+	defer lockEngine(m).Unlock()
+	code := all.MapIndex(private(v, "module", "ID"))
+	if !code.IsValid() { // the runtime is closed
+		return 0
+	}
+	return int64(private(code, "executable").Len())
+}
+
+func lockEngine(m wazero.CompiledModule) sync.Locker {
+	mu := private(reflect.ValueOf(m), "compiledEngine", "mux").Addr().Interface().(sync.Locker)
+	mu.Lock()
+	return mu
+}
+
 // closeCode closes compiled code. wazero removes the code from a list, but leaves a pointer behind
 // the end of that list, which would keep the code in memory.
 func closeCode(ctx context.Context, m wazero.CompiledModule) error {
 	err := m.Close(ctx)
-	engine := private(reflect.ValueOf(m), "compiledEngine")
-	if list := private(engine, "sortedCompiledModules"); list.IsValid() {
-		mu := private(engine, "mux").Addr().Interface().(sync.Locker)
-		mu.Lock()
-		defer mu.Unlock()
+	if list := private(reflect.ValueOf(m), "compiledEngine", "sortedCompiledModules"); list.IsValid() {
+		defer lockEngine(m).Unlock()
 		list.Slice(list.Len(), list.Cap()).Clear()
 	}
 	return err
