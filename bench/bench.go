@@ -30,6 +30,7 @@ type bench struct {
 	keys        int // in the figure of that name
 	tenants     int // databases in the figure sql/tenants
 	blobMiB     int // in the figure blobs/memory
+	versions    int // in the figure pocketbase
 	// against is the binary of another version, or "".
 	against string
 	rows    []row

@@ -53,6 +53,7 @@ var figures = []figure{
 	{"streams", eventStreams},
 	{"websockets", webSockets},
 	{"process", processes},
+	{"pocketbase", pocketBase},
 	{"binary", binarySize},
 	{"idle", idleNodes},
 	{"start", startCached},
@@ -140,6 +141,7 @@ func main() {
 	commits := flag.Int("commits", 1_000_000, "number of later commits in the figure backup")
 	keys := flag.Int("keys", 1_000_000, "number of keys in the figure keys")
 	tenants := flag.Int("tenants", 100_000, "number of databases in the figures sql/tenants and objects/many")
+	versions := flag.Int("versions", 20, "`number` of versions that the figure pocketbase deploys")
 	blobMiB := flag.Int("blob", 5120, "size of the blob in the figure blobs/memory, in `MiB`")
 	against := flag.String("against", "", "`binary` of another version, for the figures work, streams, sql/against, backup, logs")
 	disk := flag.String("serve-slow-disk", "", "internal: simulate a slow disk at `MEMORY:MOUNTPOINT`")
@@ -154,7 +156,7 @@ func main() {
 		err = serveHello(*files)
 	default:
 		err = run(*only, &bench{rounds: *rounds, steady: *steady, hosts: *hosts, databaseMiB: *database, keys: *keys,
-			commits: *commits, tenants: *tenants, blobMiB: *blobMiB, against: *against, agents: *agents})
+			commits: *commits, tenants: *tenants, blobMiB: *blobMiB, against: *against, agents: *agents, versions: *versions})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)

@@ -68,6 +68,12 @@ func startNative(b *bench, source, address string) string {
 	runIn(b, source, "env", "CGO_ENABLED=1", "go", "build", "-o", filepath.Join(dir, "native"), ".")
 	cmd := exec.Command(filepath.Join(dir, "native"))
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "ADDR="+address)
+	runNative(b, cmd, "http://"+address)
+	return "http://" + address
+}
+
+// runNative starts a server, and waits until it answers at an address.
+func runNative(b *bench, cmd *exec.Cmd, address string) {
 	if err := cmd.Start(); err != nil {
 		b.Fatal(err)
 	}
@@ -75,8 +81,7 @@ func startNative(b *bench, source, address string) string {
 		_ = cmd.Process.Kill() // it may have failed already
 		_ = cmd.Wait()
 	})
-	rig.Wait(b, "the native program", time.Minute, func() error { return getOK("http://" + address) })
-	return "http://" + address
+	rig.Wait(b, "the native program", time.Minute, func() error { return getOK(address) })
 }
 
 func cpuPerRequest(b *bench, n *rig.Node, url string) time.Duration {

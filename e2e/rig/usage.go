@@ -38,6 +38,8 @@ type Memory struct {
 	PSS       uint64 // counts a page once however many guests or processes share it
 	Anonymous uint64 // not backed by a file, so the kernel can't drop it
 	Compilers uint64 // the compilers' part of PSS
+	// CompilersAnonymous is the compilers' part of Anonymous.
+	CompilersAnonymous uint64
 }
 
 // Memory returns the memory of the node's process and its children, which are the compilers.
@@ -92,6 +94,7 @@ func (m *Memory) addChild(id string) error {
 	}
 	sum, err := child.ProcSMapsRollup()
 	m.PSS, m.Anonymous, m.Compilers = m.PSS+sum.Pss, m.Anonymous+sum.Anonymous, m.Compilers+sum.Pss
+	m.CompilersAnonymous += sum.Anonymous
 	return err
 }
 
