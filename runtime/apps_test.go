@@ -95,7 +95,7 @@ func newEngineIn(t *testing.T, cacheDir string) *Engine {
 // rewrittenIn returns the number of rewritten modules in an engine's cache.
 func rewrittenIn(t *testing.T, e *Engine) int {
 	t.Helper()
-	all, err := filepath.Glob(filepath.Join(e.cacheDir, codecache.DirPrefix+"*", "*"))
+	all, err := filepath.Glob(filepath.Join(e.cacheDir, codecache.DirPrefix+"*", "*[0-9a-f]"))
 	if err != nil {
 		t.Fatal(err)
 	}

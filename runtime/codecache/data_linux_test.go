@@ -22,13 +22,14 @@ func (m mappedMemory) Free()                         { _ = unix.Munmap(m) }
 
 func TestLargeDataOutlastsItsGuestsAndATruncatedCache(t *testing.T) {
 	const size = inFile + 100
-	ctx := experimental.WithMemoryAllocator(t.Context(), experimental.MemoryAllocatorFunc(func(_, _ uint64) experimental.LinearMemory {
+	allocate := func(_, _ uint64) experimental.LinearMemory {
 		memory, err := unix.Mmap(-1, 0, 2*size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return mappedMemory(memory)
-	}))
+	}
+	ctx := experimental.WithMemoryAllocator(t.Context(), experimental.MemoryAllocatorFunc(allocate))
 	c, cfg := open(t, t.TempDir()), wazero.NewModuleConfig().WithName("")
 	m, err := c.Compile(ctx, appOf(7, size), Rewriting{Do: func(_ context.Context, m []byte) ([]byte, error) { return m, nil }})
 	if err != nil || m.data == nil || len(m.image.Segments) > 0 {
