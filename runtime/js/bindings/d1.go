@@ -57,6 +57,9 @@ func d1Run(c *native.Call) (any, error) {
 	}
 	conn := native.State[d1Connection](c.Run)
 	failed, err := blocking(c, func(ctx context.Context) (failed int, err error) {
+		if c.Object != nil {
+			defer c.Object.LimitQuery().Stop()
+		}
 		if err := cmp.Or(conn.open(ctx, p, database), c.AwaitFiles(ctx)); err != nil {
 			return 0, err
 		}
