@@ -53,6 +53,7 @@ type Conn struct {
 	functions  capability.Functions
 
 	main      *pages.Changes // nil outside of a transaction
+	wasEmpty  bool           // the last transaction began with an empty file
 	committed bool           // SQLite has committed main
 	commit    *pages.Changes // until Committed takes it
 	spilled   int64          // bytes of temporary files

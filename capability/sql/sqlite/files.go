@@ -105,6 +105,7 @@ func (c *Conn) endTransaction() {
 	if c.main == nil {
 		return
 	}
+	c.wasEmpty = c.main.Base().Size() == 0
 	if c.committed && c.main.Len() > 0 {
 		c.main.Detach()
 		c.commit = c.main
@@ -126,8 +127,17 @@ func (d database) ReadAt(to []byte, at int64) (int, error) {
 	if d.conn.main == nil { // SQLite guesses the page size when it opens the file
 		return 0, io.EOF
 	}
-	return d.io(d.conn.main.ReadAt(to, at))
+	n, err := d.conn.main.ReadAt(to, at)
+	if d.conn.wasEmpty && at == versionAt && n == versionSize {
+		// SQLite has cached a blank first page, but still remembers the version that it saw before.
+		// That version returns when the first commit is replicated. Any other one empties the cache.
+		to[0] ^= 0xff
+	}
+	return d.io(n, err)
 }
+
+// SQLite reads these bytes of the header before a transaction, to see whether its cache is valid.
+const versionAt, versionSize = 24, 16
 
 // Sparse is a [Source] whose file may need more room without growing.
 type Sparse interface {
