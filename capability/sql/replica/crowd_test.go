@@ -89,3 +89,22 @@ func TestTransactionsThatWaitForTheirTurnLeaveTheWriterAPlace(t *testing.T) {
 	}
 	g.do("COMMIT")
 }
+
+func TestCommitsBeyondTheShareOfAnAppWaitOutsideOfTheLog(t *testing.T) {
+	t.Parallel()
+	n := onOneCore(t)
+	n.inFlight.Take(t.Context(), "feed", appInFlight)
+	release := sync.OnceFunc(func() { n.inFlight.Give("feed", appInFlight) })
+	defer release()
+	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	defer cancel()
+	if _, err := n.connect(t, "feed.one").try(ctx, "CREATE TABLE t(v)"); err == nil {
+		t.Error("the app has committed beyond its share")
+	}
+	n.connect(t, "shop").do("CREATE TABLE t(v)")
+	release()
+	n.connect(t, "feed.one").do("CREATE TABLE large AS SELECT randomblob(1e6)")
+	if held := n.inFlight.Held(); held != 0 {
+		t.Errorf("%d bytes weren't given back", held)
+	}
+}
