@@ -72,9 +72,9 @@ func deployVersion(b *bench, n *rig.Node, source string, version int, ask func()
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	var beside errgroup.Group
-	repeat := func(do func() error) {
+	repeat := func(every time.Duration, do func() error) {
 		beside.Go(func() error {
-			for range wake.Every(ctx, 50*time.Millisecond) {
+			for range wake.Every(ctx, every) {
 				if err := do(); err != nil {
 					return err
 				}
@@ -82,7 +82,7 @@ func deployVersion(b *bench, n *rig.Node, source string, version int, ask func()
 			return nil
 		})
 	}
-	repeat(func() error {
+	repeat(100*time.Millisecond, func() error {
 		m, err := n.Memory()
 		peak = rig.Memory{
 			PSS: max(peak.PSS, m.PSS), Anonymous: max(peak.Anonymous, m.Anonymous),
@@ -91,7 +91,7 @@ func deployVersion(b *bench, n *rig.Node, source string, version int, ask func()
 		return err
 	})
 	if ask != nil {
-		repeat(ask)
+		repeat(50*time.Millisecond, ask)
 	}
 	said, err := n.Command(ctx, "deploy", "--yes", "--timeout", "15m", source).CombinedOutput()
 	stop()
