@@ -190,3 +190,16 @@ func TestModulesShareTheSamePages(t *testing.T) {
 		t.Error("a few bytes became pages")
 	}
 }
+
+// Go's linker doesn't write its segments in the order of their addresses.
+func TestDataIsFlatUnlessItsOrderMatters(t *testing.T) {
+	for offset, want := range map[uint32]string{5: "\x00one\x00two", 3: "", 1000: ""} {
+		sorted, size := flatten(meter.Image{Whole: true, Pages: 1,
+			Segments: []meter.Segment{{Offset: offset, Bytes: []byte("two")}, {Offset: 1, Bytes: []byte("one")}}})
+		var file strings.Builder
+		err := writeFlat(&file, sorted, size)
+		if got := strings.TrimRight(file.String(), "\x00"); err != nil || got != want || file.Len() != int(size) {
+			t.Errorf("with a segment at %d: %q, %v", offset, got, err)
+		}
+	}
+}

@@ -2,11 +2,13 @@ package codecache
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/tetratelabs/wazero/api"
 
@@ -26,9 +28,10 @@ const (
 // keepImage gives a module its own copy of an image. The parts of components stay in memory, where
 // apps with the same engine share most pages.
 func (m *Module) keepImage(ctx context.Context, image meter.Image, r Rewriting) {
-	if d, size := m.cache.disk, flatSize(image); canMap && d.dir != "" && !r.Part && size >= inFile {
+	sorted, size := flatten(image)
+	if d := m.cache.disk; canMap && d.dir != "" && !r.Part && size >= inFile {
 		var err error
-		if m.data, err = writeUnnamed(d.dir, func(w io.Writer) error { return writeFlat(w, image, size) }); err == nil {
+		if m.data, err = writeUnnamed(d.dir, func(w io.Writer) error { return writeFlat(w, sorted, size) }); err == nil {
 			image.Segments = nil
 			m.image, m.dataSize = image, size
 			return
@@ -38,24 +41,26 @@ func (m *Module) keepImage(ctx context.Context, image meter.Image, r Rewriting) 
 	m.image = m.code.sharePages(image)
 }
 
-// flatSize returns the size of the pages up to the end of an image's data. It returns 0 if the
-// segments are out of order or out of bounds, or leave most of that memory empty.
-func flatSize(image meter.Image) uint32 {
+// flatten returns an image's segments by address, and the size of the pages up to their end. The
+// size is 0 if segments overlap, are out of bounds, or leave most of that memory empty.
+func flatten(image meter.Image) (sorted []meter.Segment, size uint32) {
+	sorted = slices.Clone(image.Segments)
+	slices.SortFunc(sorted, func(a, b meter.Segment) int { return cmp.Compare(a.Offset, b.Offset) })
 	var end, total uint64
-	for _, s := range image.Segments {
+	for _, s := range sorted {
 		if uint64(s.Offset) < end {
-			return 0
+			return nil, 0
 		}
 		end, total = uint64(s.Offset)+uint64(len(s.Bytes)), total+uint64(len(s.Bytes))
 	}
 	if !image.Whole || end > uint64(image.Pages)*wasmPage || end > 2*total {
-		return 0
+		return nil, 0
 	}
-	return uint32((end + wasmPage - 1) / wasmPage * wasmPage)
+	return sorted, uint32((end + wasmPage - 1) / wasmPage * wasmPage)
 }
 
 // writeFlat also writes the zeros. Reading a hole through a mapping can fail on a full disk.
-func writeFlat(to io.Writer, image meter.Image, size uint32) error {
+func writeFlat(to io.Writer, sorted []meter.Segment, size uint32) error {
 	w, zeros, at := bufio.NewWriterSize(to, pieceBytes), make([]byte, wasmPage), uint32(0)
 	write := func(b []byte) {
 		_, _ = w.Write(b) // Flush returns the error
@@ -66,7 +71,7 @@ func writeFlat(to io.Writer, image meter.Image, size uint32) error {
 			write(zeros[:min(end-at, wasmPage)])
 		}
 	}
-	for _, s := range image.Segments {
+	for _, s := range sorted {
 		skipTo(s.Offset)
 		write(s.Bytes)
 	}
@@ -94,7 +99,7 @@ func (m *Module) load(guest api.Module, fill func(*os.File, []byte) error) error
 	if err := m.image.Load(guest); err != nil || m.data == nil {
 		return err
 	}
-	memory, _ := guest.Memory().Read(0, m.dataSize) // flatSize has checked the bounds
+	memory, _ := guest.Memory().Read(0, m.dataSize) // flatten has checked the bounds
 	if err := fill(m.data, memory); err != nil {
 		return fmt.Errorf("load the data of the module: %w", err)
 	}
