@@ -3,6 +3,8 @@ package controlplane
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -129,14 +131,17 @@ func (u *usages) all(instances []*pb.Instance) (known []*pb.InstanceUsage) {
 	return known
 }
 
-// keep forgets the usage of instances that are no longer known.
+// keep forgets the usage of instances that are no longer known. It calls known without the lock,
+// because placement reads the usage while it holds the ledger's lock.
 func (u *usages) keep(known func(id string) bool) {
 	u.mu.Lock()
+	ids := slices.AppendSeq(make([]string, 0, len(u.newest)), maps.Keys(u.newest))
+	u.mu.Unlock()
+	unknown := slices.DeleteFunc(ids, known)
+	u.mu.Lock()
 	defer u.mu.Unlock()
-	for id := range u.newest {
-		if !known(id) {
-			delete(u.newest, id)
-		}
+	for _, id := range unknown {
+		delete(u.newest, id)
 	}
 }
 

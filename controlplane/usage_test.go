@@ -131,6 +131,20 @@ func TestUsageIsForgottenWithTheRecord(t *testing.T) {
 	}
 }
 
+// A start holds the ledger's lock, and then reads the usage. Forgetting took the two locks in the
+// other order, which could block the leader for good.
+func TestUsageCanBeReadWhileForgettingWaitsForTheLedger(t *testing.T) {
+	u := newUsages()
+	u.hear([]*pb.InstanceUsage{told("i", 1, time.Second, 1)}, time.Now())
+	u.keep(func(string) bool {
+		if !u.mu.TryLock() {
+			t.Fatal("the usage is locked while the ledger is asked")
+		}
+		u.mu.Unlock()
+		return true
+	})
+}
+
 // BenchmarkUsages measures memory and time for the usage of 100,000 instances.
 func BenchmarkUsages(b *testing.B) {
 	const many = 100_000
