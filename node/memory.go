@@ -24,6 +24,8 @@ const (
 	leastMemory = 512 << 20
 	// binaryMemory is about how much of the executable is resident, in bytes.
 	binaryMemory = 48 << 20
+	// leastHeap is about what Go holds for an idle node, in bytes.
+	leastHeap = 16 << 20
 	// limitHeapEvery is the least time between two changes of Go's limit, which stop all goroutines.
 	limitHeapEvery = 20 * time.Millisecond
 	// remeasureAfter is how old a measurement of the heap may be while memory is short.
@@ -60,7 +62,10 @@ func limitHeap(ctx context.Context, budget *ram.Budget) error {
 		retry.Pause(ctx, limitHeapEvery)
 		select {
 		case <-collected:
-			uncharged, measured = max(liveHeap()-budget.HeapPeak(), 0), time.Now()
+			// Nobody knows which charges the collector saw. So the estimate moves only as far as it must.
+			low, high := budget.HeapRange()
+			live := liveHeap()
+			uncharged, measured = max(min(uncharged, live-low), live-high, leastHeap), time.Now()
 		case <-short:
 			if time.Since(measured) > remeasureAfter {
 				runtime.GC()

@@ -29,8 +29,10 @@ type Budget struct {
 	forApps, limit int64
 	used           Amounts
 	apps           map[string]*app
-	heap, heapPeak int64 // the part of used that is on Go's heap
+	heap           int64 // the part of used that is on Go's heap
 	reported       int64 // the other part, when moved last got a value
+
+	heapLow, heapHigh int64 // see HeapRange
 
 	waiting   []*waiter // the oldest comes first
 	caches    map[*func(int64)]struct{}
@@ -201,7 +203,7 @@ func (b *Budget) countLocked(a *Account, of *app, bytes int64) {
 	}
 	if a.use.Heap {
 		b.heap += bytes
-		b.heapPeak = max(b.heapPeak, b.heap-b.used[Node])
+		b.heapLow, b.heapHigh = min(b.heapLow, b.heap-b.used[Node]), max(b.heapHigh, b.heap-b.used[Node])
 	} else if now := b.used.Total() - b.heap; max(now-b.reported, b.reported-now) > b.limit/movedShare {
 		b.reported = now
 		wake.Up(b.moved)

@@ -113,7 +113,7 @@ func TestBodiesThatGrowTogetherAllFinish(t *testing.T) {
 func TestCompilerWaitsForAnotherUntilItsContextEnds(t *testing.T) {
 	withBudget(t, func(t *testing.T, b *Budget) {
 		b.Open(Use{For: Compilers}).Add(100 * mib)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*compilerWait)
 		defer cancel()
 		if err := b.Open(Use{For: Compilers}).Take(ctx, 100*mib); !errors.Is(err, context.DeadlineExceeded) {
 			t.Error(err)
@@ -127,6 +127,22 @@ func TestTinyLimitAppliesOnlyToApps(t *testing.T) {
 		guest := b.Open(Use{App: "a"})
 		if !b.Open(Use{For: Compilers}).Try(300*mib) || !guest.Try(50*mib) || guest.Try(20*mib) {
 			t.Errorf("charged: %v", b.Usage())
+		}
+	})
+}
+
+func TestHeapGetsWhatOthersLeaveOrWhatItNeeds(t *testing.T) {
+	withBudget(t, func(t *testing.T, b *Budget) {
+		b.Open(Use{For: Node, Heap: true}).Add(10 * mib)
+		b.Open(Use{For: Work, Heap: true}).Add(20 * mib)
+		guest := b.Open(Use{})
+		for mapped, want := range map[int64]int64{50 * mib: 110 * mib, 150 * mib: 30 * mib} {
+			if guest.Set(mapped); b.ForHeap(10*mib) != want {
+				t.Errorf("beside %d bytes, the heap gets %d", mapped, b.ForHeap(10*mib))
+			}
+		}
+		if low, high := b.HeapRange(); low != 0 || high != 20*mib {
+			t.Errorf("the charges were between %d and %d", low, high)
 		}
 	})
 }

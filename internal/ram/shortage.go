@@ -18,6 +18,8 @@ const (
 	EndAfter = 2 * time.Second
 	// longestWait is how long a charge waits without progress before it fails.
 	longestWait = 10 * time.Second
+	// compilerWait replaces it for compilers, so that a deploy outlasts a burst of uploads.
+	compilerWait = time.Minute
 	// shortFor is how long [Budget.Short] remembers a refusal.
 	shortFor = time.Minute
 )
@@ -219,7 +221,7 @@ func (b *Budget) review(left int64) (stuck []*waiter, goOn bool) {
 		switch waited := time.Since(w.since); {
 		case b.followsCompilerLocked(a):
 			w.since = time.Now()
-		case waited >= longestWait:
+		case waited >= compilerWait, waited >= longestWait && a.use.For != Compilers:
 			b.expireLocked(w)
 		case waited >= EndAfter && a.use.For < Code: // a deploy ends nothing that runs
 			stuck = append(stuck, w)

@@ -41,11 +41,12 @@ func (b *Budget) ForHeap(own int64) int64 {
 // Moved gets a value when the result of [Budget.ForHeap] may have changed noticeably.
 func (b *Budget) Moved() <-chan struct{} { return b.moved }
 
-// HeapPeak returns the largest sum of the charges on Go's heap since the last call, without the
-// purpose [Node].
-func (b *Budget) HeapPeak() (bytes int64) {
+// HeapRange returns the lowest and the highest sum of the charges on Go's heap since the last call,
+// without the purpose [Node].
+func (b *Budget) HeapRange() (low, high int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	bytes, b.heapPeak = b.heapPeak, b.heap-b.used[Node]
-	return bytes
+	now := b.heap - b.used[Node]
+	low, high, b.heapLow, b.heapHigh = b.heapLow, b.heapHigh, now, now
+	return low, high
 }
