@@ -83,6 +83,7 @@ type waiter struct {
 	account *Account
 	bytes   int64
 	since   time.Time  // of the last progress
+	reviews int        // how often review has seen it
 	done    chan error // gets a value when the waiter leaves Budget.waiting
 }
 
@@ -154,10 +155,11 @@ func (b *Budget) rankLocked(a *Account, bytes int64) int64 {
 	return b.appLocked(a.use.App).weight() + bytes
 }
 
-// wantedLocked returns the largest charge that waits.
+// wantedLocked returns the largest charge that waits. A compiler may wait minutes for another one,
+// and caches must not stay empty for so long. It counts only until all of them were asked once.
 func (b *Budget) wantedLocked() (bytes int64) {
 	for _, w := range b.waiting {
-		if !b.followsCompilerLocked(w.account) {
+		if w.reviews < 2 || !b.followsCompilerLocked(w.account) {
 			bytes = max(bytes, w.bytes)
 		}
 	}
@@ -218,6 +220,7 @@ func (b *Budget) review(left int64) (stuck []*waiter, goOn bool) {
 	defer b.mu.Unlock()
 	for _, w := range slices.Clone(b.waiting) {
 		a := w.account
+		w.reviews++
 		switch waited := time.Since(w.since); {
 		case b.followsCompilerLocked(a):
 			w.since = time.Now()
