@@ -2,8 +2,8 @@ package objects
 
 import "time"
 
-// queryTime is how long a guest may wait for a call of D1, as at Cloudflare.
-const queryTime = 30 * time.Second
+// queryTime is how long a guest may wait for a call of D1. An alarm may spend all its time on one.
+const queryTime = alarmTime
 
 // LimitQuery resets the object unless the timer is stopped in time. An object outlasts the requests
 // that call it, so nothing else would end a statement that runs forever.
