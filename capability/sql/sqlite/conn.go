@@ -225,7 +225,7 @@ type interrupt struct {
 func (i interrupt) Err() error {
 	err := i.conn.memory.charge()
 	if err == nil {
-		err = i.conn.memory.await(i.Context)
+		err = i.conn.memory.await(i.Context, &i.conn.cpu)
 	}
 	if err != nil {
 		i.conn.broken = true

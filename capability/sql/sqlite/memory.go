@@ -70,12 +70,22 @@ func (m *memory) take(ctx context.Context, size int64) error {
 // size returns about how many bytes of the node's memory the connection takes.
 func (m *memory) size() int64 { return max(int64(len(m.env.Buf))+m.result-stackSize, openMemory) }
 
-// await holds up a statement that has grown large, until the node has the memory.
-func (m *memory) await(ctx context.Context) error {
-	if size := m.size(); m.charged > 0 && size > m.held {
-		return m.take(ctx, size)
+// await holds up a statement that has grown large, until the node has the memory. Others compute
+// meanwhile, since they may hold that memory.
+func (m *memory) await(ctx context.Context, cpu *computing) error {
+	size := m.size()
+	if m.charged == 0 || size <= m.held {
+		return nil
 	}
-	return nil
+	if m.account.Try(size - m.held) {
+		m.held = size
+		return nil
+	}
+	if cpu.hasPlace {
+		cpu.pause()
+		defer cpu.resume()
+	}
+	return m.take(ctx, size)
 }
 
 // settle charges the node after a statement, which may have committed and so must not fail.
