@@ -61,8 +61,8 @@ func (b *Budget) Open(use Use) *Account {
 }
 
 // Take charges bytes, and waits until they fit. It returns the cause of the context's end, or an
-// [*Error] after ten seconds without progress. A new compiler waits for those that run, and then
-// for a minute.
+// [*Error] after ten seconds without progress. New code and a new compiler first wait for the
+// compilers that run. A compiler then waits for a minute.
 func (a *Account) Take(ctx context.Context, bytes int64) error {
 	if a.Try(bytes) {
 		return nil

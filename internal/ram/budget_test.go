@@ -121,6 +121,18 @@ func TestCompilerWaitsForAnotherUntilItsContextEnds(t *testing.T) {
 	})
 }
 
+// The next compiler gets the memory of one that ends, before the node can load the result.
+func TestLoadingOutlastsACompiler(t *testing.T) {
+	withBudget(t, func(t *testing.T, b *Budget) {
+		compiler := b.Open(Use{For: Compilers})
+		compiler.Add(100 * mib)
+		time.AfterFunc(2*longestWait, compiler.Close)
+		if err := b.Open(Use{For: Code}).Take(t.Context(), 80*mib); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestTinyLimitAppliesOnlyToApps(t *testing.T) {
 	withBudget(t, func(t *testing.T, b *Budget) {
 		b.SetLimit(64*mib, 512*mib)

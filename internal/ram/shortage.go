@@ -166,9 +166,10 @@ func (b *Budget) wantedLocked() (bytes int64) {
 	return bytes
 }
 
-// followsCompilerLocked reports whether an account is that of a new compiler while another runs.
+// followsCompilerLocked reports whether an account is that of a new compiler or of a module that
+// loads, while a compiler runs.
 func (b *Budget) followsCompilerLocked(a *Account) bool {
-	return a.use.For == Compilers && a.held == 0 && b.used[Compilers] > 0
+	return (a.use.For == Compilers || a.use.For == Code) && a.held == 0 && b.used[Compilers] > 0
 }
 
 // missing returns by how many bytes caches should shrink.
