@@ -214,11 +214,17 @@ func zeroOf(typ byte) []byte {
 	return append(zero, opEnd)
 }
 
-// takeData moves the data segments to the image. It reports false if their place is only known when
-// the module starts.
+// maxSegments limits the segments of an image, which take many times their size in the node's own
+// process. Go's linker writes at most 100,000.
+const maxSegments = 1 << 18
+
+// takeData moves the data segments to the image. It reports false if there are too many, or if
+// their place is only known when the module starts.
 func (s *splitter) takeData(body []byte) bool {
 	m, r := &module{}, readerAt(body, 0)
-	s.segments = r.Count()
+	if s.segments = r.Count(); s.segments > maxSegments {
+		return false
+	}
 	s.image.Segments = slices.Grow(s.image.Segments, int(s.segments))
 	for range s.segments {
 		d, err := m.dataSegment(r)
