@@ -36,8 +36,6 @@ const (
 	// compilerMemory is the maximum memory of a child, beside some copies of the module. CPython 3.14
 	// has 850 MB in use at once. With a limit of 1 GiB, collecting garbage takes most of the time.
 	compilerMemory, copies = 2 << 30, 4
-	// largeModule is the size in bytes from which the node frees its copies while a child compiles.
-	largeModule = 16 << 20
 	// compilerTime is the maximum CPU time of a child. CPython needs 20 s.
 	compilerTime = 5 * time.Minute
 	// exitInvalid is the exit code of a child if the module can't run. The reason is in its output.
@@ -206,11 +204,9 @@ func (e *Engine) runCompiler(life context.Context, hash string, module []byte, p
 		defer e.memory.OnShortage(e.endPreparation)()
 		watching.Go(func() { spareNode(child.Process, ended) })
 	}
-	large := len(module) >= largeModule
+	size := len(module)
 	_, _ = input.Write(module) // fails if the child ends first
-	if large {                 // the child needs the memory of this process's copies
-		debug.FreeOSMemory()
-	}
+	makeRoomFor(size)
 	err = child.Wait() // closes the pipe
 	var used time.Duration
 	if err == nil {

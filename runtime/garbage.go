@@ -11,12 +11,14 @@ const (
 	// muchGarbage is the size in bytes from which loading a module leaves much garbage: four times as
 	// much, or 50 MB for an app in JavaScript.
 	muchGarbage = 1 << 20
+	// largeModule is the size in bytes from which a module decides the peak of a node's memory.
+	largeModule = 16 << 20
 	// returnAfter is how long after the last such module its garbage is returned to the operating
 	// system. Go would keep most of it on an idle node.
 	returnAfter = 5 * time.Second
 	// A compiler collects when its garbage reaches compilerGC percent of its live memory, plus
 	// leastGarbage bytes. Without the latter, small modules would take longer.
-	compilerGC, leastGarbage = 50, 32 << 20
+	compilerGC, leastGarbage = 30, 32 << 20
 )
 
 // returnGarbage returns unused memory to the operating system soon after a large module was loaded
@@ -24,6 +26,14 @@ const (
 func (e *Engine) returnGarbage(moduleSize int) {
 	if moduleSize >= muchGarbage {
 		e.garbage.Reset(returnAfter)
+	}
+}
+
+// makeRoomFor returns unused memory to the operating system before a large module is compiled or
+// loaded. Both take memory outside of this process's heap.
+func makeRoomFor(moduleSize int) {
+	if moduleSize >= largeModule {
+		debug.FreeOSMemory()
 	}
 }
 

@@ -175,6 +175,7 @@ func (e *Engine) compileHere(ctx context.Context, load func(context.Context) ([]
 	if err := loading.Take(e.life, e.codeShare(loadingPeak(bytes))); err != nil {
 		return nil, fmt.Errorf("load the module: %w", err)
 	}
+	makeRoomFor(len(bytes))
 	if script.Is(bytes) {
 		return e.compileScript(ctx, bytes, anew)
 	}
