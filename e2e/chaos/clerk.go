@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -19,7 +20,7 @@ const (
 const (
 	// clerkPatience is how long a clerk waits for an answer during faults.
 	clerkPatience = 2 * time.Second
-	// removedKept is how many removed items a clerk keeps checking.
+	// removedKept is how many removed items a clerk keeps checking by default.
 	removedKept = 300
 	// glance is how many of its newest items a clerk reads during faults.
 	glance = 4
@@ -53,6 +54,8 @@ type Clerk struct {
 	Nodes int
 	// How many items it keeps on the shelf.
 	Keep int
+	// How many removed items it keeps checking. Default removedKept.
+	Remember int
 	// The longest pause between two requests.
 	Pause time.Duration
 	// Whether reads must be up to date during faults too.
@@ -100,7 +103,7 @@ func (c *Clerk) remove(ctx context.Context, via int) error {
 	}
 	item.removed = time.Now()
 	c.acknowledged++
-	c.former, c.kept = last(append(c.former, *item), removedKept), c.kept[1:]
+	c.former, c.kept = last(append(c.former, *item), cmp.Or(c.Remember, removedKept)), c.kept[1:]
 	return nil
 }
 

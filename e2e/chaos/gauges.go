@@ -55,8 +55,8 @@ func (f *field) most(ctx context.Context, name string) int {
 	return most
 }
 
-// openFiles returns a node's number of open files and sockets, or -1 if it is unknown.
-func openFiles(n *rig.Node) int {
+// OpenFiles returns a node's number of open files and sockets, or -1 if it is unknown.
+func OpenFiles(n *rig.Node) int {
 	open, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(n.PID()), "fd"))
 	if err != nil {
 		return -1
@@ -64,8 +64,8 @@ func openFiles(n *rig.Node) int {
 	return len(open)
 }
 
-// dataBytes returns the size of a node's data directory.
-func dataBytes(n *rig.Node) int64 {
+// DataBytes returns the size of a node's data directory.
+func DataBytes(n *rig.Node) int64 {
 	var size int64
 	err := filepath.WalkDir(n.DataDir, func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {

@@ -1,0 +1,157 @@
+//go:build all
+
+package soak
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/e2e/chaos"
+	"github.com/wasmatrix/wasmatrix/e2e/rig"
+	"github.com/wasmatrix/wasmatrix/internal/wake"
+)
+
+const (
+	mib = 1 << 20
+	// Memory is measured often, to see the peaks of compilers.
+	memoryEvery, othersEvery = 500 * time.Millisecond, 5 * time.Second
+)
+
+// meter measures the nodes and the requests, and keeps the month's time.
+type meter struct {
+	t     *testing.T
+	nodes []*rig.Node
+	web   *balancer
+	began time.Time
+
+	mu         sync.Mutex // guards the fields below
+	judgedFrom float64
+
+	memory, heap, descriptors, goroutines, disk, latency Gauge
+}
+
+func newMeter(t *testing.T, nodes []*rig.Node, web *balancer) *meter {
+	t.Helper()
+	return &meter{
+		t: t, nodes: nodes, web: web, began: time.Now(), judgedFrom: judgedFrom,
+		memory:      Gauge{Name: "memory", Unit: "MiB of PSS, with compilers", Share: 0.1},
+		heap:        Gauge{Name: "heap", Unit: "MiB at which Go collects", Share: 0.1},
+		descriptors: Gauge{Name: "descriptors", Unit: "open", Noise: 20},
+		goroutines:  Gauge{Name: "goroutines", Unit: "alive", Noise: 30},
+		disk:        Gauge{Name: "disk", Unit: "MiB", Share: 0.1},
+		latency:     Gauge{Name: "latency", Unit: "ms, median of a page", Share: 0.5},
+	}
+}
+
+func (m *meter) gauges() []*Gauge {
+	return []*Gauge{&m.memory, &m.heap, &m.descriptors, &m.goroutines, &m.disk, &m.latency}
+}
+
+func (m *meter) today() float64 { return float64(time.Since(m.began)) / float64(dayLasts) }
+
+func (m *meter) waitFor(day float64) {
+	time.Sleep(time.Duration((day - m.today()) * float64(dayLasts)))
+}
+
+func (m *meter) run(ctx context.Context) {
+	defer inBackground(m.t, func(ctx context.Context) {
+		for range wake.Every(ctx, othersEvery) {
+			m.measureOthers()
+		}
+	})()
+	for range wake.Every(ctx, memoryEvery) {
+		for _, n := range m.nodes {
+			memory, err := n.Memory()
+			m.add(&m.memory, n.Name, float64(memory.PSS)/mib, err)
+		}
+	}
+}
+
+func (m *meter) measureOthers() {
+	for _, n := range m.nodes {
+		heap, err := n.Metric("go_memstats_next_gc_bytes")
+		m.add(&m.heap, n.Name, heap/mib, err)
+		goroutines, err := n.Metric("go_goroutines")
+		m.add(&m.goroutines, n.Name, goroutines, err)
+		m.add(&m.descriptors, n.Name, float64(chaos.OpenFiles(n)), nil)
+		m.add(&m.disk, n.Name, float64(chaos.DataBytes(n))/mib, nil)
+	}
+	for app, times := range m.web.takeLatencies() {
+		slices.Sort(times)
+		m.add(&m.latency, app, times[len(times)/2].Seconds()*1000, nil)
+	}
+}
+
+// add skips failed measurements, as of a node that restarts. Gauge.Levels notices if they last.
+func (m *meter) add(g *Gauge, line string, value float64, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err == nil && value > 0 {
+		g.Add(line, Point{m.today(), value})
+	}
+}
+
+// String returns the latest measurements.
+func (m *meter) String() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var parts []string
+	for _, g := range m.gauges() {
+		var latest []float64
+		for _, name := range slices.Sorted(maps.Keys(g.Lines)) {
+			latest = append(latest, g.Lines[name][len(g.Lines[name])-1].Value)
+		}
+		parts = append(parts, fmt.Sprintf("%s %.0f", g.Name, latest))
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (m *meter) plot(path string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	must(m.t, os.WriteFile(path, Plot(m.gauges(), m.judgedFrom, m.today()), 0o600))
+}
+
+// beginJudging notes the time, which is later than planned on a slow machine.
+func (m *meter) beginJudging() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.judgedFrom = m.today()
+}
+
+func (m *meter) judge(longEnough bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !longEnough {
+		m.t.Logf("growth is not judged in less than %s", (judgedFrom+leastJudged)*dayLasts)
+		return
+	}
+	for _, g := range m.gauges() {
+		levels, err := g.Levels(m.judgedFrom, m.today())
+		switch {
+		case err != nil:
+			m.t.Error(err)
+		case g.KeepsGrowing(levels):
+			m.t.Errorf("%s keeps growing: %.0f (%s), summed over the lines of its chart", g.Name, levels, g.Unit)
+		default:
+			m.t.Logf("%s is steady: %.0f (%s)", g.Name, levels, g.Unit)
+		}
+	}
+}
+
+func (m *meter) wantMemoryBelow(limit float64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	peak, node := m.memory.Peak()
+	m.t.Logf("%s has needed the most memory: %.0f MiB on day %.1f", node, peak.Value, peak.Day)
+	if limit > 0 && peak.Value > limit {
+		m.t.Errorf("a host may need at most %.0f MiB", limit)
+	}
+}

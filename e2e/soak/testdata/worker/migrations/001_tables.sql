@@ -1,0 +1,3 @@
+CREATE TABLE heads (name, value);
+CREATE TABLE tails (name, value);
+CREATE TABLE delivered (id);
