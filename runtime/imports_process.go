@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 	"github.com/wasmatrix/wasmatrix/runtime/live"
+	"github.com/wasmatrix/wasmatrix/runtime/meter"
 	"github.com/wasmatrix/wasmatrix/runtime/sockets"
 )
 
@@ -100,7 +101,7 @@ func processOpen(_ context.Context, h *host) (int64, error) {
 // the stack guard of the running goroutine, so that its next call enters the scheduler. current is
 // the address of a pointer to that goroutine, and due that of a flag which asks for a poll.
 func preemptGo(memory api.Memory, current, due uint32) func(computed time.Duration) {
-	const slice, guardOffset, stackPreempt = 2 * time.Millisecond, 16, math.MaxUint64 - 1313
+	const slice, guardOffset, stackPreempt = 2 * time.Millisecond, 16, 1<<64 + meter.PreemptingGuard
 	var last time.Duration
 	return func(computed time.Duration) {
 		if computed-last < slice {

@@ -128,6 +128,8 @@ func (s *processStory) goroutinesGoOn() {
 	<-s.waits
 	prints(t, s.node, "the statement begins", "logs", "shop")
 	s.answers("/compute", "", "200 preempted")
+	// A preemption made such functions skip the check of their stack, and overwrite other memory.
+	s.answers("/frames", "", "200 whole")
 	leaveStatement()
 	leaveRequest()
 	<-s.waits

@@ -75,6 +75,9 @@ func (m *module) readCode(r *reader) error {
 		if r.Err != nil {
 			return r.Err
 		}
+		if m.isProcess {
+			body.Bytes = completeStackCheck(body.Bytes)
+		}
 		bodies = append(bodies, original{body.Bytes, m.params[m.types[at]]})
 	}
 	m.functions = make([]function, 0, len(bodies))

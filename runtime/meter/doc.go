@@ -13,6 +13,8 @@
 // references.go, registers.go, mistakes.go), and rejects encodings that wazero's validator and
 // compiler read differently. So no guest may run without it.
 //
+// In a process in Go, it completes the checks of the stack, which preemption needs (gostack.go).
+//
 // Apart from that, the rewritten module behaves like the original. The package adjusts all indices
 // that change: in code, element segments, exports, the start function and names. The guest can't
 // reach the counter: references to types, functions and globals that the original module doesn't

@@ -12,7 +12,7 @@ import (
 
 // Version is the version of the rewriting. Code that another version has rewritten must not be
 // reused.
-const Version = 19
+const Version = 20
 
 // A rewritten module imports a function of the type (i64) -> (i64). The argument is the counter,
 // which is negative. The result is the new value of the counter.
@@ -145,6 +145,7 @@ type module struct {
 	segments        uint32
 	counted         *uint32 // the number of data segments that a section before the code declares
 	inGo            bool    // the module was written in Go, and its functions have names
+	isProcess       bool
 }
 
 func parse(raw []byte, passes optimize.Passes, target compiler) (*module, error) {
@@ -252,7 +253,9 @@ func (m *module) declare(typ uint32) error {
 func (m *module) readImports(r *reader) error {
 	for range r.Count() {
 		from := r.Take(r.U32())
-		r.Take(r.U32())
+		if name := r.Take(r.U32()); string(from) == processModule && string(name) == processOpen {
+			m.isProcess = true
+		}
 		if string(from) == HostModule {
 			return ErrReserved
 		}

@@ -33,6 +33,7 @@ func addChecks() {
 		}
 	})
 	on("/compute", compute)
+	on("/frames", largeFrames)
 	on("/exec", func(string) any { return syscall.Exec("/bin/true", nil, nil) })
 	on("/drivers", drivers)
 	on("/names", func(address string) any { return fmt.Sprint(net.LookupAddr(address)) })
