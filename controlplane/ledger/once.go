@@ -41,6 +41,7 @@ func (t *Term) Judge(w Waits, now time.Time) (cleared, superseded []string) {
 	}
 	for id, generation := range w.Generations {
 		asks := held{id, w.NodeID, generation}
+		delete(t.compiling, asks)
 		if now.Sub(t.cleared[asks]) > onItsWay {
 			t.held[asks] = struct{}{}
 		}

@@ -75,6 +75,9 @@ func (t *Term) Start(s Start, now time.Time) (calls map[string]*Call, mine []*Ca
 		e := g.entry(id)
 		i := t.signed(reservation(id, s.Spec, nodes[n], 1, nil), s.Sources...)
 		i.CreatedAt = timestamppb.New(now)
+		if fact.TakesOver(s.Spec) {
+			t.compiling[heldOf(i)] = true
+		}
 		c := e.reserve(i)
 		calls[id], mine = c, append(mine, c)
 		g.file(e)

@@ -10,7 +10,7 @@ import (
 
 // A process asks for permission before each run. A new version does so when it is compiled. The
 // leader then holds the old one, and clears the new one. If that fails, it clears the old one
-// again.
+// again. While the new version compiles, the old one may still restart.
 
 // awaitsRival reports whether a process must wait for another one with its name.
 func (t *Term) awaitsRival(i *pb.Instance, w Waits, now time.Time) (waits bool) {
@@ -27,7 +27,7 @@ func (t *Term) awaitsRival(i *pb.Instance, w Waits, now time.Time) (waits bool) 
 		switch {
 		case rival.GetInstanceId() == i.GetInstanceId() || !fact.Live(rival.GetStatus()) || !fact.TakesOver(rival.GetSpec()):
 		case replaces(rival, i):
-			waits = true
+			waits = waits || !t.compiling[heldOf(rival)]
 		case rests || w.Ended(rival.GetNodeId(), rival.GetNodeEpoch()):
 		case replaces(i, rival), fact.WritesAlone(i.GetSpec()) && !fact.WritesAlone(rival.GetSpec()): // its count shrinks
 			w.Hold(rival)

@@ -42,4 +42,18 @@ func TestOnlyOneVersionOfAProcessIsCleared(t *testing.T) {
 	if !slices.Equal(held, []string{"old", "old"}) {
 		t.Errorf("held %v", held)
 	}
+
+	// A process that crashed during a deploy once stayed down until its successor was compiled.
+	g.Heard(version("third", 2, stopped, "old"))
+	next := version("fourth", 1, startingStatus, "old")
+	_, _, err := term.Start(Start{IDs: []string{"fourth"}, Spec: next.GetSpec(), Choose: onNode(next.GetNodeId())}, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.Heard(next)
+	asks("old", true, "the new one still compiles")
+	asks("fourth", false, "the old one runs again")
+	asks("old", false, "the new one is ready")
+	term = g.Lead()
+	asks("old", false, "an earlier leader may have cleared the new one")
 }

@@ -23,6 +23,8 @@ type Term struct {
 	// Guarded by the ledger's lock:
 	held    map[held]struct{}  // copies that may only run with permission
 	cleared map[held]time.Time // when they got it
+	// New processes of this term that have not asked for permission yet. No leader has cleared them.
+	compiling map[held]bool
 }
 
 // Sign returns the proof for a reservation whose spec comes from some records, or nil. Like
@@ -42,7 +44,10 @@ func (g *Ledger) Lead() *Term {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.dropPlans()
-	g.term = &Term{ledger: g, unanswered: make(chan struct{}, 1), held: map[held]struct{}{}, cleared: map[held]time.Time{}}
+	g.term = &Term{
+		ledger: g, unanswered: make(chan struct{}, 1),
+		held: map[held]struct{}{}, cleared: map[held]time.Time{}, compiling: map[held]bool{},
+	}
 	return g.term
 }
 

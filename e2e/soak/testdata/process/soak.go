@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"log"
 	"net/http"
 	"os"
 	"time"
@@ -14,7 +13,7 @@ func init() {
 	on("/version", func(string) any { return version })
 	http.HandleFunc("/shelf", shelf)
 	http.HandleFunc("/page/{word}", func(w http.ResponseWriter, r *http.Request) {
-		log.Print("a visit of ", r.URL.Path)
+		fmt.Println("a visit of", r.URL.Path)
 		fmt.Fprint(w, value(db, "SELECT lower(?)", r.PathValue("word")))
 	})
 	http.HandleFunc("/stream", func(w http.ResponseWriter, r *http.Request) {
