@@ -63,6 +63,8 @@ func (h *Host) find(c capability.Call, providerType string) (*entry, error) {
 	e := h.entries[id]
 	h.mu.RUnlock()
 	switch {
+	case e == nil && h.life.Err() != nil: // this node shuts down, so the caller must ask another
+		return nil, capability.Errorf(capability.Unavailable, "node %s has stopped its providers", h.cfg.NodeName)
 	case e == nil:
 		return nil, capability.Errorf(capability.UnknownGrant, "provider %q doesn't exist", id)
 	case e.def.Type != providerType:

@@ -226,6 +226,15 @@ func TestProviderStoppedDuringCall(t *testing.T) {
 	wantStatus(t, look(t, a.session("cache", "kv", "kv:read")), capability.OK)
 }
 
+// A node that shut down once told the others that their provider doesn't exist, which they don't
+// retry.
+func TestProvidersOfAClosedHostAreOnlyUnavailable(t *testing.T) {
+	a := newSite(t, "a", nil)
+	a.Set(tableOf(1, []*pb.Provider{running("cache", "kv", "memory:")}, a))
+	a.Close()
+	wantStatus(t, look(t, a.session("cache", "kv", "kv:read")), capability.Unavailable)
+}
+
 // Instances keep their subscriptions when a provider is stopped, started or changed.
 func TestSubscriptionsSurviveChangesOfTheProvider(t *testing.T) {
 	for _, at := range []string{"this node", "another node"} {
