@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -23,7 +24,8 @@ func (e *Engine) Used() bool { return e.cfg.Keys.BlobStamp() != 0 }
 // Ready returns an error until this voter has fetched the contents that it has missed, as far as
 // that is possible.
 func (e *Engine) Ready() error {
-	if e.Used() && e.keeper.report() == nil {
+	r, isNew := e.keeper.report(), time.Since(e.keeper.started) < e.scaled(firstPatience)
+	if e.Used() && (r == nil || isNew && r.unfetched.count > 0) {
 		return errors.New("it is fetching the contents that it has missed")
 	}
 	return nil

@@ -27,6 +27,9 @@ const (
 	mostRest  = 10 * time.Minute
 	// firstRest is the rest while a voter hasn't had a pass, because it is not ready until then.
 	firstRest = 200 * time.Millisecond
+	// firstPatience is how long after its start a voter is not ready while a fetch has failed. At
+	// first, it may not know the addresses of the others.
+	firstPatience = 20 * time.Second
 	// unusedKept is how long a content stays after its last name.
 	unusedKept = 30 * time.Second
 	// claimKept is how long an upload may take from its claim to its commit.
@@ -39,6 +42,7 @@ const (
 type keeper struct {
 	*Engine
 
+	started  time.Time
 	turn     chan struct{} // has a token during a pass
 	missed   atomic.Bool   // a reader has found a copy missing or damaged since the last pass began
 	fetching singleflight.Group
@@ -51,7 +55,10 @@ type keeper struct {
 }
 
 func newKeeper(e *Engine) *keeper {
-	return &keeper{Engine: e, turn: make(chan struct{}, 1), damaged: map[content.Hash]*fault{}, lost: map[content.Hash]bool{}}
+	return &keeper{
+		Engine: e, started: time.Now(), turn: make(chan struct{}, 1),
+		damaged: map[content.Hash]*fault{}, lost: map[content.Hash]bool{},
+	}
 }
 
 // report is the result of a pass.
