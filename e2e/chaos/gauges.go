@@ -55,8 +55,8 @@ func (f *field) most(ctx context.Context, name string) int {
 	return most
 }
 
-// OpenFiles returns a node's number of open files and sockets, or -1 if it is unknown.
-func OpenFiles(n *rig.Node) int {
+// openFiles returns a node's number of open files and sockets, or -1 if it is unknown.
+func openFiles(n *rig.Node) int {
 	open, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(n.PID()), "fd"))
 	if err != nil {
 		return -1

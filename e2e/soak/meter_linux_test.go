@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/procfs"
+
 	"github.com/wasmatrix/wasmatrix/e2e/chaos"
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
@@ -80,13 +82,27 @@ func (m *meter) measureOthers() {
 		m.add(&m.heap, n.Name, heap/mib, err)
 		goroutines, err := n.Metric("go_goroutines")
 		m.add(&m.goroutines, n.Name, goroutines, err)
-		m.add(&m.descriptors, n.Name, float64(chaos.OpenFiles(n)), nil)
+		open, err := descriptors(n)
+		m.add(&m.descriptors, n.Name, float64(open), err)
 		m.add(&m.disk, n.Name, float64(chaos.DataBytes(n))/mib, nil)
 	}
 	for app, times := range m.web.takeLatencies() {
 		slices.Sort(times)
 		m.add(&m.latency, app, times[len(times)/2].Seconds()*1000, nil)
 	}
+}
+
+// descriptors counts those of a node, without its cache of open databases. That cache fills and
+// empties so slowly that it would look like a leak.
+func descriptors(n *rig.Node) (int, error) {
+	const mostCached = 256
+	process, err := procfs.NewProc(n.PID())
+	if err != nil {
+		return 0, err
+	}
+	all, err := process.FileDescriptorTargets()
+	others := slices.DeleteFunc(slices.Clone(all), func(path string) bool { return strings.Contains(path, "/files/sql.") })
+	return max(len(others), len(all)-mostCached), err
 }
 
 // add skips failed measurements, as of a node that restarts. Gauge.Levels notices if they last.
