@@ -26,7 +26,7 @@ func (g *Gauge) Add(line string, p Point) {
 }
 
 // Levels returns a level for each third of the time between two days. A level is the sum of the
-// lines' medians, so it ignores peaks, and work that moves to another node.
+// lines' lower quartiles, so it ignores peaks, and work that moves to another node.
 func (g *Gauge) Levels(from, to float64) (levels [3]float64, _ error) {
 	if len(g.Lines) == 0 {
 		return levels, fmt.Errorf("%s was never measured", g.Name)
@@ -44,7 +44,7 @@ func (g *Gauge) Levels(from, to float64) (levels [3]float64, _ error) {
 				return levels, fmt.Errorf("%s of %s was not measured for a third of the time", g.Name, name)
 			}
 			slices.Sort(values)
-			levels[n] += values[len(values)/2]
+			levels[n] += values[len(values)/4]
 		}
 	}
 	return levels, nil

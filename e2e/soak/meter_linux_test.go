@@ -36,14 +36,15 @@ type meter struct {
 	mu         sync.Mutex // guards the fields below
 	judgedFrom float64
 
-	memory, heap, descriptors, goroutines, disk, latency Gauge
+	host, memory, heap, descriptors, goroutines, disk, latency Gauge
 }
 
 func newMeter(t *testing.T, nodes []*rig.Node, web *balancer) *meter {
 	t.Helper()
 	return &meter{
 		t: t, nodes: nodes, web: web, began: time.Now(), judgedFrom: judgedFrom,
-		memory:      Gauge{Name: "memory", Unit: "MiB of PSS, with compilers", Share: 0.1},
+		host:        Gauge{Name: "host", Unit: "MiB of PSS, with compilers"},
+		memory:      Gauge{Name: "memory", Unit: "MiB of PSS, without compilers", Share: 0.1},
 		heap:        Gauge{Name: "heap", Unit: "MiB at which Go collects", Share: 0.1},
 		descriptors: Gauge{Name: "descriptors", Unit: "open", Noise: 20},
 		goroutines:  Gauge{Name: "goroutines", Unit: "alive", Noise: 30},
@@ -52,6 +53,7 @@ func newMeter(t *testing.T, nodes []*rig.Node, web *balancer) *meter {
 	}
 }
 
+// gauges returns those that must not grow. Compilers come and go, so host has only a limit.
 func (m *meter) gauges() []*Gauge {
 	return []*Gauge{&m.memory, &m.heap, &m.descriptors, &m.goroutines, &m.disk, &m.latency}
 }
@@ -71,7 +73,8 @@ func (m *meter) run(ctx context.Context) {
 	for range wake.Every(ctx, memoryEvery) {
 		for _, n := range m.nodes {
 			memory, err := n.Memory()
-			m.add(&m.memory, n.Name, float64(memory.PSS)/mib, err)
+			m.add(&m.host, n.Name, float64(memory.PSS)/mib, err)
+			m.add(&m.memory, n.Name, float64(memory.PSS-memory.Compilers)/mib, err)
 		}
 	}
 }
@@ -132,7 +135,7 @@ func (m *meter) String() string {
 func (m *meter) plot(path string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	must(m.t, os.WriteFile(path, Plot(m.gauges(), m.judgedFrom, m.today()), 0o600))
+	must(m.t, os.WriteFile(path, Plot(append(m.gauges(), &m.host), m.judgedFrom, m.today()), 0o600))
 }
 
 // beginJudging notes the time, which is later than planned on a slow machine.
@@ -165,7 +168,7 @@ func (m *meter) judge(longEnough bool) {
 func (m *meter) wantMemoryBelow(limit float64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	peak, node := m.memory.Peak()
+	peak, node := m.host.Peak()
 	m.t.Logf("%s has needed the most memory: %.0f MiB on day %.1f", node, peak.Value, peak.Day)
 	if limit > 0 && peak.Value > limit {
 		m.t.Errorf("a host may need at most %.0f MiB", limit)

@@ -25,8 +25,7 @@ const (
 	dayLasts = time.Minute
 	// deploysInMonth are spread over 30 days.
 	deploysInMonth = 100
-	// judgedFrom is the day on which the process has as many releases as the cluster keeps. The
-	// histories are full by then, too.
+	// judgedFrom is the day by which the histories, the releases and the caches on disk are full.
 	judgedFrom = 13
 	// leastJudged is how many days it takes to tell growth from noise.
 	leastJudged = 9

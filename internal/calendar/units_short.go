@@ -4,8 +4,8 @@ package calendar
 
 import "time"
 
-// An hour is longer than its share of the day: it must still outlast a restart or an election.
+// An hour is as long as a day, because it must still outlast several rounds of the leader.
 const (
-	Hour = 30 * time.Second
+	Hour = time.Minute
 	Day  = time.Minute
 )
