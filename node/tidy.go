@@ -79,7 +79,7 @@ func tidyCompiled(dir string, now time.Time, limit, spareLimit int64, needed run
 		if info, err := e.Info(); err == nil {
 			total += info.Size()
 			if needed.Paths[path] { // code in memory is in use, though nothing reads its file
-				errs = append(errs, os.Chtimes(path, now, now))
+				errs = append(errs, os.Chtimes(path, now, now)) //nolint:gosec // only the node writes to this directory
 			} else if info.ModTime().Before(needed.Since) {
 				all = append(all, compiledFile{path, info.Size(), lastUse(info)})
 				spare += info.Size()

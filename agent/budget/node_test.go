@@ -21,6 +21,7 @@ func withNode(t *testing.T, test func(*testing.T, *ram.Budget, *Budget)) {
 
 func TestStarvedRequestEndsALargerProcess(t *testing.T) {
 	withNode(t, func(t *testing.T, node *ram.Budget, b *Budget) {
+		t.Helper()
 		var process *ram.Account
 		process = node.Open(ram.Use{App: "large", End: func(error) { process.Close() }})
 		process.Add(140 * mib)
@@ -36,6 +37,7 @@ func TestStarvedRequestEndsALargerProcess(t *testing.T) {
 
 func TestProcessGetsWhatWaitingRequestsHaveNotTouched(t *testing.T) {
 	withNode(t, func(t *testing.T, node *ram.Budget, b *Budget) {
+		t.Helper()
 		v := mustAdmit(t, b, &Account{App: "shop"}, 256*mib, 140*mib)
 		defer v.Release()
 		process := node.Open(ram.Use{App: "other"})

@@ -11,10 +11,10 @@ import (
 // Only the top cgroup was read, which has no limit under systemd or Nomad.
 func TestNodeFindsTheLimitOfItsCgroup(t *testing.T) {
 	v2 := func(at string) string {
-		return "30 22 0:26 / /sys/fs/cgroup" + at + " rw shared:4 - cgroup2 cgroup2 rw\n"
+		return "30 22 0:26 / /sys/fs/cgroup" + at + " rw shared:4 - cgroup2 none rw\n"
 	}
 	v1 := func(top string) string {
-		return "31 22 0:27 " + top + " /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n"
+		return "31 22 0:27 " + top + " /sys/fs/cgroup/memory rw - cgroup none rw,memory\n"
 	}
 	type files = map[string]string
 	for name, c := range map[string]struct {

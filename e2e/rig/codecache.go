@@ -68,7 +68,7 @@ func (p Product) cachedCode(command []string) (string, error) {
 		compiler = nil
 	}
 	sum := sha256.New()
-	fmt.Fprintln(sum, compiler, release, p.codeKey)
+	fmt.Fprintln(sum, string(compiler), release, p.codeKey)
 	for _, word := range command {
 		// The paths of guests differ in each run. A single element, such as /, is a route.
 		if _, err := os.Stat(word); err != nil || filepath.Dir(word) == "/" {

@@ -36,6 +36,7 @@ func process(t *testing.T, b *Budget, app string, bytes int64) (*Account, contex
 func TestCachesShrinkBeforeAnythingFails(t *testing.T) {
 	for _, p := range []Purpose{Caches, Code} {
 		withBudget(t, func(t *testing.T, b *Budget) {
+			t.Helper()
 			cache := b.Open(Use{For: p})
 			cache.Add(100 * mib)
 			defer b.OnShortage(cache.Give)()
@@ -52,6 +53,7 @@ func TestCachesShrinkBeforeAnythingFails(t *testing.T) {
 
 func TestLargestAppIsRefusedWhileOthersStillGetMemory(t *testing.T) {
 	withBudget(t, func(t *testing.T, b *Budget) {
+		t.Helper()
 		large, _ := process(t, b, "large", 140*mib)
 		other, life := process(t, b, "other", 10*mib)
 		err := large.Take(t.Context(), mib)
@@ -77,6 +79,7 @@ func TestWhoEndsTheLargestApp(t *testing.T) {
 		"the app's own job": {Use{App: "large"}, 50 * mib, false},
 	} {
 		withBudget(t, func(t *testing.T, b *Budget) {
+			t.Helper()
 			_, large := process(t, b, "large", 100*mib)
 			_, medium := process(t, b, "medium", 30*mib)
 			err := b.Open(c.use).Take(t.Context(), c.bytes)
@@ -89,6 +92,7 @@ func TestWhoEndsTheLargestApp(t *testing.T) {
 
 func TestBodiesThatGrowTogetherAllFinish(t *testing.T) {
 	withBudget(t, func(t *testing.T, b *Budget) {
+		t.Helper()
 		var all sync.WaitGroup
 		for range 40 {
 			all.Go(func() {
@@ -112,6 +116,7 @@ func TestBodiesThatGrowTogetherAllFinish(t *testing.T) {
 
 func TestCompilerWaitsForAnotherUntilItsContextEnds(t *testing.T) {
 	withBudget(t, func(t *testing.T, b *Budget) {
+		t.Helper()
 		b.Open(Use{For: Compilers}).Add(100 * mib)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*compilerWait)
 		defer cancel()
@@ -124,6 +129,7 @@ func TestCompilerWaitsForAnotherUntilItsContextEnds(t *testing.T) {
 // The next compiler gets the memory of one that ends, before the node can load the result.
 func TestLoadingOutlastsACompiler(t *testing.T) {
 	withBudget(t, func(t *testing.T, b *Budget) {
+		t.Helper()
 		compiler := b.Open(Use{For: Compilers})
 		compiler.Add(100 * mib)
 		time.AfterFunc(2*longestWait, compiler.Close)
@@ -135,6 +141,7 @@ func TestLoadingOutlastsACompiler(t *testing.T) {
 
 func TestTinyLimitAppliesOnlyToApps(t *testing.T) {
 	withBudget(t, func(t *testing.T, b *Budget) {
+		t.Helper()
 		b.SetLimit(64*mib, 512*mib)
 		guest := b.Open(Use{App: "a"})
 		if !b.Open(Use{For: Compilers}).Try(300*mib) || !guest.Try(50*mib) || guest.Try(20*mib) {
@@ -145,6 +152,7 @@ func TestTinyLimitAppliesOnlyToApps(t *testing.T) {
 
 func TestHeapGetsWhatOthersLeaveOrWhatItNeeds(t *testing.T) {
 	withBudget(t, func(t *testing.T, b *Budget) {
+		t.Helper()
 		b.Open(Use{For: Node, Heap: true}).Add(10 * mib)
 		b.Open(Use{For: Work, Heap: true}).Add(20 * mib)
 		guest := b.Open(Use{})

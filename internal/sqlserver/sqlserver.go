@@ -108,7 +108,7 @@ func (s *Server) Standby(t T) *Server {
 func (s *Server) Move(ip string, start func(*exec.Cmd) error) {
 	s.t.Helper()
 	s.Stop()
-	const rules = "local all all trust\nhost all,replication all all trust\n"
+	const rules = "local all all trust\nhost all,replication all all trust\n" //nolint:dupword // columns of pg_hba.conf
 	if err := os.WriteFile(filepath.Join(s.dir, "data", "pg_hba.conf"), []byte(rules), 0o600); err != nil {
 		s.t.Fatal(err)
 	}

@@ -105,7 +105,8 @@ func (m *module) readFunction(body optimized, params int) (function, error) {
 	}
 	f.locals, f.code = uint32(locals), r.At
 	f.charges = []charge{{cost: 1}}
-	f.edits = append(m.edits[:0], edit{instruction: instruction{at: r.At, end: r.At}, kind: atEntry})
+	f.edits = m.edits[:0]
+	f.edits = append(f.edits, edit{instruction: instruction{at: r.At, end: r.At}, kind: atEntry})
 	open := []label{{}}
 	var block basicBlock
 	for len(open) > 0 {
