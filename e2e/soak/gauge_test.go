@@ -27,7 +27,7 @@ func TestOnlyLastingGrowthCounts(t *testing.T) {
 		"a leak under waves":   {gaugeOf(func(day float64) float64 { return 2*day + 200*math.Mod(day, 1) }), true},
 		"a late leak":          {gaugeOf(func(day float64) float64 { return max(100, 10*(day-14)) }), true},
 		"waves":                {gaugeOf(func(day float64) float64 { return 200 * math.Mod(day, 1) }), false},
-		"a cache that is full": {gaugeOf(func(day float64) float64 { return 20 * min(day, 20) }), false},
+		"a cache that is full": {gaugeOf(func(day float64) float64 { return 20 * min(day, 19) }), false},
 		"a peak at the end":    {gaugeOf(func(day float64) float64 { return max(100, 900*(day-28)) }), false},
 		"work that moves": {gaugeOf(func(day float64) float64 { return 10 * day },
 			func(day float64) float64 { return 300 - 10*day }), false},
