@@ -27,6 +27,7 @@ type d1Connection struct {
 	session  *capability.Session
 	state    capability.SQLState
 	computed time.Duration
+	begun    bool // the last call has got as far as an open transaction
 }
 
 // query is a prepared statement of D1, which may contain several of SQLite.
@@ -65,7 +66,7 @@ func d1Run(c *native.Call) (any, error) {
 		}
 		mayWrite := slices.Contains(p.grant.GetPermissions(), capability.SQLWrite)
 		for range d1Attempts {
-			if failed, err = conn.transact(ctx, queries, mayWrite, c.MemoryLimit); !is(err, capability.Conflict) {
+			if failed, err = conn.transact(ctx, queries, mayWrite, c.MemoryLimit); !conn.wasRolledBack(err) {
 				break
 			}
 		}
@@ -161,8 +162,15 @@ var (
 	errLargeResult = errors.New("the rows need more than the guest's memory: read them in parts, or raise --memory")
 )
 
+// wasRolledBack reports whether a call has lost its transaction, to another writer or with its
+// leader. A commit with an unknown outcome has another status.
+func (d *d1Connection) wasRolledBack(err error) bool {
+	return is(err, capability.Conflict) || d.begun && is(err, capability.Unavailable)
+}
+
 // transact runs all queries or none. With an error, it returns the index of the failed one.
 func (d *d1Connection) transact(ctx context.Context, queries []query, mayWrite bool, room int) (failed int, err error) {
+	d.begun = false
 	begin, failed, err := beginningOf(queries, mayWrite)
 	d.state.Settings = capability.LenientSyntax // in D1, other settings end with their transaction
 	switch {
@@ -174,6 +182,7 @@ func (d *d1Connection) transact(ctx context.Context, queries []query, mayWrite b
 		return queries[0].index, d.runQuery(ctx, &queries[0])
 	}
 	_, err = d.run(ctx, begin, nil)
+	d.begun = err == nil
 	for n := 0; n < len(queries) && err == nil; n++ {
 		failed, err = queries[n].index, d.runQuery(ctx, &queries[n])
 		if room -= len(queries[n].result.Rows); room < 0 {

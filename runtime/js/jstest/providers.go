@@ -53,6 +53,11 @@ func OpenProviders(t testing.TB, withSQL bool) *Providers {
 	return p
 }
 
+// WrapSQL puts something between later sessions and the databases, such as a fault.
+func (p *Providers) WrapSQL(wrap func(capability.SQL) capability.SQL) {
+	p.engines[capability.TypeSQL] = wrap(p.engines[capability.TypeSQL].(capability.SQL))
+}
+
 // Session returns a new session, as [App] needs it.
 func (p *Providers) Session() *capability.Session {
 	var grants []*capability.Grant
