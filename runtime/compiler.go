@@ -229,6 +229,8 @@ func (e *Engine) runCompiler(life context.Context, hash string, module []byte, p
 		return true, invalid("compiling the module takes more than %s of CPU time: %s", compilerTime, smallerHint)
 	case lacksMemory.MatchString(first):
 		return true, invalid("compiling the module takes more than %s of memory: %s", humanize.IBytes(uint64(memory)), smallerHint)
+	case strings.Contains(trace.String(), "SIGBUS"): // a large module is mapped
+		return false, fmt.Errorf("the compiler could not read a file in %s: check that disk, and try again", e.cacheDir)
 	case wasKilled(state): // the module may compile when the host has more memory
 		return false, fmt.Errorf("the compiler was killed, perhaps because this node has too little free memory: %w", err)
 	}

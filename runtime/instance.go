@@ -212,11 +212,7 @@ func (e *Engine) Instantiate(ctx context.Context, m *Module, s Spec) (_ *Instanc
 	case *scriptCode:
 		err = i.instantiateScript(guest, e.runtime, program, s)
 	case *codecache.Module:
-		if s.Process != nil {
-			i.module, err = program.InstantiateMapped(guest, e.runtime, instanceConfig)
-		} else {
-			i.module, err = program.Instantiate(guest, e.runtime, instanceConfig, s.restored)
-		}
+		i.module, err = program.Instantiate(guest, e.runtime, instanceConfig, s.restored)
 	case *component.Code:
 		err = i.instantiateComponent(guest, m, program, s)
 	}

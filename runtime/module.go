@@ -66,7 +66,9 @@ func (e *Engine) Compile(ctx context.Context, hash string, load func(context.Con
 		e.work.Go(func() {
 			measure := func(ctx context.Context) ([]byte, error) {
 				module, err := load(ctx)
-				m.size = loadedPerByte * int64(len(module))
+				if m.size == 0 { // a repair loads the module while others read the size
+					m.size = loadedPerByte * int64(len(module))
+				}
 				return module, err
 			}
 			m.compiled, m.err = e.compile(guard.With(context.WithoutCancel(ctx), e.room != nil), hash, measure)
@@ -186,7 +188,7 @@ func (e *Engine) compileHere(ctx context.Context, load func(context.Context) ([]
 		}
 		return c, nil
 	}
-	rewriting := codecache.Rewriting{Elements: maxElements}
+	rewriting := codecache.Rewriting{Elements: maxElements, Reload: load}
 	if anew {
 		rewriting.Do = e.meter
 	}

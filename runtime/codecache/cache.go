@@ -70,6 +70,9 @@ type Rewriting struct {
 	Part bool
 	// Whole says that the module must not be compiled apart from its image.
 	Whole bool
+	// Reload returns the module again, to repair the file with its large data. If it is nil, the data
+	// stays in memory.
+	Reload func(context.Context) ([]byte, error)
 	// Do returns the rewritten module. [meter.Rewrite] must be the last step. If it is nil, the module
 	// must be in the cache, or else the result is [context.Canceled].
 	Do func(ctx context.Context, module []byte) ([]byte, error)

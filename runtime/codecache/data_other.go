@@ -10,4 +10,3 @@ import (
 const canMap = false
 
 func mapFile(*os.File, int) ([]byte, error) { return nil, errors.ErrUnsupported }
-func mapInto(*os.File, []byte) error        { return errors.ErrUnsupported }

@@ -3,7 +3,6 @@ package codecache
 import (
 	"context"
 	"errors"
-	"os"
 
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/api"
@@ -16,8 +15,7 @@ type Module struct {
 	wazero.CompiledModule
 
 	image    meter.Image
-	data     *os.File // the start of the memory, or nil if the image has the segments
-	dataSize uint32
+	data     *dataFile // nil if the image has the segments
 	cache    *Cache
 	key      key
 	code     *code
@@ -28,22 +26,6 @@ type Module struct {
 // restored from a snapshot, which contains the image. ctx selects the kind of code, as it does for
 // [Cache.Compile].
 func (m *Module) Instantiate(ctx context.Context, r wazero.Runtime, cfg wazero.ModuleConfig, blank bool) (api.Module, error) {
-	if blank {
-		return m.instantiate(ctx, r, cfg, m.image.Grow)
-	}
-	return m.instantiate(ctx, r, cfg, func(guest api.Module) error { return m.load(guest, readInto) })
-}
-
-// InstantiateMapped creates a guest whose large data only takes memory where the guest writes it.
-// The allocator in ctx must use mmap. The guest must never be restored from a snapshot, because
-// discarded pages don't become zero.
-func (m *Module) InstantiateMapped(ctx context.Context, r wazero.Runtime, cfg wazero.ModuleConfig) (api.Module, error) {
-	return m.instantiate(ctx, r, cfg, func(guest api.Module) error { return m.load(guest, mapInto) })
-}
-
-func (m *Module) instantiate(
-	ctx context.Context, r wazero.Runtime, cfg wazero.ModuleConfig, fill func(api.Module) error,
-) (api.Module, error) {
 	compiled := m.code.kind(ctx).Load()
 	if compiled == nil {
 		return nil, errors.New("the module was compiled for another kind of memory")
@@ -52,7 +34,12 @@ func (m *Module) instantiate(
 	if err != nil {
 		return nil, err //nolint:wrapcheck // it may be a trap, which the caller explains
 	}
-	if err := fill(guest); err != nil {
+	if blank {
+		err = m.image.Grow(guest)
+	} else {
+		err = m.load(ctx, guest)
+	}
+	if err != nil {
 		return nil, errors.Join(err, guest.Close(ctx))
 	}
 	return guest, nil
@@ -67,7 +54,7 @@ func (m *Module) Pages() uint32 { return m.image.Pages }
 // Close releases the code. Other modules may still use it.
 func (m *Module) Close(ctx context.Context) (err error) {
 	if m.data != nil {
-		err = m.data.Close()
+		err = m.data.file.Close()
 	}
 	return errors.Join(err, m.cache.release(ctx, m.key))
 }
