@@ -37,6 +37,7 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 		app, component, _ := strings.Cut(i.GetSpec().GetName(), ".")
 		return app == next.GetApp() && slices.Contains(own, component)
 	})
+	upgraded := a.server.Supports(fact.MeasuredMemory) == nil
 	var all []*pb.Component
 	var specs []*pb.InstanceSpec
 	for _, c := range next.GetComponents() {
@@ -50,7 +51,7 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 			return rpc.Errorf(rpc.CodeOf(err), "component %s: %w", c.GetName(), err)
 		}
 		spec.Grants = grants
-		spec = h.KeepReservation(c.GetName(), spec)
+		spec.MemoryUnreserved = h.Unreserved(c, spec, a.server.apps.records, upgraded)
 		all = append(all, &pb.Component{Name: c.GetName(), Spec: spec, Count: c.GetCount()})
 		specs = append(specs, spec)
 	}

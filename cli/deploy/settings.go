@@ -91,7 +91,8 @@ type appComponent struct {
 }
 
 func (c appComponent) message() *pb.Component {
-	return &pb.Component{Name: c.Name, Spec: c.request.Spec, Count: c.count}
+	stated := c.request.Spec.GetMemoryLimitBytes() != 0 && !c.Get("memory").Default
+	return &pb.Component{Name: c.Name, Spec: c.request.Spec, Count: c.count, MemoryStated: &stated}
 }
 
 // component converts and checks the settings of a component. Remarks about them go to notes.
@@ -135,7 +136,6 @@ func (a *Source) component(from appfile.Component, notes io.Writer) (c appCompon
 			return c, errors.New("a release step runs once to its end, so it has no --http, --schedule or --restart")
 		}
 	}
-	req.Spec.MemoryUnreserved = from.Get("memory").Default && fact.HasSchedule(req.Spec)
 	whole := fact.WithDefaults(req.Spec)
 	if fact.RunsObjects(whole) && from.Text("count") == "" {
 		count = usualVoters

@@ -13,7 +13,6 @@ import (
 	"github.com/wasmatrix/wasmatrix/appfile/wrangler"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
-	"github.com/wasmatrix/wasmatrix/fact"
 )
 
 func TestComponentsMeanTheSameAsFlags(t *testing.T) {
@@ -55,7 +54,7 @@ func TestComponentsMeanTheSameAsFlags(t *testing.T) {
 
 // Three cron triggers filled a host with 1 GB.
 func TestCronTriggerReservesOnlyStatedMemory(t *testing.T) {
-	for stated, want := range map[string]uint64{"": 0, "wasmatrix.memory = '256MiB'": 256 << 20} {
+	for stated, want := range map[string]bool{"": false, "wasmatrix.memory = '256MiB'": true} {
 		text := "name = 'a'\nmain = 'a.js'\ntriggers.crons = ['0 * * * *']\n" + stated
 		var opts wrangler.Options
 		opts.Settings, opts.Similar, opts.Getenv = Settings(), usage.Similar, os.Getenv
@@ -67,8 +66,8 @@ func TestCronTriggerReservesOnlyStatedMemory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := fact.ReservedMemory(fact.WithDefaults(cron.request.Spec)); got != want {
-			t.Errorf("with %q, it reserves %d bytes, want %d", stated, got, want)
+		if got := cron.message(); got.GetMemoryStated() != want || got.GetSpec().GetMemoryUnreserved() {
+			t.Errorf("with %q, the request has %v", stated, got)
 		}
 	}
 }

@@ -55,17 +55,6 @@ func (h History) PlanProven(next *pb.Release, records Records, proven func(*pb.I
 	return needed
 }
 
-// KeepReservation returns the spec of a component, which keeps its reserved memory if nothing else
-// changes. Versions up to 0.4 reserved the default, too. After an upgrade, deploying the same files
-// must not restart the app or repeat its tasks.
-func (h History) KeepReservation(component string, spec *pb.InstanceSpec) *pb.InstanceSpec {
-	reserving := proto.CloneOf(spec)
-	if reserving.MemoryUnreserved = false; proto.Equal(reserving, componentOf(h.Current(), component).GetSpec()) {
-		return reserving
-	}
-	return spec
-}
-
 // Components returns the sorted names of the components that the next release is responsible for:
 // its own, those of the current release, and what failed releases have left since then.
 func (h History) Components(next *pb.Release) (names []string) {

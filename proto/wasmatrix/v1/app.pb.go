@@ -141,7 +141,10 @@ type Component struct {
 	// How many of its instances run. Only ListApps sets this field and the next one.
 	Running uint32 `protobuf:"varint,4,opt,name=running,proto3" json:"running,omitempty"`
 	// Set if the instances that don't run are commands that have done their work.
-	Completed     bool `protobuf:"varint,5,opt,name=completed,proto3" json:"completed,omitempty"`
+	Completed bool `protobuf:"varint,5,opt,name=completed,proto3" json:"completed,omitempty"`
+	// Whether the user has chosen the memory limit. Only requests have this field, and those of versions
+	// up to 0.4 lack it. It isn't part of the spec, because their leaders would see a change there.
+	MemoryStated  *bool `protobuf:"varint,6,opt,name=memory_stated,json=memoryStated,proto3,oneof" json:"memory_stated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,6 +210,13 @@ func (x *Component) GetRunning() uint32 {
 func (x *Component) GetCompleted() bool {
 	if x != nil {
 		return x.Completed
+	}
+	return false
+}
+
+func (x *Component) GetMemoryStated() bool {
+	if x != nil && x.MemoryStated != nil {
+		return *x.MemoryStated
 	}
 	return false
 }
@@ -2000,13 +2010,15 @@ var File_wasmatrix_v1_app_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_app_proto_rawDesc = "" +
 	"\n" +
-	"\x16wasmatrix/v1/app.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x19wasmatrix/v1/secret.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\x9d\x01\n" +
+	"\x16wasmatrix/v1/app.proto\x12\fwasmatrix.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19wasmatrix/v1/access.proto\x1a wasmatrix/v1/control_plane.proto\x1a\x19wasmatrix/v1/secret.proto\x1a\x18wasmatrix/v1/types.proto\x1a\x19wasmatrix/v1/update.proto\"\xd9\x01\n" +
 	"\tComponent\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x04spec\x18\x02 \x01(\v2\x1a.wasmatrix.v1.InstanceSpecR\x04spec\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\rR\x05count\x12\x18\n" +
 	"\arunning\x18\x04 \x01(\rR\arunning\x12\x1c\n" +
-	"\tcompleted\x18\x05 \x01(\bR\tcompleted\"\xb3\t\n" +
+	"\tcompleted\x18\x05 \x01(\bR\tcompleted\x12(\n" +
+	"\rmemory_stated\x18\x06 \x01(\bH\x00R\fmemoryStated\x88\x01\x01B\x10\n" +
+	"\x0e_memory_stated\"\xb3\t\n" +
 	"\aRelease\x12\x1d\n" +
 	"\n" +
 	"release_id\x18\x01 \x01(\tR\treleaseId\x12\x10\n" +
@@ -2324,6 +2336,7 @@ func file_wasmatrix_v1_app_proto_init() {
 	file_wasmatrix_v1_secret_proto_init()
 	file_wasmatrix_v1_types_proto_init()
 	file_wasmatrix_v1_update_proto_init()
+	file_wasmatrix_v1_app_proto_msgTypes[0].OneofWrappers = []any{}
 	file_wasmatrix_v1_app_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
