@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -13,6 +14,9 @@ import (
 
 // onItsWay is longer than a permission needs to reach a node. Later, the node ignores it.
 const onItsWay = 5 * time.Second
+
+// pruneEvery is how often a term forgets ended copies. It is longer than any order takes.
+const pruneEvery = time.Hour
 
 // Waits are the generations of the instances that wait on a node for permission to run, by id.
 type Waits struct {
@@ -39,6 +43,7 @@ func (t *Term) Judge(w Waits, now time.Time) (cleared, superseded []string) {
 	if t.over() {
 		return nil, nil
 	}
+	t.prune(now)
 	for id, generation := range w.Generations {
 		asks := held{id, w.NodeID, generation}
 		delete(t.compiling, asks)
@@ -69,6 +74,24 @@ func (t *Term) Judge(w Waits, now time.Time) (cleared, superseded []string) {
 		}
 	}
 	return cleared, superseded
+}
+
+// prune forgets the copies that have ended, since a term can last for months. If such a copy
+// returns, it counts as running until it asks for permission.
+func (t *Term) prune(now time.Time) {
+	if now.Sub(t.pruned) < pruneEvery {
+		return
+	}
+	t.pruned = now
+	ended := func(h held) bool {
+		e := t.ledger.entry(h.id)
+		return !slices.ContainsFunc(append([]*pb.Instance{e.record, e.reserved()}, e.others()...), func(i *pb.Instance) bool {
+			return heldOf(i) == h && fact.Live(i.GetStatus())
+		})
+	}
+	maps.DeleteFunc(t.held, func(h held, _ struct{}) bool { return ended(h) })
+	maps.DeleteFunc(t.compiling, func(h held, _ bool) bool { return ended(h) })
+	maps.DeleteFunc(t.cleared, func(h held, at time.Time) bool { return now.Sub(at) >= pruneEvery && ended(h) })
 }
 
 // others returns the live copies that don't count.

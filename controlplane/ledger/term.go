@@ -25,6 +25,7 @@ type Term struct {
 	cleared map[held]time.Time // when they got it
 	// New processes of this term that have not asked for permission yet. No leader has cleared them.
 	compiling map[held]bool
+	pruned    time.Time // when ended copies last left these maps
 }
 
 // Sign returns the proof for a reservation whose spec comes from some records, or nil. Like
