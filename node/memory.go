@@ -92,7 +92,7 @@ func liveHeap() (bytes int64) {
 	return bytes
 }
 
-// memoryReport returns who has what.
+// memoryReport returns the memory for each purpose, and that of the largest apps.
 func memoryReport(budget *ram.Budget) *pb.MemoryBudget {
 	r := &pb.MemoryBudget{Limit: budget.Limit(), Purposes: map[string]int64{}, Apps: map[string]int64{}}
 	for app, amounts := range budget.Usage() {

@@ -155,8 +155,8 @@ func (s *Accepted) Listen(receive func(Frame)) {
 	s.sendLocked()
 }
 
-// enqueue adds a frame, and reports whether there was room. If not, it closes the socket, and short
-// says whether the node lacked the memory.
+// enqueue adds a frame, and reports whether there was room. Without room, it closes the socket.
+// short reports whether the cause was a lack of memory on the node, rather than a slow client.
 func (s *Accepted) enqueue(f outgoing) (queued, short bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
