@@ -105,7 +105,7 @@ func (c *conn) connect() (err error) {
 	if c.open.Add(1) > maxOpen {
 		err = capability.Errorf(capability.Exhausted, "%d connections to databases in memory are open, which is the limit", maxOpen)
 	} else {
-		c.sql, err = sqlite.Open(c, c.dir, c.budget)
+		c.sql, err = sqlite.Open(c.ctx, c, c.dir, c.budget)
 	}
 	if err != nil {
 		c.open.Add(-1)

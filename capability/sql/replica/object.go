@@ -110,7 +110,7 @@ func (o *Object) takeTurn(ctx context.Context) (err error) {
 		return !isAgain(err) || !c.db.valid()
 	})
 	if t.hasTurn = err == nil; err == nil && c.sql.Conn == nil {
-		if c.sql.Conn, err = sqlite.Open(t, c.db.pool.dir, c.db.pool.budget); err == nil {
+		if c.sql.Conn, err = sqlite.Open(ctx, t, c.db.pool.dir, c.db.pool.budget); err == nil {
 			c.sql.Use(t, &c.state)
 			o.edits = c.db.edits.Load()
 		}

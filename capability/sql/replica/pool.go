@@ -66,7 +66,7 @@ func (p *pool) take(ctx context.Context, source sqlite.Source, epoch uint64, set
 		}
 		c.Close()
 	}
-	conn, err := sqlite.Open(source, p.dir, p.budget)
+	conn, err := sqlite.Open(ctx, source, p.dir, p.budget)
 	if err != nil {
 		<-p.busy
 	}

@@ -14,7 +14,7 @@ import (
 // functions or modules of the program that has written it. Tables that need functions or modules
 // aren't checked.
 func Check(ctx context.Context, file pages.Reader, dir string) error {
-	c, err := Open(readOnly{file}, dir, NewBudget(NewCores(1)))
+	c, err := Open(ctx, readOnly{file}, dir, NewBudget(NewCores(1)))
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (c *Conn) quickCheck(argument string) error {
 func Read(
 	ctx context.Context, file pages.Reader, dir string, use func(query func(string, ...string) ([]string, error)) error,
 ) error {
-	c, err := Open(readOnly{file}, dir, NewBudget(NewCores(1)))
+	c, err := Open(ctx, readOnly{file}, dir, NewBudget(NewCores(1)))
 	if err != nil {
 		return err
 	}

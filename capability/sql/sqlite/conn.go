@@ -77,14 +77,14 @@ type Conn struct {
 // connection has its own.
 var opened atomic.Uint64
 
-// Open opens a connection. dir is for temporary files.
-func Open(source Source, dir string, budget *Budget) (_ *Conn, err error) {
+// Open opens a connection. dir is for temporary files. ctx only limits the wait for memory.
+func Open(ctx context.Context, source Source, dir string, budget *Budget) (_ *Conn, err error) {
 	c := &Conn{
 		name: "wasmatrix" + strconv.FormatUint(opened.Add(1), 10), dir: dir, memory: memory{budget: budget},
 		cpu: computing{budget: budget}, source: source, state: &capability.SQLState{}, cache: map[string]*Stmt{},
 	}
-	if err := c.memory.open(); err != nil {
-		return nil, err
+	if err := c.memory.open(ctx); err != nil {
+		return nil, capability.FromError(err)
 	}
 	vfs.Register(c.name, files{c})
 	err = c.guard(context.Background(), func() (err error) {
@@ -106,6 +106,9 @@ func (c *Conn) configure() error {
 		return err
 	}
 	c.memory.enlargeStack()
+	if err := c.chargeGrowth(); err != nil {
+		return err
+	}
 	c.db.Limit(sqlite3.LIMIT_LENGTH, capability.MaxRows)
 	_, defend := c.db.Config(sqlite3.DBCONFIG_DEFENSIVE, true)
 	_, trust := c.db.Config(sqlite3.DBCONFIG_TRUSTED_SCHEMA, true) // SQLite's default; no function reaches outside

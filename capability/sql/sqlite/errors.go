@@ -45,9 +45,12 @@ func message(err error) string {
 }
 
 func (c *Conn) panicError(ctx context.Context, p any) error {
+	refused, isRefused := p.(refusedGrowth)
 	switch text := fmt.Sprint(p); {
 	case ctx.Err() != nil:
 		return capability.FromError(ctx.Err())
+	case isRefused:
+		return refused.why
 	case strings.Contains(text, "out of memory"):
 		return errMemory
 	case c.memory.overflowed(p):

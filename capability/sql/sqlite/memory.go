@@ -54,9 +54,9 @@ func (b *Budget) ChargeTo(node *ram.Budget, app string) *Budget {
 }
 
 // open waits until the node has memory for a new connection.
-func (m *memory) open() error {
+func (m *memory) open(ctx context.Context) error {
 	m.account = m.budget.node.Open(ram.Use{App: m.budget.app, For: ram.Databases})
-	return m.take(context.Background(), openMemory)
+	return m.take(ctx, openMemory)
 }
 
 func (m *memory) take(ctx context.Context, size int64) error {
@@ -70,11 +70,18 @@ func (m *memory) take(ctx context.Context, size int64) error {
 // size returns about how many bytes of the node's memory the connection takes.
 func (m *memory) size() int64 { return max(int64(len(m.env.Buf))+m.result-stackSize, openMemory) }
 
-// await holds up a statement that has grown large, until the node has the memory. Others compute
-// meanwhile, since they may hold that memory.
+// await holds up a statement with a large result, until the node has the memory.
 func (m *memory) await(ctx context.Context, cpu *computing) error {
-	size := m.size()
-	if m.charged == 0 || size <= m.held {
+	if m.charged == 0 {
+		return nil
+	}
+	return m.awaitSize(ctx, cpu, m.size())
+}
+
+// awaitSize waits until the node has memory for a size of the connection. Others compute meanwhile,
+// since they may hold that memory.
+func (m *memory) awaitSize(ctx context.Context, cpu *computing, size int64) error {
+	if size <= m.held {
 		return nil
 	}
 	if m.account.Try(size - m.held) {

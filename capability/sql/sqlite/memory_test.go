@@ -14,7 +14,7 @@ func TestStatementThatWaitsForMemoryDoesNotCompute(t *testing.T) {
 		defer time.Sleep(time.Second) // until the budget's goroutine has ended
 		node := ram.New(64 << 20)
 		budget := NewBudget(NewCores(1)).ChargeTo(node, "a")
-		c, err := Open(emptySource{}, t.TempDir(), budget)
+		c, err := Open(t.Context(), emptySource{}, t.TempDir(), budget)
 		if err != nil {
 			t.Fatal(err)
 		}
