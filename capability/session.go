@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 )
 
 // Observer is notified of calls. Its methods must not block.
@@ -35,6 +37,7 @@ type Session struct {
 	observer  Observer
 	rights    atomic.Pointer[Rights]
 	inbox     inbox
+	memory    *ram.Budget // of the node; may be nil
 
 	mu     sync.Mutex // guards what follows; held while rights and inbox are updated, which keeps concurrent changes in order
 	grants []*Grant

@@ -3,8 +3,6 @@ package capability
 import (
 	"context"
 	"time"
-
-	"github.com/wasmatrix/wasmatrix/internal/ram"
 )
 
 // messaging returns the provider of a messaging capability, unless allow returns an error.
@@ -161,11 +159,6 @@ func (s *Session) WatchMessages(arrived func()) {
 	s.inbox.mu.Lock()
 	defer s.inbox.mu.Unlock()
 	s.inbox.watcher = arrived
-}
-
-// ChargeTo charges the messages that wait for the guest. It must precede the first call.
-func (s *Session) ChargeTo(budget *ram.Budget) {
-	s.inbox.memory = budget.Open(ram.Use{App: s.caller.Database(), For: ram.Messages, Heap: true})
 }
 
 // Dropped returns how many messages were dropped because the inbox was full.

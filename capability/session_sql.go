@@ -67,6 +67,9 @@ func (s *Session) Run(ctx context.Context, id Connection, st Statement) (r Resul
 	} else {
 		r.InTransaction = s.inTransaction(id.Number)
 	}
+	if err == nil {
+		err = s.admitRows(c.dialect, &r)
+	}
 	call := Step{Type: TypeSQL, Operation: "statement", Text: st.Text, Took: time.Since(began), Computed: r.Computed}
 	return r, s.ended(ctx, call, id.CapabilityID, err)
 }

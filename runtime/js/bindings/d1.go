@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/sqltext"
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
@@ -28,6 +29,9 @@ type d1Connection struct {
 	state    capability.SQLState
 	computed time.Duration
 	begun    bool // the last call has got as far as an open transaction
+
+	buffers *ram.Account // of the run
+	rows    int64        // bytes that the results of the current call have there
 }
 
 // query is a prepared statement of D1, which may contain several of SQLite.
@@ -57,6 +61,7 @@ func d1Run(c *native.Call) (any, error) {
 		return nil, err
 	}
 	conn := native.State[d1Connection](c.Run)
+	defer conn.releaseRows()
 	failed, err := blocking(c, func(ctx context.Context) (failed int, err error) {
 		if c.Object != nil {
 			defer c.Object.LimitQuery().Stop()
@@ -64,6 +69,7 @@ func d1Run(c *native.Call) (any, error) {
 		if err := cmp.Or(conn.open(ctx, p, database), c.AwaitFiles(ctx)); err != nil {
 			return 0, err
 		}
+		conn.buffers = c.Buffers
 		mayWrite := slices.Contains(p.grant.GetPermissions(), capability.SQLWrite)
 		for range d1Attempts {
 			if failed, err = conn.transact(ctx, queries, mayWrite, c.MemoryLimit); !conn.wasRolledBack(err) {
@@ -171,6 +177,7 @@ func (d *d1Connection) wasRolledBack(err error) bool {
 // transact runs all queries or none. With an error, it returns the index of the failed one.
 func (d *d1Connection) transact(ctx context.Context, queries []query, mayWrite bool, room int) (failed int, err error) {
 	d.begun = false
+	d.releaseRows()
 	begin, failed, err := beginningOf(queries, mayWrite)
 	d.state.Settings = capability.LenientSyntax // in D1, other settings end with their transaction
 	switch {
@@ -224,6 +231,12 @@ func (d *d1Connection) runQuery(ctx context.Context, q *query) (err error) {
 		_, err = d.session.SendJobIn(ctx, d.Number, j.id, j.queue, j.Job)
 		return err
 	}
+	if d.rows > capability.LargeRows { // batches with many rows take turns while memory is short
+		if err := d.buffers.Take(ctx, capability.LargeRows); err != nil {
+			return err
+		}
+		defer d.buffers.Give(capability.LargeRows)
+	}
 	began, before := time.Now(), d.state
 	for n, text := range q.statements {
 		var args capability.Values
@@ -236,9 +249,16 @@ func (d *d1Connection) runQuery(ctx context.Context, q *query) (err error) {
 		word, _ := capability.Keyword(text)
 		q.changed = q.changed || q.result.InTransaction && (word == "CREATE" || word == "DROP" || word == "ALTER")
 	}
+	d.buffers.Add(int64(cap(q.result.Rows)))
+	d.rows += int64(cap(q.result.Rows))
 	q.changes, q.took = d.state.TotalChanges-before.TotalChanges, time.Since(began)
 	q.changed = q.changed || q.changes > 0 || d.state.Commits != before.Commits
 	return nil
+}
+
+func (d *d1Connection) releaseRows() {
+	d.buffers.Give(d.rows)
+	d.rows = 0
 }
 
 func (d *d1Connection) run(ctx context.Context, text string, args capability.Values) (capability.Result, error) {
