@@ -6,6 +6,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
@@ -23,7 +24,7 @@ func (s *supervisor) prepare() error {
 		if err := s.agent.modules.openFiles(ctx, s.instance); err != nil || !fact.TraitsOf(s.rec.Load().GetSpec()).Guests {
 			return nil, err
 		}
-		return s.agent.modules.load(ctx, s.order)
+		return s.agent.modules.load(share.WithApp(ctx, s.owner()), s.order)
 	}
 	module, err := load()
 	if damaged, _ := errors.AsType[*modulestore.DamagedError](err); damaged != nil {

@@ -63,7 +63,7 @@ func (e *Engine) chargeCompiler(account *ram.Account, estimate int64, pid int, e
 
 // endPreparation ends the compiler in the background if other work waits for its memory.
 func (e *Engine) endPreparation(int64) {
-	if free, wanted := e.memory.Free(ram.Compilers); wanted > max(free, 0) {
+	if free, wanted := e.memory.Free(ram.Compilers); wanted > max(free, 0) && e.memory.Usage()[""][ram.Compilers] > 0 {
 		e.background.pause()()
 	}
 }

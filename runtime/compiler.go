@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/wasmatrix/wasmatrix/internal/ram"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/guard"
 )
@@ -139,12 +140,11 @@ func (e *Engine) compileOnce(ctx context.Context, hash string, load func(context
 // compileInChild compiles a module into the cache.
 func (e *Engine) compileInChild(ctx context.Context, hash string, load func(context.Context) ([]byte, error)) error {
 	defer e.background.pause()()
-	select {
-	case e.children <- struct{}{}:
-	case <-e.life.Done():
+	app := share.AppIn(ctx)
+	if !e.children.Take(e.life, app, 1) {
 		return errClosing
 	}
-	defer func() { <-e.children }()
+	defer e.children.Give(app, 1)
 	module, err := load(ctx)
 	if err != nil {
 		return fmt.Errorf("load the module: %w", err)
@@ -168,6 +168,9 @@ func (e *Engine) runCompiler(life context.Context, hash string, module []byte, p
 	program, err := ThisProgram()
 	if err != nil {
 		return false, err
+	}
+	if p == background { // before the charge, because a compiler that waits for it asks only once
+		defer e.memory.OnShortage(e.endPreparation)()
 	}
 	peak, account := e.codeShare(CompilerPeak(module)), e.memory.Open(ram.Use{For: ram.Compilers})
 	defer account.Close()
@@ -201,7 +204,6 @@ func (e *Engine) runCompiler(life context.Context, hash string, module []byte, p
 	defer close(ended)
 	watching.Go(func() { e.chargeCompiler(account, peak, child.Process.Pid, ended) })
 	if p == background {
-		defer e.memory.OnShortage(e.endPreparation)()
 		watching.Go(func() { spareNode(child.Process, ended) })
 	}
 	size := len(module)

@@ -17,6 +17,7 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 
 	"github.com/wasmatrix/wasmatrix/internal/ram"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/guard"
 	"github.com/wasmatrix/wasmatrix/runtime/js/bindings"
@@ -37,7 +38,8 @@ type Config struct {
 	Memory *ram.Budget
 	// MaxCompiles is the number of modules that are loaded from the cache at the same time, or
 	// compiled in this process. The default is one less than the number of cores, but at least one,
-	// so that compiling never takes the whole machine.
+	// so that compiling never takes the whole machine. Another app may load one more module, because a
+	// large one keeps its turn while it waits for memory.
 	MaxCompiles int
 	// RaiseProcessors raises GOMAXPROCS when the first guest runs, so that guests in tight loops
 	// always leave a processor for the rest of the node.
@@ -64,8 +66,8 @@ type Engine struct {
 	tally      *tally
 	idle       *idleGuests
 	offered    map[string]map[string]api.FunctionDefinition // guest imports by module and name
-	compiling  chan struct{}                                // semaphore for this process
-	children   chan struct{}                                // semaphore for child processes that somebody waits for
+	compiling  *share.Pool                                  // turns to load or compile in this process
+	children   *share.Pool                                  // child processes that somebody waits for
 	background yielding                                     // the child process of Prepare
 	// childMemory is the maximum memory of each child process in bytes.
 	childMemory     int
@@ -99,8 +101,8 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	e := &Engine{
 		log:         cfg.Log,
-		compiling:   make(chan struct{}, cfg.MaxCompiles),
-		children:    make(chan struct{}, maxChildren),
+		compiling:   share.NewPool(share.Limits{Size: cfg.MaxCompiles, Spare: 1}),
+		children:    share.NewPool(share.Limits{Size: maxChildren}),
 		memory:      cfg.Memory,
 		cacheDir:    cfg.CacheDir,
 		garbage:     newGarbageTimer(),

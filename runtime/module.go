@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/wasmatrix/wasmatrix/internal/ram"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/runtime/codecache"
 	"github.com/wasmatrix/wasmatrix/runtime/component"
 	"github.com/wasmatrix/wasmatrix/runtime/component/abi"
@@ -58,6 +59,7 @@ type program interface {
 // Compile returns a module's code from memory, from disk, or by compiling the bytes that load
 // returns. Concurrent callers with the same hash share one compilation. It returns an
 // [*InvalidModuleError] if the module can't run. It may call load again while the module is in use.
+// Apps take turns: see [share.WithApp].
 func (e *Engine) Compile(ctx context.Context, hash string, load func(context.Context) ([]byte, error)) (*Module, error) {
 	m, first := e.acquire(hash)
 	if first {
@@ -162,8 +164,9 @@ var keptHash = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 // compileHere compiles a module in this process. If ctx is canceled, it returns [context.Canceled]
 // unless the code is in the cache. Only if anew is set, it may also meter the module.
 func (e *Engine) compileHere(ctx context.Context, load func(context.Context) ([]byte, error), anew bool) (program, error) {
-	e.compiling <- struct{}{}
-	defer func() { <-e.compiling }()
+	app := share.AppIn(ctx)
+	e.compiling.Take(context.WithoutCancel(ctx), app, 1)
+	defer e.compiling.Give(app, 1)
 	bytes, err := load(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("load the module: %w", err)
