@@ -10,13 +10,15 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
-// maxPushes is the number of modules received at the same time. Each may take 256 MiB of disk.
+// maxPushes is the number of modules that one sender may push at the same time. Each may take
+// 256 MiB of disk, and a slow sender keeps its place for long.
 const maxPushes = 8
 
 // modules looks after the modules and packed files on this node: it receives, fetches, compiles and
@@ -39,7 +41,7 @@ type modules struct {
 	preparer     *preparer
 	images       *images
 	descriptions descriptions
-	pushes       chan struct{} // semaphore: one slot per module being received
+	pushes       *share.Pool // the modules being received, by sender
 }
 
 func newModules(a *Agent, store *modulestore.Store) *modules {
@@ -49,7 +51,7 @@ func newModules(a *Agent, store *modulestore.Store) *modules {
 		store:  store,
 		keeper: newKeeper(store, a.cfg.KeepModules),
 		images: &images{store: store, open: map[modulestore.Hash]*image{}},
-		pushes: make(chan struct{}, maxPushes),
+		pushes: share.NewPool(share.WithSpare(maxPushes)),
 	}
 	ms.fetcher, ms.preparer = newFetcher(ms), newPreparer(ms)
 	ms.keeper.onDelete = a.metrics.deletedModules.Inc

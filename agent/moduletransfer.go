@@ -92,14 +92,13 @@ func (s *moduleService) PushModule(stream grpc.ClientStreamingServer[pb.PushModu
 	defer a.modules.keeper.use(hash)()
 	var copies *copies
 	if _, ok := a.modules.store.Has(hash); !ok {
-		select {
-		case a.modules.pushes <- struct{}{}:
-			copies, err = a.modules.receive(hash, first, stream)
-			err = a.self.diskError(err)
-			<-a.modules.pushes
-		case <-ctx.Done():
-			err = context.Cause(ctx)
+		sender := senderOf(ctx, first)
+		if !a.modules.pushes.Take(ctx, sender, 1) {
+			return context.Cause(ctx)
 		}
+		copies, err = a.modules.receive(hash, first, stream)
+		err = a.self.diskError(err)
+		a.modules.pushes.Give(sender, 1)
 	} else if !first.GetReplica() {
 		module, size, err := a.modules.store.Open(hash)
 		if err != nil {
@@ -114,6 +113,16 @@ func (s *moduleService) PushModule(stream grpc.ClientStreamingServer[pb.PushModu
 	return stream.SendAndClose(&pb.PushModuleResponse{
 		ModuleHash: string(hash), NodeIds: append([]string{a.cfg.NodeID}, copies.finish()...),
 	})
+}
+
+// senderOf returns whose share a push uses. A module belongs to no app yet, so each token has a
+// share. The copies from other nodes have one together.
+func senderOf(ctx context.Context, first *pb.PushModuleRequest) string {
+	caller, _ := rpc.CallerOf(ctx)
+	if caller.User == nil && first.GetReplica() {
+		return ""
+	}
+	return caller.String()
 }
 
 // receive stores a pushed module or packed files, starting with the first message. It rejects
