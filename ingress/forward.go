@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -21,7 +20,6 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -77,9 +75,8 @@ type transports struct {
 	calls *http.Transport
 }
 
-func newTransports(links *rpc.RaftStream) (all transports) {
-	requests := &rpc.Limit{PerAddr: share.WithSpare(nodeConns).Total(), Total: math.MaxInt}
-	calls := &rpc.Limit{PerAddr: share.WithSpare(callConns).Total(), Total: math.MaxInt}
+func newTransports(links *rpc.RaftStream, otherVersion func(nodeID string) bool) (all transports) {
+	requests, calls := newNodeLimit(nodeConns, otherVersion), newNodeLimit(callConns, otherVersion)
 	all.short = newTransport(links, requests, nodeSilence, func() { all.long.CloseIdleConnections() })
 	all.long = newTransport(links, requests, stall, all.short.CloseIdleConnections)
 	all.calls = newTransport(links, calls, stall, func() {})
@@ -88,10 +85,11 @@ func newTransports(links *rpc.RaftStream) (all transports) {
 
 // newTransport returns a transport whose connections count in a limit. makeRoom closes the idle
 // connections of other transports with the same limit.
-func newTransport(links *rpc.RaftStream, open *rpc.Limit, silence time.Duration, makeRoom func()) *http.Transport {
+func newTransport(links *rpc.RaftStream, limit nodeLimit, silence time.Duration, makeRoom func()) *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			nodeID, _ := ctx.Value(nodeKey{}).(string)
+			open := limit(nodeID)
 			for range 2 {
 				conn, err := links.DialNode(nodeID, addr, silence)
 				if err != nil {

@@ -56,6 +56,8 @@ type Config struct {
 	Obey func(context.Context, *pb.Fence) error
 	// Alive reports whether a node can be reached.
 	Alive func(nodeID string) bool
+	// OtherVersion reports whether a node may run another version than this one; nil for never.
+	OtherVersion func(nodeID string) bool
 	// IsNode reports whether an address belongs to a node of the cluster.
 	IsNode func(netip.Addr) bool
 	// AllowCall returns an error unless a node that can't vote may make a call of an instance here.
@@ -111,7 +113,7 @@ type Server struct {
 
 // New returns a server without routes.
 func New(cfg Config) (*Server, error) {
-	s := &Server{cfg: cfg, nodes: newTransports(cfg.Links), shares: newShares(), known: make(chan struct{})}
+	s := &Server{cfg: cfg, nodes: newTransports(cfg.Links, cfg.OtherVersion), shares: newShares(), known: make(chan struct{})}
 	s.webSockets = webSockets{
 		limit: rpc.Limit{PerAddr: maxClientWebSockets, Total: math.MaxInt}, open: map[*websocket.Conn]struct{}{},
 		places: share.Pool{Limits: share.WithSpare(maxWebSockets)},

@@ -3,6 +3,7 @@ package ingress
 import (
 	"context"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"sync"
@@ -34,6 +35,22 @@ func newShares() *shares {
 		addresses: share.Pools{Limits: share.WithSpare(clientConnsPerAddr)},
 		requests:  share.Pools{Limits: share.WithSpare(nodeConns)},
 		calls:     share.Pools{Limits: share.WithSpare(callConns)},
+	}
+}
+
+// nodeLimit returns the limit for the open connections to a node, including idle ones.
+type nodeLimit func(nodeID string) *rpc.Limit
+
+// newNodeLimit returns a limit with room for the spare places, but only on nodes of this version.
+// Up to 0.4, a node accepts 2,048 connections from a host, and Raft and gRPC need some of them.
+func newNodeLimit(size int, otherVersion func(nodeID string) bool) nodeLimit {
+	withSpare := &rpc.Limit{PerAddr: share.WithSpare(size).Total(), Total: math.MaxInt}
+	without := &rpc.Limit{PerAddr: size, Total: math.MaxInt}
+	return func(nodeID string) *rpc.Limit {
+		if otherVersion != nil && otherVersion(nodeID) {
+			return without
+		}
+		return withSpare
 	}
 }
 

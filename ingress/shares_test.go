@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -74,6 +75,25 @@ func (n twoApps) open(t *testing.T, way, app string) io.Closer {
 	return resp.Body
 }
 
+// awaitPlace reports whether an app gets a place in the pool of a way. The node frees a place some
+// time after its client has left.
+func (n twoApps) awaitPlace(t *testing.T, way, app string) bool {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	switch way {
+	case "clients":
+		return n.shares.clients.Take(ctx, app, 1)
+	case "addresses":
+		return n.shares.addresses.Take(ctx, "127.0.0.1", app)
+	case "requests":
+		return n.shares.requests.Take(ctx, "first", app)
+	case "calls":
+		return n.shares.calls.Take(ctx, "first", app)
+	}
+	return n.webSockets.places.Take(ctx, app, 1)
+}
+
 // The event streams of one app took all connections, and cut another app off from its objects.
 func TestStreamsOfOneAppLeaveConnectionsToAnother(t *testing.T) {
 	few := share.WithSpare(4)
@@ -83,7 +103,8 @@ func TestStreamsOfOneAppLeaveConnectionsToAnother(t *testing.T) {
 		"requests":  func(s *Server) { s.shares.requests.Limits = few },
 		"calls":     func(s *Server) { s.shares.calls.Limits = few },
 		"sockets": func(s *Server) { // they must leave their other places
-			s.webSockets.places.Limits, s.shares.clients.Limits, s.shares.requests.Limits = few, share.WithSpare(1), share.WithSpare(1)
+			one := share.Limits{Size: 1, Spare: 1} // a refused handshake leaves only after its answer
+			s.webSockets.places.Limits, s.shares.clients.Limits, s.shares.requests.Limits = few, one, one
 		},
 	} {
 		t.Run(way, func(t *testing.T) {
@@ -103,11 +124,23 @@ func TestStreamsOfOneAppLeaveConnectionsToAnother(t *testing.T) {
 				t.Fatal("another app got no connection")
 			}
 			_, _ = last.Close(), other.Close()
-			for began := time.Now(); n.open(t, way, "feed") == nil; time.Sleep(10 * time.Millisecond) {
-				if time.Since(began) > time.Minute {
-					t.Fatal("streams that have ended keep their places")
-				}
+			if !n.awaitPlace(t, way, "feed") {
+				t.Error("streams that have ended keep their places")
 			}
 		})
+	}
+}
+
+// With its spare places, a node could take all connections that version 0.4 accepts from its host.
+func TestNodeOfAnotherVersionGetsNoSpareConnections(t *testing.T) {
+	for other, want := range map[bool]int{false: 6, true: 4} {
+		n, got := newTwoApps(t), 0
+		n.nodes.calls = newTransport(n.cfg.Links, newNodeLimit(4, func(string) bool { return other }), stall, func() {})
+		for got <= want && n.open(t, "calls", "feed") != nil {
+			got++
+		}
+		if got != want {
+			t.Errorf("another version is %t: %d connections, want %d", other, got, want)
+		}
 	}
 }

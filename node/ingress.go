@@ -29,6 +29,10 @@ func (n *node) openIngress(ctx context.Context) (err error) {
 	n.ingress, err = ingress.New(ingress.Config{
 		NodeID: n.registration.GetNodeId(), Guests: n.agent, Links: n.passed, Obey: n.agent.Obey, Log: n.cfg.Log,
 		Alive: objectCluster{node: n}.Alive, AllowCall: n.allowCall, IsPublic: n.agent.IsPublic, HideSecrets: n.agent.HideSecrets,
+		OtherVersion: func(nodeID string) bool {
+			m, _ := n.cluster.Member(nodeID)
+			return m.Version != n.cfg.Version
+		},
 		IsNode: func(addr netip.Addr) bool {
 			return slices.ContainsFunc(n.cluster.Members(), func(m cluster.Member) bool {
 				known, err := netip.ParseAddrPort(m.GossipAddr)
