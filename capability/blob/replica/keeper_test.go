@@ -217,3 +217,31 @@ func TestStandbyAndNewVotersFetchFromAFormerVoter(t *testing.T) {
 	nodes[2].full.Store(false)
 	c.awaitCopies(content, nodes[2])
 }
+
+// A restarted voter was ready without the contents that it had missed, because its first fetches
+// came before it knew the addresses of the others.
+func TestVoterWhoseFetchesFailIsUnreadyOnlyAtFirst(t *testing.T) {
+	t.Parallel()
+	c, nodes := newCluster(t, still, 1, 1)
+	blobtest.Put(t, nodes[0].blobs(), "b", "a", blobtest.Content(1, 1<<20))
+	n := nodes[1]
+	n.full.Store(true)
+	c.follow(nodes, nil)
+	passLeaves := func(unfetched int) {
+		c.await("a pass", func() bool {
+			r, err := n.keeper.pass(t.Context())
+			return err == nil && r.unfetched.count == unfetched
+		})
+	}
+	if passLeaves(1); n.Ready() == nil {
+		t.Error("the voter is ready without the content")
+	}
+	n.keeper.started = time.Now().Add(-n.scaled(firstPatience))
+	if err := n.Ready(); err != nil {
+		t.Errorf("a content that can't be fetched keeps the voter unready: %v", err)
+	}
+	n.keeper.started = time.Now()
+	n.full.Store(false)
+	passLeaves(0)
+	c.must(n.Ready())
+}
