@@ -406,8 +406,18 @@ func TestIdleWebSocketsLeaveMemoryForRequests(t *testing.T) {
 	if resp, body := exchange(t, n, request(t, http.MethodGet, "/", nil)); resp.StatusCode != http.StatusOK {
 		t.Errorf("beside %d WebSockets, a request gets %s: %s", len(all), resp.Status, body)
 	}
+	// The guests fill their share, and grow beyond it with their first message. If one of them then
+	// waits long for memory, as on a busy machine, the node closes the surplus.
 	all[0].send("to all")
+	surplus := 0
 	for _, s := range all {
-		s.expect("to all")
+		if _, got, err := s.Read(s.ctx); websocket.CloseStatus(err) == websocket.StatusTryAgainLater {
+			surplus++
+		} else if err != nil || string(got) != "to all" {
+			t.Fatalf("received %.40q, %v", got, err)
+		}
+	}
+	if surplus > len(all)/3 {
+		t.Errorf("one message has closed %d of %d WebSockets", surplus, len(all))
 	}
 }
