@@ -66,6 +66,7 @@ func TestInvalidSQLServersAreRejectedWithoutTheirSecrets(t *testing.T) {
 func TestSettingsOfSQLServersAreChecked(t *testing.T) {
 	const server = "postgres://u@h"
 	for _, test := range []struct{ backend, key, value, want string }{
+		{server, ConfigAppConnections, "0", "from 1 to"},
 		{server, ConfigMaxConnections, "0", "from 1 to"},
 		{server, ConfigCA, "ca.pem", "ca=@FILE"},
 		{server, ConfigCA, "-----BEGIN PRIVATE KEY-----", "private key"},

@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 // Request makes an HTTP request. Each redirect is checked against the grants at that time. The
@@ -60,7 +62,7 @@ func (s *Session) requestOutside(ctx context.Context, right *Right, r *HTTPReque
 		}
 		return now.Host(host, port)
 	}
-	return h.Do(ctx, r)
+	return h.Do(share.WithApp(ctx, s.caller.Database()), r)
 }
 
 // MayCall returns an error unless requests may go to a service: a COMPONENT of the caller's app, or

@@ -59,6 +59,8 @@ type Settings struct {
 	QueueQuota int64
 	// MaxConnections is the size of a node's pool of connections to an SQL server.
 	MaxConnections int
+	// AppConnections is how many of them one app may hold, or 0 for all.
+	AppConnections int
 	// CA has the certificates that an SQL server's must be signed by, as PEM. Empty for the system's.
 	CA string
 }

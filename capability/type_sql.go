@@ -37,6 +37,7 @@ const (
 // Keys in the configuration of a provider whose backend is an SQL server.
 const (
 	ConfigMaxConnections = "max_connections" // of each node to the server
+	ConfigAppConnections = "app_connections" // of each app on a node
 	ConfigCA             = "ca"              // certificates that the server's must be signed by
 )
 
@@ -54,7 +55,8 @@ var _ = register(providerType{
 			"sql:database:NAME or PREFIX* for others",
 		Backends: "raft: (default, SQLite replicated across the voters), mysql://USER:PASSWORD@HOST:PORT/DATABASE,\n" +
 			"postgres://USER:PASSWORD@HOST:PORT/DATABASE (also written postgresql://)",
-		Settings: "quota and max_databases (of each app), or with a server max_connections (per node) and ca (@FILE with certificates)",
+		Settings: "quota and max_databases (of each app), or with a server max_connections (per node), " +
+			"app_connections (per app and node) and ca (@FILE with certificates)",
 	},
 	permissions: []permission{
 		{name: SQLRead},
@@ -77,6 +79,7 @@ var _ = register(providerType{
 	settings: []setting{
 		{key: ConfigMaxDatabases, read: (*Settings).readMaxDatabases},
 		{key: ConfigMaxConnections, read: (*Settings).readSQLServer},
+		{key: ConfigAppConnections, read: (*Settings).readSQLServer},
 		{key: ConfigCA, read: (*Settings).readSQLServer, fromFile: true},
 	},
 	check:      (*Settings).checkSSLMode,
@@ -109,9 +112,9 @@ func (s *Settings) readSQLServer(key, value string) (err error) {
 	case len(s.Backend.Hosts) == 0:
 		return fmt.Errorf("%s applies only to the backends postgres:// and mysql://; remove it with --set %s=", key, key)
 	case key == ConfigMaxConnections:
-		if s.MaxConnections, err = strconv.Atoi(value); err != nil || s.MaxConnections < 1 || s.MaxConnections > maxConnections {
-			return fmt.Errorf("invalid %s %q; want a number from 1 to %d", key, value, maxConnections)
-		}
+		s.MaxConnections, err = readConnections(key, value)
+	case key == ConfigAppConnections:
+		s.AppConnections, err = readConnections(key, value)
 	case strings.Contains(value, "PRIVATE KEY"):
 		return fmt.Errorf("%s contains a private key, and settings aren't secret; give only the certificates", key)
 	case !x509.NewCertPool().AppendCertsFromPEM([]byte(value)):
@@ -122,7 +125,15 @@ func (s *Settings) readSQLServer(key, value string) (err error) {
 			return fmt.Errorf("sslmode=%s checks no certificate; use verify-full, or remove %s with --set %s=", mode, key, key)
 		}
 	}
-	return nil
+	return err
+}
+
+func readConnections(key, value string) (int, error) {
+	n, err := strconv.Atoi(value)
+	if err != nil || n < 1 || n > maxConnections {
+		return 0, fmt.Errorf("invalid %s %q; want a number from 1 to %d", key, value, maxConnections)
+	}
+	return n, nil
 }
 
 func (s *Settings) checkSSLMode() error {

@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 // Config has the limits of requests. Zero values mean defaults.
@@ -65,12 +66,15 @@ const (
 	idleTimeout = 90 * time.Second // of idle connections, like net/http
 	idlePerHost = 32               // connections; about the number of guests that use one host at once
 	idleInAll   = 512              // connections; they use the node's file descriptors
+	// connsOfApp leaves file descriptors to other apps. It is enough for a stream in each guest.
+	connsOfApp = 10_000
 )
 
 // Client makes the HTTP requests of all guests that use a provider on this node. It reuses
 // connections.
 type Client struct {
-	cfg Config
+	cfg    Config
+	places *share.Pool // of all transports
 	// The connections for each [capability.Reach], so that a grant can't use those of another.
 	transports [capability.ReachNodes + 1]connections
 }
@@ -102,9 +106,9 @@ func New(cfg Config) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	c := &Client{cfg: cfg}
+	c := &Client{cfg: cfg, places: share.NewPool(share.WithSpare(connsOfApp))}
 	for reach := range c.transports {
-		usual, grpc := transport(cfg, capability.Reach(reach)), transport(cfg, capability.Reach(reach))
+		usual, grpc := c.transport(capability.Reach(reach)), c.transport(capability.Reach(reach))
 		grpc.Protocols = &http.Protocols{}
 		grpc.Protocols.SetUnencryptedHTTP2(true)
 		c.transports[reach] = connections{usual, grpc}
@@ -112,16 +116,16 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-func transport(cfg Config, reach capability.Reach) *http.Transport {
+func (c *Client) transport(reach capability.Reach) *http.Transport {
 	return &http.Transport{
 		Proxy:                  nil, // see the package comment
-		DialContext:            gate{cfg, reach}.dial,
-		TLSClientConfig:        &tls.Config{RootCAs: cfg.RootCAs, MinVersion: tls.VersionTLS12},
+		DialContext:            c.counted(gate{c.cfg, reach}.dial),
+		TLSClientConfig:        &tls.Config{RootCAs: c.cfg.RootCAs, MinVersion: tls.VersionTLS12},
 		TLSHandshakeTimeout:    dialTimeout,
 		ForceAttemptHTTP2:      true,
 		HTTP2:                  &http.HTTP2Config{SendPingTimeout: 15 * time.Second, PingTimeout: 5 * time.Second},
 		DisableCompression:     true,
-		MaxResponseHeaderBytes: cfg.MaxHeader,
+		MaxResponseHeaderBytes: c.cfg.MaxHeader,
 		ExpectContinueTimeout:  time.Second,
 		IdleConnTimeout:        idleTimeout,
 		MaxIdleConns:           idleInAll,

@@ -53,14 +53,15 @@ const (
 	pendingBytes    = 32 << 20
 )
 
-// Conn is a connection to NATS, shared by all guests of a node that use a provider. It reconnects
-// forever. While disconnected, it buffers nothing and calls fail with Unavailable.
+// Conn is a connection to NATS, shared by guests of a node that use a provider: see [Conn.For]. It
+// reconnects forever. While disconnected, it buffers nothing and calls fail with Unavailable.
 type Conn struct {
-	cfg   ConnConfig
-	begin func()        // starts to connect, once
-	begun atomic.Bool   // whether begin was called
-	first func()        // closes tried, once
-	tried chan struct{} // closed when the first attempt has succeeded or failed
+	cfg    ConnConfig
+	begin  func()        // starts to connect, once
+	begun  atomic.Bool   // whether begin was called
+	first  func()        // closes tried, once
+	tried  chan struct{} // closed when the first attempt has succeeded or failed
+	asking atomic.Int64  // requests that wait for their replies
 
 	mu sync.Mutex // guards all below; never lock a subscription while holding it, since deliveries may call Conn
 
@@ -69,6 +70,7 @@ type Conn struct {
 	down   context.CancelCauseFunc // ends up
 	why    string                  // the last error, while disconnected
 	subs   map[*subscription]struct{}
+	apps   map[string]appConn
 	lost   uint64 // messages dropped by closed subscriptions
 	closed bool
 }
@@ -87,15 +89,21 @@ func redialAfter(n int) time.Duration {
 func Open(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 	cfg.Timeout = cmp.Or(cfg.Timeout, 5*time.Second)
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	c := newConn(cfg)
+	if cfg.Dial == nil {
+		c.dialed(ctx)
+	}
+	return c, nil
+}
+
+func newConn(cfg ConnConfig) *Conn {
 	c := &Conn{cfg: cfg, tried: make(chan struct{}), why: "not connected yet", subs: map[*subscription]struct{}{}}
 	c.first = sync.OnceFunc(func() { close(c.tried) })
 	c.begin = sync.OnceFunc(func() { c.begun.Store(true); go c.connect() })
 	c.up, c.down = context.WithCancelCause(context.Background())
 	c.down(errLost)
-	if cfg.Dial == nil {
-		c.dialed(ctx)
-	}
-	return c, nil
+	c.apps = map[string]appConn{}
+	return c
 }
 
 // dialed starts to connect unless that has been done, and waits for the end of the first attempt.
@@ -223,8 +231,9 @@ func (c *Conn) live(ctx context.Context) (*nats.Conn, context.Context, error) {
 	return c.nats, c.up, nil
 }
 
-// Check returns an error unless the server answers.
+// Check returns an error unless the server answers. It also closes the idle connections of apps.
 func (c *Conn) Check(ctx context.Context) error {
+	c.closeIdleApps(time.Now().Add(-appIdle))
 	nc, up, err := c.live(ctx)
 	if err != nil {
 		return err
@@ -285,6 +294,8 @@ func (c *Conn) Reply(ctx context.Context, to string, data []byte) error {
 // Request sends a message and waits for one reply. If the connection breaks, it returns
 // Unavailable, although subscribers may have received the message.
 func (c *Conn) Request(ctx context.Context, subject string, data []byte) (capability.Message, error) {
+	c.asking.Add(1)
+	defer c.asking.Add(-1)
 	nc, up, err := c.live(ctx)
 	if err != nil {
 		return capability.Message{}, err
@@ -382,10 +393,13 @@ func (c *Conn) Close() {
 	c.mu.Lock()
 	c.closed = true
 	c.down(errLost)
-	subs, nc := c.subs, c.nats
-	c.subs = nil
+	subs, nc, apps := c.subs, c.nats, c.apps
+	c.subs, c.apps = nil, nil
 	c.mu.Unlock()
 	c.first()
+	for _, own := range apps {
+		own.Close()
+	}
 	for sub := range subs {
 		sub.stop()
 	}

@@ -2,8 +2,8 @@
 //
 // A few nodes run a [Server], a NATS server in their own process. It is core NATS without
 // JetStream, so messages are only in memory. [Server.SetRoutes] connects the servers and can be
-// called at any time. A [Conn] is the engine that implements [capability.Messaging]. It uses one
-// connection, either to one of these servers or to an existing NATS cluster.
+// called at any time. A [Conn] is the engine that implements [capability.Messaging]. It connects
+// either to these servers, once for each app, or to an existing NATS cluster.
 //
 // Delivery is at most once. Every buffer is limited; docs/decisions/008-messaging-server.md lists
 // what happens when one is full. Usually the inbox of the instance is full first, which counts the

@@ -58,7 +58,8 @@ func boundedMessagingOf(e *entry, caller *capability.Caller) (boundedMessaging, 
 	if err != nil {
 		return boundedMessaging{}, err
 	}
-	return boundedMessaging{engine.Calls.(capability.Messaging), bounded{e.def.Settings.Timeout, e.here.ctx}, caller}, nil
+	conn := engine.Calls.(*messaging.Conn).For(caller.App)
+	return boundedMessaging{conn, bounded{e.def.Settings.Timeout, e.here.ctx}, caller}, nil
 }
 
 // boundedMessaging applies the timeout to each call except Request, which has its own. It puts

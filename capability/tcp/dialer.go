@@ -11,11 +11,12 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/egress"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 // The limits of open connections. They leave descriptors and memory for the node, and for other
-// instances.
-const maxOfInstance, maxOfAll = 512, 4096
+// instances and apps.
+const maxOfInstance, maxOfApp = 512, 4096
 
 // Config configures a [Dialer].
 type Config struct {
@@ -27,13 +28,13 @@ type Config struct {
 
 // Dialer is the engine of providers of type tcp.
 type Dialer struct {
-	cfg  Config
-	life context.Context //nolint:containedctx // of all connections
-	end  context.CancelFunc
+	cfg    Config
+	life   context.Context //nolint:containedctx // of all connections
+	end    context.CancelFunc
+	places *share.Pool
 
-	mu   sync.Mutex     // guards the fields below
+	mu   sync.Mutex     // guards open
 	open map[string]int // connections by instance id
-	all  int
 }
 
 var _ capability.TCP = (*Dialer)(nil)
@@ -44,7 +45,7 @@ func New(cfg Config) *Dialer {
 	if cfg.IsNode == nil {
 		cfg.IsNode = func(netip.AddrPort) bool { return false }
 	}
-	d := &Dialer{cfg: cfg, open: map[string]int{}}
+	d := &Dialer{cfg: cfg, places: share.NewPool(share.WithSpare(maxOfApp)), open: map[string]int{}}
 	d.life, d.end = context.WithCancel(context.Background())
 	return d
 }
@@ -65,7 +66,8 @@ func (d *Dialer) Lookup(ctx context.Context, host string) ([]netip.Addr, error) 
 
 // Dial implements [capability.TCP].
 func (d *Dialer) Dial(ctx context.Context, c *capability.Caller, to capability.Server) (*net.TCPConn, error) {
-	if err := d.admit(c.InstanceID); err != nil {
+	instanceID, app := c.InstanceID, c.Database()
+	if err := d.admit(instanceID, app); err != nil {
 		return nil, err
 	}
 	permission := "tcp:connect:" + net.JoinHostPort(to.Host, to.Port)
@@ -73,14 +75,14 @@ func (d *Dialer) Dial(ctx context.Context, c *capability.Caller, to capability.S
 	dialer := net.Dialer{Timeout: d.cfg.Timeout, Control: rule.Control}
 	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(to.At, to.Port))
 	if err != nil {
-		d.release(c.InstanceID)
+		d.release(instanceID, app)
 		return nil, failure(err)
 	}
 	hangUp := func() { _ = conn.Close() } // it may be closed already
 	forget := context.AfterFunc(d.life, hangUp)
 	context.AfterFunc(ctx, func() {
 		forget()
-		d.release(c.InstanceID)
+		d.release(instanceID, app)
 		hangUp()
 	})
 	return conn.(*net.TCPConn), nil
@@ -89,24 +91,24 @@ func (d *Dialer) Dial(ctx context.Context, c *capability.Caller, to capability.S
 // Close closes all connections.
 func (d *Dialer) Close() { d.end() }
 
-func (d *Dialer) admit(instanceID string) error {
+func (d *Dialer) admit(instanceID, app string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
 	case d.open[instanceID] >= maxOfInstance:
 		return capability.Errorf(capability.Exhausted, "the instance has %d connections, which is the limit: close some", maxOfInstance)
-	case d.all >= maxOfAll:
-		return capability.Errorf(capability.Exhausted, "the guests of this node have %d connections, which is the limit", maxOfAll)
+	case !d.places.TryTake(app, 1):
+		return capability.Errorf(capability.Exhausted,
+			"%s uses its whole share of this node's connections, which is at most %d: close some", app, d.places.Size)
 	}
 	d.open[instanceID]++
-	d.all++
 	return nil
 }
 
-func (d *Dialer) release(instanceID string) {
+func (d *Dialer) release(instanceID, app string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.all--
+	d.places.Give(app, 1)
 	if d.open[instanceID]--; d.open[instanceID] == 0 {
 		delete(d.open, instanceID)
 	}

@@ -122,8 +122,8 @@ func TestNodesNeedAPermissionWithTheirPort(t *testing.T) {
 	d := New(Config{IsNode: func(netip.AddrPort) bool { return true }})
 	_, err := dial(t, session(d, "127.0.0.1:*"), "127.0.0.1:"+port)
 	want := "127.0.0.1 is at 127.0.0.1, a node's address; grant tcp:connect:127.0.0.1:" + port + " to allow it"
-	if err == nil || err.Error() != want || d.all != 0 {
-		t.Errorf("%v, and %d connections count as open", err, d.all)
+	if err == nil || err.Error() != want || d.places.Held() != 0 {
+		t.Errorf("%v, and %d connections count as open", err, d.places.Held())
 	}
 }
 
@@ -154,5 +154,17 @@ func TestConnectionsEndWithTheirProvider(t *testing.T) {
 	d.Close()
 	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 		t.Error(err)
+	}
+}
+
+// Eight instances of one app could take all connections of the node.
+func TestInstancesOfOneAppLeaveConnectionsToAnother(t *testing.T) {
+	address, d := "127.0.0.1:"+listen(t), New(Config{})
+	d.places.TryTake("feed", maxOfApp)
+	for app, want := range map[string]capability.Status{"feed": capability.Exhausted, "shop": capability.OK} {
+		s := capability.NewSession(capability.Caller{InstanceID: app + "-1", App: app}, granting(address), node{dialer: d}, node{})
+		if _, err := dial(t, s, address); status(err) != want {
+			t.Errorf("%s: %v, want %s", app, err, want)
+		}
 	}
 }

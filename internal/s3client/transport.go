@@ -19,8 +19,8 @@ const (
 )
 
 // transport adds what the library lacks. It follows the attempts of a [Write], and it pauses all
-// requests of an app when the service tells one of them to slow down. Other apps go on until they
-// are told so, too, because many limits apply to a single key or prefix.
+// requests of an app when the service tells one of them to slow down. Other apps don't pause,
+// because many limits of S3 apply only to one key or prefix.
 type transport struct {
 	*http.Transport
 

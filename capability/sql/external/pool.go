@@ -1,7 +1,9 @@
 package external
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -31,8 +33,8 @@ type pool struct {
 	retired time.Time  // links that were opened before aren't kept
 }
 
-func newPool(size int, dial dialer, test func(*link, time.Duration) error) *pool {
-	return &pool{dial: dial, test: test, places: share.NewPool(share.Limits{Size: size})}
+func newPool(limits share.Limits, dial dialer, test func(*link, time.Duration) error) *pool {
+	return &pool{dial: dial, test: test, places: share.NewPool(limits)}
 }
 
 // take returns a link to a database, or to any if the name is empty. It tests a link that has been
@@ -124,6 +126,8 @@ func (p *pool) closeIdle(since time.Time) {
 
 // close waits for all places, keeps them, and closes all links.
 func (p *pool) close() {
-	p.places.Take(context.Background(), "", p.places.Size)
+	for left, most := p.places.Size, cmp.Or(p.places.PerApp, p.places.Size); left > 0; left -= most {
+		p.places.Take(context.Background(), fmt.Sprint("closing ", left), min(left, most)) // one name gets only an app's share
+	}
 	p.closeIdle(time.Now())
 }

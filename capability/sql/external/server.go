@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
 // Server provides the databases of one server. It implements [capability.SQL].
@@ -39,7 +40,7 @@ func New(settings capability.Settings) (*Server, error) {
 		}
 		s.hosts = append(s.hosts, dial)
 	}
-	s.pool = newPool(settings.MaxConnections, s.dial, s.test)
+	s.pool = newPool(share.Limits{Size: settings.MaxConnections, PerApp: settings.AppConnections}, s.dial, s.test)
 	s.life, s.end = context.WithCancel(context.Background())
 	return s, nil
 }
@@ -106,9 +107,7 @@ func (s *Server) borrow(ctx context.Context, app, database string, writer bool) 
 	waiting, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	if !s.pool.places.Take(waiting, app, 1) {
-		return nil, capability.Errorf(capability.Exhausted,
-			"guests have used all %d connections of this node to %s for %s; close connections sooner, or raise the provider's %s",
-			s.pool.places.Size, s.backend, s.timeout, capability.ConfigMaxConnections)
+		return nil, s.exhausted(app)
 	}
 	dialing, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -126,6 +125,20 @@ func (s *Server) borrow(ctx context.Context, app, database string, writer bool) 
 	}
 	s.role.update(func() { s.role.written = s.role.written || writer && !l.readOnly })
 	return l, nil
+}
+
+// exhausted explains why an app has got no place in time.
+func (s *Server) exhausted(app string) error {
+	places := s.pool.places
+	if places.PerApp > 0 && places.Held() < places.Size {
+		return capability.Errorf(capability.Exhausted,
+			"%s has used its %d connections of this node to %s for %s; close connections sooner, or raise the provider's %s",
+			app, places.PerApp, s.backend, s.timeout, capability.ConfigAppConnections)
+	}
+	return capability.Errorf(capability.Exhausted,
+		"guests have used all %d connections of this node to %s for %s; close connections sooner, or raise the provider's %s; "+
+			"its %s keeps one app from taking them all",
+		places.Size, s.backend, s.timeout, capability.ConfigMaxConnections, capability.ConfigAppConnections)
 }
 
 // unreachable describes a failure to connect.

@@ -3,13 +3,16 @@
 package external
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/internal/freeport"
+	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/internal/sqlserver"
 )
 
@@ -187,5 +190,26 @@ func TestACommitThatRollsBackFails(t *testing.T) {
 	g.fails(capability.InvalidRequest, "zero", "SELECT 1/0")
 	if g.fails(capability.InvalidRequest, "rolled back", "COMMIT").InTransaction {
 		t.Error("the transaction goes on")
+	}
+}
+
+func TestAppThatKeepsItsLinksLeavesTheRestToOthers(t *testing.T) {
+	r := newRig(t, capability.Postgres)
+	s := r.provider(capability.ConfigMaxConnections, "3", capability.ConfigAppConnections, "2")
+	keep := func(app string, within time.Duration) error {
+		ctx, cancel := context.WithTimeout(share.WithApp(t.Context(), app), within)
+		defer cancel()
+		g := r.guest(s)
+		_, err := g.Run(ctx, g.statement("SELECT 1"))
+		return err
+	}
+	for range 2 {
+		if err := keep("feed", time.Minute); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.isError(keep("feed", time.Millisecond), capability.Exhausted, "feed has used its 2 connections", "a third link")
+	if err := keep("shop", time.Minute); err != nil {
+		t.Error(err)
 	}
 }
