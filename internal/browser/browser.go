@@ -30,6 +30,11 @@ type T interface {
 // patience is the timeout for every wait. It is generous, for busy machines.
 const patience = 30 * time.Second
 
+// unusedFeatures begins with chromedp's defaults. With the others, each window renders the popups
+// of its address bar in advance, even without a screen. That takes more CPU time than our pages.
+const unusedFeatures = "Translate,BlinkGenPropertyTrees," +
+	"WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,InitialWebUI,WebUIReloadButton,PreloadTopChromeWebUI"
+
 // Browser is a running Chromium.
 type Browser struct {
 	t   T
@@ -48,7 +53,7 @@ func Start(t T) *Browser {
 		// Nodes have certificates of their own cluster.
 		chromedp.Flag("ignore-certificate-errors", true), chromedp.Flag("disable-quic", true),
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("mute-audio", true),
-		chromedp.WSURLReadTimeout(time.Minute),
+		chromedp.Flag("disable-features", unusedFeatures), chromedp.WSURLReadTimeout(time.Minute),
 	)
 	starts, ends := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, closes := chromedp.NewContext(starts)
