@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -63,11 +64,11 @@ func BuildActor(ctx context.Context) (string, error) {
 
 // root returns the root directory of the repository, which contains the working directory.
 func root() (string, error) {
-	out, err := exec.Command("go", "env", "GOMOD").Output()
+	out, err := output(context.Background(), "go", "env", "GOMOD")
 	if err != nil {
 		return "", fmt.Errorf("find the repository: %w", err)
 	}
-	return filepath.Dir(strings.TrimSpace(string(out))), nil
+	return filepath.Dir(strings.TrimSpace(out)), nil
 }
 
 func must(tb testing.TB, path string, err error) string {
@@ -148,11 +149,25 @@ func keyOf(compiler, sdk, path string) (string, error) {
 	return name + "-" + hex.EncodeToString(h.Sum(nil))[:16], err
 }
 
+// outputs holds the results of output.
+var outputs sync.Map
+
+// output asks a tool about itself. It remembers the answer, because tests look up their guests
+// hundreds of times, and starting a compiler takes much longer than the rest of a lookup.
 func output(ctx context.Context, name string, args ...string) (string, error) {
+	dir, err := os.Getwd()
+	if err != nil {
+		return "", fmt.Errorf("run %s: %w", name, err)
+	}
+	key := fmt.Sprintln(dir, os.Getenv("PATH"), name, args)
+	if known, ok := outputs.Load(key); ok {
+		return known.(string), nil
+	}
 	out, err := exec.CommandContext(ctx, name, args...).Output()
 	if err != nil {
 		return "", fmt.Errorf("%s %s: %w", name, strings.Join(args, " "), err)
 	}
+	outputs.Store(key, string(out))
 	return string(out), nil
 }
 
