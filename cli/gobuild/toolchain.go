@@ -2,6 +2,7 @@ package gobuild
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -89,13 +90,36 @@ func vendorOf(manifest string, flags []string) string {
 // linkGoroot gives a second path to a toolchain that Go has downloaded. Overlays can't have paths
 // in the module cache, where such a toolchain is.
 func (t *toolchain) linkGoroot() error {
-	link := filepath.Join(t.scratch, "goroot")
-	if err := os.Symlink(t.goroot, link); err != nil {
+	link, err := lastingLink(t.goroot)
+	if err != nil { // without a cache, the build is only slower
+		link = filepath.Join(t.scratch, "goroot")
+		err = os.Symlink(t.goroot, link)
+	}
+	if err != nil {
 		return invalid("build %s: %w; allow symbolic links, or install the version of Go that go.mod names", t.shown, err)
 	}
 	t.goroot, t.command = link, filepath.Join(link, "bin", filepath.Base(t.command))
 	t.env = append(t.env, "GOROOT="+link, "GOTOOLCHAIN=local")
 	return nil
+}
+
+// lastingLink returns a link to a toolchain that is the same in each build. For each new path, Go
+// indexes the standard library again, and adds that index to its cache.
+func lastingLink(goroot string) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	link := filepath.Join(cache, "wasmatrix-toolchains", fmt.Sprintf("%.8x", sha256.Sum256([]byte(goroot))))
+	if err := os.MkdirAll(filepath.Dir(link), 0o700); err != nil {
+		return "", err
+	}
+	if err := os.Symlink(goroot, link); err != nil {
+		if target, _ := os.Readlink(link); target != goroot { // empty if it is no link
+			return "", err
+		}
+	}
+	return link, nil
 }
 
 // added returns the import path and the directory of a package that the main module gets.
