@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+const firstAppPage = "docs/apps.md"
+
 // firstApp checks what the first section of docs/apps.md promises: it has at most ten commands, the
 // first answer comes within a minute, and no request fails from then on.
 type firstApp struct {

@@ -32,8 +32,17 @@ func TestDocumentedCommandsWork(t *testing.T) {
 		t.Run(pages[0], func(t *testing.T) {
 			hosts := newLAN(t, checkout(t, root), filepath.Dir(product.Client), "host-5", "host-6", "host-7")
 			r := reader{hosts: hosts, at: "host-5"}
-			for _, page := range pages {
+			code, found := product.KeptCode(t, "tour of "+pages[0],
+				filepath.Join(root, "examples"), filepath.Join(root, "cli", "scaffold", "_templates"))
+			for n, page := range pages {
+				// The time until the first app answers includes its compilation.
+				if found && n == slices.Index(pages, firstAppPage)+1 {
+					hosts.installCode(t, code)
+				}
 				r.follow(t, filepath.Join(root, page), page)
+			}
+			if !found && !t.Failed() {
+				hosts.storeCode(t, code)
 			}
 		})
 	}
@@ -71,7 +80,7 @@ func (r *reader) follow(t *testing.T, path, page string) {
 		}
 		t.Log(output)
 		r.token = cmp.Or(aToken.FindString(output), r.token)
-		if page == "docs/apps.md" {
+		if page == firstAppPage {
 			app.followed(t, s)
 		}
 	}

@@ -84,9 +84,21 @@ func (p Product) cachedCode(command []string) (string, error) {
 	return filepath.Join(cache, "wasmatrix-test-code", fmt.Sprintf("%x", sum.Sum(nil)[:16])), nil
 }
 
-// storeCode copies a directory into the cache, and deletes unused entries. The copy appears at
+// KeptCode is for tests whose nodes the rig doesn't start. It returns the directory in the user's
+// cache with the code of the guests in some files or directories, and reports whether it exists. If
+// it doesn't, the test can fill it with [StoreCode].
+func (p Product) KeptCode(t T, sources ...string) (dir string, found bool) {
+	t.Helper()
+	dir, err := p.cachedCode(sources)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir, os.Chtimes(dir, time.Now(), time.Now()) == nil
+}
+
+// StoreCode copies a directory into the cache, and deletes unused entries. The copy appears at
 // once, because other test runs may look for it meanwhile.
-func storeCode(dir, cached string) error {
+func StoreCode(dir, cached string) error {
 	cache := filepath.Dir(cached)
 	if err := os.MkdirAll(cache, 0o700); err != nil {
 		return err

@@ -68,7 +68,7 @@ func (p Product) precompile(command []string, cached string) (dir string) {
 		if found {
 			return
 		}
-		if err := storeCode(dir, cached); err != nil {
+		if err := StoreCode(dir, cached); err != nil {
 			s.Fatal(err)
 		}
 	})
