@@ -116,8 +116,11 @@ func (r report) passed(events []event) {
 func (r report) failed(events []event) {
 	fine := map[string]bool{}
 	for _, e := range events {
-		if e.Action == "pass" || e.Action == "skip" {
+		switch e.Action {
+		case "pass", "skip":
 			fine[e.Test] = true
+		case "run": // a test may run twice
+			fine[e.Test] = false
 		}
 	}
 	var last string

@@ -19,6 +19,8 @@ func TestReportShowsSummariesAndFailuresAndTimesWhatRan(t *testing.T) {
 {"Action":"pass","Package":"old","Test":"TestOld","Elapsed":9}
 {"Action":"output","Package":"old","Output":"ok old (cached)\n"}
 {"Action":"pass","Package":"old"}
+{"Action":"skip","Package":"bad","Test":"TestHangs"}
+{"Action":"run","Package":"bad","Test":"TestHangs"}
 {"Action":"output","Package":"bad","Test":"TestHangs","Output":"    last words\n"}
 {"Action":"output","Package":"bad","Output":"FAIL bad\n"}
 {"Action":"fail","Package":"bad"}
