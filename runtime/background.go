@@ -163,6 +163,7 @@ func (b *backgroundCalls) begin(f hostFunction, layout string) (err error) {
 	}
 	c.ctx, c.cancel = context.WithCancel(b.life)
 	b.held.Add(c.held)
+	b.main.work.turn.serve()
 	b.calls[c.number], c.on.busy, b.main.number = c, c, int64(c.number)
 	select {
 	case b.next <- c:

@@ -98,17 +98,26 @@ func processOpen(_ context.Context, h *host) (int64, error) {
 }
 
 // preemptGo returns a function that does what Go's monitor thread does on other systems. It sets
-// the stack guard of the running goroutine, so that its next call enters the scheduler. current is
-// the address of a pointer to that goroutine, and due that of a flag which asks for a poll.
+// the flag at the address due, which asks the scheduler to poll. If the scheduler hasn't cleared
+// the flag a step later, the function sets the stack guard of the running goroutine, so that its
+// next call enters the scheduler. current is the address of a pointer to that goroutine.
 func preemptGo(memory api.Memory, current, due uint32) func(computed time.Duration) {
-	const slice, guardOffset, stackPreempt = 2 * time.Millisecond, 16, 1<<64 + meter.PreemptingGuard
-	var last time.Duration
+	const step, guardOffset, stackPreempt = time.Millisecond, 16, 1<<64 + meter.PreemptingGuard
+	var (
+		last  time.Duration
+		asked bool // in the last step
+	)
 	return func(computed time.Duration) {
-		if computed-last < slice {
+		if computed-last < step {
 			return
 		}
-		last = computed
-		memory.WriteByte(due, 1)
+		if last, asked = computed, !asked; asked {
+			memory.WriteByte(due, 1)
+			return
+		}
+		if flag, _ := memory.ReadByte(due); flag == 0 {
+			return
+		}
 		if goroutine, _ := memory.ReadUint32Le(current); goroutine != 0 { // 0 while the scheduler runs
 			memory.WriteUint64Le(goroutine+guardOffset, stackPreempt)
 		}
@@ -149,6 +158,7 @@ func withConn(do func(*live.Conn, []byte) (int, error)) func(context.Context, *h
 		if h.refused != nil {
 			return 0, h.refused
 		}
+		h.work.turn.serve()
 		switch n, err := do(c, b); {
 		case err == nil:
 			return int64(n), nil

@@ -76,6 +76,7 @@ type turn struct {
 	courtesy  courtesy
 	scheduled time.Duration // when it last yielded to Go's scheduler
 	fresh     time.Duration // the value of cpu when the guest last began something new
+	served    bool          // see serve
 	passed    atomic.Int64  // the value of cpu when it got its slot or last called pass
 
 	// calls counts the starts and ends of calls, so it is odd during a call. The bit taken is set
@@ -148,6 +149,9 @@ func (t *turn) pass(ctx context.Context) error {
 	t.cpu.stop(t.cpu.now())
 	if t.cpu.read()-t.fresh >= scheduleEvery {
 		t.courtesy.offer(&t.cpu, t.turns.yield)
+		if t.served {
+			t.served, t.fresh = false, t.cpu.read()
+		}
 	}
 	if now := t.cpu.now(); now-t.scheduled >= scheduleEvery {
 		t.scheduled = now
@@ -176,6 +180,10 @@ func (t *turn) pass(ctx context.Context) error {
 
 // refresh says that the guest begins something new, which may be as short as an HTTP request.
 func (t *turn) refresh() { t.fresh, t.scheduled = t.cpu.read(), t.cpu.now() }
+
+// serve says that a process has begun a call or used a connection. After its next yield, it keeps
+// the core for as long as a new request would. With refresh, a busy process would never yield.
+func (t *turn) serve() { t.served = true }
 
 // beginCall and endCall enclose calls that may block. A guest keeps its slot during quick calls.
 func (t *turn) beginCall() {
