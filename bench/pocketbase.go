@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +22,9 @@ import (
 const (
 	// pocketClients is how many clients send requests to PocketBase.
 	pocketClients = 4
+	// The two builds take short turns, because the speed of a virtual machine varies. PocketBase
+	// stores its log after 200 requests, so a turn has a multiple of that number.
+	pocketTurns, pocketRequests = 15, 400
 	// droppedAfter is how long a node needs to drop a replaced version.
 	droppedAfter = 50 * time.Second
 )
@@ -52,12 +56,17 @@ func pocketBase(b *bench) {
 	native.cpuFor(b, 30, pocketClient.create)
 	compare := func(what string, ask func(pocketClient) error, most float64) {
 		var own, theirs []time.Duration
-		for range 3 {
-			own, theirs = append(own, ours.cpuFor(b, 500, ask)), append(theirs, native.cpuFor(b, 500, ask))
+		var ratios []float64
+		for turn := range 1 + pocketTurns {
+			a, c := ours.cpuFor(b, pocketRequests, ask), native.cpuFor(b, pocketRequests, ask)
+			if turn > 0 { // in the first turn, heaps grow and connections open
+				own, theirs, ratios = append(own, a), append(theirs, c), append(ratios, a.Seconds()/c.Seconds())
+			}
 		}
+		slices.Sort(ratios)
 		a, c := quantile(own, 0.5), quantile(theirs, 0.5)
 		report(b, fmt.Sprintf("CPU for %s: %s, compared to native %s", what, show(a, ""), show(c, "")),
-			a.Seconds()/c.Seconds(), most, "times")
+			ratios[pocketTurns/2], most, "times")
 	}
 	compare("a list", pocketClient.list, 2.2)
 	compare("a create", pocketClient.create, 3)
