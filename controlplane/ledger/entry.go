@@ -148,7 +148,7 @@ func starting(i *pb.Instance) bool {
 func (e *entry) merge(i *pb.Instance) {
 	e.dropDuplicate(i.GetNodeId())
 	last := e.record
-	wins := last == nil || fact.Merge(last, i) == i || outlives(i, last)
+	wins := last == nil || fact.Merge(last, i) == i && !retries(last, i) || retries(i, last) || outlives(i, last)
 	if e.hidden != nil && e.hidden.GetNodeId() == i.GetNodeId() {
 		if !wins { // its previous node keeps reporting it
 			e.hidden = fact.Merge(e.hidden, i)
@@ -167,6 +167,9 @@ func (e *entry) merge(i *pb.Instance) {
 			e.setAside(last)
 		}
 	}
+	if retries(e.hidden, e.record) {
+		e.record, e.hidden = e.hidden, nil
+	}
 	if !starting(e.record) && !isOrphan(e.record) { // it has started there, or ended
 		if e.hidden != nil {
 			e.addDuplicate(e.hidden)
@@ -183,6 +186,13 @@ func (e *entry) merge(i *pb.Instance) {
 func outlives(i, lost *pb.Instance) bool {
 	return isReal(i) && fact.Live(i.GetStatus()) && isOrphan(lost) && !fact.Live(lost.GetStatus()) &&
 		i.GetNodeName() != lost.GetNodeName()
+}
+
+// retries reports whether a copy is live although a first start has failed on another node.
+// Leaders on both sides of a partition can start the same id. The live copy counts, because it may
+// already have replaced the old version.
+func retries(i, failed *pb.Instance) bool {
+	return failed.GetStartError() != "" && fact.Live(i.GetStatus()) && i.GetNodeId() != failed.GetNodeId()
 }
 
 // setAside handles a record that doesn't count, because another one wins. While the instance waits

@@ -164,3 +164,47 @@ func TestDuplicateOfAForgottenInstanceIsStopped(t *testing.T) {
 		t.Errorf("the instance has ended, but %v would be stopped", ripe)
 	}
 }
+
+// An isolated leader began an update on its own node, where the start failed. The next leader
+// started the same id elsewhere, and stopped the old version. When the first node returned, its
+// older placement won, and the only copy that ran was stopped as a duplicate.
+func TestFailedStartStopsNoCopyOnAnotherNode(t *testing.T) {
+	for generation := uint64(1); generation <= 2; generation++ {
+		begun, failed := instance("i", "n1", generation, 1, startingStatus), instance("i", "n1", generation, 2, crashed)
+		failed.StartError = "INVALID_REQUEST"
+		next, works := instance("i", "n2", 1, 1, startingStatus), instance("i", "n2", 1, 2, running)
+		for name, order := range map[string][]*pb.Instance{
+			"failure first":             {failed, next, works},
+			"failure last":              {next, works, failed},
+			"failure during the start":  {next, failed, works},
+			"failure after the reunion": {works, begun, failed},
+			"failure while both start":  {begun, next, failed, works},
+			"failure is reported again": {failed, works, failed},
+		} {
+			g := New("me")
+			for _, i := range order {
+				g.Heard(i)
+				if found := duplicates(g, "i"); len(found) > 0 {
+					t.Errorf("%s, generation %d: %v would be stopped", name, generation, found)
+				}
+			}
+			if g.Get("i") != works {
+				t.Errorf("%s, generation %d: %v counts", name, generation, g.Get("i"))
+			}
+		}
+	}
+}
+
+func TestCopyOfALostNodeMovesDespiteAFailedStart(t *testing.T) {
+	begun, failed := instance("i", "n1", 2, 1, startingStatus), instance("i", "n1", 2, 2, crashed)
+	failed.StartError = "INVALID_REQUEST"
+	works := withPolicy(instance("i", "n2", 1, 2, running), pb.PolicyType_POLICY_TYPE_ALWAYS)
+	for name, order := range map[string][2]*pb.Instance{"failure last": {works, failed}, "failure first": {failed, works}} {
+		g := New("me")
+		g.Heard(begun, order[0])
+		g.EpochsRaised([]*pb.Node{{NodeId: "n2", Epoch: 1}}, silent, now)
+		if g.Heard(order[1]); g.State("i") != Waiting {
+			t.Errorf("%s: %v counts", name, g.Get("i"))
+		}
+	}
+}

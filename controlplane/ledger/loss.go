@@ -125,7 +125,8 @@ func (g *Ledger) lose(e *entry, i *pb.Instance) {
 // becomeOrphan makes an orphan the record that counts, unless a better one is known.
 func (e *entry) becomeOrphan(next *pb.Instance) {
 	last, reserved := e.record, e.reserved()
-	if last != nil && fact.Merge(last, next) == last || isOrphan(last) && last.GetGeneration() >= next.GetGeneration() {
+	loses := last != nil && fact.Merge(last, next) == last && !retries(next, last)
+	if loses || isOrphan(last) && last.GetGeneration() >= next.GetGeneration() {
 		return
 	}
 	e.record, e.orphan = next, nil

@@ -166,7 +166,10 @@ func (g *Ledger) heard(i *pb.Instance) {
 	e := g.entry(id)
 	switch {
 	case !taken:
-		e.merge(i)
+		hidden := e.hidden
+		if e.merge(i); e.record == hidden && g.taken(hidden) { // it counts again, but its node was lost
+			g.lose(e, hidden)
+		}
 	case g.node(i.GetNodeId()).rejected:
 	case e.record != nil || !g.node(i.GetNodeId()).lostLongAgo:
 		g.lose(e, i)
