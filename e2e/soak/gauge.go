@@ -2,6 +2,7 @@ package soak
 
 import (
 	"fmt"
+	"math"
 	"slices"
 )
 
@@ -25,26 +26,27 @@ func (g *Gauge) Add(line string, p Point) {
 	g.Lines[line] = append(g.Lines[line], p)
 }
 
-// Levels returns a level for each third of the time between two days. A level is the sum of the
-// lines' lower quartiles, so it ignores peaks, and work that moves to another node.
+// Levels returns a level for each third of the time between two days. A level is the mean of the
+// daily lows, summed over the lines. A leak raises the lows. Peaks don't, and neither do caches
+// that each deploy empties.
 func (g *Gauge) Levels(from, to float64) (levels [3]float64, _ error) {
 	if len(g.Lines) == 0 {
 		return levels, fmt.Errorf("%s was never measured", g.Name)
 	}
+	daysInThird := max(1, int(math.Round((to-from)/3)))
 	for name, points := range g.Lines {
-		var thirds [3][]float64
+		days := make([][]float64, 3*daysInThird)
 		for _, p := range points {
 			if p.Day >= from && p.Day < to {
-				n := min(2, int(3*(p.Day-from)/(to-from)))
-				thirds[n] = append(thirds[n], p.Value)
+				n := min(len(days)-1, int(float64(len(days))*(p.Day-from)/(to-from)))
+				days[n] = append(days[n], p.Value)
 			}
 		}
-		for n, values := range thirds {
+		for n, values := range days {
 			if len(values) == 0 {
-				return levels, fmt.Errorf("%s of %s was not measured for a third of the time", g.Name, name)
+				return levels, fmt.Errorf("%s of %s was not measured for a day", g.Name, name)
 			}
-			slices.Sort(values)
-			levels[n] += values[len(values)/4]
+			levels[n/daysInThird] += slices.Min(values) / float64(daysInThird)
 		}
 	}
 	return levels, nil

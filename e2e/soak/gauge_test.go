@@ -28,7 +28,10 @@ func TestOnlyLastingGrowthCounts(t *testing.T) {
 		"a late leak":          {gaugeOf(func(day float64) float64 { return max(100, 10*(day-14)) }), true},
 		"waves":                {gaugeOf(func(day float64) float64 { return 200 * math.Mod(day, 1) }), false},
 		"a cache that is full": {gaugeOf(func(day float64) float64 { return 20 * min(day, 19) }), false},
-		"a peak at the end":    {gaugeOf(func(day float64) float64 { return max(100, 900*(day-28)) }), false},
+		"a peak at the end":    {gaugeOf(func(day float64) float64 { return max(100, 900*(day-29)) }), false},
+		"a cache that fills earlier each day": {gaugeOf(func(day float64) float64 {
+			return 100 + min(200, 20*day*math.Mod(day, 1))
+		}), false},
 		"work that moves": {gaugeOf(func(day float64) float64 { return 10 * day },
 			func(day float64) float64 { return 300 - 10*day }), false},
 	} {

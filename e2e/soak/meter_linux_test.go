@@ -44,8 +44,8 @@ func newMeter(t *testing.T, nodes []*rig.Node, web *balancer) *meter {
 	return &meter{
 		t: t, nodes: nodes, web: web, began: time.Now(), judgedFrom: judgedFrom,
 		host:        Gauge{Name: "host", Unit: "MiB of PSS, with compilers"},
-		memory:      Gauge{Name: "memory", Unit: "MiB of PSS, without compilers", Share: 0.1},
-		heap:        Gauge{Name: "heap", Unit: "MiB at which Go collects", Share: 0.1},
+		memory:      Gauge{Name: "memory", Unit: "MiB of PSS, without compilers", Noise: 60},
+		heap:        Gauge{Name: "heap", Unit: "MiB at which Go collects", Noise: 30},
 		descriptors: Gauge{Name: "descriptors", Unit: "open", Noise: 20},
 		goroutines:  Gauge{Name: "goroutines", Unit: "alive", Noise: 30},
 		disk:        Gauge{Name: "disk", Unit: "MiB", Share: 0.1},
