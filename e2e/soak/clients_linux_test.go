@@ -21,13 +21,11 @@ import (
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 )
 
-// app is a project in testdata, with its clients.
+// app is a deployed project, with its clients.
 type app struct {
-	name    string
-	prepare string   // a shell command that completes the project in the directory $1
-	stores  []string // that /shelf has
-	upload  int      // bytes that /file gets each day
+	project
 
+	name    string
 	web     *balancer
 	dir     string
 	version int

@@ -9,5 +9,7 @@
 // judged after the first days, when histories and the list of releases are full. No node restarts
 // during that stretch, because a restart would hide a leak.
 //
+// A second test, for `make large`, fills the same hosts with sixteen apps, and takes one host away.
+//
 // The package injects hardly any faults. That is the job of the storms.
 package soak

@@ -47,7 +47,14 @@ func TestMonthOnRentedHosts(t *testing.T) {
 	if *length == 0 {
 		t.Skip("needs -soak.time")
 	}
-	m := start(t)
+	m := start(t, "soak", rig.BuildWithShortDays)
+	for _, name := range []string{"process", "express", "worker", "objects"} {
+		m.install(name, name)
+	}
+	m.waitReady()
+	m.do(&m.backup, "backup", "start", m.backup.URL)
+	m.leaveOrphan()
+	m.meter = newMeter(t, m.cluster.Nodes(), m.web)
 	days := max(1, int(*length/dayLasts))
 	stopMeasuring := inBackground(t, m.meter.run)
 	defer stopMeasuring()
@@ -69,17 +76,18 @@ func TestMonthOnRentedHosts(t *testing.T) {
 	m.meter.wantMemoryBelow(*mostMemory)
 }
 
-func start(t *testing.T) *month {
+// start forms an empty cluster. results names a directory in bin.
+func start(t *testing.T, results string, build func(dir string) (rig.Product, error)) *month {
 	t.Helper()
 	root, err := rig.Root()
 	must(t, err)
-	m := &month{t: t, results: filepath.Join(root, "bin", "soak")}
+	m := &month{t: t, results: filepath.Join(root, "bin", results)}
 	must(t, os.RemoveAll(m.results))
 	must(t, os.MkdirAll(m.results, 0o700))
 	t.Logf("the plot, the nodes' logs and their profiles go to %s", m.results)
 	m.backup.URL = "file://" + t.TempDir()
 
-	product, err := rig.BuildWithShortDays(t.TempDir())
+	product, err := build(t.TempDir())
 	must(t, err)
 	m.cluster, _, err = product.FormRented(t, 3)
 	must(t, err)
@@ -89,11 +97,6 @@ func start(t *testing.T) *month {
 		}
 	})
 	m.web = newBalancer(t, m.cluster.Nodes())
-	m.installApps()
-	m.waitReady()
-	m.do(&m.backup, "backup", "start", m.backup.URL)
-	m.leaveOrphan()
-	m.meter = newMeter(t, m.cluster.Nodes(), m.web)
 	return m
 }
 

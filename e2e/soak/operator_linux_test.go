@@ -3,6 +3,7 @@
 package soak
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"os"
@@ -15,34 +16,46 @@ import (
 	"github.com/wasmatrix/wasmatrix/e2e/rig"
 )
 
-// installApps puts each project together from testdata and a guest of the storms, and deploys it.
-func (m *month) installApps() {
-	m.apps = []*app{
-		{name: "process", prepare: `cp ../testdata/process/* "$1"`, stores: []string{"synced", "named"}, upload: 32 << 20},
-		{name: "express", prepare: `npm install --prefix "$1" --no-audit --no-fund --ignore-scripts`, stores: []string{"rows"},
-			upload: 8 << 20},
-		{name: "worker", prepare: `cp ../chaos/testdata/shelves.js "$1"`, stores: []string{"d1", "kv", "r2"}, upload: 16 << 20},
-		{name: "objects", prepare: `cp ../chaos/testdata/counters.js "$1"`, stores: []string{"boxes"}},
+// project is a directory of testdata. Most need a guest of the storms to be complete.
+type project struct {
+	prepare string   // a shell command that completes the project in the directory $1
+	stores  []string // that /shelf has
+	upload  int      // bytes that /file gets each day
+}
+
+var projects = map[string]project{
+	"process":    {`cp ../testdata/process/* "$1"`, []string{"synced", "named"}, 32 << 20},
+	"express":    {`npm install --prefix "$1" --no-audit --no-fund --ignore-scripts`, []string{"rows"}, 8 << 20},
+	"worker":     {`cp ../chaos/testdata/shelves.js "$1"`, []string{"d1", "kv", "r2"}, 16 << 20},
+	"objects":    {`cp ../chaos/testdata/counters.js "$1"`, []string{"boxes"}, 0},
+	"pocketbase": {`cp ../testdata/pocketbase/go.* "$1"`, []string{"notes"}, 0},
+}
+
+// install deploys a project as an app. No two apps have the same code.
+func (m *month) install(from, name string) {
+	a := &app{project: projects[from], name: name, web: m.web, dir: m.t.TempDir(), version: 1000 * len(m.apps)}
+	must(m.t, os.CopyFS(a.dir, os.DirFS(filepath.Join("testdata", from))))
+	if said, err := exec.Command("sh", "-c", a.prepare, "sh", a.dir).CombinedOutput(); err != nil {
+		m.t.Fatalf("%s: %v\n%s", a.prepare, err, said)
 	}
-	for _, a := range m.apps {
-		a.web, a.dir = m.web, m.t.TempDir()
-		must(m.t, os.CopyFS(a.dir, os.DirFS(filepath.Join("testdata", a.name))))
-		if said, err := exec.Command("sh", "-c", a.prepare, "sh", a.dir).CombinedOutput(); err != nil {
-			m.t.Fatalf("%s: %v\n%s", a.prepare, err, said)
-		}
-		for _, store := range a.stores {
-			a.clerks = append(a.clerks, &chaos.Clerk{Name: store, Shelf: shelf{a, store}, Nodes: len(m.cluster.Nodes()),
-				Keep: 8, Remember: 8, Pause: 2 * time.Second, ReadsAlways: true})
-		}
-		m.deploy(a)
+	path := filepath.Join(a.dir, "wasmatrix.yaml")
+	file, err := os.ReadFile(path)
+	must(m.t, err)
+	renamed := strings.ReplaceAll(string(file), ": "+from, ": "+name) // the app, its host name and its queue
+	must(m.t, os.WriteFile(path, []byte(renamed), 0o600))
+	for _, store := range a.stores {
+		a.clerks = append(a.clerks, &chaos.Clerk{Name: store, Shelf: shelf{a, store}, Nodes: len(m.cluster.Nodes()),
+			Keep: 8, Remember: 8, Pause: 2 * time.Second, ReadsAlways: true})
 	}
+	m.apps = append(m.apps, a)
+	m.deploy(a)
 }
 
 // deploy changes the code of an app, and deploys it. All nodes must then answer with that version.
 func (m *month) deploy(a *app) {
 	a.version++
 	file, code := "version.js", "export const version = '%d';\n"
-	if a.name == "process" {
+	if _, err := os.Stat(filepath.Join(a.dir, "go.mod")); err == nil {
 		file, code = "version.go", "package main\n\nconst version = %d\n"
 	}
 	must(m.t, os.WriteFile(filepath.Join(a.dir, file), fmt.Appendf(nil, code, a.version), 0o600))
@@ -135,9 +148,16 @@ func (m *month) saveWarnings(day int) {
 func (m *month) do(result any, args ...string) {
 	m.t.Helper()
 	via := m.cluster.Nodes()[anyNode()]
+	if !via.Runs() {
+		via = m.cluster.Any()
+	}
 	if result != nil {
 		via.JSON(result, args...)
-	} else if r := via.CLI(args...); r.Code != 0 {
-		m.t.Fatalf("%q: %v\n%s", args, r.Err(), r.Stdout)
+		return
+	}
+	ctx, cancel := context.WithTimeout(m.t.Context(), 15*time.Minute) // all nodes compile on this one machine
+	defer cancel()
+	if said, err := via.Command(ctx, args...).CombinedOutput(); err != nil {
+		m.t.Fatalf("%q: %v\n%s", args, err, said)
 	}
 }
