@@ -1,6 +1,9 @@
 package capability
 
-import "github.com/wasmatrix/wasmatrix/internal/ram"
+import (
+	"github.com/wasmatrix/wasmatrix/internal/ram"
+	"github.com/wasmatrix/wasmatrix/internal/sqltext"
+)
 
 // LargeRows is the size in bytes from which the rows of a query need room in the node's memory.
 const LargeRows = 1 << 20
@@ -14,13 +17,13 @@ func (s *Session) ChargeTo(budget *ram.Budget) {
 
 // admitRows drops the result of a query if this node has no room for it. The node that ran the
 // query doesn't know that, and waiting would keep the rows in memory. A statement that may have
-// written must not fail, and only SQLite's count of changes rules that out.
-func (s *Session) admitRows(d Dialect, r *Result) error {
+// written must not fail, and in other dialects a SELECT can write.
+func (s *Session) admitRows(d Dialect, text string, r *Result) error {
 	size := int64(len(r.Rows))
-	if size < LargeRows || d != SQLite || r.Changes > 0 {
+	if size < LargeRows || d != SQLite {
 		return nil
 	}
-	if free, _ := s.memory.Free(ram.Work); size <= free {
+	if free, _ := s.memory.Free(ram.Work); size <= free || !sqltext.OnlySelects(text) {
 		return nil
 	}
 	r.Columns, r.Rows = nil, nil

@@ -68,7 +68,7 @@ func (s *Session) Run(ctx context.Context, id Connection, st Statement) (r Resul
 		r.InTransaction = s.inTransaction(id.Number)
 	}
 	if err == nil {
-		err = s.admitRows(c.dialect, &r)
+		err = s.admitRows(c.dialect, st.Text, &r)
 	}
 	call := Step{Type: TypeSQL, Operation: "statement", Text: st.Text, Took: time.Since(began), Computed: r.Computed}
 	return r, s.ended(ctx, call, id.CapabilityID, err)

@@ -16,10 +16,7 @@ type Effect struct {
 
 // EffectOf returns the effect of a statement, without that of triggers and foreign keys.
 func EffectOf(text string) Effect {
-	words := outerWords(text)
-	verb := func(word string) bool {
-		return slices.Contains([]string{"select", "insert", "replace", "update", "delete"}, word)
-	}
+	words := withoutWith(outerWords(text))
 	take := func(these ...string) bool {
 		found := len(words) >= len(these) && slices.Equal(words[:len(these)], these)
 		if found {
@@ -32,9 +29,6 @@ func EffectOf(text string) Effect {
 			name, words = strings.Trim(words[0], "'\"`[]"), words[1:]
 		}
 		return name
-	}
-	if take("with") {
-		words = words[max(slices.IndexFunc(words, verb), 0):]
 	}
 	switch {
 	case take("update", "or"):
@@ -54,6 +48,24 @@ func EffectOf(text string) Effect {
 		}
 	}
 	return Effect{}
+}
+
+// OnlySelects reports whether each statement in a script for SQLite is a SELECT.
+func OnlySelects(script string) bool {
+	return !slices.ContainsFunc(Split("sqlite", script), func(s Statement) bool {
+		return slices.Index(withoutWith(outerWords(s.Text)), "select") != 0
+	})
+}
+
+// withoutWith skips the common table expressions in the outer words of a statement.
+func withoutWith(words []string) []string {
+	if len(words) == 0 || words[0] != "with" {
+		return words
+	}
+	verb := func(word string) bool {
+		return slices.Contains([]string{"select", "insert", "replace", "update", "delete"}, word)
+	}
+	return words[max(slices.IndexFunc(words, verb), 0):]
 }
 
 // outerWords returns the tokens outside of parentheses, in lower case and with their quotes.

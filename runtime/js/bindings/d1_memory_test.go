@@ -29,6 +29,8 @@ func TestRowsNeedRoomInTheMemoryOfTheNode(t *testing.T) {
 		{"SELECT zeroblob(500000)", 40, true},
 		{"SELECT zeroblob(9000000)", 1, true},
 		{"CREATE TABLE t (v); INSERT INTO t VALUES (1) RETURNING zeroblob(9000000)", 1, false},
+		{"CREATE TABLE t (v); SELECT zeroblob(9000000)", 1, false},
+		{"WITH n(v) AS (SELECT 9000000) SELECT zeroblob(v) FROM n;", 1, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			defer time.Sleep(time.Second) // until the budget's goroutine has ended
