@@ -91,7 +91,9 @@ func (c *conn) Run(ctx context.Context, s capability.Statement) (r capability.Re
 		}
 	}
 	c.sql.Use(c, s.State)
-	err = c.sql.SetFunctions(ctx, s.Functions)
+	if err = c.sql.SetFunctions(ctx, s.Functions); err != nil {
+		err = cmp.Or(c.settle(), err) // the connection may be broken
+	}
 	for text, args := s.Text, sqlite.ArgumentsOf(&s); text != "" && err == nil; {
 		text, err = c.runFirst(ctx, text, args, &r)
 		r.Computed += c.sql.Computed()
