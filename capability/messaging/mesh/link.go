@@ -1,11 +1,12 @@
 package mesh
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
@@ -38,10 +39,8 @@ func (m *Mesh) Dial() (net.Conn, error) {
 	if server, _ := m.running(); server != nil {
 		return server.Dial()
 	}
-	nodes, _ := m.servers()
-	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] }) //nolint:gosec // not used for security
 	err := errors.New("no node that runs a messaging server is known yet")
-	for _, n := range nodes {
+	for _, n := range m.preferredServers() {
 		if n.Self {
 			continue
 		}
@@ -57,6 +56,26 @@ func (m *Mesh) Dial() (net.Conn, error) {
 		return l, nil
 	}
 	return nil, err
+}
+
+// preference gives each node its own order of the servers.
+var preference = maphash.MakeSeed()
+
+// preferredServers sorts the servers so that all apps of this node use the same one. Another server
+// may not know yet of a subscription that one of the apps has just made.
+func (m *Mesh) preferredServers() []cluster.Member {
+	nodes, _ := m.servers()
+	links := map[string]int{}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for l := range m.opened {
+		links[l.to]++
+	}
+	slices.SortFunc(nodes, func(a, b cluster.Member) int {
+		return cmp.Or(links[b.NodeID]-links[a.NodeID],
+			cmp.Compare(maphash.String(preference, a.NodeID), maphash.String(preference, b.NodeID)))
+	})
+	return nodes
 }
 
 // acceptLinks serves the clients of other nodes.
