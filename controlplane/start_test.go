@@ -4,7 +4,6 @@ package controlplane
 
 import (
 	"errors"
-	"net"
 	"os"
 	"strings"
 	"testing"
@@ -19,15 +18,8 @@ func leadsAfterDeath(t *testing.T) (*Server, *pb.StartInstanceRequest) {
 	t.Helper()
 	s, l, c := leads(t)
 	t.Cleanup(func() { _ = s.peers.Close() })
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := ln.Close(); err != nil {
-		t.Fatal(err)
-	}
 	a := newModuleAgent(t, "n2", s.peers)
-	c.members[1].RPCAddr, c.members[2].RPCAddr = ln.Addr().String(), a.addr
+	c.members[1].RPCAddr, c.members[2].RPCAddr = "127.0.0.1:1", a.addr // a port that was just freed can be reused
 	delete(l.recovery.answered, "me")
 	delete(l.recovery.answered, "n3")
 	return s, &pb.StartInstanceRequest{InstanceIds: []string{onceID}, Spec: &pb.InstanceSpec{

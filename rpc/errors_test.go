@@ -142,15 +142,10 @@ func TestUnknownMethodSuggestsComparingVersions(t *testing.T) {
 }
 
 func TestWellKnownErrorsGetACode(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = ln.Close()
-	_, refused := net.Dial("tcp", ln.Addr().String())
+	_, refused := net.Dial("tcp", "127.0.0.1:1")
 	expired, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
-	_, dialTimeout := (&net.Dialer{}).DialContext(expired, "tcp", ln.Addr().String())
+	_, dialTimeout := (&net.Dialer{}).DialContext(expired, "tcp", "127.0.0.1:1")
 
 	for _, test := range []struct {
 		err  error

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -400,14 +399,8 @@ func TestNothingIsDecompressed(t *testing.T) {
 }
 
 func TestUnreachableHost(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	_ = l.Close()
 	c := client(t, Config{Resolver: serveNames(t, func(string, int) []string { return nil })})
-	_, _, err = get(c, "http://"+addr+"/?token=secret")
+	_, _, err := get(c, "http://127.0.0.1:1/?token=secret")
 	want(t, err, capability.Unavailable, "connection refused")
 	if strings.Contains(err.Error(), "secret") {
 		t.Errorf("the query is in %q", err)

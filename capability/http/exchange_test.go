@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -138,15 +137,10 @@ func TestFailuresHaveReasons(t *testing.T) {
 		fmt.Fprint(w, "half")
 		panic(http.ErrAbortHandler)
 	})
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = closed.Close()
 	c := client(t, Config{Resolver: serveNames(t, func(string, int) []string { return nil })})
 	for url, reason := range map[string]capability.Reason{
 		s.URL:                              capability.ResponseIncomplete,
-		"http://" + closed.Addr().String(): capability.ConnectionRefused,
+		"http://127.0.0.1:1":               capability.ConnectionRefused,
 		"http://nobody.example.test":       capability.DNSError,
 		"https://" + s.host + ":" + s.port: capability.TLSProtocolError,
 		"ftp://127.0.0.1":                  capability.URIInvalid,
@@ -160,6 +154,6 @@ func TestFailuresHaveReasons(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("the instance was stopped"))
-	_, err = c.Do(ctx, &capability.HTTPRequest{Method: "GET", URL: s.URL, Allow: loopback})
+	_, err := c.Do(ctx, &capability.HTTPRequest{Method: "GET", URL: s.URL, Allow: loopback})
 	want(t, err, capability.Interrupted, "")
 }
