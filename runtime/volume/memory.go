@@ -27,6 +27,9 @@ func (v *Volume) openAccounts() (release func()) {
 	charged, release := context.WithCancel(v.life)
 	context.AfterFunc(charged, func() {
 		remove()
+		v.mu.Lock()
+		v.cache.shrink(0) // the volume may stay reachable after its charges have ended
+		v.mu.Unlock()
 		v.forNames.Close()
 		v.cache.forDirty.Close()
 		v.cache.forClean.Close()

@@ -2,7 +2,9 @@ package volume
 
 import (
 	"bytes"
+	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -28,4 +30,23 @@ func TestVolumeWithoutMemoryRefusesNamesAndStillWrites(t *testing.T) {
 	if held := r.memory.Usage()[""][ram.Volumes]; held != nameMemory || !bytes.Equal(read, written) {
 		t.Errorf("the volume holds %d bytes, or the file differs", held)
 	}
+}
+
+// Twenty seconds after a deploy, the old version's cache was still in the heap, without a charge.
+func TestEndedVolumeDropsItsCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		life, end := context.WithCancel(t.Context())
+		v, f := &Volume{life: life}, &file{}
+		v.openAccounts()
+		c, err := v.chunkLocked(f, 0)
+		if err != nil {
+			t.Error(err)
+		}
+		c.data = make([]byte, chunkSize)
+		v.cache.file(c)
+		end()
+		if synctest.Wait(); len(f.chunks) > 0 {
+			t.Errorf("%d bytes are still cached", v.cache.clean)
+		}
+	})
 }
