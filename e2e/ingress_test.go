@@ -239,6 +239,9 @@ func TestLeavingNodeServesUntilLoadBalancersHaveNoticed(t *testing.T) {
 	c.Any().Run("--name", "app", "--http", "/app", guest.C(t, filepath.Join("testdata", "cgi.c")))
 	exited, checks, failed := make(chan int, 1), 0, 0
 	for failed < 3 {
+		if resp, body := exchange(t, leaving, request(t, http.MethodGet, "/app?count", nil)); resp.StatusCode != http.StatusOK {
+			t.Errorf("after %d failed checks, a client gets status %d: %s", failed, resp.StatusCode, body)
+		}
 		status, _, err := leaving.Get("/readyz")
 		if checks++; err != nil || status != http.StatusOK {
 			failed++
@@ -248,9 +251,6 @@ func TestLeavingNodeServesUntilLoadBalancersHaveNoticed(t *testing.T) {
 				t.Fatalf("the node isn't ready: status %d, %v", status, err)
 			}
 			go func() { exited <- leaving.Leave(30 * time.Second) }()
-		}
-		if resp, body := exchange(t, leaving, request(t, http.MethodGet, "/app?count", nil)); resp.StatusCode != http.StatusOK {
-			t.Errorf("after %d failed checks, a client gets status %d: %s", failed, resp.StatusCode, body)
 		}
 	}
 	if code := <-exited; code != 0 {

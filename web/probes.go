@@ -13,6 +13,9 @@ const (
 	// refusalsNeeded is how often load balancers usually have to hear that a node isn't ready before
 	// they send it no more requests.
 	refusalsNeeded = 3
+	// reactionTime is the time for the last refusal to reach a load balancer, and for the requests
+	// that it sends meanwhile to arrive.
+	reactionTime = 500 * time.Millisecond
 	// mostProbers limits how many addresses are remembered, because everybody may ask.
 	mostProbers = 100
 )
@@ -31,6 +34,7 @@ type prober struct {
 	last     time.Time     // when it last asked
 	every    time.Duration // time between its last two questions; 0 after the first one
 	refusals int
+	noticed  time.Time // when it has reacted to enough refusals
 }
 
 func newProbes() *probes { return &probes{by: map[string]*prober{}, refused: make(chan struct{}, 1)} }
@@ -56,7 +60,9 @@ func (p *probes) asked(addr string) (leaving bool) {
 		return p.leaving
 	}
 	if p.leaving {
-		one.refusals++
+		if one.refusals++; one.refusals == refusalsNeeded {
+			one.noticed = now.Add(reactionTime)
+		}
 		wake.Up(p.refused)
 	}
 	return p.leaving
@@ -84,12 +90,13 @@ func (p *probes) leave(ctx context.Context) {
 	}
 }
 
-// patience returns how long to wait for the next question, or 0 if none is worth it.
+// patience returns how long to wait for the next question or reaction, or 0 if none is worth it.
 func (p *probes) patience(ctx context.Context, began time.Time) (longest time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	deadline, limited := ctx.Deadline()
 	for _, one := range p.by {
+		longest = max(longest, time.Until(one.noticed))
 		tooSlow := limited && began.Add(refusalsNeeded*one.every).After(deadline)
 		if one.every == 0 || one.refusals >= refusalsNeeded || tooSlow {
 			continue

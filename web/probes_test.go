@@ -17,7 +17,7 @@ func TestLeavingWaitsForThoseWhoKeepAsking(t *testing.T) {
 	}{
 		"nobody":                         {},
 		"a script that asked once":       {every: time.Second, asks: 1, stops: true},
-		"a load balancer":                {every: 2 * time.Second, asks: 5, want: 6 * time.Second},
+		"a load balancer":                {every: 2 * time.Second, asks: 5, want: 6*time.Second + reactionTime},
 		"one that stops asking as well":  {every: 2 * time.Second, asks: 5, stops: true, want: 5 * time.Second},
 		"one that would notice too late": {every: 7 * time.Second, asks: 5},
 	} {
