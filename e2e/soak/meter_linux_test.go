@@ -36,7 +36,7 @@ type meter struct {
 	mu         sync.Mutex // guards the fields below
 	judgedFrom float64
 
-	host, memory, heap, descriptors, goroutines, disk, latency Gauge
+	host, memory, mapped, heap, descriptors, goroutines, disk, latency Gauge
 }
 
 func newMeter(t *testing.T, nodes []*rig.Node, web *balancer) *meter {
@@ -44,7 +44,8 @@ func newMeter(t *testing.T, nodes []*rig.Node, web *balancer) *meter {
 	return &meter{
 		t: t, nodes: nodes, web: web, began: time.Now(), judgedFrom: judgedFrom,
 		host:        Gauge{Name: "host", Unit: "MiB of PSS, with compilers"},
-		memory:      Gauge{Name: "memory", Unit: "MiB of PSS, without compilers", Noise: 60},
+		memory:      Gauge{Name: "memory", Unit: "MiB of anonymous memory, without compilers", Noise: 60},
+		mapped:      Gauge{Name: "mapped", Unit: "files", Noise: 15},
 		heap:        Gauge{Name: "heap", Unit: "MiB at which Go collects", Noise: 30},
 		descriptors: Gauge{Name: "descriptors", Unit: "open", Noise: 20},
 		goroutines:  Gauge{Name: "goroutines", Unit: "alive", Noise: 30},
@@ -53,9 +54,10 @@ func newMeter(t *testing.T, nodes []*rig.Node, web *balancer) *meter {
 	}
 }
 
-// gauges returns those that must not grow. Compilers come and go, so host has only a limit.
+// gauges returns those that must not grow. Host has only a limit: compilers come and go, and the
+// kernel decides how much of a mapped file is in memory.
 func (m *meter) gauges() []*Gauge {
-	return []*Gauge{&m.memory, &m.heap, &m.descriptors, &m.goroutines, &m.disk, &m.latency}
+	return []*Gauge{&m.memory, &m.mapped, &m.heap, &m.descriptors, &m.goroutines, &m.disk, &m.latency}
 }
 
 func (m *meter) today() float64 { return float64(time.Since(m.began)) / float64(dayLasts) }
@@ -74,7 +76,7 @@ func (m *meter) run(ctx context.Context) {
 		for _, n := range m.nodes {
 			memory, err := n.Memory()
 			m.add(&m.host, n.Name, float64(memory.PSS)/mib, err)
-			m.add(&m.memory, n.Name, float64(memory.PSS-memory.Compilers)/mib, err)
+			m.add(&m.memory, n.Name, float64(memory.Anonymous-memory.CompilersAnonymous)/mib, err)
 		}
 	}
 }
@@ -87,6 +89,8 @@ func (m *meter) measureOthers() {
 		m.add(&m.goroutines, n.Name, goroutines, err)
 		open, err := descriptors(n)
 		m.add(&m.descriptors, n.Name, float64(open), err)
+		mapped, err := mappedFiles(n)
+		m.add(&m.mapped, n.Name, float64(mapped), err)
 		m.add(&m.disk, n.Name, float64(chaos.DataBytes(n))/mib, nil)
 	}
 	for app, times := range m.web.takeLatencies() {
@@ -106,6 +110,22 @@ func descriptors(n *rig.Node) (int, error) {
 	all, err := process.FileDescriptorTargets()
 	others := slices.DeleteFunc(slices.Clone(all), func(path string) bool { return strings.Contains(path, "/files/sql.") })
 	return max(len(others), len(all)-mostCached), err
+}
+
+// mappedFiles counts the files that a node has mapped, including deleted files and shared memory.
+func mappedFiles(n *rig.Node) (int, error) {
+	process, err := procfs.NewProc(n.PID())
+	if err != nil {
+		return 0, err
+	}
+	mappings, err := process.ProcMaps()
+	files := map[[2]uint64]bool{}
+	for _, m := range mappings {
+		if m.Inode != 0 {
+			files[[2]uint64{m.Dev, m.Inode}] = true
+		}
+	}
+	return len(files), err
 }
 
 // add skips failed measurements, as of a node that restarts. Gauge.Levels notices if they last.
