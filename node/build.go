@@ -247,7 +247,7 @@ func (n *node) openProviders(context.Context) (err error) {
 	n.guard = guard.New(n.self)
 	n.providers = provider.New(provider.Config{
 		Allow: n.guard.Allow, Blobs: n.blobsForGuests, VolumeRoom: n.disks().volumeRoom,
-		Keys: keys{n.replicas}, Databases: n.databases, Registerer: n.metrics,
+		Keys: keys{n.replicas}, Databases: n.databases, Memory: n.memory, Registerer: n.metrics,
 		NodeID: n.id, NodeName: cfg.NodeName, Path: filepath.Join(cfg.DataDir, "providers"), Log: cfg.Log,
 		Open: provider.Engines{NodeName: cfg.NodeName, Messages: n.messages.Dial, IsNode: n.isNode, Log: cfg.Log}.Open,
 	}, n.peers)

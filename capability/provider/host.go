@@ -21,6 +21,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	"github.com/wasmatrix/wasmatrix/internal/keptfile"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
@@ -42,6 +43,8 @@ type Config struct {
 	Blobs ReplicatedBlobs
 	// VolumeRoom answers [capability.AskVolumeRoom]; nil if the room is unknown.
 	VolumeRoom func() (forRows, forBlobs int64)
+	// Memory is charged for large rows on their way to a guest; nil for no limit.
+	Memory *ram.Budget
 	// Allow returns an error if a call from another node is forged; nil to trust all nodes.
 	Allow func(context.Context, *pb.CapabilityCaller) error
 	Log   *slog.Logger

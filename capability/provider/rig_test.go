@@ -13,6 +13,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/messaging"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -57,7 +58,7 @@ func newSite(t *testing.T, id string, change func(*Config)) *site {
 	t.Helper()
 	messages := newMessages(t, id)
 	cfg := Config{
-		NodeID: id, NodeName: id, Log: slog.New(slog.DiscardHandler),
+		NodeID: id, NodeName: id, Memory: ram.New(0), Log: slog.New(slog.DiscardHandler),
 		Open: Engines{
 			NodeName: id, Messages: messages.Dial,
 			Log: slog.New(slog.DiscardHandler),

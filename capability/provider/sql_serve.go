@@ -24,6 +24,8 @@ type served struct {
 	rights   *capability.Rights // of the caller's grant
 	database string             // empty for the instance's own
 	link     link               // nil until it is needed
+	app      string             // set with the link
+	dialect  capability.Dialect // set with the link
 	stream   grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQLResponse]
 	late     chan error // gets the end of an answer that a statement has given up; else nil
 }
@@ -47,7 +49,7 @@ func (h *Host) RunSQL(stream grpc.BidiStreamingServer[pb.RunSQLRequest, pb.RunSQ
 			}
 			s.late = nil
 		}
-		if err := stream.Send(resp); err != nil && stream.Context().Err() == nil {
+		if err := s.respond(c, resp); err != nil && stream.Context().Err() == nil {
 			return err
 		}
 	}
@@ -157,6 +159,7 @@ func (s *served) admit(ctx context.Context, c *pb.SQLCall, st *capability.Statem
 	if err != nil || s.link != nil {
 		return e, err
 	}
+	s.app, s.dialect = call.Caller.Database(), e.def.Settings.Backend.Dialect()
 	if s.link, err = s.host.localLink(e, call, cmp.Or(s.database, call.Caller.Database())); s.link == nil && err == nil {
 		err = s.host.elsewhere(e)
 		if e.databases {

@@ -25,8 +25,9 @@ const (
 
 // streamLink is a connection on another node.
 type streamLink struct {
-	conn *sqlConn
-	to   peer
+	conn    *sqlConn
+	to      peer
+	dialect capability.Dialect
 
 	stream grpc.BidiStreamingClient[pb.RunSQLRequest, pb.RunSQLResponse] // nil before the first call
 	life   context.Context                                               //nolint:containedctx // of the stream
@@ -132,6 +133,7 @@ func (l *streamLink) encode(call replica.Call, s capability.Statement) *pb.SQLCa
 
 // exchange sends a call and waits for its response. sent reports whether it may have arrived.
 func (l *streamLink) exchange(c *pb.SQLCall) (resp *pb.RunSQLResponse, sent bool, err error) {
+	c.TakesParts = true
 	raw, err := proto.Marshal(c)
 	if err == nil && l.stream == nil {
 		l.stream, err = l.to.RunSQL(l.life)
@@ -145,7 +147,7 @@ func (l *streamLink) exchange(c *pb.SQLCall) (resp *pb.RunSQLResponse, sent bool
 	}
 	sent = err == nil
 	if sent || errors.Is(err, io.EOF) { // Recv has the reason
-		resp, err = l.stream.Recv()
+		resp, err = l.receive(l.life, c)
 	}
 	return resp, sent, err
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/share"
 )
 
@@ -32,7 +33,7 @@ func (c *conn) Run(ctx context.Context, st capability.Statement) (capability.Res
 	defer context.AfterFunc(c.server.life, func() { stop(errStopped) })()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	out := &result{overflow: stop}
+	out := &result{overflow: stop, borrow: func(bytes int64) error { return ram.Borrow(ctx, bytes) }}
 	err := c.prepare(ctx, st)
 	if err == nil {
 		err = c.run(ctx, st, out)
@@ -92,7 +93,7 @@ func (c *conn) run(ctx context.Context, st capability.Statement, out *result) er
 		<-interrupted
 		c.canceled = true
 	}
-	if err == nil && !out.tooLarge && !l.broken() {
+	if err == nil && out.tooLarge == nil && !l.broken() {
 		return nil
 	}
 	cause := context.Cause(ctx)
@@ -102,11 +103,11 @@ func (c *conn) run(ctx context.Context, st capability.Statement, out *result) er
 	case l.broken():
 		c.release()
 		return c.server.lost(cause, err, commits, before)
-	case out.tooLarge && err == nil && commits && !before && !l.inTransaction():
+	case out.tooLarge != nil && err == nil && commits && !before && !l.inTransaction():
 		return capability.Errorf(capability.Exhausted,
-			"%w; if the statement has changed something, that is committed", capability.ErrTooManyRows)
-	case out.tooLarge:
-		e = capability.ErrTooManyRows
+			"%w; if the statement has changed something, that is committed", out.tooLarge)
+	case out.tooLarge != nil:
+		e = out.tooLarge
 	default:
 		e = c.refused(ctx, st, rejected(cause, err, st.ReadOnly))
 	}

@@ -95,7 +95,7 @@ func (s *Server) lost(cause, err error, mayHaveCommitted, inTransaction bool) er
 		status = capability.Timeout
 	case errors.Is(cause, context.Canceled):
 		status = capability.Interrupted
-	case errors.Is(cause, capability.ErrTooManyRows), code(err) == "1153": // or the statement is too large
+	case cause != nil && capability.FromError(cause).Status == capability.Exhausted, code(err) == "1153": // too large
 		status = capability.Exhausted
 	}
 	return capability.Errorf(status, "the connection to %s ended during the statement, and %s: %s", s.backend, outcome, oneLine(err))

@@ -10,8 +10,10 @@ import (
 type result struct {
 	capability.Result
 
-	overflow func(cause error) // cancels the statement
-	tooLarge bool
+	overflow func(cause error)       // cancels the statement
+	borrow   func(bytes int64) error // waits for memory; nil for the node's own statements
+	borrowed int
+	tooLarge *capability.Error // why the rows were dropped
 	// What a statement that fails has done before: nothing, or it may have committed a transaction.
 	unsent, committed bool
 }
@@ -23,13 +25,24 @@ func (r *result) start(columns []capability.Column) {
 
 // add appends a copy of a value.
 func (r *result) add(v capability.Value) {
-	if r.tooLarge {
+	if r.tooLarge != nil {
 		return
 	}
-	if r.Rows = r.Rows.Append(v); len(r.Rows) > capability.MaxRows {
-		r.Rows, r.tooLarge = nil, true
-		r.overflow(capability.ErrTooManyRows)
+	if more := len(r.Rows) + len(v.Bytes) - r.borrowed; more >= capability.LargeRows && r.borrow != nil {
+		if err := r.borrow(int64(more)); err != nil {
+			r.drop(capability.Errorf(capability.Exhausted, "%w", err))
+			return
+		}
+		r.borrowed += more
 	}
+	if r.Rows = r.Rows.Append(v); len(r.Rows) > capability.MaxRows {
+		r.drop(capability.ErrTooManyRows)
+	}
+}
+
+func (r *result) drop(why *capability.Error) {
+	r.Rows, r.tooLarge = nil, why
+	r.overflow(why)
 }
 
 func text(b []byte) capability.Value { return capability.Value{Kind: capability.Text, Bytes: b} }

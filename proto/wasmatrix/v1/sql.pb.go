@@ -229,6 +229,8 @@ type SQLCall struct {
 	Age *durationpb.Duration `protobuf:"bytes,9,opt,name=age,proto3" json:"age,omitempty"`
 	// Only find out whether an earlier attempt was committed.
 	OnlyAsk bool `protobuf:"varint,10,opt,name=only_ask,json=onlyAsk,proto3" json:"only_ask,omitempty"`
+	// The caller understands RunSQLResponse.rows_part.
+	TakesParts bool `protobuf:"varint,15,opt,name=takes_parts,json=takesParts,proto3" json:"takes_parts,omitempty"`
 	// Not set by nodes of data format 2. The stream then keeps it.
 	State *SQLState `protobuf:"bytes,11,opt,name=state,proto3" json:"state,omitempty"`
 	// The functions of the guest, as in capability.Functions.
@@ -337,6 +339,13 @@ func (x *SQLCall) GetOnlyAsk() bool {
 	return false
 }
 
+func (x *SQLCall) GetTakesParts() bool {
+	if x != nil {
+		return x.TakesParts
+	}
+	return false
+}
+
 func (x *SQLCall) GetState() *SQLState {
 	if x != nil {
 		return x.State
@@ -439,9 +448,12 @@ func (x *SQLState) GetWal() bool {
 }
 
 type RunSQLResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Outcome       *SQLOutcome            `protobuf:"bytes,1,opt,name=outcome,proto3" json:"outcome,omitempty"`
-	InTransaction bool                   `protobuf:"varint,2,opt,name=in_transaction,json=inTransaction,proto3" json:"in_transaction,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Outcome *SQLOutcome            `protobuf:"bytes,1,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	// Large rows precede their outcome, in responses with only a part and the size of all parts.
+	RowsPart      []byte `protobuf:"bytes,14,opt,name=rows_part,json=rowsPart,proto3" json:"rows_part,omitempty"`
+	RowsSize      int64  `protobuf:"varint,15,opt,name=rows_size,json=rowsSize,proto3" json:"rows_size,omitempty"`
+	InTransaction bool   `protobuf:"varint,2,opt,name=in_transaction,json=inTransaction,proto3" json:"in_transaction,omitempty"`
 	// The connection has something that ends with the stream, such as temporary tables.
 	HasState bool `protobuf:"varint,3,opt,name=has_state,json=hasState,proto3" json:"has_state,omitempty"`
 	// Set if the statement has failed.
@@ -492,6 +504,20 @@ func (x *RunSQLResponse) GetOutcome() *SQLOutcome {
 		return x.Outcome
 	}
 	return nil
+}
+
+func (x *RunSQLResponse) GetRowsPart() []byte {
+	if x != nil {
+		return x.RowsPart
+	}
+	return nil
+}
+
+func (x *RunSQLResponse) GetRowsSize() int64 {
+	if x != nil {
+		return x.RowsSize
+	}
+	return 0
 }
 
 func (x *RunSQLResponse) GetInTransaction() bool {
@@ -1657,7 +1683,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x16wasmatrix/v1/sql.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1dwasmatrix/v1/capability.proto\x1a\x1awasmatrix/v1/history.proto\"7\n" +
 	"\rRunSQLRequest\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\fR\x04call\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\x89\x03\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xaa\x03\n" +
 	"\aSQLCall\x126\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1e.wasmatrix.v1.CapabilityCallerR\x06caller\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\tR\bdatabase\x12\x12\n" +
@@ -1669,7 +1695,9 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\aattempt\x18\b \x01(\rR\aattempt\x12+\n" +
 	"\x03age\x18\t \x01(\v2\x19.google.protobuf.DurationR\x03age\x12\x19\n" +
 	"\bonly_ask\x18\n" +
-	" \x01(\bR\aonlyAsk\x12,\n" +
+	" \x01(\bR\aonlyAsk\x12\x1f\n" +
+	"\vtakes_parts\x18\x0f \x01(\bR\n" +
+	"takesParts\x12,\n" +
 	"\x05state\x18\v \x01(\v2\x16.wasmatrix.v1.SQLStateR\x05state\x12\x1c\n" +
 	"\tfunctions\x18\f \x01(\tR\tfunctions\"\xb7\x01\n" +
 	"\bSQLState\x12$\n" +
@@ -1678,9 +1706,11 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\rtotal_changes\x18\x03 \x01(\x03R\ftotalChanges\x12\x18\n" +
 	"\acommits\x18\x04 \x01(\rR\acommits\x12\x1a\n" +
 	"\bsettings\x18\x05 \x01(\tR\bsettings\x12\x10\n" +
-	"\x03wal\x18\x06 \x01(\bR\x03wal\"\xbd\x02\n" +
+	"\x03wal\x18\x06 \x01(\bR\x03wal\"\xf7\x02\n" +
 	"\x0eRunSQLResponse\x122\n" +
-	"\aoutcome\x18\x01 \x01(\v2\x18.wasmatrix.v1.SQLOutcomeR\aoutcome\x12%\n" +
+	"\aoutcome\x18\x01 \x01(\v2\x18.wasmatrix.v1.SQLOutcomeR\aoutcome\x12\x1b\n" +
+	"\trows_part\x18\x0e \x01(\fR\browsPart\x12\x1b\n" +
+	"\trows_size\x18\x0f \x01(\x03R\browsSize\x12%\n" +
 	"\x0ein_transaction\x18\x02 \x01(\bR\rinTransaction\x12\x1b\n" +
 	"\thas_state\x18\x03 \x01(\bR\bhasState\x122\n" +
 	"\afailure\x18\x04 \x01(\v2\x18.wasmatrix.v1.SQLFailureR\afailure\x12,\n" +
