@@ -184,6 +184,7 @@ var doors = []door{
 	{name: "OperatorService/RemoveNode", who: "admin voter"},
 	{name: "OperatorService/VerifyCopies", who: "admin voter"},
 	{name: "OperatorService/FoundGroups", who: "voter"},
+	{name: "OperatorService/HandOverGroup", who: "admin voter"},
 	{name: "OperatorService/TransferLeadership", who: "admin voter"},
 	{name: "OperatorService/SaveSnapshot", who: "admin voter"},
 	{name: "OperatorService/ExportApps", who: "admin voter"},

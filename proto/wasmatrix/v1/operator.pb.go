@@ -73,7 +73,7 @@ func (x Bootstrap_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Bootstrap_Phase.Descriptor instead.
 func (Bootstrap_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{22, 0}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{24, 0}
 }
 
 type ListRaftRequest struct {
@@ -207,9 +207,11 @@ type RaftState struct {
 	Digest      []byte `protobuf:"bytes,13,opt,name=digest,proto3" json:"digest,omitempty"`
 	DigestIndex uint64 `protobuf:"varint,14,opt,name=digest_index,json=digestIndex,proto3" json:"digest_index,omitempty"`
 	// What is wrong with the node's copies of blobs, and what to do.
-	BlobWarnings  []string `protobuf:"bytes,15,rep,name=blob_warnings,json=blobWarnings,proto3" json:"blob_warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BlobWarnings []string `protobuf:"bytes,15,rep,name=blob_warnings,json=blobWarnings,proto3" json:"blob_warnings,omitempty"`
+	// The usual round trip from this voter to a majority of the voters; not set until it is measured.
+	MajorityRoundTrip *durationpb.Duration `protobuf:"bytes,16,opt,name=majority_round_trip,json=majorityRoundTrip,proto3" json:"majority_round_trip,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *RaftState) Reset() {
@@ -343,6 +345,13 @@ func (x *RaftState) GetDigestIndex() uint64 {
 func (x *RaftState) GetBlobWarnings() []string {
 	if x != nil {
 		return x.BlobWarnings
+	}
+	return nil
+}
+
+func (x *RaftState) GetMajorityRoundTrip() *durationpb.Duration {
+	if x != nil {
+		return x.MajorityRoundTrip
 	}
 	return nil
 }
@@ -820,7 +829,9 @@ type TransferLeadershipRequest struct {
 	// Name or id of the new leader; empty for any voter.
 	To string `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
 	// Set by nodes: transfer the leadership or fail, but neither forward the call nor wait.
-	Direct        bool `protobuf:"varint,2,opt,name=direct,proto3" json:"direct,omitempty"`
+	Direct bool `protobuf:"varint,2,opt,name=direct,proto3" json:"direct,omitempty"`
+	// Leave the leaders of the keys and the databases as they are. Versions up to 0.4 always do.
+	MetadataOnly  bool `protobuf:"varint,3,opt,name=metadata_only,json=metadataOnly,proto3" json:"metadata_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -869,11 +880,22 @@ func (x *TransferLeadershipRequest) GetDirect() bool {
 	return false
 }
 
+func (x *TransferLeadershipRequest) GetMetadataOnly() bool {
+	if x != nil {
+		return x.MetadataOnly
+	}
+	return false
+}
+
 type TransferLeadershipResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	LeaderId      string                 `protobuf:"bytes,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
-	LeaderName    string                 `protobuf:"bytes,2,opt,name=leader_name,json=leaderName,proto3" json:"leader_name,omitempty"`
-	Term          uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	LeaderId   string                 `protobuf:"bytes,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
+	LeaderName string                 `protobuf:"bytes,2,opt,name=leader_name,json=leaderName,proto3" json:"leader_name,omitempty"`
+	Term       uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	// The groups that the node leads now, as in DataCopy. Versions up to 0.4 name none.
+	Groups []string `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Why other groups have kept their leader, as text.
+	Notes         []string `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -929,6 +951,119 @@ func (x *TransferLeadershipResponse) GetTerm() uint64 {
 	return 0
 }
 
+func (x *TransferLeadershipResponse) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *TransferLeadershipResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+type HandOverGroupRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in DataCopy.
+	Group string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// The id of the new leader.
+	ToId string `protobuf:"bytes,2,opt,name=to_id,json=toId,proto3" json:"to_id,omitempty"`
+	// An operator has named that node, so it keeps the leadership even if it is far from the others.
+	Chosen        bool `protobuf:"varint,3,opt,name=chosen,proto3" json:"chosen,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandOverGroupRequest) Reset() {
+	*x = HandOverGroupRequest{}
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandOverGroupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandOverGroupRequest) ProtoMessage() {}
+
+func (x *HandOverGroupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandOverGroupRequest.ProtoReflect.Descriptor instead.
+func (*HandOverGroupRequest) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *HandOverGroupRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *HandOverGroupRequest) GetToId() string {
+	if x != nil {
+		return x.ToId
+	}
+	return ""
+}
+
+func (x *HandOverGroupRequest) GetChosen() bool {
+	if x != nil {
+		return x.Chosen
+	}
+	return false
+}
+
+type HandOverGroupResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandOverGroupResponse) Reset() {
+	*x = HandOverGroupResponse{}
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandOverGroupResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandOverGroupResponse) ProtoMessage() {}
+
+func (x *HandOverGroupResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandOverGroupResponse.ProtoReflect.Descriptor instead.
+func (*HandOverGroupResponse) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{14}
+}
+
 // Snapshot is a leader's metadata, for storing in a file.
 type Snapshot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -952,7 +1087,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1099,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1112,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{13}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Snapshot) GetVersion() uint32 {
@@ -1055,7 +1190,7 @@ type SavedApp struct {
 
 func (x *SavedApp) Reset() {
 	*x = SavedApp{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1067,7 +1202,7 @@ func (x *SavedApp) String() string {
 func (*SavedApp) ProtoMessage() {}
 
 func (x *SavedApp) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1080,7 +1215,7 @@ func (x *SavedApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedApp.ProtoReflect.Descriptor instead.
 func (*SavedApp) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{14}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SavedApp) GetName() string {
@@ -1109,7 +1244,7 @@ type Omission struct {
 
 func (x *Omission) Reset() {
 	*x = Omission{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1256,7 @@ func (x *Omission) String() string {
 func (*Omission) ProtoMessage() {}
 
 func (x *Omission) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1269,7 @@ func (x *Omission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Omission.ProtoReflect.Descriptor instead.
 func (*Omission) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{15}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Omission) GetWhat() string {
@@ -1159,7 +1294,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1171,7 +1306,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[16]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1184,7 +1319,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{16}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{18}
 }
 
 type SaveSnapshotResponse struct {
@@ -1196,7 +1331,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1343,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[17]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1356,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{17}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SaveSnapshotResponse) GetSnapshot() *Snapshot {
@@ -1241,7 +1376,7 @@ type ExportAppsRequest struct {
 
 func (x *ExportAppsRequest) Reset() {
 	*x = ExportAppsRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1253,7 +1388,7 @@ func (x *ExportAppsRequest) String() string {
 func (*ExportAppsRequest) ProtoMessage() {}
 
 func (x *ExportAppsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[18]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1266,7 +1401,7 @@ func (x *ExportAppsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportAppsRequest.ProtoReflect.Descriptor instead.
 func (*ExportAppsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{18}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ExportAppsRequest) GetAfter() string {
@@ -1286,7 +1421,7 @@ type ExportAppsResponse struct {
 
 func (x *ExportAppsResponse) Reset() {
 	*x = ExportAppsResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1298,7 +1433,7 @@ func (x *ExportAppsResponse) String() string {
 func (*ExportAppsResponse) ProtoMessage() {}
 
 func (x *ExportAppsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[19]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1311,7 +1446,7 @@ func (x *ExportAppsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportAppsResponse.ProtoReflect.Descriptor instead.
 func (*ExportAppsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{19}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ExportAppsResponse) GetApps() []*SavedApp {
@@ -1332,7 +1467,7 @@ type ExportModuleRequest struct {
 
 func (x *ExportModuleRequest) Reset() {
 	*x = ExportModuleRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1344,7 +1479,7 @@ func (x *ExportModuleRequest) String() string {
 func (*ExportModuleRequest) ProtoMessage() {}
 
 func (x *ExportModuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[20]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1357,7 +1492,7 @@ func (x *ExportModuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportModuleRequest.ProtoReflect.Descriptor instead.
 func (*ExportModuleRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{20}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ExportModuleRequest) GetModuleHash() string {
@@ -1385,7 +1520,7 @@ type ExportModuleResponse struct {
 
 func (x *ExportModuleResponse) Reset() {
 	*x = ExportModuleResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[21]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1397,7 +1532,7 @@ func (x *ExportModuleResponse) String() string {
 func (*ExportModuleResponse) ProtoMessage() {}
 
 func (x *ExportModuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[21]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1410,7 +1545,7 @@ func (x *ExportModuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportModuleResponse.ProtoReflect.Descriptor instead.
 func (*ExportModuleResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{21}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ExportModuleResponse) GetNodeId() string {
@@ -1449,7 +1584,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[22]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1596,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[22]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1609,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{22}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Bootstrap) GetPhase() Bootstrap_Phase {
@@ -1542,7 +1677,7 @@ type TrackBootstrapRequest struct {
 
 func (x *TrackBootstrapRequest) Reset() {
 	*x = TrackBootstrapRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[23]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1554,7 +1689,7 @@ func (x *TrackBootstrapRequest) String() string {
 func (*TrackBootstrapRequest) ProtoMessage() {}
 
 func (x *TrackBootstrapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[23]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1567,7 +1702,7 @@ func (x *TrackBootstrapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackBootstrapRequest.ProtoReflect.Descriptor instead.
 func (*TrackBootstrapRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{23}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TrackBootstrapRequest) GetPhase() Bootstrap_Phase {
@@ -1610,7 +1745,7 @@ type TrackBootstrapResponse struct {
 
 func (x *TrackBootstrapResponse) Reset() {
 	*x = TrackBootstrapResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[24]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1757,7 @@ func (x *TrackBootstrapResponse) String() string {
 func (*TrackBootstrapResponse) ProtoMessage() {}
 
 func (x *TrackBootstrapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[24]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1635,7 +1770,7 @@ func (x *TrackBootstrapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackBootstrapResponse.ProtoReflect.Descriptor instead.
 func (*TrackBootstrapResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{24}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TrackBootstrapResponse) GetBootstrap() *Bootstrap {
@@ -1666,7 +1801,7 @@ type RestoreSnapshotRequest struct {
 
 func (x *RestoreSnapshotRequest) Reset() {
 	*x = RestoreSnapshotRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[25]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1678,7 +1813,7 @@ func (x *RestoreSnapshotRequest) String() string {
 func (*RestoreSnapshotRequest) ProtoMessage() {}
 
 func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[25]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1691,7 +1826,7 @@ func (x *RestoreSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{25}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RestoreSnapshotRequest) GetSnapshot() *Snapshot {
@@ -1731,7 +1866,7 @@ type RestoreSnapshotResponse struct {
 
 func (x *RestoreSnapshotResponse) Reset() {
 	*x = RestoreSnapshotResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[26]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1878,7 @@ func (x *RestoreSnapshotResponse) String() string {
 func (*RestoreSnapshotResponse) ProtoMessage() {}
 
 func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[26]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1891,7 @@ func (x *RestoreSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{26}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RestoreSnapshotResponse) GetAdded() []string {
@@ -1808,7 +1943,7 @@ type RecoverQuorumRequest struct {
 
 func (x *RecoverQuorumRequest) Reset() {
 	*x = RecoverQuorumRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1820,7 +1955,7 @@ func (x *RecoverQuorumRequest) String() string {
 func (*RecoverQuorumRequest) ProtoMessage() {}
 
 func (x *RecoverQuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[27]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1833,7 +1968,7 @@ func (x *RecoverQuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverQuorumRequest.ProtoReflect.Descriptor instead.
 func (*RecoverQuorumRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{27}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RecoverQuorumRequest) GetDryRun() bool {
@@ -1878,7 +2013,7 @@ type RecoverQuorumResponse struct {
 
 func (x *RecoverQuorumResponse) Reset() {
 	*x = RecoverQuorumResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[28]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +2025,7 @@ func (x *RecoverQuorumResponse) String() string {
 func (*RecoverQuorumResponse) ProtoMessage() {}
 
 func (x *RecoverQuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[28]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +2038,7 @@ func (x *RecoverQuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverQuorumResponse.ProtoReflect.Descriptor instead.
 func (*RecoverQuorumResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{28}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RecoverQuorumResponse) GetFounderId() string {
@@ -1980,7 +2115,7 @@ type RecoveredGroup struct {
 
 func (x *RecoveredGroup) Reset() {
 	*x = RecoveredGroup{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2127,7 @@ func (x *RecoveredGroup) String() string {
 func (*RecoveredGroup) ProtoMessage() {}
 
 func (x *RecoveredGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[29]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2140,7 @@ func (x *RecoveredGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveredGroup.ProtoReflect.Descriptor instead.
 func (*RecoveredGroup) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{29}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RecoveredGroup) GetGroup() string {
@@ -2061,7 +2196,7 @@ type FoundGroupsRequest struct {
 
 func (x *FoundGroupsRequest) Reset() {
 	*x = FoundGroupsRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2208,7 @@ func (x *FoundGroupsRequest) String() string {
 func (*FoundGroupsRequest) ProtoMessage() {}
 
 func (x *FoundGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[30]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2221,7 @@ func (x *FoundGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundGroupsRequest.ProtoReflect.Descriptor instead.
 func (*FoundGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{30}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FoundGroupsRequest) GetDryRun() bool {
@@ -2112,7 +2247,7 @@ type FoundGroupsResponse struct {
 
 func (x *FoundGroupsResponse) Reset() {
 	*x = FoundGroupsResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2124,7 +2259,7 @@ func (x *FoundGroupsResponse) String() string {
 func (*FoundGroupsResponse) ProtoMessage() {}
 
 func (x *FoundGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[31]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2137,7 +2272,7 @@ func (x *FoundGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundGroupsResponse.ProtoReflect.Descriptor instead.
 func (*FoundGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{31}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FoundGroupsResponse) GetGroups() []*RecoveredGroup {
@@ -2162,7 +2297,7 @@ type ChangeLogLevelRequest struct {
 
 func (x *ChangeLogLevelRequest) Reset() {
 	*x = ChangeLogLevelRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[32]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2174,7 +2309,7 @@ func (x *ChangeLogLevelRequest) String() string {
 func (*ChangeLogLevelRequest) ProtoMessage() {}
 
 func (x *ChangeLogLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[32]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2187,7 +2322,7 @@ func (x *ChangeLogLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeLogLevelRequest.ProtoReflect.Descriptor instead.
 func (*ChangeLogLevelRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{32}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ChangeLogLevelRequest) GetNode() string {
@@ -2226,7 +2361,7 @@ type ChangeLogLevelResponse struct {
 
 func (x *ChangeLogLevelResponse) Reset() {
 	*x = ChangeLogLevelResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[33]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2238,7 +2373,7 @@ func (x *ChangeLogLevelResponse) String() string {
 func (*ChangeLogLevelResponse) ProtoMessage() {}
 
 func (x *ChangeLogLevelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[33]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2251,7 +2386,7 @@ func (x *ChangeLogLevelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeLogLevelResponse.ProtoReflect.Descriptor instead.
 func (*ChangeLogLevelResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{33}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ChangeLogLevelResponse) GetNodeId() string {
@@ -2303,7 +2438,7 @@ type CollectDebugRequest struct {
 
 func (x *CollectDebugRequest) Reset() {
 	*x = CollectDebugRequest{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[34]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2315,7 +2450,7 @@ func (x *CollectDebugRequest) String() string {
 func (*CollectDebugRequest) ProtoMessage() {}
 
 func (x *CollectDebugRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[34]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2328,7 +2463,7 @@ func (x *CollectDebugRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectDebugRequest.ProtoReflect.Descriptor instead.
 func (*CollectDebugRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{34}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CollectDebugRequest) GetNode() string {
@@ -2368,7 +2503,7 @@ type CollectDebugResponse struct {
 
 func (x *CollectDebugResponse) Reset() {
 	*x = CollectDebugResponse{}
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[35]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2380,7 +2515,7 @@ func (x *CollectDebugResponse) String() string {
 func (*CollectDebugResponse) ProtoMessage() {}
 
 func (x *CollectDebugResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_operator_proto_msgTypes[35]
+	mi := &file_wasmatrix_v1_operator_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2393,7 +2528,7 @@ func (x *CollectDebugResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectDebugResponse.ProtoReflect.Descriptor instead.
 func (*CollectDebugResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{35}
+	return file_wasmatrix_v1_operator_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CollectDebugResponse) GetNodeId() string {
@@ -2442,7 +2577,7 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"withDigest\"u\n" +
 	"\x10ListRaftResponse\x12-\n" +
 	"\x05state\x18\x01 \x01(\v2\x17.wasmatrix.v1.RaftStateR\x05state\x122\n" +
-	"\aservers\x18\x02 \x03(\v2\x18.wasmatrix.v1.RaftServerR\aservers\"\xf0\x03\n" +
+	"\aservers\x18\x02 \x03(\v2\x18.wasmatrix.v1.RaftServerR\aservers\"\xbb\x04\n" +
 	"\tRaftState\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1b\n" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x14\n" +
@@ -2460,7 +2595,8 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\x06copies\x18\f \x03(\v2\x16.wasmatrix.v1.DataCopyR\x06copies\x12\x16\n" +
 	"\x06digest\x18\r \x01(\fR\x06digest\x12!\n" +
 	"\fdigest_index\x18\x0e \x01(\x04R\vdigestIndex\x12#\n" +
-	"\rblob_warnings\x18\x0f \x03(\tR\fblobWarnings\"\xc3\x01\n" +
+	"\rblob_warnings\x18\x0f \x03(\tR\fblobWarnings\x12I\n" +
+	"\x13majority_round_trip\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x11majorityRoundTrip\"\xc3\x01\n" +
 	"\n" +
 	"RaftServer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
@@ -2490,15 +2626,23 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12,\n" +
 	"\x06damage\x18\x03 \x03(\v2\x14.wasmatrix.v1.DamageR\x06damage\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"C\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\"h\n" +
 	"\x19TransferLeadershipRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x16\n" +
-	"\x06direct\x18\x02 \x01(\bR\x06direct\"n\n" +
+	"\x06direct\x18\x02 \x01(\bR\x06direct\x12#\n" +
+	"\rmetadata_only\x18\x03 \x01(\bR\fmetadataOnly\"\x9c\x01\n" +
 	"\x1aTransferLeadershipResponse\x12\x1b\n" +
 	"\tleader_id\x18\x01 \x01(\tR\bleaderId\x12\x1f\n" +
 	"\vleader_name\x18\x02 \x01(\tR\n" +
 	"leaderName\x12\x12\n" +
-	"\x04term\x18\x03 \x01(\x04R\x04term\"\xc6\x02\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x16\n" +
+	"\x06groups\x18\x04 \x03(\tR\x06groups\x12\x14\n" +
+	"\x05notes\x18\x05 \x03(\tR\x05notes\"Y\n" +
+	"\x14HandOverGroupRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x13\n" +
+	"\x05to_id\x18\x02 \x01(\tR\x04toId\x12\x16\n" +
+	"\x06chosen\x18\x03 \x01(\bR\x06chosen\"\x17\n" +
+	"\x15HandOverGroupResponse\"\xc6\x02\n" +
 	"\bSnapshot\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1d\n" +
 	"\n" +
@@ -2620,15 +2764,15 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x12\n" +
 	"\x04file\x18\x03 \x01(\tR\x04file\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error2\xe2\n" +
-	"\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error2\xc3\v\n" +
 	"\x0fOperatorService\x12Q\n" +
 	"\bListRaft\x12\x1d.wasmatrix.v1.ListRaftRequest\x1a\x1e.wasmatrix.v1.ListRaftResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
 	"\vRemoveVoter\x12 .wasmatrix.v1.RemoveVoterRequest\x1a!.wasmatrix.v1.RemoveVoterResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12Z\n" +
 	"\n" +
 	"RemoveNode\x12\x1f.wasmatrix.v1.RemoveNodeRequest\x1a .wasmatrix.v1.RemoveNodeResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12\\\n" +
 	"\fVerifyCopies\x12!.wasmatrix.v1.VerifyCopiesRequest\x1a\".wasmatrix.v1.VerifyCopiesResponse\"\x05\xa2\xbb\x18\x01\x04\x12n\n" +
-	"\x12TransferLeadership\x12'.wasmatrix.v1.TransferLeadershipRequest\x1a(.wasmatrix.v1.TransferLeadershipResponse\"\x05\xa2\xbb\x18\x01\x04\x12`\n" +
+	"\x12TransferLeadership\x12'.wasmatrix.v1.TransferLeadershipRequest\x1a(.wasmatrix.v1.TransferLeadershipResponse\"\x05\xa2\xbb\x18\x01\x04\x12_\n" +
+	"\rHandOverGroup\x12\".wasmatrix.v1.HandOverGroupRequest\x1a#.wasmatrix.v1.HandOverGroupResponse\"\x05\xa2\xbb\x18\x01\x04\x12`\n" +
 	"\fSaveSnapshot\x12!.wasmatrix.v1.SaveSnapshotRequest\x1a\".wasmatrix.v1.SaveSnapshotResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12Z\n" +
 	"\n" +
 	"ExportApps\x12\x1f.wasmatrix.v1.ExportAppsRequest\x1a .wasmatrix.v1.ExportAppsResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12^\n" +
@@ -2654,7 +2798,7 @@ func file_wasmatrix_v1_operator_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_operator_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wasmatrix_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_wasmatrix_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_wasmatrix_v1_operator_proto_goTypes = []any{
 	(Bootstrap_Phase)(0),               // 0: wasmatrix.v1.Bootstrap.Phase
 	(*ListRaftRequest)(nil),            // 1: wasmatrix.v1.ListRaftRequest
@@ -2670,98 +2814,103 @@ var file_wasmatrix_v1_operator_proto_goTypes = []any{
 	(*VerifiedCopy)(nil),               // 11: wasmatrix.v1.VerifiedCopy
 	(*TransferLeadershipRequest)(nil),  // 12: wasmatrix.v1.TransferLeadershipRequest
 	(*TransferLeadershipResponse)(nil), // 13: wasmatrix.v1.TransferLeadershipResponse
-	(*Snapshot)(nil),                   // 14: wasmatrix.v1.Snapshot
-	(*SavedApp)(nil),                   // 15: wasmatrix.v1.SavedApp
-	(*Omission)(nil),                   // 16: wasmatrix.v1.Omission
-	(*SaveSnapshotRequest)(nil),        // 17: wasmatrix.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),       // 18: wasmatrix.v1.SaveSnapshotResponse
-	(*ExportAppsRequest)(nil),          // 19: wasmatrix.v1.ExportAppsRequest
-	(*ExportAppsResponse)(nil),         // 20: wasmatrix.v1.ExportAppsResponse
-	(*ExportModuleRequest)(nil),        // 21: wasmatrix.v1.ExportModuleRequest
-	(*ExportModuleResponse)(nil),       // 22: wasmatrix.v1.ExportModuleResponse
-	(*Bootstrap)(nil),                  // 23: wasmatrix.v1.Bootstrap
-	(*TrackBootstrapRequest)(nil),      // 24: wasmatrix.v1.TrackBootstrapRequest
-	(*TrackBootstrapResponse)(nil),     // 25: wasmatrix.v1.TrackBootstrapResponse
-	(*RestoreSnapshotRequest)(nil),     // 26: wasmatrix.v1.RestoreSnapshotRequest
-	(*RestoreSnapshotResponse)(nil),    // 27: wasmatrix.v1.RestoreSnapshotResponse
-	(*RecoverQuorumRequest)(nil),       // 28: wasmatrix.v1.RecoverQuorumRequest
-	(*RecoverQuorumResponse)(nil),      // 29: wasmatrix.v1.RecoverQuorumResponse
-	(*RecoveredGroup)(nil),             // 30: wasmatrix.v1.RecoveredGroup
-	(*FoundGroupsRequest)(nil),         // 31: wasmatrix.v1.FoundGroupsRequest
-	(*FoundGroupsResponse)(nil),        // 32: wasmatrix.v1.FoundGroupsResponse
-	(*ChangeLogLevelRequest)(nil),      // 33: wasmatrix.v1.ChangeLogLevelRequest
-	(*ChangeLogLevelResponse)(nil),     // 34: wasmatrix.v1.ChangeLogLevelResponse
-	(*CollectDebugRequest)(nil),        // 35: wasmatrix.v1.CollectDebugRequest
-	(*CollectDebugResponse)(nil),       // 36: wasmatrix.v1.CollectDebugResponse
-	(*DataCopy)(nil),                   // 37: wasmatrix.v1.DataCopy
-	(*Damage)(nil),                     // 38: wasmatrix.v1.Damage
-	(*timestamppb.Timestamp)(nil),      // 39: google.protobuf.Timestamp
-	(*Metadata)(nil),                   // 40: wasmatrix.v1.Metadata
-	(*Release)(nil),                    // 41: wasmatrix.v1.Release
-	(*Security)(nil),                   // 42: wasmatrix.v1.Security
-	(*durationpb.Duration)(nil),        // 43: google.protobuf.Duration
+	(*HandOverGroupRequest)(nil),       // 14: wasmatrix.v1.HandOverGroupRequest
+	(*HandOverGroupResponse)(nil),      // 15: wasmatrix.v1.HandOverGroupResponse
+	(*Snapshot)(nil),                   // 16: wasmatrix.v1.Snapshot
+	(*SavedApp)(nil),                   // 17: wasmatrix.v1.SavedApp
+	(*Omission)(nil),                   // 18: wasmatrix.v1.Omission
+	(*SaveSnapshotRequest)(nil),        // 19: wasmatrix.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),       // 20: wasmatrix.v1.SaveSnapshotResponse
+	(*ExportAppsRequest)(nil),          // 21: wasmatrix.v1.ExportAppsRequest
+	(*ExportAppsResponse)(nil),         // 22: wasmatrix.v1.ExportAppsResponse
+	(*ExportModuleRequest)(nil),        // 23: wasmatrix.v1.ExportModuleRequest
+	(*ExportModuleResponse)(nil),       // 24: wasmatrix.v1.ExportModuleResponse
+	(*Bootstrap)(nil),                  // 25: wasmatrix.v1.Bootstrap
+	(*TrackBootstrapRequest)(nil),      // 26: wasmatrix.v1.TrackBootstrapRequest
+	(*TrackBootstrapResponse)(nil),     // 27: wasmatrix.v1.TrackBootstrapResponse
+	(*RestoreSnapshotRequest)(nil),     // 28: wasmatrix.v1.RestoreSnapshotRequest
+	(*RestoreSnapshotResponse)(nil),    // 29: wasmatrix.v1.RestoreSnapshotResponse
+	(*RecoverQuorumRequest)(nil),       // 30: wasmatrix.v1.RecoverQuorumRequest
+	(*RecoverQuorumResponse)(nil),      // 31: wasmatrix.v1.RecoverQuorumResponse
+	(*RecoveredGroup)(nil),             // 32: wasmatrix.v1.RecoveredGroup
+	(*FoundGroupsRequest)(nil),         // 33: wasmatrix.v1.FoundGroupsRequest
+	(*FoundGroupsResponse)(nil),        // 34: wasmatrix.v1.FoundGroupsResponse
+	(*ChangeLogLevelRequest)(nil),      // 35: wasmatrix.v1.ChangeLogLevelRequest
+	(*ChangeLogLevelResponse)(nil),     // 36: wasmatrix.v1.ChangeLogLevelResponse
+	(*CollectDebugRequest)(nil),        // 37: wasmatrix.v1.CollectDebugRequest
+	(*CollectDebugResponse)(nil),       // 38: wasmatrix.v1.CollectDebugResponse
+	(*DataCopy)(nil),                   // 39: wasmatrix.v1.DataCopy
+	(*durationpb.Duration)(nil),        // 40: google.protobuf.Duration
+	(*Damage)(nil),                     // 41: wasmatrix.v1.Damage
+	(*timestamppb.Timestamp)(nil),      // 42: google.protobuf.Timestamp
+	(*Metadata)(nil),                   // 43: wasmatrix.v1.Metadata
+	(*Release)(nil),                    // 44: wasmatrix.v1.Release
+	(*Security)(nil),                   // 45: wasmatrix.v1.Security
 }
 var file_wasmatrix_v1_operator_proto_depIdxs = []int32{
 	3,  // 0: wasmatrix.v1.ListRaftResponse.state:type_name -> wasmatrix.v1.RaftState
 	4,  // 1: wasmatrix.v1.ListRaftResponse.servers:type_name -> wasmatrix.v1.RaftServer
-	37, // 2: wasmatrix.v1.RaftState.copies:type_name -> wasmatrix.v1.DataCopy
-	3,  // 3: wasmatrix.v1.RaftServer.raft:type_name -> wasmatrix.v1.RaftState
-	11, // 4: wasmatrix.v1.VerifyCopiesResponse.copies:type_name -> wasmatrix.v1.VerifiedCopy
-	38, // 5: wasmatrix.v1.VerifiedCopy.damage:type_name -> wasmatrix.v1.Damage
-	39, // 6: wasmatrix.v1.Snapshot.taken_at:type_name -> google.protobuf.Timestamp
-	40, // 7: wasmatrix.v1.Snapshot.metadata:type_name -> wasmatrix.v1.Metadata
-	15, // 8: wasmatrix.v1.Snapshot.apps:type_name -> wasmatrix.v1.SavedApp
-	41, // 9: wasmatrix.v1.SavedApp.releases:type_name -> wasmatrix.v1.Release
-	14, // 10: wasmatrix.v1.SaveSnapshotResponse.snapshot:type_name -> wasmatrix.v1.Snapshot
-	15, // 11: wasmatrix.v1.ExportAppsResponse.apps:type_name -> wasmatrix.v1.SavedApp
-	0,  // 12: wasmatrix.v1.Bootstrap.phase:type_name -> wasmatrix.v1.Bootstrap.Phase
-	39, // 13: wasmatrix.v1.Bootstrap.taken_at:type_name -> google.protobuf.Timestamp
-	39, // 14: wasmatrix.v1.Bootstrap.changed_at:type_name -> google.protobuf.Timestamp
-	39, // 15: wasmatrix.v1.Bootstrap.followed_by:type_name -> google.protobuf.Timestamp
-	0,  // 16: wasmatrix.v1.TrackBootstrapRequest.phase:type_name -> wasmatrix.v1.Bootstrap.Phase
-	39, // 17: wasmatrix.v1.TrackBootstrapRequest.taken_at:type_name -> google.protobuf.Timestamp
-	23, // 18: wasmatrix.v1.TrackBootstrapResponse.bootstrap:type_name -> wasmatrix.v1.Bootstrap
-	14, // 19: wasmatrix.v1.RestoreSnapshotRequest.snapshot:type_name -> wasmatrix.v1.Snapshot
-	23, // 20: wasmatrix.v1.RestoreSnapshotRequest.bootstrap:type_name -> wasmatrix.v1.Bootstrap
-	42, // 21: wasmatrix.v1.RecoverQuorumRequest.security:type_name -> wasmatrix.v1.Security
-	30, // 22: wasmatrix.v1.RecoverQuorumResponse.groups:type_name -> wasmatrix.v1.RecoveredGroup
-	30, // 23: wasmatrix.v1.FoundGroupsResponse.groups:type_name -> wasmatrix.v1.RecoveredGroup
-	43, // 24: wasmatrix.v1.ChangeLogLevelRequest.valid_for:type_name -> google.protobuf.Duration
-	39, // 25: wasmatrix.v1.ChangeLogLevelResponse.until:type_name -> google.protobuf.Timestamp
-	43, // 26: wasmatrix.v1.CollectDebugRequest.cpu_for:type_name -> google.protobuf.Duration
-	1,  // 27: wasmatrix.v1.OperatorService.ListRaft:input_type -> wasmatrix.v1.ListRaftRequest
-	5,  // 28: wasmatrix.v1.OperatorService.RemoveVoter:input_type -> wasmatrix.v1.RemoveVoterRequest
-	7,  // 29: wasmatrix.v1.OperatorService.RemoveNode:input_type -> wasmatrix.v1.RemoveNodeRequest
-	9,  // 30: wasmatrix.v1.OperatorService.VerifyCopies:input_type -> wasmatrix.v1.VerifyCopiesRequest
-	12, // 31: wasmatrix.v1.OperatorService.TransferLeadership:input_type -> wasmatrix.v1.TransferLeadershipRequest
-	17, // 32: wasmatrix.v1.OperatorService.SaveSnapshot:input_type -> wasmatrix.v1.SaveSnapshotRequest
-	19, // 33: wasmatrix.v1.OperatorService.ExportApps:input_type -> wasmatrix.v1.ExportAppsRequest
-	21, // 34: wasmatrix.v1.OperatorService.ExportModule:input_type -> wasmatrix.v1.ExportModuleRequest
-	24, // 35: wasmatrix.v1.OperatorService.TrackBootstrap:input_type -> wasmatrix.v1.TrackBootstrapRequest
-	26, // 36: wasmatrix.v1.OperatorService.RestoreSnapshot:input_type -> wasmatrix.v1.RestoreSnapshotRequest
-	28, // 37: wasmatrix.v1.OperatorService.RecoverQuorum:input_type -> wasmatrix.v1.RecoverQuorumRequest
-	31, // 38: wasmatrix.v1.OperatorService.FoundGroups:input_type -> wasmatrix.v1.FoundGroupsRequest
-	33, // 39: wasmatrix.v1.OperatorService.ChangeLogLevel:input_type -> wasmatrix.v1.ChangeLogLevelRequest
-	35, // 40: wasmatrix.v1.OperatorService.CollectDebug:input_type -> wasmatrix.v1.CollectDebugRequest
-	2,  // 41: wasmatrix.v1.OperatorService.ListRaft:output_type -> wasmatrix.v1.ListRaftResponse
-	6,  // 42: wasmatrix.v1.OperatorService.RemoveVoter:output_type -> wasmatrix.v1.RemoveVoterResponse
-	8,  // 43: wasmatrix.v1.OperatorService.RemoveNode:output_type -> wasmatrix.v1.RemoveNodeResponse
-	10, // 44: wasmatrix.v1.OperatorService.VerifyCopies:output_type -> wasmatrix.v1.VerifyCopiesResponse
-	13, // 45: wasmatrix.v1.OperatorService.TransferLeadership:output_type -> wasmatrix.v1.TransferLeadershipResponse
-	18, // 46: wasmatrix.v1.OperatorService.SaveSnapshot:output_type -> wasmatrix.v1.SaveSnapshotResponse
-	20, // 47: wasmatrix.v1.OperatorService.ExportApps:output_type -> wasmatrix.v1.ExportAppsResponse
-	22, // 48: wasmatrix.v1.OperatorService.ExportModule:output_type -> wasmatrix.v1.ExportModuleResponse
-	25, // 49: wasmatrix.v1.OperatorService.TrackBootstrap:output_type -> wasmatrix.v1.TrackBootstrapResponse
-	27, // 50: wasmatrix.v1.OperatorService.RestoreSnapshot:output_type -> wasmatrix.v1.RestoreSnapshotResponse
-	29, // 51: wasmatrix.v1.OperatorService.RecoverQuorum:output_type -> wasmatrix.v1.RecoverQuorumResponse
-	32, // 52: wasmatrix.v1.OperatorService.FoundGroups:output_type -> wasmatrix.v1.FoundGroupsResponse
-	34, // 53: wasmatrix.v1.OperatorService.ChangeLogLevel:output_type -> wasmatrix.v1.ChangeLogLevelResponse
-	36, // 54: wasmatrix.v1.OperatorService.CollectDebug:output_type -> wasmatrix.v1.CollectDebugResponse
-	41, // [41:55] is the sub-list for method output_type
-	27, // [27:41] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	39, // 2: wasmatrix.v1.RaftState.copies:type_name -> wasmatrix.v1.DataCopy
+	40, // 3: wasmatrix.v1.RaftState.majority_round_trip:type_name -> google.protobuf.Duration
+	3,  // 4: wasmatrix.v1.RaftServer.raft:type_name -> wasmatrix.v1.RaftState
+	11, // 5: wasmatrix.v1.VerifyCopiesResponse.copies:type_name -> wasmatrix.v1.VerifiedCopy
+	41, // 6: wasmatrix.v1.VerifiedCopy.damage:type_name -> wasmatrix.v1.Damage
+	42, // 7: wasmatrix.v1.Snapshot.taken_at:type_name -> google.protobuf.Timestamp
+	43, // 8: wasmatrix.v1.Snapshot.metadata:type_name -> wasmatrix.v1.Metadata
+	17, // 9: wasmatrix.v1.Snapshot.apps:type_name -> wasmatrix.v1.SavedApp
+	44, // 10: wasmatrix.v1.SavedApp.releases:type_name -> wasmatrix.v1.Release
+	16, // 11: wasmatrix.v1.SaveSnapshotResponse.snapshot:type_name -> wasmatrix.v1.Snapshot
+	17, // 12: wasmatrix.v1.ExportAppsResponse.apps:type_name -> wasmatrix.v1.SavedApp
+	0,  // 13: wasmatrix.v1.Bootstrap.phase:type_name -> wasmatrix.v1.Bootstrap.Phase
+	42, // 14: wasmatrix.v1.Bootstrap.taken_at:type_name -> google.protobuf.Timestamp
+	42, // 15: wasmatrix.v1.Bootstrap.changed_at:type_name -> google.protobuf.Timestamp
+	42, // 16: wasmatrix.v1.Bootstrap.followed_by:type_name -> google.protobuf.Timestamp
+	0,  // 17: wasmatrix.v1.TrackBootstrapRequest.phase:type_name -> wasmatrix.v1.Bootstrap.Phase
+	42, // 18: wasmatrix.v1.TrackBootstrapRequest.taken_at:type_name -> google.protobuf.Timestamp
+	25, // 19: wasmatrix.v1.TrackBootstrapResponse.bootstrap:type_name -> wasmatrix.v1.Bootstrap
+	16, // 20: wasmatrix.v1.RestoreSnapshotRequest.snapshot:type_name -> wasmatrix.v1.Snapshot
+	25, // 21: wasmatrix.v1.RestoreSnapshotRequest.bootstrap:type_name -> wasmatrix.v1.Bootstrap
+	45, // 22: wasmatrix.v1.RecoverQuorumRequest.security:type_name -> wasmatrix.v1.Security
+	32, // 23: wasmatrix.v1.RecoverQuorumResponse.groups:type_name -> wasmatrix.v1.RecoveredGroup
+	32, // 24: wasmatrix.v1.FoundGroupsResponse.groups:type_name -> wasmatrix.v1.RecoveredGroup
+	40, // 25: wasmatrix.v1.ChangeLogLevelRequest.valid_for:type_name -> google.protobuf.Duration
+	42, // 26: wasmatrix.v1.ChangeLogLevelResponse.until:type_name -> google.protobuf.Timestamp
+	40, // 27: wasmatrix.v1.CollectDebugRequest.cpu_for:type_name -> google.protobuf.Duration
+	1,  // 28: wasmatrix.v1.OperatorService.ListRaft:input_type -> wasmatrix.v1.ListRaftRequest
+	5,  // 29: wasmatrix.v1.OperatorService.RemoveVoter:input_type -> wasmatrix.v1.RemoveVoterRequest
+	7,  // 30: wasmatrix.v1.OperatorService.RemoveNode:input_type -> wasmatrix.v1.RemoveNodeRequest
+	9,  // 31: wasmatrix.v1.OperatorService.VerifyCopies:input_type -> wasmatrix.v1.VerifyCopiesRequest
+	12, // 32: wasmatrix.v1.OperatorService.TransferLeadership:input_type -> wasmatrix.v1.TransferLeadershipRequest
+	14, // 33: wasmatrix.v1.OperatorService.HandOverGroup:input_type -> wasmatrix.v1.HandOverGroupRequest
+	19, // 34: wasmatrix.v1.OperatorService.SaveSnapshot:input_type -> wasmatrix.v1.SaveSnapshotRequest
+	21, // 35: wasmatrix.v1.OperatorService.ExportApps:input_type -> wasmatrix.v1.ExportAppsRequest
+	23, // 36: wasmatrix.v1.OperatorService.ExportModule:input_type -> wasmatrix.v1.ExportModuleRequest
+	26, // 37: wasmatrix.v1.OperatorService.TrackBootstrap:input_type -> wasmatrix.v1.TrackBootstrapRequest
+	28, // 38: wasmatrix.v1.OperatorService.RestoreSnapshot:input_type -> wasmatrix.v1.RestoreSnapshotRequest
+	30, // 39: wasmatrix.v1.OperatorService.RecoverQuorum:input_type -> wasmatrix.v1.RecoverQuorumRequest
+	33, // 40: wasmatrix.v1.OperatorService.FoundGroups:input_type -> wasmatrix.v1.FoundGroupsRequest
+	35, // 41: wasmatrix.v1.OperatorService.ChangeLogLevel:input_type -> wasmatrix.v1.ChangeLogLevelRequest
+	37, // 42: wasmatrix.v1.OperatorService.CollectDebug:input_type -> wasmatrix.v1.CollectDebugRequest
+	2,  // 43: wasmatrix.v1.OperatorService.ListRaft:output_type -> wasmatrix.v1.ListRaftResponse
+	6,  // 44: wasmatrix.v1.OperatorService.RemoveVoter:output_type -> wasmatrix.v1.RemoveVoterResponse
+	8,  // 45: wasmatrix.v1.OperatorService.RemoveNode:output_type -> wasmatrix.v1.RemoveNodeResponse
+	10, // 46: wasmatrix.v1.OperatorService.VerifyCopies:output_type -> wasmatrix.v1.VerifyCopiesResponse
+	13, // 47: wasmatrix.v1.OperatorService.TransferLeadership:output_type -> wasmatrix.v1.TransferLeadershipResponse
+	15, // 48: wasmatrix.v1.OperatorService.HandOverGroup:output_type -> wasmatrix.v1.HandOverGroupResponse
+	20, // 49: wasmatrix.v1.OperatorService.SaveSnapshot:output_type -> wasmatrix.v1.SaveSnapshotResponse
+	22, // 50: wasmatrix.v1.OperatorService.ExportApps:output_type -> wasmatrix.v1.ExportAppsResponse
+	24, // 51: wasmatrix.v1.OperatorService.ExportModule:output_type -> wasmatrix.v1.ExportModuleResponse
+	27, // 52: wasmatrix.v1.OperatorService.TrackBootstrap:output_type -> wasmatrix.v1.TrackBootstrapResponse
+	29, // 53: wasmatrix.v1.OperatorService.RestoreSnapshot:output_type -> wasmatrix.v1.RestoreSnapshotResponse
+	31, // 54: wasmatrix.v1.OperatorService.RecoverQuorum:output_type -> wasmatrix.v1.RecoverQuorumResponse
+	34, // 55: wasmatrix.v1.OperatorService.FoundGroups:output_type -> wasmatrix.v1.FoundGroupsResponse
+	36, // 56: wasmatrix.v1.OperatorService.ChangeLogLevel:output_type -> wasmatrix.v1.ChangeLogLevelResponse
+	38, // 57: wasmatrix.v1.OperatorService.CollectDebug:output_type -> wasmatrix.v1.CollectDebugResponse
+	43, // [43:58] is the sub-list for method output_type
+	28, // [28:43] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_operator_proto_init() }
@@ -2779,7 +2928,7 @@ func file_wasmatrix_v1_operator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_operator_proto_rawDesc), len(file_wasmatrix_v1_operator_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   36,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

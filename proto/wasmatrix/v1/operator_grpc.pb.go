@@ -24,6 +24,7 @@ const (
 	OperatorService_RemoveNode_FullMethodName         = "/wasmatrix.v1.OperatorService/RemoveNode"
 	OperatorService_VerifyCopies_FullMethodName       = "/wasmatrix.v1.OperatorService/VerifyCopies"
 	OperatorService_TransferLeadership_FullMethodName = "/wasmatrix.v1.OperatorService/TransferLeadership"
+	OperatorService_HandOverGroup_FullMethodName      = "/wasmatrix.v1.OperatorService/HandOverGroup"
 	OperatorService_SaveSnapshot_FullMethodName       = "/wasmatrix.v1.OperatorService/SaveSnapshot"
 	OperatorService_ExportApps_FullMethodName         = "/wasmatrix.v1.OperatorService/ExportApps"
 	OperatorService_ExportModule_FullMethodName       = "/wasmatrix.v1.OperatorService/ExportModule"
@@ -52,8 +53,11 @@ type OperatorServiceClient interface {
 	RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error)
 	// VerifyCopies lets all nodes that keep a copy of the data read and compare it.
 	VerifyCopies(ctx context.Context, in *VerifyCopiesRequest, opts ...grpc.CallOption) (*VerifyCopiesResponse, error)
-	// TransferLeadership makes another voter the leader, and returns when it is.
+	// TransferLeadership makes another voter the leader of all groups, and returns when it is.
 	TransferLeadership(ctx context.Context, in *TransferLeadershipRequest, opts ...grpc.CallOption) (*TransferLeadershipResponse, error)
+	// HandOverGroup is how the node that serves TransferLeadership asks the leader of one group to hand
+	// it over. It is never forwarded. A leader that is named itself only confirms that it leads.
+	HandOverGroup(ctx context.Context, in *HandOverGroupRequest, opts ...grpc.CallOption) (*HandOverGroupResponse, error)
 	// SaveSnapshot returns the leader's metadata.
 	SaveSnapshot(ctx context.Context, in *SaveSnapshotRequest, opts ...grpc.CallOption) (*SaveSnapshotResponse, error)
 	// ExportApps returns some apps with their releases, including the values of environment variables.
@@ -130,6 +134,16 @@ func (c *operatorServiceClient) TransferLeadership(ctx context.Context, in *Tran
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(TransferLeadershipResponse)
 	err := c.cc.Invoke(ctx, OperatorService_TransferLeadership_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorServiceClient) HandOverGroup(ctx context.Context, in *HandOverGroupRequest, opts ...grpc.CallOption) (*HandOverGroupResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(HandOverGroupResponse)
+	err := c.cc.Invoke(ctx, OperatorService_HandOverGroup_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -261,8 +275,11 @@ type OperatorServiceServer interface {
 	RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error)
 	// VerifyCopies lets all nodes that keep a copy of the data read and compare it.
 	VerifyCopies(context.Context, *VerifyCopiesRequest) (*VerifyCopiesResponse, error)
-	// TransferLeadership makes another voter the leader, and returns when it is.
+	// TransferLeadership makes another voter the leader of all groups, and returns when it is.
 	TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error)
+	// HandOverGroup is how the node that serves TransferLeadership asks the leader of one group to hand
+	// it over. It is never forwarded. A leader that is named itself only confirms that it leads.
+	HandOverGroup(context.Context, *HandOverGroupRequest) (*HandOverGroupResponse, error)
 	// SaveSnapshot returns the leader's metadata.
 	SaveSnapshot(context.Context, *SaveSnapshotRequest) (*SaveSnapshotResponse, error)
 	// ExportApps returns some apps with their releases, including the values of environment variables.
@@ -309,6 +326,9 @@ func (UnimplementedOperatorServiceServer) VerifyCopies(context.Context, *VerifyC
 }
 func (UnimplementedOperatorServiceServer) TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TransferLeadership not implemented")
+}
+func (UnimplementedOperatorServiceServer) HandOverGroup(context.Context, *HandOverGroupRequest) (*HandOverGroupResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method HandOverGroup not implemented")
 }
 func (UnimplementedOperatorServiceServer) SaveSnapshot(context.Context, *SaveSnapshotRequest) (*SaveSnapshotResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SaveSnapshot not implemented")
@@ -444,6 +464,24 @@ func _OperatorService_TransferLeadership_Handler(srv interface{}, ctx context.Co
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OperatorServiceServer).TransferLeadership(ctx, req.(*TransferLeadershipRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OperatorService_HandOverGroup_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(HandOverGroupRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServiceServer).HandOverGroup(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OperatorService_HandOverGroup_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServiceServer).HandOverGroup(ctx, req.(*HandOverGroupRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -622,6 +660,10 @@ var OperatorService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "TransferLeadership",
 			Handler:    _OperatorService_TransferLeadership_Handler,
+		},
+		{
+			MethodName: "HandOverGroup",
+			Handler:    _OperatorService_HandOverGroup_Handler,
 		},
 		{
 			MethodName: "SaveSnapshot",
