@@ -121,8 +121,10 @@ func (x *CapabilityCaller) GetWriter() uint32 {
 }
 
 type InvokeCapabilityRequest struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Caller *CapabilityCaller      `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Jobs that follow send_job in its queue, as in capability.Job. Nodes up to 0.4 ignore them.
+	NextJobs []*SendJobRequest `protobuf:"bytes,40,rep,name=next_jobs,json=nextJobs,proto3" json:"next_jobs,omitempty"`
+	Caller   *CapabilityCaller `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
 	// An id that the caller chooses, and uses again if it repeats the call. Empty if the call is
 	// never repeated.
 	CallId []byte `protobuf:"bytes,2,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
@@ -171,6 +173,13 @@ func (x *InvokeCapabilityRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use InvokeCapabilityRequest.ProtoReflect.Descriptor instead.
 func (*InvokeCapabilityRequest) Descriptor() ([]byte, []int) {
 	return file_wasmatrix_v1_capability_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *InvokeCapabilityRequest) GetNextJobs() []*SendJobRequest {
+	if x != nil {
+		return x.NextJobs
+	}
+	return nil
 }
 
 func (x *InvokeCapabilityRequest) GetCaller() *CapabilityCaller {
@@ -2098,8 +2107,9 @@ const file_wasmatrix_v1_capability_proto_rawDesc = "" +
 	"\x03app\x18\x04 \x01(\tR\x03app\x12)\n" +
 	"\x10private_subjects\x18\x05 \x01(\bR\x0fprivateSubjects\x12\x18\n" +
 	"\aprocess\x18\x06 \x01(\bR\aprocess\x12\x16\n" +
-	"\x06writer\x18\a \x01(\rR\x06writer\"\xa5\x05\n" +
-	"\x17InvokeCapabilityRequest\x126\n" +
+	"\x06writer\x18\a \x01(\rR\x06writer\"\xe0\x05\n" +
+	"\x17InvokeCapabilityRequest\x129\n" +
+	"\tnext_jobs\x18( \x03(\v2\x1c.wasmatrix.v1.SendJobRequestR\bnextJobs\x126\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1e.wasmatrix.v1.CapabilityCallerR\x06caller\x12\x17\n" +
 	"\acall_id\x18\x02 \x01(\fR\x06callId\x12,\n" +
 	"\x06kv_get\x18\x03 \x01(\v2\x13.wasmatrix.v1.KVGetH\x00R\x05kvGet\x12,\n" +
@@ -2300,56 +2310,57 @@ var file_wasmatrix_v1_capability_proto_goTypes = []any{
 }
 var file_wasmatrix_v1_capability_proto_depIdxs = []int32{
 	30, // 0: wasmatrix.v1.CapabilityCaller.grant:type_name -> wasmatrix.v1.Grant
-	0,  // 1: wasmatrix.v1.InvokeCapabilityRequest.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	3,  // 2: wasmatrix.v1.InvokeCapabilityRequest.kv_get:type_name -> wasmatrix.v1.KVGet
-	5,  // 3: wasmatrix.v1.InvokeCapabilityRequest.kv_set:type_name -> wasmatrix.v1.KVSet
-	7,  // 4: wasmatrix.v1.InvokeCapabilityRequest.kv_delete:type_name -> wasmatrix.v1.KVDelete
-	9,  // 5: wasmatrix.v1.InvokeCapabilityRequest.kv_increment:type_name -> wasmatrix.v1.KVIncrement
-	11, // 6: wasmatrix.v1.InvokeCapabilityRequest.kv_list:type_name -> wasmatrix.v1.KVList
-	13, // 7: wasmatrix.v1.InvokeCapabilityRequest.publish:type_name -> wasmatrix.v1.MessagingPublish
-	15, // 8: wasmatrix.v1.InvokeCapabilityRequest.request:type_name -> wasmatrix.v1.MessagingRequest
-	31, // 9: wasmatrix.v1.InvokeCapabilityRequest.send_job:type_name -> wasmatrix.v1.SendJobRequest
-	32, // 10: wasmatrix.v1.InvokeCapabilityRequest.claim_jobs:type_name -> wasmatrix.v1.ClaimJobs
-	33, // 11: wasmatrix.v1.InvokeCapabilityRequest.report_jobs:type_name -> wasmatrix.v1.ReportJobs
-	4,  // 12: wasmatrix.v1.InvokeCapabilityResponse.kv_entry:type_name -> wasmatrix.v1.KVEntry
-	6,  // 13: wasmatrix.v1.InvokeCapabilityResponse.kv_written:type_name -> wasmatrix.v1.KVWritten
-	8,  // 14: wasmatrix.v1.InvokeCapabilityResponse.kv_deleted:type_name -> wasmatrix.v1.KVDeleted
-	10, // 15: wasmatrix.v1.InvokeCapabilityResponse.kv_incremented:type_name -> wasmatrix.v1.KVIncremented
-	12, // 16: wasmatrix.v1.InvokeCapabilityResponse.kv_keys:type_name -> wasmatrix.v1.KVKeys
-	14, // 17: wasmatrix.v1.InvokeCapabilityResponse.published:type_name -> wasmatrix.v1.Published
-	16, // 18: wasmatrix.v1.InvokeCapabilityResponse.reply:type_name -> wasmatrix.v1.CapabilityMessage
-	34, // 19: wasmatrix.v1.InvokeCapabilityResponse.sent_job:type_name -> wasmatrix.v1.SendJobResponse
-	35, // 20: wasmatrix.v1.InvokeCapabilityResponse.claimed_jobs:type_name -> wasmatrix.v1.ClaimedJobs
-	36, // 21: wasmatrix.v1.InvokeCapabilityResponse.reported_jobs:type_name -> wasmatrix.v1.ReportedJobs
-	37, // 22: wasmatrix.v1.KVSet.ttl:type_name -> google.protobuf.Duration
-	37, // 23: wasmatrix.v1.MessagingRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 24: wasmatrix.v1.SubscribeCapabilityRequest.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	16, // 25: wasmatrix.v1.SubscribeCapabilityResponse.message:type_name -> wasmatrix.v1.CapabilityMessage
-	0,  // 26: wasmatrix.v1.ExchangeHTTPRequest.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	21, // 27: wasmatrix.v1.ExchangeHTTPRequest.head:type_name -> wasmatrix.v1.HTTPHead
-	22, // 28: wasmatrix.v1.ExchangeHTTPRequest.trailers:type_name -> wasmatrix.v1.HTTPField
-	21, // 29: wasmatrix.v1.ExchangeHTTPResponse.head:type_name -> wasmatrix.v1.HTTPHead
-	22, // 30: wasmatrix.v1.ExchangeHTTPResponse.trailers:type_name -> wasmatrix.v1.HTTPField
-	37, // 31: wasmatrix.v1.HTTPHead.timeout:type_name -> google.protobuf.Duration
-	37, // 32: wasmatrix.v1.HTTPHead.connect_timeout:type_name -> google.protobuf.Duration
-	37, // 33: wasmatrix.v1.HTTPHead.first_byte_timeout:type_name -> google.protobuf.Duration
-	37, // 34: wasmatrix.v1.HTTPHead.between_bytes_timeout:type_name -> google.protobuf.Duration
-	22, // 35: wasmatrix.v1.HTTPHead.fields:type_name -> wasmatrix.v1.HTTPField
-	38, // 36: wasmatrix.v1.SetProvidersRequest.fence:type_name -> wasmatrix.v1.Fence
-	39, // 37: wasmatrix.v1.SetProvidersRequest.providers:type_name -> wasmatrix.v1.Provider
-	28, // 38: wasmatrix.v1.SetProvidersRequest.places:type_name -> wasmatrix.v1.SetProvidersRequest.PlacesEntry
-	26, // 39: wasmatrix.v1.SetProvidersRequest.replicas:type_name -> wasmatrix.v1.ReplicaGroup
-	26, // 40: wasmatrix.v1.SetProvidersRequest.databases:type_name -> wasmatrix.v1.ReplicaGroup
-	25, // 41: wasmatrix.v1.ProviderPlaces.nodes:type_name -> wasmatrix.v1.ProviderPlace
-	25, // 42: wasmatrix.v1.ReplicaGroup.voters:type_name -> wasmatrix.v1.ProviderPlace
-	25, // 43: wasmatrix.v1.ReplicaGroup.standbys:type_name -> wasmatrix.v1.ProviderPlace
-	29, // 44: wasmatrix.v1.SetProvidersResponse.failures:type_name -> wasmatrix.v1.SetProvidersResponse.FailuresEntry
-	24, // 45: wasmatrix.v1.SetProvidersRequest.PlacesEntry.value:type_name -> wasmatrix.v1.ProviderPlaces
-	46, // [46:46] is the sub-list for method output_type
-	46, // [46:46] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	31, // 1: wasmatrix.v1.InvokeCapabilityRequest.next_jobs:type_name -> wasmatrix.v1.SendJobRequest
+	0,  // 2: wasmatrix.v1.InvokeCapabilityRequest.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	3,  // 3: wasmatrix.v1.InvokeCapabilityRequest.kv_get:type_name -> wasmatrix.v1.KVGet
+	5,  // 4: wasmatrix.v1.InvokeCapabilityRequest.kv_set:type_name -> wasmatrix.v1.KVSet
+	7,  // 5: wasmatrix.v1.InvokeCapabilityRequest.kv_delete:type_name -> wasmatrix.v1.KVDelete
+	9,  // 6: wasmatrix.v1.InvokeCapabilityRequest.kv_increment:type_name -> wasmatrix.v1.KVIncrement
+	11, // 7: wasmatrix.v1.InvokeCapabilityRequest.kv_list:type_name -> wasmatrix.v1.KVList
+	13, // 8: wasmatrix.v1.InvokeCapabilityRequest.publish:type_name -> wasmatrix.v1.MessagingPublish
+	15, // 9: wasmatrix.v1.InvokeCapabilityRequest.request:type_name -> wasmatrix.v1.MessagingRequest
+	31, // 10: wasmatrix.v1.InvokeCapabilityRequest.send_job:type_name -> wasmatrix.v1.SendJobRequest
+	32, // 11: wasmatrix.v1.InvokeCapabilityRequest.claim_jobs:type_name -> wasmatrix.v1.ClaimJobs
+	33, // 12: wasmatrix.v1.InvokeCapabilityRequest.report_jobs:type_name -> wasmatrix.v1.ReportJobs
+	4,  // 13: wasmatrix.v1.InvokeCapabilityResponse.kv_entry:type_name -> wasmatrix.v1.KVEntry
+	6,  // 14: wasmatrix.v1.InvokeCapabilityResponse.kv_written:type_name -> wasmatrix.v1.KVWritten
+	8,  // 15: wasmatrix.v1.InvokeCapabilityResponse.kv_deleted:type_name -> wasmatrix.v1.KVDeleted
+	10, // 16: wasmatrix.v1.InvokeCapabilityResponse.kv_incremented:type_name -> wasmatrix.v1.KVIncremented
+	12, // 17: wasmatrix.v1.InvokeCapabilityResponse.kv_keys:type_name -> wasmatrix.v1.KVKeys
+	14, // 18: wasmatrix.v1.InvokeCapabilityResponse.published:type_name -> wasmatrix.v1.Published
+	16, // 19: wasmatrix.v1.InvokeCapabilityResponse.reply:type_name -> wasmatrix.v1.CapabilityMessage
+	34, // 20: wasmatrix.v1.InvokeCapabilityResponse.sent_job:type_name -> wasmatrix.v1.SendJobResponse
+	35, // 21: wasmatrix.v1.InvokeCapabilityResponse.claimed_jobs:type_name -> wasmatrix.v1.ClaimedJobs
+	36, // 22: wasmatrix.v1.InvokeCapabilityResponse.reported_jobs:type_name -> wasmatrix.v1.ReportedJobs
+	37, // 23: wasmatrix.v1.KVSet.ttl:type_name -> google.protobuf.Duration
+	37, // 24: wasmatrix.v1.MessagingRequest.timeout:type_name -> google.protobuf.Duration
+	0,  // 25: wasmatrix.v1.SubscribeCapabilityRequest.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	16, // 26: wasmatrix.v1.SubscribeCapabilityResponse.message:type_name -> wasmatrix.v1.CapabilityMessage
+	0,  // 27: wasmatrix.v1.ExchangeHTTPRequest.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	21, // 28: wasmatrix.v1.ExchangeHTTPRequest.head:type_name -> wasmatrix.v1.HTTPHead
+	22, // 29: wasmatrix.v1.ExchangeHTTPRequest.trailers:type_name -> wasmatrix.v1.HTTPField
+	21, // 30: wasmatrix.v1.ExchangeHTTPResponse.head:type_name -> wasmatrix.v1.HTTPHead
+	22, // 31: wasmatrix.v1.ExchangeHTTPResponse.trailers:type_name -> wasmatrix.v1.HTTPField
+	37, // 32: wasmatrix.v1.HTTPHead.timeout:type_name -> google.protobuf.Duration
+	37, // 33: wasmatrix.v1.HTTPHead.connect_timeout:type_name -> google.protobuf.Duration
+	37, // 34: wasmatrix.v1.HTTPHead.first_byte_timeout:type_name -> google.protobuf.Duration
+	37, // 35: wasmatrix.v1.HTTPHead.between_bytes_timeout:type_name -> google.protobuf.Duration
+	22, // 36: wasmatrix.v1.HTTPHead.fields:type_name -> wasmatrix.v1.HTTPField
+	38, // 37: wasmatrix.v1.SetProvidersRequest.fence:type_name -> wasmatrix.v1.Fence
+	39, // 38: wasmatrix.v1.SetProvidersRequest.providers:type_name -> wasmatrix.v1.Provider
+	28, // 39: wasmatrix.v1.SetProvidersRequest.places:type_name -> wasmatrix.v1.SetProvidersRequest.PlacesEntry
+	26, // 40: wasmatrix.v1.SetProvidersRequest.replicas:type_name -> wasmatrix.v1.ReplicaGroup
+	26, // 41: wasmatrix.v1.SetProvidersRequest.databases:type_name -> wasmatrix.v1.ReplicaGroup
+	25, // 42: wasmatrix.v1.ProviderPlaces.nodes:type_name -> wasmatrix.v1.ProviderPlace
+	25, // 43: wasmatrix.v1.ReplicaGroup.voters:type_name -> wasmatrix.v1.ProviderPlace
+	25, // 44: wasmatrix.v1.ReplicaGroup.standbys:type_name -> wasmatrix.v1.ProviderPlace
+	29, // 45: wasmatrix.v1.SetProvidersResponse.failures:type_name -> wasmatrix.v1.SetProvidersResponse.FailuresEntry
+	24, // 46: wasmatrix.v1.SetProvidersRequest.PlacesEntry.value:type_name -> wasmatrix.v1.ProviderPlaces
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_capability_proto_init() }

@@ -87,7 +87,7 @@ func (x CopyRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CopyRequest_Kind.Descriptor instead.
 func (CopyRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{12, 0}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{14, 0}
 }
 
 // What the message says.
@@ -152,7 +152,7 @@ func (x LeaseMessage_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LeaseMessage_Kind.Descriptor instead.
 func (LeaseMessage_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{15, 0}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{17, 0}
 }
 
 // A stream of these is one connection of a guest to a database.
@@ -234,7 +234,9 @@ type SQLCall struct {
 	// Not set by nodes of data format 2. The stream then keeps it.
 	State *SQLState `protobuf:"bytes,11,opt,name=state,proto3" json:"state,omitempty"`
 	// The functions of the guest, as in capability.Functions.
-	Functions     string `protobuf:"bytes,12,opt,name=functions,proto3" json:"functions,omitempty"`
+	Functions string `protobuf:"bytes,12,opt,name=functions,proto3" json:"functions,omitempty"`
+	// The next statements of the transaction, as in capability.Statement. Nodes up to 0.4 ignore them.
+	Then          []*NextStatement `protobuf:"bytes,16,rep,name=then,proto3" json:"then,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -360,6 +362,146 @@ func (x *SQLCall) GetFunctions() string {
 	return ""
 }
 
+func (x *SQLCall) GetThen() []*NextStatement {
+	if x != nil {
+		return x.Then
+	}
+	return nil
+}
+
+// NextStatement follows another statement in the same call.
+type NextStatement struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Text      []byte                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	Arguments []byte                 `protobuf:"bytes,2,opt,name=arguments,proto3" json:"arguments,omitempty"`
+	// Set if the statement adds a job, to the id of the capability that allows that. Such a statement
+	// leaves the connection's state as it is, and ends the call unless it returns a row.
+	JobOf         string `protobuf:"bytes,3,opt,name=job_of,json=jobOf,proto3" json:"job_of,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NextStatement) Reset() {
+	*x = NextStatement{}
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NextStatement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NextStatement) ProtoMessage() {}
+
+func (x *NextStatement) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NextStatement.ProtoReflect.Descriptor instead.
+func (*NextStatement) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *NextStatement) GetText() []byte {
+	if x != nil {
+		return x.Text
+	}
+	return nil
+}
+
+func (x *NextStatement) GetArguments() []byte {
+	if x != nil {
+		return x.Arguments
+	}
+	return nil
+}
+
+func (x *NextStatement) GetJobOf() string {
+	if x != nil {
+		return x.JobOf
+	}
+	return ""
+}
+
+// EarlierStatement has succeeded, and another statement has followed it in the same call.
+type EarlierStatement struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Outcome *SQLOutcome            `protobuf:"bytes,1,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	// As in SQLState, after the statement.
+	Changes         int64 `protobuf:"varint,2,opt,name=changes,proto3" json:"changes,omitempty"`
+	TotalChanges    int64 `protobuf:"varint,3,opt,name=total_changes,json=totalChanges,proto3" json:"total_changes,omitempty"`
+	TookNanoseconds int64 `protobuf:"varint,4,opt,name=took_nanoseconds,json=tookNanoseconds,proto3" json:"took_nanoseconds,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *EarlierStatement) Reset() {
+	*x = EarlierStatement{}
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EarlierStatement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EarlierStatement) ProtoMessage() {}
+
+func (x *EarlierStatement) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EarlierStatement.ProtoReflect.Descriptor instead.
+func (*EarlierStatement) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *EarlierStatement) GetOutcome() *SQLOutcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return nil
+}
+
+func (x *EarlierStatement) GetChanges() int64 {
+	if x != nil {
+		return x.Changes
+	}
+	return 0
+}
+
+func (x *EarlierStatement) GetTotalChanges() int64 {
+	if x != nil {
+		return x.TotalChanges
+	}
+	return 0
+}
+
+func (x *EarlierStatement) GetTookNanoseconds() int64 {
+	if x != nil {
+		return x.TookNanoseconds
+	}
+	return 0
+}
+
 // SQLState is what a connection to a replicated database remembers of its statements.
 type SQLState struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -377,7 +519,7 @@ type SQLState struct {
 
 func (x *SQLState) Reset() {
 	*x = SQLState{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -389,7 +531,7 @@ func (x *SQLState) String() string {
 func (*SQLState) ProtoMessage() {}
 
 func (x *SQLState) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[2]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -402,7 +544,7 @@ func (x *SQLState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SQLState.ProtoReflect.Descriptor instead.
 func (*SQLState) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{2}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SQLState) GetLastInsertId() int64 {
@@ -464,14 +606,16 @@ type RunSQLResponse struct {
 	Computed *durationpb.Duration `protobuf:"bytes,6,opt,name=computed,proto3" json:"computed,omitempty"`
 	// If this is set, the statement calls a function of the guest, and goes on. The next SQLCall has
 	// the result as its arguments.
-	Question      []byte `protobuf:"bytes,7,opt,name=question,proto3" json:"question,omitempty"`
+	Question []byte `protobuf:"bytes,7,opt,name=question,proto3" json:"question,omitempty"`
+	// The statements of the call before the one that has the outcome or the failure.
+	Earlier       []*EarlierStatement `protobuf:"bytes,16,rep,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RunSQLResponse) Reset() {
 	*x = RunSQLResponse{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -483,7 +627,7 @@ func (x *RunSQLResponse) String() string {
 func (*RunSQLResponse) ProtoMessage() {}
 
 func (x *RunSQLResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[3]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -496,7 +640,7 @@ func (x *RunSQLResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunSQLResponse.ProtoReflect.Descriptor instead.
 func (*RunSQLResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{3}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RunSQLResponse) GetOutcome() *SQLOutcome {
@@ -562,6 +706,13 @@ func (x *RunSQLResponse) GetQuestion() []byte {
 	return nil
 }
 
+func (x *RunSQLResponse) GetEarlier() []*EarlierStatement {
+	if x != nil {
+		return x.Earlier
+	}
+	return nil
+}
+
 // SQLOutcome is the result of a statement.
 type SQLOutcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -576,7 +727,7 @@ type SQLOutcome struct {
 
 func (x *SQLOutcome) Reset() {
 	*x = SQLOutcome{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +739,7 @@ func (x *SQLOutcome) String() string {
 func (*SQLOutcome) ProtoMessage() {}
 
 func (x *SQLOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[4]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +752,7 @@ func (x *SQLOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SQLOutcome.ProtoReflect.Descriptor instead.
 func (*SQLOutcome) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{4}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SQLOutcome) GetColumnNames() [][]byte {
@@ -657,7 +808,7 @@ type SQLFailure struct {
 
 func (x *SQLFailure) Reset() {
 	*x = SQLFailure{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -669,7 +820,7 @@ func (x *SQLFailure) String() string {
 func (*SQLFailure) ProtoMessage() {}
 
 func (x *SQLFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[5]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -682,7 +833,7 @@ func (x *SQLFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SQLFailure.ProtoReflect.Descriptor instead.
 func (*SQLFailure) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{5}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SQLFailure) GetStatus() int32 {
@@ -742,7 +893,7 @@ type DatabaseEntry struct {
 
 func (x *DatabaseEntry) Reset() {
 	*x = DatabaseEntry{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -754,7 +905,7 @@ func (x *DatabaseEntry) String() string {
 func (*DatabaseEntry) ProtoMessage() {}
 
 func (x *DatabaseEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[6]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -767,7 +918,7 @@ func (x *DatabaseEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseEntry.ProtoReflect.Descriptor instead.
 func (*DatabaseEntry) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{6}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DatabaseEntry) GetTerm() uint64 {
@@ -836,7 +987,7 @@ type DatabaseCommit struct {
 
 func (x *DatabaseCommit) Reset() {
 	*x = DatabaseCommit{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -848,7 +999,7 @@ func (x *DatabaseCommit) String() string {
 func (*DatabaseCommit) ProtoMessage() {}
 
 func (x *DatabaseCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[7]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -861,7 +1012,7 @@ func (x *DatabaseCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseCommit.ProtoReflect.Descriptor instead.
 func (*DatabaseCommit) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{7}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DatabaseCommit) GetSize() int64 {
@@ -913,7 +1064,7 @@ type CommittedCall struct {
 
 func (x *CommittedCall) Reset() {
 	*x = CommittedCall{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -925,7 +1076,7 @@ func (x *CommittedCall) String() string {
 func (*CommittedCall) ProtoMessage() {}
 
 func (x *CommittedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[8]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -938,7 +1089,7 @@ func (x *CommittedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedCall.ProtoReflect.Descriptor instead.
 func (*CommittedCall) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{8}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CommittedCall) GetCallId() []byte {
@@ -989,7 +1140,7 @@ type DatabaseManifest struct {
 
 func (x *DatabaseManifest) Reset() {
 	*x = DatabaseManifest{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1152,7 @@ func (x *DatabaseManifest) String() string {
 func (*DatabaseManifest) ProtoMessage() {}
 
 func (x *DatabaseManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[9]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1165,7 @@ func (x *DatabaseManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseManifest.ProtoReflect.Descriptor instead.
 func (*DatabaseManifest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{9}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DatabaseManifest) GetIndex() uint64 {
@@ -1121,7 +1272,7 @@ type StoredDatabase struct {
 
 func (x *StoredDatabase) Reset() {
 	*x = StoredDatabase{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1133,7 +1284,7 @@ func (x *StoredDatabase) String() string {
 func (*StoredDatabase) ProtoMessage() {}
 
 func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[10]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1146,7 +1297,7 @@ func (x *StoredDatabase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDatabase.ProtoReflect.Descriptor instead.
 func (*StoredDatabase) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{10}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StoredDatabase) GetProviderId() string {
@@ -1237,7 +1388,7 @@ type StoredFile struct {
 
 func (x *StoredFile) Reset() {
 	*x = StoredFile{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1400,7 @@ func (x *StoredFile) String() string {
 func (*StoredFile) ProtoMessage() {}
 
 func (x *StoredFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[11]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1413,7 @@ func (x *StoredFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredFile.ProtoReflect.Descriptor instead.
 func (*StoredFile) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{11}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StoredFile) GetName() string {
@@ -1310,7 +1461,7 @@ type CopyRequest struct {
 
 func (x *CopyRequest) Reset() {
 	*x = CopyRequest{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1322,7 +1473,7 @@ func (x *CopyRequest) String() string {
 func (*CopyRequest) ProtoMessage() {}
 
 func (x *CopyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[12]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1335,7 +1486,7 @@ func (x *CopyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRequest.ProtoReflect.Descriptor instead.
 func (*CopyRequest) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{12}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CopyRequest) GetKind() CopyRequest_Kind {
@@ -1406,7 +1557,7 @@ type CopyResponse struct {
 
 func (x *CopyResponse) Reset() {
 	*x = CopyResponse{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1569,7 @@ func (x *CopyResponse) String() string {
 func (*CopyResponse) ProtoMessage() {}
 
 func (x *CopyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[13]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1582,7 @@ func (x *CopyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyResponse.ProtoReflect.Descriptor instead.
 func (*CopyResponse) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{13}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CopyResponse) GetFailure() string {
@@ -1518,7 +1669,7 @@ type DatabaseSum struct {
 
 func (x *DatabaseSum) Reset() {
 	*x = DatabaseSum{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1530,7 +1681,7 @@ func (x *DatabaseSum) String() string {
 func (*DatabaseSum) ProtoMessage() {}
 
 func (x *DatabaseSum) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[14]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1543,7 +1694,7 @@ func (x *DatabaseSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseSum.ProtoReflect.Descriptor instead.
 func (*DatabaseSum) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{14}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DatabaseSum) GetProviderId() string {
@@ -1592,7 +1743,7 @@ type LeaseMessage struct {
 
 func (x *LeaseMessage) Reset() {
 	*x = LeaseMessage{}
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1604,7 +1755,7 @@ func (x *LeaseMessage) String() string {
 func (*LeaseMessage) ProtoMessage() {}
 
 func (x *LeaseMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_wasmatrix_v1_sql_proto_msgTypes[15]
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1617,7 +1768,7 @@ func (x *LeaseMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseMessage.ProtoReflect.Descriptor instead.
 func (*LeaseMessage) Descriptor() ([]byte, []int) {
-	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{15}
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LeaseMessage) GetKind() LeaseMessage_Kind {
@@ -1683,7 +1834,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x16wasmatrix/v1/sql.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1dwasmatrix/v1/capability.proto\x1a\x1awasmatrix/v1/history.proto\"7\n" +
 	"\rRunSQLRequest\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\fR\x04call\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\xaa\x03\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xdb\x03\n" +
 	"\aSQLCall\x126\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1e.wasmatrix.v1.CapabilityCallerR\x06caller\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\tR\bdatabase\x12\x12\n" +
@@ -1699,14 +1850,24 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\vtakes_parts\x18\x0f \x01(\bR\n" +
 	"takesParts\x12,\n" +
 	"\x05state\x18\v \x01(\v2\x16.wasmatrix.v1.SQLStateR\x05state\x12\x1c\n" +
-	"\tfunctions\x18\f \x01(\tR\tfunctions\"\xb7\x01\n" +
+	"\tfunctions\x18\f \x01(\tR\tfunctions\x12/\n" +
+	"\x04then\x18\x10 \x03(\v2\x1b.wasmatrix.v1.NextStatementR\x04then\"X\n" +
+	"\rNextStatement\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\fR\x04text\x12\x1c\n" +
+	"\targuments\x18\x02 \x01(\fR\targuments\x12\x15\n" +
+	"\x06job_of\x18\x03 \x01(\tR\x05jobOf\"\xb0\x01\n" +
+	"\x10EarlierStatement\x122\n" +
+	"\aoutcome\x18\x01 \x01(\v2\x18.wasmatrix.v1.SQLOutcomeR\aoutcome\x12\x18\n" +
+	"\achanges\x18\x02 \x01(\x03R\achanges\x12#\n" +
+	"\rtotal_changes\x18\x03 \x01(\x03R\ftotalChanges\x12)\n" +
+	"\x10took_nanoseconds\x18\x04 \x01(\x03R\x0ftookNanoseconds\"\xb7\x01\n" +
 	"\bSQLState\x12$\n" +
 	"\x0elast_insert_id\x18\x01 \x01(\x03R\flastInsertId\x12\x18\n" +
 	"\achanges\x18\x02 \x01(\x03R\achanges\x12#\n" +
 	"\rtotal_changes\x18\x03 \x01(\x03R\ftotalChanges\x12\x18\n" +
 	"\acommits\x18\x04 \x01(\rR\acommits\x12\x1a\n" +
 	"\bsettings\x18\x05 \x01(\tR\bsettings\x12\x10\n" +
-	"\x03wal\x18\x06 \x01(\bR\x03wal\"\xf7\x02\n" +
+	"\x03wal\x18\x06 \x01(\bR\x03wal\"\xb1\x03\n" +
 	"\x0eRunSQLResponse\x122\n" +
 	"\aoutcome\x18\x01 \x01(\v2\x18.wasmatrix.v1.SQLOutcomeR\aoutcome\x12\x1b\n" +
 	"\trows_part\x18\x0e \x01(\fR\browsPart\x12\x1b\n" +
@@ -1716,7 +1877,8 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\afailure\x18\x04 \x01(\v2\x18.wasmatrix.v1.SQLFailureR\afailure\x12,\n" +
 	"\x05state\x18\x05 \x01(\v2\x16.wasmatrix.v1.SQLStateR\x05state\x125\n" +
 	"\bcomputed\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bcomputed\x12\x1a\n" +
-	"\bquestion\x18\a \x01(\fR\bquestion\"\xa6\x01\n" +
+	"\bquestion\x18\a \x01(\fR\bquestion\x128\n" +
+	"\aearlier\x18\x10 \x03(\v2\x1e.wasmatrix.v1.EarlierStatementR\aearlier\"\xa6\x01\n" +
 	"\n" +
 	"SQLOutcome\x12!\n" +
 	"\fcolumn_names\x18\x01 \x03(\fR\vcolumnNames\x12!\n" +
@@ -1860,58 +2022,63 @@ func file_wasmatrix_v1_sql_proto_rawDescGZIP() []byte {
 }
 
 var file_wasmatrix_v1_sql_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wasmatrix_v1_sql_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_wasmatrix_v1_sql_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_wasmatrix_v1_sql_proto_goTypes = []any{
 	(CopyRequest_Kind)(0),       // 0: wasmatrix.v1.CopyRequest.Kind
 	(LeaseMessage_Kind)(0),      // 1: wasmatrix.v1.LeaseMessage.Kind
 	(*RunSQLRequest)(nil),       // 2: wasmatrix.v1.RunSQLRequest
 	(*SQLCall)(nil),             // 3: wasmatrix.v1.SQLCall
-	(*SQLState)(nil),            // 4: wasmatrix.v1.SQLState
-	(*RunSQLResponse)(nil),      // 5: wasmatrix.v1.RunSQLResponse
-	(*SQLOutcome)(nil),          // 6: wasmatrix.v1.SQLOutcome
-	(*SQLFailure)(nil),          // 7: wasmatrix.v1.SQLFailure
-	(*DatabaseEntry)(nil),       // 8: wasmatrix.v1.DatabaseEntry
-	(*DatabaseCommit)(nil),      // 9: wasmatrix.v1.DatabaseCommit
-	(*CommittedCall)(nil),       // 10: wasmatrix.v1.CommittedCall
-	(*DatabaseManifest)(nil),    // 11: wasmatrix.v1.DatabaseManifest
-	(*StoredDatabase)(nil),      // 12: wasmatrix.v1.StoredDatabase
-	(*StoredFile)(nil),          // 13: wasmatrix.v1.StoredFile
-	(*CopyRequest)(nil),         // 14: wasmatrix.v1.CopyRequest
-	(*CopyResponse)(nil),        // 15: wasmatrix.v1.CopyResponse
-	(*DatabaseSum)(nil),         // 16: wasmatrix.v1.DatabaseSum
-	(*LeaseMessage)(nil),        // 17: wasmatrix.v1.LeaseMessage
-	nil,                         // 18: wasmatrix.v1.CopyRequest.BlocksEntry
-	nil,                         // 19: wasmatrix.v1.CopyResponse.BlocksEntry
-	(*CapabilityCaller)(nil),    // 20: wasmatrix.v1.CapabilityCaller
-	(*durationpb.Duration)(nil), // 21: google.protobuf.Duration
-	(*EntryHistory)(nil),        // 22: wasmatrix.v1.EntryHistory
+	(*NextStatement)(nil),       // 4: wasmatrix.v1.NextStatement
+	(*EarlierStatement)(nil),    // 5: wasmatrix.v1.EarlierStatement
+	(*SQLState)(nil),            // 6: wasmatrix.v1.SQLState
+	(*RunSQLResponse)(nil),      // 7: wasmatrix.v1.RunSQLResponse
+	(*SQLOutcome)(nil),          // 8: wasmatrix.v1.SQLOutcome
+	(*SQLFailure)(nil),          // 9: wasmatrix.v1.SQLFailure
+	(*DatabaseEntry)(nil),       // 10: wasmatrix.v1.DatabaseEntry
+	(*DatabaseCommit)(nil),      // 11: wasmatrix.v1.DatabaseCommit
+	(*CommittedCall)(nil),       // 12: wasmatrix.v1.CommittedCall
+	(*DatabaseManifest)(nil),    // 13: wasmatrix.v1.DatabaseManifest
+	(*StoredDatabase)(nil),      // 14: wasmatrix.v1.StoredDatabase
+	(*StoredFile)(nil),          // 15: wasmatrix.v1.StoredFile
+	(*CopyRequest)(nil),         // 16: wasmatrix.v1.CopyRequest
+	(*CopyResponse)(nil),        // 17: wasmatrix.v1.CopyResponse
+	(*DatabaseSum)(nil),         // 18: wasmatrix.v1.DatabaseSum
+	(*LeaseMessage)(nil),        // 19: wasmatrix.v1.LeaseMessage
+	nil,                         // 20: wasmatrix.v1.CopyRequest.BlocksEntry
+	nil,                         // 21: wasmatrix.v1.CopyResponse.BlocksEntry
+	(*CapabilityCaller)(nil),    // 22: wasmatrix.v1.CapabilityCaller
+	(*durationpb.Duration)(nil), // 23: google.protobuf.Duration
+	(*EntryHistory)(nil),        // 24: wasmatrix.v1.EntryHistory
 }
 var file_wasmatrix_v1_sql_proto_depIdxs = []int32{
-	20, // 0: wasmatrix.v1.SQLCall.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	21, // 1: wasmatrix.v1.SQLCall.age:type_name -> google.protobuf.Duration
-	4,  // 2: wasmatrix.v1.SQLCall.state:type_name -> wasmatrix.v1.SQLState
-	6,  // 3: wasmatrix.v1.RunSQLResponse.outcome:type_name -> wasmatrix.v1.SQLOutcome
-	7,  // 4: wasmatrix.v1.RunSQLResponse.failure:type_name -> wasmatrix.v1.SQLFailure
-	4,  // 5: wasmatrix.v1.RunSQLResponse.state:type_name -> wasmatrix.v1.SQLState
-	21, // 6: wasmatrix.v1.RunSQLResponse.computed:type_name -> google.protobuf.Duration
-	9,  // 7: wasmatrix.v1.DatabaseEntry.commit:type_name -> wasmatrix.v1.DatabaseCommit
-	22, // 8: wasmatrix.v1.DatabaseEntry.history:type_name -> wasmatrix.v1.EntryHistory
-	10, // 9: wasmatrix.v1.DatabaseCommit.calls:type_name -> wasmatrix.v1.CommittedCall
-	12, // 10: wasmatrix.v1.DatabaseManifest.databases:type_name -> wasmatrix.v1.StoredDatabase
-	10, // 11: wasmatrix.v1.DatabaseManifest.calls:type_name -> wasmatrix.v1.CommittedCall
-	13, // 12: wasmatrix.v1.StoredDatabase.content:type_name -> wasmatrix.v1.StoredFile
-	13, // 13: wasmatrix.v1.StoredDatabase.staged:type_name -> wasmatrix.v1.StoredFile
-	0,  // 14: wasmatrix.v1.CopyRequest.kind:type_name -> wasmatrix.v1.CopyRequest.Kind
-	18, // 15: wasmatrix.v1.CopyRequest.blocks:type_name -> wasmatrix.v1.CopyRequest.BlocksEntry
-	16, // 16: wasmatrix.v1.CopyResponse.sums:type_name -> wasmatrix.v1.DatabaseSum
-	19, // 17: wasmatrix.v1.CopyResponse.blocks:type_name -> wasmatrix.v1.CopyResponse.BlocksEntry
-	1,  // 18: wasmatrix.v1.LeaseMessage.kind:type_name -> wasmatrix.v1.LeaseMessage.Kind
-	21, // 19: wasmatrix.v1.LeaseMessage.duration:type_name -> google.protobuf.Duration
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	22, // 0: wasmatrix.v1.SQLCall.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	23, // 1: wasmatrix.v1.SQLCall.age:type_name -> google.protobuf.Duration
+	6,  // 2: wasmatrix.v1.SQLCall.state:type_name -> wasmatrix.v1.SQLState
+	4,  // 3: wasmatrix.v1.SQLCall.then:type_name -> wasmatrix.v1.NextStatement
+	8,  // 4: wasmatrix.v1.EarlierStatement.outcome:type_name -> wasmatrix.v1.SQLOutcome
+	8,  // 5: wasmatrix.v1.RunSQLResponse.outcome:type_name -> wasmatrix.v1.SQLOutcome
+	9,  // 6: wasmatrix.v1.RunSQLResponse.failure:type_name -> wasmatrix.v1.SQLFailure
+	6,  // 7: wasmatrix.v1.RunSQLResponse.state:type_name -> wasmatrix.v1.SQLState
+	23, // 8: wasmatrix.v1.RunSQLResponse.computed:type_name -> google.protobuf.Duration
+	5,  // 9: wasmatrix.v1.RunSQLResponse.earlier:type_name -> wasmatrix.v1.EarlierStatement
+	11, // 10: wasmatrix.v1.DatabaseEntry.commit:type_name -> wasmatrix.v1.DatabaseCommit
+	24, // 11: wasmatrix.v1.DatabaseEntry.history:type_name -> wasmatrix.v1.EntryHistory
+	12, // 12: wasmatrix.v1.DatabaseCommit.calls:type_name -> wasmatrix.v1.CommittedCall
+	14, // 13: wasmatrix.v1.DatabaseManifest.databases:type_name -> wasmatrix.v1.StoredDatabase
+	12, // 14: wasmatrix.v1.DatabaseManifest.calls:type_name -> wasmatrix.v1.CommittedCall
+	15, // 15: wasmatrix.v1.StoredDatabase.content:type_name -> wasmatrix.v1.StoredFile
+	15, // 16: wasmatrix.v1.StoredDatabase.staged:type_name -> wasmatrix.v1.StoredFile
+	0,  // 17: wasmatrix.v1.CopyRequest.kind:type_name -> wasmatrix.v1.CopyRequest.Kind
+	20, // 18: wasmatrix.v1.CopyRequest.blocks:type_name -> wasmatrix.v1.CopyRequest.BlocksEntry
+	18, // 19: wasmatrix.v1.CopyResponse.sums:type_name -> wasmatrix.v1.DatabaseSum
+	21, // 20: wasmatrix.v1.CopyResponse.blocks:type_name -> wasmatrix.v1.CopyResponse.BlocksEntry
+	1,  // 21: wasmatrix.v1.LeaseMessage.kind:type_name -> wasmatrix.v1.LeaseMessage.Kind
+	23, // 22: wasmatrix.v1.LeaseMessage.duration:type_name -> google.protobuf.Duration
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_sql_proto_init() }
@@ -1921,14 +2088,14 @@ func file_wasmatrix_v1_sql_proto_init() {
 	}
 	file_wasmatrix_v1_capability_proto_init()
 	file_wasmatrix_v1_history_proto_init()
-	file_wasmatrix_v1_sql_proto_msgTypes[10].OneofWrappers = []any{}
+	file_wasmatrix_v1_sql_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_sql_proto_rawDesc), len(file_wasmatrix_v1_sql_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
