@@ -333,7 +333,7 @@ func (k *copyKeeper) answers(ctx context.Context, m cluster.Member) bool {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	agent := k.nodes.agent(m)
-	_, err := agent.QueryInstance(ctx, &pb.NodeAgentServiceQueryInstanceRequest{})
+	_, err := agent.QueryInstance(ctx, &pb.NodeAgentServiceQueryInstanceRequest{}, rpc.OnLane(pb.Lane_LANE_LEASE))
 	code := rpc.CodeOf(err)
 	return err == nil || code == rpc.InstanceNotFound || code == rpc.InvalidRequest || time.Since(deadline) > lateBy
 }

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
 
@@ -226,9 +227,9 @@ const peerKept = time.Hour
 // longer than opening a connection.
 const peersChecked = time.Minute
 
-// Peers keeps one client connection per node and address for calls between nodes.
+// Peers keeps one client connection per node, address and lane for calls between nodes.
 type Peers struct {
-	dial func(nodeID, addr string) (Conn, error)
+	dial func(peerKey) (Conn, error)
 
 	mu      sync.Mutex // guards all below
 	conns   map[peerKey]*peerConn
@@ -236,8 +237,11 @@ type Peers struct {
 	closed  bool
 }
 
-// peerKey is a node at an address.
-type peerKey struct{ nodeID, addr string }
+// peerKey is a lane to a node at an address.
+type peerKey struct {
+	nodeID, addr string
+	lane         pb.Lane
+}
 
 // peerConn is a connection with the time of its last use.
 type peerConn struct {
@@ -248,26 +252,32 @@ type peerConn struct {
 
 // NewPeers returns an empty cache of TCP connections. They use TLS unless id is nil.
 func NewPeers(id *identity.Keeper) *Peers {
-	if id == nil {
-		return NewPeersOver(func(_, addr string) (Conn, error) { return dialAs(nodeAgent, addr, insecure.NewCredentials()) })
+	p := &Peers{conns: make(map[peerKey]*peerConn), dial: func(to peerKey) (Conn, error) {
+		security := insecure.NewCredentials()
+		if id != nil {
+			security = credentials.NewTLS(id.Client(to.nodeID, http2))
+		}
+		if to.lane == pb.Lane_LANE_BULK {
+			return dialAs(nodeAgent, to.addr, security, grpc.WithIdleTimeout(bulkIdle))
+		}
+		return dialAs(nodeAgent, to.addr, security)
+	}}
+	if id != nil {
+		id.OnRevoke(func() { p.dropRevoked(id) })
 	}
-	p := NewPeersOver(func(nodeID, addr string) (Conn, error) {
-		return dialAs(nodeAgent, addr, credentials.NewTLS(id.Client(nodeID, http2)))
-	})
-	id.OnRevoke(func() { p.dropRevoked(id) })
 	return p
 }
 
 // NewPeersOver returns an empty cache of connections that dial creates, for example in a simulated
 // network.
 func NewPeersOver(dial func(nodeID, addr string) (Conn, error)) *Peers {
-	return &Peers{dial: dial, conns: make(map[peerKey]*peerConn)}
+	return &Peers{dial: func(to peerKey) (Conn, error) { return dial(to.nodeID, to.addr) }, conns: make(map[peerKey]*peerConn)}
 }
 
 // Conn returns the connection to the node with this id at addr. If another node answers there,
 // calls fail. The connection opens at its first call, and can be used until the Peers are closed.
 func (p *Peers) Conn(nodeID, addr string) grpc.ClientConnInterface {
-	return sharedConn{p, peerKey{nodeID, addr}}
+	return sharedConn{p, peerKey{nodeID: nodeID, addr: addr}}
 }
 
 // conn returns the connection to a node for a call that starts now.
@@ -282,7 +292,7 @@ func (p *Peers) conn(to peerKey) (Conn, error) {
 		return conn.Conn, nil
 	}
 	p.forgetLocked()
-	conn, err := p.dial(to.nodeID, to.addr)
+	conn, err := p.dial(to)
 	if err != nil { // such as an unknown address, which must not pass for an answer of the node
 		return nil, Errorf(CommunicationFailure, "connection to node %s: %s", to.nodeID, FromError(err).Message)
 	}
@@ -315,7 +325,7 @@ var _ grpc.ClientConnInterface = sharedConn{}
 
 // Invoke implements grpc.ClientConnInterface.
 func (s sharedConn) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
-	conn, err := s.peers.conn(s.to)
+	conn, err := s.peers.onLane(s.to, laneOf(method, opts))
 	if err != nil {
 		return err
 	}
@@ -325,7 +335,7 @@ func (s sharedConn) Invoke(ctx context.Context, method string, args, reply any, 
 // NewStream implements grpc.ClientConnInterface.
 func (s sharedConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string,
 	opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	conn, err := s.peers.conn(s.to)
+	conn, err := s.peers.onLane(s.to, laneOf(method, opts))
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,11 @@
 // group. A leader whose disk hangs needs that, so that it is replaced while its node still answers
 // calls.
 //
+// # Lanes
+//
+// A node has up to three gRPC connections to another: one for leases, one for bulk data, and one
+// for all other calls. Each method names its lane in proto/. The server treats them all alike.
+//
 // # Errors
 //
 // An [Error] has one of the API's error codes, a message for people and details for programs. It is

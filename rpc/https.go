@@ -17,13 +17,13 @@ const tlsByte = 0x16
 // AllowTLS returns a listener that accepts plain connections and TLS connections of users on one
 // port. The latter are *tls.Conn. If voter returns an address, they are passed on to it instead.
 func AllowTLS(ln net.Listener, id *identity.Keeper, voter func() string, log *slog.Logger) net.Listener {
-	s := &splitListener{lane: newLane(ln.Addr()), ln: ln, identity: id, voter: voter, log: log}
+	s := &splitListener{inlet: newInlet(ln.Addr()), ln: ln, identity: id, voter: voter, log: log}
 	s.work.Go(s.accept)
 	return s
 }
 
 type splitListener struct {
-	*lane
+	*inlet
 
 	ln       net.Listener
 	identity *identity.Keeper
@@ -33,7 +33,7 @@ type splitListener struct {
 }
 
 func (s *splitListener) accept() {
-	defer s.lane.Close()
+	defer s.inlet.Close()
 	for {
 		conn, err := s.ln.Accept()
 		switch {

@@ -56,7 +56,7 @@ const (
 type Port struct {
 	log  *slog.Logger
 	ln   net.Listener
-	grpc *lane
+	grpc *inlet
 
 	identity *identity.Keeper  // nil without TLS
 	voter    func() string     // see PassUsersTo
@@ -86,7 +86,7 @@ func newPort(ln net.Listener, id *identity.Keeper, log *slog.Logger) *Port {
 	p := &Port{
 		log: log, identity: id, voter: func() string { return "" }, foreign: func(string) {},
 		ln:      LimitConns(ln, &Limit{PerAddr: maxConnsPerAddr, Total: maxConns}, log),
-		grpc:    newLane(ln.Addr()),
+		grpc:    newInlet(ln.Addr()),
 		streams: make(map[byte]*RaftStream),
 		conns:   make(map[net.Conn]struct{}),
 		nodes:   make(map[*nodeConn]struct{}),
@@ -265,22 +265,22 @@ func (p *Port) release(conn net.Conn, first byte) *RaftStream {
 	return p.streams[first]
 }
 
-// lane is a listener that gets its connections from the port.
-type lane struct {
+// inlet is a listener that gets its connections from the port.
+type inlet struct {
 	addr  net.Addr
 	conns chan net.Conn // unbuffered: a sender waits for an Accept
 	done  chan struct{}
 	close sync.Once
 }
 
-var _ net.Listener = (*lane)(nil)
+var _ net.Listener = (*inlet)(nil)
 
-func newLane(addr net.Addr) *lane {
-	return &lane{addr: addr, conns: make(chan net.Conn), done: make(chan struct{})}
+func newInlet(addr net.Addr) *inlet {
+	return &inlet{addr: addr, conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
-// put passes a connection to the next Accept, or closes it if the lane is closed.
-func (l *lane) put(conn net.Conn) {
+// put passes a connection to the next Accept, or closes it if the inlet is closed.
+func (l *inlet) put(conn net.Conn) {
 	select {
 	case l.conns <- conn:
 	case <-l.done:
@@ -289,7 +289,7 @@ func (l *lane) put(conn net.Conn) {
 }
 
 // Accept waits for the next connection.
-func (l *lane) Accept() (net.Conn, error) {
+func (l *inlet) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.conns:
 		return conn, nil
@@ -299,10 +299,10 @@ func (l *lane) Accept() (net.Conn, error) {
 }
 
 // Close ends Accept. Accepted connections stay open.
-func (l *lane) Close() error {
+func (l *inlet) Close() error {
 	l.close.Do(func() { close(l.done) })
 	return nil
 }
 
 // Addr returns the address that peers dial.
-func (l *lane) Addr() net.Addr { return l.addr }
+func (l *inlet) Addr() net.Addr { return l.addr }

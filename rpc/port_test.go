@@ -407,13 +407,13 @@ func FuzzFirstByte(f *testing.F) {
 			if sent[0] != 'P' {
 				t.Errorf("%q went to gRPC", sent)
 			}
-		case c := <-stream.lane.conns:
+		case c := <-stream.inlet.conns:
 			close(routed)
 			got, want = drain(t, c), sent[1:]
 			if sent[0] != 'R' {
 				t.Errorf("%q went to Raft", sent)
 			}
-		case c := <-replica.lane.conns:
+		case c := <-replica.inlet.conns:
 			close(routed)
 			got, want = drain(t, c), sent[1:]
 			if sent[0] != 'K' {

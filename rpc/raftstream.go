@@ -23,7 +23,7 @@ var ErrCut = errors.New("raft traffic of this node is cut off")
 type RaftStream struct {
 	first    byte             // the first byte of its connections
 	identity *identity.Keeper // nil without TLS
-	lane     *lane
+	inlet    *inlet
 
 	mu    sync.Mutex // guards all below
 	conns map[*raftConn]struct{}
@@ -34,14 +34,14 @@ type RaftStream struct {
 var _ raft.StreamLayer = (*RaftStream)(nil)
 
 func newRaftStream(first byte, advertise string, id *identity.Keeper) *RaftStream {
-	return &RaftStream{first: first, identity: id, lane: newLane(advertised(advertise)), conns: make(map[*raftConn]struct{})}
+	return &RaftStream{first: first, identity: id, inlet: newInlet(advertised(advertise)), conns: make(map[*raftConn]struct{})}
 }
 
 // Accept waits for the next connection of a peer. There is none while the traffic is cut.
-func (s *RaftStream) Accept() (net.Conn, error) { return s.lane.Accept() }
+func (s *RaftStream) Accept() (net.Conn, error) { return s.inlet.Accept() }
 
 // Addr returns the advertised address.
-func (s *RaftStream) Addr() net.Addr { return s.lane.Addr() }
+func (s *RaftStream) Addr() net.Addr { return s.inlet.Addr() }
 
 // Dial connects to a peer's port and selects this Raft group.
 func (s *RaftStream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
@@ -135,7 +135,7 @@ func (s *RaftStream) Close() error {
 	conns := s.takeAllLocked()
 	s.mu.Unlock()
 	closeAll(conns)
-	return s.lane.Close()
+	return s.inlet.Close()
 }
 
 // take accepts a peer's connection whose first byte was read.
@@ -145,10 +145,10 @@ func (s *RaftStream) take(conn net.Conn) {
 		_ = conn.Close()
 		return
 	}
-	s.lane.put(c)
+	s.inlet.put(c)
 	if s.first == requestsByte {
 		// Until this arrives, the other node knows that no guest has seen its request.
-		_, _ = c.Write([]byte{requestsByte}) // fails if the lane is closed
+		_, _ = c.Write([]byte{requestsByte}) // fails if the inlet is closed
 	}
 }
 

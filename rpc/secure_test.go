@@ -57,7 +57,7 @@ func FuzzBytesBeforeTLS(f *testing.F) {
 		case <-decided:
 		case <-p.grpc.conns:
 			t.Fatalf("%q reached gRPC", sent)
-		case <-stream.lane.conns:
+		case <-stream.inlet.conns:
 			t.Fatalf("%q reached Raft", sent)
 		}
 	})

@@ -96,6 +96,60 @@ func (Caller) EnumDescriptor() ([]byte, []int) {
 	return file_wasmatrix_v1_access_proto_rawDescGZIP(), []int{0}
 }
 
+// Lane is one of the connections from a node to another. A call waits for all bytes that were sent
+// before it on its connection.
+type Lane int32
+
+const (
+	// Orders, reports, statements and all other calls.
+	Lane_LANE_UNSPECIFIED Lane = 0
+	// Small calls that must be in time, or else something stops.
+	Lane_LANE_LEASE Lane = 1
+	// Streams that may fill the link.
+	Lane_LANE_BULK Lane = 2
+)
+
+// Enum value maps for Lane.
+var (
+	Lane_name = map[int32]string{
+		0: "LANE_UNSPECIFIED",
+		1: "LANE_LEASE",
+		2: "LANE_BULK",
+	}
+	Lane_value = map[string]int32{
+		"LANE_UNSPECIFIED": 0,
+		"LANE_LEASE":       1,
+		"LANE_BULK":        2,
+	}
+)
+
+func (x Lane) Enum() *Lane {
+	p := new(Lane)
+	*p = x
+	return p
+}
+
+func (x Lane) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Lane) Descriptor() protoreflect.EnumDescriptor {
+	return file_wasmatrix_v1_access_proto_enumTypes[1].Descriptor()
+}
+
+func (Lane) Type() protoreflect.EnumType {
+	return &file_wasmatrix_v1_access_proto_enumTypes[1]
+}
+
+func (x Lane) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Lane.Descriptor instead.
+func (Lane) EnumDescriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_access_proto_rawDescGZIP(), []int{1}
+}
+
 type AdmitNodeRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -1258,6 +1312,14 @@ var file_wasmatrix_v1_access_proto_extTypes = []protoimpl.ExtensionInfo{
 		Tag:           "varint,50102,opt,name=from_copy",
 		Filename:      "wasmatrix/v1/access.proto",
 	},
+	{
+		ExtendedType:  (*descriptorpb.MethodOptions)(nil),
+		ExtensionType: (*Lane)(nil),
+		Field:         50103,
+		Name:          "wasmatrix.v1.lane",
+		Tag:           "varint,50103,opt,name=lane,enum=wasmatrix.v1.Lane",
+		Filename:      "wasmatrix/v1/access.proto",
+	},
 }
 
 // Extension fields to descriptorpb.MethodOptions.
@@ -1275,6 +1337,10 @@ var (
 	//
 	// optional bool from_copy = 50102;
 	E_FromCopy = &file_wasmatrix_v1_access_proto_extTypes[2]
+	// The connection on which a node calls the method of another node.
+	//
+	// optional wasmatrix.v1.Lane lane = 50103;
+	E_Lane = &file_wasmatrix_v1_access_proto_extTypes[3]
 )
 
 var File_wasmatrix_v1_access_proto protoreflect.FileDescriptor
@@ -1370,7 +1436,12 @@ const file_wasmatrix_v1_access_proto_rawDesc = "" +
 	"\fCALLER_ADMIN\x10\x04\x12\x0f\n" +
 	"\vCALLER_NODE\x10\x05\x12\x10\n" +
 	"\fCALLER_VOTER\x10\x06\x12\x10\n" +
-	"\fCALLER_LOCAL\x10\a2\xec\x05\n" +
+	"\fCALLER_LOCAL\x10\a*;\n" +
+	"\x04Lane\x12\x14\n" +
+	"\x10LANE_UNSPECIFIED\x10\x00\x12\x0e\n" +
+	"\n" +
+	"LANE_LEASE\x10\x01\x12\r\n" +
+	"\tLANE_BULK\x10\x022\xec\x05\n" +
 	"\rAccessService\x12S\n" +
 	"\tAdmitNode\x12\x1e.wasmatrix.v1.AdmitNodeRequest\x1a\x1f.wasmatrix.v1.AdmitNodeResponse\"\x05\xa2\xbb\x18\x01\x01\x12P\n" +
 	"\bGetTrust\x12\x1d.wasmatrix.v1.GetTrustRequest\x1a\x1e.wasmatrix.v1.GetTrustResponse\"\x05\xa2\xbb\x18\x01\x05\x12\\\n" +
@@ -1384,7 +1455,8 @@ const file_wasmatrix_v1_access_proto_rawDesc = "" +
 	"\vRevokeToken\x12 .wasmatrix.v1.RevokeTokenRequest\x1a!.wasmatrix.v1.RevokeTokenResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01:P\n" +
 	"\acallers\x12\x1e.google.protobuf.MethodOptions\x18\xb4\x87\x03 \x03(\x0e2\x14.wasmatrix.v1.CallerR\acallers:=\n" +
 	"\ton_leader\x12\x1e.google.protobuf.MethodOptions\x18\xb5\x87\x03 \x01(\bR\bonLeader:=\n" +
-	"\tfrom_copy\x12\x1e.google.protobuf.MethodOptions\x18\xb6\x87\x03 \x01(\bR\bfromCopyB\xaf\x01\n" +
+	"\tfrom_copy\x12\x1e.google.protobuf.MethodOptions\x18\xb6\x87\x03 \x01(\bR\bfromCopy:H\n" +
+	"\x04lane\x12\x1e.google.protobuf.MethodOptions\x18\xb7\x87\x03 \x01(\x0e2\x12.wasmatrix.v1.LaneR\x04laneB\xaf\x01\n" +
 	"\x10com.wasmatrix.v1B\vAccessProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -1399,70 +1471,73 @@ func file_wasmatrix_v1_access_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_access_proto_rawDescData
 }
 
-var file_wasmatrix_v1_access_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_wasmatrix_v1_access_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_wasmatrix_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_wasmatrix_v1_access_proto_goTypes = []any{
 	(Caller)(0),                        // 0: wasmatrix.v1.Caller
-	(*AdmitNodeRequest)(nil),           // 1: wasmatrix.v1.AdmitNodeRequest
-	(*AdmitNodeResponse)(nil),          // 2: wasmatrix.v1.AdmitNodeResponse
-	(*Founding)(nil),                   // 3: wasmatrix.v1.Founding
-	(*Founder)(nil),                    // 4: wasmatrix.v1.Founder
-	(*GetTrustRequest)(nil),            // 5: wasmatrix.v1.GetTrustRequest
-	(*GetTrustResponse)(nil),           // 6: wasmatrix.v1.GetTrustResponse
-	(*GetAuthorityRequest)(nil),        // 7: wasmatrix.v1.GetAuthorityRequest
-	(*GetAuthorityResponse)(nil),       // 8: wasmatrix.v1.GetAuthorityResponse
-	(*GetJoinTokenRequest)(nil),        // 9: wasmatrix.v1.GetJoinTokenRequest
-	(*GetJoinTokenResponse)(nil),       // 10: wasmatrix.v1.GetJoinTokenResponse
-	(*RevokeNodeRequest)(nil),          // 11: wasmatrix.v1.RevokeNodeRequest
-	(*RevokeNodeResponse)(nil),         // 12: wasmatrix.v1.RevokeNodeResponse
-	(*CreateTokenRequest)(nil),         // 13: wasmatrix.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),        // 14: wasmatrix.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),          // 15: wasmatrix.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),         // 16: wasmatrix.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),         // 17: wasmatrix.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),        // 18: wasmatrix.v1.RevokeTokenResponse
-	(*User)(nil),                       // 19: wasmatrix.v1.User
-	(*Security)(nil),                   // 20: wasmatrix.v1.Security
-	nil,                                // 21: wasmatrix.v1.Security.JoinTokensEntry
-	(*timestamppb.Timestamp)(nil),      // 22: google.protobuf.Timestamp
-	(*descriptorpb.MethodOptions)(nil), // 23: google.protobuf.MethodOptions
+	(Lane)(0),                          // 1: wasmatrix.v1.Lane
+	(*AdmitNodeRequest)(nil),           // 2: wasmatrix.v1.AdmitNodeRequest
+	(*AdmitNodeResponse)(nil),          // 3: wasmatrix.v1.AdmitNodeResponse
+	(*Founding)(nil),                   // 4: wasmatrix.v1.Founding
+	(*Founder)(nil),                    // 5: wasmatrix.v1.Founder
+	(*GetTrustRequest)(nil),            // 6: wasmatrix.v1.GetTrustRequest
+	(*GetTrustResponse)(nil),           // 7: wasmatrix.v1.GetTrustResponse
+	(*GetAuthorityRequest)(nil),        // 8: wasmatrix.v1.GetAuthorityRequest
+	(*GetAuthorityResponse)(nil),       // 9: wasmatrix.v1.GetAuthorityResponse
+	(*GetJoinTokenRequest)(nil),        // 10: wasmatrix.v1.GetJoinTokenRequest
+	(*GetJoinTokenResponse)(nil),       // 11: wasmatrix.v1.GetJoinTokenResponse
+	(*RevokeNodeRequest)(nil),          // 12: wasmatrix.v1.RevokeNodeRequest
+	(*RevokeNodeResponse)(nil),         // 13: wasmatrix.v1.RevokeNodeResponse
+	(*CreateTokenRequest)(nil),         // 14: wasmatrix.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),        // 15: wasmatrix.v1.CreateTokenResponse
+	(*ListTokensRequest)(nil),          // 16: wasmatrix.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),         // 17: wasmatrix.v1.ListTokensResponse
+	(*RevokeTokenRequest)(nil),         // 18: wasmatrix.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),        // 19: wasmatrix.v1.RevokeTokenResponse
+	(*User)(nil),                       // 20: wasmatrix.v1.User
+	(*Security)(nil),                   // 21: wasmatrix.v1.Security
+	nil,                                // 22: wasmatrix.v1.Security.JoinTokensEntry
+	(*timestamppb.Timestamp)(nil),      // 23: google.protobuf.Timestamp
+	(*descriptorpb.MethodOptions)(nil), // 24: google.protobuf.MethodOptions
 }
 var file_wasmatrix_v1_access_proto_depIdxs = []int32{
-	3,  // 0: wasmatrix.v1.AdmitNodeRequest.founding:type_name -> wasmatrix.v1.Founding
-	3,  // 1: wasmatrix.v1.AdmitNodeResponse.founding:type_name -> wasmatrix.v1.Founding
-	22, // 2: wasmatrix.v1.AdmitNodeResponse.now:type_name -> google.protobuf.Timestamp
-	4,  // 3: wasmatrix.v1.Founding.founders:type_name -> wasmatrix.v1.Founder
-	22, // 4: wasmatrix.v1.CreateTokenRequest.expires_at:type_name -> google.protobuf.Timestamp
-	19, // 5: wasmatrix.v1.CreateTokenResponse.user:type_name -> wasmatrix.v1.User
-	19, // 6: wasmatrix.v1.ListTokensResponse.users:type_name -> wasmatrix.v1.User
-	22, // 7: wasmatrix.v1.User.created_at:type_name -> google.protobuf.Timestamp
-	22, // 8: wasmatrix.v1.User.expires_at:type_name -> google.protobuf.Timestamp
-	21, // 9: wasmatrix.v1.Security.join_tokens:type_name -> wasmatrix.v1.Security.JoinTokensEntry
-	19, // 10: wasmatrix.v1.Security.users:type_name -> wasmatrix.v1.User
-	23, // 11: wasmatrix.v1.callers:extendee -> google.protobuf.MethodOptions
-	23, // 12: wasmatrix.v1.on_leader:extendee -> google.protobuf.MethodOptions
-	23, // 13: wasmatrix.v1.from_copy:extendee -> google.protobuf.MethodOptions
-	0,  // 14: wasmatrix.v1.callers:type_name -> wasmatrix.v1.Caller
-	1,  // 15: wasmatrix.v1.AccessService.AdmitNode:input_type -> wasmatrix.v1.AdmitNodeRequest
-	5,  // 16: wasmatrix.v1.AccessService.GetTrust:input_type -> wasmatrix.v1.GetTrustRequest
-	7,  // 17: wasmatrix.v1.AccessService.GetAuthority:input_type -> wasmatrix.v1.GetAuthorityRequest
-	9,  // 18: wasmatrix.v1.AccessService.GetJoinToken:input_type -> wasmatrix.v1.GetJoinTokenRequest
-	11, // 19: wasmatrix.v1.AccessService.RevokeNode:input_type -> wasmatrix.v1.RevokeNodeRequest
-	13, // 20: wasmatrix.v1.AccessService.CreateToken:input_type -> wasmatrix.v1.CreateTokenRequest
-	15, // 21: wasmatrix.v1.AccessService.ListTokens:input_type -> wasmatrix.v1.ListTokensRequest
-	17, // 22: wasmatrix.v1.AccessService.RevokeToken:input_type -> wasmatrix.v1.RevokeTokenRequest
-	2,  // 23: wasmatrix.v1.AccessService.AdmitNode:output_type -> wasmatrix.v1.AdmitNodeResponse
-	6,  // 24: wasmatrix.v1.AccessService.GetTrust:output_type -> wasmatrix.v1.GetTrustResponse
-	8,  // 25: wasmatrix.v1.AccessService.GetAuthority:output_type -> wasmatrix.v1.GetAuthorityResponse
-	10, // 26: wasmatrix.v1.AccessService.GetJoinToken:output_type -> wasmatrix.v1.GetJoinTokenResponse
-	12, // 27: wasmatrix.v1.AccessService.RevokeNode:output_type -> wasmatrix.v1.RevokeNodeResponse
-	14, // 28: wasmatrix.v1.AccessService.CreateToken:output_type -> wasmatrix.v1.CreateTokenResponse
-	16, // 29: wasmatrix.v1.AccessService.ListTokens:output_type -> wasmatrix.v1.ListTokensResponse
-	18, // 30: wasmatrix.v1.AccessService.RevokeToken:output_type -> wasmatrix.v1.RevokeTokenResponse
-	23, // [23:31] is the sub-list for method output_type
-	15, // [15:23] is the sub-list for method input_type
-	14, // [14:15] is the sub-list for extension type_name
-	11, // [11:14] is the sub-list for extension extendee
+	4,  // 0: wasmatrix.v1.AdmitNodeRequest.founding:type_name -> wasmatrix.v1.Founding
+	4,  // 1: wasmatrix.v1.AdmitNodeResponse.founding:type_name -> wasmatrix.v1.Founding
+	23, // 2: wasmatrix.v1.AdmitNodeResponse.now:type_name -> google.protobuf.Timestamp
+	5,  // 3: wasmatrix.v1.Founding.founders:type_name -> wasmatrix.v1.Founder
+	23, // 4: wasmatrix.v1.CreateTokenRequest.expires_at:type_name -> google.protobuf.Timestamp
+	20, // 5: wasmatrix.v1.CreateTokenResponse.user:type_name -> wasmatrix.v1.User
+	20, // 6: wasmatrix.v1.ListTokensResponse.users:type_name -> wasmatrix.v1.User
+	23, // 7: wasmatrix.v1.User.created_at:type_name -> google.protobuf.Timestamp
+	23, // 8: wasmatrix.v1.User.expires_at:type_name -> google.protobuf.Timestamp
+	22, // 9: wasmatrix.v1.Security.join_tokens:type_name -> wasmatrix.v1.Security.JoinTokensEntry
+	20, // 10: wasmatrix.v1.Security.users:type_name -> wasmatrix.v1.User
+	24, // 11: wasmatrix.v1.callers:extendee -> google.protobuf.MethodOptions
+	24, // 12: wasmatrix.v1.on_leader:extendee -> google.protobuf.MethodOptions
+	24, // 13: wasmatrix.v1.from_copy:extendee -> google.protobuf.MethodOptions
+	24, // 14: wasmatrix.v1.lane:extendee -> google.protobuf.MethodOptions
+	0,  // 15: wasmatrix.v1.callers:type_name -> wasmatrix.v1.Caller
+	1,  // 16: wasmatrix.v1.lane:type_name -> wasmatrix.v1.Lane
+	2,  // 17: wasmatrix.v1.AccessService.AdmitNode:input_type -> wasmatrix.v1.AdmitNodeRequest
+	6,  // 18: wasmatrix.v1.AccessService.GetTrust:input_type -> wasmatrix.v1.GetTrustRequest
+	8,  // 19: wasmatrix.v1.AccessService.GetAuthority:input_type -> wasmatrix.v1.GetAuthorityRequest
+	10, // 20: wasmatrix.v1.AccessService.GetJoinToken:input_type -> wasmatrix.v1.GetJoinTokenRequest
+	12, // 21: wasmatrix.v1.AccessService.RevokeNode:input_type -> wasmatrix.v1.RevokeNodeRequest
+	14, // 22: wasmatrix.v1.AccessService.CreateToken:input_type -> wasmatrix.v1.CreateTokenRequest
+	16, // 23: wasmatrix.v1.AccessService.ListTokens:input_type -> wasmatrix.v1.ListTokensRequest
+	18, // 24: wasmatrix.v1.AccessService.RevokeToken:input_type -> wasmatrix.v1.RevokeTokenRequest
+	3,  // 25: wasmatrix.v1.AccessService.AdmitNode:output_type -> wasmatrix.v1.AdmitNodeResponse
+	7,  // 26: wasmatrix.v1.AccessService.GetTrust:output_type -> wasmatrix.v1.GetTrustResponse
+	9,  // 27: wasmatrix.v1.AccessService.GetAuthority:output_type -> wasmatrix.v1.GetAuthorityResponse
+	11, // 28: wasmatrix.v1.AccessService.GetJoinToken:output_type -> wasmatrix.v1.GetJoinTokenResponse
+	13, // 29: wasmatrix.v1.AccessService.RevokeNode:output_type -> wasmatrix.v1.RevokeNodeResponse
+	15, // 30: wasmatrix.v1.AccessService.CreateToken:output_type -> wasmatrix.v1.CreateTokenResponse
+	17, // 31: wasmatrix.v1.AccessService.ListTokens:output_type -> wasmatrix.v1.ListTokensResponse
+	19, // 32: wasmatrix.v1.AccessService.RevokeToken:output_type -> wasmatrix.v1.RevokeTokenResponse
+	25, // [25:33] is the sub-list for method output_type
+	17, // [17:25] is the sub-list for method input_type
+	15, // [15:17] is the sub-list for extension type_name
+	11, // [11:15] is the sub-list for extension extendee
 	0,  // [0:11] is the sub-list for field type_name
 }
 
@@ -1476,9 +1551,9 @@ func file_wasmatrix_v1_access_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_access_proto_rawDesc), len(file_wasmatrix_v1_access_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   21,
-			NumExtensions: 3,
+			NumExtensions: 4,
 			NumServices:   1,
 		},
 		GoTypes:           file_wasmatrix_v1_access_proto_goTypes,

@@ -1181,13 +1181,15 @@ const file_wasmatrix_v1_blob_proto_rawDesc = "" +
 	"providerId\x12\x14\n" +
 	"\x05write\x18\x02 \x01(\bR\x05write\",\n" +
 	"\x14PrepareBlobsResponse\x12\x14\n" +
-	"\x05empty\x18\x01 \x01(\bR\x05empty2\x84\x05\n" +
+	"\x05empty\x18\x01 \x01(\bR\x05empty2\x8c\x05\n" +
 	"\vBlobService\x12f\n" +
 	"\x0fListBlobBuckets\x12$.wasmatrix.v1.ListBlobBucketsRequest\x1a%.wasmatrix.v1.ListBlobBucketsResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12T\n" +
 	"\tListBlobs\x12\x1e.wasmatrix.v1.ListBlobsRequest\x1a\x1f.wasmatrix.v1.ListBlobsResponse\"\x06\xa2\xbb\x18\x02\x03\x05\x12Q\n" +
-	"\bHeadBlob\x12\x1d.wasmatrix.v1.HeadBlobRequest\x1a\x1e.wasmatrix.v1.HeadBlobResponse\"\x06\xa2\xbb\x18\x02\x03\x05\x12U\n" +
-	"\bOpenBlob\x12\x1d.wasmatrix.v1.OpenBlobRequest\x1a\x1e.wasmatrix.v1.OpenBlobResponse\"\x06\xa2\xbb\x18\x02\x03\x05(\x010\x01\x12R\n" +
-	"\aPutBlob\x12\x1c.wasmatrix.v1.PutBlobRequest\x1a\x1d.wasmatrix.v1.PutBlobResponse\"\x06\xa2\xbb\x18\x02\x03\x05(\x010\x01\x12W\n" +
+	"\bHeadBlob\x12\x1d.wasmatrix.v1.HeadBlobRequest\x1a\x1e.wasmatrix.v1.HeadBlobResponse\"\x06\xa2\xbb\x18\x02\x03\x05\x12Y\n" +
+	"\bOpenBlob\x12\x1d.wasmatrix.v1.OpenBlobRequest\x1a\x1e.wasmatrix.v1.OpenBlobResponse\"\n" +
+	"\xa2\xbb\x18\x02\x03\x05\xb8\xbb\x18\x02(\x010\x01\x12V\n" +
+	"\aPutBlob\x12\x1c.wasmatrix.v1.PutBlobRequest\x1a\x1d.wasmatrix.v1.PutBlobResponse\"\n" +
+	"\xa2\xbb\x18\x02\x03\x05\xb8\xbb\x18\x02(\x010\x01\x12W\n" +
 	"\n" +
 	"DeleteBlob\x12\x1f.wasmatrix.v1.DeleteBlobRequest\x1a .wasmatrix.v1.DeleteBlobResponse\"\x06\xa2\xbb\x18\x02\x03\x05\x12`\n" +
 	"\fPrepareBlobs\x12!.wasmatrix.v1.PrepareBlobsRequest\x1a\".wasmatrix.v1.PrepareBlobsResponse\"\t\xa2\xbb\x18\x01\x06\xa8\xbb\x18\x01B\xad\x01\n" +

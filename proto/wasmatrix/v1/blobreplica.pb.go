@@ -924,11 +924,11 @@ const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
 	"\x1aBLOB_NAMES_OPERATION_CLAIM\x10\x05\x12\x1f\n" +
 	"\x1bBLOB_NAMES_OPERATION_COMMIT\x10\x06\x12\x1e\n" +
 	"\x1aBLOB_NAMES_OPERATION_ABORT\x10\a\x12\x1f\n" +
-	"\x1bBLOB_NAMES_OPERATION_DELETE\x10\b2\xa0\x04\n" +
+	"\x1bBLOB_NAMES_OPERATION_DELETE\x10\b2\xa8\x04\n" +
 	"\x12BlobReplicaService\x12\\\n" +
-	"\fUseBlobNames\x12!.wasmatrix.v1.UseBlobNamesRequest\x1a\".wasmatrix.v1.UseBlobNamesResponse\"\x05\xa2\xbb\x18\x01\x06\x12j\n" +
-	"\x10WriteBlobContent\x12%.wasmatrix.v1.WriteBlobContentRequest\x1a&.wasmatrix.v1.WriteBlobContentResponse\"\x05\xa2\xbb\x18\x01\x06(\x01\x12i\n" +
-	"\x0fReadBlobContent\x12$.wasmatrix.v1.ReadBlobContentRequest\x1a%.wasmatrix.v1.ReadBlobContentResponse\"\x05\xa2\xbb\x18\x01\x06(\x010\x01\x12k\n" +
+	"\fUseBlobNames\x12!.wasmatrix.v1.UseBlobNamesRequest\x1a\".wasmatrix.v1.UseBlobNamesResponse\"\x05\xa2\xbb\x18\x01\x06\x12n\n" +
+	"\x10WriteBlobContent\x12%.wasmatrix.v1.WriteBlobContentRequest\x1a&.wasmatrix.v1.WriteBlobContentResponse\"\t\xa2\xbb\x18\x01\x06\xb8\xbb\x18\x02(\x01\x12m\n" +
+	"\x0fReadBlobContent\x12$.wasmatrix.v1.ReadBlobContentRequest\x1a%.wasmatrix.v1.ReadBlobContentResponse\"\t\xa2\xbb\x18\x01\x06\xb8\xbb\x18\x02(\x010\x01\x12k\n" +
 	"\x11FetchBlobContents\x12&.wasmatrix.v1.FetchBlobContentsRequest\x1a'.wasmatrix.v1.FetchBlobContentsResponse\"\x05\xa2\xbb\x18\x01\x06\x12h\n" +
 	"\x10KeepBlobContents\x12%.wasmatrix.v1.KeepBlobContentsRequest\x1a&.wasmatrix.v1.KeepBlobContentsResponse\"\x05\xa2\xbb\x18\x01\x06B\xb4\x01\n" +
 	"\x10com.wasmatrix.v1B\x10BlobreplicaProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"

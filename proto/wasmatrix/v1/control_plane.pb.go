@@ -3885,7 +3885,7 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\x16INSTANCE_SORT_RESTARTS\x10\x06\x12\x18\n" +
 	"\x14INSTANCE_SORT_MEMORY\x10\a\x12\x18\n" +
 	"\x14INSTANCE_SORT_MODULE\x10\b\x12\x15\n" +
-	"\x11INSTANCE_SORT_CPU\x10\t2\xcf\x0f\n" +
+	"\x11INSTANCE_SORT_CPU\x10\t2\xdb\x0f\n" +
 	"\x13ControlPlaneService\x12c\n" +
 	"\rStartInstance\x12\".wasmatrix.v1.StartInstanceRequest\x1a#.wasmatrix.v1.StartInstanceResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12`\n" +
 	"\fStopInstance\x12!.wasmatrix.v1.StopInstanceRequest\x1a\".wasmatrix.v1.StopInstanceResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12i\n" +
@@ -3894,8 +3894,8 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\rListInstances\x12\".wasmatrix.v1.ListInstancesRequest\x1a#.wasmatrix.v1.ListInstancesResponse\"\x0e\xa2\xbb\x18\x02\x02\x05\xa8\xbb\x18\x01\xb0\xbb\x18\x010\x01\x12l\n" +
 	"\x10AssignCapability\x12%.wasmatrix.v1.AssignCapabilityRequest\x1a&.wasmatrix.v1.AssignCapabilityResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12l\n" +
 	"\x10RevokeCapability\x12%.wasmatrix.v1.RevokeCapabilityRequest\x1a&.wasmatrix.v1.RevokeCapabilityResponse\"\t\xa2\xbb\x18\x01\x03\xa8\xbb\x18\x01\x12`\n" +
-	"\fRegisterNode\x12!.wasmatrix.v1.RegisterNodeRequest\x1a\".wasmatrix.v1.RegisterNodeResponse\"\t\xa2\xbb\x18\x01\x05\xa8\xbb\x18\x01\x12`\n" +
-	"\fRenewContact\x12!.wasmatrix.v1.RenewContactRequest\x1a\".wasmatrix.v1.RenewContactResponse\"\t\xa2\xbb\x18\x01\x05\xa8\xbb\x18\x01\x12`\n" +
+	"\fRegisterNode\x12!.wasmatrix.v1.RegisterNodeRequest\x1a\".wasmatrix.v1.RegisterNodeResponse\"\t\xa2\xbb\x18\x01\x05\xa8\xbb\x18\x01\x12d\n" +
+	"\fRenewContact\x12!.wasmatrix.v1.RenewContactRequest\x1a\".wasmatrix.v1.RenewContactResponse\"\r\xa2\xbb\x18\x01\x05\xa8\xbb\x18\x01\xb8\xbb\x18\x01\x12`\n" +
 	"\fReportStatus\x12!.wasmatrix.v1.ReportStatusRequest\x1a\".wasmatrix.v1.ReportStatusResponse\"\x05\xa2\xbb\x18\x01\x05(\x010\x01\x12X\n" +
 	"\tDrainNode\x12\x1e.wasmatrix.v1.DrainNodeRequest\x1a\x1f.wasmatrix.v1.DrainNodeResponse\"\n" +
 	"\xa2\xbb\x18\x02\x04\x05\xa8\xbb\x18\x01\x12d\n" +
@@ -3905,9 +3905,9 @@ const file_wasmatrix_v1_control_plane_proto_rawDesc = "" +
 	"\n" +
 	"ListRoutes\x12\x1f.wasmatrix.v1.ListRoutesRequest\x1a .wasmatrix.v1.ListRoutesResponse\"\x0e\xa2\xbb\x18\x02\x02\x05\xa8\xbb\x18\x01\xb0\xbb\x18\x01\x12_\n" +
 	"\n" +
-	"GetHistory\x12\x1f.wasmatrix.v1.GetHistoryRequest\x1a .wasmatrix.v1.GetHistoryResponse\"\x0e\xa2\xbb\x18\x02\x02\x05\xa8\xbb\x18\x01\xb0\xbb\x18\x01\x12S\n" +
-	"\tCheckNode\x12\x1e.wasmatrix.v1.CheckNodeRequest\x1a\x1f.wasmatrix.v1.CheckNodeResponse\"\x05\xa2\xbb\x18\x01\x06\x12S\n" +
-	"\tCheckTerm\x12\x1e.wasmatrix.v1.CheckTermRequest\x1a\x1f.wasmatrix.v1.CheckTermResponse\"\x05\xa2\xbb\x18\x01\x05\x12X\n" +
+	"GetHistory\x12\x1f.wasmatrix.v1.GetHistoryRequest\x1a .wasmatrix.v1.GetHistoryResponse\"\x0e\xa2\xbb\x18\x02\x02\x05\xa8\xbb\x18\x01\xb0\xbb\x18\x01\x12W\n" +
+	"\tCheckNode\x12\x1e.wasmatrix.v1.CheckNodeRequest\x1a\x1f.wasmatrix.v1.CheckNodeResponse\"\t\xa2\xbb\x18\x01\x06\xb8\xbb\x18\x01\x12W\n" +
+	"\tCheckTerm\x12\x1e.wasmatrix.v1.CheckTermRequest\x1a\x1f.wasmatrix.v1.CheckTermResponse\"\t\xa2\xbb\x18\x01\x05\xb8\xbb\x18\x01\x12X\n" +
 	"\n" +
 	"ListCopies\x12\x1f.wasmatrix.v1.ListCopiesRequest\x1a .wasmatrix.v1.ListCopiesResponse\"\x05\xa2\xbb\x18\x01\x060\x01\x12Y\n" +
 	"\n" +

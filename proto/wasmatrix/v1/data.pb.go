@@ -3425,15 +3425,15 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\x06module\x18\a \x01(\v2\x14.wasmatrix.v1.ModuleH\x00R\x06module\x124\n" +
 	"\bomission\x18\b \x01(\v2\x16.wasmatrix.v1.OmissionH\x00R\bomission\x12-\n" +
 	"\x04blob\x18\t \x01(\v2\x17.wasmatrix.v1.SavedBlobH\x00R\x04blobB\x06\n" +
-	"\x04part2\xdc\x0f\n" +
+	"\x04part2\xf0\x0f\n" +
 	"\vDataService\x12`\n" +
 	"\rListDatabases\x12\".wasmatrix.v1.ListDatabasesRequest\x1a#.wasmatrix.v1.ListDatabasesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
 	"\vUseDatabase\x12 .wasmatrix.v1.UseDatabaseRequest\x1a!.wasmatrix.v1.UseDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03(\x010\x01\x12b\n" +
 	"\x0ePlanMigrations\x12#.wasmatrix.v1.PlanMigrationsRequest\x1a$.wasmatrix.v1.PlanMigrationsResponse\"\x05\xa2\xbb\x18\x01\x02\x12b\n" +
 	"\x0eApplyMigration\x12#.wasmatrix.v1.ApplyMigrationRequest\x1a$.wasmatrix.v1.ApplyMigrationResponse\"\x05\xa2\xbb\x18\x01\x03\x12h\n" +
-	"\x10SettleMigrations\x12%.wasmatrix.v1.SettleMigrationsRequest\x1a&.wasmatrix.v1.SettleMigrationsResponse\"\x05\xa2\xbb\x18\x01\x03\x12^\n" +
-	"\fDumpDatabase\x12!.wasmatrix.v1.DumpDatabaseRequest\x1a\".wasmatrix.v1.DumpDatabaseResponse\"\x05\xa2\xbb\x18\x01\x030\x01\x12^\n" +
-	"\fLoadDatabase\x12!.wasmatrix.v1.LoadDatabaseRequest\x1a\".wasmatrix.v1.LoadDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03(\x01\x12e\n" +
+	"\x10SettleMigrations\x12%.wasmatrix.v1.SettleMigrationsRequest\x1a&.wasmatrix.v1.SettleMigrationsResponse\"\x05\xa2\xbb\x18\x01\x03\x12b\n" +
+	"\fDumpDatabase\x12!.wasmatrix.v1.DumpDatabaseRequest\x1a\".wasmatrix.v1.DumpDatabaseResponse\"\t\xa2\xbb\x18\x01\x03\xb8\xbb\x18\x020\x01\x12b\n" +
+	"\fLoadDatabase\x12!.wasmatrix.v1.LoadDatabaseRequest\x1a\".wasmatrix.v1.LoadDatabaseResponse\"\t\xa2\xbb\x18\x01\x03\xb8\xbb\x18\x02(\x01\x12e\n" +
 	"\x0fRestoreDatabase\x12$.wasmatrix.v1.RestoreDatabaseRequest\x1a%.wasmatrix.v1.RestoreDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03\x12b\n" +
 	"\x0eDeleteDatabase\x12#.wasmatrix.v1.DeleteDatabaseRequest\x1a$.wasmatrix.v1.DeleteDatabaseResponse\"\x05\xa2\xbb\x18\x01\x03\x12W\n" +
 	"\n" +
@@ -3441,15 +3441,15 @@ const file_wasmatrix_v1_data_proto_rawDesc = "" +
 	"\bListJobs\x12\x1d.wasmatrix.v1.ListJobsRequest\x1a\x1e.wasmatrix.v1.ListJobsResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12M\n" +
 	"\aSendJob\x12\x1c.wasmatrix.v1.SendJobRequest\x1a\x1d.wasmatrix.v1.SendJobResponse\"\x05\xa2\xbb\x18\x01\x03\x12V\n" +
 	"\n" +
-	"ChangeJobs\x12\x1f.wasmatrix.v1.ChangeJobsRequest\x1a .wasmatrix.v1.ChangeJobsResponse\"\x05\xa2\xbb\x18\x01\x03\x12X\n" +
+	"ChangeJobs\x12\x1f.wasmatrix.v1.ChangeJobsRequest\x1a .wasmatrix.v1.ChangeJobsResponse\"\x05\xa2\xbb\x18\x01\x03\x12\\\n" +
 	"\n" +
-	"ExportKeys\x12\x1f.wasmatrix.v1.ExportKeysRequest\x1a .wasmatrix.v1.ExportKeysResponse\"\x05\xa2\xbb\x18\x01\x040\x01\x12\\\n" +
-	"\fCheckBuckets\x12!.wasmatrix.v1.CheckBucketsRequest\x1a\".wasmatrix.v1.CheckBucketsResponse\"\x05\xa2\xbb\x18\x01\x02\x12Y\n" +
-	"\vRestoreKeys\x12 .wasmatrix.v1.RestoreKeysRequest\x1a!.wasmatrix.v1.RestoreKeysResponse\"\x05\xa2\xbb\x18\x01\x04\x12c\n" +
+	"ExportKeys\x12\x1f.wasmatrix.v1.ExportKeysRequest\x1a .wasmatrix.v1.ExportKeysResponse\"\t\xa2\xbb\x18\x01\x04\xb8\xbb\x18\x020\x01\x12\\\n" +
+	"\fCheckBuckets\x12!.wasmatrix.v1.CheckBucketsRequest\x1a\".wasmatrix.v1.CheckBucketsResponse\"\x05\xa2\xbb\x18\x01\x02\x12]\n" +
+	"\vRestoreKeys\x12 .wasmatrix.v1.RestoreKeysRequest\x1a!.wasmatrix.v1.RestoreKeysResponse\"\t\xa2\xbb\x18\x01\x04\xb8\xbb\x18\x02\x12c\n" +
 	"\rOpenDatabases\x12\".wasmatrix.v1.OpenDatabasesRequest\x1a#.wasmatrix.v1.OpenDatabasesResponse\"\t\xa2\xbb\x18\x01\x06\xa8\xbb\x18\x01\x12h\n" +
 	"\x10CompareDatabases\x12%.wasmatrix.v1.CompareDatabasesRequest\x1a&.wasmatrix.v1.CompareDatabasesResponse\"\x05\xa2\xbb\x18\x01\x03\x12b\n" +
-	"\x0eRestoreBuckets\x12#.wasmatrix.v1.RestoreBucketsRequest\x1a$.wasmatrix.v1.RestoreBucketsResponse\"\x05\xa2\xbb\x18\x01\x03\x12R\n" +
-	"\bDumpBlob\x12\x1d.wasmatrix.v1.DumpBlobRequest\x1a\x1e.wasmatrix.v1.DumpBlobResponse\"\x05\xa2\xbb\x18\x01\x040\x01\x12b\n" +
+	"\x0eRestoreBuckets\x12#.wasmatrix.v1.RestoreBucketsRequest\x1a$.wasmatrix.v1.RestoreBucketsResponse\"\x05\xa2\xbb\x18\x01\x03\x12V\n" +
+	"\bDumpBlob\x12\x1d.wasmatrix.v1.DumpBlobRequest\x1a\x1e.wasmatrix.v1.DumpBlobResponse\"\t\xa2\xbb\x18\x01\x04\xb8\xbb\x18\x020\x01\x12b\n" +
 	"\x0eListKeyBuckets\x12#.wasmatrix.v1.ListKeyBucketsRequest\x1a$.wasmatrix.v1.ListKeyBucketsResponse\"\x05\xa2\xbb\x18\x01\x03B\xad\x01\n" +
 	"\x10com.wasmatrix.v1B\tDataProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 

@@ -67,9 +67,13 @@ func (x *StatModuleRequest) GetModuleHash() string {
 }
 
 type StatModuleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Present       bool                   `protobuf:"varint,1,opt,name=present,proto3" json:"present,omitempty"`
-	SizeBytes     uint64                 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Present   bool                   `protobuf:"varint,1,opt,name=present,proto3" json:"present,omitempty"`
+	SizeBytes uint64                 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// The node accepts compressed chunks in a push.
+	AcceptsCompressed bool `protobuf:"varint,3,opt,name=accepts_compressed,json=acceptsCompressed,proto3" json:"accepts_compressed,omitempty"`
+	// How much the pushes of this module that are in flight have sent on to the voters.
+	CopiedBytes   uint64 `protobuf:"varint,4,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -118,6 +122,20 @@ func (x *StatModuleResponse) GetSizeBytes() uint64 {
 	return 0
 }
 
+func (x *StatModuleResponse) GetAcceptsCompressed() bool {
+	if x != nil {
+		return x.AcceptsCompressed
+	}
+	return false
+}
+
+func (x *StatModuleResponse) GetCopiedBytes() uint64 {
+	if x != nil {
+		return x.CopiedBytes
+	}
+	return 0
+}
+
 type PushModuleRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the first message.
@@ -126,7 +144,9 @@ type PushModuleRequest struct {
 	SizeBytes uint64 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	Chunk     []byte `protobuf:"bytes,3,opt,name=chunk,proto3" json:"chunk,omitempty"`
 	// In the first message. Nodes set it so that the receiver does not copy the module to others.
-	Replica       bool `protobuf:"varint,4,opt,name=replica,proto3" json:"replica,omitempty"`
+	Replica bool `protobuf:"varint,4,opt,name=replica,proto3" json:"replica,omitempty"`
+	// The chunk is a Zstandard frame with at most 1 MiB of the module.
+	Compressed    bool `protobuf:"varint,5,opt,name=compressed,proto3" json:"compressed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -189,6 +209,13 @@ func (x *PushModuleRequest) GetReplica() bool {
 	return false
 }
 
+func (x *PushModuleRequest) GetCompressed() bool {
+	if x != nil {
+		return x.Compressed
+	}
+	return false
+}
+
 type PushModuleResponse struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	ModuleHash string                 `protobuf:"bytes,1,opt,name=module_hash,json=moduleHash,proto3" json:"module_hash,omitempty"`
@@ -243,11 +270,13 @@ func (x *PushModuleResponse) GetNodeIds() []string {
 }
 
 type FetchModuleRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ModuleHash    string                 `protobuf:"bytes,1,opt,name=module_hash,json=moduleHash,proto3" json:"module_hash,omitempty"`
-	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	ModuleHash string                 `protobuf:"bytes,1,opt,name=module_hash,json=moduleHash,proto3" json:"module_hash,omitempty"`
+	Offset     uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	// The caller accepts compressed chunks.
+	AcceptsCompressed bool `protobuf:"varint,3,opt,name=accepts_compressed,json=acceptsCompressed,proto3" json:"accepts_compressed,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *FetchModuleRequest) Reset() {
@@ -294,11 +323,20 @@ func (x *FetchModuleRequest) GetOffset() uint64 {
 	return 0
 }
 
+func (x *FetchModuleRequest) GetAcceptsCompressed() bool {
+	if x != nil {
+		return x.AcceptsCompressed
+	}
+	return false
+}
+
 type FetchModuleResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Chunk []byte                 `protobuf:"bytes,1,opt,name=chunk,proto3" json:"chunk,omitempty"`
 	// The total size, in the first message.
-	SizeBytes     uint64 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	SizeBytes uint64 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// As in PushModuleRequest.
+	Compressed    bool `protobuf:"varint,3,opt,name=compressed,proto3" json:"compressed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -345,6 +383,13 @@ func (x *FetchModuleResponse) GetSizeBytes() uint64 {
 		return x.SizeBytes
 	}
 	return 0
+}
+
+func (x *FetchModuleResponse) GetCompressed() bool {
+	if x != nil {
+		return x.Compressed
+	}
+	return false
 }
 
 type ListModulesRequest struct {
@@ -1191,30 +1236,39 @@ const file_wasmatrix_v1_module_proto_rawDesc = "" +
 	"\x19wasmatrix/v1/module.proto\x12\fwasmatrix.v1\x1a\x19wasmatrix/v1/access.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1dwasmatrix/v1/node_agent.proto\x1a\x18wasmatrix/v1/types.proto\"4\n" +
 	"\x11StatModuleRequest\x12\x1f\n" +
 	"\vmodule_hash\x18\x01 \x01(\tR\n" +
-	"moduleHash\"M\n" +
+	"moduleHash\"\x9f\x01\n" +
 	"\x12StatModuleResponse\x12\x18\n" +
 	"\apresent\x18\x01 \x01(\bR\apresent\x12\x1d\n" +
 	"\n" +
-	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\"\x83\x01\n" +
+	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12-\n" +
+	"\x12accepts_compressed\x18\x03 \x01(\bR\x11acceptsCompressed\x12!\n" +
+	"\fcopied_bytes\x18\x04 \x01(\x04R\vcopiedBytes\"\xa3\x01\n" +
 	"\x11PushModuleRequest\x12\x1f\n" +
 	"\vmodule_hash\x18\x01 \x01(\tR\n" +
 	"moduleHash\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12\x14\n" +
 	"\x05chunk\x18\x03 \x01(\fR\x05chunk\x12\x18\n" +
-	"\areplica\x18\x04 \x01(\bR\areplica\"P\n" +
+	"\areplica\x18\x04 \x01(\bR\areplica\x12\x1e\n" +
+	"\n" +
+	"compressed\x18\x05 \x01(\bR\n" +
+	"compressed\"P\n" +
 	"\x12PushModuleResponse\x12\x1f\n" +
 	"\vmodule_hash\x18\x01 \x01(\tR\n" +
 	"moduleHash\x12\x19\n" +
-	"\bnode_ids\x18\x02 \x03(\tR\anodeIds\"M\n" +
+	"\bnode_ids\x18\x02 \x03(\tR\anodeIds\"|\n" +
 	"\x12FetchModuleRequest\x12\x1f\n" +
 	"\vmodule_hash\x18\x01 \x01(\tR\n" +
 	"moduleHash\x12\x16\n" +
-	"\x06offset\x18\x02 \x01(\x04R\x06offset\"J\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12-\n" +
+	"\x12accepts_compressed\x18\x03 \x01(\bR\x11acceptsCompressed\"j\n" +
 	"\x13FetchModuleResponse\x12\x14\n" +
 	"\x05chunk\x18\x01 \x01(\fR\x05chunk\x12\x1d\n" +
 	"\n" +
-	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\"\x14\n" +
+	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12\x1e\n" +
+	"\n" +
+	"compressed\x18\x03 \x01(\bR\n" +
+	"compressed\"\x14\n" +
 	"\x12ListModulesRequest\"E\n" +
 	"\x13ListModulesResponse\x12.\n" +
 	"\amodules\x18\x01 \x03(\v2\x14.wasmatrix.v1.ModuleR\amodules\"\xc9\x01\n" +
@@ -1271,13 +1325,14 @@ const file_wasmatrix_v1_module_proto_rawDesc = "" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x02 \x01(\tR\terrorCode\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage2\x8d\x05\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage2\x95\x05\n" +
 	"\rModuleService\x12W\n" +
 	"\n" +
-	"StatModule\x12\x1f.wasmatrix.v1.StatModuleRequest\x1a .wasmatrix.v1.StatModuleResponse\"\x06\xa2\xbb\x18\x02\x03\x05\x12Y\n" +
+	"StatModule\x12\x1f.wasmatrix.v1.StatModuleRequest\x1a .wasmatrix.v1.StatModuleResponse\"\x06\xa2\xbb\x18\x02\x03\x05\x12]\n" +
 	"\n" +
-	"PushModule\x12\x1f.wasmatrix.v1.PushModuleRequest\x1a .wasmatrix.v1.PushModuleResponse\"\x06\xa2\xbb\x18\x02\x03\x05(\x01\x12[\n" +
-	"\vFetchModule\x12 .wasmatrix.v1.FetchModuleRequest\x1a!.wasmatrix.v1.FetchModuleResponse\"\x05\xa2\xbb\x18\x01\x050\x01\x12Z\n" +
+	"PushModule\x12\x1f.wasmatrix.v1.PushModuleRequest\x1a .wasmatrix.v1.PushModuleResponse\"\n" +
+	"\xa2\xbb\x18\x02\x03\x05\xb8\xbb\x18\x02(\x01\x12_\n" +
+	"\vFetchModule\x12 .wasmatrix.v1.FetchModuleRequest\x1a!.wasmatrix.v1.FetchModuleResponse\"\t\xa2\xbb\x18\x01\x05\xb8\xbb\x18\x020\x01\x12Z\n" +
 	"\vListModules\x12 .wasmatrix.v1.ListModulesRequest\x1a!.wasmatrix.v1.ListModulesResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12Y\n" +
 	"\vKeepModules\x12 .wasmatrix.v1.KeepModulesRequest\x1a!.wasmatrix.v1.KeepModulesResponse\"\x05\xa2\xbb\x18\x01\x06\x12\\\n" +
 	"\fEnsureModule\x12!.wasmatrix.v1.EnsureModuleRequest\x1a\".wasmatrix.v1.EnsureModuleResponse\"\x05\xa2\xbb\x18\x01\x06\x12V\n" +

@@ -1383,7 +1383,7 @@ const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"\n" +
 	"trigger_id\x18\x03 \x01(\tR\ttriggerId\"F\n" +
 	"\x10StartRunResponse\x122\n" +
-	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance2\xc8\v\n" +
+	"\binstance\x18\x01 \x01(\v2\x16.wasmatrix.v1.InstanceR\binstance2\xcc\v\n" +
 	"\x10NodeAgentService\x12\x7f\n" +
 	"\rStartInstance\x122.wasmatrix.v1.NodeAgentServiceStartInstanceRequest\x1a3.wasmatrix.v1.NodeAgentServiceStartInstanceResponse\"\x05\xa2\xbb\x18\x01\x06\x12|\n" +
 	"\fStopInstance\x121.wasmatrix.v1.NodeAgentServiceStopInstanceRequest\x1a2.wasmatrix.v1.NodeAgentServiceStopInstanceResponse\"\x05\xa2\xbb\x18\x01\x06\x12\x7f\n" +
@@ -1397,8 +1397,8 @@ const file_wasmatrix_v1_node_agent_proto_rawDesc = "" +
 	"\fChangeGrants\x12!.wasmatrix.v1.ChangeGrantsRequest\x1a\".wasmatrix.v1.ChangeGrantsResponse\"\x05\xa2\xbb\x18\x01\x06\x12\\\n" +
 	"\fSetProviders\x12!.wasmatrix.v1.SetProvidersRequest\x1a\".wasmatrix.v1.SetProvidersResponse\"\x05\xa2\xbb\x18\x01\x06\x12h\n" +
 	"\x10InvokeCapability\x12%.wasmatrix.v1.InvokeCapabilityRequest\x1a&.wasmatrix.v1.InvokeCapabilityResponse\"\x05\xa2\xbb\x18\x01\x05\x12s\n" +
-	"\x13SubscribeCapability\x12(.wasmatrix.v1.SubscribeCapabilityRequest\x1a).wasmatrix.v1.SubscribeCapabilityResponse\"\x05\xa2\xbb\x18\x01\x050\x01\x12`\n" +
-	"\fExchangeHTTP\x12!.wasmatrix.v1.ExchangeHTTPRequest\x1a\".wasmatrix.v1.ExchangeHTTPResponse\"\x05\xa2\xbb\x18\x01\x05(\x010\x01\x12N\n" +
+	"\x13SubscribeCapability\x12(.wasmatrix.v1.SubscribeCapabilityRequest\x1a).wasmatrix.v1.SubscribeCapabilityResponse\"\x05\xa2\xbb\x18\x01\x050\x01\x12d\n" +
+	"\fExchangeHTTP\x12!.wasmatrix.v1.ExchangeHTTPRequest\x1a\".wasmatrix.v1.ExchangeHTTPResponse\"\t\xa2\xbb\x18\x01\x05\xb8\xbb\x18\x02(\x010\x01\x12N\n" +
 	"\x06RunSQL\x12\x1b.wasmatrix.v1.RunSQLRequest\x1a\x1c.wasmatrix.v1.RunSQLResponse\"\x05\xa2\xbb\x18\x01\x05(\x010\x01B\xb2\x01\n" +
 	"\x10com.wasmatrix.v1B\x0eNodeAgentProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 

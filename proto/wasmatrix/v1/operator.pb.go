@@ -1461,8 +1461,10 @@ type ExportModuleRequest struct {
 	ModuleHash string                 `protobuf:"bytes,1,opt,name=module_hash,json=moduleHash,proto3" json:"module_hash,omitempty"`
 	// Nodes whose copies the caller doesn't want, because they were damaged.
 	ExceptNodeIds []string `protobuf:"bytes,2,rep,name=except_node_ids,json=exceptNodeIds,proto3" json:"except_node_ids,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The caller accepts compressed chunks.
+	AcceptsCompressed bool `protobuf:"varint,3,opt,name=accepts_compressed,json=acceptsCompressed,proto3" json:"accepts_compressed,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ExportModuleRequest) Reset() {
@@ -1509,11 +1511,20 @@ func (x *ExportModuleRequest) GetExceptNodeIds() []string {
 	return nil
 }
 
+func (x *ExportModuleRequest) GetAcceptsCompressed() bool {
+	if x != nil {
+		return x.AcceptsCompressed
+	}
+	return false
+}
+
 type ExportModuleResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node whose copy this is.
-	NodeId        string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	Chunk         []byte `protobuf:"bytes,2,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Chunk  []byte `protobuf:"bytes,2,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	// As in PushModuleRequest.
+	Compressed    bool `protobuf:"varint,3,opt,name=compressed,proto3" json:"compressed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1560,6 +1571,13 @@ func (x *ExportModuleResponse) GetChunk() []byte {
 		return x.Chunk
 	}
 	return nil
+}
+
+func (x *ExportModuleResponse) GetCompressed() bool {
+	if x != nil {
+		return x.Compressed
+	}
+	return false
 }
 
 // Bootstrap is the restore with which a node fills the cluster that it has founded. It is metadata,
@@ -2666,14 +2684,18 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\x11ExportAppsRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\"@\n" +
 	"\x12ExportAppsResponse\x12*\n" +
-	"\x04apps\x18\x01 \x03(\v2\x16.wasmatrix.v1.SavedAppR\x04apps\"^\n" +
+	"\x04apps\x18\x01 \x03(\v2\x16.wasmatrix.v1.SavedAppR\x04apps\"\x8d\x01\n" +
 	"\x13ExportModuleRequest\x12\x1f\n" +
 	"\vmodule_hash\x18\x01 \x01(\tR\n" +
 	"moduleHash\x12&\n" +
-	"\x0fexcept_node_ids\x18\x02 \x03(\tR\rexceptNodeIds\"E\n" +
+	"\x0fexcept_node_ids\x18\x02 \x03(\tR\rexceptNodeIds\x12-\n" +
+	"\x12accepts_compressed\x18\x03 \x01(\bR\x11acceptsCompressed\"e\n" +
 	"\x14ExportModuleResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x14\n" +
-	"\x05chunk\x18\x02 \x01(\fR\x05chunk\"\x9a\x03\n" +
+	"\x05chunk\x18\x02 \x01(\fR\x05chunk\x12\x1e\n" +
+	"\n" +
+	"compressed\x18\x03 \x01(\bR\n" +
+	"compressed\"\x9a\x03\n" +
 	"\tBootstrap\x123\n" +
 	"\x05phase\x18\x01 \x01(\x0e2\x1d.wasmatrix.v1.Bootstrap.PhaseR\x05phase\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x1b\n" +
@@ -2764,7 +2786,7 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x12\n" +
 	"\x04file\x18\x03 \x01(\tR\x04file\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error2\xc3\v\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error2\xcb\v\n" +
 	"\x0fOperatorService\x12Q\n" +
 	"\bListRaft\x12\x1d.wasmatrix.v1.ListRaftRequest\x1a\x1e.wasmatrix.v1.ListRaftResponse\"\x06\xa2\xbb\x18\x02\x02\x05\x12]\n" +
 	"\vRemoveVoter\x12 .wasmatrix.v1.RemoveVoterRequest\x1a!.wasmatrix.v1.RemoveVoterResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12Z\n" +
@@ -2775,14 +2797,14 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\rHandOverGroup\x12\".wasmatrix.v1.HandOverGroupRequest\x1a#.wasmatrix.v1.HandOverGroupResponse\"\x05\xa2\xbb\x18\x01\x04\x12`\n" +
 	"\fSaveSnapshot\x12!.wasmatrix.v1.SaveSnapshotRequest\x1a\".wasmatrix.v1.SaveSnapshotResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12Z\n" +
 	"\n" +
-	"ExportApps\x12\x1f.wasmatrix.v1.ExportAppsRequest\x1a .wasmatrix.v1.ExportAppsResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12^\n" +
-	"\fExportModule\x12!.wasmatrix.v1.ExportModuleRequest\x1a\".wasmatrix.v1.ExportModuleResponse\"\x05\xa2\xbb\x18\x01\x040\x01\x12f\n" +
+	"ExportApps\x12\x1f.wasmatrix.v1.ExportAppsRequest\x1a .wasmatrix.v1.ExportAppsResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12b\n" +
+	"\fExportModule\x12!.wasmatrix.v1.ExportModuleRequest\x1a\".wasmatrix.v1.ExportModuleResponse\"\t\xa2\xbb\x18\x01\x04\xb8\xbb\x18\x020\x01\x12f\n" +
 	"\x0eTrackBootstrap\x12#.wasmatrix.v1.TrackBootstrapRequest\x1a$.wasmatrix.v1.TrackBootstrapResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12i\n" +
 	"\x0fRestoreSnapshot\x12$.wasmatrix.v1.RestoreSnapshotRequest\x1a%.wasmatrix.v1.RestoreSnapshotResponse\"\t\xa2\xbb\x18\x01\x04\xa8\xbb\x18\x01\x12_\n" +
 	"\rRecoverQuorum\x12\".wasmatrix.v1.RecoverQuorumRequest\x1a#.wasmatrix.v1.RecoverQuorumResponse\"\x05\xa2\xbb\x18\x01\a\x12]\n" +
 	"\vFoundGroups\x12 .wasmatrix.v1.FoundGroupsRequest\x1a!.wasmatrix.v1.FoundGroupsResponse\"\t\xa2\xbb\x18\x01\x06\xa8\xbb\x18\x01\x12b\n" +
-	"\x0eChangeLogLevel\x12#.wasmatrix.v1.ChangeLogLevelRequest\x1a$.wasmatrix.v1.ChangeLogLevelResponse\"\x05\xa2\xbb\x18\x01\x04\x12^\n" +
-	"\fCollectDebug\x12!.wasmatrix.v1.CollectDebugRequest\x1a\".wasmatrix.v1.CollectDebugResponse\"\x05\xa2\xbb\x18\x01\x040\x01B\xb1\x01\n" +
+	"\x0eChangeLogLevel\x12#.wasmatrix.v1.ChangeLogLevelRequest\x1a$.wasmatrix.v1.ChangeLogLevelResponse\"\x05\xa2\xbb\x18\x01\x04\x12b\n" +
+	"\fCollectDebug\x12!.wasmatrix.v1.CollectDebugRequest\x1a\".wasmatrix.v1.CollectDebugResponse\"\t\xa2\xbb\x18\x01\x04\xb8\xbb\x18\x020\x01B\xb1\x01\n" +
 	"\x10com.wasmatrix.v1B\rOperatorProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
