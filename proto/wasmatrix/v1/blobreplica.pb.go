@@ -39,20 +39,26 @@ const (
 	// Remove the claim of the version.
 	BlobNamesOperation_BLOB_NAMES_OPERATION_ABORT  BlobNamesOperation = 7
 	BlobNamesOperation_BLOB_NAMES_OPERATION_DELETE BlobNamesOperation = 8
+	// Have the content placed, and make the version current, without a claim. It is sent only once.
+	BlobNamesOperation_BLOB_NAMES_OPERATION_PUT BlobNamesOperation = 9
+	// Tell whether the put of the version has taken effect. If not, it never will.
+	BlobNamesOperation_BLOB_NAMES_OPERATION_SETTLE BlobNamesOperation = 10
 )
 
 // Enum value maps for BlobNamesOperation.
 var (
 	BlobNamesOperation_name = map[int32]string{
-		0: "BLOB_NAMES_OPERATION_UNSPECIFIED",
-		1: "BLOB_NAMES_OPERATION_HEAD",
-		2: "BLOB_NAMES_OPERATION_LIST",
-		3: "BLOB_NAMES_OPERATION_BUCKETS",
-		4: "BLOB_NAMES_OPERATION_CHECK",
-		5: "BLOB_NAMES_OPERATION_CLAIM",
-		6: "BLOB_NAMES_OPERATION_COMMIT",
-		7: "BLOB_NAMES_OPERATION_ABORT",
-		8: "BLOB_NAMES_OPERATION_DELETE",
+		0:  "BLOB_NAMES_OPERATION_UNSPECIFIED",
+		1:  "BLOB_NAMES_OPERATION_HEAD",
+		2:  "BLOB_NAMES_OPERATION_LIST",
+		3:  "BLOB_NAMES_OPERATION_BUCKETS",
+		4:  "BLOB_NAMES_OPERATION_CHECK",
+		5:  "BLOB_NAMES_OPERATION_CLAIM",
+		6:  "BLOB_NAMES_OPERATION_COMMIT",
+		7:  "BLOB_NAMES_OPERATION_ABORT",
+		8:  "BLOB_NAMES_OPERATION_DELETE",
+		9:  "BLOB_NAMES_OPERATION_PUT",
+		10: "BLOB_NAMES_OPERATION_SETTLE",
 	}
 	BlobNamesOperation_value = map[string]int32{
 		"BLOB_NAMES_OPERATION_UNSPECIFIED": 0,
@@ -64,6 +70,8 @@ var (
 		"BLOB_NAMES_OPERATION_COMMIT":      6,
 		"BLOB_NAMES_OPERATION_ABORT":       7,
 		"BLOB_NAMES_OPERATION_DELETE":      8,
+		"BLOB_NAMES_OPERATION_PUT":         9,
+		"BLOB_NAMES_OPERATION_SETTLE":      10,
 	}
 )
 
@@ -251,8 +259,10 @@ type UseBlobNamesRequest struct {
 	QuotaBytes       int64        `protobuf:"varint,10,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`
 	BucketQuotaBytes int64        `protobuf:"varint,11,opt,name=bucket_quota_bytes,json=bucketQuotaBytes,proto3" json:"bucket_quota_bytes,omitempty"`
 	// For a commit: what the claim has returned, and the nodes that have stored the content.
-	ClaimedAt     *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=claimed_at,json=claimedAt,proto3" json:"claimed_at,omitempty"`
-	HolderIds     []string               `protobuf:"bytes,13,rep,name=holder_ids,json=holderIds,proto3" json:"holder_ids,omitempty"`
+	ClaimedAt *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=claimed_at,json=claimedAt,proto3" json:"claimed_at,omitempty"`
+	HolderIds []string               `protobuf:"bytes,13,rep,name=holder_ids,json=holderIds,proto3" json:"holder_ids,omitempty"`
+	// For a put.
+	Content       []byte `protobuf:"bytes,14,opt,name=content,proto3" json:"content,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -378,15 +388,24 @@ func (x *UseBlobNamesRequest) GetHolderIds() []string {
 	return nil
 }
 
+func (x *UseBlobNamesRequest) GetContent() []byte {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
 type UseBlobNamesResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Blobs   []*BlobInfo            `protobuf:"bytes,1,rep,name=blobs,proto3" json:"blobs,omitempty"`
 	More    bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	Buckets []*BlobBucket          `protobuf:"bytes,3,rep,name=buckets,proto3" json:"buckets,omitempty"`
 	// The largest size that the quotas allow.
-	RoomBytes     int64                  `protobuf:"varint,4,opt,name=room_bytes,json=roomBytes,proto3" json:"room_bytes,omitempty"`
-	ClaimedAt     *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=claimed_at,json=claimedAt,proto3" json:"claimed_at,omitempty"`
-	Existed       bool                   `protobuf:"varint,6,opt,name=existed,proto3" json:"existed,omitempty"`
+	RoomBytes int64                  `protobuf:"varint,4,opt,name=room_bytes,json=roomBytes,proto3" json:"room_bytes,omitempty"`
+	ClaimedAt *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=claimed_at,json=claimedAt,proto3" json:"claimed_at,omitempty"`
+	Existed   bool                   `protobuf:"varint,6,opt,name=existed,proto3" json:"existed,omitempty"`
+	// When a put has taken effect. Not set if the upload needs a claim.
+	StoredAt      *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=stored_at,json=storedAt,proto3" json:"stored_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -461,6 +480,13 @@ func (x *UseBlobNamesResponse) GetExisted() bool {
 		return x.Existed
 	}
 	return false
+}
+
+func (x *UseBlobNamesResponse) GetStoredAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StoredAt
+	}
+	return nil
 }
 
 type WriteBlobContentRequest struct {
@@ -865,7 +891,7 @@ const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
 	"modifiedAt\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe9\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x88\x04\n" +
 	"\x13UseBlobNamesRequest\x12>\n" +
 	"\toperation\x18\x01 \x01(\x0e2 .wasmatrix.v1.BlobNamesOperationR\toperation\x12\x1f\n" +
 	"\vprovider_id\x18\x02 \x01(\tR\n" +
@@ -884,7 +910,8 @@ const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
 	"\n" +
 	"claimed_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\tclaimedAt\x12\x1d\n" +
 	"\n" +
-	"holder_ids\x18\r \x03(\tR\tholderIds\"\x80\x02\n" +
+	"holder_ids\x18\r \x03(\tR\tholderIds\x12\x1d\n" +
+	"\acontent\x18\x0e \x01(\fB\x03\x80\x01\x01R\acontent\"\xb9\x02\n" +
 	"\x14UseBlobNamesResponse\x12,\n" +
 	"\x05blobs\x18\x01 \x03(\v2\x16.wasmatrix.v1.BlobInfoR\x05blobs\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x122\n" +
@@ -893,7 +920,8 @@ const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
 	"room_bytes\x18\x04 \x01(\x03R\troomBytes\x129\n" +
 	"\n" +
 	"claimed_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tclaimedAt\x12\x18\n" +
-	"\aexisted\x18\x06 \x01(\bR\aexisted\"\x85\x01\n" +
+	"\aexisted\x18\x06 \x01(\bR\aexisted\x127\n" +
+	"\tstored_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\bstoredAt\"\x85\x01\n" +
 	"\x17WriteBlobContentRequest\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x03R\tsizeBytes\x12\x17\n" +
@@ -914,7 +942,7 @@ const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
 	"\bcontents\x18\x01 \x03(\v2\x19.wasmatrix.v1.BlobVersionR\bcontents\x12\x19\n" +
 	"\bonly_ask\x18\x02 \x01(\bR\aonlyAsk\".\n" +
 	"\x18KeepBlobContentsResponse\x12\x12\n" +
-	"\x04kept\x18\x01 \x03(\bR\x04kept*\xbc\x02\n" +
+	"\x04kept\x18\x01 \x03(\bR\x04kept*\xfb\x02\n" +
 	"\x12BlobNamesOperation\x12$\n" +
 	" BLOB_NAMES_OPERATION_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19BLOB_NAMES_OPERATION_HEAD\x10\x01\x12\x1d\n" +
@@ -924,7 +952,10 @@ const file_wasmatrix_v1_blobreplica_proto_rawDesc = "" +
 	"\x1aBLOB_NAMES_OPERATION_CLAIM\x10\x05\x12\x1f\n" +
 	"\x1bBLOB_NAMES_OPERATION_COMMIT\x10\x06\x12\x1e\n" +
 	"\x1aBLOB_NAMES_OPERATION_ABORT\x10\a\x12\x1f\n" +
-	"\x1bBLOB_NAMES_OPERATION_DELETE\x10\b2\xa8\x04\n" +
+	"\x1bBLOB_NAMES_OPERATION_DELETE\x10\b\x12\x1c\n" +
+	"\x18BLOB_NAMES_OPERATION_PUT\x10\t\x12\x1f\n" +
+	"\x1bBLOB_NAMES_OPERATION_SETTLE\x10\n" +
+	"2\xa8\x04\n" +
 	"\x12BlobReplicaService\x12\\\n" +
 	"\fUseBlobNames\x12!.wasmatrix.v1.UseBlobNamesRequest\x1a\".wasmatrix.v1.UseBlobNamesResponse\"\x05\xa2\xbb\x18\x01\x06\x12n\n" +
 	"\x10WriteBlobContent\x12%.wasmatrix.v1.WriteBlobContentRequest\x1a&.wasmatrix.v1.WriteBlobContentResponse\"\t\xa2\xbb\x18\x01\x06\xb8\xbb\x18\x02(\x01\x12m\n" +
@@ -977,22 +1008,23 @@ var file_wasmatrix_v1_blobreplica_proto_depIdxs = []int32{
 	15, // 7: wasmatrix.v1.UseBlobNamesResponse.blobs:type_name -> wasmatrix.v1.BlobInfo
 	16, // 8: wasmatrix.v1.UseBlobNamesResponse.buckets:type_name -> wasmatrix.v1.BlobBucket
 	14, // 9: wasmatrix.v1.UseBlobNamesResponse.claimed_at:type_name -> google.protobuf.Timestamp
-	2,  // 10: wasmatrix.v1.KeepBlobContentsRequest.contents:type_name -> wasmatrix.v1.BlobVersion
-	3,  // 11: wasmatrix.v1.BlobReplicaService.UseBlobNames:input_type -> wasmatrix.v1.UseBlobNamesRequest
-	5,  // 12: wasmatrix.v1.BlobReplicaService.WriteBlobContent:input_type -> wasmatrix.v1.WriteBlobContentRequest
-	7,  // 13: wasmatrix.v1.BlobReplicaService.ReadBlobContent:input_type -> wasmatrix.v1.ReadBlobContentRequest
-	9,  // 14: wasmatrix.v1.BlobReplicaService.FetchBlobContents:input_type -> wasmatrix.v1.FetchBlobContentsRequest
-	11, // 15: wasmatrix.v1.BlobReplicaService.KeepBlobContents:input_type -> wasmatrix.v1.KeepBlobContentsRequest
-	4,  // 16: wasmatrix.v1.BlobReplicaService.UseBlobNames:output_type -> wasmatrix.v1.UseBlobNamesResponse
-	6,  // 17: wasmatrix.v1.BlobReplicaService.WriteBlobContent:output_type -> wasmatrix.v1.WriteBlobContentResponse
-	8,  // 18: wasmatrix.v1.BlobReplicaService.ReadBlobContent:output_type -> wasmatrix.v1.ReadBlobContentResponse
-	10, // 19: wasmatrix.v1.BlobReplicaService.FetchBlobContents:output_type -> wasmatrix.v1.FetchBlobContentsResponse
-	12, // 20: wasmatrix.v1.BlobReplicaService.KeepBlobContents:output_type -> wasmatrix.v1.KeepBlobContentsResponse
-	16, // [16:21] is the sub-list for method output_type
-	11, // [11:16] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	14, // 10: wasmatrix.v1.UseBlobNamesResponse.stored_at:type_name -> google.protobuf.Timestamp
+	2,  // 11: wasmatrix.v1.KeepBlobContentsRequest.contents:type_name -> wasmatrix.v1.BlobVersion
+	3,  // 12: wasmatrix.v1.BlobReplicaService.UseBlobNames:input_type -> wasmatrix.v1.UseBlobNamesRequest
+	5,  // 13: wasmatrix.v1.BlobReplicaService.WriteBlobContent:input_type -> wasmatrix.v1.WriteBlobContentRequest
+	7,  // 14: wasmatrix.v1.BlobReplicaService.ReadBlobContent:input_type -> wasmatrix.v1.ReadBlobContentRequest
+	9,  // 15: wasmatrix.v1.BlobReplicaService.FetchBlobContents:input_type -> wasmatrix.v1.FetchBlobContentsRequest
+	11, // 16: wasmatrix.v1.BlobReplicaService.KeepBlobContents:input_type -> wasmatrix.v1.KeepBlobContentsRequest
+	4,  // 17: wasmatrix.v1.BlobReplicaService.UseBlobNames:output_type -> wasmatrix.v1.UseBlobNamesResponse
+	6,  // 18: wasmatrix.v1.BlobReplicaService.WriteBlobContent:output_type -> wasmatrix.v1.WriteBlobContentResponse
+	8,  // 19: wasmatrix.v1.BlobReplicaService.ReadBlobContent:output_type -> wasmatrix.v1.ReadBlobContentResponse
+	10, // 20: wasmatrix.v1.BlobReplicaService.FetchBlobContents:output_type -> wasmatrix.v1.FetchBlobContentsResponse
+	12, // 21: wasmatrix.v1.BlobReplicaService.KeepBlobContents:output_type -> wasmatrix.v1.KeepBlobContentsResponse
+	17, // [17:22] is the sub-list for method output_type
+	12, // [12:17] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_blobreplica_proto_init() }
