@@ -31,9 +31,6 @@ func (s *Server) ProviderSettings(id, providerType string) (none capability.Sett
 		return none, err
 	}
 	p, err := s.registry.provider(id)
-	if err != nil && s.fsm.Setting(settingSeeded) == "" {
-		return none, rpc.Errorf(rpc.NoLeader, "the new cluster is still creating its providers; try again")
-	}
 	if err != nil {
 		return none, err
 	}

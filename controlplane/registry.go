@@ -37,11 +37,8 @@ func (pr *providerRegistry) typed(grants []*pb.Grant) ([]*pb.Grant, error) {
 }
 
 func (pr *providerRegistry) providerType(id string) (string, error) {
-	p, ok := pr.fsm.Provider(id)
-	if !ok {
-		return "", rpc.Errorf(rpc.CapabilityNotFound, "no provider has the id %q; list providers with wasmatrix provider ls", id)
-	}
-	return p.GetProviderType(), nil
+	p, err := pr.provider(id)
+	return p.GetProviderType(), err
 }
 
 // checkRevoked returns an error if take names what no instance can have: a typo must not look like
@@ -69,7 +66,11 @@ func (pr *providerRegistry) checkRevoked(have, take []*pb.Grant) error {
 }
 
 func (pr *providerRegistry) provider(id string) (*pb.Provider, error) {
+	seeded := pr.fsm.Setting(settingSeeded) != "" // first, since it is written last
 	p, ok := pr.fsm.Provider(id)
+	if !ok && !seeded && slices.Contains(capability.Types(), id) {
+		return nil, rpc.Errorf(rpc.NoLeader, "the new cluster is still creating its providers; try again")
+	}
 	if !ok {
 		return nil, rpc.Errorf(rpc.CapabilityNotFound, "no provider has the id %q; list providers with wasmatrix provider ls", id)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -29,8 +30,10 @@ const (
 	routeRound = 10 * time.Second
 	// routeAgain is the delay before nodes that did not answer are sent the routes again.
 	routeAgain = time.Second
-	// announceTimeout limits how long a start waits for nodes to take its routes.
-	announceTimeout = 200 * time.Millisecond
+	// announceTimeout limits how long a start waits for nodes to take its routes. announceBriefly
+	// applies after a node has missed them, so that a frozen node doesn't hold up every start.
+	announceTimeout = 2 * time.Second
+	announceBriefly = 200 * time.Millisecond
 )
 
 // router tells the nodes about HTTP routes.
@@ -44,7 +47,8 @@ type router struct {
 	notary   *notary
 	recovery *recovery
 
-	more chan struct{} // has a token when the routes should be sent again
+	more   chan struct{} // has a token when the routes should be sent again
+	missed atomic.Bool   // a node did not answer when the routes were last sent
 
 	mu       sync.Mutex // guards the fields below
 	version  uint64
@@ -117,10 +121,14 @@ func (rt *router) keepRoutes(then func(*sync.WaitGroup)) {
 	}
 }
 
-// announceRoutes sends the HTTP routes to all nodes, but doesn't wait for those that are slow to
-// answer. keepRoutes tries those again.
+// announceRoutes sends the HTTP routes to all nodes, but waits only a short time for their
+// answers. keepRoutes tries the slow nodes again.
 func (rt *router) announceRoutes(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	patience := announceTimeout
+	if rt.missed.Load() {
+		patience = announceBriefly
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	rt.sendRoutes(ctx)
 }
@@ -156,6 +164,7 @@ func (rt *router) sendRoutes(ctx context.Context) (failed int) {
 		})
 	}
 	_ = g.Wait() // errors are counted
+	rt.missed.Store(failed > 0)
 	return failed
 }
 
