@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -118,7 +119,7 @@ func TestRemovedVoterLeavesItsBlobsBehind(t *testing.T) {
 	waitVoters(t, c, 3)
 	content, removed := blobtest.Content(1, 1<<20), c.Followers()[0]
 	storeBlob(t, removed, "a", content)
-	stay := []*rig.Node{c.Leader(), c.Followers()[1]}
+	stay := slices.DeleteFunc(c.Running(), func(n *rig.Node) bool { return n == removed })
 	for _, n := range stay {
 		rig.Wait(t, "the copy", time.Minute, func() error { return os.Remove(blobCopy(n, content)) })
 	}

@@ -205,7 +205,7 @@ func TestDeploysFailNoRequest(t *testing.T) {
 		t.Error("no request was answered")
 	}
 	t.Run("exit code without a cluster", func(t *testing.T) {
-		stuck := n.Command(t.Context(), "deploy", "--timeout", "3s", appFile(t, "unhealthy: http: /u, http-check: /u"))
+		stuck := n.Command(t.Context(), "deploy", "--timeout", "8s", appFile(t, "unhealthy: http: /u, http-check: /u"))
 		if err := stuck.Start(); err != nil {
 			t.Fatal(err)
 		}

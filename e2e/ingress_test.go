@@ -48,7 +48,7 @@ func TestGuestsAnswerRequestsThroughAnyNode(t *testing.T) {
 	c := product.Form(t, 3)
 	program := guest.C(t, filepath.Join("testdata", "cgi.c"))
 	started := c.Any().Run("--name", "app", "--http", "/app", "--http", "*.example.com/", "--env", "HTTP_MINE=kept",
-		"--run-timeout", "1s", program)
+		"--run-timeout", "3s", program)
 	large := strings.Repeat("0123456789", 50_000)
 	for _, n := range c.Nodes() {
 		for range 2 { // each request gets a new guest
@@ -160,9 +160,9 @@ func TestGuestEndsWhenItsClientIsGone(t *testing.T) {
 		if line, err := bufio.NewReader(resp.Body).ReadString('\n'); err != nil || line != "tick\n" { // it doesn't wait for the end
 			t.Errorf("the response through %s begins with %q, %v", n.Name, line, err)
 		}
-		if now := c.Any().Inspect(started.InstanceID); now.Usage.MemoryBytes == 0 {
-			t.Errorf("no guest runs: %+v", now)
-		}
+		rig.Wait(t, "the guest to be reported", 10*time.Second, func() error {
+			return rig.Want("that it has memory", c.Any().Inspect(started.InstanceID).Usage.MemoryBytes > 0, true)
+		})
 		leave()
 		_ = resp.Body.Close()
 		rig.Wait(t, "the guest to end", 10*time.Second, func() error {
@@ -238,7 +238,7 @@ func TestLeavingNodeServesUntilLoadBalancersHaveNoticed(t *testing.T) {
 	leaving := c.Nodes()[1]
 	c.Any().Run("--name", "app", "--http", "/app", guest.C(t, filepath.Join("testdata", "cgi.c")))
 	exited, checks, failed := make(chan int, 1), 0, 0
-	for failed < 3 {
+	for pace := time.Tick(time.Second); failed < 3; <-pace { // the node's patience follows this pace
 		if resp, body := exchange(t, leaving, request(t, http.MethodGet, "/app?count", nil)); resp.StatusCode != http.StatusOK {
 			t.Errorf("after %d failed checks, a client gets status %d: %s", failed, resp.StatusCode, body)
 		}

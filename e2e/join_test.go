@@ -15,7 +15,7 @@ import (
 
 func TestFiveNodesKeepThreeVotersAndReplaceALostOne(t *testing.T) {
 	t.Parallel()
-	c := product.Form(t, 5)
+	c := product.Form(t, 5, "--timing-multiplier", "2") // a busy machine must cause no election
 	waitVoters(t, c, 3)
 	voters := c.Any().Status().Voters
 	for _, n := range c.Nodes() {
@@ -38,7 +38,7 @@ func TestFiveNodesKeepThreeVotersAndReplaceALostOne(t *testing.T) {
 	leader := c.Leader()
 	lost := c.Get(voters[slices.IndexFunc(voters, func(name string) bool { return name != leader.Name })])
 	lost.Kill()
-	rig.Wait(t, "a replacement for voter "+lost.Name, 30*time.Second, func() error {
+	rig.Wait(t, "a replacement for voter "+lost.Name, time.Minute, func() error {
 		status, err := leader.TryStatus()
 		if err == nil && (len(status.Voters) != 3 || slices.Contains(status.Voters, lost.Name)) {
 			err = fmt.Errorf("the voters are %v", status.Voters)

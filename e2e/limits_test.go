@@ -29,14 +29,14 @@ func TestComputeLimitsAreEnforced(t *testing.T) {
 	}
 
 	// --run-timeout
-	n.Run("--name", "slow", "--run-timeout", "100ms", "--max-retries", "1", "--backoff", "50ms", actor(t), "--", "spin")
+	runFailing(t, n, "--name", "slow", "--run-timeout", "100ms", "--max-retries", "1", "--backoff", "50ms", actor(t), "--", "spin")
 	slow := ended("slow")
 	if slow.LastError != "it ran longer than 100ms (--run-timeout); given up after 1 restarts in a row" || slow.Restarts != 1 {
 		t.Errorf("after %d restarts, the error is %q", slow.Restarts, slow.LastError)
 	}
 	// The timeout includes instantiation, which happens before started_at.
-	if took := slow.FinishedAt.Sub(*slow.StartedAt); took < 90*time.Millisecond {
-		t.Errorf("the last run took only %s", took)
+	if took := slow.FinishedAt.Sub(*slow.CreatedAt); took < 200*time.Millisecond {
+		t.Errorf("both runs took only %s", took)
 	}
 
 	// --cpu and --max-cpu
@@ -53,7 +53,7 @@ func TestComputeLimitsAreEnforced(t *testing.T) {
 
 	// --fuel counts across restarts of the instance and of its node.
 	work := []string{actor(t), "--", "count", "3000000", "exit", "1"}
-	n.Run(append([]string{"--name", "one", "--restart", "never"}, work...)...)
+	runFailing(t, n, append([]string{"--name", "one", "--restart", "never"}, work...)...)
 	cost := ended("one").Usage.Fuel
 	budget := fmt.Sprint(cost + cost/2)
 	n.Run(append([]string{"--name", "batch", "--restart", "always", "--backoff", "2s", "--fuel", budget}, work...)...)

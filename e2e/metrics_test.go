@@ -91,11 +91,8 @@ func TestMetricsShowALostLeader(t *testing.T) {
 		"wasmatrix_cluster_instances running": 9, "wasmatrix_cluster_recovering": 0, "wasmatrix_report_streams open": 2,
 	})
 	for _, n := range c.Nodes() {
-		if n == lost {
-			continue
-		}
-		if got, err := metrics(n); err != nil || got["wasmatrix_gossip_members dead"] != 1 {
-			t.Errorf("%s reports %v dead gossip members (%v), want 1", n.Name, got["wasmatrix_gossip_members dead"], err)
+		if n != lost {
+			waitMetrics(t, n, map[string]float64{"wasmatrix_gossip_members dead": 1})
 		}
 	}
 }

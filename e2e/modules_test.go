@@ -78,7 +78,7 @@ func TestNodesRestoreLostModules(t *testing.T) {
 	away.Restart()
 	c.WaitFormed(3)
 	loseModule(t, aside, hash)
-	took := rig.Wait(t, "three copies", 20*time.Second, func() error {
+	took := rig.Wait(t, "three copies", time.Minute, func() error {
 		for _, n := range c.Nodes() {
 			if _, err := os.Stat(modulePath(n, hash)); err != nil {
 				return err

@@ -109,9 +109,6 @@ func TestInstancesAreManagedFromAnyNode(t *testing.T) {
 func TestGoModuleRunsOnEachNode(t *testing.T) {
 	t.Parallel()
 	c := product.WithoutRace().Form(t, 2)
-	for _, n := range c.Nodes() {
-		mustRunOn(t, c.Any(), n) // wait until it has registered
-	}
 	started := c.Nodes()[1].Run("--name", "hello", "--count", "2", "--timeout", "60s", "--restart", "never",
 		guest.Go(t, filepath.Join("..", "examples", "hello")))
 	for _, i := range started {

@@ -191,6 +191,9 @@ func TestUsersNeedATokenWithTheRightRole(t *testing.T) {
 		return created.Token
 	}
 	viewer, operator := token("--name", "vera", "--role", "viewer"), token("--name", "otto", "--role", "operator")
+	for _, n := range c.Nodes() { // a token is confirmed when most voters have it
+		rig.Wait(t, "the tokens on "+n.Name, time.Minute, func() error { return n.CLIAs(operator, "ps").Err() })
+	}
 	refused := func(what string, err error, code string) {
 		t.Helper()
 		if e, ok := errors.AsType[*rig.Error](err); !ok || e.Code != code {

@@ -39,6 +39,7 @@ func TestNewQuorumTrustsTheSameUsersAndNodes(t *testing.T) {
 	waitVoters(t, c, 3)
 	user, revoked := createToken(t, c.Any(), "kept"), createToken(t, c.Any(), "revoked")
 	c.Any().JSON(&struct{}{}, "token", "revoke", "revoked")
+	rig.WaitReady(t, c.Nodes()...) // each voter has the revocation
 	left, _ := loseQuorum(t, c)
 	recoverOn(t, left)
 	trusted(t, c, left, user, revoked)

@@ -90,7 +90,11 @@ func TestStreamsEndWithTheirToken(t *testing.T) {
 		}
 		return token
 	}
-	kept, revoked, short := create("kept"), create("revoked"), create("short", "--ttl", "5s")
+	kept, revoked := create("kept"), create("revoked")
+	for _, n := range c.Nodes() { // a token is confirmed when most voters have it
+		rig.Wait(t, "the tokens on "+n.Name, time.Minute, func() error { return n.CLIAs(revoked.Reveal(), "ps").Err() })
+	}
+	short := create("short", "--ttl", "5s")
 	expired := make(chan error, 1)
 	go func() { expired <- c.Followers()[0].CLIAs(short.Reveal(), "events", "-f").Err() }()
 

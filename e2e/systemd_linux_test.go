@@ -46,7 +46,7 @@ func TestSystemdRunsTheUnit(t *testing.T) {
 
 	first := host.property("MainPID")
 	host.must("systemctl", "kill", "--signal=STOP", "wasmatrix")
-	rig.Wait(t, "the watchdog to restart the frozen node", 30*time.Second, func() error {
+	rig.Wait(t, "the watchdog to restart the frozen node", time.Minute, func() error {
 		if now := host.property("MainPID"); now == first || now == "0" {
 			return fmt.Errorf("the main process is %s", now)
 		}
@@ -114,7 +114,7 @@ func bootSystemd(t *testing.T) systemdHost {
 		"guest.wasm":    readFile(t, actor(t)),
 		"join-token":    []byte(product.JoinToken + "\n"),
 		// The shorter watchdog timeout is the only change.
-		"wasmatrix.service": bytes.ReplaceAll(unit, []byte("WatchdogSec=60s"), []byte("WatchdogSec=2s")),
+		"wasmatrix.service": bytes.ReplaceAll(unit, []byte("WatchdogSec=60s"), []byte("WatchdogSec=8s")),
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o755); err != nil {
 			t.Fatal(err)

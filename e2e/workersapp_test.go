@@ -43,6 +43,7 @@ func TestWorkersAppRunsUnchanged(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("long ", 10_000)
 	c := product.WithJavaScript(t).Form(t, 3)
+	waitVoters(t, c, 3) // a push copies a module to the voters of that moment
 	dir := workersApp(t, map[string]string{"public/long.txt": long, "live.env": "TOKEN=hush\n"})
 	nodes := c.Nodes()
 	deploy := func(flags ...string) rig.Result {
@@ -111,7 +112,6 @@ func TestWorkersAppRunsUnchanged(t *testing.T) {
 		return rig.Want("data", got, `["first,second",1,"second","second","0 4 1 1 1"]`)
 	}
 	rig.Wait(t, "the job and the cron trigger to run", time.Minute, hasData)
-	waitVoters(t, c, 3)
 	rig.WaitReady(t, c.Nodes()...)
 	nodes[0].Kill()
 	rig.Wait(t, "the other nodes to have the data", time.Minute, hasData)

@@ -104,6 +104,22 @@ func (c *Cluster) form() {
 		}
 	}
 	c.WaitFormed(len(c.nodes))
+	Wait(c.t, "all nodes to take instances", time.Minute, c.allRegistered)
+}
+
+// allRegistered returns an error while gossip knows a node on which the leader can't place yet.
+func (c *Cluster) allRegistered() error {
+	members, err := c.nodes[0].TryMembers()
+	if err != nil {
+		return err
+	}
+	for name, m := range members {
+		if m.MaxCPUMillicores == 0 { // the limits come with the registration
+			return fmt.Errorf("%s has not registered", name)
+		}
+	}
+	status, err := c.nodes[0].TryStatus()
+	return cmp.Or(err, Want("nodes that have not answered the leader", len(status.MissingNodes), 0))
 }
 
 // Node adds a node with the next address of the cluster's subnet, without starting it.
