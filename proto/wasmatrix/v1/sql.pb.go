@@ -39,6 +39,8 @@ const (
 	CopyRequest_KIND_FILES CopyRequest_Kind = 5
 	// The hashes of some blocks of one database, from the number after on.
 	CopyRequest_KIND_HASHES CopyRequest_Kind = 6
+	// Nothing. The leader answers when the holders of loans show the entries up to index.
+	CopyRequest_KIND_SHOWN CopyRequest_Kind = 7
 )
 
 // Enum value maps for CopyRequest_Kind.
@@ -51,6 +53,7 @@ var (
 		4: "KIND_HISTORY",
 		5: "KIND_FILES",
 		6: "KIND_HASHES",
+		7: "KIND_SHOWN",
 	}
 	CopyRequest_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -60,6 +63,7 @@ var (
 		"KIND_HISTORY":     4,
 		"KIND_FILES":       5,
 		"KIND_HASHES":      6,
+		"KIND_SHOWN":       7,
 	}
 )
 
@@ -153,6 +157,88 @@ func (x LeaseMessage_Kind) Number() protoreflect.EnumNumber {
 // Deprecated: Use LeaseMessage_Kind.Descriptor instead.
 func (LeaseMessage_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{17, 0}
+}
+
+// What the message says.
+type LoanMessage_Kind int32
+
+const (
+	LoanMessage_KIND_UNSPECIFIED LoanMessage_Kind = 0
+	// The holder keeps a line open. The leader answers.
+	LoanMessage_KIND_PING LoanMessage_Kind = 1
+	// The holder asks for the turn. The answer has a failure, or index, sum and lease.
+	LoanMessage_KIND_BORROW LoanMessage_Kind = 2
+	// The holder asks what its readers must see. With an id, the answer has commits and lease, or a
+	// failure. Without an id, it has an index, and a failure if the leader wouldn't lend.
+	LoanMessage_KIND_CONFIRM LoanMessage_Kind = 3
+	// The holder sends an entry of the transaction that follows so many commits.
+	LoanMessage_KIND_ENTRY LoanMessage_Kind = 4
+	// The leader has applied so many commits.
+	LoanMessage_KIND_APPLIED LoanMessage_Kind = 5
+	// The holder's readers see so many commits.
+	LoanMessage_KIND_SHOWN LoanMessage_Kind = 6
+	// The leader wants the turn back. It repeats this, to find out whether the holder runs.
+	LoanMessage_KIND_RECALL LoanMessage_Kind = 7
+	// The holder has given up the loan and its lease, or its request for the loan.
+	LoanMessage_KIND_RETURN LoanMessage_Kind = 8
+	// The leader has ended the loan. Unless the failure allows another attempt, it is the result of
+	// the transaction that follows so many commits.
+	LoanMessage_KIND_ENDED LoanMessage_Kind = 9
+)
+
+// Enum value maps for LoanMessage_Kind.
+var (
+	LoanMessage_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "KIND_PING",
+		2: "KIND_BORROW",
+		3: "KIND_CONFIRM",
+		4: "KIND_ENTRY",
+		5: "KIND_APPLIED",
+		6: "KIND_SHOWN",
+		7: "KIND_RECALL",
+		8: "KIND_RETURN",
+		9: "KIND_ENDED",
+	}
+	LoanMessage_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED": 0,
+		"KIND_PING":        1,
+		"KIND_BORROW":      2,
+		"KIND_CONFIRM":     3,
+		"KIND_ENTRY":       4,
+		"KIND_APPLIED":     5,
+		"KIND_SHOWN":       6,
+		"KIND_RECALL":      7,
+		"KIND_RETURN":      8,
+		"KIND_ENDED":       9,
+	}
+)
+
+func (x LoanMessage_Kind) Enum() *LoanMessage_Kind {
+	p := new(LoanMessage_Kind)
+	*p = x
+	return p
+}
+
+func (x LoanMessage_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LoanMessage_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_wasmatrix_v1_sql_proto_enumTypes[2].Descriptor()
+}
+
+func (LoanMessage_Kind) Type() protoreflect.EnumType {
+	return &file_wasmatrix_v1_sql_proto_enumTypes[2]
+}
+
+func (x LoanMessage_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LoanMessage_Kind.Descriptor instead.
+func (LoanMessage_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{18, 0}
 }
 
 // A stream of these is one connection of a guest to a database.
@@ -1730,13 +1816,16 @@ type LeaseMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  LeaseMessage_Kind      `protobuf:"varint,1,opt,name=kind,proto3,enum=wasmatrix.v1.LeaseMessage_Kind" json:"kind,omitempty"`
 	// An answer repeats the number of its request or recall.
-	Number        uint64               `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	ProviderId    string               `protobuf:"bytes,3,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
-	Name          string               `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
-	Size          int64                `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`
-	Sum           uint64               `protobuf:"fixed64,6,opt,name=sum,proto3" json:"sum,omitempty"`
-	Duration      *durationpb.Duration `protobuf:"bytes,7,opt,name=duration,proto3" json:"duration,omitempty"`
-	Text          string               `protobuf:"bytes,8,opt,name=text,proto3" json:"text,omitempty"`
+	Number     uint64               `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	ProviderId string               `protobuf:"bytes,3,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Name       string               `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	Size       int64                `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`
+	Sum        uint64               `protobuf:"fixed64,6,opt,name=sum,proto3" json:"sum,omitempty"`
+	Duration   *durationpb.Duration `protobuf:"bytes,7,opt,name=duration,proto3" json:"duration,omitempty"`
+	Text       string               `protobuf:"bytes,8,opt,name=text,proto3" json:"text,omitempty"`
+	// Set if the message is about a loan. Its kind is then KIND_ASK, so that a leader of version 0.4
+	// answers, without this field.
+	Loan          *LoanMessage `protobuf:"bytes,9,opt,name=loan,proto3" json:"loan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1825,6 +1914,179 @@ func (x *LeaseMessage) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *LeaseMessage) GetLoan() *LoanMessage {
+	if x != nil {
+		return x.Loan
+	}
+	return nil
+}
+
+// LoanMessage is about a loan: the leader lends the writer's turn of a database to another voter,
+// the holder. An answer repeats the kind and the number of its request.
+type LoanMessage struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Kind       LoanMessage_Kind       `protobuf:"varint,1,opt,name=kind,proto3,enum=wasmatrix.v1.LoanMessage_Kind" json:"kind,omitempty"`
+	Number     uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	ProviderId string                 `protobuf:"bytes,3,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
+	Name       string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	// The holder chooses it at random for each loan.
+	Id uint64 `protobuf:"fixed64,5,opt,name=id,proto3" json:"id,omitempty"`
+	// The term in which the holder asks.
+	Term uint64 `protobuf:"varint,6,opt,name=term,proto3" json:"term,omitempty"`
+	// An entry of the log from which on the sender's copy of the database is unchanged.
+	Index uint64 `protobuf:"varint,7,opt,name=index,proto3" json:"index,omitempty"`
+	Sum   uint64 `protobuf:"fixed64,8,opt,name=sum,proto3" json:"sum,omitempty"`
+	// Counts the transactions of the loan.
+	Commits uint64 `protobuf:"varint,9,opt,name=commits,proto3" json:"commits,omitempty"`
+	// How long the holder may read, from the moment of its request.
+	Lease *durationpb.Duration `protobuf:"bytes,10,opt,name=lease,proto3" json:"lease,omitempty"`
+	// The timeout of the provider.
+	Patience *durationpb.Duration `protobuf:"bytes,11,opt,name=patience,proto3" json:"patience,omitempty"`
+	// An encoded DatabaseEntry.
+	Entry []byte `protobuf:"bytes,12,opt,name=entry,proto3" json:"entry,omitempty"`
+	// The process may write while this database has the writer as its user_version.
+	FenceDatabase string      `protobuf:"bytes,13,opt,name=fence_database,json=fenceDatabase,proto3" json:"fence_database,omitempty"`
+	FenceWriter   uint32      `protobuf:"varint,14,opt,name=fence_writer,json=fenceWriter,proto3" json:"fence_writer,omitempty"`
+	Failure       *SQLFailure `protobuf:"bytes,15,opt,name=failure,proto3" json:"failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoanMessage) Reset() {
+	*x = LoanMessage{}
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoanMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoanMessage) ProtoMessage() {}
+
+func (x *LoanMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_wasmatrix_v1_sql_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoanMessage.ProtoReflect.Descriptor instead.
+func (*LoanMessage) Descriptor() ([]byte, []int) {
+	return file_wasmatrix_v1_sql_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *LoanMessage) GetKind() LoanMessage_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return LoanMessage_KIND_UNSPECIFIED
+}
+
+func (x *LoanMessage) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *LoanMessage) GetProviderId() string {
+	if x != nil {
+		return x.ProviderId
+	}
+	return ""
+}
+
+func (x *LoanMessage) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LoanMessage) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *LoanMessage) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *LoanMessage) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *LoanMessage) GetSum() uint64 {
+	if x != nil {
+		return x.Sum
+	}
+	return 0
+}
+
+func (x *LoanMessage) GetCommits() uint64 {
+	if x != nil {
+		return x.Commits
+	}
+	return 0
+}
+
+func (x *LoanMessage) GetLease() *durationpb.Duration {
+	if x != nil {
+		return x.Lease
+	}
+	return nil
+}
+
+func (x *LoanMessage) GetPatience() *durationpb.Duration {
+	if x != nil {
+		return x.Patience
+	}
+	return nil
+}
+
+func (x *LoanMessage) GetEntry() []byte {
+	if x != nil {
+		return x.Entry
+	}
+	return nil
+}
+
+func (x *LoanMessage) GetFenceDatabase() string {
+	if x != nil {
+		return x.FenceDatabase
+	}
+	return ""
+}
+
+func (x *LoanMessage) GetFenceWriter() uint32 {
+	if x != nil {
+		return x.FenceWriter
+	}
+	return 0
+}
+
+func (x *LoanMessage) GetFailure() *SQLFailure {
+	if x != nil {
+		return x.Failure
+	}
+	return nil
 }
 
 var File_wasmatrix_v1_sql_proto protoreflect.FileDescriptor
@@ -1947,7 +2209,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x1c\n" +
 	"\tchecksums\x18\x03 \x01(\fR\tchecksums\x12\x12\n" +
-	"\x04sent\x18\x04 \x01(\fR\x04sent\"\xa2\x03\n" +
+	"\x04sent\x18\x04 \x01(\fR\x04sent\"\xb2\x03\n" +
 	"\vCopyRequest\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.wasmatrix.v1.CopyRequest.KindR\x04kind\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1f\n" +
@@ -1958,7 +2220,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x05after\x18\x06 \x01(\x04R\x05after\x1a9\n" +
 	"\vBlocksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\aR\x05value:\x028\x01\"\x83\x01\n" +
+	"\x05value\x18\x02 \x01(\aR\x05value:\x028\x01\"\x93\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tKIND_SUMS\x10\x01\x12\x12\n" +
@@ -1967,7 +2229,9 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\fKIND_HISTORY\x10\x04\x12\x0e\n" +
 	"\n" +
 	"KIND_FILES\x10\x05\x12\x0f\n" +
-	"\vKIND_HASHES\x10\x06\"\x81\x03\n" +
+	"\vKIND_HASHES\x10\x06\x12\x0e\n" +
+	"\n" +
+	"KIND_SHOWN\x10\a\"\x81\x03\n" +
 	"\fCopyResponse\x12\x18\n" +
 	"\afailure\x18\x01 \x01(\tR\afailure\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12-\n" +
@@ -1988,7 +2252,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"providerId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
 	"\x03sum\x18\x03 \x01(\x06R\x03sum\x12\"\n" +
-	"\ftransactions\x18\x04 \x01(\x04R\ftransactions\"\xee\x02\n" +
+	"\ftransactions\x18\x04 \x01(\x04R\ftransactions\"\x9d\x03\n" +
 	"\fLeaseMessage\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.wasmatrix.v1.LeaseMessage.KindR\x04kind\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
@@ -1998,7 +2262,8 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x04size\x18\x05 \x01(\x03R\x04size\x12\x10\n" +
 	"\x03sum\x18\x06 \x01(\x06R\x03sum\x125\n" +
 	"\bduration\x18\a \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x12\n" +
-	"\x04text\x18\b \x01(\tR\x04text\"k\n" +
+	"\x04text\x18\b \x01(\tR\x04text\x12-\n" +
+	"\x04loan\x18\t \x01(\v2\x19.wasmatrix.v1.LoanMessageR\x04loan\"k\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bKIND_ASK\x10\x01\x12\x0e\n" +
@@ -2006,7 +2271,39 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"KIND_GRANT\x10\x02\x12\x0f\n" +
 	"\vKIND_RECALL\x10\x03\x12\x0f\n" +
 	"\vKIND_RETURN\x10\x04\x12\r\n" +
-	"\tKIND_SLOW\x10\x05B\xac\x01\n" +
+	"\tKIND_SLOW\x10\x05\"\xa5\x05\n" +
+	"\vLoanMessage\x122\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1e.wasmatrix.v1.LoanMessage.KindR\x04kind\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
+	"\vprovider_id\x18\x03 \x01(\tR\n" +
+	"providerId\x12\x12\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x05 \x01(\x06R\x02id\x12\x12\n" +
+	"\x04term\x18\x06 \x01(\x04R\x04term\x12\x14\n" +
+	"\x05index\x18\a \x01(\x04R\x05index\x12\x10\n" +
+	"\x03sum\x18\b \x01(\x06R\x03sum\x12\x18\n" +
+	"\acommits\x18\t \x01(\x04R\acommits\x12/\n" +
+	"\x05lease\x18\n" +
+	" \x01(\v2\x19.google.protobuf.DurationR\x05lease\x125\n" +
+	"\bpatience\x18\v \x01(\v2\x19.google.protobuf.DurationR\bpatience\x12\x14\n" +
+	"\x05entry\x18\f \x01(\fR\x05entry\x12%\n" +
+	"\x0efence_database\x18\r \x01(\tR\rfenceDatabase\x12!\n" +
+	"\ffence_writer\x18\x0e \x01(\rR\vfenceWriter\x122\n" +
+	"\afailure\x18\x0f \x01(\v2\x18.wasmatrix.v1.SQLFailureR\afailure\"\xb2\x01\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
+	"\tKIND_PING\x10\x01\x12\x0f\n" +
+	"\vKIND_BORROW\x10\x02\x12\x10\n" +
+	"\fKIND_CONFIRM\x10\x03\x12\x0e\n" +
+	"\n" +
+	"KIND_ENTRY\x10\x04\x12\x10\n" +
+	"\fKIND_APPLIED\x10\x05\x12\x0e\n" +
+	"\n" +
+	"KIND_SHOWN\x10\x06\x12\x0f\n" +
+	"\vKIND_RECALL\x10\a\x12\x0f\n" +
+	"\vKIND_RETURN\x10\b\x12\x0e\n" +
+	"\n" +
+	"KIND_ENDED\x10\tB\xac\x01\n" +
 	"\x10com.wasmatrix.v1B\bSqlProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -2021,64 +2318,71 @@ func file_wasmatrix_v1_sql_proto_rawDescGZIP() []byte {
 	return file_wasmatrix_v1_sql_proto_rawDescData
 }
 
-var file_wasmatrix_v1_sql_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wasmatrix_v1_sql_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_wasmatrix_v1_sql_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_wasmatrix_v1_sql_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_wasmatrix_v1_sql_proto_goTypes = []any{
 	(CopyRequest_Kind)(0),       // 0: wasmatrix.v1.CopyRequest.Kind
 	(LeaseMessage_Kind)(0),      // 1: wasmatrix.v1.LeaseMessage.Kind
-	(*RunSQLRequest)(nil),       // 2: wasmatrix.v1.RunSQLRequest
-	(*SQLCall)(nil),             // 3: wasmatrix.v1.SQLCall
-	(*NextStatement)(nil),       // 4: wasmatrix.v1.NextStatement
-	(*EarlierStatement)(nil),    // 5: wasmatrix.v1.EarlierStatement
-	(*SQLState)(nil),            // 6: wasmatrix.v1.SQLState
-	(*RunSQLResponse)(nil),      // 7: wasmatrix.v1.RunSQLResponse
-	(*SQLOutcome)(nil),          // 8: wasmatrix.v1.SQLOutcome
-	(*SQLFailure)(nil),          // 9: wasmatrix.v1.SQLFailure
-	(*DatabaseEntry)(nil),       // 10: wasmatrix.v1.DatabaseEntry
-	(*DatabaseCommit)(nil),      // 11: wasmatrix.v1.DatabaseCommit
-	(*CommittedCall)(nil),       // 12: wasmatrix.v1.CommittedCall
-	(*DatabaseManifest)(nil),    // 13: wasmatrix.v1.DatabaseManifest
-	(*StoredDatabase)(nil),      // 14: wasmatrix.v1.StoredDatabase
-	(*StoredFile)(nil),          // 15: wasmatrix.v1.StoredFile
-	(*CopyRequest)(nil),         // 16: wasmatrix.v1.CopyRequest
-	(*CopyResponse)(nil),        // 17: wasmatrix.v1.CopyResponse
-	(*DatabaseSum)(nil),         // 18: wasmatrix.v1.DatabaseSum
-	(*LeaseMessage)(nil),        // 19: wasmatrix.v1.LeaseMessage
-	nil,                         // 20: wasmatrix.v1.CopyRequest.BlocksEntry
-	nil,                         // 21: wasmatrix.v1.CopyResponse.BlocksEntry
-	(*CapabilityCaller)(nil),    // 22: wasmatrix.v1.CapabilityCaller
-	(*durationpb.Duration)(nil), // 23: google.protobuf.Duration
-	(*EntryHistory)(nil),        // 24: wasmatrix.v1.EntryHistory
+	(LoanMessage_Kind)(0),       // 2: wasmatrix.v1.LoanMessage.Kind
+	(*RunSQLRequest)(nil),       // 3: wasmatrix.v1.RunSQLRequest
+	(*SQLCall)(nil),             // 4: wasmatrix.v1.SQLCall
+	(*NextStatement)(nil),       // 5: wasmatrix.v1.NextStatement
+	(*EarlierStatement)(nil),    // 6: wasmatrix.v1.EarlierStatement
+	(*SQLState)(nil),            // 7: wasmatrix.v1.SQLState
+	(*RunSQLResponse)(nil),      // 8: wasmatrix.v1.RunSQLResponse
+	(*SQLOutcome)(nil),          // 9: wasmatrix.v1.SQLOutcome
+	(*SQLFailure)(nil),          // 10: wasmatrix.v1.SQLFailure
+	(*DatabaseEntry)(nil),       // 11: wasmatrix.v1.DatabaseEntry
+	(*DatabaseCommit)(nil),      // 12: wasmatrix.v1.DatabaseCommit
+	(*CommittedCall)(nil),       // 13: wasmatrix.v1.CommittedCall
+	(*DatabaseManifest)(nil),    // 14: wasmatrix.v1.DatabaseManifest
+	(*StoredDatabase)(nil),      // 15: wasmatrix.v1.StoredDatabase
+	(*StoredFile)(nil),          // 16: wasmatrix.v1.StoredFile
+	(*CopyRequest)(nil),         // 17: wasmatrix.v1.CopyRequest
+	(*CopyResponse)(nil),        // 18: wasmatrix.v1.CopyResponse
+	(*DatabaseSum)(nil),         // 19: wasmatrix.v1.DatabaseSum
+	(*LeaseMessage)(nil),        // 20: wasmatrix.v1.LeaseMessage
+	(*LoanMessage)(nil),         // 21: wasmatrix.v1.LoanMessage
+	nil,                         // 22: wasmatrix.v1.CopyRequest.BlocksEntry
+	nil,                         // 23: wasmatrix.v1.CopyResponse.BlocksEntry
+	(*CapabilityCaller)(nil),    // 24: wasmatrix.v1.CapabilityCaller
+	(*durationpb.Duration)(nil), // 25: google.protobuf.Duration
+	(*EntryHistory)(nil),        // 26: wasmatrix.v1.EntryHistory
 }
 var file_wasmatrix_v1_sql_proto_depIdxs = []int32{
-	22, // 0: wasmatrix.v1.SQLCall.caller:type_name -> wasmatrix.v1.CapabilityCaller
-	23, // 1: wasmatrix.v1.SQLCall.age:type_name -> google.protobuf.Duration
-	6,  // 2: wasmatrix.v1.SQLCall.state:type_name -> wasmatrix.v1.SQLState
-	4,  // 3: wasmatrix.v1.SQLCall.then:type_name -> wasmatrix.v1.NextStatement
-	8,  // 4: wasmatrix.v1.EarlierStatement.outcome:type_name -> wasmatrix.v1.SQLOutcome
-	8,  // 5: wasmatrix.v1.RunSQLResponse.outcome:type_name -> wasmatrix.v1.SQLOutcome
-	9,  // 6: wasmatrix.v1.RunSQLResponse.failure:type_name -> wasmatrix.v1.SQLFailure
-	6,  // 7: wasmatrix.v1.RunSQLResponse.state:type_name -> wasmatrix.v1.SQLState
-	23, // 8: wasmatrix.v1.RunSQLResponse.computed:type_name -> google.protobuf.Duration
-	5,  // 9: wasmatrix.v1.RunSQLResponse.earlier:type_name -> wasmatrix.v1.EarlierStatement
-	11, // 10: wasmatrix.v1.DatabaseEntry.commit:type_name -> wasmatrix.v1.DatabaseCommit
-	24, // 11: wasmatrix.v1.DatabaseEntry.history:type_name -> wasmatrix.v1.EntryHistory
-	12, // 12: wasmatrix.v1.DatabaseCommit.calls:type_name -> wasmatrix.v1.CommittedCall
-	14, // 13: wasmatrix.v1.DatabaseManifest.databases:type_name -> wasmatrix.v1.StoredDatabase
-	12, // 14: wasmatrix.v1.DatabaseManifest.calls:type_name -> wasmatrix.v1.CommittedCall
-	15, // 15: wasmatrix.v1.StoredDatabase.content:type_name -> wasmatrix.v1.StoredFile
-	15, // 16: wasmatrix.v1.StoredDatabase.staged:type_name -> wasmatrix.v1.StoredFile
+	24, // 0: wasmatrix.v1.SQLCall.caller:type_name -> wasmatrix.v1.CapabilityCaller
+	25, // 1: wasmatrix.v1.SQLCall.age:type_name -> google.protobuf.Duration
+	7,  // 2: wasmatrix.v1.SQLCall.state:type_name -> wasmatrix.v1.SQLState
+	5,  // 3: wasmatrix.v1.SQLCall.then:type_name -> wasmatrix.v1.NextStatement
+	9,  // 4: wasmatrix.v1.EarlierStatement.outcome:type_name -> wasmatrix.v1.SQLOutcome
+	9,  // 5: wasmatrix.v1.RunSQLResponse.outcome:type_name -> wasmatrix.v1.SQLOutcome
+	10, // 6: wasmatrix.v1.RunSQLResponse.failure:type_name -> wasmatrix.v1.SQLFailure
+	7,  // 7: wasmatrix.v1.RunSQLResponse.state:type_name -> wasmatrix.v1.SQLState
+	25, // 8: wasmatrix.v1.RunSQLResponse.computed:type_name -> google.protobuf.Duration
+	6,  // 9: wasmatrix.v1.RunSQLResponse.earlier:type_name -> wasmatrix.v1.EarlierStatement
+	12, // 10: wasmatrix.v1.DatabaseEntry.commit:type_name -> wasmatrix.v1.DatabaseCommit
+	26, // 11: wasmatrix.v1.DatabaseEntry.history:type_name -> wasmatrix.v1.EntryHistory
+	13, // 12: wasmatrix.v1.DatabaseCommit.calls:type_name -> wasmatrix.v1.CommittedCall
+	15, // 13: wasmatrix.v1.DatabaseManifest.databases:type_name -> wasmatrix.v1.StoredDatabase
+	13, // 14: wasmatrix.v1.DatabaseManifest.calls:type_name -> wasmatrix.v1.CommittedCall
+	16, // 15: wasmatrix.v1.StoredDatabase.content:type_name -> wasmatrix.v1.StoredFile
+	16, // 16: wasmatrix.v1.StoredDatabase.staged:type_name -> wasmatrix.v1.StoredFile
 	0,  // 17: wasmatrix.v1.CopyRequest.kind:type_name -> wasmatrix.v1.CopyRequest.Kind
-	20, // 18: wasmatrix.v1.CopyRequest.blocks:type_name -> wasmatrix.v1.CopyRequest.BlocksEntry
-	18, // 19: wasmatrix.v1.CopyResponse.sums:type_name -> wasmatrix.v1.DatabaseSum
-	21, // 20: wasmatrix.v1.CopyResponse.blocks:type_name -> wasmatrix.v1.CopyResponse.BlocksEntry
+	22, // 18: wasmatrix.v1.CopyRequest.blocks:type_name -> wasmatrix.v1.CopyRequest.BlocksEntry
+	19, // 19: wasmatrix.v1.CopyResponse.sums:type_name -> wasmatrix.v1.DatabaseSum
+	23, // 20: wasmatrix.v1.CopyResponse.blocks:type_name -> wasmatrix.v1.CopyResponse.BlocksEntry
 	1,  // 21: wasmatrix.v1.LeaseMessage.kind:type_name -> wasmatrix.v1.LeaseMessage.Kind
-	23, // 22: wasmatrix.v1.LeaseMessage.duration:type_name -> google.protobuf.Duration
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	25, // 22: wasmatrix.v1.LeaseMessage.duration:type_name -> google.protobuf.Duration
+	21, // 23: wasmatrix.v1.LeaseMessage.loan:type_name -> wasmatrix.v1.LoanMessage
+	2,  // 24: wasmatrix.v1.LoanMessage.kind:type_name -> wasmatrix.v1.LoanMessage.Kind
+	25, // 25: wasmatrix.v1.LoanMessage.lease:type_name -> google.protobuf.Duration
+	25, // 26: wasmatrix.v1.LoanMessage.patience:type_name -> google.protobuf.Duration
+	10, // 27: wasmatrix.v1.LoanMessage.failure:type_name -> wasmatrix.v1.SQLFailure
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_wasmatrix_v1_sql_proto_init() }
@@ -2094,8 +2398,8 @@ func file_wasmatrix_v1_sql_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wasmatrix_v1_sql_proto_rawDesc), len(file_wasmatrix_v1_sql_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   20,
+			NumEnums:      3,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
