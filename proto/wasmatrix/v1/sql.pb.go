@@ -1950,6 +1950,8 @@ type LoanMessage struct {
 	FenceDatabase string      `protobuf:"bytes,13,opt,name=fence_database,json=fenceDatabase,proto3" json:"fence_database,omitempty"`
 	FenceWriter   uint32      `protobuf:"varint,14,opt,name=fence_writer,json=fenceWriter,proto3" json:"fence_writer,omitempty"`
 	Failure       *SQLFailure `protobuf:"bytes,15,opt,name=failure,proto3" json:"failure,omitempty"`
+	// The node that asks.
+	HolderId      string `protobuf:"bytes,16,opt,name=holder_id,json=holderId,proto3" json:"holder_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2087,6 +2089,13 @@ func (x *LoanMessage) GetFailure() *SQLFailure {
 		return x.Failure
 	}
 	return nil
+}
+
+func (x *LoanMessage) GetHolderId() string {
+	if x != nil {
+		return x.HolderId
+	}
+	return ""
 }
 
 var File_wasmatrix_v1_sql_proto protoreflect.FileDescriptor
@@ -2271,7 +2280,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"KIND_GRANT\x10\x02\x12\x0f\n" +
 	"\vKIND_RECALL\x10\x03\x12\x0f\n" +
 	"\vKIND_RETURN\x10\x04\x12\r\n" +
-	"\tKIND_SLOW\x10\x05\"\xa5\x05\n" +
+	"\tKIND_SLOW\x10\x05\"\xc2\x05\n" +
 	"\vLoanMessage\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.wasmatrix.v1.LoanMessage.KindR\x04kind\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
@@ -2289,7 +2298,8 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x05entry\x18\f \x01(\fR\x05entry\x12%\n" +
 	"\x0efence_database\x18\r \x01(\tR\rfenceDatabase\x12!\n" +
 	"\ffence_writer\x18\x0e \x01(\rR\vfenceWriter\x122\n" +
-	"\afailure\x18\x0f \x01(\v2\x18.wasmatrix.v1.SQLFailureR\afailure\"\xb2\x01\n" +
+	"\afailure\x18\x0f \x01(\v2\x18.wasmatrix.v1.SQLFailureR\afailure\x12\x1b\n" +
+	"\tholder_id\x18\x10 \x01(\tR\bholderId\"\xb2\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tKIND_PING\x10\x01\x12\x0f\n" +
