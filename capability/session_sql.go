@@ -67,10 +67,11 @@ func (s *Session) Run(ctx context.Context, id Connection, st Statement) (r Resul
 	} else {
 		r.InTransaction = s.inTransaction(id.Number)
 	}
+	text, earlier := s.observeEarlier(ctx, id.CapabilityID, &st, &r)
 	if err == nil {
-		err = s.admitRows(c.dialect, st.Text, &r)
+		err = s.admitRows(c.dialect, text, &r)
 	}
-	call := Step{Type: TypeSQL, Operation: "statement", Text: st.Text, Took: time.Since(began), Computed: r.Computed}
+	call := Step{Type: TypeSQL, Operation: "statement", Text: text, Took: max(time.Since(began)-earlier, 0), Computed: r.Computed}
 	return r, s.ended(ctx, call, id.CapabilityID, err)
 }
 

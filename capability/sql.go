@@ -82,6 +82,10 @@ type Statement struct {
 	State *SQLState
 	// Functions run in the guest. Only SQLite calls them.
 	Functions Functions
+	// Then has the next statements of the transaction that this one begins or continues. To save round
+	// trips, the database may run any number of them in the same call, until one fails. The result
+	// and the error are those of the last one that ran, and the caller goes on from there.
+	Then []*pb.NextStatement
 }
 
 // Functions are the scalar functions of a guest.
@@ -136,9 +140,11 @@ type Result struct {
 	InTransaction bool
 	// Computed is the CPU time that a voter has spent on the statement, also if it has failed.
 	Computed time.Duration
+	// Earlier has the statements of the call before the last one, also if that has failed.
+	Earlier []*pb.EarlierStatement
 }
 
-// Outcome returns the result as a message, without InTransaction and Computed.
+// Outcome returns the result as a message, without InTransaction, Computed and Earlier.
 func (r *Result) Outcome() *pb.SQLOutcome {
 	o := &pb.SQLOutcome{Rows: r.Rows, Changes: r.Changes, LastInsertId: r.LastInsertID}
 	for _, c := range r.Columns {
@@ -153,6 +159,7 @@ func ResultOf(o *pb.SQLOutcome) Result {
 	for n := range min(len(o.GetColumnNames()), len(o.GetColumnTypes())) {
 		r.Columns = append(r.Columns, Column{Name: string(o.GetColumnNames()[n]), Type: string(o.GetColumnTypes()[n])})
 	}
+	r.unpack()
 	return r
 }
 
@@ -198,6 +205,8 @@ func (s *Statement) Validate() error {
 	switch {
 	case size > MaxStatement:
 		return Errorf(Exhausted, "the statement has %d bytes; the limit is %d: pass large values as arguments", size, MaxStatement)
+	case len(s.Then) > MaxSequence:
+		return Errorf(Exhausted, "%d statements follow in the same call; the limit is %d", len(s.Then), MaxSequence)
 	case len(s.Args) > MaxArguments:
 		return Errorf(Exhausted, "the arguments have %d bytes; the limit is %d", len(s.Args), MaxArguments)
 	case strings.IndexByte(s.Text, 0) >= 0:

@@ -26,8 +26,9 @@ func (h *Host) hasRoomForRows(size int64) bool {
 }
 
 // mayDropRows reports whether a call may still fail after it has run, because it wrote nothing.
+// Large rows end a call with several statements before its commit.
 func mayDropRows(d capability.Dialect, c *pb.SQLCall) bool {
-	return d == capability.SQLite && sqltext.OnlySelects(string(c.GetText()))
+	return d == capability.SQLite && (len(c.GetThen()) > 0 || sqltext.OnlySelects(string(c.GetText())))
 }
 
 func dropRows(resp *pb.RunSQLResponse, why error) {

@@ -83,7 +83,7 @@ func (s *served) close() {
 func (s *served) run(ctx context.Context, c *pb.SQLCall) *pb.RunSQLResponse {
 	st := capability.Statement{
 		Text: string(c.GetText()), Args: c.GetArguments(), ReadOnly: c.GetReadOnly(), State: capability.SQLStateOf(c.GetState()),
-		Functions: capability.Functions{Declared: c.GetFunctions(), Call: s.ask},
+		Functions: capability.Functions{Declared: c.GetFunctions(), Call: s.ask}, Then: c.GetThen(),
 	}
 	for _, name := range c.GetNames() {
 		st.Names = append(st.Names, string(name))

@@ -20,7 +20,7 @@ import (
 const (
 	// callPart is the largest part of a call in one message, and maxCall more than a valid call has.
 	callPart = 1 << 20
-	maxCall  = capability.MaxStatement + capability.MaxArguments + 2*callPart
+	maxCall  = capability.MaxStatement + capability.MaxArguments + capability.MaxSequenceBytes + 2*callPart
 )
 
 // streamLink is a connection on another node.
@@ -113,8 +113,8 @@ func (l *streamLink) replaced() bool {
 func (l *streamLink) encode(call replica.Call, s capability.Statement) *pb.SQLCall {
 	c := &pb.SQLCall{
 		Text: []byte(s.Text), Arguments: s.Args, ReadOnly: s.ReadOnly, CallId: call.ID[:], Attempt: call.Attempt,
-		OnlyAsk: call.OnlyAsk,
-		State:   s.State.Message(), Functions: s.Functions.Declared,
+		OnlyAsk: call.OnlyAsk, Then: s.Then,
+		State: s.State.Message(), Functions: s.Functions.Declared,
 	}
 	for _, name := range s.Names {
 		c.Names = append(c.Names, []byte(name))
@@ -163,6 +163,7 @@ func (l *streamLink) close() {
 func answerOf(resp *pb.RunSQLResponse) answer {
 	a := answer{Result: capability.ResultOf(resp.GetOutcome()), hasState: resp.GetHasState()}
 	a.InTransaction, a.Computed = resp.GetInTransaction(), resp.GetComputed().AsDuration()
+	a.Earlier = append(a.Earlier, resp.GetEarlier()...)
 	if f := resp.GetFailure(); f != nil {
 		a.err = &capability.Error{Status: capability.Status(f.GetStatus()), Message: string(f.GetMessage()), Code: f.GetCode()}
 		a.again, a.leader = f.GetAgain(), f.GetLeaderId()
@@ -173,6 +174,7 @@ func answerOf(resp *pb.RunSQLResponse) answer {
 func (a answer) response() *pb.RunSQLResponse {
 	resp := &pb.RunSQLResponse{
 		Outcome: a.Outcome(), InTransaction: a.InTransaction, HasState: a.hasState, Computed: durationpb.New(a.Computed),
+		Earlier: a.Earlier,
 	}
 	if a.err != nil {
 		resp.Failure = &pb.SQLFailure{

@@ -18,6 +18,8 @@ type Call struct {
 	Began   time.Time
 	// OnlyAsk returns the result of an earlier attempt that has committed, and runs nothing.
 	OnlyAsk bool
+
+	earlier []*pb.EarlierStatement // of a call with several statements
 }
 
 const (
@@ -91,6 +93,13 @@ func remember(call Call, r *capability.Result) *pb.CommittedCall {
 	c := &pb.CommittedCall{CallId: call.ID[:], Incomplete: true}
 	if r == nil || len(r.Rows) > maxOutcome {
 		return c
+	}
+	if call.earlier != nil {
+		packed, err := capability.PackEarlier(*r, call.earlier)
+		if err != nil {
+			return c
+		}
+		r = &packed
 	}
 	if raw, err := proto.Marshal(r.Outcome()); err == nil && len(raw) <= maxOutcome {
 		c.Outcome, c.Incomplete = raw, false

@@ -32,15 +32,21 @@ type d1Connection struct {
 
 	buffers *ram.Account // of the run
 	rows    int64        // bytes that the results of the current call have there
+	size    int          // bytes of their rows
 }
 
 // query is a prepared statement of D1, which may contain several of SQLite.
 type query struct {
+	outcome
+
 	index      int // in the call
 	statements []string
 	args       capability.Values // of the last one
 	job        *pendingJob       // replaces the statements; may be nil
+}
 
+// outcome is what the statements of a query have done.
+type outcome struct {
 	result  capability.Result // of the last one
 	changes int64
 	changed bool
@@ -185,21 +191,9 @@ func (d *d1Connection) transact(ctx context.Context, queries []query, mayWrite b
 		return failed, err
 	case len(queries) == 0:
 		return 0, errNoStatements
-	case len(queries) == 1 && len(queries[0].statements) == 1:
-		return queries[0].index, d.runQuery(ctx, &queries[0])
 	}
-	_, err = d.run(ctx, begin, nil)
-	d.begun = err == nil
-	for n := 0; n < len(queries) && err == nil; n++ {
-		failed, err = queries[n].index, d.runQuery(ctx, &queries[n])
-		if room -= len(queries[n].result.Rows); room < 0 {
-			err = errLargeResult
-		}
-	}
-	if err == nil {
-		_, err = d.run(ctx, "COMMIT", nil)
-	}
-	if err != nil {
+	steps := stepsOf(begin, queries)
+	if failed, err = d.runSteps(ctx, steps, room); err != nil && len(steps) > 1 {
 		d.Close()
 	}
 	return failed, err
@@ -226,43 +220,7 @@ func beginningOf(queries []query, mayWrite bool) (begin string, failed int, err 
 	return "BEGIN", 0, nil
 }
 
-func (d *d1Connection) runQuery(ctx context.Context, q *query) (err error) {
-	if j := q.job; j != nil {
-		_, err = d.session.SendJobIn(ctx, d.Number, j.id, j.queue, j.Job)
-		return err
-	}
-	if d.rows > capability.LargeRows { // batches with many rows take turns while memory is short
-		if err := d.buffers.Take(ctx, capability.LargeRows); err != nil {
-			return err
-		}
-		defer d.buffers.Give(capability.LargeRows)
-	}
-	began, before := time.Now(), d.state
-	for n, text := range q.statements {
-		var args capability.Values
-		if n == len(q.statements)-1 {
-			args = q.args
-		}
-		if q.result, err = d.run(ctx, text, args); err != nil {
-			return err
-		}
-		word, _ := capability.Keyword(text)
-		q.changed = q.changed || q.result.InTransaction && (word == "CREATE" || word == "DROP" || word == "ALTER")
-	}
-	d.buffers.Add(int64(cap(q.result.Rows)))
-	d.rows += int64(cap(q.result.Rows))
-	q.changes, q.took = d.state.TotalChanges-before.TotalChanges, time.Since(began)
-	q.changed = q.changed || q.changes > 0 || d.state.Commits != before.Commits
-	return nil
-}
-
 func (d *d1Connection) releaseRows() {
 	d.buffers.Give(d.rows)
-	d.rows = 0
-}
-
-func (d *d1Connection) run(ctx context.Context, text string, args capability.Values) (capability.Result, error) {
-	r, err := d.session.Run(ctx, d.Connection, capability.Statement{Text: text, Args: args, State: &d.state})
-	d.computed += r.Computed
-	return r, err
+	d.rows, d.size = 0, 0
 }

@@ -28,6 +28,7 @@ type losingConn struct {
 }
 
 func (c losingConn) Run(ctx context.Context, s capability.Statement) (capability.Result, error) {
+	s.Then = nil // as with a leader of version 0.4
 	if c.of.at == "" || !strings.Contains(s.Text, c.of.at) {
 		return c.SQLConn.Run(ctx, s)
 	}
