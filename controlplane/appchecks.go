@@ -51,7 +51,9 @@ func (a *appService) complete(ctx context.Context, h release.History, next *pb.R
 			return rpc.Errorf(rpc.CodeOf(err), "component %s: %w", c.GetName(), err)
 		}
 		spec.Grants = grants
-		spec.MemoryUnreserved = h.Unreserved(c, spec, a.server.apps.records, upgraded)
+		if next.GetRollbackTo() == 0 || spec.GetMemoryUnreserved() { // a rollback brings its reservations back
+			spec.MemoryUnreserved = h.Unreserved(c, spec, a.server.apps.records, upgraded)
+		}
 		all = append(all, &pb.Component{Name: c.GetName(), Spec: spec, Count: c.GetCount()})
 		specs = append(specs, spec)
 	}

@@ -95,3 +95,18 @@ createServer((req, res) => res.end('kept ' + kept.push(new Uint8Array(req.url.sp
 	shows("large holds the most", "inspect", "large")
 	rig.Wait(t, "a restart", time.Minute, func() error { return answerHas(n, "/large", "200 kept") })
 }
+
+// The stated memory equals the default, so the two releases differ only in their reservation.
+func TestRollbackBringsAReservationBack(t *testing.T) {
+	t.Parallel()
+	n := product.Form(t, 1).Any()
+	for _, settings := range []string{"memory: 64MiB", "memory: 32MiB", "count: 1"} {
+		n.JSON(new(any), "deploy", appFile(t, "task: args: forever, "+settings))
+	}
+	n.JSON(new(any), "app", "rollback", "shop", "1")
+	before := len(n.PS("-a"))
+	n.JSON(new(any), "deploy", appFile(t, "task: args: forever, memory: 64MiB"))
+	if len(n.PS("-a")) > before {
+		t.Error("the file of the first release has replaced the instance that the rollback started")
+	}
+}
