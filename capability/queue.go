@@ -17,6 +17,7 @@ const (
 	MaxJob      = 256 << 10 // bytes of its data
 	MaxJobKey   = 512       // bytes
 	MaxJobDelay = 365 * 24 * time.Hour
+	MaxNextJobs = 99 // that follow a job in one call
 )
 
 // Times that workers and the leader of the databases agree on.
@@ -83,6 +84,9 @@ type Job struct {
 	// Key prevents duplicates: while a job with the same key waits or runs, this one isn't added.
 	Key   string
 	Delay time.Duration
+	// Next has further jobs for the same queue, if none has a key. To save round trips, [Queues.Send]
+	// may add all of them, too. It then returns the id of the last one.
+	Next []Job
 }
 
 // complete gives a job an id. It returns an error if the job is malformed or exceeds a limit.
@@ -101,6 +105,16 @@ func (j *Job) complete() error {
 		return Errorf(InvalidRequest, "the key of the job is not text in UTF-8; encode binary data in hex")
 	case j.Delay < 0 || j.Delay > MaxJobDelay:
 		return Errorf(InvalidRequest, "invalid delay %s of a job; want from 0s to %s", j.Delay, shortDuration(MaxJobDelay))
+	case len(j.Next) > MaxNextJobs:
+		return Errorf(Exhausted, "%d jobs follow in the same call; the limit is %d", len(j.Next), MaxNextJobs)
+	}
+	for n := range j.Next {
+		if j.Key != "" || j.Next[n].Key != "" {
+			return Errorf(InvalidRequest, "a job with a key needs a call of its own")
+		}
+		if err := j.Next[n].complete(); err != nil {
+			return err
+		}
 	}
 	return nil
 }

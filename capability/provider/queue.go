@@ -50,13 +50,23 @@ type queues struct{ remote }
 
 // Send implements [capability.Queues].
 func (r queues) Send(ctx context.Context, q capability.QueueName, j capability.Job) (string, error) {
-	resp, err := r.lead(ctx, r.def.Settings.Timeout, &pb.InvokeCapabilityRequest{Operation: &pb.InvokeCapabilityRequest_SendJob{
-		SendJob: &pb.SendJobRequest{Name: q.Full(), Id: j.ID, Data: j.Data, Key: j.Key, Delay: durationpb.New(j.Delay)},
-	}})
+	req := &pb.InvokeCapabilityRequest{Operation: &pb.InvokeCapabilityRequest_SendJob{SendJob: jobRequest(q, j)}}
+	for _, next := range j.Next {
+		req.NextJobs = append(req.NextJobs, jobRequest(q, next))
+	}
+	resp, err := r.lead(ctx, r.def.Settings.Timeout, req)
 	if e := capability.FromError(err); e != nil && e.Status == capability.Timeout {
 		err = capability.Errorf(capability.Timeout, "it is unknown whether the job was sent: %w", err)
 	}
 	return resp.GetSentJob().GetId(), err
+}
+
+func jobRequest(q capability.QueueName, j capability.Job) *pb.SendJobRequest {
+	return &pb.SendJobRequest{Name: q.Full(), Id: j.ID, Data: j.Data, Key: j.Key, Delay: durationpb.New(j.Delay)}
+}
+
+func jobOf(j *pb.SendJobRequest) capability.Job {
+	return capability.Job{ID: j.GetId(), Data: j.GetData(), Key: j.GetKey(), Delay: j.GetDelay().AsDuration()}
 }
 
 // SendWith implements [capability.Queues].
@@ -133,9 +143,11 @@ func (r queues) attempt(
 func serveQueues(ctx context.Context, in *invocation) (known bool, err error) {
 	switch op := in.req.GetOperation().(type) {
 	case *pb.InvokeCapabilityRequest_SendJob:
-		j := op.SendJob
-		id, err := in.session.SendJob(ctx, in.id, j.GetName(),
-			capability.Job{ID: j.GetId(), Data: j.GetData(), Key: j.GetKey(), Delay: j.GetDelay().AsDuration()})
+		j := jobOf(op.SendJob)
+		for _, next := range in.req.GetNextJobs() {
+			j.Next = append(j.Next, jobOf(next))
+		}
+		id, err := in.session.SendJob(ctx, in.id, op.SendJob.GetName(), j)
 		in.resp.Result = &pb.InvokeCapabilityResponse_SentJob{SentJob: &pb.SendJobResponse{Id: id}}
 		return true, err
 	case *pb.InvokeCapabilityRequest_ClaimJobs:

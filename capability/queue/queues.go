@@ -77,6 +77,14 @@ func (p provider) Send(ctx context.Context, q capability.QueueName, j capability
 		_, _, err := db.Run(ctx, newCall(), statement("BEGIN IMMEDIATE;"+schema+"COMMIT"), limits)
 		return err
 	}
+	if len(j.Next) > 0 { // without tables or room for all, the first job goes alone
+		switch r, err := run(insertSeveral(q, j, p.quota)); {
+		case err == nil && len(r.Rows) > 0:
+			return rowsOf(r)[0].text(0), nil
+		case err != nil && !isMissing(err) && capability.FromError(err).Status != capability.Exhausted:
+			return "", err
+		}
+	}
 	sent, err := insert(run, create, q, j, p.quota)
 	if err == nil || capability.FromError(err).Status != capability.Exhausted {
 		return sent, err

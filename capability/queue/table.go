@@ -91,8 +91,7 @@ func insert(
 	run func(capability.Statement) (capability.Result, error), create func() error,
 	q capability.QueueName, j capability.Job, quota Quota,
 ) (id string, err error) {
-	delay := (j.Delay + time.Millisecond - 1).Milliseconds()
-	st := statement(insertJob, j.ID, q.Name, delay, j.Key, j.Data, quota.Bytes)
+	st := statement(insertJob, j.ID, q.Name, delayOf(j), j.Key, j.Data, quota.Bytes)
 	r, err := run(st)
 	if isMissing(err) {
 		if err = create(); err == nil {
@@ -109,6 +108,9 @@ func insert(
 		"delete dead jobs with wasmatrix queue purge %[1]s, or run wasmatrix provider update %[3]s --set %[4]s=SIZE",
 		q, humanize.IBytes(uint64(quota.Bytes)), quota.ProviderID, capability.ConfigQuota)
 }
+
+// delayOf returns the delay of a job in milliseconds, rounded up.
+func delayOf(j capability.Job) int64 { return (j.Delay + time.Millisecond - 1).Milliseconds() }
 
 // isMissing reports whether a statement has failed because the tables of jobs don't exist.
 func isMissing(err error) bool {

@@ -24,6 +24,8 @@ type App struct {
 	script *script.Script
 	// places is the source map, or nil. Most apps never need it.
 	places func() *sourcemap.Consumer
+
+	streaks native.Streaks
 }
 
 // Open returns the app in a module.

@@ -31,6 +31,7 @@ var parts = []native.Functions{
 	jshttp.Functions,
 	jswebsocket.Functions,
 	bindings.Functions,
+	bindings.Overlapping,
 	node.Functions,
 	intl.Functions,
 	process.Functions,
@@ -43,3 +44,20 @@ var parts = []native.Functions{
 	jsobjects.Functions,
 	gateFunctions,
 }
+
+// gathering has the functions that a script may call while requests of its bindings wait to run
+// together. They make such requests, or have no effect that could depend on one.
+var gathering = func() map[string]bool {
+	names := map[string]bool{
+		"bindingGranted": true, "clock": true, "environment": true, "httpHeaders": true, "mapStack": true, "print": true,
+		"requestTicks": true, "settings": true, "wakeAfter": true,
+	}
+	for _, part := range []native.Functions{
+		bindings.Overlapping, crypto.Functions, encoding.Functions, intl.Functions, node.Functions, url.Functions,
+	} {
+		for name := range part {
+			names[name] = true
+		}
+	}
+	return names
+}()

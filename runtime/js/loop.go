@@ -70,7 +70,7 @@ const (
 
 func newLoop(g *Guest, r *native.Run, s Scheduler) *loop {
 	l := &loop{Scheduler: s, progress: native.State[progress](r), engine: g.engine, run: r}
-	l.app, r.Library = g.app, l
+	l.app, r.Library, r.Streaks = g.app, l, &g.app.streaks
 	r.Ctx, l.cancel = context.WithCancel(r.Ctx)
 	return l
 }
@@ -272,10 +272,14 @@ func (l *loop) Call(function int, args []quickjs.Value) quickjs.Value {
 	if function < 0 || function >= len(hostFunctions) {
 		panic(fmt.Errorf("the engine calls function %d of the host, which doesn't exist", function))
 	}
+	if l.run.LastGathered() != nil && !gathering[hostFunctions[function].name] {
+		l.run.RunGathered()
+	}
 	reader := l.reader()
 	result, err := l.invoke(hostFunctions[function].call, &reader, args)
 	var v quickjs.Value
 	if later, ok := result.(native.Later); ok && err == nil {
+		l.run.RunGathered()
 		l.run.EndCall()
 		v = l.start(later, l.run.MemoryLimit-reader.Budget)
 	} else if err != nil {
@@ -297,7 +301,7 @@ func (l *loop) invoke(f native.Function, reader *quickjs.Reader, args []quickjs.
 		}
 	}
 	// Most functions copy their arguments, or return about as much.
-	if err := l.run.HoldInCall(sizeOfAll(c.Args)); err != nil {
+	if err := l.run.HoldInCall(native.SizeOfAll(c.Args)); err != nil {
 		return nil, err
 	}
 	defer l.run.Yield() // fuel doesn't count the host's work, so the next refill may be far away
@@ -356,7 +360,7 @@ func (l *loop) expectOperations() {
 // putDone passes an operation to the guest's goroutine. A script that computes takes no results, so
 // their size is limited.
 func (l *loop) putDone(o *operation) {
-	if size := int64(sizeOf(o.result)); size > smallResult {
+	if size := int64(native.SizeOf(o.result)); size > smallResult {
 		if o.size = size; l.unsettled.Add(size) > int64(l.run.MemoryLimit) {
 			l.unsettled.Add(-size)
 			o.result, o.size = nil, 0
@@ -369,30 +373,6 @@ func (l *loop) putDone(o *operation) {
 	l.done = append(l.done, o)
 	l.mu.Unlock()
 	wake.Up(l.wakeUp)
-}
-
-// sizeOf returns the bytes of the texts and buffers in a result.
-func sizeOf(result any) (size int) {
-	switch r := result.(type) {
-	case string:
-		return len(r)
-	case []byte:
-		return len(r)
-	case []string:
-		for _, text := range r {
-			size += len(text)
-		}
-	case []any:
-		return sizeOfAll(r)
-	}
-	return size
-}
-
-func sizeOfAll(values []any) (size int) {
-	for _, v := range values {
-		size += sizeOf(v)
-	}
-	return size
 }
 
 func (l *loop) takeDone() (done []*operation) {

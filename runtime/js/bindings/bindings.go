@@ -19,19 +19,21 @@ import (
 	"github.com/wasmatrix/wasmatrix/runtime/js/native"
 )
 
-// Functions are those that the TypeScript of this directory declares.
+// Overlapping are the functions that may return a ticket, and the one that redeems it.
+var Overlapping = native.Functions{
+	"bindingRedeem": native.Redeem, "d1Run": d1Run, "queueSend": queueSend,
+	"kvGet": kvGet, "kvPut": kvPut, "kvDelete": kvDelete, "kvList": kvList,
+	"r2Head": r2Head, "r2Get": r2Get, "r2Put": r2Put, "r2Delete": r2Delete, "r2List": r2List,
+}
+
+// Functions are the others that the TypeScript of this directory declares.
 var Functions = native.Functions{
 	"bindingGranted": granted,
 
-	"d1Run": d1Run,
-
-	"kvGet": kvGet, "kvPut": kvPut, "kvDelete": kvDelete, "kvList": kvList,
-
-	"r2Head": r2Head, "r2Get": r2Get, "r2Put": r2Put, "r2Delete": r2Delete, "r2List": r2List,
 	"r2CreateUpload": r2CreateUpload, "r2UploadPart": r2UploadPart, "r2CompleteUpload": r2CompleteUpload,
 	"r2AbortUpload": r2AbortUpload,
 
-	"queueSend": queueSend, "queueSendWithin": queueSendWithin, "queueBatch": queueBatch, "queueVerdict": queueVerdict,
+	"queueSendWithin": queueSendWithin, "queueBatch": queueBatch, "queueVerdict": queueVerdict,
 
 	"messagePublish": messagePublish, "messageRequest": messageRequest, "messageSubscribe": messageSubscribe,
 	"messageReceive": messageReceive, "messageUnsubscribe": messageUnsubscribe,
@@ -101,6 +103,18 @@ func withBody(c *native.Call, n int, store func(ctx context.Context, body io.Rea
 			return nil, ctx.Err()
 		}
 	}), nil
+}
+
+// putBody is like withBody for the third argument. A whole body may overlap with other calls.
+func putBody(c *native.Call, in native.Store, key string, store func(context.Context, io.Reader) (any, error)) (any, error) {
+	data, ok := wholeBody(c, 2)
+	if !ok {
+		return withBody(c, 2, store)
+	}
+	return c.Overlap(native.Request{
+		Store: in, Key: key, Writes: true, Size: len(data), Keep: func() { data = bytes.Clone(data) },
+		Do: func(ctx context.Context, _ int) (any, error) { return store(ctx, bytes.NewReader(data)) },
+	})
 }
 
 // wholeBody returns argument n if it is text or bytes.

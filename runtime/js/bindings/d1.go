@@ -1,10 +1,8 @@
 package bindings
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +19,7 @@ const d1Attempts = 3
 // maxStatements limits the statements of one call.
 const maxStatements = 100_000
 
-// d1Connection is the run's connection. Each call is a whole transaction, so one is enough.
+// d1Connection is the run's connection, or that of a query that overlaps with others.
 type d1Connection struct {
 	capability.Connection
 
@@ -29,6 +27,7 @@ type d1Connection struct {
 	state    capability.SQLState
 	computed time.Duration
 	begun    bool // the last call has got as far as an open transaction
+	private  bool // it may have temporary tables
 
 	buffers *ram.Account // of the run
 	rows    int64        // bytes that the results of the current call have there
@@ -66,30 +65,11 @@ func d1Run(c *native.Call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn := native.State[d1Connection](c.Run)
-	defer conn.releaseRows()
-	failed, err := blocking(c, func(ctx context.Context) (failed int, err error) {
-		if c.Object != nil {
-			defer c.Object.LimitQuery().Stop()
-		}
-		if err := cmp.Or(conn.open(ctx, p, database), c.AwaitFiles(ctx)); err != nil {
-			return 0, err
-		}
-		conn.buffers = c.Buffers
-		mayWrite := slices.Contains(p.grant.GetPermissions(), capability.SQLWrite)
-		for range d1Attempts {
-			if failed, err = conn.transact(ctx, queries, mayWrite, c.MemoryLimit); !conn.wasRolledBack(err) {
-				break
-			}
-		}
-		return failed, err
+	d := &d1Call{provider: p, run: c.Run, main: native.State[d1Connection](c.Run), database: database, form: form, queries: queries}
+	d.onlyReads = d.main.onlyReads(c.Run, queries)
+	return c.Overlap(native.Request{
+		Store: native.Rows, Writes: !d.onlyReads, Size: native.SizeOfAll(c.Args), Do: d.do, Finish: d.finish,
 	})
-	c.Charge(conn.computed)
-	conn.computed = 0
-	if err != nil {
-		return native.AsJSON(map[string]any{"error": d1Message(err), "failed": failed})
-	}
-	return encodeResults(c.Run, queries, form)
 }
 
 // queriesOf leaves out the queries that have only comments.
@@ -144,8 +124,8 @@ func statementsOf(r *native.Run, text string) (texts []string) {
 	return texts
 }
 
-func (d *d1Connection) open(ctx context.Context, p provider, database string) error {
-	id := capability.Connection{Number: 1, CapabilityID: p.id, Database: database}
+func (d *d1Connection) open(ctx context.Context, p provider, database string, number uint32) error {
+	id := capability.Connection{Number: number, CapabilityID: p.id, Database: database}
 	if d.Connection == id {
 		return nil
 	}
@@ -156,7 +136,7 @@ func (d *d1Connection) open(ctx context.Context, p provider, database string) er
 		return errors.New("D1 needs SQLite, but provider " + p.id + " has " + string(dialect) + ": grant the provider sql")
 	}
 	d.Close()
-	*d = d1Connection{Connection: id, session: p.session}
+	*d = d1Connection{Connection: id, session: p.session, private: d.private}
 	return nil
 }
 

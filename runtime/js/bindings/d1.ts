@@ -1,6 +1,7 @@
 // D1, over a replicated database. Each call is one transaction.
 
 import { host } from '../core/host';
+import { redeemNow, type Ticketed, withResult } from './overlap';
 
 type Value = null | number | string | Uint8Array;
 type Row = Record<string, unknown>;
@@ -10,7 +11,7 @@ type Answer = Outcome[] | { error: string; failed: number };
 
 declare module '../core/host' {
   interface Host {
-    d1Run(database: string, form: Form, queries: (string | Value[])[]): Answer;
+    d1Run(database: string, form: Form, queries: (string | Value[])[]): Ticketed<Answer>;
   }
 }
 
@@ -24,8 +25,7 @@ function failure(kind: string, text: string, cause = text): Error {
   return new Error(`${kind}: ${text}`, { cause: new Error(cause) });
 }
 
-function run(database: string, form: Form, queries: (string | Value[])[]): Outcome[] {
-  const answer = host.d1Run(database, form, queries);
+function outcomesOf(answer: Answer): Outcome[] {
   if ('error' in answer) throw failure('D1_ERROR', answer.error);
   return answer;
 }
@@ -45,10 +45,28 @@ function resultOf(database: string, [results, count, changes, lastRowId, microse
     // It takes a query of its own, and few apps read it.
     get size_after(): unknown {
       const size = 'SELECT page_count * page_size AS size FROM pragma_page_count, pragma_page_size';
-      return (run(database, 'first', [size, []])[0]![0][0] as Row).size;
+      return (outcomesOf(redeemNow(host.d1Run(database, 'first', [size, []])))[0]![0][0] as Row).size;
     },
   };
   return { success: true, meta, results };
+}
+
+function onlyResultOf(answer: Answer, database: string): D1Result {
+  return resultOf(database, outcomesOf(answer)[0]!);
+}
+
+function firstOf(answer: Answer, column?: string): unknown {
+  const row = outcomesOf(answer)[0]![0][0] as Row | undefined;
+  if (row === undefined) return null;
+  if (column === undefined) return row;
+  if (row[column] === undefined) throw failure('D1_COLUMN_NOTFOUND', `Column not found (${column})`, 'Column not found');
+  return row[column];
+}
+
+function arraysOf(answer: Answer, withNames?: boolean): unknown[] {
+  const [rows] = outcomesOf(answer)[0]!;
+  if (!withNames) rows.shift();
+  return rows;
 }
 
 function toValue(value: unknown): Value {
@@ -71,8 +89,8 @@ class D1PreparedStatement {
     this.#database = database;
   }
 
-  #run(form: Form): Outcome {
-    return run(this.#database, form, [this.statement, this.params])[0]!;
+  #run(form: Form): Ticketed<Answer> {
+    return host.d1Run(this.#database, form, [this.statement, this.params]);
   }
 
   bind(...values: unknown[]): D1PreparedStatement {
@@ -80,31 +98,27 @@ class D1PreparedStatement {
   }
 
   async first(column?: string): Promise<unknown> {
-    const row = this.#run('first')[0][0] as Row | undefined;
-    if (row === undefined) return null;
-    if (column === undefined) return row;
-    if (row[column] === undefined) throw failure('D1_COLUMN_NOTFOUND', `Column not found (${column})`, 'Column not found');
-    return row[column];
+    return withResult(this.#run('first'), firstOf, column);
   }
 
   async run(): Promise<D1Result> {
-    return resultOf(this.#database, this.#run('objects'));
+    return withResult(this.#run('objects'), onlyResultOf, this.#database);
   }
 
   async all(): Promise<D1Result> {
-    return resultOf(this.#database, this.#run('objects'));
+    return withResult(this.#run('objects'), onlyResultOf, this.#database);
   }
 
   async raw(options?: { columnNames?: boolean }): Promise<unknown[]> {
-    const [rows] = this.#run('arrays');
-    if (!options?.columnNames) rows.shift();
-    return rows;
+    return withResult(this.#run('arrays'), arraysOf, options?.columnNames);
   }
 }
 
-function batch(database: string, statements: D1PreparedStatement[]): D1Result[] {
+function batch(database: string, statements: D1PreparedStatement[]): D1Result[] | Promise<D1Result[]> {
   const queries = statements.flatMap((one) => [one.statement, one.params]);
-  return run(database, 'objects', queries).map((outcome) => resultOf(database, outcome));
+  return withResult(host.d1Run(database, 'objects', queries), (answer) =>
+    outcomesOf(answer).map((outcome) => resultOf(database, outcome)),
+  );
 }
 
 /** Each read sees all earlier writes, so bookmarks have no effect. */
@@ -149,11 +163,12 @@ export class D1Database {
   async exec(sql: string): Promise<{ count: number; duration: number }> {
     const lines = sql.trim().split('\n');
     const queries = lines.flatMap((line) => [line, []]);
-    const answer = host.d1Run(this.#database, 'first', queries);
-    if ('error' in answer) {
-      throw failure('D1_EXEC_ERROR', `Error in line ${answer.failed + 1}: ${lines[answer.failed]}: ${answer.error}`);
-    }
-    return { count: answer.length, duration: answer.reduce((sum, outcome) => sum + outcome[4], 0) / 1000 };
+    return withResult(host.d1Run(this.#database, 'first', queries), (answer) => {
+      if ('error' in answer) {
+        throw failure('D1_EXEC_ERROR', `Error in line ${answer.failed + 1}: ${lines[answer.failed]}: ${answer.error}`);
+      }
+      return { count: answer.length, duration: answer.reduce((sum, outcome) => sum + outcome[4], 0) / 1000 };
+    });
   }
 
   withSession(constraintOrBookmark?: string): D1DatabaseSession {

@@ -51,13 +51,22 @@ func FuzzGrantedCalls(f *testing.F) {
 		defer cancel()
 		call := native.Call{Run: &native.Run{
 			Guest: direct{}, Ctx: ctx, Session: p.Session(), Stdin: strings.NewReader(args), Stderr: io.Discard, MemoryLimit: 8 << 20,
+			Streaks: new(native.Streaks),
 		}}
 		defer call.Session.Close()
 		defer call.Close()
-		if bindings.Functions[name] == nil || json.Unmarshal([]byte(args), &call.Args) != nil {
+		function, overlaps := bindings.Overlapping[name]
+		if !overlaps {
+			function = bindings.Functions[name]
+		}
+		if function == nil || json.Unmarshal([]byte(args), &call.Args) != nil {
 			return
 		}
-		result, err := call.Invoke(bindings.Functions[name])
+		result, err := call.Invoke(function)
+		if ticket, ok := result.(int); ok && overlaps {
+			call.Args = []any{float64(ticket)}
+			result, err = call.Invoke(native.Redeem)
+		}
 		if text, ok := result.(native.JSON); ok && err == nil && !json.Valid(text) {
 			t.Errorf("the result is %s", text)
 		}

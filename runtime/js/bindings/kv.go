@@ -73,11 +73,13 @@ func kvGet(c *native.Call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err := blocking(c, func(ctx context.Context) (*kvEntry, error) { return s.get(ctx, key) })
-	if err != nil || e == nil {
-		return nil, kvError(method, err)
-	}
-	return []any{e.Value, string(e.Metadata)}, nil
+	return c.Overlap(native.Request{Store: native.Keys, Key: key, Do: func(ctx context.Context, _ int) (any, error) {
+		e, err := s.get(ctx, key)
+		if err != nil || e == nil {
+			return nil, kvError(method, err)
+		}
+		return []any{e.Value, string(e.Metadata)}, nil
+	}})
 }
 
 // kvPut takes a bucket, a key, a body, the text of its metadata, and when it expires in Unix
@@ -99,7 +101,7 @@ func kvPut(c *native.Call) (any, error) {
 		return nil, kvError("PUT", refuseKV(http.StatusRequestEntityTooLarge, "Metadata length of %d exceeds limit of %d.",
 			len(metadata), maxKVMetadata))
 	}
-	return withBody(c, 2, func(ctx context.Context, body io.Reader) (any, error) {
+	return putBody(c, native.Keys, key, func(ctx context.Context, body io.Reader) (any, error) {
 		if whole, ok := body.(interface{ Len() int }); ok && whole.Len() > maxKVValue {
 			return nil, kvError("PUT", valueTooLarge(whole.Len()))
 		}
@@ -112,8 +114,9 @@ func kvDelete(c *native.Call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Block(func() { err = s.delete(c.Ctx, key) })
-	return nil, kvError("DELETE", err)
+	return c.Overlap(native.Request{Store: native.Keys, Key: key, Writes: true, Do: func(ctx context.Context, _ int) (any, error) {
+		return nil, kvError("DELETE", s.delete(ctx, key))
+	}})
 }
 
 type kvKey struct {
@@ -140,11 +143,13 @@ func kvList(c *native.Call) (any, error) {
 		return nil, kvError("GET", refuseKV(http.StatusBadRequest, "Invalid cursor: pass one that list has returned."))
 	}
 	limit := c.Int(3)
-	page, err := blocking(c, func(ctx context.Context) (kvPage, error) { return s.list(ctx, prefix, string(after), limit) })
-	if err != nil {
-		return nil, kvError("GET", err)
-	}
-	return native.AsJSON(page)
+	return c.Overlap(native.Request{Store: native.Keys, Size: len(after), Do: func(ctx context.Context, _ int) (any, error) {
+		page, err := s.list(ctx, prefix, string(after), limit)
+		if err != nil {
+			return nil, kvError("GET", err)
+		}
+		return native.AsJSON(page)
+	}})
 }
 
 func (s namespace) list(ctx context.Context, prefix, after string, limit int) (page kvPage, err error) {

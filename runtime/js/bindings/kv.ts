@@ -3,17 +3,25 @@
 import { host } from '../core/host';
 import { utf8DecodeWithoutBOM } from '../encoding';
 import { streamOf, type Upload, withUpload } from '../http';
+import { redeem, type Ticketed, withResult } from './overlap';
 import { storable } from './values';
 
 declare module '../core/host' {
   interface Host {
-    kvGet(bucket: string, key: string, method: string): [value: Uint8Array, metadata: string] | undefined;
-    kvPut(bucket: string, key: string, value: Upload, metadata?: string, expiration?: number): Promise<void> | undefined;
-    kvDelete(bucket: string, key: string): void;
-    kvList(bucket: string, prefix: string, cursor: string, limit: number): object;
+    kvGet(bucket: string, key: string, method: string): Ticketed<Found>;
+    kvPut(
+      bucket: string,
+      key: string,
+      value: Upload,
+      metadata?: string,
+      expiration?: number,
+    ): Ticketed<Promise<void> | undefined>;
+    kvDelete(bucket: string, key: string): Ticketed<undefined>;
+    kvList(bucket: string, prefix: string, cursor: string, limit: number): Ticketed<object>;
   }
 }
 
+type Found = [value: Uint8Array, metadata: string] | undefined;
 type GetOptions = string | { type?: string; cacheTtl?: number } | null;
 
 interface PutOptions {
@@ -67,6 +75,14 @@ function convert(bytes: Uint8Array, type: string): unknown {
   throw new TypeError('Unknown response type. Possible types are "text", "arrayBuffer", "json", and "stream".');
 }
 
+function contentOf(found: Found, type: string): unknown {
+  return found ? convert(found[0], type) : null;
+}
+
+function entryOf(found: Found, type: string): Entry | null {
+  return found ? { value: convert(found[0], type), metadata: found[1] === '' ? null : JSON.parse(found[1]) } : null;
+}
+
 /** Returns when a value expires, in Unix seconds. */
 function expirationOf({ expiration, expirationTtl }: PutOptions): number | undefined {
   const now = Math.floor(Date.now() / 1000);
@@ -93,38 +109,42 @@ export class KvNamespace {
     this.#bucket = bucket;
   }
 
-  #read(method: string, key: string, type: string): Entry | null {
-    const found = host.kvGet(this.#bucket, key, method);
-    return found ? { value: convert(found[0], type), metadata: found[1] === '' ? null : JSON.parse(found[1]) } : null;
-  }
-
-  #readAll(keys: unknown[], options: GetOptions | undefined, pick: (entry: Entry) => unknown): Map<string, unknown> {
+  async #readAll(keys: unknown[], options: GetOptions | undefined, pick: typeof contentOf): Promise<Map<string, unknown>> {
     const method = 'GET_BULK';
     const type = typeOf(method, options);
     if (type !== 'text' && type !== 'json') throw refusal(method, `"${type}" is not a valid type. Use "json" or "text"`);
     if (keys.length > maxBulk) throw refusal(method, `You can request a maximum of ${maxBulk} keys`);
     if (keys.length === 0) throw refusal(method, 'You must request a minimum of 1 key');
-    const values = new Map<string, unknown>();
-    for (const key of keys.map(keyOf)) {
+    const parse = (found: Found): unknown => {
       try {
-        const entry = this.#read(method, key, type);
-        values.set(key, entry && pick(entry));
+        return pick(found, type);
       } catch (error) {
         if (!(error instanceof SyntaxError)) throw error;
         throw refusal(method, 'At least one of the requested keys corresponds to a non-json value');
       }
-    }
-    return values;
+    };
+    const names = keys.map(keyOf);
+    const values = await Promise.all(names.map(async (name) => withResult(host.kvGet(this.#bucket, name, method), parse)));
+    return new Map(names.map((name, n) => [name, values[n]]));
   }
 
   async get(key: unknown, options?: GetOptions): Promise<unknown> {
-    if (Array.isArray(key)) return this.#readAll(key, options, (entry) => entry.value);
-    return this.#read('GET', keyOf(key), typeOf('GET', options))?.value ?? null;
+    if (Array.isArray(key)) return this.#readAll(key, options, contentOf);
+    const name = keyOf(key);
+    const type = typeOf('GET', options);
+    return withResult(host.kvGet(this.#bucket, name, 'GET'), contentOf, type);
   }
 
   async getWithMetadata(key: unknown, options?: GetOptions): Promise<unknown> {
-    if (Array.isArray(key)) return this.#readAll(key, options, (entry) => entry);
-    return { value: null, metadata: null, ...this.#read('GET', keyOf(key), typeOf('GET', options)), cacheStatus: null };
+    if (Array.isArray(key)) return this.#readAll(key, options, entryOf);
+    const name = keyOf(key);
+    const type = typeOf('GET', options);
+    return withResult(host.kvGet(this.#bucket, name, 'GET'), (found) => ({
+      value: null,
+      metadata: null,
+      ...entryOf(found, type),
+      cacheStatus: null,
+    }));
   }
 
   async put(key: unknown, value: unknown, options?: PutOptions | null): Promise<void> {
@@ -135,17 +155,17 @@ export class KvNamespace {
     }
     const expiration = expirationOf(options ?? {});
     const metadata = JSON.stringify(options?.metadata ?? undefined);
-    await withUpload(body, (upload) => host.kvPut(this.#bucket, name, upload, metadata, expiration));
+    await withUpload(body, (upload) => redeem(host.kvPut(this.#bucket, name, upload, metadata, expiration)));
   }
 
   async delete(key: unknown): Promise<void> {
-    host.kvDelete(this.#bucket, keyOf(key));
+    return redeem(host.kvDelete(this.#bucket, keyOf(key)));
   }
 
   async list(options?: { prefix?: string | null; cursor?: string | null; limit?: number } | null): Promise<object> {
     const limit = Math.max(Math.trunc(options?.limit ?? 0), 0) || maxList;
     if (limit > maxList)
       throw refusal('GET', `Invalid key_count_limit of ${limit}. Please specify an integer less than ${maxList}.`);
-    return host.kvList(this.#bucket, `${options?.prefix ?? ''}`, `${options?.cursor ?? ''}`, limit);
+    return redeem(host.kvList(this.#bucket, `${options?.prefix ?? ''}`, `${options?.cursor ?? ''}`, limit));
   }
 }

@@ -43,16 +43,24 @@ func queueSend(c *native.Call) (any, error) {
 		return nil, err
 	}
 	caller := p.session.Caller()
-	return blocking(c, func(ctx context.Context) (any, error) {
-		if err := c.AwaitFiles(ctx); err != nil {
-			return nil, err
-		}
-		for _, job := range jobs {
-			if _, err := p.session.SendJob(ctx, p.id, cmp.Or(name, caller.Database()), job); err != nil {
+	o := &outbox{provider: p, queue: cmp.Or(name, caller.Database()), jobs: jobs}
+	last, from := native.State[lastOutbox](c.Run), 0
+	return c.Overlap(native.Request{
+		Store: native.Jobs, Writes: true, Size: native.SizeOfAll(list),
+		Keep: func() {
+			if q := c.LastGathered(); q != nil && q.Store == native.Jobs && last.queue == o.queue {
+				o, from = last.outbox, len(last.jobs)
+				o.jobs = append(o.jobs, jobs...)
+			}
+			last.outbox = o
+		},
+		Do: func(ctx context.Context, _ int) (any, error) {
+			last.outbox = nil
+			if err := c.AwaitFiles(ctx); err != nil {
 				return nil, err
 			}
-		}
-		return len(jobs), nil
+			return nil, o.send(ctx, from, from+len(jobs))
+		},
 	})
 }
 
@@ -100,7 +108,7 @@ func jobOf(message *native.Call) (job capability.Job, err error) {
 	}
 	id, err := uuid.NewV7()
 	id[6], id[15] = typedID<<4|id[6]&0x0f, byte(contentType)
-	return capability.Job{ID: id.String(), Data: data, Delay: delay}, err
+	return capability.Job{ID: id.String(), Data: bytes.Clone(data), Delay: delay}, err
 }
 
 func delayOf(seconds float64) (time.Duration, error) {

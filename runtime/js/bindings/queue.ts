@@ -4,6 +4,7 @@ import { host } from '../core/host';
 import { bytesOf, isBufferSource } from '../core/idl';
 import { callHandler, judgeRun, triggers } from '../core/run';
 import { utf8DecodeWithoutBOM } from '../encoding';
+import { redeem, type Ticketed } from './overlap';
 import { deserialize, serialize } from './serialize';
 
 type Job = [queue: string, id: string, attempts: number, sent: number, contentType: string, data: Uint8Array];
@@ -13,7 +14,7 @@ const usualType = host.settings().clonedJobs ? 'v8' : 'json';
 
 declare module '../core/host' {
   interface Host {
-    queueSend(queue: string, messages: Fields[number][]): number;
+    queueSend(queue: string, messages: Fields[number][]): Ticketed<undefined>;
     queueBatch(): Job[];
     /** Marks a job of the batch as done, or sets the delay of its next attempt. */
     queueVerdict(index: number, done: boolean, delaySeconds: number | undefined): void;
@@ -64,7 +65,9 @@ export class WorkerQueue {
   }
 
   async send(body: unknown, options?: SendOptions): Promise<void> {
-    host.queueSend(options?.queue ?? this.#name, fieldsOf(body, options?.contentType, options?.delaySeconds ?? this.#delay));
+    return redeem(
+      host.queueSend(options?.queue ?? this.#name, fieldsOf(body, options?.contentType, options?.delaySeconds ?? this.#delay)),
+    );
   }
 
   async sendBatch(messages: Iterable<SendOptions & { body: unknown }>, options?: SendOptions): Promise<void> {
@@ -73,7 +76,7 @@ export class WorkerQueue {
     );
     if (all.length === 0) throw new TypeError('sendBatch() requires at least one message');
     if (all.length > maxBatch) throw new RangeError(`the batch has ${all.length} messages; the limit is ${maxBatch}`);
-    host.queueSend(options?.queue ?? this.#name, all.flat());
+    return redeem(host.queueSend(options?.queue ?? this.#name, all.flat()));
   }
 }
 

@@ -98,11 +98,13 @@ func r2Head(c *native.Call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	o, err := blocking(c, func(ctx context.Context) (*object, error) { return b.head(ctx, key) })
-	if o != nil {
-		o.Range = &span{Length: o.Size}
-	}
-	return r2Result("head", o, err)
+	return c.Overlap(native.Request{Store: native.Blobs, Key: key, Do: func(ctx context.Context, _ int) (any, error) {
+		o, err := b.head(ctx, key)
+		if o != nil {
+			o.Range = &span{Length: o.Size}
+		}
+		return r2Result("head", o, err)
+	}})
 }
 
 type getOptions struct {
@@ -125,28 +127,56 @@ func r2Get(c *native.Call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := blocking(c, func(ctx context.Context) (*stream.Reader, error) { return stream.Open(ctx, b.session, b.blob(key)) })
-	if is(err, capability.NotFound) {
-		return nil, nil
-	} else if err != nil {
-		return nil, r2Error("get", err)
-	}
-	o := objectOf(r.BlobInfo)
-	o.Range = &span{Length: o.Size}
-	body := newDownload(c.Run, b, r)
-	content, err := contentOf(c, o, body, options)
-	if _, streams := content.(int); !streams || err != nil {
-		body.release()
-	}
-	if err != nil {
-		return nil, r2Error("get", err)
-	}
-	description, err := native.AsJSON(o)
-	return []any{description, content}, err
+	g := &getting{bucket: b, limits: downloadsOf(c.Run)}
+	return c.Overlap(native.Request{
+		Store: native.Blobs, Key: key, Finish: g.finish,
+		Do: func(ctx context.Context, _ int) (any, error) { return nil, r2Error("get", g.open(ctx, key, options)) },
+	})
 }
 
-// contentOf applies the options of get, and notes the range in the object.
-func contentOf(c *native.Call, o *object, body *download, options getOptions) (any, error) {
+// getting is a call of get.
+type getting struct {
+	bucket bucket
+	limits *downloads
+
+	found   *object // nil if there is none
+	content any     // see contentOf
+}
+
+func (g *getting) open(ctx context.Context, key string, options getOptions) error {
+	r, err := stream.Open(ctx, g.bucket.session, g.bucket.blob(key))
+	if is(err, capability.NotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	g.found = objectOf(r.BlobInfo)
+	g.found.Range = &span{Length: g.found.Size}
+	body := newDownload(ctx, g.limits, g.bucket, r)
+	g.content, err = contentOf(g.found, body, options)
+	if _, streams := g.content.(*download); !streams {
+		body.release()
+	}
+	return err
+}
+
+func (g *getting) finish(c *native.Call) (_ any, err error) {
+	if g.found == nil {
+		return nil, nil
+	}
+	if body, streams := g.content.(*download); streams {
+		body.park()
+		if g.content, err = jshttp.AddBody(c.Run, body, 0); err != nil {
+			return nil, r2Error("get", err)
+		}
+	}
+	description, err := native.AsJSON(g.found)
+	return []any{description, g.content}, err
+}
+
+// contentOf applies the options of get, and notes the range in the object. It returns nil, the
+// bytes, or the body if that is large.
+func contentOf(o *object, body *download, options getOptions) (any, error) {
 	if !options.OnlyIf.holds(o) {
 		return nil, nil
 	}
@@ -159,10 +189,9 @@ func contentOf(c *native.Call, o *object, body *download, options getOptions) (a
 		}
 	}
 	if body.rest = *o.Range; o.Range.Length > smallObject {
-		body.park()
-		return jshttp.AddBody(c.Run, body, 0)
+		return body, nil
 	}
-	return blocking(c, func(context.Context) (any, error) { return body.readAll() })
+	return body.readAll()
 }
 
 type putOptions struct {
@@ -191,7 +220,7 @@ func r2Put(c *native.Call) (any, error) {
 		}
 		c.Args[2], options.md5 = data, hex.EncodeToString(sum.Sum(nil)) // so that a text is copied once
 	}
-	return withBody(c, 2, func(ctx context.Context, body io.Reader) (any, error) {
+	return putBody(c, native.Blobs, key, func(ctx context.Context, body io.Reader) (any, error) {
 		o, err := b.put(ctx, key, body, options)
 		if err == nil && sometimes() {
 			b.left.note(b.sweep(ctx))
@@ -262,8 +291,12 @@ func r2Delete(c *native.Call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Block(func() { err = b.remove(c.Ctx, keys) })
-	return nil, r2Error("delete", err)
+	q := native.Request{Store: native.Blobs, Writes: true, Size: native.SizeOf(keys)}
+	if len(keys) == 1 {
+		q.Key = keys[0]
+	}
+	q.Do = func(ctx context.Context, _ int) (any, error) { return nil, r2Error("delete", b.remove(ctx, keys)) }
+	return c.Overlap(q)
 }
 
 func (b bucket) remove(ctx context.Context, keys []string) error {
@@ -300,14 +333,13 @@ func r2List(c *native.Call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	page, err := blocking(c, func(ctx context.Context) (*r2Page, error) {
+	return c.Overlap(native.Request{Store: native.Blobs, Do: func(ctx context.Context, _ int) (any, error) {
 		page, err := b.list(ctx, options)
 		if err == nil {
 			err = b.describe(ctx, page.Objects, options)
 		}
-		return page, err
-	})
-	return r2Result("list", page, err)
+		return r2Result("list", page, err)
+	}})
 }
 
 // list returns a page without metadata. Its cursor is "k" and its last key, or "p" and its last

@@ -2,6 +2,7 @@
 
 import { host } from '../core/host';
 import { Blob, blobBytes, type Payload, type Upload, withUpload } from '../http';
+import { redeem, type Ticketed, withResult } from './overlap';
 import { type Description, GetResult, HeadResult } from './r2_object';
 import { attributesOf, checksumsOf, conditionOf, type GetOptions, getOptionsOf, type PutOptions } from './r2_options';
 import { storable } from './values';
@@ -21,11 +22,15 @@ interface Page<T> {
 // Options are JSON.
 declare module '../core/host' {
   interface Host {
-    r2Head(bucket: string, key: string): Description | null;
-    r2Get(bucket: string, key: string, options: string): [Description, content: Uint8Array | number | undefined] | undefined;
-    r2Put(bucket: string, key: string, body: Upload, options: string): Description | null | Promise<Description | null>;
-    r2Delete(bucket: string, keys: string[]): void;
-    r2List(bucket: string, options: string): Page<Description>;
+    r2Head(bucket: string, key: string): Ticketed<Description | null>;
+    r2Get(
+      bucket: string,
+      key: string,
+      options: string,
+    ): Ticketed<[Description, content: Uint8Array | number | undefined] | undefined>;
+    r2Put(bucket: string, key: string, body: Upload, options: string): Ticketed<Description | null | Promise<Description | null>>;
+    r2Delete(bucket: string, keys: string[]): Ticketed<undefined>;
+    r2List(bucket: string, options: string): Ticketed<Page<Description>>;
     r2CreateUpload(bucket: string, key: string, attributes: string): string;
     r2UploadPart(bucket: string, key: string, id: string, partNumber: number, body: Upload): Part | Promise<Part>;
     r2CompleteUpload(bucket: string, key: string, id: string, parts: string): Description;
@@ -85,26 +90,26 @@ export class R2Bucket {
   }
 
   async head(key: string): Promise<HeadResult | null> {
-    const found = host.r2Head(this.#bucket, `${key}`);
-    return found && new HeadResult(found);
+    return withResult(host.r2Head(this.#bucket, `${key}`), (found) => found && new HeadResult(found));
   }
 
   async get(key: string, options?: GetOptions | null): Promise<HeadResult | null> {
-    const found = host.r2Get(this.#bucket, `${key}`, JSON.stringify(getOptionsOf(options ?? {})));
-    if (!found) return null;
-    return found[1] === undefined ? new HeadResult(found[0]) : new GetResult(found[0], found[1]);
+    return withResult(host.r2Get(this.#bucket, `${key}`, JSON.stringify(getOptionsOf(options ?? {}))), (found) => {
+      if (!found) return null;
+      return found[1] === undefined ? new HeadResult(found[0]) : new GetResult(found[0], found[1]);
+    });
   }
 
   async put(key: string, value: unknown, options?: PutOptions | null): Promise<HeadResult | null> {
     const given = { ...attributesOf(options ?? {}), checksums: checksumsOf(options ?? {}), onlyIf: conditionOf(options?.onlyIf) };
     const stored = await withUpload(bodyOf(value), (body, size) =>
-      host.r2Put(this.#bucket, `${key}`, body, JSON.stringify({ ...given, size: size < 0 ? undefined : size })),
+      redeem(host.r2Put(this.#bucket, `${key}`, body, JSON.stringify({ ...given, size: size < 0 ? undefined : size }))),
     );
     return stored && new HeadResult(stored);
   }
 
   async delete(keys: string | string[]): Promise<void> {
-    host.r2Delete(this.#bucket, [keys].flat().map(String));
+    return redeem(host.r2Delete(this.#bucket, [keys].flat().map(String)));
   }
 
   async list(options?: ListOptions | null): Promise<Page<HeadResult>> {
@@ -115,8 +120,10 @@ export class R2Bucket {
       if (field !== 'httpMetadata' && field !== 'customMetadata') throw new RangeError(`Unsupported include value ${field}`);
       given[field] = true;
     }
-    const page = host.r2List(this.#bucket, JSON.stringify(given));
-    return { ...page, objects: page.objects.map((o) => new HeadResult(o)) };
+    return withResult(host.r2List(this.#bucket, JSON.stringify(given)), (page) => ({
+      ...page,
+      objects: page.objects.map((o) => new HeadResult(o)),
+    }));
   }
 
   async createMultipartUpload(key: string, options?: PutOptions | null): Promise<R2MultipartUpload> {

@@ -33,13 +33,17 @@ type download struct {
 	slot chan struct{} // in which it has a token, or nil
 }
 
-func newDownload(r *native.Run, b bucket, blob *stream.Reader) *download {
+func downloadsOf(r *native.Run) *downloads {
 	limits := native.State[downloads](r)
 	if limits.parked == nil {
 		*limits = downloads{make(chan struct{}, stream.MaxReaders), make(chan struct{}, stream.MaxReaders)}
 	}
+	return limits
+}
+
+func newDownload(ctx context.Context, limits *downloads, b bucket, blob *stream.Reader) *download {
 	d := &download{limits: limits, bucket: b, info: blob.BlobInfo, blob: blob}
-	d.ctx, d.cancel = context.WithCancel(r.Ctx)
+	d.ctx, d.cancel = context.WithCancel(ctx)
 	context.AfterFunc(d.ctx, blob.Close)
 	return d
 }

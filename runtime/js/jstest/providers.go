@@ -58,6 +58,16 @@ func (p *Providers) WrapSQL(wrap func(capability.SQL) capability.SQL) {
 	p.engines[capability.TypeSQL] = wrap(p.engines[capability.TypeSQL].(capability.SQL))
 }
 
+// WrapKV is like WrapSQL, for the keys.
+func (p *Providers) WrapKV(wrap func(capability.KV) capability.KV) {
+	p.engines[capability.TypeKV] = wrap(p.engines[capability.TypeKV].(capability.KV))
+}
+
+// WrapQueues is like WrapSQL, for the queues.
+func (p *Providers) WrapQueues(wrap func(capability.Queues) capability.Queues) {
+	p.engines[capability.TypeQueue] = wrap(p.engines[capability.TypeQueue].(capability.Queues))
+}
+
 // Session returns a new session, as [App] needs it.
 func (p *Providers) Session() *capability.Session {
 	var grants []*capability.Grant

@@ -36,3 +36,30 @@ func (r *Run) count(held, inCall int) error {
 	r.held, r.inCall = held, inCall
 	return nil
 }
+
+// SizeOf returns the bytes of the texts and buffers in a result.
+func SizeOf(result any) (size int) {
+	switch r := result.(type) {
+	case string:
+		return len(r)
+	case []byte:
+		return len(r)
+	case JSON:
+		return len(r)
+	case []string:
+		for _, text := range r {
+			size += len(text)
+		}
+	case []any:
+		return SizeOfAll(r)
+	}
+	return size
+}
+
+// SizeOfAll returns the sum of [SizeOf].
+func SizeOfAll(values []any) (size int) {
+	for _, v := range values {
+		size += SizeOf(v)
+	}
+	return size
+}

@@ -59,6 +59,10 @@ type Run struct {
 	// Object is nil unless the script runs as one, or answers the call of an entrypoint.
 	Object *objects.Guest
 
+	// Streaks belongs to the script, and outlasts the run.
+	Streaks *Streaks
+
+	tickets      tickets
 	held, inCall int // bytes
 	states       []any
 }
@@ -257,6 +261,7 @@ func State[T any](r *Run) *T {
 
 // Close closes the values of [State].
 func (r *Run) Close() {
+	r.dropTickets()
 	for _, s := range r.states {
 		if c, ok := s.(interface{ Close() }); ok {
 			c.Close()
