@@ -42,7 +42,11 @@ const (
 	checking
 	collecting
 	cataloging
+	loading // the first of several
 )
+
+// loaders is how many parts of files a process fetches at once.
+const loaders = 8
 
 // openDisk takes over the data of a process. It retries while the data can't be reached, until ctx
 // ends. Calls of the guest end with life. lost is called if the process must give its data up.
@@ -71,6 +75,7 @@ func (g *guests) openDisk(ctx, life context.Context, i *instance, lost context.C
 	if d.volume != nil {
 		d.Volume = d.volume
 		d.parts.Go(func() { lost(d.volume.Run(work)) })
+		d.parts.Go(func() { d.volume.RunLoaders(work) })
 		d.parts.Go(func() { d.volume.Tidy(work, d.tables(collecting), history.Kept) })
 	}
 	if d.writer != 0 {
@@ -100,8 +105,12 @@ func (d *disk) open(ctx, life context.Context) (err error) {
 	if d.Databases, err = volume.OpenCatalog(life, caller.Database(), d.connect, d.Explain); err != nil || d.Path == "" {
 		return err
 	}
+	var forLoads []volume.Run
+	for n := range uint32(loaders) {
+		forLoads = append(forLoads, d.tables(loading-n))
+	}
 	d.volume, err = volume.Open(life, volume.Config{
-		Read: d.tables(reading), Write: d.tables(writing), Blobs: d.own.Blobs(capability.TypeBlob),
+		Read: d.tables(reading), Write: d.tables(writing), Loaders: forLoads, Blobs: d.own.Blobs(capability.TypeBlob),
 		Bucket: capability.VolumeOf(caller.Name), Writer: d.writer, Quota: int64(spec.GetVolumeBytes()), Explain: d.Explain,
 		Memory: d.guests.engine.Memory(), App: d.of.owner(),
 	})

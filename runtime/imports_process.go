@@ -93,6 +93,7 @@ func processOpen(_ context.Context, h *host) (int64, error) {
 	session.WatchMessages(func() { guest.Post(live.Message, 0) })
 	if current != 0 && h.memory != nil {
 		h.work.preempt = preemptGo(h.memory, current, due)
+		wasi.PollFiles()
 	}
 	return int64(wasi.AddSocket(bell)), nil
 }

@@ -42,12 +42,30 @@ var processHooks = append([]hook{
 	{"os/signal", "", "Reset", "WasmatrixSignals(nil, false, $1)", ""},
 	{"os/signal", "", "Ignore", "WasmatrixSignals(nil, true, $1)", ""},
 	{"os", "", "Executable", `if len(Args) > 0 { return "/" + Args[0], nil }`, ""},
+	{"internal/poll", "FD", "Pread", "$0.wasmatrixLoad($2, len($1))", awaitContent},
 	{"syscall", "", "Fsync", "if WasmatrixSync != nil { return WasmatrixSync() }", "var WasmatrixSync func() error"},
 	{
 		"crypto/x509", "", "loadSystemRoots", "if WasmatrixRoots != nil { return WasmatrixRoots() }",
 		"var WasmatrixRoots func() (*CertPool, error)",
 	},
 }, socketOptions()...)
+
+// awaitContent lets other goroutines run while the node fetches a part of a volume's file. Go's
+// Read polls by itself, but ReadAt doesn't. The read that follows reports all errors.
+const awaitContent = `//go:wasmimport wasi_snapshot_preview1 fd_advise
+func wasmatrixAdvise(fd int32, at, size int64, advice int32) syscall.Errno
+
+func (fd *FD) wasmatrixLoad(at int64, size int) {
+	const willNeed = 3
+	missing := func() bool { return wasmatrixAdvise(int32(fd.Sysfd), at, int64(size), willNeed) == syscall.EAGAIN }
+	if !fd.pd.pollable() || !missing() || fd.readLock() != nil {
+		return
+	}
+	defer fd.readUnlock()
+	if fd.pd.prepareRead(true) == nil && missing() {
+		fd.pd.waitRead(true)
+	}
+}`
 
 // delegate passes a method of Go's sockets on to the node's connection c.
 func delegate(method, statement string) hook {

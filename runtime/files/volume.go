@@ -37,6 +37,9 @@ type Volume interface {
 
 	// Read fills b, which doesn't reach beyond the end of the file.
 	Read(file uint64, b []byte, at int64) error
+	// Load reports whether a Read would wait. It then fetches the bytes in the background, and calls
+	// done from another goroutine. done must not wait.
+	Load(file uint64, at, size int64, done func(error)) bool
 	Write(file uint64, b []byte, at int64) (int, error)
 	Resize(file uint64, size int64) error
 	// Closed notes that the guest has closed a file.
@@ -192,6 +195,13 @@ func (h *File) Sync(ctx context.Context) (err error) {
 		h.fs.block(func() { err = h.fs.disk.Volume.Sync(ctx) })
 	}
 	return err
+}
+
+// Load is [Volume.Load] for any file.
+func (h *File) Load(at, size int64, done func(error)) bool {
+	n := h.node
+	return n.stored != 0 && n.kind == Regular && size > 0 && at >= 0 && at < n.data.size &&
+		h.fs.disk.Volume.Load(n.stored, at, size, done)
 }
 
 func (h *File) readStored(b []byte, at int64) (err error) {

@@ -3,8 +3,10 @@ package volume
 import (
 	"cmp"
 	"container/list"
+	"context"
 	"fmt"
 	"io"
+	"maps"
 
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
@@ -146,6 +148,7 @@ func (v *Volume) Resize(number uint64, size int64) error {
 // cutLocked deletes the chunks from an offset on.
 func (v *Volume) cutLocked(f *file, at int64) {
 	f.valid, f.cut = min(f.valid, at), min(f.cut, at)
+	maps.DeleteFunc(v.loads.current, func(p place, _ *loading) bool { return p.file == f && p.at >= at })
 	for _, c := range f.chunks {
 		if c.at >= at {
 			v.cache.drop(c)
@@ -169,28 +172,21 @@ func (v *Volume) changeLocked(f *file, at int64) (*chunk, error) {
 // changes a chunk that isn't in memory, and the guest makes one call at a time.
 func (v *Volume) chunkLocked(f *file, at int64) (c *chunk, err error) {
 	at -= at % chunkSize
-	if c = f.chunks[at]; c == nil {
-		c = &chunk{file: f, at: at}
-		if at < min(f.valid, f.size) {
-			v.mu.Unlock()
-			c.data, err = v.load(f.number, at)
-			v.mu.Lock()
-		}
-		if err != nil {
-			v.cfg.Explain("can't read a file of the volume: %s", err)
-			return nil, files.ErrIO
-		}
-		if f.chunks == nil {
-			f.chunks = map[int64]*chunk{}
-		}
-		f.chunks[at] = c
+	if c = f.chunks[at]; c != nil {
+		v.cache.file(c)
+		return c, nil
 	}
-	v.cache.file(c)
-	return c, nil
+	delete(v.loads.current, place{f, at})
+	if c = (&chunk{file: f, at: at}); at < min(f.valid, f.size) {
+		v.mu.Unlock()
+		c.data, err = v.load(v.life, v.cfg.Read, f.number, at)
+		v.mu.Lock()
+	}
+	return c, v.addLocked(c, err)
 }
 
-func (v *Volume) load(number uint64, at int64) (data []byte, _ error) {
-	rows, err := v.cfg.Read.rows(v.life,
+func (v *Volume) load(ctx context.Context, run Run, number uint64, at int64) (data []byte, _ error) {
+	rows, err := run.rows(ctx,
 		"SELECT at - ?2, is_page, data FROM contents WHERE file = ?1 AND at >= ?2 AND at < ?3 ORDER BY at, is_page",
 		number, at, at+chunkSize)
 	for _, r := range rows {
@@ -198,7 +194,7 @@ func (v *Volume) load(number uint64, at int64) (data []byte, _ error) {
 		switch {
 		case err != nil:
 		case r[1].Int == 0:
-			data, err = v.loadBlob(string(content))
+			data, err = v.loadBlob(ctx, string(content))
 		case from < 0 || from+len(content) > chunkSize:
 			err = fmt.Errorf("file %d has an invalid page", number)
 		default:
@@ -208,8 +204,8 @@ func (v *Volume) load(number uint64, at int64) (data []byte, _ error) {
 	return data, err
 }
 
-func (v *Volume) loadBlob(key string) ([]byte, error) {
-	blob, err := v.cfg.Blobs.Open(v.life, v.cfg.Bucket, key)
+func (v *Volume) loadBlob(ctx context.Context, key string) ([]byte, error) {
+	blob, err := v.cfg.Blobs.Open(ctx, v.cfg.Bucket, key)
 	if err != nil {
 		return nil, err
 	}

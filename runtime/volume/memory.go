@@ -19,6 +19,7 @@ func (v *Volume) openAccounts() (release func()) {
 		return v.cfg.Memory.Open(ram.Use{App: v.cfg.App, For: p, Heap: true})
 	}
 	v.forNames, v.cache.forDirty, v.cache.forClean = open(ram.Volumes), open(ram.Volumes), open(ram.Caches)
+	v.forLoads = open(ram.Volumes)
 	remove := v.cfg.Memory.OnShortage(func(bytes int64) {
 		v.mu.Lock()
 		defer v.mu.Unlock()

@@ -25,6 +25,8 @@ type Config struct {
 	Read, Write Run
 	Blobs       capability.Blobs
 	Bucket      string
+	// Loaders are further connections, for [Volume.RunLoaders]. Without any, reads stop their guest.
+	Loaders []Run
 	// Writer must have taken the volume.
 	Writer Writer
 	Quota  int64 // bytes
@@ -53,6 +55,8 @@ type Volume struct {
 	forNames *ram.Account
 	unstored changes
 	cache    cache
+	loads    loads
+	forLoads *ram.Account
 	room     room
 
 	// Changes are numbered: the last one, the last one that a commit must wait for, and the last
@@ -97,7 +101,7 @@ func Open(ctx context.Context, cfg Config) (_ *Volume, err error) {
 	v := &Volume{
 		cfg: cfg, life: ctx, initial: map[uint64][]files.Stored{}, files: map[uint64]*file{}, last: files.VolumeRoot,
 		wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1), attempted: make(chan struct{}), unstored: noChanges(),
-		room: room{rows: end, blobs: end},
+		room: room{rows: end, blobs: end}, loads: loads{queue: make(chan *loading, mostWaiting), current: map[place]*loading{}},
 	}
 	release := v.openAccounts()
 	defer func() {

@@ -1,17 +1,14 @@
 // The synchronous calls for descriptors and contents. Each export is a function of node:fs.
 
-import { bytesOf } from '../core/idl';
 import { Buffer } from '../node/buffer';
-import { encode } from '../node/encodings';
 import { checkInteger, invalidType, invalidValue } from '../node/errors';
 import process from '../node/process';
 import type { Sink } from '../node/stream_base';
 import { constants as c } from './constants';
 import { atPaths, host, type Options, ofFile, optionsOf, type Path } from './host';
+import { beforeChange, finishReadsOf } from './loading';
+import { dataOf, type Position, partOf } from './parts';
 import { Stats } from './stats';
-
-type Position = number | bigint | null | undefined;
-type Range = { offset?: number; length?: number; position?: Position };
 
 function flagsOf(given: string | number): number {
   if (typeof given === 'number') return given | 0;
@@ -25,10 +22,17 @@ function flagsOf(given: string | number): number {
 
 export function open(path: Path, given?: string | number): number {
   const flags = flagsOf(given ?? 'r');
-  return atPaths('open', [path], (at) => host.fsOpen(at, flags));
+  return atPaths('open', [path], (at) => {
+    if (flags & c.O_TRUNC) beforeChange(at);
+    return host.fsOpen(at, flags);
+  });
 }
 
-export const close = (fd: number): void => ofFile('close', fd, host.fsClose);
+export function close(fd: number): void {
+  finishReadsOf(fd, false);
+  ofFile('close', fd, host.fsClose);
+}
+
 export const fsync = (fd: number): void => (fd === 1 || fd === 2 ? undefined : ofFile('fsync', fd, host.fsSync));
 export const fstat = (fd: number, options?: Options): Stats => new Stats(ofFile('fstat', fd, host.fsInfo), options?.bigint);
 export const fchmod = (fd: number): void => void fstat(fd);
@@ -36,6 +40,7 @@ export { fchmod as fchown, fsync as fdatasync };
 
 export function ftruncate(fd: number, size = 0): void {
   checkInteger('len', size, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+  beforeChange(fd);
   ofFile('ftruncate', fd, () => host.fsResize(fd, Math.max(size, 0)));
 }
 
@@ -46,31 +51,16 @@ export function futimes(fd: number, ...times: unknown[]): void {
   ofFile('futime', fd, () => host.fsTouch(fd, accessed, modified));
 }
 
-function dataOf(name: string, data: unknown, encoding?: unknown): Uint8Array {
-  if (typeof data === 'string' && name === 'data') return encode(data, encoding ?? undefined);
-  if (!ArrayBuffer.isView(data)) throw invalidType(name, 'an instance of Buffer, TypedArray, or DataView', data);
-  return bytesOf(name, data);
-}
-
-/** Returns the bytes and the position that the arguments of read or write name. */
-function partOf(buffer: unknown, [first, second, third]: unknown[]): [Uint8Array, number] {
-  const range = (first && typeof first === 'object' ? first : { offset: first, length: second, position: third }) as Range;
-  const [bytes, offset, position] = [dataOf('buffer', buffer), range.offset ?? 0, range.position ?? -1];
-  checkInteger('offset', offset, 0, bytes.length);
-  const length = range.length ?? bytes.length - offset;
-  checkInteger('length', length, 0, bytes.length - offset);
-  checkInteger('position', typeof position === 'bigint' ? Number(position) : position, -1, Number.MAX_SAFE_INTEGER);
-  return [bytes.subarray(offset, offset + length), Number(position)];
-}
-
 export function read(fd: number, buffer: unknown, ...range: unknown[]): number {
   const part = partOf(buffer, range);
+  if (part[1] < 0) finishReadsOf(fd, true);
   return fd === 0 ? 0 : ofFile('read', fd, () => host.fsRead(fd, ...part));
 }
 
 export function write(fd: number, data: unknown, ...rest: unknown[]): number {
   const position = typeof rest[0] === 'number' ? rest[0] : null;
   const part = typeof data === 'string' ? partOf(dataOf('data', data, rest[1]), [{ position }]) : partOf(data, rest);
+  beforeChange(fd);
   if (fd !== 1 && fd !== 2) return ofFile('write', fd, () => host.fsWrite(fd, ...part));
   ((fd === 1 ? process.stdout : process.stderr) as Sink).write(part[0]);
   return part[0].length;

@@ -2,6 +2,7 @@ package jsfs
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"strings"
 
@@ -11,7 +12,7 @@ import (
 
 // Functions are those that host.ts declares.
 var Functions = native.Functions{
-	"fsOpen": atPath(open), "fsClose": ofFile(closeFile), "fsRead": ofFile(read), "fsWrite": ofFile(write),
+	"fsOpen": atPath(open), "fsClose": ofFile(closeFile), "fsRead": ofFile(read), "fsWrite": ofFile(write), "fsLoad": ofFile(load),
 	"fsResize": ofFile(func(c *native.Call, f *file) (any, error) { return nil, f.SetSize(int64(c.Int(1))) }),
 	"fsSync":   ofFile(func(c *native.Call, f *file) (any, error) { return nil, f.Sync(c.Ctx) }),
 	"fsInfo":   ofFile(func(_ *native.Call, f *file) (any, error) { return describe(f.Info(), nil) }),
@@ -139,6 +140,24 @@ func read(c *native.Call, f *file) (any, error) {
 		return nil, errDescriptor
 	}
 	return f.transfer(f.Read, c.Bytes(1), c.Int(2))
+}
+
+func load(c *native.Call, f *file) (any, error) {
+	position, done := int64(c.Int(1)), make(chan error, 1)
+	if position < 0 {
+		position = f.position
+	}
+	if !f.Load(position, int64(c.Int(2)), func(err error) { done <- err }) {
+		return nil, nil
+	}
+	return native.Later(func(ctx context.Context) (any, error) {
+		select {
+		case err := <-done:
+			return coded(nil, err)
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}), nil
 }
 
 func write(c *native.Call, f *file) (any, error) {

@@ -26,6 +26,8 @@ declare module '../core/host' {
     fsOpen(path: string, flags: number): number;
     fsClose(fd: number): void;
     fsRead(fd: number, buffer: Uint8Array, position: number): number;
+    /** Returns a promise if the node must fetch a part of a volume's file first. */
+    fsLoad(fd: number, position: number, size: number): Promise<void> | undefined;
     fsWrite(fd: number, bytes: Uint8Array, position: number): number;
     fsResize(fd: number, size: number): void;
     fsSync(fd: number): void;

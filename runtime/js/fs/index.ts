@@ -8,6 +8,7 @@ import * as content from './content';
 import { absolute, host } from './host';
 import * as names from './names';
 import { promises, transfers } from './promises';
+import { readFile } from './reads';
 import { Dirent, Stats } from './stats';
 import * as streams from './streams';
 
@@ -21,6 +22,8 @@ for (const [name, f] of Object.entries<Callback>({ ...content, ...names })) {
   fs[`${name}Sync`] = f;
   fs[name] = withCallback(f);
 }
+
+fs.readFile = withCallback(readFile);
 
 for (const [name, f] of Object.entries(transfers)) {
   fs[name] = Object.assign(

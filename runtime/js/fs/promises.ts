@@ -10,6 +10,7 @@ import { constants } from './constants';
 import * as content from './content';
 import { failure, type Options, optionsOf, type Path } from './host';
 import * as names from './names';
+import { read, readFile, readv } from './reads';
 import { createReadStream, createWriteStream } from './streams';
 
 /** Adds the buffer to the arguments of a read that leaves it out. */
@@ -21,12 +22,9 @@ export function withBuffer(args: unknown[]): [unknown, ...unknown[]] {
 
 /** The calls whose promises have a count and the buffer. */
 export const transfers: Record<string, Callback> = {
-  read(fd, ...given) {
-    const args = withBuffer(given);
-    return { bytesRead: content.read(fd, ...args), buffer: args[0] };
-  },
+  read: (fd, ...given) => read(fd, ...withBuffer(given)),
   write: (fd, buffer, ...rest) => ({ bytesWritten: content.write(fd, buffer, ...rest), buffer }),
-  readv: (fd, buffers, at) => ({ bytesRead: content.readv(fd, buffers, at), buffers }),
+  readv,
   writev: (fd, buffers, at) => ({ bytesWritten: content.writev(fd, buffers, at), buffers }),
 };
 
@@ -80,7 +78,7 @@ class FileHandle extends EventEmitter {
   }
 }
 
-const { fstat: stat, fsync: sync, ftruncate: truncate, futimes: utimes, fchmod: chmod, readFile } = content;
+const { fstat: stat, fsync: sync, ftruncate: truncate, futimes: utimes, fchmod: chmod } = content;
 const methods = {
   ...transfers,
   stat,

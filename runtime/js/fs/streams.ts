@@ -12,6 +12,7 @@ import { initWritable } from '../node/stream_writable';
 import { inNextTask } from '../node/tasks';
 import * as content from './content';
 import { optionsOf, type Path, textOf } from './host';
+import { afterLoading } from './loading';
 
 interface Options extends Omit<StreamOptions, 'flush'> {
   fd?: number | { fd: number; close(): Promise<void> };
@@ -83,8 +84,9 @@ class Reading extends (Readable as new () => Readable & OfFile) {
 
   override _read(size: number): void {
     const buffer = Buffer.alloc(Math.min(size, this.end + 1 - (this.pos ?? this.bytesRead)));
+    const [fd, position] = [this.fd!, this.pos ?? -1];
     inNextTask(
-      () => content.read(this.fd!, buffer, { position: this.pos }),
+      () => afterLoading(fd, position, buffer.length, () => content.read(fd, buffer, { position })),
       (error, count: number) => {
         if (error) return fail(this, error);
         this.bytesRead += count;

@@ -12,11 +12,20 @@ export function soon(f: () => void): void {
   else nextTick(f);
 }
 
+/** Gives a result to a function in a later task. For a promise, that is after it has settled. */
+function deliver(result: unknown, use: (result: unknown) => void, fail: Callback): void {
+  if (!(result instanceof Promise)) soon(() => use(result));
+  else
+    result.then(
+      (value) => deliver(value, use, fail),
+      (error) => soon(() => fail(error)),
+    );
+}
+
 /** Does some work at once, and gives its error or its result to a callback in a later task. */
 export function inNextTask(work: () => unknown, done: Callback): void {
   try {
-    const result = work();
-    soon(() => (result === undefined ? done(null) : done(null, result)));
+    deliver(work(), (result) => (result === undefined ? done(null) : done(null, result)), done);
   } catch (error) {
     soon(() => done(error));
   }
@@ -32,8 +41,7 @@ export function withCallback(
     const [done] = args.splice(at);
     checkFunction('cb', done);
     try {
-      const result = f(...args);
-      soon(() => (result === undefined ? done(null) : done(null, ...results(result, args))));
+      deliver(f(...args), (result) => (result === undefined ? done(null) : done(null, ...results(result, args))), done);
     } catch (error) {
       if (/^ERR_(INVALID|OUT_OF)/.test((error as NodeError).code!)) throw error;
       soon(() => done(error));

@@ -152,6 +152,9 @@ func advise(c *call) error {
 	if c.number(3) > 5 { // there are six kinds of advice
 		return errInvalid
 	}
+	if d, _ := c.get(c.number(0)); c.number(3) == adviceWillNeed {
+		return c.load(d, sizeOf(c.args[1]), sizeOf(c.args[2]), false)
+	}
 	return nil
 }
 

@@ -33,6 +33,8 @@ type Guest struct {
 
 	open []*descriptor // by number; nil if it is closed
 	wake chan struct{} // receives a value when a socket may be ready; nil before the first one
+
+	loaded func() // wakes the guest; nil unless it polls files
 }
 
 // New returns the state of a new guest.
@@ -81,6 +83,8 @@ type descriptor struct {
 	flags  uint16
 	reads  bool
 	writes bool
+
+	loading *loading // may be nil
 }
 
 const flagAppend, flagNonblocking = 1, 4

@@ -44,10 +44,13 @@ func parseSubscription(b []byte) (s subscription, ok bool) {
 	return s, false
 }
 
-// remaining returns the time until the event occurs, or 0 if it has. Files are always ready.
+// remaining returns the time until the event occurs, or 0 if it has.
 func (g *Guest) remaining(s subscription) time.Duration {
 	if s.kind != eventClock {
 		if to := g.Socket(s.fd); to != nil && (s.kind == eventRead && !to.Readable() || s.kind == eventWrite && !to.Writable()) {
+			return math.MaxInt64
+		}
+		if d, err := g.get(s.fd); err == nil && s.kind == eventRead && d.loading.pending() {
 			return math.MaxInt64
 		}
 		return 0

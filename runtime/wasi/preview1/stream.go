@@ -71,6 +71,9 @@ func read(c *call, given bool) error {
 		return errBadDescriptor
 	}
 	at, err := c.position(d, given)
+	if d.file != nil && !given {
+		err = c.loadForRead(d)
+	}
 	if err != nil {
 		return err
 	}
