@@ -25,10 +25,11 @@ func (h *Host) hasRoomForRows(size int64) bool {
 	return size <= free
 }
 
-// mayDropRows reports whether a call may still fail after it has run, because it wrote nothing.
+// mayDropRows reports whether a call may still fail after it has run, because it wrote nothing. A
+// call without text is the result of a guest's function, and may continue any statement.
 // Large rows end a call with several statements before its commit.
 func mayDropRows(d capability.Dialect, c *pb.SQLCall) bool {
-	return d == capability.SQLite && (len(c.GetThen()) > 0 || sqltext.OnlySelects(string(c.GetText())))
+	return d == capability.SQLite && len(c.GetText()) > 0 && (len(c.GetThen()) > 0 || sqltext.OnlySelects(string(c.GetText())))
 }
 
 func dropRows(resp *pb.RunSQLResponse, why error) {

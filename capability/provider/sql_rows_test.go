@@ -9,6 +9,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const (
@@ -65,4 +66,10 @@ func TestLeaderWithoutMemoryDropsOnlyTheRowsOfQueries(t *testing.T) {
 	}
 	g.run("INSERT INTO t VALUES (1) RETURNING zeroblob(3000000)", capability.OK)
 	g.wantRows(1)
+}
+
+func TestRowsAfterAFunctionOfTheGuestAreNeverDropped(t *testing.T) {
+	if mayDropRows(capability.SQLite, &pb.SQLCall{Arguments: capability.Values{}.Append(capability.Value{})}) {
+		t.Error("the statement that has called the function may have written")
+	}
 }
