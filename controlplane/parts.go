@@ -59,7 +59,7 @@ func (s *Server) newLead(ctx context.Context, number uint64, began time.Time) *l
 	}
 	l.placer = &placer{
 		nodes: nodes, cluster: s.cluster, fsm: s.fsm, board: s.board, metrics: s.metrics, usages: s.usages,
-		objectHosts: s.cfg.ObjectHosts, notary: l.notary, recovery: l.recovery,
+		objectHosts: s.cfg.ObjectHosts, dataLeader: s.cfg.DataLeader, notary: l.notary, recovery: l.recovery,
 	}
 	l.modules = &moduleKeeper{
 		term: t, nodes: nodes, cluster: s.cluster, peers: s.peers, lossGrace: &s.lossGrace, ledger: s.ledger, metrics: s.metrics,

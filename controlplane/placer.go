@@ -1,9 +1,11 @@
 package controlplane
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/placement"
@@ -25,6 +27,7 @@ type placer struct {
 	recovery *recovery
 
 	objectHosts func() (nodeIDs []string)
+	dataLeader  func(capability.Group) (nodeID string)
 }
 
 // choose returns a function that places instances like i on any nodes except the given ones.
@@ -63,7 +66,7 @@ func (p *placer) candidates(now ledger.Now, i *pb.Instance) []placement.Candidat
 	for _, m := range p.cluster.Members() {
 		members[m.NodeID] = m
 	}
-	spread := placement.Spread(now, spec)
+	spread, data := placement.Spread(now, spec), p.data()
 	var all []placement.Candidate
 	var hosts []string
 	if fact.RunsObjects(spec) {
@@ -73,7 +76,7 @@ func (p *placer) candidates(now ledger.Now, i *pb.Instance) []placement.Candidat
 		if n.GetState() == pb.NodeState_NODE_STATE_LEFT || slices.Contains(now.Except, n.GetNodeId()) {
 			continue
 		}
-		usage := now.Usage(n.GetNodeId())
+		usage, vitals := now.Usage(n.GetNodeId()), p.board.node(n.GetNodeId())
 		c := placement.Candidate{
 			NodeID: n.GetNodeId(), Name: n.GetName(), Epoch: n.GetEpoch(),
 			Labels: n.GetLabels(), Capabilities: n.GetCapabilities(),
@@ -82,12 +85,16 @@ func (p *placer) candidates(now ledger.Now, i *pb.Instance) []placement.Candidat
 			MaxMemory:    n.GetLimits().GetMaxMemoryBytes(),
 			MaxCPU:       uint64(n.GetLimits().GetMaxCpuMillicores()),
 			SameName:     spread[n.GetNodeId()],
-			BadDisk:      p.board.node(n.GetNodeId()).GetDiskProblem() != "",
+			BadDisk:      vitals.GetDiskProblem() != "",
+			Crowded:      placement.Crowded(vitals.GetMemoryBudget()),
 		}
 		if at := slices.Index(hosts, c.NodeID); at >= 0 {
 			c.Wanted = len(hosts) - at
 		}
 		m, known := members[n.GetNodeId()]
+		if m.Voter {
+			c.Data = data
+		}
 		switch {
 		case p.nodes.isDraining(n):
 			c.Refusal = "it is draining"
@@ -101,4 +108,19 @@ func (p *placer) candidates(now ledger.Now, i *pb.Instance) []placement.Candidat
 		all = append(all, c)
 	}
 	return placement.Weigh(all, i, p.usages.gauge(now.Get))
+}
+
+// data describes the replicated data. The first start with a grant founds a group on this node, so
+// this node stands in for a leader that isn't known yet.
+func (p *placer) data() *placement.Data {
+	d := &placement.Data{Groups: map[string]capability.Group{}, Leaders: map[capability.Group]string{}}
+	for _, provider := range p.fsm.Providers() {
+		if replicates(provider) {
+			d.Groups[provider.GetProviderId()] = capability.GroupOf(provider.GetProviderType())
+		}
+	}
+	for group := range groupSettings {
+		d.Leaders[group] = cmp.Or(p.dataLeader(group), p.nodes.selfID)
+	}
+	return d
 }

@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
@@ -66,6 +67,8 @@ type Config struct {
 	HistoryTime func() time.Time
 	// ObjectHosts returns the nodes for Durable Objects, the present one first. Default: none.
 	ObjectHosts func() (nodeIDs []string)
+	// DataLeader returns the leader of the keys or the databases, or "". Default: always "".
+	DataLeader func(capability.Group) (nodeID string)
 	// SpareNodes returns the live nodes whose loss would end no quorum. Default: none.
 	SpareNodes func() (nodeIDs []string)
 	// DataCopies returns how many good copies the data has, and warnings about that; nil for nothing.
@@ -83,6 +86,9 @@ func (c Config) withDefaults() Config {
 	c.ModuleRound = cmp.Or(c.ModuleRound, 10*time.Second)
 	if c.ObjectHosts == nil {
 		c.ObjectHosts = func() []string { return nil }
+	}
+	if c.DataLeader == nil {
+		c.DataLeader = func(capability.Group) string { return "" }
 	}
 	if c.SpareNodes == nil {
 		c.SpareNodes = func() []string { return nil }

@@ -32,6 +32,15 @@ func (n *node) dataService() *data.Service {
 	return data.New(cfg)
 }
 
+func (n *node) dataLeader(group capability.Group) (nodeID string) {
+	if group == capability.KeysGroup {
+		nodeID, _ = n.replicas.Leader()
+	} else {
+		nodeID, _ = n.databases.Leader()
+	}
+	return nodeID
+}
+
 func (n *node) fitsQuota(provider string, more int64) error {
 	settings, ok := n.providers.Settings(strings.TrimPrefix(provider, capability.BlobNames))
 	if !ok { // nobody can use it

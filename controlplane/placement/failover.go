@@ -40,7 +40,13 @@ func CheckFailover(nodes []Candidate, records []*pb.Instance, g fact.Gauge, visi
 		slices.SortFunc(moving, func(a, b *pb.Instance) int {
 			return cmp.Or(cmp.Compare(g.Planned(a), g.Planned(b)), cmp.Compare(a.GetSpec().GetName(), b.GetSpec().GetName()))
 		})
-		full, _ := relocate(others, moving, g)
+		full := map[string]int{}
+		for _, then := range elections(others, lost) {
+			lacking, _ := relocate(then, moving, g)
+			for name, count := range lacking {
+				full[name] = max(full[name], count)
+			}
+		}
 		for name, count := range full {
 			if count == copies[name] {
 				if !visible(name) {

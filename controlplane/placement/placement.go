@@ -40,16 +40,27 @@ type Candidate struct {
 	Ready bool
 	// How urgently the Durable Objects of the spec need an instance on it; 0 if they don't.
 	Wanted int
+	// The data of which it has a copy; nil unless it is a voter.
+	Data *Data
+	// It uses most of its memory, so neither data nor an earlier version draws instances to it.
+	Crowded bool
 
 	// The peak of the instance that is being placed, and the memory that it takes over here.
 	peak, inherited uint64
+	// It runs an instance that the new one replaces, and isn't crowded.
+	stays bool
 }
 
-// Weigh tells the candidates how much memory the instance takes that is being placed.
+// Weigh tells the candidates how much memory the instance takes that is being placed, and where its
+// earlier version runs.
 func Weigh(nodes []Candidate, i *pb.Instance, g fact.Gauge) []Candidate {
 	peak := g.Peak(i)
 	for n := range nodes {
 		nodes[n].peak, nodes[n].inherited = peak, g.Inherited(i.GetSpec(), nodes[n].NodeID)
+		nodes[n].stays = !nodes[n].Crowded && slices.ContainsFunc(i.GetSpec().GetReplaces(), func(id string) bool {
+			old := g.Get(id)
+			return fact.Live(old.GetStatus()) && old.GetNodeId() == nodes[n].NodeID
+		})
 	}
 	return nodes
 }
@@ -126,9 +137,10 @@ func (e *Unplaceable) Error() string {
 // spec give the same answer. Each chosen instance counts when the next one is placed.
 //
 // Place first drops the nodes that can't take the instance. Of the others it prefers, in this
-// order: a good disk, the fewest instances of the same name, a voter for objects, a compiled
-// module, the least planned memory, the lowest share of reserved CPU, the fewest instances, the
-// lowest node id. For a spec that requests CPU, the share of CPU comes before memory.
+// order: a good disk, the fewest instances of the same name, a voter for objects, the node of the
+// earlier version, a compiled module, the leader of the spec's data and then its voters, the least
+// planned memory, the lowest share of reserved CPU, the fewest instances, the lowest node id. For a
+// spec that requests CPU, the share of CPU comes before memory.
 func Place(candidates []Candidate, spec *pb.InstanceSpec, count int) ([]ledger.Node, error) {
 	nodes := slices.Clone(candidates)
 	chosen := make([]ledger.Node, 0, count)
@@ -156,13 +168,6 @@ func better(a, b Candidate, spec *pb.InstanceSpec) bool {
 	if a.BadDisk != b.BadDisk {
 		return b.BadDisk
 	}
-	ready := 0
-	if a.Ready != b.Ready {
-		ready = 1
-		if a.Ready {
-			ready = -1
-		}
-	}
 	memory, cpu := cmp.Compare(a.Memory, b.Memory), compareCPU(a, b)
 	first, second := memory, cpu
 	if spec.GetCpuMillicores() > 0 {
@@ -171,11 +176,23 @@ func better(a, b Candidate, spec *pb.InstanceSpec) bool {
 	return cmp.Or(
 		cmp.Compare(a.SameName, b.SameName),
 		cmp.Compare(b.Wanted, a.Wanted),
-		ready,
+		trueFirst(a.stays, b.stays),
+		trueFirst(a.Ready, b.Ready),
+		cmp.Compare(b.nearness(spec), a.nearness(spec)),
 		first, second,
 		cmp.Compare(a.Instances, b.Instances),
 		cmp.Compare(a.NodeID, b.NodeID),
 	) < 0
+}
+
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
 }
 
 // compareCPU compares the shares of CPU that are reserved, since nodes have different numbers of
