@@ -119,12 +119,17 @@ func (s *Seat) startRaft() (err error) {
 	}
 	transport := raftlink.NewTransport(&raft.NetworkTransportConfig{
 		Stream: s.Gate, Timeout: s.Timing.Request, Logger: s.Config.Logger, ServerAddressProvider: s, MsgpackUseNewTimeFormat: true,
-	}, raftlink.Member{NodeID: s.guard.cfg.NodeID, Abstains: s.guard.Abstains, Raft: s.started, Done: s.done})
+	}, raftlink.Member{NodeID: s.guard.cfg.NodeID, Abstains: s.guard.Abstains, Raft: s.started, Done: s.done, Stuck: s.tellStuck})
 	if s.Raft, err = raft.NewRaft(s.Config, s.State, log, votes{store, s.guard}, snapshots{s.Snapshots, s}, transport); err != nil {
 		close(s.done)
 		return errors.Join(fmt.Errorf("start raft: %w", s.explain(err)), s.Gate.Close(), transport.Close())
 	}
 	return nil
+}
+
+func (s *Seat) tellStuck() {
+	s.guard.cfg.Log.Error("the other voters answer this node's heartbeats, but not its entries, so it gives up its leadership; " +
+		"check the MTU and the speed of its link")
 }
 
 func (s *Seat) started() *raft.Raft {

@@ -59,13 +59,13 @@ func (t *Transport) AppendEntries(
 ) error {
 	send := func() error {
 		*resp = raft.AppendEntriesResponse{}
-		if err := t.NetworkTransport.AppendEntries(id, target, req, resp); err != nil {
+		if err := t.appendWatched(id, target, req, resp); err != nil {
 			return err
 		}
 		return answeredBy(id, resp.RPCHeader)
 	}
 	err := send()
-	if heartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0; heartbeat {
+	if isHeartbeat(req) {
 		t.beats.ended(id, req.Term, err == nil)
 		return err
 	}

@@ -1,6 +1,7 @@
 package raftlink
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -25,7 +26,7 @@ func (t *Transport) mayTakePart(request any) error {
 func (t *Transport) RequestPreVote(
 	id raft.ServerID, target raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
-	if err := t.mayTakePart(req); err != nil {
+	if err := cmp.Or(t.mayTakePart(req), t.stuck.mayStand()); err != nil {
 		return err
 	}
 	if err := t.NetworkTransport.RequestPreVote(id, target, req, resp); err != nil {

@@ -14,12 +14,13 @@ import (
 //
 // It also keeps a node out of elections (abstain.go), waits for absent followers (absent.go), skips
 // snapshots that would take a node back (known.go), and passes heartbeats on in order
-// (heartbeat.go).
+// (heartbeat.go). It makes a leader step down whose entries don't arrive (stuck.go).
 type Transport struct {
 	*raft.NetworkTransport
 
 	member  Member
 	beats   beats
+	stuck   stuckWatch
 	checked chan raft.RPC // unbuffered: Raft's
 	done    chan struct{}
 	work    sync.WaitGroup
@@ -35,6 +36,8 @@ type Member struct {
 	Raft func() *raft.Raft
 	// Done is closed before Raft is shut down.
 	Done <-chan struct{}
+	// Stuck is called when the node steps down because it can't replicate. It may be nil.
+	Stuck func()
 }
 
 func (m Member) running() *raft.Raft {
@@ -54,6 +57,7 @@ func NewTransport(cfg *raft.NetworkTransportConfig, member Member) *Transport {
 		NetworkTransport: raft.NewNetworkTransportWithConfig(cfg),
 		member:           member, checked: make(chan raft.RPC), done: make(chan struct{}),
 	}
+	t.stuck.timeout = cfg.Timeout
 	t.work.Go(t.check)
 	return t
 }

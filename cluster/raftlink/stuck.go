@@ -1,0 +1,121 @@
+package raftlink
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Raft keeps a leader whose heartbeats are answered, even if none of its entries arrive, as on a
+// link that drops large packets. Such a leader can't transfer its leadership either, since no other
+// voter has its log. So the transport stops its heartbeats, and the other voters elect a leader.
+
+var errStuck = errors.New("this node has given up its leadership, because its entries didn't reach the other voters")
+
+// stuckWatch finds out that a leader can't replicate.
+type stuckWatch struct {
+	timeout time.Duration // of a request
+
+	mu       sync.Mutex // guards the fields below
+	term     uint64     // the newest one in which this node has led
+	waiting  map[raft.ServerID]*unanswered
+	gaveUpIn uint64 // a term
+	gaveUpAt time.Time
+}
+
+// unanswered describes the requests with entries since a follower last answered one.
+type unanswered struct {
+	failures int
+	lastBeat time.Time
+	// For how long the follower has answered heartbeats meanwhile. Pauses of either host don't count.
+	reachable time.Duration
+	stuck     bool
+}
+
+func isHeartbeat(req *raft.AppendEntriesRequest) bool {
+	return req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
+}
+
+// appendWatched sends a request once, unless this node has given up the request's term.
+func (t *Transport) appendWatched(
+	id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
+	if err := t.stuck.begin(id, req); err != nil {
+		return err
+	}
+	err := t.NetworkTransport.AppendEntries(id, target, req, resp)
+	if t.stuck.end(id, req, err == nil) {
+		if r := t.member.running(); r != nil && t.stuck.giveUp(req.Term, Voters(r)) && t.member.Stuck != nil {
+			t.member.Stuck()
+		}
+	}
+	return err
+}
+
+func (w *stuckWatch) begin(id raft.ServerID, req *raft.AppendEntriesRequest) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if req.Term > w.term || w.waiting == nil {
+		w.term, w.waiting = req.Term, map[raft.ServerID]*unanswered{}
+	}
+	if w.gaveUpIn > 0 && req.Term == w.gaveUpIn {
+		return errStuck
+	}
+	if req.Term == w.term && len(req.Entries) > 0 && w.waiting[id] == nil {
+		w.waiting[id] = &unanswered{lastBeat: time.Now()}
+	}
+	return nil
+}
+
+// end records the result of a request, and reports whether it shows that the follower gets no
+// entries. Only failures can show that, so a request on a slow link may take any time.
+func (w *stuckWatch) end(id raft.ServerID, req *raft.AppendEntriesRequest, answered bool) (stuck bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch u := w.waiting[id]; {
+	case u == nil || req.Term != w.term:
+	case isHeartbeat(req):
+		if answered {
+			u.reachable += min(time.Since(u.lastBeat), w.timeout/10)
+		}
+		u.lastBeat = time.Now()
+	case answered:
+		delete(w.waiting, id)
+	default:
+		u.failures++
+		u.stuck = u.failures > 1 && u.reachable > w.timeout*3/2
+		return u.stuck
+	}
+	return false
+}
+
+// giveUp ends a term if the voters that get no entries are enough to elect another leader. It
+// reports whether it did.
+func (w *stuckWatch) giveUp(term uint64, voters []string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	stuck := 0
+	for _, id := range voters {
+		if u := w.waiting[raft.ServerID(id)]; u != nil && u.stuck {
+			stuck++
+		}
+	}
+	if term != w.term || term == w.gaveUpIn || stuck <= len(voters)/2 {
+		return false
+	}
+	w.gaveUpIn, w.gaveUpAt = term, time.Now()
+	return true
+}
+
+// mayStand returns an error while the other voters should elect one of themselves. This node has
+// the longest log, so they would vote for it.
+func (w *stuckWatch) mayStand() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.gaveUpAt) < w.timeout {
+		return errStuck
+	}
+	return nil
+}
