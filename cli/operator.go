@@ -41,13 +41,18 @@ func operatorCommand() *cli.Command {
 						Action: client.Action(removeVoter),
 					},
 					{
-						Name:        "transfer",
-						Usage:       "transfer leadership to another voter",
-						ArgsUsage:   " ",
-						Description: "Returns once the new leader is elected.",
+						Name:      "transfer",
+						Usage:     "transfer leadership to another voter",
+						ArgsUsage: " ",
+						Description: "Makes one voter the leader of the metadata, the keys and the databases, and returns once it is elected.\n" +
+							"Open transactions may fail, and Durable Objects restart. If the keys or the databases keep their leader, a note\n" +
+							"says why.",
 						Flags: client.Flags(
 							&cli.StringFlag{
 								Name: "to", Usage: "the new leader `NODE` (name or id)", DefaultText: "any voter", EnvVars: flags.Env("to"),
+							},
+							&cli.BoolFlag{
+								Name: "metadata-only", Usage: "keep the leaders of the keys and the databases", EnvVars: flags.Env("metadata-only"),
 							},
 						),
 						Action: client.Action(transferLeadership),

@@ -52,16 +52,27 @@ func removeVoter(ctx context.Context, c *client.Client) error {
 }
 
 func transferLeadership(ctx context.Context, c *client.Client) error {
-	resp, err := client.Ask(ctx, c, c.Operator.TransferLeadership, &pb.TransferLeadershipRequest{To: c.String("to")})
+	resp, err := client.Ask(ctx, c, c.Operator.TransferLeadership, &pb.TransferLeadershipRequest{
+		To: c.String("to"), MetadataOnly: c.Bool("metadata-only"),
+	})
 	if err != nil {
 		return err
 	}
+	groups := resp.GetGroups()
+	if len(groups) == 0 {
+		groups = []string{"metadata"}
+		c.IO.Note("the node that was asked has an older version, which transfers only the metadata")
+	}
+	for _, note := range resp.GetNotes() {
+		c.IO.Note("%s", output.Clean(note))
+	}
 	if c.IO.JSON {
 		return output.JSON(c.IO.Out, struct {
-			NodeID string `json:"node_id"`
-			Name   string `json:"name"`
-			Term   uint64 `json:"term"`
-		}{resp.GetLeaderId(), resp.GetLeaderName(), resp.GetTerm()})
+			NodeID string   `json:"node_id"`
+			Name   string   `json:"name"`
+			Term   uint64   `json:"term"`
+			Groups []string `json:"groups"`
+		}{resp.GetLeaderId(), resp.GetLeaderName(), resp.GetTerm(), groups})
 	}
 	_, err = fmt.Fprintf(c.IO.Out, "node %s is now the leader, in term %d\n", output.Clean(resp.GetLeaderName()), resp.GetTerm())
 	return err

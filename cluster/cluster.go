@@ -72,6 +72,7 @@ func New(cfg Config, fsm *raftfsm.FSM, openStream func() StreamLayer) (*Cluster,
 	c.gossip = &gossip{
 		cfg: cfg, security: security, metrics: metrics,
 		id: id, roster: c.roster, seats: c.seats, overview: c.overview, admission: c.admission, udp: c.udp,
+		distances: &distances{PingDelegate: c.udp, nodeID: cfg.NodeID, pings: map[string][]time.Duration{}},
 	}
 	c.joiner = &joiner{
 		cfg: cfg, peers: peers, changes: changes,

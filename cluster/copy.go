@@ -12,10 +12,13 @@ import (
 )
 
 // Copy is this node's copy of the metadata.
-type Copy struct{ seats *seatKeeper }
+type Copy struct {
+	seats    *seatKeeper
+	overview *overview
+}
 
 // Metadata returns this node's copy of the metadata.
-func (c *Cluster) Metadata() Copy { return Copy{c.seats} }
+func (c *Cluster) Metadata() Copy { return Copy{c.seats, c.overview} }
 
 func (c Copy) seat() *raftcopy.Seat { return c.seats.current().copy }
 
@@ -24,6 +27,22 @@ func (c Copy) Copy() *pb.DataCopy { return c.seats.guard.Describe(c.seat()) }
 
 // Ready returns an error unless this node votes, and its copy is good and current.
 func (c Copy) Ready(ctx context.Context) error { return c.seat().Ready(ctx) }
+
+// LeadsIn returns the term in which this node leads, or 0.
+func (c Copy) LeadsIn() uint64 {
+	if now := c.overview.leadership(); now.Self {
+		return now.Term
+	}
+	return 0
+}
+
+// HandOver makes another voter the leader.
+func (c Copy) HandOver(ctx context.Context, nodeID string) error {
+	if !contains(c.overview.heirs(), nodeID) {
+		return fmt.Errorf("%w: it is dead or leaving", raftcopy.ErrUnfit)
+	}
+	return c.seat().HandOver(ctx, func(id string) bool { return id == nodeID })
+}
 
 // Verify reads the copy, and returns the parts that are damaged or were healed meanwhile.
 func (c Copy) Verify(ctx context.Context, pace damage.Pace) ([]damage.Finding, error) {

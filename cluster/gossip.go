@@ -28,6 +28,7 @@ type gossip struct {
 	overview  *overview
 	admission *admission
 	udp       *udpWatch
+	distances *distances
 
 	list    *memberlist.Memberlist // set by start
 	started time.Time              // when list started ticking; set by start
@@ -56,7 +57,7 @@ func (g *gossip) start() error {
 	// compressed ones.
 	m.EnableCompression = false
 	m.DeadNodeReclaimTime = time.Millisecond // a crashed node may return with a new address at once
-	m.Delegate, m.Ping = g, g.udp
+	m.Delegate, m.Ping = g, g.distances
 	m.Events, m.Conflict = g.roster, g.roster
 	m.Merge, m.Alive = g.admission, g.admission
 	m.Logger = log.New(raftlink.LineLog{Log: g.cfg.Log, Component: "gossip", Hear: g.heard}, "", 0)

@@ -114,7 +114,7 @@ func TestEncryptedSnapshotBringsAppsToNewHosts(t *testing.T) {
 	waitPrinted(t, via, "shop.reader", "get a = 1", 0)
 	wantRows(t, via, "shop", "SELECT a FROM t", `[["a row to hide"]]`)
 
-	via.JSON(new(any), "operator", "raft", "transfer") // the next leader must know that the restore has ended
+	via.JSON(new(any), "operator", "raft", "transfer", "--metadata-only") // the next leader must know that the restore ended
 	via.JSON(new(any), "app", "rollback", "--timeout", "1m", "shop")
 	waitServes(t, via, "/shop/page", "first")
 	var app api.App

@@ -127,7 +127,7 @@ func TestGrantsAreCheckedOnEveryCall(t *testing.T) {
 	}
 	before := len(printed(t, n, "counter", "increment n = "))
 	if host := n.Inspect("counter").NodeName; c.Leader().Name == host { // killing this node would lose the guest's output
-		n.CLI("operator", "raft", "transfer")
+		n.CLI("operator", "raft", "transfer", "--metadata-only")
 		rig.Wait(t, "another leader", 10*time.Second, func() error {
 			status, err := n.TryStatus()
 			if err == nil && status.Leader.Name == host {

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -52,7 +53,7 @@ func TestDatabasesAreCopiedThroughEveryNode(t *testing.T) {
 	c := product.Form(t, 4)
 	waitVoters(t, c, 3)
 	query(t, c.Any(), "shop", "CREATE TABLE t(node, filler)")
-	c.Any().JSON(&struct{}{}, "operator", "raft", "transfer")
+	c.Any().JSON(&struct{}{}, "operator", "raft", "transfer", "--metadata-only")
 	for at, n := range c.Nodes() {
 		file := filepath.Join(t.TempDir(), "shop.db")
 		query(t, n, "shop", "BEGIN; INSERT INTO t VALUES ('sql', randomblob(400000)); COMMIT")
@@ -76,7 +77,28 @@ func TestDatabasesAreCopiedThroughEveryNode(t *testing.T) {
 			t.Errorf("the API of %s lists %v: %v", n.Name, listed, err)
 		}
 	}
+	moveAllLeaders(t, c)
 	wantRows(t, c.Any(), "shop", "SELECT count(*) FROM t", "[[8]]")
+}
+
+// moveAllLeaders lets the voters take turns in leading the databases, and asks each node once. It
+// repeats a transfer, since a busy machine may cause an election.
+func moveAllLeaders(t *testing.T, c *rig.Cluster) {
+	t.Helper()
+	for at, asked := range c.Nodes() {
+		rig.Wait(t, "a transfer through "+asked.Name, time.Minute, func() error {
+			status, err := asked.TryStatus()
+			if err != nil || len(status.Voters) == 0 {
+				return errors.Join(err, errors.New("no voters are known"))
+			}
+			to := c.Get(status.Voters[at%len(status.Voters)])
+			if r := asked.CLI("operator", "raft", "transfer", "--to", to.Name, "-o", "json"); !strings.Contains(r.Stdout, `"databases"`) {
+				return fmt.Errorf("the command says %+v", r)
+			}
+			leads, err := to.Metric("wasmatrix_sql_replica_is_leader")
+			return errors.Join(err, rig.Want("the metric of "+to.Name, leads, 1))
+		})
+	}
 }
 
 func TestSQLCommandWorksWithOtherServers(t *testing.T) {

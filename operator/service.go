@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/wasmatrix/wasmatrix/cluster"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
@@ -60,6 +61,10 @@ type Copy interface {
 	Ready(context.Context) error
 	// Verify reads the copy, and returns the parts that are damaged or were healed meanwhile.
 	Verify(context.Context, damage.Pace) ([]damage.Finding, error)
+	// LeadsIn returns the term in which the node leads the group, or 0.
+	LeadsIn() uint64
+	// HandOver makes another voter the leader.
+	HandOver(ctx context.Context, nodeID string) error
 }
 
 // Access knows who may use the cluster.
@@ -83,6 +88,7 @@ type Service struct {
 	peers   *rpc.Peers
 	copies  map[string]Copy // by group
 	census  census
+	far     *farWatch
 	started time.Time
 
 	revokeSoon chan string // ids of removed nodes
@@ -96,10 +102,12 @@ type Service struct {
 
 // New returns a service, which starts nothing by itself.
 func New(cfg Config, c *cluster.Cluster, fsm *raftfsm.FSM, peers *rpc.Peers) *Service {
-	return &Service{
+	s := &Service{
 		cfg: cfg, cluster: c, fsm: fsm, peers: peers, started: time.Now(), revokeSoon: make(chan string),
 		copies: map[string]Copy{raftcopy.Metadata: c.Metadata(), raftcopy.Keys: cfg.Keys, raftcopy.Databases: cfg.Databases},
 	}
+	s.far = &farWatch{copies: s.copies, distance: c.Distance, voters: s.otherVoters, log: cfg.Log}
+	return s
 }
 
 // Run counts the copies while this node leads, and searches its own for damage, until ctx ends.
@@ -109,6 +117,7 @@ func (s *Service) Run(ctx context.Context) error {
 	work.Go(func() { s.keepVerifying(ctx) })
 	work.Go(func() { s.keepRevoking(ctx) })
 	work.Go(func() { s.endBootstrap(ctx) })
+	work.Go(func() { s.far.run(ctx) })
 	work.Wait()
 	return nil
 }
@@ -125,11 +134,15 @@ func (s *Service) state() *pb.RaftState {
 			copies = append(copies, c)
 		}
 	}
+	var roundTrip *durationpb.Duration
+	if d, known := s.cluster.Distance(); known {
+		roundTrip = durationpb.New(d.Usual)
+	}
 	return &pb.RaftState{
 		NodeId: s.cfg.NodeID, NodeName: s.cfg.NodeName, Leads: st.Leads,
 		QuorumGeneration: st.Quorum.Generation, QuorumFounder: st.Quorum.Founder, Term: st.Term,
 		LastIndex: st.LastIndex, LastTerm: st.LastTerm, CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex,
-		VoterIds: st.VoterIDs, Copies: copies, BlobWarnings: s.blobWarnings(),
+		VoterIds: st.VoterIDs, Copies: copies, BlobWarnings: s.blobWarnings(), MajorityRoundTrip: roundTrip,
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 
 // readCopy is a copy that counts how often it is read in the background.
 type readCopy struct {
+	anyCopy
+
 	state *pb.DataCopy
 	reads atomic.Int32
 }

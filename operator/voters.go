@@ -72,7 +72,11 @@ func (s *Service) TransferLeadership(
 			return nil, rpc.FromError(err)
 		}
 	}
-	return s.waitLeader(ctx, req.GetTo(), before)
+	resp, err := s.waitLeader(ctx, req.GetTo(), before)
+	if err == nil {
+		s.moveGroups(ctx, req, resp)
+	}
+	return resp, err
 }
 
 // handOver makes another voter the leader.

@@ -15,6 +15,9 @@ import (
 // ErrNoHeir is returned by HandOver if no other voter could lead.
 var ErrNoHeir = errors.New("no other voter with a current copy answers")
 
+// ErrUnfit is wrapped by the error of a transfer to a voter that would not keep the leadership.
+var ErrUnfit = errors.New("the node must not lead")
+
 // mostBehind is how many entries a member that keeps up may lack.
 const mostBehind = 512
 

@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -44,15 +45,41 @@ func (g *Group[S]) stepBack(ctx context.Context, s *Seat[S]) error {
 	if !leaving && !unfit && !g.cfg.Cramped(g.cfg.NodeID) {
 		return nil
 	}
+	return s.handOver(ctx, func(id string) bool {
+		return leaving || !g.cfg.Unfit(id) && (unfit || !g.cfg.Cramped(id) && g.cfg.Full() == nil)
+	})
+}
+
+// LeadsIn returns the term in which this node leads and has applied all earlier writes, or 0.
+func (g *Group[S]) LeadsIn() uint64 {
+	if s := g.Current(); s != nil && s.Leads() {
+		return s.ready.Load()
+	}
+	return 0
+}
+
+// HandOver makes another voter the leader, unless that one would hand the leadership on.
+func (g *Group[S]) HandOver(ctx context.Context, nodeID string) error {
+	s, err := g.Leading()
+	switch {
+	case err != nil:
+		return err
+	case g.cfg.Unfit(nodeID):
+		return fmt.Errorf("%w: it is draining, or its version is too old", raftcopy.ErrUnfit)
+	case g.cfg.Cramped(nodeID):
+		return fmt.Errorf("%w: its disk is nearly full", raftcopy.ErrUnfit)
+	}
+	return s.handOver(ctx, func(id string) bool { return id == nodeID })
+}
+
+func (s *Seat[S]) handOver(ctx context.Context, fit func(nodeID string) bool) error {
 	select {
 	case s.handing <- struct{}{}:
 		defer func() { <-s.handing }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return s.copy.HandOver(ctx, func(id string) bool {
-		return leaving || !g.cfg.Unfit(id) && (unfit || !g.cfg.Cramped(id) && g.cfg.Full() == nil)
-	})
+	return s.copy.HandOver(ctx, fit)
 }
 
 // Leave waits until another node has this node's vote, and so its data. Call it when the node has
