@@ -2,6 +2,7 @@ package bindings_test
 
 import (
 	"context"
+	"crypto/rand"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -10,6 +11,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/runtime/js/jstest"
 )
+
+// unusedApp returns an app whose first calls get tickets. Apps with the same source share their
+// module, and with it the count of quick calls.
+func unusedApp() jstest.App { return jstest.App{Source: "globalThis.unique = '" + rand.Text() + "';"} }
 
 // watchedKeys has real keys, and calls a function before each read.
 type watchedKeys struct {
@@ -39,13 +44,12 @@ func TestCallsInPromiseAllAreInFlightTogether(t *testing.T) {
 	}
 	p.watchSQL(func(*capability.Statement) { meet() })
 	p.WrapKV(func(keys capability.KV) capability.KV { return watchedKeys{keys, meet} })
-	want(t, p.script(jstest.App{})(`return Promise.all([
+	want(t, p.script(unusedApp())(`return Promise.all([
 		env.KV.get('a'), env.BUCKET.get('a'), env.KV.get(['b', 'c']).then((m) => m.size), env.KV.put(crypto.randomUUID(), 'v'),
 		env.DB.prepare('SELECT 1 AS n').first('n'), env.DB.prepare('WITH t(n) AS (SELECT 2) SELECT n FROM t').raw()])`),
 		"[null,null,2,null,1,[[2]]]")
 }
 
-// The first calls of a script always get tickets.
 func TestOverlappingCallsKeepTheirOrderAndStack(t *testing.T) {
 	p := newProviders(t, true)
 	for _, tc := range [][2]string{
@@ -59,7 +63,7 @@ func TestOverlappingCallsKeepTheirOrderAndStack(t *testing.T) {
 			const [bad, good] = await Promise.allSettled(lookUp()); return [/D1_ERROR.*\n *at lookUp/.test(bad.reason.stack), good.value]`,
 			"[true,null]"},
 	} {
-		want(t, p.script(jstest.App{})(tc[0]), tc[1])
+		want(t, p.script(unusedApp())(tc[0]), tc[1])
 	}
 }
 
@@ -99,7 +103,7 @@ func TestMessagesTravelTogetherInTheirOrder(t *testing.T) {
 				}
 			}}
 		})
-		want(t, p.script(jstest.App{})(`const q = env.QUEUE;
+		want(t, p.script(unusedApp())(`const q = env.QUEUE;
 			await Promise.all([q.send(1), q.sendBatch([2, 3, 4].map((body) => ({ body }))), q.send(5)])`), "null")
 		var bodies []string
 		for _, j := range p.jobs() {
