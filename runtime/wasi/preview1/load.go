@@ -26,7 +26,9 @@ func (g *Guest) load(d *descriptor, at, size int64, forRead bool) error {
 	if !d.file.Load(at, size, func(err error) { l.outcome.Store(&err); wake() }) {
 		return nil
 	}
-	d.loading = l
+	if forRead || !d.loading.pending() { // new readers must not extend the wait of the one that polls
+		d.loading = l
+	}
 	return errAgain
 }
 
