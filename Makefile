@@ -345,6 +345,7 @@ soak: setup ## run a month's work on three small hosts in 30 minutes
 
 sim: ## run SIM_RUNS random schedules of simulated clusters with the same checks
 	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run 'ManySchedules' ./e2e/sim -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_FLAGS)
+	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run 'ManySchedules' ./capability/kv/lease -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED)
 	$(MAKE) sim-data
 
 sim-data: ## run only the schedules of `make sim` that check keys and databases

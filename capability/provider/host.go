@@ -81,6 +81,8 @@ type Keys interface {
 	Check() error
 	// Store returns the keys of a provider. It works only on the leader.
 	Store(providerID string, quota capability.Quota) capability.KV
+	// OwnCopy returns them for reading on a follower. Unavailable means that the leader must answer.
+	OwnCopy(providerID string) capability.KV
 	// WithCallID adds an id to a write, by which the group recognizes a repetition.
 	WithCallID(ctx context.Context, id []byte) context.Context
 }

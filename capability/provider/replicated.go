@@ -37,7 +37,20 @@ func (r *replicated) here(call func(kv capability.KV) error) (done bool, err err
 	if _, self := keys.Leader(); !self {
 		return false, nil
 	}
-	err = call(keys.Store(r.def.ID, r.def.Settings.Quota))
+	return outcome(call(keys.Store(r.def.ID, r.def.Settings.Quota)))
+}
+
+// read is like here, but a follower tries its own copy.
+func (r *replicated) read(call func(kv capability.KV) error) (done bool, err error) {
+	if keys := r.host.cfg.Keys; keys != nil {
+		if _, self := keys.Leader(); !self {
+			return outcome(call(keys.OwnCopy(r.def.ID)))
+		}
+	}
+	return r.here(call)
+}
+
+func outcome(err error) (done bool, _ error) {
 	e := capability.FromError(err)
 	return e == nil || e.Status != capability.Unavailable, err
 }
@@ -46,7 +59,7 @@ func (r *replicated) here(call func(kv capability.KV) error) (done bool, err err
 func (r *replicated) Get(ctx context.Context, bucket, key string) (e capability.Entry, err error) {
 	ctx, cancel := r.begin(ctx)
 	defer cancel()
-	done, err := r.here(func(kv capability.KV) (err error) { e, err = kv.Get(ctx, bucket, key); return err })
+	done, err := r.read(func(kv capability.KV) (err error) { e, err = kv.Get(ctx, bucket, key); return err })
 	if done {
 		return e, err
 	}
@@ -57,7 +70,7 @@ func (r *replicated) Get(ctx context.Context, bucket, key string) (e capability.
 func (r *replicated) Exists(ctx context.Context, bucket, key string) (revision uint64, ok bool, err error) {
 	ctx, cancel := r.begin(ctx)
 	defer cancel()
-	done, err := r.here(func(kv capability.KV) (err error) { revision, ok, err = kv.Exists(ctx, bucket, key); return err })
+	done, err := r.read(func(kv capability.KV) (err error) { revision, ok, err = kv.Exists(ctx, bucket, key); return err })
 	if done {
 		return revision, ok, err
 	}
@@ -103,7 +116,7 @@ func (r *replicated) Increment(ctx context.Context, bucket, key string, by int64
 func (r *replicated) List(ctx context.Context, bucket, prefix, after string, limit int) (keys []string, more bool, err error) {
 	ctx, cancel := r.begin(ctx)
 	defer cancel()
-	done, err := r.here(func(kv capability.KV) (err error) {
+	done, err := r.read(func(kv capability.KV) (err error) {
 		keys, more, err = kv.List(ctx, bucket, prefix, after, limit)
 		return err
 	})

@@ -120,7 +120,8 @@ func (s *Seat) startRaft() (err error) {
 	transport := raftlink.NewTransport(&raft.NetworkTransportConfig{
 		Stream: s.Gate, Timeout: s.Timing.Request, Logger: s.Config.Logger, ServerAddressProvider: s, MsgpackUseNewTimeFormat: true,
 	}, raftlink.Member{NodeID: s.guard.cfg.NodeID, Abstains: s.guard.Abstains, Raft: s.started, Done: s.done, Stuck: s.tellStuck})
-	if s.Raft, err = raft.NewRaft(s.Config, s.State, log, votes{store, s.guard}, snapshots{s.Snapshots, s}, transport); err != nil {
+	log, peers := s.keepingPromises(log, transport)
+	if s.Raft, err = raft.NewRaft(s.Config, s.State, log, votes{store, s.guard}, snapshots{s.Snapshots, s}, peers); err != nil {
 		close(s.done)
 		return errors.Join(fmt.Errorf("start raft: %w", s.explain(err)), s.Gate.Close(), transport.Close())
 	}

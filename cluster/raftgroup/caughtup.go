@@ -83,7 +83,7 @@ func (g *Group[S]) committed(ctx context.Context, s *Seat[S]) (uint64, error) {
 // a commit with the next entry, or after seconds. So one that is behind gets an empty entry.
 func (g *Group[S]) tellCommitted(ctx context.Context, s *Seat[S], request []byte) []byte {
 	applied := bytes.TrimPrefix(request, []byte(askCommitted))
-	if len(applied) != 8 || !s.Leads() || g.Confirm(ctx, s) != nil {
+	if len(applied) != 8 || !s.Leads() || !s.views.begin(ctx) || g.Confirm(ctx, s) != nil {
 		return nil
 	}
 	index, _ := s.LastCommand(s.Raft.CommitIndex())

@@ -33,6 +33,7 @@ type Seat[S State] struct {
 	ready     atomic.Uint64 // the term in which this node leads and has applied all earlier writes
 	founded   time.Time     // when this node founded the group, if this seat did
 	confirmer confirmer
+	views     views
 	handing   chan struct{} // has a token while the leadership is handed over
 
 	// Only keepMembers uses these fields.
@@ -221,6 +222,12 @@ func (s *Seat[S]) Gone() <-chan struct{} { return s.copy.Gone() }
 
 // Wait waits for a Raft future until ctx ends or Raft stops.
 func (s *Seat[S]) Wait(ctx context.Context, f raft.Future) error { return s.copy.Wait(ctx, f) }
+
+// LastTerm is [raftcopy.Seat.LastTerm].
+func (s *Seat[S]) LastTerm() (term uint64, member bool) { return s.copy.LastTerm() }
+
+// Refounded reports whether this seat has founded the group in place of an earlier founding.
+func (s *Seat[S]) Refounded() bool { return s.Generation > 1 && !s.founded.IsZero() }
 
 // askerOf returns the connection for questions to a peer, or nil if the seat is closed.
 func (s *Seat[S]) askerOf(key string) *raftlink.Asker {

@@ -125,7 +125,10 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 		if err := r.hireClerks(ctx); err != nil {
 			t.Fatalf("before the storm: %v", err)
 		}
-		defer func() { t.Logf("%s", clerksSummary(r.clerks)) }()
+		defer func() {
+			t.Logf("%s; one follower has read %d keys under its lease",
+				clerksSummary(r.clerks), r.field.most(ctx, "wasmatrix_kv_follower_reads_total"))
+		}()
 	} else {
 		r.traffic = startTraffic(t, r.load, s.Handler, s.Servers)
 	}

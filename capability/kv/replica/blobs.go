@@ -113,7 +113,7 @@ func (s *Store) Used(bucket string) (ofProvider, ofBucket int64) {
 // Scan is like [Store.List] with values, for keys that don't expire. It calls each until that
 // returns false, and delays writes meanwhile. value is valid until each returns.
 func (s *Store) Scan(ctx context.Context, bucket, prefix, after string, each func(key string, value []byte) bool) error {
-	return s.read(ctx, bucket, "k", func(w *working, _ int64) (err error) {
+	return s.read(ctx, bucket, wholeBucket, func(w *working, _ int64) (err error) {
 		base := path(s.provider, bucket, "")
 		within := path(s.provider, bucket, prefix)
 		from := path(s.provider, bucket, max(prefix, after+"\x00"))

@@ -57,12 +57,12 @@ func (g *Group) compareClocks(s *seat, leader string) error {
 	return nil
 }
 
-// tellTime answers each byte on a line with the time, in Unix nanoseconds.
-func (g *Group) tellTime(ctx context.Context, _ *seat, line net.Conn) {
-	defer context.AfterFunc(ctx, func() { _ = line.Close() })() // ends the loop
-	for err := line.SetDeadline(time.Now().Add(askTimeout)); err == nil; {
-		if _, err = io.ReadFull(line, make([]byte, 1)); err == nil {
-			err = binary.Write(line, binary.BigEndian, g.clock().UnixNano())
+// tellTime answers each byte on a line with the time, in Unix nanoseconds. The caller has read the
+// first one.
+func (g *Group) tellTime(line net.Conn) {
+	for binary.Write(line, binary.BigEndian, g.clock().UnixNano()) == nil {
+		if _, err := io.ReadFull(line, make([]byte, 1)); err != nil {
+			return
 		}
 	}
 }

@@ -44,6 +44,8 @@ type command struct {
 	By         int64
 	Limit      uint64 // of a sweep
 	Value      []byte // shared with the encoded command
+
+	settles bool // it must fail, and needs no space; not encoded
 }
 
 const (

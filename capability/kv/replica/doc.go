@@ -6,6 +6,7 @@
 // A [Store] holds the keys of one provider and works on the group's leader. On other nodes, calls
 // return Unavailable with a [*NotLeader] that names the leader. Each write has a [CallID], which
 // lets the group recognize a repetition. So callers can safely retry until they get an answer.
+// [Store.Own] lets a follower read its own copy under a lease.
 //
 // The package knows nothing about gossip, gRPC or grants. DESIGN.md explains how it works.
 package replica

@@ -12,6 +12,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/kv/decimal"
+	"github.com/wasmatrix/wasmatrix/capability/kv/lease"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/internal/share"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
@@ -40,6 +41,7 @@ type fsm struct {
 	past     past
 
 	pending *share.Pool // bytes of writes in flight
+	leases  *lease.Keeper
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -51,7 +53,7 @@ func newFSM(dir string, log *slog.Logger, damaged *damage.List) (*fsm, error) {
 		return nil, fmt.Errorf("open a working store: %w", err)
 	}
 	f := &fsm{
-		dir: dir, log: log, damage: damaged, calls: newCalls(maxCalls),
+		dir: dir, log: log, damage: damaged, calls: newCalls(maxCalls), leases: lease.New(),
 		grown: make(chan uint64, 1), broke: make(chan struct{}), pending: share.NewPool(share.Limits{Size: maxPendingBytes}),
 	}
 	f.store.Store(store)

@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/wasmatrix/wasmatrix/capability/kv/lease"
 	"github.com/wasmatrix/wasmatrix/capability/sql/history"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 )
@@ -53,15 +55,23 @@ type Group struct {
 
 	clock func() time.Time // of this node
 	ahead atomic.Int64     // by how many nanoseconds the clock of the leader is
+
+	promises time.Duration // how long those of the leases last
+	ownReads prometheus.Counter
 }
 
 // New returns a group. It does nothing before Run.
 func New(cfg Config) (g *Group, err error) {
 	g = &Group{nodeID: cfg.NodeID, dir: cfg.Dir, working: filepath.Join(cfg.Dir, "working"), clock: time.Now}
+	g.promises = time.Duration(float64(lease.Duration) * min(1, cmp.Or(cfg.TimingMultiplier, 1)))
+	g.ownReads = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "wasmatrix_kv_follower_reads_total",
+		Help: "Reads of keys and of the names of blobs that this node has answered from its own copy as a follower.",
+	})
 	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	g.Group, err = raftgroup.New(cfg, raftgroup.Kind[*fsm]{
 		Name: "the replicated keys", Metrics: "wasmatrix_kv_replica", Subject: "the replicated key-value store", Upkeep: sweep,
-		Verify: g.verify, Answer: answerCall, Serve: g.tellTime,
+		Verify: g.verify, Answer: answerCall, Serve: g.serveLine,
 		Skip:  func(last uint64) uint64 { return foundingIndex(last, time.Now()) },
 		Group: raftgroup.Keys,
 		Open: func(o raftgroup.Opening) (*fsm, raft.SnapshotStore, error) {
@@ -83,6 +93,9 @@ func New(cfg Config) (g *Group, err error) {
 			return f, watchedSnapshots{snapshots, &f.sent}, nil
 		},
 	})
+	if err == nil && cfg.Registerer != nil {
+		err = cfg.Registerer.Register(g.ownReads)
+	}
 	return g, err
 }
 
@@ -94,6 +107,7 @@ func (g *Group) Run(ctx context.Context) error {
 	var work sync.WaitGroup
 	defer work.Wait()
 	work.Go(func() { g.WithEachSeat(ctx, g.keepTime) })
+	work.Go(func() { g.WithEachSeat(ctx, g.keepLeases) })
 	work.Go(func() { g.WithEachSeat(ctx, func(ctx context.Context, s *seat) { g.keeper(s).Run(ctx) }) })
 	return g.Group.Run(ctx)
 }

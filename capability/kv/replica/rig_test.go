@@ -52,6 +52,7 @@ type node struct {
 	port    *rpc.Port
 	stream  atomic.Pointer[rpc.RaftStream]
 	full    atomic.Bool
+	deaf    sync.RWMutex // see muffler
 	end     func()
 }
 
@@ -117,7 +118,7 @@ func (c *cluster) start(id, dir string) *node {
 		},
 		OpenStream: func() StreamLayer {
 			n.stream.Store(port.ReplicaStream(addr))
-			return censor{n.stream.Load(), &c.censored}
+			return censor{muffler{n.stream.Load(), &n.deaf}, &c.censored}
 		},
 		Cramped: func(nodeID string) bool {
 			c.looks.Add(1)

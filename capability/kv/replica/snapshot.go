@@ -101,8 +101,8 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	}
 	f.applying.Lock()
 	defer f.applying.Unlock()
+	old := f.store.Swap(fresh.store.Load()) // first, because readers take the index for that of the store
 	f.past.open(fresh.past.applied.Load(), fresh.clock.Load())
-	old := f.store.Swap(fresh.store.Load())
 	f.calls, f.backlog = fresh.calls, backlog{kept: [snapshotsKept]int64{f.usage().all()}}
 	f.digests.clear()
 	f.sent.last.Store(nil) // this node read the snapshot for itself

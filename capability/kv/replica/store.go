@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -47,6 +48,8 @@ type Store struct {
 	group    *Group
 	provider string
 	quota    capability.Quota
+	own      bool                // see [Store.Own]
+	mark     *raftgroup.ViewMark // see [Store.BeforeViews]
 }
 
 var _ capability.KV = (*Store)(nil)
@@ -93,14 +96,22 @@ func (s *Store) Exists(ctx context.Context, bucket, key string) (revision uint64
 }
 
 func (s *Store) lookUp(ctx context.Context, bucket, key string) (r record, ok bool, err error) {
+	if err := valid(ctx, bucket, key); err != nil {
+		return r, false, err
+	}
 	err = s.read(ctx, bucket, key, func(w *working, now int64) error {
 		at, err := w.get(path(s.provider, bucket, key))
 		if ok = at.live(now); ok {
 			r = at.record
+		} else if at.stored && s.own {
+			return errAskLeader
 		}
 		return err
 	})
-	return r, ok, err
+	if err != nil {
+		return record{}, false, err
+	}
+	return r, ok, nil
 }
 
 // Set writes a key.
@@ -125,25 +136,30 @@ func (s *Store) List(ctx context.Context, bucket, prefix, after string, limit in
 	if limit <= 0 || limit > capability.MaxList {
 		limit = capability.MaxList
 	}
-	err = s.read(ctx, bucket, "k", func(w *working, now int64) error {
+	err = s.read(ctx, bucket, wholeBucket, func(w *working, now int64) error {
 		base := path(s.provider, bucket, "")
 		within := append(bytes.Clone(base), prefix...)
 		from := within
 		if after != "" && after >= prefix {
 			from = append(append(bytes.Clone(base), after...), 0)
 		}
-		return w.scan(from, func(path []byte, expires int64) bool {
+		var unsure error
+		err := w.scan(from, func(path []byte, expires int64) bool {
 			switch {
 			case !bytes.HasPrefix(path, within):
 				return false
 			case expired(expires, now):
+				if s.own {
+					unsure = errAskLeader
+				}
 			case len(keys) == limit:
 				more = true
 			default:
 				keys = append(keys, string(path[len(base):]))
 			}
-			return !more
+			return !more && unsure == nil
 		})
+		return cmp.Or(err, unsure)
 	})
 	if err != nil {
 		return nil, false, err
@@ -170,19 +186,29 @@ func (g *Group) leading() (*seat, error) {
 	return s, nil
 }
 
-// read calls fn with a view that contains every write acknowledged before the call.
+// read calls fn with a view that contains every write acknowledged before the call. fn may
+// read only that key, unless it is wholeBucket.
 func (s *Store) read(ctx context.Context, bucket, key string, fn func(w *working, now int64) error) error {
-	if err := valid(ctx, bucket, key); err != nil {
+	if err := valid(ctx, bucket, cmp.Or(key, "k")); err != nil {
 		return err
+	}
+	if s.own {
+		return s.group.readOwn(slotOf(s.provider, bucket, key), fn)
 	}
 	at, err := s.group.leading()
 	if err != nil {
 		return err
 	}
-	if err := s.group.confirm(ctx, at); err != nil {
-		return ended(err)
+	if !at.State.leases.Confirms() {
+		if err := s.group.confirm(ctx, at); err != nil {
+			return ended(err)
+		}
 	}
-	return ended(s.group.readError(at.State.view(func(w *working) error { return fn(w, at.State.now()) })))
+	err = at.State.view(func(w *working) error { return fn(w, at.State.now()) })
+	if err == nil && !at.Leads() { // fn may have seen a write that the next leader doesn't show yet
+		return s.group.notLeader()
+	}
+	return ended(s.group.readError(err))
 }
 
 // readError tells callers to try again if the store has failed or was just closed.
@@ -238,7 +264,7 @@ func (s *Store) write(ctx context.Context, c *command) (uint64, error) {
 // apply passes a command to Raft and returns the number in its answer. Only deletes are allowed
 // without space.
 func (s *Store) apply(ctx context.Context, at *seat, c *command) (uint64, error) {
-	if c.Op != opDelete {
+	if c.Op != opDelete && !c.settles {
 		if err := s.group.Full(); err != nil {
 			return 0, err
 		}
@@ -253,6 +279,15 @@ func (s *Store) apply(ctx context.Context, at *seat, c *command) (uint64, error)
 		}
 		defer at.State.usage().settle(c.CallID)
 	}
+	if s.mark == nil {
+		return s.propose(at, c)
+	}
+	number, err := uint64(0), error(errViewed)
+	at.BeforeViews(*s.mark, func() { number, err = s.propose(at, c) })
+	return number, err
+}
+
+func (s *Store) propose(at *seat, c *command) (uint64, error) {
 	c.Now = time.Now().UnixNano()
 	f := at.Raft.Apply(c.encode(), raftgroup.EnqueueTimeout)
 	if err := f.Error(); err != nil {

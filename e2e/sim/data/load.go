@@ -32,6 +32,8 @@ type store interface {
 	write(number int64, value []byte) call
 	// read returns the value of a slot, or nil.
 	read(ctx context.Context, n *node, slot int64) ([]byte, error)
+	// readOwn is like read, from a follower's own copy. Its error wraps errAgain without a lease.
+	readOwn(ctx context.Context, n *node, slot int64) ([]byte, error)
 }
 
 // call is a request to the node that leads. It may be repeated if its error wraps errAgain.
@@ -79,17 +81,16 @@ func (s *series) check(ctx context.Context, slot int64) {
 	}
 }
 
-// checkFollowers reads the newest write of a database from the own copies of all hosts, for a
-// moment.
+// checkFollowers reads the newest write from the own copies of all hosts, for a moment.
 func (s *series) checkFollowers(ctx context.Context) {
-	d, is := s.store.(database)
 	for range 5 {
-		if !is || !retry.Pause(ctx, second/20) {
+		if !retry.Pause(ctx, second/20) {
 			return
 		}
 		for _, h := range s.sim.hosts {
 			slot := (s.done.Load() - 1) % slots
-			if err := h.use(ctx, s.checked(d.readOwn, slot)); err != nil && !errors.Is(err, errAgain) && !errors.Is(err, errDown) {
+			err := h.use(ctx, s.checked(s.store.readOwn, slot))
+			if err != nil && !errors.Is(err, errAgain) && !errors.Is(err, errDown) {
 				s.sim.violate("read slot %d of %s on %s: %w", slot, s.name, h.nodeID(), err)
 			}
 		}

@@ -32,7 +32,15 @@ func (b *bucket) write(number int64, value []byte) call {
 }
 
 func (b *bucket) read(ctx context.Context, n *node, slot int64) ([]byte, error) {
-	entry, err := keysOf(n).Get(ctx, b.name, strconv.FormatInt(slot, 10))
+	return b.get(ctx, keysOf(n), slot)
+}
+
+func (b *bucket) readOwn(ctx context.Context, n *node, slot int64) ([]byte, error) {
+	return b.get(ctx, keysOf(n).Own(), slot)
+}
+
+func (b *bucket) get(ctx context.Context, from *kv.Store, slot int64) ([]byte, error) {
+	entry, err := from.Get(ctx, b.name, strconv.FormatInt(slot, 10))
 	if hasStatus(err, capability.NotFound) {
 		return nil, nil
 	}
