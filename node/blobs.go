@@ -25,6 +25,7 @@ func (n *node) openBlobs() (err error) {
 		}
 		return err
 	}
+	n.registration.Capabilities = append(n.registration.Capabilities, blobreplica.Feature)
 	n.blobs, err = blobreplica.New(blobreplica.Config{
 		NodeID: n.id, Dir: filepath.Join(n.cfg.DataDir, "blobs"), Keys: n.replicas, Peers: n.peers,
 		Node: b.describe, Candidates: b.candidates, Room: room, Spare: n.budget.Spare(disk.Blobs),
@@ -46,6 +47,7 @@ func (b blobHolders) describe(id string) blobreplica.Node {
 	n := blobreplica.Node{ID: id, Name: id}
 	if registered, ok := b.fsm.Node(id); ok {
 		n.Name, n.Outdated = registered.GetName(), !slices.Contains(registered.GetCapabilities(), capability.TypeBlob)
+		n.SmallBlobs = slices.Contains(registered.GetCapabilities(), blobreplica.Feature)
 	}
 	if m, ok := b.cluster.Member(id); ok {
 		n.Name, n.Addr, n.Alive = m.Name, m.RPCAddr, m.State == "alive"

@@ -10,8 +10,14 @@ import (
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
-// ask has the leader of the keys carry out an operation on names, within a timeout.
+// ask has the leader of the keys carry out an operation on names, within a timeout. A follower
+// tries its own copy first.
 func (e *Engine) ask(caller context.Context, timeout time.Duration, req *request) (resp *response, err error) {
+	if _, self := e.cfg.Keys.Leader(); !self {
+		if resp, err := e.names.serveOwn(caller, req); !blob.Is(err, capability.Unavailable) {
+			return resp, err
+		}
+	}
 	ctx, cancel := context.WithTimeout(caller, timeout)
 	defer cancel()
 	why := "this node knows no voters that store blobs"
@@ -63,7 +69,7 @@ func (e *Engine) askNode(
 	ctx context.Context, n Node, patience time.Duration, req *request,
 ) (resp *response, failed *capability.Error, final bool) {
 	if n.ID == e.cfg.NodeID {
-		resp, err := e.names.serve(ctx, req)
+		resp, err := e.serve(ctx, req)
 		return resp, capability.FromError(err), !blob.Is(err, capability.Unavailable)
 	}
 	attempt, cancel := context.WithTimeout(ctx, patience) // a leader that hangs is soon replaced

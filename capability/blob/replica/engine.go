@@ -42,6 +42,7 @@ type Node struct {
 	ID, Name, Addr string
 	Alive          bool
 	Outdated       bool // its version has no blobs
+	SmallBlobs     bool // it has registered [Feature]
 }
 
 // Engine is one node's part in the replicated blobs.

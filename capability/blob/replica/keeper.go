@@ -44,7 +44,7 @@ type keeper struct {
 
 	started  time.Time
 	turn     chan struct{} // has a token during a pass
-	missed   atomic.Bool   // a reader has found a copy missing or damaged since the last pass began
+	missed   atomic.Bool   // a copy was placed, or found missing or damaged, since the last pass began
 	fetching singleflight.Group
 	former   former // guarded by turn
 

@@ -27,6 +27,8 @@ const (
 	opCommit  = pb.BlobNamesOperation_BLOB_NAMES_OPERATION_COMMIT
 	opAbort   = pb.BlobNamesOperation_BLOB_NAMES_OPERATION_ABORT
 	opDelete  = pb.BlobNamesOperation_BLOB_NAMES_OPERATION_DELETE
+	opPut     = pb.BlobNamesOperation_BLOB_NAMES_OPERATION_PUT
+	opSettle  = pb.BlobNamesOperation_BLOB_NAMES_OPERATION_SETTLE
 )
 
 type (
@@ -65,9 +67,9 @@ func (n *names) serve(ctx context.Context, req *request) (*response, error) {
 	}
 	switch req.GetOperation() {
 	case opHead:
-		return resp, n.head(ctx, req, resp)
+		return resp, head(ctx, n.store(req), req, resp)
 	case opList:
-		return resp, n.list(ctx, req, resp)
+		return resp, list(ctx, n.store(req), req, resp)
 	case opBuckets:
 		return resp, n.buckets(ctx, resp)
 	case opCheck:
@@ -93,6 +95,19 @@ func (n *names) serve(ctx context.Context, req *request) (*response, error) {
 	return nil, capability.Errorf(capability.InvalidRequest, "this node doesn't know the operation on blobs; upgrade all nodes")
 }
 
+var errNoRead = capability.Errorf(capability.Unavailable, "the operation on blobs needs the leader")
+
+// serveOwn is like serve on a follower. It returns Unavailable if the leader must answer.
+func (n *names) serveOwn(ctx context.Context, req *request) (*response, error) {
+	switch resp := (&response{}); req.GetOperation() {
+	case opHead:
+		return resp, head(ctx, n.store(req).Own(), req, resp)
+	case opList:
+		return resp, list(ctx, n.store(req).Own(), req, resp)
+	}
+	return nil, errNoRead
+}
+
 func quotaOf(req *request) capability.Quota {
 	return capability.Quota{Provider: req.GetQuotaBytes(), Bucket: req.GetBucketQuotaBytes()}
 }
@@ -101,9 +116,9 @@ func (n *names) store(req *request) *keys.Store {
 	return n.keys.Store(capability.BlobNames+req.GetProviderId(), quotaOf(req))
 }
 
-// read returns a name, which is empty if it doesn't exist, and its key.
-func (n *names) read(ctx context.Context, req *request) (*pb.BlobName, capability.Entry, error) {
-	e, err := n.store(req).Get(ctx, req.GetBucket(), req.GetKey())
+// readName returns a name, which is empty if it doesn't exist, and its key.
+func readName(ctx context.Context, store *keys.Store, req *request) (*pb.BlobName, capability.Entry, error) {
+	e, err := store.Get(ctx, req.GetBucket(), req.GetKey())
 	if blob.Is(err, capability.NotFound) {
 		return &pb.BlobName{}, e, nil
 	} else if err != nil {
@@ -113,17 +128,25 @@ func (n *names) read(ctx context.Context, req *request) (*pb.BlobName, capabilit
 	return name, e, err
 }
 
-// change edits a name, and writes it unless that has failed or changed nothing.
-func (n *names) change(ctx context.Context, req *request, edit func(*pb.BlobName) error) error {
+func (n *names) takeTurn(ctx context.Context, req *request) (release func(), _ error) {
 	turn := n.turns[maphash.String(n.seed, req.GetBucket()+"/"+req.GetKey())%uint64(len(n.turns))]
 	select {
 	case turn <- struct{}{}:
-		defer func() { <-turn }()
+		return func() { <-turn }, nil
 	case <-ctx.Done():
-		return capability.FromError(ctx.Err())
+		return nil, capability.FromError(ctx.Err())
 	}
+}
+
+// change edits a name, and writes it unless that has failed or changed nothing.
+func (n *names) change(ctx context.Context, req *request, edit func(*pb.BlobName) error) error {
+	release, err := n.takeTurn(ctx, req)
+	if err != nil {
+		return err
+	}
+	defer release()
 	for {
-		before, e, err := n.read(ctx, req)
+		before, e, err := readName(ctx, n.store(req), req)
 		if err != nil {
 			return err
 		}
@@ -131,26 +154,26 @@ func (n *names) change(ctx context.Context, req *request, edit func(*pb.BlobName
 		if err := edit(name); err != nil || proto.Equal(name, before) {
 			return err
 		}
-		if err := n.write(ctx, req, name, e.Revision); !blob.Is(err, capability.Conflict) {
+		if err := writeName(ctx, n.store(req), req, name, e.Revision); !blob.Is(err, capability.Conflict) {
 			return err
 		}
 	}
 }
 
-func (n *names) write(ctx context.Context, req *request, name *pb.BlobName, revision uint64) error {
+func writeName(ctx context.Context, store *keys.Store, req *request, name *pb.BlobName, revision uint64) error {
 	if len(versions(name)) == 0 {
-		_, err := n.store(req).Delete(ctx, req.GetBucket(), req.GetKey(), &revision)
+		_, err := store.Delete(ctx, req.GetBucket(), req.GetKey(), &revision)
 		return err
 	}
 	value, err := encode(name)
 	if err == nil {
-		_, err = n.store(req).Set(ctx, req.GetBucket(), req.GetKey(), value, capability.SetOptions{IfRevision: &revision})
+		_, err = store.Set(ctx, req.GetBucket(), req.GetKey(), value, capability.SetOptions{IfRevision: &revision})
 	}
 	return err
 }
 
-func (n *names) head(ctx context.Context, req *request, resp *response) error {
-	name, _, err := n.read(ctx, req)
+func head(ctx context.Context, store *keys.Store, req *request, resp *response) error {
+	name, _, err := readName(ctx, store, req)
 	if name.GetCurrent() == nil {
 		return cmp.Or(err, capability.NoBlob(req.GetBucket(), req.GetKey()))
 	}
@@ -158,9 +181,9 @@ func (n *names) head(ctx context.Context, req *request, resp *response) error {
 	return nil
 }
 
-func (n *names) list(ctx context.Context, req *request, resp *response) error {
+func list(ctx context.Context, store *keys.Store, req *request, resp *response) error {
 	var damaged error
-	err := n.store(req).Scan(ctx, req.GetBucket(), req.GetKey(), req.GetAfter(), func(key string, value []byte) bool {
+	err := store.Scan(ctx, req.GetBucket(), req.GetKey(), req.GetAfter(), func(key string, value []byte) bool {
 		var info *pb.BlobInfo
 		if info, damaged = Named(key, value); info == nil {
 			return damaged == nil
@@ -190,7 +213,7 @@ func (n *names) buckets(ctx context.Context, resp *response) error {
 
 // check returns an error if an upload can't succeed, so that it needn't be sent. The claim decides.
 func (n *names) check(ctx context.Context, req *request, resp *response) error {
-	name, _, err := n.read(ctx, req)
+	name, _, err := readName(ctx, n.store(req), req)
 	if err == nil {
 		err = allowed(name, req)
 	}

@@ -94,7 +94,8 @@ func TestUploadFailsIfItsOnlyVoterHasGotOthersMeanwhile(t *testing.T) {
 	t.Parallel()
 	c, nodes := newCluster(t, still, 1, 2)
 	s := nodes[0].Store("blob", capability.DefaultBlobQuota, 3*time.Second)
-	if err := tryPut(t, s, "a", during([]byte("ab"), func() { c.follow(nodes, nil) })); !blob.Is(err, capability.Unavailable) {
+	body := during(make([]byte, 4*maxSmall), func() { c.follow(nodes, nil) })
+	if err := tryPut(t, s, "a", body); !blob.Is(err, capability.Unavailable) {
 		t.Errorf("got %v for a blob on one of three disks", err)
 	}
 }

@@ -76,7 +76,7 @@ func (c *cluster) describe(id string) Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.nodes[id]
-	return Node{ID: id, Name: id, Addr: n.addr, Alive: !n.dead.Load(), Outdated: n.outdated.Load()}
+	return Node{ID: id, Name: id, Addr: n.addr, Alive: !n.dead.Load(), Outdated: n.outdated.Load(), SmallBlobs: !n.outdated.Load()}
 }
 
 func (c *cluster) alive() (ids []string) {

@@ -27,7 +27,7 @@ func (e *Engine) Register(g grpc.ServiceRegistrar) {
 
 // UseBlobNames implements the RPC.
 func (s service) UseBlobNames(ctx context.Context, req *request) (*response, error) {
-	resp, err := s.engine.names.serve(ctx, req)
+	resp, err := s.engine.serve(ctx, req)
 	if err != nil && ctx.Err() != nil { // not an answer, so the caller asks again
 		return nil, ctx.Err()
 	}

@@ -79,6 +79,7 @@ func (s *fileSink) place(last *pb.WriteBlobContentRequest) error {
 	if len(last.GetSha256()) != len(content.Hash{}) || last.GetChecksum() != s.checksum {
 		return capability.Errorf(capability.Internal, "the content has changed on its way")
 	}
+	defer s.engine.keeper.missed.Store(true) // without a claim, the content may never get a name
 	return diskError(s.file.Place(content.Hash(last.GetSha256())))
 }
 

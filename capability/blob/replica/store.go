@@ -32,9 +32,14 @@ func (e *Engine) Buckets(ctx context.Context) ([]*pb.BlobBucket, error) {
 }
 
 func (s *Store) ask(ctx context.Context, bucket, key string, req *request) (*response, error) {
+	return s.engine.ask(ctx, s.timeout, s.address(bucket, key, req))
+}
+
+// address completes a request.
+func (s *Store) address(bucket, key string, req *request) *request {
 	req.ProviderId, req.Bucket, req.Key = s.provider, bucket, key
 	req.QuotaBytes, req.BucketQuotaBytes = s.quota.Provider, s.quota.Bucket
-	return s.engine.ask(ctx, s.timeout, req)
+	return req
 }
 
 // Head implements [capability.Blobs].

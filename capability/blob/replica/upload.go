@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"io"
@@ -43,24 +44,46 @@ func (s *Store) Put(
 	if o.Size != nil {
 		expected = *o.Size
 	}
-	if err := u.check(ctx, expected); err != nil {
-		return none, err
-	}
-	out, err := s.engine.fanOut(ctx, expected)
-	if err != nil {
-		return none, err
-	}
-	defer out.close()
-	checksum, err := u.stream(ctx, body, out)
-	if err != nil {
-		return none, err
-	}
-	if err := u.finish(ctx, out, checksum); err != nil {
-		u.abort(ctx)
+	if err := u.run(ctx, body, expected); err != nil {
 		return none, err
 	}
 	s.engine.metrics.written.Add(float64(u.version.GetSizeBytes()))
 	return blob.InfoOf(describe(key, u.version)), nil
+}
+
+// run stores a body, whose expected size is 0 if it is unknown.
+func (u *upload) run(ctx context.Context, body io.Reader, expected int64) error {
+	// Callers learn of a refusal before they produce the body.
+	if expected > maxSmall || !u.seemsAllowed(expected) {
+		if err := u.check(ctx, expected); err != nil {
+			return err
+		}
+	}
+	if expected <= maxSmall {
+		begin, err := io.ReadAll(io.LimitReader(body, maxSmall+1))
+		if err != nil {
+			return capability.FromError(err)
+		}
+		if body = io.MultiReader(bytes.NewReader(begin), body); len(begin) <= maxSmall {
+			if stored, err := u.putSmall(ctx, begin); stored || err != nil {
+				return err
+			}
+			body = bytes.NewReader(begin)
+		}
+	}
+	out, err := u.engine.fanOut(ctx, expected)
+	if err != nil {
+		return err
+	}
+	defer out.close()
+	checksum, err := u.stream(ctx, body, out)
+	if err != nil {
+		return err
+	}
+	if err = u.finish(ctx, out, checksum); err != nil {
+		u.abort(ctx)
+	}
+	return err
 }
 
 func (u *upload) ask(ctx context.Context, req *request) (*response, error) {
