@@ -123,6 +123,9 @@ func (s *Service) waitLeader(ctx context.Context, to string, before cluster.Lead
 		if now.NodeID != "" && (asked || to == "" && now.NodeID != before.NodeID) {
 			return &pb.TransferLeadershipResponse{LeaderId: now.NodeID, LeaderName: name, Term: now.Term}, nil
 		}
+		if now.NodeID != "" && now.Term > before.Term {
+			return nil, rpc.Errorf(rpc.NoLeader, "node %s has won the election instead; try again", name)
+		}
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -42,7 +42,13 @@ func (t *Transport) RequestVote(
 	if err := t.mayTakePart(req); err != nil {
 		return err
 	}
-	if err := t.NetworkTransport.RequestVote(id, target, req, resp); err != nil {
+	err := t.NetworkTransport.RequestVote(id, target, req, resp)
+	// The pool may hold connections from before the voter's restart. In other elections, the
+	// pre-votes have found them.
+	for tries := 0; err != nil && req.LeadershipTransfer && !isTimeout(err) && tries < pooled; tries++ {
+		err = t.NetworkTransport.RequestVote(id, target, req, resp)
+	}
+	if err != nil {
 		return err
 	}
 	return answeredBy(id, resp.RPCHeader)

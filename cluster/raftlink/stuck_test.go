@@ -20,6 +20,7 @@ type pipeHost struct {
 	raft     atomic.Pointer[raft.Raft]
 
 	loses, slow atomic.Bool
+	breaks      atomic.Int32 // how many of the next writes find their connection broken
 }
 
 func (h *pipeHost) Addr() net.Addr { return &net.UnixAddr{Name: h.name} }
@@ -53,6 +54,8 @@ type pipeLink struct {
 
 func (l pipeLink) Write(p []byte) (int, error) {
 	switch {
+	case l.from.breaks.Add(-1) >= 0:
+		return 0, net.ErrClosed
 	case len(p) <= 1400:
 	case l.from.loses.Load() || l.to.loses.Load():
 		return len(p), nil
@@ -168,6 +171,23 @@ func TestPausesOfAHostDoNotCountAsLostEntries(t *testing.T) {
 			if w.end("b", entries, false) {
 				t.Fatal("the follower counts as stuck")
 			}
+		}
+	})
+}
+
+// After a rolling restart, the chosen voter asked for votes on its old connections, and lost.
+func TestTransferSucceedsDespiteBrokenConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := startOnPipes(t)
+		heir := leader().hosts["a"]
+		if heir == leader() {
+			heir = heir.hosts["b"]
+		}
+		heir.breaks.Store(2)
+		leader().raft.Load().LeadershipTransferToServer(raft.ServerID(heir.name), raft.ServerAddress(heir.name))
+		synctest.Wait()
+		if leader() != heir {
+			t.Errorf("node %s leads, want %s", leader().name, heir.name)
 		}
 	})
 }
