@@ -44,8 +44,8 @@ type Config struct {
 	// defaults, 1 MiB and 4 MiB, are more than people can read and too little to slow down other
 	// guests.
 	LogRate, LogBurst int
-	// StartTimeout limits how long an instance may fetch and compile its module. A fetch without
-	// progress ends sooner. Default 10 minutes, for a large module on a small, busy machine.
+	// StartTimeout limits how long an instance may wait for its compiled module after the last byte
+	// was fetched. Default 10 minutes, for a large module on a small, busy machine.
 	StartTimeout time.Duration
 	// KeepEnded is how long the records of ended instances are kept. Default one hour.
 	KeepEnded time.Duration

@@ -5,25 +5,33 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+	"github.com/wasmatrix/wasmatrix/rpc/modulewire"
 )
 
-// copyPatience and copyRate limit how long a push waits for the copies on the voters: a few
-// seconds, plus the time for the module's size on a slow network. A voter without a copy fetches
-// the module when it needs it.
+// A copy may make no progress for copyPatience, plus the time to sync the module at copyRate. Once
+// most voters have the module, a push waits only that long for the others. They fetch the rest
+// later.
 const (
 	copyPatience = 3 * time.Second
 	copyRate     = 16 << 20 // bytes per second
 )
 
+var errSlowCopy = errors.New("the push doesn't wait any longer, so the voter fetches the rest later")
+
 // copies are the copies of a pushed module that are being sent to the voters. A nil pointer has
 // none.
 type copies struct {
+	of     *modules
 	module *os.File
+	sent   atomic.Uint64 // bytes
 	cancel context.CancelFunc
 	going  sync.WaitGroup
 
@@ -34,21 +42,41 @@ type copies struct {
 // copyToVoters starts to copy a module to the voters. The caller must finish or abandon the copies,
 // which closes the module.
 func (ms *modules) copyToVoters(ctx context.Context, hash modulestore.Hash, size int64, module *os.File) *copies {
-	c := &copies{module: module}
-	ctx, c.cancel = context.WithTimeout(ctx, copyPatience+time.Duration(size/copyRate)*time.Second)
-	for _, v := range ms.voters.Voters() {
+	c, voters := &copies{of: ms, module: module}, ms.voters.Voters()
+	ms.copying.Store(c, hash)
+	ctx, cancel := context.WithCancelCause(ctx)
+	c.cancel = func() { cancel(nil) }
+	patience := copyPatience + time.Duration(size/copyRate)*time.Second
+	endSoon := func() { time.AfterFunc(patience, func() { cancel(errSlowCopy) }) }
+	if _, limited := ctx.Deadline(); limited { // slow copies must not make the push fail
+		endSoon()
+	}
+	needed := len(voters)/2 + 1
+	if slices.ContainsFunc(voters, func(v Voter) bool { return v.NodeID == ms.self.id }) {
+		needed--
+	}
+	for _, v := range voters {
 		if v.NodeID == ms.self.id || v.Addr == "" {
 			continue
 		}
 		c.going.Go(func() {
-			if err := ms.copyTo(ctx, v, hash, io.NewSectionReader(module, 0, size)); err != nil {
+			err := stall.Do(ctx, patience, func(ctx context.Context) error {
+				_, err := modulewire.Push{
+					Hash: string(hash), Size: uint64(size), Chunks: modulewire.Chunks(io.NewSectionReader(module, 0, size), size),
+					Replica: true, Sent: func(n int) { c.sent.Add(uint64(n)) },
+				}.To(ctx, pb.NewModuleServiceClient(ms.peers.Conn(v.NodeID, v.Addr)))
+				return err
+			})
+			if err != nil {
 				ms.log.WarnContext(ctx, "could not copy a module to a voter", "module", string(hash),
-					"peer_id", v.NodeID, "addr", v.Addr, "err", err)
+					"peer_id", v.NodeID, "addr", v.Addr, "err", causeOr(ctx, err))
 				return
 			}
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			c.have = append(c.have, v.NodeID)
+			if c.have = append(c.have, v.NodeID); len(c.have) == needed {
+				endSoon()
+			}
 		})
 	}
 	return c
@@ -61,6 +89,7 @@ func (c *copies) finish() []string {
 		return nil
 	}
 	c.going.Wait()
+	c.of.copying.Delete(c)
 	c.cancel()
 	_ = c.module.Close() // it was only read
 	return c.have
@@ -74,30 +103,12 @@ func (c *copies) abandon() {
 	}
 }
 
-func (ms *modules) copyTo(ctx context.Context, v Voter, hash modulestore.Hash, module *io.SectionReader) error {
-	conn := ms.peers.Conn(v.NodeID, v.Addr)
-	client := pb.NewModuleServiceClient(conn)
-	stat, err := client.StatModule(ctx, &pb.StatModuleRequest{ModuleHash: string(hash)})
-	if err != nil {
-		return err
+// copiedBytes returns how much the copies of a module that are in flight have sent.
+func (ms *modules) copiedBytes(hash modulestore.Hash) (sent uint64) {
+	for c, of := range ms.copying.Range {
+		if of == hash {
+			sent += c.(*copies).sent.Load()
+		}
 	}
-	if stat.GetPresent() {
-		return nil
-	}
-	stream, err := client.PushModule(ctx)
-	if err != nil {
-		return err
-	}
-	m := &pb.PushModuleRequest{ModuleHash: string(hash), SizeBytes: uint64(module.Size()), Replica: true}
-	err = inChunks(module, func(chunk []byte) error {
-		m.Chunk = chunk
-		err := stream.Send(m)
-		m = &pb.PushModuleRequest{}
-		return err
-	})
-	if err != nil && !errors.Is(err, io.EOF) { // EOF means that the other side has already answered
-		return err
-	}
-	_, err = stream.CloseAndRecv()
-	return err
+	return sent
 }

@@ -14,8 +14,10 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/rpc/modulewire"
 	"github.com/wasmatrix/wasmatrix/tracing"
 )
 
@@ -173,7 +175,11 @@ func (f *fetcher) fetchFromAny(ctx context.Context, fl *flight) error {
 		sources := f.sourcesOf(fl)
 		without := 0
 		for _, s := range sources {
-			got, err := f.fetchFrom(ctx, fl, s)
+			var got int64
+			err := stall.Do(ctx, chunkTimeout, func(ctx context.Context) (err error) {
+				got, err = f.fetchFrom(ctx, fl, s)
+				return err
+			})
 			if err == nil {
 				return nil
 			}
@@ -219,16 +225,11 @@ func unobtainable(hash modulestore.Hash, sources []Voter, err error) error {
 // bytes received.
 func (f *fetcher) fetchFrom(ctx context.Context, fl *flight, s Voter) (got int64, err error) {
 	hash := fl.hash
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	silence := time.AfterFunc(chunkTimeout, func() { cancel(errSilentSource) })
-	defer silence.Stop()
-
 	conn := f.modules.peers.Conn(s.NodeID, s.Addr)
 	client := pb.NewModuleServiceClient(conn)
 	stat, err := client.StatModule(ctx, &pb.StatModuleRequest{ModuleHash: string(hash)})
 	if err != nil {
-		return 0, causeOr(ctx, err)
+		return 0, err
 	}
 	if !stat.GetPresent() {
 		return 0, rpc.Errorf(rpc.ModuleNotFound, "does not have the module")
@@ -240,10 +241,12 @@ func (f *fetcher) fetchFrom(ctx context.Context, fl *flight, s Voter) (got int64
 	defer func() { err = errors.Join(err, in.Close()) }() // keeps the received part unless it was committed
 	fl.size.Store(int64(stat.GetSizeBytes()))
 	fl.got.Store(in.Offset())
-	stream, err := client.FetchModule(ctx, &pb.FetchModuleRequest{ModuleHash: string(hash), Offset: uint64(in.Offset())})
+	stream, err := client.FetchModule(ctx,
+		&pb.FetchModuleRequest{ModuleHash: string(hash), Offset: uint64(in.Offset()), AcceptsCompressed: true})
 	if err != nil {
-		return 0, causeOr(ctx, err)
+		return 0, err
 	}
+	var codec modulewire.Codec
 	for {
 		m, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -253,10 +256,14 @@ func (f *fetcher) fetchFrom(ctx context.Context, fl *flight, s Voter) (got int64
 			return got, nil
 		}
 		if err != nil {
-			return got, causeOr(ctx, err)
+			return got, err
 		}
-		silence.Reset(chunkTimeout)
-		n, err := in.Write(m.GetChunk())
+		stall.Progress(ctx)
+		chunk, err := codec.Decode(m)
+		if err != nil {
+			return got, err
+		}
+		n, err := in.Write(chunk)
 		got += int64(n)
 		fl.got.Add(int64(n))
 		f.modules.metrics.fetchedBytes.Add(float64(n))
@@ -265,5 +272,3 @@ func (f *fetcher) fetchFrom(ctx context.Context, fl *flight, s Voter) (got int64
 		}
 	}
 }
-
-var errSilentSource = rpc.Errorf(rpc.CommunicationFailure, "sent nothing for %s", chunkTimeout)

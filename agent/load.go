@@ -7,6 +7,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	"github.com/wasmatrix/wasmatrix/fact"
 	"github.com/wasmatrix/wasmatrix/internal/share"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
@@ -15,25 +16,31 @@ import (
 
 // prepare gets the instance's files, compiled module and secrets.
 func (s *supervisor) prepare() error {
-	ctx, cancel := context.WithTimeoutCause(tracing.Follow(s.ctx, s.starting), s.agent.cfg.StartTimeout, errSlowStart)
-	defer cancel()
 	if refused := s.order.refused.Load(); refused != nil {
 		return refused
 	}
-	load := func() (module *wasm.Module, err error) {
+	load := func(ctx context.Context) (module *wasm.Module, err error) {
 		if err := s.agent.modules.openFiles(ctx, s.instance); err != nil || !fact.TraitsOf(s.rec.Load().GetSpec()).Guests {
 			return nil, err
 		}
 		return s.agent.modules.load(share.WithApp(ctx, s.owner()), s.order)
 	}
-	module, err := load()
-	if damaged, _ := errors.AsType[*modulestore.DamagedError](err); damaged != nil {
-		s.agent.metrics.damagedModules.Inc()
-		module, err = load() // the store has removed it, so it is fetched again
-	}
-	if err != nil {
+	var module *wasm.Module
+	patience := s.agent.cfg.StartTimeout
+	err := stall.Do(tracing.Follow(s.ctx, s.starting), patience, func(ctx context.Context) (err error) {
+		stall.Follow(ctx, func() uint64 { return s.agent.fetching(s.instance).GetFetchedBytes() })
+		module, err = load(ctx)
+		if damaged, _ := errors.AsType[*modulestore.DamagedError](err); damaged != nil {
+			s.agent.metrics.damagedModules.Inc()
+			module, err = load(ctx) // the store has removed it, so it is fetched again
+		}
 		s.order.refuse(err)
-		return causeOr(ctx, err)
+		return err
+	})
+	if errors.Is(err, stall.Error{Patience: patience}) {
+		return errSlowStart
+	} else if err != nil {
+		return causeOr(s.ctx, err)
 	}
 	if err := s.awaitSecrets(); err != nil {
 		if module != nil {
@@ -61,6 +68,11 @@ func (a *Agent) preparation(id string) *pb.Preparation {
 			Phase: pb.Preparation_PHASE_COMPILING, CompiledPercent: uint32(a.engine.Compiled(string(i.order.hash))),
 		}
 	}
+	return a.fetching(i)
+}
+
+// fetching returns how far the fetches for an instance are.
+func (a *Agent) fetching(i *instance) *pb.Preparation {
 	var got, size int64
 	for _, hash := range fact.Stored(i.rec.Load().GetSpec()) {
 		part, whole := a.modules.fetcher.progress(modulestore.Hash(hash))

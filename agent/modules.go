@@ -28,6 +28,7 @@ type modules struct {
 	log     *slog.Logger
 	engine  *wasm.Engine
 	peers   *rpc.Peers
+	copying sync.Map // the hash of each *copies in flight
 	voters  VoterFinder
 	metrics *metrics
 	facts   *facts // say which modules this node's instances need

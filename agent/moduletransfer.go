@@ -11,12 +11,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/agent/modulestore"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/rpc/modulewire"
 	wasm "github.com/wasmatrix/wasmatrix/runtime"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
 )
-
-// moduleChunk is the number of bytes in one message.
-const moduleChunk = 256 << 10
 
 // moduleService is the gRPC service for modules.
 type moduleService struct {
@@ -32,7 +30,9 @@ func (s *moduleService) StatModule(_ context.Context, req *pb.StatModuleRequest)
 		return nil, err
 	}
 	size, ok := s.agent.modules.keeper.has(hash)
-	return &pb.StatModuleResponse{Present: ok, SizeBytes: uint64(size)}, nil
+	return &pb.StatModuleResponse{
+		Present: ok, SizeBytes: uint64(size), AcceptsCompressed: true, CopiedBytes: s.agent.modules.copiedBytes(hash),
+	}, nil
 }
 
 // ListModules implements the RPC of that name.
@@ -65,14 +65,19 @@ func (s *moduleService) FetchModule(req *pb.FetchModuleRequest, stream grpc.Serv
 	if _, err := r.Seek(int64(req.GetOffset()), io.SeekStart); err != nil {
 		return fmt.Errorf("module %s: %w", hash.Short(), err)
 	}
-	first := true
-	return inChunks(r, func(chunk []byte) error {
-		m := &pb.FetchModuleResponse{Chunk: chunk}
-		if first {
-			m.SizeBytes, first = uint64(size), false
+	var codec modulewire.Codec
+	m := &pb.FetchModuleResponse{SizeBytes: uint64(size)}
+	for chunk, err := range modulewire.Chunks(r, size-int64(req.GetOffset())) {
+		if err != nil {
+			return fmt.Errorf("read module %s: %w", hash.Short(), err)
 		}
-		return stream.Send(m)
-	})
+		m.Chunk, m.Compressed = codec.Encode(chunk, req.GetAcceptsCompressed())
+		if err := stream.Send(m); err != nil {
+			return err
+		}
+		m = &pb.FetchModuleResponse{}
+	}
+	return nil
 }
 
 // PushModule implements the RPC of that name.
@@ -131,8 +136,13 @@ func senderOf(ctx context.Context, first *pb.PushModuleRequest) string {
 func (ms *modules) receive(
 	hash modulestore.Hash, m *pb.PushModuleRequest, stream grpc.ClientStreamingServer[pb.PushModuleRequest, pb.PushModuleResponse],
 ) (copies *copies, err error) {
-	packed := files.IsImage(m.GetChunk()) // completely checked when they are mounted
-	if err := wasm.Check(m.GetChunk()); err != nil && !packed {
+	var codec modulewire.Codec
+	chunk, err := codec.Decode(m)
+	if err != nil {
+		return nil, err
+	}
+	packed := files.IsImage(chunk) // completely checked when they are mounted
+	if err := wasm.Check(chunk); err != nil && !packed {
 		return nil, rpc.Errorf(rpc.InvalidRequest, "module %s: %w", hash.Short(), err)
 	}
 	in, err := ms.store.Receive(hash, int64(m.GetSizeBytes()))
@@ -146,7 +156,6 @@ func (ms *modules) receive(
 	size, replica := m.GetSizeBytes(), m.GetReplica()
 	outline := &wasm.Outline{}
 	for {
-		chunk := m.GetChunk()
 		if _, err := outline.Write(chunk); err != nil {
 			return nil, err
 		}
@@ -160,6 +169,9 @@ func (ms *modules) receive(
 			break
 		} else if err != nil {
 			return nil, fmt.Errorf("receive module %s: %w", hash.Short(), err)
+		}
+		if chunk, err = codec.Decode(m); err != nil {
+			return nil, err
 		}
 	}
 	if got := uint64(in.Offset()); got < size {
@@ -179,26 +191,6 @@ func (ms *modules) receive(
 		copies = ms.copyToVoters(stream.Context(), hash, int64(size), module) // while it is written to this disk
 	}
 	return copies, in.Commit()
-}
-
-// inChunks sends the content of r in chunks of at most moduleChunk bytes. If r is empty, it sends
-// one empty chunk. It doesn't reuse the memory of a chunk, since gRPC may still refer to it.
-func inChunks(r io.Reader, send func([]byte) error) error {
-	for sent := 0; ; sent++ {
-		chunk := make([]byte, moduleChunk)
-		n, err := io.ReadFull(r, chunk)
-		if n > 0 || sent == 0 {
-			if err := send(chunk[:n]); err != nil {
-				return err
-			}
-		}
-		switch {
-		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-			return nil
-		case err != nil:
-			return err
-		}
-	}
 }
 
 func parseHash(s string) (modulestore.Hash, error) {

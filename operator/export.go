@@ -44,7 +44,7 @@ func (s *Service) ExportModule(req *pb.ExportModuleRequest, to grpc.ServerStream
 		if m.State != "alive" && m.State != "suspect" || slices.Contains(req.GetExceptNodeIds(), m.NodeID) {
 			continue
 		}
-		began, err := s.relayModule(m, req.GetModuleHash(), to)
+		began, err := s.relayModule(m, req, to)
 		if began {
 			return err
 		}
@@ -57,16 +57,18 @@ func (s *Service) ExportModule(req *pb.ExportModuleRequest, to grpc.ServerStream
 
 // relayModule sends on a node's copy of a module, and reports whether it has sent anything.
 func (s *Service) relayModule(
-	m cluster.Member, hash string, to grpc.ServerStreamingServer[pb.ExportModuleResponse],
+	m cluster.Member, req *pb.ExportModuleRequest, to grpc.ServerStreamingServer[pb.ExportModuleResponse],
 ) (began bool, _ error) {
 	conn := s.peers.Conn(m.NodeID, m.RPCAddr)
-	from, err := pb.NewModuleServiceClient(conn).FetchModule(to.Context(), &pb.FetchModuleRequest{ModuleHash: hash})
+	from, err := pb.NewModuleServiceClient(conn).FetchModule(to.Context(),
+		&pb.FetchModuleRequest{ModuleHash: req.GetModuleHash(), AcceptsCompressed: req.GetAcceptsCompressed()})
 	for err == nil {
 		var piece *pb.FetchModuleResponse
 		if piece, err = from.Recv(); errors.Is(err, io.EOF) {
 			return true, nil
 		} else if err == nil {
-			began, err = true, to.Send(&pb.ExportModuleResponse{NodeId: m.NodeID, Chunk: piece.GetChunk()})
+			began = true
+			err = to.Send(&pb.ExportModuleResponse{NodeId: m.NodeID, Chunk: piece.GetChunk(), Compressed: piece.GetCompressed()})
 		}
 	}
 	return began, err

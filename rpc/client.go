@@ -95,7 +95,7 @@ func dialAs(agent, addr string, security credentials.TransportCredentials, more 
 		return nil, err
 	}
 	// With passthrough, the dialer resolves the name again for each connection.
-	conn, err := grpc.NewClient("passthrough:///"+addr, options...)
+	conn, err := grpc.NewClient("passthrough:///"+addr, append(options, sharingOptions()...)...)
 	if err != nil {
 		return nil, fmt.Errorf("node address %q: %w", addr, err)
 	}

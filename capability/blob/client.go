@@ -2,12 +2,14 @@ package blob
 
 import (
 	"context"
+	"errors"
 	"io"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/wasmatrix/wasmatrix/capability"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -35,16 +37,15 @@ func (c *Client) target(bucket, key string) *pb.BlobTarget {
 func (c *Client) begin(ctx context.Context, ask func(context.Context, pb.BlobServiceClient) error) (end func(), _ error) {
 	last := capability.Errorf(capability.Unavailable, "no reachable node runs provider %q", c.ProviderID)
 	for _, node := range c.Nodes() {
-		call, end := context.WithCancel(ctx)
-		timer := time.AfterFunc(c.Timeout, end)
-		err := ask(call, node)
-		if !timer.Stop() {
+		call, watch := stall.NewWatch(ctx, c.Timeout)
+		err := watch.Wait(func() error { return ask(call, node) })
+		if errors.Is(err, stall.Error{Patience: c.Timeout}) {
 			err = rpc.Errorf(rpc.Timeout, "provider %q has not answered within %s", c.ProviderID, c.Timeout)
 		}
 		if err == nil {
-			return end, nil
+			return watch.Cancel, nil
 		}
-		end()
+		watch.Cancel()
 		var answered bool
 		if last, answered = FromWire(err); answered || ctx.Err() != nil {
 			break

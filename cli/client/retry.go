@@ -53,3 +53,17 @@ func (c *Client) Follow(ctx context.Context, once func(context.Context) (came bo
 		}
 	}
 }
+
+// Transfer repeats a call that carries much data like [Ask]. It fails after patience without
+// progress. If the user has set --timeout, it fails after that and the extra time instead.
+func (c *Client) Transfer(ctx context.Context, patience, extra time.Duration, attempt func(context.Context) error) error {
+	if err := c.confirmed(); err != nil { // without a time limit
+		return err
+	}
+	if !c.IsSet("timeout") {
+		return rpc.Transfer(ctx, c.Timeout+extra, patience, attempt)
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout+extra)
+	defer cancel()
+	return rpc.Retry(ctx, attempt)
+}

@@ -20,6 +20,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/usage"
 	"github.com/wasmatrix/wasmatrix/cli/view"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -157,8 +158,15 @@ var plainName = regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]*$`)
 
 // nodeFiles adds the files that one node sends. After an error, it keeps those that have arrived.
 func nodeFiles(ctx context.Context, c *client.Client, out *bundle, req *pb.CollectDebugRequest, watched time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, watched+c.Timeout)
-	defer cancel()
+	if c.IsSet("timeout") {
+		ctx, cancel := context.WithTimeout(ctx, watched+c.Timeout)
+		defer cancel()
+		return receiveFiles(ctx, c, out, req)
+	}
+	return stall.Do(ctx, watched+c.Timeout, func(ctx context.Context) error { return receiveFiles(ctx, c, out, req) })
+}
+
+func receiveFiles(ctx context.Context, c *client.Client, out *bundle, req *pb.CollectDebugRequest) error {
 	stream, err := c.Operator.CollectDebug(ctx, req)
 	if err != nil {
 		return err
@@ -172,6 +180,7 @@ func nodeFiles(ctx context.Context, c *client.Client, out *bundle, req *pb.Colle
 		if piece, err = stream.Recv(); err != nil {
 			break
 		}
+		stall.Progress(ctx)
 		if name, total = piece.GetNodeName(), total+len(piece.GetData()); total > maxNodeFiles {
 			err = fmt.Errorf("it sent more than %s", output.Size(maxNodeFiles))
 			break

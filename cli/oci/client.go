@@ -16,6 +16,8 @@ import (
 	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/credentials"
 	"oras.land/oras-go/v2/registry/remote/retry"
+
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 )
 
 // retries is how often a request or a transfer is repeated. Together, the pauses of a request take
@@ -96,29 +98,7 @@ func (c *Client) dial(ctx context.Context, network, addr string) (net.Conn, erro
 	if err != nil {
 		return nil, err
 	}
-	return impatientConn{conn, c.config.Patience}, nil
-}
-
-// impatientConn fails if nothing is sent or received for a while. A limit for whole requests would
-// also end large transfers on slow networks.
-type impatientConn struct {
-	net.Conn
-
-	patience time.Duration
-}
-
-func (c impatientConn) Read(b []byte) (int, error) {
-	if err := c.SetDeadline(time.Now().Add(c.patience)); err != nil {
-		return 0, err
-	}
-	return c.Conn.Read(b)
-}
-
-func (c impatientConn) Write(b []byte) (int, error) {
-	if err := c.SetDeadline(time.Now().Add(c.patience)); err != nil {
-		return 0, err
-	}
-	return c.Conn.Write(b)
+	return &stall.Conn{Conn: conn, Patience: c.config.Patience}, nil
 }
 
 // errLogin marks the errors of Docker's configuration and of its credential helpers.

@@ -87,7 +87,11 @@ func (s *saving) writeFor(ctx context.Context, readers []age.Recipient, name str
 
 func (s *saving) write(ctx context.Context, name string, to io.Writer) error {
 	c := s.client
-	resp, err := client.Ask(ctx, c, c.Operator.SaveSnapshot, &pb.SaveSnapshotRequest{})
+	var resp *pb.SaveSnapshotResponse
+	err := c.Transfer(ctx, c.Timeout, 0, func(ctx context.Context) (err error) {
+		resp, err = c.Operator.SaveSnapshot(ctx, &pb.SaveSnapshotRequest{})
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package snapshot
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -17,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/rpc/modulewire"
 )
 
 // exportApps returns all apps with their releases.
@@ -88,17 +88,21 @@ type moduleCopy struct {
 
 func (s *saving) fetchModule(ctx context.Context, req *pb.ExportModuleRequest, to *os.File) (got moduleCopy, _ error) {
 	sum := sha256.New()
-	stream, err := s.client.Operator.ExportModule(ctx, req)
-	for err == nil {
-		var resp *pb.ExportModuleResponse
-		if resp, err = stream.Recv(); err == nil {
-			sum.Write(resp.GetChunk())
-			_, err = to.WriteAt(resp.GetChunk(), got.size)
-			got.nodeID, got.size = resp.GetNodeId(), got.size+int64(len(resp.GetChunk()))
+	var codec modulewire.Codec
+	req.AcceptsCompressed = true
+	for resp, err := range rpc.Messages(s.client.Operator.ExportModule(ctx, req)) {
+		if err != nil {
+			return got, err
 		}
-	}
-	if !errors.Is(err, io.EOF) {
-		return got, err
+		chunk, err := codec.Decode(resp)
+		if err == nil {
+			_, err = to.WriteAt(chunk, got.size)
+		}
+		if err != nil {
+			return got, err
+		}
+		sum.Write(chunk)
+		got.nodeID, got.size = resp.GetNodeId(), got.size+int64(len(chunk))
 	}
 	got.hash = fmt.Sprintf("sha256:%x", sum.Sum(nil))
 	return got, nil

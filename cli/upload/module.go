@@ -28,10 +28,7 @@ const (
 	// leastDigits is the minimum length of an abbreviated hash, so that a typo doesn't run another
 	// module.
 	leastDigits = 4
-	// pushChunk is the number of module bytes in one message.
-	pushChunk = 256 << 10
-	// pushRate is the slowest network speed that a push allows for, in bytes per second. --timeout
-	// is extended by the time that the module takes at this speed.
+	// A push extends --timeout by the time that the module takes at pushRate, in bytes per second.
 	pushRate = 1 << 20
 )
 

@@ -14,8 +14,10 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/oci"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/cli/spec"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/rpc/modulewire"
 )
 
 // Request makes sure that a node has the module and files of a request, and completes its
@@ -111,20 +113,21 @@ func PushAll(ctx context.Context, c *client.Client, all []*File) (holders []stri
 	return holders, nil
 }
 
-// Push uploads a module and returns the nodes that store it. After an interruption, the node
-// resumes from what it has.
+// Push uploads a module and returns the nodes that store it. After an interruption, it begins
+// again.
 func Push(ctx context.Context, c *client.Client, m *File) (holders []string, err error) {
 	if err := m.download(ctx, c); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout+time.Duration(m.Size)*time.Second/pushRate)
-	defer cancel()
 	progress := c.IO.Progress()
 	defer progress.End()
-	err = rpc.Retry(ctx, func(ctx context.Context) error {
+	err = c.Transfer(ctx, modulewire.Patience, time.Duration(m.Size)*time.Second/pushRate, func(ctx context.Context) error {
 		holders, err = pushOnce(ctx, c, m, progress)
 		return err
 	})
+	if stalled, ok := errors.AsType[stall.Error](err); ok {
+		err = rpc.Errorf(rpc.Timeout, "push %s: %w; check the network and `wasmatrix status`, and try again", m.Shown, stalled)
+	}
 	return holders, err
 }
 
@@ -132,28 +135,9 @@ func pushOnce(ctx context.Context, c *client.Client, m *File, progress *output.P
 	if _, err := m.Seek(0, io.SeekStart); err != nil {
 		return nil, fmt.Errorf("read the module: %w", err)
 	}
-	stream, err := c.Modules.PushModule(ctx)
-	if err != nil {
-		return nil, err
-	}
-	message := &pb.PushModuleRequest{ModuleHash: m.Hash, SizeBytes: uint64(m.Size)}
-	for left := m.Size; left > 0; {
-		chunk := make([]byte, min(left, pushChunk)) // gRPC may keep a reference
-		if _, err := io.ReadFull(m, chunk); err != nil {
-			return nil, rpc.Errorf(rpc.InvalidRequest, "read the module, which changed during the upload: %w", err)
-		}
-		left -= int64(len(chunk))
-		message.Chunk = chunk
-		if err := stream.Send(message); errors.Is(err, io.EOF) {
-			break // the node has already answered: it has all it needs, or failed
-		} else if err != nil {
-			return nil, err
-		}
-		message = &pb.PushModuleRequest{}
-		sent := m.Size - left
-		progress.Show("pushing %s: %s of %s (%d%%)",
-			m.Shown, output.Size(uint64(sent)), output.Size(uint64(m.Size)), 100*sent/m.Size)
-	}
-	resp, err := stream.CloseAndRecv()
-	return resp.GetNodeIds(), err
+	sent, size := uint64(0), uint64(m.Size)
+	return modulewire.Push{Hash: m.Hash, Size: size, Chunks: modulewire.Chunks(m, m.Size), Sent: func(n int) {
+		sent += uint64(n)
+		progress.Show("pushing %s: %s of %s (%d%%)", m.Shown, output.Size(sent), output.Size(size), 100*sent/max(size, 1))
+	}}.To(ctx, c.Modules)
 }

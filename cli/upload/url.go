@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cli/client"
 	"github.com/wasmatrix/wasmatrix/cli/output"
 	"github.com/wasmatrix/wasmatrix/internal/atomicfile"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
 
@@ -81,15 +82,17 @@ func download(ctx context.Context, c *client.Client, from *url.URL, cache *atomi
 
 func receive(ctx context.Context, c *client.Client, from *url.URL, to io.Writer) error {
 	const advice = "without access to the server, store the file in the cluster with `wasmatrix module push FILE`"
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	silence := time.AfterFunc(downloadSilence, func() { cancel(fmt.Errorf("the server sent nothing for %s", downloadSilence)) })
-	defer silence.Stop()
+	ctx, watch := stall.NewWatch(ctx, downloadSilence)
+	defer watch.Cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, from.String(), http.NoBody)
 	if err != nil {
 		return err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	var resp *http.Response
+	err = watch.Wait(func() (err error) {
+		resp, err = http.DefaultClient.Do(req) //nolint:bodyclose // see below
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("%w; %s", cmp.Or(context.Cause(ctx), errors.Unwrap(err), err), advice)
 	}
@@ -100,11 +103,12 @@ func receive(ctx context.Context, c *client.Client, from *url.URL, to io.Writer)
 	progress := c.IO.Progress()
 	defer progress.End()
 	var size uint64
-	_, err = io.Copy(io.MultiWriter(to, writerFunc(func(b []byte) {
-		silence.Reset(downloadSilence)
+	to = io.MultiWriter(to, writerFunc(func(b []byte) {
+		stall.Progress(ctx)
 		size += uint64(len(b))
 		progress.Show("downloading %s: %s", output.Clean(path.Base(from.Path)), output.Size(size))
-	})), io.LimitReader(resp.Body, MaxModule+1))
+	}))
+	err = watch.Wait(func() error { _, err := io.Copy(to, io.LimitReader(resp.Body, MaxModule+1)); return err })
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w; try again", cmp.Or(context.Cause(ctx), err))

@@ -9,6 +9,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 )
 
 // Handler answers the calls of other replicas. ctx ends when the caller or the gate has gone.
@@ -23,7 +25,7 @@ var ErrNoCalls = errors.New("the node takes no calls")
 const (
 	accepted   = '!'
 	maxMessage = 1 << 30
-	// requestTimeout is how long a caller may take to send its request.
+	// requestTimeout is how long a caller may send nothing of its request.
 	requestTimeout = time.Minute
 )
 
@@ -31,7 +33,8 @@ const (
 func (g *Gate) Handle(h Handler) { g.handler.Store(&h) }
 
 // Call sends a request to the [Handler] of another replica, and returns its response. The node
-// must accept the call within the timeout. After that, only ctx limits the call.
+// must accept the call within the timeout. After that, only ctx limits the call. Its bytes count as
+// progress for package stall.
 func (g *Gate) Call(ctx context.Context, address string, timeout time.Duration, request []byte) ([]byte, error) {
 	if address == "" {
 		return nil, errors.New("the peer's address is not known")
@@ -40,6 +43,8 @@ func (g *Gate) Call(ctx context.Context, address string, timeout time.Duration, 
 	if err != nil {
 		return nil, err
 	}
+	conn = &stall.Conn{Conn: conn}
+	stall.FollowConn(ctx, conn)
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // ends the reads and writes below
 	if err := conn.SetReadDeadline(time.Now().Add(timeout)); err != nil {
@@ -76,11 +81,11 @@ func (g *Gate) takeCall(conn net.Conn) {
 		case <-ctx.Done():
 		}
 	})
-	if _, err := conn.Write([]byte{accepted}); err != nil || conn.SetReadDeadline(time.Now().Add(requestTimeout)) != nil {
+	if _, err := conn.Write([]byte{accepted}); err != nil {
 		return
 	}
-	request, err := readMessage(conn)
-	if err != nil || conn.SetReadDeadline(time.Time{}) != nil {
+	request, err := readMessage(&stall.Conn{Conn: conn, Patience: requestTimeout})
+	if err != nil {
 		return
 	}
 	g.work.Go(func() {

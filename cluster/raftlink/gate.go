@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 )
 
 // StreamLayer carries Raft's connections and can cut them all.
@@ -92,7 +94,11 @@ func (g *Gate) Answer(r *raft.Raft) { g.raft.Store(r) }
 
 // Dial connects to a peer's Raft.
 func (g *Gate) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return g.dial(string(address), forRaft, timeout)
+	conn, err := g.dial(string(address), forRaft, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return &patientConn{stall.Conn{Conn: conn}}, nil
 }
 
 // Address returns the address at which a gate dials a node, or "" if addr is empty. The gate

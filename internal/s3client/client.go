@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/share"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 )
 
 // Attempts is how often a request is sent if the server doesn't answer or is busy.
@@ -27,7 +29,7 @@ type Config struct {
 	SessionToken      string // for temporary credentials
 }
 
-// Client is a client of one service.
+// Client is a client of one service. The bytes of a request count as progress for package stall.
 type Client struct {
 	minio.Core
 
@@ -48,6 +50,14 @@ func New(cfg Config) (*Client, error) {
 	connections, err := minio.DefaultTransport(u.Scheme == "https")
 	if err != nil {
 		return nil, err
+	}
+	dial := connections.DialContext
+	connections.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return &stall.Conn{Conn: conn}, nil
 	}
 	transport := &transport{Transport: connections, pauses: map[string]pause{}}
 	client, err := minio.New(u.Host, &minio.Options{
@@ -93,3 +103,7 @@ func (c *Client) Explain(bucket string, err error) error {
 		return fmt.Errorf("%s answers %s: %w", host, code, err)
 	}
 }
+
+// StoreTime returns how much longer than usual a service may be silent after it has got an object
+// or a part: a second for each 64 KiB, and at most a minute.
+func StoreTime(size int) time.Duration { return min(time.Duration(size>>16)*time.Second, time.Minute) }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptrace"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/retry"
 	"github.com/wasmatrix/wasmatrix/internal/share"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 )
 
 const (
@@ -58,7 +60,11 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		r = r.Clone(r.Context())
 		r.Header.Set("If-Match", `"`+w.DeleteIfMatch+`"`)
 	}
-	resp, err := t.Transport.RoundTrip(r)
+	ctx := r.Context()
+	resp, err := t.Transport.RoundTrip(r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn:     func(got httptrace.GotConnInfo) { stall.FollowConn(ctx, got.Conn) },
+		PutIdleConn: func(error) { stall.Follow(ctx, nil) },
+	})))
 	if err == nil {
 		t.observe(app, resp)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/operator/snapshotfile"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
+	"github.com/wasmatrix/wasmatrix/rpc/modulewire"
 )
 
 // releasesBytes is how much of an app's releases fits into a request.
@@ -50,24 +51,8 @@ func (r *restoration) restoreModule(ctx context.Context, m snapshotfile.Module) 
 	if err != nil || stat.GetPresent() {
 		return err
 	}
-	return rpc.Persist(ctx, r.client.timeout(), func(ctx context.Context) error {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		stream, err := r.client.Modules.PushModule(ctx)
-		if err != nil {
-			return err
-		}
-		req := &pb.PushModuleRequest{ModuleHash: m.GetModuleHash(), SizeBytes: m.GetSizeBytes()}
-		for req.Chunk, err = range m.Content() {
-			if err != nil {
-				return rpc.Errorf(rpc.InvalidRequest, "read the file: %w", err)
-			}
-			if stream.Send(req) != nil {
-				break
-			}
-			req = &pb.PushModuleRequest{}
-		}
-		_, err = stream.CloseAndRecv() // also says why Send has failed
+	return rpc.Transfer(ctx, r.client.timeout(), max(r.client.timeout(), modulewire.Patience), func(ctx context.Context) error {
+		_, err := modulewire.Push{Hash: m.GetModuleHash(), Size: m.GetSizeBytes(), Chunks: m.Content()}.To(ctx, r.client.Modules)
 		return err
 	})
 }

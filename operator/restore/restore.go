@@ -116,7 +116,18 @@ func (r *restoration) run(ctx context.Context) error {
 // restoreMetadata adds the file's metadata to a request, and sends it.
 func (r *restoration) restoreMetadata(ctx context.Context, req *pb.RestoreSnapshotRequest) error {
 	req.Snapshot = snapshotfile.WithoutApps(r.file.Snapshot)
-	resp, err := rpc.Ask(ctx, r.client.timeout(), r.client.Operator.RestoreSnapshot, req)
+	var (
+		resp *pb.RestoreSnapshotResponse
+		err  error
+	)
+	if r.client.Timeout > 0 {
+		resp, err = rpc.Ask(ctx, r.client.Timeout, r.client.Operator.RestoreSnapshot, req)
+	} else {
+		err = rpc.Transfer(ctx, r.client.timeout(), r.client.timeout(), func(ctx context.Context) (err error) {
+			resp, err = r.client.Operator.RestoreSnapshot(ctx, req)
+			return err
+		})
+	}
 	r.Added, r.Raised = append([]string{}, resp.GetAdded()...), append([]string{}, resp.GetRaised()...)
 	r.Providers, r.Settings, r.Notes = resp.GetProviders(), resp.GetSettings(), append(r.Notes, resp.GetNotes()...)
 	return err

@@ -15,6 +15,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
 	"github.com/wasmatrix/wasmatrix/internal/retry"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
@@ -135,10 +136,9 @@ func (d *download) connect(n Node) (err error) {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(d.ctx)
+	ctx, watch := stall.NewWatch(d.ctx, d.timeout)
 	inTime := func(wait func() error) error {
-		timer := time.AfterFunc(d.timeout, cancel)
-		if err := wait(); timer.Stop() {
+		if err := watch.Wait(wait); !errors.Is(err, stall.Error{Patience: d.timeout}) {
 			return fromNode(n, err)
 		}
 		return capability.Errorf(capability.Timeout, "it has not answered within %s", d.timeout)
@@ -151,11 +151,11 @@ func (d *download) connect(n Node) (err error) {
 		return err
 	})
 	if err != nil {
-		cancel()
+		watch.Cancel()
 		return err
 	}
 	d.from = &blob.Pipeline{
-		Size: d.size, Cancel: cancel,
+		Size: d.size, Cancel: watch.Cancel,
 		Ask: func(n int64) error { return stream.Send(&pb.ReadBlobContentRequest{Piece: n}) },
 		Receive: func() (data []byte, _ error) {
 			err := inTime(func() error { resp, err := stream.Recv(); data = resp.GetData(); return err })

@@ -11,6 +11,7 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 	"github.com/wasmatrix/wasmatrix/rpc"
 )
@@ -54,9 +55,10 @@ func (c *chunk) release() {
 type fanout struct {
 	ctx     context.Context
 	legs    []*leg
-	needed  int       // voters
-	ended   chan *leg // has room for all
-	placing time.Time // when the holders were told to place the content
+	needed  int           // voters
+	ended   chan *leg     // has room for all
+	written atomic.Uint64 // chunks, by all legs
+	placing time.Time     // when the holders were told to place the content
 
 	last *pb.WriteBlobContentRequest // set before the queues are closed
 }
@@ -112,6 +114,7 @@ func (f *fanout) feed(ctx context.Context, e *Engine, l *leg, size int64) error 
 				return to.place(f.last)
 			}
 			err := to.write(c.data)
+			f.written.Add(1)
 			if c.release(); err != nil {
 				return err
 			}
@@ -204,21 +207,8 @@ func (f *fanout) place(hash content.Hash, checksum uint32) (ids []string, _ erro
 	for _, l := range f.legs {
 		close(l.queue)
 	}
-	for late := time.After(neededStall); f.voters(func(l *leg) bool { return l.placed }) < f.needed; {
-		if err := f.enough(); err != nil {
-			return nil, err
-		}
-		select {
-		case l := <-f.ended:
-			f.note(l)
-		case <-f.ctx.Done():
-		case <-late:
-			for _, l := range f.legs {
-				if !l.placed {
-					l.fail(fmt.Errorf("it has not synced its disk within %s", neededStall))
-				}
-			}
-		}
+	if err := stall.Do(f.ctx, neededStall, f.awaitPlaced); err != nil {
+		return nil, f.enough()
 	}
 	for _, l := range f.legs {
 		if l.placed {
@@ -226,6 +216,27 @@ func (f *fanout) place(hash content.Hash, checksum uint32) (ids []string, _ erro
 		}
 	}
 	return ids, nil
+}
+
+// awaitPlaced waits until enough voters have placed the content, or too many have failed.
+func (f *fanout) awaitPlaced(ctx context.Context) error {
+	stall.Follow(ctx, f.written.Load) // the queues may still be full
+	for f.voters(func(l *leg) bool { return l.placed }) < f.needed {
+		if err := f.enough(); err != nil {
+			return err
+		}
+		select {
+		case l := <-f.ended:
+			f.note(l)
+		case <-ctx.Done():
+			for _, l := range f.legs {
+				if !l.placed {
+					l.fail(fmt.Errorf("it has not synced its disk within %s", neededStall))
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // linger gives the other live holders as much time again as the upload's end has taken. One that is

@@ -14,14 +14,11 @@ import (
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/s3client"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 )
 
-const (
-	// partSize is the memory of an upload. S3 wants parts of at least 5 MiB.
-	partSize = 8 << 20
-	// A request may take the provider's timeout, and the time for its bytes at this rate per second.
-	slowestRate = 64 << 10
-)
+// partSize is the memory of an upload. S3 wants parts of at least 5 MiB.
+const partSize = 8 << 20
 
 // Put implements [capability.Blobs]. The blob's time is this node's, and may differ a little from
 // the server's.
@@ -92,10 +89,10 @@ func (u *upload) fill() error {
 
 // send makes a request with the part.
 func (u *upload) send(ctx context.Context, do func(ctx context.Context, part *bytes.Reader, checksum string) error) error {
-	ctx, cancel := context.WithTimeout(ctx, u.timeout+time.Duration(u.part.Len()/slowestRate)*time.Second)
-	defer cancel()
 	sum := md5.Sum(u.part.Bytes()) //nolint:gosec // see above
-	return u.explainWrite(&u.write, do(ctx, bytes.NewReader(u.part.Bytes()), base64.StdEncoding.EncodeToString(sum[:])))
+	return u.explainWrite(&u.write, stall.Do(ctx, u.timeout+s3client.StoreTime(u.part.Len()), func(ctx context.Context) error {
+		return do(ctx, bytes.NewReader(u.part.Bytes()), base64.StdEncoding.EncodeToString(sum[:]))
+	}))
 }
 
 func (u *upload) whole(ctx context.Context, o minio.PutObjectOptions) (stored minio.UploadInfo, _ error) {

@@ -3,13 +3,13 @@ package s3
 import (
 	"context"
 	"io"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/internal/s3client"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 )
 
 // Open implements [capability.Blobs]. After a jump or a broken connection, reading fails if the
@@ -40,18 +40,9 @@ type download struct {
 	info   capability.BlobInfo // empty during the first request
 	buffer *blob.Buffer
 
-	body   io.ReadCloser // nil between requests
-	next   int64         // the piece with which it continues
-	cancel context.CancelFunc
-}
-
-// inTime ends the request if a wait takes longer than the timeout.
-func (d *download) inTime(wait func() error) error {
-	timer := time.AfterFunc(d.timeout, d.cancel)
-	if err := wait(); timer.Stop() {
-		return err
-	}
-	return context.DeadlineExceeded
+	body  io.ReadCloser // nil between requests
+	next  int64         // the piece with which it continues
+	watch *stall.Watch
 }
 
 // request asks for the object from a piece on.
@@ -64,8 +55,8 @@ func (d *download) request(piece int64) (o minio.ObjectInfo, err error) {
 	if piece > 0 {
 		_ = options.SetRange(piece*blob.PieceSize, 0) // it is valid
 	}
-	ctx, d.cancel = context.WithCancel(d.ctx)
-	err = d.inTime(func() (err error) {
+	ctx, d.watch = stall.NewWatch(d.ctx, d.timeout)
+	err = d.watch.Wait(func() (err error) {
 		d.body, o, _, err = d.client.GetObject(ctx, d.place.Name, d.name, options)
 		return err
 	})
@@ -90,7 +81,7 @@ func (d *download) Piece(n int64) ([]byte, error) {
 				return nil, err
 			}
 		}
-		if err = d.inTime(func() error { _, err := io.ReadFull(d.body, d.buffer[:length]); return err }); err == nil {
+		if err = d.watch.Wait(func() error { _, err := io.ReadFull(d.body, d.buffer[:length]); return err }); err == nil {
 			d.next++
 			return d.buffer[:length], nil
 		}
@@ -121,8 +112,8 @@ func (d *download) hangUp() {
 		_ = d.body.Close() // it was only read
 		d.body = nil
 	}
-	if d.cancel != nil {
-		d.cancel()
+	if d.watch != nil {
+		d.watch.Cancel()
 	}
 }
 

@@ -39,3 +39,7 @@ func abandonable[T any](ctx context.Context, limit time.Duration, call func() (T
 		return none, ctx.Err()
 	}
 }
+
+// timeFor returns the limit for reading or writing a file, whose sync shows no progress. It allows
+// for 64 KiB per second.
+func timeFor(size int) time.Duration { return callTime + time.Duration(size>>16)*time.Second }

@@ -16,13 +16,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/wasmatrix/wasmatrix/internal/s3client"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const (
-	// A call may take callTime, and the time for its bytes at the slowest rate.
-	callTime    = 20 * time.Second
-	slowestRate = 64 << 10 // bytes per second
+	// callTime is how long a call may make no progress.
+	callTime = 20 * time.Second
 	// deletesAtOnce is how many objects are deleted in parallel. Services disagree about the
 	// checksum that a request with several objects needs.
 	deletesAtOnce = 8
@@ -57,19 +57,13 @@ func (b bucket) URL() string {
 
 func (b bucket) key(name string) string { return path.Join(b.prefix, name) }
 
-func timeFor(size int) time.Duration { return callTime + time.Duration(size/slowestRate)*time.Second }
-
-// call makes a request within a time limit, and repeats it while the service is busy.
-func (b bucket) call(ctx context.Context, limit time.Duration, request func(context.Context) error) error {
-	return b.client.Patiently(ctx, func() error {
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		return request(ctx)
-	})
+// call makes a request that may carry size bytes, and repeats it while the service is busy.
+func (b bucket) call(ctx context.Context, size int, request func(context.Context) error) error {
+	return b.client.Patiently(ctx, func() error { return stall.Do(ctx, callTime+s3client.StoreTime(size), request) })
 }
 
 func (b bucket) Put(ctx context.Context, name string, content []byte) error {
-	return b.explain("write", name, b.call(ctx, timeFor(len(content)), func(ctx context.Context) error {
+	return b.explain("write", name, b.call(ctx, len(content), func(ctx context.Context) error {
 		_, err := b.client.Client.PutObject(ctx, b.name, b.key(name), bytes.NewReader(content), int64(len(content)),
 			minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
 		return err
@@ -79,7 +73,7 @@ func (b bucket) Put(ctx context.Context, name string, content []byte) error {
 func (b bucket) Get(ctx context.Context, name string) (content []byte, err error) {
 	for range s3client.Attempts { // the client doesn't repeat a response that breaks off
 		var began bool
-		err = b.call(ctx, timeFor(MaxObject), func(ctx context.Context) error {
+		err = b.call(ctx, MaxObject, func(ctx context.Context) error {
 			body, info, _, err := b.client.GetObject(ctx, b.name, b.key(name), minio.GetObjectOptions{})
 			if began = err == nil; began {
 				defer body.Close()
@@ -159,7 +153,7 @@ func (b bucket) Delete(ctx context.Context, names ...string) error {
 	all.SetLimit(deletesAtOnce)
 	for _, name := range names {
 		all.Go(func() error {
-			return b.explain("delete", name, b.call(ctx, callTime, func(ctx context.Context) error {
+			return b.explain("delete", name, b.call(ctx, 0, func(ctx context.Context) error {
 				return b.client.RemoveObject(ctx, b.name, b.key(name), minio.RemoveObjectOptions{})
 			}))
 		})
