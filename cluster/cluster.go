@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/cluster/raftcopy"
 	"github.com/wasmatrix/wasmatrix/raftfsm"
 )
@@ -68,7 +69,7 @@ func New(cfg Config, fsm *raftfsm.FSM, openStream func() StreamLayer) (*Cluster,
 	c.admission = &admission{cfg: cfg, peers: peers, id: id, roster: c.roster}
 	security := newSecurity(cfg, c.admission.foreign.note)
 	c.finder = &finder{cfg: cfg, peers: peers, security: security}
-	c.udp = &udpWatch{cfg: cfg, roster: c.roster, nodes: map[string]unanswered{}}
+	c.udp = &udpWatch{cfg: cfg, links: linkwatch.New(cfg.NodeID), roster: c.roster, nodes: map[string]unanswered{}}
 	c.gossip = &gossip{
 		cfg: cfg, security: security, metrics: metrics,
 		id: id, roster: c.roster, seats: c.seats, overview: c.overview, admission: c.admission, udp: c.udp,

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 )
 
 // Gossip also works while a firewall passes only TCP, but it is slow then, and detects failures
@@ -30,6 +32,7 @@ type unanswered struct {
 type udpWatch struct {
 	cfg    Config
 	roster *roster
+	links  *linkwatch.Watch
 
 	mu    sync.Mutex            // guards nodes
 	nodes map[string]unanswered // by node id
@@ -74,11 +77,15 @@ func (u *udpWatch) silent() []string {
 	return ids[:min(len(ids), maxUDPSilent)]
 }
 
-// AckPayload is empty: nodes only need to know that an answer came.
-func (u *udpWatch) AckPayload() []byte { return nil }
+// Links returns the watch that hears the answers to pings.
+func (c *Cluster) Links() *linkwatch.Watch { return c.udp.links }
+
+// AckPayload returns what this node adds to its answer to a ping.
+func (u *udpWatch) AckPayload() []byte { return u.links.Answer() }
 
 // NotifyPingComplete records that a node has answered over UDP.
-func (u *udpWatch) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
+func (u *udpWatch) NotifyPingComplete(n *memberlist.Node, roundTrip time.Duration, payload []byte) {
+	u.links.Heard(n.Name, roundTrip, payload)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.nodes, n.Name)

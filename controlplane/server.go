@@ -15,6 +15,7 @@ import (
 
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/cluster"
+	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
 	"github.com/wasmatrix/wasmatrix/controlplane/ledger"
 	"github.com/wasmatrix/wasmatrix/controlplane/problem"
 	"github.com/wasmatrix/wasmatrix/fact"
@@ -55,6 +56,8 @@ type Config struct {
 	Certificates func(host string) []*pb.HostCertificate
 	// Warnings returns what else `wasmatrix status` and the leader's log should say; nil for nothing.
 	Warnings func() problem.List
+	// Links returns the faults of links and clocks among the nodes with these ids; may be nil.
+	Links func(alive []string) linkwatch.Findings
 	// Data describes what the voters store; nil for nothing.
 	Data func(context.Context) (problem.Data, error)
 	// Backup describes the continuous backup; nil for none.

@@ -24,6 +24,9 @@ const cutOff = "this node lost contact with most others at the same time, so it 
 // warnings returns the problems that the control plane sees by itself, the most urgent first.
 func (s *Server) warnings(members []*pb.Member) problem.List {
 	all := s.cfg.Warnings()
+	if s.cfg.Links != nil {
+		all = append(all, linksAndClocks(members, s.cfg.Links)...)
+	}
 	if err := s.cfg.Restoring(); err != nil {
 		all.Add(problem.Warning, problem.Cluster, "restoring", "", "%s", err)
 	}
@@ -90,12 +93,7 @@ func shortOfMemory(members []*pb.Member) (all []string) {
 
 // warnings returns what an operator should change although everything seems to work.
 func warnings(members []*pb.Member) (all problem.List) {
-	alive := map[string]*pb.Member{}
-	for _, m := range members {
-		if m.GetState() != "dead" && m.GetState() != "left" {
-			alive[m.GetNodeId()] = m
-		}
-	}
+	alive := aliveByID(members)
 	if len(alive) == 2 {
 		all.AddTexts(problem.Note, problem.Cluster,
 			"only two nodes are alive, so nothing moves if one of them is lost: start a third one")
@@ -104,10 +102,36 @@ func warnings(members []*pb.Member) (all problem.List) {
 	return all
 }
 
-// blockedUDP names the nodes that can't exchange UDP packets with others. Usually the firewall of
-// one host is the reason. All others then miss its answers, and it misses theirs, so the node with
-// the most problems comes first, and explains those of the others.
+func aliveByID(members []*pb.Member) map[string]*pb.Member {
+	alive := map[string]*pb.Member{}
+	for _, m := range members {
+		if m.GetState() != "dead" && m.GetState() != "left" {
+			alive[m.GetNodeId()] = m
+		}
+	}
+	return alive
+}
+
+// blockedUDP names the nodes that can't exchange UDP packets with others.
 func blockedUDP(alive map[string]*pb.Member) (all []string) {
+	for _, l := range groupLinks(alive, func(m *pb.Member) []string { return m.GetVitals().GetUdpSilentIds() }) {
+		_, port, _ := net.SplitHostPort(l.node.GetGossipAddr())
+		all = append(all, fmt.Sprintf("UDP port %s is blocked between %s and %s, "+
+			"so failures are noticed late: allow it in the firewalls", port, l.node.GetName(), l.others))
+	}
+	return all
+}
+
+// badLinks holds a node, and the names at the other ends of its bad links.
+type badLinks struct {
+	node   *pb.Member
+	others string
+}
+
+// groupLinks groups bad links by node. Usually one host is the reason. All others then miss its
+// packets, and it misses theirs, so the node with the most bad links comes first, and explains
+// those of the others.
+func groupLinks(alive map[string]*pb.Member, unreached func(*pb.Member) []string) (all []badLinks) {
 	silent := map[string]map[string]bool{} // by node id: the nodes at the other end
 	add := func(a, b string) {
 		if silent[a] == nil {
@@ -116,7 +140,7 @@ func blockedUDP(alive map[string]*pb.Member) (all []string) {
 		silent[a][b] = true
 	}
 	for id, m := range alive {
-		for _, other := range m.GetVitals().GetUdpSilentIds() {
+		for _, other := range unreached(m) {
 			if alive[other] != nil {
 				add(id, other)
 				add(other, id)
@@ -139,10 +163,7 @@ func blockedUDP(alive map[string]*pb.Member) (all []string) {
 		if len(others) > mostNamed {
 			others = append(others[:mostNamed], "others")
 		}
-		_, port, _ := net.SplitHostPort(alive[worst].GetGossipAddr())
-		all = append(all, fmt.Sprintf("UDP port %s is blocked between %s and %s, "+
-			"so failures are noticed late: allow it in the firewalls",
-			port, alive[worst].GetName(), strings.Join(others, ", ")))
+		all = append(all, badLinks{alive[worst], strings.Join(others, ", ")})
 	}
 	return all
 }

@@ -302,6 +302,7 @@ func (n *node) openControlPlane(context.Context) (err error) {
 		NodeLossGrace: cfg.NodeLossGrace, CopiesPath: filepath.Join(cfg.DataDir, "copies"),
 		ClaimsPath: filepath.Join(cfg.DataDir, "claims"), Certificates: n.describeCertificates, Backup: n.backups.Status,
 		HistoryTime: n.replicas.Now, Logbook: n.logbook, ObjectHosts: objectCluster{n.databases, n}.Voters, DataLeader: n.dataLeader,
+		Links:    n.cluster.Links().Findings,
 		Warnings: n.warnings, Data: func(ctx context.Context) (problem.Data, error) { return n.data.Survey(ctx) },
 		Restoring: func() error { return n.operator.Restoring() }, SpareNodes: func() []string { return n.operator.SpareNodes() },
 		Standbys: n.cluster.Standbys, DataCopies: func() ([]*pb.DataCopies, problem.List) { return n.operator.Copies() },
@@ -324,7 +325,7 @@ func (n *node) openControlPlane(context.Context) (err error) {
 func (n *node) openServer(context.Context) error {
 	cfg := n.cfg
 	n.server = rpc.NewServer(rpc.ServerConfig{
-		Log: cfg.Log, Leader: leader{n.cluster, n.control}, Peers: n.peers,
+		Log: cfg.Log, Leader: leader{n.cluster, n.control}, Peers: n.peers, LinkFault: n.cluster.Links().Fault,
 		Ready: n.servesControlPlane, Registerer: n.metrics, Tracer: n.traces.Tracer(), Access: n.callers(),
 	})
 	operators := operator.Config{

@@ -235,6 +235,8 @@ type Peers struct {
 	conns   map[peerKey]*peerConn
 	checked time.Time // when unused connections were last looked for
 	closed  bool
+
+	unanswered map[string]struct{} // by node id
 }
 
 // peerKey is a lane to a node at an address.
@@ -329,7 +331,9 @@ func (s sharedConn) Invoke(ctx context.Context, method string, args, reply any, 
 	if err != nil {
 		return err
 	}
-	return conn.Invoke(ctx, method, args, reply, opts...)
+	err = conn.Invoke(ctx, method, args, reply, opts...)
+	s.peers.noteResult(s.to.nodeID, err)
+	return err
 }
 
 // NewStream implements grpc.ClientConnInterface.
@@ -339,7 +343,9 @@ func (s sharedConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method
 	if err != nil {
 		return nil, err
 	}
-	return conn.NewStream(ctx, desc, method, opts...)
+	stream, err := conn.NewStream(ctx, desc, method, opts...)
+	s.peers.noteResult(s.to.nodeID, err)
+	return stream, err
 }
 
 // Close closes all connections. Calls on them fail.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -26,8 +27,9 @@ var errLeaderChanged = errors.New("it is no longer the leader")
 type forwarder struct {
 	leader  LeaderFinder
 	peers   *Peers
-	methods map[string]bool // by full name: whether only the leader serves the method
-	queries map[string]bool // by full name: whether a voter may answer while there is no leader
+	fault   func(nodeID string) string // may be nil
+	methods map[string]bool            // by full name: whether only the leader serves the method
+	queries map[string]bool            // by full name: whether a voter may answer while there is no leader
 }
 
 func newForwarder(leader LeaderFinder, peers *Peers) *forwarder {
@@ -52,9 +54,14 @@ func (f *forwarder) unary(ctx context.Context, req any, info *grpc.UnaryServerIn
 	}
 	ctx, done := f.whileLeading(ctx, info.FullMethod, leader)
 	defer done()
+	if deadline, ok := ctx.Deadline(); ok && leader.fault != "" { // the caller must still be there to learn the cause
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*9/10)
+		defer cancel()
+	}
 	resp := new(emptypb.Empty)
 	if err := leader.conn.Invoke(ctx, info.FullMethod, req, resp); err != nil {
-		return nil, forwardError(ctx, leader.addr, err)
+		return nil, forwardError(ctx, leader, err)
 	}
 	return resp, nil
 }
@@ -74,23 +81,23 @@ func (f *forwarder) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServe
 	defer done()
 	cs, err := leader.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, info.FullMethod)
 	if err != nil {
-		return forwardError(ctx, leader.addr, err)
+		return forwardError(ctx, leader, err)
 	}
-	return relay(ctx, leader.addr, ss, cs)
+	return relay(ctx, leader, ss, cs)
 }
 
 // relay forwards the single request of a server-streaming call, and returns all responses.
-func relay(ctx context.Context, addr string, ss grpc.ServerStream, cs grpc.ClientStream) error {
+func relay(ctx context.Context, leader target, ss grpc.ServerStream, cs grpc.ClientStream) error {
 	req := new(emptypb.Empty)
 	if err := ss.RecvMsg(req); err != nil {
 		return err
 	}
 	// io.EOF means that the stream has already ended; RecvMsg returns the reason.
 	if err := cs.SendMsg(req); err != nil && !errors.Is(err, io.EOF) {
-		return forwardError(ctx, addr, err)
+		return forwardError(ctx, leader, err)
 	}
 	if err := cs.CloseSend(); err != nil {
-		return forwardError(ctx, addr, err)
+		return forwardError(ctx, leader, err)
 	}
 	for {
 		// Use a new message each time, since gRPC may still read one that was sent.
@@ -100,7 +107,7 @@ func relay(ctx context.Context, addr string, ss grpc.ServerStream, cs grpc.Clien
 			return nil
 		}
 		if err != nil {
-			return forwardError(ctx, addr, err)
+			return forwardError(ctx, leader, err)
 		}
 		if err := ss.SendMsg(resp); err != nil {
 			return err
@@ -110,10 +117,11 @@ func relay(ctx context.Context, addr string, ss grpc.ServerStream, cs grpc.Clien
 
 // target is the node that serves a call.
 type target struct {
-	self bool
-	copy bool // it answers from its copy
-	addr string
-	conn grpc.ClientConnInterface
+	self  bool
+	copy  bool // it answers from its copy
+	addr  string
+	fault string // of the link
+	conn  grpc.ClientConnInterface
 }
 
 // target returns the leader. Without one, it returns the node that answers queries from its copy.
@@ -144,8 +152,11 @@ func (f *forwarder) target(ctx context.Context, method string) (target, error) {
 		return target{}, Errorf(NoLeader,
 			"this node is not the leader, and forwards no requests of nodes with role agent; try again").With("leader_addr", addr)
 	}
-	conn := f.peers.Conn(nodeID, addr)
-	return target{copy: fromCopy, addr: addr, conn: conn}, nil
+	to := target{copy: fromCopy, addr: addr, conn: f.peers.Conn(nodeID, addr)}
+	if f.fault != nil {
+		to.fault = f.fault(nodeID)
+	}
+	return to, nil
 }
 
 // fromOtherAgent reports whether another node with the role agent calls. The leader would take a
@@ -188,13 +199,16 @@ func (f *forwarder) whileLeading(ctx context.Context, method string, to target) 
 
 // forwardError returns the error of a call to the leader. Errors from the leader itself are
 // unchanged.
-func forwardError(ctx context.Context, addr string, err error) error {
+func forwardError(ctx context.Context, leader target, err error) error {
 	if s, ok := status.FromError(err); ok && errorInfo(s) != nil {
 		return err
 	}
 	if cause := context.Cause(ctx); errors.Is(cause, errLeaderChanged) {
 		err = Errorf(CommunicationFailure, "%w", cause)
 	}
-	e := FromError(fmt.Errorf("forwarded to the leader at %s: %w", addr, err))
-	return e.With("leader_addr", addr)
+	if leader.fault != "" {
+		err = fmt.Errorf("%w; %s", err, leader.fault)
+	}
+	e := FromError(fmt.Errorf("forwarded to the leader at %s: %w", leader.addr, err))
+	return e.With("leader_addr", leader.addr)
 }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"strings"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -35,5 +36,19 @@ func TestLeasesAndBulkDataHaveConnectionsOfTheirOwn(t *testing.T) {
 	}
 	if socketOf(pb.ControlPlaneService_CheckTerm_FullMethodName) != lease || socketOf(report, OnLane(pb.Lane_LANE_LEASE)) != lease {
 		t.Error("a call is not on the lane of leases")
+	}
+}
+
+func TestForwardedCallNamesTheFaultOfItsLink(t *testing.T) {
+	nodes, p, peers := startNodes(t), startPort(t), NewPeersOver(func(string, string) (Conn, error) {
+		return Dial(SocketScheme+"/dev/null/none", nil)
+	})
+	defer peers.Close()
+	s := NewServer(ServerConfig{Leader: nodes[1], Peers: peers, LinkFault: func(string) string { return "check the MTU" }})
+	pb.RegisterControlPlaneServiceServer(s, nodes[1])
+	serve(t, p, s)
+	_, err := pb.NewControlPlaneServiceClient(dial(t, p.Addr().String())).StartInstance(t.Context(), &pb.StartInstanceRequest{})
+	if !Retryable(err) || !strings.Contains(err.Error(), "check the MTU") {
+		t.Error(err)
 	}
 }

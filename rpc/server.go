@@ -34,6 +34,9 @@ type ServerConfig struct {
 	Leader LeaderFinder
 	// Peers has the connections for forwarded calls; required with Leader.
 	Peers *Peers
+	// LinkFault returns what is known to be wrong with the link to a node, or "". The error of a
+	// forwarded call then says so. May be nil.
+	LinkFault func(nodeID string) string
 	// Ready returns an error while this node can't serve the control plane, for the health service.
 	// If it is nil, the node is always ready.
 	Ready func(context.Context) error
@@ -98,6 +101,7 @@ func Interceptors(cfg ServerConfig) ([]grpc.UnaryServerInterceptor, []grpc.Strea
 	stream := []grpc.StreamServerInterceptor{o.stream, o.guardStream}
 	if cfg.Leader != nil {
 		f := newForwarder(cfg.Leader, cfg.Peers)
+		f.fault = cfg.LinkFault
 		unary, stream = append(unary, f.unary), append(stream, f.stream)
 	}
 	if cfg.Access != nil {

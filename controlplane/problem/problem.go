@@ -24,6 +24,8 @@ const (
 // Kinds of problems.
 const (
 	Quorum      = "quorum"
+	Link        = "link"
+	Clock       = "clock"
 	Node        = "node"
 	Version     = "version"
 	Cluster     = "cluster"
@@ -44,8 +46,8 @@ const (
 
 // Kinds has all kinds, the more fundamental ones first.
 var Kinds = []string{
-	Quorum, Node, Version, Cluster, Copy, Disk, Quota, Backup, Certificate, Provider, App, Route, Instance, Job, Schedule, Alert,
-	Unchecked,
+	Quorum, Link, Node, Clock, Version, Cluster, Copy, Disk, Quota, Backup, Certificate, Provider, App, Route, Instance, Job,
+	Schedule, Alert, Unchecked,
 }
 
 // mostOfKind limits the problems of one kind and level. One more stands for the rest.

@@ -1,0 +1,11 @@
+// Package linkwatch finds two faults that gossip survives: a link that loses large packets, and a
+// clock that is off.
+//
+// Each answer to a ping of gossip carries the node's time, and the nodes that its large packets
+// don't reach. Those answers are small, so they arrive when calls don't.
+//
+// A finding needs several observations in a row. None of them takes a delay alone for a fault,
+// since a busy host causes delays, too.
+//
+// The package only reports. No decision of the cluster depends on it.
+package linkwatch

@@ -1,0 +1,145 @@
+package linkwatch
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/internal/wake"
+)
+
+// The RPC port of every version closes a connection as soon as it reads zeros. So a probe sends a
+// few zeros on one connection, and many on another. If only the first is closed, large packets are
+// lost. UDP would not do: a router that clamps the MSS may drop large datagrams, and harm nothing.
+
+const (
+	// roundEvery is the interval between probes of the nodes that have failed a call or a probe.
+	roundEvery = 5 * time.Second
+	// routineRounds is how many rounds pass until a random node is probed, too.
+	routineRounds = 12
+	// probesAtOnce limits a round.
+	probesAtOnce = 8
+	// These sizes fill no packet, one of Ethernet, and a jumbo frame.
+	smallSize, routineSize, jumboSize = 16, 1500, 9216
+	// A probe waits in steps, so that a pause of this process costs it only one.
+	step, steps = 250 * time.Millisecond, 6
+	// portPatience is a little less than the time after which the port closes a silent connection.
+	portPatience = 4500 * time.Millisecond
+)
+
+// Node is another node.
+type Node struct{ Name, RPCAddr string }
+
+// Network is what probes need.
+type Network struct {
+	// Others returns the other nodes that are alive, by id.
+	Others func() map[string]Node
+	// Unanswered returns the ids of the nodes that have not answered a call since it was last called.
+	Unanswered func() []string
+	Dial       func(ctx context.Context, network, addr string) (net.Conn, error)
+	Log        *slog.Logger
+}
+
+// Run probes links until ctx ends.
+func (w *Watch) Run(ctx context.Context, n Network) error {
+	round := 0
+	for range wake.Every(ctx, roundEvery) {
+		round++
+		w.mu.Lock()
+		suspects := append(slices.Sorted(maps.Keys(w.losses)), n.Unanswered()...)
+		w.mu.Unlock()
+		if routine := round%routineRounds == 0; routine || len(suspects) > 0 {
+			w.probeSome(ctx, n, suspects, routine)
+		}
+	}
+	return nil
+}
+
+func (w *Watch) probeSome(ctx context.Context, n Network, suspects []string, routine bool) {
+	others, sizes := n.Others(), map[string]int{}
+	w.mu.Lock()
+	maps.DeleteFunc(w.peers, func(id string, _ *peer) bool { return others[id] == Node{} })
+	maps.DeleteFunc(w.losses, func(id string, _ int) bool { return others[id] == Node{} })
+	w.mu.Unlock()
+	if routine && len(others) > 0 {
+		sizes[slices.Collect(maps.Keys(others))[rand.IntN(len(others))]] = routineSize //nolint:gosec // not a secret
+	}
+	for _, id := range suspects {
+		if _, alive := others[id]; alive && len(sizes) < probesAtOnce {
+			sizes[id] = jumboSize
+		}
+	}
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	for id, size := range sizes {
+		probes.Go(func() {
+			if lost, sure := n.probe(ctx, others[id].RPCAddr, size); sure && w.count(id, lost) == inARow {
+				n.Log.WarnContext(ctx, "large packets don't reach a node, although small ones do; check the MTU", "peer", others[id].Name)
+			}
+		})
+	}
+}
+
+// count records the result of a probe, and returns how many in a row were lost.
+func (w *Watch) count(nodeID string, lost bool) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.losses[nodeID]++; !lost {
+		delete(w.losses, nodeID)
+	}
+	return w.losses[nodeID]
+}
+
+// probe reports whether a large packet is lost, although a later, small one arrives. The result is
+// not sure if the node is away or stalls.
+func (n Network) probe(ctx context.Context, addr string, size int) (lost, sure bool) {
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, portPatience)
+	defer cancel()
+	large, err := n.send(ctx, addr, size)
+	if err != nil {
+		return false, false
+	}
+	if !getsClosed(large) {
+		if small, err := n.send(ctx, addr, smallSize); err != nil || !getsClosed(small) {
+			return false, false
+		}
+		lost = !getsClosed(large)
+	}
+	return lost, ctx.Err() == nil && time.Since(began) < portPatience
+}
+
+// send sends zeros on a new connection, which is closed when ctx ends.
+func (n Network) send(ctx context.Context, addr string, size int) (net.Conn, error) {
+	conn, err := n.Dial(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	_, err = conn.Write(make([]byte, size))
+	return conn, err
+}
+
+// getsClosed reports whether the other side answers or closes a connection soon.
+func getsClosed(conn net.Conn) bool {
+	for range steps {
+		err := conn.SetReadDeadline(time.Now().Add(step))
+		if err == nil {
+			_, err = conn.Read(make([]byte, 1))
+		}
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return true
+		}
+		if _, err := conn.Write([]byte{0}); err != nil { // a lost reset is only repeated in reply to a packet
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,157 @@
+package linkwatch
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+)
+
+const (
+	// inARow is how many observations make a finding.
+	inARow = 3
+	// mostTold limits the nodes that one answer names.
+	mostTold = 4
+	// clockNoise is the most that two measurements of the same clock differ.
+	clockNoise = time.Second
+	// clockLimit is the offset from which a clock is off. From twice as much, events can be missed.
+	clockLimit = 5 * time.Second
+	// An answer has the time in milliseconds, the number of node ids, and those ids.
+	answerHead, idSize = 9, len(uuid.UUID{})
+)
+
+// Watch holds what a node knows about links and clocks.
+type Watch struct {
+	selfID string
+
+	mu     sync.Mutex       // guards the fields below
+	peers  map[string]*peer // by node id
+	losses map[string]int   // by node id: how many large probes in a row were lost
+	looked time.Time        // when this node's clock was last checked for a jump
+}
+
+// peer is what the answers of another node have said.
+type peer struct {
+	heard     time.Time
+	unreached []string
+
+	known        bool          // whether offset is set
+	offset, next time.Duration // how far its clock is ahead of this node's: settled, and lately
+	agreed       int           // how many answers in a row have confirmed next
+}
+
+// New returns the watch of a node.
+func New(nodeID string) *Watch {
+	return &Watch{selfID: nodeID, peers: map[string]*peer{}, losses: map[string]int{}, looked: time.Now()}
+}
+
+// Answer returns the payload for an answer to a ping.
+func (w *Watch) Answer() []byte {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	answer := append(binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMilli())), 0)
+	for _, nodeID := range w.unreachedLocked() {
+		if id, err := uuid.Parse(nodeID); err == nil && answer[answerHead-1] < mostTold {
+			answer = append(answer, id[:]...)
+			answer[answerHead-1]++
+		}
+	}
+	return answer
+}
+
+func (w *Watch) unreachedLocked() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.losses)), func(id string) bool { return w.losses[id] < inARow })
+}
+
+// Heard takes the payload of an answer that has just arrived. Nodes of earlier versions send none.
+func (w *Watch) Heard(nodeID string, roundTrip time.Duration, answer []byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(answer) < answerHead || len(answer) < answerHead+int(answer[answerHead-1])*idSize {
+		delete(w.peers, nodeID)
+		return
+	}
+	now := time.Now()
+	if jump := now.Round(0).Sub(w.looked) - now.Sub(w.looked); jump.Abs() > clockNoise {
+		clear(w.peers) // a mix of old and new offsets would blame the wrong node
+	}
+	if w.peers[nodeID] == nil {
+		w.peers[nodeID] = &peer{}
+	}
+	p := w.peers[nodeID]
+	w.looked, p.heard, p.unreached = now, now, nil
+	for n := range min(int(answer[answerHead-1]), mostTold) {
+		p.unreached = append(p.unreached, uuid.UUID(answer[answerHead+n*idSize:]).String())
+	}
+	if roundTrip < clockNoise {
+		p.measured(time.UnixMilli(int64(binary.BigEndian.Uint64(answer))).Sub(now.Add(-roundTrip / 2)))
+	}
+}
+
+func (p *peer) measured(offset time.Duration) {
+	if (offset - p.next).Abs() > clockNoise {
+		p.next, p.agreed = offset, 0
+	}
+	if p.agreed++; p.agreed >= inARow {
+		p.known, p.offset = true, p.next
+	}
+}
+
+// Fault says what is wrong with the link to a node, in either direction. It returns "" if nothing
+// is known.
+func (w *Watch) Fault(nodeID string) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if p := w.peers[nodeID]; w.losses[nodeID] >= inARow || p != nil && slices.Contains(p.unreached, w.selfID) {
+		return "large packets are lost on that link, so check the MTU of both hosts"
+	}
+	return ""
+}
+
+// Findings holds the faults that a node knows of, by node id.
+type Findings struct {
+	// Unreached has the nodes that a node's large packets don't reach.
+	Unreached map[string][]string
+	// Clocks has the clocks that are off, and how far they are ahead of the median.
+	Clocks map[string]time.Duration
+}
+
+// Findings returns the faults of the nodes that are alive, which include this one.
+func (w *Watch) Findings(alive []string) Findings {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	unreached, offsets := map[string][]string{w.selfID: w.unreachedLocked()}, map[string]time.Duration{w.selfID: 0}
+	// Gossip pings the nodes in turn, so answers are rarer in a large cluster.
+	outdated := time.Minute + time.Duration(len(alive))*2*time.Second
+	for _, id := range alive {
+		if p := w.peers[id]; p != nil && time.Since(p.heard) < outdated {
+			if unreached[id] = p.unreached; p.known {
+				offsets[id] = p.offset
+			}
+		}
+	}
+	return Findings{unreached, clocksOff(offsets, len(alive))}
+}
+
+// clocksOff compares clocks with their median. It returns none while the nodes that are not
+// measured yet could put the blame on others.
+func clocksOff(offsets map[string]time.Duration, nodes int) map[string]time.Duration {
+	sorted := slices.Sorted(maps.Values(offsets))
+	median := sorted[len(sorted)/2]
+	if other := sorted[(len(sorted)-1)/2]; other.Abs() < median.Abs() {
+		median = other
+	}
+	off := map[string]time.Duration{}
+	for id, offset := range offsets {
+		if (offset - median).Abs() > clockLimit {
+			off[id] = offset - median
+		}
+	}
+	if len(offsets) < nodes && 2*(len(offsets)-len(off)) <= nodes {
+		return nil
+	}
+	return off
+}

@@ -1,0 +1,34 @@
+package controlplane
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/wasmatrix/wasmatrix/cluster/linkwatch"
+	"github.com/wasmatrix/wasmatrix/controlplane/problem"
+	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
+)
+
+// linksAndClocks names the links that lose large packets, and the clocks that are off.
+func linksAndClocks(members []*pb.Member, find func(alive []string) linkwatch.Findings) (all problem.List) {
+	alive := aliveByID(members)
+	ids := slices.Sorted(maps.Keys(alive))
+	found := find(ids)
+	for _, l := range groupLinks(alive, func(m *pb.Member) []string { return found.Unreached[m.GetNodeId()] }) {
+		all.Add(problem.Critical, problem.Link, l.node.GetName(), "/nodes",
+			"large packets are lost between %s and %s, so calls and copies hang: "+
+				"lower the MTU of the hosts to that of the path, or allow ICMP in the firewalls", l.node.GetName(), l.others)
+	}
+	for _, id := range ids {
+		if offset, off := found.Clocks[id]; off {
+			name, way := alive[id].GetName(), "ahead of"
+			if offset < 0 {
+				way = "behind"
+			}
+			all.Add(problem.Warning, problem.Clock, name, "/nodes", "the clock of %s is %s %s the rest of the cluster, "+
+				"which affects schedules, expiry and restores: synchronize all hosts with NTP", name, offset.Abs().Round(time.Second), way)
+		}
+	}
+	return all
+}
