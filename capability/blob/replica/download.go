@@ -145,7 +145,7 @@ func (d *download) connect(n Node) (err error) {
 	}
 	var stream pb.BlobReplicaService_ReadBlobContentClient
 	err = inTime(func() (err error) {
-		if stream, err = client.ReadBlobContent(ctx); err == nil {
+		if stream, err = client.ReadBlobContent(ctx, laneFor(d.size)); err == nil {
 			_, err = blob.Exchange(stream, &pb.ReadBlobContentRequest{Sha256: d.hash[:], SizeBytes: d.size})
 		}
 		return err

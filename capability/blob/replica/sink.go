@@ -6,6 +6,8 @@ import (
 	"io"
 	"syscall"
 
+	"google.golang.org/grpc"
+
 	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/capability/blob"
 	"github.com/wasmatrix/wasmatrix/capability/blob/content"
@@ -30,8 +32,17 @@ func (e *Engine) sinkOn(ctx context.Context, n Node, size int64) (sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	stream, err := client.WriteBlobContent(ctx, blob.Reusing)
+	stream, err := client.WriteBlobContent(ctx, blob.Reusing, laneFor(size))
 	return &remoteSink{n, stream, size}, err
+}
+
+// laneFor returns the lane for a content, whose size is 0 if it is unknown. A small one should wait
+// neither behind large ones, nor for a new connection on a quiet site.
+func laneFor(size int64) grpc.CallOption {
+	if 0 < size && size <= 64<<10 {
+		return rpc.OnLane(pb.Lane_LANE_UNSPECIFIED)
+	}
+	return rpc.OnLane(pb.Lane_LANE_BULK)
 }
 
 // roomEvery is after how many bytes of a content the free space is checked again.
