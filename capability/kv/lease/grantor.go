@@ -14,7 +14,7 @@ type grantor struct {
 
 	// The newest term in the log, and the last write and change of the voters since it began.
 	term, written, reconfigured uint64
-	stored                      time.Duration // when the log last grew
+	stored                      time.Duration // when this log or that of a follower last grew
 	published                   uint64        // the last write whose commit was sent to the followers
 }
 
@@ -69,7 +69,8 @@ func (g *grantor) take(p *promise, m message, s Standing, now time.Duration) (pu
 	case ask:
 		p.tell(g.answer(p, s, now))
 		// While writes follow each other closely, each one carries the commit of the last.
-		if publish = s.Leads && max(m.applied, g.published) < s.Applied && now-g.stored > g.lasts/10; publish {
+		idle := s.Applied >= g.written && now-g.stored > g.lasts/4
+		if publish = s.Leads && idle && max(m.applied, g.published) < s.Applied; publish {
 			g.published = s.Applied
 		}
 	}
@@ -134,6 +135,7 @@ func (g *grantor) announce(e Entries, now time.Duration) {
 
 // beforeCommit is like beforeStore, for committing the entries up to an index.
 func (g *grantor) beforeCommit(index uint64, now time.Duration) (wait time.Duration) {
+	g.stored = now
 	for _, p := range g.promises {
 		if now < p.until && len(p.unheard) > 0 && slices.Min(p.unheard) <= index {
 			if wait = max(wait, p.until-now); p.waiting == 0 {

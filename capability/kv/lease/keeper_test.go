@@ -150,6 +150,22 @@ func TestPromiseFromBeforeTheLeaderWasReadyIsReplaced(t *testing.T) {
 	}
 }
 
+// With slow disks, an empty entry came between any two writes, and delayed the second one.
+func TestCommitIsPublishedOnceWhenWritesPause(t *testing.T) {
+	g := grantor{lasts: Duration}
+	p := g.open("b", func(message) {}, 0)
+	publishes := func(applied uint64, now time.Duration) bool {
+		return g.take(p, message{kind: ask}, Standing{Term: 1, Leads: true, Applied: applied}, now)
+	}
+	g.beforeStore(Entries{Term: 1, First: 2, LastWrite: 2}, 0)
+	got := []bool{publishes(1, Duration)}
+	g.beforeCommit(2, Duration)
+	got = append(got, publishes(2, Duration), publishes(2, 2*Duration), publishes(2, 3*Duration))
+	if want := []bool{false, false, true, false}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 func TestLineDeliversNothingAfterALostMessage(t *testing.T) {
 	l := newLine(Duration)
 	for range mostQueued + 1 {
