@@ -97,7 +97,7 @@ func (d *dispatcher) plan(v view) (lost []attempt, room int) {
 		until, known := d.leases[a]
 		if !known { // an earlier leader has claimed it, and the election has used up some of its lease
 			d.leases[a] = time.Now().Add(d.lease * 3 / 5)
-		} else if time.Now().After(until) {
+		} else if !time.Now().Before(until) {
 			lost = append(lost, a)
 		}
 	}
