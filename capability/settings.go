@@ -55,6 +55,8 @@ type Settings struct {
 	DatabaseQuota int64
 	// MaxDatabases is how many such databases each app may create.
 	MaxDatabases int
+	// NoLoans makes the leader of such databases run the transactions of processes, too.
+	NoLoans bool
 	// QueueQuota is the size of each queue, in bytes.
 	QueueQuota int64
 	// MaxConnections is the size of a node's pool of connections to an SQL server.

@@ -22,6 +22,10 @@ const (
 // how many databases each app, or instance outside of an app, may create.
 const ConfigMaxDatabases = "max_databases"
 
+// ConfigLoans is the key in the same configuration that says whether a process writes on its own
+// voter: on or off.
+const ConfigLoans = "loans"
+
 // Operator is the name of the [Caller] that runs the statements of people and migrations. No app,
 // instance or database has that name. It has no quota of databases.
 const Operator = "(operator)"
@@ -55,7 +59,7 @@ var _ = register(providerType{
 			"sql:database:NAME or PREFIX* for others",
 		Backends: "raft: (default, SQLite replicated across the voters), mysql://USER:PASSWORD@HOST:PORT/DATABASE,\n" +
 			"postgres://USER:PASSWORD@HOST:PORT/DATABASE (also written postgresql://)",
-		Settings: "quota and max_databases (of each app), or with a server max_connections (per node), " +
+		Settings: "quota, max_databases (of each app) and loans (on or off), or with a server max_connections (per node), " +
 			"app_connections (per app and node) and ca (@FILE with certificates)",
 	},
 	permissions: []permission{
@@ -78,6 +82,7 @@ var _ = register(providerType{
 	quotas:         []quota{{ConfigQuota, func(s *Settings) *int64 { return &s.DatabaseQuota }}},
 	settings: []setting{
 		{key: ConfigMaxDatabases, read: (*Settings).readMaxDatabases},
+		{key: ConfigLoans, read: (*Settings).readLoans},
 		{key: ConfigMaxConnections, read: (*Settings).readSQLServer},
 		{key: ConfigAppConnections, read: (*Settings).readSQLServer},
 		{key: ConfigCA, read: (*Settings).readSQLServer, fromFile: true},
@@ -104,6 +109,17 @@ func (s *Settings) readMaxDatabases(key, value string) (err error) {
 	if s.MaxDatabases, err = strconv.Atoi(value); err != nil || s.MaxDatabases < 1 || s.MaxDatabases > ClusterDatabases {
 		return fmt.Errorf("invalid %s %q; want a number from 1 to %d, with only digits", key, value, ClusterDatabases)
 	}
+	return nil
+}
+
+func (s *Settings) readLoans(key, value string) error {
+	if len(s.Backend.Hosts) > 0 {
+		return fmt.Errorf("%s applies only to the backend raft:; remove it with --set %s=", key, key)
+	}
+	if value != "on" && value != "off" {
+		return fmt.Errorf("invalid %s %q; want on or off", key, value)
+	}
+	s.NoLoans = value == "off"
 	return nil
 }
 

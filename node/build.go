@@ -251,6 +251,7 @@ func (n *node) openProviders(context.Context) (err error) {
 		NodeID: n.id, NodeName: cfg.NodeName, Path: filepath.Join(cfg.DataDir, "providers"), Log: cfg.Log,
 		Open: provider.Engines{NodeName: cfg.NodeName, Messages: n.messages.Dial, IsNode: n.isNode, Log: cfg.Log}.Open,
 	}, n.peers)
+	n.databases.Quota = n.providers.DatabaseQuota
 	return nil
 }
 

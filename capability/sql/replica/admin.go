@@ -50,6 +50,10 @@ func (g *Group) Dump(ctx context.Context, provider, name string) (r io.ReadClose
 		view.Close()
 		return nil, 0, notFound(d.key)
 	}
+	if err := g.lender.awaitShown(ctx, d.key, view.State.Transactions); err != nil {
+		view.Close()
+		return nil, 0, err
+	}
 	content := d.healing(ctx, view, adminPatience)
 	return &dump{Reader: io.NewSectionReader(pages.NewChanges(content, ""), 0, view.Size()), view: &view}, view.Size(), nil
 }

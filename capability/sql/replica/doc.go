@@ -5,7 +5,8 @@
 // same files whatever the statements compute. On other nodes, calls return an error that wraps
 // [ErrAgain]. Each call has an id, by which a new leader recognizes a repetition.
 //
-// Followers answer queries with [Group.Read], while they have a lease of the database.
+// Followers answer queries with [Group.Read], while they have a lease of the database. With
+// [Group.ConnectHere], they also run transactions, for which they borrow the writer's turn.
 //
 // Each block has a checksum. A replica serves nothing from a damaged database, and gets the bad
 // blocks from the other replicas.

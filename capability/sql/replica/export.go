@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -34,7 +35,7 @@ func (g *Group) Images(ctx context.Context, add func(pack []byte) error) (Mark, 
 			return Mark{}, nil, err
 		}
 	}
-	return mark, e.lacking, e.end()
+	return mark, e.lacking, cmp.Or(e.end(), g.awaitHolders(ctx, e.seat))
 }
 
 // Changes is like Images, for the changes after a mark. It adds images of the databases whose
@@ -74,6 +75,9 @@ func (g *Group) Changes(
 		if err == nil {
 			err = e.image(ctx, s, state)
 		}
+	}
+	if err == nil && mark != after {
+		err = g.awaitHolders(ctx, e.seat)
 	}
 	if err != nil {
 		return Mark{}, nil, err

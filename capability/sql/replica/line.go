@@ -18,12 +18,12 @@ const (
 	// lineIdle is how long a line stays open without a message. So one that delivers nothing is
 	// replaced.
 	lineIdle = 10 * time.Second
-	// maxLineMessage is more than a slow statement with the names of its database takes.
-	maxLineMessage = 16 << 10
+	// maxLineMessage is more than an entry of a loan takes, with the result of its call.
+	maxLineMessage = 2 * entryBlocks * record
 )
 
-// line carries the messages about leases between a follower and the leader. They may get lost, but
-// never overtake each other.
+// line carries the messages about leases or loans between a follower and the leader. They may get
+// lost, but never overtake each other.
 type line struct {
 	out chan *pb.LeaseMessage
 }
@@ -31,10 +31,15 @@ type line struct {
 func newLine() *line { return &line{out: make(chan *pb.LeaseMessage, lineQueue)} }
 
 // send never waits.
-func (l *line) send(m *pb.LeaseMessage) {
+func (l *line) send(m *pb.LeaseMessage) { l.offer(m) }
+
+// offer is like send, and reports whether the queue had room.
+func (l *line) offer(m *pb.LeaseMessage) bool {
 	select {
 	case l.out <- m:
+		return true
 	default:
+		return false
 	}
 }
 

@@ -32,6 +32,9 @@ func (g *Group) Select(ctx context.Context, keep func(*Info) bool) ([]Info, erro
 		return nil, err
 	}
 	all, slow := s.State.infos(), s.State.slow.all(s.Raft.CurrentTerm())
+	if err := g.lender.awaitAllShown(ctx); err != nil {
+		return nil, err
+	}
 	kept, reach, undoable := all[:0], s.State.history.Load().Reach(), s.State.undoable()
 	for at := range all {
 		info := &all[at]

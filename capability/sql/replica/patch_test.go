@@ -22,7 +22,7 @@ func differences(t rapid.TB, from, to *disk) []byte {
 	from.snapshots.ask = func(ctx context.Context, _ string, request *pb.CopyRequest) (*pb.CopyResponse, error) {
 		raw, err := proto.Marshal(request)
 		response := &pb.CopyResponse{}
-		return response, errors.Join(err, proto.Unmarshal(answer(ctx, &seat{State: to.fsm}, raw), response))
+		return response, errors.Join(err, proto.Unmarshal(new(Group).answer(ctx, &seat{State: to.fsm}, raw), response))
 	}
 	meta, r, err := from.snapshots.Open(idOf(from.snapshots.current()))
 	if err != nil {

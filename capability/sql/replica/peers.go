@@ -96,7 +96,7 @@ func (g *Group) ask(ctx context.Context, s *seat, peer raft.Server, request []by
 }
 
 // answer returns the response to another replica's request.
-func answer(ctx context.Context, s *seat, raw []byte) []byte {
+func (g *Group) answer(ctx context.Context, s *seat, raw []byte) []byte {
 	request, response := &pb.CopyRequest{}, &pb.CopyResponse{Failure: "the request is not known"}
 	if proto.Unmarshal(raw, request) != nil {
 		request.Reset()
@@ -109,6 +109,10 @@ func answer(ctx context.Context, s *seat, raw []byte) []byte {
 		response = f.offer(request.GetIndex())
 	case pb.CopyRequest_KIND_HASHES:
 		response = &pb.CopyResponse{Hashes: hashesOf(f.withFile(k), uint32(request.GetAfter()))}
+	case pb.CopyRequest_KIND_SHOWN:
+		if response = notCurrent(); await(ctx, s, request.GetIndex()) && g.lender.awaitAllShown(ctx) == nil && s.Leads() {
+			response = &pb.CopyResponse{}
+		}
 	case pb.CopyRequest_KIND_SUMS, pb.CopyRequest_KIND_CHECKSUMS, pb.CopyRequest_KIND_HISTORY:
 		publish(s)
 		switch ready := await(ctx, s, request.GetIndex()); {

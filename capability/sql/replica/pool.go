@@ -127,6 +127,9 @@ func (p *pool) close() {
 
 // closeIdle closes the idle connections of all pools.
 func (g *Group) closeIdle(int64) {
+	for _, h := range g.borrower.holders() {
+		h.db.pool.trim(idleIfShort)
+	}
 	g.lessee.mu.Lock()
 	for _, l := range g.lessee.of {
 		l.pool.trim(idleIfShort)

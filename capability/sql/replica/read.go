@@ -87,7 +87,7 @@ func (q *query) run(ctx context.Context, conn *sqlite.Conn, s capability.Stateme
 		}
 		began := time.Now()
 		err = stmt.Run(ctx, args, r)
-		q.ran(text[:len(text)-len(tail)], began)
+		q.group.tellIfSlow(q.key, text[:len(text)-len(tail)], began)
 		if q.unfit = q.unfit || conn.HasState(); err != nil {
 			return err
 		}
@@ -96,12 +96,12 @@ func (q *query) run(ctx context.Context, conn *sqlite.Conn, s capability.Stateme
 	return nil
 }
 
-// ran tells the leader about a statement if it was slow.
-func (q *query) ran(text string, began time.Time) {
+// tellIfSlow tells the leader about a statement if it was slow.
+func (g *Group) tellIfSlow(k key, text string, began time.Time) {
 	if took := time.Since(began); took >= slowAfter {
-		m := q.message(pb.LeaseMessage_KIND_SLOW, 0)
+		m := k.message(pb.LeaseMessage_KIND_SLOW, 0)
 		m.Text, m.Duration = slowStatement(text, began, took).Text, durationpb.New(took)
-		q.group.lessee.send(m)
+		g.lessee.send(m)
 	}
 }
 

@@ -88,6 +88,9 @@ func (d *database) asItWas(ctx context.Context, at time.Time, use func(*history.
 	undo := func() error {
 		now, view := d.seat.State.viewOf(d.stored)
 		defer view.Close()
+		if err := d.group.lender.awaitShown(ctx, d.key, view.State.Transactions); err != nil {
+			return err
+		}
 		now.Content = d.healing(ctx, view, adminPatience)
 		return h.Undo(ctx, now, at, d.seat.State.dir, func(image *history.Image) error {
 			if image.Size() == 0 {

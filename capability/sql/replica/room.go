@@ -145,7 +145,7 @@ func (d *database) borrow(size int64) int64 {
 // makeRoomForVacuum gives the room of the free pages back, if the copy may need it.
 func (c *Conn) makeRoomForVacuum(ctx context.Context) error {
 	g, size := c.group, c.db.tip().size
-	if size <= leastSpill || g.Room(size, size) == nil {
+	if size <= leastSpill || c.db.holder != nil || g.Room(size, size) == nil {
 		return nil
 	}
 	if err := c.db.reclaim(ctx); err != nil {

@@ -29,7 +29,9 @@ func slowStatement(text string, began time.Time, took time.Duration) SlowStateme
 
 // ran remembers a statement if it was slow.
 func (d *database) ran(text string, began time.Time) {
-	if took := time.Since(began); took >= slowAfter {
+	if d.holder != nil {
+		d.group.tellIfSlow(d.key, text, began)
+	} else if took := time.Since(began); took >= slowAfter {
 		d.seat.State.slow.add(d.term, d.key, slowStatement(text, began, took))
 	}
 }
