@@ -349,7 +349,7 @@ sim: ## run SIM_RUNS random schedules of simulated clusters with the same checks
 	$(MAKE) sim-data
 
 sim-data: ## run only the schedules of `make sim` that check keys and databases
-	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run 'ManySchedules' ./e2e/sim/data -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_DATA_FLAGS)
+	$(TESTS_PLAIN) -timeout 0 -count=1 -v -run 'ManySchedules|RulesOfLoans' ./e2e/sim/data -sim.runs $(SIM_RUNS) -sim.seed $(SIM_SEED) $(SIM_DATA_FLAGS)
 
 man: build ## generate the manual pages in bin/man
 	rm -rf bin/man && bin/wasmatrix man --dir bin/man

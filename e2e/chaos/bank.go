@@ -54,6 +54,7 @@ type bank struct {
 	*load
 
 	teller    string        // path of the module
+	branch    string        // directory of the process (branches.go), or ""
 	customers int           // per node
 	pause     time.Duration // the longest of a customer between two requests
 	dir       string        // for copies of the database
@@ -95,6 +96,9 @@ func (b *bank) open(ctx context.Context, within time.Duration) error {
 		b.field.history.Add(Event{What: Grouped, Instance: bankName, Size: len(nodes)})
 		err = poll(ctx, within, func() error { return b.execute(ctx, nodes[0], bankName, schema) })
 	}
+	if err == nil {
+		err = b.openBranches(ctx, within)
+	}
 	if err != nil {
 		return fmt.Errorf("open the bank: %w", err)
 	}
@@ -118,6 +122,9 @@ func (b *bank) serve(ctx context.Context, round int) (stop func()) {
 				kinds := make([]string, ordersAtOnce)
 				for k := range kinds {
 					kinds[k] = mix[random.IntN(len(mix))]
+				}
+				if b.branch != "" && random.IntN(2) == 0 { // on other nodes than the holder
+					kinds = []string{read, snapshot}
 				}
 				_, _ = b.order(ctx, b.field.nodes[n%len(b.field.nodes)], random, kinds...) // the node may be down
 			}
@@ -159,7 +166,8 @@ func (b *bank) order(ctx context.Context, via *rig.Node, random *rand.Rand, kind
 		orders[n] = o
 	}
 	sent := time.Now()
-	answers, err := b.field.post(ctx, via, "/bank", request.String(), len(orders))
+	path := b.counterFor(via, random, !slices.ContainsFunc(orders, func(o Order) bool { return !o.reads() }))
+	answers, err := b.field.post(ctx, via, path, request.String(), len(orders))
 	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "dial" {
 		return nil, err
 	}

@@ -36,6 +36,8 @@ type Storm struct {
 	// Without any, the storm uses no database.
 	Teller    string
 	Customers int
+	// Directory of a process that takes most of their orders (branches.go), or "".
+	Branch string
 	// Path of the guest that sends and runs jobs (post.go), in a storm with customers.
 	Courier string
 	// Path of the guest that stores keys (keys.go), for a storm with overlapping faults. Such a storm
@@ -90,6 +92,9 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 	if len(s.Shape.Faults) == 0 {
 		t.Fatal("none of the selected faults is possible here")
 	}
+	for n := range hosts {
+		hosts[n].Env = []string{fmt.Sprintf("WASMATRIX_LABEL=host=n%d", n+1)}
+	}
 	cluster := s.Product.FormOn(keeper{t, s.Dir}, hosts)
 	f, err := newField(t, cluster.Nodes(), history)
 	if err != nil {
@@ -102,6 +107,7 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 	if s.Customers > 0 {
 		r.bank = &bank{
 			load: r.load, teller: s.Teller, customers: s.Customers, pause: cmp.Or(s.OrdersEvery, 300*time.Millisecond), dir: s.Dir,
+			branch: s.Branch,
 		}
 		if len(means.disks) > 0 {
 			r.bank.room = volumeSize / 10

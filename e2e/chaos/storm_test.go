@@ -92,6 +92,24 @@ func TestStormOfTransfers(t *testing.T) {
 	})
 }
 
+// Processes borrow the writer's turn of the bank from each other and from the leader.
+func TestStormOfLoans(t *testing.T) {
+	if *rounds == 0 {
+		t.Skip("needs -chaos.rounds")
+	}
+	branch, err := filepath.Abs(filepath.Join("testdata", "branch"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	faults := chosen(t, []Kind{Hunt, Kill, Pause, Pause, Slow, CutLeader, CutOne, CutOneWay, ClockStep})
+	storm(t, Storm{
+		Shape:  Shape{Nodes: *nodes, Rounds: *rounds, Strike: 15 * time.Second, LongestPause: 8 * time.Second, Faults: faults},
+		Branch: branch, Customers: 2, OrdersEvery: 100 * time.Millisecond, AtDatabases: true,
+		CommandTimeout: 10 * time.Second, Aftermath: time.Second,
+		FormsWithin: 2 * time.Minute, SettlesWithin: time.Minute, Watch: time.Second,
+	})
+}
+
 // Three rented hosts get narrow and broken links, while nodes are killed and disks hang.
 func TestStormOnRentedHosts(t *testing.T) {
 	if *rounds == 0 {
@@ -193,7 +211,7 @@ func storm(t *testing.T, s Storm) {
 	s.Job, s.Servers = guest.C(t, filepath.Join("testdata", "job.c")), cmp.Or(s.Servers, 2)
 	s.Teller = guest.C(t, filepath.Join("testdata", "teller.c"))
 	s.Courier = guest.C(t, filepath.Join("testdata", "courier.c"))
-	if s.Shape.Overlaps() || s.AtDatabases {
+	if s.Shape.Overlaps() || s.AtDatabases && s.Branch == "" {
 		s.Product = s.Product.WithJavaScript(t)
 		if s.Counters, err = filepath.Abs(filepath.Join("testdata", "counters.js")); err != nil {
 			t.Fatal(err)

@@ -132,7 +132,7 @@ func (c *Cluster) NodeOn(name string, host Host) *Node {
 	ip, port := freeport.Host(c.t, cmp.Or(host.IP, c.Address(len(c.nodes)+11)))
 	n := &Node{
 		Name: name, IP: ip, shift: port - gossipPort, enter: host.enter, start: host.start, cluster: c, t: c.t,
-		DataDir: cmp.Or(host.DataDir, filepath.Join(c.dir, name)), logPath: filepath.Join(c.dir, name+".log"),
+		DataDir: cmp.Or(host.DataDir, filepath.Join(c.dir, name)), logPath: filepath.Join(c.dir, name+".log"), Env: host.Env,
 	}
 	c.nodes = append(c.nodes, n)
 	return n

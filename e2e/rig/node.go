@@ -21,6 +21,7 @@ import (
 type Host struct {
 	IP      string   // by default, the next address of the cluster's subnet
 	DataDir string   // by default, a directory of the cluster
+	Env     []string // additional variables of its node
 	enter   []string // command prefix that enters the host's namespace; empty for this machine
 
 	start func(*exec.Cmd) error // starts a process on simulated hardware; nil for that of this machine

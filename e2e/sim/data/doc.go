@@ -12,6 +12,10 @@
 // return a damaged or outdated value. No host may report damage in a copy that no fault has struck.
 // After each round, all hosts must become ready, and Verify must find nothing.
 //
+// Schedules with loans have another load (loans.go): a process borrows the writer's turn, while
+// other guests, a queue, dumps and restores use its database. All calls must be linearizable
+// (ledger.go). Links have a delay, lines stall and break (weather.go), and five hosts may vote.
+//
 // A schedule runs in a testing/synctest bubble, with a tenth of Raft's timeouts. Time stands still
 // there while a goroutine waits for a mutex, so none may be held during a call to another host.
 // With -sim.realtime, schedules compete for the processors instead. That finds races within Raft,
@@ -21,5 +25,5 @@
 // The simulation doesn't cover the metadata's own group, how its leader chooses voters, gossip, or
 // package provider. A killed host closes its files, so there are no torn writes, and a missing
 // fsync goes unnoticed. A host whose files are damaged while it is down has written its mark last.
-// Disks never hang or fill up, and no transaction takes several entries.
+// Disks never hang or fill up, and all hosts share one clock.
 package data

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	kv "github.com/wasmatrix/wasmatrix/capability/kv/replica"
+	"github.com/wasmatrix/wasmatrix/capability/queue"
 	sql "github.com/wasmatrix/wasmatrix/capability/sql/replica"
 	"github.com/wasmatrix/wasmatrix/cluster/damage"
 	"github.com/wasmatrix/wasmatrix/cluster/raftgroup"
@@ -34,6 +35,7 @@ type host struct {
 type node struct {
 	keys      *kv.Group
 	databases *sql.Group
+	queues    *queue.Queues
 
 	ctx   context.Context //nolint:containedctx // ends with the process
 	end   context.CancelFunc
@@ -77,6 +79,8 @@ func (h *host) start(ctx context.Context) (err error) {
 	if n.databases, err = sql.New(h.config(raftgroup.Databases)); err != nil {
 		return err
 	}
+	n.databases.Quota = func(string) int64 { return leaderQuota }
+	n.queues = queue.New(n.databases, func() sql.Limits { return sql.Limits{Quota: leaderQuota, Patience: guestPatience} })
 	n.ctx, n.end = context.WithCancel(ctx)
 	for _, group := range groups {
 		n.tasks.Go(func() {
@@ -208,6 +212,7 @@ func (h *host) halt() error {
 	h.sim.net.unplug(h.name)
 	n.end()
 	n.tasks.Wait()
+	n.queues.Close()
 	return errors.Join(n.keys.Close(), n.databases.Close())
 }
 

@@ -49,7 +49,7 @@ func (s *series) value(number int64) []byte {
 // keepWriting writes until ctx ends.
 func (s *series) keepWriting(ctx context.Context) {
 	for number := int64(0); retry.Pause(ctx, rand.N(2*second)); number++ {
-		if err := s.onLeader(ctx, s.store.write(number, s.value(number))); err != nil {
+		if err := s.sim.onLeader(ctx, s.group, s.store.write(number, s.value(number))); err != nil {
 			s.sim.violate("write %d of %s: %w", number, s.name, err)
 			return
 		}
@@ -76,7 +76,7 @@ func (s *series) checkAll(ctx context.Context) {
 
 // check reads a slot that has been written, through the leader.
 func (s *series) check(ctx context.Context, slot int64) {
-	if err := s.onLeader(ctx, s.checked(s.store.read, slot)); err != nil {
+	if err := s.sim.onLeader(ctx, s.group, s.checked(s.store.read, slot)); err != nil {
 		s.sim.violate("read slot %d of %s: %w", slot, s.name, err)
 	}
 }
@@ -117,9 +117,9 @@ func (s *series) checked(read func(context.Context, *node, int64) ([]byte, error
 
 // onLeader repeats a call until it is answered, or ctx ends. Clients reach all hosts, so they also
 // call a leader that is cut off and doesn't know of its successor.
-func (s *series) onLeader(ctx context.Context, c call) error {
+func (s *sim) onLeader(ctx context.Context, group string, c call) error {
 	for {
-		leaders := slices.DeleteFunc(slices.Clone(s.sim.hosts), func(h *host) bool { return !h.leads(s.group) })
+		leaders := slices.DeleteFunc(slices.Clone(s.hosts), func(h *host) bool { return !h.leads(group) })
 		if len(leaders) > 0 {
 			h := leaders[rand.IntN(len(leaders))]
 			attempt, cancel := context.WithTimeout(ctx, 10*second)

@@ -43,11 +43,14 @@ func (s *sim) play(ctx context.Context, r round) (err error) {
 
 // victimOf returns the host that a fault strikes.
 func (s *sim) victimOf(f fault, taken *host) *host {
+	if f.holder && s.loans.home.Load() != taken {
+		return s.loans.home.Load()
+	}
 	if n := slices.IndexFunc(s.hosts, func(h *host) bool { return h != taken && h.leads(f.group) }); n >= 0 && f.leader {
 		return s.hosts[n]
 	}
 	if s.hosts[f.host] == taken {
-		return s.hosts[(f.host+1)%hosts]
+		return s.hosts[(f.host+1)%len(s.hosts)]
 	}
 	return s.hosts[f.host]
 }
@@ -67,6 +70,9 @@ func (s *sim) strike(ctx context.Context, f fault, h *host) (end func() error, e
 			links = []link{links[f.spot%2]}
 		}
 		restore := s.net.cut(links...)
+		return func() error { restore(); return nil }, nil
+	case freeze, lag:
+		restore := s.net.cut(map[kind]link{freeze: linesOf(h.name), lag: raftOf(h.name)}[f.kind])
 		return func() error { restore(); return nil }, nil
 	case kill:
 		return restart, h.kill()

@@ -2,6 +2,7 @@ package data
 
 import (
 	"errors"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -15,8 +16,11 @@ var errRefused = errors.New("connection refused")
 
 // network connects the hosts in memory. Like TCP, a link that is cut delays data and loses none.
 type network struct {
-	tls   bool // the caller learns which node has answered
-	pumps sync.WaitGroup
+	tls    bool                                                 // the caller learns which node has answered
+	delay  time.Duration                                        // of each link; 0 unless the schedule has loans
+	onLine func(r *route, sender io.Closer, data []byte) []byte // passes the bytes of lines then
+	calm   bool                                                 // no random delays
+	pumps  sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below, and those of all streams
 	streams map[port]*stream
@@ -36,7 +40,9 @@ type link [2]string
 func between(a, b string) link { return link{min(a, b), max(a, b)} }
 
 func newNetwork(tls bool) *network {
-	return &network{tls: tls, streams: map[port]*stream{}, cuts: map[link]int{}, changed: make(chan struct{})}
+	return &network{
+		tls: tls, onLine: disturb, streams: map[port]*stream{}, cuts: map[link]int{}, changed: make(chan struct{}),
+	}
 }
 
 // cut cuts links until restore is called.
@@ -74,16 +80,23 @@ func (n *network) await(l link, timeout <-chan time.Time, closed <-chan struct{}
 }
 
 // pump carries one direction of a connection, and then its end.
-func (n *network) pump(l link, from, to net.Conn) {
+func (n *network) pump(r *route, from, to net.Conn) {
 	defer from.Close()
 	defer to.Close()
+	defer r.awaitLate()
 	buffer := make([]byte, 16<<10)
 	for {
 		count, err := from.Read(buffer)
-		if rand.IntN(16) == 0 {
+		if count > 0 && !r.begun.Swap(true) {
+			r.isLine.Store(buffer[count-1] == forLine)
+		}
+		if n.delay > 0 {
+			count = copy(buffer, n.hold(r, from, buffer[:count]))
+		}
+		if !n.calm && rand.IntN(16) == 0 {
 			<-time.After(rand.N(second / 20))
 		}
-		if n.await(l, nil, nil); err != nil {
+		if n.await(r.link, nil, nil); err != nil {
 			return
 		}
 		if _, err := to.Write(buffer[:count]); err != nil {
@@ -153,8 +166,10 @@ func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 	}
 	ours, near := s.openLocked(peer)
 	theirs, far := peer.openLocked(s)
-	n.pumps.Go(func() { n.pump(l, near, far) })
-	n.pumps.Go(func() { n.pump(l, far, near) })
+	r := &route{link: l}
+	ours.route, theirs.route = r, r
+	n.pumps.Go(func() { n.pump(r, near, far) })
+	n.pumps.Go(func() { n.pump(r, far, near) })
 	peer.accepted <- theirs
 	return ours, nil
 }
@@ -210,6 +225,7 @@ type conn struct {
 	net.Conn
 
 	stream  *stream
+	route   *route
 	reached string
 }
 

@@ -28,6 +28,10 @@ const (
 	stop    kind = "stop in order"
 	isolate kind = "cut off"
 	cutLink kind = "cut one link"
+	// A frozen holder hears nothing about its loan, but its file changes and its guests go on. That is
+	// the worst order in which a stopped process can wake up.
+	freeze kind = "freeze the lines"
+	lag    kind = "hold back all but the lines"
 )
 
 // Harms destroy data.
@@ -61,6 +65,7 @@ type fault struct {
 	kind    kind
 	group   string
 	leader  bool   // it strikes the leader of the group, if the other fault leaves that free
+	holder  bool   // it strikes the host of the process first
 	host    int    // which it strikes otherwise
 	running bool   // the host keeps running while its files are damaged
 	target  string // for flip and truncate
@@ -86,14 +91,38 @@ type round struct {
 	alone, both, remaining time.Duration
 }
 
-// plan returns the rounds of a seed.
-func plan(seed uint64) []round {
+// Schedule describes a run.
+type Schedule struct {
+	hosts  int
+	tls    bool
+	delay  time.Duration // of each link; 0 for a schedule without loans
+	rounds []round
+}
+
+// Plan returns the schedule of a seed.
+func Plan(seed uint64) Schedule {
 	random := rand.New(rand.NewPCG(seed, 0xda7a))
 	all := make([]round, rounds)
 	for n := range all {
 		all[n] = planRound(random)
 	}
-	return all
+	return Schedule{hosts: hosts, tls: seed%2 == 0, rounds: all}
+}
+
+// PlanLoans returns a schedule in which a process borrows the writer's turn of a database. Every
+// third seed has five voters.
+func PlanLoans(seed uint64) Schedule {
+	s, random := Plan(seed), rand.New(rand.NewPCG(seed, 0x10a2))
+	if s.delay = pick(random, []time.Duration{second / 1000, second / 100, second / 30}); seed%3 == 0 {
+		s.hosts = 5
+	}
+	for n := range 2 * rounds {
+		f := &s.rounds[n/2].faults[n%2]
+		if f.holder, f.host = random.IntN(2) == 0, random.IntN(s.hosts); f.group == raftgroup.Keys {
+			f.group, f.kind = raftgroup.Databases, pick(random, []kind{freeze, freeze, lag, isolate})
+		}
+	}
+	return s
 }
 
 func planRound(random *rand.Rand) round {

@@ -31,6 +31,7 @@ type sim struct {
 	hosts   []*host
 	founder string
 	series  []*series
+	loans   *loans // nil for none
 	began   time.Time
 	end     context.CancelCauseFunc
 
@@ -40,14 +41,14 @@ type sim struct {
 
 var errFinished = errors.New("the schedule is finished")
 
-// Run runs the schedule of a seed in an empty directory. It returns the first violation, with the
+// Run runs a schedule in an empty directory. It returns the first violation, with the
 // faults and events that led to it. If a node hangs, Run leaves it behind.
-func Run(ctx context.Context, seed uint64, dir string, log *slog.Logger) error {
+func Run(ctx context.Context, schedule Schedule, dir string, log *slog.Logger) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	s := newSim(dir, seed%2 == 0, log, end)
+	s := newSim(dir, schedule, log, end)
 	ended := make(chan error, 1)
-	go pprof.Do(ctx, pprof.Labels("dir", dir), func(ctx context.Context) { ended <- s.run(ctx, plan(seed)) })
+	go pprof.Do(ctx, pprof.Labels("dir", dir), func(ctx context.Context) { ended <- s.run(ctx, schedule.rounds) })
 	var err error
 	select {
 	case err = <-ended:
@@ -62,13 +63,17 @@ func Run(ctx context.Context, seed uint64, dir string, log *slog.Logger) error {
 	return fmt.Errorf("%w\n%s", err, strings.Join(s.history, "\n"))
 }
 
-func newSim(dir string, tls bool, log *slog.Logger, end context.CancelCauseFunc) *sim {
-	s := &sim{log: log, net: newNetwork(tls), began: time.Now(), end: end}
-	for n := range hosts {
+func newSim(dir string, schedule Schedule, log *slog.Logger, end context.CancelCauseFunc) *sim {
+	s := &sim{log: log, net: newNetwork(schedule.tls), began: time.Now(), end: end}
+	for n := range schedule.hosts {
 		name := string(rune('a' + n))
 		s.hosts = append(s.hosts, &host{sim: s, name: name, dir: filepath.Join(dir, name), struck: map[string]bool{}})
 	}
 	s.founder = s.hosts[0].nodeID()
+	if s.net.delay = schedule.delay; schedule.delay > 0 {
+		s.loans = newLoans(s)
+		return s
+	}
 	s.series = []*series{
 		{sim: s, name: "bucket one", group: raftgroup.Keys, store: &bucket{name: "one"}},
 		{sim: s, name: "database one", group: raftgroup.Databases, store: database{"one"}},
@@ -83,6 +88,9 @@ func (s *sim) run(ctx context.Context, schedule []round) error {
 	for _, each := range s.series {
 		clients.Go(func() { each.keepWriting(ctx) })
 		clients.Go(func() { each.keepReading(ctx) })
+	}
+	if s.loans != nil {
+		clients.Go(func() { s.loans.run(ctx) })
 	}
 	s.end(s.playAll(ctx, schedule))
 	clients.Wait()
@@ -142,8 +150,11 @@ func (s *sim) recover(ctx context.Context) error {
 	return s.awaitWrites(ctx)
 }
 
-// awaitWrites waits until each series has made some more writes.
+// awaitWrites waits until each series, or the process, has made some more writes.
 func (s *sim) awaitWrites(ctx context.Context) error {
+	if s.loans != nil {
+		return s.loans.audit(ctx)
+	}
 	var from []int64
 	for _, each := range s.series {
 		from = append(from, each.done.Load())

@@ -23,7 +23,7 @@ var (
 )
 
 // check runs the schedules of seeds, and reports violations with the command that repeats them.
-func check(t *testing.T, seeds ...uint64) {
+func check(t *testing.T, plan func(uint64) Schedule, seeds ...uint64) {
 	t.Helper()
 	var all errgroup.Group
 	all.SetLimit(max(*atOnce, 1))
@@ -31,7 +31,7 @@ func check(t *testing.T, seeds ...uint64) {
 		all.Go(func() error {
 			run := func(t *testing.T) {
 				t.Helper()
-				if err := Run(t.Context(), seed, tempDir(t), logOf(t)); err != nil {
+				if err := Run(t.Context(), plan(seed), tempDir(t), logOf(t)); err != nil {
 					t.Errorf("repeat this with `make sim-data SIM_SEED=%d SIM_RUNS=1 SIM_DATA_FLAGS=-sim.log`: %v", seed, err)
 				}
 			}
@@ -79,11 +79,17 @@ func TestSchedules(t *testing.T) {
 	if *runs > 0 || *seed > 0 {
 		t.Skip("-sim.runs or -sim.seed selects other schedules")
 	}
-	check(t, 1, 2, 3, 4, 5, 6)
-	check(t, 2006643, 2007011) // these left goroutines behind
+	check(t, Plan, 1, 2, 3, 4, 5, 6)
+	check(t, Plan, 2006643, 2007011) // these left goroutines behind
+	t.Run("loans", func(t *testing.T) { check(t, PlanLoans, 1, 2, 3) })
 }
 
-func TestManySchedules(t *testing.T) {
+func TestManySchedules(t *testing.T) { checkMany(t, Plan) }
+
+func TestManySchedulesWithLoans(t *testing.T) { checkMany(t, PlanLoans) }
+
+func checkMany(t *testing.T, plan func(uint64) Schedule) {
+	t.Helper()
 	if *runs == 0 && *seed == 0 {
 		t.Skip("needs -sim.runs or -sim.seed")
 	}
@@ -97,6 +103,6 @@ func TestManySchedules(t *testing.T) {
 		seeds[n] = first + uint64(n)
 	}
 	began := time.Now()
-	check(t, seeds...)
+	check(t, plan, seeds...)
 	t.Logf("%d schedules from -sim.seed %d in %s", len(seeds), first, time.Since(began).Round(time.Millisecond))
 }
