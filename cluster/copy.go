@@ -44,6 +44,9 @@ func (c Copy) HandOver(ctx context.Context, nodeID string) error {
 	return c.seat().HandOver(ctx, func(id string) bool { return id == nodeID })
 }
 
+// StepDownIf gives up the leadership if the links to a majority of the voters are faulty.
+func (c Copy) StepDownIf(faulty func(nodeID string) bool) { c.seat().StepDownIf(faulty) }
+
 // Verify reads the copy, and returns the parts that are damaged or were healed meanwhile.
 func (c Copy) Verify(ctx context.Context, pace damage.Pace) ([]damage.Finding, error) {
 	since := c.seats.guard.Damage.Watch()

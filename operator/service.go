@@ -65,6 +65,8 @@ type Copy interface {
 	LeadsIn() uint64
 	// HandOver makes another voter the leader.
 	HandOver(ctx context.Context, nodeID string) error
+	// StepDownIf gives up the leadership if the links to a majority of the voters are faulty.
+	StepDownIf(faulty func(nodeID string) bool)
 }
 
 // Access knows who may use the cluster.
@@ -118,6 +120,7 @@ func (s *Service) Run(ctx context.Context) error {
 	work.Go(func() { s.keepRevoking(ctx) })
 	work.Go(func() { s.endBootstrap(ctx) })
 	work.Go(func() { s.far.run(ctx) })
+	work.Go(func() { s.leaveFaultyLinks(ctx) })
 	work.Wait()
 	return nil
 }

@@ -54,12 +54,26 @@ func (w *Watch) Run(ctx context.Context, n Network) error {
 		round++
 		w.mu.Lock()
 		suspects := append(slices.Sorted(maps.Keys(w.losses)), n.Unanswered()...)
+		affected := w.anyFaultLocked()
 		w.mu.Unlock()
+		if affected { // a leader must find out whether its other links are faulty, too
+			suspects = slices.AppendSeq(suspects, maps.Keys(n.Others()))
+		}
 		if routine := round%routineRounds == 0; routine || len(suspects) > 0 {
 			w.probeSome(ctx, n, suspects, routine)
 		}
 	}
 	return nil
+}
+
+// anyFaultLocked reports whether a link of this node is faulty, in either direction.
+func (w *Watch) anyFaultLocked() bool {
+	for _, p := range w.peers {
+		if slices.Contains(p.unreached, w.selfID) {
+			return true
+		}
+	}
+	return len(w.unreachedLocked()) > 0
 }
 
 func (w *Watch) probeSome(ctx context.Context, n Network, suspects []string, routine bool) {

@@ -47,3 +47,6 @@ func (s *Seat) HandOver(ctx context.Context, fit func(nodeID string) bool) error
 	}
 	return err
 }
+
+// StepDownIf gives up the leadership if the links to a majority of the voters are faulty.
+func (s *Seat) StepDownIf(faulty func(nodeID string) bool) { s.transport.StepDownIf(faulty) }

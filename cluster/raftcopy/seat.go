@@ -68,6 +68,7 @@ type Seat struct {
 	Raft *raft.Raft
 
 	guard     *Guard
+	transport *raftlink.Transport
 	running   atomic.Bool
 	suspected chan error // damage with which Raft can go on
 	unfit     chan error
@@ -121,6 +122,7 @@ func (s *Seat) startRaft() (err error) {
 		Stream: s.Gate, Timeout: s.Timing.Request, Logger: s.Config.Logger, ServerAddressProvider: s, MsgpackUseNewTimeFormat: true,
 	}, raftlink.Member{NodeID: s.guard.cfg.NodeID, Abstains: s.guard.Abstains, Raft: s.started, Done: s.done, Stuck: s.tellStuck})
 	log, peers := s.keepingPromises(log, transport)
+	s.transport = transport
 	if s.Raft, err = raft.NewRaft(s.Config, s.State, log, votes{store, s.guard}, snapshots{s.Snapshots, s}, peers); err != nil {
 		close(s.done)
 		return errors.Join(fmt.Errorf("start raft: %w", s.explain(err)), s.Gate.Close(), transport.Close())
@@ -129,7 +131,7 @@ func (s *Seat) startRaft() (err error) {
 }
 
 func (s *Seat) tellStuck() {
-	s.guard.cfg.Log.Error("the other voters answer this node's heartbeats, but not its entries, so it gives up its leadership; " +
+	s.guard.cfg.Log.Error("this node's heartbeats reach the other voters, but its entries can't, so it gives up its leadership; " +
 		"check the MTU and the speed of its link")
 }
 

@@ -82,6 +82,13 @@ func (s *Seat[S]) handOver(ctx context.Context, fit func(nodeID string) bool) er
 	return s.copy.HandOver(ctx, fit)
 }
 
+// StepDownIf gives up the leadership if the links to a majority of the voters are faulty.
+func (g *Group[S]) StepDownIf(faulty func(nodeID string) bool) {
+	if s := g.Current(); s != nil {
+		s.copy.StepDownIf(faulty)
+	}
+}
+
 // Leave waits until another node has this node's vote, and so its data. Call it when the node has
 // lost its vote for the metadata. It returns early if the group can't change its members.
 func (g *Group[S]) Leave(ctx context.Context) error {

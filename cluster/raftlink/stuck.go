@@ -47,11 +47,38 @@ func (t *Transport) appendWatched(
 	}
 	err := t.NetworkTransport.AppendEntries(id, target, req, resp)
 	if t.stuck.end(id, req, err == nil) {
-		if r := t.member.running(); r != nil && t.stuck.giveUp(req.Term, Voters(r)) && t.member.Stuck != nil {
-			t.member.Stuck()
-		}
+		t.giveUp(req.Term, t.stuck.isStuck, 0)
 	}
 	return err
+}
+
+// faultyRest is the least time after which a node steps down again only because of its links. If
+// all links are faulty, no other leader is better, and small writes still succeed.
+const faultyRest = time.Hour
+
+// StepDownIf makes a leader step down if its links to a majority are known to be faulty. Writes of
+// other nodes don't reach such a leader, so it may have no entries that could fail.
+func (t *Transport) StepDownIf(faulty func(nodeID string) bool) {
+	if r := t.member.running(); r != nil && r.State() == raft.Leader {
+		t.giveUp(r.CurrentTerm(), faulty, faultyRest)
+	}
+}
+
+// giveUp ends a term if the voters that get no entries are enough to elect another leader.
+func (t *Transport) giveUp(term uint64, unreached func(nodeID string) bool, rest time.Duration) {
+	r := t.member.running()
+	if r == nil {
+		return
+	}
+	voters, count := Voters(r), 0
+	for _, id := range voters {
+		if id != t.member.NodeID && unreached(id) {
+			count++
+		}
+	}
+	if count > len(voters)/2 && t.stuck.endTerm(term, rest) && t.member.Stuck != nil {
+		t.member.Stuck()
+	}
 }
 
 func (w *stuckWatch) begin(id raft.ServerID, req *raft.AppendEntriesRequest) error {
@@ -91,18 +118,18 @@ func (w *stuckWatch) end(id raft.ServerID, req *raft.AppendEntriesRequest, answe
 	return false
 }
 
-// giveUp ends a term if the voters that get no entries are enough to elect another leader. It
-// reports whether it did.
-func (w *stuckWatch) giveUp(term uint64, voters []string) bool {
+func (w *stuckWatch) isStuck(nodeID string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	stuck := 0
-	for _, id := range voters {
-		if u := w.waiting[raft.ServerID(id)]; u != nil && u.stuck {
-			stuck++
-		}
-	}
-	if term != w.term || term == w.gaveUpIn || stuck <= len(voters)/2 {
+	u := w.waiting[raft.ServerID(nodeID)]
+	return u != nil && u.stuck
+}
+
+// endTerm gives up a term, unless another one was given up within rest. It reports whether it did.
+func (w *stuckWatch) endTerm(term uint64, rest time.Duration) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if term != w.term || term == w.gaveUpIn || time.Since(w.gaveUpAt) < rest {
 		return false
 	}
 	w.gaveUpIn, w.gaveUpAt = term, time.Now()

@@ -13,11 +13,12 @@ import (
 
 // pipeHost is a stream layer in memory, whose link can lose or delay large writes.
 type pipeHost struct {
-	name     string
-	hosts    map[string]*pipeHost
-	accepted chan net.Conn
-	done     chan struct{}
-	raft     atomic.Pointer[raft.Raft]
+	name      string
+	hosts     map[string]*pipeHost
+	accepted  chan net.Conn
+	done      chan struct{}
+	raft      atomic.Pointer[raft.Raft]
+	transport *Transport
 
 	loses, slow atomic.Bool
 	breaks      atomic.Int32 // how many of the next writes find their connection broken
@@ -87,6 +88,7 @@ func startOnPipes(t *testing.T) (leader func() *pipeHost) {
 			t.Fatal(err)
 		}
 		h.raft.Store(r)
+		h.transport = transport
 		t.Cleanup(func() {
 			close(h.done)
 			if err := r.Shutdown().Error(); err != nil {
@@ -188,6 +190,31 @@ func TestTransferSucceedsDespiteBrokenConnections(t *testing.T) {
 		synctest.Wait()
 		if leader() != heir {
 			t.Errorf("node %s leads, want %s", leader().name, heir.name)
+		}
+	})
+}
+
+func TestIdleLeadersWithFaultyLinksStepDownOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := startOnPipes(t)
+		stepsDown := func(faulty func(string) bool) bool {
+			before := leader()
+			before.transport.StepDownIf(faulty)
+			time.Sleep(20 * time.Second)
+			return leader() != before
+		}
+		for name := range leader().hosts {
+			if stepsDown(func(id string) bool { return id == name }) {
+				t.Fatal("one faulty link has ended the leadership")
+			}
+		}
+		had := map[*pipeHost]bool{}
+		for range 4 {
+			h := leader()
+			if got := stepsDown(func(string) bool { return true }); got == had[h] {
+				t.Fatalf("node %s has stepped down before: %t; now: %t", h.name, had[h], got)
+			}
+			had[h] = true
 		}
 	})
 }
