@@ -35,6 +35,9 @@ type promise struct {
 	barred  time.Duration // until when it gets no promise for that reason
 }
 
+// barredFor is for how many leases a holder gets none after it has held up writes.
+const barredFor = 10
+
 // withMargin returns how long a time can take on a clock that is up to a tenth faster.
 func withMargin(d time.Duration) time.Duration { return d + d/10 }
 
@@ -51,6 +54,14 @@ func (g *grantor) resume(past Past, s Standing, now time.Duration) {
 // open begins a line.
 func (g *grantor) open(holder string, send func(message), now time.Duration) *promise {
 	p := &promise{holder: holder, send: send}
+	for _, old := range g.promises { // a line that keeps breaking must not keep holding up writes
+		if old.holder != holder {
+			continue
+		}
+		if p.barred = max(p.barred, old.barred); old.waiting != 0 {
+			p.barred = max(p.barred, old.until+barredFor*g.lasts)
+		}
+	}
 	g.promises = append(slices.DeleteFunc(g.promises, func(p *promise) bool { return p.send == nil && p.until <= now }), p)
 	return p
 }
@@ -81,7 +92,7 @@ func (g *grantor) take(p *promise, m message, s Standing, now time.Duration) (pu
 func (g *grantor) answer(p *promise, s Standing, now time.Duration) message {
 	p.waited, p.asked = max(0, p.waited-(now-p.asked)/10), now
 	if p.waited > g.lasts/4 { // a far or overloaded voter must not set the pace of all writes
-		p.waited, p.barred = 0, now+10*g.lasts
+		p.waited, p.barred = 0, now+barredFor*g.lasts
 	}
 	if p.term != s.Term || p.leads != s.Leads || now < p.barred {
 		p.recall(now)
