@@ -68,7 +68,9 @@ func failure(ctx context.Context, err error) error {
 
 // ask makes a call with one response.
 func (c *Client) ask(ctx context.Context, ask func(context.Context, pb.BlobServiceClient) error) error {
-	end, err := c.begin(ctx, ask)
+	end, err := c.begin(ctx, func(ctx context.Context, node pb.BlobServiceClient) error {
+		return ask(stall.Hide(ctx), node) // other traffic is no reason to wait longer for a short answer
+	})
 	if err == nil {
 		end()
 	}

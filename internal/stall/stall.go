@@ -119,3 +119,6 @@ func change(ctx context.Context, edit func(*Watch)) {
 		edit(w)
 	}
 }
+
+// Hide returns a context that ends with ctx, but whose work doesn't report to the watch.
+func Hide(ctx context.Context) context.Context { return context.WithValue(ctx, watchKey{}, nil) }

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -24,6 +25,10 @@ const Feature = "small-blobs"
 
 // maxSmall is the size of the largest content that travels through the leader.
 const maxSmall = 128 << 10
+
+// settledWithin is less time than the replicas remember a call, even under load. After it, a put
+// that they don't know may have been stored and replaced.
+const settledWithin = 20 * time.Second
 
 // smallLeader returns the node that takes small blobs. Each voter must know them, because each may
 // have to settle one.
@@ -55,7 +60,8 @@ func (u *upload) putSmall(ctx context.Context, data []byte) (stored bool, err er
 	v, hash := proto.CloneOf(u.version), sha256.Sum256(data)
 	v.Sha256, v.SizeBytes = hash[:], int64(len(data))
 	req := &request{Operation: opPut, Version: v, Content: data, IfMatch: u.condition.Match, IfNoneMatch: u.condition.NoneMatch}
-	attempt, cancel := context.WithTimeout(ctx, u.timeout/2)
+	began := time.Now()
+	attempt, cancel := context.WithTimeout(ctx, min(u.timeout, settledWithin)/2)
 	defer cancel()
 	stop := retry.Watch(func() {
 		if u.engine.leader.Replaced(leader.ID, u.engine.candidates()) {
@@ -69,6 +75,9 @@ func (u *upload) putSmall(ctx context.Context, data []byte) (stored bool, err er
 		}
 		if resp, err = u.ask(ctx, &request{Operation: opSettle, Version: v}); err != nil {
 			return false, err
+		}
+		if resp.GetStoredAt() == nil && time.Since(began) > settledWithin {
+			return false, capability.Errorf(capability.Timeout, "it is unknown whether the blob was stored: %w", failed)
 		}
 	}
 	if resp.GetStoredAt() == nil {
