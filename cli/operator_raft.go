@@ -53,7 +53,7 @@ func removeVoter(ctx context.Context, c *client.Client) error {
 
 func transferLeadership(ctx context.Context, c *client.Client) error {
 	resp, err := client.Ask(ctx, c, c.Operator.TransferLeadership, &pb.TransferLeadershipRequest{
-		To: c.String("to"), MetadataOnly: c.Bool("metadata-only"),
+		To: c.String("to"), AllGroups: !c.Bool("metadata-only"),
 	})
 	if err != nil {
 		return err

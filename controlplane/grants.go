@@ -148,7 +148,7 @@ func (s *Server) changeGrants(ctx context.Context, l *lead, ref string, order *p
 	case underWay:
 		return nil, rpc.Errorf(rpc.CommunicationFailure,
 			"instance %s may still be moved with its previous grants, because the new node did not answer; "+
-				"stop the instance, or transfer the leadership (wasmatrix operator raft transfer) and try again", id)
+				"stop the instance, or transfer the leadership (wasmatrix operator raft transfer --metadata-only) and try again", id)
 	}
 	if err := s.registry.checkRevoked(i.GetGrants(), order.GetRevoke()); err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ func (s *Service) moveGroups(ctx context.Context, req *pb.TransferLeadershipRequ
 	if err := s.askHandOver(ctx, resp.GetLeaderId(), order(raftcopy.Metadata)); err != nil {
 		s.cfg.Log.WarnContext(ctx, "could not tell the new leader that an operator has chosen it", "err", err)
 	}
-	if req.GetMetadataOnly() {
+	if !req.GetAllGroups() {
 		return
 	}
 	groups := []string{raftcopy.Keys, raftcopy.Databases}

@@ -219,13 +219,15 @@ func (s *processStory) isReplaced() {
 	s.answers("/", "", "200 2")
 	s.types("V=broken wasmatrix deploy", 1, "this version is broken")
 	s.answers("/files/stopped", "", "200 2")
-	s.answers("/drivers", "before.db", natively) // at most one of two hosts leads the databases
+	s.answers("/drivers", "before.db", natively)
 	host := s.host(t).Name
 	s.types("wasmatrix node drain --timeout 2m "+host+" && wasmatrix node resume "+host, 0, "")
 	s.answers("/drivers", "after.db", natively)
 	stop()
 	clients.Wait()
 	s.answers("/query", "", fmt.Sprint("200 ", stored.Load()))
+	s.types("wasmatrix operator raft transfer --to "+host, 0, "")
+	s.answers("/drivers", "follower.db", natively)
 }
 
 func (s *processStory) survives() {

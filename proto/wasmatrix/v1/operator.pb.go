@@ -830,8 +830,8 @@ type TransferLeadershipRequest struct {
 	To string `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
 	// Set by nodes: transfer the leadership or fail, but neither forward the call nor wait.
 	Direct bool `protobuf:"varint,2,opt,name=direct,proto3" json:"direct,omitempty"`
-	// Leave the leaders of the keys and the databases as they are. Versions up to 0.4 always do.
-	MetadataOnly  bool `protobuf:"varint,3,opt,name=metadata_only,json=metadataOnly,proto3" json:"metadata_only,omitempty"`
+	// Also move the leaders of the keys and the databases. Versions up to 0.4 never do.
+	AllGroups     bool `protobuf:"varint,3,opt,name=all_groups,json=allGroups,proto3" json:"all_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -880,9 +880,9 @@ func (x *TransferLeadershipRequest) GetDirect() bool {
 	return false
 }
 
-func (x *TransferLeadershipRequest) GetMetadataOnly() bool {
+func (x *TransferLeadershipRequest) GetAllGroups() bool {
 	if x != nil {
-		return x.MetadataOnly
+		return x.AllGroups
 	}
 	return false
 }
@@ -2644,11 +2644,12 @@ const file_wasmatrix_v1_operator_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12,\n" +
 	"\x06damage\x18\x03 \x03(\v2\x14.wasmatrix.v1.DamageR\x06damage\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"h\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\"b\n" +
 	"\x19TransferLeadershipRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x16\n" +
-	"\x06direct\x18\x02 \x01(\bR\x06direct\x12#\n" +
-	"\rmetadata_only\x18\x03 \x01(\bR\fmetadataOnly\"\x9c\x01\n" +
+	"\x06direct\x18\x02 \x01(\bR\x06direct\x12\x1d\n" +
+	"\n" +
+	"all_groups\x18\x03 \x01(\bR\tallGroups\"\x9c\x01\n" +
 	"\x1aTransferLeadershipResponse\x12\x1b\n" +
 	"\tleader_id\x18\x01 \x01(\tR\bleaderId\x12\x1f\n" +
 	"\vleader_name\x18\x02 \x01(\tR\n" +
