@@ -141,7 +141,8 @@ func (c Config) timing() timing {
 	t := timing{
 		Timing: raftcopy.Timing{
 			Heartbeat: x(500 * time.Millisecond), Election: x(500 * time.Millisecond), Lease: x(500 * time.Millisecond),
-			Commit: x(2 * time.Second), LeaderPace: x(1500 * time.Millisecond), Request: 5 * time.Second, DiskHang: x(5 * time.Second),
+			Commit: x(2 * time.Second), LeaderPace: x(1500 * time.Millisecond), DiskHang: x(5 * time.Second),
+			Request: max(5*time.Second, x(5*time.Second)),
 		},
 		probeInterval:  x(500 * time.Millisecond),
 		probeTimeout:   x(200 * time.Millisecond),
