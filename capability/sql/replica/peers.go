@@ -12,13 +12,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/capability/sql/pages"
+	"github.com/wasmatrix/wasmatrix/internal/stall"
 	pb "github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1"
 )
 
 const (
 	// blocksPerCall is the most blocks that one replica asks of another at once.
 	blocksPerCall = 1024
-	// callTimeout is how long a replica may take to answer.
+	// callTimeout is how long a call of a replica may make no progress.
 	callTimeout = 2 * lagPatience
 )
 
@@ -39,7 +40,7 @@ func (g *Group) peers(s *seat) []raft.Server {
 // askAll sends a request to several replicas at once, and returns their replies as they arrive.
 func (g *Group) askAll(ctx context.Context, s *seat, peers []raft.Server, request *pb.CopyRequest) iter.Seq[reply] {
 	return func(yield func(reply) bool) {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		raw, err := proto.Marshal(request)
 		replies := make(chan reply, len(peers)) // buffered, so that late replies don't block
@@ -67,8 +68,6 @@ func (g *Group) askAll(ctx context.Context, s *seat, peers []raft.Server, reques
 
 // askNode asks one replica from the current seat.
 func (g *Group) askNode(ctx context.Context, nodeID string, request *pb.CopyRequest) (*pb.CopyResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	s := g.Current()
 	raw, err := proto.Marshal(request)
 	if err != nil || s == nil {
@@ -81,7 +80,11 @@ func (g *Group) askNode(ctx context.Context, nodeID string, request *pb.CopyRequ
 var errRefused = errors.New("the replica refuses")
 
 func (g *Group) ask(ctx context.Context, s *seat, peer raft.Server, request []byte) (*pb.CopyResponse, error) {
-	raw, err := g.Call(ctx, s, string(peer.ID), request)
+	var raw []byte
+	err := stall.Do(ctx, callTimeout, func(ctx context.Context) (err error) {
+		raw, err = g.Call(ctx, s, string(peer.ID), request)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
