@@ -149,13 +149,15 @@ func (l *lent) stopReceivingLocked() {
 // the holder, so no clock decides whether a transaction is accepted.
 func (l *lent) run(ctx context.Context) error {
 	var recalls <-chan time.Time
-	for d, told := l.db, uint64(0); ; {
+	for d, told, repeated := l.db, uint64(0), 0; ; {
 		var done <-chan struct{}
 		if batches := d.tip().batches; len(batches) > 0 {
 			done = batches[0].done
 		}
 		told = l.acknowledge(told)
-		if recalls == nil && (d.waiting.Load() > 0 || d.mayLend(l.holderID) != nil) {
+		if wanted := d.waiting.Load() > 0 || d.mayLend(l.holderID) != nil; !wanted {
+			recalls = nil
+		} else if recalls == nil {
 			recalls = time.Tick(l.silence / mostRecalls)
 			l.to.tell(d.loanMessage(pb.LoanMessage_KIND_RECALL, l.id))
 		}
@@ -171,6 +173,10 @@ func (l *lent) run(ctx context.Context) error {
 		case <-recalls:
 			if l.ignored.Add(1) >= mostRecalls {
 				return noLoan(errors.New("the node of the process didn't answer while another writer waited"))
+			}
+			// A holder answers even if its disk hangs. With an entry to store, its watchdog cuts the lines.
+			if repeated++; repeated%mostRecalls == 0 {
+				d.seat.Raft.Barrier(time.Second)
 			}
 			l.to.tell(d.loanMessage(pb.LoanMessage_KIND_RECALL, l.id))
 		case <-done:

@@ -55,6 +55,9 @@ func TestLoans(t *testing.T) {
 		{"recall-waits-for-a-transaction", recallWaitsForATransaction},
 		{"recall-evicts-an-idle-transaction", recallEvictsAnIdleTransaction},
 		{"refusal-names-the-fence", refusalNamesTheFence},
+		{"replaced-writer-loses-the-turn", replacedWriterLosesTheTurn},
+		{"idle-transaction-lasts-without-a-recall", idleTransactionLastsWithoutARecall},
+		{"lagging-holder-borrows-nothing", laggingHolderBorrowsNothing},
 		{"full-leader-refuses", fullLeaderRefuses},
 		{"damaged-holder-gives-up", damagedHolderGivesUp},
 		{"bad-entries-are-refused", badEntriesAreRefused},
@@ -131,6 +134,42 @@ func refusalNamesTheFence(t *testing.T, s loanScene) {
 	volume.do("PRAGMA user_version = 2")
 	s.process.fails("COMMIT", capability.PermissionDenied, "another copy of this process")
 	s.other.want("SELECT v FROM t", "1")
+}
+
+func replacedWriterLosesTheTurn(t *testing.T, s loanScene) {
+	t.Helper()
+	volume := s.leader.connect(t, "old.volume")
+	volume.do("PRAGMA user_version = 1")
+	s.process.limits.Fence = Fence{"old.volume", 1}
+	s.process.do("BEGIN; INSERT INTO t VALUES (1)")
+	query := func() error {
+		publish(s.leader.Current()) // followers learn of a commit with the next entry
+		return second(s.process.try(t.Context(), "SELECT 1"))
+	}
+	waitFor(t, "the holder to know the writer", func() bool { return query() == nil && s.process.txn.sawOwnNumber })
+	volume.do("PRAGMA user_version = 2")
+	waitFor(t, "the transaction to end", func() bool { return errors.Is(query(), capability.ErrReplaced) })
+	s.other.want("INSERT INTO t VALUES (2); SELECT v FROM t", "2")
+}
+
+func idleTransactionLastsWithoutARecall(t *testing.T, s loanScene) {
+	t.Helper()
+	s.process.do("BEGIN; INSERT INTO t VALUES (1)")
+	if s.process.db.holder.takeLastTurn(t.Context(), &loan{patience: time.Millisecond}) == nil {
+		t.Fatal("returning the loan has taken the turn from the transaction")
+	}
+	s.process.do("COMMIT")
+}
+
+func laggingHolderBorrowsNothing(t *testing.T, s loanScene) {
+	t.Helper()
+	if s.process.db.holder.awaitEntry(t.Context(), 1<<40, time.Millisecond) == nil {
+		t.Fatal("the holder has an entry of the future")
+	}
+	s.awaitReturn(t)
+	if _, err := s.process.try(t.Context(), "INSERT INTO t VALUES (1)"); !isAgain(err) {
+		t.Errorf("got %v, want an attempt on the leader", err)
+	}
 }
 
 func fullLeaderRefuses(t *testing.T, s loanScene) {
