@@ -7,5 +7,5 @@
 // A finding needs several observations in a row. None of them takes a delay alone for a fault,
 // since a busy host causes delays, too.
 //
-// The package only reports. Package operator moves the leadership away from a node with such a link.
+// The package only reports. Package operator makes a leader with such a link step down.
 package linkwatch
