@@ -75,6 +75,8 @@ type Statement struct {
 	Names []string
 	// ReadOnly forbids changes. The session sets it.
 	ReadOnly bool
+	// MayLag lets a follower answer a query from its copy without a lease. Guests can't set it.
+	MayLag bool
 	// Grant is the one that allows the statement. The session sets it.
 	Grant *Grant
 	// State belongs to the connection, and the statement updates it. The caller keeps it for as long

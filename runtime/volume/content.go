@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 
+	"github.com/wasmatrix/wasmatrix/capability"
 	"github.com/wasmatrix/wasmatrix/internal/ram"
 	"github.com/wasmatrix/wasmatrix/internal/wake"
 	"github.com/wasmatrix/wasmatrix/runtime/files"
@@ -179,16 +180,14 @@ func (v *Volume) chunkLocked(f *file, at int64) (c *chunk, err error) {
 	delete(v.loads.current, place{f, at})
 	if c = (&chunk{file: f, at: at}); at < min(f.valid, f.size) {
 		v.mu.Unlock()
-		c.data, err = v.load(v.life, v.cfg.Read, f.number, at)
+		c.data, err = v.load(v.life, v.cfg.Read, f, at)
 		v.mu.Lock()
 	}
 	return c, v.addLocked(c, err)
 }
 
-func (v *Volume) load(ctx context.Context, run Run, number uint64, at int64) (data []byte, _ error) {
-	rows, err := run.rows(ctx,
-		"SELECT at - ?2, is_page, data FROM contents WHERE file = ?1 AND at >= ?2 AND at < ?3 ORDER BY at, is_page",
-		number, at, at+chunkSize)
+func (v *Volume) load(ctx context.Context, run Run, f *file, at int64) (data []byte, _ error) {
+	rows, err := v.contentRows(ctx, run, f, at)
 	for _, r := range rows {
 		from, content := int(r[0].Int), r[2].Bytes
 		switch {
@@ -196,12 +195,34 @@ func (v *Volume) load(ctx context.Context, run Run, number uint64, at int64) (da
 		case r[1].Int == 0:
 			data, err = v.loadBlob(ctx, string(content))
 		case from < 0 || from+len(content) > chunkSize:
-			err = fmt.Errorf("file %d has an invalid page", number)
+			err = fmt.Errorf("file %d has an invalid page", f.number)
 		default:
 			data = overwrite(data, from, content)
 		}
 	}
 	return data, err
+}
+
+const (
+	selectChunk = "SELECT at - ?2, is_page, data FROM contents WHERE file = ?1 AND at >= ?2 AND at < ?3"
+	ifCaughtUp  = " AND EXISTS (SELECT 1 FROM writer WHERE number = ?4 AND batch >= ?5)"
+	inOrder     = " ORDER BY at, is_page"
+)
+
+// contentRows returns the rows of a chunk. Only the writer changes them, so it can read any copy
+// that has its last batch for the file. A voter's own copy then costs no round trip.
+func (v *Volume) contentRows(ctx context.Context, run Run, f *file, at int64) ([][]capability.Value, error) {
+	if v.cfg.Writer != 0 {
+		v.mu.Lock()
+		batch := f.batch
+		v.mu.Unlock()
+		rows, err := run.onAnyCopy().rows(ctx, selectChunk+ifCaughtUp+inOrder, f.number, at, at+chunkSize, int(v.cfg.Writer), batch)
+		// A copy that lags may lack the tables. No rows can also mean a hole in the file.
+		if len(rows) > 0 || err != nil && capability.FromError(err).Status != capability.InvalidRequest {
+			return rows, err
+		}
+	}
+	return run.rows(ctx, selectChunk+inOrder, f.number, at, at+chunkSize)
 }
 
 func (v *Volume) loadBlob(ctx context.Context, key string) ([]byte, error) {

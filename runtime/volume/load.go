@@ -83,7 +83,7 @@ func (v *Volume) RunLoaders(ctx context.Context) {
 func (v *Volume) bring(ctx context.Context, run Run, l *loading) {
 	v.forLoads.Add(chunkSize)
 	defer v.forLoads.Give(chunkSize)
-	data, err := v.load(ctx, run, l.file.number, l.at)
+	data, err := v.load(ctx, run, l.file, l.at)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.loads.current[l.place] == l && ctx.Err() == nil && v.life.Err() == nil {

@@ -42,3 +42,35 @@ func TestLateLoadBringsBackNoOldContent(t *testing.T) {
 		}
 	}
 }
+
+func TestLaggingCopyServesOnlyTheFilesThatItHas(t *testing.T) {
+	m := newRig(t).start()
+	v, current, asked := m.volume, m.tables(), 0
+	m.must(write(m.File, "data/same", 0, []byte("old")), write(m.File, "data/changed", 0, []byte("old")), v.Sync(t.Context()))
+	lagging := Snapshot(t.Context(), m.tables())
+	m.must(v.cfg.Writer.Check(t.Context(), lagging, 0)) // the first query fixes the moment
+	m.must(write(m.File, "data/changed", 0, []byte("new")), v.Sync(t.Context()))
+	v.mu.Lock()
+	v.cache.shrink(0)
+	v.mu.Unlock()
+	follower := func(ctx context.Context, s capability.Statement) (capability.Result, error) {
+		if s.MayLag {
+			return lagging(ctx, s)
+		}
+		asked++
+		return current(ctx, s)
+	}
+	v.cfg.Loaders = []Run{follower}
+	for wantAsked, file := range []struct{ name, want string }{{"data/same", "old"}, {"data/changed", "new"}} {
+		f, err := m.Open(file.name, files.How{})
+		if m.must(err); !f.Load(0, 3, func(error) {}) {
+			t.Fatal("the file is cached")
+		}
+		v.bring(t.Context(), follower, <-v.loads.queue)
+		got := make([]byte, 3)
+		_, err = f.Read(got, 0)
+		if m.must(err); string(got) != file.want || asked != wantAsked {
+			t.Errorf("%s has %q after %d questions to the leader", file.name, got, asked)
+		}
+	}
+}

@@ -259,7 +259,7 @@ func (v *Volume) end(b *batch, number int64, err error) {
 		v.stored, v.batch = b.upTo, number
 		v.room.rows, v.room.blobs = v.room.rows-b.bytes, v.room.blobs-b.bytes
 		for f := range b.files {
-			f.valid = f.cut
+			f.valid, f.batch = f.cut, number
 		}
 		return
 	}

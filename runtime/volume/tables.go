@@ -59,6 +59,14 @@ func (run Run) rows(ctx context.Context, text string, args ...any) ([][]capabili
 	return slices.Collect(slices.Chunk(slices.Collect(r.Rows.All()), len(r.Columns))), nil
 }
 
+// onAnyCopy returns a connection whose queries may miss recent transactions.
+func (run Run) onAnyCopy() Run {
+	return func(ctx context.Context, st capability.Statement) (capability.Result, error) {
+		st.MayLag = true
+		return run(ctx, st)
+	}
+}
+
 // Snapshot returns a connection that reads one moment of a database, and is safe for concurrent
 // use. An error may have ended the transaction, so all later statements return it, too.
 func Snapshot(ctx context.Context, run Run) Run {

@@ -86,6 +86,7 @@ type file struct {
 	target         string
 	released       bool
 	changed        uint64 // the number of its last change
+	batch          int64  // the last stored one that has changed it
 
 	chunks map[int64]*chunk // those in memory, by their offset
 	// The tables may have outdated contents from the offset valid on. The next batch deletes them

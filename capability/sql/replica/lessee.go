@@ -45,18 +45,18 @@ type leased struct {
 }
 
 // view returns the database as it is now in the whole cluster, or nil if this node doesn't know
-// that its copy is current.
-func (r *lessee) view(s *seat, k key, g *Group) (*pages.View, *pool) {
+// that its copy is current. With mayLag, any earlier state will do.
+func (r *lessee) view(s *seat, k key, g *Group, mayLag bool) (*pages.View, *pool) {
 	stored := s.State.withFile(k)
 	if stored == nil || !s.State.catchUp(s) || s.State.isBroken() || stored.file.Damage() != nil {
 		return nil, nil
 	}
-	l, current := r.current(k, stored, func() *pool { return g.newPool(s.State.dir, k) })
+	l, current := r.current(k, stored, mayLag, func() *pool { return g.newPool(s.State.dir, k) })
 	if l == nil {
 		return nil, nil
 	}
 	view := stored.file.View()
-	if view.State != current {
+	if view.State != current && !mayLag {
 		view.Close()
 		return nil, nil
 	}
@@ -64,7 +64,7 @@ func (r *lessee) view(s *seat, k key, g *Group) (*pages.View, *pool) {
 }
 
 // current returns the state of a file if a lease covers it. It asks for the next lease in time.
-func (r *lessee) current(k key, stored *stored, newPool func() *pool) (*leased, pages.State) {
+func (r *lessee) current(k key, stored *stored, mayLag bool, newPool func() *pool) (*leased, pages.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	l, state, now := r.of[k], stored.file.State(), time.Now()
@@ -78,7 +78,9 @@ func (r *lessee) current(k key, stored *stored, newPool func() *pool) (*leased, 
 		l = &leased{stored: stored, pool: newPool()}
 		r.of[k] = l
 	}
-	l.used = now
+	if l.used = now; mayLag {
+		return l, state
+	}
 	// Some systems stop the monotonic clock while they are suspended, so both clocks must agree.
 	age := max(now.Sub(l.since), now.Round(0).Sub(l.since))
 	if waited := now.Sub(l.asked); age >= l.lasts/2 && (waited >= lease || waited >= quiet && l.number == 0) {

@@ -30,7 +30,7 @@ func (g *Group) Read(
 	}
 	q := &query{group: g, key: key{provider, name}, limits: l}
 	var from *pool
-	if q.view, from = g.lessee.view(seat, q.key, g); q.view == nil {
+	if q.view, from = g.lessee.view(seat, q.key, g, s.MayLag); q.view == nil {
 		return r, ErrElsewhere
 	}
 	defer q.view.Close()

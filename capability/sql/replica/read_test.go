@@ -40,6 +40,21 @@ func (n *node) wantOwn(t *testing.T, text, want string) {
 	}
 }
 
+func TestQueryThatMayLagNeedsNoLease(t *testing.T) {
+	t.Parallel()
+	c := founded(t, 3)
+	c.do("db", "CREATE TABLE t AS SELECT 7")
+	c.converged("db")
+	n, s := c.followers()[0], capability.Statement{Text: "SELECT * FROM t", State: &capability.SQLState{}, MayLag: true}
+	waitFor(t, "an answer of the follower", func() bool {
+		r, err := n.Read(t.Context(), "sql", "db", s, Limits{Quota: capability.DefaultDatabaseQuota, Patience: patience})
+		return err == nil && textOf(r) == "7"
+	})
+	if n.lessee.last > 0 {
+		t.Error("the follower has asked for a lease")
+	}
+}
+
 func TestFollowerAnswersQueriesLikeTheLeader(t *testing.T) {
 	t.Parallel()
 	c := founded(t, 3)
