@@ -177,6 +177,7 @@ func TestCounterSurvivesTheLossOfItsNode(t *testing.T) {
 	last := lastCount(t, c.Any(), id)
 	host.Kill()
 	asked := c.Any()
+	rig.Wait(t, "a leader that knows the counter", 2*movedWithin, func() error { return asked.CLI("inspect", id).Err() })
 	rig.Wait(t, "the counter to run elsewhere", 2*movedWithin, func() error {
 		i := asked.Inspect(id)
 		if i.Status != "running" || i.NodeName == host.Name {

@@ -238,7 +238,7 @@ func TestLeavingNodeServesUntilLoadBalancersHaveNoticed(t *testing.T) {
 	leaving := c.Nodes()[1]
 	c.Any().Run("--name", "app", "--http", "/app", guest.C(t, filepath.Join("testdata", "cgi.c")))
 	exited, checks, failed := make(chan int, 1), 0, 0
-	for pace := time.Tick(time.Second); failed < 3; <-pace { // the node's patience follows this pace
+	for ; failed < 3; <-time.After(time.Second) { // the node's patience follows this pace
 		if resp, body := exchange(t, leaving, request(t, http.MethodGet, "/app?count", nil)); resp.StatusCode != http.StatusOK {
 			t.Errorf("after %d failed checks, a client gets status %d: %s", failed, resp.StatusCode, body)
 		}

@@ -36,7 +36,7 @@ func TestClusterWithAuthenticationSurvivesFailures(t *testing.T) {
 
 	leader := c.Leader()
 	leader.Kill()
-	rig.Wait(t, "the guest to run", 20*time.Second, func() error {
+	rig.Wait(t, "the guest to run", 2*movedWithin, func() error {
 		running, err := c.Any().TryPS("--name", "writer")
 		if err == nil && len(running) != 1 {
 			err = fmt.Errorf("%d instances run", len(running))

@@ -67,7 +67,8 @@ func newSQLCluster(t *testing.T) *sqlCluster {
 		}
 		addr := port.Addr().String()
 		databases, err := replica.New(replica.Config{
-			NodeID: id, Dir: t.TempDir(), OpenStream: func() raftgroup.StreamLayer { return port.DatabaseStream(addr) },
+			NodeID: id, Dir: t.TempDir(), TimingMultiplier: 2,
+			OpenStream: func() raftgroup.StreamLayer { return port.DatabaseStream(addr) },
 		})
 		if err != nil {
 			t.Fatal(err)

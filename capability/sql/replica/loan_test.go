@@ -45,7 +45,11 @@ func (s loanScene) awaitReturn(t *testing.T) {
 // The simulation of the data checks the rules that depend on timing.
 func TestLoans(t *testing.T) {
 	t.Parallel()
-	c := founded(t, 3)
+	c := &cluster{t: t, timing: 4} // a stall must not end the leadership
+	for _, id := range []string{"n0", "n1", "n2"} {
+		c.start(id, t.TempDir())
+	}
+	c.follow(1, "n0")
 	for _, test := range []struct {
 		name string
 		run  func(*testing.T, loanScene)
