@@ -258,14 +258,14 @@ func (w *world) refound() {
 func simulate(seed uint64) *world {
 	const length = 20 * time.Second
 	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), cut: map[[2]*host]time.Duration{}, stalled: map[[2]*host]time.Duration{}}
-	w.latency = oneOf[time.Duration](w, 1, 5, 30) * time.Millisecond
-	w.writeEvery = oneOf[time.Duration](w, 100, 400, 1000) * time.Millisecond
+	w.latency = time.Duration(oneOf(w, 1, 5, 30)) * time.Millisecond
+	w.writeEvery = time.Duration(oneOf(w, 100, 400, 1000)) * time.Millisecond
 	ids := []string{"a", "b", "c", "d", "e"}[:oneOf(w, 3, 5, 5)]
 	first := []entry{{voters: ids[:oneOf(w, 3, len(ids), len(ids))]}}
 	for _, id := range ids {
 		h := &host{
 			world: w, id: id, log: first, rate: oneOf(w, 0.96, 1.04), offset: moment{time.Hour, time.Hour}, suspends: w.IntN(2) == 0,
-			slowState: oneOf[time.Duration](w, 1, 1, 200) * time.Millisecond,
+			slowState: time.Duration(oneOf(w, 1, 1, 200)) * time.Millisecond,
 		}
 		w.hosts = append(w.hosts, h)
 		h.start(w.IntN(8) == 0, false)

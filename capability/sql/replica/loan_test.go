@@ -23,7 +23,7 @@ func (n *node) borrow(t *testing.T, name string) *guest {
 		if g.Conn = n.ConnectHere("sql", name, statement("BEGIN"), Fence{}); g.Conn == nil {
 			return false
 		}
-		t.Cleanup(g.Conn.Close)
+		t.Cleanup(g.Close)
 		return second(g.try(t.Context(), "BEGIN IMMEDIATE; COMMIT")) == nil
 	})
 	return g
