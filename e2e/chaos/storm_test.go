@@ -97,14 +97,10 @@ func TestStormOfLoans(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("needs -chaos.rounds")
 	}
-	branch, err := filepath.Abs(filepath.Join("testdata", "branch"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	faults := chosen(t, []Kind{Hunt, Kill, Pause, Pause, Slow, CutLeader, CutOne, CutOneWay, ClockStep})
 	storm(t, Storm{
 		Shape:  Shape{Nodes: *nodes, Rounds: *rounds, Strike: 15 * time.Second, LongestPause: 8 * time.Second, Faults: faults},
-		Branch: branch, Customers: 2, OrdersEvery: 100 * time.Millisecond, AtDatabases: true,
+		Branch: branch(t), Customers: 2, OrdersEvery: 100 * time.Millisecond, AtDatabases: true,
 		CommandTimeout: 10 * time.Second, Aftermath: time.Second,
 		FormsWithin: 2 * time.Minute, SettlesWithin: time.Minute, Watch: time.Second,
 	})
@@ -145,8 +141,8 @@ func TestStormOfOverlappingFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	storm(t, Storm{
-		Process: process,
-		Shape:   shape, Snapshots: true, Clients: 1, Customers: 1, CommandTimeout: 5 * time.Second, Aftermath: time.Second,
+		Process: process, Branch: branch(t),
+		Shape: shape, Snapshots: true, Clients: 1, Customers: 1, CommandTimeout: 5 * time.Second, Aftermath: time.Second,
 		FormsWithin: time.Minute, SettlesWithin: time.Minute, Watch: 2 * pulseEvery,
 	})
 }
@@ -165,6 +161,15 @@ func TestShortStormOfOverlappingFaults(t *testing.T) {
 		Clients: 1, Customers: 1, CommandTimeout: 5 * time.Second, Aftermath: time.Second,
 		FormsWithin: 2 * time.Minute, SettlesWithin: time.Minute, Watch: 2 * pulseEvery,
 	})
+}
+
+func branch(t *testing.T) string {
+	t.Helper()
+	dir, err := filepath.Abs(filepath.Join("testdata", "branch"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
 }
 
 // chosen returns the faults of -chaos.faults, or else the usual ones.
