@@ -96,7 +96,7 @@ func (b *bank) sameCopies(ctx context.Context) (content []byte, err error) {
 		hashes[hash] = append(hashes[hash], n.Name)
 		copies++
 	}
-	if len(hashes) != 1 || copies != votersOf(len(b.field.nodes)) {
+	if len(hashes) != 1 || copies != b.field.voters {
 		return nil, fmt.Errorf("the voters %v have %d hashes: %v", status.GetVoters(), len(hashes), hashes)
 	}
 	return content, nil

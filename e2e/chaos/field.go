@@ -25,6 +25,7 @@ const answerWithin = 5 * time.Second
 type field struct {
 	t       rig.T
 	nodes   []*rig.Node
+	voters  int
 	links   map[*rig.Node]*link
 	history *History
 	logf    func(format string, args ...any)
@@ -166,7 +167,7 @@ func (f *field) one(ctx context.Context) error {
 		case status.GetRecovering() || len(status.GetMissingNodes()) > 0:
 			return fmt.Errorf("%s reports recovering %t, missing nodes %v", n.Name, status.GetRecovering(),
 				status.GetMissingNodes())
-		case len(status.GetVoters()) != votersOf(len(f.nodes)):
+		case len(status.GetVoters()) != f.voters:
 			return fmt.Errorf("%s reports the voters %v", n.Name, status.GetVoters())
 		case agreed != nil && (status.GetTerm() != agreed.GetTerm() || status.GetLeaderId() != agreed.GetLeaderId() ||
 			status.GetClusterId() != agreed.GetClusterId()):
@@ -197,7 +198,7 @@ func (f *field) allAlive(ctx context.Context, n *rig.Node, local bool) error {
 		}
 	}
 	// The status has only the names of voters, and a host that was wiped returns under its name.
-	if !local && voters != votersOf(len(f.nodes)) {
+	if !local && voters != f.voters {
 		return fmt.Errorf("%d of the members vote", voters)
 	}
 	return nil
@@ -228,14 +229,8 @@ func (f *field) replaced(ctx context.Context) error {
 // errEnded means that a node exited unexpectedly.
 var errEnded = errors.New("the node has exited")
 
-// votersOf returns the number of voters in a cluster: three, or one if there are fewer than three
-// nodes.
-func votersOf(nodes int) int {
-	if nodes < 3 {
-		return 1
-	}
-	return 3
-}
+// votersOf returns the number of voters in a cluster, which is odd.
+func votersOf(nodes, most int) int { return min(most, (nodes-1)|1) }
 
 // look observes every node, including the output of guests during the window.
 func (f *field) look(ctx context.Context, instances []string, window time.Duration) (map[string]Seen, error) {

@@ -119,7 +119,7 @@ func (b *bank) restore(via *rig.Node, at time.Time) (c Copy, err error) {
 
 // checkCopies returns the violations in the copies since the last call.
 func (b *bank) checkCopies(ctx context.Context, books Books) (found []Violation) {
-	excuses := excusesOf(b.field.history.Events(), b.orders, votersOf(len(b.field.nodes)))
+	excuses := excusesOf(b.field.history.Events(), b.orders, b.field.voters)
 	if b.room > 0 && b.field.most(ctx, "wasmatrix_sql_history_bytes") > b.room*3/4 {
 		b.outgrown = time.Now()
 	}

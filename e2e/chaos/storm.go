@@ -38,6 +38,8 @@ type Storm struct {
 	Customers int
 	// Directory of a process that takes most of their orders (branches.go), or "".
 	Branch string
+	// The most voters. Default 3.
+	Voters int
 	// Path of the guest that sends and runs jobs (post.go), in a storm with customers.
 	Courier string
 	// Path of the guest that stores keys (keys.go), for a storm with overlapping faults. Such a storm
@@ -92,14 +94,16 @@ func (s Storm) Run(ctx context.Context, t rig.T) {
 	if len(s.Shape.Faults) == 0 {
 		t.Fatal("none of the selected faults is possible here")
 	}
+	s.Voters = cmp.Or(s.Voters, 3)
 	for n := range hosts {
-		hosts[n].Env = []string{fmt.Sprintf("WASMATRIX_LABEL=host=n%d", n+1)}
+		hosts[n].Env = []string{fmt.Sprintf("WASMATRIX_LABEL=host=n%d", n+1), fmt.Sprint("WASMATRIX_VOTERS=", s.Voters)}
 	}
 	cluster := s.Product.FormOn(keeper{t, s.Dir}, hosts)
 	f, err := newField(t, cluster.Nodes(), history)
 	if err != nil {
 		t.Fatal(err)
 	}
+	f.voters = votersOf(len(hosts), s.Voters)
 	r := &run{
 		Storm: s, field: f, nemesis: newNemesis(f, means),
 		load: newLoad(f, s.Seed, s.Module, s.Clients, s.CommandTimeout),

@@ -100,7 +100,7 @@ func TestStormOfLoans(t *testing.T) {
 	faults := chosen(t, []Kind{Hunt, Kill, Pause, Pause, Slow, CutLeader, CutOne, CutOneWay, ClockStep})
 	storm(t, Storm{
 		Shape:  Shape{Nodes: *nodes, Rounds: *rounds, Strike: 15 * time.Second, LongestPause: 8 * time.Second, Faults: faults},
-		Branch: branch(t), Customers: 2, OrdersEvery: 100 * time.Millisecond, AtDatabases: true,
+		Branch: branch(t), Voters: 5, Customers: 2, OrdersEvery: 100 * time.Millisecond, AtDatabases: true,
 		CommandTimeout: 10 * time.Second, Aftermath: time.Second,
 		FormsWithin: 2 * time.Minute, SettlesWithin: time.Minute, Watch: time.Second,
 	})
