@@ -8,6 +8,7 @@ for_tests=(
 	appfile.Schema
 	agent.Reloadable
 	identity.Authority.Fingerprint
+	rpc.NewPeersOver
 	script.Modules
 )
 
