@@ -34,7 +34,7 @@ func TestOnlyProcessesBorrowAndOnlyWhileLoansAreOn(t *testing.T) {
 		return nil
 	})
 	if borrows(false) {
-		t.Error("a guest borrows that is no process")
+		t.Error("a guest other than a process borrows")
 	}
 	table := tableOf(2, []*pb.Provider{running("sql", "sql", "raft:", "timeout", "30s", "loans", "off")}, c.voters...)
 	table.Databases = c.voters[0].cfg.Databases.Wanted()

@@ -7,7 +7,7 @@ import (
 )
 
 // patientConn is a connection on which Raft sends requests. Raft gives each request a deadline. A
-// batch of entries or a snapshot that needs longer on a slow link would be sent again for ever.
+// batch of entries or a snapshot that needs longer on a slow link would be sent again forever.
 type patientConn struct{ stall.Conn }
 
 // SetDeadline limits only the time without progress. Raft calls it before each request.

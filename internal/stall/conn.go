@@ -20,7 +20,7 @@ const (
 type Conn struct {
 	net.Conn
 
-	// Patience is how long that may last; 0 for ever. Don't change it during a read or a write.
+	// Patience is how long that may last; 0 for no limit. Don't change it during a read or a write.
 	Patience time.Duration
 
 	passed atomic.Uint64
