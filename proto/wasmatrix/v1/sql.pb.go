@@ -246,7 +246,7 @@ type RunSQLRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An encoded SQLCall, or a part of it.
 	Call []byte `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
-	// Further parts follow.
+	// Further parts follow. An empty part only shows that the process of a paused transaction still runs.
 	More          bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -317,6 +317,9 @@ type SQLCall struct {
 	OnlyAsk bool `protobuf:"varint,10,opt,name=only_ask,json=onlyAsk,proto3" json:"only_ask,omitempty"`
 	// The caller understands RunSQLResponse.rows_part.
 	TakesParts bool `protobuf:"varint,15,opt,name=takes_parts,json=takesParts,proto3" json:"takes_parts,omitempty"`
+	// As in capability.Statement. Nodes up to 0.4 ignore both.
+	InParts bool `protobuf:"varint,30,opt,name=in_parts,json=inParts,proto3" json:"in_parts,omitempty"`
+	Urgent  bool `protobuf:"varint,31,opt,name=urgent,proto3" json:"urgent,omitempty"`
 	// Not set by nodes of data format 2. The stream then keeps it.
 	State *SQLState `protobuf:"bytes,11,opt,name=state,proto3" json:"state,omitempty"`
 	// The functions of the guest, as in capability.Functions.
@@ -430,6 +433,20 @@ func (x *SQLCall) GetOnlyAsk() bool {
 func (x *SQLCall) GetTakesParts() bool {
 	if x != nil {
 		return x.TakesParts
+	}
+	return false
+}
+
+func (x *SQLCall) GetInParts() bool {
+	if x != nil {
+		return x.InParts
+	}
+	return false
+}
+
+func (x *SQLCall) GetUrgent() bool {
+	if x != nil {
+		return x.Urgent
 	}
 	return false
 }
@@ -598,9 +615,12 @@ type SQLState struct {
 	// Statements that set the pragmas which differ from their defaults.
 	Settings string `protobuf:"bytes,5,opt,name=settings,proto3" json:"settings,omitempty"`
 	// The guest has asked for this journal mode.
-	Wal           bool `protobuf:"varint,6,opt,name=wal,proto3" json:"wal,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Wal bool `protobuf:"varint,6,opt,name=wal,proto3" json:"wal,omitempty"`
+	// As in capability.SQLState. Nodes up to 0.4 drop both.
+	Patient                bool   `protobuf:"varint,14,opt,name=patient,proto3" json:"patient,omitempty"`
+	BusyTimeoutNanoseconds *int64 `protobuf:"varint,15,opt,name=busy_timeout_nanoseconds,json=busyTimeoutNanoseconds,proto3,oneof" json:"busy_timeout_nanoseconds,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *SQLState) Reset() {
@@ -675,10 +695,25 @@ func (x *SQLState) GetWal() bool {
 	return false
 }
 
+func (x *SQLState) GetPatient() bool {
+	if x != nil {
+		return x.Patient
+	}
+	return false
+}
+
+func (x *SQLState) GetBusyTimeoutNanoseconds() int64 {
+	if x != nil && x.BusyTimeoutNanoseconds != nil {
+		return *x.BusyTimeoutNanoseconds
+	}
+	return 0
+}
+
 type RunSQLResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Outcome *SQLOutcome            `protobuf:"bytes,1,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// Large rows precede their outcome, in responses with only a part and the size of all parts.
+	// With in_parts, several such series may follow each other, each with whole rows.
 	RowsPart      []byte `protobuf:"bytes,14,opt,name=rows_part,json=rowsPart,proto3" json:"rows_part,omitempty"`
 	RowsSize      int64  `protobuf:"varint,15,opt,name=rows_size,json=rowsSize,proto3" json:"rows_size,omitempty"`
 	InTransaction bool   `protobuf:"varint,2,opt,name=in_transaction,json=inTransaction,proto3" json:"in_transaction,omitempty"`
@@ -1951,9 +1986,12 @@ type LoanMessage struct {
 	FenceWriter   uint32      `protobuf:"varint,14,opt,name=fence_writer,json=fenceWriter,proto3" json:"fence_writer,omitempty"`
 	Failure       *SQLFailure `protobuf:"bytes,15,opt,name=failure,proto3" json:"failure,omitempty"`
 	// The node that asks.
-	HolderId      string `protobuf:"bytes,16,opt,name=holder_id,json=holderId,proto3" json:"holder_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	HolderId string `protobuf:"bytes,16,opt,name=holder_id,json=holderId,proto3" json:"holder_id,omitempty"`
+	// These describe the writer for which the holder borrows, or for which the leader recalls.
+	Urgent                 bool   `protobuf:"varint,17,opt,name=urgent,proto3" json:"urgent,omitempty"`
+	BusyTimeoutNanoseconds *int64 `protobuf:"varint,18,opt,name=busy_timeout_nanoseconds,json=busyTimeoutNanoseconds,proto3,oneof" json:"busy_timeout_nanoseconds,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *LoanMessage) Reset() {
@@ -2098,6 +2136,20 @@ func (x *LoanMessage) GetHolderId() string {
 	return ""
 }
 
+func (x *LoanMessage) GetUrgent() bool {
+	if x != nil {
+		return x.Urgent
+	}
+	return false
+}
+
+func (x *LoanMessage) GetBusyTimeoutNanoseconds() int64 {
+	if x != nil && x.BusyTimeoutNanoseconds != nil {
+		return *x.BusyTimeoutNanoseconds
+	}
+	return 0
+}
+
 var File_wasmatrix_v1_sql_proto protoreflect.FileDescriptor
 
 const file_wasmatrix_v1_sql_proto_rawDesc = "" +
@@ -2105,7 +2157,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x16wasmatrix/v1/sql.proto\x12\fwasmatrix.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1dwasmatrix/v1/capability.proto\x1a\x1awasmatrix/v1/history.proto\"7\n" +
 	"\rRunSQLRequest\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\fR\x04call\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\xdb\x03\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\x8e\x04\n" +
 	"\aSQLCall\x126\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1e.wasmatrix.v1.CapabilityCallerR\x06caller\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\tR\bdatabase\x12\x12\n" +
@@ -2119,7 +2171,9 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\bonly_ask\x18\n" +
 	" \x01(\bR\aonlyAsk\x12\x1f\n" +
 	"\vtakes_parts\x18\x0f \x01(\bR\n" +
-	"takesParts\x12,\n" +
+	"takesParts\x12\x19\n" +
+	"\bin_parts\x18\x1e \x01(\bR\ainParts\x12\x16\n" +
+	"\x06urgent\x18\x1f \x01(\bR\x06urgent\x12,\n" +
 	"\x05state\x18\v \x01(\v2\x16.wasmatrix.v1.SQLStateR\x05state\x12\x1c\n" +
 	"\tfunctions\x18\f \x01(\tR\tfunctions\x12/\n" +
 	"\x04then\x18\x10 \x03(\v2\x1b.wasmatrix.v1.NextStatementR\x04then\"X\n" +
@@ -2131,14 +2185,17 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\aoutcome\x18\x01 \x01(\v2\x18.wasmatrix.v1.SQLOutcomeR\aoutcome\x12\x18\n" +
 	"\achanges\x18\x02 \x01(\x03R\achanges\x12#\n" +
 	"\rtotal_changes\x18\x03 \x01(\x03R\ftotalChanges\x12)\n" +
-	"\x10took_nanoseconds\x18\x04 \x01(\x03R\x0ftookNanoseconds\"\xb7\x01\n" +
+	"\x10took_nanoseconds\x18\x04 \x01(\x03R\x0ftookNanoseconds\"\xad\x02\n" +
 	"\bSQLState\x12$\n" +
 	"\x0elast_insert_id\x18\x01 \x01(\x03R\flastInsertId\x12\x18\n" +
 	"\achanges\x18\x02 \x01(\x03R\achanges\x12#\n" +
 	"\rtotal_changes\x18\x03 \x01(\x03R\ftotalChanges\x12\x18\n" +
 	"\acommits\x18\x04 \x01(\rR\acommits\x12\x1a\n" +
 	"\bsettings\x18\x05 \x01(\tR\bsettings\x12\x10\n" +
-	"\x03wal\x18\x06 \x01(\bR\x03wal\"\xb1\x03\n" +
+	"\x03wal\x18\x06 \x01(\bR\x03wal\x12\x18\n" +
+	"\apatient\x18\x0e \x01(\bR\apatient\x12=\n" +
+	"\x18busy_timeout_nanoseconds\x18\x0f \x01(\x03H\x00R\x16busyTimeoutNanoseconds\x88\x01\x01B\x1b\n" +
+	"\x19_busy_timeout_nanoseconds\"\xb1\x03\n" +
 	"\x0eRunSQLResponse\x122\n" +
 	"\aoutcome\x18\x01 \x01(\v2\x18.wasmatrix.v1.SQLOutcomeR\aoutcome\x12\x1b\n" +
 	"\trows_part\x18\x0e \x01(\fR\browsPart\x12\x1b\n" +
@@ -2280,7 +2337,7 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"KIND_GRANT\x10\x02\x12\x0f\n" +
 	"\vKIND_RECALL\x10\x03\x12\x0f\n" +
 	"\vKIND_RETURN\x10\x04\x12\r\n" +
-	"\tKIND_SLOW\x10\x05\"\xc2\x05\n" +
+	"\tKIND_SLOW\x10\x05\"\xb6\x06\n" +
 	"\vLoanMessage\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.wasmatrix.v1.LoanMessage.KindR\x04kind\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
@@ -2299,7 +2356,9 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\x0efence_database\x18\r \x01(\tR\rfenceDatabase\x12!\n" +
 	"\ffence_writer\x18\x0e \x01(\rR\vfenceWriter\x122\n" +
 	"\afailure\x18\x0f \x01(\v2\x18.wasmatrix.v1.SQLFailureR\afailure\x12\x1b\n" +
-	"\tholder_id\x18\x10 \x01(\tR\bholderId\"\xb2\x01\n" +
+	"\tholder_id\x18\x10 \x01(\tR\bholderId\x12\x16\n" +
+	"\x06urgent\x18\x11 \x01(\bR\x06urgent\x12=\n" +
+	"\x18busy_timeout_nanoseconds\x18\x12 \x01(\x03H\x00R\x16busyTimeoutNanoseconds\x88\x01\x01\"\xb2\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tKIND_PING\x10\x01\x12\x0f\n" +
@@ -2313,7 +2372,8 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\vKIND_RECALL\x10\a\x12\x0f\n" +
 	"\vKIND_RETURN\x10\b\x12\x0e\n" +
 	"\n" +
-	"KIND_ENDED\x10\tB\xac\x01\n" +
+	"KIND_ENDED\x10\tB\x1b\n" +
+	"\x19_busy_timeout_nanosecondsB\xac\x01\n" +
 	"\x10com.wasmatrix.v1B\bSqlProtoP\x01Z=github.com/wasmatrix/wasmatrix/proto/wasmatrix/v1;wasmatrixv1\xa2\x02\x03WXX\xaa\x02\fWasmatrix.V1\xca\x02\fWasmatrix\\V1\xe2\x02\x18Wasmatrix\\V1\\GPBMetadata\xea\x02\rWasmatrix::V1b\x06proto3"
 
 var (
@@ -2402,7 +2462,9 @@ func file_wasmatrix_v1_sql_proto_init() {
 	}
 	file_wasmatrix_v1_capability_proto_init()
 	file_wasmatrix_v1_history_proto_init()
+	file_wasmatrix_v1_sql_proto_msgTypes[4].OneofWrappers = []any{}
 	file_wasmatrix_v1_sql_proto_msgTypes[12].OneofWrappers = []any{}
+	file_wasmatrix_v1_sql_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
