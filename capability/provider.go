@@ -16,13 +16,15 @@ type Caller struct {
 	Process         bool
 	// Writer identifies the run of a process that writes alone. It is 0 for other guests.
 	Writer uint32
+	// Zone is the instance's variable TZ, which may be empty.
+	Zone string
 }
 
 // CallerOf returns the caller for an instance.
 func CallerOf(instanceID string, spec *pb.InstanceSpec) Caller {
 	return Caller{
 		InstanceID: instanceID, Name: spec.GetName(), App: spec.GetApp(), PrivateSubjects: spec.GetPrivateSubjects(),
-		Process: spec.GetProcess(),
+		Process: spec.GetProcess(), Zone: spec.GetEnv()["TZ"],
 	}
 }
 

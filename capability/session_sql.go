@@ -21,6 +21,7 @@ type connection struct {
 	Connection
 
 	dialect  Dialect
+	zone     string
 	mayWrite bool // at its last statement; guarded by the session's mu
 
 	mu          sync.Mutex // held during a statement; guards the fields below
@@ -150,6 +151,9 @@ func (s *Session) connection(id Connection, st *Statement) (*connection, error) 
 	name, own := id.Database, s.caller.Database()
 	name = cmp.Or(name, own)
 	fresh := &connection{Connection: id, dialect: engine.Dialect(), mayWrite: right.has(SQLWrite)}
+	if fresh.zone = s.caller.Zone; s.caller.Process { // its own local time is UTC by default
+		fresh.zone = cmp.Or(fresh.zone, "UTC")
+	}
 	fresh.conn = engine.Connect(name, name == own)
 	if c != nil { // a revocation has ended it
 		c.mu.Lock()
@@ -203,6 +207,7 @@ func (c *connection) run(ctx context.Context, st Statement) (Result, error) {
 	if st.State == nil {
 		st.State = &c.last.state
 	}
+	st.State.Zone = cmp.Or(c.zone, st.State.Zone)
 	r, err := c.conn.Run(ctx, st)
 	c.last = lastStatement{st.ReadOnly, *st.State}
 	e := FromError(err)

@@ -106,6 +106,10 @@ type SQLState struct {
 	// What SQL's functions of these names return.
 	LastInsertID, Changes, TotalChanges int64
 	Commits                             uint32 // that have changed the database
+	// Zone is the time zone of 'localtime', or empty for that of the voter. The session sets it.
+	Zone string
+	// ByPosition makes $2 a mere name, as in SQLite, and not the second argument.
+	ByPosition bool
 	// Settings are statements that set the pragmas which differ from their defaults.
 	Settings string
 	WAL      bool // the guest has asked for this journal mode
@@ -114,6 +118,7 @@ type SQLState struct {
 // Message returns the state as a message.
 func (s *SQLState) Message() *pb.SQLState {
 	return &pb.SQLState{
+		Zone: s.Zone, ByPosition: s.ByPosition,
 		LastInsertId: s.LastInsertID, Changes: s.Changes, TotalChanges: s.TotalChanges, Commits: s.Commits,
 		Settings: s.Settings, Wal: s.WAL,
 	}
@@ -125,6 +130,7 @@ func SQLStateOf(m *pb.SQLState) *SQLState {
 		return nil
 	}
 	return &SQLState{
+		Zone: m.GetZone(), ByPosition: m.GetByPosition(),
 		LastInsertID: m.GetLastInsertId(), Changes: m.GetChanges(), TotalChanges: m.GetTotalChanges(), Commits: m.GetCommits(),
 		Settings: m.GetSettings(), WAL: m.GetWal(),
 	}

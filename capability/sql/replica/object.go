@@ -47,6 +47,7 @@ func (g *Group) OpenObject(ctx context.Context, database string, limits func() (
 	}
 	o := &Object{limits: limits, conn: Conn{group: g, key: d.key, db: d}}
 	o.conn.txn.conn, o.conn.txn.epoch, o.conn.state.Settings = &o.conn, d.file.State().Epoch, capability.LenientSyntax
+	o.conn.state.ByPosition, o.conn.state.Zone = true, "UTC" // as at Cloudflare
 	return o, nil
 }
 
@@ -80,6 +81,9 @@ var errEdited = capability.Errorf(capability.Conflict, "its database was changed
 func (o *Object) Run(ctx context.Context, s capability.Statement, own bool) (r capability.Result, err error) {
 	if o.err = cmp.Or(o.err, o.takeTurn(ctx)); o.err != nil {
 		return r, o.err
+	}
+	if s.State != nil { // the object has the rest of the state
+		o.conn.state.Zone = s.State.Zone
 	}
 	c, args := &o.conn, sqlite.ArgumentsOf(&s)
 	before := c.state.TotalChanges

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -54,8 +55,9 @@ func (g *Group) Read(
 
 // isQuery reports whether the first statement of a text may be one that only reads.
 func isQuery(text string) bool {
+	text, explained := strings.CutPrefix(text, "EXPLAIN QUERY PLAN ") // this is how drivers prepare a statement
 	word, _ := capability.Keyword(text)
-	return slices.Contains([]string{"SELECT", "WITH", "VALUES"}, word)
+	return slices.Contains([]string{"SELECT", "WITH", "VALUES"}, word) || explained && sqlite.ChangesRows(word)
 }
 
 // query is what SQLite sees of a database on a follower. It implements [sqlite.Source].

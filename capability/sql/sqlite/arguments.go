@@ -32,8 +32,8 @@ func ArgumentsOf(s *capability.Statement) *Arguments {
 	return a
 }
 
-// bind sets the parameters of a statement. ?2 and $2 take the second argument, and other parameters
-// the one with their name, or else the next one.
+// bind sets the parameters of a statement. ?2 takes the second argument, and so does $2 unless the
+// connection binds by position. Other parameters take the one with their name, or the next one.
 func (a *Arguments) bind(s *Stmt) error {
 	next, taken := 0, 0
 	for n, name := range s.names {
@@ -45,7 +45,7 @@ func (a *Arguments) bind(s *Stmt) error {
 				}
 				continue
 			}
-			if number, ok := numberOf(name); ok {
+			if number, ok := numberOf(name); ok && !s.conn.state.ByPosition {
 				at = number - 1
 			}
 		}

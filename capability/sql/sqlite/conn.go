@@ -112,7 +112,7 @@ func (c *Conn) configure() error {
 	c.db.Limit(sqlite3.LIMIT_LENGTH, capability.MaxRows)
 	_, defend := c.db.Config(sqlite3.DBCONFIG_DEFENSIVE, true)
 	_, trust := c.db.Config(sqlite3.DBCONFIG_TRUSTED_SCHEMA, true) // SQLite's default; no function reaches outside
-	return errors.Join(defend, trust, fts5.Register(c.db), rtree.Register(c.db), c.db.SetAuthorizer(c.authorize),
+	return errors.Join(defend, trust, c.followZone(), fts5.Register(c.db), rtree.Register(c.db), c.db.SetAuthorizer(c.authorize),
 		c.db.CreateFunction("load_extension", -1, sqlite3.DIRECTONLY, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
 			ctx.ResultError(errors.New("extensions can't be loaded; FTS5, JSON, R*Tree and the math functions are built in"))
 		}),

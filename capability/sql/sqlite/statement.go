@@ -151,7 +151,7 @@ func (c *Conn) keep(text string, s *Stmt) {
 }
 
 // Writes reports whether the statement may change a database.
-func (s *Stmt) Writes() bool { return !s.stmt.ReadOnly() }
+func (s *Stmt) Writes() bool { return s.keyword != "EXPLAIN" && !s.stmt.ReadOnly() }
 
 // adds reports whether the statement may add data, apart from what its triggers do.
 func (s *Stmt) adds() bool {

@@ -612,6 +612,10 @@ type SQLState struct {
 	Changes      int64                  `protobuf:"varint,2,opt,name=changes,proto3" json:"changes,omitempty"`
 	TotalChanges int64                  `protobuf:"varint,3,opt,name=total_changes,json=totalChanges,proto3" json:"total_changes,omitempty"`
 	Commits      uint32                 `protobuf:"varint,4,opt,name=commits,proto3" json:"commits,omitempty"`
+	// The time zone of 'localtime'; empty for that of the node. Nodes up to version 0.4 drop it.
+	Zone string `protobuf:"bytes,10,opt,name=zone,proto3" json:"zone,omitempty"`
+	// $2 is a mere name, as in SQLite, and not the second argument. Nodes up to version 0.4 drop it.
+	ByPosition bool `protobuf:"varint,11,opt,name=by_position,json=byPosition,proto3" json:"by_position,omitempty"`
 	// Statements that set the pragmas which differ from their defaults.
 	Settings string `protobuf:"bytes,5,opt,name=settings,proto3" json:"settings,omitempty"`
 	// The guest has asked for this journal mode.
@@ -679,6 +683,20 @@ func (x *SQLState) GetCommits() uint32 {
 		return x.Commits
 	}
 	return 0
+}
+
+func (x *SQLState) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *SQLState) GetByPosition() bool {
+	if x != nil {
+		return x.ByPosition
+	}
+	return false
 }
 
 func (x *SQLState) GetSettings() string {
@@ -2185,12 +2203,16 @@ const file_wasmatrix_v1_sql_proto_rawDesc = "" +
 	"\aoutcome\x18\x01 \x01(\v2\x18.wasmatrix.v1.SQLOutcomeR\aoutcome\x12\x18\n" +
 	"\achanges\x18\x02 \x01(\x03R\achanges\x12#\n" +
 	"\rtotal_changes\x18\x03 \x01(\x03R\ftotalChanges\x12)\n" +
-	"\x10took_nanoseconds\x18\x04 \x01(\x03R\x0ftookNanoseconds\"\xad\x02\n" +
+	"\x10took_nanoseconds\x18\x04 \x01(\x03R\x0ftookNanoseconds\"\xe2\x02\n" +
 	"\bSQLState\x12$\n" +
 	"\x0elast_insert_id\x18\x01 \x01(\x03R\flastInsertId\x12\x18\n" +
 	"\achanges\x18\x02 \x01(\x03R\achanges\x12#\n" +
 	"\rtotal_changes\x18\x03 \x01(\x03R\ftotalChanges\x12\x18\n" +
-	"\acommits\x18\x04 \x01(\rR\acommits\x12\x1a\n" +
+	"\acommits\x18\x04 \x01(\rR\acommits\x12\x12\n" +
+	"\x04zone\x18\n" +
+	" \x01(\tR\x04zone\x12\x1f\n" +
+	"\vby_position\x18\v \x01(\bR\n" +
+	"byPosition\x12\x1a\n" +
 	"\bsettings\x18\x05 \x01(\tR\bsettings\x12\x10\n" +
 	"\x03wal\x18\x06 \x01(\bR\x03wal\x12\x18\n" +
 	"\apatient\x18\x0e \x01(\bR\apatient\x12=\n" +

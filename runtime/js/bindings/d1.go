@@ -166,6 +166,7 @@ func (d *d1Connection) transact(ctx context.Context, queries []query, mayWrite b
 	d.releaseRows()
 	begin, failed, err := beginningOf(queries, mayWrite)
 	d.state.Settings = capability.LenientSyntax // in D1, other settings end with their transaction
+	d.state.ByPosition, d.state.Zone = true, "UTC"
 	switch {
 	case err != nil:
 		return failed, err

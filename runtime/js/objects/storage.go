@@ -19,6 +19,9 @@ func run(c *native.Call, g *objects.Guest) (any, error) {
 	if word, rest := capability.Keyword(s.Text); word == "" && rest == "" {
 		return nil, native.Errorf("Error", "SQL code did not contain a statement.")
 	}
+	if c.Session != nil && c.Session.Caller().Zone != "" {
+		s.State = &capability.SQLState{Zone: c.Session.Caller().Zone}
+	}
 	var r capability.Result
 	began, err := time.Now(), s.Validate()
 	if err == nil {

@@ -42,6 +42,8 @@ export const inside = {
       sql.exec('SELECT ?1 AS v, typeof(?1) AS t', v).one(),
     ),
 
+  numbers: ({ sql }) => each(['SELECT $2, $1, $2', 'SELECT ?2, ?1', 'SELECT $1, :3'], (text) => [...sql.exec(text, 'a', 'b').raw()]),
+
   statements: ({ sql }) =>
     each(
       [

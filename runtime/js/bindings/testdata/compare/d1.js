@@ -63,6 +63,7 @@ export default async function ({ DB }, record) {
 
   await all('SELECT ?');
   await all('SELECT ?', 1, 2);
+  await record('names that are numbers', () => DB.prepare('SELECT $2, $1, $2, :7, ?1').bind('a', 'b', 'c').raw());
   await all('SELECT * FROM missing');
   await all('-- nothing');
   await all('');
