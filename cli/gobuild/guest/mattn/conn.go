@@ -1,7 +1,6 @@
 package sqlite3
 
 import (
-	"context"
 	"database/sql/driver"
 	"fmt"
 	"reflect"
@@ -12,22 +11,8 @@ import (
 // SQLiteConn is a connection.
 type SQLiteConn struct{ *sqlite.Conn }
 
-// Exec runs a statement.
-func (c *SQLiteConn) Exec(query string, args []driver.Value) (driver.Result, error) {
-	return c.ExecContext(context.Background(), query, numbered(args))
-}
-
-// Query runs a statement that returns rows.
-func (c *SQLiteConn) Query(query string, args []driver.Value) (driver.Rows, error) {
-	return c.QueryContext(context.Background(), query, numbered(args))
-}
-
-func numbered(args []driver.Value) (all []driver.NamedValue) {
-	for n, v := range args {
-		all = append(all, driver.NamedValue{Ordinal: n + 1, Value: v})
-	}
-	return all
-}
+// AutoCommit reports whether no transaction is open.
+func (c *SQLiteConn) AutoCommit() bool { return !c.InTransaction() }
 
 // RegisterFunc lets statements call a function that returns a value, or a value and an error.
 func (c *SQLiteConn) RegisterFunc(name string, function any, pure bool) error {

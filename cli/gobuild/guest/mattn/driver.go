@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -26,7 +25,7 @@ var SQLiteTimestampFormats = slices.Clone(sqlite.Layouts)
 
 // Open implements [driver.Driver].
 func (d *SQLiteDriver) Open(name string) (driver.Conn, error) {
-	opened, err := sqlite.Driver{Configure: configure, Translate: func(code int, cause error) error {
+	opened, err := sqlite.Driver{Rules: rules, Configure: configure, Translate: func(code int, cause error) error {
 		return Error{Code: ErrNo(code & 0xff), ExtendedCode: ErrNoExtended(code), cause: cause}
 	}}.Open(name)
 	if err != nil {
@@ -89,7 +88,10 @@ func (e Error) Unwrap() error { return e.cause }
 // ErrNo is a result code.
 type ErrNo int
 
-func (n ErrNo) Error() string { return "SQLite error " + strconv.Itoa(int(n)) }
+func (n ErrNo) Error() string { return sqlite.Reason(int(n)) }
+
+// Extend returns an extended code.
+func (n ErrNo) Extend(by int) ErrNoExtended { return ErrNoExtended(int(n) | by<<8) }
 
 // ErrNoExtended is an extended result code.
 type ErrNoExtended int

@@ -22,7 +22,7 @@ type Driver struct {
 // Open implements [driver.Driver].
 func (d *Driver) Open(name string) (driver.Conn, error) {
 	translate := func(code int, cause error) error { return &Error{code, cause} }
-	c, err := sqlite.Driver{Configure: configure, Translate: translate}.Open(name)
+	c, err := sqlite.Driver{Rules: rules(), Configure: configure, Translate: translate}.Open(name)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +45,14 @@ type Error struct {
 	cause error
 }
 
-func (e *Error) Error() string { return fmt.Sprintf("%s (%d)", e.cause, e.code) }
+func (e *Error) Error() string {
+	const busy = 5
+	text := fmt.Sprintf("%s (%d)", sqlite.WithReason(e.code, e.cause), e.code)
+	if e.code == busy && sqlite.Locate != nil {
+		text += " (SQLITE_BUSY)"
+	}
+	return text
+}
 
 // Code returns the extended result code.
 func (e *Error) Code() int { return e.code }

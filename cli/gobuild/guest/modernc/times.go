@@ -5,7 +5,6 @@ import (
 	"database/sql/driver"
 	"fmt"
 	"net/url"
-	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -33,7 +32,7 @@ type times struct {
 func configure(options url.Values, s *sqlite.Settings) (err error) {
 	format, unit, zone := options.Get("_time_format"), options.Get("_time_integer_format"), options.Get("_timezone")
 	o := &times{layout: written[format], fromNumber: sqlite.Unix}
-	if format == "" && strings.Contains(reflect.TypeFor[times]().PkgPath(), "glebarez") {
+	if format == "" && isFork {
 		o.layout = sqlite.Layouts[0]
 	}
 	if format != "" && o.layout == "" {
@@ -52,6 +51,7 @@ func configure(options url.Values, s *sqlite.Settings) (err error) {
 	if zone != "" {
 		o.zone, err = time.LoadLocation(zone)
 	}
+	s.ScanType = o.scanType
 	s.WriteTime, s.Read, s.Zone, s.ChoosesTimes = o.write, o.read, o.zone, format+unit+zone != ""
 	return err
 }

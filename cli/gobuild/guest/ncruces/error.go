@@ -1,6 +1,6 @@
 package sqlite3
 
-import "strconv"
+import "github.com/wasmatrix/wasmatrix/cli/gobuild/guest/sqlite"
 
 // Error is a statement that SQLite has rejected.
 type Error struct {
@@ -11,7 +11,7 @@ type Error struct {
 // NewError is for package driver.
 func NewError(code int, cause error) error { return &Error{ExtendedErrorCode(code), cause} }
 
-func (e *Error) Error() string { return "sqlite3: " + e.cause.Error() }
+func (e *Error) Error() string { return "sqlite3: " + sqlite.WithReason(int(e.code), e.cause) }
 
 // Code returns the result code.
 func (e *Error) Code() ErrorCode { return e.code.Code() }
@@ -30,7 +30,7 @@ func (c ErrorCode) Error() string { return ExtendedErrorCode(c).Error() }
 // ExtendedErrorCode is an extended result code.
 type ExtendedErrorCode uint16
 
-func (c ExtendedErrorCode) Error() string { return "sqlite3: error " + strconv.Itoa(int(c)) }
+func (c ExtendedErrorCode) Error() string { return "sqlite3: " + sqlite.Reason(int(c)) }
 
 // Code returns the result code that c extends.
 func (c ExtendedErrorCode) Code() ErrorCode { return ErrorCode(c) }

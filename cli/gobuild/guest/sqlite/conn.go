@@ -6,9 +6,11 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 	"time"
+
+	wasmatrix "github.com/wasmatrix/wasmatrix/sdk/go"
+	"github.com/wasmatrix/wasmatrix/sdk/go/wasmsql"
 )
 
 // wholeConn is a connection of package wasmsql.
@@ -26,6 +28,11 @@ type Conn struct {
 
 	driver   Driver
 	settings Settings
+
+	// Only a process uses these fields.
+	last     result            // of Exec
+	accepted map[string]uint64 // the texts that were prepared, with schemaChanges at that time
+	altering bool              // its open transaction may have changed the schema
 }
 
 // ofProcess is what a connection of a process can do besides. A pool may have an older SDK.
@@ -42,22 +49,53 @@ func (c *Conn) AddFunction(name string, arguments int, pure bool, f func([]drive
 	return c.wholeConn.(ofProcess).AddFunction(name, arguments, pure, f)
 }
 
+// InTransaction reports whether a transaction of a process is open.
+func (c *Conn) InTransaction() bool { return c.wholeConn.(ofProcess).InTransaction() }
+
+// Exec runs statements.
+func (c *Conn) Exec(query string, args []driver.Value) (driver.Result, error) {
+	return c.ExecContext(context.Background(), query, numbered(args))
+}
+
+// Query runs statements, and returns the rows of the last one.
+func (c *Conn) Query(query string, args []driver.Value) (driver.Rows, error) {
+	return c.QueryContext(context.Background(), query, numbered(args))
+}
+
 // ExecContext implements [driver.ExecerContext].
 func (c *Conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
-	if target := vacuumTarget(query); target != "" {
-		return driver.RowsAffected(0), c.vacuumInto(ctx, target, args)
+	if Locate == nil {
+		r, err := c.wholeConn.ExecContext(ctx, query, c.argumentsInPool(query, args))
+		return r, c.driver.translate(err)
 	}
-	result, err := c.wholeConn.ExecContext(ctx, query, c.arguments(query, args))
-	return result, c.driver.translate(err)
+	call := Exec
+	if len(args) == 0 {
+		call = Script
+	}
+	all, err := c.choose(query, call)
+	if err != nil {
+		return nil, err
+	}
+	return c.exec(ctx, all, args)
 }
 
 // QueryContext implements [driver.QueryerContext].
 func (c *Conn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
-	found, err := c.wholeConn.QueryContext(ctx, query, c.arguments(query, args))
-	if typed, ok := found.(typedRows); ok && (c.settings.Read != nil || c.settings.Zone != nil) {
-		found = &rows{typed, &c.settings}
+	if strings.HasPrefix(query, "SEND JOB --") { // from wasmsql.SendJob, with arguments but no parameters
+		return c.wholeConn.QueryContext(ctx, query, args)
 	}
-	return found, c.driver.translate(err)
+	if Locate == nil {
+		found, err := c.wholeConn.QueryContext(ctx, query, c.argumentsInPool(query, args))
+		if typed, ok := found.(typedRows); ok && c.settings.Zone != nil {
+			found = &rows{typed, &c.settings}
+		}
+		return found, c.driver.translate(err)
+	}
+	all, err := c.choose(query, Query)
+	if err != nil {
+		return nil, err
+	}
+	return c.query(ctx, all, args)
 }
 
 // value returns the only value of a query.
@@ -70,47 +108,18 @@ func (c *Conn) value(ctx context.Context, query string, args ...driver.NamedValu
 	return row[0], c.driver.translate(err)
 }
 
-func (c *Conn) arguments(query string, args []driver.NamedValue) []driver.NamedValue {
+func (c *Conn) writeTimes(args []driver.NamedValue) {
 	for n, arg := range args {
 		if t, ok := arg.Value.(time.Time); ok && c.settings.WriteTime != nil {
 			args[n].Value = c.settings.WriteTime(t)
 		}
 	}
+}
+
+// argumentsInPool returns the arguments for a node, which binds them as for our SDK.
+func (c *Conn) argumentsInPool(query string, args []driver.NamedValue) []driver.NamedValue {
+	c.writeTimes(args)
 	return withoutSurplus(query, args)
-}
-
-type typedRows interface {
-	driver.RowsColumnTypeDatabaseTypeName
-	driver.RowsColumnTypeScanType
-}
-
-// rows converts values. Its errors need no translation, since a query returns all rows at once.
-type rows struct {
-	typedRows
-
-	*Settings
-}
-
-func (r *rows) Next(to []driver.Value) error {
-	if err := r.typedRows.Next(to); err != nil {
-		return err
-	}
-	for n := range to {
-		if r.Read != nil {
-			to[n] = r.Read(to[n], r.ColumnTypeDatabaseTypeName(n))
-		}
-		if t, ok := to[n].(time.Time); ok && r.Zone != nil {
-			to[n] = t.In(r.Zone)
-		}
-	}
-	return nil
-}
-
-func (r *rows) ColumnTypeScanType(column int) reflect.Type {
-	if declared := r.ColumnTypeDatabaseTypeName(column); r.Read != nil && (IsTime(declared) || declared == "BOOLEAN") {
-		return reflect.TypeFor[any]()
-	}
-	return r.typedRows.ColumnTypeScanType(column)
 }
 
 // withoutSurplus drops the arguments that no question mark can take. The usual drivers ignore them,
@@ -134,8 +143,18 @@ func hasNames(query string) bool {
 
 // BeginTx implements [driver.ConnBeginTx].
 func (c *Conn) BeginTx(ctx context.Context, o driver.TxOptions) (driver.Tx, error) {
-	if Locate != nil && !o.ReadOnly {
-		_, err := c.ExecContext(ctx, c.settings.begin, nil)
+	lock := c.settings.lock
+	if c.settings.Lock != nil {
+		var err error
+		if lock, err = c.settings.Lock(o, lock); err != nil {
+			return nil, err
+		}
+	}
+	if Locate != nil && (!o.ReadOnly || !c.driver.Strict) { // the other drivers let a read-only transaction write
+		_, err := c.ExecContext(ctx, "BEGIN "+lock, nil)
+		if lock != "" && onlyReads(err) {
+			_, err = c.ExecContext(ctx, "BEGIN", nil)
+		}
 		return plainTx{c}, err
 	}
 	begun, err := c.wholeConn.BeginTx(ctx, o)
@@ -145,13 +164,11 @@ func (c *Conn) BeginTx(ctx context.Context, o driver.TxOptions) (driver.Tx, erro
 	return tx{begun, c.driver}, nil
 }
 
-// Prepare implements [driver.Conn].
-func (c *Conn) Prepare(query string) (driver.Stmt, error) {
-	prepared, err := c.wholeConn.Prepare(query)
-	if err != nil {
-		return nil, c.driver.translate(err)
-	}
-	return stmt{prepared, c, query}, nil
+// onlyReads reports whether a statement has failed because its connection may not write.
+func onlyReads(err error) bool {
+	const readOnly = "8" // SQLite's code
+	e, ok := errors.AsType[*wasmsql.Error](err)
+	return ok && (e.Code == readOnly || errors.Is(err, wasmatrix.ErrPermissionDenied))
 }
 
 type tx struct {
@@ -172,23 +189,8 @@ func (t plainTx) Commit() error {
 }
 
 func (t plainTx) Rollback() (err error) {
-	if t.conn.wholeConn.(ofProcess).InTransaction() {
+	if t.conn.InTransaction() {
 		_, err = t.conn.ExecContext(context.Background(), "ROLLBACK", nil)
 	}
 	return err
-}
-
-type stmt struct {
-	driver.Stmt
-
-	conn  *Conn
-	query string
-}
-
-func (s stmt) ExecContext(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {
-	return s.conn.ExecContext(ctx, s.query, args)
-}
-
-func (s stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
-	return s.conn.QueryContext(ctx, s.query, args)
 }

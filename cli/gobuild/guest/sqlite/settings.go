@@ -15,6 +15,8 @@ import (
 
 // Settings are what a data source name asks for.
 type Settings struct {
+	Rules // empty in a pool
+
 	// WriteTime returns how a time is stored. Read converts a stored value, by the declared type of
 	// its column in upper case.
 	WriteTime func(time.Time) driver.Value
@@ -25,11 +27,10 @@ type Settings struct {
 	ChoosesTimes bool
 
 	pragmas []string
-	begin   string
+	lock    string // the option _txlock
 }
 
-// switches are the options that change what statements do, with their pragmas. The others tune
-// files and locks, which the cluster looks after.
+// switches are the options that a pool follows, with their pragmas.
 var switches = map[string]string{
 	"_foreign_keys": "foreign_keys", "_fk": "foreign_keys",
 	"_recursive_triggers": "recursive_triggers", "_rt": "recursive_triggers",
@@ -37,59 +38,28 @@ var switches = map[string]string{
 	"_ignore_check_constraints": "ignore_check_constraints", "_query_only": "query_only",
 }
 
-// ofProcesses are further switches, which pools have always ignored.
-var ofProcesses = map[string]string{
-	"_journal_mode": "journal_mode", "_journal": "journal_mode", "_secure_delete": "secure_delete", "_dqs": "lenient_syntax",
-	"_auto_vacuum": "auto_vacuum", "_vacuum": "auto_vacuum", "_defer_foreign_keys": "defer_foreign_keys",
-	"_defer_fk": "defer_foreign_keys",
-}
-
-func (s *Settings) read(d Driver, options url.Values) error {
+func (s *Settings) read(d Driver, file string, options url.Values) error {
 	if Locate != nil {
-		if err := s.readOfProcess(d, options); err != nil {
-			return err
+		return s.readOfProcess(d, file, options)
+	}
+	for _, option := range slices.Sorted(maps.Keys(switches)) {
+		if value := options.Get(option); value != "" {
+			s.pragmas = append(s.pragmas, switches[option]+" = '"+strings.ReplaceAll(value, "'", "''")+"'")
 		}
 	}
-	s.addSwitches(switches, options)
 	s.pragmas = append(s.pragmas, options["_pragma"]...)
 	if options.Get("mode") == "ro" {
 		s.pragmas = append(s.pragmas, "query_only = 1")
 	}
-	if Locate == nil && !d.Strict && !strings.Contains(strings.ToLower(strings.Join(s.pragmas, "")), "foreign_keys") {
+	if !d.Strict && !strings.Contains(strings.ToLower(strings.Join(s.pragmas, "")), "foreign_keys") {
 		remark.Once("unlike its driver, a pool enforces foreign keys, takes no text in double quotes, and writes times in UTC; " +
 			"`process: true` has the driver's defaults")
 	}
-	err := d.Configure(options, s)
-	if err != nil && Locate == nil {
+	if err := d.Configure(options, s); err != nil {
 		remark.Once("an option of the database is ignored: %s", err)
-		s.ChoosesTimes, err = false, nil
+		s.ChoosesTimes = false
 	}
-	return err
-}
-
-func (s *Settings) readOfProcess(d Driver, options url.Values) error {
-	for _, option := range []string{"_auth", "_auth_user", "_key", "_pragma_key", "key", "hexkey", "textkey", "vfs"} {
-		if value := options.Get(option); options.Has(option) && value != "memdb" && !strings.HasPrefix(value, "unix") {
-			return fmt.Errorf("replicated databases don't have the option %s; remove it", option)
-		}
-	}
-	lock := strings.ToLower(options.Get("_txlock"))
-	if !slices.Contains([]string{"", "deferred", "immediate", "exclusive"}, lock) {
-		return fmt.Errorf("_txlock=%s: want deferred, immediate or exclusive", lock)
-	}
-	if s.begin = "BEGIN " + lock; !d.Strict {
-		s.pragmas = []string{"foreign_keys = 0", "lenient_syntax = 1"}
-	}
-	s.addSwitches(ofProcesses, options)
 	return nil
-}
-
-func (s *Settings) addSwitches(pragmas map[string]string, options url.Values) {
-	for _, option := range slices.Sorted(maps.Keys(pragmas)) {
-		if value := options.Get(option); value != "" {
-			s.pragmas = append(s.pragmas, pragmas[option]+" = '"+strings.ReplaceAll(value, "'", "''")+"'")
-		}
-	}
 }
 
 // prepare applies the settings to a new connection.

@@ -32,6 +32,7 @@ type Driver struct {
 	Configure func(url.Values, *Settings) error
 	// Strict drivers enforce foreign keys by default, and take no text in double quotes.
 	Strict bool
+	Rules  *Rules
 }
 
 // Open returns a connection for a data source name.
@@ -40,7 +41,7 @@ func (d Driver) Open(name string) (*Conn, error) {
 	options, err := url.ParseQuery(query)
 	c := &Conn{driver: d}
 	if err == nil {
-		err = c.settings.read(d, options)
+		err = c.settings.read(d, file, options)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the options of the database %s: %w", file, err)

@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"fmt"
+	"math"
 	"net/url"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ type SQLite struct{}
 
 // Open implements [driver.Driver].
 func (*SQLite) Open(dataSource string) (driver.Conn, error) {
-	c, err := sqlite.Driver{Configure: configure, Translate: sqlite3.NewError, Strict: true}.Open(dataSource)
+	c, err := sqlite.Driver{Rules: rules, Configure: configure, Translate: sqlite3.NewError, Strict: true}.Open(dataSource)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +33,7 @@ func (*SQLite) Open(dataSource string) (driver.Conn, error) {
 }
 
 func configure(options url.Values, s *sqlite.Settings) error {
-	format, fromNumber := options.Get("_timefmt"), sqlite.Unix
+	format, fromNumber := options.Get("_timefmt"), anyUnit
 	switch toNumber, from := sqlite.Unit(strings.TrimPrefix(format, "unixepoch")); {
 	case format == "" || format == "auto" || format == "rfc3339":
 		s.WriteTime = func(t time.Time) driver.Value { return t.Format(time.RFC3339Nano) }
@@ -48,6 +49,20 @@ func configure(options url.Values, s *sqlite.Settings) error {
 	return nil
 }
 
+// anyUnit returns the time of a Julian day or a Unix time. Its unit is the largest one that gives a
+// year below 10000.
+func anyUnit(n int64) time.Time {
+	const julian1970, julian10000, unix10000, day = 2440588, 5373485, 253402300800, 24 * 60 * 60
+	if 0 <= n && n < julian10000 {
+		return time.Unix((n-julian1970)*day+day/2, 0)
+	}
+	perSecond := int64(1)
+	for perSecond < 1e9 && n/perSecond >= unix10000 {
+		perSecond *= 1000
+	}
+	return time.Unix(n/perSecond, n%perSecond*(1e9/perSecond))
+}
+
 func read(stored driver.Value, declared string, fromNumber func(int64) time.Time) driver.Value {
 	isTime := sqlite.IsTime(declared) || declared == "TIME"
 	switch v := stored.(type) {
@@ -57,6 +72,11 @@ func read(stored driver.Value, declared string, fromNumber func(int64) time.Time
 		}
 		if declared == "BOOLEAN" && (v == 0 || v == 1) {
 			return v == 1
+		}
+	case float64:
+		if whole, fraction := math.Modf(v); isTime {
+			from, to := fromNumber(int64(whole)), fromNumber(int64(whole)+1)
+			return from.Add(time.Duration(fraction * float64(to.Sub(from)))).UTC()
 		}
 	case string:
 		if isTime || declared != "TEXT" && len(v) > len(time.DateTime) && v[len(time.DateOnly)] == 'T' {
