@@ -149,7 +149,7 @@ func (a *attempt) prepare(ctx context.Context, files overlay) error {
 		err = errors.Join(err, addStubs(tool, files, p))
 	}
 	if a.kind == Process {
-		err = errors.Join(err, hookStdlib(files, p, processHooks), addToStdlib(files, p, a.preempts))
+		err = errors.Join(err, hookStdlib(files, p, processHooks), addToStdlib(files, p, a.preempts), addNetwork(files, p))
 	} else {
 		err = errors.Join(err, hookStdlib(files, p, hooks))
 	}

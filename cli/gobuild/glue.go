@@ -109,6 +109,7 @@ func addGlue(tool *toolchain, files overlay, p *program, kind Kind) error {
 		{"server.go", serverGlue, runsMain},
 		{"command.go", commandGlue, p.imports("net/http") && kind == Command},
 		{"process.go", processGlue, process},
+		{"sockets.go", socketsGlue, process},
 		{"signal.go", signalGlue, process && p.imports("os/signal")},
 		{"roots.go", rootsGlue, process && p.imports("crypto/x509")},
 		{"sqlite.go", sqliteGlue, process && p.imports("database/sql")},

@@ -2,7 +2,6 @@ package net
 
 import (
 	"context"
-	"errors"
 	"syscall"
 )
 
@@ -52,7 +51,7 @@ func wasmatrixSocket(
 ) (*netFD, error) {
 	at, ok := to.(*TCPAddr)
 	if !ok {
-		return nil, errors.New("guests of wasmatrix have no UDP")
+		return nil, wasmatrixNoUDP(to)
 	}
 	if control != nil {
 		network := "tcp4"
