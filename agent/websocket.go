@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"time"
 
 	"github.com/wasmatrix/wasmatrix/internal/websocket"
@@ -69,8 +70,8 @@ func (x *exchange) upgrade() (*websocket.Conn, error) {
 	if !ok {
 		return nil, errNoWebSockets
 	}
-	// After these errors, another instance gets the request. A handshake is safe to repeat.
-	if !x.among.isOpen() {
+	// After these errors, another instance gets the request. A handshake with GET is safe to repeat.
+	if !x.among.isOpen() && x.request.Method == http.MethodGet {
 		return nil, rpc.Errorf(rpc.InstanceNotFound, "the instance is stopping, and takes no more WebSockets")
 	}
 	if x.claim != nil { // a process has memory of its own

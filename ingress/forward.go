@@ -126,6 +126,8 @@ func (s *Server) forward(to *target, w *response, r *http.Request) error {
 	var link net.Conn
 	if w.upgrade.asked {
 		out.Header.Set(upgradeHeader, "websocket")
+	}
+	if w.upgrade.wanted() {
 		over, out = s.nodes.long, out.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 			GotConn: func(got httptrace.GotConnInfo) { link = got.Conn },
 		}))
@@ -196,6 +198,9 @@ var buffers = sync.Pool{New: func() any { return new([copied]byte) }}
 func passOn(to *target, r *http.Request) *http.Request {
 	url := *r.URL
 	url.Scheme, url.Host = "http", to.addr
+	if strings.HasPrefix(r.RequestURI, url.RawPath) && !strings.HasPrefix(url.RawPath, "//") { // two slashes would begin a host
+		url.Opaque = url.RawPath // as the client has sent it
+	}
 	header := maps.Clone(r.Header)
 	header[aboutRequest] = []string{to.instanceID, r.Pattern, r.RemoteAddr, r.Proto, r.Host}
 	if _, given := header["User-Agent"]; !given {

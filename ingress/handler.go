@@ -43,7 +43,7 @@ const (
 // ServeHTTP implements [http.Handler].
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began, answer := time.Now(), s.newResponse(w, r)
-	asked, peer := websocket.Asked(r), r.RemoteAddr // identify changes both
+	asked, other, peer := websocket.Asked(r), websocket.AskedOpaque(r), r.RemoteAddr // identify changes them
 	trusted := s.identify(r)
 	to, err := s.route(r)
 	answer.upgrade = upgrade{asked: asked, app: to.app, route: to, began: began}
@@ -54,8 +54,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer answer.upgrade.place.leave()
 	defer answer.close()
 	request := r
-	if err == nil && strings.ContainsAny(r.RequestURI, `"<>`) {
-		err = &statusError{http.StatusBadRequest, `the URL contains ", < or >: send them as %22, %3C and %3E`}
+	if to.process {
+		answer.upgrade.offer(r, other)
+	} else {
+		r.URL.RawQuery = asBrowsers.Replace(r.URL.RawQuery)
 	}
 	if err == nil {
 		err = to.admit(r, began)
@@ -84,6 +86,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	completed = true
 }
+
+// asBrowsers escapes the characters of a query that make the libraries of Rust fail.
+var asBrowsers = strings.NewReplacer(`"`, "%22", "<", "%3C", ">", "%3E")
 
 var errNoRoute = &statusError{http.StatusNotFound, "no route matches this host and path"}
 

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/wasmatrix/wasmatrix/fact"
+	"github.com/wasmatrix/wasmatrix/internal/websocket"
 	"github.com/wasmatrix/wasmatrix/rpc"
 	"github.com/wasmatrix/wasmatrix/rpc/identity"
 )
@@ -85,7 +86,8 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request) {
 	answer := s.newResponse(w, r)
 	answer.redirects, _ = strconv.Atoi(r.Header.Get(redirectsHeader)) // 0 if there is none
 	delete(r.Header, redirectsHeader)
-	if answer.upgrade.asked = r.Header[upgradeHeader] != nil; answer.upgrade.asked && s.cfg.AppOf != nil {
+	answer.upgrade.offer(r, websocket.AskedOpaque(r))
+	if answer.upgrade.asked = r.Header[upgradeHeader] != nil; answer.upgrade.wanted() && s.cfg.AppOf != nil {
 		answer.upgrade.app = s.cfg.AppOf(about[0])
 	}
 	delete(r.Header, upgradeHeader)

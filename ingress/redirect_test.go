@@ -25,7 +25,7 @@ func TestGuestsLetOthersAnswer(t *testing.T) {
 		return err
 	})
 	const head = " HTTP/1.1\r\nHost: example.com\r\nContent-Type: text/plain\r\nContent-Length: "
-	const quoted = "400 the URL contains \", < or >: send them as %22, %3C and %3E\n"
+	const quoted = `200 GET /?a=%22b%22 example.com 0 ["text/plain"]`
 	path := func(redirects int) string { return strings.Repeat("/to", redirects) + "/there" }
 	for _, n := range []*node{first, second} {
 		for request, want := range map[string]string{

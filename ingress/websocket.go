@@ -54,7 +54,8 @@ func refusesWebSocket(err error) bool {
 
 // upgrade is the part of a response that may turn its connection into a WebSocket.
 type upgrade struct {
-	asked bool   // by the client
+	asked bool   // the client wants a WebSocket
+	other string // or one of these protocols, from a process
 	app   string // that gets the request
 
 	// Only the node that has received the request sets these three.
@@ -65,10 +66,24 @@ type upgrade struct {
 	conn *websocket.Conn // nil until a guest has accepted
 }
 
+// offer lets the guest of a request switch to one of the protocols, if there are any. The body must
+// be short, so that all of it is read before the switch.
+func (u *upgrade) offer(r *http.Request, protocols string) {
+	if protocols != "" && r.ContentLength >= 0 && r.ContentLength <= shortBody {
+		u.other = protocols
+		r.Header.Set("Connection", "Upgrade")
+		r.Header.Set("Upgrade", protocols)
+	}
+}
+
+// wanted reports whether the connection may switch to any protocol.
+func (u *upgrade) wanted() bool { return u.asked || u.other != "" }
+
 // Upgrade sends status 101 with the header, and returns the connection. The caller must close it.
 // After an error, the response has not begun.
 func (w *response) Upgrade() (*websocket.Conn, error) {
 	switch {
+	case w.upgrade.other != "":
 	case !w.upgrade.asked:
 		return nil, errNoUpgrade
 	case !websocket.Valid(w.request.Header):
@@ -79,9 +94,7 @@ func (w *response) Upgrade() (*websocket.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	removeHop(w.Header())
-	w.addOwnHeaders()
-	acceptance := websocket.Acceptance(w.request.Header, w.Header())
+	acceptance := w.acceptance()
 	raw, buffered, err := w.control.Hijack()
 	if err != nil {
 		release()
@@ -94,25 +107,41 @@ func (w *response) Upgrade() (*websocket.Conn, error) {
 		_ = raw.Close() // the guest learns from its first read that the client is gone
 	}
 	early, _ := buffered.Peek(buffered.Reader.Buffered()) // can't fail
-	conn := websocket.NewConn(raw, early, w.Header().Get(websocket.ExtensionsHeader) != "")
+	var conn *websocket.Conn
+	if w.upgrade.asked {
+		conn = websocket.NewConn(raw, early, w.Header().Get(websocket.ExtensionsHeader) != "")
+	} else {
+		conn = websocket.NewOpaque(raw, early)
+	}
 	w.begun, w.status, w.upgrade.conn = true, http.StatusSwitchingProtocols, conn
 	all.keep(conn, release)
 	if to := w.upgrade.route; to != nil {
 		w.server.count(to, w.status, time.Since(w.upgrade.began), false)
-		w.server.countWebSocket(to, conn)
+		w.server.countWebSocket(to, conn, w.upgrade.asked)
 	}
 	return conn, nil
 }
 
+// acceptance returns the response with status 101.
+func (w *response) acceptance() []byte {
+	chosen := cmp.Or(w.Header().Get("Upgrade"), w.upgrade.other)
+	removeHop(w.Header())
+	w.addOwnHeaders()
+	if w.upgrade.asked {
+		return websocket.Acceptance(w.request.Header, w.Header())
+	}
+	return websocket.Switch(chosen, w.Header())
+}
+
 // countWebSocket counts a connection for its route while it is open, and then its close code.
-func (s *Server) countWebSocket(to *route, conn *websocket.Conn) {
+func (s *Server) countWebSocket(to *route, conn *websocket.Conn, hasCode bool) {
 	open := s.metrics.webSockets.WithLabelValues(to.text)
 	open.Inc()
 	to.traffic.webSockets.Add(1)
 	context.AfterFunc(conn.Context(), func() {
 		open.Dec()
 		to.traffic.webSockets.Add(-1)
-		if s.table.Load().routes[to.text] != nil { // the metrics of removed routes are forgotten
+		if hasCode && s.table.Load().routes[to.text] != nil { // the metrics of removed routes are forgotten
 			s.metrics.countClosed(to.text, conn.Code())
 		}
 	})

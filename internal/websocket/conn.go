@@ -36,6 +36,8 @@ type Conn struct {
 	end   context.CancelFunc
 	token []byte // the payload of our pings, whose pongs the guest must not get
 
+	opaque bool // see NewOpaque
+
 	reading sync.Mutex // guards the fields below
 	from    *bufio.Reader
 	in      frames
@@ -110,6 +112,9 @@ func (l *listening) Read(p []byte) (int, error) {
 func (c *Conn) Read(p []byte) (n int, err error) {
 	c.reading.Lock()
 	defer c.reading.Unlock()
+	if c.opaque {
+		return c.readOpaque(p)
+	}
 	for n < len(p) {
 		switch mayWait := n == 0; {
 		case len(c.ahead) > 0:
@@ -175,6 +180,9 @@ func (c *Conn) nextFrame() bool {
 func (c *Conn) Write(p []byte) (int, error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
+	if c.opaque {
+		return c.writeOpaque(p)
+	}
 	rest := p
 	if len(c.held) > 0 {
 		rest, c.held = slices.Concat(c.held, p), nil
@@ -263,7 +271,9 @@ func (c *Conn) sendOwn() (more bool) {
 func (c *Conn) flush() {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	if c.out.left == 0 {
+	if c.opaque {
+		c.cut() // in place of a close frame
+	} else if c.out.left == 0 {
 		c.sendOwn()
 	}
 }

@@ -4,5 +4,8 @@
 // both directions. It reads only their headers. That lets it enforce limits, and add pings and
 // close frames between the guest's frames. Each node that a connection passes through has a Conn.
 //
+// A connection that was upgraded to another protocol is an opaque Conn, so that it is counted and
+// drained like a WebSocket.
+//
 // The package doesn't decompress messages, and doesn't check that text is UTF-8.
 package websocket

@@ -37,7 +37,12 @@ func Acceptance(request, response http.Header) []byte {
 	const salt = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11" // RFC 6455, section 1.3
 	proof := sha1.Sum([]byte(request.Get(KeyHeader) + salt))
 	response.Set("Sec-Websocket-Accept", base64.StdEncoding.EncodeToString(proof[:]))
-	response.Set("Upgrade", "websocket")
+	return Switch("websocket", response)
+}
+
+// Switch is like [Acceptance], for any protocol.
+func Switch(protocol string, response http.Header) []byte {
+	response.Set("Upgrade", protocol)
 	response.Set("Connection", "Upgrade")
 	response.Del("Content-Length")
 	b := bytes.NewBufferString("HTTP/1.1 101 Switching Protocols\r\n")

@@ -65,6 +65,15 @@ func (c *Conn) next(most int) (b []byte, _ error) {
 	return b, nil
 }
 
+// drain waits until Close would discard nothing that the guest may still read.
+func (c *Conn) drain() {
+	c.guest.mu.Lock()
+	defer c.guest.mu.Unlock()
+	for len(c.in) > lastBytes {
+		c.changed.Wait()
+	}
+}
+
 // Close closes the node's end. The guest reads the end of the stream, and its writes fail.
 func (c *Conn) Close() {
 	c.guest.mu.Lock()
@@ -106,7 +115,7 @@ func (c *Conn) Receive(b []byte) (int, error) {
 		c.waits = true
 		return 0, ErrPending
 	}
-	if len(c.in) >= window {
+	if len(c.in) > lastBytes { // for Write and drain
 		c.changed.Broadcast()
 	}
 	n := copy(b, c.in)

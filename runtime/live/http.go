@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -75,7 +76,7 @@ var ownHeaders = map[string]bool{"Host": true, "Content-Length": true, "Transfer
 
 func headOf(r *http.Request) *bytes.Buffer {
 	head := bytes.NewBuffer(make([]byte, 0, 512))
-	head.WriteString(r.Method + " " + r.URL.RequestURI() + " HTTP/1.1\r\nHost: " + r.Host + "\r\n")
+	head.WriteString(r.Method + " " + targetOf(r) + " HTTP/1.1\r\nHost: " + r.Host + "\r\n")
 	_ = r.Header.WriteSubset(head, ownHeaders) // a buffer takes everything
 	switch {
 	case r.ContentLength < 0:
@@ -83,11 +84,20 @@ func headOf(r *http.Request) *bytes.Buffer {
 	case r.ContentLength > 0 || r.Header["Content-Length"] != nil:
 		fmt.Fprintf(head, "Content-Length: %d\r\n", r.ContentLength)
 	}
-	if r.Header["Sec-Websocket-Key"] != nil { // the ingress has removed these two
+	if r.Header["Sec-Websocket-Key"] != nil && r.Header["Upgrade"] == nil { // the ingress has removed these two
 		head.WriteString("Connection: Upgrade\r\nUpgrade: websocket\r\n")
 	}
 	head.WriteString("\r\n")
 	return head
+}
+
+// targetOf returns the path and the query as the client has sent them. For a path with a character
+// such as |, package url would escape that one, and turn %2F into a slash.
+func targetOf(r *http.Request) string {
+	if raw := r.URL.RawPath; raw != "" && strings.HasPrefix(r.RequestURI, raw) && !strings.Contains(r.RequestURI, " ") {
+		return r.RequestURI
+	}
+	return r.URL.RequestURI()
 }
 
 func (c *client) serve(ctx context.Context, w Response, r *http.Request, head []byte, long bool) error {
@@ -171,8 +181,7 @@ func respond(w http.ResponseWriter, resp *http.Response) error {
 	return nil
 }
 
-// relay passes the frames of a WebSocket on. Either side may end at any time, and the close frames
-// say why.
+// relay passes the bytes of a WebSocket or another protocol on. Either side may end at any time.
 func (c *client) relay(w Response) error {
 	frames, err := w.Accept()
 	if err != nil {
@@ -183,6 +192,7 @@ func (c *client) relay(w Response) error {
 	receiving.Go(func() {
 		defer c.Close()
 		_, _ = io.CopyBuffer(c, frames, make([]byte, lastBytes))
+		c.drain()
 	})
 	for b, err := c.reader.Peek(c.reader.Buffered()); err == nil; b, err = c.next(window) {
 		if _, err := frames.Write(b); err != nil {
