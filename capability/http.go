@@ -25,6 +25,8 @@ type HTTPRequest struct {
 	// Allow is called for the host of the request, of its Host header and of each redirect. It returns
 	// an error if the grant doesn't allow the host.
 	Allow func(host, port string) (Reach, error)
+	// Over is the guest's own connection for the request. nil for those that all guests share.
+	Over HTTPConn
 }
 
 // HTTPLimits limits how long a request may wait. If the provider's limits are lower, they apply. 0

@@ -11,7 +11,7 @@ import (
 )
 
 // Resolve is like [Session.Lookup] with the provider tcp, but also allows localhost and the hosts
-// of HTTP requests. Programs look those up to refuse private addresses.
+// of HTTP requests. A process looks those up before it connects.
 func (s *Session) Resolve(ctx context.Context, host string) (addrs []netip.Addr, err error) {
 	rights := s.rights.Load()
 	if rights.mayDial(host) {
@@ -26,6 +26,7 @@ func (s *Session) Resolve(ctx context.Context, host string) (addrs []netip.Addr,
 	ctx, began := s.begin(ctx, TypeTCP, "lookup")
 	if rights.mayAsk(host) {
 		addrs, err = lookUp(ctx, host)
+		s.allLinks().remember(host, addrs)
 	} else {
 		err = noGrantFor(host)
 	}
@@ -76,6 +77,9 @@ func lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
 	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	for n, a := range addrs {
+		addrs[n] = a.Unmap().WithZone("")
+	}
 	return addrs[:min(len(addrs), maxAddresses)], lookupError(err)
 }
 

@@ -38,6 +38,7 @@ type Session struct {
 	rights    atomic.Pointer[Rights]
 	inbox     inbox
 	memory    *ram.Budget // of the node; may be nil
+	httpConns httpConns
 
 	mu     sync.Mutex // guards what follows; held while rights and inbox are updated, which keeps concurrent changes in order
 	grants []*Grant

@@ -55,14 +55,22 @@ func (s *Session) requestOutside(ctx context.Context, right *Right, r *HTTPReque
 	if err != nil {
 		return nil, err
 	}
-	r.Allow = func(host, port string) (Reach, error) {
-		now, err := s.rights.Load().Of(right.Grant.GetCapabilityId(), TypeHTTP)
+	if _, here := h.(HTTPDialer); r.Over != nil && !here { // the provider has moved
+		return nil, ErrUnsent
+	}
+	r.Allow = s.allowHosts(right.Grant.GetCapabilityId())
+	return h.Do(share.WithApp(ctx, s.caller.Database()), r)
+}
+
+// allowHosts returns a function that checks a host against the grant at the time of its call.
+func (s *Session) allowHosts(capabilityID string) func(host, port string) (Reach, error) {
+	return func(host, port string) (Reach, error) {
+		now, err := s.rights.Load().Of(capabilityID, TypeHTTP)
 		if err != nil {
 			return 0, err
 		}
 		return now.Host(host, port)
 	}
-	return h.Do(share.WithApp(ctx, s.caller.Database()), r)
 }
 
 // MayCall returns an error unless requests may go to a service: a COMPONENT of the caller's app, or

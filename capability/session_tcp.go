@@ -68,9 +68,7 @@ func (s *Session) lookup(ctx context.Context, capabilityID, host string) ([]neti
 	}
 	addrs, err := engine.Lookup(ctx, host)
 	addrs = addrs[:min(len(addrs), maxAddresses)]
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.linksLocked().remember(host, addrs)
+	s.allLinks().remember(host, addrs)
 	return addrs, err
 }
 
@@ -130,6 +128,12 @@ func (s *Session) tcp(capabilityID string) (*Right, TCP, error) {
 func (s *Session) refuseLink(ctx context.Context, capabilityID string, err error) error {
 	ctx, began := s.begin(ctx, TypeTCP, "connect")
 	return s.observed(ctx, TypeTCP, "connect", capabilityID, began, err)
+}
+
+func (s *Session) allLinks() *links {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.linksLocked()
 }
 
 func (s *Session) linksLocked() *links {

@@ -36,7 +36,7 @@ var layouts = map[string]string{
 // The limits of a process.
 const (
 	maxCalls   = 8192      // that the guest has not finished
-	maxHandles = 512       // of requests and blobs
+	maxHandles = 1024      // of requests, their connections, and blobs
 	maxHeld    = 256 << 20 // bytes of the arguments and results of these calls
 	maxWritten = 256 << 10 // bytes that one call reads from a request or a blob
 	// spareWorkers is how many goroutines wait for the next call. SQLite needs a large stack.

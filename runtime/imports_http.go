@@ -34,7 +34,7 @@ const (
 type exchange struct {
 	ctx          context.Context
 	cancel       context.CancelFunc
-	session      *capability.Session
+	send         func(context.Context, string, *capability.HTTPRequest) (*capability.HTTPResponse, error)
 	capabilityID string
 	request      *capability.HTTPRequest
 
@@ -67,10 +67,13 @@ func httpOpen(ctx context.Context, h *host) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	x := &exchange{session: s, capabilityID: id, answered: make(chan struct{}),
+	x := &exchange{send: s.Request, capabilityID: id, answered: make(chan struct{}),
 		request: &capability.HTTPRequest{
 			Method: method, URL: url, Header: pairs(fields), Length: length, Limits: capability.HTTPLimits{Total: limit}, Follow: true,
 		}}
+	if h.spec.Process != nil {
+		x.send = s.RequestOfProcess
+	}
 	x.ctx, x.cancel = context.WithCancel(ctx)
 	if length != 0 {
 		x.request.Body, x.body = io.Pipe()
@@ -196,7 +199,7 @@ func (x *exchange) exchange() {
 			_ = reader.CloseWithError(x.err) // the guest must stop writing
 		}
 	}()
-	x.response, x.err = x.session.Request(x.ctx, x.capabilityID, x.request)
+	x.response, x.err = x.send(x.ctx, x.capabilityID, x.request)
 }
 
 func httpWrite(_ context.Context, h *host) (int64, error) {

@@ -23,8 +23,13 @@ func (g gate) to(addr string) egress.Rule {
 }
 
 func (g gate) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return g.dialAt(ctx, network, addr, addr)
+}
+
+// dialAt is like dial, for one of the host's addresses.
+func (g gate) dialAt(ctx context.Context, network, addr, at string) (net.Conn, error) {
 	d := net.Dialer{Timeout: dialTimeout, Resolver: g.cfg.Resolver, Control: g.to(addr).Control}
-	conn, err := d.DialContext(ctx, network, addr)
+	conn, err := d.DialContext(ctx, network, at)
 	if err != nil {
 		return nil, err
 	}

@@ -191,7 +191,7 @@ func (c *Client) follow(
 			return h, nil, err
 		}
 		wait.connect(h.host)
-		resp, err := c.transports[reach].of(h).RoundTrip(h.request(ctx, wait))
+		resp, err := c.roundTrip(ctx, h, r.Over, reach, wait)
 		if err != nil {
 			return h, nil, err
 		}

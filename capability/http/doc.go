@@ -11,6 +11,9 @@
 // check. Connections are pooled separately for each [capability.Reach], so no grant can use those
 // of a wider one.
 //
+// A process can also have connections of its own, with its settings for TLS. Its requests on them
+// are checked and written like all others.
+//
 // Bodies, headers, redirects and the total time are limited. The time includes reading the response
 // body.
 //

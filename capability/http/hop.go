@@ -197,6 +197,8 @@ func (c *Client) header(r *capability.HTTPRequest, h *hop) (http.Header, error) 
 				capability.InvalidRequest,
 				"the value of header %.40s contains a line break or another control character", name,
 			)
+		case name == "Connection" && f.Value == "close" && r.Over != nil:
+			header.Set(name, f.Value)
 		case hopByHop[name]:
 			return nil, capability.Errorf(capability.InvalidRequest, "guests can't set header %s, which controls the connection", name)
 		case size > c.cfg.MaxHeader:

@@ -105,7 +105,8 @@ func addGlue(tool *toolchain, files overlay, p *program, kind Kind) error {
 	}{
 		{"time.go", timeGlue, p.imports("time") && !p.handles},
 		{"net.go", netGlue, p.imports("net") && !process},
-		{"client.go", clientGlue, p.imports("net/http")},
+		{"client.go", clientGlue, p.imports("net/http") && !process},
+		{"transport.go", transportGlue, p.imports("net/http") && process},
 		{"server.go", serverGlue, runsMain},
 		{"command.go", commandGlue, p.imports("net/http") && kind == Command},
 		{"process.go", processGlue, process},

@@ -3,6 +3,7 @@ package gobuild
 import (
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest"
 )
@@ -23,9 +24,27 @@ var networkHooks = []hook{
 	},
 }
 
+// transportHooks let Go's own HTTP client use the connections of package transport.
+var transportHooks = []hook{
+	{
+		"net/http", "Transport", "dialConn",
+		"if WasmatrixPlan != nil { $1 = $0.wasmatrixPlan($1, $2); defer func() { err = wasmatrixDialOf($1).End(err) }() }", "",
+	},
+	{"net/http", "Transport", "dial", "if wasmatrixDialOf($1) != nil { return $0.wasmatrixDial($1, $2, $3) }", ""},
+	{
+		"net/http", "persistConn", "addTLS",
+		"if d := wasmatrixDialOf($1); d != nil && d.ByNode() { return $0.wasmatrixTLS($1, $3) }", "",
+	},
+	{"net/http", "persistConn", "shouldRetryRequest", "$2 = wasmatrixForRetry($2)", ""},
+	// Go keeps the connections of such requests apart from the others.
+	{"net/http", "Request", "requiresHTTP1", `if $0.Header.Get("Upgrade") != "" { return true }`, ""},
+	// Requests that would share one connection of HTTP/2 need one each.
+	{"net/http", "Transport", "maxIdleConnsPerHost", "if $0.MaxIdleConnsPerHost == 0 && $0.protocols().HTTP2() { return 32 }", ""},
+}
+
 // addNetwork adds the hooks above, and the files that they call.
 func addNetwork(files overlay, p *program) error {
-	for path, name := range map[string]string{"net": "sockets.go"} {
+	for path, name := range map[string]string{"net": "sockets.go", "net/http": "http.go"} {
 		source, err := fs.ReadFile(guest.Source, "_std/"+name)
 		if err != nil {
 			return err
@@ -34,7 +53,7 @@ func addNetwork(files overlay, p *program) error {
 			files[filepath.Join(pkg.Dir, "wasmatrix_"+name)] = string(source)
 		}
 	}
-	return hookStdlib(files, p, networkHooks)
+	return hookStdlib(files, p, slices.Concat(networkHooks, transportHooks))
 }
 
 const socketsGlue = `package glue
@@ -46,4 +65,21 @@ import (
 )
 
 func init() { net.WasmatrixRemark = remark.Once }
+`
+
+const transportGlue = `package glue
+
+import (
+	"context"
+	"net/http"
+
+	"` + guestPath + `/transport"
+)
+
+func init() {
+	http.WasmatrixRoundTrip = transport.PlainGRPC
+	http.WasmatrixPlan = func(ctx context.Context, t *http.Transport, scheme, at string, proxy, upgrade bool) http.WasmatrixDial {
+		return transport.Plan(ctx, t, scheme, at, proxy, upgrade)
+	}
+}
 `

@@ -129,7 +129,7 @@ import (
 )
 
 func init() {
-	net.WasmatrixListen, net.WasmatrixRawConn, network.InProcess = network.Listen, network.RawConn{}, true
+	net.WasmatrixListen, net.WasmatrixRawConn = network.Listen, network.RawConn{}
 	net.WasmatrixAccepts, net.WasmatrixConnect, net.WasmatrixLookup = process.Accepts, process.Connect, process.Lookup
 	net.WasmatrixRecords, syscall.WasmatrixSync = process.Records, process.Sync
 	process.Start(runtime.WasmatrixPreemption())

@@ -71,7 +71,7 @@ func wasmatrixSocket(
 	}
 	c, err := WasmatrixConnect(ctx, at)
 	if err != nil {
-		return nil, wasmatrixCause(err)
+		return nil, mapErr(wasmatrixCause(err))
 	}
 	return wasmatrixFD(c, c.LocalAddr()), nil
 }

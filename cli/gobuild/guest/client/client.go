@@ -2,11 +2,8 @@ package client
 
 import (
 	"cmp"
-	"errors"
 	"net"
 	"net/http"
-	"slices"
-	"strconv"
 
 	"github.com/wasmatrix/wasmatrix/cli/gobuild/guest/network"
 	"github.com/wasmatrix/wasmatrix/sdk/go/wasmhttp"
@@ -23,11 +20,11 @@ func RoundTrip(t *http.Transport, r *http.Request) (*http.Response, error) {
 	if own := network.DialOwn(r.Context(), r.URL.Host); own != nil {
 		return nil, own.Close()
 	}
-	direct, err := askDialer(t, r)
-	if direct {
+	err := askDialer(t, r)
+	if err == nil {
 		return provider.RoundTrip(forNode(r))
 	}
-	if err != nil && r.Body != nil {
+	if r.Body != nil {
 		_ = r.Body.Close() // required by RoundTripper
 	}
 	return nil, err
@@ -45,11 +42,10 @@ func forNode(r *http.Request) *http.Request {
 	return r
 }
 
-// askDialer reports whether the transport's own dialer would connect to the host of a request. It
-// returns an error if the dialer refuses that.
-func askDialer(t *http.Transport, r *http.Request) (direct bool, _ error) {
+// askDialer returns an error if the transport's own dialer refuses the host of a request.
+func askDialer(t *http.Transport, r *http.Request) error {
 	if t.DialContext == nil {
-		return t.Dial == nil || !network.InProcess, nil //nolint:staticcheck // it has no context for a trial
+		return nil
 	}
 	var trial network.Trial
 	host, port := r.URL.Hostname(), cmp.Or(r.URL.Port(), map[string]string{"http": "80", "https": "443"}[r.URL.Scheme])
@@ -57,17 +53,7 @@ func askDialer(t *http.Transport, r *http.Request) (direct bool, _ error) {
 	if err == nil {
 		_ = conn.Close() // nothing was sent
 	}
-	switch to := trial.To(); {
-	case !network.InProcess: // its other errors come from what a pool lacks
-		return trial.Refusal == nil, trial.Refusal
-	case err != nil && !errors.Is(err, network.ErrTrial):
-		return false, err
-	case to == nil || strconv.Itoa(to.Port) != port:
-		return false, nil
-	default:
-		addrs, _ := net.DefaultResolver.LookupIP(r.Context(), "ip", host) // a dialer may know hosts of its own
-		return slices.ContainsFunc(addrs, to.IP.Equal), nil
-	}
+	return trial.Refusal // its other errors come from what a pool lacks
 }
 
 // needsConnection reports whether a request asks for something that the node's client would ignore.

@@ -16,9 +16,6 @@ const (
 	loopback = "127.0.0.1"
 )
 
-// InProcess is set in a process. There, Go's own dialer runs in place of [Dial].
-var InProcess bool
-
 // inMemory marks the context of a connection that package net makes itself.
 type inMemory struct{}
 

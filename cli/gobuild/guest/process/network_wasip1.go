@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -18,8 +19,8 @@ import (
 	"github.com/wasmatrix/wasmatrix/sdk/go/wasmprocess"
 )
 
-// A transport with a dialer of its own looks its host up for each request, so results are kept. The
-// node remembers the addresses of that many hosts.
+// Each connection begins with a lookup, so results are kept. The node remembers the addresses of
+// that many hosts.
 const keptFor, keptHosts = 10 * time.Second, 32
 
 var (
@@ -73,12 +74,14 @@ func Records(ctx context.Context, kind, name string) ([]string, error) {
 }
 
 func lookupError(ctx context.Context, name string, err error) error {
-	if isRefusal(err) {
+	if network.IsRefusal(err) {
 		remark.Once("%s", err)
 	}
-	return &net.DNSError{
-		UnwrapErr: cmp.Or(ctx.Err(), err), Err: err.Error(), Name: name, IsNotFound: errors.Is(err, wasmatrix.ErrNotFound),
+	failed := &net.DNSError{UnwrapErr: cmp.Or(ctx.Err(), err), Err: err.Error(), Name: name}
+	if failed.IsTimeout = strings.HasSuffix(failed.Err, "i/o timeout"); errors.Is(err, wasmatrix.ErrNotFound) {
+		failed.IsNotFound, failed.Err = true, "no such host"
 	}
+	return failed
 }
 
 // Connect opens a connection that the program's dialer has allowed.
@@ -86,20 +89,18 @@ func Connect(ctx context.Context, to *net.TCPAddr) (net.Conn, error) {
 	if network.OnlyOwn(ctx) {
 		return nil, syscall.ECONNREFUSED
 	}
-	if trial := network.TrialOf(ctx); trial != nil {
-		return trial.Pretend(to), nil
+	if connect := network.ConnectorOf(ctx); connect != nil {
+		if c, err := connect(ctx, to); c != nil || err != nil {
+			return c, network.Cause("connect", err)
+		}
 	}
 	c, err := wasmnet.Dialer("tcp").DialContext(ctx, "tcp", to.String())
-	if isRefusal(err) {
+	if network.IsRefusal(err) {
 		host := find(func(l lookup) bool {
 			return slices.ContainsFunc(l.addrs, func(a net.IPAddr) bool { return a.IP.Equal(to.IP) })
 		}).host
 		remark.Once(`a connection was refused; it needs the capability tcp: ["tcp:connect:%s"]`,
 			net.JoinHostPort(cmp.Or(host, to.IP.String()), strconv.Itoa(to.Port)))
 	}
-	return c, err
-}
-
-func isRefusal(err error) bool {
-	return errors.Is(err, wasmatrix.ErrPermissionDenied) || errors.Is(err, wasmatrix.ErrUnknownGrant)
+	return c, network.Cause("connect", err)
 }
