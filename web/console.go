@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"net/http"
 	"net/url"
@@ -27,8 +26,8 @@ import (
 const ConsolePath = "/console/"
 
 const (
-	// consoleTimeout limits a request of the console, which may be a large transfer.
-	consoleTimeout = 6 * time.Hour
+	// commandTimeout limits a command that the console runs.
+	commandTimeout = 6 * time.Hour
 	// electionTimeout is how long its calls wait for a leader, as those of a command do.
 	electionTimeout = 10 * time.Second
 	// maxForm limits a form without a file, in bytes.
@@ -88,9 +87,7 @@ type visit struct {
 // each call as it does for a command.
 func (s *Server) console(w http.ResponseWriter, r *http.Request) {
 	v := &visit{visitor: visitorOf(r), s: s, w: w, r: r, query: r.URL.Query()}
-	ctx, cancel := context.WithTimeout(rpc.WithToken(r.Context(), v.token), consoleTimeout)
-	defer cancel()
-	v.ctx = ctx
+	v.ctx = rpc.WithToken(r.Context(), v.token)
 	parts := append(strings.Split(strings.TrimPrefix(r.URL.Path, ConsolePath), "/"), "", "")
 	app, page := parts[1], consolePages[parts[2]]
 	handle := page.show
@@ -116,10 +113,12 @@ func (v *visit) serve(app string, handle consoleHandler) (g.Node, error) {
 	if v.console(app) == "" {
 		return nil, rpc.Errorf(rpc.PermissionDenied, "the console needs a token with the role operator or admin")
 	}
-	control, until := http.NewResponseController(v.w), time.Now().Add(consoleTimeout)
-	if err := errors.Join(control.SetReadDeadline(until), control.SetWriteDeadline(until)); err != nil {
+	patient := transfer{v.r.Body, v.w}
+	if err := patient.setDeadline(time.Time{}); err != nil {
 		return nil, err
 	}
+	defer func() { _ = patient.setDeadline(time.Now().Add(transferPatience)) }() // fails only if the browser has gone
+	v.r.Body = patient
 	if !strings.HasPrefix(v.r.Header.Get("Content-Type"), "multipart/") {
 		v.r.Body = http.MaxBytesReader(v.w, v.r.Body, maxForm)
 		if err := v.r.ParseForm(); err != nil {

@@ -41,7 +41,7 @@ func (v *visit) command(ctx context.Context, input string, output io.Writer, arg
 
 // change runs a command to its end, even if the browser leaves, and returns all its output.
 func (v *visit) change(input string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(v.s.ending, consoleTimeout)
+	ctx, cancel := context.WithTimeout(v.s.ending, commandTimeout)
 	defer cancel()
 	return v.command(ctx, input, nil, args...)
 }

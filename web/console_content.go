@@ -59,7 +59,7 @@ func (v *visit) download(name, kind string, write func(io.Writer) error) (g.Node
 	header.Set("Content-Disposition",
 		mime.FormatMediaType("attachment", map[string]string{"filename": name[strings.LastIndex(name, "/")+1:]}))
 	header.Set("Content-Security-Policy", "sandbox; default-src 'none'")
-	if err := write(v.w); err != nil {
+	if err := write(transfer{w: v.w}); err != nil {
 		v.s.cfg.Log.WarnContext(v.ctx, "a download from the console is incomplete", "name", v.app.GetName(), "err", err)
 		panic(http.ErrAbortHandler) // the browser must not take it for the whole
 	}
